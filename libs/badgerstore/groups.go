@@ -30,12 +30,10 @@ const (
 	unlimited  = store.TS(1)<<limitBits - 1
 )
 
-// entryAt is the place of an entry, which is a version as of ts.
-func entryAt(table uint64, block, entry int, ts store.TS) keyPlace {
-	if table>>tableBits > 0 || block>>blockBits > 0 || entry>>entryBits > 0 {
-		return limitAt(ts)
-	}
-	return entryPlace | keyPlace(table<<(blockBits+entryBits)) | keyPlace(block<<entryBits) | keyPlace(entry)
+// entryAt is the place of an entry. Those far behind in a table of an older version have none.
+func entryAt(table uint64, block, entry int) (p keyPlace, ok bool) {
+	ok = table>>tableBits == 0 && block>>blockBits == 0 && entry>>entryBits == 0
+	return entryPlace | keyPlace(table<<(blockBits+entryBits)) | keyPlace(block<<entryBits) | keyPlace(entry), ok
 }
 
 func limitAt(ts store.TS) keyPlace { return keyPlace(min(ts, unlimited)) }
@@ -58,9 +56,9 @@ func (p keyPlace) limit() store.TS {
 type groups struct {
 	places []atomic.Uint64 // of each group the free ones, which are 0, are the last
 	keys   int64           // for about how many they were made
-	lacks  atomic.Int64    // keys that were given none, lost theirs or have no limit
+	lacks  atomic.Int64    // keys that have lost theirs
 	// whole: a key without a place, in whose group one is free, is not in Badger.
-	whole atomic.Bool
+	whole bool
 }
 
 const (
@@ -82,7 +80,7 @@ func newGroups(keys int64) *groups {
 
 // patience is after how many searches for keys it pays to give places to all of them.
 func (g *groups) patience() int64 {
-	if g.whole.Load() && g.lacks.Load() < int64(len(g.places)/32) {
+	if g.whole && g.lacks.Load() < int64(len(g.places)/32) {
 		return math.MaxInt64
 	}
 	return max(g.keys, placesMin) / 16

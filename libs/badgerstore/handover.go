@@ -2,6 +2,7 @@ package badgerstore
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 
 	"github.com/dgraph-io/badger/v4"
@@ -83,13 +84,24 @@ func (p *pending) give(db *badger.DB) (err error) {
 		}
 		p.loaded = false
 	}
-	return addTable(db, p.old, func(t *table.Table) error {
-		if p.old.late {
-			p.places.loaded(p.old)
-			return nil
-		}
-		return p.places.written(t)
-	})
+	made, err := newTable(db, p.old)
+	if err != nil {
+		return err
+	}
+	return errors.Join(p.giveTable(db, made), made.DecrRef())
+}
+
+func (p *pending) giveTable(db *badger.DB, made *table.Table) error {
+	if p.old.late {
+		p.places.loaded(p.old)
+	} else if err := p.places.written(made); err != nil {
+		return err
+	}
+	err := addLevel0Table(levelsOf(db), made)
+	if err != nil {
+		p.places.forget([]*table.Table{made})
+	}
+	return err
 }
 
 // reset forgets the writes, and keeps their room for others if there may be as many.

@@ -172,18 +172,15 @@ func (m *merger) rewrite(job *mergeJob, keep uint64) ([]*table.Table, error) {
 }
 
 // write writes a table, if there is space and the state stays open.
-func (m *merger) write(builder *tableBuilder, keep uint64) (*table.Table, error) {
+func (m *merger) write(builder *tableBuilder, keep uint64) (made *table.Table, err error) {
+	defer guard(m.dir, &err) // places may be in any table
 	if err := m.mayWrite(keep); err != nil {
 		return nil, err
 	}
-	made, err := writeTable(m.db, builder)
-	if err != nil {
-		return nil, err
+	if made, err = writeTable(m.db, builder); err == nil {
+		err = m.places.moved(made)
 	}
-	if err := m.places.moved(made); err != nil {
-		return nil, errors.Join(err, made.DecrRef())
-	}
-	return made, nil
+	return made, err
 }
 
 func (m *merger) mayWrite(keep uint64) error {

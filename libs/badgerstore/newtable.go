@@ -18,22 +18,14 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// addTable writes a table for level 0, as Badger makes one of a memtable. Badger takes it after
-// known was called; it is durable then.
-func addTable(db *badger.DB, ws *writes, known func(*table.Table) error) error {
+// newTable makes a table for level 0, as Badger makes one of a memtable.
+func newTable(db *badger.DB, ws *writes) (*table.Table, error) {
 	builder := newBuilder(db.Opts(), int64(ws.bytes+32*len(ws.list)))
 	var room []byte
 	for _, i := range ws.sorted() {
 		room = addTo(builder, &ws.list[i].Mutation, room)
 	}
-	made, err := writeTable(db, builder)
-	if err != nil {
-		return err
-	}
-	if err = known(made); err == nil {
-		err = addLevel0Table(levelsOf(db), made)
-	}
-	return errors.Join(err, made.DecrRef())
+	return writeTable(db, builder)
 }
 
 // addTo adds a version to a table. They come in Badger's order. It returns the room for the next

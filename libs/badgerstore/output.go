@@ -33,9 +33,10 @@ func (o *output) run() {
 	for builder := range o.ready {
 		made, err := o.write(builder)
 		o.mu.Lock()
-		if err == nil {
+		if made != nil {
 			o.made = append(o.made, made)
-		} else if o.failed == nil {
+		}
+		if o.failed == nil {
 			o.failed = err
 		}
 		o.mu.Unlock()

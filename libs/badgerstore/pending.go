@@ -62,7 +62,8 @@ func newWrites() *writes { return &writes{at: make(map[string]int32)} }
 
 func newPending(db *badger.DB, opts options) *pending {
 	newest := store.TS(db.MaxVersion())
-	places := newPlaces(keysIn(db), newest == 0, opts.hashed)
+	places := newPlaces(opts.hashed)
+	places.begin(keysIn(db), newest)
 	return &pending{space: opts.space, ready: opts.state.readyBytes, merger: newMerger(db, opts, places), young: newWrites(), old: newWrites(), newest: newest, places: places, loaded: true}
 }
 
@@ -89,8 +90,7 @@ func (p *pending) begin(tables []*table.Table) {
 		keys += int64(t.KeyCount())
 		p.newest = max(p.newest, store.TS(t.MaxVersion()))
 	}
-	p.young.late = true
-	p.places.begin(keys)
+	p.places.begin(keys, p.newest)
 }
 
 // held is how many bytes wait for Badger.

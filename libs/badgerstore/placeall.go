@@ -2,7 +2,6 @@ package badgerstore
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -32,46 +31,39 @@ func (s *state) keepPlaces() {
 // placeAll gives places to all keys, in the time of a search for one of 16.
 func (s *state) placeAll() (err error) {
 	defer guard(s.dir, &err)
+	p, m := s.pending.places, s.pending.merger
 	if err := s.pending.space.demand(workBytes); err != nil {
 		return err
 	}
-	g := s.beginPlaces()
-	if err := retire(s.db); err != nil { // what it has written before is in tables now
+	s.pending.handing.Lock() // Badger has all or nothing of what is handed over
+	g := p.renew(keysIn(s.db))
+	s.pending.handing.Unlock()
+	if err := retire(s.db); err != nil { // what Badger has had before is in tables now
 		return err
 	}
-	give := func(hash uint64, key []byte, at keyPlace) {
-		if _, _, free := g.find(hash); free != nil {
-			g.give(hash, at)
-		} else {
-			s.pending.places.offer(g, hash, key, at)
-		}
-	}
-	// The tables stay as they are, but for those of new writes, whose keys have places.
-	m := s.pending.merger
+	// The tables stay as they are, but for new ones, whose keys get places from written and loaded.
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for level := range s.db.Levels() {
-		for _, t := range slices.Backward(tablesAt(s.db, level)) { // the newest first
+		for _, t := range tablesAt(s.db, level) {
 			select {
 			case <-m.stop:
 				return nil
 			default:
 			}
-			if err := s.pending.places.each(t, give); err != nil {
+			if err := p.each(t, func(hash uint64, key []byte, at keyPlace) {
+				if _, _, free := g.find(hash); free != nil {
+					g.give(hash, at)
+				} else {
+					p.offer(g, hash, key, at)
+				}
+			}); err != nil {
 				return err
 			}
 		}
 	}
-	g.lacks.Store(0) // more would not help
-	g.whole.Store(true)
+	p.use(g)
 	return nil
-}
-
-// beginPlaces begins with new places. What was written before is in Badger, all of it.
-func (s *state) beginPlaces() *groups {
-	s.pending.handing.Lock()
-	defer s.pending.handing.Unlock()
-	return s.pending.places.begin(keysIn(s.db))
 }
 
 // keysIn is how many keys there are in a database, each counted with all its versions.

@@ -28,7 +28,9 @@ type places struct {
 	now    atomic.Pointer[groups]
 
 	giving sync.Mutex // held by who gives places
-	room   []byte     // for keys, of who holds giving
+	next   *groups    // while placeAll makes them
+	newest store.TS   // no version that Badger has, or that has a place, is above it
+	room   []byte     // for keys
 
 	mu     sync.RWMutex
 	tables map[uint64]*entries // which places may be in
@@ -37,20 +39,41 @@ type places struct {
 	wanted   chan struct{}
 }
 
-// newPlaces is for about so many keys that Badger has.
-func newPlaces(keys int64, none bool, hashed uint64) *places {
-	p := &places{seed: maphash.MakeSeed(), hashed: hashed, tables: map[uint64]*entries{}, wanted: make(chan struct{}, 1)}
-	p.begin(keys).whole.Store(none)
-	return p
+func newPlaces(hashed uint64) *places {
+	return &places{seed: maphash.MakeSeed(), hashed: hashed, tables: map[uint64]*entries{}, wanted: make(chan struct{}, 1)}
 }
 
 func (p *places) hash(key []byte) uint64 { return maphash.Bytes(p.seed, key) & p.hashed }
 
-// begin takes its place from every key. There are about so many.
-func (p *places) begin(keys int64) *groups {
+// begin is called when Badger has about so many keys, with versions up to newest, and before
+// it gets them in an unusual way. They have no places.
+func (p *places) begin(keys int64, newest store.TS) {
+	p.giving.Lock()
+	defer p.giving.Unlock()
 	g := newGroups(keys)
+	g.whole = newest == 0
 	p.now.Store(g)
-	return g
+	p.next, p.newest = nil, newest
+}
+
+// renew returns places that are still to be given to all keys, but for those that Badger gets
+// from now on.
+func (p *places) renew(keys int64) *groups {
+	p.giving.Lock()
+	defer p.giving.Unlock()
+	p.next = newGroups(keys)
+	return p.next
+}
+
+// use has the places of renew used, unless there was a begin meanwhile.
+func (p *places) use(g *groups) {
+	p.giving.Lock()
+	defer p.giving.Unlock()
+	if p.next == g {
+		g.whole = true
+		p.now.Store(g)
+		p.next = nil
+	}
 }
 
 // rest forgets the searches so far.
@@ -66,16 +89,15 @@ func (p *places) rest() {
 // Where that is not known, Badger has none above limit; with a limit of 0, none at all.
 func (p *places) find(key []byte, room *[]byte) (found y.ValueStruct, limit store.TS) {
 	g := p.now.Load()
-	whole := g.whole.Load() // before a place is seen to be free
 	at, _, free := g.find(p.hash(key))
 	switch {
 	case at.isEntry():
 		if found, ok := p.read(at, key, room); ok {
 			return found, store.TS(found.Version)
 		}
-	case at != 0 && at.limit() < math.MaxUint64:
+	case at != 0:
 		return found, at.limit()
-	case free != nil && whole:
+	case free != nil && g.whole:
 		return found, 0
 	}
 	if p.searches.Add(1) > g.patience() {
@@ -128,35 +150,32 @@ func (p *places) forget(tables []*table.Table) {
 
 // written is called with a table before Badger gets it. Its versions are newer than Badger's.
 func (p *places) written(t *table.Table) error {
-	g := p.now.Load()
-	return p.each(t, func(hash uint64, _ []byte, at keyPlace) { g.give(hash, at) })
+	return p.each(t, func(hash uint64, _ []byte, at keyPlace) { p.give(hash, at) })
 }
 
-// loaded is called after Badger got writes without a table. If they are late, it may have
-// newer versions.
+// loaded is called after Badger got writes without a table, or late ones.
 func (p *places) loaded(ws *writes) {
 	p.giving.Lock()
 	defer p.giving.Unlock()
-	g := p.now.Load()
 	for i := range ws.list {
 		m := &ws.list[i]
-		limit := m.TS
-		if ws.late {
-			limit = unlimited
-			g.lacks.Add(1)
-		}
-		hash := p.hash(m.Key)
-		if old, _, _ := g.find(hash); old == 0 || old.isEntry() || old.limit() < limit {
-			g.give(hash, limitAt(limit))
-		}
+		p.newest = max(p.newest, m.TS)
+		p.give(p.hash(m.Key), limitAt(p.newest))
+	}
+}
+
+// give gives a key the place of its newest version.
+func (p *places) give(hash uint64, at keyPlace) {
+	p.now.Load().give(hash, at)
+	if p.next != nil {
+		p.next.give(hash, at)
 	}
 }
 
 // moved is called with a table that Badger will get in exchange for others. These are still
 // there.
 func (p *places) moved(t *table.Table) error {
-	g := p.now.Load()
-	return p.each(t, func(hash uint64, key []byte, at keyPlace) { p.offer(g, hash, key, at) })
+	return p.each(t, func(hash uint64, key []byte, at keyPlace) { p.offer(p.now.Load(), hash, key, at) })
 }
 
 // offer gives a key another place, if the one that it has is for no newer version.
@@ -194,6 +213,7 @@ func (p *places) each(t *table.Table, fn func(hash uint64, key []byte, at keyPla
 	p.mu.Unlock()
 	p.giving.Lock()
 	defer p.giving.Unlock()
+	p.newest = max(p.newest, store.TS(t.MaxVersion()))
 	var key, last []byte
 	for n := range e.blocks {
 		b := e.block(n)
@@ -202,7 +222,11 @@ func (p *places) each(t *table.Table, fn func(hash uint64, key []byte, at keyPla
 			if key[0] != statePrefix || y.SameKey(key, last) {
 				continue
 			}
-			fn(p.hash(y.ParseKey(key)[1:]), key, entryAt(t.ID(), n, i, store.TS(y.ParseTs(key))))
+			at, ok := entryAt(t.ID(), n, i)
+			if !ok {
+				at = limitAt(p.newest) // not its own version: the place may be shared
+			}
+			fn(p.hash(y.ParseKey(key)[1:]), key, at)
 			key, last = last, key
 		}
 	}
