@@ -73,7 +73,7 @@ func (f *Filler) write(builder *tableBuilder) (*table.Table, error) {
 	if err := f.s.pending.space.demand(workBytes); err != nil {
 		return nil, f.s.fail(err)
 	}
-	made, err := writeTable(f.s.db, builder)
+	made, err := writeTable(f.s.db, builder.end)
 	return made, f.s.fail(err)
 }
 

@@ -85,12 +85,7 @@ func TestFillerWithoutSpace(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var full atomic.Bool
 			cfg := config(t.TempDir(), nil)
-			cfg.tune.free = func(string) (uint64, error) {
-				if full.Load() {
-					return 0, nil
-				}
-				return 1 << 40, nil
-			}
+			cfg.tune.free = freeUntil(&full)
 			s := open(t, cfg)
 			f, err := s.Fill()
 			ok(t, err)
@@ -114,4 +109,14 @@ func sstables(t *testing.T, s *Store) []string {
 	names, err := filepath.Glob(filepath.Join(s.state.dir, "*.sst"))
 	ok(t, err)
 	return names
+}
+
+// freeUntil is a disk with much space, and none once it is full.
+func freeUntil(full *atomic.Bool) func(string) (uint64, error) {
+	return func(string) (uint64, error) {
+		if full.Load() {
+			return 0, nil
+		}
+		return 1 << 40, nil
+	}
 }

@@ -1,7 +1,6 @@
 package badgerstore
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 
@@ -18,30 +17,8 @@ func (p *pending) settle(db *badger.DB) error {
 	return p.handOver(db)
 }
 
-// settleRange returns when Badger has all writes to the keys in [lower, upper). While many
-// are handed over, nobody waits who asks for others.
-func (p *pending) settleRange(db *badger.DB, lower, upper []byte) error {
-	if !p.handing.TryLock() {
-		if !p.touches(lower, upper) {
-			return nil
-		}
-		p.handing.Lock()
-	}
-	defer p.handing.Unlock()
-	return p.handOver(db)
-}
-
-func (p *pending) touches(lower, upper []byte) bool {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	in := func(w write) bool {
-		return bytes.Compare(w.Key, lower) >= 0 && (upper == nil || bytes.Compare(w.Key, upper) < 0)
-	}
-	return slices.ContainsFunc(p.old.list, in) || slices.ContainsFunc(p.young.list, in)
-}
-
 // handOver gives Badger what there is; handing is locked. After an error the
-// writes stay readable, and nobody iterates any more.
+// writes stay readable.
 func (p *pending) handOver(db *badger.DB) error {
 	if p.failed != nil {
 		return p.failed
@@ -72,7 +49,10 @@ func (p *pending) handOver(db *badger.DB) error {
 func (p *pending) give(db *badger.DB) (err error) {
 	p.merger.look() // Badger takes no table while there are too many
 	defer p.merger.look()
-	if p.old.bytes < p.ready {
+	// A checkpoint in a stream of writes finds few of them. For those, a memtable would be begun
+	// and become as small a table right after.
+	many, streams := p.old.bytes >= p.ready, p.many
+	if p.many = many; !many && !streams {
 		p.loaded = true
 		p.room, err = p.old.load(db, p.room[:0])
 		p.places.loaded(p.old)
@@ -112,7 +92,7 @@ func (ws *writes) reset() {
 	}
 	clear(ws.at)
 	clear(ws.list)
-	*ws = writes{at: ws.at, list: ws.list[:0]}
+	*ws = writes{at: ws.at, list: ws.list[:0], tree: newSortedWrites()}
 }
 
 // load writes to Badger, which copies keys and values. They are put together in

@@ -177,7 +177,7 @@ func (m *merger) write(builder *tableBuilder, keep uint64) (made *table.Table, e
 	if err := m.mayWrite(keep); err != nil {
 		return nil, err
 	}
-	if made, err = writeTable(m.db, builder); err == nil {
+	if made, err = writeTable(m.db, builder.end); err == nil {
 		err = m.places.moved(made)
 	}
 	return made, err

@@ -1,10 +1,9 @@
 package badgerstore
 
 import (
-	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"reflect"
 	"slices"
@@ -20,12 +19,18 @@ import (
 
 // newTable makes a table for level 0, as Badger makes one of a memtable.
 func newTable(db *badger.DB, ws *writes) (*table.Table, error) {
-	builder := newBuilder(db.Opts(), int64(ws.bytes+32*len(ws.list)))
-	var room []byte
-	for _, i := range ws.sorted() {
-		room = addTo(builder, &ws.list[i].Mutation, room)
-	}
-	return writeTable(db, builder)
+	builder := newBuilder(db.Opts(), spillBytes)
+	defer builder.release()
+	return writeTable(db, func(to io.Writer) error {
+		var room []byte
+		for _, i := range ws.sorted() {
+			room = addTo(builder, &ws.list[i].Mutation, room)
+			if err := builder.spill(to); err != nil {
+				return err
+			}
+		}
+		return builder.end(to)
+	})
 }
 
 // addTo adds a version to a table. They come in Badger's order. It returns the room for the next
@@ -47,45 +52,41 @@ func addTo(to *tableBuilder, m *store.Mutation, room []byte) []byte {
 
 // writeTable writes a table, which is durable then, and opens it. It does not copy into a mapped
 // file, as Badger does: that costs more, and a signal where the disk is full.
-func writeTable(db *badger.DB, builder *tableBuilder) (*table.Table, error) {
-	defer builder.release()
+func writeTable(db *badger.DB, write func(io.Writer) error) (*table.Table, error) {
 	opts := db.Opts()
 	path := table.NewFilename(reserveFileID(levelsOf(db)), opts.Dir)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
 		return nil, fmt.Errorf("badgerstore: write a table: %w", err)
 	}
-	made, err := fillTable(f, builder.end(), table.Options{ChkMode: opts.ChecksumVerificationMode, Compression: opts.Compression})
+	made, err := fillTable(f, write, table.Options{ChkMode: opts.ChecksumVerificationMode, Compression: opts.Compression})
 	if err != nil {
 		return nil, fmt.Errorf("badgerstore: write a table: %w", errors.Join(err, f.Close(), os.Remove(path)))
 	}
 	return made, nil
 }
 
-func fillTable(f *os.File, data []byte, opts table.Options) (*table.Table, error) {
-	if _, err := f.Write(data); err != nil {
+func fillTable(f *os.File, write func(io.Writer) error, opts table.Options) (*table.Table, error) {
+	if err := write(f); err != nil {
 		return nil, err
 	}
 	if err := f.Sync(); err != nil {
 		return nil, err
 	}
-	mapped, err := z.OpenMmapFileUsing(f, len(data), true)
+	mapped, err := z.OpenMmapFileUsing(f, 0, true)
 	if err != nil {
 		return nil, err
 	}
 	return table.OpenTable(mapped, opts)
 }
 
-// sorted are the places of the writes in Badger's order: by keys, the newest version first.
+// sorted are the places of the writes in Badger's order.
 func (ws *writes) sorted() []int32 {
 	order := make([]int32, len(ws.list))
 	for i := range order {
 		order[i] = int32(i)
 	}
-	slices.SortFunc(order, func(i, j int32) int {
-		a, b := &ws.list[i], &ws.list[j]
-		return cmp.Or(bytes.Compare(a.Key, b.Key), cmp.Compare(b.TS, a.TS))
-	})
+	slices.SortFunc(order, func(i, j int32) int { return compareVersions(&ws.list[i].Mutation, &ws.list[j].Mutation) })
 	return order
 }
 

@@ -86,3 +86,18 @@ func TestRetire(t *testing.T) {
 		t.Errorf("a deleted key is back: %v", err)
 	}
 }
+
+// TestFewAfterMany: what a checkpoint finds in a stream of writes is a table, too. A trickle of
+// writes makes no tables.
+func TestFewAfterMany(t *testing.T) {
+	cfg := config(t.TempDir(), nil)
+	cfg.tune.state.readyBytes = 1000
+	s := open(t, cfg).state
+	for n, step := range []struct{ bytes, tables int }{{1000, 1}, {1, 2}, {1000, 3}, {1, 4}, {1, 4}, {1, 4}} {
+		ok(t, s.Write([]store.Mutation{{Key: []byte("k"), Value: make([]byte, step.bytes), TS: store.TS(10 + n)}}))
+		ok(t, s.Sync())
+		if got := len(s.db.Tables()); got != step.tables {
+			t.Fatalf("%d tables after write %d, want %d", got, n, step.tables)
+		}
+	}
+}

@@ -32,6 +32,7 @@ func newOutput(write func(*tableBuilder) (*table.Table, error)) *output {
 func (o *output) run() {
 	for builder := range o.ready {
 		made, err := o.write(builder)
+		builder.release()
 		o.mu.Lock()
 		if made != nil {
 			o.made = append(o.made, made)

@@ -23,7 +23,7 @@ const (
 // before a Sync, so that Badger need not have them one log entry at a time: it
 // gets them by the thousand, while the next ones are already applied.
 //
-// A Get looks here first. Whoever iterates has everything handed over before.
+// Get and Scan look here first.
 type pending struct {
 	handing sync.Mutex // held while writes are handed over
 	failed  error      // of a hand-over; there is none after it
@@ -33,7 +33,10 @@ type pending struct {
 	room   []byte  // for what Badger gets, kept for the next hand-over
 	merger *merger
 	ready  int  // see shape.readyBytes
+	many   bool // the last hand-over had so many
 	loaded bool // Badger's memtable has writes
+
+	sorting sync.Mutex // held while writes are added to their tree; before mu
 
 	mu    sync.RWMutex
 	young *writes // what Write adds to
@@ -50,6 +53,9 @@ type writes struct {
 	bytes  int              // in their stored form
 	newest store.TS
 	late   bool // Badger may have newer versions
+
+	tree   sortedWrites
+	inTree int // so many of list; whoever holds sorting changes it with mu read-locked
 }
 
 // write is one version of a key.
@@ -58,7 +64,7 @@ type write struct {
 	older int32 // place of the key's next older version; -1 for none
 }
 
-func newWrites() *writes { return &writes{at: make(map[string]int32)} }
+func newWrites() *writes { return &writes{at: make(map[string]int32), tree: newSortedWrites()} }
 
 func newPending(db *badger.DB, opts options) *pending {
 	newest := store.TS(db.MaxVersion())
@@ -126,6 +132,7 @@ func (ws *writes) add(m store.Mutation) {
 	}
 	if older >= 0 && ws.list[older].TS == m.TS { // written again
 		ws.list[older].Mutation = m
+		ws.inTree = min(ws.inTree, int(older))
 		return
 	}
 	if at := int32(len(ws.list)); newer < 0 {

@@ -3,13 +3,14 @@ package badgerstore
 import (
 	"bytes"
 	"fmt"
+	"sync/atomic"
 	"testing"
 
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // TestWritesAreHandedOverTogether: a state's writes wait for Badger until there
-// are many, or until somebody iterates, and are read all the same.
+// are many, and are read all the same.
 func TestWritesAreHandedOverTogether(t *testing.T) {
 	s := open(t, config(t.TempDir(), nil)).state
 	waiting := func() int {
@@ -48,9 +49,10 @@ func TestWritesAreHandedOverTogether(t *testing.T) {
 	view, err := s.Read(50)
 	ok(t, err)
 	it := view.Scan(nil, nil, false)
-	if !it.Next() || string(it.Value()) != "10" || !it.Next() || string(it.Value()) != "10" || waiting() != 0 {
+	if !it.Next() || string(it.Value()) != "10" || !it.Next() || string(it.Value()) != "10" || waiting() != 13 {
 		t.Errorf("an iteration finds %q, %d writes wait for Badger", it.Value(), waiting())
 	}
+	ok(t, s.settle())
 	if a, b := get("any", 37), get("any", 39); a != "13" || b != "12" {
 		t.Errorf("any, in Badger: %s, %s", a, b)
 	}
@@ -72,10 +74,12 @@ func TestWritesAreHandedOverTogether(t *testing.T) {
 	}
 }
 
-// TestFailedHandOver: what Badger did not take is read on, but nobody iterates over
-// a state without it, and nothing more is written.
+// TestFailedHandOver: what Badger did not take is read on, and nothing more is written.
 func TestFailedHandOver(t *testing.T) {
-	s := open(t, config(t.TempDir(), nil)).state
+	var full atomic.Bool
+	cfg := config(t.TempDir(), nil)
+	cfg.tune.free = freeUntil(&full)
+	s := open(t, cfg).state
 	write := func(ts store.TS) error {
 		return s.Write([]store.Mutation{{Key: []byte("k"), Value: fmt.Append(nil, ts), TS: ts}})
 	}
@@ -83,13 +87,13 @@ func TestFailedHandOver(t *testing.T) {
 	ok(t, err)
 	defer view.Close()
 	ok(t, write(1))
-	ok(t, s.db.Close())
-	for range 2 {
-		it := view.Scan(nil, nil, false)
-		if it.Next() || it.Err() == nil {
-			t.Error("an iteration goes on without what is lost")
-		}
-		it.Close()
+	want := show(view, nil, nil, false)
+	full.Store(true)
+	if s.settle() == nil {
+		t.Fatal("Badger has taken writes on a full disk")
+	}
+	if got := show(view, nil, nil, false); got != want {
+		t.Errorf("an iteration finds %q, not %q", got, want)
 	}
 	if write(2) == nil || s.Sync() == nil {
 		t.Error("a state that has lost something takes more")

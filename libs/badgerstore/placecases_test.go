@@ -123,8 +123,10 @@ func TestPlacesAfterFailure(t *testing.T) {
 	view, err := s.state.Read(10)
 	ok(t, err)
 	defer view.Close()
-	manifest := field(field(reflect.ValueOf(s.state.db), "manifest"), "fp").Interface().(*os.File)
-	ok(t, manifest.Close())
+	manifest := field(field(reflect.ValueOf(s.state.db), "manifest"), "fp").Addr().Interface().(**os.File)
+	file := *manifest
+	defer func() { *manifest = file }() // or Badger tries for ever to close
+	*manifest = nil
 	if write(20) == nil {
 		t.Fatal("Badger has taken a table that it could not list")
 	}

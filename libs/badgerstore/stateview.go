@@ -82,8 +82,12 @@ func (v *stateView) Scan(lower, upper []byte, reverse bool) store.Iterator {
 		return it
 	}
 	defer v.leave()
-	if it.err = v.state.fail(v.state.pending.settleRange(v.state.db, lower, upper)); it.err != nil {
-		return it
+	// Before Badger's iterator is made, so that what is handed over meanwhile is not missed.
+	waiting, ok := v.state.pending.sorted()
+	for ; !ok; waiting, ok = v.state.pending.sorted() {
+		if it.err = v.state.settle(); it.err != nil {
+			return it
+		}
 	}
 	opts := badger.IteratorOptions{Reverse: reverse, AllVersions: true}
 	if !reverse {
@@ -92,7 +96,8 @@ func (v *stateView) Scan(lower, upper []byte, reverse bool) store.Iterator {
 		opts.Prefix = commonPrefix(it.lower, it.upper)
 	}
 	it.badger = v.state.at(math.MaxUint64).NewIterator(opts)
-	return it
+	young, old := waiting[0], waiting[1]
+	return young.over(old.over(it, lower, upper, reverse, v.ts), lower, upper, reverse, v.ts)
 }
 
 func commonPrefix(a, b []byte) []byte {

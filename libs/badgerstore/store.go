@@ -45,7 +45,9 @@
 //
 // # How Badger is used
 //
-// Many writes are given to it as a table (newtable.go), few through its memtable.
+// Many writes are given to it as a table (newtable.go), few through its memtable. Until
+// then, reads find them in memory. Scans sort them there with github.com/tidwall/btree, which
+// can be read while it grows.
 //
 // Badger's own Sync does not cover memtables that were rotated and not yet
 // flushed (TestBadgerSyncSkipsRotatedMemtables), so memfiles.go flushes the

@@ -2,6 +2,7 @@ package badgerstore
 
 import (
 	"encoding/binary"
+	"io"
 	"slices"
 	"sync"
 
@@ -16,7 +17,8 @@ import (
 // tableBuilder makes the same tables as Badger's table.Builder, byte by byte. That one takes
 // three times the memory, and more time.
 type tableBuilder struct {
-	data    []byte // the file, as far as it is known
+	data    []byte // the file, as far as it is known and not spilled
+	spilled int
 	opts    badger.Options
 	blocks  []builtBlock
 	offsets []uint32 // of the entries in the last block
@@ -25,7 +27,7 @@ type tableBuilder struct {
 }
 
 type builtBlock struct {
-	begin, length int
+	begin, length int    // in the file
 	key           []byte // the first one
 }
 
@@ -42,36 +44,39 @@ func newBuilder(opts badger.Options, bytes int64) *tableBuilder {
 }
 
 // release is called when nobody needs the builder and its table's data any more.
-func (b *tableBuilder) release() { rooms.Put(&b.data) }
+func (b *tableBuilder) release() { rooms.Put(new(b.data)) }
+
+// size is that of the file so far.
+func (b *tableBuilder) size() int { return b.spilled + len(b.data) }
 
 func (b *tableBuilder) empty() bool { return len(b.hashes) == 0 }
 
 // full reports whether a table of the usual size is complete.
-func (b *tableBuilder) full() bool { return int64(len(b.data)) >= b.opts.BaseTableSize }
+func (b *tableBuilder) full() bool { return int64(b.size()) >= b.opts.BaseTableSize }
 
 // add adds a version, in Badger's order: by keys, the newest first.
 func (b *tableBuilder) add(key []byte, value y.ValueStruct) {
 	const header, ending = 4, 4 + 8 + 4 // as Badger reckons
 	size := int(value.EncodedSize())
-	if n := len(b.offsets); n > 0 && len(b.data)-b.last().begin+header+2+len(key)+size+4*(n+1)+ending > b.opts.BlockSize {
+	if n := len(b.offsets); n > 0 && b.size()-b.last().begin+header+2+len(key)+size+4*(n+1)+ending > b.opts.BlockSize {
 		b.endBlock()
 	}
 	if len(b.offsets) == 0 {
-		b.blocks = append(b.blocks, builtBlock{begin: len(b.data)})
+		b.blocks = append(b.blocks, builtBlock{begin: b.size()})
 	}
 	block := b.last()
 	shared := 0
 	for shared < min(len(key), len(block.key)) && key[shared] == block.key[shared] {
 		shared++
 	}
-	b.offsets = append(b.offsets, uint32(len(b.data)-block.begin))
+	b.offsets = append(b.offsets, uint32(b.size()-block.begin))
 	b.data = slices.Grow(b.data, header+len(key)+size)
 	b.data = binary.NativeEndian.AppendUint16(b.data, uint16(shared))
 	b.data = binary.NativeEndian.AppendUint16(b.data, uint16(len(key)-shared))
 	b.data = append(b.data, key[shared:]...)
 	end := len(b.data)
 	if block.key == nil {
-		block.key = b.data[end-len(key) : end]
+		block.key = slices.Clone(key)
 	}
 	b.data = b.data[:end+size]
 	value.Encode(b.data[end:])
@@ -88,8 +93,8 @@ func (b *tableBuilder) endBlock() {
 	b.data = binary.BigEndian.AppendUint32(b.data, uint32(len(b.offsets)))
 	b.offsets = b.offsets[:0]
 	block := b.last()
-	b.data = appendSum(b.data, b.data[block.begin:])
-	block.length = len(b.data) - block.begin
+	b.data = appendSum(b.data, b.data[block.begin-b.spilled:])
+	block.length = b.size() - block.begin
 }
 
 func appendSum(to, data []byte) []byte {
@@ -101,14 +106,30 @@ func appendSum(to, data []byte) []byte {
 	return binary.BigEndian.AppendUint32(to, uint32(len(to)-begin))
 }
 
-// end returns the whole file.
-func (b *tableBuilder) end() []byte {
+// spillBytes of a table stay in the processor's cache.
+const spillBytes = 256 << 10
+
+// spill writes the blocks that are complete, in pieces of spillBytes, and uses their memory
+// again.
+func (b *tableBuilder) spill(to io.Writer) error {
+	n := (b.last().begin - b.spilled) / spillBytes * spillBytes
+	if n == 0 {
+		return nil
+	}
+	_, err := to.Write(b.data[:n])
+	b.data, b.spilled = append(b.data[:0], b.data[n:]...), b.spilled+n
+	return err
+}
+
+// end writes the rest of the file.
+func (b *tableBuilder) end(to io.Writer) error {
 	b.endBlock()
 	index := b.index()
 	b.data = append(b.data, index...)
 	b.data = binary.BigEndian.AppendUint32(b.data, uint32(len(index)))
 	b.data = appendSum(b.data, index)
-	return b.data
+	_, err := to.Write(b.data)
+	return err
 }
 
 func (b *tableBuilder) index() []byte {
@@ -137,9 +158,9 @@ func (b *tableBuilder) index() []byte {
 	fb.TableIndexAddOffsets(to, blocks)
 	fb.TableIndexAddBloomFilter(to, bloom)
 	fb.TableIndexAddMaxVersion(to, b.newest)
-	fb.TableIndexAddUncompressedSize(to, uint32(len(b.data)))
+	fb.TableIndexAddUncompressedSize(to, uint32(b.size()))
 	fb.TableIndexAddKeyCount(to, uint32(len(b.hashes)))
-	fb.TableIndexAddOnDiskSize(to, uint32(len(b.data)))
+	fb.TableIndexAddOnDiskSize(to, uint32(b.size()))
 	to.Finish(fb.TableIndexEnd(to))
 	index := to.FinishedBytes()
 	root := fb.GetRootAsTableIndex(index, 0)

@@ -25,12 +25,20 @@ func TestTableBuilder(t *testing.T) {
 			keys = append(keys, y.KeyWithTs(fmt.Appendf(nil, "%0*d", 1+rng.IntN(60), n/2), rng.Uint64()))
 		}
 		slices.SortFunc(keys, y.CompareKeys)
+		var file bytes.Buffer
 		for _, key := range keys {
 			value := y.ValueStruct{Meta: byte(rng.IntN(3)), Value: make([]byte, rng.IntN(1<<rng.IntN(14)))}
 			ours.add(key, value)
 			theirs.Add(key, value, 0)
+			if seed%2 == 0 {
+				ok(t, ours.spill(&file))
+			}
 		}
-		if got, want := ours.end(), theirs.Finish(); !bytes.Equal(got, want) {
+		if seed%2 == 0 && len(ours.data) > 2*spillBytes {
+			t.Errorf("seed %d: %d bytes are still in memory", seed, len(ours.data))
+		}
+		ok(t, ours.end(&file))
+		if got, want := file.Bytes(), theirs.Finish(); !bytes.Equal(got, want) {
 			t.Fatalf("seed %d: %d bytes, not the same %d", seed, len(got), len(want))
 		}
 	}

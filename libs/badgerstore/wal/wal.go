@@ -141,7 +141,7 @@ func (l *Log) keep(b []byte, start int64) {
 	block := l.next.Offset / blockBytes * blockBytes
 	n := copy(l.buf[:blockBytes], b[block-start:])
 	clear(l.buf[n:blockBytes])
-	if len(l.buf) > growBytes+blockBytes {
+	if len(l.buf) > 2*growBytes { // more than a record with the zeros ahead of it takes
 		l.buf = aligned(blockBytes, l.buf)
 	}
 }

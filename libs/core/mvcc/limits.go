@@ -24,8 +24,8 @@ const (
 	// cutKeysMin is how many keys a range deletes at least for its deletion to be a cut.
 	cutKeysMin = 4096
 	// foreseeKeysMin is how many keys a transaction deletes one by one at least for a walk
-	// over them to be worth it. The first walk of a batch also has the store's database take
-	// all that was written before, so foreseeAfterKeys are looked up before it.
+	// over them to be worth it. The first walk of a batch also has the store sort
+	// what was written before, so foreseeAfterKeys are looked up before it.
 	foreseeKeysMin   = 32
 	foreseeAfterKeys = 128
 	// principalBytesMax and requestHashBytesMax bound what is remembered with a
