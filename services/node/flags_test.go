@@ -5,20 +5,22 @@ import (
 	"testing"
 )
 
-// The collector may take more memory while it runs often, and no longer.
+// The collector may take more memory under load, and not for long after it.
 func TestCollectorLooks(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
+	const live = 64 << 20
 	var c collector
-	cycles := uint64(0)
-	for _, look := range []struct {
-		new  uint64
-		want int
-	}{{1, gcPercent}, {gcOften - 1, gcPercent}, {gcOften, gcPercentBusy}, {1, gcPercentBusy}, {0, gcPercentBusy}, {2, gcPercentBusy}, {1, gcPercentBusy}, {1, gcPercentBusy}, {0, gcPercentBusy}, {1, gcPercent}, {2, gcPercent}} {
-		cycles += look.new
-		c.look(cycles)
-		got := debug.SetGCPercent(look.want)
-		if got != look.want {
-			t.Fatalf("after %d collections, %d of them new: %d%%, want %d%%", cycles, look.new, got, look.want)
+	allocated := uint64(0)
+	for _, load := range []struct {
+		perSecond   uint64
+		looks, want int
+	}{{live / 10, 1, gcPercent}, {live, 1, 100}, {0, 2, 75}, {live, 50, 100}, {100 * live, 1, gcPercentBusy}, {0, 24, gcPercent}} {
+		for range load.looks {
+			allocated += uint64(float64(load.perSecond) * lookEvery.Seconds())
+			c.look(allocated, live)
+		}
+		if got := debug.SetGCPercent(load.want); got != load.want {
+			t.Fatalf("after %+v: %d%%", load, got)
 		}
 	}
 }

@@ -64,11 +64,8 @@ const (
 	// the environment sets GOGC. It costs little: most of what a node keeps are large
 	// pieces without pointers, which the collector passes by.
 	gcPercent = 30
-	// Where the collector would work all the time, as while many large values are read,
-	// it may let more garbage pile up: from gcOften collections between two looks on,
-	// until there is at most one in as many looks.
+	// gcPercentBusy is the most under load: see collector.
 	gcPercentBusy = 200
-	gcOften       = 4
 	// A node that was asked for nothing for quietLooks gives memory back, if it is
 	// surplusBytes or more, and again after as many: the store may still be at work.
 	quietLooks   = 4

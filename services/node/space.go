@@ -66,7 +66,8 @@ func (n *Node) watchSpace(ctx context.Context) {
 	ticker := time.NewTicker(lookEvery)
 	defer ticker.Stop()
 	var h heap
-	gc := collector{cycles: gcCycles()}
+	var gc collector
+	gc.allocated, _ = heapBytes()
 	n.checkDisk()
 	for {
 		select {
@@ -76,7 +77,7 @@ func (n *Node) watchSpace(ctx context.Context) {
 			n.checkSpace()
 			h.look(n.published().Index + uint64(n.responder.taken.Load()))
 			if !tuned() {
-				gc.look(gcCycles())
+				gc.look(heapBytes())
 			}
 		}
 	}
