@@ -31,7 +31,7 @@ func (p *pace) patience() time.Duration {
 
 // left is how long an attempt that should take as long as patience is waited for.
 func left(ctx context.Context, patience time.Duration) time.Duration {
-	if end, _ := ctx.Deadline(); time.Until(end) < patience-time.Millisecond {
+	if end, ok := ctx.Deadline(); ok && time.Until(end) < patience-time.Millisecond {
 		return time.Until(end)
 	}
 	return patience

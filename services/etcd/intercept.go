@@ -36,6 +36,7 @@ func (i *interceptor) options() []grpc.ServerOption {
 		grpc.ConnectionTimeout(helloTimeout),
 		grpc.WaitForHandlers(true), // they use connections that are closed next
 		grpc.NumStreamWorkers(streamWorkers),
+		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(connWindowBytes),
 		grpc.UnaryInterceptor(i.unary), grpc.StreamInterceptor(i.stream),
 	}
 }

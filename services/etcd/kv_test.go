@@ -147,10 +147,12 @@ func (s *stack) testDeadlines(t *testing.T) {
 	// A deadline that is far away is no reason to keep a client that long.
 	far, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
-	within, cancel := bounded(far)
-	defer cancel()
-	if end, _ := within.Deadline(); time.Until(end) > requestTimeout {
-		t.Errorf("an hour is bounded to %v", time.Until(end))
+	within := bounded(far)
+	if end, ok := within.Deadline(); ok {
+		t.Errorf("the client would wait for %v, and not for its own timeout", time.Until(end))
+	}
+	if cancel(); within.Err() == nil {
+		t.Error("a call goes on whose caller has gone")
 	}
 }
 

@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -37,9 +38,10 @@ type traffic struct{ received, sent atomic.Int64 }
 type method struct {
 	name           string
 	started        prometheus.Counter
-	handled        *prometheus.CounterVec   // by code
-	received, sent prometheus.Counter       // messages; nil for unary calls
-	seconds        *prometheus.HistogramVec // of unary calls; nil for streams
+	handled        *prometheus.CounterVec     // by code
+	succeeded      prometheus.Counter         // one of them
+	received, sent prometheus.Counter         // messages; nil for unary calls
+	seconds        func() prometheus.Observer // of unary calls, from the first one on; nil for streams
 	watchers       prometheus.Gauge
 }
 
@@ -105,8 +107,9 @@ func (m *metrics) register(server *grpc.Server) {
 			for code := codes.OK; code <= codes.Unauthenticated; code++ {
 				one.handled.WithLabelValues(code.String()) // a rate needs the zero before the first error
 			}
+			one.succeeded = one.handled.WithLabelValues(codes.OK.String())
 			if kind == "unary" {
-				one.seconds = m.seconds.MustCurryWith(labels).(*prometheus.HistogramVec)
+				one.seconds = sync.OnceValue(func() prometheus.Observer { return m.seconds.With(labels) })
 			} else {
 				one.received, one.sent = m.received.With(labels), m.sent.With(labels)
 			}
@@ -128,12 +131,16 @@ func (m *method) start() call {
 
 // end counts the call with the error that its client gets.
 func (c call) end(err error) {
+	if c.method.seconds != nil {
+		c.method.seconds().Observe(time.Since(c.since).Seconds())
+	}
+	if err == nil {
+		c.method.succeeded.Inc()
+		return
+	}
 	s, ok := status.FromError(err)
 	if !ok {
 		s = status.FromContextError(err)
 	}
 	c.method.handled.WithLabelValues(min(s.Code(), codes.Unauthenticated).String()).Inc()
-	if c.method.seconds != nil {
-		c.method.seconds.WithLabelValues().Observe(time.Since(c.since).Seconds())
-	}
 }

@@ -76,9 +76,7 @@ func (p *pages) over() bool {
 
 // read gives the next page. The error is not one for the client yet.
 func (p *pages) read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
-	within, cancel := bounded(ctx)
-	defer cancel()
-	reply, from, err := p.store.askPage(within, p.next)
+	reply, from, err := p.store.askPage(bounded(ctx), p.next)
 	if err != nil {
 		return nil, err
 	}

@@ -35,6 +35,11 @@ const (
 	// is made for a call grows twice before its request is decoded. Calls and streams beyond
 	// them get such a one.
 	streamWorkers = 128
+	// A client may send so much before it hears that it has arrived; gRPC allows more for a
+	// request that is being read. Windows that adapt cost a ping and its answer for every few
+	// requests.
+	streamWindowBytes = 256 << 10
+	connWindowBytes   = 16 << 20
 	// connectPause is between attempts to connect at the start: a refusal comes at once.
 	connectPause = time.Second
 	// stopTimeout bounds the wait for the calls that are under way at the end.

@@ -46,20 +46,24 @@ type cluster struct {
 // exchange sends a message of the contract. It takes no longer than etcd would,
 // whatever deadline the client has.
 func (s *store) exchange(ctx context.Context, subject string, req, resp proto.Message) (client.Answerer, error) {
-	ctx, cancel := bounded(ctx)
-	defer cancel()
-	from, err := s.Exchange(ctx, subject, req, resp)
+	from, err := s.Exchange(bounded(ctx), subject, req, resp)
 	raise(&s.revision, from.Revision) // some errors tell of it
 	return from, s.refused(err)
 }
 
-// bounded ends ctx after requestTimeout at the latest.
-func bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+// bounded has a call of the client end after requestTimeout at the latest. The client sees to
+// that for calls without a deadline, and needs no timer for it where the first attempt succeeds.
+func bounded(ctx context.Context) context.Context {
 	if d, ok := ctx.Deadline(); ok && time.Until(d) > requestTimeout {
-		return context.WithTimeout(ctx, requestTimeout)
+		return noDeadline{ctx}
 	}
-	return ctx, func() {} // the client bounds those without a deadline
+	return ctx
 }
+
+// noDeadline ends with its context, and does not tell when.
+type noDeadline struct{ context.Context }
+
+func (noDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
 
 // call sends a message of the contract and gives the header of the response to
 // it. The error is one for the client.
@@ -77,9 +81,7 @@ func (s *store) call(ctx context.Context, subject string, req, resp proto.Messag
 // send is call for a request that has its key in the subject and an answer
 // without a body.
 func (s *store) send(ctx context.Context, m *nats.Msg) (*pb.ResponseHeader, error) {
-	within, cancel := bounded(ctx)
-	defer cancel()
-	_, from, err := s.Send(within, m)
+	_, from, err := s.Send(bounded(ctx), m)
 	if err != nil {
 		return nil, grpcError(ctx, s.refused(err))
 	}

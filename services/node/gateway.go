@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -37,7 +38,7 @@ func (h Host) InProcessConn() (net.Conn, error) { return h.node.clients.InProces
 
 // Answer implements client.Node. The node answers what its NATS server would send to it, in
 // the same way: the request is judged, bounded, counted and logged as one from the bus.
-func (h Host) Answer(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
+func (h Host) Answer(ctx context.Context, m *nats.Msg, timeout <-chan time.Time) (*nats.Msg, error) {
 	n := h.node
 	op := n.service.here(m.Subject)
 	if op == nil {
@@ -54,6 +55,8 @@ func (h Host) Answer(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 		return reply, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
+	case <-timeout:
+		return nil, context.DeadlineExceeded
 	case <-n.ctx.Done():
 		return nil, nats.ErrDisconnected // the outcome is unknown
 	}
