@@ -74,7 +74,7 @@ ROWS   ?=
 REPEAT ?= 3
 FLAGS  ?=
 # The rows that run once more for CPU profiles, which are kept in bin/bench/profiles.
-PROFILED := put/1,put/64,put/256,get/64,get/256,watch-max/1000
+PROFILED := put/1,put/64,put/256,compare-and-put/64,txn-4/64,get/64,get/256,watch-max/100,watch-latency/1
 RESULTS  := ../../bin/bench
 
 bench: ## beside etcd and JetStream, in one run of 25 minutes (make bench ROWS='put/*,get/*' REPEAT=1)
@@ -82,12 +82,12 @@ bench: ## beside etcd and JetStream, in one run of 25 minutes (make bench ROWS='
 	cd tools/bench && GOWORK=off go run . $(if $(ROWS),--rows '$(ROWS)',--profiles $(RESULTS)/profiles --profile-rows $(PROFILED)) \
 		--repeat $(REPEAT) --limit 25m --json $(RESULTS)/report.json --markdown $(RESULTS)/performance.md $(FLAGS)
 
-GATEWAY_ROWS := put/1,put/64,get/64,get-serializable/64,txn-4/64,range-100/64,watch-*/100,watch-create/1000,lease-keepalive/64,kubernetes
+GATEWAY_ROWS := put/1,put/64,compare-and-put/64,get/64,get-serializable/64,txn-4/64,range-100/64,watch-latency/1,watch-*/100,watch-create/1000,lease-keepalive/64,kubernetes
 
 bench-gateway: ## the etcd gateway beside etcd, with etcd's clients and Kubernetes' calls
 	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows '$(GATEWAY_ROWS)' --systems gateway-inside,gateway,etcd --watchers 100,1000 --keys 10000 \
-		--profiles $(RESULTS)/profiles --profile-rows put/64,get/64 --repeat $(REPEAT) --markdown $(RESULTS)/gateway.md $(FLAGS)
+	cd tools/bench && GOWORK=off go run . --rows '$(GATEWAY_ROWS)' --systems gateway-inside,gateway,etcd --watchers 1,100,1000 --keys 10000 \
+		--profiles $(RESULTS)/profiles --profile-rows put/64,compare-and-put/64,get/64,watch-latency/1 --repeat $(REPEAT) --markdown $(RESULTS)/gateway.md $(FLAGS)
 
 KEYS ?= 1000000
 

@@ -10,8 +10,15 @@ type goal struct {
 	name string
 	unit string
 	// The figure is to be at least the bound if least is set, else at most.
-	least  bool
-	bound  float64
+	least bool
+	bound float64
+	gauge
+}
+
+// gauge finds a figure of one of our systems.
+type gauge struct {
+	system string
+	row    string // whose profile explains the figure; empty: none
 	figure func(r *report) (v float64, ok bool)
 }
 
@@ -27,16 +34,21 @@ func (g goal) reached(v float64) (ok bool, near float64) {
 	return v <= g.bound, g.bound / v
 }
 
-// own is a median of ours, against another row's.
-func own(row string, of func(result) float64) func(*report) (float64, bool) {
-	return func(r *report) (float64, bool) { return r.median(row, "kvorum", of) }
+// own is a median of ours.
+func own(row string, of func(result) float64) gauge {
+	return gauge{"kvorum", row, func(r *report) (float64, bool) { return r.median(row, "kvorum", of) }}
 }
 
-func against(row, other, system string, of func(result) float64) func(*report) (float64, bool) {
-	return func(r *report) (float64, bool) {
-		f, ok := ratio(r.Results[row]["kvorum"], r.Results[other][system], of)
+// against is the ratio of a row of ours to a row of another system.
+func against(row, other, system string, of func(result) float64) gauge {
+	return between("kvorum", row, system, other, of)
+}
+
+func between(ours, row, system, other string, of func(result) float64) gauge {
+	return gauge{ours, row, func(r *report) (float64, bool) {
+		f, ok := ratio(r.Results[row][ours], r.Results[other][system], of)
 		return f.Median, ok
-	}
+	}}
 }
 
 // putLimit is a put's p50 as a multiple of one disk sync and one round trip.
@@ -48,25 +60,25 @@ func putLimit(r *report) (float64, bool) {
 }
 
 // worst is the most of a figure in all results of ours in some rows.
-func worst(of func(result) float64, prefixes ...string) func(*report) (float64, bool) {
-	return func(r *report) (most float64, ok bool) {
+func worst(of func(result) float64, prefixes ...string) gauge {
+	return gauge{system: "kvorum", figure: func(r *report) (most float64, ok bool) {
 		for _, row := range r.withRow(prefixes...) {
 			for _, res := range r.Results[row]["kvorum"] {
 				most, ok = max(most, of(res)), true
 			}
 		}
 		return most, ok
-	}
+	}}
 }
 
 // goals are what we want to reach, all in the same run on the same machine.
 func goals() (all []goal) {
-	add := func(name, unit string, least bool, bound float64, figure func(*report) (float64, bool)) {
-		all = append(all, goal{name, unit, least, bound, figure})
+	add := func(name, unit string, least bool, bound float64, g gauge) {
+		all = append(all, goal{name, unit, least, bound, g})
 	}
 	const most, least = false, true
 	add("put, 1 client: p50", "x etcd", most, 0.5, against("put/1", "put/1", "etcd", result.p50))
-	add("put, 1 client: p50", "x (disk sync + bus round trip)", most, 2.5, putLimit)
+	add("put, 1 client: p50", "x (disk sync + bus round trip)", most, 2.5, gauge{"kvorum", "put/1", putLimit})
 	for _, n := range []int{64, 256} {
 		row := fmt.Sprintf("put/%d", n)
 		name := fmt.Sprintf("put, %d clients", n)
@@ -75,6 +87,8 @@ func goals() (all []goal) {
 		add(name, "x JetStream unsynced", least, 1, against(row, row, "js-default", result.perSecond))
 	}
 	add("compare-and-put, 64 clients", "x etcd", least, 3, against("compare-and-put/64", "compare-and-put/64", "etcd", result.perSecond))
+	add("transaction of 4, 64 clients", "x etcd", least, 2, against("txn-4/64", "txn-4/64", "etcd", result.perSecond))
+	add("transaction of 4, 64 clients: bytes written", "x etcd", most, 1, against("txn-4/64", "txn-4/64", "etcd", writtenPerOp))
 	for _, n := range []int{64, 256} {
 		row := fmt.Sprintf("get/%d", n)
 		name := fmt.Sprintf("linearizable get, %d clients", n)
@@ -107,26 +121,44 @@ func goals() (all []goal) {
 		add(row, "leases/s", least, 100_000, own(row, result.perSecond))
 	}
 	add("idle: three nodes", "% of a core", most, 1, own("idle-nodes", result.cpuPercent))
-	return all
+	return append(all, gatewayGoals()...)
+}
+
+// gatewayGoals are for etcd's own client, at nodes that speak its API.
+func gatewayGoals() []goal {
+	inside := func(row string, of func(result) float64) gauge {
+		return between("gateway-inside", row, "etcd", row, of)
+	}
+	return []goal{
+		{"etcd's API: put, 64 clients", "x etcd", true, 1.5, inside("put/64", result.perSecond)},
+		{"etcd's API: compare-and-put, 64 clients", "x etcd", true, 1.5, inside("compare-and-put/64", result.perSecond)},
+		{"etcd's API: linearizable get, 64 clients", "x etcd", true, 1.5, inside("get/64", result.perSecond)},
+		{"etcd's API: 1 watcher, put to delivery p50", "x etcd", false, 1, inside("watch-latency/1", result.p50)},
+	}
 }
 
 // notMeasured stands where a goal has no figure.
 const notMeasured = "not measured"
 
-// goalGrid is a line for each goal.
+// goalGrid is a line for each goal of the systems that ran.
 func goalGrid(r *report) [][]string {
-	lines := [][]string{{"goal", "wanted", "measured", "unit", "reached", "how near"}}
+	lines := [][]string{{"goal", "wanted", "measured", "unit", "reached", "how near", "most CPU time, if missed"}}
 	for _, g := range goals() {
+		if !slices.Contains(r.Systems, g.system) {
+			continue
+		}
 		sign := "<="
 		if g.least {
 			sign = ">="
 		}
-		line := []string{g.name, sign + " " + short(g.bound), notMeasured, g.unit, "", ""}
+		line := []string{g.name, sign + " " + short(g.bound), notMeasured, g.unit, "", "", ""}
 		if v, ok := g.figure(r); ok {
 			yes, near := g.reached(v)
 			line[2], line[4], line[5] = short(v), "no", fmt.Sprintf("%.0f%%", near*100)
 			if yes {
 				line[4] = "yes"
+			} else {
+				line[6] = r.Profiled[g.row][g.system].largest()
 			}
 		}
 		lines = append(lines, line)

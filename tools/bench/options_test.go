@@ -60,11 +60,11 @@ func TestUsualRows(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	r := &report{}
+	r := &report{Systems: o.systems}
 	for _, row := range o.names() {
 		for _, system := range append([]string{limitSystem}, systemNames...) {
 			if o.wanted(row, system, 0) {
-				res := result{Ops: 1, Elapsed: 1, latency: latency{P50: 1}, usage: usage{CPUSeconds: 1}}
+				res := result{Ops: 1, Elapsed: 1, latency: latency{P50: 1}, usage: usage{CPUSeconds: 1, Written: 1}}
 				r.Rows = append(r.Rows, row)
 				r.add(row, system, res)
 			}

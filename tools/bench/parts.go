@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/google/pprof/profile"
@@ -44,6 +47,23 @@ func (s shares) add(p *profile.Profile) {
 	for _, sample := range p.Sample {
 		s[partOfSample(sample)] += float64(sample.Value[len(sample.Value)-1])
 	}
+}
+
+func (s shares) total() (all float64) {
+	for _, v := range s {
+		all += v
+	}
+	return all
+}
+
+// largest names the three parts that took most.
+func (s shares) largest() string {
+	titles := slices.SortedFunc(maps.Keys(s), func(a, b string) int { return cmp.Or(cmp.Compare(s[b], s[a]), cmp.Compare(a, b)) })
+	titles = titles[:min(3, len(titles))]
+	for i, title := range titles {
+		titles[i] += " " + percent(s[title]/s.total())
+	}
+	return strings.Join(titles, ", ")
 }
 
 func partOfSample(s *profile.Sample) string {
@@ -104,10 +124,7 @@ func profiledGrid(r *report) (lines [][]string) {
 	for _, row := range r.Rows {
 		for _, system := range systemNames {
 			of := r.Profiled[row][system]
-			all := 0.0
-			for _, v := range of {
-				all += v
-			}
+			all := of.total()
 			if all == 0 {
 				continue
 			}

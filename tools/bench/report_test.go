@@ -43,7 +43,7 @@ func sample() *report {
 func TestGoals(t *testing.T) {
 	got := map[string][]string{}
 	for _, line := range goalGrid(sample())[1:] {
-		got[line[0]+" | "+line[3]] = append(line[1:3:3], line[4:]...)
+		got[line[0]+" | "+line[3]] = append(line[1:3:3], line[4:6]...)
 	}
 	for goal, want := range map[string][]string{
 		"put, 1 client: p50 | x etcd":                              {"<= 0.50", "0.45", "yes", "111%"},
@@ -64,6 +64,23 @@ func TestGoals(t *testing.T) {
 		if !reflect.DeepEqual(got[goal], want) {
 			t.Errorf("%s: %q, not %q", goal, got[goal], want)
 		}
+	}
+}
+
+// A run has the goals of its own systems, and says of those that it misses where the time goes.
+func TestGatewayGoals(t *testing.T) {
+	profiled := map[string]shares{"gateway-inside": {"log": 1, "gRPC": 4, "NATS": 2, "requests": 3}}
+	r := &report{Systems: []string{"gateway-inside", "etcd"}, Profiled: map[string]map[string]shares{"put/64": profiled, "get/64": profiled}}
+	for row, ops := range map[string]int64{"put/64": 18, "get/64": 12} {
+		r.add(row, "gateway-inside", result{Ops: ops, Elapsed: time.Second})
+		r.add(row, "etcd", result{Ops: 10, Elapsed: time.Second})
+	}
+	want := [][]string{
+		{"etcd's API: put, 64 clients", ">= 1.50", "1.80", "x etcd", "yes", "120%", ""},
+		{"etcd's API: linearizable get, 64 clients", ">= 1.50", "1.20", "x etcd", "no", "80%", "gRPC 40%, requests 30%, NATS 20%"},
+	}
+	if !reflect.DeepEqual(measuredGoals(r)[1:], want) || len(goalGrid(r)) != 1+len(gatewayGoals()) {
+		t.Errorf("%q", goalGrid(r))
 	}
 }
 
