@@ -20,6 +20,10 @@ x-kvorum: &kvorum
     driver: json-file
     options: {max-size: 10m, max-file: "3"}
 
+# etcd's API at each of the three nodes.
+x-speaks-etcd: &speaks-etcd
+  KVORUM_NODE_ETCD_LISTEN: 0.0.0.0:2379
+
 services:
   node-1:
     <<: *kvorum
@@ -33,7 +37,8 @@ services:
       - --routes=node-2:6222,node-3:6222
       - --secret-file=/run/secrets/cluster
       - --metrics-listen=0.0.0.0:9100
-    ports: ["127.0.0.1:${KVORUM_PORT_1:-4222}:4222"]
+    environment: *speaks-etcd
+    ports: ["127.0.0.1:${KVORUM_PORT_1:-4222}:4222", "127.0.0.1:${KVORUM_ETCD_PORT_1:-}:2379"]
     volumes: ["node-1:/data"]
     healthcheck:
       test: [CMD, /kvorum, status, --check, --server, "nats://127.0.0.1:4222", --node, node-1, --secret-file, /run/secrets/cluster]
@@ -54,7 +59,8 @@ services:
       - --routes=node-1:6222,node-3:6222
       - --secret-file=/run/secrets/cluster
       - --metrics-listen=0.0.0.0:9100
-    ports: ["127.0.0.1:${KVORUM_PORT_2:-4223}:4222"]
+    environment: *speaks-etcd
+    ports: ["127.0.0.1:${KVORUM_PORT_2:-4223}:4222", "127.0.0.1:${KVORUM_ETCD_PORT_2:-}:2379"]
     volumes: ["node-2:/data"]
     healthcheck:
       test: [CMD, /kvorum, status, --check, --server, "nats://127.0.0.1:4222", --node, node-2, --secret-file, /run/secrets/cluster]
@@ -75,7 +81,8 @@ services:
       - --routes=node-1:6222,node-2:6222
       - --secret-file=/run/secrets/cluster
       - --metrics-listen=0.0.0.0:9100
-    ports: ["127.0.0.1:${KVORUM_PORT_3:-4224}:4222"]
+    environment: *speaks-etcd
+    ports: ["127.0.0.1:${KVORUM_PORT_3:-4224}:4222", "127.0.0.1:${KVORUM_ETCD_PORT_3:-}:2379"]
     volumes: ["node-3:/data"]
     healthcheck:
       test: [CMD, /kvorum, status, --check, --server, "nats://127.0.0.1:4222", --node, node-3, --secret-file, /run/secrets/cluster]
@@ -124,7 +131,7 @@ services:
       - --secret-file=/run/secrets/cluster
       - --metrics-listen=0.0.0.0:9100
 
-  # etcd's API, for etcdctl, clientv3 and whatever else speaks to etcd.
+  # etcd's API at one address, for etcdctl, clientv3 and whatever else speaks to etcd.
   etcd:
     <<: *kvorum
     command:

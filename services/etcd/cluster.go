@@ -20,6 +20,7 @@ type clusterServer struct {
 	advertise []string // see Config
 	address   string   // where the gateway listens
 	tls       bool
+	inside    bool // it runs in a node
 	pb.UnsafeClusterServer
 }
 
@@ -32,7 +33,7 @@ func (s *clusterServer) MemberList(ctx context.Context, r *pb.MemberListRequest)
 		ask = s.store.members
 	}
 	members, header, err := ask(ctx)
-	if err == nil {
+	if err == nil && s.inside {
 		_, _ = s.store.survey(ctx) // who does not tell its URLs now has those of before
 	}
 	if err = grpcError(ctx, err); err == nil || isRefused(err) || r.Linearizable && !errors.Is(err, errOldLeader) {

@@ -14,7 +14,8 @@ import (
 )
 
 // The client URLs of a member are those at which the node speaks etcd's API itself, else those
-// of this gateway: clients that look for endpoints find gateways.
+// of this gateway: clients that look for endpoints find gateways. A gateway in a process of its
+// own names no nodes: its clients may have no way to them.
 
 // list is the members as etcd has them: by id, and without client URLs where no node has
 // taken its place.
@@ -24,7 +25,7 @@ func (s *clusterServer) list(ctx context.Context, members []*kvpb.Member) (all [
 		listed := &pb.Member{ID: m.Id, Name: m.Name, PeerURLs: []string{peerURL(m)}, IsLearner: m.Learner}
 		if m.Name != "" {
 			listed.ClientURLs = here
-			if own, _ := s.store.urls.Load(m.Name); own != nil && len(own.([]string)) > 0 {
+			if own, _ := s.store.urls.Load(m.Name); s.inside && own != nil && len(own.([]string)) > 0 {
 				listed.ClientURLs = own.([]string)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -24,6 +25,20 @@ func (g *gateway) count(t *testing.T, prefix string) int {
 	}
 	g.post(t, "/v3/kv/range", map[string]any{"key": []byte(prefix), "range_end": end, "count_only": true}, &answer)
 	return answer.Count
+}
+
+// countEverywhere demands so many keys from the stack's gateway, and from each node.
+func (s *stack) countEverywhere(t *testing.T, g gateway, want int) {
+	t.Helper()
+	services := []string{"etcd", "node-1", "node-2", "node-3"}
+	s.waitHealthy(services...)
+	scheme, _, _ := strings.Cut(g.url, "//")
+	for _, service := range services {
+		g.url = scheme + "//" + s.run("port", service, "2379")
+		if n := g.count(t, prefix); n != want {
+			t.Errorf("a client of etcd counts %d keys at %s, want %d", n, service, want)
+		}
+	}
 }
 
 // snapshot demands that the gateway makes a snapshot, which takes room in its container,

@@ -52,9 +52,7 @@ func testSecure(t *testing.T, s *stack) {
 		s.waitHealthy("etcd")
 		etcd := gateway{url: "https://" + s.etcd, client: trusting(t, ca)}
 		etcd.logIn(t, "root", password)
-		if n := etcd.count(t, prefix); n != len(keys) {
-			t.Errorf("a client of etcd counts %d keys, want %d", n, len(keys))
-		}
+		s.countEverywhere(t, etcd, len(keys))
 		if len(keys) == 1 {
 			s.run("down")
 			s.run("up", "--detach")

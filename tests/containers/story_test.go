@@ -89,9 +89,7 @@ func testFaults(t *testing.T, s *stack) {
 	}
 	s.waitHealthy("etcd")
 	etcd := gateway{url: "http://" + s.etcd, client: http.DefaultClient}
-	if n := etcd.count(t, prefix); n != len(found) {
-		t.Errorf("a client of etcd counts %d keys, want %d", n, len(found))
-	}
+	s.countEverywhere(t, etcd, len(found))
 	s.eventually("the watch has seen every key", func() error { return seen.has(found) })
 	s.eventually("the nodes agree", func() error { return agree(ctx, c) })
 

@@ -31,10 +31,18 @@ func (l *layout) nodeChildren(program, logLevel string) []*child {
 				"--routes", l.routes(i),
 				"--secret-file", l.secret(),
 				"--log-level", logLevel,
-			}, l.tlsFlags(name(i))),
+			}, l.etcdFlags(p), l.tlsFlags(name(i))),
 		})
 	}
 	return children
+}
+
+// etcdFlags have a node speak etcd's API, unless nobody is to.
+func (l *layout) etcdFlags(p nodePorts) []string {
+	if l.etcd == 0 {
+		return nil
+	}
+	return []string{"--etcd-listen", l.listen(p.Etcd)}
 }
 
 // fanoutChildren are the fan-out replicas as processes.

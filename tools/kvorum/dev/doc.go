@@ -1,7 +1,8 @@
 // Package dev implements "kvorum dev", which runs a whole cluster on this
 // machine. Each storage node, each fan-out replica, the gateway for etcd's
 // clients and the console is a separate child process, so that you can kill and restart each of
-// them, as in production.
+// them, as in production. Each node also speaks etcd's API itself, at a port that dev
+// chooses, keeps and prints.
 //
 // The children end when dev ends. A data folder is used by one dev at a time.
 // "ready" is printed after every node and the fan-out have answered. Dev does not

@@ -27,6 +27,7 @@ type layout struct {
 type nodePorts struct {
 	Peer   int `json:"peer"`
 	Route  int `json:"route"`
+	Etcd   int `json:"etcd"` // used if there is a gateway
 	client int
 }
 
@@ -62,6 +63,17 @@ func (l *layout) urls() []string {
 	return urls
 }
 
+// etcdURL is where clients of etcd reach a port.
+func (l *layout) etcdURL(port int) string { return l.scheme("http", "https") + "://" + l.reach(port) }
+
+// endpoints are the nodes' own addresses for clients of etcd.
+func (l *layout) endpoints() (urls []string) {
+	for _, p := range l.nodes() {
+		urls = append(urls, l.etcdURL(p.Etcd))
+	}
+	return urls
+}
+
 // announce is what is printed before "ready".
 func (l *layout) announce() string {
 	var b strings.Builder
@@ -69,7 +81,8 @@ func (l *layout) announce() string {
 		fmt.Fprintf(&b, "%s  %s  log %s\n", name(i), url, filepath.Join(l.dir, name(i)+".log"))
 	}
 	if l.etcd != 0 {
-		fmt.Fprintf(&b, "%s  %s://%s  log %s\n", gatewayName, l.scheme("http", "https"), l.reach(l.etcd), filepath.Join(l.dir, gatewayName+".log"))
+		fmt.Fprintf(&b, "%s  %s  log %s\n", gatewayName, l.etcdURL(l.etcd), filepath.Join(l.dir, gatewayName+".log"))
+		fmt.Fprintf(&b, "  or at every node: --endpoints %s\n", strings.Join(l.endpoints(), ","))
 	}
 	if l.console != 0 {
 		fmt.Fprintf(&b, "%s  %s  log %s\n", consoleName, l.page(), filepath.Join(l.dir, consoleName+".log"))

@@ -67,7 +67,7 @@ func (o *options) flags() *pflag.FlagSet {
 	fs.IntVar(&o.fanouts, "fanouts", 1, "replicas of the watch fan-out, 0 to 3")
 	fs.StringVar(&o.clientHost, "client-host", "127.0.0.1", "address at which clients are served; 0.0.0.0 lets everybody in who reaches this machine")
 	fs.IntVar(&o.clientPort, "client-port", 4222, "client port of node-1, the next ones for the others; 0: any free ports")
-	fs.IntVar(&o.etcdPort, "etcd-port", 2379, "port for etcd's clients; 0: none")
+	fs.IntVar(&o.etcdPort, "etcd-port", 2379, "port of the gateway for etcd's clients; each node has a free one for them, too. 0: neither")
 	fs.IntVar(&o.consolePort, "console-port", consolePort, "port of the web page, which only this machine reaches; 0: none. Without this flag, another one if it is taken")
 	fs.StringVar(&o.logLevel, "log-level", "info", "least level that is logged: debug, info, warn, error")
 	fs.BoolVar(&o.secure, "secure", false, "with TLS everywhere, and users: the password of root is in the data folder. A cluster that was started so stays so")

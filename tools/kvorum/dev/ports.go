@@ -9,7 +9,7 @@ import (
 )
 
 // choosePorts checks the client ports of the nodes from number from on, which do not run,
-// and replaces their internal ports that are missing or taken.
+// and replaces their other ports that are missing or taken.
 func (l *layout) choosePorts(opts options, from int) error {
 	var open []net.Listener // kept until all are chosen, so that none is chosen twice
 	defer func() {
@@ -54,7 +54,7 @@ func (l *layout) choosePorts(opts options, from int) error {
 		}
 	}
 	for i := from; i < len(l.ports); i++ {
-		for _, port := range []*int{&l.ports[i].Peer, &l.ports[i].Route} {
+		for _, port := range []*int{&l.ports[i].Peer, &l.ports[i].Route, &l.ports[i].Etcd} {
 			got, err := listen(*port)
 			if err != nil {
 				got, err = listen(0)

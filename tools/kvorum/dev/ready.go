@@ -23,7 +23,7 @@ const (
 )
 
 // waitReady waits until the cluster does its job: through every node it answers
-// a linearizable read and the fan-out answers, and so does the gateway. It has no
+// a linearizable read and the fan-out answers, and so does etcd's API. It has no
 // limit of its own, because a node may have much to recover, but tells what it
 // waits for.
 func waitReady(ctx context.Context, l *layout, stderr io.Writer) error {
@@ -64,7 +64,12 @@ func checkReady(ctx context.Context, l *layout) error {
 	if err != nil {
 		return err
 	}
-	return checkWeb(ctx, web, "the gateway", l.scheme("http", "https")+"://"+l.reach(l.etcd)+"/readyz")
+	for i, url := range l.endpoints() {
+		if err := checkWeb(ctx, web, name(i), url+"/readyz"); err != nil {
+			return err
+		}
+	}
+	return checkWeb(ctx, web, "the gateway", l.etcdURL(l.etcd)+"/readyz")
 }
 
 func checkWeb(ctx context.Context, web *http.Client, who, url string) error {
