@@ -116,7 +116,7 @@ func (p *places) read(at keyPlace, key []byte, room *[]byte) (found y.ValueStruc
 	if e == nil {
 		return found, false
 	}
-	defer e.table.DecrRef() // fails where a file cannot be removed, which the next start does
+	defer e.close()
 	stored, value := e.block(block).entry(entry, *room)
 	*room = stored
 	if !bytes.Equal(y.ParseKey(stored)[1:], key) {
@@ -128,7 +128,7 @@ func (p *places) read(at keyPlace, key []byte, room *[]byte) (found y.ValueStruc
 	return found, true
 }
 
-// open returns a table that stays until its DecrRef; nil if Badger may have removed it.
+// open returns a table that stays until its close; nil if Badger may have removed it.
 func (p *places) open(id uint64) *entries {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -138,6 +138,9 @@ func (p *places) open(id uint64) *entries {
 	}
 	return e
 }
+
+// close may remove the file. If that fails, the next start does it.
+func (e *entries) close() { _ = e.table.DecrRef() }
 
 // forget is called before Badger may remove tables.
 func (p *places) forget(tables []*table.Table) {
@@ -196,7 +199,7 @@ func (p *places) isNewer(at keyPlace, key []byte) bool {
 	if e == nil {
 		return true
 	}
-	defer e.table.DecrRef()
+	defer e.close()
 	p.room, _ = e.block(block).entry(entry, p.room)
 	return !y.SameKey(p.room, key) || y.ParseTs(p.room) > y.ParseTs(key)
 }

@@ -138,7 +138,7 @@ func Open(cfg Config) (s *Store, err error) {
 	if err := checkMapping(lock.f); err != nil {
 		return s, err
 	}
-	if err := opts.space.open(opts.minFreeBytes); err != nil && !(errors.Is(err, ErrNoSpace) && hasLog(cfg.Dir)) {
+	if err := opts.space.open(opts.minFreeBytes); err != nil && (!errors.Is(err, ErrNoSpace) || !hasLog(cfg.Dir)) {
 		return s, err // else open removes what is left of an earlier process, and looks again
 	}
 	if err := settleDamage(cfg.Dir, cfg.Identity); err != nil {

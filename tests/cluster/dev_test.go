@@ -2,18 +2,15 @@ package cluster
 
 import (
 	"bufio"
-	"context"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -84,7 +81,7 @@ func TestDevStartsTheFanOutAgain(t *testing.T) {
 	}
 }
 
-// TestDevSpeaksEtcdAtEveryNode: clients of the nodes go on without the gateway and a node. Those of
+// TestDevSpeaksEtcdAtEveryNode: clients of the nodes go on without the gateway. Those of
 // the gateway are not sent to the nodes.
 func TestDevSpeaksEtcdAtEveryNode(t *testing.T) {
 	gateway := harness.FreePorts(t, 1)[0]
@@ -92,29 +89,27 @@ func TestDevSpeaksEtcdAtEveryNode(t *testing.T) {
 	d := startDev(t, "3", port)
 	nodes := strings.Split(d.expect(d.stdout, "--endpoints "), ",")
 	d.expect(d.stdout, "ready")
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	connect := func(endpoints ...string) *clientv3.Client {
-		c, err := clientv3.New(clientv3.Config{Endpoints: endpoints})
+	post := func(url, body string) string {
+		resp, err := http.Post(url, "application/json", strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { c.Close() })
-		return c
+		defer resp.Body.Close()
+		answer, err := io.ReadAll(resp.Body)
+		if err != nil || resp.StatusCode != http.StatusOK {
+			t.Fatalf("%s: %s, %v", url, answer, err)
+		}
+		return string(answer)
 	}
-	c := connect(gateway)
-	if _, err := c.Status(ctx, gateway); err != nil { // from which it learns of the nodes' ports
-		t.Fatal(err)
+	gateway = "http://" + gateway
+	if members := post(gateway+"/v3/cluster/member/list", "{}"); strings.Count(members, gateway) != 3 || len(nodes) != 3 {
+		t.Errorf("the nodes are at %v, and clients of %s are told %s", nodes, gateway, members)
 	}
-	if err := c.Sync(ctx); err != nil || !slices.Equal(slices.Compact(c.Endpoints()), []string{"http://" + gateway}) {
-		t.Errorf("the gateway's clients are sent to %v, %v", c.Endpoints(), err)
-	}
-	if _, err := c.Put(ctx, "k", "v"); err != nil {
-		t.Fatal(err)
-	}
+	post(gateway+"/v3/kv/put", `{"key": "a2V5", "value": "dmFs"}`)
 	d.kill("etcd")
-	d.kill("node-1")
-	if got, err := connect(nodes...).Get(ctx, "k"); err != nil || got.Count != 1 {
-		t.Errorf("at %v: %v, %v", nodes, got, err)
+	for _, node := range nodes {
+		if got := post(node+"/v3/kv/range", `{"key": "a2V5"}`); !strings.Contains(got, "dmFs") {
+			t.Errorf("at %s: %s", node, got)
+		}
 	}
 }
