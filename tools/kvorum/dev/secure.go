@@ -171,7 +171,7 @@ func (l *layout) examples() string {
 	fmt.Fprintf(&b, "export KVORUM_USER=\"%s:$(cat %s)\"\n", rootUser, (&child{argv: []string{l.password()}}).command())
 	fmt.Fprintf(&b, "Clients need TLS and a login. With these variables, for example:\n  kvorum --ca-file %s get /a\n", ca)
 	if l.etcd != 0 {
-		fmt.Fprintf(&b, "  etcdctl --endpoints https://%s --cacert %s --user \"$KVORUM_USER\" get /a\n", l.reach(l.etcd), ca)
+		fmt.Fprintf(&b, "  etcdctl --endpoints %s --cacert %s --user \"$KVORUM_USER\" get /a\n", l.etcdURL(l.etcd), ca)
 	}
 	return b.String()
 }
