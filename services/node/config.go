@@ -60,6 +60,8 @@ type Config struct {
 	AllowPlain bool
 	// WebTokens, if not nil, are the tokens of users, beside those of the nodes' own.
 	WebTokens *webTokens
+	// TokenTTL is the lifetime of an authentication token; 0: 24 hours.
+	TokenTTL time.Duration
 	// AuditLog is a file for who did what to which keys; empty: none.
 	AuditLog string
 	// Retention of revisions; older ones are compacted by the leader.
@@ -140,6 +142,9 @@ func (c *Config) check() error {
 	}
 	if c.ScrubInterval != 0 && c.ScrubInterval < time.Second {
 		return fmt.Errorf("--scrub-interval %s: it must be at least 1s, or 0 for never", c.ScrubInterval)
+	}
+	if c.tokenTTL() < minTokenTTL {
+		return fmt.Errorf("--auth-token-ttl %s: it must be at least %s", c.TokenTTL, minTokenTTL)
 	}
 	if c.SlowRequest < 0 {
 		return fmt.Errorf("--slow-request %s: want a duration, or 0 for never", c.SlowRequest)

@@ -61,6 +61,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	files.Flags(fs)
 	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "with a certificate: clients may also connect without TLS")
 	webTokens := fs.String("jwt-key-file", "", "file with the key of JSON web tokens, the same on every node: logins then get such tokens, and others who have the key can make them; with a public key, nodes only accept them")
+	fs.DurationVar(&cfg.TokenTTL, "auth-token-ttl", defaultTokenTTL, "lifetime of the authentication tokens that this node issues")
 	fs.StringVar(&cfg.AuditLog, "audit-log", "", "file to which this node adds who did what to which keys, allowed or not, and never the values; other programs may rotate it")
 	retention := fs.String("auto-compaction-retention", "1h", "which history is kept: a duration, a number of revisions, or 0 for all")
 	mode := fs.String("auto-compaction-mode", "", "as in etcd: periodic, where a bare number of --auto-compaction-retention means hours, or revision; empty: what the value looks like")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"net"
 	"runtime"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -20,8 +19,6 @@ const (
 	// switchGrace is how long connections stay after users have begun to count, or ceased
 	// to: whoever asked for that hears that it is done. All requests are judged meanwhile.
 	switchGrace = 200 * time.Millisecond
-	// tokenLife is how long a token is valid.
-	tokenLife = 24 * time.Hour
 )
 
 // logins finds out who clients are.
@@ -71,23 +68,6 @@ func (l *logins) login(c natsbus.Credentials) (natsbus.Client, error) {
 	}
 	l.node.responder.audit.connected(c, u.Name, nil)
 	return clientOf(p, auth.ID(u)), nil
-}
-
-// holder is the user for whom a token was made.
-func (l *logins) holder(judge *auth.View, token string) (*command.AuthUser, error) {
-	if web := l.node.cfg.WebTokens; web != nil && strings.HasPrefix(token, "ey") { // as JSON begins in base64
-		return web.holder(judge, token)
-	}
-	return judge.Holder(token, time.Now().Unix())
-}
-
-// token makes a token for a user.
-func (l *logins) token(judge *auth.View, u *command.AuthUser) (string, error) {
-	expiry := time.Now().Add(tokenLife)
-	if web := l.node.cfg.WebTokens; web != nil && web.sign != nil {
-		return web.make(judge, u, expiry)
-	}
-	return judge.Token(u, expiry.Unix()), nil
 }
 
 var errNotCaughtUp = api.Errorf(api.KindUnavailable, "this node does not know yet who may log in: try another, or again in a moment")

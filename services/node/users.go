@@ -32,7 +32,7 @@ func (l *logins) serve(r *request, ask *kvpb.LoginRequest) {
 			r.fail(err)
 			return
 		}
-		a, err := r.parsed.Answer(&kvpb.LoginResponse{Token: token, LeftMillis: tokenLife.Milliseconds()}, l.node.published().Revision)
+		a, err := r.parsed.Answer(&kvpb.LoginResponse{Token: token, LeftMillis: l.node.cfg.tokenTTL().Milliseconds()}, l.node.published().Revision)
 		if err != nil {
 			r.fail(err)
 			return
