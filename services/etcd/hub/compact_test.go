@@ -23,10 +23,12 @@ func TestCompactionNeverPassesQuietWatches(t *testing.T) {
 	s, other := h.Stream(time.Hour), h.Stream(time.Hour)
 	defer s.Close()
 	defer other.Close()
-	watch1(t, s, 1, Spec{Key: "quiet"})
+	watch1(t, s, 1, Spec{Key: "quiet", Notify: true})
 	want(t, s, Message{Kind: Created, Watch: 1, Revision: 1})
-	watch1(t, s, 2, Spec{Key: "quiet", From: 1000}) // begins in the future
+	watch1(t, s, 2, Spec{Key: "quiet", From: 1000, Notify: true}) // begins in the future
 	want(t, s, Message{Kind: Created, Watch: 2, Revision: 1})
+	watch1(t, s, 3, Spec{Key: "quiet"}) // did not ask for progress
+	want(t, s, Message{Kind: Created, Watch: 3, Revision: 1})
 	follow(t, m, other, 20)
 	m.compact(10)
 	want(t, s, Message{Kind: Progress, Watch: 1, Revision: 21})

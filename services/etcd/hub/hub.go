@@ -30,6 +30,10 @@ type Source interface {
 
 // Hub follows a store for the watches of many streams.
 type Hub struct {
+	// ProgressBeforeCompaction sends progress to every quiet watch before compaction passes
+	// it, not only to those with Spec.Notify. Set it before Run.
+	ProgressBeforeCompaction bool
+
 	source Source
 	log    *slog.Logger
 	needed chan struct{} // holds one when the first stream comes
@@ -161,13 +165,14 @@ func (h *Hub) give(events []*kvpb.Event, at int64) {
 
 // compacted takes a compaction. A client whose range is quiet would go on from what is
 // gone if its connection broke, so it hears of progress: before the next compaction,
-// which is taken to go no more than twice as far as this one.
+// which is taken to go no more than twice as far as this one. Clients that did not ask
+// for progress may not expect a response without events.
 func (h *Hub) compacted(revision int64) {
 	next := revision + 2*(revision-h.compact)
 	h.compact = revision
 	for _, t := range h.index.topics {
 		for _, w := range t.watches {
-			if w.begun() && w.resume < next && w.resume <= h.at {
+			if (w.notify || h.ProgressBeforeCompaction) && w.begun() && w.resume < next && w.resume <= h.at {
 				w.progress()
 			}
 		}
