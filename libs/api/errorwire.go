@@ -47,9 +47,6 @@ func (e *Error) hasModRevision() bool {
 // oneLine makes a header's value of a message, never an empty one: a client may
 // take an empty error for none.
 func oneLine(s string) string {
-	if len(s) > maxHeaderMessage {
-		s = s[:maxHeaderMessage] + "..."
-	}
 	s = strings.Map(func(c rune) rune {
 		if c < ' ' || c == 0x7f {
 			return ' '
@@ -58,6 +55,9 @@ func oneLine(s string) string {
 	}, strings.ToValidUTF8(s, ""))
 	if s = strings.TrimSpace(s); s == "" {
 		return "failed"
+	}
+	if s = HeaderText(s); len(s) > maxHeaderMessage {
+		s = s[:maxHeaderMessage] + "..."
 	}
 	return s
 }

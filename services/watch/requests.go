@@ -149,7 +149,7 @@ func (q *requests) respond(m *nats.Msg, header nats.Header, body []byte) {
 	if header == nil {
 		header = nats.Header{}
 	}
-	header[api.HeaderNode] = []string{q.name}
+	header[api.HeaderNode] = []string{api.HeaderText(q.name)}
 	// An error means that the connection is closing: nobody is left to tell.
 	_ = m.RespondMsg(&nats.Msg{Header: header, Data: body})
 }
