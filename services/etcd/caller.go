@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -60,7 +61,14 @@ func certified(ctx context.Context) string {
 // callUnary has a handler serve the caller. A certificate's user is logged in when the
 // nodes first ask for that: while users do not count, they never do. Nothing was done then.
 func (l *logins) callUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if token := tokenFrom(ctx); token != "" {
+	if info.FullMethod == pb.Auth_Authenticate_FullMethodName {
+		return handler(ctx, req) // clients send their expired token along
+	}
+	token, err := l.sessionOf(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if token != "" {
 		return handler(client.Acting(ctx, token), req)
 	}
 	user := certified(ctx)
@@ -68,13 +76,13 @@ func (l *logins) callUnary(ctx context.Context, req any, info *grpc.UnaryServerI
 		return handler(ctx, req)
 	}
 	if callsItself(info.FullMethod) {
-		ctx, err := l.enter(ctx, user)
+		ctx, err := l.enterVerified(ctx, user)
 		if err != nil {
 			return nil, err
 		}
 		return handler(ctx, req)
 	}
-	token := l.known(user)
+	token = l.known(user)
 	resp, err := handler(client.Acting(ctx, token), req)
 	if err != errNobody && err != rpctypes.ErrGRPCInvalidAuthToken {
 		return resp, err
@@ -92,11 +100,11 @@ func callsItself(method string) bool { return !strings.HasPrefix(method, "/etcds
 
 // streamContext is the context in which a stream serves its caller.
 func (l *logins) streamContext(ctx context.Context) (context.Context, error) {
-	if token := tokenFrom(ctx); token != "" {
-		return client.Acting(ctx, token), nil
+	if token, err := l.sessionOf(ctx); token != "" || err != nil {
+		return client.Acting(ctx, token), err
 	}
 	if user := certified(ctx); user != "" {
-		return l.enter(ctx, user)
+		return l.enterVerified(ctx, user)
 	}
 	return ctx, nil
 }

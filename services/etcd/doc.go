@@ -25,6 +25,7 @@
 //	auth.go, roles.go: the Auth service, on the store's own users and roles
 //	caller.go     who calls: a token, or with logins.go a certificate; permits.go asks
 //	              the nodes what he may do where they are not asked anyway
+//	session.go    session tokens, with which calls outlive their client's token
 //	http.go       version and the JSON form of the API; with health.go and exposition.go
 //	split.go      gRPC and HTTP/1 on one port, with TLS (tls.go) or without; loop.go: the gateway as its own client
 //

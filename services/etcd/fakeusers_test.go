@@ -121,6 +121,9 @@ func (u *fakeUsers) login(m *nats.Msg) proto.Message {
 	if err := proto.Unmarshal(m.Data, req); err != nil {
 		return wireError(err)
 	}
+	if req.Name == "" { // like a node without session tokens
+		return &kvpb.Error{Kind: string(api.KindBadRequest)}
+	}
 	if req.Certificate {
 		u.logins++
 	}

@@ -66,7 +66,7 @@ func (i *interceptor) stream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 		ctx, err = i.logins.streamContext(traced(ctx))
 	}
 	if err == nil {
-		err = i.streams.serve(ctx, srv, ss, needsLeader, m, handler)
+		err = i.streams.serve(ctx, srv, i.logins.extending(ss), needsLeader, m, handler)
 	}
 	c.end(err)
 	return err

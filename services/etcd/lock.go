@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
@@ -161,7 +160,7 @@ func passOn(ctx context.Context, c *clientv3.Client) (context.Context, *clientv3
 	if token == "" {
 		return ctx, c
 	}
-	his := clientv3.NewCtxClient(metadata.AppendToOutgoingContext(context.Background(), rpctypes.TokenFieldNameGRPC, token))
+	his := clientv3.NewCtxClient(metadata.AppendToOutgoingContext(context.Background(), metadataSession, token))
 	his.KV, his.Lease, his.Watcher = c.KV, c.Lease, c.Watcher
-	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, token), his
+	return metadata.AppendToOutgoingContext(ctx, metadataSession, token), his
 }

@@ -10,10 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/etcd/internal/sessions"
 )
-
-// loginMargin is how long before its end a token is not used any more.
-const loginMargin = time.Minute
 
 // logins are the tokens of users who have shown a certificate. There are no more than there
 // are, or were, users.
@@ -21,6 +19,8 @@ type logins struct {
 	store *store
 	mu    sync.Mutex
 	all   map[string]*login
+
+	sessions sessions.Cache // of users who have shown a token
 }
 
 // login is a user's token. Its lock is held while the nodes are asked for one, so that all
@@ -85,9 +85,14 @@ const (
 // vouch has the nodes log in a user whose certificate was seen, as soon as they know the
 // gateway.
 func (s *store) vouch(ctx context.Context, user string) (*kvpb.LoginResponse, error) {
+	return s.loginAsGateway(client.Acting(ctx, ""), &kvpb.LoginRequest{Name: user, Certificate: true})
+}
+
+// loginAsGateway sends a login request that only gateways may make.
+func (s *store) loginAsGateway(ctx context.Context, req *kvpb.LoginRequest) (*kvpb.LoginResponse, error) {
 	for tries := 1; ; tries++ {
 		resp := new(kvpb.LoginResponse)
-		_, err := s.exchange(client.Acting(ctx, ""), api.SubjectLogin, &kvpb.LoginRequest{Name: user, Certificate: true}, resp)
+		_, err := s.exchange(ctx, api.SubjectLogin, req, resp)
 		if api.KindOf(err) != api.KindPermissionDenied || tries == settleMax {
 			return resp, err
 		}
@@ -108,7 +113,7 @@ func (l *logins) enter(ctx context.Context, user string) (context.Context, error
 	if token := one.current(); token != "" {
 		return client.Acting(ctx, token), nil
 	}
-	resp, err := l.store.vouch(ctx, user)
+	session, err := l.store.certificateSession(ctx, user)
 	switch api.KindOf(err) {
 	case "":
 	case api.KindAuthNotEnabled, api.KindUnknownOperation:
@@ -122,7 +127,34 @@ func (l *logins) enter(ctx context.Context, user string) (context.Context, error
 		l.mu.Unlock()
 		return nil, grpcError(ctx, err)
 	}
-	one.token = resp.Token
-	one.until = time.Now().Add(time.Duration(resp.LeftMillis)*time.Millisecond - loginMargin)
-	return client.Acting(ctx, resp.Token), nil
+	one.token, one.until = session.Token, time.Now().Add(session.TTL)
+	return client.Acting(ctx, session.Token), nil
+}
+
+// enterVerified is enter for calls that cannot be repeated with a new token. A password change
+// revokes the cached token, but not the certificate.
+func (l *logins) enterVerified(ctx context.Context, user string) (context.Context, error) {
+	if token := l.known(user); token != "" {
+		acting := client.Acting(ctx, token)
+		if err := l.store.needLogin(acting); !isRefused(err) {
+			return acting, err
+		}
+		l.forget(user, token)
+	}
+	return l.enter(ctx, user)
+}
+
+// certificateSession returns a session for the user whom a certificate names.
+func (s *store) certificateSession(ctx context.Context, user string) (sessions.Session, error) {
+	for tries := 1; ; tries++ {
+		resp, err := s.vouch(ctx, user)
+		if err != nil {
+			return sessions.Session{}, err
+		}
+		// The token can expire or be revoked between the two requests.
+		session, err := s.session(ctx, resp.Token)
+		if api.KindOf(err) != api.KindUnauthenticated || tries == 3 {
+			return session, err
+		}
+	}
 }

@@ -34,6 +34,8 @@ type watchStream struct {
 	hub   *hub.Hub
 	store *store
 	rpc   grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
+
+	authorized bool // the nodes have accepted the stream's token before; hear owns it
 }
 
 // Watch serves a stream: one goroutine hears the client, this one tells it. A
@@ -102,12 +104,15 @@ func (w *watchStream) create(ctx context.Context, r *pb.WatchCreateRequest) erro
 	// While users do not count, only who has logged in costs a question.
 	if users := w.hub.Users(); users != 0 || client.TokenOf(ctx) != "" || w.store.guarded.Load() {
 		refusal, err := w.may(ctx, spec.Key, spec.End)
+		if w.authorized && needsLogin(refusal) {
+			return errLoginEnded
+		}
 		if refusal != "" {
 			w.Refuse(refusal)
 			return nil
 		}
 		if err == nil {
-			spec.Users = users
+			spec.Users, w.authorized = users, true
 		}
 	}
 	return w.Watch(ctx, r.WatchId, spec)
@@ -130,6 +135,11 @@ func (w *watchStream) may(ctx context.Context, key, end string) (refusal string,
 // watches where they stood; only of the stream's end does it do so.
 var errLoginEnded = status.Error(codes.Unavailable, "kvorum: the login of this stream has ended: log in again")
 
+// needsLogin reports whether a new token could overcome a refusal.
+func needsLogin(refusal string) bool {
+	return refusal == errNobody.Error() || refusal == rpctypes.ErrGRPCInvalidAuthToken.Error()
+}
+
 // tell sends the client what there is.
 func (w *watchStream) tell(ctx context.Context) error {
 	for {
@@ -137,7 +147,7 @@ func (w *watchStream) tell(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if m.Kind == hub.Canceled && (m.Refused == errNobody.Error() || m.Refused == rpctypes.ErrGRPCInvalidAuthToken.Error()) {
+		if m.Kind == hub.Canceled && needsLogin(m.Refused) {
 			return errLoginEnded
 		}
 		r := &pb.WatchResponse{Header: w.store.headerAt(m.Revision), WatchId: m.Watch, CancelReason: m.Refused, CompactRevision: m.Compacted,

@@ -47,6 +47,14 @@ func (v *View) Holder(token string, now int64) (*command.AuthUser, error) {
 	return u, nil
 }
 
+// Expiry returns the expiry time of a token that Holder has accepted.
+func Expiry(token string) int64 {
+	text, _, _ := cutLast(token)
+	_, seconds, _ := cutLast(text)
+	expiry, _ := strconv.ParseInt(seconds, 10, 64) // Holder has checked it
+	return expiry
+}
+
 func cutLast(s string) (before, after string, found bool) {
 	i := strings.LastIndexByte(s, '.')
 	if i < 0 {

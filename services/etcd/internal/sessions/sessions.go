@@ -1,0 +1,78 @@
+// Package sessions maps the tokens that clients present to the session tokens that the
+// gateway sends to the nodes. Session tokens do not expire, so this cache decides how long a
+// client's token is accepted. Revocation is left to the nodes, which check every request.
+package sessions
+
+import (
+	"container/list"
+	"sync"
+	"time"
+)
+
+// Max bounds a Cache. Beyond it the least recently used token is dropped, and falls back to
+// the expiry with which it was issued.
+const Max = 1 << 15
+
+// Session is what a client's token was exchanged for.
+type Session struct {
+	Token   string
+	TTL     time.Duration
+	Sliding bool // each use restarts TTL
+}
+
+type entry struct {
+	Session
+	key    string
+	expiry time.Time
+}
+
+// Cache holds sessions by client token. The zero value is ready for concurrent use.
+type Cache struct {
+	mu      sync.Mutex
+	entries map[string]*list.Element
+	order   list.List // of *entry, most recently used first
+}
+
+// Use returns the session token for a client's token unless that has expired, and extends a
+// sliding session.
+func (c *Cache) Use(token string, now time.Time) (string, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	element := c.entries[token]
+	if element == nil {
+		return "", false
+	}
+	e := element.Value.(*entry)
+	if !now.Before(e.expiry) {
+		c.remove(element)
+		return "", false
+	}
+	if e.Sliding {
+		e.expiry = now.Add(e.TTL)
+	}
+	c.order.MoveToFront(element)
+	return e.Token, true
+}
+
+// Add records a session that starts now, and drops the oldest ones that have expired.
+func (c *Cache) Add(token string, s Session, now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if old := c.entries[token]; old != nil {
+		c.remove(old)
+	}
+	for last := c.order.Back(); last != nil; last = c.order.Back() {
+		if len(c.entries) < Max && now.Before(last.Value.(*entry).expiry) {
+			break
+		}
+		c.remove(last)
+	}
+	if c.entries == nil {
+		c.entries = map[string]*list.Element{}
+	}
+	c.entries[token] = c.order.PushFront(&entry{s, token, now.Add(s.TTL)})
+}
+
+func (c *Cache) remove(element *list.Element) {
+	delete(c.entries, c.order.Remove(element).(*entry).key)
+}

@@ -1,0 +1,83 @@
+package etcd
+
+import (
+	"context"
+	"crypto/rand"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/etcd/internal/sessions"
+)
+
+// A gRPC call presents its token once and may last for months. So it runs with a session
+// token, which the nodes issue for a valid token, and which can be revoked but does not expire.
+
+// sessionRetry is how long a token is sent as it is after the nodes gave no session token.
+const sessionRetry = time.Second
+
+// metadataSession carries the session token when the gateway calls itself. The name is random
+// so that clients cannot set it: those of the JSON API use the same in-memory connection.
+var metadataSession = "kvorum-session-" + strings.ToLower(rand.Text())
+
+// sessionOf returns the session token for the token that a call presents, "" if there is none.
+func (l *logins) sessionOf(ctx context.Context) (string, error) {
+	token := tokenFrom(ctx)
+	if token == "" {
+		if v := metadata.ValueFromIncomingContext(ctx, metadataSession); len(v) > 0 {
+			return v[0], nil
+		}
+		return "", nil
+	}
+	now := time.Now()
+	if session, ok := l.sessions.Use(token, now); ok {
+		return session, nil
+	}
+	s, err := l.store.session(ctx, token)
+	if api.KindOf(err) == api.KindUnauthenticated {
+		return noToken, nil // the handler reports it, in etcd's order of errors
+	}
+	if err != nil {
+		return "", grpcError(ctx, err)
+	}
+	l.sessions.Add(strings.Clone(token), s, now)
+	return s.Token, nil
+}
+
+// session exchanges a token for a session token. As in etcd, use does not extend a JWT.
+func (s *store) session(ctx context.Context, token string) (sessions.Session, error) {
+	resp, err := s.loginAsGateway(client.Acting(ctx, token), &kvpb.LoginRequest{})
+	switch api.KindOf(err) {
+	case api.KindBadRequest, api.KindUnknownOperation, api.KindAuthNotEnabled: // the first two: an older node
+		return sessions.Session{Token: strings.Clone(token), TTL: sessionRetry}, nil
+	}
+	jwt := strings.HasPrefix(token, "ey")
+	return sessions.Session{Token: resp.Token, TTL: time.Duration(resp.LeftMillis) * time.Millisecond, Sliding: !jwt}, err
+}
+
+// extending makes each request on a stream count as a use of the stream's token.
+func (l *logins) extending(ss grpc.ServerStream) grpc.ServerStream {
+	if token := tokenFrom(ss.Context()); token != "" {
+		return extendingStream{ss, &l.sessions, token}
+	}
+	return ss
+}
+
+type extendingStream struct {
+	grpc.ServerStream
+	sessions *sessions.Cache
+	token    string
+}
+
+func (s extendingStream) RecvMsg(m any) error {
+	err := s.ServerStream.RecvMsg(m)
+	if err == nil {
+		s.sessions.Use(s.token, time.Now())
+	}
+	return err
+}
