@@ -56,6 +56,7 @@ var layers = []layer{
 	{"services/console", []string{"libs/api", "libs/client", "libs/svc", "libs/certs", "services/console"}, []string{natsClient, "go.yaml.in/yaml/v3"}},
 	{"tools/tidy", []string{"tools/tidy"}, nil},
 	{"tools/sim", []string{"libs", "tools/sim"}, []string{pflag}},
+	{"tools/torture/internal/longlived", []string{"libs"}, []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
 	{"tools/torture", []string{"libs", "tools/torture"}, []string{fuse, natsClient, protobuf, pflag, unix}},
 	// What it compares with is its own module's to require.
 	{"tools/bench", []string{"libs/api", "libs/client", "libs/svc"}, []string{natsClient, pflag, "github.com/HdrHistogram/hdrhistogram-go", "github.com/google/pprof/profile", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc", unix}},
@@ -98,7 +99,7 @@ func checkHomes(t *tree, report func(string, string, ...any)) {
 				report(f.path, "imports Badger outside libs/badgerstore")
 			case within(p, natsServer) && !within(f.path, "libs/natsbus") && !f.test:
 				report(f.path, "imports nats-server outside libs/natsbus")
-			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "tests/etcd", "tools/bench"}):
+			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "tests/etcd", "tools/bench", "tools/torture/internal/longlived"}):
 				report(f.path, "imports %s: etcd's API stays in its gateway, in libs/etcddb, and in what tests and measures those", p)
 			}
 		}
