@@ -30,6 +30,22 @@ func entriesOf(t *table.Table) (*entries, error) {
 	return e, nil
 }
 
+// verifyBlocks checks the checksum of every block. Badger's VerifyChecksum holds memory for each
+// block until it returns, and tables of earlier releases can have gigabytes.
+func verifyBlocks(t *table.Table) error {
+	e, err := entriesOf(t)
+	if err != nil {
+		return err
+	}
+	for i, at := range e.blocks {
+		sum, data := cutLast(t.Data[at.offset : at.offset+at.length])
+		if err := verifySum(data, sum); err != nil {
+			return fmt.Errorf("table %s: block %d: %w", t.Filename(), i, err)
+		}
+	}
+	return nil
+}
+
 // cutLast cuts off the last part of b, which is followed by its length(4).
 func cutLast(b []byte) (last, rest []byte) {
 	end := len(b) - 4

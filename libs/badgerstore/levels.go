@@ -12,7 +12,7 @@ import (
 )
 
 // tablesAt are the tables of a level: of level 0 the newest last, of the others in the order
-// of their keys, of which no two tables have the same.
+// of their keys. There, only the tables of a run (see splitter) share a key.
 func tablesAt(db *badger.DB, level int) []*table.Table {
 	h := handler(db, level)
 	lock := field(h, "RWMutex").Addr().Interface().(*sync.RWMutex)

@@ -46,7 +46,7 @@ func (m *mergeJob) pass(key []byte) {
 // verify finds damage, which would otherwise get valid checksums in new tables.
 func (m *mergeJob) verify(dir string) error {
 	for _, t := range slices.Concat(m.upper, m.lower) {
-		if err := t.VerifyChecksum(); err != nil {
+		if err := verifyBlocks(t); err != nil {
 			return corruptf(dir, "%v", err)
 		}
 	}
@@ -54,7 +54,8 @@ func (m *mergeJob) verify(dir string) error {
 }
 
 // mergeOf is what to merge of a level; nil if it is empty. Of level 0, whose tables have any
-// keys, it is all, of others the table that has waited longest.
+// keys, it is all, of others the table that has waited longest, with the rest of its run (see
+// splitter).
 func mergeOf(db *badger.DB, level int) *mergeJob {
 	upper := tablesAt(db, level)
 	if len(upper) == 0 {
@@ -66,7 +67,8 @@ func mergeOf(db *badger.DB, level int) *mergeJob {
 		m.to = slices.IndexFunc(levels, func(l badger.LevelInfo) bool { return l.IsBaseLevel })
 		slices.Reverse(m.upper) // the newest first, as for the iterator
 	} else {
-		m.upper = []*table.Table{slices.MinFunc(upper, func(a, b *table.Table) int { return cmp.Compare(a.MaxVersion(), b.MaxVersion()) })}
+		oldest := slices.MinFunc(upper, func(a, b *table.Table) int { return cmp.Compare(a.MaxVersion(), b.MaxVersion()) })
+		m.upper = rangeOf([]*table.Table{oldest}).overlapped(upper)
 	}
 	r := rangeOf(m.upper)
 	m.lower = r.overlapped(tablesAt(db, m.to))
@@ -100,20 +102,19 @@ type survivors struct {
 	done   bool   // nobody needs older ones
 }
 
-// next takes the versions in the iterator's order, and tells whether each is of another key
-// than the one before, and whether it is needed.
-func (s *survivors) next(key []byte, meta byte) (other, needed bool) {
-	if other = !y.SameKey(key, s.key); other {
+// next takes the versions in the iterator's order, and reports whether each is needed.
+func (s *survivors) next(key []byte, meta byte) bool {
+	if !y.SameKey(key, s.key) {
 		s.key, s.done = append(s.key[:0], key...), false
 	}
 	if s.done {
-		return other, false
+		return false
 	}
 	if y.ParseTs(key) > s.floor {
-		return other, true
+		return true
 	}
 	s.done = true
-	return other, meta&deleted == 0 || s.deeper
+	return meta&deleted == 0 || s.deeper
 }
 
 // keyRange has both ends.

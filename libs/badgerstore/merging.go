@@ -145,29 +145,19 @@ func (m *merger) merge(level int, keep uint64) (err error) {
 	return errors.Join(err, release(made))
 }
 
-// rewrite writes what is still needed to new tables, all versions of a key to the same one.
+// rewrite writes what is still needed to new tables.
 func (m *merger) rewrite(job *mergeJob, keep uint64) ([]*table.Table, error) {
 	out := newOutput(func(b *tableBuilder) (*table.Table, error) { return m.write(b, keep) })
-	begin := func() *tableBuilder { return newBuilder(m.db.Opts(), m.db.Opts().BaseTableSize) }
 	it := job.iterator()
 	defer it.Close()
 	needs := survivors{floor: m.floor.Load(), deeper: job.deeper}
-	next := begin()
-	for it.Rewind(); it.Valid(); it.Next() {
-		key, value := it.Key(), it.Value()
-		other, needed := needs.next(key, value.Meta)
-		if other && (next.full() || job.spans(key)) {
-			if !out.add(next) {
-				return out.end()
-			}
-			next = begin()
-			job.pass(key)
-		}
-		if needed {
-			next.add(key, value)
+	tables := newSplitter(m.db.Opts(), job, out)
+	for it.Rewind(); it.Valid() && !tables.failed; it.Next() {
+		if key, value := it.Key(), it.Value(); needs.next(key, value.Meta) {
+			tables.add(key, value)
 		}
 	}
-	out.add(next)
+	tables.finish()
 	return out.end()
 }
 

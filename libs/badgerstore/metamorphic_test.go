@@ -164,13 +164,13 @@ func (m *machine) write() {
 		muts = append(muts, m.withNewer(mut)...)
 	}
 	before := max(m.discard, store.EndOf(m.index-1))
-	want := m.showAll(m.model, before)
+	want := showAll(m.model, before)
 	ok(m.t, m.model.State().Write(muts))
 	var got string
 	reader := make(chan struct{})
 	go func() { // Readers do not wait for writes.
 		defer close(reader)
-		got = m.showAll(m.disk, before)
+		got = showAll(m.disk, before)
 	}()
 	ok(m.t, m.disk.State().Write(muts))
 	if <-reader; got != want {
@@ -191,7 +191,7 @@ func (m *machine) withNewer(mut store.Mutation) []store.Mutation {
 }
 
 // showAll shows all keys as of ts. It may run in any goroutine.
-func (m *machine) showAll(n store.Node, ts store.TS) string {
+func showAll(n store.Node, ts store.TS) string {
 	v, err := n.State().Read(ts)
 	if err != nil {
 		return err.Error()
@@ -220,7 +220,7 @@ func (m *machine) hold() {
 	}
 	v, err := m.disk.State().Read(ts)
 	ok(m.t, err)
-	m.held = append(m.held, heldView{v, m.showAll(m.model, ts)})
+	m.held = append(m.held, heldView{v, showAll(m.model, ts)})
 }
 
 // compareHeld closes the views, which are to show what they showed.

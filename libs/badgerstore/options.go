@@ -45,6 +45,19 @@ type shape struct {
 // merged, are not to take too much.
 const smallDiskBytes = 2 << 30
 
+// Default sizes. See shape and tuning.
+const (
+	defaultMemTableBytes  = 8 << 20
+	defaultBaseTableBytes = 4 << 20
+	defaultBaseLevelBytes = 128 << 20
+	defaultBlockBytes     = 16 << 10
+	defaultNewTables      = 36
+	defaultReadyBytes     = 3 << 20
+	defaultSegmentBytes   = 16 << 20
+	defaultTailBytes      = 4 << 20
+	defaultAtOnceBytes    = 64 << 20
+)
+
 // What a memtable takes in memory is about 1.3 times its size, and a table that
 // is being built twice its size rounded up to a power of two.
 //
@@ -55,17 +68,20 @@ const smallDiskBytes = 2 << 30
 // number of tables: a majority is seldom merging at once.
 func newOptions(cfg Config) options {
 	o := options{tuning: cfg.tune, minFreeBytes: cfg.MinFreeBytes, logger: cfg.Logger, space: &space{dir: cfg.Dir, free: freeBytes}}
-	newTables := 36
-	segmentBytes := int64(16 << 20)
+	newTables := defaultNewTables
+	segmentBytes := int64(defaultSegmentBytes)
 	if size, err := DiskBytes(cfg.Dir); err == nil && size < smallDiskBytes {
 		newTables /= 3
 		segmentBytes /= 4
 	}
 	newTables += int(cfg.Identity.NodeID % 7)
-	o.state.orElse(shape{memTableBytes: 8 << 20, baseTableBytes: 4 << 20, baseLevelBytes: 128 << 20, blockBytes: 16 << 10, newTables: newTables, readyBytes: 3 << 20})
+	o.state.orElse(shape{
+		memTableBytes: defaultMemTableBytes, baseTableBytes: defaultBaseTableBytes, baseLevelBytes: defaultBaseLevelBytes,
+		blockBytes: defaultBlockBytes, newTables: newTables, readyBytes: defaultReadyBytes,
+	})
 	orElse(&o.segmentBytes, segmentBytes)
-	orElse(&o.tailBytes, 4<<20)
-	orElse(&o.atOnceBytes, 64<<20)
+	orElse(&o.tailBytes, defaultTailBytes)
+	orElse(&o.atOnceBytes, defaultAtOnceBytes)
 	orElse(&o.hashed, math.MaxUint64)
 	orElse(&o.minFreeBytes, workBytes)
 	if o.free != nil {

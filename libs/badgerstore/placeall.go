@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -66,10 +67,15 @@ func (s *state) placeAll() (err error) {
 	return nil
 }
 
-// keysIn is how many keys there are in a database, each counted with all its versions.
+// keysIn is an upper bound of the number of keys in a database. It counts versions, except in
+// tables with a single key.
 func keysIn(db *badger.DB) (keys int64) {
 	for _, t := range db.Tables() {
-		keys += int64(t.KeyCount)
+		if y.SameKey(t.Left, t.Right) {
+			keys++
+		} else {
+			keys += int64(t.KeyCount)
+		}
 	}
 	return keys
 }

@@ -2,7 +2,9 @@ package badgerstore
 
 import (
 	"encoding/binary"
+	"errors"
 	"io"
+	"math"
 	"slices"
 	"sync"
 
@@ -121,10 +123,16 @@ func (b *tableBuilder) spill(to io.Writer) error {
 	return err
 }
 
+// errTableTooLarge is returned instead of a table whose 32-bit offsets would wrap.
+var errTableTooLarge = errors.New("a table cannot exceed 4 GiB")
+
 // end writes the rest of the file.
 func (b *tableBuilder) end(to io.Writer) error {
 	b.endBlock()
 	index := b.index()
+	if int64(b.size())+int64(len(index)) > math.MaxUint32 {
+		return errTableTooLarge
+	}
 	b.data = append(b.data, index...)
 	b.data = binary.BigEndian.AppendUint32(b.data, uint32(len(index)))
 	b.data = appendSum(b.data, index)
