@@ -23,19 +23,16 @@ func (s *Source) ServerConfig(protocols ...string) (*tls.Config, error) {
 	if s.files.CA == "" {
 		return c, nil
 	}
-	each := c.Clone()
-	each.ClientAuth = tls.VerifyClientCertIfGiven
-	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		now := each.Clone()
-		now.ClientCAs = s.current().roots
-		return now, nil
-	}
+	c.GetConfigForClient = s.perHandshake(tls.VerifyClientCertIfGiven, protocols)
 	return c, nil
 }
 
 // NodeConfig is for connections among nodes, for those who dial and those who
 // listen. Both must show a node's certificate of the CA. Hosts are not compared,
 // because nodes reach each other under any address.
+//
+// VerifyConnection may be called again with the state of an established connection. It then
+// fails only if the peer's CA was removed.
 func (s *Source) NodeConfig() (*tls.Config, error) {
 	l := s.newest.Load()
 	if l.pair == nil || l.roots == nil {
@@ -55,7 +52,13 @@ func (s *Source) NodeConfig() (*tls.Config, error) {
 			if len(state.PeerCertificates) == 0 {
 				return errors.New("the other side shows no certificate")
 			}
-			return s.current().verifyNode(state.PeerCertificates)
+			if !state.HandshakeComplete {
+				return s.current().verifyNode(state.PeerCertificates)
+			}
+			if !s.current().issued(state.PeerCertificates) {
+				return errCARemoved
+			}
+			return nil
 		},
 	}, nil
 }

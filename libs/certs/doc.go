@@ -13,6 +13,9 @@
 // not load or do not match, the last good ones stay in use and the log says why,
 // once. What is no regular file, such as a shell's <(...), is read at the start only.
 //
+// A long-running program also runs [Source.Watch] or [Source.WatchClient], which close the
+// connections that a removed CA authenticated.
+//
 // Three kinds of certificates exist. Those of nodes and gateways carry a DNS name
 // that all of their kind share ([NodeName], [GatewayName]), beside their hosts.
 // The common name of a user's is the user's name. Package authority makes them;

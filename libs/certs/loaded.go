@@ -14,8 +14,11 @@ type loaded struct {
 	files  Files
 	pair   *tls.Certificate // nil without
 	chain  []*x509.Certificate
-	roots  *x509.CertPool // nil without
-	caEnds time.Time      // of the CA that ends last
+	roots  *x509.CertPool      // nil without
+	caEnds time.Time           // of the CA that ends last
+	cas    []*x509.Certificate // those in roots
+	// removals counts the reloads up to this one that removed a CA.
+	removals int
 }
 
 // loadCert finds a key and its certificate. The rest of the file is the chain, in
@@ -94,6 +97,7 @@ func (l *loaded) loadCA(now time.Time) error {
 			continue
 		}
 		l.roots.AddCert(c)
+		l.cas = append(l.cas, c)
 		if c.NotAfter.After(l.caEnds) {
 			l.caEnds = c.NotAfter
 		}

@@ -13,10 +13,12 @@ const lookEvery = time.Second
 
 // Source has the newest good content of files. It may be used by many goroutines.
 type Source struct {
-	files  Files
-	log    *slog.Logger
-	newest atomic.Pointer[loaded]
-	node   atomic.Bool // only a node's certificate is good
+	files    Files
+	log      *slog.Logger
+	newest   atomic.Pointer[loaded]
+	node     atomic.Bool // only a node's certificate is good
+	service  bool        // a user's certificate is refused
+	accepted sync.Map    // keys are *accepted
 
 	looking sync.Mutex // of these:
 	every   time.Duration
@@ -70,11 +72,17 @@ func (s *Source) look(now time.Time) {
 	if err == nil && s.node.Load() {
 		err = l.verifyNode(l.chain)
 	}
+	if err == nil && s.service {
+		err = l.verifyService()
+	}
 	if err != nil {
 		s.warn("the TLS files cannot be used, those from before stay in use: " + err.Error())
 		return
 	}
-	if !l.same(s.newest.Load()) {
+	if before := s.newest.Load(); !l.same(before) {
+		if l.removals = before.removals; !l.hasCAsOf(before) {
+			l.removals++
+		}
 		s.newest.Store(l)
 		s.log.Info("the TLS files have changed; all connections from here on use them", "cert", s.files.Cert, "ca", s.files.CA)
 	}

@@ -19,6 +19,8 @@ type serverLog struct {
 	// holds locks.
 	routeClosed func(remote string)
 
+	handshakes handshakeLogs
+
 	once  sync.Once
 	fatal chan error // the first fatal message
 
@@ -44,7 +46,7 @@ func newServerLog(log *slog.Logger, routeClosed func(string)) *serverLog {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &serverLog{log: log, routeClosed: routeClosed, fatal: make(chan error, 1), told: map[string]*repeated{}}
+	return &serverLog{log: log, routeClosed: routeClosed, handshakes: newHandshakeLogs(log), fatal: make(chan error, 1), told: map[string]*repeated{}}
 }
 
 const (
@@ -101,6 +103,9 @@ var meanings = map[string]string{
 
 // warn logs a text once in repeatAfter, whichever connection to a machine it is of.
 func (l *serverLog) warn(text string) {
+	if l.handshakes.take(text) {
+		return
+	}
 	for _, e := range expected {
 		if strings.Contains(text, e) {
 			l.log.Debug(text)

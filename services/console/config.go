@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"crypto/tls"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/url"
@@ -24,45 +23,55 @@ type Config struct {
 	TLS       *tls.Config         // of Listen; nil: there is none
 	ReadOnly  bool                // nothing can be changed
 	Logger    *slog.Logger
+	// NATSCerts are the CA and client certificate for the nodes, instead of Nodes.
+	NATSCerts *certs.Source
+
+	certs          *certs.Source // of TLS
+	clientCertAuth bool          // TLS requires a client certificate
 }
 
 // Main reads the command line and runs a console until ctx ends.
 func Main(ctx context.Context, args []string) error {
 	fs := svc.Flags("kvorum-console")
 	var cfg Config
-	var files certs.Files
+	var files, natsFiles certs.Files
 	fs.StringVar(&cfg.NATS, "nats", "nats://127.0.0.1:4222", "NATS servers of the nodes, separated by commas; any one will do")
-	fs.StringVar(&cfg.Listen, "listen", "127.0.0.1:4280", "host:port of the page. Other addresses than loopback need a cluster with users, because everybody who reaches them must log in")
+	fs.StringVar(&cfg.Listen, "listen", "127.0.0.1:4280", "host:port of the page. Other addresses than loopback need a cluster with users, or --client-cert-auth")
 	fs.BoolVar(&cfg.Published, "published-on-loopback", false, "--listen is reached from this machine only, like that of a container whose port is published on 127.0.0.1")
 	fs.BoolVar(&cfg.ReadOnly, "read-only", false, "change nothing")
-	natsCA := fs.String("nats-ca-file", "", "`file` with the certificate of the CA that the nodes' certificates must come from; the connection to them has TLS then")
+	natsFiles.NATSFlags(fs)
 	fs.StringVar(&files.Cert, "cert-file", "", "`file` with the page's certificate, for https")
 	fs.StringVar(&files.Key, "key-file", "", "`file` with the key of that certificate")
+	fs.StringVar(&files.CA, "ca-file", "", "`file` with the CA of the browsers' certificates; used only with --client-cert-auth")
+	certs.ClientAuthFlag(fs, &cfg.clientCertAuth)
 	if err := svc.Parse(fs, args); err != nil {
 		return err
 	}
 	cfg.Logger = slog.Default()
-	if err := cfg.read(*natsCA, files); err != nil {
+	if err := cfg.read(natsFiles, files); err != nil {
 		return err
+	}
+	if cfg.certs != nil {
+		go cfg.certs.Watch(ctx)
 	}
 	return Run(ctx, cfg)
 }
 
 // read reads the files that flags name.
-func (c *Config) read(natsCA string, files certs.Files) error {
-	if natsCA != "" {
-		nodes, err := certs.Files{CA: natsCA}.Load(c.Logger)
-		if err != nil {
-			return fmt.Errorf("--nats-ca-file: %w", err)
-		}
-		c.Nodes = nodes.Roots
+func (c *Config) read(natsFiles, files certs.Files) (err error) {
+	if err := files.CheckListener(c.clientCertAuth, false); err != nil {
+		return svc.Usagef("%v", err)
 	}
-	if !files.Given() {
-		return nil
+	serverConfig := (*certs.Source).MutualConfig
+	if !c.clientCertAuth {
+		// With a CA, browsers would prompt for a certificate that has no effect.
+		serverConfig, files.CA = (*certs.Source).ServerConfig, ""
 	}
-	source, err := files.Load(c.Logger)
-	if err == nil {
-		c.TLS, err = source.ServerConfig("h2", "http/1.1")
+	if c.NATSCerts, err = natsFiles.LoadNATS(c.Logger); err != nil || !files.Given() {
+		return err
+	}
+	if c.certs, err = files.Load(c.Logger); err == nil {
+		c.TLS, err = serverConfig(c.certs, "h2", "http/1.1")
 	}
 	return err
 }
@@ -85,6 +94,10 @@ func (c *Config) local() bool {
 	host, _, _ := net.SplitHostPort(c.Listen)
 	return c.Published || loopback(host)
 }
+
+// restricted reports whether the listener itself keeps strangers out, so that a cluster without
+// users may be shown without a login.
+func (c *Config) restricted() bool { return c.local() || c.clientCertAuth }
 
 // loopback tells whether a host is this machine, under a name that no DNS server decides.
 func loopback(host string) bool {

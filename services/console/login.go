@@ -29,7 +29,7 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case errors.Is(err, client.ErrLoginFailed), errors.Is(err, client.ErrUnauthenticated):
 		s.showLogin(w, r, http.StatusForbidden, "The cluster has no such user, or not with this password.")
-	case errors.Is(err, client.ErrAuthNotEnabled) && s.cfg.local():
+	case errors.Is(err, client.ErrAuthNotEnabled) && s.cfg.restricted():
 		http.Redirect(w, r, nextOf(r), http.StatusSeeOther) // there is no need to log in
 	case errors.Is(err, client.ErrAuthNotEnabled):
 		s.showLogin(w, r, http.StatusForbidden, "The cluster has no users. As this page can be reached from other machines, somebody has to make some first, with kvorum auth enable.")

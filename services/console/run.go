@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
+	"log"
 	"net"
 	"net/http"
 	"time"
 
+	"github.com/kvorum/kvorum/libs/certs/tlslog"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
 )
@@ -34,7 +35,7 @@ func Run(ctx context.Context, cfg Config) error {
 	web := &http.Server{
 		Handler: s.handler(), TLSConfig: cfg.TLS,
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 2 * time.Minute, WriteTimeout: 2 * time.Minute, IdleTimeout: 2 * time.Minute,
-		ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		ErrorLog: log.New(tlslog.New(cfg.Logger, "console"), "", 0),
 	}
 	scheme, serve := "http", func() error { return web.Serve(l) }
 	if cfg.TLS != nil {
@@ -63,7 +64,7 @@ func Run(ctx context.Context, cfg Config) error {
 // checkUsers refuses to open a cluster without users to other machines. A cluster that does
 // not answer now is asked again at each login.
 func (c *Config) checkUsers(ctx context.Context) error {
-	if c.local() {
+	if c.restricted() {
 		return nil
 	}
 	if c.TLS == nil {
@@ -82,7 +83,7 @@ func (c *Config) checkUsers(ctx context.Context) error {
 	defer cl.Close()
 	if status, err := cl.AuthStatus(ctx); err == nil && !status.GetEnabled() {
 		return svc.Usagef("--listen %s can be reached from other machines, so everybody has to log in, and the cluster has no users: "+
-			"make some and run kvorum auth enable, or listen on 127.0.0.1", c.Listen)
+			"make some and run kvorum auth enable, use --client-cert-auth, or listen on 127.0.0.1", c.Listen)
 	}
 	return nil
 }

@@ -31,10 +31,19 @@ func (v *visitor) leave() {
 // connect opens a connection, without a login unless options have one.
 func (c *Config) connect(ctx context.Context, login ...nats.Option) (*client.Client, error) {
 	opts := append([]nats.Option{nats.Name("kvorum-console")}, login...)
-	if c.Nodes != nil {
+	if s := c.NATSCerts; s != nil {
+		opts = append(opts, nats.Secure(s.ClientConfig()), nats.ClientTLSConfig(nil, s.Roots))
+	} else if c.Nodes != nil {
 		opts = append(opts, nats.ClientTLSConfig(nil, c.Nodes))
 	}
-	return client.Connect(ctx, c.NATS, client.Timeout(pageTimeout), client.NATS(opts...))
+	cl, err := client.Connect(ctx, c.NATS, client.Timeout(pageTimeout), client.NATS(opts...))
+	switch {
+	case len(login) == 0 && errors.Is(err, client.ErrLoginFailed):
+		return nil, client.ErrUnauthenticated // the console's certificate is not a login
+	case err == nil && c.NATSCerts != nil:
+		go c.NATSCerts.WatchClient(cl.Conn())
+	}
+	return cl, err
 }
 
 // visitors are those who have a connection.
@@ -49,7 +58,7 @@ type visitors struct {
 
 // anyone is who comes without a session: ErrUnauthenticated unless everybody may come.
 func (vs *visitors) anyone(ctx context.Context) (*visitor, error) {
-	if !vs.cfg.local() {
+	if !vs.cfg.restricted() {
 		return nil, client.ErrUnauthenticated
 	}
 	vs.mu.Lock()

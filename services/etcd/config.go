@@ -3,9 +3,7 @@ package etcd
 import (
 	"context"
 	"crypto/tls"
-	"fmt"
 	"log/slog"
-	"net/http"
 	"runtime"
 	"strings"
 	"time"
@@ -24,6 +22,8 @@ type Config struct {
 	NATS string // URLs of the nodes' NATS servers, separated by commas
 	// Nodes are the CAs of the nodes' certificates, for NATS with TLS; nil: the system's.
 	Nodes nats.RootCAsHandler
+	// NATSCerts are the CA and client certificate for the nodes, instead of Nodes.
+	NATSCerts *certs.Source
 	// Key is what the nodes know this gateway by, a NATS token. Without one it works until
 	// users count.
 	Key string
@@ -35,6 +35,9 @@ type Config struct {
 	Certs     *certs.Source // for TLS at Listen; nil: there is none
 	TLS       *tls.Config   // in the place of what is made of Certs
 	Advertise []string      // client URLs that MemberList gives, for clients that look for endpoints; none: where they reached it
+	// AllowPlain also accepts clients without TLS. ClientCertAuth requires a client certificate
+	// from the CA of Certs.
+	AllowPlain, ClientCertAuth bool
 	// ProgressInterval is how often a watch that asked for it hears of progress
 	// while nothing changes.
 	ProgressInterval time.Duration
@@ -53,16 +56,18 @@ const (
 func Main(ctx context.Context, args []string) error {
 	fs := svc.Flags("kvorum-etcd")
 	var cfg Config
-	var files certs.Files
+	var files, natsFiles certs.Files
 	fs.StringVar(&cfg.NATS, "nats", "nats://127.0.0.1:4222", "NATS servers of the nodes, separated by commas; any one will do")
 	fs.StringVar(&cfg.Listen, "listen", "127.0.0.1:2379", "host:port where etcd's clients connect")
 	fs.StringSliceVar(&cfg.Advertise, "advertise-client-urls", nil, "URLs of all gateways, for clients that ask for endpoints: these then use no others; empty: only this gateway, at the address at which the client came")
 	fs.DurationVar(&cfg.ProgressInterval, "watch-progress-notify-interval", defaultProgressInterval, "how often quiet watches hear of progress, where they ask for it")
 	secretFile := fs.String("secret-file", "", "`file` with the cluster's secret, or with this gateway's key alone: needed once there are users")
-	natsCA := fs.String("nats-ca-file", "", "`file` with the certificate of the CA that the nodes' certificates must come from; the connection to them has TLS then")
+	natsFiles.NATSFlags(fs)
 	files.Flags(fs)
+	certs.ClientAuthFlag(fs, &cfg.ClientCertAuth)
+	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "with a certificate: clients may also connect without TLS")
 	monitor.Flag(fs, &cfg.MetricsListen)
-	check := fs.Bool("check", false, "ask the gateway at --listen whether it can serve, and leave: exit code 0 if so")
+	check := fs.Bool("check", false, "ask the gateway at --listen whether it can serve, and leave: exit code 0 if so. With --client-cert-auth, it presents --cert-file")
 	if err := svc.Parse(fs, args); err != nil {
 		return err
 	}
@@ -76,11 +81,21 @@ func Main(ctx context.Context, args []string) error {
 		return svc.Usagef("--watch-progress-notify-interval %v: want %v at least", cfg.ProgressInterval, minProgressInterval)
 	}
 	if *check {
-		return checkReady(ctx, cfg.Listen, files.Cert != "")
+		secure, err := probeTLS(files, cfg.ClientCertAuth)
+		if err != nil {
+			return err
+		}
+		return checkReady(ctx, cfg.Listen, secure)
+	}
+	if err := files.CheckListener(cfg.ClientCertAuth, cfg.AllowPlain); err != nil {
+		return svc.Usagef("%v", err)
 	}
 	cfg.Logger = slog.Default()
-	if err := cfg.read(*secretFile, *natsCA, files); err != nil {
+	if err := cfg.read(*secretFile, natsFiles, files); err != nil {
 		return err
+	}
+	if cfg.Certs != nil {
+		go cfg.Certs.Watch(ctx)
 	}
 	defer runtime.KeepAlive(reserve())
 	return Run(ctx, cfg)
@@ -91,7 +106,7 @@ func Main(ctx context.Context, args []string) error {
 const keyPrefix = "kv-gateway-"
 
 // read reads the files that flags name.
-func (c *Config) read(secretFile, natsCA string, files certs.Files) error {
+func (c *Config) read(secretFile string, natsFiles, files certs.Files) (err error) {
 	if secretFile != "" {
 		key, err := svc.ReadSecret(secretFile)
 		if err != nil {
@@ -102,17 +117,9 @@ func (c *Config) read(secretFile, natsCA string, files certs.Files) error {
 		}
 		c.Key = key
 	}
-	if natsCA != "" {
-		nodes, err := certs.Files{CA: natsCA}.Load(c.Logger)
-		if err != nil {
-			return fmt.Errorf("--nats-ca-file: %w", err)
-		}
-		c.Nodes = nodes.Roots
+	if c.NATSCerts, err = natsFiles.LoadNATS(c.Logger); err != nil || !files.Given() {
+		return err
 	}
-	if !files.Given() {
-		return nil
-	}
-	var err error
 	c.Certs, err = files.Load(c.Logger)
 	return err
 }
@@ -126,32 +133,10 @@ func (c *Config) connection() []client.Option {
 	if c.Key != "" {
 		opts = append(opts, client.NATS(nats.Token(c.Key)))
 	}
-	if c.Nodes != nil {
+	if s := c.NATSCerts; s != nil {
+		opts = append(opts, client.NATS(nats.Secure(s.ClientConfig()), nats.ClientTLSConfig(nil, s.Roots)))
+	} else if c.Nodes != nil {
 		opts = append(opts, client.NATS(nats.ClientTLSConfig(nil, c.Nodes)))
 	}
 	return opts
-}
-
-// checkReady fails unless the gateway at an address can serve linearizable requests. It
-// tells nothing, so it does not matter for which names the gateway has a certificate.
-func checkReady(ctx context.Context, address string, secure bool) error {
-	scheme, c := "http", &http.Client{}
-	if secure {
-		scheme, c.Transport = "https", &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
-	}
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+address+"/readyz", nil)
-	if err != nil {
-		return err
-	}
-	resp, err := c.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("the gateway at %s answers %s: its log and /readyz?verbose tell why", address, resp.Status)
-	}
-	return nil
 }

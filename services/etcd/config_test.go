@@ -17,7 +17,7 @@ func TestKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		cfg := Config{Logger: slog.New(slog.DiscardHandler)}
-		if err := cfg.read(path, "", certs.Files{}); err != nil || cfg.Key != testKey {
+		if err := cfg.read(path, certs.Files{}, certs.Files{}); err != nil || cfg.Key != testKey {
 			t.Errorf("%s: %q, %v", content, cfg.Key, err)
 		}
 	}

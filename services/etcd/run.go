@@ -3,7 +3,6 @@ package etcd
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"net"
@@ -53,11 +52,9 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return fmt.Errorf("%w: choose another address", err)
 	}
-	if cfg.TLS == nil && cfg.Certs != nil {
-		if cfg.TLS, err = cfg.Certs.ServerConfig(protocols...); err != nil {
-			l.Close()
-			return err
-		}
+	if cfg.TLS, err = cfg.listenerTLS(); err != nil {
+		l.Close()
+		return err
 	}
 	cfg.ProgressInterval = cmp.Or(cfg.ProgressInterval, defaultProgressInterval)
 	return serve(ctx, cfg, l)
@@ -82,6 +79,9 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 		return nil // it was stopped before
 	}
 	defer st.Close()
+	if cfg.NATSCerts != nil {
+		go cfg.NATSCerts.WatchClient(st.Conn())
+	}
 	m.store.Store(st)
 	self, err := newLoop()
 	if err != nil {
@@ -126,7 +126,7 @@ func connect(ctx context.Context, cfg Config) *store {
 			}
 			c.Close()
 		}
-		if api.KindOf(err) == api.KindUnauthenticated {
+		if kind := api.KindOf(err); kind == api.KindUnauthenticated || kind == api.KindLoginFailed && cfg.Key == "" && cfg.NATSCerts != nil {
 			err = errKeyless
 		}
 		cfg.Logger.Warn("no node answers yet: trying on", "nats", cfg.NATS, "error", err)
@@ -145,13 +145,13 @@ type servers struct {
 	http    *http.Server
 	health  *health.Server
 	watches *hub.Hub
-	tls     *tls.Config // see Config
+	tls     terminator
 	gone    <-chan struct{}
 }
 
 // newServers makes the servers of a gateway that listens at address.
 func newServers(cfg Config, st *store, m *metrics, self *loop, address net.Addr) (*servers, error) {
-	s := &servers{tls: cfg.TLS, gone: cfg.Gone, health: health.NewServer(), watches: hub.New(source{st, cfg.Logger}, cfg.Logger)}
+	s := &servers{tls: newTerminator(cfg), gone: cfg.Gone, health: health.NewServer(), watches: hub.New(source{st, cfg.Logger}, cfg.Logger)}
 	s.calls.leader.store, s.calls.logins.store, s.calls.metrics = st, st, m
 	s.grpc = grpc.NewServer(s.calls.options()...)
 	pb.RegisterKVServer(s.grpc, &kvServer{store: st})

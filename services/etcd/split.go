@@ -1,7 +1,6 @@
 package etcd
 
 import (
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -18,7 +17,7 @@ const hello = "PRI"
 // split lets gRPC and HTTP/1 share a port: it tells them apart by their first
 // bytes. gRPC keeps its own transport, which is faster than that of net/http.
 type split struct {
-	tls        *tls.Config // nil: there is none
+	tls        terminator
 	grpc, http *lane
 	bytes      *traffic
 }
@@ -36,7 +35,7 @@ type accepted struct {
 	err error
 }
 
-func newSplit(l net.Listener, tls *tls.Config, bytes *traffic) *split {
+func newSplit(l net.Listener, tls terminator, bytes *traffic) *split {
 	s := &split{tls: tls, bytes: bytes}
 	for _, b := range []**lane{&s.grpc, &s.http} {
 		*b = &lane{Listener: l, accepted: make(chan accepted), closed: make(chan struct{})}
@@ -60,12 +59,14 @@ func (s *split) run() {
 	}
 }
 
-func (s *split) route(c net.Conn) {
-	head := make([]byte, len(hello))
-	if s.tls != nil {
-		c = tls.Server(c, s.tls) // shakes hands at the first read
+func (s *split) route(raw net.Conn) {
+	_ = raw.SetDeadline(time.Now().Add(helloTimeout)) // fails on closed connections, as does what follows
+	c, err := s.tls.accept(raw)
+	if err != nil {
+		raw.Close()
+		return
 	}
-	_ = c.SetDeadline(time.Now().Add(helloTimeout)) // fails on closed connections, as does what follows
+	head := make([]byte, len(hello))
 	if _, err := io.ReadFull(c, head); err != nil {
 		c.Close()
 		return

@@ -4,14 +4,67 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 
 	"google.golang.org/grpc/credentials"
+
+	"github.com/kvorum/kvorum/libs/certs/tlslog"
 )
 
 // protocols are what a connection with TLS can speak, the best first. Who speaks both gets
 // HTTP/1.1: clients of gRPC do not, and all that comes over HTTP/2 is taken for theirs.
 var protocols = []string{"http/1.1", "h2"}
+
+// listenerTLS returns the TLS configuration of the client port, nil if it has none.
+func (c *Config) listenerTLS() (*tls.Config, error) {
+	switch {
+	case c.ClientCertAuth && (c.Certs == nil || c.TLS != nil || c.AllowPlain):
+		return nil, errors.New("ClientCertAuth needs Certs, and excludes TLS and AllowPlain")
+	case c.ClientCertAuth:
+		return c.Certs.MutualConfig(protocols...)
+	case c.TLS == nil && c.Certs != nil:
+		return c.Certs.ServerConfig(protocols...)
+	}
+	return c.TLS, nil
+}
+
+// terminator performs the TLS handshakes of the client port.
+type terminator struct {
+	config     *tls.Config // nil: no TLS
+	allowPlain bool
+	log        *tlslog.Log
+}
+
+func newTerminator(cfg Config) terminator {
+	return terminator{cfg.TLS, cfg.AllowPlain, tlslog.New(cfg.Logger, "etcd")}
+}
+
+// handshakeRecord is the first byte that a TLS client sends. No HTTP request starts with it.
+const handshakeRecord = 0x16
+
+// accept returns the connection to read requests from: a *tls.Conn, unless the client may do
+// without TLS and does.
+func (t terminator) accept(c net.Conn) (net.Conn, error) {
+	if t.config == nil {
+		return c, nil
+	}
+	if t.allowPlain {
+		first := make([]byte, 1)
+		if _, err := io.ReadFull(c, first); err != nil {
+			return nil, err
+		}
+		if c = (&conn{Conn: c, head: first, bytes: new(traffic)}); first[0] != handshakeRecord {
+			return c, nil
+		}
+	}
+	secure := tls.Server(c, t.config)
+	if err := secure.Handshake(); err != nil {
+		t.log.Failed(c.RemoteAddr().String(), err.Error())
+		return nil, err
+	}
+	return secure, nil
+}
 
 // shaken has gRPC take connections as they are, and know what TLS has told of them: split
 // has ended it.

@@ -108,7 +108,7 @@ func TestTLS(t *testing.T) {
 			t.Errorf("%s: %s, %v", path, body, err)
 		}
 	}
-	if err := checkReady(ctx, s.address, true); err != nil {
+	if err := checkReady(ctx, s.address, nobodys); err != nil {
 		t.Errorf("--check: %v", err)
 	}
 }

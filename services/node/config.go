@@ -58,6 +58,8 @@ type Config struct {
 	// AllowPlain lets clients in that do without.
 	Certs      *certs.Source
 	AllowPlain bool
+	// ClientCertAuth requires a certificate from the CA at every client listener.
+	ClientCertAuth bool
 	// WebTokens, if not nil, are the tokens of users, beside those of the nodes' own.
 	WebTokens *webTokens
 	// TokenTTL is the lifetime of an authentication token; 0: 24 hours.
@@ -145,6 +147,9 @@ func (c *Config) check() error {
 	}
 	if c.tokenTTL() < minTokenTTL {
 		return fmt.Errorf("--auth-token-ttl %s: it must be at least %s", c.TokenTTL, minTokenTTL)
+	}
+	if c.ClientCertAuth && (c.Certs == nil || c.AllowPlain) {
+		return errors.New("--client-cert-auth needs --cert-file and --ca-file, and excludes --allow-plain")
 	}
 	if c.SlowRequest < 0 {
 		return fmt.Errorf("--slow-request %s: want a duration, or 0 for never", c.SlowRequest)

@@ -35,6 +35,9 @@ func (g Gateway) Main(ctx context.Context, args []string) error {
 		return err
 	}
 	cfg.Gateway = g
+	if cfg.Certs != nil {
+		go cfg.Certs.Watch(ctx)
+	}
 	return Run(ctx, cfg)
 }
 
@@ -59,7 +62,8 @@ func readFlags(args []string) (cfg Config, err error) {
 	secret := fs.String("secret-file", "", "file with the cluster's secret, the same on every node")
 	var files certs.Files
 	files.Flags(fs)
-	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "with a certificate: clients may also connect without TLS")
+	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "with a certificate: NATS and etcd clients may also connect without TLS")
+	certs.ClientAuthFlag(fs, &cfg.ClientCertAuth)
 	webTokens := fs.String("jwt-key-file", "", "file with the key of JSON web tokens, the same on every node: logins then get such tokens, and others who have the key can make them; with a public key, nodes only accept them")
 	fs.DurationVar(&cfg.TokenTTL, "auth-token-ttl", defaultTokenTTL, "lifetime of the authentication tokens that this node issues")
 	fs.StringVar(&cfg.AuditLog, "audit-log", "", "file to which this node adds who did what to which keys, allowed or not, and never the values; other programs may rotate it")
@@ -110,13 +114,13 @@ func readFlags(args []string) (cfg Config, err error) {
 			return cfg, err
 		}
 	}
-	switch {
-	case files.Given():
+	if err := files.CheckListener(cfg.ClientCertAuth, cfg.AllowPlain); err != nil {
+		return cfg, svc.Usagef("%v", err)
+	}
+	if files.Given() {
 		if cfg.Certs, err = files.Load(cfg.Logger); err != nil {
 			return cfg, err
 		}
-	case cfg.AllowPlain:
-		return cfg, svc.Usagef("--allow-plain is given without --cert-file: without a certificate, no client uses TLS")
 	}
 	if err := cfg.check(); err != nil {
 		return cfg, svc.Usagef("%v", err)

@@ -30,6 +30,9 @@ type Host struct {
 	Logger    *slog.Logger
 	Gone      <-chan struct{} // closed when the node answers nothing any more
 
+	// AllowPlain and ClientCertAuth are as in Config.
+	AllowPlain, ClientCertAuth bool
+
 	node *Node
 }
 
@@ -109,6 +112,7 @@ func (n *Node) startGateway() *gateway {
 	h := Host{
 		Listen: n.cfg.EtcdListen, Advertise: n.cfg.EtcdAdvertise, Token: api.SecretToken(auth.Gateway, n.cfg.Secret),
 		Certs: n.cfg.Certs, Logger: n.log, Gone: n.ctx.Done(), node: n,
+		AllowPlain: n.cfg.AllowPlain, ClientCertAuth: n.cfg.ClientCertAuth,
 	}
 	go func() {
 		defer close(g.ended)

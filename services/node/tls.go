@@ -7,6 +7,9 @@ func (c *Config) clientTLS() (*tls.Config, error) {
 	if c.Certs == nil {
 		return nil, nil
 	}
+	if c.ClientCertAuth {
+		return c.Certs.MutualConfig()
+	}
 	return c.Certs.ServerConfig()
 }
 

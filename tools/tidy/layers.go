@@ -38,7 +38,7 @@ var layers = []layer{
 	{"libs/client", []string{"libs/api", "libs/client"}, []string{natsClient, "github.com/nats-io/nuid", protobuf}},
 	{"libs/core", []string{"libs/api", "libs/core"}, []string{raft, protobuf, "github.com/tidwall/btree", "github.com/cespare/xxhash/v2"}},
 	{"libs/badgerstore", []string{"libs/api", "libs/core", "libs/badgerstore"}, []string{badger, "github.com/dgraph-io/ristretto/v2", "github.com/google/flatbuffers/go", "github.com/tidwall/btree", raft, protobuf, unix}},
-	{"libs/natsbus", []string{"libs/api", "libs/core", "libs/natsbus"}, []string{natsServer, natsClient, "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys", "github.com/nats-io/nuid", raft, protobuf}},
+	{"libs/natsbus", []string{"libs/api", "libs/core", "libs/natsbus", "libs/certs/tlslog"}, []string{natsServer, natsClient, "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys", "github.com/nats-io/nuid", raft, protobuf}},
 	{"libs/check", []string{"libs/api", "libs/check"}, []string{porcupine, protobuf}},
 	{"libs/sim", []string{"libs/api", "libs/core", "libs/client/watchstate", "libs/feed/feedstate", "libs/check", "libs/sim"}, []string{raft, protobuf}},
 	{"libs/feed", []string{"libs/api", "libs/client", "libs/feed"}, []string{natsClient, protobuf}},

@@ -51,7 +51,8 @@ func (s *session) loginOptions(ctx context.Context) (opts []nats.Option, err err
 		if err != nil {
 			return nil, err
 		}
-		opts = append(opts, nats.Secure(source.ClientConfig()))
+		opts = append(opts, nats.Secure(source.ClientConfig()), nats.ClientTLSConfig(nil, source.Roots),
+			nats.ConnectHandler(func(nc *nats.Conn) { go source.WatchClient(nc) }))
 	}
 	var how nats.Option
 	switch {

@@ -1,0 +1,81 @@
+package certs
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/spf13/pflag"
+)
+
+// ClientAuthFlag registers --client-cert-auth.
+func ClientAuthFlag(fs *pflag.FlagSet, required *bool) {
+	fs.BoolVar(required, "client-cert-auth", false, "refuse clients that have no certificate from the CA in --ca-file, whether or not users are enabled")
+}
+
+// CheckListener validates --client-cert-auth and --allow-plain against each other and the files.
+func (f Files) CheckListener(clientCertAuth, allowPlain bool) error {
+	switch {
+	case clientCertAuth && allowPlain:
+		return errors.New("--client-cert-auth and --allow-plain exclude each other: a client without TLS has no certificate")
+	case clientCertAuth && (f.Cert == "" || f.CA == ""):
+		return errors.New("--client-cert-auth needs --cert-file and --ca-file")
+	case allowPlain && f.Cert == "":
+		return errors.New("--allow-plain is given without --cert-file: without a certificate, no client uses TLS")
+	}
+	return nil
+}
+
+// MutualConfig is ServerConfig for a listener that requires a client certificate from the CA.
+//
+// The requirement also holds for a server that ignores GetConfigForClient, as NATS does for
+// WebSocket. There, UserOf finds no user, and Watch closes every connection that was opened
+// while the removed CA was trusted: no callback sees both the connection and its certificate.
+func (s *Source) MutualConfig(protocols ...string) (*tls.Config, error) {
+	if err := s.files.CheckListener(true, false); err != nil {
+		return nil, err
+	}
+	return &tls.Config{
+		MinVersion: tls.VersionTLS12, NextProtos: protocols,
+		GetConfigForClient: s.perHandshake(tls.RequireAndVerifyClientCert, protocols),
+
+		ClientAuth: tls.RequireAnyClientCert, // ClientCAs could not follow the file
+		VerifyConnection: func(state tls.ConnectionState) error {
+			return s.current().verify(state.PeerCertificates, x509.ExtKeyUsageClientAuth)
+		},
+		SessionTicketsDisabled: true, // resumption would skip GetCertificate
+		GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			conn, ok := hello.Conn.(*net.TCPConn)
+			if !ok {
+				return nil, fmt.Errorf("cannot track a connection of type %T", hello.Conn)
+			}
+			last := s.current()
+			return last.pair, track(s, conn, func(l *loaded) bool { return l.removals == last.removals })
+		},
+	}, nil
+}
+
+// perHandshake returns a GetConfigForClient that verifies clients against the current CAs and
+// tracks those that present a certificate.
+func (s *Source) perHandshake(auth tls.ClientAuthType, protocols []string) func(*tls.ClientHelloInfo) (*tls.Config, error) {
+	return func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		verifiedBy := s.current()
+		conn := &connRef{hello.Conn} // the tls.Conn keeps it alive through its Config
+		return &tls.Config{
+			MinVersion: tls.VersionTLS12, NextProtos: protocols, GetCertificate: s.certificate,
+			ClientAuth: auth, ClientCAs: verifiedBy.roots,
+			SessionTicketsDisabled: auth == tls.RequireAndVerifyClientCert, // MutualConfig has no ticket keys
+			VerifyConnection: func(state tls.ConnectionState) error {
+				chain, resumed := state.PeerCertificates, state.DidResume
+				if len(chain) == 0 {
+					return nil
+				}
+				return track(s, conn, func(l *loaded) bool {
+					return !resumed && l.removals == verifiedBy.removals || l.issued(chain)
+				})
+			},
+		}, nil
+	}
+}

@@ -1,0 +1,57 @@
+package certs
+
+import (
+	"context"
+	"crypto/tls"
+	"os"
+	"time"
+)
+
+// statEvery is how often Watch checks the CA file's modification time. It bounds how long a
+// connection outlives its CA.
+const statEvery = 100 * time.Millisecond
+
+// Watch reloads the files until ctx ends, without waiting for a handshake. When a CA is removed,
+// it closes the accepted connections whose client certificate that CA issued.
+func (s *Source) Watch(ctx context.Context) {
+	tick := time.NewTicker(statEvery)
+	defer tick.Stop()
+	var modified time.Time
+	var checked *loaded
+	for {
+		if info, err := os.Stat(s.files.CA); err == nil && !info.ModTime().Equal(modified) {
+			modified = info.ModTime()
+			s.looking.Lock()
+			s.looked = time.Time{}
+			s.looking.Unlock()
+		}
+		if l := s.current(); l != checked {
+			checked = l
+			s.closeUntrusted()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// ClientConn is a client connection that can reconnect, such as a *nats.Conn.
+type ClientConn interface {
+	TLSConnectionState() (tls.ConnectionState, error)
+	ForceReconnect() error
+	IsClosed() bool
+}
+
+// WatchClient makes c reconnect when the CA of its server's certificate is removed. It returns
+// once c is closed, or immediately if there is no CA file.
+func (s *Source) WatchClient(c ClientConn) {
+	for ; s.files.CA != "" && !c.IsClosed(); time.Sleep(lookEvery) {
+		state, err := c.TLSConnectionState()
+		if err == nil && state.HandshakeComplete && !s.current().issued(state.PeerCertificates) {
+			s.log.Info("reconnecting: the server's CA was removed", "ca", s.files.CA)
+			_ = c.ForceReconnect() // fails only if c is closed
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package etcd
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net/http"
+
+	"github.com/kvorum/kvorum/libs/certs"
+)
+
+// probeTLS returns the TLS configuration of --check, nil for a gateway without TLS. The probe
+// sends no secret, so it does not verify the gateway's certificate. With --client-cert-auth it
+// presents the one in files.
+func probeTLS(files certs.Files, clientCertAuth bool) (*tls.Config, error) {
+	if files.Cert == "" {
+		return nil, nil
+	}
+	c := &tls.Config{InsecureSkipVerify: true}
+	if clientCertAuth {
+		source, err := files.Load(slog.Default())
+		if err != nil {
+			return nil, err
+		}
+		c.GetClientCertificate = source.ClientConfig().GetClientCertificate
+	}
+	return c, nil
+}
+
+// checkReady fails unless the gateway at an address can serve linearizable requests.
+func checkReady(ctx context.Context, address string, secure *tls.Config) error {
+	scheme, c := "http", &http.Client{}
+	if secure != nil {
+		scheme, c.Transport = "https", &http.Transport{TLSClientConfig: secure}
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+address+"/readyz", nil)
+	if err != nil {
+		return err
+	}
+	resp, err := c.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("the gateway at %s answers %s: its log and /readyz?verbose tell why", address, resp.Status)
+	}
+	return nil
+}
