@@ -20,6 +20,8 @@ func (r *reader) check(m proto.Message) {
 		r.keys(&m.Key, &m.RangeEnd)
 	case *kvpb.SyncRequest:
 		r.keys(&m.Key, &m.RangeEnd)
+	case *kvpb.SyncRange:
+		r.keys(&m.Key, &m.RangeEnd)
 	case *kvpb.Permission:
 		r.keys(&m.Key, &m.RangeEnd)
 	case *kvpb.AuthChange:

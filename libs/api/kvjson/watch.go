@@ -39,11 +39,17 @@ func (f fields) watch(m proto.Message) bool {
 		f.uint64("auth_revision", &m.AuthRevision, filled)
 	case *kvpb.SyncRequest:
 		f.keys(&m.Key, &m.RangeEnd, filled)
+		messages(f, "ranges", &m.Ranges, filled)
+	case *kvpb.SyncRange:
+		f.keys(&m.Key, &m.RangeEnd, filled)
+		f.position("since", &m.Since)
 	case *kvpb.SyncResponse:
 		f.position("last", &m.Last)
 		f.position("published", &m.Published)
 		f.int64("compacted", &m.Compacted, always)
 		f.epoch("epoch", &m.Epoch)
+		list(f, "changed", &m.Changed, filled, (*reader).int64, (*writer).int64)
+		f.millis("pause", &m.PauseMillis, filled)
 	default:
 		return false
 	}

@@ -1782,6 +1782,7 @@ type SyncRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	RangeEnd      []byte                 `protobuf:"bytes,2,opt,name=range_end,json=rangeEnd,proto3" json:"range_end,omitempty"`
+	Ranges        []*SyncRange           `protobuf:"bytes,3,rep,name=ranges,proto3" json:"ranges,omitempty"` // instead of key and range_end
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1830,19 +1831,89 @@ func (x *SyncRequest) GetRangeEnd() []byte {
 	return nil
 }
 
+func (x *SyncRequest) GetRanges() []*SyncRange {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+// SyncRange asks whether a range has changed after a position.
+type SyncRange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	RangeEnd      []byte                 `protobuf:"bytes,2,opt,name=range_end,json=rangeEnd,proto3" json:"range_end,omitempty"`
+	Since         *Position              `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SyncRange) Reset() {
+	*x = SyncRange{}
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SyncRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SyncRange) ProtoMessage() {}
+
+func (x *SyncRange) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SyncRange.ProtoReflect.Descriptor instead.
+func (*SyncRange) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *SyncRange) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *SyncRange) GetRangeEnd() []byte {
+	if x != nil {
+		return x.RangeEnd
+	}
+	return nil
+}
+
+func (x *SyncRange) GetSince() *Position {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
 type SyncResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Last          *Position              `protobuf:"bytes,1,opt,name=last,proto3" json:"last,omitempty"`           // last event in the range, or a later bound
 	Published     *Position              `protobuf:"bytes,2,opt,name=published,proto3" json:"published,omitempty"` // published through here
 	Compacted     int64                  `protobuf:"varint,3,opt,name=compacted,proto3" json:"compacted,omitempty"`
 	Epoch         *Epoch                 `protobuf:"bytes,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Changed       []int64                `protobuf:"varint,5,rep,packed,name=changed,proto3" json:"changed,omitempty"`                     // indexes of the ranges that may have changed, ascending
+	PauseMillis   int64                  `protobuf:"varint,6,opt,name=pause_millis,json=pauseMillis,proto3" json:"pause_millis,omitempty"` // wait this long before the next request with ranges
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SyncResponse) Reset() {
 	*x = SyncResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[20]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +1925,7 @@ func (x *SyncResponse) String() string {
 func (*SyncResponse) ProtoMessage() {}
 
 func (x *SyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[20]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +1938,7 @@ func (x *SyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncResponse.ProtoReflect.Descriptor instead.
 func (*SyncResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{20}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SyncResponse) GetLast() *Position {
@@ -1898,6 +1969,20 @@ func (x *SyncResponse) GetEpoch() *Epoch {
 	return nil
 }
 
+func (x *SyncResponse) GetChanged() []int64 {
+	if x != nil {
+		return x.Changed
+	}
+	return nil
+}
+
+func (x *SyncResponse) GetPauseMillis() int64 {
+	if x != nil {
+		return x.PauseMillis
+	}
+	return 0
+}
+
 // FeedRequest is a long poll for committed events, those of the whole store in
 // their order.
 type FeedRequest struct {
@@ -1917,7 +2002,7 @@ type FeedRequest struct {
 
 func (x *FeedRequest) Reset() {
 	*x = FeedRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[21]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1929,7 +2014,7 @@ func (x *FeedRequest) String() string {
 func (*FeedRequest) ProtoMessage() {}
 
 func (x *FeedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[21]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1942,7 +2027,7 @@ func (x *FeedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedRequest.ProtoReflect.Descriptor instead.
 func (*FeedRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{21}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FeedRequest) GetAfter() *Position {
@@ -2004,7 +2089,7 @@ type FeedResponse struct {
 
 func (x *FeedResponse) Reset() {
 	*x = FeedResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[22]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2016,7 +2101,7 @@ func (x *FeedResponse) String() string {
 func (*FeedResponse) ProtoMessage() {}
 
 func (x *FeedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[22]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2029,7 +2114,7 @@ func (x *FeedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedResponse.ProtoReflect.Descriptor instead.
 func (*FeedResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{22}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FeedResponse) GetEvents() []*Event {
@@ -2093,7 +2178,7 @@ type GrantRequest struct {
 
 func (x *GrantRequest) Reset() {
 	*x = GrantRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[23]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2105,7 +2190,7 @@ func (x *GrantRequest) String() string {
 func (*GrantRequest) ProtoMessage() {}
 
 func (x *GrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[23]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2118,7 +2203,7 @@ func (x *GrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantRequest.ProtoReflect.Descriptor instead.
 func (*GrantRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{23}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GrantRequest) GetReplica() string {
@@ -2154,7 +2239,7 @@ type GrantResponse struct {
 
 func (x *GrantResponse) Reset() {
 	*x = GrantResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[24]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2166,7 +2251,7 @@ func (x *GrantResponse) String() string {
 func (*GrantResponse) ProtoMessage() {}
 
 func (x *GrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[24]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2179,7 +2264,7 @@ func (x *GrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantResponse.ProtoReflect.Descriptor instead.
 func (*GrantResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{24}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GrantResponse) GetGranted() bool {
@@ -2221,7 +2306,7 @@ type LeaseGrantRequest struct {
 
 func (x *LeaseGrantRequest) Reset() {
 	*x = LeaseGrantRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[25]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2233,7 +2318,7 @@ func (x *LeaseGrantRequest) String() string {
 func (*LeaseGrantRequest) ProtoMessage() {}
 
 func (x *LeaseGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[25]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2246,7 +2331,7 @@ func (x *LeaseGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseGrantRequest.ProtoReflect.Descriptor instead.
 func (*LeaseGrantRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{25}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LeaseGrantRequest) GetId() int64 {
@@ -2274,7 +2359,7 @@ type LeaseGrantResponse struct {
 
 func (x *LeaseGrantResponse) Reset() {
 	*x = LeaseGrantResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[26]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2286,7 +2371,7 @@ func (x *LeaseGrantResponse) String() string {
 func (*LeaseGrantResponse) ProtoMessage() {}
 
 func (x *LeaseGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[26]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2299,7 +2384,7 @@ func (x *LeaseGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseGrantResponse.ProtoReflect.Descriptor instead.
 func (*LeaseGrantResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{26}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *LeaseGrantResponse) GetRevision() int64 {
@@ -2332,7 +2417,7 @@ type LeaseRevokeRequest struct {
 
 func (x *LeaseRevokeRequest) Reset() {
 	*x = LeaseRevokeRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[27]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2344,7 +2429,7 @@ func (x *LeaseRevokeRequest) String() string {
 func (*LeaseRevokeRequest) ProtoMessage() {}
 
 func (x *LeaseRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[27]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2357,7 +2442,7 @@ func (x *LeaseRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRevokeRequest.ProtoReflect.Descriptor instead.
 func (*LeaseRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{27}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LeaseRevokeRequest) GetId() int64 {
@@ -2377,7 +2462,7 @@ type LeaseRevokeResponse struct {
 
 func (x *LeaseRevokeResponse) Reset() {
 	*x = LeaseRevokeResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[28]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2389,7 +2474,7 @@ func (x *LeaseRevokeResponse) String() string {
 func (*LeaseRevokeResponse) ProtoMessage() {}
 
 func (x *LeaseRevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[28]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2402,7 +2487,7 @@ func (x *LeaseRevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRevokeResponse.ProtoReflect.Descriptor instead.
 func (*LeaseRevokeResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{28}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LeaseRevokeResponse) GetRevision() int64 {
@@ -2428,7 +2513,7 @@ type LeaseKeepAliveRequest struct {
 
 func (x *LeaseKeepAliveRequest) Reset() {
 	*x = LeaseKeepAliveRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[29]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2440,7 +2525,7 @@ func (x *LeaseKeepAliveRequest) String() string {
 func (*LeaseKeepAliveRequest) ProtoMessage() {}
 
 func (x *LeaseKeepAliveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[29]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2453,7 +2538,7 @@ func (x *LeaseKeepAliveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseKeepAliveRequest.ProtoReflect.Descriptor instead.
 func (*LeaseKeepAliveRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{29}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LeaseKeepAliveRequest) GetIds() []int64 {
@@ -2476,7 +2561,7 @@ type LeaseState struct {
 
 func (x *LeaseState) Reset() {
 	*x = LeaseState{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[30]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2573,7 @@ func (x *LeaseState) String() string {
 func (*LeaseState) ProtoMessage() {}
 
 func (x *LeaseState) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[30]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2586,7 @@ func (x *LeaseState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseState.ProtoReflect.Descriptor instead.
 func (*LeaseState) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{30}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LeaseState) GetId() int64 {
@@ -2541,7 +2626,7 @@ type LeaseKeepAliveResponse struct {
 
 func (x *LeaseKeepAliveResponse) Reset() {
 	*x = LeaseKeepAliveResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[31]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +2638,7 @@ func (x *LeaseKeepAliveResponse) String() string {
 func (*LeaseKeepAliveResponse) ProtoMessage() {}
 
 func (x *LeaseKeepAliveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[31]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2651,7 @@ func (x *LeaseKeepAliveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseKeepAliveResponse.ProtoReflect.Descriptor instead.
 func (*LeaseKeepAliveResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{31}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LeaseKeepAliveResponse) GetLeases() []*LeaseState {
@@ -2586,7 +2671,7 @@ type LeaseInfoRequest struct {
 
 func (x *LeaseInfoRequest) Reset() {
 	*x = LeaseInfoRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[32]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2683,7 @@ func (x *LeaseInfoRequest) String() string {
 func (*LeaseInfoRequest) ProtoMessage() {}
 
 func (x *LeaseInfoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[32]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2611,7 +2696,7 @@ func (x *LeaseInfoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseInfoRequest.ProtoReflect.Descriptor instead.
 func (*LeaseInfoRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{32}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LeaseInfoRequest) GetId() int64 {
@@ -2641,7 +2726,7 @@ type LeaseInfoResponse struct {
 
 func (x *LeaseInfoResponse) Reset() {
 	*x = LeaseInfoResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[33]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2653,7 +2738,7 @@ func (x *LeaseInfoResponse) String() string {
 func (*LeaseInfoResponse) ProtoMessage() {}
 
 func (x *LeaseInfoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[33]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2666,7 +2751,7 @@ func (x *LeaseInfoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseInfoResponse.ProtoReflect.Descriptor instead.
 func (*LeaseInfoResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{33}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LeaseInfoResponse) GetRevision() int64 {
@@ -2714,7 +2799,7 @@ type LeaseListRequest struct {
 
 func (x *LeaseListRequest) Reset() {
 	*x = LeaseListRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[34]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2726,7 +2811,7 @@ func (x *LeaseListRequest) String() string {
 func (*LeaseListRequest) ProtoMessage() {}
 
 func (x *LeaseListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[34]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2739,7 +2824,7 @@ func (x *LeaseListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseListRequest.ProtoReflect.Descriptor instead.
 func (*LeaseListRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{34}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LeaseListRequest) GetAfter() int64 {
@@ -2767,7 +2852,7 @@ type LeaseListResponse struct {
 
 func (x *LeaseListResponse) Reset() {
 	*x = LeaseListResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[35]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2779,7 +2864,7 @@ func (x *LeaseListResponse) String() string {
 func (*LeaseListResponse) ProtoMessage() {}
 
 func (x *LeaseListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[35]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2792,7 +2877,7 @@ func (x *LeaseListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseListResponse.ProtoReflect.Descriptor instead.
 func (*LeaseListResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{35}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LeaseListResponse) GetRevision() int64 {
@@ -2834,7 +2919,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[36]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +2931,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[36]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +2944,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{36}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LockRequest) GetName() []byte {
@@ -2911,7 +2996,7 @@ type LockResponse struct {
 
 func (x *LockResponse) Reset() {
 	*x = LockResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[37]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2923,7 +3008,7 @@ func (x *LockResponse) String() string {
 func (*LockResponse) ProtoMessage() {}
 
 func (x *LockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[37]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2936,7 +3021,7 @@ func (x *LockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockResponse.ProtoReflect.Descriptor instead.
 func (*LockResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{37}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LockResponse) GetRevision() int64 {
@@ -2993,7 +3078,7 @@ type UnlockRequest struct {
 
 func (x *UnlockRequest) Reset() {
 	*x = UnlockRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[38]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3005,7 +3090,7 @@ func (x *UnlockRequest) String() string {
 func (*UnlockRequest) ProtoMessage() {}
 
 func (x *UnlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[38]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3018,7 +3103,7 @@ func (x *UnlockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockRequest.ProtoReflect.Descriptor instead.
 func (*UnlockRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{38}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *UnlockRequest) GetName() []byte {
@@ -3051,7 +3136,7 @@ type UnlockResponse struct {
 
 func (x *UnlockResponse) Reset() {
 	*x = UnlockResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[39]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3063,7 +3148,7 @@ func (x *UnlockResponse) String() string {
 func (*UnlockResponse) ProtoMessage() {}
 
 func (x *UnlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[39]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3076,7 +3161,7 @@ func (x *UnlockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockResponse.ProtoReflect.Descriptor instead.
 func (*UnlockResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{39}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *UnlockResponse) GetRevision() int64 {
@@ -3098,7 +3183,7 @@ type ProclaimRequest struct {
 
 func (x *ProclaimRequest) Reset() {
 	*x = ProclaimRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[40]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3110,7 +3195,7 @@ func (x *ProclaimRequest) String() string {
 func (*ProclaimRequest) ProtoMessage() {}
 
 func (x *ProclaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[40]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3123,7 +3208,7 @@ func (x *ProclaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProclaimRequest.ProtoReflect.Descriptor instead.
 func (*ProclaimRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{40}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ProclaimRequest) GetName() []byte {
@@ -3163,7 +3248,7 @@ type ProclaimResponse struct {
 
 func (x *ProclaimResponse) Reset() {
 	*x = ProclaimResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[41]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3175,7 +3260,7 @@ func (x *ProclaimResponse) String() string {
 func (*ProclaimResponse) ProtoMessage() {}
 
 func (x *ProclaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[41]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3188,7 +3273,7 @@ func (x *ProclaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProclaimResponse.ProtoReflect.Descriptor instead.
 func (*ProclaimResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{41}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ProclaimResponse) GetRevision() int64 {
@@ -3211,7 +3296,7 @@ type LeaderRequest struct {
 
 func (x *LeaderRequest) Reset() {
 	*x = LeaderRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[42]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3223,7 +3308,7 @@ func (x *LeaderRequest) String() string {
 func (*LeaderRequest) ProtoMessage() {}
 
 func (x *LeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[42]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3236,7 +3321,7 @@ func (x *LeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderRequest.ProtoReflect.Descriptor instead.
 func (*LeaderRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{42}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *LeaderRequest) GetName() []byte {
@@ -3270,7 +3355,7 @@ type LeaderResponse struct {
 
 func (x *LeaderResponse) Reset() {
 	*x = LeaderResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[43]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3282,7 +3367,7 @@ func (x *LeaderResponse) String() string {
 func (*LeaderResponse) ProtoMessage() {}
 
 func (x *LeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[43]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3295,7 +3380,7 @@ func (x *LeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderResponse.ProtoReflect.Descriptor instead.
 func (*LeaderResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{43}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *LeaderResponse) GetRevision() int64 {
@@ -3333,7 +3418,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[44]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3345,7 +3430,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[44]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3358,7 +3443,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{44}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Member) GetName() string {
@@ -3432,7 +3517,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[45]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3444,7 +3529,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[45]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3457,7 +3542,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{45}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{46}
 }
 
 type StatusResponse struct {
@@ -3497,7 +3582,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[46]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3509,7 +3594,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[46]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3522,7 +3607,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{46}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -3715,7 +3800,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[47]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3727,7 +3812,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[47]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3740,7 +3825,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{47}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{48}
 }
 
 // MemberAddRequest adds a node, which catches up and then becomes a voter by itself. A
@@ -3760,7 +3845,7 @@ type MemberAddRequest struct {
 
 func (x *MemberAddRequest) Reset() {
 	*x = MemberAddRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[48]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3772,7 +3857,7 @@ func (x *MemberAddRequest) String() string {
 func (*MemberAddRequest) ProtoMessage() {}
 
 func (x *MemberAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[48]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3785,7 +3870,7 @@ func (x *MemberAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberAddRequest.ProtoReflect.Descriptor instead.
 func (*MemberAddRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{48}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *MemberAddRequest) GetName() string {
@@ -3842,7 +3927,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[49]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3854,7 +3939,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[49]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3867,7 +3952,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{49}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MemberRemoveRequest) GetName() string {
@@ -3894,7 +3979,7 @@ type MemberPromoteRequest struct {
 
 func (x *MemberPromoteRequest) Reset() {
 	*x = MemberPromoteRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[50]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3906,7 +3991,7 @@ func (x *MemberPromoteRequest) String() string {
 func (*MemberPromoteRequest) ProtoMessage() {}
 
 func (x *MemberPromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[50]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3919,7 +4004,7 @@ func (x *MemberPromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberPromoteRequest.ProtoReflect.Descriptor instead.
 func (*MemberPromoteRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{50}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MemberPromoteRequest) GetName() string {
@@ -3950,7 +4035,7 @@ type MemberUpdateRequest struct {
 
 func (x *MemberUpdateRequest) Reset() {
 	*x = MemberUpdateRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[51]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3962,7 +4047,7 @@ func (x *MemberUpdateRequest) String() string {
 func (*MemberUpdateRequest) ProtoMessage() {}
 
 func (x *MemberUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[51]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3975,7 +4060,7 @@ func (x *MemberUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberUpdateRequest.ProtoReflect.Descriptor instead.
 func (*MemberUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{51}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *MemberUpdateRequest) GetName() string {
@@ -4026,7 +4111,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[52]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4038,7 +4123,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[52]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4051,7 +4136,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{52}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -4096,7 +4181,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[53]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4108,7 +4193,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[53]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4121,7 +4206,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{53}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Error) GetKind() string {
@@ -4169,7 +4254,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[54]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4181,7 +4266,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[54]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4194,7 +4279,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{54}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Batch) GetParts() []*BatchPart {
@@ -4216,7 +4301,7 @@ type BatchPart struct {
 
 func (x *BatchPart) Reset() {
 	*x = BatchPart{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[55]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4228,7 +4313,7 @@ func (x *BatchPart) String() string {
 func (*BatchPart) ProtoMessage() {}
 
 func (x *BatchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[55]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4241,7 +4326,7 @@ func (x *BatchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchPart.ProtoReflect.Descriptor instead.
 func (*BatchPart) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{55}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *BatchPart) GetSubject() string {
@@ -4417,15 +4502,22 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\athrough\x18\x02 \x01(\v2\x13.kvorum.v1.PositionR\athrough\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x1c\n" +
 	"\tcompacted\x18\x04 \x01(\x03R\tcompacted\x12&\n" +
-	"\x05epoch\x18\x05 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\"<\n" +
+	"\x05epoch\x18\x05 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\"j\n" +
 	"\vSyncRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
-	"\trange_end\x18\x02 \x01(\fR\brangeEnd\"\xb0\x01\n" +
+	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x12,\n" +
+	"\x06ranges\x18\x03 \x03(\v2\x14.kvorum.v1.SyncRangeR\x06ranges\"e\n" +
+	"\tSyncRange\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
+	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x12)\n" +
+	"\x05since\x18\x03 \x01(\v2\x13.kvorum.v1.PositionR\x05since\"\xed\x01\n" +
 	"\fSyncResponse\x12'\n" +
 	"\x04last\x18\x01 \x01(\v2\x13.kvorum.v1.PositionR\x04last\x121\n" +
 	"\tpublished\x18\x02 \x01(\v2\x13.kvorum.v1.PositionR\tpublished\x12\x1c\n" +
 	"\tcompacted\x18\x03 \x01(\x03R\tcompacted\x12&\n" +
-	"\x05epoch\x18\x04 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\"\xbe\x01\n" +
+	"\x05epoch\x18\x04 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\x12\x18\n" +
+	"\achanged\x18\x05 \x03(\x03R\achanged\x12!\n" +
+	"\fpause_millis\x18\x06 \x01(\x03R\vpauseMillis\"\xbe\x01\n" +
 	"\vFeedRequest\x12)\n" +
 	"\x05after\x18\x01 \x01(\v2\x13.kvorum.v1.PositionR\x05after\x12\x1b\n" +
 	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\x12\x1f\n" +
@@ -4628,7 +4720,7 @@ func file_libs_api_kvpb_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_libs_api_kvpb_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_libs_api_kvpb_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_libs_api_kvpb_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_libs_api_kvpb_kv_proto_goTypes = []any{
 	(Event_Type)(0),                // 0: kvorum.v1.Event.Type
 	(RangeRequest_SortOrder)(0),    // 1: kvorum.v1.RangeRequest.SortOrder
@@ -4655,42 +4747,43 @@ var file_libs_api_kvpb_kv_proto_goTypes = []any{
 	(*HistoryRequest)(nil),         // 22: kvorum.v1.HistoryRequest
 	(*HistoryResponse)(nil),        // 23: kvorum.v1.HistoryResponse
 	(*SyncRequest)(nil),            // 24: kvorum.v1.SyncRequest
-	(*SyncResponse)(nil),           // 25: kvorum.v1.SyncResponse
-	(*FeedRequest)(nil),            // 26: kvorum.v1.FeedRequest
-	(*FeedResponse)(nil),           // 27: kvorum.v1.FeedResponse
-	(*GrantRequest)(nil),           // 28: kvorum.v1.GrantRequest
-	(*GrantResponse)(nil),          // 29: kvorum.v1.GrantResponse
-	(*LeaseGrantRequest)(nil),      // 30: kvorum.v1.LeaseGrantRequest
-	(*LeaseGrantResponse)(nil),     // 31: kvorum.v1.LeaseGrantResponse
-	(*LeaseRevokeRequest)(nil),     // 32: kvorum.v1.LeaseRevokeRequest
-	(*LeaseRevokeResponse)(nil),    // 33: kvorum.v1.LeaseRevokeResponse
-	(*LeaseKeepAliveRequest)(nil),  // 34: kvorum.v1.LeaseKeepAliveRequest
-	(*LeaseState)(nil),             // 35: kvorum.v1.LeaseState
-	(*LeaseKeepAliveResponse)(nil), // 36: kvorum.v1.LeaseKeepAliveResponse
-	(*LeaseInfoRequest)(nil),       // 37: kvorum.v1.LeaseInfoRequest
-	(*LeaseInfoResponse)(nil),      // 38: kvorum.v1.LeaseInfoResponse
-	(*LeaseListRequest)(nil),       // 39: kvorum.v1.LeaseListRequest
-	(*LeaseListResponse)(nil),      // 40: kvorum.v1.LeaseListResponse
-	(*LockRequest)(nil),            // 41: kvorum.v1.LockRequest
-	(*LockResponse)(nil),           // 42: kvorum.v1.LockResponse
-	(*UnlockRequest)(nil),          // 43: kvorum.v1.UnlockRequest
-	(*UnlockResponse)(nil),         // 44: kvorum.v1.UnlockResponse
-	(*ProclaimRequest)(nil),        // 45: kvorum.v1.ProclaimRequest
-	(*ProclaimResponse)(nil),       // 46: kvorum.v1.ProclaimResponse
-	(*LeaderRequest)(nil),          // 47: kvorum.v1.LeaderRequest
-	(*LeaderResponse)(nil),         // 48: kvorum.v1.LeaderResponse
-	(*Member)(nil),                 // 49: kvorum.v1.Member
-	(*StatusRequest)(nil),          // 50: kvorum.v1.StatusRequest
-	(*StatusResponse)(nil),         // 51: kvorum.v1.StatusResponse
-	(*MemberListRequest)(nil),      // 52: kvorum.v1.MemberListRequest
-	(*MemberAddRequest)(nil),       // 53: kvorum.v1.MemberAddRequest
-	(*MemberRemoveRequest)(nil),    // 54: kvorum.v1.MemberRemoveRequest
-	(*MemberPromoteRequest)(nil),   // 55: kvorum.v1.MemberPromoteRequest
-	(*MemberUpdateRequest)(nil),    // 56: kvorum.v1.MemberUpdateRequest
-	(*MembersResponse)(nil),        // 57: kvorum.v1.MembersResponse
-	(*Error)(nil),                  // 58: kvorum.v1.Error
-	(*Batch)(nil),                  // 59: kvorum.v1.Batch
-	(*BatchPart)(nil),              // 60: kvorum.v1.BatchPart
+	(*SyncRange)(nil),              // 25: kvorum.v1.SyncRange
+	(*SyncResponse)(nil),           // 26: kvorum.v1.SyncResponse
+	(*FeedRequest)(nil),            // 27: kvorum.v1.FeedRequest
+	(*FeedResponse)(nil),           // 28: kvorum.v1.FeedResponse
+	(*GrantRequest)(nil),           // 29: kvorum.v1.GrantRequest
+	(*GrantResponse)(nil),          // 30: kvorum.v1.GrantResponse
+	(*LeaseGrantRequest)(nil),      // 31: kvorum.v1.LeaseGrantRequest
+	(*LeaseGrantResponse)(nil),     // 32: kvorum.v1.LeaseGrantResponse
+	(*LeaseRevokeRequest)(nil),     // 33: kvorum.v1.LeaseRevokeRequest
+	(*LeaseRevokeResponse)(nil),    // 34: kvorum.v1.LeaseRevokeResponse
+	(*LeaseKeepAliveRequest)(nil),  // 35: kvorum.v1.LeaseKeepAliveRequest
+	(*LeaseState)(nil),             // 36: kvorum.v1.LeaseState
+	(*LeaseKeepAliveResponse)(nil), // 37: kvorum.v1.LeaseKeepAliveResponse
+	(*LeaseInfoRequest)(nil),       // 38: kvorum.v1.LeaseInfoRequest
+	(*LeaseInfoResponse)(nil),      // 39: kvorum.v1.LeaseInfoResponse
+	(*LeaseListRequest)(nil),       // 40: kvorum.v1.LeaseListRequest
+	(*LeaseListResponse)(nil),      // 41: kvorum.v1.LeaseListResponse
+	(*LockRequest)(nil),            // 42: kvorum.v1.LockRequest
+	(*LockResponse)(nil),           // 43: kvorum.v1.LockResponse
+	(*UnlockRequest)(nil),          // 44: kvorum.v1.UnlockRequest
+	(*UnlockResponse)(nil),         // 45: kvorum.v1.UnlockResponse
+	(*ProclaimRequest)(nil),        // 46: kvorum.v1.ProclaimRequest
+	(*ProclaimResponse)(nil),       // 47: kvorum.v1.ProclaimResponse
+	(*LeaderRequest)(nil),          // 48: kvorum.v1.LeaderRequest
+	(*LeaderResponse)(nil),         // 49: kvorum.v1.LeaderResponse
+	(*Member)(nil),                 // 50: kvorum.v1.Member
+	(*StatusRequest)(nil),          // 51: kvorum.v1.StatusRequest
+	(*StatusResponse)(nil),         // 52: kvorum.v1.StatusResponse
+	(*MemberListRequest)(nil),      // 53: kvorum.v1.MemberListRequest
+	(*MemberAddRequest)(nil),       // 54: kvorum.v1.MemberAddRequest
+	(*MemberRemoveRequest)(nil),    // 55: kvorum.v1.MemberRemoveRequest
+	(*MemberPromoteRequest)(nil),   // 56: kvorum.v1.MemberPromoteRequest
+	(*MemberUpdateRequest)(nil),    // 57: kvorum.v1.MemberUpdateRequest
+	(*MembersResponse)(nil),        // 58: kvorum.v1.MembersResponse
+	(*Error)(nil),                  // 59: kvorum.v1.Error
+	(*Batch)(nil),                  // 60: kvorum.v1.Batch
+	(*BatchPart)(nil),              // 61: kvorum.v1.BatchPart
 }
 var file_libs_api_kvpb_kv_proto_depIdxs = []int32{
 	0,  // 0: kvorum.v1.Event.type:type_name -> kvorum.v1.Event.Type
@@ -4720,24 +4813,26 @@ var file_libs_api_kvpb_kv_proto_depIdxs = []int32{
 	6,  // 24: kvorum.v1.HistoryResponse.events:type_name -> kvorum.v1.Event
 	7,  // 25: kvorum.v1.HistoryResponse.through:type_name -> kvorum.v1.Position
 	8,  // 26: kvorum.v1.HistoryResponse.epoch:type_name -> kvorum.v1.Epoch
-	7,  // 27: kvorum.v1.SyncResponse.last:type_name -> kvorum.v1.Position
-	7,  // 28: kvorum.v1.SyncResponse.published:type_name -> kvorum.v1.Position
-	8,  // 29: kvorum.v1.SyncResponse.epoch:type_name -> kvorum.v1.Epoch
-	7,  // 30: kvorum.v1.FeedRequest.after:type_name -> kvorum.v1.Position
-	6,  // 31: kvorum.v1.FeedResponse.events:type_name -> kvorum.v1.Event
-	7,  // 32: kvorum.v1.FeedResponse.through:type_name -> kvorum.v1.Position
-	8,  // 33: kvorum.v1.GrantRequest.held:type_name -> kvorum.v1.Epoch
-	8,  // 34: kvorum.v1.GrantResponse.epoch:type_name -> kvorum.v1.Epoch
-	35, // 35: kvorum.v1.LeaseKeepAliveResponse.leases:type_name -> kvorum.v1.LeaseState
-	5,  // 36: kvorum.v1.LeaderResponse.leader:type_name -> kvorum.v1.KeyValue
-	49, // 37: kvorum.v1.StatusResponse.members:type_name -> kvorum.v1.Member
-	49, // 38: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
-	60, // 39: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	25, // 27: kvorum.v1.SyncRequest.ranges:type_name -> kvorum.v1.SyncRange
+	7,  // 28: kvorum.v1.SyncRange.since:type_name -> kvorum.v1.Position
+	7,  // 29: kvorum.v1.SyncResponse.last:type_name -> kvorum.v1.Position
+	7,  // 30: kvorum.v1.SyncResponse.published:type_name -> kvorum.v1.Position
+	8,  // 31: kvorum.v1.SyncResponse.epoch:type_name -> kvorum.v1.Epoch
+	7,  // 32: kvorum.v1.FeedRequest.after:type_name -> kvorum.v1.Position
+	6,  // 33: kvorum.v1.FeedResponse.events:type_name -> kvorum.v1.Event
+	7,  // 34: kvorum.v1.FeedResponse.through:type_name -> kvorum.v1.Position
+	8,  // 35: kvorum.v1.GrantRequest.held:type_name -> kvorum.v1.Epoch
+	8,  // 36: kvorum.v1.GrantResponse.epoch:type_name -> kvorum.v1.Epoch
+	36, // 37: kvorum.v1.LeaseKeepAliveResponse.leases:type_name -> kvorum.v1.LeaseState
+	5,  // 38: kvorum.v1.LeaderResponse.leader:type_name -> kvorum.v1.KeyValue
+	50, // 39: kvorum.v1.StatusResponse.members:type_name -> kvorum.v1.Member
+	50, // 40: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
+	61, // 41: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_kv_proto_init() }
@@ -4763,7 +4858,7 @@ func file_libs_api_kvpb_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_api_kvpb_kv_proto_rawDesc), len(file_libs_api_kvpb_kv_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   56,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
