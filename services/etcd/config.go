@@ -43,6 +43,9 @@ type Config struct {
 	ProgressInterval time.Duration
 	MetricsListen    string // see monitor.Flag
 	Logger           *slog.Logger
+	// ProgressBeforeCompaction sends progress to quiet watches before compaction passes them,
+	// even if they did not ask for progress.
+	ProgressBeforeCompaction bool
 }
 
 // Defaults and bounds, etcd's own.
@@ -61,6 +64,7 @@ func Main(ctx context.Context, args []string) error {
 	fs.StringVar(&cfg.Listen, "listen", "127.0.0.1:2379", "host:port where etcd's clients connect")
 	fs.StringSliceVar(&cfg.Advertise, "advertise-client-urls", nil, "URLs of all gateways, for clients that ask for endpoints: these then use no others; empty: only this gateway, at the address at which the client came")
 	fs.DurationVar(&cfg.ProgressInterval, "watch-progress-notify-interval", defaultProgressInterval, "how often quiet watches hear of progress, where they ask for it")
+	fs.BoolVar(&cfg.ProgressBeforeCompaction, "watch-progress-before-compaction", false, "send progress to all quiet watches before compaction passes them, so that they can resume after a lost connection; clients must accept responses without events")
 	secretFile := fs.String("secret-file", "", "`file` with the cluster's secret, or with this gateway's key alone: needed once there are users")
 	natsFiles.NATSFlags(fs)
 	files.Flags(fs)

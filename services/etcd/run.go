@@ -152,6 +152,7 @@ type servers struct {
 // newServers makes the servers of a gateway that listens at address.
 func newServers(cfg Config, st *store, m *metrics, self *loop, address net.Addr) (*servers, error) {
 	s := &servers{tls: newTerminator(cfg), gone: cfg.Gone, health: health.NewServer(), watches: hub.New(source{st, cfg.Logger}, cfg.Logger)}
+	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction
 	s.calls.leader.store, s.calls.logins.store, s.calls.metrics = st, st, m
 	s.grpc = grpc.NewServer(s.calls.options()...)
 	pb.RegisterKVServer(s.grpc, &kvServer{store: st})

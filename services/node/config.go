@@ -80,6 +80,8 @@ type Config struct {
 	// SlowRequest is what a request may take before it is logged; 0: none is, nor those that
 	// fail.
 	SlowRequest time.Duration
+	// EtcdProgressBeforeCompaction has Gateway send progress to watches that did not ask for it.
+	EtcdProgressBeforeCompaction bool
 	// EtcdListen is where Gateway listens for clients of etcd; empty: nowhere. EtcdAdvertise are
 	// its URLs, for clients that ask for endpoints.
 	EtcdListen    string

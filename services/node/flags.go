@@ -65,7 +65,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "with a certificate: NATS and etcd clients may also connect without TLS")
 	certs.ClientAuthFlag(fs, &cfg.ClientCertAuth)
 	webTokens := fs.String("jwt-key-file", "", "file with the key of JSON web tokens, the same on every node: logins then get such tokens, and others who have the key can make them; with a public key, nodes only accept them")
-	fs.DurationVar(&cfg.TokenTTL, "auth-token-ttl", defaultTokenTTL, "lifetime of the authentication tokens that this node issues")
+	fs.Var(newTTLFlag(&cfg.TokenTTL), "auth-token-ttl", "lifetime of the authentication tokens that this node issues, as a duration or in seconds; etcd gateways count it from the last use")
 	fs.StringVar(&cfg.AuditLog, "audit-log", "", "file to which this node adds who did what to which keys, allowed or not, and never the values; other programs may rotate it")
 	retention := fs.String("auto-compaction-retention", "1h", "which history is kept: a duration, a number of revisions, or 0 for all")
 	mode := fs.String("auto-compaction-mode", "", "as in etcd: periodic, where a bare number of --auto-compaction-retention means hours, or revision; empty: what the value looks like")
@@ -75,6 +75,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	fs.DurationVar(&cfg.ScrubInterval, "scrub-interval", 24*time.Hour, "how often all data is read and its checksums are verified, 0 for never")
 	fs.DurationVar(&cfg.SlowRequest, "slow-request", time.Second, "how long a request may take before it is logged, as are those that fail for a reason of the cluster's; 0: never")
 	fs.StringVar(&cfg.EtcdListen, "etcd-listen", "", "host:port where this node also speaks etcd's API; empty: nowhere")
+	fs.BoolVar(&cfg.EtcdProgressBeforeCompaction, "etcd-watch-progress-before-compaction", false, "at --etcd-listen: send progress to all quiet watches before compaction passes them, so that they can resume after a lost connection; clients must accept responses without events")
 	fs.StringSliceVar(&cfg.EtcdAdvertise, "etcd-advertise-client-urls", nil, "URLs of --etcd-listen, for clients that ask for endpoints; empty: made of --advertise")
 	monitor.Flag(fs, &cfg.MetricsListen)
 	if err := svc.Parse(fs, args); err != nil {

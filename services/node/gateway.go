@@ -32,6 +32,7 @@ type Host struct {
 
 	// AllowPlain and ClientCertAuth are as in Config.
 	AllowPlain, ClientCertAuth bool
+	ProgressBeforeCompaction   bool // see Config.EtcdProgressBeforeCompaction
 
 	node *Node
 }
@@ -113,6 +114,7 @@ func (n *Node) startGateway() *gateway {
 		Listen: n.cfg.EtcdListen, Advertise: n.cfg.EtcdAdvertise, Token: api.SecretToken(auth.Gateway, n.cfg.Secret),
 		Certs: n.cfg.Certs, Logger: n.log, Gone: n.ctx.Done(), node: n,
 		AllowPlain: n.cfg.AllowPlain, ClientCertAuth: n.cfg.ClientCertAuth,
+		ProgressBeforeCompaction: n.cfg.EtcdProgressBeforeCompaction,
 	}
 	go func() {
 		defer close(g.ended)

@@ -21,5 +21,6 @@ func gateway(ctx context.Context, h node.Host) error {
 	return etcd.Run(ctx, etcd.Config{
 		Node: h, Gone: h.Gone, Key: h.Token, Listen: h.Listen, Advertise: h.Advertise, Certs: h.Certs, Logger: h.Logger,
 		AllowPlain: h.AllowPlain, ClientCertAuth: h.ClientCertAuth,
+		ProgressBeforeCompaction: h.ProgressBeforeCompaction,
 	})
 }
