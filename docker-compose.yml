@@ -5,12 +5,9 @@
 
 x-kvorum: &kvorum
   image: ${KVORUM_IMAGE:-kvorum:dev}
-  build:
-    context: .
-    dockerfile: deploy/Dockerfile
-    args:
-      BUILDER_IMAGE: ${KVORUM_BUILDER_IMAGE:-golang:1.26-bookworm}
-      VERSION: ${KVORUM_VERSION:-dev}
+  pull_policy: never
+  depends_on:
+    image: {condition: service_started}
   restart: unless-stopped
   stop_grace_period: 15s
   secrets: [cluster]
@@ -25,6 +22,19 @@ x-speaks-etcd: &speaks-etcd
   KVORUM_NODE_ETCD_LISTEN: 0.0.0.0:2379
 
 services:
+  # Builds the image for all other services, and runs no container. Compose builds services in
+  # parallel, which can fail if several of them produce the same tag.
+  image:
+    image: ${KVORUM_IMAGE:-kvorum:dev}
+    pull_policy: never
+    scale: 0
+    build:
+      context: .
+      dockerfile: deploy/Dockerfile
+      args:
+        BUILDER_IMAGE: ${KVORUM_BUILDER_IMAGE:-golang:1.26-bookworm}
+        VERSION: ${KVORUM_VERSION:-dev}
+
   node-1:
     <<: *kvorum
     command:

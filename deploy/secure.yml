@@ -10,12 +10,9 @@
 
 x-once: &once
   image: ${KVORUM_IMAGE:-kvorum:dev}
-  build:
-    context: .
-    dockerfile: deploy/Dockerfile
-    args:
-      BUILDER_IMAGE: ${KVORUM_BUILDER_IMAGE:-golang:1.26-bookworm}
-      VERSION: ${KVORUM_VERSION:-dev}
+  pull_policy: never
+  depends_on:
+    image: {condition: service_started}
   restart: "no"
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

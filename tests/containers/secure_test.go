@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,10 +56,25 @@ func testSecure(t *testing.T, s *stack) {
 		s.countEverywhere(t, etcd, len(keys))
 		if len(keys) == 1 {
 			s.run("down")
+			s.refusesPublicSecret()
 			s.run("up", "--detach")
 			s.waitUsers()
 		}
 	}
+}
+
+// refusesPublicSecret starts a node of the stopped stack without the overlay.
+func (s *stack) refusesPublicSecret() {
+	plain := *s
+	plain.env = append(slices.Clone(s.env), "COMPOSE_FILE="+plainFile)
+	plain.run("up", "--detach", "node-1")
+	s.eventually("the node refuses the public secret", func() error {
+		if log := plain.run("logs", "--no-color", "node-1"); !strings.Contains(log, "COMPOSE_FILE=") {
+			return fmt.Errorf("its log is:\n%s", log)
+		}
+		return nil
+	})
+	plain.run("down")
 }
 
 // logIn connects to any of the nodes.

@@ -57,8 +57,10 @@ func buildImage(t *testing.T) *image {
 		"KVORUM_VERSION=" + version,
 		"KVORUM_BUILDER_IMAGE=" + builder,
 	}
-	// The other services build the same.
-	i.stack(t, "build", plainFile, secureFile).run("build", "node-1", "certs")
+	// As on a fresh machine: no service may try to pull the image before it is built.
+	s := i.stack(t, "build", plainFile, secureFile)
+	defer s.run("down", "--volumes")
+	s.run("up", "--build", "--no-start")
 	return i
 }
 

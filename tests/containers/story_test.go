@@ -35,6 +35,7 @@ func testFaults(t *testing.T, s *stack) {
 	nodes := []string{"node-1", "node-2", "node-3"}
 	s.waitHealthy(nodes...)
 	s.checkStart(nodes)
+	s.runREADME()
 
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -1,0 +1,59 @@
+package containers
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// runREADME runs those commands of the README in a container that exit by themselves.
+func (s *stack) runREADME() {
+	text, err := os.ReadFile(filepath.Join(s.repo, "README.md"))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	printed := map[string]string{}
+	for _, m := range regexp.MustCompile(`(?m)^    (kvorum [^#\n]*)(.*)`).FindAllStringSubmatch(string(text), -1) {
+		if command := strings.Fields(m[1]); !strings.Contains(m[2], "until interrupted") {
+			printed[command[1]] = s.run(append([]string{"exec", "-T", "node-1"}, command...)...)
+		}
+	}
+	if printed["get"] == "" || printed["lock"] != printed["get"] {
+		s.t.Errorf("get and lock do not both print the value: %q", printed)
+	}
+}
+
+// Parallel builds of one tag can fail, and a pull would fetch somebody else's image.
+func TestImageIsBuiltOnceAndNeverPulled(t *testing.T) {
+	for _, file := range []string{plainFile, secureFile} {
+		text, err := os.ReadFile(filepath.Join("../..", file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var project struct {
+			Services map[string]struct {
+				Image      string
+				Build      *struct{}
+				PullPolicy string              `yaml:"pull_policy"`
+				DependsOn  map[string]struct{} `yaml:"depends_on"`
+			}
+		}
+		if err := yaml.Unmarshal(text, &project); err != nil {
+			t.Fatal(err)
+		}
+		for name, s := range project.Services {
+			builder := name == "image"
+			if (s.Build != nil) != builder {
+				t.Errorf("%s, %s: the service image, and no other, must build", file, name)
+			}
+			// Compose 1.29 ignores the policy, and looks for images in the order of dependencies.
+			if strings.Contains(s.Image, "KVORUM_IMAGE") && (s.PullPolicy != "never" || !builder && len(s.DependsOn) == 0) {
+				t.Errorf("%s, %s: it may pull the image", file, name)
+			}
+		}
+	}
+}
