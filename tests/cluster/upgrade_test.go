@@ -13,13 +13,16 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// A cluster of the first release is updated node by node, in any order, while it
+// A cluster of each release is updated node by node, in any order, while it
 // is written to and watched. One node goes back once, as after an update that
 // somebody regrets. Programs of both versions work with every mixture; nothing
 // acknowledged is lost, no watcher misses anything, and all states are equal.
 func TestUpdatedNodeByNode(t *testing.T) {
 	t.Parallel()
-	released := harness.Released(t)
+	harness.EachRelease(t, testUpdatedNodeByNode)
+}
+
+func testUpdatedNodeByNode(t *testing.T, released string) {
 	c := harness.StartFrom(t, released, harness.Options{Fanouts: 2, Gateways: 1})
 	ctx, cl := bounded(t), c.Client()
 	command(t, released, c.URLs[0], "put", "--ttl", "1h", "/kept/leased", "since the first release")
@@ -72,7 +75,11 @@ func TestUpdatedNodeByNode(t *testing.T) {
 		return len(evs) > 0 && evs[len(evs)-1].Position.Revision >= end.Revision
 	})
 	checkWatched(t, ctx, cl, all.snapshot(), first.Revision)
-	refuses(t, c, released)
+	if released == harness.Released(t) {
+		refuses(t, c, released)
+	} else { // it has today's data format
+		restartFrom(t, c.Nodes[0], released)
+	}
 	sameDigests(t, c)
 }
 

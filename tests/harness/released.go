@@ -10,16 +10,27 @@ import (
 	"testing"
 )
 
-// firstRelease is the commit whose data and programs every later version works
-// with.
-const firstRelease = "df563af"
+// The commits whose data and programs every later version works with.
+const (
+	firstRelease  = "df563af"
+	secondRelease = "2669586"
+)
+
+// EachRelease runs a subtest with the programs of each release.
+func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
+	for _, commit := range []string{firstRelease, secondRelease} {
+		t.Run(commit, func(t *testing.T) { test(t, release(t, commit)) })
+	}
+}
 
 // Released is a folder with the programs of the first release, built from the
 // repository's history once and kept beside today's. Where the history is not
 // there, as in a shallow clone, the test is skipped.
-func Released(t testing.TB) string {
+func Released(t testing.TB) string { return release(t, firstRelease) }
+
+func release(t testing.TB, commit string) string {
 	t.Helper()
-	programs := filepath.Join(bin, "released")
+	programs := filepath.Join(bin, "released-"+commit)
 	// The tests of other packages wait for the one that builds.
 	lock, err := os.Create(programs + ".lock")
 	if err != nil {
@@ -33,17 +44,17 @@ func Released(t testing.TB) string {
 		return programs
 	}
 	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
-	if err != nil || exec.Command("git", "cat-file", "-e", firstRelease+"^{commit}").Run() != nil {
-		t.Skipf("the programs of %s cannot be built: this is no clone with its whole history", firstRelease)
+	if err != nil || exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
+		t.Skipf("the programs of %s cannot be built: this is no clone with its whole history", commit)
 	}
 	source := t.TempDir()
-	archive := exec.Command("git", "-C", strings.TrimSpace(string(root)), "archive", firstRelease)
+	archive := exec.Command("git", "-C", strings.TrimSpace(string(root)), "archive", commit)
 	unpack := exec.Command("tar", "-x", "-C", source)
 	if unpack.Stdin, err = archive.StdoutPipe(); err != nil {
 		t.Fatal(err)
 	}
 	if err := errors.Join(archive.Start(), unpack.Run(), archive.Wait()); err != nil {
-		t.Fatalf("unpacking %s: %v", firstRelease, err)
+		t.Fatalf("unpacking %s: %v", commit, err)
 	}
 	building := programs + ".new"
 	build := exec.Command("go", "build", "-trimpath", "-o", building+"/",
@@ -51,7 +62,7 @@ func Released(t testing.TB) string {
 	build.Dir = source
 	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as "make build" does, which has compiled the dependencies
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building %s: %v\n%s", firstRelease, err, out)
+		t.Fatalf("building %s: %v\n%s", commit, err, out)
 	}
 	if err := os.Rename(building, programs); err != nil {
 		t.Fatal(err)

@@ -1,5 +1,5 @@
-// Package upgrade tests that what was written for the first release keeps
-// working. It builds the first release's programs from the repository's
+// Package upgrade tests that what was written for a release keeps
+// working. It builds each release's programs from the repository's
 // history, and runs them and their requests against today's cluster. They must
 // get the same answers as from their own cluster.
 package upgrade
@@ -34,8 +34,9 @@ func single(t *testing.T, programs string) *harness.Cluster {
 // Each command line prints the same, and ends with the same code, whichever of
 // the two versions the command line and the cluster are of. What goes to stderr is
 // for people and may become better.
-func TestCommands(t *testing.T) {
-	released := harness.Released(t)
+func TestCommands(t *testing.T) { harness.EachRelease(t, testCommands) }
+
+func testCommands(t *testing.T, released string) {
 	run := func(programs string, c *harness.Cluster) (printed []string) {
 		for _, line := range lines(t, "commands") {
 			pipe, args, piped := strings.Cut(line, " | ")
@@ -66,7 +67,9 @@ func TestCommands(t *testing.T) {
 }
 
 // Each message gets the same answer, headers and body.
-func TestRequests(t *testing.T) {
+func TestRequests(t *testing.T) { harness.EachRelease(t, testRequests) }
+
+func testRequests(t *testing.T, released string) {
 	run := func(programs string) (answers []string) {
 		c := single(t, programs)
 		cl := c.Client()
@@ -89,7 +92,7 @@ func TestRequests(t *testing.T) {
 		}
 		return answers
 	}
-	want, got := run(harness.Released(t)), run(harness.Bin())
+	want, got := run(released), run(harness.Bin())
 	for i, line := range lines(t, "requests") {
 		if got[i] != want[i] {
 			t.Errorf("%s\nis answered\n%s\nwant\n%s", line, got[i], want[i])
@@ -133,9 +136,10 @@ func render(m *nats.Msg) string {
 	return out.String()
 }
 
-// Every flag of the first release is still there.
-func TestFlags(t *testing.T) {
-	released := harness.Released(t)
+// Every flag of a release is still there.
+func TestFlags(t *testing.T) { harness.EachRelease(t, testFlags) }
+
+func testFlags(t *testing.T, released string) {
 	flag := regexp.MustCompile(`(?m)^ +(?:-\w, )?(--[a-z-]+)`)
 	help := func(programs string, args []string) []string {
 		out, _ := exec.Command(filepath.Join(programs, args[0]), append(args[1:], "--help")...).CombinedOutput()
