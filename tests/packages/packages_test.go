@@ -69,6 +69,8 @@ func machines(t *testing.T, l *lab, old, update string) {
 	nodes[2].run(t, more[1])
 	nodes[0].run(t, more[2])
 
+	nodes[0].run(t, crashAndAwaitRestart)
+
 	// Clients notice nothing of an update.
 	connect, _, _ := strings.Cut(use, "\n")
 	written := make(chan func(t *testing.T) string)
@@ -105,6 +107,17 @@ func machines(t *testing.T, l *lab, old, update string) {
 	client.isQuiet(t)
 	client.run(t, "[ ! -e /etc/kvorum ] && ls /var/lib/kvorum/*")
 }
+
+// crashAndAwaitRestart crashes the node, whose memory must be excluded from core dumps.
+const crashAndAwaitRestart = `pid=$(systemctl show --property MainPID --value kvorum-node)
+grep -E '^Max core file size +0 +0 ' /proc/$pid/limits
+grep -x 00000000 /proc/$pid/coredump_filter
+kill -BUS $pid
+for _ in $(seq 600); do
+	[ $(systemctl show --property MainPID --value kvorum-node) != $pid ] && systemctl is-active --quiet kvorum-node && exit 0
+	sleep 0.2
+done
+exit 1`
 
 // running prints the program of each service that runs; the kernel notes if its file has
 // been replaced since.
