@@ -9,6 +9,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
+
+	"github.com/kvorum/kvorum/libs/api"
 )
 
 // ask sends a question to all instances and gives the first n answers.
@@ -43,7 +45,7 @@ func TestAnnounce(t *testing.T) {
 	for _, id := range []string{"node-1", "node-2", "node-3"} {
 		stats := NewStats(endpoints)
 		stats.Observe("get", 2*time.Millisecond, nil)
-		stats.Observe("get", 4*time.Millisecond, errors.New("no leader"))
+		stats.Observe("get", 4*time.Millisecond, api.Errorf(api.KindNotFound, "the key /private does not exist"))
 		nc := service(t, b)
 		stop, err := Announce(nc, ServiceInfo{Name: "kvorum", ID: id, Version: "0.1.0", Endpoints: endpoints}, stats.Endpoints)
 		if err != nil {
@@ -70,7 +72,7 @@ func TestAnnounce(t *testing.T) {
 	}
 	s := ask[micro.Stats](t, client, "$SRV.STATS.kvorum.node-1", 1)[0]
 	get := s.Endpoints[0]
-	if get.NumRequests != 2 || get.NumErrors != 1 || get.LastError != "no leader" || get.AverageProcessingTime != 3*time.Millisecond || s.Started.IsZero() {
+	if get.NumRequests != 2 || get.NumErrors != 1 || get.LastError != "not_found" || get.AverageProcessingTime != 3*time.Millisecond || s.Started.IsZero() {
 		t.Errorf("stats: %+v", get)
 	}
 	for _, stop := range stops {

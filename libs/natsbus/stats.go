@@ -1,8 +1,11 @@
 package natsbus
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
 )
 
 // Stats counts the requests of a service's endpoints. Observe takes no lock.
@@ -30,7 +33,8 @@ func NewStats(endpoints []Endpoint) *Stats {
 
 // Observe counts a request to an endpoint, by its name: how long it took and
 // the error that it was answered with, or nil. Names that NewStats was not given
-// are ignored.
+// are ignored. Only the kind of an error is kept: its message can name keys and
+// users, and every client may read the statistics.
 func (s *Stats) Observe(endpoint string, took time.Duration, err error) {
 	c, ok := s.byName[endpoint]
 	if !ok {
@@ -40,7 +44,7 @@ func (s *Stats) Observe(endpoint string, took time.Duration, err error) {
 	c.nanoseconds.Add(int64(took))
 	if err != nil {
 		c.errors.Add(1)
-		text := err.Error()
+		text := string(cmp.Or(api.KindOf(err), api.KindInternal))
 		c.lastError.Store(&text)
 	}
 }
