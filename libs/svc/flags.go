@@ -77,11 +77,14 @@ func parse(program, fs *pflag.FlagSet, args []string, what string, stdout, stder
 	show, _ := fs.GetBool("print-config")
 	switch {
 	case what == "" && fs.NArg() > 0:
-		return Usagef("unexpected argument %q", fs.Arg(0))
+		return Usagef("unexpected argument %q", RedactURLs(fs.Arg(0)))
 	case show:
 		return cmp.Or(all.Print(stdout), ErrDone)
 	case what != "" && fs.NArg() != 1:
 		return Usagef("%s takes one %s, not %d", fs.Name(), what, fs.NArg())
+	}
+	if err := checkAddresses(fs); err != nil {
+		return err
 	}
 	slog.SetDefault(logger)
 	if address, _ := fs.GetString("pprof-listen"); address != "" {

@@ -56,7 +56,7 @@ func Main(name string, run func(ctx context.Context, args []string) error) {
 func exitCode(ctx context.Context, stderr io.Writer, name string, err error) int {
 	var usage *usageError
 	var final *finalError
-	explained := func() string { return given.Load().Explain(oneLine(err) + whoMayNot(err)) }
+	explained := func() string { return given.Load().Explain(RedactText(oneLine(err)) + whoMayNot(err)) }
 	switch {
 	case err == nil, errors.Is(err, ErrDone), errors.Is(err, pflag.ErrHelp):
 		return ExitOK

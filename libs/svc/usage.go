@@ -25,7 +25,10 @@ func parseError(fs *pflag.FlagSet, err error) error {
 	switch {
 	case errors.Is(err, pflag.ErrHelp):
 		return err
-	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "":
+	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() != "":
+		withoutValue, _, _ := strings.Cut(err.Error(), "=") // the value may be a credential
+		return Usagef("%s", withoutValue)
+	case errors.As(err, &unknown):
 		var names []string
 		fs.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 		if near := spelling.Nearest(unknown.GetSpecifiedName(), names); near != "" {

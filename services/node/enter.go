@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/libs/svc"
 )
 
 // contactTimeout is how long a node looks for a cluster that it is to join.
@@ -24,18 +25,19 @@ const contactTimeout = 30 * time.Second
 func (s *seat) contact(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
+	join := svc.RedactURLs(s.cfg.Join)
 	c, err := s.connect(ctx)
 	if err != nil {
-		return fmt.Errorf("--join %s: %w", s.cfg.Join, err)
+		return fmt.Errorf("--join %s: %w", join, err)
 	}
 	defer c.Close()
 	status, err := c.Status(ctx)
 	if err != nil {
-		return fmt.Errorf("--join %s: the cluster does not tell its members: %w", s.cfg.Join, err)
+		return fmt.Errorf("--join %s: the cluster does not tell its members: %w", join, err)
 	}
 	token := c.Conn().ConnectedClusterName()
 	if s.cfg.Token != "" && s.cfg.Token != token {
-		return fmt.Errorf("--join %s is of the cluster %q, --cluster-token says %q", s.cfg.Join, token, s.cfg.Token)
+		return fmt.Errorf("--join %s is of the cluster %q, --cluster-token says %q", join, token, s.cfg.Token)
 	}
 	s.token, s.ClusterID = token, status.ClusterId
 	known := &command.Roster{}

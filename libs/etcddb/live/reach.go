@@ -12,15 +12,15 @@ import (
 // reachable returns the first endpoint that accepts connections, or why none does: etcd's
 // client tries again and again without saying so.
 func reachable(ctx context.Context, cfg Config) (endpoint string, why error) {
-	for _, e := range cfg.Endpoints {
+	for i, e := range cfg.Endpoints {
 		u, err := url.Parse(e)
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return "", fmt.Errorf("%q is no endpoint: want one such as https://10.0.0.1:2379", e)
+			return "", fmt.Errorf("address %d is no endpoint: want one such as https://10.0.0.1:2379", i+1)
 		}
 		if err = dial(ctx, cfg, u); err == nil {
 			return e, nil
 		}
-		why = errors.Join(why, fmt.Errorf("%s: %w", e, err))
+		why = errors.Join(why, fmt.Errorf("%s://%s: %w", u.Scheme, u.Host, err))
 	}
 	return "", why
 }

@@ -3,11 +3,12 @@ package settings
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/libs/svc/internal/redact"
 )
 
 // Print writes all settings as a file that Read takes, grouped by where they are from.
@@ -33,19 +34,14 @@ func (s *Settings) Print(w io.Writer) error {
 	return err
 }
 
-// A login can stand in a URL, and in addresses of NATS servers without a scheme.
-var (
-	loginInURL  = regexp.MustCompile(`://[^,]*@`)
-	loginBefore = regexp.MustCompile(`(^|,)[^/,]*@`)
-	addresses   = []string{"join", "nats", "routes"}
-)
+// addresses are the flags that name NATS servers, where a login needs no scheme before it.
+var addresses = []string{"join", "nats", "routes"}
 
 func withoutLogin(f *pflag.Flag) string {
-	value := loginInURL.ReplaceAllString(text(f), "://")
 	if slices.Contains(addresses, f.Name) {
-		value = loginBefore.ReplaceAllString(value, "$1")
+		return redact.URLs(text(f))
 	}
-	return value
+	return redact.Text(text(f))
 }
 
 func line(f *pflag.Flag) string {

@@ -39,6 +39,7 @@ func Logins(ask *kvpb.AuthChangeRequest) (all []*kvpb.Login) {
 	return all
 }
 
+// checkNewLogin never quotes a rejected value, which may be a password or a private key.
 func checkNewLogin(l *kvpb.Login) error {
 	switch {
 	case l.Password != "" && len(l.PasswordHash) > 0:
@@ -48,12 +49,12 @@ func checkNewLogin(l *kvpb.Login) error {
 	}
 	if len(l.PasswordHash) > 0 {
 		if _, err := bcrypt.Cost(l.PasswordHash); err != nil {
-			return api.Errorf(api.KindBadRequest, "password_hash is no hash of bcrypt: %v", err)
+			return api.Errorf(api.KindBadRequest, "password_hash is no hash of bcrypt, which starts with $2 and has 60 characters")
 		}
 	}
-	for _, k := range l.Nkeys {
+	for i, k := range l.Nkeys {
 		if !nkeys.IsValidPublicUserKey(k) {
-			return api.Errorf(api.KindBadRequest, "%q is no public nkey of a user: `kvorum user key` makes one", k)
+			return api.Errorf(api.KindBadRequest, "nkeys[%d] is no public nkey of a user, which starts with U: `kvorum user key` makes one", i)
 		}
 	}
 	return nil

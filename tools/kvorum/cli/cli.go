@@ -114,7 +114,7 @@ func (s *session) exit(err error) int {
 	case errors.Is(err, errNo):
 		return ExitNo
 	case errors.As(err, &usage):
-		fmt.Fprintf(s.Err, "kvorum: %s\n", oneLine(err))
+		fmt.Fprintf(s.Err, "kvorum: %s\n", svc.RedactText(oneLine(err)))
 		return ExitUsage
 	}
 	fmt.Fprintf(s.Err, "kvorum: %s\n", oneLine(err))
@@ -205,10 +205,11 @@ func (s *session) globalFlags(name string) *pflag.FlagSet {
 		s.server = cmp.Or(os.Getenv(serverVariable), os.Getenv(natsVariable), s.server)
 	}
 	fs.StringVar(&s.server, "server", s.server, "NATS `URLs` of the cluster, separated by commas; also $"+serverVariable+" or $"+natsVariable)
-	fs.Lookup("server").DefValue = credentials.ReplaceAllString(s.server, "//") // it is shown
+	fs.Lookup("server").DefValue = svc.RedactURLs(s.server) // it is shown
 	fs.DurationVar(&s.timeout, "timeout", s.timeout, "how long each request is tried")
 	fs.StringVarP(&s.output, "output", "o", s.output, "json or table")
 	s.login.flags(fs)
+	fs.Lookup("user").DefValue, _, _ = strings.Cut(s.login.user, ":") // without the password
 	return fs
 }
 

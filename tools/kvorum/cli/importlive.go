@@ -35,6 +35,10 @@ func (s *session) importLive(ctx context.Context, l etcdLogin, source, file stri
 	if l.idle < 0 {
 		return usagef("--until-idle %v: want 0 or more", l.idle)
 	}
+	if strings.Contains(source, "@") {
+		source = svc.RedactURLs(source)
+		fmt.Fprintln(s.Err, "kvorum: credentials in etcd URLs are ignored: use --user")
+	}
 	b, err := createImported(ctx, file)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/svc"
 )
 
 // Somebody at a terminal is told after noticeAfter why nothing happens. Scripts have the
@@ -21,7 +22,7 @@ func (s *session) noticeSilence() (stop func() bool) {
 	}
 	to := s.Err
 	return time.AfterFunc(noticeAfter, func() {
-		fmt.Fprintf(to, "kvorum: no answer yet from %s: trying for %v\n", credentials.ReplaceAllString(s.server, "//"), s.timeout)
+		fmt.Fprintf(to, "kvorum: no answer yet from %s: trying for %v\n", svc.RedactURLs(s.server), s.timeout)
 	}).Stop
 }
 

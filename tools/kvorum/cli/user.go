@@ -50,7 +50,7 @@ func userCommand() *command {
 func (s *session) newLogin(ctx context.Context, name string, how howToLogIn) (*client.Client, *client.Login, error) {
 	for _, k := range how.nkeys {
 		if !nkeys.IsValidPublicUserKey(k) {
-			return nil, nil, usagef("--nkey %s is no public key of a user: kvorum user key makes and prints one", k)
+			return nil, nil, usagef("--nkey is no public key of a user, which starts with U: kvorum user key makes and prints one") // not quoted: it may be the seed
 		}
 	}
 	if how.none && how.file != "" {
