@@ -1,23 +1,19 @@
 package node
 
 import (
-	"bytes"
-	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/rsa"
-	"crypto/x509"
-	"encoding/pem"
+	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/services/node/internal/jwtkey"
 )
 
 // webTokens are JSON web tokens with the claims that etcd gives them, so that other programs
@@ -35,26 +31,17 @@ type webClaims struct {
 	jwt.RegisteredClaims
 }
 
-// readWebTokens reads the key: a private or public one or a certificate, in PEM, or else a
-// secret.
+// readWebTokens reads a private key, a public key, a certificate or a shared secret.
 func readWebTokens(path string) (*webTokens, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("--jwt-key-file: %w", err)
-	}
-	if !bytes.Contains(text, []byte("-----BEGIN")) {
-		secret := bytes.TrimSpace(text)
-		if len(secret) < 32 {
-			return nil, fmt.Errorf("--jwt-key-file %s: a secret needs 32 bytes at least: anybody can try out shorter ones", path)
-		}
-		return &webTokens{check: secret, sign: secret, method: jwt.SigningMethodHS256, methods: []string{"HS256", "HS384", "HS512"}}, nil
-	}
-	public, private, err := keysIn(path, text)
+	key, err := jwtkey.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("--jwt-key-file %s: %w", path, err)
 	}
-	t := &webTokens{check: public, sign: private}
-	switch k := public.(type) {
+	if key.Secret != nil {
+		return &webTokens{check: key.Secret, sign: key.Secret, method: jwt.SigningMethodHS256, methods: []string{"HS256", "HS384", "HS512"}}, nil
+	}
+	t := &webTokens{check: key.Public, sign: key.Private}
+	switch k := key.Public.(type) {
 	case *rsa.PublicKey:
 		t.method, t.methods = jwt.SigningMethodRS256, []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512"}
 	case *ecdsa.PublicKey:
@@ -66,26 +53,9 @@ func readWebTokens(path string) (*webTokens, error) {
 	case ed25519.PublicKey:
 		t.method, t.methods = jwt.SigningMethodEdDSA, []string{"EdDSA"}
 	default:
-		return nil, fmt.Errorf("--jwt-key-file %s: a %T cannot sign tokens: use RSA, ECDSA or Ed25519", path, public)
+		return nil, fmt.Errorf("--jwt-key-file %s: a %T cannot sign tokens: use RSA, ECDSA or Ed25519", path, k)
 	}
 	return t, nil
-}
-
-func keysIn(path string, text []byte) (public crypto.PublicKey, private any, err error) {
-	if block, _ := pem.Decode(text); block != nil && block.Type == "PUBLIC KEY" {
-		public, err = x509.ParsePKIXPublicKey(block.Bytes)
-		return public, nil, err
-	}
-	in, err := certs.ReadPEM(path)
-	switch {
-	case err != nil:
-		return nil, nil, err
-	case len(in.Keys) > 0:
-		return in.Keys[0].Public(), in.Keys[0], nil
-	case len(in.Certs) > 0:
-		return in.Certs[0].PublicKey, nil, nil
-	}
-	return nil, nil, fmt.Errorf("it has no key")
 }
 
 // make signs a token for a user.
@@ -99,6 +69,9 @@ func (t *webTokens) holder(judge *auth.View, token string) (*command.AuthUser, e
 	var claims webClaims
 	_, err := jwt.ParseWithClaims(token, &claims, func(*jwt.Token) (any, error) { return t.check, nil },
 		jwt.WithValidMethods(t.methods), jwt.WithExpirationRequired())
+	if errors.Is(err, jwt.ErrTokenMalformed) {
+		err = jwt.ErrTokenMalformed // the details can quote the token
+	}
 	if err != nil {
 		return nil, api.Errorf(api.KindUnauthenticated, "the token is not valid: %v", err)
 	}

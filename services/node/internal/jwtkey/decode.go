@@ -1,0 +1,78 @@
+package jwtkey
+
+import (
+	"crypto"
+	"crypto/x509"
+	"regexp"
+	"strings"
+)
+
+// decode reads PEM or DER below at most the given number of base64 or hex layers.
+func decode(data []byte, layers int) (Key, bool) {
+	if key, ok := fromDER(data); ok || layers == 0 {
+		return key, ok
+	}
+	text := plainText(data)
+	if strings.Contains(text, pemBegin) {
+		return fromPEM(text)
+	}
+	if key, ok := decode(fromBase64(base64Digits(text)), layers-1); ok {
+		return key, true
+	}
+	return decode(fromHex(hexDigits(text)), layers-1)
+}
+
+const pemBegin = "-----BEGIN"
+
+// pemBlock, unlike encoding/pem, also matches indented blocks and those on a single line.
+var pemBlock = regexp.MustCompile(`(?s)-----BEGIN ([A-Z0-9 ]+)-----\s*(?:[\w-]+: [^\n]*\n)*(.*?)-----END`)
+
+// fromPEM prefers a public key in the first block, then the first private key, then the
+// first certificate or public key.
+func fromPEM(text string) (best Key, ok bool) {
+	blocks := pemBlock.FindAllStringSubmatch(text, -1)
+	for i, block := range blocks {
+		label := block[1]
+		key, valid := fromDER(fromBase64(base64Digits(block[2])))
+		switch {
+		case valid && i == 0 && label == "PUBLIC KEY":
+			return key, true
+		case valid && (!ok || best.Private == nil && key.Private != nil):
+			best, ok = key, true
+		case valid, strings.Contains(block[0], "ENCRYPTED"):
+		case strings.HasSuffix(label, "KEY"), strings.HasSuffix(label, "CERTIFICATE"):
+			return Key{}, false // skipping it could select the issuer's key from a chain
+		}
+	}
+	return best, ok && len(blocks) == strings.Count(text, pemBegin)
+}
+
+func fromDER(der []byte) (Key, bool) {
+	if private := privateKey(der); private != nil {
+		return Key{Public: private.Public(), Private: private}, true
+	}
+	if public, err := x509.ParsePKIXPublicKey(der); err == nil {
+		return Key{Public: public}, true
+	}
+	if public, err := x509.ParsePKCS1PublicKey(der); err == nil {
+		return Key{Public: public}, true
+	}
+	if cert, err := x509.ParseCertificate(der); err == nil {
+		return Key{Public: cert.PublicKey}, cert.PublicKey != nil
+	}
+	return Key{}, false
+}
+
+func privateKey(der []byte) crypto.Signer {
+	if key, err := x509.ParsePKCS8PrivateKey(der); err == nil {
+		signer, _ := key.(crypto.Signer)
+		return signer
+	}
+	if key, err := x509.ParsePKCS1PrivateKey(der); err == nil {
+		return key
+	}
+	if key, err := x509.ParseECPrivateKey(der); err == nil {
+		return key
+	}
+	return nil
+}

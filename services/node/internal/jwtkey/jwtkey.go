@@ -1,0 +1,62 @@
+// Package jwtkey reads the key that signs or verifies JSON Web Tokens.
+//
+// A key file holds either an asymmetric key or an HMAC secret, and only its content tells
+// which. Mistaking a public key for a secret lets anyone who has that key sign tokens. So a
+// file is a secret only if no decoding of it shows a trace of an asymmetric key.
+//
+// Key material without any structure, such as the 32 raw bytes of an Ed25519 key, cannot be
+// told from a secret.
+package jwtkey
+
+import (
+	"bytes"
+	"crypto"
+	"fmt"
+	"io"
+	"os"
+)
+
+const (
+	minSecretBytes = 32
+	maxFileBytes   = 1 << 20
+	// maxLayers bounds nested encodings: base64 of PEM has two.
+	maxLayers = 3
+)
+
+// Key has either Secret or Public set.
+type Key struct {
+	Secret  []byte
+	Public  crypto.PublicKey
+	Private crypto.Signer // nil if the key can only verify
+}
+
+// Read reads a key file. Its errors never quote the content.
+func Read(path string) (Key, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return Key{}, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if err != nil {
+		return Key{}, err
+	}
+	if len(data) > maxFileBytes {
+		return Key{}, fmt.Errorf("the file is larger than %d bytes", maxFileBytes)
+	}
+	return parse(data)
+}
+
+func parse(data []byte) (Key, error) {
+	if key, ok := decode(data, maxLayers); ok {
+		return key, nil
+	}
+	if err := detect(data, maxLayers); err != nil {
+		return Key{}, err
+	}
+	secret := bytes.TrimSpace(data)
+	if len(secret) < minSecretBytes {
+		return Key{}, fmt.Errorf("a secret needs %d bytes at least: shorter ones can be guessed", minSecretBytes)
+	}
+	return Key{Secret: secret}, nil
+}
