@@ -9,16 +9,19 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/member"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// The audit log has who, what and which keys, and neither values nor passwords; other
-// programs may move it away at any time.
+// The audit log has who, what, which keys and the outcome, and neither values nor passwords;
+// other programs may move it away at any time.
 func TestAudit(t *testing.T) {
 	m, _, err := member.Open(memstore.New(nil), 0)
 	if err != nil {
@@ -29,29 +32,53 @@ func TestAudit(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.log")
 	a := newAudit(n, path)
 	ended, end := context.WithCancel(context.Background())
-	end() // run writes what is there
+	end() // Run writes what is there
+	const txn = `{"if":[{"key":"/if","version":0}],"then":[{"put":{"key":"/then","value":"precious"}}],"else":[{"put":{"key":"/else","value":"precious"}}]}`
+	nested := &kvpb.TxnResponse{Succeeded: true, Responses: []*kvpb.ResponseOp{{Response: &kvpb.ResponseOp_Txn{Txn: &kvpb.TxnResponse{}}}}}
 	for _, c := range []struct {
-		subject, body string
-		err           error
-		want          string
-		principal     string
+		subject, body, principal string
+		response                 proto.Message
+		duplicate                bool
+		leader                   string
+		err                      error
+		want                     string
 	}{
-		{"kv.put.db.primary", "precious", nil, `"operation":"put","writes":["/db/primary"]`, ""},
-		{"kv.put.db.primary", "precious", nil, `"secret":true,"operation":"put","writes":["/db/primary"]`, auth.System},
-		{"kv.delete-range", `{"key":"/a/","prefix":true,"prev":true}`, api.Errorf(api.KindPermissionDenied, "no"), `"reads":["/a/../a0"],"writes":["/a/../a0"],"error":"permission_denied"`, ""},
-		{"kv.range", `{"key_base64":"/w==","range_end_base64":"AA=="}`, nil, `"reads":["\"\\xff\".."]`, ""},
-		{"kv.auth.change", `{"changes":[{"add_user":{"name":"alice","password":"precious"}}]}`, nil, `alice`, ""},
+		{subject: "kv.put.db.primary", body: "precious", response: &kvpb.PutResponse{}, want: `"operation":"put","writes":["/db/primary"],"outcome":"ok","revision":7}`},
+		{subject: "kv.put.a", principal: auth.System, want: `"secret":true,"operation":"put"`},
+		{subject: "kv.put.a", response: &kvpb.PutResponse{}, duplicate: true, want: `"revision":7,"duplicate":true`},
+		{subject: "kv.put.a", err: api.Errorf(api.KindTimeout, "late"), want: `"outcome":"unknown"`},
+		{subject: "kv.delete.a", response: &kvpb.DeleteRangeResponse{}, want: `"deleted":0`},
+		{subject: "kv.delete-range", body: `{"key":"/a/","prefix":true,"prev":true}`, err: api.Errorf(api.KindPermissionDenied, "no"),
+			want: `"reads":["/a/../a0"],"writes":["/a/../a0"],"error":"permission_denied","outcome":"denied"`},
+		{subject: "kv.range", body: `{"key_base64":"/w==","range_end_base64":"AA=="}`, want: `"reads":["\"\\xff\".."]`},
+		{subject: "kv.txn", body: txn, response: &kvpb.TxnResponse{Succeeded: true}, want: `"reads":["/if"],"writes":["/then"],"outcome":"ok"`},
+		{subject: "kv.txn", body: txn, response: &kvpb.TxnResponse{}, want: `"writes":["/else"],"outcome":"compare_failed"`},
+		{subject: "kv.txn", body: `{"then":[{"txn":` + txn + `}]}`, response: nested, want: `"writes":["/else"],"outcome":"ok"`},
+		{subject: "kv.txn", body: txn, leader: "node-2", want: `"outcome":"forwarded","leader":"node-2"`},
+		{subject: "kv.lock.job", body: `{"ttl":"5s"}`, response: &kvpb.LockResponse{Lease: 9}, want: `"writes":["/job/0000000000000009"],"lease":"0000000000000009","outcome":"not_acquired"`},
+		{subject: "kv.lease.grant", body: `{"ttl":"5s"}`, response: &kvpb.LeaseGrantResponse{Id: 9}, want: `"lease":"0000000000000009"`},
+		{subject: "kv.compact", body: `{"revision":3}`, want: `"at_revision":3`},
+		{subject: api.SubjectMemberRemove, body: `{"name":"node-3"}`, response: &kvpb.MembersResponse{Id: 3}, want: `"member":{"name":"node-3","id":"0000000000000003"}`},
+		{subject: api.SubjectMoveLeader, body: `{}`, response: &kvpb.MoveLeaderResponse{Leader: "node-2"}, want: `"member":{"name":"node-2"}`},
+		{subject: "kv.auth.login", body: `{"name":"alice","password":"precious"}`, response: &kvpb.LoginResponse{Token: "precious"}, want: `"target_user":"alice"`},
+		{subject: "kv.auth.change", body: `{"changes":[{"add_user":{"name":"alice","password":"precious"}}]}`, want: `alice`},
 	} {
 		op := wire.Find(c.subject)
 		parsed, err := op.Parse(&nats.Msg{Subject: c.subject, Data: []byte(c.body)}, c.principal)
 		if err != nil {
 			t.Fatal(err)
 		}
-		a.answered(&request{parsed: parsed}, c.err)
-		a.run(ended)
+		answer := wire.Answer{Header: nats.Header{api.HeaderNode: {c.leader}}}
+		if c.response != nil {
+			if answer, err = parsed.Result(mvcc.Result{Response: c.response, Revision: 7, Duplicate: c.duplicate}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		a.answered(&request{parsed: parsed, endpoint: op.Name}, answer, c.err)
+		a.log.Run(ended)
 		text, err := os.ReadFile(path)
 		if err != nil || !strings.Contains(string(text), c.want) || strings.Contains(string(text), "precious") || strings.Count(string(text), "\n") != 1 {
-			t.Errorf("%s: %q, %v, want %s", c.subject, text, err, c.want)
+			t.Errorf("%s: %s, %v, want %s", c.subject, text, err, c.want)
 		}
 		if err := os.Rename(path, path+".1"); err != nil {
 			t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/monitor"
@@ -22,6 +23,7 @@ type request struct {
 	msg      *nats.Msg
 	from     string        // the principal of the connection that it came from
 	parsed   *wire.Request // what it asks for
+	users    *auth.View    // when it arrived; only set for the audit log
 	endpoint string        // for statistics
 	began    time.Time
 	patience time.Duration // how long it may take, from began on; 0: as long as it takes
@@ -93,7 +95,7 @@ func (r *request) finish(a wire.Answer, err error) {
 	r.out.stats.Observe(r.endpoint, took, err)
 	r.out.requests.Observe(r.endpoint, took, err)
 	r.out.troubles.answered(r, took, err)
-	r.out.audit.answered(r, err)
+	r.out.audit.answered(r, a, err)
 	if r.msg.Reply == "" && r.part.in == nil {
 		return
 	}

@@ -23,6 +23,8 @@ const AnswerBytesMax = api.MaxPayloadBytes - 64<<10
 type Answer struct {
 	Header nats.Header
 	Body   []byte
+	// Response is the message that was encoded, or nil for errors and pre-encoded answers.
+	Response proto.Message
 }
 
 // Answer writes the response to a request in the form that was asked for. The store
@@ -46,7 +48,7 @@ func (r *Request) Answer(resp proto.Message, revision int64) (Answer, error) {
 // Encoded is Answer for a response that is written as protobuf already; of is an empty one.
 func (r *Request) Encoded(body []byte, of proto.Message, revision int64) (Answer, error) {
 	if r.form == formProtobuf {
-		return Answer{nats.Header{api.HeaderRevision: {number(revision)}, api.HeaderContentType: {api.ContentProtobuf}}, body}, nil
+		return Answer{Header: nats.Header{api.HeaderRevision: {number(revision)}, api.HeaderContentType: {api.ContentProtobuf}}, Body: body}, nil
 	}
 	if err := proto.Unmarshal(body, of); err != nil {
 		return Answer{}, err
@@ -91,8 +93,11 @@ func (r *Request) response(res *mvcc.Result) (proto.Message, error) {
 // write writes a response in the request's form.
 func (r *Request) write(resp proto.Message, revision int64) (a Answer, err error) {
 	if r.form == formValue {
-		return r.writeValue(resp, revision)
+		a, err = r.writeValue(resp, revision)
+		a.Response = resp
+		return a, err
 	}
+	a.Response = resp
 	a.Header = nats.Header{api.HeaderRevision: {number(revision)}}
 	switch r.form {
 	case formList:
@@ -110,7 +115,7 @@ func (r *Request) write(resp proto.Message, revision int64) (a Answer, err error
 func (r *Request) writeValue(resp proto.Message, revision int64) (Answer, error) {
 	switch resp := resp.(type) {
 	case *kvpb.PutResponse:
-		return Answer{keyHeader(resp.Kv, revision), resp.GetPrevKv().GetValue()}, nil
+		return Answer{Header: keyHeader(resp.Kv, revision), Body: resp.GetPrevKv().GetValue()}, nil
 	case *kvpb.DeleteRangeResponse:
 		a := Answer{Header: nats.Header{api.HeaderRevision: {number(revision)}, api.HeaderDeleted: {number(resp.Deleted)}}}
 		if len(resp.PrevKvs) > 0 {
@@ -119,7 +124,7 @@ func (r *Request) writeValue(resp proto.Message, revision int64) (Answer, error)
 		return a, nil
 	case *kvpb.RangeResponse:
 		if len(resp.Kvs) > 0 {
-			return Answer{keyHeader(resp.Kvs[0], revision), resp.Kvs[0].Value}, nil
+			return Answer{Header: keyHeader(resp.Kvs[0], revision), Body: resp.Kvs[0].Value}, nil
 		}
 		e := api.Errorf(api.KindNotFound, "the key %q does not exist", r.Ask.(*kvpb.RangeRequest).Key)
 		e.Revision = revision

@@ -1,0 +1,120 @@
+package auditlog
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"log/slog"
+	"sync"
+	"time"
+)
+
+const (
+	// Records are dropped while this much is waiting for the disk.
+	queueRecordsMax = 20_000
+	queueBytesMax   = 32 << 20
+	// retryInterval is how often an idle log tries to report lost records.
+	retryInterval = time.Second
+)
+
+// Log queues records and appends them to a file.
+type Log struct {
+	write  func([]byte) (int, error)
+	logger *slog.Logger
+	wake   chan struct{}
+
+	mu      sync.Mutex
+	queue   []Record
+	bytes   int
+	dropped int64 // after the records in queue
+
+	// Owned by Run.
+	lost    int64 // not yet reported in the file
+	failing bool
+}
+
+// New returns a log that appends to path and reports its own failures to logger.
+func New(path string, logger *slog.Logger) *Log {
+	write := func(lines []byte) (int, error) { return appendLines(path, lines) }
+	return &Log{write: write, logger: logger, wake: make(chan struct{}, 1)}
+}
+
+// Add timestamps a record and queues it. Any goroutine may call it.
+func (l *Log) Add(r Record) {
+	r.Time = timestamp()
+	l.mu.Lock()
+	if len(l.queue) < queueRecordsMax && l.bytes < queueBytesMax {
+		l.queue, l.bytes = append(l.queue, r), l.bytes+r.size()
+	} else {
+		l.dropped++
+	}
+	l.mu.Unlock()
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run writes records until ctx ends, and then those that are still queued.
+func (l *Log) Run(ctx context.Context) {
+	retry := time.NewTicker(retryInterval)
+	defer retry.Stop()
+	for ctx.Err() == nil {
+		l.flush()
+		select {
+		case <-l.wake:
+		case <-retry.C:
+		case <-ctx.Done():
+		}
+	}
+	l.flush()
+	l.flush() // the count of records dropped after the last batch
+	if l.lost > 0 {
+		l.logger.Error("the audit log is incomplete", "lost", l.lost)
+	}
+}
+
+// flush writes the queue. Its first line carries the count of records lost before it, which
+// is cleared only once that line is in the file.
+func (l *Log) flush() {
+	l.mu.Lock()
+	records, dropped := l.queue, l.dropped
+	l.queue, l.bytes, l.dropped = nil, 0, 0
+	l.mu.Unlock()
+	queued := len(records)
+	if queued == 0 {
+		if l.lost == 0 {
+			return
+		}
+		records = []Record{{Time: timestamp(), Operation: "lost"}}
+	}
+	records[0].Lost = l.lost
+	lines := encode(records)
+	n, err := l.write(lines)
+	switch {
+	case err != nil && !l.failing:
+		l.logger.Error("the audit log cannot be written: records are dropped and counted", "error", err)
+	case err == nil && l.failing:
+		l.logger.Warn("the audit log is writable again", "lost", l.lost)
+	}
+	l.failing = err != nil
+	written := bytes.Count(lines[:n], []byte("\n"))
+	if written > 0 {
+		l.lost = 0
+	}
+	l.lost += int64(max(0, queued-written)) + dropped
+}
+
+func encode(records []Record) []byte {
+	var lines bytes.Buffer
+	out := json.NewEncoder(&lines)
+	out.SetEscapeHTML(false)
+	for i := range records {
+		if err := out.Encode(&records[i]); err != nil {
+			panic(err) // only strings and numbers
+		}
+	}
+	return lines.Bytes()
+}
+
+func timestamp() string { return time.Now().UTC().Format(time.RFC3339Nano) }

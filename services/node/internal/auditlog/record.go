@@ -1,0 +1,90 @@
+// Package auditlog writes a node's audit log, whose format docs/audit-log.md specifies.
+//
+// Records name keys, users and members, and never contain values or credentials. Adding a
+// record never blocks: while the log runs, each one is either written or counted as lost.
+package auditlog
+
+import "github.com/kvorum/kvorum/libs/api"
+
+// Record is one line of the log.
+type Record struct {
+	Time      string `json:"time"`
+	User      string `json:"user,omitempty"`
+	Secret    bool   `json:"secret,omitempty"` // authenticated with the cluster secret
+	Operation string `json:"operation"`
+	Address   string `json:"address,omitempty"`
+
+	Reads      []string `json:"reads,omitempty"`
+	Writes     []string `json:"writes,omitempty"`
+	Lease      string   `json:"lease,omitempty"`
+	Changes    []string `json:"changes,omitempty"` // of users and roles
+	TargetUser string   `json:"target_user,omitempty"`
+	TargetRole string   `json:"target_role,omitempty"`
+	Member     *Member  `json:"member,omitempty"`
+	Subject    string   `json:"subject,omitempty"`
+	AtRevision int64    `json:"at_revision,omitempty"`
+
+	Error        api.Kind `json:"error,omitempty"`
+	Outcome      Outcome  `json:"outcome,omitempty"`
+	Revision     int64    `json:"revision,omitempty"`
+	AuthRevision uint64   `json:"auth_revision,omitempty"`
+	Deleted      *int64   `json:"deleted,omitempty"`
+	Duplicate    bool     `json:"duplicate,omitempty"`
+	Leader       string   `json:"leader,omitempty"`
+
+	Lost int64 `json:"lost,omitempty"`
+}
+
+// Member is the cluster member that a request concerns.
+type Member struct {
+	Name          string `json:"name,omitempty"`
+	ID            string `json:"id,omitempty"`
+	PeerAddress   string `json:"peer_address,omitempty"`
+	RouteAddress  string `json:"route_address,omitempty"`
+	ClientAddress string `json:"client_address,omitempty"`
+}
+
+// Outcome says whether a request took effect.
+type Outcome string
+
+// All outcomes.
+const (
+	OK            Outcome = "ok"
+	CompareFailed Outcome = "compare_failed"
+	NotAcquired   Outcome = "not_acquired"
+	Denied        Outcome = "denied"
+	Failed        Outcome = "failed"
+	Unknown       Outcome = "unknown"
+	Forwarded     Outcome = "forwarded"
+)
+
+// OutcomeOf classifies the error of a request, which may be nil.
+func OutcomeOf(err error) Outcome {
+	if err == nil {
+		return OK
+	}
+	switch api.KindOf(err) {
+	case api.KindCompareFailed:
+		return CompareFailed
+	case api.KindLoginFailed, api.KindUnauthenticated, api.KindPermissionDenied:
+		return Denied
+	case api.KindTimeout, api.KindInternal, api.KindCorrupt, "":
+		return Unknown
+	default:
+		return Failed
+	}
+}
+
+// size counts the bytes whose number a client controls.
+func (r *Record) size() int {
+	n := len(r.User) + len(r.TargetUser) + len(r.TargetRole) + len(r.Subject)
+	if m := r.Member; m != nil {
+		n += len(m.Name) + len(m.PeerAddress) + len(m.RouteAddress) + len(m.ClientAddress)
+	}
+	for _, list := range [...][]string{r.Reads, r.Writes, r.Changes} {
+		for _, s := range list {
+			n += len(s)
+		}
+	}
+	return n
+}

@@ -1,0 +1,153 @@
+package auditlog
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/services/node/wire"
+)
+
+// Describe adds what a request asked for and what its answer says.
+func (r *Record) Describe(req *wire.Request, answer wire.Answer) {
+	r.Revision, _ = strconv.ParseInt(answer.Header.Get(api.HeaderRevision), 10, 64) // 0 if absent
+	r.Duplicate = answer.Header.Get(api.HeaderDuplicate) != ""
+	r.addKeys(touched(req, answer.Response))
+	r.addTarget(req.Ask)
+	r.addResult(answer.Response)
+}
+
+// touched returns the keys that a request accessed or, without a response, asked to access.
+func touched(req *wire.Request, response proto.Message) []auth.Need {
+	switch ask := req.Ask.(type) {
+	case *kvpb.TxnRequest:
+		resp, _ := response.(*kvpb.TxnResponse)
+		return auth.Needs(executed(ask, resp), false)
+	case *kvpb.LockRequest:
+		resp, _ := response.(*kvpb.LockResponse)
+		return auth.Needs(&kvpb.LockRequest{Name: ask.Name, Lease: cmp.Or(resp.GetLease(), ask.Lease)}, false)
+	}
+	return req.Needs()
+}
+
+// executed returns a transaction without the branches that are known not to have run.
+func executed(txn *kvpb.TxnRequest, resp *kvpb.TxnResponse) *kvpb.TxnRequest {
+	if resp == nil {
+		return txn
+	}
+	branch := txn.Failure
+	if resp.Succeeded {
+		branch = txn.Success
+	}
+	ran := &kvpb.TxnRequest{Compare: txn.Compare}
+	for i, op := range branch {
+		if nested := op.GetTxn(); nested != nil && i < len(resp.Responses) {
+			op = &kvpb.RequestOp{Request: &kvpb.RequestOp_Txn{Txn: executed(nested, resp.Responses[i].GetTxn())}}
+		}
+		ran.Success = append(ran.Success, op)
+	}
+	return ran
+}
+
+func (r *Record) addKeys(needs []auth.Need) {
+	for _, n := range needs {
+		switch {
+		case n.Root:
+		case n.Lease != 0:
+			r.Lease = hexID(n.Lease)
+		case n.Write:
+			r.Writes = append(r.Writes, keyRange(n))
+		default:
+			r.Reads = append(r.Reads, keyRange(n))
+		}
+	}
+}
+
+func (r *Record) addTarget(ask proto.Message) {
+	switch ask := ask.(type) {
+	case *kvpb.AuthChangeRequest:
+		r.Changes = wire.Changes(ask)
+	case *kvpb.AuthListRequest:
+		r.TargetUser, r.TargetRole = clip(ask.User), clip(ask.Role)
+	case *kvpb.LoginRequest:
+		r.TargetUser = clip(ask.Name)
+	case *kvpb.MemberAddRequest:
+		r.Member = &Member{Name: ask.Name, PeerAddress: ask.PeerAddress, RouteAddress: ask.RouteAddress, ClientAddress: ask.ClientAddress}
+	case *kvpb.MemberUpdateRequest:
+		r.Member = &Member{Name: ask.Name, ID: hexID(ask.Id), PeerAddress: ask.PeerAddress, RouteAddress: ask.RouteAddress, ClientAddress: ask.ClientAddress}
+	case *kvpb.MemberRemoveRequest:
+		r.Member = &Member{Name: ask.Name, ID: hexID(ask.Id)}
+	case *kvpb.MemberPromoteRequest:
+		r.Member = &Member{Name: ask.Name, ID: hexID(ask.Id)}
+	case *kvpb.MoveLeaderRequest:
+		r.Member = &Member{Name: ask.To}
+	case *kvpb.LeaseInfoRequest:
+		r.Lease = hexID(ask.Id)
+	case interface{ GetRevision() int64 }: // range, compaction, backup
+		r.AtRevision = ask.GetRevision()
+	}
+}
+
+func (r *Record) addResult(response proto.Message) {
+	switch resp := response.(type) {
+	case *kvpb.TxnResponse:
+		if !resp.Succeeded {
+			r.Outcome = CompareFailed
+		}
+	case *kvpb.LockResponse:
+		r.Lease = hexID(resp.Lease)
+		if !resp.Held {
+			r.Outcome = NotAcquired
+		}
+	case *kvpb.LeaseGrantResponse:
+		r.Lease = hexID(resp.Id)
+	case *kvpb.AuthChangeResponse:
+		r.AuthRevision = resp.AuthRevision
+	case *kvpb.MoveLeaderResponse:
+		r.Member = &Member{Name: resp.Leader}
+	case *kvpb.MembersResponse:
+		if r.Member != nil {
+			r.Member.ID = cmp.Or(hexID(resp.Id), r.Member.ID)
+		}
+	case interface{ GetDeleted() int64 }: // delete, lease revocation
+		r.Deleted = new(resp.GetDeleted())
+	}
+}
+
+// clip shortens a name that is too long to exist. Unauthenticated clients choose some names.
+func clip(name string) string {
+	return strings.Clone(name[:min(len(name), api.MaxUserNameBytes+1)])
+}
+
+func hexID[T int64 | uint64](id T) string {
+	if id == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%016x", uint64(id))
+}
+
+// keyRange formats a key, a range as "from..to", or an unbounded range as "from..".
+func keyRange(n auth.Need) string {
+	switch {
+	case len(n.End) == 0:
+		return keyText(n.Key)
+	case len(n.End) == 1 && n.End[0] == 0:
+		return keyText(n.Key) + ".."
+	}
+	return keyText(n.Key) + ".." + keyText(n.End)
+}
+
+// keyText quotes a key that is not valid UTF-8.
+func keyText(key []byte) string {
+	if utf8.Valid(key) {
+		return string(key)
+	}
+	return strconv.Quote(string(key))
+}
