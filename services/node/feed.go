@@ -29,6 +29,7 @@ type feed struct {
 type lane struct {
 	polls   chan struct{} // one for each that was taken
 	answers chan struct{} // one for each whose answer is being made, a page of events in memory
+	barrier *authBarrier  // nil for clients, whose polls are authorized one by one
 }
 
 func newLane() lane {
@@ -58,7 +59,9 @@ func (n *Node) serveFanout(m *nats.Msg) {
 	if m.Subject == follower.SubjectHeeded {
 		heeded = n.heeded
 	}
-	n.feed.serve(r, heeded, n.feed.fanouts)
+	fanouts := n.feed.fanouts
+	fanouts.barrier = &n.logins.barrier
+	n.feed.serve(r, heeded, fanouts)
 }
 
 // heeded tells whether anybody subscribes to the events of a key.
@@ -99,6 +102,9 @@ func (f *feed) serve(r *request, heeded func(key []byte) bool, l lane) {
 		}
 		if err == nil && resp == nil {
 			resp, err = p.Stored(now)
+		}
+		if err == nil && l.barrier != nil && !l.barrier.pass(f.ctx, now) {
+			err = errFeedStops
 		}
 		if err != nil {
 			r.fail(err)

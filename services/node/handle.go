@@ -57,6 +57,9 @@ func (n *Node) take(op *wire.Operation, r *request) {
 
 // dispatch hands a request to what answers it.
 func (n *Node) dispatch(op *wire.Operation, r *request) {
+	if n.responder.audit != nil {
+		r.users = n.published().Judge
+	}
 	principal, err := n.principal(r)
 	if err != nil && !r.repeated {
 		// This node may not know yet that the user has logged in.
@@ -69,6 +72,9 @@ func (n *Node) dispatch(op *wire.Operation, r *request) {
 	}
 	if err == nil && r.part.in != nil && r.parsed.Alone() {
 		err = api.Errorf(api.KindBadRequest, "%s is not for batches: send it by itself", r.msg.Subject)
+	}
+	if err == nil {
+		err = n.checkReplyPrivate(r)
 	}
 	if err == nil {
 		err = n.admit(r)

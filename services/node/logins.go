@@ -17,7 +17,8 @@ import (
 
 const (
 	// switchGrace is how long connections stay after users have begun to count, or ceased
-	// to: whoever asked for that hears that it is done. All requests are judged meanwhile.
+	// to: whoever asked for that hears that it is done. All requests are judged meanwhile,
+	// and authBarrier withholds events.
 	switchGrace = 200 * time.Millisecond
 )
 
@@ -28,11 +29,13 @@ type logins struct {
 
 	due     chan struct{}              // the users may have changed
 	revised atomic.Pointer[auth.State] // by which the connections are right
+	barrier authBarrier
 }
 
 func newLogins(n *Node) *logins {
 	l := &logins{node: n, passwords: newPasswords(max(1, runtime.GOMAXPROCS(0)/2)), due: make(chan struct{}, 1)}
 	l.revised.Store(n.published().Auth)
+	l.barrier.enforced.Store(authEpoch(l.revised.Load()))
 	return l
 }
 
@@ -53,6 +56,9 @@ func (l *logins) check(ctx context.Context, judge *auth.View, from, name, passwo
 func (l *logins) login(c natsbus.Credentials) (natsbus.Client, error) {
 	p := l.node.published()
 	if c.Proven != "" {
+		if p.Judge != nil {
+			l.node.responder.audit.connected(c, c.Proven, nil)
+		}
 		return clientOf(p, c.Proven), nil
 	}
 	switch {
@@ -123,6 +129,9 @@ func (l *logins) look() {
 
 // run ends the connections of those who may do less than before, until ctx ends.
 func (l *logins) run(ctx context.Context) {
+	if web := l.node.cfg.WebTokens; web != nil {
+		l.node.log.Info("accepting JSON web tokens", "algorithms", web.methods, "signing", web.sign != nil)
+	}
 	if l.node.published().Judge != nil {
 		l.tell() // that clients must log in
 	}
@@ -138,6 +147,7 @@ func (l *logins) run(ctx context.Context) {
 
 func (l *logins) revise(ctx context.Context) {
 	users := l.node.published().Auth
+	defer l.barrier.enforced.Store(authEpoch(users))
 	if users.Settings.Enabled {
 		l.node.locks.judgeAgain()
 	}
@@ -148,6 +158,13 @@ func (l *logins) revise(ctx context.Context) {
 	}
 	// All connections end. Nobody who waits for that could be told.
 	l.revised.Store(users)
+	if users.Settings.Enabled {
+		l.barrier.waiting.Add(1)
+		go func() {
+			defer l.barrier.waiting.Add(-1)
+			l.node.awaitEnforced(ctx, authEpoch(users))
+		}()
+	}
 	select {
 	case <-time.After(switchGrace):
 	case <-ctx.Done():

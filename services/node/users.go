@@ -130,6 +130,8 @@ const subjectApplied = "applied" // on the peer bus
 // appliedMessage asks whether a node has applied an entry, and answers how far it has come.
 type appliedMessage struct {
 	Index uint64 `json:"index"`
+	// Enforced asks for an authEpoch instead: see awaitEnforced. Older nodes ignore it.
+	Enforced uint64 `json:"enforced,omitempty"`
 }
 
 // tellBehind answers a change of users and roles when all members have applied it or, after
@@ -148,7 +150,7 @@ func (n *Node) tellBehind(r *request, res mvcc.Result) {
 
 // behindOf names the members that have not applied an entry within helloTimeout.
 func (n *Node) behindOf(index uint64) (behind []string) {
-	body, err := json.Marshal(appliedMessage{index})
+	body, err := json.Marshal(appliedMessage{Index: index})
 	if err != nil {
 		panic(err) // a number
 	}
@@ -156,6 +158,9 @@ func (n *Node) behindOf(index uint64) (behind []string) {
 	ctx, cancel := context.WithTimeout(n.ctx, helloTimeout)
 	defer cancel()
 	until(ctx, func() bool { return n.published().Auth == n.logins.revised.Load() })
+	if ctx.Err() != nil {
+		behind = append(behind, n.cfg.Name)
+	}
 	for _, m := range n.seat.others() {
 		var a appliedMessage
 		if json.Unmarshal(answers[m.Id], &a) != nil || a.Index < index {
@@ -172,11 +177,15 @@ func (n *Node) answerApplied(m *nats.Msg) {
 	if err := json.Unmarshal(m.Data, &q); err != nil || !n.joined.Load() {
 		return
 	}
+	if q.Enforced != 0 {
+		go n.answerEnforced(m, q.Enforced)
+		return
+	}
 	go func() {
 		ctx, cancel := context.WithTimeout(n.ctx, helloTimeout)
 		defer cancel()
 		until(ctx, func() bool { return n.published().Index >= q.Index && n.published().Auth == n.logins.revised.Load() })
-		body, err := json.Marshal(appliedMessage{n.published().Index})
+		body, err := json.Marshal(appliedMessage{Index: n.published().Index})
 		if err != nil {
 			panic(err) // a number
 		}
