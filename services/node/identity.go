@@ -20,7 +20,7 @@ func (n *Node) principal(r *request) (string, error) {
 	case judge == nil || len(token) == 0:
 		return auth.Anonymous, nil
 	}
-	u, err := n.logins.holder(judge, token[0])
+	u, err := n.logins.verify(judge, token[0])
 	if err != nil {
 		return "", err
 	}

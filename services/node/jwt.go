@@ -60,7 +60,7 @@ func readWebTokens(path string) (*webTokens, error) {
 
 // make signs a token for a user.
 func (t *webTokens) make(judge *auth.View, u *command.AuthUser, expiry time.Time) (string, error) {
-	return jwt.NewWithClaims(t.method, webClaims{u.Name, judge.Settings.Revision, jwt.RegisteredClaims{ExpiresAt: jwt.NewNumericDate(expiry)}}).SignedString(t.sign)
+	return jwt.NewWithClaims(t.method, webClaims{u.Name, judge.Settings.Revision, jwt.RegisteredClaims{Issuer: tokenIssuer, ExpiresAt: jwt.NewNumericDate(expiry)}}).SignedString(t.sign)
 }
 
 // holder is the user whom a token names, unless it is older than the ways in which that user

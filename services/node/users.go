@@ -21,6 +21,10 @@ import (
 
 // serve answers a request for a token.
 func (l *logins) serve(r *request, ask *kvpb.LoginRequest) {
+	if ask.Name == "" {
+		go l.serveSession(r)
+		return
+	}
 	go func() {
 		judge := l.node.published().Judge
 		u, err := l.whose(judge, r, ask)

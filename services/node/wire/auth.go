@@ -95,7 +95,7 @@ func (r *Request) PlanAuth() (err error) {
 
 func checkLogin(ask *kvpb.LoginRequest) error {
 	switch {
-	case ask.Name == "":
+	case ask.Name == "" && (ask.Certificate || ask.Password != ""): // an empty request asks for a session token
 		return api.Errorf(api.KindBadRequest, "the name of the user is empty")
 	case ask.Certificate && ask.Password != "":
 		return api.Errorf(api.KindBadRequest, "a password is given together with certificate")
