@@ -103,7 +103,7 @@ func (r *request) finish(a wire.Answer, err error) {
 		a.Header = nats.Header{}
 	}
 	if a.Header[api.HeaderNode] == nil { // else it is another node's answer
-		a.Header[api.HeaderNode] = []string{r.out.node}
+		a.Header[api.HeaderNode] = []string{api.HeaderText(r.out.node)}
 		a.Header[api.HeaderTerm] = []string{strconv.FormatUint(r.out.term(), 10)}
 	}
 	if r.part.in != nil {
