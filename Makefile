@@ -13,7 +13,7 @@ FUZZTIME ?= 1s
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test run up down lint tidy stale generate fuzz sim mutants torture bench bench-gateway bench-backup bench-curves bench-quick
+.PHONY: help build dist test run up down lint tidy stale generate fuzz sim mutants torture soak race bench bench-gateway bench-backup bench-curves bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -64,6 +64,18 @@ sim: ## simulations of whole clusters (make sim SEED=1 RUNS=2000 TIME=500)
 torture: TIME = 5m
 torture: ## real processes under faults, as root with all of them (make torture TIME=30m)
 	go run ./tools/torture --time $(TIME) --seed $(SEED) --faults "$(FAULTS)"
+
+soak: TIME = 30m
+soak: ## a month in half an hour: scaled-down lifetimes and sizes (make soak TIME=2m)
+	go run ./tools/torture --soak --time $(TIME) --seed $(SEED) --faults "$(FAULTS)"
+
+# The packages with goroutines: the core and the simulator have none.
+CONCURRENT = $(shell go list ./libs/... ./services/... ./tools/kvorum/... ./tests/client | grep -v -e /libs/api -e /libs/core -e /libs/sim -e /libs/check -e /watchstate)
+
+race: export CGO_ENABLED = 1
+race: ## unit tests and a real cluster under load with the race detector; needs a C compiler
+	go test -race -short -vet=off -timeout 30m $(CONCURRENT)
+	go run -race ./tools/torture --soak --race --time 90s --seed $(SEED)
 
 # ROWS are patterns, for example put/* or watch-*, REPEAT is how often all of it,
 # FLAGS are more of tools/bench's (go run . --help), for example

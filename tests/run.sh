@@ -108,6 +108,17 @@ else
 fi
 [ -z "$containers" ] || join containers
 
+if [ "$(uname)" != Linux ]; then
+	skip "the soak test and the race detector: need Linux"
+else
+	phase "soak" 'make --no-print-directory soak TIME=2m SEED=1'
+	if command -v gcc >/dev/null; then
+		phase "race detector" 'make --no-print-directory race SEED=2'
+	else
+		skip "the race detector: needs gcc"
+	fi
+fi
+
 echo
 if [ -n "$failed" ]; then
 	[ -z "$skipped" ] || echo "SKIPPED:$skipped"

@@ -26,6 +26,9 @@
 // (judge.go). After a failure, the data directories, logs and the history of
 // the phase are kept, and their location is printed.
 //
+// With --soak, there are no phases: the programs are built with scaled-down
+// thresholds, and long-lived clients check each answer at once (soak.go).
+//
 // The seed determines which fault hits which member, and when, but not how the
 // processes react. Repeating a seed makes a failure likely, not certain.
 package main

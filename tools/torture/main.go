@@ -36,12 +36,17 @@ func run(ctx context.Context, args []string) error {
 	fs.StringVar(&o.mutant, "mutant", "", "builds the services with this planted mistake (docs/track-record.md), which has to be found")
 	fs.BoolVar(&o.containers, "containers", false, "tortures the stack of docker-compose.yml instead; to be run from the repository")
 	fs.BoolVar(&o.users, "users", false, "users count: all clients log in, and one of them gets and loses its rights")
+	fs.BoolVar(&o.soak, "soak", false, "run a soak test: scaled-down lifetimes and sizes, TLS, users and long-lived clients (docs/torture.md)")
+	fs.BoolVar(&o.race, "race", false, "with --soak: build the services with the race detector, and do not check their resources")
 	fs.StringVar(&o.reportFile, "report", "", "file for the report as JSON")
 	if err := svc.Parse(fs, args); err != nil {
 		return err
 	}
 	if os.Getenv(isolated) != "" {
 		return tortured(ctx, o)
+	}
+	if err := checkSoakFlags(fs, o); err != nil {
+		return err
 	}
 	if o.seed == 0 {
 		o.seed = rand.Uint64N(1 << 32)
@@ -56,7 +61,7 @@ func run(ctx context.Context, args []string) error {
 	}
 	args = append(args, "--dir", dir)
 	if o.bin == "" {
-		if err := build(ctx, dir, o.mutant); err != nil {
+		if err := build(ctx, dir, o); err != nil {
 			return err
 		}
 		args = append(args, "--bin", dir)
@@ -68,7 +73,10 @@ func run(ctx context.Context, args []string) error {
 // folder where there is something to look at.
 func tortured(ctx context.Context, o options) error {
 	say("seed %d, in %s", o.seed, o.dir)
-	t := &torture{options: o}
+	t := &torture{options: o, rng: rand.New(rand.NewPCG(o.seed, 0))}
+	if o.soak {
+		return runSoak(ctx, t)
+	}
 	err := t.work(ctx)
 	if t.report == nil {
 		return err
@@ -109,13 +117,26 @@ const (
 )
 
 // build builds them.
-func build(ctx context.Context, dir, mutant string) error {
+func build(ctx context.Context, dir string, o options) error {
 	tags := ""
-	if mutant != "" {
+	if o.mutant != "" {
 		tags = "mutants"
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-tags", tags, "-o", dir+"/", nodeProgram, watchProgram, etcdProgram, commandLine)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // they may run in containers
+	// Static, since they may run in containers. Both variants share the build cache of the Makefile.
+	mode, cgo := "-trimpath", "CGO_ENABLED=0"
+	if o.race {
+		mode, cgo = "-race", "CGO_ENABLED=1"
+	}
+	args := []string{"build", mode, "-tags", tags, "-o", dir + "/"}
+	if o.soak {
+		overlay, err := scaledSources(ctx, dir)
+		if err != nil {
+			return err
+		}
+		args = append(args, "-overlay", overlay)
+	}
+	cmd := exec.CommandContext(ctx, "go", append(args, nodeProgram, watchProgram, etcdProgram, commandLine)...)
+	cmd.Env = append(os.Environ(), cgo)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("building the services: %w\n%s", err, out)
 	}

@@ -62,7 +62,7 @@ func (p *process) Start() error {
 		return err
 	}
 	cmd := exec.Command(p.path, p.args...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, append(append(os.Environ(), p.env...), "GOMEMLIMIT=") // they have a limit of their own
+	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, append(append(os.Environ(), "GOMEMLIMIT="), p.env...) // they have a limit of their own
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := p.start(cmd); err != nil {
 		return fmt.Errorf("starting %s: %w", p.name, err)

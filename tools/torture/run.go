@@ -30,6 +30,7 @@ type options struct {
 	mutant      string
 	containers  bool
 	users       bool
+	soak, race  bool
 }
 
 // torture is one run.
@@ -56,7 +57,7 @@ const settle = 5 * time.Second
 func (t *torture) work(ctx context.Context) error {
 	ctx, t.abort = context.WithCancel(ctx)
 	defer t.abort()
-	t.meter, t.rng = newMeter(), rand.New(rand.NewPCG(t.seed, 0))
+	t.meter = newMeter()
 	t.report = newReport(t.seed)
 	if err := t.found(ctx); err != nil {
 		return err
@@ -85,7 +86,7 @@ func (t *torture) found(ctx context.Context) error {
 	if t.users {
 		c.login = rootLogin
 	}
-	if err := t.choose(); err != nil {
+	if err := t.choose(kinds); err != nil {
 		return err
 	}
 	err = c.start(ctx)
@@ -120,11 +121,11 @@ func (t *torture) cluster() (*cluster, error) {
 			return nil, err
 		}
 	}
-	return newCluster(t.dir, t.bin, nw, newDisk, "KVORUM_MUTANT="+t.mutant)
+	return newCluster(t.dir, t.bin, nw, newDisk, "KVORUM_MUTANT="+t.mutant, "GORACE=halt_on_error=1")
 }
 
 // choose finds the kinds of faults that are wanted and possible.
-func (t *torture) choose() error {
+func (t *torture) choose(kinds []kind) error {
 	for _, name := range t.faults {
 		if !slices.ContainsFunc(kinds, func(k kind) bool { return k.name == name }) {
 			return fmt.Errorf("--faults: there is no %q", name)
@@ -207,9 +208,8 @@ func (t *torture) onePhase(ctx context.Context, phase int, until time.Time) erro
 	return err
 }
 
-// oneFault injects a fault, heals and waits until the cluster is well again.
-func (t *torture) oneFault(ctx context.Context) error {
-	k := t.next()
+// newFault returns a fault, and a function that returns its notes once it is over.
+func (t *torture) newFault(ctx context.Context) (*fault, func() []string) {
 	var mu sync.Mutex
 	var notes []string
 	f := &fault{ctx: ctx, c: t.c, any: t.beside, rng: rand.New(rand.NewPCG(t.rng.Uint64(), 1)), note: func(format string, args ...any) {
@@ -217,6 +217,13 @@ func (t *torture) oneFault(ctx context.Context) error {
 		defer mu.Unlock()
 		notes = append(notes, fmt.Sprintf(format, args...))
 	}}
+	return f, func() []string { return notes }
+}
+
+// oneFault injects a fault, heals and waits until the cluster is well again.
+func (t *torture) oneFault(ctx context.Context) error {
+	k := t.next()
+	f, notes := t.newFault(ctx)
 	f.hold(500*time.Millisecond, 2500*time.Millisecond)
 	w := t.meter.open()
 	begin := time.Now()
@@ -231,8 +238,8 @@ func (t *torture) oneFault(ctx context.Context) error {
 	}
 	n := t.meter.close(w)
 	say("  %-16s %5.1f s, without writes %4.1f s, without reads %4.1f s, %d unknown: %s", k.name, time.Since(begin).Seconds(),
-		n.LongestNoWrite.Seconds(), n.LongestNoRead.Seconds(), n.UnknownWrites, strings.Join(notes, "; "))
-	t.report.fault(k.name, time.Since(begin), n, notes)
+		n.LongestNoWrite.Seconds(), n.LongestNoRead.Seconds(), n.UnknownWrites, strings.Join(notes(), "; "))
+	t.report.fault(k.name, time.Since(begin), n, notes())
 	if err != nil {
 		return fmt.Errorf("%s: %w", k.name, err)
 	}

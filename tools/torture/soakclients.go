@@ -1,0 +1,90 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/torture/internal/longlived"
+)
+
+// soakUser is the name, password and role of the long-lived clients.
+const soakUser = "app"
+
+// The history of the hot key within the retention is about as large as a node's heap.
+const (
+	hotKeyBytes    = 400_000
+	hotKeyInterval = 150 * time.Millisecond
+	churnBytes     = 100
+	churnInterval  = 50 * time.Millisecond
+)
+
+// startClients enables authentication, and starts the backup and all clients.
+func (s *soak) startClients(ctx context.Context) error {
+	if err := s.c.enableUsers(ctx); err != nil {
+		return err
+	}
+	_, err := s.c.admin.ChangeUsers(ctx, client.AddUser(&client.Login{Name: soakUser, Password: soakUser}), client.AddRole(soakUser),
+		client.GrantSpan(soakUser, client.MayReadWrite, client.Prefix(longlived.Prefix)), client.GrantRole(soakUser, soakUser))
+	if err != nil {
+		return err
+	}
+	if err := s.backup.Start(); err != nil {
+		return err
+	}
+	s.clients.TrackBackup(s.backupDir())
+	for _, way := range []struct {
+		name, lock string
+		endpoints  []string
+	}{{"nats", "nats", nil}, {"gateway", "etcd", []string{s.c.etcd}}, {"etcd-in-nodes", "etcd", s.endpoints}} {
+		certificate, err := s.dial(ctx, way.endpoints, soakUser, "")
+		if err != nil {
+			return err
+		}
+		password, err := s.dial(ctx, way.endpoints, "", soakUser)
+		if err != nil {
+			return err
+		}
+		// A sequence has the name of its reader.
+		s.clients.Sequence(way.name+"-certificate", password, certificate, churnBytes, churnInterval)
+		s.clients.Sequence(way.name+"-password", certificate, password, churnBytes, churnInterval)
+		s.clients.Contend(way.name+"-certificate", certificate, way.lock)
+		s.clients.Contend(way.name+"-password", password, way.lock)
+		if way.endpoints == nil {
+			s.clients.Sequence("hot-key", certificate, password, hotKeyBytes, hotKeyInterval)
+		}
+	}
+	s.clients.Repeat("short connection", 500*time.Millisecond, s.shortConnection)
+	return nil
+}
+
+// dial connects with a certificate or as a user with a password, until ctx ends: to endpoints
+// of etcd's API, or without any over NATS.
+func (s *soak) dial(ctx context.Context, endpoints []string, certificate, user string) (longlived.Client, error) {
+	config := s.pki.ClientConfig(certificate)
+	if endpoints != nil {
+		return longlived.Etcd(ctx, endpoints, config, user, user)
+	}
+	c, err := client.Connect(ctx, s.c.urls(), client.NATS(nats.Secure(config), nats.UserInfo(user, user)))
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, c.Close)
+	return longlived.Native(c), nil
+}
+
+// shortConnection connects and leaves a key behind that expires.
+func (s *soak) shortConnection(ctx context.Context) error {
+	c, err := s.c.connect(ctx, s.c.urls())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.Put(ctx, fmt.Sprint(longlived.Prefix, "expiring/", time.Now().UnixNano()), nil, client.WithTTL(2*time.Second))
+	return err
+}

@@ -1,0 +1,151 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/kvorum/kvorum/tools/torture/internal/growth"
+)
+
+const (
+	sampleInterval = 500 * time.Millisecond
+	// The limits of a container, scaled like the data: Go collects garbage harder near the first
+	// one, and at the second one the kernel would kill the process.
+	goMemoryLimitMiB = 128
+	memoryLimitMiB   = 1920
+)
+
+// Resources, as indexes of resources and of monitored.samples.
+const (
+	resourceMemory = iota
+	resourceDescriptors
+	resourceDisk
+	resourceGoroutines
+)
+
+// resources have the slack by which a baseline may rise, because clients and roles move.
+var resources = [...]struct {
+	name  string
+	slack float64
+}{
+	resourceMemory:      {"anonymous memory, MiB", 16},
+	resourceDescriptors: {"file descriptors", 40},
+	resourceDisk:        {"disk, MiB", 100},
+	resourceGoroutines:  {"goroutines", 30},
+}
+
+// monitored is a process with the samples of its resources.
+type monitored struct {
+	*process
+	metrics string // URL, if it serves metrics
+	dataDir string // if it has one
+	samples [len(resources)][]float64
+}
+
+// sample measures every resource once. It returns an error while the process is down.
+func (s *soak) sample(ctx context.Context, m *monitored) error {
+	m.mu.Lock()
+	proc := fmt.Sprint("/proc/", m.cmd.Process.Pid)
+	m.mu.Unlock()
+	status, err := os.ReadFile(proc + "/status")
+	if err != nil {
+		return err
+	}
+	kib, err := numberAfter(status, "RssAnon:")
+	if err != nil {
+		return err
+	}
+	m.record(resourceMemory, kib/1024)
+	if kib/1024 > memoryLimitMiB && !s.race {
+		s.fail("%s uses %.0f MiB of anonymous memory, the limit is %d", m.name, kib/1024, memoryLimitMiB)
+	}
+	descriptors, err := os.ReadDir(proc + "/fd")
+	if err != nil {
+		return err
+	}
+	m.record(resourceDescriptors, float64(len(descriptors)))
+	if m.dataDir != "" {
+		m.record(resourceDisk, float64(allocatedBytes(m.dataDir)>>20))
+	}
+	if m.metrics == "" {
+		return nil
+	}
+	count, err := scrape(ctx, m.metrics, "go_goroutines ")
+	if err == nil {
+		m.record(resourceGoroutines, count)
+	}
+	return err
+}
+
+func (m *monitored) record(resource int, v float64) {
+	m.samples[resource] = append(m.samples[resource], v)
+}
+
+func (m *monitored) checkGrowth() error {
+	var errs []error
+	for i, r := range resources {
+		if t, ok := growth.Of(m.samples[i]); ok && t.Grows(r.slack) {
+			errs = append(errs, fmt.Errorf("%s keeps growing (%s): %.0f", m.name, r.name, t.Baselines))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (m *monitored) print(w io.Writer) {
+	for i, r := range resources {
+		if t, ok := growth.Of(m.samples[i]); ok {
+			fmt.Fprintf(w, "%s\t%s\t%.0f\t%.0f\n", m.name, r.name, t.Baselines, t.Peak)
+		}
+	}
+}
+
+// allocatedBytes is the disk space of a directory. Files that disappear meanwhile do not count.
+func allocatedBytes(dir string) (n int64) {
+	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error { // the callback returns no error
+		if err == nil {
+			n += info.Sys().(*syscall.Stat_t).Blocks * 512
+		}
+		return nil
+	})
+	return n
+}
+
+// scraper uses no proxy, whatever the environment says.
+var scraper = &http.Client{Transport: &http.Transport{DisableCompression: true}}
+
+func scrape(ctx context.Context, url, metric string) (float64, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return 0, err
+	}
+	resp, err := scraper.Do(req)
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return 0, err
+	}
+	return numberAfter(text, metric)
+}
+
+// numberAfter reads the number on the line that starts with label.
+func numberAfter(text []byte, label string) (v float64, err error) {
+	_, rest, _ := strings.Cut(string(text), "\n"+label)
+	if _, err = fmt.Sscan(rest, &v); err != nil {
+		return 0, fmt.Errorf("reading %s: %w", label, err)
+	}
+	return v, nil
+}
