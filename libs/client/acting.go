@@ -28,6 +28,6 @@ func TokenOf(ctx context.Context) string {
 // act adds the token of a context to the headers of a request.
 func act(ctx context.Context, header nats.Header) {
 	if token := TokenOf(ctx); token != "" {
-		header[api.HeaderToken] = []string{token}
+		header[api.HeaderToken] = []string{api.HeaderText(token)}
 	}
 }

@@ -65,7 +65,7 @@ func answererOf(h nats.Header) (Answerer, error) {
 		return Answerer{}, nil
 	}
 	r := reply{header: h}
-	from := Answerer{Node: h.Get(api.HeaderNode), Term: uint64(r.number(api.HeaderTerm)), Revision: r.number(api.HeaderRevision)}
+	from := Answerer{Node: api.ParseHeaderText(h.Get(api.HeaderNode)), Term: uint64(r.number(api.HeaderTerm)), Revision: r.number(api.HeaderRevision)}
 	return from, r.err
 }
 

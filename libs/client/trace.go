@@ -26,6 +26,6 @@ func TraceOf(ctx context.Context) string {
 // trace adds the trace of a context to the headers of a request.
 func trace(ctx context.Context, header nats.Header) {
 	if t := TraceOf(ctx); t != "" {
-		header[api.HeaderTrace] = []string{t}
+		header[api.HeaderTrace] = []string{api.HeaderText(t)}
 	}
 }
