@@ -11,6 +11,7 @@ import (
 	rules "github.com/kvorum/kvorum/libs/core/joining"
 	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/services/node/internal/devsecret"
 )
 
 // Run starts a node and serves until ctx ends, then stops in order: it hands
@@ -19,6 +20,9 @@ import (
 // rebuilds itself from a majority of healthy others and goes on.
 func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.check(); err != nil {
+		return err
+	}
+	if err := devsecret.Check(cfg.DataDir, cfg.Secret); err != nil {
 		return err
 	}
 	if _, m := badgerstore.Inspect(cfg.DataDir); m.State == rules.StateRestoring {
@@ -99,6 +103,9 @@ func serve(ctx context.Context, s *seat) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := devsecret.Record(cfg.DataDir, cfg.Secret); err != nil { // a node must start on a full disk
+		cfg.Logger.Warn("cannot record that the secret is private", "error", err)
+	}
 	// The parts live longer than ctx: leadership is handed over first.
 	work, stop := context.WithCancelCause(context.Background())
 	fail := stopThenNote(stop, st.NoteDamage, cfg.Logger)
@@ -134,6 +141,7 @@ func serve(ctx context.Context, s *seat) (err error) {
 		return err
 	}
 	wg.Go(func() { n.follow(work) })
+	wg.Go(func() { n.watchPartition(work) })
 	wg.Go(func() { n.clients.ExplainRoutes(work) })
 	withdraw, err := n.announce()
 	if err != nil {

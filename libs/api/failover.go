@@ -1,0 +1,6 @@
+package api
+
+// SelfFailover at the end of a NATS connection's name says that the client chooses its node
+// itself. A partitioned node sends such a client lame duck notifications, and does not
+// disconnect it. See docs/failover.md.
+const SelfFailover = "(self-failover)"

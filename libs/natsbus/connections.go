@@ -1,0 +1,40 @@
+package natsbus
+
+import (
+	"math"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// Connection is a network connection of a client or a leaf node.
+type Connection struct {
+	ID   uint64
+	Host string // the remote IP address
+	Name string // chosen by the client; the server name of a leaf node
+}
+
+// Connections lists the clients and leaf nodes of this server, except for in-process clients.
+func (b *ClientBus) Connections() (all []Connection) {
+	// Connz and Leafz fail only for invalid options.
+	if clients, err := b.server.srv.Connz(&server.ConnzOptions{Limit: math.MaxInt}); err == nil {
+		for _, c := range clients.Conns {
+			if c.IP != "" {
+				all = append(all, Connection{c.Cid, c.IP, c.Name})
+			}
+		}
+	}
+	if leafs, err := b.server.srv.Leafz(nil); err == nil {
+		for _, l := range leafs.Leafs {
+			all = append(all, Connection{l.ID, l.IP, l.Name})
+		}
+	}
+	return all
+}
+
+// Disconnect closes a connection, if it still exists, without an error message: the client
+// reconnects as after a network failure.
+func (b *ClientBus) Disconnect(id uint64) { _ = b.server.srv.DisconnectClientByID(id) }
+
+// NotifyLameDuck advises a client to use another server, and leaves its connection open. It
+// does nothing if the client has left or has not completed its handshake.
+func (b *ClientBus) NotifyLameDuck(id uint64) { _ = b.server.srv.LDMClientByID(id) }

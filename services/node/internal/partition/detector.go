@@ -1,0 +1,87 @@
+// Package partition moves clients off a node that is partitioned from its cluster.
+//
+// A Detector decides whether clients may be better served elsewhere, and an Evictor makes them
+// try. The node never stops accepting connections, because it cannot be sure that a majority
+// exists. Only availability depends on this package; consistency does not.
+//
+// Durations are counted in ticks, so that a process that was paused does not blame the network.
+package partition
+
+import "time"
+
+// Tick is the interval between calls of Detector.Observe and of Evictor.Evict.
+const Tick = 250 * time.Millisecond
+
+const (
+	// minorityTicks is how long a node without a leader must be out of contact with a majority.
+	minorityTicks = int(time.Second / Tick)
+	// partialTicks is how long any other lack of a leader must last: much longer than an election.
+	partialTicks = int(5 * time.Second / Tick)
+)
+
+// View is what a node knows about its cluster.
+type View struct {
+	Leader bool // it follows a leader, or serves as one
+	Routed bool // its clients' requests can reach that leader
+	Voter  bool // it is a voter
+	Peers  []Peer
+}
+
+// Peer is a voter other than this node.
+type Peer struct {
+	Reachable bool        // it was heard recently
+	Stopped   func() bool // whether its process is known not to run; may block briefly
+}
+
+func (v View) quorum() int { return (len(v.Peers)+v.votes())/2 + 1 }
+
+func (v View) votes() int {
+	if v.Voter {
+		return 1
+	}
+	return 0
+}
+
+func (v View) count(match func(Peer) bool) (n int) {
+	for _, p := range v.Peers {
+		if match(p) {
+			n++
+		}
+	}
+	return n
+}
+
+// Detector recognises a partition. The zero value is ready for use.
+type Detector struct {
+	unserved    int  // consecutive ticks without a usable leader
+	minority    int  // consecutive ticks without a leader and without contact with a majority
+	outage      bool // too many peers were found stopped for a majority to exist
+	partitioned bool
+}
+
+// Observe reports whether the node is partitioned: it has no usable leader, and others may have one.
+func (d *Detector) Observe(v View) bool {
+	reachable := v.count(func(p Peer) bool { return p.Reachable })
+	if v.Leader && v.Routed || !v.Leader && reachable == len(v.Peers) {
+		*d = Detector{}
+		return false
+	}
+	d.unserved++
+	d.minority++
+	// During an outage, the peers are probed only every partialTicks.
+	if v.Leader || reachable+v.votes() >= v.quorum() || d.outage {
+		d.minority = 0
+	}
+	if d.partitioned || d.minority < minorityTicks && d.unserved < partialTicks {
+		return d.partitioned
+	}
+	switch {
+	case !v.Leader && v.count(func(p Peer) bool { return p.Reachable || !p.Stopped() }) < v.quorum():
+		*d = Detector{outage: true}
+	case d.outage: // peers are starting, and get time to make contact
+		*d = Detector{}
+	default:
+		d.partitioned = true
+	}
+	return d.partitioned
+}

@@ -1,0 +1,79 @@
+package partition
+
+import (
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+const (
+	// firstGrace is how long a client may stay that connects during a partition. It is enough
+	// for one request to be answered, even with no_leader.
+	firstGrace = int(3 * time.Second / Tick)
+	// A client that returns has probably found nothing better. Each time, it may stay
+	// graceFactor times as long, up to maxGrace.
+	graceFactor = 4
+	maxGrace    = int(time.Minute / Tick)
+	// scanTicks is the interval at which connections are listed.
+	scanTicks = int(time.Second / Tick)
+)
+
+// Server is the node's NATS server for clients.
+type Server interface {
+	Connections() []natsbus.Connection
+	Disconnect(id uint64)
+	NotifyLameDuck(id uint64)
+}
+
+// Evictor makes clients try other nodes during one partition. The zero value is ready for use.
+type Evictor struct {
+	now     int
+	stays   map[uint64]stay // by connection
+	evicted map[origin]stay // the last one that ended, remembered for maxGrace
+}
+
+// origin identifies a client across connections, as well as a server can.
+type origin struct{ host, name string }
+
+// stay is the time that a connection is given, and the tick at which it ends.
+type stay struct{ grace, end int }
+
+// Evict disconnects all clients when it is first called, and later those whose grace period is
+// over. Clients that choose their node themselves are only notified.
+func (e *Evictor) Evict(s Server) {
+	if e.now%scanTicks == 0 {
+		e.scan(s)
+	}
+	e.now++
+}
+
+func (e *Evictor) scan(s Server) {
+	stays, evicted := map[uint64]stay{}, map[origin]stay{}
+	for from, last := range e.evicted {
+		if e.now-last.end < maxGrace {
+			evicted[from] = last
+		}
+	}
+	for _, c := range s.Connections() {
+		from := origin{c.Host, c.Name}
+		st, known := e.stays[c.ID]
+		if !known {
+			st.grace = min(max(firstGrace, e.evicted[from].grace*graceFactor), maxGrace)
+			if e.now > 0 {
+				st.end = e.now + st.grace
+			}
+		}
+		switch {
+		case strings.HasSuffix(c.Name, api.SelfFailover):
+			s.NotifyLameDuck(c.ID)
+		case e.now >= st.end:
+			s.Disconnect(c.ID)
+			evicted[from] = st
+		default:
+			stays[c.ID] = st
+		}
+	}
+	e.stays, e.evicted = stays, evicted
+}

@@ -1,0 +1,27 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"net"
+	"syscall"
+)
+
+// Refused reports whether connections to all of a peer's addresses are refused, which means
+// that its machine can be reached and its process does not run. Empty addresses are ignored.
+func Refused(ctx context.Context, addresses ...string) (refused bool) {
+	dialer := net.Dialer{Timeout: Tick}
+	for _, address := range addresses {
+		if address == "" {
+			continue
+		}
+		conn, err := dialer.DialContext(ctx, "tcp", address)
+		if err == nil {
+			_ = conn.Close() // nothing was written
+		}
+		if refused = errors.Is(err, syscall.ECONNREFUSED); !refused {
+			break
+		}
+	}
+	return refused
+}
