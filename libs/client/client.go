@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client/internal/failover"
 )
 
 // DefaultTimeout bounds a call whose context has no deadline.
@@ -42,7 +43,8 @@ type config struct {
 	meter   meter
 	// givenOnly: the members' addresses are not used.
 	givenOnly bool
-	node      Node // see Inside
+	node      Node              // see Inside
+	failover  *failover.Monitor // nil: the connection is not moved off a partitioned node
 }
 
 // Timeout bounds every call whose context has no deadline; DefaultTimeout if it
@@ -68,6 +70,11 @@ func NATS(opts ...nats.Option) Option {
 // The client asks from time to time who the members of the cluster are. When it has to move,
 // it tries the given servers first, and behind them the members that tell their address, if
 // that could be reached from here. So it goes on when the given ones have been replaced.
+// A client of another NATS server, such as a leaf node, never logs in at the members.
+//
+// If its node is partitioned from the cluster, the client moves to one of those servers that
+// has a leader. If none has, it stays, and serializable reads keep working. If you set nats.Name,
+// end the name with api.SelfFailover: otherwise a partitioned node also disconnects the client.
 func Connect(ctx context.Context, urls string, opts ...Option) (*Client, error) {
 	cfg := configOf(opts)
 	at, err := parseServers(urls)
@@ -80,7 +87,7 @@ func Connect(ctx context.Context, urls string, opts ...Option) (*Client, error) 
 	trying, cancel := withDeadline(ctx, cfg.timeout)
 	defer cancel()
 	natsOptions := append([]nats.Option{
-		nats.Name("kvorum client"),
+		nats.Name("kvorum client " + api.SelfFailover),
 		nats.MaxReconnects(-1),
 		nats.ReconnectWait(100 * time.Millisecond),
 		nats.ReconnectJitter(100*time.Millisecond, 100*time.Millisecond),
@@ -97,11 +104,18 @@ func Connect(ctx context.Context, urls string, opts ...Option) (*Client, error) 
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
 	}, cfg.nats...)
 	metered := append(slices.Clone(natsOptions), cfg.meter.count)
+	if cfg.node == nil {
+		cfg.failover = failover.New()
+		metered = append(metered, cfg.failover.Option)
+	}
 	cause := errSilent // the last one known
 	for pause := newBackoff(); ; {
 		nc, err := connectNATS(ctx, at.urls, metered)
 		if err == nil {
 			c := newClient(nc, cfg, true)
+			if cfg.failover != nil && nc.Opts.AllowReconnect {
+				go cfg.failover.Run(c.link.closed, nc, func(url string) (*nats.Conn, error) { return c.visit(url, natsOptions) })
+			}
 			if !cfg.givenOnly {
 				go c.follow(natsOptions)
 			}
@@ -118,7 +132,7 @@ func Connect(ctx context.Context, urls string, opts ...Option) (*Client, error) 
 		}
 		if untrusted(err) || !pause.sleep(trying, noLeaderPause) {
 			return nil, withCause(api.Errorf(api.KindUnavailable,
-				"cannot connect to %s: %v: check the addresses and that a node runs there", at.shown, cause), trying)
+				"cannot connect to %s: %v: check the addresses and that a node runs there", at.shown, at.explain(cause)), trying)
 		}
 	}
 }
@@ -159,11 +173,12 @@ func connectNATS(ctx context.Context, urls string, opts []nats.Option) (*nats.Co
 // nats.ReconnectBufSize(-1), as Connect's have. If it logs in as a user, give it
 // nats.IgnoreAuthErrorAbort: otherwise it may be closed for good when users change.
 //
-// A server that hangs is left only when nc notices it, by nats.PingInterval.
+// A server that hangs is left only when nc notices it, by nats.PingInterval. A partitioned
+// node is left when it disconnects nc.
 func New(nc *nats.Conn, opts ...Option) *Client { return newClient(nc, configOf(opts), false) }
 
 func newClient(nc *nats.Conn, cfg *config, owned bool) *Client {
-	c := &Client{nc: nc, owned: owned, timeout: cfg.timeout, silence: cfg.silence, node: cfg.node, link: newLink(nc, owned && cfg.node == nil, &cfg.meter)}
+	c := &Client{nc: nc, owned: owned, timeout: cfg.timeout, silence: cfg.silence, node: cfg.node, link: newLink(nc, owned && cfg.node == nil, &cfg.meter, cfg.failover)}
 	c.reads, c.writes = newLane(c, api.SubjectBatch), newLane(c, api.SubjectBatchLeader)
 	return c
 }

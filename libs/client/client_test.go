@@ -89,6 +89,8 @@ func TestSettle(t *testing.T) {
 		{w, api.KindUnavailable, true, api.KindTimeout},
 		{w, api.KindUnavailable, false, api.KindUnavailable},
 		{w, api.KindCompareFailed, true, api.KindCompareFailed},
+		{w, api.KindUnauthenticated, true, api.KindUnauthenticated},
+		{request{write: true, header: nats.Header{api.HeaderToken: {"t"}}}, api.KindUnauthenticated, true, api.KindTimeout},
 		{request{}, api.KindUnavailable, true, api.KindUnavailable},
 	} {
 		if got := settle(c.r, &api.Error{Kind: c.kind}, c.unknown).Kind; got != c.want {

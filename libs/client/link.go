@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/client/internal/failover"
 )
 
 // A server that hangs keeps its connections open. One that answers none of
@@ -20,12 +22,17 @@ const (
 	quietEvery   = time.Second
 )
 
+// streamMessages within quietEvery are a stream, such as a watch's progress, whose end casts
+// suspicion on the node. The answers to a check of the node are fewer.
+const streamMessages = 3
+
 // link tells when the connection breaks, so that nobody waits for an answer
 // that cannot come any more, and breaks it when its server hangs.
 type link struct {
 	nc       *nats.Conn
 	owned    bool // it may be broken
 	meter    *meter
+	failover *failover.Monitor
 	events   chan nats.Status
 	doubting atomic.Bool
 
@@ -36,8 +43,8 @@ type link struct {
 	finish context.CancelFunc
 }
 
-func newLink(nc *nats.Conn, owned bool, m *meter) *link {
-	l := &link{nc: nc, owned: owned, meter: m, events: nc.StatusChanged(nats.RECONNECTING, nats.CLOSED)}
+func newLink(nc *nats.Conn, owned bool, m *meter, f *failover.Monitor) *link {
+	l := &link{nc: nc, owned: owned, meter: m, failover: f, events: nc.StatusChanged(nats.RECONNECTING, nats.CLOSED)}
 	l.closed, l.finish = context.WithCancel(context.Background())
 	l.ctx, l.cancel = context.WithCancel(l.closed)
 	go l.run()
@@ -48,6 +55,7 @@ func (l *link) run() {
 	quiet := time.NewTicker(quietEvery)
 	defer quiet.Stop()
 	var last uint64
+	streaming := false
 	for {
 		select {
 		case <-l.closed.Done():
@@ -56,7 +64,11 @@ func (l *link) run() {
 			in := l.nc.Stats().InMsgs
 			if in == last && l.nc.NumSubscriptions() > 1 { // one is for answers
 				l.doubt()
+				if streaming {
+					l.failover.Suspect()
+				}
 			}
+			streaming = in-last >= streamMessages || streaming && in != last
 			last = in
 		case status, ok := <-l.events:
 			if !ok || status == nats.CLOSED {

@@ -3,55 +3,12 @@ package client
 import (
 	"crypto/tls"
 	"errors"
-	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/libs/api"
 )
-
-// servers is the servers that Connect was given.
-type servers struct {
-	urls  string // as nats.Connect takes them
-	shown string // the same without credentials, for people
-	user  bool   // there are credentials
-}
-
-// parseServers gives the credentials of the first address that has some to those that have
-// none: they are of one cluster. No error may show what is in an address, which can be a
-// password.
-func parseServers(urls string) (servers, error) {
-	var all []*url.URL
-	var user *url.Userinfo
-	for i, at := range strings.Split(urls, ",") {
-		if at = strings.TrimSpace(at); !strings.Contains(at, "://") {
-			at = "nats://" + at
-		}
-		u, err := url.Parse(at)
-		if err != nil {
-			return servers{}, api.Errorf(api.KindBadRequest,
-				"address %d is no URL like nats://HOST:PORT: in a name or password before the host, write what is no letter or digit as %%XX", i+1)
-		}
-		if user == nil {
-			user = u.User
-		}
-		all = append(all, u)
-	}
-	if user == nil {
-		return servers{urls: urls, shown: urls}, nil
-	}
-	var list, shown []string
-	for _, u := range all {
-		if u.User == nil {
-			u.User = user
-		}
-		list = append(list, u.String())
-		shown = append(shown, u.Scheme+"://"+u.Host)
-	}
-	return servers{strings.Join(list, ","), strings.Join(shown, ","), true}, nil
-}
 
 // refusesLogin tells whether a server has refused who the client says that it is.
 func refusesLogin(err error) bool {
@@ -81,4 +38,4 @@ func errLogin(s servers, options []nats.Option) error {
 }
 
 var errLoginEnded = api.Errorf(api.KindUnauthenticated,
-	"the cluster accepts this login no longer: users were enabled, or this one was deleted or has another password: log in anew")
+	"the cluster accepts this login no longer: users were enabled, its token has expired, or the user was deleted or has another password: log in anew")

@@ -116,7 +116,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 func TestParseServers(t *testing.T) {
 	for urls, want := range map[string]servers{
 		"nats://a:1,b:2":                 {"nats://a:1,b:2", "nats://a:1,b:2", false},
-		"a:1, nats://al:p%2Fw@b:2,x@c:3": {"nats://al:p%2Fw@a:1,nats://al:p%2Fw@b:2,nats://x@c:3", "nats://a:1,nats://b:2,nats://c:3", true},
+		"a:1, nats://al:p%2Fw@b:2,x@c:3": {"nats://al:p%2Fw@a:1,nats://al:p%2Fw@b:2,nats://x@c:3", "(redacted),(redacted),nats://c:3", true},
 	} {
 		if got, err := parseServers(urls); got != want || err != nil {
 			t.Errorf("%s: %+v, %v", urls, got, err)
@@ -192,6 +192,9 @@ func TestDeafWatch(t *testing.T) {
 	var revision atomic.Int64
 	var lost atomic.Bool
 	revision.Store(7)
+	g.serve(t, api.SubjectRange, func(*nats.Msg) (proto.Message, *api.Error) {
+		return &kvpb.RangeResponse{Revision: revision.Load()}, nil
+	})
 	g.serve(t, api.SubjectHistory, func(m *nats.Msg) (proto.Message, *api.Error) {
 		var req kvpb.HistoryRequest
 		if err := proto.Unmarshal(m.Data, &req); err != nil {

@@ -100,10 +100,14 @@ func (p *pool) learn(members []*Member) {
 	if members == nil || len(p.c.nc.DiscoveredServers()) > 0 {
 		return // servers that tell of each other themselves are followed by nats.go
 	}
+	node, cluster := p.connectedNode(members)
+	if node == nil {
+		return // the credentials are for a hub or leaf node, and not for the members
+	}
 	before, tries, reached := p.found, 0, make(chan *found)
 	p.found = map[string]*found{}
 	for _, m := range members {
-		u := url.URL{Scheme: p.given[0].Scheme, User: p.given[0].User, Host: m.GetClientAddress()}
+		u := url.URL{Scheme: node.Scheme, User: node.User, Host: m.GetClientAddress()}
 		if u.Host == "" || slices.ContainsFunc(p.given, func(g *url.URL) bool { return g.Host == u.Host }) {
 			continue
 		}
@@ -116,7 +120,7 @@ func (p *pool) learn(members []*Member) {
 		}
 		tries++
 		go func() {
-			if p.reaches(at) {
+			if p.reaches(at, cluster) {
 				reached <- f
 			} else {
 				reached <- nil
@@ -130,6 +134,20 @@ func (p *pool) learn(members []*Member) {
 			p.set()
 		}
 	}
+}
+
+// connectedNode returns the URL in use and the name of its server's NATS cluster, or nil if that
+// server is not one of the members. A hub may have a member's name: onlyCluster tells them apart.
+func (p *pool) connectedNode(members []*Member) (node *url.URL, cluster string) {
+	nc := p.c.nc
+	id := nc.ConnectedServerId()
+	name, address, cluster := nc.ConnectedServerName(), nc.ConnectedAddr(), nc.ConnectedClusterName()
+	member := slices.ContainsFunc(members, func(m *Member) bool { return m.GetName() == name || m.GetClientAddress() == address })
+	node, err := url.Parse(nc.ConnectedUrl())
+	if err != nil || !member || cluster == "" || nc.ConnectedServerId() != id {
+		return nil, ""
+	}
+	return node, cluster
 }
 
 // set gives the pool to the connection, in the order in which it tries them.
@@ -155,8 +173,8 @@ func (p *pool) set() {
 // reaches tells whether the server at an address can be reached from here, and is one of
 // the cluster's: what is asked there is answered here. In another network the same address
 // can be that of another cluster.
-func (p *pool) reaches(at string) bool {
-	there, err := nats.Connect(at, append(slices.Clone(p.options), briefly)...)
+func (p *pool) reaches(at, cluster string) bool {
+	there, err := p.c.visit(at, append(slices.Clone(p.options), onlyCluster(cluster)))
 	if err != nil {
 		return false
 	}
@@ -176,6 +194,17 @@ func (p *pool) reaches(at string) bool {
 		}
 	}
 	return false
+}
+
+// visit opens a short-lived second connection. It requires TLS if the client's own has it,
+// which may be due to the scheme of another address.
+func (c *Client) visit(address string, options []nats.Option) (*nats.Conn, error) {
+	options = append(slices.Clone(options), briefly)
+	secure := func(s nats.Server) bool { return s.URL.Scheme == "tls" || s.URL.Scheme == "wss" }
+	if c.nc.TLSRequired() || slices.ContainsFunc(c.nc.ServerPool(), secure) {
+		options = append(options, nats.Secure())
+	}
+	return nats.Connect(escapeCommas(address), options...)
 }
 
 // briefly is a nats.Option for a connection that its user is not to hear of.

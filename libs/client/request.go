@@ -121,7 +121,9 @@ func (c *Client) do(ctx context.Context, r request) (*nats.Msg, error) {
 // but for one: a disk that is nearly full now may have had space before. The
 // connection's end says nothing of earlier attempts either.
 func settle(r request, err *api.Error, unknown bool) *api.Error {
-	if unknown && r.write && (err.Kind == api.KindUnavailable || err.Kind == api.KindNoSpace) {
+	// A token can expire between attempts, and is checked before the message id.
+	tokenRefused := err.Kind == api.KindUnauthenticated && len(r.header[api.HeaderToken]) > 0
+	if unknown && r.write && (tokenRefused || err.Kind == api.KindUnavailable || err.Kind == api.KindNoSpace) {
 		return expired(r, err, unknown)
 	}
 	return err
@@ -164,6 +166,9 @@ func (c *Client) attempt(ctx context.Context, r request, patience time.Duration)
 		if f.moved = link.Err() != nil || errors.Is(err, nats.ErrDisconnected); f.sent && !f.moved {
 			c.link.doubt()
 		}
+		if f.again && !f.moved && !errors.Is(ctx.Err(), context.Canceled) {
+			c.link.failover.Suspect()
+		}
 		return nil, f
 	}
 	if e := api.ParseError(reply.Header, reply.Data); e != nil {
@@ -173,6 +178,9 @@ func (c *Client) attempt(ctx context.Context, r request, patience time.Duration)
 		f := &failure{err: e, again: e.Kind.Retryable(), sent: e.Kind.Unknown(), pause: busyPause}
 		if e.Kind == api.KindNoLeader || e.Kind == api.KindUnavailable {
 			f.pause = noLeaderPause
+		}
+		if e.Kind == api.KindNoLeader || e.Kind == api.KindTimeout {
+			c.link.failover.Suspect()
 		}
 		return nil, f
 	}

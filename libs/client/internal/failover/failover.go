@@ -1,0 +1,155 @@
+// Package failover moves a NATS connection from a node without a leader to a node that has one.
+//
+// The connection moves only after a second connection has shown that the other node serves. So
+// it stays during an election, and while no majority exists. Nothing is sent until there is a
+// reason for suspicion.
+package failover
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+const (
+	// checkInterval is between checks of a suspected node. It doubles after each search, up to
+	// maxInterval.
+	checkInterval = 250 * time.Millisecond
+	maxInterval   = 8 * time.Second
+	// electionTime is how long a node in contact with a majority may lack a leader before other
+	// nodes are probed, and how long a probe waits for its node to have one.
+	electionTime = 1750 * time.Millisecond
+	// cooldown follows a suspicion, so that an overloaded cluster gets few status requests.
+	cooldown = time.Second
+)
+
+// Dial opens a short-lived connection to one server.
+type Dial func(url string) (*nats.Conn, error)
+
+// Monitor looks after one connection.
+type Monitor struct {
+	suspected chan struct{}
+	target    atomic.Pointer[nats.Server] // of the next attempt to reconnect
+}
+
+// New returns a Monitor. Connect with its Option, then call Run.
+func New() *Monitor { return &Monitor{suspected: make(chan struct{}, 1)} }
+
+// Option is a nats.Option that must follow the user's. Their handlers keep working.
+func (m *Monitor) Option(o *nats.Options) error {
+	notify, choose := o.LameDuckModeHandler, o.ReconnectToServerCB
+	o.LameDuckModeHandler = func(nc *nats.Conn) {
+		m.Suspect()
+		if notify != nil {
+			notify(nc)
+		}
+	}
+	o.ReconnectToServerCB = func(pool []nats.Server, info nats.ServerInfo) (*nats.Server, time.Duration) {
+		if target := m.target.Swap(nil); target != nil || choose == nil {
+			return target, 0 // with nil, nats.go chooses
+		}
+		return choose(pool, info)
+	}
+	return nil
+}
+
+// Suspect has the connected node checked. It returns at once, and does nothing if m is nil.
+func (m *Monitor) Suspect() {
+	if m == nil {
+		return
+	}
+	select {
+	case m.suspected <- struct{}{}:
+	default:
+	}
+}
+
+// Run acts on suspicions until ctx ends.
+func (m *Monitor) Run(ctx context.Context, nc *nats.Conn, dial Dial) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.suspected:
+			m.resolve(ctx, nc, dial)
+			sleep(ctx, cooldown)
+		}
+	}
+}
+
+// resolve returns when the connected node serves, or its health is unknown.
+func (m *Monitor) resolve(ctx context.Context, nc *nats.Conn, dial Dial) {
+	began, previous := time.Now(), unknown
+	for interval := checkInterval; sleep(ctx, interval); {
+		server, now := nc.ConnectedServerId(), check(ctx, nc)
+		if now == serving || now == unknown {
+			return
+		}
+		// One late heartbeat can make a node report a minority once.
+		if now == minority && previous == minority || time.Since(began) >= electionTime {
+			interval = min(2*interval, maxInterval)
+			// The election that gave the target a leader may have given this node one too.
+			if target := search(ctx, nc, dial); target != nil && check(ctx, nc) != serving && nc.ConnectedServerId() == server {
+				m.target.Store(target)
+				_ = nc.ForceReconnect() // fails only if the connection is closed
+			}
+		}
+		previous = now
+	}
+}
+
+// search returns the first server in nc's pool that is found serving, or nil. The address in
+// use is probed too: it may be that of a load balancer.
+func search(ctx context.Context, nc *nats.Conn, dial Dial) *nats.Server {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	pool, current := nc.ServerPool(), nc.ConnectedServerId()
+	results := make(chan *nats.Server, len(pool))
+	for _, s := range pool {
+		go func() {
+			// The random delay spreads clients over the nodes, and spares most a second login.
+			if sleep(ctx, checkInterval/2) && probe(ctx, dial, s.URL.String(), current) {
+				results <- &s
+			} else {
+				results <- nil
+			}
+		}()
+	}
+	for range pool {
+		if s := <-results; s != nil {
+			return s
+		}
+	}
+	return nil
+}
+
+// probe reports whether url leads to a serving node other than the server with the id current.
+func probe(ctx context.Context, dial Dial, url, current string) bool {
+	nc, err := dial(url)
+	if err != nil {
+		return false
+	}
+	defer nc.Close()
+	if nc.ConnectedServerId() == current {
+		return false
+	}
+	for began := time.Now(); check(ctx, nc) != serving; {
+		if time.Since(began) >= electionTime || !sleep(ctx, checkInterval) {
+			return false
+		}
+	}
+	return true
+}
+
+// sleep waits for a random time between d/2 and d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d/2 + rand.N(d/2)):
+		return true
+	}
+}

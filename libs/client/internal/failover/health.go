@@ -1,0 +1,84 @@
+package failover
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+const (
+	// nodeTimeout bounds a status request to the connected node.
+	nodeTimeout = 2 * time.Second
+	// leaderTimeout is how much longer than that node the leader may take to answer.
+	leaderTimeout = 400 * time.Millisecond
+)
+
+// health is what a connection's node can do for its clients.
+type health int
+
+const (
+	unknown    health = iota // the server is not a node, or does not answer
+	serving                  // a leader serves and can be reached through it
+	leaderless               // no leader can be reached through it, perhaps only during an election
+	minority                 // it has no leader, and no contact with a majority
+)
+
+// check finds the health of the node that nc is connected to. It needs no permissions.
+func check(ctx context.Context, nc *nats.Conn) health {
+	if nc.ConnectedClusterName() == "" {
+		return unknown
+	}
+	began := time.Now()
+	node := status(ctx, nc, nc.ConnectedServerName(), nodeTimeout)
+	switch {
+	case node == nil:
+		return unknown
+	case !hasLeader(node) && !reachesMajority(node):
+		return minority
+	case !hasLeader(node):
+		return leaderless
+	// Requests and consensus use different connections, which can fail separately.
+	case node.Leader != node.Node && !hasLeader(status(ctx, nc, node.Leader, time.Since(began)+leaderTimeout)):
+		return leaderless
+	}
+	return serving
+}
+
+// status is that of the named node, or nil if it gives none.
+func status(ctx context.Context, nc *nats.Conn, node string, timeout time.Duration) *kvpb.StatusResponse {
+	if api.CheckNodeName(node) != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	header := nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
+	reply, err := nc.RequestMsgWithContext(ctx, &nats.Msg{Subject: api.SubjectStatus + "." + node, Header: header})
+	var s kvpb.StatusResponse
+	if err != nil || api.ParseError(reply.Header, reply.Data) != nil || proto.Unmarshal(reply.Data, &s) != nil {
+		return nil
+	}
+	return &s
+}
+
+func hasLeader(s *kvpb.StatusResponse) bool {
+	return s.GetLeader() != "" && !slices.Contains(s.GetAlarms(), string(api.KindNoLeader))
+}
+
+func reachesMajority(s *kvpb.StatusResponse) bool {
+	voters, reachable := 0, 0
+	for _, m := range s.GetMembers() {
+		if !m.GetLearner() {
+			voters++
+			if m.GetReachable() {
+				reachable++
+			}
+		}
+	}
+	return reachable > voters/2
+}

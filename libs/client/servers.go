@@ -1,0 +1,126 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// servers is the servers that Connect was given.
+type servers struct {
+	urls  string // as nats.Connect takes them
+	shown string // the same without credentials, for people
+	user  bool   // there are credentials
+}
+
+const (
+	// redacted replaces an address that may be a part of a credential.
+	redacted   = "(redacted)"
+	escapeHint = "in a name or password before the host, write what is no letter or digit as %XX"
+)
+
+// parseServers gives the credentials of the first address that has some to those that have
+// none: they are of one cluster. No error may show what is in an address, which can be a
+// password.
+func parseServers(urls string) (servers, error) {
+	var all []*url.URL
+	var user *url.Userinfo
+	for i, at := range strings.Split(urls, ",") {
+		if at = strings.TrimSpace(at); at == "" {
+			continue
+		}
+		if !strings.Contains(at, "://") {
+			at = "nats://" + at
+		}
+		// An @ after the host means that an unescaped /, ? or # has cut a credential short.
+		u, err := url.Parse(at)
+		if err != nil || strings.Count(at, "@") != strings.Count(authority(at), "@") || u.User == nil && strings.Contains(at, "@") {
+			return servers{}, api.Errorf(api.KindBadRequest, "address %d is no URL like nats://HOST:PORT: %s", i+1, escapeHint)
+		}
+		if user == nil {
+			user = u.User
+		}
+		all = append(all, u)
+	}
+	if !strings.ContainsAny(urls, "@?#") {
+		return servers{urls: urls, shown: urls}, nil
+	}
+	s := servers{urls: urls, shown: showServers(all), user: user != nil}
+	if s.user {
+		var list []string
+		for _, u := range all {
+			if u.User == nil {
+				u.User = user
+			}
+			list = append(list, escapeCommas(u.String()))
+		}
+		s.urls = strings.Join(list, ",")
+	}
+	return s, nil
+}
+
+// authority is the part of a URL between its scheme and its path.
+func authority(address string) string {
+	_, rest, _ := strings.Cut(address, "://")
+	if end := strings.IndexAny(rest, "/?#"); end >= 0 {
+		return rest[:end]
+	}
+	return rest
+}
+
+// escapeCommas protects a URL from nats.Connect, which splits at commas. url.URL.String leaves
+// those in credentials unescaped.
+func escapeCommas(address string) string { return strings.ReplaceAll(address, ",", "%2C") }
+
+// showServers lists addresses for messages. A credential with an unescaped comma looks like
+// several addresses, so those before the last @ are shown only if they have the same credentials.
+func showServers(all []*url.URL) string {
+	shown := make([]string, len(all))
+	var last *url.Userinfo
+	for i, u := range slices.Backward(all) {
+		switch {
+		case last != nil && (last.String() == "" || u.User.String() != last.String()):
+			shown[i] = redacted
+		case slices.Contains([]string{"nats", "tls", "ws", "wss"}, u.Scheme):
+			shown[i] = u.Scheme + "://" + u.Host
+		default:
+			shown[i] = u.Host
+		}
+		if last == nil {
+			last = u.User
+		}
+	}
+	return strings.Join(shown, ",")
+}
+
+// explain describes why connecting failed. Errors of the network and of TLS quote hosts and
+// ports, so only their kind is given if an address is redacted.
+func (s servers) explain(err error) string {
+	var (
+		invalid *url.Error
+		lookup  *net.DNSError
+		errno   syscall.Errno
+	)
+	kind := "connection failed"
+	switch {
+	case errors.As(err, &invalid): // quotes the whole URL
+		kind = "invalid URL"
+	case !strings.Contains(s.shown, redacted):
+		return err.Error()
+	case err == errRefused, err == errSilent:
+		kind = err.Error()
+	case errors.As(err, &lookup):
+		kind = "host lookup failed"
+	case errors.As(err, &errno):
+		kind = errno.Error()
+	case untrusted(err):
+		kind = "the server has no trusted certificate"
+	}
+	return fmt.Sprintf("%s (%s)", kind, escapeHint)
+}

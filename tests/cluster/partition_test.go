@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"context"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// stockClient connects to the first of the URLs that accepts it.
+func stockClient(t *testing.T, urls ...string) *nats.Conn {
+	t.Helper()
+	nc, err := nats.Connect(strings.Join(urls, ","), nats.DontRandomize(), nats.Timeout(time.Minute), nats.ReconnectWait(50*time.Millisecond))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(nc.Close)
+	return nc
+}
+
+// leafNode starts a NATS server that tries the nodes in order, and returns its URL.
+func leafNode(t *testing.T, c *harness.Cluster) string {
+	t.Helper()
+	remote := &server.RemoteLeafOpts{NoRandomize: true}
+	for _, address := range c.Leafs {
+		remote.URLs = append(remote.URLs, &url.URL{Scheme: "nats", Host: address})
+	}
+	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, NoLog: true,
+		LeafNode: server.LeafNodeOpts{Remotes: []*server.RemoteLeafOpts{remote}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Start()
+	t.Cleanup(s.Shutdown)
+	c.Until("the leaf node connects", func(context.Context) bool { return s.ReadyForConnections(time.Second) && s.NumLeafNodes() > 0 })
+	return s.ClientURL()
+}
+
+// Clients of every kind leave a partitioned node, even if they send nothing.
+func TestClientsLeavePartitionedNode(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Doors: true, OwnUsers: true})
+	ctx := bounded(t)
+	otherSecret := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(otherSecret, []byte("a-secret-that-the-others-do-not-have"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.Nodes[0].Kill()
+	c.Nodes[0].With("--secret-file", otherSecret)
+	c.Nodes[0].Start()
+	c.Until("node-1 notices", func(context.Context) bool { return strings.Contains(c.Nodes[0].Log(), "partitioned from the cluster") })
+	idle, err := client.Connect(ctx, strings.Join(c.URLs, ","), client.NATS(nats.DontRandomize()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer idle.Close()
+	stock, far := stockClient(t, c.URLs...), stockClient(t, leafNode(t, c))
+	for name, nc := range map[string]*nats.Conn{"the Go client": idle.Conn(), "a stock client": stock, "a leaf node's client": far} {
+		c.Until(name+" moves", func(context.Context) bool { return nc.ConnectedServerName() != "node-1" })
+		c.Until(name+" writes", func(ctx context.Context) bool {
+			cl := client.New(nc)
+			defer cl.Close()
+			_, err := cl.Put(ctx, "/a", nil)
+			return err == nil
+		})
+	}
+}
+
+// A node whose peers are silent cannot tell that no majority exists, and still serves reads.
+func TestReadsWithoutAnyMajority(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{})
+	ctx := bounded(t)
+	ours, stock := c.ClientOf(0), stockClient(t, c.URLs[0])
+	if _, err := ours.Put(ctx, "/a", []byte("1")); err != nil {
+		t.Fatal(err)
+	}
+	sameDigests(t, c)
+	before := ours.Conn().Stats().Reconnects
+	c.Nodes[1].Signal(syscall.SIGSTOP)
+	c.Nodes[2].Signal(syscall.SIGSTOP)
+	c.Until("the stock client is disconnected and returns", func(context.Context) bool { return stock.Stats().Reconnects > 0 })
+	if n := ours.Conn().Stats().Reconnects - before; n != 0 {
+		t.Errorf("the Go client reconnected %d times", n)
+	}
+	for name, cl := range map[string]*client.Client{"connected": ours, "stock": client.New(stock), "new": c.ClientOf(0)} {
+		if kv, err := cl.Get(ctx, "/a", client.Serializable()); err != nil || string(kv.Value) != "1" {
+			t.Errorf("%s client: read %q, %v", name, kv.Value, err)
+		}
+		if s, err := cl.StatusOf(ctx, "node-1"); err != nil || s.GetReady() {
+			t.Errorf("%s client: status %v, %v", name, s, err)
+		}
+	}
+}
