@@ -22,6 +22,7 @@ type logins struct {
 	password string // of the internal users
 	operator string // the public key of nobody: see ClientBus.addAccounts
 	srv      *server.Server
+	gateways openGateways
 
 	// Whoever is let in after a revision of the users was judged after it began: both
 	// happen under mu. It is never held while Login runs.
@@ -40,7 +41,7 @@ func newLogins(cfg *ClientConfig, password string) (*logins, error) {
 	key, err := operator.PublicKey()
 	return &logins{
 		cfg: cfg, password: password, operator: key, accounts: map[string]*server.Account{}, granted: map[string][]Client{},
-		own: map[uint64]bool{},
+		own: map[uint64]bool{}, gateways: openGateways{addresses: map[uint64]string{}},
 	}, err
 }
 
@@ -78,6 +79,9 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 		}
 		if kind := api.KindOf(err); kind == api.KindUnavailable || kind == api.KindOverloaded {
 			break
+		}
+		if in {
+			l.gateways.note(l.srv, c)
 		}
 		if in || err != nil {
 			return in

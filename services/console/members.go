@@ -24,6 +24,7 @@ type memberView struct {
 	Address  string
 	Version  string
 	Troubles []string // alarms, and what others say of it
+	Open     string   // its listeners beyond loopback that accept anonymous writes
 }
 
 func membersOf(all []client.NodeStatus) []memberView {
@@ -38,7 +39,7 @@ func membersOf(all []client.NodeStatus) []memberView {
 			m.Answers, m.Ready, m.Revision, m.Version = true, st.GetReady(), st.GetRevision(), st.GetVersion()
 			m.Lag = int64(commit - min(commit, st.GetAppliedIndex()))
 			m.Data, m.Free = st.GetLogBytes()+st.GetStateBytes(), st.GetFreeBytes()
-			m.Role = roleOf(n)
+			m.Role, m.Open = roleOf(n), strings.Join(st.GetOpenListeners(), ", ")
 			for _, alarm := range st.GetAlarms() {
 				m.Troubles = append(m.Troubles, cmp.Or(alarms[api.Kind(alarm)], alarm))
 			}

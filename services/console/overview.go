@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -13,6 +14,11 @@ type overview struct {
 	Revision      int64
 	Curves        []curve
 	Trouble       *trouble // why nobody tells
+}
+
+// Open returns the members that report listeners open to anonymous writes.
+func (o overview) Open() []memberView {
+	return slices.DeleteFunc(slices.Clone(o.Members), func(m memberView) bool { return m.Open == "" })
 }
 
 func overviewPage(v *visit) error {

@@ -46,6 +46,8 @@ type Config struct {
 	// ProgressBeforeCompaction sends progress to quiet watches before compaction passes them,
 	// even if they did not ask for progress.
 	ProgressBeforeCompaction bool
+
+	exposed string // see exposedAt
 }
 
 // Defaults and bounds, etcd's own.
@@ -133,6 +135,9 @@ func (c *Config) connection() []client.Option {
 	opts := []client.Option{client.Timeout(requestTimeout)}
 	if c.Node != nil {
 		return append(opts, client.Inside(c.Node, c.Key))
+	}
+	if c.exposed != "" {
+		opts = append(opts, client.NATS(nats.Name(api.OpenGatewayPrefix+c.exposed)))
 	}
 	if c.Key != "" {
 		opts = append(opts, client.NATS(nats.Token(c.Key)))

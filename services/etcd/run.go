@@ -22,6 +22,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/etcd/hub"
+	"github.com/kvorum/kvorum/services/etcd/internal/httpgrpc"
 )
 
 const (
@@ -39,6 +40,8 @@ const (
 	// requests.
 	streamWindowBytes = 256 << 10
 	connWindowBytes   = 16 << 20
+	// mixedStreamsMax bounds the concurrent calls on a connection that net/http serves.
+	mixedStreamsMax = 1 << 16
 	// connectPause is between attempts to connect at the start: a refusal comes at once.
 	connectPause = time.Second
 	// stopTimeout bounds the wait for the calls that are under way at the end.
@@ -74,6 +77,7 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 	if cfg.Node == nil { // else that is the node's to tell
 		go svc.TellReady(ctx, m.ready)
 	}
+	cfg.exposed = cfg.exposedAt(l.Addr())
 	st := connect(ctx, cfg)
 	if st == nil {
 		return nil // it was stopped before
@@ -81,6 +85,9 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 	defer st.Close()
 	if cfg.NATSCerts != nil {
 		go cfg.NATSCerts.WatchClient(st.Conn())
+	}
+	if cfg.exposed != "" {
+		go warnIfOpen(ctx, st, cfg.exposed, cfg.Logger)
 	}
 	m.store.Store(st)
 	self, err := newLoop()
@@ -142,6 +149,7 @@ func connect(ctx context.Context, cfg Config) *store {
 type servers struct {
 	calls   interceptor
 	grpc    *grpc.Server
+	mixed   *httpgrpc.Server // the same services, for connections that http serves
 	http    *http.Server
 	health  *health.Server
 	watches *hub.Hub
@@ -155,22 +163,32 @@ func newServers(cfg Config, st *store, m *metrics, self *loop, address net.Addr)
 	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction
 	s.calls.leader.store, s.calls.logins.store, s.calls.metrics = st, st, m
 	s.grpc = grpc.NewServer(s.calls.options()...)
-	pb.RegisterKVServer(s.grpc, &kvServer{store: st})
-	pb.RegisterLeaseServer(s.grpc, newLeaseServer(st))
-	pb.RegisterWatchServer(s.grpc, &watchServer{store: st, hub: s.watches, interval: cfg.ProgressInterval})
-	pb.RegisterClusterServer(s.grpc, &clusterServer{store: st, advertise: cfg.Advertise, address: address.String(), tls: cfg.TLS != nil, inside: cfg.Node != nil})
-	pb.RegisterMaintenanceServer(s.grpc, &maintenanceServer{store: st, snapshots: make(chan struct{}, snapshotsMax)})
-	pb.RegisterAuthServer(s.grpc, &authServer{store: st, log: cfg.Logger, keyed: cfg.Key != ""})
-	v3lockpb.RegisterLockServer(s.grpc, &lockServer{client: self.client})
-	v3electionpb.RegisterElectionServer(s.grpc, &electionServer{client: self.client})
-	grpc_health_v1.RegisterHealthServer(s.grpc, s.health)
+	s.mixed = httpgrpc.New(receiveBytesMax, &m.bytes.received, &m.bytes.sent, s.calls.options()...)
+	pb.RegisterKVServer(s, &kvServer{store: st})
+	pb.RegisterLeaseServer(s, newLeaseServer(st))
+	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, interval: cfg.ProgressInterval})
+	pb.RegisterClusterServer(s, &clusterServer{store: st, advertise: cfg.Advertise, address: address.String(), tls: cfg.TLS != nil, inside: cfg.Node != nil})
+	pb.RegisterMaintenanceServer(s, &maintenanceServer{store: st, snapshots: make(chan struct{}, snapshotsMax)})
+	pb.RegisterAuthServer(s, &authServer{store: st, log: cfg.Logger, keyed: cfg.Key != ""})
+	v3lockpb.RegisterLockServer(s, &lockServer{client: self.client})
+	v3electionpb.RegisterElectionServer(s, &electionServer{client: self.client})
+	grpc_health_v1.RegisterHealthServer(s, s.health)
 	m.register(s.grpc)
 	handler, err := newHandler(st, m, self.conn)
 	if err != nil {
 		return nil, err
 	}
-	s.http = &http.Server{Handler: handler, ReadHeaderTimeout: helloTimeout, ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug)}
+	s.http = &http.Server{
+		Handler: s.mixed.Handler(handler), ReadHeaderTimeout: helloTimeout, ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: mixedStreamsMax, MaxReceiveBufferPerStream: streamWindowBytes, MaxReceiveBufferPerConnection: connWindowBytes},
+	}
 	return s, nil
+}
+
+// RegisterService implements grpc.ServiceRegistrar for both gRPC servers.
+func (s *servers) RegisterService(desc *grpc.ServiceDesc, impl any) {
+	s.grpc.RegisterService(desc, impl)
+	s.mixed.RegisterService(desc, impl)
 }
 
 // serve answers clients of both listeners until ctx ends or a listener fails.
@@ -217,6 +235,7 @@ func (s *servers) stop() {
 		if s.http.Shutdown(ctx) != nil {
 			_ = s.http.Close() // it says the same of each connection
 		}
+		s.mixed.Stop()
 	})
 	s.grpc.GracefulStop()
 }

@@ -16,6 +16,7 @@ const hello = "PRI"
 
 // split lets gRPC and HTTP/1 share a port: it tells them apart by their first
 // bytes. gRPC keeps its own transport, which is faster than that of net/http.
+// Only HTTP/2 connections that mix gRPC with other requests go to net/http.
 type split struct {
 	tls        terminator
 	grpc, http *lane
@@ -64,6 +65,11 @@ func (s *split) route(raw net.Conn) {
 	c, err := s.tls.accept(raw)
 	if err != nil {
 		raw.Close()
+		return
+	}
+	if isMixed(c) {
+		_ = c.SetDeadline(time.Time{})
+		s.http.give(accepted{Conn: c})
 		return
 	}
 	head := make([]byte, len(hello))

@@ -6,15 +6,16 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 
 	"google.golang.org/grpc/credentials"
 
 	"github.com/kvorum/kvorum/libs/certs/tlslog"
 )
 
-// protocols are what a connection with TLS can speak, the best first. Who speaks both gets
-// HTTP/1.1: clients of gRPC do not, and all that comes over HTTP/2 is taken for theirs.
-var protocols = []string{"http/1.1", "h2"}
+// protocols are what a connection with TLS can speak, the best first. A proxy that offers
+// both must get HTTP/2, or it cannot carry gRPC.
+var protocols = []string{"h2", "http/1.1"}
 
 // listenerTLS returns the TLS configuration of the client port, nil if it has none.
 func (c *Config) listenerTLS() (*tls.Config, error) {
@@ -37,7 +38,31 @@ type terminator struct {
 }
 
 func newTerminator(cfg Config) terminator {
-	return terminator{cfg.TLS, cfg.AllowPlain, tlslog.New(cfg.Logger, "etcd")}
+	t := terminator{cfg.TLS.Clone(), cfg.AllowPlain, tlslog.New(cfg.Logger, "etcd")}
+	if t.config == nil {
+		return t
+	}
+	t.config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		hello.Conn.(*alpnConn).offersHTTP1 = slices.Contains(hello.SupportedProtos, "http/1.1")
+		if cfg.TLS.GetConfigForClient == nil {
+			return nil, nil
+		}
+		return cfg.TLS.GetConfigForClient(hello)
+	}
+	return t
+}
+
+// alpnConn is the connection below TLS, with what its client offered.
+type alpnConn struct {
+	net.Conn
+	offersHTTP1 bool
+}
+
+// isMixed reports whether an HTTP/2 connection may carry other requests beside gRPC. Proxies,
+// browsers and curl also offer HTTP/1.1; gRPC libraries do not.
+func isMixed(c net.Conn) bool {
+	t, ok := c.(*tls.Conn)
+	return ok && t.NetConn().(*alpnConn).offersHTTP1 && t.ConnectionState().NegotiatedProtocol == "h2"
 }
 
 // handshakeRecord is the first byte that a TLS client sends. No HTTP request starts with it.
@@ -58,7 +83,7 @@ func (t terminator) accept(c net.Conn) (net.Conn, error) {
 			return c, nil
 		}
 	}
-	secure := tls.Server(c, t.config)
+	secure := tls.Server(&alpnConn{Conn: c}, t.config)
 	if err := secure.Handshake(); err != nil {
 		t.log.Failed(c.RemoteAddr().String(), err.Error())
 		return nil, err

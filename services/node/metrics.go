@@ -3,14 +3,12 @@ package node
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/monitor"
@@ -99,8 +97,8 @@ func (m *metrics) snapshot(direction string, err error) {
 	m.snapshots.WithLabelValues(direction, outcome).Inc()
 }
 
-// ready is nil if the node serves linearizable requests. A nearly full disk does not count:
-// whoever wants to make room must reach the node.
+// ready is nil if the node serves linearizable requests. It confirms readiness with a read,
+// because a consensus goroutine that hangs raises no alarm; it answers no status either.
 func (m *metrics) ready(ctx context.Context) error {
 	n := m.node.Load()
 	switch {
@@ -108,10 +106,9 @@ func (m *metrics) ready(ctx context.Context) error {
 		return errors.New("its data is damaged: it is copied from the others")
 	case n == nil:
 		return errors.New("it is starting or stopping")
-	case slices.Contains(n.alarms(n.consensus.role.Load()), string(api.KindNoLeader)):
-		return errors.New("no leader is known")
-	case n.joining.replaced() || n.behind.Load():
-		return errors.New("it has not caught up with the others")
+	}
+	if err := n.readiness(); err != nil {
+		return err
 	}
 	done := make(probe, 1)
 	n.read(done)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"encoding/hex"
+	"errors"
 	"slices"
 	"strings"
 
@@ -28,6 +29,7 @@ func (n *Node) serveStatus(m *nats.Msg) {
 	n.box.call(func(r *replica.Replica) {
 		resp := n.status(r)
 		go func() {
+			resp.OpenListeners = n.openListeners() // takes the NATS server's lock
 			a, err := parsed.Answer(resp, resp.Revision)
 			if err != nil {
 				req.fail(err)
@@ -66,7 +68,7 @@ func (n *Node) status(r *replica.Replica) *kvpb.StatusResponse {
 		EtcdUrls:        n.etcd,
 		Alarms:          n.alarms(role),
 	}
-	resp.Ready = len(resp.Alarms) == 0
+	resp.Ready = readiness(resp.Alarms) == nil
 	resp.State = api.StateWhole
 	if n.joining.replaced() {
 		resp.State, resp.StateReason = api.StateRebuilding, n.joining.membership().Reason
@@ -108,3 +110,18 @@ func (n *Node) alarms(role *replica.Role) (kinds []string) {
 	}
 	return kinds
 }
+
+// readiness is the one rule for the status, /readyz and systemd: nil if a node with these alarms
+// serves linearizable requests. Lack of space does not count, because whoever wants to make room
+// must reach the node.
+func readiness(alarms []string) error {
+	switch {
+	case slices.Contains(alarms, string(api.KindNoLeader)):
+		return errors.New("no leader is known")
+	case slices.Contains(alarms, string(api.KindUnavailable)):
+		return errors.New("it has not caught up with the others")
+	}
+	return nil
+}
+
+func (n *Node) readiness() error { return readiness(n.alarms(n.consensus.role.Load())) }

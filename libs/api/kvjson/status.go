@@ -38,6 +38,7 @@ func (f fields) status(m proto.Message) bool {
 		f.uint64("slow_clients", &m.SlowClients, filled)
 		f.uint64("locks_waiting", &m.LocksWaiting, filled)
 		list(f, "etcd_urls", &m.EtcdUrls, filled, (*reader).string, (*writer).string)
+		list(f, "open_listeners", &m.OpenListeners, filled, (*reader).string, (*writer).string)
 	case *kvpb.DefragmentRequest:
 		f.uint64("up_to", &m.UpTo, filled)
 	case *kvpb.DefragmentResponse:

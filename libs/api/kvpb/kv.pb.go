@@ -3573,9 +3573,11 @@ type StatusResponse struct {
 	StateReason string `protobuf:"bytes,22,opt,name=state_reason,json=stateReason,proto3" json:"state_reason,omitempty"` // why it is not whole, for people
 	QuotaBytes  uint64 `protobuf:"varint,23,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`   // what state_bytes may grow to; 0: as far as the disk allows
 	// How often a client has not taken its messages in time, since the node started.
-	SlowClients   uint64   `protobuf:"varint,24,opt,name=slow_clients,json=slowClients,proto3" json:"slow_clients,omitempty"`
-	LocksWaiting  uint64   `protobuf:"varint,25,opt,name=locks_waiting,json=locksWaiting,proto3" json:"locks_waiting,omitempty"` // requests that wait on the node for a lock, or for news of one
-	EtcdUrls      []string `protobuf:"bytes,26,rep,name=etcd_urls,json=etcdUrls,proto3" json:"etcd_urls,omitempty"`              // where the node speaks etcd's API
+	SlowClients  uint64   `protobuf:"varint,24,opt,name=slow_clients,json=slowClients,proto3" json:"slow_clients,omitempty"`
+	LocksWaiting uint64   `protobuf:"varint,25,opt,name=locks_waiting,json=locksWaiting,proto3" json:"locks_waiting,omitempty"` // requests that wait on the node for a lock, or for news of one
+	EtcdUrls     []string `protobuf:"bytes,26,rep,name=etcd_urls,json=etcdUrls,proto3" json:"etcd_urls,omitempty"`              // where the node speaks etcd's API
+	// Listeners beyond loopback that accept anonymous writes, each "PROTOCOL ADDRESS".
+	OpenListeners []string `protobuf:"bytes,27,rep,name=open_listeners,json=openListeners,proto3" json:"open_listeners,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3788,6 +3790,13 @@ func (x *StatusResponse) GetLocksWaiting() uint64 {
 func (x *StatusResponse) GetEtcdUrls() []string {
 	if x != nil {
 		return x.EtcdUrls
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetOpenListeners() []string {
+	if x != nil {
+		return x.OpenListeners
 	}
 	return nil
 }
@@ -4634,7 +4643,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\atrouble\x18\a \x01(\tR\atrouble\x12%\n" +
 	"\x0eclient_address\x18\b \x01(\tR\rclientAddress\x12#\n" +
 	"\rroute_address\x18\t \x01(\tR\frouteAddress\"\x0f\n" +
-	"\rStatusRequest\"\x9e\x06\n" +
+	"\rStatusRequest\"\xc5\x06\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x1d\n" +
@@ -4668,7 +4677,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"quotaBytes\x12!\n" +
 	"\fslow_clients\x18\x18 \x01(\x04R\vslowClients\x12#\n" +
 	"\rlocks_waiting\x18\x19 \x01(\x04R\flocksWaiting\x12\x1b\n" +
-	"\tetcd_urls\x18\x1a \x03(\tR\betcdUrls\"\x13\n" +
+	"\tetcd_urls\x18\x1a \x03(\tR\betcdUrls\x12%\n" +
+	"\x0eopen_listeners\x18\x1b \x03(\tR\ropenListeners\"\x13\n" +
 	"\x11MemberListRequest\"\xdc\x01\n" +
 	"\x10MemberAddRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +

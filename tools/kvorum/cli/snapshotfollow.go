@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,8 @@ const (
 	// restEvery is how often leases and users are written as they are, of which the feed
 	// does not tell all.
 	restEvery = time.Hour
+	// stalledEvery is how often a backup that hears nothing from the cluster logs an error.
+	stalledEvery = 30 * time.Second
 	// pendingMax is about how many bytes of events wait to be written.
 	pendingMax = 4 << 20
 )
@@ -88,6 +91,16 @@ type following struct {
 	bytes  int       // of all of them
 	heard  time.Time // when the cluster last told that there was no more
 	term   uint64
+
+	warned time.Time // when it last logged that it is stalled
+}
+
+// warnIfStalled keeps saying so, with the connection's error, while the cluster is silent.
+func (f *following) warnIfStalled(now time.Time, cause error) {
+	if silent := now.Sub(f.heard); silent >= stalledEvery && now.Sub(f.warned) >= stalledEvery {
+		f.warned = now
+		f.log.Error("the backup is not advancing", "for", silent.Round(time.Second), "error", cmp.Or(cause, errors.New("no node answers")))
+	}
 }
 
 // same refuses a cluster that cannot be the one that was followed.
@@ -141,7 +154,8 @@ func (f *following) run(ctx context.Context) error {
 			if err := f.take(ctx, p); err != nil {
 				return err
 			}
-		case <-tick.C:
+		case now := <-tick.C:
+			f.warnIfStalled(now, f.client.Conn().LastError())
 			err := f.write(ctx)
 			if err == nil && time.Since(f.rested) > restEvery {
 				err = f.writeRest(ctx)

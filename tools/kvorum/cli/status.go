@@ -123,7 +123,21 @@ func (s *session) statusTable(all []client.NodeStatus) error {
 			return err
 		}
 	}
+	s.warnOpen(all)
 	return nil
+}
+
+// warnOpen names the listeners beyond loopback that accept anonymous writes.
+func (s *session) warnOpen(all []client.NodeStatus) {
+	var lines strings.Builder
+	for _, n := range all {
+		if open := n.Status.GetOpenListeners(); len(open) > 0 {
+			fmt.Fprintf(&lines, "  %s: %s\n", n.Status.GetNode(), strings.Join(open, ", "))
+		}
+	}
+	if lines.Len() > 0 {
+		fmt.Fprintf(s.Err, "kvorum: warning: anonymous clients can read and write every key at\n%sTo prevent that, %s.\n", &lines, api.OpenListenerAdvice)
+	}
 }
 
 const statusHeading = "NODE\tROLE\tREADY\tTERM\tREVISION\tCOMPACTED\tAPPLIED\tCOMMIT\tCHECKPOINT\tLOG\tSTATE\tFREE\tDIGEST\tALARMS"

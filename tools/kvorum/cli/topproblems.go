@@ -39,6 +39,8 @@ func problemsOf(all []client.NodeStatus, members []topMember) []string {
 			list = append(list, fmt.Sprintf("%s is %s: %s", name, st.GetState(), st.GetStateReason()))
 		case !st.GetReady():
 			list = append(list, fmt.Sprintf("%s is not ready: %s%s", name, strings.Join(st.GetAlarms(), ", "), why))
+		case len(st.GetAlarms()) > 0:
+			list = append(list, fmt.Sprintf("%s has an alarm: %s%s", name, strings.Join(st.GetAlarms(), ", "), why))
 		case lag > topLag:
 			list = append(list, fmt.Sprintf("%s is %d log entries behind%s", name, lag, why))
 		case why != "":

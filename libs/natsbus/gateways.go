@@ -1,0 +1,59 @@
+package natsbus
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// openGatewaysMax bounds the gateways that a server reports.
+const openGatewaysMax = 16
+
+// openGateways are the connections named with api.OpenGatewayPrefix.
+type openGateways struct {
+	mu        sync.Mutex
+	addresses map[uint64]string // by connection id
+}
+
+// note records a client that has logged in, if it is such a gateway.
+func (g *openGateways) note(srv *server.Server, c server.ClientAuthentication) {
+	text, ok := strings.CutPrefix(c.GetOpts().Name, api.OpenGatewayPrefix)
+	if !ok {
+		return
+	}
+	listen, err := netip.ParseAddrPort(text)
+	if err != nil {
+		return
+	}
+	ip := listen.Addr().WithZone("") // a zone is arbitrary text
+	if from := c.RemoteAddress(); from != nil && ip.IsUnspecified() {
+		if host, err := netip.ParseAddrPort(from.String()); err == nil && !host.Addr().IsLoopback() {
+			ip = host.Addr()
+		}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.prune(srv); len(g.addresses) < openGatewaysMax {
+		g.addresses[c.GetID()] = netip.AddrPortFrom(ip, listen.Port()).String()
+	}
+}
+
+func (g *openGateways) prune(srv *server.Server) {
+	maps.DeleteFunc(g.addresses, func(id uint64, _ string) bool { return srv.GetClient(id) == nil })
+}
+
+// OpenGateways returns the sorted addresses of up to 16 connected etcd gateways that listen beyond
+// loopback and require no client certificate.
+func (b *ClientBus) OpenGateways() []string {
+	g := &b.logins.gateways
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.prune(b.server.srv)
+	return slices.Compact(slices.Sorted(maps.Values(g.addresses)))
+}

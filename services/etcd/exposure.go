@@ -1,0 +1,40 @@
+package etcd
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// exposedAt returns the address of a listener beyond loopback that requires no certificate, and
+// otherwise "". A node reports the gateway in its process itself.
+func (c *Config) exposedAt(address net.Addr) string {
+	if tcp, ok := address.(*net.TCPAddr); !ok || tcp.IP.IsLoopback() || c.ClientCertAuth || c.Node != nil {
+		return ""
+	}
+	return address.String()
+}
+
+// warnIfOpen logs a warning at the start if users are disabled, and whenever they become so,
+// until ctx ends. It asks once per connection, because enabling or disabling users closes it.
+func warnIfOpen(ctx context.Context, st *store, address string, log *slog.Logger) {
+	var asked uint64
+	for warned := false; ; {
+		if connection := st.Conn().Stats().Reconnects + 1; connection != asked {
+			if auth, err := st.AuthStatus(ctx); err == nil {
+				if !auth.Enabled && !warned {
+					log.Warn("anonymous clients can read and write every key: "+api.OpenListenerAdvice, "listeners", "etcd "+address)
+				}
+				asked, warned = connection, !auth.Enabled
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
+	}
+}

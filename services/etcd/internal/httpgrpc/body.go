@@ -1,0 +1,50 @@
+package httpgrpc
+
+import (
+	"io"
+	"net/http"
+	"sync"
+	"sync/atomic"
+)
+
+// body is a request body that can be read only a window ahead of the messages that the call has
+// received. gRPC would otherwise buffer everything that a client sends to a blocked stream.
+type body struct {
+	io.ReadCloser
+	credit   atomic.Int64
+	consumed chan struct{}
+	closed   chan struct{}
+	once     sync.Once
+}
+
+func newBody(r io.ReadCloser, window int64) *body {
+	b := &body{ReadCloser: r, consumed: make(chan struct{}, 1), closed: make(chan struct{})}
+	b.credit.Store(window)
+	return b
+}
+
+func (b *body) Read(p []byte) (int, error) {
+	for b.credit.Load() < 0 {
+		select {
+		case <-b.consumed:
+		case <-b.closed:
+			return 0, http.ErrBodyReadAfterClose
+		}
+	}
+	n, err := b.ReadCloser.Read(p)
+	b.credit.Add(-int64(n))
+	return n, err
+}
+
+func (b *body) consume(n int) {
+	b.credit.Add(int64(n))
+	select {
+	case b.consumed <- struct{}{}:
+	default:
+	}
+}
+
+func (b *body) Close() error {
+	b.once.Do(func() { close(b.closed) })
+	return b.ReadCloser.Close()
+}
