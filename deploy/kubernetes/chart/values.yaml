@@ -41,6 +41,9 @@ secret: ""
 tls:
   nodes: "" # for nodes and fan-outs
   gateways: ""
+  # A gateway certificate from the nodes' CA, which gateways, the console and jobs present to the nodes.
+  # With it, nodes and gateways refuse clients without a certificate (--client-cert-auth).
+  clients: ""
 
 # A Secret whose key "password" is that of the user root. With it, every client has to log in.
 root: ""

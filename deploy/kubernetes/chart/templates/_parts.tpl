@@ -111,10 +111,13 @@ readinessProbe:
 {{- end }}
 {{- end }}
 
-{{/* The CA of the nodes' certificates, for their clients. */}}
+{{/* The CA of the nodes' certificates, for their clients, and the certificate that these present. */}}
 {{- define "nodesMount" -}}
 {{- if .Values.tls.nodes }}
 - {name: nodes, mountPath: /run/kvorum/nodes, readOnly: true}
+{{- end }}
+{{- if .Values.tls.clients }}
+- {name: client, mountPath: /run/kvorum/client, readOnly: true}
 {{- end }}
 {{- end }}
 
@@ -122,6 +125,10 @@ readinessProbe:
 {{- with .Values.tls.nodes }}
 - name: nodes
   secret: {secretName: {{ . }}, defaultMode: 0440, items: [{key: ca.crt, path: ca.crt}]}
+{{- end }}
+{{- with .Values.tls.clients }}
+- name: client
+  secret: {secretName: {{ . }}, defaultMode: 0440}
 {{- end }}
 {{- end }}
 
@@ -142,5 +149,9 @@ topologySpreadConstraints:
 - --secret-file=/run/kvorum/secret/cluster
 {{- if .Values.tls.nodes }}
 - --ca-file=/run/kvorum/nodes/ca.crt
+{{- end }}
+{{- if .Values.tls.clients }}
+- --cert-file=/run/kvorum/client/tls.crt
+- --key-file=/run/kvorum/client/tls.key
 {{- end }}
 {{- end }}

@@ -26,6 +26,10 @@ spec:
             {{- if .Values.tls.nodes }}
             - --nats-ca-file=/run/kvorum/nodes/ca.crt
             {{- end }}
+            {{- if .Values.tls.clients }}
+            - --nats-cert-file=/run/kvorum/client/tls.crt
+            - --nats-key-file=/run/kvorum/client/tls.key
+            {{- end }}
           {{- include "env" . | nindent 10 }}
           resources: {{ toJson .Values.resources.others }}
           {{- if .Values.tls.nodes }}

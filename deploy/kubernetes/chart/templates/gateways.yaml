@@ -27,6 +27,12 @@ spec:
             {{- if .Values.tls.nodes }}
             - --nats-ca-file=/run/kvorum/nodes/ca.crt
             {{- end }}
+            {{- if .Values.tls.clients }}
+            {{- $_ := required "tls.clients needs tls.gateways" .Values.tls.gateways }}
+            - --nats-cert-file=/run/kvorum/client/tls.crt
+            - --nats-key-file=/run/kvorum/client/tls.key
+            - --client-cert-auth
+            {{- end }}
             - --listen=0.0.0.0:2379
             - --advertise-client-urls={{ if .Values.tls.gateways }}https{{ else }}http{{ end }}://{{ $name }}-etcd.$(NAMESPACE).svc:2379
             - --metrics-listen=0.0.0.0:9100

@@ -54,6 +54,10 @@ spec:
             - --metrics-listen=0.0.0.0:9100
             - --data-dir=/data/kvorum
             {{- include "secretFlags" (list . .Values.tls.nodes) | nindent 12 }}
+            {{- if .Values.tls.clients }}
+            {{- $_ := required "tls.clients needs tls.nodes" .Values.tls.nodes }}
+            - --client-cert-auth
+            {{- end }}
             {{- range .Values.flags }}
             - {{ . | quote }}
             {{- end }}
