@@ -103,6 +103,7 @@ var meanings = map[string]string{
 
 // warn logs a text once in repeatAfter, whichever connection to a machine it is of.
 func (l *serverLog) warn(text string) {
+	text = withoutInput(text)
 	if l.handshakes.take(text) {
 		return
 	}

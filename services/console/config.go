@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"net"
-	"net/url"
 	"strings"
 
 	"github.com/nats-io/nats.go"
@@ -77,10 +76,8 @@ func (c *Config) read(natsFiles, files certs.Files) (err error) {
 }
 
 func (c *Config) check() error {
-	for at := range strings.SplitSeq(c.NATS, ",") {
-		if u, err := url.Parse(strings.TrimSpace(at)); err == nil && u.User != nil {
-			return svc.Usagef("--nats has a login, with which everybody would act: leave it out, the page asks for one where it is needed")
-		}
+	if strings.Contains(c.NATS, "@") {
+		return svc.Usagef("--nats has a login, with which everybody would act: leave it out, the page asks for one where it is needed")
 	}
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		return svc.Usagef("--listen %q: want HOST:PORT", c.Listen)

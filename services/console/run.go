@@ -41,7 +41,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if cfg.TLS != nil {
 		scheme, serve = "https", func() error { return web.ServeTLS(l, "", "") }
 	}
-	cfg.Logger.Info("serving the console", "url", scheme+"://"+l.Addr().String(), "nats", cfg.NATS, "readOnly", cfg.ReadOnly)
+	cfg.Logger.Info("serving the console", "url", scheme+"://"+l.Addr().String(), "nats", svc.RedactURLs(cfg.NATS), "readOnly", cfg.ReadOnly)
 	go func() { // it begins to look at once, so that there is something to see
 		_, _ = s.visitors.anyone(ctx) // whoever comes is told why not
 	}()
@@ -77,7 +77,7 @@ func (c *Config) checkUsers(ctx context.Context) error {
 		return nil
 	}
 	if err != nil {
-		c.Logger.Warn("no node answers yet", "nats", c.NATS, "error", err)
+		c.Logger.Warn("no node answers yet", "nats", svc.RedactURLs(c.NATS), "error", err)
 		return nil
 	}
 	defer cl.Close()

@@ -100,7 +100,7 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 		return err
 	}
 	if cfg.Node == nil {
-		cfg.Logger.Info("speaking etcd's API", "address", l.Addr().String(), "nats", cfg.NATS)
+		cfg.Logger.Info("speaking etcd's API", "address", l.Addr().String(), "nats", svc.RedactURLs(cfg.NATS))
 		go tellReady(ctx, st, cfg.Logger)
 	} else {
 		cfg.Logger.Info("speaking etcd's API", "address", l.Addr().String())
@@ -136,7 +136,7 @@ func connect(ctx context.Context, cfg Config) *store {
 		if kind := api.KindOf(err); kind == api.KindUnauthenticated || kind == api.KindLoginFailed && cfg.Key == "" && cfg.NATSCerts != nil {
 			err = errKeyless
 		}
-		cfg.Logger.Warn("no node answers yet: trying on", "nats", cfg.NATS, "error", err)
+		cfg.Logger.Warn("no node answers yet: trying on", "nats", svc.RedactURLs(cfg.NATS), "error", err)
 		select {
 		case <-ctx.Done():
 		case <-time.After(connectPause):
