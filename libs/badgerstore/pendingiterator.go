@@ -23,7 +23,7 @@ type pendingIterator struct {
 
 // over puts the writes to [lower, upper), as of ts, in front of an iterator of that range.
 func (s sortedWrites) over(older store.Iterator, lower, upper []byte, reverse bool, ts store.TS) store.Iterator {
-	if s.Len() == 0 {
+	if _, ok := s.Min(); !ok { // Len does not take the tree's lock
 		return older
 	}
 	it := &pendingIterator{Iterator: older, passed: true, writes: s, lower: bytes.Clone(lower), upper: bytes.Clone(upper), reverse: reverse, ts: ts}
