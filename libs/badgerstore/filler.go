@@ -85,7 +85,7 @@ func (f *Filler) Close() error {
 	f.out.add(f.next)
 	made, err := f.end()
 	if err == nil {
-		err = f.s.fail(errors.Join(syncDir(f.s.dir), f.s.addLast(made)))
+		err = f.s.fail(f.s.addLast(made))
 	}
 	return errors.Join(err, release(made))
 }
@@ -113,5 +113,5 @@ func (s *state) addLast(made []*table.Table) error {
 		}
 	}
 	s.pending.begin(made)
-	return exchange(s.db, len(levels)-1, made, nil, 0, nil)
+	return s.pending.committer.replace(&mergeJob{to: len(levels) - 1}, made)
 }

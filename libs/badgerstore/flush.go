@@ -12,11 +12,11 @@ func (s *state) flush() error {
 		return err
 	}
 	for _, key := range fillers {
-		if err := fill(s.db, &badger.Entry{Key: key}); err != nil {
+		if err := s.pending.committer.write(func() error { return fill(s.db, &badger.Entry{Key: key}) }); err != nil {
 			return err
 		}
 	}
-	return retire(s.db)
+	return s.pending.retire()
 }
 
 // fill writes one version of a filler, always the same.

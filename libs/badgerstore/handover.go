@@ -47,37 +47,41 @@ func (p *pending) handOver(db *badger.DB) error {
 // which cost more than all else. Badger drops a deletion that it has merged down, and
 // relies on what it hides being no higher: what the memtable has becomes a table before.
 func (p *pending) give(db *badger.DB) (err error) {
-	p.merger.look() // Badger takes no table while there are too many
 	defer p.merger.look()
 	// A checkpoint in a stream of writes finds few of them. For those, a memtable would be begun
 	// and become as small a table right after.
 	many, streams := p.old.bytes >= p.ready, p.many
 	if p.many = many; !many && !streams {
 		p.loaded = true
-		p.room, err = p.old.load(db, p.room[:0])
+		p.merger.awaitRoom(memtableSlack)
+		err = p.committer.write(func() (err error) {
+			p.room, err = p.old.load(db, p.room[:0])
+			return err
+		})
 		p.places.loaded(p.old)
 		return err
 	}
 	if p.loaded {
-		if err := retire(db); err != nil {
+		if err := p.retire(); err != nil {
 			return err
 		}
 		p.loaded = false
 	}
+	p.merger.awaitRoom(0)
 	made, err := newTable(db, p.old)
 	if err != nil {
 		return err
 	}
-	return errors.Join(p.giveTable(db, made), made.DecrRef())
+	return errors.Join(p.giveTable(made), made.DecrRef())
 }
 
-func (p *pending) giveTable(db *badger.DB, made *table.Table) error {
+func (p *pending) giveTable(made *table.Table) error {
 	if p.old.late {
 		p.places.loaded(p.old)
 	} else if err := p.places.written(made); err != nil {
 		return err
 	}
-	err := addLevel0Table(levelsOf(db), made)
+	err := p.committer.add(made)
 	if err != nil {
 		p.places.forget([]*table.Table{made})
 	}

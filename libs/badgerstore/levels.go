@@ -38,10 +38,7 @@ func exchange(db *badger.DB, level int, made, old []*table.Table, from int, uppe
 	if err := replaceTables(handler(db, level).UnsafePointer(), old, made); err != nil || len(upper) == 0 {
 		return err
 	}
-	h := handler(db, from).UnsafePointer()
-	err := deleteTables(h, upper)
-	signalL0Drained(h)
-	return err
+	return deleteTables(handler(db, from).UnsafePointer(), upper)
 }
 
 // These are Badger's own, which it does not export. TestFiller and TestMerges fail when a
@@ -60,8 +57,3 @@ func replaceTables(level unsafe.Pointer, old, made []*table.Table) error
 
 //go:linkname deleteTables github.com/dgraph-io/badger/v4.(*levelHandler).deleteTables
 func deleteTables(level unsafe.Pointer, old []*table.Table) error
-
-// signalL0Drained wakes those who wait for fewer tables in level 0.
-//
-//go:linkname signalL0Drained github.com/dgraph-io/badger/v4.(*levelHandler).signalL0Drained
-func signalL0Drained(level unsafe.Pointer)

@@ -16,6 +16,7 @@ type mergeJob struct {
 	from, to     int
 	upper, lower []*table.Table
 	below        []*table.Table // of the level after that, in the same range
+	above        []*table.Table // of higher levels than to, in the same range, and not merged
 	deeper       bool           // some lower level has tables in the range
 }
 
@@ -73,6 +74,10 @@ func mergeOf(db *badger.DB, level int) *mergeJob {
 	r := rangeOf(m.upper)
 	m.lower = r.overlapped(tablesAt(db, m.to))
 	r = rangeOf(slices.Concat(m.upper, m.lower))
+	for l := range m.to {
+		m.above = append(m.above, r.overlapped(tablesAt(db, l))...)
+	}
+	m.above = slices.DeleteFunc(m.above, func(t *table.Table) bool { return slices.Contains(m.upper, t) })
 	for l := m.to + 1; l < len(levels); l++ {
 		overlapped := r.overlapped(tablesAt(db, l))
 		m.deeper = m.deeper || len(overlapped) > 0
@@ -93,13 +98,28 @@ func (m *mergeJob) iterator() y.Iterator {
 	return table.NewMergeIterator(append(all, table.NewConcatIterator(m.lower, table.NOCACHE)), false)
 }
 
+// hidesAbove reports whether a tombstone hides a value in a higher level. Older versions are there
+// if an earlier release has replayed a stale memtable.
+func (m *mergeJob) hidesAbove(tombstone []byte) bool {
+	hash := y.Hash(y.ParseKey(tombstone))
+	return slices.ContainsFunc(m.above, func(t *table.Table) bool {
+		if t.DoesNotHave(hash) {
+			return false
+		}
+		it := t.NewIterator(table.NOCACHE)
+		defer it.Close()
+		it.Seek(tombstone)
+		return it.Valid() && y.SameKey(it.Key(), tombstone) && it.Value().Meta&deleted == 0
+	})
+}
+
 // survivors tells which versions of a key are still needed: those after the floor, and the
 // newest one before. If that is a deletion, it is needed as long as it may hide others.
 type survivors struct {
-	floor  uint64
-	deeper bool
-	key    []byte // with the version
-	done   bool   // nobody needs older ones
+	floor uint64
+	job   *mergeJob
+	key   []byte // with the version
+	done  bool   // nobody needs older ones
 }
 
 // next takes the versions in the iterator's order, and reports whether each is needed.
@@ -114,7 +134,7 @@ func (s *survivors) next(key []byte, meta byte) bool {
 		return true
 	}
 	s.done = true
-	return meta&deleted == 0 || s.deeper
+	return meta&deleted == 0 || s.job.deeper || s.job.hidesAbove(key)
 }
 
 // keyRange has both ends.

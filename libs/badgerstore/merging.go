@@ -39,10 +39,17 @@ type merger struct {
 	wake    chan struct{}
 	stop    chan struct{}
 	mu      sync.Mutex // one merge at a time
+
+	committer *committer
+	progress  *sync.Cond // see awaitRoom
+	exited    bool       // guarded by progress.L
 }
 
-func newMerger(db *badger.DB, opts options, p *places) *merger {
-	m := &merger{db: db, dir: db.Opts().Dir, space: opts.space, logger: opts.logger, places: p, wake: make(chan struct{}, 1), stop: make(chan struct{})}
+func newMerger(c *committer, opts options, p *places) *merger {
+	m := &merger{
+		db: c.db, dir: c.db.Opts().Dir, space: opts.space, logger: opts.logger, places: p, committer: c,
+		wake: make(chan struct{}, 1), stop: make(chan struct{}), progress: sync.NewCond(new(sync.Mutex)),
+	}
 	m.look()
 	return m
 }
@@ -56,6 +63,7 @@ func (m *merger) look() {
 }
 
 func (m *merger) run() {
+	defer m.wakeWriters(true)
 	told := false // that there is no space
 	for {
 		select {
@@ -69,7 +77,7 @@ func (m *merger) run() {
 				break
 			}
 			keep := uint64(mergeKeeps)
-			if m.db.Levels()[0].NumTables >= m.db.Opts().NumLevelZeroTablesStall {
+			if !m.hasRoom(0) {
 				keep = 0 // writes wait for it
 			}
 			err := m.merge(level, keep)
@@ -77,6 +85,8 @@ func (m *merger) run() {
 			case err == nil:
 				told = false
 				continue
+			case m.committer.err() != nil: // the state has failed
+				return
 			case errors.Is(err, ErrNoSpace):
 				if !told {
 					m.logger.Warn("merging tables waits for disk space", "dir", m.dir, "err", err)
@@ -117,6 +127,10 @@ func (m *merger) merge(level int, keep uint64) (err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	defer guard(m.dir, &err)
+	if err := m.committer.err(); err != nil {
+		return err
+	}
+	defer m.wakeWriters(false)
 	job := mergeOf(m.db, level)
 	if job == nil {
 		return nil
@@ -133,11 +147,8 @@ func (m *merger) merge(level int, keep uint64) (err error) {
 	}
 	made, err := m.rewrite(job, keep)
 	if err == nil {
-		err = syncDir(m.dir) // before anything relies on the new tables
-	}
-	if err == nil {
 		m.places.forget(slices.Concat(job.lower, job.upper))
-		err = exchange(m.db, job.to, made, job.lower, job.from, job.upper)
+		err = m.committer.replace(job, made)
 	}
 	if err != nil {
 		m.places.forget(made)
@@ -150,7 +161,7 @@ func (m *merger) rewrite(job *mergeJob, keep uint64) ([]*table.Table, error) {
 	out := newOutput(func(b *tableBuilder) (*table.Table, error) { return m.write(b, keep) })
 	it := job.iterator()
 	defer it.Close()
-	needs := survivors{floor: m.floor.Load(), deeper: job.deeper}
+	needs := survivors{floor: m.floor.Load(), job: job}
 	tables := newSplitter(m.db.Opts(), job, out)
 	for it.Rewind(); it.Valid() && !tables.failed; it.Next() {
 		if key, value := it.Key(), it.Value(); needs.next(key, value.Meta) {

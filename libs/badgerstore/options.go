@@ -126,7 +126,7 @@ func (o options) badger(dir string) badger.Options {
 		WithBaseTableSize(s.baseTableBytes).
 		WithBlockSize(s.blockBytes).
 		WithNumLevelZeroTables(s.newTables).
-		WithNumLevelZeroTablesStall(3 * (s.newTables + 1)).
+		WithNumLevelZeroTablesStall(math.MaxInt32). // see stall.go
 		WithBaseLevelSize(s.baseLevelBytes).
 		WithNumCompactors(0). // see merger
 		WithValueThreshold(1 << 20).
@@ -166,6 +166,9 @@ func openBadger(opts badger.Options, v *verification) (db *badger.DB, err error)
 		return nil, err
 	}
 	if err := v.check(dir, tables); err != nil {
+		return nil, err
+	}
+	if err := removeStaleMemtables(opts, tables); err != nil {
 		return nil, err
 	}
 	db, err = badger.OpenManaged(opts)

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"unsafe"
 
-	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
 
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -28,6 +27,8 @@ type pending struct {
 	handing sync.Mutex // held while writes are handed over
 	failed  error      // of a hand-over; there is none after it
 	space   *space
+
+	committer *committer
 
 	places *places // of what Badger has
 	room   []byte  // for what Badger gets, kept for the next hand-over
@@ -66,11 +67,12 @@ type write struct {
 
 func newWrites() *writes { return &writes{at: make(map[string]int32), tree: newSortedWrites()} }
 
-func newPending(db *badger.DB, opts options) *pending {
+func newPending(c *committer, opts options) *pending {
+	db := c.db
 	newest := store.TS(db.MaxVersion())
 	places := newPlaces(opts.hashed)
 	places.begin(keysIn(db), newest)
-	return &pending{space: opts.space, ready: opts.state.readyBytes, merger: newMerger(db, opts, places), young: newWrites(), old: newWrites(), newest: newest, places: places, loaded: true}
+	return &pending{space: opts.space, ready: opts.state.readyBytes, committer: c, merger: newMerger(c, opts, places), young: newWrites(), old: newWrites(), newest: newest, places: places, loaded: true}
 }
 
 // add reports whether it is time to hand over, and whether that must be done before

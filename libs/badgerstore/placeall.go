@@ -39,7 +39,7 @@ func (s *state) placeAll() (err error) {
 	s.pending.handing.Lock() // Badger has all or nothing of what is handed over
 	g := p.renew(keysIn(s.db))
 	s.pending.handing.Unlock()
-	if err := retire(s.db); err != nil { // what Badger has had before is in tables now
+	if err := s.pending.retire(); err != nil { // what Badger has had before is in tables now
 		return err
 	}
 	// The tables stay as they are, but for new ones, whose keys get places from written and loaded.

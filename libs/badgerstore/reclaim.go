@@ -67,7 +67,7 @@ func (s *state) reclaim(pause Pause) error {
 		return pause(time.Since(began))
 	}
 	// Each try adds tables. Before Badger takes no more of them, some have to be merged.
-	if s.db.Levels()[0].NumTables+triedTables > s.db.Opts().NumLevelZeroTablesStall {
+	if !s.pending.merger.hasRoom(1 - triedTables) {
 		if err := step(func() error { return s.pending.merger.merge(0, 0) }); err != nil {
 			return err
 		}
@@ -123,14 +123,16 @@ func (s *state) overlap(tables []badger.TableInfo) error {
 	if err := s.pending.space.demand(workBytes); err != nil {
 		return err
 	}
-	batch := s.db.NewManagedWriteBatch()
-	defer batch.Cancel()
-	for _, t := range tables {
-		if err := batch.DeleteAt(bytes.Clone(y.ParseKey(t.Left)), overlapTS); err != nil {
-			return err
+	return s.pending.committer.write(func() error {
+		batch := s.db.NewManagedWriteBatch()
+		defer batch.Cancel()
+		for _, t := range tables {
+			if err := batch.DeleteAt(bytes.Clone(y.ParseKey(t.Left)), overlapTS); err != nil {
+				return err
+			}
 		}
-	}
-	return batch.Flush()
+		return batch.Flush()
+	})
 }
 
 // sink merges what is in the upper levels down to the last one. It leaves alone what is

@@ -1,6 +1,7 @@
 package badgerstore
 
 import (
+	"context"
 	"reflect"
 	"sync"
 	"unsafe"
@@ -13,21 +14,40 @@ import (
 //
 // These are fields that Badger does not export. TestRetire fails when a later one has
 // changed them.
-func retire(db *badger.DB) error {
-	v := reflect.ValueOf(db)
-	changed := *field(v, "flushCond").Addr().Interface().(**sync.Cond)
-	changed.L.Lock()
-	field(field(v, "mt"), "opt").Addr().Interface().(*badger.Options).MemTableSize = 0
-	changed.L.Unlock()
-	if err := fill(db, &badger.Entry{Key: fillers[0]}); err != nil {
+func (p *pending) retire() error {
+	p.merger.awaitRoom(0)
+	db := p.committer.db
+	err := p.committer.write(func() error {
+		lock := flushCond(db).L
+		lock.Lock()
+		field(field(reflect.ValueOf(db), "mt"), "opt").Addr().Interface().(*badger.Options).MemTableSize = 0
+		lock.Unlock()
+		return fill(db, &badger.Entry{Key: fillers[0]})
+	})
+	if err != nil {
 		return err
 	}
+	return p.committer.flushed()
+}
+
+// awaitFlushes returns when no more than unflushed memtables wait to become tables, or ctx ends.
+func awaitFlushes(ctx context.Context, db *badger.DB, unflushed int) error {
+	changed := flushCond(db)
+	defer context.AfterFunc(ctx, func() {
+		changed.L.Lock()
+		defer changed.L.Unlock()
+		changed.Broadcast()
+	})()
 	changed.L.Lock()
 	defer changed.L.Unlock()
-	for field(v, "imm").Len() > 0 && !db.IsClosed() {
+	for field(reflect.ValueOf(db), "imm").Len() > unflushed && ctx.Err() == nil {
 		changed.Wait()
 	}
-	return nil
+	return context.Cause(ctx)
+}
+
+func flushCond(db *badger.DB) *sync.Cond {
+	return field(reflect.ValueOf(db), "flushCond").Interface().(*sync.Cond)
 }
 
 // field is a field of the struct that v points to; the zero Value if there is none.

@@ -61,12 +61,20 @@ type state struct {
 var _ store.State = (*state)(nil)
 
 func openState(dir string, opts options) (*state, error) {
-	db, err := openBadger(opts.badger(dir), opts.verification)
+	s := &state{dir: dir, views: make(map[*stateView]struct{})}
+	c := newCommitter(func(err error) { _ = s.fail(err) }) // the next write tells of it
+	b := opts.badger(dir)
+	db, err := openBadger(b.WithLogger(flushLogger{b.Logger, c.flushFailed}), opts.verification)
 	if err != nil {
 		return nil, err
 	}
-	s := &state{dir: dir, db: db, pending: newPending(db, opts), views: make(map[*stateView]struct{})}
-	s.pending.merger.damaged = func(err error) { _ = s.fail(err) } // the next write tells of it
+	s.db, c.db = db, db
+	// A replayed memtable can be older than tables in level 0, so the first merge must include it.
+	if err := c.flushed(); err != nil {
+		return nil, errors.Join(err, closeBadger(dir, db.Close, true))
+	}
+	s.pending = newPending(c, opts)
+	s.pending.merger.damaged = c.onError
 	s.background.Go(s.pending.merger.run)
 	s.background.Go(s.keepPlaces)
 	mark, err := s.readMark()
@@ -192,7 +200,11 @@ func (s *state) Sync() error {
 	if err := txn.Set([]byte(markKey), nil); err != nil {
 		return s.fail(err)
 	}
-	if err := txn.CommitAt(next, nil); err != nil {
+	if err := s.pending.committer.write(func() error { return txn.CommitAt(next, nil) }); err != nil {
+		return s.fail(err)
+	}
+	// After this, nothing durable depends on a memtable file without a mark: see removeStaleMemtables.
+	if err := s.pending.committer.flushed(); err != nil {
 		return s.fail(err)
 	}
 	if err := syncMemFiles(s.dir); err != nil {
@@ -321,12 +333,12 @@ func (s *state) close() error {
 	if err := s.pending.space.demand(workBytes); errors.Is(err, ErrNoSpace) {
 		return fmt.Errorf("%w: %s: %w", ErrNotClosed, s.dir, err)
 	}
-	return closeBadger(s.dir, func() error {
+	return closeBadger(s.dir, func() (err error) {
 		s.background.Wait()
-		if failed {
-			return s.db.Close()
+		if !failed {
+			err = s.settle()
 		}
-		return errors.Join(s.settle(), s.db.Close())
+		return errors.Join(err, s.pending.committer.close())
 	}, failed)
 }
 

@@ -40,7 +40,7 @@ func (it *stateIterator) Next() (ok bool) {
 	}
 	defer it.view.leave()
 	defer func() { ok = ok && it.err == nil }()
-	defer guard(it.view.state.dir, &it.err)
+	defer it.view.state.guardRead(&it.err)
 	if !it.started {
 		it.started = true
 		it.seek(it.lower, it.upper)

@@ -21,6 +21,25 @@ type stateView struct {
 // at reads as of ts. What only reads holds nothing in Badger that had to be discarded.
 func (s *state) at(ts store.TS) *badger.Txn { return s.db.NewTransactionAt(uint64(ts), false) }
 
+func (s *state) iterator(ts store.TS, opts badger.IteratorOptions) (it *badger.Iterator, err error) {
+	defer s.guardRead(&err)
+	return s.at(ts).NewIterator(opts), nil
+}
+
+// guardRead is guard for reads. Badger also panics in every read after it has failed to create a
+// memtable. That is a failed write, and no reason to mark the files as damaged.
+func (s *state) guardRead(err *error) {
+	r := recover()
+	if r == nil {
+		return
+	}
+	if s.pending.committer.flushed() != nil { // waits for the write in progress
+		*err = s.writable()
+	} else {
+		*err = corruptf(s.dir, "the files are damaged: %v", firstLine(r))
+	}
+}
+
 // enter keeps the database open until leave.
 func (v *stateView) enter() error {
 	v.state.open.RLock()
@@ -39,7 +58,7 @@ func (v *stateView) Get(key []byte) (value []byte, err error) {
 		return nil, err
 	}
 	defer v.leave()
-	defer guard(v.state.dir, &err)
+	defer v.state.guardRead(&err)
 	if len(key) == 0 {
 		return nil, store.ErrNotFound
 	}
@@ -95,7 +114,9 @@ func (v *stateView) Scan(lower, upper []byte, reverse bool) store.Iterator {
 		// take the bound itself for the end.
 		opts.Prefix = commonPrefix(it.lower, it.upper)
 	}
-	it.badger = v.state.at(math.MaxUint64).NewIterator(opts)
+	if it.badger, it.err = v.state.iterator(math.MaxUint64, opts); it.err != nil {
+		return it
+	}
 	young, old := waiting[0], waiting[1]
 	return young.over(old.over(it, lower, upper, reverse, v.ts), lower, upper, reverse, v.ts)
 }
@@ -117,8 +138,11 @@ func (v *stateView) Versions(fn func(store.Mutation) error) error {
 		v.leave()
 		return err
 	}
-	it := v.state.at(v.ts).NewIterator(badger.IteratorOptions{AllVersions: true, Reverse: true, Prefix: []byte{statePrefix}})
+	it, err := v.state.iterator(v.ts, badger.IteratorOptions{AllVersions: true, Reverse: true, Prefix: []byte{statePrefix}})
 	v.leave()
+	if err != nil {
+		return err
+	}
 	defer v.closeIterator(it)
 	for first := true; ; first = false {
 		m, ok, err := v.nextVersion(it, first)

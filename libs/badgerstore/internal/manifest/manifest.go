@@ -1,0 +1,57 @@
+// Package manifest removes the remains of a failed append from Badger's MANIFEST file. Nothing
+// may be appended to the file afterwards until the database is reopened.
+package manifest
+
+import (
+	"encoding/binary"
+	"errors"
+	"os"
+)
+
+// A file is a header followed by records: length(4), CRC-32C(4), changes.
+const (
+	fileHeaderBytes   = 8
+	recordHeaderBytes = 8
+)
+
+// DropTorn removes an incomplete record from the end of the file. Badger reports one as
+// corruption if its declared length exceeds the size of the file.
+func DropTorn(path string) error {
+	file, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	_, end := lastRecord(file)
+	return truncate(path, end)
+}
+
+// DropLast removes the last complete record.
+func DropLast(path string) error {
+	file, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	begin, _ := lastRecord(file)
+	return truncate(path, begin)
+}
+
+// lastRecord returns the bounds of the last complete record, which are equal if there is none.
+func lastRecord(file []byte) (begin, end int) {
+	begin = min(fileHeaderBytes, len(file))
+	for end = begin; len(file)-end >= recordHeaderBytes; {
+		size := recordHeaderBytes + int64(binary.BigEndian.Uint32(file[end:]))
+		if size > int64(len(file)-end) {
+			break
+		}
+		begin, end = end, end+int(size)
+	}
+	return begin, end
+}
+
+func truncate(path string, size int) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(int64(size)), f.Sync(), f.Close())
+}
