@@ -53,7 +53,7 @@ func TestMetamorphic(t *testing.T) {
 	seeds(t, nil, func(t *testing.T, rng *rand.Rand) {
 		dir := t.TempDir()
 		m := &machine{t: t, rng: rng, dir: dir, index: 1, written: map[string][]store.Mutation{},
-			disk: open(t, config(dir, rng)), model: memstore.New(storetest.Bootstrap())}
+			disk: open(t, tinyConfig(dir, rng)), model: memstore.New(storetest.Bootstrap())}
 		for range 250 {
 			m.step()
 		}
@@ -62,6 +62,17 @@ func TestMetamorphic(t *testing.T) {
 		ok(t, m.disk.Scrub(nil))
 		ok(t, m.disk.Close())
 	})
+}
+
+// tinyConfig mostly has tables and levels so small that a few writes fill several levels, and that
+// the history of a key spans several tables.
+func tinyConfig(dir string, rng *rand.Rand) Config {
+	cfg := config(dir, rng)
+	if s := &cfg.tune.state; rng.IntN(4) > 0 {
+		s.blockBytes, s.baseTableBytes, s.baseLevelBytes = 256<<rng.IntN(4), 8<<(10+rng.IntN(3)), 4<<(10+rng.IntN(4))
+		s.readyBytes = 16 << (10 + rng.IntN(4))
+	}
+	return cfg
 }
 
 type machine struct {
@@ -80,6 +91,7 @@ type machine struct {
 // heldView is a view that stays open while the state goes on, and what it shows.
 type heldView struct {
 	view store.View
+	it   store.Iterator // pins the memtables and tables of its time
 	want string
 }
 
@@ -87,11 +99,11 @@ func (m *machine) step() {
 	switch n := m.rng.IntN(100); {
 	case n < 40:
 		m.write()
-	case n < 65:
+	case n < 60:
 		m.append()
-	case n < 72:
+	case n < 67:
 		m.read()
-	case n < 74:
+	case n < 69:
 		m.readLog()
 	case n < 75:
 		m.hold()
@@ -220,7 +232,7 @@ func (m *machine) hold() {
 	}
 	v, err := m.disk.State().Read(ts)
 	ok(m.t, err)
-	m.held = append(m.held, heldView{v, showAll(m.model, ts)})
+	m.held = append(m.held, heldView{v, v.Scan(nil, nil, false), showAll(m.model, ts)})
 }
 
 // compareHeld closes the views, which are to show what they showed.
@@ -229,6 +241,9 @@ func (m *machine) compareHeld() {
 	for _, h := range m.held {
 		if got := show(h.view, nil, nil, false) + showEach(h.view); got != h.want {
 			m.t.Fatalf("a view that was held:\n%.2000s\nwant\n%.2000s", got, h.want)
+		}
+		if got := showRest(h.it) + showEach(h.view); got != h.want {
+			m.t.Fatalf("an iterator that was held:\n%.2000s\nwant\n%.2000s", got, h.want)
 		}
 		h.view.Close()
 	}
@@ -338,15 +353,15 @@ func (m *machine) install() {
 
 // restart closes the driver or leaves it as a kill would.
 func (m *machine) restart() {
-	m.compareHeld()
 	dir := m.dir
 	if m.rng.IntN(2) == 0 {
 		ok(m.t, m.disk.State().Sync()) // what it has not synced, a kill may lose
 		dir = image(m.t, m.dir)
 	}
+	m.compareHeld() // after the kill, which finds the iterators open
 	ok(m.t, m.disk.Close())
 	m.dir = dir
-	m.disk = open(m.t, config(dir, m.rng))
+	m.disk = open(m.t, tinyConfig(dir, m.rng))
 	m.model = m.model.Restart()
 	m.disk.State().Discard(m.discard)
 	m.model.State().Discard(m.discard)
@@ -402,7 +417,11 @@ func dump(t *testing.T, v store.View, lower, upper []byte, reverse bool) string 
 
 // show shows a range, and an error with a "!" at the end.
 func show(v store.View, lower, upper []byte, reverse bool) string {
-	it := v.Scan(lower, upper, reverse)
+	return showRest(v.Scan(lower, upper, reverse))
+}
+
+// showRest reads an iterator to its end and closes it.
+func showRest(it store.Iterator) string {
 	defer it.Close()
 	var out strings.Builder
 	for it.Next() {
@@ -417,6 +436,7 @@ func show(v store.View, lower, upper []byte, reverse bool) string {
 // compare asks for everything.
 func (m *machine) compare() {
 	m.t.Helper()
+	checkRuns(m.t, m.disk)
 	m.same("log", func(n store.Node) string {
 		log := n.Log()
 		first, err := log.FirstIndex()
