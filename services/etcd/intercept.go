@@ -98,7 +98,11 @@ func (i *interceptor) admit(ctx context.Context, kind string) (needsLeader bool,
 	i.metrics.clients.WithLabelValues(kind, version).Inc()
 	v := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)
 	needsLeader = len(v) > 0 && v[0] == rpctypes.MetadataHasLeader
-	if needsLeader && !i.leader.present() {
+	grace := unaryLeaderGrace
+	if kind == "stream" {
+		grace = streamLeaderGrace
+	}
+	if needsLeader && !i.leader.await(ctx, grace) {
 		return true, rpctypes.ErrGRPCNoLeader
 	}
 	return needsLeader, nil
@@ -106,7 +110,8 @@ func (i *interceptor) admit(ctx context.Context, kind string) (needsLeader bool,
 
 // watchLeader ends the streams that want a leader when there was none for
 // leaderMissesMax looks in a row: to connect anew costs clients more than to wait
-// for an election. It asks nothing while no stream cares.
+// for an election. It asks nothing while no stream cares, except to see an outage end:
+// the next one gets its own grace period.
 func (i *interceptor) watchLeader(ctx context.Context) {
 	tick := time.NewTicker(leaderInterval)
 	defer tick.Stop()
@@ -116,7 +121,7 @@ func (i *interceptor) watchLeader(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		if !i.streams.needLeader() || i.leader.present() {
+		if !i.streams.needLeader() && !i.leader.missing() || i.leader.present() {
 			misses = 0
 		} else if misses++; misses == leaderMissesMax {
 			i.streams.end(rpctypes.ErrGRPCNoLeader, false)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"sync"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -199,6 +200,8 @@ func (r *renewer) renewed(ctx context.Context, t ticket) (*pb.LeaseKeepAliveResp
 	for {
 		select {
 		case <-t.of.done:
+		case <-time.After(requestTimeout): // including the wait behind another renewal
+			return nil, rpctypes.ErrGRPCTimeout
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,39 +16,78 @@ const (
 	// etcd's three election timeouts.
 	leaderInterval  = time.Second
 	leaderMissesMax = 3
+	// For so long after the leader was first missed, calls that require one wait for the
+	// election. Followers notice a dead leader at once, just when its clients reconnect,
+	// while etcd's still report it. A refusal ends a client's watches, so streams wait longer.
+	unaryLeaderGrace  = time.Second
+	streamLeaderGrace = leaderMissesMax * leaderInterval
 )
 
 // leadership knows whether the store has a leader. All who want to know
 // share a question or two a second, and while nobody does none is asked.
 type leadership struct {
 	store *store
-	mu    sync.Mutex // held while the store is asked: who comes meanwhile gets the same answer
-	until time.Time  // when the answer is too old
-	found bool
+	mu    sync.Mutex                // held while the store is asked: who comes meanwhile gets the same answer
+	until time.Time                 // when the answer is too old
+	lost  atomic.Pointer[time.Time] // when the leader was first missed; nil while there is one
 }
 
 func (l *leadership) present() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if time.Now().After(l.until) {
-		l.found = l.ask()
 		fresh := leaderlessFresh
-		if l.found {
+		if l.ask() {
 			fresh = leaderFresh
+			l.lost.Store(nil)
+		} else {
+			l.lost.CompareAndSwap(nil, new(time.Now()))
 		}
 		l.until = time.Now().Add(fresh)
 	}
-	return l.found
+	return !l.missing()
+}
+
+// missing reports whether the last check found no leader.
+func (l *leadership) missing() bool { return l.lost.Load() != nil }
+
+// await reports whether there is a leader, and waits for one until it has been missing for
+// grace. So a node that stays partitioned refuses calls at once. The wait takes at most half
+// of the caller's time: the rest is for trying another endpoint.
+func (l *leadership) await(ctx context.Context, grace time.Duration) bool {
+	if deadline, ok := ctx.Deadline(); ok {
+		grace = min(grace, time.Until(deadline)/2)
+	}
+	for !l.present() {
+		lost := l.lost.Load()
+		if lost == nil {
+			break
+		}
+		left := grace - time.Since(*lost)
+		if left <= 0 {
+			return false
+		}
+		select {
+		case <-time.After(min(left, leaderlessFresh)):
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
 }
 
 // ask asks any node and, if that one knows no leader, the others: it may be cut
 // off. A store that does not answer has no leader for the clients of this gateway.
+// A gateway inside a node cannot move to another, so only its own node counts, as in etcd.
 func (l *leadership) ask() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), nodePatience)
 	defer cancel()
 	first, err := l.store.status(ctx, "")
 	if err != nil || first.Leader != "" {
 		return err == nil
+	}
+	if l.store.Conn().Opts.InProcessServer != nil {
+		return false
 	}
 	for _, n := range l.store.others(ctx, first) {
 		if n.Leader != "" {
