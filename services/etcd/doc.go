@@ -17,6 +17,7 @@
 //	results.go    results that the store leaves out of a transaction's answer
 //	lease.go      the Lease service; keepalive.go shares renewals among streams
 //	watch.go      the Watch service, on package hub, which follows the store
+//	resume.go     when a watch may resume across a compaction
 //	lock.go       Lock and Election, on etcd's own client-side recipes
 //	cluster.go    the Cluster service, with endpoints.go; members.go changes the members, after etcd's own
 //	              checks in reconfigure.go

@@ -34,6 +34,7 @@ type store struct {
 	// The newest revision and the newest compaction that a client was told of:
 	// its watches begin after them.
 	revision, compacted atomic.Int64
+	compactedByClient   atomic.Int64 // the newest compaction that was requested through this gateway
 }
 
 // cluster is what headers need to know, which changes with the members only. The first
@@ -73,6 +74,7 @@ func (s *store) call(ctx context.Context, subject string, req, resp proto.Messag
 		return nil, grpcError(ctx, err)
 	}
 	if r, ok := resp.(*kvpb.CompactResponse); ok {
+		raise(&s.compactedByClient, r.Compacted)
 		raise(&s.compacted, r.Compacted)
 	}
 	return s.header(from, from.Revision), nil

@@ -81,7 +81,8 @@ func TestFragments(t *testing.T) {
 func TestQuietWatchMovesAfterCompaction(t *testing.T) {
 	ports := harness.FreePorts(t, 3)
 	startNode(t, ports)
-	first, second := startGateway(t, "nats://"+ports[1]), startGateway(t, "nats://"+ports[1])
+	first := startGatewayWith(t, Config{NATS: "nats://" + ports[1], ProgressBeforeCompaction: true})
+	second := startGateway(t, "nats://"+ports[1])
 	c := first.client
 	quiet := c.Watch(t.Context(), "quiet", clientv3.WithCreatedNotify())
 	if r := <-quiet; !r.Created {

@@ -94,6 +94,9 @@ func (w *watch) forward(ctx context.Context) Message {
 		if m, done = w.join(); !done && m.Kind == None {
 			m = w.read(ctx)
 		}
+		if m.Kind == Canceled && m.Refused == "" { // join and read only report a compaction
+			m = w.overtaken(ctx, m.Compacted)
+		}
 	}
 	if !done && m.Kind != Canceled {
 		w.stream.mu.Lock()
@@ -117,7 +120,7 @@ func (w *watch) join() (m Message, done bool) {
 	}
 	_, compacted := h.source.Seen()
 	if compacted = max(compacted, h.compact); w.next < compacted {
-		return w.cancel(compacted), true
+		return Message{Kind: Canceled, Compacted: compacted}, false
 	}
 	// What others were given may have states that are compacted now.
 	cut := w.prev && w.next == compacted
@@ -149,13 +152,6 @@ func (w *watch) join() (m Message, done bool) {
 	return w.events(b, upTo), done
 }
 
-// cancel ends a late watch whose next revisions are compacted. Like etcd's, the
-// message is of no revision.
-func (w *watch) cancel(compacted int64) Message {
-	w.leave()
-	return Message{Kind: Canceled, Watch: w.id, Compacted: compacted}
-}
-
 // read asks the store for the next page of a late watch.
 func (w *watch) read(ctx context.Context) Message {
 	page, err := w.page(ctx)
@@ -167,13 +163,7 @@ func (w *watch) read(ctx context.Context) Message {
 	case err == nil:
 		w.pause = 0
 	case errors.As(err, &e) && e.Kind == api.KindCompacted:
-		h := w.stream.hub
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		if w.stream.watches[w.id] != w {
-			return Message{}
-		}
-		return w.cancel(e.Compacted)
+		return Message{Kind: Canceled, Compacted: e.Compacted}
 	default:
 		w.wait(ctx)
 		return Message{}

@@ -1,0 +1,51 @@
+package hub
+
+import (
+	"context"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// Resumer is a Source that can let a watch resume across a compaction.
+type Resumer interface {
+	// Resumable reports true only if it is certain that the range had no event in the
+	// revisions [from, compacted). After an error it is asked again.
+	Resumable(ctx context.Context, key, end string, from, compacted int64) (bool, error)
+}
+
+// overtaken handles a late watch whose next revision is compacted. It skips ahead if the watch
+// has missed nothing, and cancels it otherwise. Like etcd's, that message has no revision.
+func (w *watch) overtaken(ctx context.Context, compacted int64) Message {
+	resumable, err := w.resumable(ctx, compacted)
+	if err != nil {
+		w.wait(ctx)
+		return Message{}
+	}
+	h := w.stream.hub
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case w.stream.closed || w.stream.watches[w.id] != w:
+		return Message{}
+	case resumable:
+		w.next, w.after = compacted, api.End(compacted-1)
+		return Message{}
+	}
+	w.leave()
+	return Message{Kind: Canceled, Watch: w.id, Compacted: compacted}
+}
+
+func (w *watch) resumable(ctx context.Context, compacted int64) (bool, error) {
+	h := w.stream.hub
+	source, ok := h.source.(Resumer)
+	if !ok || len(w.partial) > 0 || w.next >= compacted {
+		return false, nil
+	}
+	select {
+	case h.reads <- struct{}{}:
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+	defer func() { <-h.reads }()
+	return source.Resumable(ctx, w.key, w.end, w.next, compacted)
+}
