@@ -113,8 +113,8 @@ func TestHeaderMessages(t *testing.T) {
 		"\r\n":                           "failed",
 		"a\r\nKv-Error: no_space":        "a  Kv-Error: no_space",
 		"bad \xff byte":                  "bad  byte",
-		strings.Repeat("é", 300):         strings.Repeat("é", 256) + "...",
-		"x" + strings.Repeat("é", 300):   "x" + strings.Repeat("é", 255) + "...",
+		strings.Repeat("é", 300):         strings.Repeat("%C3%A9", 85) + "...",
+		"x" + strings.Repeat("é", 300):   "x" + strings.Repeat("%C3%A9", 85) + "...",
 		"\x00 nothing but text \x7f\x1b": "nothing but text",
 	} {
 		if got := api.Errorf(api.KindInternal, "%s", message).Header()["Nats-Service-Error"][0]; got != want {

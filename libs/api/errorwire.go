@@ -57,7 +57,8 @@ func oneLine(s string) string {
 		return "failed"
 	}
 	if s = HeaderText(s); len(s) > maxHeaderMessage {
-		s = s[:maxHeaderMessage] + "..."
+		end, _, _ := strings.Cut(s[maxHeaderMessage-2:maxHeaderMessage], "%") // not half an escape
+		s = s[:maxHeaderMessage-2] + end + "..."
 	}
 	return s
 }

@@ -211,7 +211,7 @@ func (d *damaged) serveStatus(m *nats.Msg) {
 		respondError(m, err)
 		return
 	}
-	a.Header[api.HeaderNode] = []string{d.seat.Name}
+	a.Header[api.HeaderNode] = []string{api.HeaderText(d.seat.Name)}
 	_ = m.RespondMsg(&nats.Msg{Header: a.Header, Data: a.Body}) // fails only while stopping
 }
 
