@@ -33,6 +33,8 @@ const (
 	MaxKeepAliveIDs = 1000
 	// MaxBatchParts bounds the requests of one batch: too_large.
 	MaxBatchParts = 256
+	// MaxSyncRanges bounds the ranges of one kv.sync: too_large.
+	MaxSyncRanges = 1024
 	// MaxWaitMillis bounds how long a lock, a campaign, an observer or a feed
 	// waits in one request: bad_request.
 	MaxWaitMillis = 60_000

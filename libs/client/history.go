@@ -18,33 +18,63 @@ func PrevValues() HistoryOption { return func(r *kvpb.HistoryRequest) { r.PrevKv
 func PageLimit(n int64) HistoryOption { return func(r *kvpb.HistoryRequest) { r.Limit = n } }
 
 // History iterates over the changes of a span from a revision on, that one
-// included, up to now, in order. It ends after the first error; ErrCompacted if
-// the revision is below the compacted one.
+// included, up to now, in order: it contains every write that was acknowledged
+// before the iteration began. It ends after the first error; ErrCompacted if the
+// revision is below the compacted one.
 func (c *Client) History(ctx context.Context, s Span, from int64, opts ...HistoryOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		since := api.End(max(from, 1) - 1)
-		for pause := newBackoff(); ; {
-			page, err := c.history(ctx, s, &since, opts)
-			if err != nil {
-				yield(Event{}, err)
-				return
+		now, err := c.currentRevision(ctx, s)
+		for since := api.End(max(from, 1) - 1); err == nil; {
+			var page *kvpb.HistoryResponse
+			if page, err = c.historyPage(ctx, s, since, now, opts); err != nil {
+				break
 			}
 			for _, e := range page.GetEvents() {
 				if !yield(eventOf(e), nil) {
 					return
 				}
 			}
-			if !page.GetMore() {
+			if reaches(page, now) {
 				return
 			}
-			if through := positionOf(page.GetThrough()); through.After(since) {
-				since, pause = through, newBackoff()
-			} else if !pause.sleep(ctx, busyPause) { // what is more is not at hand yet
-				yield(Event{}, ctx.Err())
-				return
-			}
+			since = positionOf(page.GetThrough())
+		}
+		yield(Event{}, err)
+	}
+}
+
+// currentRevision reads the store's revision linearizably. It needs no permission beyond
+// the span.
+func (c *Client) currentRevision(ctx context.Context, s Span) (int64, error) {
+	if err := s.check(); err != nil {
+		return 0, err
+	}
+	r, err := c.Range(ctx, Span{key: s.key}, CountOnly())
+	if err != nil {
+		return 0, err
+	}
+	return r.Revision, nil
+}
+
+// historyPage waits for a page that advances or reaches a revision: the fan-out follows
+// the store a little later.
+func (c *Client) historyPage(ctx context.Context, s Span, since api.Position, revision int64, opts []HistoryOption) (*kvpb.HistoryResponse, error) {
+	ctx, cancel := withDeadline(ctx, c.timeout)
+	defer cancel()
+	for pause := newBackoff(); ; {
+		page, err := c.history(ctx, s, &since, opts)
+		if err != nil || reaches(page, revision) || positionOf(page.GetThrough()).After(since) {
+			return page, err
+		}
+		if !pause.sleep(ctx, busyPause) {
+			return nil, withCause(api.Errorf(api.KindTimeout, "the watch fan-out is at %v and has not caught up with revision %d: try again", since, revision), ctx)
 		}
 	}
+}
+
+// reaches reports whether a page is the last one of a history up to a revision.
+func reaches(page *kvpb.HistoryResponse, revision int64) bool {
+	return !page.GetMore() && page.GetThrough().GetRevision() >= revision
 }
 
 // history asks for one page. since is nil for the position of now.
@@ -58,7 +88,7 @@ func (c *Client) history(ctx context.Context, s Span, since *api.Position, opts 
 	}
 	req.Key, req.RangeEnd = s.key, s.end
 	if since != nil {
-		req.Since = &kvpb.Position{Revision: since.Revision, Sub: since.Sub}
+		req.Since = wirePosition(*since)
 	}
 	var resp kvpb.HistoryResponse
 	if err := c.Call(ctx, api.SubjectHistory, req, &resp); err != nil {
@@ -92,6 +122,10 @@ func (c *Client) Sync(ctx context.Context, s Span) (*SyncResult, error) {
 
 func positionOf(p *kvpb.Position) api.Position {
 	return api.Position{Revision: p.GetRevision(), Sub: p.GetSub()}
+}
+
+func wirePosition(p api.Position) *kvpb.Position {
+	return &kvpb.Position{Revision: p.Revision, Sub: p.Sub}
 }
 
 func epochOf(e *kvpb.Epoch) api.Epoch { return api.Epoch{Term: e.GetTerm(), N: e.GetN()} }

@@ -32,7 +32,9 @@ type listener struct {
 	link     *link
 	nc       *nats.Conn
 	messages chan *nats.Msg
-	stop     chan struct{}
+	running  context.Context // ends when nobody listens
+	stop     context.CancelFunc
+	replies  replyMonitor
 	heard    atomic.Uint64                        // progress messages
 	given    [sharedEvents]atomic.Pointer[shared] // by revision
 
@@ -65,14 +67,16 @@ func (c *Client) listen(w *Watcher) error {
 	defer c.listening.Unlock()
 	l := c.listener
 	if l == nil {
-		l = &listener{link: c.link, nc: c.nc, messages: make(chan *nats.Msg, watchMessages), stop: make(chan struct{}),
+		l = &listener{link: c.link, nc: c.nc, messages: make(chan *nats.Msg, watchMessages),
 			topics: make(map[string]*topic), subs: make(map[*nats.Subscription]*topic)}
 		c.hear.Do(c.hearRefusals)
 		link := l.link.current()
 		if err := l.subscribe(api.SubjectProgress, &l.progress); err != nil {
 			return err
 		}
+		l.running, l.stop = context.WithCancel(context.Background())
 		go l.run(link)
+		go (&confirmer{c: c, l: l}).run()
 		if c.silence != nil {
 			go c.silence.watch(l)
 		}
@@ -95,7 +99,7 @@ func (c *Client) ignore(w *Watcher) {
 func (c *Client) rest() {
 	if l := c.listener; len(l.topics) == 0 {
 		unsubscribe(l.progress)
-		close(l.stop)
+		l.stop()
 		c.listener = nil
 	}
 }
@@ -155,7 +159,7 @@ func (l *listener) remove(w *Watcher) {
 func (l *listener) run(link context.Context) {
 	for {
 		select {
-		case <-l.stop:
+		case <-l.running.Done():
 			return
 		case <-l.link.closed.Done():
 			for _, w := range l.all() {

@@ -35,7 +35,7 @@ func (s *silence) watch(l *listener) {
 	var q quiet
 	for {
 		select {
-		case <-l.stop:
+		case <-l.running.Done():
 			return
 		case <-l.link.closed.Done():
 			return

@@ -54,6 +54,10 @@ var (
 // for as long as its context lives. What ends it is the context, Close, or
 // ErrCompacted, when the changes that are next were compacted before they could
 // be read; or ErrPermissionDenied and ErrUnauthenticated in a cluster with users.
+//
+// If NATS drops its subscriptions, for a limit or a permission, it still delivers
+// every change, some seconds late. If replies are dropped for minutes while the
+// fan-out is heard, it ends with ErrUnavailable.
 type Watcher struct {
 	c        *Client
 	span     Span
@@ -77,8 +81,8 @@ type Watcher struct {
 
 // Watch watches a span: from now on, unless an option says otherwise. When it
 // returns, the watch is in place: what is written from then on will be
-// delivered. It may begin with what was written a moment before; From says where
-// exactly. Until then it waits for the watch fan-out as every call does; afterwards
+// delivered. A watch from now on delivers nothing that was acknowledged before the
+// call. Until then it waits for the watch fan-out as every call does; afterwards
 // ctx bounds the watch.
 func (c *Client) Watch(ctx context.Context, s Span, opts ...WatchOption) (*Watcher, error) {
 	if err := s.check(); err != nil {
@@ -182,8 +186,8 @@ func (w *Watcher) Revisions() iter.Seq2[Revision, error] {
 }
 
 // Through is the position up to which everything has been handed out. It moves
-// on while nothing changes in the span, so that a watch that begins Since it
-// later does not ask for what may be compacted by then.
+// on every few seconds while nothing changes in the span, so that a watch that
+// begins Since it later does not ask for what may be compacted by then.
 func (w *Watcher) Through() api.Position {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -114,10 +114,10 @@ func (w *Watcher) ask() {
 	if !ok {
 		return
 	}
-	list, ctx := []asked{first}, w.ctx
+	list, ctx, joined := []asked{first}, w.ctx, false
 	select {
 	case <-w.joined:
-		list = w.listener.begin(first)
+		list, joined = w.listener.begin(first), true
 	default: // where it begins is its own question
 	}
 	if len(list) > 1 {
@@ -126,9 +126,26 @@ func (w *Watcher) ask() {
 	ctx, cancel := context.WithTimeout(ctx, askPatience)
 	defer cancel()
 	answer, err := w.c.history(ctx, w.span, first.question.Since, nil)
+	w.listener.replies.record(err)
+	switch {
+	case err == nil && first.question.Since == nil:
+		err = w.skipPast(ctx, answer)
+	case joined && api.KindOf(err) == api.KindCompacted:
+		w.c.confirmCompacted(ctx, list)
+	}
 	for _, a := range list {
 		a.w.finish(a.question, answer, err)
 	}
+}
+
+// skipPast moves the start of a watch from now past the writes that are acknowledged, but
+// which the fan-out has not published yet.
+func (w *Watcher) skipPast(ctx context.Context, start *kvpb.HistoryResponse) error {
+	now, err := w.c.currentRevision(ctx, w.span)
+	if now > start.GetThrough().GetRevision() {
+		start.Through = wirePosition(api.End(now))
+	}
+	return err
 }
 
 // begin takes the state's question, if it has one: the same as another's, if

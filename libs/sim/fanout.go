@@ -37,6 +37,8 @@ type fan struct {
 	asked   int    // counts them: only the last one's answer counts
 	room    func() // takes the page that waits for room; nil: none
 	rest    *rest  // from a rest's beginning until its role is known again
+
+	promises progressCheck
 }
 
 func newFan(w *world, name string, l fanout.Limits) *fan {
@@ -236,6 +238,7 @@ func (f *fan) alone() {
 
 // interest: the server knows of a connection that wants what is published there.
 func (f *fan) interest(subject string) bool {
+	delete(f.promises.owed, subject)
 	return slices.ContainsFunc(f.b.routes[f], func(r *route) bool {
 		return r.up() && slices.ContainsFunc(r.known, func(c *conn) bool { return c.wants(subject) })
 	})
@@ -258,6 +261,7 @@ func (f *fan) publish(batch []fanout.Message) {
 		}
 	}
 	for _, m := range batch {
+		f.checkProgress(m)
 		if m.Subject != api.SubjectProgress {
 			continue
 		}
@@ -341,19 +345,23 @@ func (f *fan) ask() {
 	})
 }
 
-// request answers kv.history for a client.
-func (f *fan) request(r *kvpb.HistoryRequest, keys fanout.Range, reply func(*kvpb.HistoryResponse, error)) {
+// serve takes a request of a client, once the replica is awake.
+func (f *fan) serve(answer func(*fanout.Snapshot)) {
 	f.rules.Wanted(f.now())
 	if f.rest != nil {
-		f.rest.requests = append(f.rest.requests, func() { f.request(r, keys, reply) })
+		f.rest.requests = append(f.rest.requests, func() { f.serve(answer) })
 		f.wake()
 		return
 	}
 	if !f.open {
 		return // there is no subscription
 	}
-	s := f.current
-	answer, question, err := s.History(r, keys, historyBytes)
+	answer(f.current)
+}
+
+// history answers kv.history.
+func (f *fan) history(s *fanout.Snapshot, r *kvpb.HistoryRequest, reply func(*kvpb.HistoryResponse, error)) {
+	answer, question, err := s.History(r, fanout.Range{Key: r.Key, End: r.RangeEnd}, historyBytes)
 	send := func(answer *kvpb.HistoryResponse, err error) {
 		if err == nil && !s.Speaks(f.current, f.now()) {
 			err = errBusy

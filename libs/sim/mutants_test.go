@@ -70,11 +70,12 @@ var catches = []catch{
 	{mutant.TakeoverForgets, watches, `watches: `, 5},
 	{mutant.WindowOverflow, watches, `watches: `, 5},
 	{mutant.BoundForgotten, watches, `watches: `, 60},
-	{mutant.TailsLeftOut, watches, `watches: `, 150},
+	{mutant.TailsLeftOut, watches, `without \d+ tails`, 20},
 	{mutant.TwoPublishers, watches, `is granted publishing while`, 5},
 	{mutant.Duplicates, watches, `watches: `, 5},
 	{mutant.FullForgets, watches, `watches: `, 20},
 	{mutant.FutureForgotten, watches, `watches: `, 20},
+	{mutant.ProgressTrusted, watches, `watches: `, 20},
 	{mutant.HalfRevision, watches, `is torn`, 5},
 }
 

@@ -23,11 +23,14 @@ type Report struct {
 	// the store for history, was told that what it follows is compacted, rested.
 	Resumed, TooOld, Overflows, Questions            int
 	Publishers, StoreQuestions, FeedCompacted, Rests int
-	Leaders, Snapshots, Checkpoints                  int
-	Compactions                                      int
-	Steps, Messages, Entries                         int
-	Checks                                           int
-	SimulatedMillis                                  int64
+	// Dropped counts how often subscriptions were taken out of effect, Missed the
+	// confirmations that sent a watch to the history.
+	Dropped, Missed                 int
+	Leaders, Snapshots, Checkpoints int
+	Compactions                     int
+	Steps, Messages, Entries        int
+	Checks                          int
+	SimulatedMillis                 int64
 	// Faults counts by kind, in the order of the fields of Weights.
 	Faults [faultKinds]int
 	// Trace is a digest of everything that happened, in order: it is equal for

@@ -30,6 +30,7 @@ type watcher struct {
 	inbox    [][]fanout.Message // what its connection brought meanwhile
 	buffered int                // messages in inbox
 	lost     bool               // some did not fit, and it does not know
+	heard    int                // progress messages
 
 	asking, waiting, herd, failed bool
 	pause                         int64
@@ -63,6 +64,7 @@ func (c *watcher) begin(record *check.Watch) {
 	c.asking, c.waiting, c.herd, c.failed, c.pause = false, false, false, false, pauseFirst
 	c.w.report.Watches++
 	c.connect()
+	c.confirmRegularly()
 	c.moved()
 }
 
@@ -83,6 +85,9 @@ func (c *watcher) connect() {
 	k.down = line{w: c.w, up: true}
 	k.requests = line{w: c.w, up: true}
 	c.conn = k
+	if c.w.chance(10) {
+		c.dropSubscriptions()
+	}
 	c.b.conns = append(c.b.conns, k)
 	k.requests.send(func() {
 		c.b.gates[n].pass(func() {
@@ -179,6 +184,7 @@ func (c *watcher) take(batch []fanout.Message) {
 					c.lost = false
 					c.state.Interrupted()
 				}
+				c.heard++
 				c.state.Progress(p)
 			}
 		case c.scope.Tail:
@@ -311,19 +317,31 @@ func (c *watcher) ask(q watchstate.Question, deadline int64) {
 	}
 	c.w.report.Questions++
 	c.w.after(answerMillis*ms, func() { done(nil, errLate) })
+	c.send(func(f *fan, reply func(func())) {
+		f.serve(func(s *fanout.Snapshot) {
+			f.history(s, r, func(a *kvpb.HistoryResponse, err error) { reply(func() { done(a, err) }) })
+		})
+	})
+}
+
+// fanRequest is what a request does at a replica. It passes to reply what its
+// answer does at the client.
+type fanRequest func(f *fan, reply func(func()))
+
+// send sends a request to the fan-out, if there is a connection.
+func (c *watcher) send(request fanRequest) {
 	k := c.conn
 	if k == nil {
 		return
 	}
 	k.requests.send(func() {
-		c.b.gates[k.n].pass(func() { c.b.forward(k, r, done) })
+		c.b.gates[k.n].pass(func() { c.b.forward(k, request) })
 	})
 }
 
 // forward passes a request on to every replica that takes requests, and their
 // answers back, behind what they published before.
-func (b *watching) forward(k *conn, r *kvpb.HistoryRequest, done func(*kvpb.HistoryResponse, error)) {
-	keys := fanout.Range{Key: r.Key, End: r.RangeEnd}
+func (b *watching) forward(k *conn, request fanRequest) {
 	for _, f := range b.fanouts {
 		back := b.route(f, k.n)
 		if !back.up() {
@@ -331,11 +349,11 @@ func (b *watching) forward(k *conn, r *kvpb.HistoryRequest, done func(*kvpb.Hist
 		}
 		back.toFanout.send(func() {
 			f.gate.pass(func() {
-				f.request(r, keys, func(a *kvpb.HistoryResponse, err error) {
+				request(f, func(arrive func()) {
 					back.toNode.send(func() {
 						b.gates[k.n].pass(func() {
 							if !k.broken {
-								k.down.send(func() { done(a, err) })
+								k.down.send(arrive)
 							}
 						})
 					})

@@ -164,6 +164,8 @@ func (c *watcher) next() {
 			c.cutOff()
 		case 1:
 			c.stall(w.between(10, 3000))
+		case 2:
+			c.dropSubscriptions()
 		}
 	})
 }

@@ -11,7 +11,7 @@ import (
 // newest events claimed to have the rest of a revision that they had dropped.
 func TestWatches(t *testing.T) {
 	var all sim.Report
-	for seed := range uint64(8) {
+	for seed := range uint64(10) {
 		o := sim.Draw(seed, 30_000)
 		o.KV, o.Leases, o.Locks, o.Watchers = 0, 0, 0, 2
 		o.KeepRevisions = 20
@@ -28,7 +28,7 @@ func TestWatches(t *testing.T) {
 	t.Logf("%+v", all)
 	// What does not happen shows nothing.
 	if all.Watches < 100 || all.Delivered < 1000 || all.Resumed < 50 || all.TooOld < 5 || all.Overflows < 50 ||
-		all.Questions < 500 || all.Publishers < 30 || all.StoreQuestions < 100 || all.Rests < 20 {
+		all.Questions < 500 || all.Publishers < 30 || all.StoreQuestions < 100 || all.Rests < 20 || all.Dropped < 20 || all.Missed < 20 {
 		t.Errorf("too little happened: %+v", all)
 	}
 }

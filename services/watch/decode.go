@@ -88,8 +88,8 @@ func (req *request) decode(m ranged) (fanout.Range, error) {
 	return r, err
 }
 
-// hasUnknown reports unknown fields in a request, whose only nested message is
-// a position.
+// hasUnknown reports unknown fields in a request and its position. checkRanges
+// looks at the ranges of kv.sync.
 func hasUnknown(m proto.Message) bool {
 	if len(m.ProtoReflect().GetUnknown()) > 0 {
 		return true

@@ -49,8 +49,17 @@ func (q *requests) history(s *fanout.Snapshot, req *request) (proto.Message, err
 }
 
 func (q *requests) sync(s *fanout.Snapshot, req *request) (proto.Message, error) {
-	keys, err := q.readable(req, new(kvpb.SyncRequest))
-	if err != nil {
+	m := new(kvpb.SyncRequest)
+	keys, err := req.decode(m)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(m.Ranges) > 0 && len(keys.Key)+len(keys.End) > 0:
+		return nil, api.Errorf(api.KindBadRequest, "the request has ranges and also a key or prefix: give one of them")
+	case len(m.Ranges) > 0:
+		return q.confirm(s, req, m.Ranges)
+	}
+	if err := q.r.permits.read(q.ctx, req.principal, req.token, keys); err != nil {
 		return nil, err
 	}
 	return s.Sync(keys), nil

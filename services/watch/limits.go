@@ -19,9 +19,15 @@ const (
 	// RequestsMax bounds the requests that are answered at the same time:
 	// overloaded past it.
 	RequestsMax = 256
-	// permitsMax bounds the answers of nodes that permits remembers; past it, it begins anew.
-	// Each has two keys at most.
-	permitsMax = 4096
+	// permitsBytes bounds the answers of nodes that permits remembers; past it, it begins anew.
+	// Each counts with its keys and permitBytes, so there is room for 200,000 watched ranges.
+	permitsBytes = 64 << 20
+	permitBytes  = 256
+	// Clients are paced to 2,000 confirmation requests or 50,000 ranges a second, as long
+	// as that needs no pause above pauseMax.
+	slotPerRequest = 500 * time.Microsecond
+	slotPerRange   = 20 * time.Microsecond
+	pauseMax       = time.Minute
 	// pendingRequests and pendingBytes bound what nats.go holds for a
 	// subscription before requests are lost.
 	pendingRequests = 4096

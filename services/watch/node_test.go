@@ -18,6 +18,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/grant"
 	"github.com/kvorum/kvorum/libs/feed"
 	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/libs/svc"
 )
 
 const (
@@ -28,8 +29,9 @@ const (
 // node is a storage node as the fan-out sees it: a history that tests write and
 // a leader's grants, on a real client bus.
 type node struct {
-	t   testing.TB
-	bus *natsbus.ClientBus
+	t    testing.TB
+	bus  *natsbus.ClientBus
+	leaf string // address for leaf nodes
 
 	mu        sync.Mutex
 	events    []*kvpb.Event
@@ -54,8 +56,13 @@ func (n *node) delay() {
 
 func startNode(t testing.TB) *node {
 	t.Helper()
+	leaf, reserved, err := svc.ReserveFree()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = reserved.Close() })
 	bus, err := natsbus.StartClient(natsbus.ClientConfig{Name: "node-1", Listen: "127.0.0.1:0",
-		RouteListen: "127.0.0.1:0", ClusterName: "kvorum", Secret: secret,
+		RouteListen: "127.0.0.1:0", Doors: natsbus.Doors{Leaf: leaf}, ClusterName: "kvorum", Secret: secret,
 		Login: func(c natsbus.Credentials) (natsbus.Client, error) {
 			return natsbus.Client{Principal: c.User, Allow: []string{api.SubjectProgress}}, nil
 		}})
@@ -63,7 +70,7 @@ func startNode(t testing.TB) *node {
 		t.Fatal(err)
 	}
 	t.Cleanup(bus.Close)
-	n := &node{t: t, bus: bus, changed: make(chan struct{})}
+	n := &node{t: t, bus: bus, leaf: leaf, changed: make(chan struct{})}
 	n.lead(1)
 	nc, err := bus.Internal()
 	if err != nil {

@@ -30,6 +30,7 @@ type permits struct {
 	mu       sync.Mutex
 	revision int64 // of the users, for known
 	known    map[reader]*permit
+	bytes    int // of known
 }
 
 const untold = -1
@@ -56,15 +57,15 @@ func (p *permits) told(page *kvpb.FeedResponse) { p.users.Store(int64(page.GetAu
 func (p *permits) read(ctx context.Context, principal, token string, keys fanout.Range) error {
 	revision := p.users.Load()
 	switch {
-	case principal == "" && revision == 0:
+	case natsbus.Anonymous(principal) && revision == 0:
 		return nil
 	case revision <= 0, token != "": // a token ends without a change of users
 		return p.ask(ctx, principal, token, keys)
 	}
 	r := reader{principal, string(keys.Key), string(keys.End)}
 	p.mu.Lock()
-	if p.revision != revision || len(p.known) >= permitsMax {
-		p.revision, p.known = revision, map[reader]*permit{}
+	if p.revision != revision || p.bytes >= permitsBytes {
+		p.revision, p.known, p.bytes = revision, map[reader]*permit{}, 0
 	}
 	known := p.known[r]
 	if known != nil {
@@ -74,6 +75,7 @@ func (p *permits) read(ctx context.Context, principal, token string, keys fanout
 	}
 	asked, all := &permit{done: make(chan struct{})}, p.known
 	all[r] = asked
+	p.bytes += permitBytes + len(r.key) + len(r.end)
 	p.mu.Unlock()
 	asked.err = p.ask(ctx, principal, token, keys)
 	if asked.err != nil && api.KindOf(asked.err) != api.KindPermissionDenied {

@@ -1,6 +1,7 @@
 package watch_test
 
 import (
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -84,6 +85,10 @@ func TestPermits(t *testing.T) {
 		last := asked.Load()
 		wants(alice, "kv.history.b", api.KindPermissionDenied)
 		wants(root, "kv.sync", "")
+		both := `{"ranges":[{"key":"/a/","prefix":true,"since":"99"},{"key":"/b/","prefix":true,"since":"99"}]}`
+		if m := ask(t, alice, "kv.sync", "", []byte(both)); !strings.Contains(string(m.Data), `"changed":["1"]`) {
+			t.Errorf("only the range that may be read is to be confirmed: %s", m.Data)
+		}
 		if asked.Load() != last {
 			t.Error("a node was asked again although no user has changed")
 		}

@@ -23,6 +23,7 @@ type requests struct {
 	stats *natsbus.Stats
 	slots chan struct{} // one for each request that is being answered
 	subs  []*nats.Subscription
+	pacer pacer
 }
 
 // operation answers one kind of request from a snapshot.

@@ -62,6 +62,7 @@ func TestRests(t *testing.T) {
 
 	rests()
 	n.commit("/db/5")
+	n.serveRevision()
 	c := client.New(nc)
 	defer c.Close()
 	w, err := c.Watch(t.Context(), client.Prefix("/db/"))

@@ -12,6 +12,7 @@ import (
 // A client without watches says nothing.
 func TestSilenceIsTold(t *testing.T) {
 	n := startNode(t)
+	n.serveRevision()
 	stop := start(t, n, "watch-1", 0)
 	told := make(chan error, 100)
 	connect := func(report func(error)) *client.Client {

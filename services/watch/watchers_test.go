@@ -27,6 +27,7 @@ type watching struct {
 func startWatching(t testing.TB) *watching {
 	t.Helper()
 	n := startNode(t)
+	n.serveRevision()
 	start(t, n, "watch-1", 0)
 	nc, err := nats.Connect(n.bus.URL(), nats.ReconnectWait(time.Millisecond), nats.ReconnectJitter(0, 0), nats.ReconnectBufSize(-1))
 	if err != nil {

@@ -27,8 +27,20 @@ type fan struct {
 	value     []byte     // of every put
 }
 
+// newFan is a fan-out beside a node that tells the same revision.
 func newFan(t *testing.T) *fan {
+	f := newFanWithoutNode(t)
+	f.b.serve("kv.range", func(int, *nats.Msg) *nats.Msg {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return answers(&kvpb.RangeResponse{Revision: f.revision})
+	})
+	return f
+}
+
+func newFanWithoutNode(t *testing.T) *fan {
 	f := &fan{b: newBus(t), epoch: api.Epoch{Term: 3, N: 1}, revision: 1, limit: 3}
+	f.b.serve("kv.sync", func(int, *nats.Msg) *nats.Msg { return fails(api.KindBadRequest) })
 	f.b.serve("kv.history", func(_ int, m *nats.Msg) *nats.Msg { return f.history(reads(t, m, &kvpb.HistoryRequest{})) })
 	return f
 }

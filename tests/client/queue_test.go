@@ -31,7 +31,7 @@ type queues struct {
 }
 
 func newQueues(t *testing.T) *queues {
-	q := &queues{t: t, f: newFan(t), dead: map[int64]bool{}, byID: map[string]*kvpb.KeyValue{}, entered: make(chan string, 64),
+	q := &queues{t: t, f: newFanWithoutNode(t), dead: map[int64]bool{}, byID: map[string]*kvpb.KeyValue{}, entered: make(chan string, 64),
 		seen: map[string][]*kvpb.LockRequest{}}
 	b := q.f.b
 	b.serve("kv.lease.grant", func(_ int, m *nats.Msg) *nats.Msg {

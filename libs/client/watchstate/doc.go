@@ -16,11 +16,11 @@
 //   - A tail is the last position of the scope. If it is after the watch's
 //     position, something was lost: ask.
 //   - Progress messages are numbered. On a missing number, a new epoch, a lost
-//     connection or dropped messages: ask. An unbroken sequence moves the
-//     resume position, so that an idle watch does not fall behind the
-//     compaction. Events are still compared with the position that was reached
-//     by events, so that no gap is hidden that history can fill. If that
-//     position is compacted, the watch continues from the resume position.
+//     connection or dropped messages: ask.
+//   - Progress does not move the position, because it also arrives while the
+//     subscriptions of the scope are not in effect. A quiet watch advances by
+//     confirmations: replies that say whether its range has changed. If it
+//     has: ask.
 //   - Messages with an epoch lower than the highest one seen are ignored.
 //   - An answer to a question that was asked before an interruption, or an
 //     answer with a lower epoch, says nothing about what was published since:
@@ -30,8 +30,8 @@
 //
 // Pop returns every event of the watched range after the start, in order, once,
 // and one revision at a time, whatever messages are lost, repeated or cut off.
-// This requires that history answers are correct, and that some message of the
-// scope eventually arrives after the last loss. Memory is bounded by Limits
+// This requires that history answers are correct, and that the caller
+// regularly confirms what is Unconfirmed. Memory is bounded by Limits
 // plus one answer plus one revision: what does not fit is dropped, and comes
 // back as history.
 //

@@ -12,9 +12,6 @@ func (s *State) Live(l Live) {
 		return
 	}
 	p := positionOf(l.Event)
-	if p.After(s.have) && !p.After(s.idle) {
-		s.idle = s.have // progress said too much
-	}
 	switch {
 	case s.begun && !p.After(s.have) && !mistaken("duplicates"):
 	case s.full && mistaken("full-forgets"):
@@ -41,8 +38,11 @@ func (s *State) Tail(t Tail) {
 	}
 }
 
-// Progress takes a progress message.
+// Progress takes a progress message. It never moves the position: see Confirm.
 func (s *State) Progress(p Progress) {
+	if p.Through.After(s.published) {
+		s.published = p.Through
+	}
 	if !s.sees(p.Epoch) {
 		return
 	}
@@ -67,8 +67,8 @@ func (s *State) Progress(p Progress) {
 		if p.Through.Revision > s.have.Revision {
 			s.missing(api.End(s.have.Revision))
 		}
-	case p.Through.After(s.idle):
-		s.idle = p.Through
+	case mistaken("progress-trusted") && p.Through.After(s.have):
+		s.have = p.Through
 	}
 }
 

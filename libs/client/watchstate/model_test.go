@@ -21,10 +21,11 @@ type model struct {
 	epoch     api.Epoch
 	sequence  uint64
 	loss      float64
-	outage    int    // messages still to be lost
-	cut       bool   // the outage ends with a sign: an interruption, or else a lost progress message
-	silent    bool   // any message may be lost without a sign
-	inflight  func() // delivers the answer that is under way
+	outage    int                     // messages still to be lost
+	cut       bool                    // the outage ends with a sign: an interruption, or else a lost progress message
+	silent    bool                    // any message may be lost without a sign
+	inflight  func()                  // delivers the answer that is under way
+	confirmed watchstate.Confirmation // under way
 	state     *watchstate.State
 	got       []watchstate.Revision
 	since     api.Position
@@ -208,6 +209,14 @@ func (m *model) exchange() {
 	}
 }
 
+// confirm lets the last confirmation arrive, and asks for the next.
+func (m *model) confirm() {
+	m.state.Confirm(m.confirmed)
+	if since, ok := m.state.Unconfirmed(false); ok {
+		m.confirmed = watchstate.Confirmation{Since: since, Through: m.publishedThrough(), Changed: m.tail().Through.After(since)}
+	}
+}
+
 // step lets something happen.
 func (m *model) step() {
 	switch n := m.rng.IntN(100); {
@@ -224,6 +233,8 @@ func (m *model) step() {
 		m.takeover()
 	case n < 74:
 		m.state.Interrupted()
+	case n < 78:
+		m.confirm()
 	case n < 90:
 		m.exchange()
 	default:
@@ -238,7 +249,7 @@ func (m *model) read() {
 }
 
 // settle ends the losses and lets the watch catch up: what was lost without a
-// sign is told by the tail, the rest shows in the progress.
+// sign is told by a confirmation, the rest shows in the progress.
 func (m *model) settle(t *testing.T) {
 	m.loss = 0
 	if m.outage > 0 && m.cut {
@@ -248,11 +259,9 @@ func (m *model) settle(t *testing.T) {
 	for m.published < len(m.events) {
 		m.publish()
 	}
-	if m.silent {
-		m.state.Tail(m.tail())
-	}
 	for range 4 {
 		m.progress()
+		m.confirm()
 		m.catchUp(t)
 	}
 }
@@ -378,12 +387,12 @@ func TestNothingMissedNothingRepeated(t *testing.T) {
 }
 
 // TestCompactedOrComplete compacts while the watch is cut off, with losses that
-// leave a sign, as NATS's do: either nothing is missing, or the watch says so.
+// leave a sign or none: either nothing is missing, or the watch says so.
 func TestCompactedOrComplete(t *testing.T) {
 	ended := 0
 	for seed := range seeds(t) {
 		m := newModel(seed, limits[seed%uint64(len(limits))])
-		m.loss = m.rng.Float64() / 5
+		m.silent, m.loss = seed%2 == 0, m.rng.Float64()/5
 		for range 300 {
 			m.step()
 			if n := m.inScopeThrough(m.state.Through()); n > m.delivered() {

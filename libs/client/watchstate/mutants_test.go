@@ -13,14 +13,25 @@ import (
 // seen by the tests of the rules.
 func TestMutants(t *testing.T) {
 	defer watchstate.Plant("")
-	for _, name := range []string{"interruption-ignored", "anchor-forgotten"} {
-		watchstate.Plant(name)
-		if !claimsTooMuch(100) {
-			t.Errorf("%s is not seen", name)
+	for name, lines := range map[string][]string{
+		"interruption-ignored": {"interrupted"},
+		"anchor-forgotten":     {"interrupted", "answer through=10.0", "progress 5 through=20.0", "progress 6 through=30.0"},
+	} {
+		for _, planted := range []string{name, ""} {
+			watchstate.Plant(planted)
+			s := newScript(t, "joined", nil)
+			for _, line := range lines {
+				s.do(line)
+			}
+			if _, asks := s.state.Question(); asks != (planted == "") {
+				t.Errorf("%s, with %q planted: the watch asks: %t", name, planted, asks)
+			}
 		}
-		watchstate.Plant("")
-		if claimsTooMuch(100) {
-			t.Errorf("seen without %s as well", name)
+	}
+	for _, planted := range []string{"progress-trusted", ""} {
+		watchstate.Plant(planted)
+		if seen := claimsTooMuch(100); seen != (planted != "") {
+			t.Errorf("with %q planted, a position passes an event: %t", planted, seen)
 		}
 	}
 	watchstate.Plant("old-epoch")
@@ -33,7 +44,7 @@ func TestMutants(t *testing.T) {
 func claimsTooMuch(seeds uint64) bool {
 	for seed := range seeds {
 		m := newModel(seed, limits[seed%uint64(len(limits))])
-		m.loss = m.rng.Float64() / 5
+		m.silent, m.loss = true, m.rng.Float64()/5
 		for range 300 {
 			m.step()
 			if m.inScopeThrough(m.state.Through()) > m.delivered() {

@@ -26,6 +26,7 @@ import (
 //	event REV.SUB [since=REV.SUB] [more] [key=KEY]
 //	tail REV.SUB
 //	progress NUMBER through=REV.SUB
+//	unchanged|changed since=REV.SUB through=REV.SUB
 //	interrupted
 //	ask                            takes the question that the next answer is for
 //	answer [REV.SUB]... through=REV.SUB [more]
@@ -109,6 +110,8 @@ func (s *script) do(line string) string {
 		s.state.Tail(watchstate.Tail{Epoch: epoch, Through: position(s.t, positions[0])})
 	case "progress":
 		s.state.Progress(watchstate.Progress{Epoch: epoch, Sequence: uint64(number(s.t, positions[0])), Through: through})
+	case "unchanged", "changed":
+		s.state.Confirm(watchstate.Confirmation{Since: position(s.t, named["since"]), Through: through, Changed: words[0] == "changed"})
 	case "interrupted":
 		s.state.Interrupted()
 	case "ask":

@@ -38,8 +38,8 @@ type State struct {
 	begun bool
 	// have: every event of the scope up to here is delivered, ready or in partial.
 	have api.Position
-	// idle: unbroken progress says that the scope has no event in (have, idle].
-	idle api.Position
+	// published is the highest position that progress has announced.
+	published api.Position
 	// target: the scope may have events up to here.
 	target api.Position
 	// partial holds the events of one revision that is not complete.
@@ -60,7 +60,7 @@ type State struct {
 	buffer        []Live
 	bufferBytes   int
 
-	// The chain of progress messages. Only an anchored one says something of
+	// The chain of progress messages. Only an anchored one shows the losses in
 	// the time since have: its first message was there before a question whose
 	// answer arrived.
 	counting bool // sequence is valid
@@ -132,15 +132,13 @@ func (s *State) Through() api.Position {
 		return before(r.Events[0])
 	case len(s.partial) > 0:
 		return before(s.partial[0])
-	case s.idle.After(s.have):
-		return s.idle
 	}
 	return s.have
 }
 
 // before is the position up to which everything is there but for e and what
 // follows. It may be inside e's revision, where a watch that began there, or that
-// was told so by progress, must not fall back to the revision before.
+// was confirmed up to there, must not fall back to the revision before.
 func before(e *kvpb.Event) api.Position {
 	p := positionOf(e)
 	if p.Sub == 0 {

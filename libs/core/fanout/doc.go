@@ -34,7 +34,7 @@
 //   - an event of r without "+"
 //   - an event of a later revision with S <= L
 //   - a history page that reaches End(r) or beyond
-//   - a progress message that moves L to End(r) or beyond, see below
+//   - a confirmation that moves L to End(r) or beyond, see below
 //
 // # Lost tails and progress
 //
@@ -45,10 +45,12 @@
 // answers carry the epoch and the last sequence number that was sent before
 // them.
 //
-// If a watcher's last answer or progress message was (epoch, n), and it
-// receives (epoch, n+1), it moves L forward to Kv-Through. On any other number
-// or epoch it asks for history. The publisher skips a number when it had to
-// leave out tails or events.
+// After a gap in the numbers, or in a new epoch, a watcher asks for history. The
+// publisher skips a number when it had to leave out tails or events.
+//
+// Unbroken progress does not prove that the watcher's other subscriptions are in
+// effect. A quiet watcher moves L only when Snapshot.Confirm says that its range
+// has not changed.
 //
 // # Takeover
 //

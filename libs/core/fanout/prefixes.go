@@ -1,6 +1,8 @@
 package fanout
 
 import (
+	"sync"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/mutant"
 )
@@ -11,6 +13,7 @@ import (
 // hold. Prefixes are told apart by a 64-bit hash; two of the same hash share a
 // position, which is the later one and so a bound for both.
 type prefixes struct {
+	mu     sync.Mutex     // snapshots share the table, which is too large to copy
 	slots  []slot         // len(bounds) sets of setSlots
 	bounds []api.Position // of what a set does not hold
 }
@@ -38,6 +41,8 @@ func newPrefixes(n int, start api.Position) *prefixes {
 // record notes an event at p under the prefix and gives the position of the one
 // before it, or a later bound. Positions of one prefix never go back.
 func (t *prefixes) record(tag uint64, p api.Position) (previous api.Position) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	n := int(tag % uint64(len(t.bounds)))
 	set := t.slots[n*setSlots : (n+1)*setSlots]
 	victim := &set[0]
@@ -57,6 +62,19 @@ func (t *prefixes) record(tag uint64, p api.Position) (previous api.Position) {
 	}
 	*victim = slot{tag: tag, last: p}
 	return previous
+}
+
+// last is the position of the last event under the prefix, or a later bound.
+func (t *prefixes) last(tag uint64) api.Position {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := int(tag % uint64(len(t.bounds)))
+	for _, s := range t.slots[n*setSlots : (n+1)*setSlots] {
+		if s.tag == tag {
+			return s.last
+		}
+	}
+	return t.bounds[n]
 }
 
 const (

@@ -223,5 +223,5 @@ func (r *Replica) Release(now Instant) (request *kvpb.GrantRequest, held bool) {
 
 // Snapshot is what requests are answered from now.
 func (r *Replica) Snapshot() *Snapshot {
-	return &Snapshot{view: r.publisher.View(), grant: *r.grant, sequence: r.publisher.Sequence(), compacted: r.compacted}
+	return &Snapshot{view: r.publisher.View(), seen: r.publisher.seen, grant: *r.grant, sequence: r.publisher.Sequence(), compacted: r.compacted}
 }

@@ -14,10 +14,11 @@ const (
 // storeWaitMillis is how long a node that is behind may wait for the events.
 const storeWaitMillis = 200
 
-// Snapshot is what requests are answered from. It never changes, and may be
-// read by any goroutine.
+// Snapshot is what requests are answered from. It may be read by any goroutine,
+// and never changes, except that the bounds in seen rise.
 type Snapshot struct {
 	view      *View
+	seen      *prefixes
 	grant     Grant
 	sequence  uint64
 	compacted int64
@@ -40,7 +41,7 @@ func (s *Snapshot) Speaks(current *Snapshot, now Instant) bool {
 // Sync answers kv.sync for a range.
 func (s *Snapshot) Sync(keys Range) *kvpb.SyncResponse {
 	return &kvpb.SyncResponse{
-		Last: wire(s.view.Last(keys)), Published: wire(s.view.Through()),
+		Last: wire(earlier(s.view.Last(keys), s.bound(keys))), Published: wire(s.view.Through()),
 		Compacted: s.compacted, Epoch: s.wireEpoch(),
 	}
 }

@@ -122,6 +122,9 @@ const (
 	// AnchorForgotten: a watch believes progress that began after messages may
 	// have been lost.
 	AnchorForgotten Bug = "anchor-forgotten"
+	// ProgressTrusted: a watch takes progress as proof that its subscriptions
+	// are in effect.
+	ProgressTrusted Bug = "progress-trusted"
 	// FutureForgotten: a watch that begins in the future gets what is before.
 	FutureForgotten Bug = "future-forgotten"
 	// HalfRevision: a watch delivers a revision before it has all of it.

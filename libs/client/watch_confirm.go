@@ -1,0 +1,203 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client/watchstate"
+)
+
+const (
+	// The interval between two rounds doubles from confirmSoon to confirmEvery, and starts
+	// again when a round finds a missed event.
+	confirmSoon  = 500 * time.Millisecond
+	confirmEvery = 5 * time.Second
+	// confirmBytes bounds the keys in one request, well below NATS's default max_payload.
+	confirmBytes = 256 << 10
+	// When kv.sync does not work, fallbackRanges ranges are confirmed with kv.history,
+	// fallbackPause apart, before it is tried again.
+	fallbackRanges = 16
+	fallbackPause  = 100 * time.Millisecond
+)
+
+// confirmer asks the fan-out whether the quiet watches of a client have missed events.
+// NATS does not always report that a subscription is not in effect, so silence proves
+// nothing (docs/decisions/0031-quiet-watches-are-confirmed.md).
+type confirmer struct {
+	c      *Client
+	l      *listener
+	missed bool // in this round
+}
+
+// quietRange is a range and a position, with the watches that have both in common.
+type quietRange struct {
+	span    Span
+	since   api.Position
+	watches []*Watcher
+}
+
+// run confirms until nobody listens.
+func (f *confirmer) run() {
+	var heard uint64
+	for interval := confirmSoon; f.sleep(jittered(interval)); {
+		before := heard
+		heard = f.l.heard.Load()
+		f.round(heard == before)
+		if interval = min(2*interval, confirmEvery); f.missed {
+			interval = confirmSoon
+		}
+	}
+}
+
+// round confirms each watch that needs it. silent: no progress has arrived since the last
+// round. A failure ends the round, and the next one starts in another order.
+func (f *confirmer) round(silent bool) {
+	f.missed = false
+	list := f.l.unconfirmed(silent)
+	for len(list) > 0 {
+		n, err := f.bySync(list)
+		if err != nil && api.KindOf(err) != api.KindOverloaded {
+			n, err = f.byHistory(list)
+		}
+		if err != nil {
+			break
+		}
+		list = list[n:]
+	}
+	// Past the subscription limit, silence need not be an outage: progress may be refused too.
+	if f.l.replies.lost(silent && !errors.Is(f.l.nc.LastError(), nats.ErrMaxSubscriptionsExceeded)) {
+		f.l.endUnanswered(list)
+	}
+}
+
+// bySync confirms the first n ranges with one request.
+func (f *confirmer) bySync(list []*quietRange) (n int, err error) {
+	var req kvpb.SyncRequest
+	for bytes := 0; n < min(len(list), api.MaxSyncRanges) && bytes < confirmBytes; n++ {
+		r := list[n]
+		req.Ranges = append(req.Ranges, &kvpb.SyncRange{Key: r.span.key, RangeEnd: r.span.end, Since: wirePosition(r.since)})
+		bytes += len(r.span.key) + len(r.span.end)
+	}
+	var resp kvpb.SyncResponse
+	if err := f.request(api.SubjectSync, &req, &resp); err != nil {
+		return 0, err
+	}
+	for i, r := range list[:n] {
+		_, changed := slices.BinarySearch(resp.Changed, int64(i))
+		f.apply(r, positionOf(resp.Published), changed)
+	}
+	f.sleep(millis(resp.PauseMillis))
+	return n, nil
+}
+
+// byHistory confirms the first n ranges with a request each. Older fan-outs do not know
+// kv.sync with ranges, and a NATS server on the way may deny the subject.
+func (f *confirmer) byHistory(list []*quietRange) (n int, err error) {
+	n = min(len(list), fallbackRanges)
+	for _, r := range list[:n] {
+		var page kvpb.HistoryResponse
+		req := &kvpb.HistoryRequest{Key: r.span.key, RangeEnd: r.span.end, Since: wirePosition(r.since), Limit: 1}
+		err := f.request(api.SubjectHistory, req, &page)
+		f.l.replies.record(err)
+		switch {
+		case err == nil:
+			f.apply(r, positionOf(page.Through), len(page.Events) > 0 || page.More)
+		case api.KindOf(err).Retryable():
+			return 0, err
+		default: // the watches ask for themselves, and handle the error
+			for _, w := range r.watches {
+				w.step((*watchstate.State).Interrupted)
+			}
+		}
+		f.sleep(fallbackPause)
+	}
+	return n, nil
+}
+
+// apply holds the listener's lock, so that watches that missed the same event share one
+// request for it.
+func (f *confirmer) apply(r *quietRange, through api.Position, changed bool) {
+	f.l.mu.Lock()
+	defer f.l.mu.Unlock()
+	for _, w := range r.watches {
+		w.step(func(s *watchstate.State) {
+			if s.Confirm(watchstate.Confirmation{Since: r.since, Through: through, Changed: changed}) {
+				f.missed = true
+			}
+		})
+	}
+}
+
+// request makes a single attempt: the next round is the retry.
+func (f *confirmer) request(subject string, req, resp proto.Message) error {
+	if f.l.running.Err() != nil {
+		return errClosed
+	}
+	body, err := proto.Marshal(req)
+	if err != nil {
+		return api.Errorf(api.KindInternal, "encode a request for %s: %v", subject, err)
+	}
+	r := request{subject: subject, body: body, header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, slow: true, alone: true}
+	reply, failed := f.c.attempt(f.l.running, r, slowAttempt)
+	if failed != nil {
+		return failed.err
+	}
+	if err := proto.Unmarshal(reply.Data, resp); err != nil {
+		return api.Errorf(api.KindInternal, "decode the reply to %s: %v", subject, err)
+	}
+	return nil
+}
+
+// sleep returns false if nobody listens any more.
+func (f *confirmer) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-f.l.running.Done():
+		return false
+	}
+}
+
+// unconfirmed lists the ranges that need a confirmation.
+func (l *listener) unconfirmed(silent bool) (list []*quietRange) {
+	type identity struct {
+		key, end string
+		since    api.Position
+	}
+	index := map[identity]*quietRange{}
+	for _, w := range l.all() {
+		w.mu.Lock()
+		since, ok := w.state.Unconfirmed(silent)
+		w.mu.Unlock()
+		if !ok {
+			continue
+		}
+		id := identity{string(w.span.key), string(w.span.end), since}
+		r := index[id]
+		if r == nil {
+			r = &quietRange{span: w.span, since: since}
+			index[id], list = r, append(list, r)
+		}
+		r.watches = append(r.watches, w)
+	}
+	return list
+}
+
+// confirmCompacted moves watches past a compaction if the fan-out remembers that their
+// span has not changed. Otherwise they stay, and end with ErrCompacted.
+func (c *Client) confirmCompacted(ctx context.Context, list []asked) {
+	at, err := c.Sync(ctx, list[0].w.span)
+	if err != nil {
+		return
+	}
+	for _, a := range list {
+		a.w.step(func(s *watchstate.State) { s.Confirm(watchstate.Confirmation{Since: at.Last, Through: at.Published}) })
+	}
+}

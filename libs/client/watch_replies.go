@@ -1,0 +1,68 @@
+package client
+
+import (
+	"sync"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// Replies count as lost after unansweredRounds of confirmation with failures and no reply,
+// which take two to five minutes. The count restarts after calmRounds without a failure.
+const (
+	unansweredRounds = 30
+	calmRounds       = 4
+)
+
+var errNoReplies = api.Errorf(api.KindUnavailable, "the watch fan-out has not answered for minutes, so changes may be missing: "+
+	"check the permissions and subscription limits of the NATS servers on the way")
+
+// replyMonitor detects that progress arrives while the requests of watches get no replies,
+// for example because the subscription of the inbox is not in effect. Unlike an outage of
+// the fan-out, that does not end by itself.
+type replyMonitor struct {
+	mu     sync.Mutex
+	failed bool // a request, in this round
+	rounds int  // with a failure, since the last reply
+	calm   int  // rounds since the last failure
+}
+
+// record takes the outcome of a request for history.
+func (m *replyMonitor) record(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	kind := api.KindOf(err)
+	if m.failed = kind == api.KindTimeout || kind == api.KindUnavailable; !m.failed {
+		m.rounds = 0
+	}
+}
+
+// lost ends a round. silent: no progress has arrived in it.
+func (m *replyMonitor) lost(silent bool) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.calm++; m.failed {
+		m.rounds, m.calm, m.failed = m.rounds+1, 0, false
+	}
+	if silent || m.calm >= calmRounds {
+		m.rounds = 0
+	}
+	return m.rounds >= unansweredRounds
+}
+
+// endUnanswered ends the watches that could not be confirmed, and those whose own request
+// has failed.
+func (l *listener) endUnanswered(unconfirmed []*quietRange) {
+	for _, r := range unconfirmed {
+		for _, w := range r.watches {
+			w.end(errNoReplies)
+		}
+	}
+	for _, w := range l.all() {
+		w.mu.Lock()
+		failed := w.asker.failed
+		w.mu.Unlock()
+		if failed {
+			w.end(errNoReplies)
+		}
+	}
+}

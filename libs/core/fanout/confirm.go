@@ -1,0 +1,62 @@
+package fanout
+
+import (
+	"bytes"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// Confirm answers kv.sync with ranges: which of them may have an event after their
+// position, up to the published one. Each range costs one table lookup, and compaction
+// does not affect the answer.
+func (s *Snapshot) Confirm(ranges []*kvpb.SyncRange) *kvpb.SyncResponse {
+	answer := &kvpb.SyncResponse{Published: wire(s.Through()), Compacted: s.compacted, Epoch: s.wireEpoch()}
+	for i, r := range ranges {
+		if s.bound(Range{r.Key, r.RangeEnd}).After(positionFrom(r.Since)) {
+			answer.Changed = append(answer.Changed, int64(i))
+		}
+	}
+	return answer
+}
+
+// bound is the position of the last published event in a range, or a later one. The table
+// may be ahead of the snapshot, but is never behind it.
+func (s *Snapshot) bound(r Range) api.Position {
+	return earlier(s.seen.last(r.tag()), s.Through())
+}
+
+func earlier(a, b api.Position) api.Position {
+	if a.After(b) {
+		return b
+	}
+	return a
+}
+
+// tag identifies the key, or the deepest prefix, under which all events of the range are
+// recorded.
+func (r Range) tag() uint64 {
+	key, fromEnd := r.Key, 1
+	if len(r.End) > 0 || len(r.Key) == 0 {
+		// As a key, a prefix is the first key below itself.
+		key, fromEnd = r.enclosingPrefix(), 2
+	}
+	if len(key) == 0 {
+		return tag(fnvOffset, '>')
+	}
+	var buffer [api.MaxSubjectTokens + 2]uint64
+	tags := placeOf(key).appendTags(buffer[:0], key)
+	return tags[len(tags)-fromEnd]
+}
+
+// enclosingPrefix is a prefix of every key in the range. It is empty or ends with '/'.
+func (r Range) enclosingPrefix() []byte {
+	n := 0
+	for n < len(r.Key) && n < len(r.End) && r.Key[n] == r.End[n] {
+		n++
+	}
+	if n < len(r.Key) && r.Key[n] == '/' && string(r.End[n:]) == "0" { // '0' follows '/'
+		n++
+	}
+	return r.Key[:bytes.LastIndexByte(r.Key[:n], '/')+1]
+}

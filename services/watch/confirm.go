@@ -1,0 +1,69 @@
+package watch
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/fanout"
+)
+
+// confirm answers kv.sync with ranges. A range that the sender may not read is always
+// reported as changed: that reveals nothing, and its watch then fails on kv.history.
+func (q *requests) confirm(s *fanout.Snapshot, req *request, ranges []*kvpb.SyncRange) (*kvpb.SyncResponse, error) {
+	if err := checkRanges(ranges); err != nil {
+		return nil, err
+	}
+	answer, began := s.Confirm(ranges), time.Now()
+	for i, r := range ranges {
+		err := q.r.permits.read(q.ctx, req.principal, req.token, fanout.Range{Key: r.Key, End: r.RangeEnd})
+		switch {
+		case api.KindOf(err) == api.KindPermissionDenied:
+			answer.Changed = append(answer.Changed, int64(i))
+		case err != nil:
+			return nil, err
+		}
+		if time.Since(began) > storeTimeout { // a retry finds the permissions so far in the cache
+			return nil, api.Errorf(api.KindOverloaded, "the permissions for %d ranges were not checked in time: try again", len(ranges))
+		}
+	}
+	slices.Sort(answer.Changed)
+	answer.Changed = slices.Compact(answer.Changed)
+	answer.PauseMillis = q.pacer.pause(time.Now(), len(ranges)).Milliseconds()
+	return answer, nil
+}
+
+func checkRanges(ranges []*kvpb.SyncRange) error {
+	if len(ranges) > api.MaxSyncRanges {
+		return api.Errorf(api.KindTooLarge, "the request has %d ranges, the limit is %d", len(ranges), api.MaxSyncRanges)
+	}
+	for i, r := range ranges {
+		switch {
+		case len(r.Key) > api.MaxKeyBytes || len(r.RangeEnd) > api.MaxKeyBytes:
+			return api.Errorf(api.KindBadKey, "a key of range %d has more than %d bytes", i, api.MaxKeyBytes)
+		case r.Since == nil || r.Since.Revision < 0 || r.Since.Sub < 0 || r.Since.Sub > api.End(0).Sub:
+			return api.Errorf(api.KindBadRequest, "range %d needs a position in since: REVISION.SUB, both from 0", i)
+		case len(r.ProtoReflect().GetUnknown())+len(r.Since.ProtoReflect().GetUnknown()) > 0:
+			return api.Errorf(api.KindBadRequest, "range %d has fields that this version does not know", i)
+		}
+	}
+	return nil
+}
+
+// pacer bounds the rate of confirmations of all clients together, without state per
+// client: each answer reserves the next free time slot for its client's next request.
+type pacer struct {
+	mu   sync.Mutex
+	free time.Time
+}
+
+// pause is how long a client that has asked about so many ranges should wait.
+func (p *pacer) pause(now time.Time, ranges int) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	wait := min(max(p.free.Sub(now), 0)+slotPerRequest+time.Duration(ranges)*slotPerRange, pauseMax)
+	p.free = now.Add(wait)
+	return wait
+}
