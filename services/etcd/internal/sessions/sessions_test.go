@@ -1,0 +1,46 @@
+package sessions
+
+import (
+	"strconv"
+	"testing"
+	"time"
+)
+
+func TestExpiry(t *testing.T) {
+	var c Cache
+	for token, sliding := range map[string]bool{"used": true, "unused": true, "fixed": false} {
+		c.Add(token, Session{Token: "session " + token, TTL: 10 * time.Second, Sliding: sliding}, time.Unix(0, 0))
+	}
+	for _, step := range []struct {
+		at    int64
+		token string
+		valid bool
+	}{
+		{0, "unknown", false}, {9, "used", true}, {9, "fixed", true}, {10, "fixed", false}, {10, "unused", false},
+		{18, "used", true}, {27, "used", true}, {37, "used", false}, {38, "used", false},
+	} {
+		if got, ok := c.Use(step.token, time.Unix(step.at, 0)); ok != step.valid || ok && got != "session "+step.token {
+			t.Errorf("%+v: got %q, %v", step, got, ok)
+		}
+	}
+}
+
+func TestBounded(t *testing.T) {
+	var c Cache
+	now, s := time.Unix(0, 0), Session{TTL: time.Hour}
+	for i := range Max + 10 {
+		c.Add(strconv.Itoa(i), s, now)
+		if _, ok := c.Use("0", now); !ok {
+			t.Fatalf("a token in use was dropped after %d others", i)
+		}
+	}
+	if len(c.entries) != Max {
+		t.Errorf("%d entries, want %d", len(c.entries), Max)
+	}
+	for range 2 {
+		c.Add("new", s, now.Add(time.Hour))
+	}
+	if len(c.entries) != 1 || c.order.Len() != 1 {
+		t.Errorf("%d entries and %d list elements after the others expired", len(c.entries), c.order.Len())
+	}
+}
