@@ -165,6 +165,9 @@ func (d *faultyDisk) failAt(t *testing.T, w *workload, at int) {
 		}
 	}()
 	for _, step := range w.steps {
+		if step == "install" && failed.Load() != nil {
+			continue // It would replace the files that the error may have broken.
+		}
 		err := e.do(step)
 		c := failed.Load()
 		if errors.Is(err, store.ErrCorrupt) || err != nil && c == nil {
