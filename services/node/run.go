@@ -143,6 +143,7 @@ func serve(ctx context.Context, s *seat) (err error) {
 	wg.Go(func() { n.follow(work) })
 	wg.Go(func() { n.watchPartition(work) })
 	wg.Go(func() { n.clients.ExplainRoutes(work) })
+	wg.Go(func() { n.warnIfOpen(work) })
 	withdraw, err := n.announce()
 	if err != nil {
 		return err
