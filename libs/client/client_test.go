@@ -91,6 +91,9 @@ func TestSettle(t *testing.T) {
 		{w, api.KindCompareFailed, true, api.KindCompareFailed},
 		{w, api.KindUnauthenticated, true, api.KindUnauthenticated},
 		{request{write: true, header: nats.Header{api.HeaderToken: {"t"}}}, api.KindUnauthenticated, true, api.KindTimeout},
+		{w, api.KindLoginFailed, true, api.KindTimeout},
+		{w, api.KindUnknownOperation, true, api.KindTimeout},
+		{w, api.KindPermissionDenied, true, api.KindPermissionDenied},
 		{request{}, api.KindUnavailable, true, api.KindUnavailable},
 	} {
 		if got := settle(c.r, &api.Error{Kind: c.kind}, c.unknown).Kind; got != c.want {

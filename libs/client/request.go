@@ -116,17 +116,27 @@ func (c *Client) do(ctx context.Context, r request) (*nats.Msg, error) {
 	}
 }
 
-// settle is the error of a request that cannot be repeated any more. An answer
-// of the cluster is about the request itself, whichever attempt it answered,
-// but for one: a disk that is nearly full now may have had space before. The
-// connection's end says nothing of earlier attempts either.
+// settle is the error of a request that cannot be repeated any more. unknown tells that an
+// earlier attempt may have taken effect.
 func settle(r request, err *api.Error, unknown bool) *api.Error {
-	// A token can expire between attempts, and is checked before the message id.
-	tokenRefused := err.Kind == api.KindUnauthenticated && len(r.header[api.HeaderToken]) > 0
-	if unknown && r.write && (tokenRefused || err.Kind == api.KindUnavailable || err.Kind == api.KindNoSpace) {
+	if unknown && r.write && beforeDeduplication(r, err) {
 		return expired(r, err, unknown)
 	}
 	return err
+}
+
+// beforeDeduplication reports whether a write may have been refused before its message id was
+// looked up, so that the refusal says nothing about earlier attempts. Permissions are checked
+// after the lookup.
+func beforeDeduplication(r request, err *api.Error) bool {
+	switch err.Kind {
+	case api.KindUnavailable, api.KindNoSpace, api.KindLoginFailed, api.KindUnknownOperation:
+		return true
+	case api.KindUnauthenticated:
+		// A token can expire between attempts. Without one, the state machine refuses.
+		return len(r.header[api.HeaderToken]) > 0
+	}
+	return false
 }
 
 // expired is the error of a request whose context ended. cause is the last one that
