@@ -8,8 +8,8 @@ import (
 func TestPacerSpreadsClients(t *testing.T) {
 	var p pacer
 	now := time.Unix(1, 0)
-	for i := range time.Duration(200_000) {
-		if got, want := p.pause(now, 1), min((i+1)*520*time.Microsecond, time.Minute); got != want {
+	for i := range 200_000 {
+		if got, want := p.pause(now, 1), min(time.Duration((i+1)*520)*time.Microsecond, time.Minute); got != want {
 			t.Fatalf("client %d pauses for %v, want %v", i, got, want)
 		}
 	}
