@@ -51,7 +51,7 @@ func TestManifests(t *testing.T) {
 // everything switches on what is off by default.
 var everything = map[string]any{
 	"monitoring": true, "networkPolicy": true, "root": "kvorum-root", "priorityClass": "high", "flags": []any{"--quota-bytes=2000000000"},
-	"tls":              map[string]any{"nodes": "kvorum-nodes-tls", "gateways": "kvorum-etcd-tls"},
+	"tls":              map[string]any{"nodes": "kvorum-nodes-tls", "gateways": "kvorum-etcd-tls", "clients": "kvorum-clients-tls"},
 	"backup":           map[string]any{"schedule": "0 3 * * *", "claim": "backups"},
 	"imagePullSecrets": []any{"registry"}, "nodeSelector": map[string]any{"disk": "local"}, "storage": map[string]any{"class": "local"},
 	"tolerations": []any{map[string]any{"key": "dedicated", "operator": "Exists"}},
@@ -69,7 +69,7 @@ func TestLint(t *testing.T) {
 
 // What a pod needs is in the chart, or named in the values.
 func TestObjects(t *testing.T) {
-	given := []string{"kvorum-root", "kvorum-nodes-tls", "kvorum-etcd-tls", "backups"}
+	given := []string{"kvorum-root", "kvorum-nodes-tls", "kvorum-etcd-tls", "kvorum-clients-tls", "backups"}
 	for name, values := range map[string]map[string]any{"default": {}, "everything": everything} {
 		all := objects(t, values)
 		has := func(what string) bool {

@@ -22,9 +22,11 @@ func TestEverything(t *testing.T) {
 	c := startController(t, everything)
 	ctx := t.Context()
 	ca := c.certificates()
+	clients := c.secrets["kvorum-clients-tls"]
+	cert := nats.ClientCert(filepath.Join(clients, "tls.crt"), filepath.Join(clients, "tls.key"))
 	c.scale(3)
 	c.ready(0)
-	c.members(c.connect(ctx, nats.RootCAs(ca)))
+	c.members(c.connect(ctx, nats.RootCAs(ca), cert))
 	all := objects(t, everything)
 	for _, o := range all {
 		if job, ok := o.(*batch.Job); ok {
@@ -45,7 +47,7 @@ func TestEverything(t *testing.T) {
 	}
 
 	root := nats.UserInfo("root", "of-this-test")
-	cl := c.connect(ctx, nats.RootCAs(ca), root)
+	cl := c.connect(ctx, nats.RootCAs(ca), cert, root)
 	if _, err := cl.Put(ctx, "/saved", []byte("x")); err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +62,7 @@ func TestEverything(t *testing.T) {
 	c.finish("restore", restoreJob(t).Spec.Template.Spec)
 	c.scale(3)
 	c.ready(0)
-	cl = c.connect(ctx, nats.RootCAs(ca), root)
+	cl = c.connect(ctx, nats.RootCAs(ca), cert, root)
 	c.members(cl)
 	if kv, err := cl.Get(ctx, "/saved"); err != nil || string(kv.Value) != "x" {
 		t.Errorf("what was saved is %v: %v", kv, err)
@@ -76,8 +78,9 @@ func (c *controller) certificates() string {
 	}
 	c.secrets["kvorum-root"] = c.folder(map[string]string{"password": "of-this-test"})
 	for secret, r := range map[string]authority.Request{
-		"kvorum-nodes-tls": {Kind: certs.Node, Name: "kvorum", Hosts: []string{"kvorum" + domain, "*.kvorum-nodes" + domain}},
-		"kvorum-etcd-tls":  {Kind: certs.Gateway, Name: "kvorum-etcd", Hosts: []string{"kvorum-etcd" + domain}},
+		"kvorum-nodes-tls":   {Kind: certs.Node, Name: "kvorum", Hosts: []string{"kvorum" + domain, "*.kvorum-nodes" + domain}},
+		"kvorum-etcd-tls":    {Kind: certs.Gateway, Name: "kvorum-etcd", Hosts: []string{"kvorum-etcd" + domain}},
+		"kvorum-clients-tls": {Kind: certs.Gateway, Name: "kvorum-clients"},
 	} {
 		files, err := a.Issue(r, false)
 		if err != nil {
