@@ -27,6 +27,7 @@ func (g *openGateways) note(srv *server.Server, c server.ClientAuthentication) {
 	if !ok {
 		return
 	}
+	text, _, _ = strings.Cut(text, " ")
 	listen, err := netip.ParseAddrPort(text)
 	if err != nil {
 		return

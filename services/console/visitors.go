@@ -30,7 +30,7 @@ func (v *visitor) leave() {
 
 // connect opens a connection, without a login unless options have one.
 func (c *Config) connect(ctx context.Context, login ...nats.Option) (*client.Client, error) {
-	opts := append([]nats.Option{nats.Name("kvorum-console")}, login...)
+	opts := append([]nats.Option{nats.Name("kvorum-console " + api.SelfFailover)}, login...)
 	if s := c.NATSCerts; s != nil {
 		opts = append(opts, nats.Secure(s.ClientConfig()), nats.ClientTLSConfig(nil, s.Roots))
 	} else if c.Nodes != nil {

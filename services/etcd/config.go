@@ -137,7 +137,7 @@ func (c *Config) connection() []client.Option {
 		return append(opts, client.Inside(c.Node, c.Key))
 	}
 	if c.exposed != "" {
-		opts = append(opts, client.NATS(nats.Name(api.OpenGatewayPrefix+c.exposed)))
+		opts = append(opts, client.NATS(nats.Name(api.OpenGatewayPrefix+c.exposed+" "+api.SelfFailover)))
 	}
 	if c.Key != "" {
 		opts = append(opts, client.NATS(nats.Token(c.Key)))

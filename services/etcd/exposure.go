@@ -18,17 +18,17 @@ func (c *Config) exposedAt(address net.Addr) string {
 	return address.String()
 }
 
-// warnIfOpen logs a warning at the start if users are disabled, and whenever they become so,
-// until ctx ends. It asks once per connection, because enabling or disabling users closes it.
+// warnIfOpen logs a warning if users are disabled, until ctx ends. It does so once per connection
+// to a node, because disabling users closes the connection.
 func warnIfOpen(ctx context.Context, st *store, address string, log *slog.Logger) {
 	var asked uint64
-	for warned := false; ; {
+	for {
 		if connection := st.Conn().Stats().Reconnects + 1; connection != asked {
 			if auth, err := st.AuthStatus(ctx); err == nil {
-				if !auth.Enabled && !warned {
+				if !auth.Enabled {
 					log.Warn("anonymous clients can read and write every key: "+api.OpenListenerAdvice, "listeners", "etcd "+address)
 				}
-				asked, warned = connection, !auth.Enabled
+				asked = connection
 			}
 		}
 		select {

@@ -40,8 +40,6 @@ const (
 	// requests.
 	streamWindowBytes = 256 << 10
 	connWindowBytes   = 16 << 20
-	// mixedStreamsMax bounds the concurrent calls on a connection that net/http serves.
-	mixedStreamsMax = 1 << 16
 	// connectPause is between attempts to connect at the start: a refusal comes at once.
 	connectPause = time.Second
 	// stopTimeout bounds the wait for the calls that are under way at the end.
@@ -178,10 +176,7 @@ func newServers(cfg Config, st *store, m *metrics, self *loop, address net.Addr)
 	if err != nil {
 		return nil, err
 	}
-	s.http = &http.Server{
-		Handler: s.mixed.Handler(handler), ReadHeaderTimeout: helloTimeout, ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
-		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: mixedStreamsMax, MaxReceiveBufferPerStream: streamWindowBytes, MaxReceiveBufferPerConnection: connWindowBytes},
-	}
+	s.http = newHTTPServer(s.mixed.Handler(handler), cfg.Logger)
 	return s, nil
 }
 

@@ -17,6 +17,7 @@ const hello = "PRI"
 // split lets gRPC and HTTP/1 share a port: it tells them apart by their first
 // bytes. gRPC keeps its own transport, which is faster than that of net/http.
 // Only HTTP/2 connections that mix gRPC with other requests go to net/http.
+// ALPN cannot decide: HAProxy's health check negotiates h2 and then speaks HTTP/1.
 type split struct {
 	tls        terminator
 	grpc, http *lane
@@ -67,18 +68,13 @@ func (s *split) route(raw net.Conn) {
 		raw.Close()
 		return
 	}
-	if isMixed(c) {
-		_ = c.SetDeadline(time.Time{})
-		s.http.give(accepted{Conn: c})
-		return
-	}
 	head := make([]byte, len(hello))
 	if _, err := io.ReadFull(c, head); err != nil {
 		c.Close()
 		return
 	}
 	_ = c.SetDeadline(time.Time{})
-	if string(head) == hello {
+	if string(head) == hello && !isMixed(c) {
 		s.grpc.give(accepted{Conn: &conn{Conn: c, head: head, bytes: s.bytes}})
 	} else {
 		s.http.give(accepted{Conn: &conn{Conn: c, head: head, bytes: new(traffic)}})

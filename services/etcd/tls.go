@@ -62,7 +62,7 @@ type alpnConn struct {
 // browsers and curl also offer HTTP/1.1; gRPC libraries do not.
 func isMixed(c net.Conn) bool {
 	t, ok := c.(*tls.Conn)
-	return ok && t.NetConn().(*alpnConn).offersHTTP1 && t.ConnectionState().NegotiatedProtocol == "h2"
+	return ok && t.NetConn().(*alpnConn).offersHTTP1
 }
 
 // handshakeRecord is the first byte that a TLS client sends. No HTTP request starts with it.

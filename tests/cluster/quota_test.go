@@ -27,6 +27,10 @@ func TestQuota(t *testing.T) {
 		return s != nil && slices.Contains(s.Alarms, string(api.KindNoSpace))
 	}
 	c.Until("the alarm", alarmed)
+	c.Until("the node to be ready despite its alarm", func(ctx context.Context) bool {
+		s := c.Status(ctx, cl, follower)
+		return s.GetReady() && slices.Contains(s.Alarms, string(api.KindNoSpace))
+	})
 	c.Until("the leader to refuse a put", func(ctx context.Context) bool {
 		_, err := cl.Put(ctx, "/new", nil)
 		if err != nil && (api.KindOf(err) != api.KindNoSpace || !strings.Contains(err.Error(), p.Name+" has no room left in its --quota-bytes")) {

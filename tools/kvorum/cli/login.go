@@ -188,6 +188,9 @@ func explainLogin(err error) error {
 	if err != nil && strings.Contains(err.Error(), "signed by unknown authority") {
 		return api.Errorf(api.KindOf(err), "the servers' certificates are of a CA that this machine does not know: name its certificate with --ca-file")
 	}
+	if err != nil && strings.Contains(err.Error(), "tls: certificate required") {
+		return api.Errorf(api.KindOf(err), "the server requires a client certificate: give --cert-file and --key-file")
+	}
 	return err
 }
 
