@@ -200,7 +200,7 @@ func fake(t *testing.T) string {
 			}
 			return answer(&kvpb.HistoryResponse{Events: []*kvpb.Event{{Kv: primary},
 				{Type: kvpb.Event_DELETE, Kv: &kvpb.KeyValue{Key: []byte("/db/a b"), ModRevision: 13}},
-				{Type: kvpb.Event_DELETE, Expired: true, Kv: &kvpb.KeyValue{Key: []byte("/beat"), ModRevision: 14}}}, Through: &kvpb.Position{Revision: 14}})
+				{Type: kvpb.Event_DELETE, Expired: true, Kv: &kvpb.KeyValue{Key: []byte("/beat"), ModRevision: 14}}}, Through: &kvpb.Position{Revision: 20}})
 		},
 		"kv.compact": func(*nats.Msg) *nats.Msg { return answer(&kvpb.CompactResponse{Compacted: 5}) },
 		"kv.admin.move-leader": func(m *nats.Msg) *nats.Msg {
@@ -309,6 +309,7 @@ func TestHistoryOfRestored(t *testing.T) {
 			}
 			return answer(&kvpb.HistoryResponse{Events: []*kvpb.Event{{Kv: primary}}, Through: &kvpb.Position{Revision: 12}})
 		},
+		"kv.range": func(*nats.Msg) *nats.Msg { return answer(&kvpb.RangeResponse{Revision: 12}) },
 	})
 	for line, want := range map[string]int{"history": 0, "history --from 5": 1} {
 		code, stdout, stderr := run(t, "", append(strings.Fields(line), "--server", url)...)
