@@ -22,6 +22,7 @@ func TestResumeAcrossCompaction(t *testing.T) {
 		return resp.Header.Revision
 	}
 	put := func(key string) clientv3.Op { return clientv3.OpPut(key, "v") }
+	do(put("deleted/")) // an unchanged first key says nothing about its range
 	from := 1 + do(put("quiet/1"), put("changed/1"), put("deleted/1"), put("deleted/2"))
 	do(put("changed/1"), put("transient/1"))
 	do(clientv3.OpDelete("deleted/1"), clientv3.OpDelete("transient/1"))
