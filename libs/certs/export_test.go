@@ -11,3 +11,17 @@ func (s *Source) LookEvery(d time.Duration) {
 
 // Parse reads the content of a file.
 var Parse = parse
+
+// CloseUntrusted is one round of Watch.
+func (s *Source) CloseUntrusted() {
+	s.current()
+	s.closeUntrusted()
+}
+
+// Tracked counts the tracked connections.
+func (s *Source) Tracked() (n int) {
+	for range s.accepted.Range {
+		n++
+	}
+	return n
+}

@@ -92,6 +92,8 @@ func TestTLS(t *testing.T) {
 		t.Errorf("members: %v, %v", m, err)
 	}
 
+	checkProxy(t, s.address, anns)
+
 	// As browsers and curl do, it could speak HTTP/2 as well.
 	browser := &http.Client{Transport: &http.Transport{TLSClientConfig: anns, ForceAttemptHTTP2: true}}
 	for path, want := range map[string]string{"/version": "3.7", "/v3/kv/range": "user name is empty"} {
@@ -104,11 +106,53 @@ func TestTLS(t *testing.T) {
 		}
 		body, err := io.ReadAll(resp.Body)
 		resp.Body.Close()
-		if err != nil || !strings.Contains(string(body), want) {
+		if err != nil || resp.ProtoMajor != 2 || !strings.Contains(string(body), want) {
 			t.Errorf("%s: %s, %v", path, body, err)
 		}
 	}
 	if err := checkReady(ctx, s.address, nobodys); err != nil {
 		t.Errorf("--check: %v", err)
+	}
+}
+
+// checkProxy connects as HAProxy does, offering h2 and http/1.1, with the certificate of a user
+// who may use the key "a".
+func checkProxy(t *testing.T, address string, user *tls.Config) {
+	ctx, config := testContext(t), user.Clone()
+	config.NextProtos = []string{"h2", "http/1.1"}
+	check, err := tls.Dial("tcp", address, config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer check.Close()
+	if got := check.ConnectionState().NegotiatedProtocol; got != "h2" {
+		t.Fatalf("a proxy gets %q", got)
+	}
+	_, _ = io.WriteString(check, "GET /version HTTP/1.0\r\n\r\n")
+	if answer, _ := io.ReadAll(check); !strings.HasPrefix(string(answer), "HTTP/1.0 200") {
+		t.Errorf("a health check in HTTP/1 after negotiating h2: %q", answer)
+	}
+
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(credentials.NewTLS(config)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 1<<20)}); err != nil {
+		t.Errorf("a put through a proxy: %v", err)
+	}
+	watch, err := pb.NewWatchClient(conn).Watch(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// A stream may receive more in all than one message may hold.
+	create := &pb.WatchCreateRequest{Key: []byte("a"), Filters: make([]pb.WatchCreateRequest_FilterType, receiveBytesMax/4)}
+	for range 6 {
+		if err := watch.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}); err != nil {
+			t.Fatal(err)
+		}
+		if resp, err := watch.Recv(); err != nil || !resp.Created || resp.Canceled {
+			t.Fatalf("a watch through a proxy: %v, %v", resp, err)
+		}
 	}
 }

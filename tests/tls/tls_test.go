@@ -1,0 +1,150 @@
+package tls
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// startMutual starts a stack and a console that require client certificates.
+func startMutual(t *testing.T) (s *stack, console string) {
+	s = startTLS(t, "--client-cert-auth")
+	console = startConsole(t, s.Cluster, append(s.serviceFlags(), "--client-cert-auth")...)
+	s.listeners = append(s.listeners, listener{"console", console, nil})
+	return s, console
+}
+
+// page returns the body at a URL, "" on errors.
+func page(url string, c *tls.Config) string {
+	resp, err := (&http.Client{Transport: &http.Transport{TLSClientConfig: c, DisableKeepAlives: true}}).Get(url)
+	if err != nil {
+		return ""
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	return string(body)
+}
+
+func TestClientCertAuth(t *testing.T) {
+	s, _ := startMutual(t)
+	strangers := map[string]*tls.Config{"didn't provide a certificate": {InsecureSkipVerify: true}, "unknown authority": newPKI(t).client()}
+	for _, l := range s.listeners {
+		s.connect(t, l, s.client())
+		if _, err := l.dial(t, nil); err == nil {
+			t.Errorf("%s serves a client without TLS", l.protocol)
+		}
+		for cause, stranger := range strangers {
+			logged := regexp.MustCompile("TLS handshake failed.*listener=" + l.protocol + ".*" + cause)
+			s.Until(logged.String(), func(context.Context) bool {
+				for _, stranger.MaxVersion = range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+					if _, err := l.dial(t, stranger); err == nil {
+						t.Fatalf("%s serves a client despite %q", l.protocol, cause)
+					}
+				}
+				return l.process == nil || logged.MatchString(l.process.Log())
+			})
+		}
+	}
+	s.Until("the health checks", func(ctx context.Context) bool {
+		return s.kvorum(ctx, "status", "--check").Run() == nil && command(ctx, "kvorum-etcd", append(s.Gateways[0].Args(), "--check")...).Run() == nil
+	})
+}
+
+func TestAllowPlain(t *testing.T) {
+	s := startTLS(t, "--allow-plain")
+	for _, l := range s.listeners {
+		s.connect(t, l, s.client())
+		if l.protocol != "etcd" {
+			continue
+		}
+		if _, err := l.dial(t, nil); err != nil {
+			t.Errorf("an etcd client of %s without TLS: %v", l.process.Name, err)
+		}
+	}
+}
+
+// No program restarts. Old certificates are shut out, and the backup and the console continue.
+func TestCARotation(t *testing.T) {
+	s, console := startMutual(t)
+	old, next, backup := s.client(), newPKI(t), t.TempDir()
+	var conns []net.Conn
+	for _, l := range s.listeners {
+		conns = append(conns, s.connect(t, l, old))
+	}
+	follow := s.kvorum(t.Context(), "snapshot", "save", "--follow", backup, "--timeout", patience.String())
+	if err := follow.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = follow.Wait() })
+	write := func(key string) {
+		revision := strings.TrimSpace(string(must(s.kvorum(t.Context(), "put", key, "v", "--timeout", patience.String()).Output())))
+		s.Until("the backup and the console to have "+key, func(ctx context.Context) bool {
+			status, _ := s.kvorum(ctx, "snapshot", "status", backup, "-o", "json").Output()
+			return strings.Contains(string(status), `"last_revision":"`+revision+`"`) && strings.Contains(page("https://"+console+"/keys", s.client()), key)
+		})
+	}
+	write("under-old-ca")
+
+	s.write(t, "ca.crt", s.read("ca.crt"), next.read("ca.crt"))
+	for _, name := range []string{"node.crt", "node.key", "gateway.crt", "gateway.key", "root.crt", "root.key", "ca.crt"} {
+		s.write(t, name, next.read(name))
+	}
+	for i, l := range s.listeners {
+		if _, err := io.Copy(io.Discard, conns[i]); errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatalf("%s keeps a connection of the old CA", l.protocol)
+		}
+		s.connect(t, l, next.client())
+		s.Until(l.protocol+" to refuse the old CA", func(context.Context) bool {
+			_, err := l.dial(t, old)
+			return err != nil
+		})
+	}
+	write("under-new-ca")
+	s.Until("the gateway", func(context.Context) bool {
+		return strings.Contains(page("https://"+s.Etcd[0]+"/health", next.client()), `"health":"true"`)
+	})
+}
+
+func TestOpenListeners(t *testing.T) {
+	c := harness.Start(t, harness.Options{Nodes: 1, Gateways: 1, OwnUsers: true})
+	node, gateway, console := c.Nodes[0], c.Gateways[0], startConsole(t, c)
+	const warning = "clients can read and write every key"
+	awaitStatus := func(text string, shown bool) {
+		c.Until("the status to change in: "+text, func(ctx context.Context) bool {
+			out, err := command(ctx, "kvorum", "status", "--server", c.URLs[0], "--secret-file", node.Flag("--secret-file")).CombinedOutput()
+			return err == nil && strings.Contains(string(out), text) == shown
+		})
+	}
+	awaitStatus(warning, false)
+	for _, p := range []*harness.Process{gateway, node} {
+		if strings.Contains(p.Log(), warning) {
+			t.Errorf("%s warns about loopback", p.Name)
+		}
+		_, port, _ := net.SplitHostPort(p.Flag("--listen"))
+		restart(p, "--listen", "0.0.0.0:"+port)
+		awaitStatus(":"+port, true)
+		c.Until("the warning in the log and the console", func(context.Context) bool {
+			return strings.Contains(p.Log(), warning) && strings.Contains(page("http://"+console, nil), warning)
+		})
+		if p == gateway {
+			p.Kill()
+			awaitStatus(warning, false)
+		}
+	}
+	operator := c.Operator(0)
+	c.Until("users", func(ctx context.Context) bool {
+		_, err := operator.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "root", Password: "root"}), client.GrantRole("root", "root"), client.EnableUsers())
+		return err == nil || errors.Is(err, client.ErrUserExists)
+	})
+	awaitStatus(warning, false)
+}
