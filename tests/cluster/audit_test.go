@@ -1,0 +1,46 @@
+package cluster
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+func TestAuditLogNamesWhoActed(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "audit")
+	c := startWithUsers(t, harness.Options{Nodes: 1, NodeFlags: []string{"--audit-log", path}})
+	ctx := bounded(t)
+	logged := func(pattern string) {
+		t.Helper()
+		c.Until(pattern, func(context.Context) bool {
+			file, err := os.ReadFile(path)
+			return err == nil && regexp.MustCompile(pattern).Match(file)
+		})
+	}
+
+	if _, err := clientAs(t, c, 0, "reader").Conn().SubscribeSync("kvwatch.b.>"); err != nil {
+		t.Fatal(err)
+	}
+	logged(`"user":"reader","operation":"subscribe","address":"127[^"]+","subject":"kvwatch.b.>".*"outcome":"denied"`)
+
+	c.Operator(0)
+	logged(`"secret":true,"operation":"connect"`)
+
+	root := clientAs(t, c, 0, "root")
+	if _, err := root.Conn().RequestWithContext(ctx, api.SubjectTxn, []byte("{")); err != nil {
+		t.Fatal(err)
+	}
+	logged(`"user":"root","operation":"txn","error":"bad_request","outcome":"failed"`)
+
+	if _, err := root.ChangeUsers(ctx, client.DisableUsers()); err != nil {
+		t.Fatal(err)
+	}
+	logged(`"user":"root","operation":"auth-change".*disable.*"outcome":"ok","revision":3,"auth_revision":\d+`)
+}

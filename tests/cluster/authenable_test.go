@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"context"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// anonymousLeaf starts a NATS server that connects to a node without credentials.
+func anonymousLeaf(t *testing.T, hub string) *server.Server {
+	t.Helper()
+	leaf, err := server.NewServer(&server.Options{
+		Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, NoLog: true,
+		LeafNode: server.LeafNodeOpts{Remotes: []*server.RemoteLeafOpts{{URLs: []*url.URL{{Host: hub}}}}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	leaf.Start()
+	t.Cleanup(leaf.Shutdown)
+	return leaf
+}
+
+// Once enabling users is acknowledged, anonymous subscribers get no later event or token, at
+// any node or behind a leaf node. Authenticated ones miss nothing.
+func TestNothingForAnonymousAfterEnable(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 3, Fanouts: 1, Doors: true, OwnUsers: true})
+	ctx, admin, leaf := bounded(t), c.Operator(0), anonymousLeaf(t, c.Leafs[1])
+	c.Until("the user root", func(ctx context.Context) bool {
+		_, err := admin.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "root", Password: "root"}), client.GrantRole("root", "root"))
+		return err == nil || api.KindOf(err) == api.KindUserExists
+	})
+	var conns []*nats.Conn
+	var received []chan *nats.Msg
+	for _, at := range append([]string{leaf.ClientURL()}, c.URLs...) {
+		nc, err := nats.Connect(at, nats.NoReconnect())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(nc.Close)
+		events := make(chan *nats.Msg, 10_000)
+		if _, err := nc.ChanSubscribe(api.SubjectWatch+">", events); err != nil {
+			t.Fatal(err)
+		}
+		c.Until("an event at "+at, func(ctx context.Context) bool {
+			_, err := admin.Put(ctx, "/before", nil)
+			return err == nil && len(events) > 0
+		})
+		conns, received = append(conns, nc), append(received, events)
+	}
+
+	if _, err := admin.ChangeUsers(ctx, client.EnableUsers()); err != nil {
+		t.Fatal(err)
+	}
+	admin = c.Operator(2)
+	if _, err := admin.Put(ctx, "/after", nil); err != nil {
+		t.Fatal(err)
+	}
+	reply, err := conns[1].RequestWithContext(ctx, api.SubjectLogin, []byte(`{"name":"root","password":"root"}`))
+	if err == nil && api.ParseError(reply.Header, reply.Data) == nil {
+		t.Error("a token was sent to an inbox that all anonymous clients can read")
+	}
+
+	c.Until("the event in the fan-out", func(ctx context.Context) bool {
+		reply, err := admin.Conn().RequestWithContext(ctx, api.SubjectHistory, []byte(`{"after":"1"}`))
+		return err == nil && strings.Contains(string(reply.Data), "/after")
+	})
+	for i, nc := range conns {
+		c.Until("the end of anonymous connections", func(context.Context) bool {
+			return nc.IsClosed() || i == 0 && leaf.NumLeafNodes() == 0 && nc.Flush() == nil
+		})
+		for len(received[i]) > 0 {
+			if m := <-received[i]; m.Subject != api.SubjectWatch+"before" {
+				t.Errorf("the anonymous subscriber at %s got %s", nc.Servers()[0], m.Subject)
+			}
+		}
+	}
+}
