@@ -1,7 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"sync"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -13,8 +15,10 @@ import (
 
 // audit decides what goes into the audit log, and attributes it to users.
 type audit struct {
-	node *Node
-	log  *auditlog.Log
+	node    *Node
+	log     *auditlog.Log
+	polls   auditlog.Polls
+	pending sync.Map // of *request: unanswered, and may take effect
 }
 
 // newAudit returns nil for no path: nothing is written.
@@ -28,15 +32,41 @@ func newAudit(n *Node, path string) *audit {
 // run writes until ctx ends, and then what is left.
 func (a *audit) run(ctx context.Context) {
 	a.node.clients.OnRefusal(a.refused)
-	a.log.Run(ctx)
+	a.write(ctx)
+}
+
+// write ends with the pending requests, which other members may still commit.
+func (a *audit) write(ctx context.Context) {
+	writing, stop := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() {
+		defer stop()
+		for r := range a.pending.Range {
+			a.answered(r.(*request), wire.Answer{}, api.Errorf(api.KindTimeout, "the node stopped"))
+		}
+	})
+	a.log.Run(writing)
+}
+
+// submitted notes a request that is about to be handed to consensus.
+func (a *audit) submitted(r *request) {
+	if a != nil {
+		a.pending.Store(r, nil)
+	}
 }
 
 // answered records a request and its result.
 func (a *audit) answered(r *request, answer wire.Answer, err error) {
-	if a == nil || !audited(r, err) {
+	if a == nil {
+		return
+	}
+	a.pending.Delete(r)
+	if !a.wants(r, err) {
 		return
 	}
 	principal, users := r.principal(), a.node.published().Judge
+	if principal == auth.Gateway {
+		principal = auth.Anonymous // its client has no valid token
+	}
 	if users.User(principal) == nil {
 		users = r.users // the request may have deleted its user, or disabled authentication
 	}
@@ -44,6 +74,7 @@ func (a *audit) answered(r *request, answer wire.Answer, err error) {
 		User: users.Name(principal), Secret: principal == auth.System, Operation: r.endpoint,
 		Error: api.KindOf(err), Outcome: auditlog.OutcomeOf(err),
 	}
+	rec.Gateway = r.from == auth.Gateway
 	if r.parsed != nil {
 		rec.Describe(r.parsed, answer)
 	}
@@ -53,8 +84,8 @@ func (a *audit) answered(r *request, answer wire.Answer, err error) {
 	a.log.Add(rec)
 }
 
-// audited excludes the node's own requests, and routine ones unless they were denied.
-func audited(r *request, err error) bool {
+// wants excludes the node's own requests, and routine ones unless they were denied.
+func (a *audit) wants(r *request, err error) bool {
 	switch {
 	case auditlog.OutcomeOf(err) == auditlog.Denied:
 		return true
@@ -63,9 +94,10 @@ func audited(r *request, err error) bool {
 	case r.parsed.Operation == nil:
 		return false
 	}
-	switch r.parsed.Ask.(type) {
+	switch ask := r.parsed.Ask.(type) {
 	case *kvpb.FeedRequest:
-		return r.parsed.Principal != auth.System // fan-outs follow everything
+		poll := auditlog.Poll{Principal: cmp.Or(r.parsed.Principal, r.from), Key: string(ask.Key), End: string(ask.RangeEnd)}
+		return err == nil && r.parsed.Operation != wire.FeedFanout && a.polls.Due(poll, r.began)
 	case *kvpb.Batch, *kvpb.StatusRequest, *kvpb.LeaseKeepAliveRequest:
 		return false // the parts of a batch have their own records
 	}

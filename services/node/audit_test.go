@@ -2,11 +2,13 @@ package node
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
@@ -23,16 +25,7 @@ import (
 // The audit log has who, what, which keys and the outcome, and neither values nor passwords;
 // other programs may move it away at any time.
 func TestAudit(t *testing.T) {
-	m, _, err := member.Open(memstore.New(nil), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := &Node{log: slog.New(slog.DiscardHandler)}
-	n.current.Store(m)
-	path := filepath.Join(t.TempDir(), "audit.log")
-	a := newAudit(n, path)
-	ended, end := context.WithCancel(context.Background())
-	end() // Run writes what is there
+	a, written := testAudit(t)
 	const txn = `{"if":[{"key":"/if","version":0}],"then":[{"put":{"key":"/then","value":"precious"}}],"else":[{"put":{"key":"/else","value":"precious"}}]}`
 	nested := &kvpb.TxnResponse{Succeeded: true, Responses: []*kvpb.ResponseOp{{Response: &kvpb.ResponseOp_Txn{Txn: &kvpb.TxnResponse{}}}}}
 	for _, c := range []struct {
@@ -63,25 +56,75 @@ func TestAudit(t *testing.T) {
 		{subject: "kv.auth.login", body: `{"name":"alice","password":"precious"}`, response: &kvpb.LoginResponse{Token: "precious"}, want: `"target_user":"alice"`},
 		{subject: "kv.auth.change", body: `{"changes":[{"add_user":{"name":"alice","password":"precious"}}]}`, want: `alice`},
 	} {
-		op := wire.Find(c.subject)
-		parsed, err := op.Parse(&nats.Msg{Subject: c.subject, Data: []byte(c.body)}, c.principal)
-		if err != nil {
-			t.Fatal(err)
-		}
+		r := auditRequest(t, c.subject, c.body, c.principal)
 		answer := wire.Answer{Header: nats.Header{api.HeaderNode: {c.leader}}}
 		if c.response != nil {
-			if answer, err = parsed.Result(mvcc.Result{Response: c.response, Revision: 7, Duplicate: c.duplicate}); err != nil {
+			var err error
+			if answer, err = r.parsed.Result(mvcc.Result{Response: c.response, Revision: 7, Duplicate: c.duplicate}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		a.answered(&request{parsed: parsed, endpoint: op.Name}, answer, c.err)
-		a.log.Run(ended)
-		text, err := os.ReadFile(path)
-		if err != nil || !strings.Contains(string(text), c.want) || strings.Contains(string(text), "precious") || strings.Count(string(text), "\n") != 1 {
-			t.Errorf("%s: %s, %v, want %s", c.subject, text, err, c.want)
+		a.answered(r, answer, c.err)
+		if text := written(); !strings.Contains(text, c.want) || strings.Contains(text, "precious") || strings.Count(text, "\n") != 1 {
+			t.Errorf("%s: %s, want %s", c.subject, text, c.want)
 		}
-		if err := os.Rename(path, path+".1"); err != nil {
+	}
+}
+
+func TestAuditOfWritesPendingAtShutdown(t *testing.T) {
+	a, written := testAudit(t)
+	done, pending := auditRequest(t, "kv.put.done", "", ""), auditRequest(t, "kv.put.pending", "", "")
+	a.submitted(done)
+	a.submitted(pending)
+	a.answered(done, wire.Answer{}, nil)
+	if text := written(); strings.Count(text, "\n") != 2 || !strings.Contains(text, `["/pending"],"error":"timeout","outcome":"unknown"`) {
+		t.Error(text)
+	}
+}
+
+func TestAuditThinsOutPolls(t *testing.T) {
+	a, written := testAudit(t)
+	for second := range int64(90) {
+		for _, poll := range [][2]string{{"1", "/a"}, {"1", "/b"}, {"2", "/a"}} {
+			r := auditRequest(t, api.SubjectFeed, `{"after":"1","key":"`+poll[1]+`"}`, poll[0])
+			r.began = time.Unix(second, 0)
+			a.answered(r, wire.Answer{}, nil)
+		}
+	}
+	if text := written(); strings.Count(text, "\n") != 6 {
+		t.Errorf("want two lines for each user and range:\n%s", text)
+	}
+}
+
+func auditRequest(t *testing.T, subject, body, principal string) *request {
+	t.Helper()
+	op := wire.Find(subject)
+	parsed, err := op.Parse(&nats.Msg{Subject: subject, Data: []byte(body)}, principal)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &request{parsed: parsed, endpoint: op.Name}
+}
+
+// testAudit returns an audit log, and a function that flushes, reads and rotates its file.
+func testAudit(t *testing.T) (*audit, func() string) {
+	t.Helper()
+	m, _, err := member.Open(memstore.New(nil), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &Node{log: slog.New(slog.DiscardHandler)}
+	n.current.Store(m)
+	path := filepath.Join(t.TempDir(), "audit.log")
+	a := newAudit(n, path)
+	ended, end := context.WithCancel(context.Background())
+	end()
+	return a, func() string {
+		a.write(ended)
+		text, err := os.ReadFile(path)
+		if err := errors.Join(err, os.Rename(path, path+".1")); err != nil {
 			t.Fatal(err)
 		}
+		return string(text)
 	}
 }

@@ -101,6 +101,7 @@ func (n *Node) dispatch(op *wire.Operation, r *request) {
 	default:
 		switch {
 		case op.Waits:
+			n.responder.audit.submitted(r)
 			n.lead(r)
 		case r.parsed.Command != nil:
 			n.write(r)
@@ -119,6 +120,7 @@ func (n *Node) write(r *request) {
 		r.fail(api.Errorf(api.KindTooLarge, "the request takes %d bytes in the log, more than %d: split it", len(entry), store.MaxCommandBytes))
 		return
 	}
+	n.responder.audit.submitted(r)
 	n.propose(replica.Proposal{Command: entry, Deadline: r.deadline, Sender: r.sender(), Client: true, Passed: r.passed, Tag: r})
 }
 

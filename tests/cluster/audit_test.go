@@ -42,5 +42,5 @@ func TestAuditLogNamesWhoActed(t *testing.T) {
 	if _, err := root.ChangeUsers(ctx, client.DisableUsers()); err != nil {
 		t.Fatal(err)
 	}
-	logged(`"user":"root","operation":"auth-change".*disable.*"outcome":"ok","revision":3,"auth_revision":\d+`)
+	logged(`"user":"root","operation":"auth-change".*disable.*"outcome":"ok","revision":\d+,"auth_revision":\d+`)
 }

@@ -65,13 +65,15 @@ func TestNothingForAnonymousAfterEnable(t *testing.T) {
 	if _, err := admin.Put(ctx, "/after", nil); err != nil {
 		t.Fatal(err)
 	}
-	reply, err := conns[1].RequestWithContext(ctx, api.SubjectLogin, []byte(`{"name":"root","password":"root"}`))
-	if err == nil && api.ParseError(reply.Header, reply.Data) == nil {
-		t.Error("a token was sent to an inbox that all anonymous clients can read")
+	// This kind of login hashes no password, so it is usually answered before the connection closes.
+	if reply, err := conns[1].RequestWithContext(ctx, api.SubjectLogin, []byte(`{"name":"root","certificate":true}`)); err == nil {
+		if e := api.ParseError(reply.Header, reply.Data); e == nil || e.Kind == api.KindPermissionDenied {
+			t.Errorf("a login was evaluated although all anonymous clients can read the reply: %v", e)
+		}
 	}
 
 	c.Until("the event in the fan-out", func(ctx context.Context) bool {
-		reply, err := admin.Conn().RequestWithContext(ctx, api.SubjectHistory, []byte(`{"after":"1"}`))
+		reply, err := admin.Conn().RequestWithContext(ctx, api.SubjectHistory, []byte(`{"since":"1","key":"/after"}`))
 		return err == nil && strings.Contains(string(reply.Data), "/after")
 	})
 	for i, nc := range conns {

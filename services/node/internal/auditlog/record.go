@@ -10,7 +10,8 @@ import "github.com/kvorum/kvorum/libs/api"
 type Record struct {
 	Time      string `json:"time"`
 	User      string `json:"user,omitempty"`
-	Secret    bool   `json:"secret,omitempty"` // authenticated with the cluster secret
+	Secret    bool   `json:"secret,omitempty"`  // authenticated with the cluster secret
+	Gateway   bool   `json:"gateway,omitempty"` // sent by an etcd gateway
 	Operation string `json:"operation"`
 	Address   string `json:"address,omitempty"`
 

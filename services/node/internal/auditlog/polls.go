@@ -1,0 +1,38 @@
+package auditlog
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// pollInterval is how often a client that keeps polling the same range is recorded.
+	pollInterval = time.Minute
+	// pollsMax bounds the remembered polls. Further ones are all recorded.
+	pollsMax = 1024
+)
+
+// Poll identifies who follows the events of which range.
+type Poll struct{ Principal, Key, End string }
+
+// Polls thins out long polls, of which one follower makes hundreds a second. The zero value
+// is ready for use.
+type Polls struct {
+	mu    sync.Mutex
+	since time.Time
+	seen  map[Poll]bool
+}
+
+// Due reports whether a poll is the first of its kind in the current interval.
+func (p *Polls) Due(poll Poll, now time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.seen == nil || now.Sub(p.since) >= pollInterval {
+		p.since, p.seen = now, map[Poll]bool{}
+	}
+	due := !p.seen[poll]
+	if len(p.seen) < pollsMax {
+		p.seen[poll] = true
+	}
+	return due
+}
