@@ -213,11 +213,140 @@ func (x *DefragmentResponse) GetUpTo() uint64 {
 	return 0
 }
 
+// GrantRequest is a fan-out replica's wish to publish, or to go on publishing.
+type GrantRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Replica       string                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`  // unique per process start
+	Held          *Epoch                 `protobuf:"bytes,2,opt,name=held,proto3" json:"held,omitempty"`        // the grant that it still holds, if any
+	Release       bool                   `protobuf:"varint,3,opt,name=release,proto3" json:"release,omitempty"` // give it up now
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GrantRequest) Reset() {
+	*x = GrantRequest{}
+	mi := &file_libs_api_kvpb_admin_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GrantRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GrantRequest) ProtoMessage() {}
+
+func (x *GrantRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_admin_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GrantRequest.ProtoReflect.Descriptor instead.
+func (*GrantRequest) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_admin_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *GrantRequest) GetReplica() string {
+	if x != nil {
+		return x.Replica
+	}
+	return ""
+}
+
+func (x *GrantRequest) GetHeld() *Epoch {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *GrantRequest) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
+}
+
+type GrantResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Granted       bool                   `protobuf:"varint,1,opt,name=granted,proto3" json:"granted,omitempty"`
+	Epoch         *Epoch                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	ForMillis     int64                  `protobuf:"varint,3,opt,name=for_millis,json=forMillis,proto3" json:"for_millis,omitempty"` // from the moment the request was sent
+	Holder        string                 `protobuf:"bytes,4,opt,name=holder,proto3" json:"holder,omitempty"`                         // who holds it, if not the asker
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GrantResponse) Reset() {
+	*x = GrantResponse{}
+	mi := &file_libs_api_kvpb_admin_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GrantResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GrantResponse) ProtoMessage() {}
+
+func (x *GrantResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_admin_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GrantResponse.ProtoReflect.Descriptor instead.
+func (*GrantResponse) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_admin_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GrantResponse) GetGranted() bool {
+	if x != nil {
+		return x.Granted
+	}
+	return false
+}
+
+func (x *GrantResponse) GetEpoch() *Epoch {
+	if x != nil {
+		return x.Epoch
+	}
+	return nil
+}
+
+func (x *GrantResponse) GetForMillis() int64 {
+	if x != nil {
+		return x.ForMillis
+	}
+	return 0
+}
+
+func (x *GrantResponse) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
+}
+
 var File_libs_api_kvpb_admin_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x19libs/api/kvpb/admin.proto\x12\tkvorum.v1\"#\n" +
+	"\x19libs/api/kvpb/admin.proto\x12\tkvorum.v1\x1a\x16libs/api/kvpb/kv.proto\"#\n" +
 	"\x11MoveLeaderRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\",\n" +
 	"\x12MoveLeaderResponse\x12\x16\n" +
@@ -227,7 +356,17 @@ const file_libs_api_kvpb_admin_proto_rawDesc = "" +
 	"\x12DefragmentResponse\x12\x1f\n" +
 	"\vstate_bytes\x18\x01 \x01(\x04R\n" +
 	"stateBytes\x12\x13\n" +
-	"\x05up_to\x18\x02 \x01(\x04R\x04upToB(Z&github.com/kvorum/kvorum/libs/api/kvpbb\x06proto3"
+	"\x05up_to\x18\x02 \x01(\x04R\x04upTo\"h\n" +
+	"\fGrantRequest\x12\x18\n" +
+	"\areplica\x18\x01 \x01(\tR\areplica\x12$\n" +
+	"\x04held\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x04held\x12\x18\n" +
+	"\arelease\x18\x03 \x01(\bR\arelease\"\x88\x01\n" +
+	"\rGrantResponse\x12\x18\n" +
+	"\agranted\x18\x01 \x01(\bR\agranted\x12&\n" +
+	"\x05epoch\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\x12\x1d\n" +
+	"\n" +
+	"for_millis\x18\x03 \x01(\x03R\tforMillis\x12\x16\n" +
+	"\x06holder\x18\x04 \x01(\tR\x06holderB(Z&github.com/kvorum/kvorum/libs/api/kvpbb\x06proto3"
 
 var (
 	file_libs_api_kvpb_admin_proto_rawDescOnce sync.Once
@@ -241,19 +380,24 @@ func file_libs_api_kvpb_admin_proto_rawDescGZIP() []byte {
 	return file_libs_api_kvpb_admin_proto_rawDescData
 }
 
-var file_libs_api_kvpb_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_libs_api_kvpb_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_libs_api_kvpb_admin_proto_goTypes = []any{
 	(*MoveLeaderRequest)(nil),  // 0: kvorum.v1.MoveLeaderRequest
 	(*MoveLeaderResponse)(nil), // 1: kvorum.v1.MoveLeaderResponse
 	(*DefragmentRequest)(nil),  // 2: kvorum.v1.DefragmentRequest
 	(*DefragmentResponse)(nil), // 3: kvorum.v1.DefragmentResponse
+	(*GrantRequest)(nil),       // 4: kvorum.v1.GrantRequest
+	(*GrantResponse)(nil),      // 5: kvorum.v1.GrantResponse
+	(*Epoch)(nil),              // 6: kvorum.v1.Epoch
 }
 var file_libs_api_kvpb_admin_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	6, // 0: kvorum.v1.GrantRequest.held:type_name -> kvorum.v1.Epoch
+	6, // 1: kvorum.v1.GrantResponse.epoch:type_name -> kvorum.v1.Epoch
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_admin_proto_init() }
@@ -261,13 +405,14 @@ func file_libs_api_kvpb_admin_proto_init() {
 	if File_libs_api_kvpb_admin_proto != nil {
 		return
 	}
+	file_libs_api_kvpb_kv_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_api_kvpb_admin_proto_rawDesc), len(file_libs_api_kvpb_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

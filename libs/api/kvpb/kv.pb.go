@@ -2166,135 +2166,6 @@ func (x *FeedResponse) GetAuthRevision() uint64 {
 	return 0
 }
 
-// GrantRequest is a fan-out replica's wish to publish, or to go on publishing.
-type GrantRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Replica       string                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`  // unique per process start
-	Held          *Epoch                 `protobuf:"bytes,2,opt,name=held,proto3" json:"held,omitempty"`        // the grant that it still holds, if any
-	Release       bool                   `protobuf:"varint,3,opt,name=release,proto3" json:"release,omitempty"` // give it up now
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GrantRequest) Reset() {
-	*x = GrantRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[24]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GrantRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GrantRequest) ProtoMessage() {}
-
-func (x *GrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[24]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GrantRequest.ProtoReflect.Descriptor instead.
-func (*GrantRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{24}
-}
-
-func (x *GrantRequest) GetReplica() string {
-	if x != nil {
-		return x.Replica
-	}
-	return ""
-}
-
-func (x *GrantRequest) GetHeld() *Epoch {
-	if x != nil {
-		return x.Held
-	}
-	return nil
-}
-
-func (x *GrantRequest) GetRelease() bool {
-	if x != nil {
-		return x.Release
-	}
-	return false
-}
-
-type GrantResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Granted       bool                   `protobuf:"varint,1,opt,name=granted,proto3" json:"granted,omitempty"`
-	Epoch         *Epoch                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	ForMillis     int64                  `protobuf:"varint,3,opt,name=for_millis,json=forMillis,proto3" json:"for_millis,omitempty"` // from the moment the request was sent
-	Holder        string                 `protobuf:"bytes,4,opt,name=holder,proto3" json:"holder,omitempty"`                         // who holds it, if not the asker
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GrantResponse) Reset() {
-	*x = GrantResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[25]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GrantResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GrantResponse) ProtoMessage() {}
-
-func (x *GrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[25]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GrantResponse.ProtoReflect.Descriptor instead.
-func (*GrantResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{25}
-}
-
-func (x *GrantResponse) GetGranted() bool {
-	if x != nil {
-		return x.Granted
-	}
-	return false
-}
-
-func (x *GrantResponse) GetEpoch() *Epoch {
-	if x != nil {
-		return x.Epoch
-	}
-	return nil
-}
-
-func (x *GrantResponse) GetForMillis() int64 {
-	if x != nil {
-		return x.ForMillis
-	}
-	return 0
-}
-
-func (x *GrantResponse) GetHolder() string {
-	if x != nil {
-		return x.Holder
-	}
-	return ""
-}
-
 // A lease is a time to live that keys share: its keys end with it, in one revision.
 type LeaseGrantRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2306,7 +2177,7 @@ type LeaseGrantRequest struct {
 
 func (x *LeaseGrantRequest) Reset() {
 	*x = LeaseGrantRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[26]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2189,7 @@ func (x *LeaseGrantRequest) String() string {
 func (*LeaseGrantRequest) ProtoMessage() {}
 
 func (x *LeaseGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[26]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2202,7 @@ func (x *LeaseGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseGrantRequest.ProtoReflect.Descriptor instead.
 func (*LeaseGrantRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{26}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LeaseGrantRequest) GetId() int64 {
@@ -2359,7 +2230,7 @@ type LeaseGrantResponse struct {
 
 func (x *LeaseGrantResponse) Reset() {
 	*x = LeaseGrantResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[27]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2371,7 +2242,7 @@ func (x *LeaseGrantResponse) String() string {
 func (*LeaseGrantResponse) ProtoMessage() {}
 
 func (x *LeaseGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[27]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2384,7 +2255,7 @@ func (x *LeaseGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseGrantResponse.ProtoReflect.Descriptor instead.
 func (*LeaseGrantResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{27}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LeaseGrantResponse) GetRevision() int64 {
@@ -2417,7 +2288,7 @@ type LeaseRevokeRequest struct {
 
 func (x *LeaseRevokeRequest) Reset() {
 	*x = LeaseRevokeRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[28]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2429,7 +2300,7 @@ func (x *LeaseRevokeRequest) String() string {
 func (*LeaseRevokeRequest) ProtoMessage() {}
 
 func (x *LeaseRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[28]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2442,7 +2313,7 @@ func (x *LeaseRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRevokeRequest.ProtoReflect.Descriptor instead.
 func (*LeaseRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{28}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LeaseRevokeRequest) GetId() int64 {
@@ -2462,7 +2333,7 @@ type LeaseRevokeResponse struct {
 
 func (x *LeaseRevokeResponse) Reset() {
 	*x = LeaseRevokeResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[29]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2474,7 +2345,7 @@ func (x *LeaseRevokeResponse) String() string {
 func (*LeaseRevokeResponse) ProtoMessage() {}
 
 func (x *LeaseRevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[29]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2487,7 +2358,7 @@ func (x *LeaseRevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRevokeResponse.ProtoReflect.Descriptor instead.
 func (*LeaseRevokeResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{29}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *LeaseRevokeResponse) GetRevision() int64 {
@@ -2513,7 +2384,7 @@ type LeaseKeepAliveRequest struct {
 
 func (x *LeaseKeepAliveRequest) Reset() {
 	*x = LeaseKeepAliveRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[30]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2396,7 @@ func (x *LeaseKeepAliveRequest) String() string {
 func (*LeaseKeepAliveRequest) ProtoMessage() {}
 
 func (x *LeaseKeepAliveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[30]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,7 +2409,7 @@ func (x *LeaseKeepAliveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseKeepAliveRequest.ProtoReflect.Descriptor instead.
 func (*LeaseKeepAliveRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{30}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LeaseKeepAliveRequest) GetIds() []int64 {
@@ -2561,7 +2432,7 @@ type LeaseState struct {
 
 func (x *LeaseState) Reset() {
 	*x = LeaseState{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[31]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2573,7 +2444,7 @@ func (x *LeaseState) String() string {
 func (*LeaseState) ProtoMessage() {}
 
 func (x *LeaseState) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[31]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2586,7 +2457,7 @@ func (x *LeaseState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseState.ProtoReflect.Descriptor instead.
 func (*LeaseState) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{31}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LeaseState) GetId() int64 {
@@ -2626,7 +2497,7 @@ type LeaseKeepAliveResponse struct {
 
 func (x *LeaseKeepAliveResponse) Reset() {
 	*x = LeaseKeepAliveResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[32]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2638,7 +2509,7 @@ func (x *LeaseKeepAliveResponse) String() string {
 func (*LeaseKeepAliveResponse) ProtoMessage() {}
 
 func (x *LeaseKeepAliveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[32]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2651,7 +2522,7 @@ func (x *LeaseKeepAliveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseKeepAliveResponse.ProtoReflect.Descriptor instead.
 func (*LeaseKeepAliveResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{32}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LeaseKeepAliveResponse) GetLeases() []*LeaseState {
@@ -2671,7 +2542,7 @@ type LeaseInfoRequest struct {
 
 func (x *LeaseInfoRequest) Reset() {
 	*x = LeaseInfoRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[33]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2683,7 +2554,7 @@ func (x *LeaseInfoRequest) String() string {
 func (*LeaseInfoRequest) ProtoMessage() {}
 
 func (x *LeaseInfoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[33]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2696,7 +2567,7 @@ func (x *LeaseInfoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseInfoRequest.ProtoReflect.Descriptor instead.
 func (*LeaseInfoRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{33}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LeaseInfoRequest) GetId() int64 {
@@ -2726,7 +2597,7 @@ type LeaseInfoResponse struct {
 
 func (x *LeaseInfoResponse) Reset() {
 	*x = LeaseInfoResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[34]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2609,7 @@ func (x *LeaseInfoResponse) String() string {
 func (*LeaseInfoResponse) ProtoMessage() {}
 
 func (x *LeaseInfoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[34]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +2622,7 @@ func (x *LeaseInfoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseInfoResponse.ProtoReflect.Descriptor instead.
 func (*LeaseInfoResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{34}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LeaseInfoResponse) GetRevision() int64 {
@@ -2799,7 +2670,7 @@ type LeaseListRequest struct {
 
 func (x *LeaseListRequest) Reset() {
 	*x = LeaseListRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[35]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2811,7 +2682,7 @@ func (x *LeaseListRequest) String() string {
 func (*LeaseListRequest) ProtoMessage() {}
 
 func (x *LeaseListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[35]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2824,7 +2695,7 @@ func (x *LeaseListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseListRequest.ProtoReflect.Descriptor instead.
 func (*LeaseListRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{35}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LeaseListRequest) GetAfter() int64 {
@@ -2852,7 +2723,7 @@ type LeaseListResponse struct {
 
 func (x *LeaseListResponse) Reset() {
 	*x = LeaseListResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[36]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2864,7 +2735,7 @@ func (x *LeaseListResponse) String() string {
 func (*LeaseListResponse) ProtoMessage() {}
 
 func (x *LeaseListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[36]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2877,7 +2748,7 @@ func (x *LeaseListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseListResponse.ProtoReflect.Descriptor instead.
 func (*LeaseListResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{36}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LeaseListResponse) GetRevision() int64 {
@@ -2919,7 +2790,7 @@ type LockRequest struct {
 
 func (x *LockRequest) Reset() {
 	*x = LockRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[37]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2931,7 +2802,7 @@ func (x *LockRequest) String() string {
 func (*LockRequest) ProtoMessage() {}
 
 func (x *LockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[37]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2944,7 +2815,7 @@ func (x *LockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
 func (*LockRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{37}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LockRequest) GetName() []byte {
@@ -2996,7 +2867,7 @@ type LockResponse struct {
 
 func (x *LockResponse) Reset() {
 	*x = LockResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[38]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3008,7 +2879,7 @@ func (x *LockResponse) String() string {
 func (*LockResponse) ProtoMessage() {}
 
 func (x *LockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[38]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3021,7 +2892,7 @@ func (x *LockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockResponse.ProtoReflect.Descriptor instead.
 func (*LockResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{38}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LockResponse) GetRevision() int64 {
@@ -3078,7 +2949,7 @@ type UnlockRequest struct {
 
 func (x *UnlockRequest) Reset() {
 	*x = UnlockRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[39]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3090,7 +2961,7 @@ func (x *UnlockRequest) String() string {
 func (*UnlockRequest) ProtoMessage() {}
 
 func (x *UnlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[39]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3103,7 +2974,7 @@ func (x *UnlockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockRequest.ProtoReflect.Descriptor instead.
 func (*UnlockRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{39}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UnlockRequest) GetName() []byte {
@@ -3136,7 +3007,7 @@ type UnlockResponse struct {
 
 func (x *UnlockResponse) Reset() {
 	*x = UnlockResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[40]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3148,7 +3019,7 @@ func (x *UnlockResponse) String() string {
 func (*UnlockResponse) ProtoMessage() {}
 
 func (x *UnlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[40]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3161,7 +3032,7 @@ func (x *UnlockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockResponse.ProtoReflect.Descriptor instead.
 func (*UnlockResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{40}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *UnlockResponse) GetRevision() int64 {
@@ -3183,7 +3054,7 @@ type ProclaimRequest struct {
 
 func (x *ProclaimRequest) Reset() {
 	*x = ProclaimRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[41]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3195,7 +3066,7 @@ func (x *ProclaimRequest) String() string {
 func (*ProclaimRequest) ProtoMessage() {}
 
 func (x *ProclaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[41]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3208,7 +3079,7 @@ func (x *ProclaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProclaimRequest.ProtoReflect.Descriptor instead.
 func (*ProclaimRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{41}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ProclaimRequest) GetName() []byte {
@@ -3248,7 +3119,7 @@ type ProclaimResponse struct {
 
 func (x *ProclaimResponse) Reset() {
 	*x = ProclaimResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[42]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3260,7 +3131,7 @@ func (x *ProclaimResponse) String() string {
 func (*ProclaimResponse) ProtoMessage() {}
 
 func (x *ProclaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[42]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3273,7 +3144,7 @@ func (x *ProclaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProclaimResponse.ProtoReflect.Descriptor instead.
 func (*ProclaimResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{42}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ProclaimResponse) GetRevision() int64 {
@@ -3296,7 +3167,7 @@ type LeaderRequest struct {
 
 func (x *LeaderRequest) Reset() {
 	*x = LeaderRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[43]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3308,7 +3179,7 @@ func (x *LeaderRequest) String() string {
 func (*LeaderRequest) ProtoMessage() {}
 
 func (x *LeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[43]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3321,7 +3192,7 @@ func (x *LeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderRequest.ProtoReflect.Descriptor instead.
 func (*LeaderRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{43}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LeaderRequest) GetName() []byte {
@@ -3355,7 +3226,7 @@ type LeaderResponse struct {
 
 func (x *LeaderResponse) Reset() {
 	*x = LeaderResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[44]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3367,7 +3238,7 @@ func (x *LeaderResponse) String() string {
 func (*LeaderResponse) ProtoMessage() {}
 
 func (x *LeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[44]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3380,7 +3251,7 @@ func (x *LeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaderResponse.ProtoReflect.Descriptor instead.
 func (*LeaderResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{44}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *LeaderResponse) GetRevision() int64 {
@@ -3418,7 +3289,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[45]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3430,7 +3301,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[45]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3443,7 +3314,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{45}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Member) GetName() string {
@@ -3517,7 +3388,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[46]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3529,7 +3400,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[46]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3542,7 +3413,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{46}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{44}
 }
 
 type StatusResponse struct {
@@ -3584,7 +3455,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[47]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3596,7 +3467,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[47]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3609,7 +3480,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{47}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -3809,7 +3680,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[48]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3821,7 +3692,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[48]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3834,7 +3705,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{48}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{46}
 }
 
 // MemberAddRequest adds a node, which catches up and then becomes a voter by itself. A
@@ -3854,7 +3725,7 @@ type MemberAddRequest struct {
 
 func (x *MemberAddRequest) Reset() {
 	*x = MemberAddRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[49]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3866,7 +3737,7 @@ func (x *MemberAddRequest) String() string {
 func (*MemberAddRequest) ProtoMessage() {}
 
 func (x *MemberAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[49]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3879,7 +3750,7 @@ func (x *MemberAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberAddRequest.ProtoReflect.Descriptor instead.
 func (*MemberAddRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{49}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *MemberAddRequest) GetName() string {
@@ -3936,7 +3807,7 @@ type MemberRemoveRequest struct {
 
 func (x *MemberRemoveRequest) Reset() {
 	*x = MemberRemoveRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[50]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3948,7 +3819,7 @@ func (x *MemberRemoveRequest) String() string {
 func (*MemberRemoveRequest) ProtoMessage() {}
 
 func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[50]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3961,7 +3832,7 @@ func (x *MemberRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MemberRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{50}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *MemberRemoveRequest) GetName() string {
@@ -3988,7 +3859,7 @@ type MemberPromoteRequest struct {
 
 func (x *MemberPromoteRequest) Reset() {
 	*x = MemberPromoteRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[51]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4000,7 +3871,7 @@ func (x *MemberPromoteRequest) String() string {
 func (*MemberPromoteRequest) ProtoMessage() {}
 
 func (x *MemberPromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[51]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4013,7 +3884,7 @@ func (x *MemberPromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberPromoteRequest.ProtoReflect.Descriptor instead.
 func (*MemberPromoteRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{51}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *MemberPromoteRequest) GetName() string {
@@ -4044,7 +3915,7 @@ type MemberUpdateRequest struct {
 
 func (x *MemberUpdateRequest) Reset() {
 	*x = MemberUpdateRequest{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[52]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4056,7 +3927,7 @@ func (x *MemberUpdateRequest) String() string {
 func (*MemberUpdateRequest) ProtoMessage() {}
 
 func (x *MemberUpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[52]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4069,7 +3940,7 @@ func (x *MemberUpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberUpdateRequest.ProtoReflect.Descriptor instead.
 func (*MemberUpdateRequest) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{52}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MemberUpdateRequest) GetName() string {
@@ -4120,7 +3991,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[53]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4132,7 +4003,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[53]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4145,7 +4016,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{53}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -4190,7 +4061,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[54]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4202,7 +4073,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[54]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4215,7 +4086,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{54}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Error) GetKind() string {
@@ -4263,7 +4134,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[55]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4146,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[55]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4159,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{55}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Batch) GetParts() []*BatchPart {
@@ -4310,7 +4181,7 @@ type BatchPart struct {
 
 func (x *BatchPart) Reset() {
 	*x = BatchPart{}
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[56]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4322,7 +4193,7 @@ func (x *BatchPart) String() string {
 func (*BatchPart) ProtoMessage() {}
 
 func (x *BatchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_kv_proto_msgTypes[56]
+	mi := &file_libs_api_kvpb_kv_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4335,7 +4206,7 @@ func (x *BatchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchPart.ProtoReflect.Descriptor instead.
 func (*BatchPart) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{56}
+	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *BatchPart) GetSubject() string {
@@ -4542,17 +4413,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x03R\brevision\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x12\n" +
 	"\x04term\x18\x06 \x01(\x04R\x04term\x12#\n" +
-	"\rauth_revision\x18\a \x01(\x04R\fauthRevision\"h\n" +
-	"\fGrantRequest\x12\x18\n" +
-	"\areplica\x18\x01 \x01(\tR\areplica\x12$\n" +
-	"\x04held\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x04held\x12\x18\n" +
-	"\arelease\x18\x03 \x01(\bR\arelease\"\x88\x01\n" +
-	"\rGrantResponse\x12\x18\n" +
-	"\agranted\x18\x01 \x01(\bR\agranted\x12&\n" +
-	"\x05epoch\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\x12\x1d\n" +
-	"\n" +
-	"for_millis\x18\x03 \x01(\x03R\tforMillis\x12\x16\n" +
-	"\x06holder\x18\x04 \x01(\tR\x06holder\"B\n" +
+	"\rauth_revision\x18\a \x01(\x04R\fauthRevision\"B\n" +
 	"\x11LeaseGrantRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x1d\n" +
 	"\n" +
@@ -4730,7 +4591,7 @@ func file_libs_api_kvpb_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_libs_api_kvpb_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_libs_api_kvpb_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_libs_api_kvpb_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_libs_api_kvpb_kv_proto_goTypes = []any{
 	(Event_Type)(0),                // 0: kvorum.v1.Event.Type
 	(RangeRequest_SortOrder)(0),    // 1: kvorum.v1.RangeRequest.SortOrder
@@ -4761,39 +4622,37 @@ var file_libs_api_kvpb_kv_proto_goTypes = []any{
 	(*SyncResponse)(nil),           // 26: kvorum.v1.SyncResponse
 	(*FeedRequest)(nil),            // 27: kvorum.v1.FeedRequest
 	(*FeedResponse)(nil),           // 28: kvorum.v1.FeedResponse
-	(*GrantRequest)(nil),           // 29: kvorum.v1.GrantRequest
-	(*GrantResponse)(nil),          // 30: kvorum.v1.GrantResponse
-	(*LeaseGrantRequest)(nil),      // 31: kvorum.v1.LeaseGrantRequest
-	(*LeaseGrantResponse)(nil),     // 32: kvorum.v1.LeaseGrantResponse
-	(*LeaseRevokeRequest)(nil),     // 33: kvorum.v1.LeaseRevokeRequest
-	(*LeaseRevokeResponse)(nil),    // 34: kvorum.v1.LeaseRevokeResponse
-	(*LeaseKeepAliveRequest)(nil),  // 35: kvorum.v1.LeaseKeepAliveRequest
-	(*LeaseState)(nil),             // 36: kvorum.v1.LeaseState
-	(*LeaseKeepAliveResponse)(nil), // 37: kvorum.v1.LeaseKeepAliveResponse
-	(*LeaseInfoRequest)(nil),       // 38: kvorum.v1.LeaseInfoRequest
-	(*LeaseInfoResponse)(nil),      // 39: kvorum.v1.LeaseInfoResponse
-	(*LeaseListRequest)(nil),       // 40: kvorum.v1.LeaseListRequest
-	(*LeaseListResponse)(nil),      // 41: kvorum.v1.LeaseListResponse
-	(*LockRequest)(nil),            // 42: kvorum.v1.LockRequest
-	(*LockResponse)(nil),           // 43: kvorum.v1.LockResponse
-	(*UnlockRequest)(nil),          // 44: kvorum.v1.UnlockRequest
-	(*UnlockResponse)(nil),         // 45: kvorum.v1.UnlockResponse
-	(*ProclaimRequest)(nil),        // 46: kvorum.v1.ProclaimRequest
-	(*ProclaimResponse)(nil),       // 47: kvorum.v1.ProclaimResponse
-	(*LeaderRequest)(nil),          // 48: kvorum.v1.LeaderRequest
-	(*LeaderResponse)(nil),         // 49: kvorum.v1.LeaderResponse
-	(*Member)(nil),                 // 50: kvorum.v1.Member
-	(*StatusRequest)(nil),          // 51: kvorum.v1.StatusRequest
-	(*StatusResponse)(nil),         // 52: kvorum.v1.StatusResponse
-	(*MemberListRequest)(nil),      // 53: kvorum.v1.MemberListRequest
-	(*MemberAddRequest)(nil),       // 54: kvorum.v1.MemberAddRequest
-	(*MemberRemoveRequest)(nil),    // 55: kvorum.v1.MemberRemoveRequest
-	(*MemberPromoteRequest)(nil),   // 56: kvorum.v1.MemberPromoteRequest
-	(*MemberUpdateRequest)(nil),    // 57: kvorum.v1.MemberUpdateRequest
-	(*MembersResponse)(nil),        // 58: kvorum.v1.MembersResponse
-	(*Error)(nil),                  // 59: kvorum.v1.Error
-	(*Batch)(nil),                  // 60: kvorum.v1.Batch
-	(*BatchPart)(nil),              // 61: kvorum.v1.BatchPart
+	(*LeaseGrantRequest)(nil),      // 29: kvorum.v1.LeaseGrantRequest
+	(*LeaseGrantResponse)(nil),     // 30: kvorum.v1.LeaseGrantResponse
+	(*LeaseRevokeRequest)(nil),     // 31: kvorum.v1.LeaseRevokeRequest
+	(*LeaseRevokeResponse)(nil),    // 32: kvorum.v1.LeaseRevokeResponse
+	(*LeaseKeepAliveRequest)(nil),  // 33: kvorum.v1.LeaseKeepAliveRequest
+	(*LeaseState)(nil),             // 34: kvorum.v1.LeaseState
+	(*LeaseKeepAliveResponse)(nil), // 35: kvorum.v1.LeaseKeepAliveResponse
+	(*LeaseInfoRequest)(nil),       // 36: kvorum.v1.LeaseInfoRequest
+	(*LeaseInfoResponse)(nil),      // 37: kvorum.v1.LeaseInfoResponse
+	(*LeaseListRequest)(nil),       // 38: kvorum.v1.LeaseListRequest
+	(*LeaseListResponse)(nil),      // 39: kvorum.v1.LeaseListResponse
+	(*LockRequest)(nil),            // 40: kvorum.v1.LockRequest
+	(*LockResponse)(nil),           // 41: kvorum.v1.LockResponse
+	(*UnlockRequest)(nil),          // 42: kvorum.v1.UnlockRequest
+	(*UnlockResponse)(nil),         // 43: kvorum.v1.UnlockResponse
+	(*ProclaimRequest)(nil),        // 44: kvorum.v1.ProclaimRequest
+	(*ProclaimResponse)(nil),       // 45: kvorum.v1.ProclaimResponse
+	(*LeaderRequest)(nil),          // 46: kvorum.v1.LeaderRequest
+	(*LeaderResponse)(nil),         // 47: kvorum.v1.LeaderResponse
+	(*Member)(nil),                 // 48: kvorum.v1.Member
+	(*StatusRequest)(nil),          // 49: kvorum.v1.StatusRequest
+	(*StatusResponse)(nil),         // 50: kvorum.v1.StatusResponse
+	(*MemberListRequest)(nil),      // 51: kvorum.v1.MemberListRequest
+	(*MemberAddRequest)(nil),       // 52: kvorum.v1.MemberAddRequest
+	(*MemberRemoveRequest)(nil),    // 53: kvorum.v1.MemberRemoveRequest
+	(*MemberPromoteRequest)(nil),   // 54: kvorum.v1.MemberPromoteRequest
+	(*MemberUpdateRequest)(nil),    // 55: kvorum.v1.MemberUpdateRequest
+	(*MembersResponse)(nil),        // 56: kvorum.v1.MembersResponse
+	(*Error)(nil),                  // 57: kvorum.v1.Error
+	(*Batch)(nil),                  // 58: kvorum.v1.Batch
+	(*BatchPart)(nil),              // 59: kvorum.v1.BatchPart
 }
 var file_libs_api_kvpb_kv_proto_depIdxs = []int32{
 	0,  // 0: kvorum.v1.Event.type:type_name -> kvorum.v1.Event.Type
@@ -4831,18 +4690,16 @@ var file_libs_api_kvpb_kv_proto_depIdxs = []int32{
 	7,  // 32: kvorum.v1.FeedRequest.after:type_name -> kvorum.v1.Position
 	6,  // 33: kvorum.v1.FeedResponse.events:type_name -> kvorum.v1.Event
 	7,  // 34: kvorum.v1.FeedResponse.through:type_name -> kvorum.v1.Position
-	8,  // 35: kvorum.v1.GrantRequest.held:type_name -> kvorum.v1.Epoch
-	8,  // 36: kvorum.v1.GrantResponse.epoch:type_name -> kvorum.v1.Epoch
-	36, // 37: kvorum.v1.LeaseKeepAliveResponse.leases:type_name -> kvorum.v1.LeaseState
-	5,  // 38: kvorum.v1.LeaderResponse.leader:type_name -> kvorum.v1.KeyValue
-	50, // 39: kvorum.v1.StatusResponse.members:type_name -> kvorum.v1.Member
-	50, // 40: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
-	61, // 41: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	34, // 35: kvorum.v1.LeaseKeepAliveResponse.leases:type_name -> kvorum.v1.LeaseState
+	5,  // 36: kvorum.v1.LeaderResponse.leader:type_name -> kvorum.v1.KeyValue
+	48, // 37: kvorum.v1.StatusResponse.members:type_name -> kvorum.v1.Member
+	48, // 38: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
+	59, // 39: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_kv_proto_init() }
@@ -4868,7 +4725,7 @@ func file_libs_api_kvpb_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_api_kvpb_kv_proto_rawDesc), len(file_libs_api_kvpb_kv_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   57,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
