@@ -103,7 +103,7 @@ func (s *soak) verify(ctx context.Context) error {
 	errs := []error{s.c.until(ctx, "a complete backup", func() error { return s.clients.CheckBackup(s.backupDir()) })}
 	if !s.race { // the detector's memory grows by itself
 		for _, m := range s.monitored {
-			errs = append(errs, m.checkGrowth())
+			errs = append(errs, m.checkGrowth(s.time))
 		}
 	}
 	return errors.Join(errs...)

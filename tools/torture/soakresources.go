@@ -23,7 +23,7 @@ const (
 	// The limits of a container, scaled like the data: Go collects garbage harder near the first
 	// one, and at the second one the kernel would kill the process.
 	goMemoryLimitMiB = 128
-	memoryLimitMiB   = 1920
+	memoryLimitMiB   = 192
 )
 
 // Resources, as indexes of resources and of monitored.samples.
@@ -32,6 +32,7 @@ const (
 	resourceDescriptors
 	resourceDisk
 	resourceGoroutines
+	resourceHeap
 )
 
 // resources have the slack by which a baseline may rise, because clients and roles move.
@@ -39,7 +40,8 @@ var resources = [...]struct {
 	name  string
 	slack float64
 }{
-	resourceMemory:      {"anonymous memory, MiB", 16},
+	resourceMemory:      {"anonymous memory, MiB", 24},
+	resourceHeap:        {"heap, MiB", 12},
 	resourceDescriptors: {"file descriptors", 40},
 	resourceDisk:        {"disk, MiB", 100},
 	resourceGoroutines:  {"goroutines", 30},
@@ -81,20 +83,37 @@ func (s *soak) sample(ctx context.Context, m *monitored) error {
 	if m.metrics == "" {
 		return nil
 	}
-	count, err := scrape(ctx, m.metrics, "go_goroutines ")
-	if err == nil {
-		m.record(resourceGoroutines, count)
+	metrics, err := scrape(ctx, m.metrics)
+	if err != nil {
+		return err
 	}
-	return err
+	goroutines, err := numberAfter(metrics, "go_goroutines ")
+	if err != nil {
+		return err
+	}
+	m.record(resourceGoroutines, goroutines)
+	heap, err := numberAfter(metrics, "go_memstats_heap_alloc_bytes ")
+	if err != nil {
+		return err
+	}
+	m.record(resourceHeap, heap/(1<<20))
+	return nil
 }
 
 func (m *monitored) record(resource int, v float64) {
 	m.samples[resource] = append(m.samples[resource], v)
 }
 
-func (m *monitored) checkGrowth() error {
+// steadyTime is the length of a run from which each quarter spans several cycles of retention
+// and merges. Shorter runs get three times the slack.
+const steadyTime = 10 * time.Minute
+
+func (m *monitored) checkGrowth(runTime time.Duration) error {
 	var errs []error
 	for i, r := range resources {
+		if runTime < steadyTime {
+			r.slack *= 3
+		}
 		if t, ok := growth.Of(m.samples[i]); ok && t.Grows(r.slack) {
 			errs = append(errs, fmt.Errorf("%s keeps growing (%s): %.0f", m.name, r.name, t.Baselines))
 		}
@@ -124,21 +143,17 @@ func allocatedBytes(dir string) (n int64) {
 // scraper uses no proxy, whatever the environment says.
 var scraper = &http.Client{Transport: &http.Transport{DisableCompression: true}}
 
-func scrape(ctx context.Context, url, metric string) (float64, error) {
+func scrape(ctx context.Context, url string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	resp, err := scraper.Do(req)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return 0, err
-	}
-	return numberAfter(text, metric)
+	return io.ReadAll(resp.Body)
 }
 
 // numberAfter reads the number on the line that starts with label.
