@@ -1,4 +1,4 @@
-// Requests about single nodes, which libs/api/ADMIN.md specifies.
+// Requests about single nodes, which libs/api/ADMIN.md specifies, and the fan-out's internal grant.
 //
 // Field numbers are never reused. Unknown fields in a request are refused.
 
