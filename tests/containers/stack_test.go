@@ -30,8 +30,9 @@ type image struct {
 	env     []string // has compose take the image
 }
 
-// buildImage builds the image that all stacks share. The end of the test removes it.
-func buildImage(t *testing.T) *image {
+// prepareImage sets up the build of the image that all stacks share. The first stack starts
+// without it, as on a fresh machine. The end of the test removes it.
+func prepareImage(t *testing.T) *image {
 	repo, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -57,10 +58,6 @@ func buildImage(t *testing.T) *image {
 		"KVORUM_VERSION=" + version,
 		"KVORUM_BUILDER_IMAGE=" + builder,
 	}
-	// As on a fresh machine: no service may try to pull the image before it is built.
-	s := i.stack(t, "build", plainFile, secureFile)
-	defer s.run("down", "--volumes")
-	s.run("up", "--build", "--no-start")
 	return i
 }
 
@@ -105,7 +102,7 @@ func (s *stack) up() {
 		}
 		s.run("down", "--volumes", "--remove-orphans", "--timeout=5")
 	})
-	s.run("up", "--detach")
+	s.run("up", "--build", "--detach")
 }
 
 // run runs a compose command on the project.

@@ -21,7 +21,7 @@ func TestStack(t *testing.T) {
 	if os.Getenv("KVORUM_TEST_CONTAINERS") == "" {
 		t.Skip("needs a Docker engine: set KVORUM_TEST_CONTAINERS=1, as make test does where one answers")
 	}
-	built := buildImage(t)
+	built := prepareImage(t)
 	t.Run("secure", func(t *testing.T) { testSecure(t, built.stack(t, "secure", plainFile, secureFile)) })
 	t.Run("faults", func(t *testing.T) { testFaults(t, built.stack(t, "faults", plainFile)) })
 }
