@@ -70,7 +70,7 @@ soak: ## a month in half an hour: scaled-down lifetimes and sizes (make soak TIM
 	go run ./tools/torture --soak --time $(TIME) --seed $(SEED) --faults "$(FAULTS)"
 
 # The packages with goroutines: the core and the simulator have none.
-CONCURRENT = $(shell go list ./libs/... ./services/... ./tools/kvorum/... ./tests/client | grep -v -e /libs/api -e /libs/core -e /libs/sim -e /libs/check -e /watchstate)
+CONCURRENT = $(shell go list ./internal/... ./libs/... ./services/... ./tools/kvorum/... ./tests/client | grep -v -e /libs/api -e /libs/core -e /libs/sim -e /libs/check -e /watchstate)
 
 race: export CGO_ENABLED = 1
 race: ## unit tests and a real cluster under load with the race detector; needs a C compiler

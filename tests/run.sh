@@ -47,7 +47,7 @@ join() {
 }
 
 must "format" '
-	unformatted=$(gofmt -l libs services tools tests)
+	unformatted=$(gofmt -l internal libs services tools tests)
 	[ -z "$unformatted" ] || { echo "run gofmt -w on: $unformatted"; exit 1; }'
 must "build" 'make --no-print-directory build'
 export KVORUM_BIN="$PWD/bin" # for all tests that start programs

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/kvorum/kvorum/libs/certs/tlslog"
+	"github.com/kvorum/kvorum/internal/tlslog"
 )
 
 // handshakeLogs are the logs of failed TLS handshakes, by nats-server's name for the listener.

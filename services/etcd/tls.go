@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"github.com/kvorum/kvorum/libs/certs/tlslog"
+	"github.com/kvorum/kvorum/internal/tlslog"
 )
 
 // protocols are what a connection with TLS can speak, the best first. A proxy that offers

@@ -88,7 +88,7 @@ type constant struct {
 }
 
 // productDirs contain the code of the programs that ship.
-var productDirs = []string{"libs", "services", "tools/kvorum"}
+var productDirs = []string{"internal", "libs", "services", "tools/kvorum"}
 
 // walk visits the product's source files.
 func walk(root string, visit func(sourceFile) error) error {
