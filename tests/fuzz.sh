@@ -16,7 +16,7 @@ trap 'rm -rf "$BIN"' EXIT
 guided="-fuzz ."
 [ -z "${QUICK:-}" ] || guided=""
 
-targets=$(grep -ro --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' libs services tools tests |
+targets=$(grep -ro --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' internal libs services tools tests |
 	sed 's|^\(.*\)/[^/]*:func \(.*\)|\2 \1|' | sort -k 2)
 processors=$(getconf _NPROCESSORS_ONLN)
 # One program for all targets of a package; linking them leaves processors idle.
