@@ -72,7 +72,11 @@ func (s *state) reclaim(pause Pause) error {
 			return err
 		}
 	}
-	for tables := range slices.Chunk(s.hidden(), overlapTables) {
+	hidden, err := s.hidden()
+	if err != nil {
+		return err
+	}
+	for tables := range slices.Chunk(hidden, overlapTables) {
 		if err := step(func() error { return s.overlap(tables) }); err != nil {
 			return err
 		}
@@ -109,13 +113,14 @@ func (s *state) behind(do func() error) error {
 }
 
 // hidden are the tables of the last level if new ones are not merged with them at once.
-func (s *state) hidden() (tables []badger.TableInfo) {
+func (s *state) hidden() ([]badger.TableInfo, error) {
 	levels := s.db.Levels()
 	last := len(levels) - 1
 	if levels[last].IsBaseLevel {
-		return nil // the fillers of flush overlap them
+		return nil, nil // the fillers of flush overlap them
 	}
-	return slices.DeleteFunc(s.db.Tables(), func(t badger.TableInfo) bool { return t.Level < last })
+	tables, err := s.tables()
+	return slices.DeleteFunc(tables, func(t badger.TableInfo) bool { return t.Level < last }), err
 }
 
 // overlap writes a deletion at the beginning of each table.

@@ -265,7 +265,7 @@ func (s *Store) Scrub(pace Pace) error {
 	if err := s.log.scrub(pace); err != nil {
 		return err
 	}
-	err := scrubTables(state.dir, state.db, pace)
+	err := state.scrubTables(pace)
 	if err != nil && s.State() == state { // not replaced by a received one
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/badgerstore/disk"
+	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // Pace is told how many bytes a scrub has just read, and may wait. An error
@@ -64,21 +65,34 @@ func removeUnlisted(dir string, opts badger.Options) error {
 	return err
 }
 
-// scrubTables verifies the tables of an open database.
-func scrubTables(dir string, db *badger.DB, pace Pace) error {
-	numbers := func() (list []uint64) {
-		for _, t := range db.Tables() {
-			list = append(list, t.ID)
-		}
-		return list
+// tables lists the state's tables. Badger reads their indexes for that, which closing unmaps.
+func (s *state) tables() ([]badger.TableInfo, error) {
+	s.open.RLock()
+	defer s.open.RUnlock()
+	if s.closed {
+		return nil, store.ErrClosed
 	}
-	for _, number := range numbers() {
-		err := checkTables(dir, []uint64{number}, true, pace)
-		if err != nil && !slices.Contains(numbers(), number) {
-			continue // A compaction has truncated and removed it meanwhile.
+	return s.db.Tables(), nil
+}
+
+// scrubTables verifies the state's tables, which may be merged or closed meanwhile.
+func (s *state) scrubTables(pace Pace) error {
+	tables, err := s.tables()
+	if err != nil {
+		return err
+	}
+	for _, t := range tables {
+		failed := checkTables(s.dir, []uint64{t.ID}, true, pace)
+		if failed == nil {
+			continue
 		}
+		now, err := s.tables()
 		if err != nil {
 			return err
+		}
+		// Otherwise a compaction has truncated and removed it meanwhile.
+		if slices.ContainsFunc(now, func(n badger.TableInfo) bool { return n.ID == t.ID }) {
+			return failed
 		}
 	}
 	return nil
