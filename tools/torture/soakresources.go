@@ -24,6 +24,9 @@ const (
 	// one, and at the second one the kernel would kill the process.
 	goMemoryLimitMiB = 128
 	memoryLimitMiB   = 192
+	// A merge builds each table in memory, so a table that grows with a key's history shows that
+	// fault at any load. With the scaled sizes, no file is much larger than a memtable, 8 MiB.
+	tableLimitMiB = 24
 )
 
 // Resources, as indexes of resources and of monitored.samples.
@@ -78,7 +81,11 @@ func (s *soak) sample(ctx context.Context, m *monitored) error {
 	}
 	m.record(resourceDescriptors, float64(len(descriptors)))
 	if m.dataDir != "" {
-		m.record(resourceDisk, float64(allocatedBytes(m.dataDir)>>20))
+		total, table := diskUsage(m.dataDir)
+		m.record(resourceDisk, float64(total>>20))
+		if table>>20 > tableLimitMiB {
+			s.fail("%s has built a table of %d MiB, the limit is %d", m.name, table>>20, tableLimitMiB)
+		}
 	}
 	if m.metrics == "" {
 		return nil
@@ -129,15 +136,19 @@ func (m *monitored) print(w io.Writer) {
 	}
 }
 
-// allocatedBytes is the disk space of a directory. Files that disappear meanwhile do not count.
-func allocatedBytes(dir string) (n int64) {
+// diskUsage returns the bytes of a directory and of its largest table.
+func diskUsage(dir string) (total, table int64) {
 	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error { // the callback returns no error
-		if err == nil {
-			n += info.Sys().(*syscall.Stat_t).Blocks * 512
+		if err == nil { // otherwise the file has been removed meanwhile
+			bytes := info.Sys().(*syscall.Stat_t).Blocks * 512
+			total += bytes
+			if filepath.Ext(info.Name()) == ".sst" {
+				table = max(table, bytes)
+			}
 		}
 		return nil
 	})
-	return n
+	return total, table
 }
 
 // scraper uses no proxy, whatever the environment says.
