@@ -142,6 +142,8 @@ func TestWaysToLogIn(t *testing.T) {
 			}
 		}
 	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	for _, c := range d.asked {
 		if c.Address == "" || strings.HasPrefix(c.Token, "kv-system-"+SecretToken("system", "swordfish")[10:]) {
 			t.Errorf("Login was asked about %+v", c)

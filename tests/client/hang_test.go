@@ -1,8 +1,10 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"testing"
@@ -21,6 +23,9 @@ type gate struct {
 	url  string
 	hung chan struct{}
 	end  chan struct{}
+	// held, if set before the gate hangs, gets what the client sent from then on, once the
+	// client has closed the connection.
+	held chan []byte
 }
 
 func newGate(b *bus) *gate {
@@ -42,9 +47,13 @@ func newGate(b *bus) *gate {
 				b.t.Error(err)
 				return
 			}
-			for _, way := range [][2]net.Conn{{in, out}, {out, in}} {
-				wg.Go(func() { g.pass(way[0], way[1]) })
-			}
+			wg.Go(func() { g.pass(out, in) })
+			wg.Go(func() {
+				if first := g.pass(in, out); first != nil && g.held != nil {
+					rest, _ := io.ReadAll(in) // a reset ends it too
+					g.held <- append(first, rest...)
+				}
+			})
 			wg.Go(func() {
 				<-g.end
 				_, _ = in.Close(), out.Close()
@@ -59,18 +68,18 @@ func newGate(b *bus) *gate {
 	return g
 }
 
-func (g *gate) pass(from, to net.Conn) {
+// pass copies until the gate hangs, and returns what it has read and not passed on.
+func (g *gate) pass(from, to net.Conn) []byte {
 	part := make([]byte, 4096)
 	for {
 		n, err := from.Read(part)
 		if err != nil {
 			_ = to.Close()
-			return
+			return nil
 		}
 		select {
 		case <-g.hung:
-			<-g.end
-			return
+			return part[:n]
 		default:
 			_, _ = to.Write(part[:n]) // where it fails, so does reading
 		}
@@ -188,6 +197,7 @@ func TestHungServerIsLeftMeanwhile(t *testing.T) {
 	b := newBus(t)
 	b.serve("kv.range", func(int, *nats.Msg) *nats.Msg { return answers(&kvpb.RangeResponse{}) })
 	g := newGate(b)
+	g.held = make(chan []byte, 9)
 	c := b.through(g)
 	for range 2 {
 		if _, err := c.Range(deadline(t), client.All()); err != nil {
@@ -199,8 +209,8 @@ func TestHungServerIsLeftMeanwhile(t *testing.T) {
 			g.hang()
 		}
 	}
-	if n := c.Conn().Stats().OutMsgs; n != 3 {
-		t.Errorf("%d requests for two ranges, of which one met the hung server: it asked that again", n)
+	if n := bytes.Count(<-g.held, []byte("PUB kv.range ")); n != 1 {
+		t.Errorf("the hung server got %d requests, want 1", n)
 	}
 }
 

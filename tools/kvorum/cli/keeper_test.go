@@ -47,11 +47,11 @@ func TestNothingOutlivesTheLock(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGPIPE, syscall.SIGKILL} {
 		t.Run(sig.String(), func(t *testing.T) {
 			l, pids, outlived := newLocked(t), make(chan int, 3), make(chan bool, 3)
-			l.onEnd = func() {
+			l.onEnd.Store(new(func() {
 				for range 3 {
 					outlived <- syscall.Kill(<-pids, 0) == nil
 				}
-			}
+			}))
 			cmd := program("--server", l.url, "lock", "/l", "--", "sh", "-c", script)
 			lines := start(t, cmd)
 			for range 3 {
@@ -123,10 +123,10 @@ func TestNotRenewed(t *testing.T) {
 func TestHangup(t *testing.T) {
 	l := newLocked(t)
 	cmd := program("--server", l.url, "elect", "/l", "x")
-	l.onEnd = func() { _ = cmd.Process.Signal(syscall.SIGHUP) }
 	if line, err := start(t, cmd).ReadString('\n'); err != nil {
 		t.Fatalf("%q: %v", line, err)
 	}
+	l.onEnd.Store(new(func() { _ = cmd.Process.Signal(syscall.SIGHUP) }))
 	if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}

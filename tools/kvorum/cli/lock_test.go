@@ -19,15 +19,15 @@ import (
 type locked struct {
 	url           string
 	over, another atomic.Bool
-	silent        atomic.Bool // keep-alives have no answer
-	onEnd         func()      // when the lock is given back
+	silent        atomic.Bool            // keep-alives have no answer
+	onEnd         atomic.Pointer[func()] // when the lock is given back
 	freed, ended  atomic.Int64
 	campaigns     chan string
 }
 
 func newLocked(t *testing.T) *locked {
 	t.Setenv(programVariable, "1") // for the keeper
-	l := &locked{campaigns: make(chan string, 99), onEnd: func() {}}
+	l := &locked{campaigns: make(chan string, 99)}
 	key := []byte("/l/0000000000000001")
 	l.url = cluster(t, map[string]func(*nats.Msg) *nats.Msg{
 		"kv.lease.grant": func(m *nats.Msg) *nats.Msg {
@@ -52,7 +52,9 @@ func newLocked(t *testing.T) *locked {
 			return answer(&kvpb.LockResponse{Held: true, Key: key, Fence: 12, Lease: 1})
 		},
 		"kv.elect.resign": func(*nats.Msg) *nats.Msg {
-			l.onEnd()
+			if f := l.onEnd.Load(); f != nil {
+				(*f)()
+			}
 			l.freed.Add(1)
 			return answer(&kvpb.UnlockResponse{})
 		},
