@@ -129,8 +129,9 @@ func (k *keeper) checkpoint(ctx context.Context, released func()) error {
 			return err
 		}
 	}
+	keep := n.retention()
 	n.box.do(func(on *consensus) {
-		if it := c.Truncate(on.member, n.retention()); it != nil {
+		if it := c.Truncate(on.member, keep); it != nil {
 			n.appender.put(*it)
 		}
 	})
@@ -138,14 +139,15 @@ func (k *keeper) checkpoint(ctx context.Context, released func()) error {
 }
 
 // retention is how much log is kept. A follower that is away gets a snapshot rather than
-// the last of the disk.
+// the last of the disk, and so does one that lags by more than a snapshot takes.
 func (n *Node) retention() replica.Retention {
 	keep := replica.Retention{Entries: keepEntries, EntryBytes: min(keepEntryBytes, n.cfg.LogRetainBytes), Bytes: n.cfg.LogRetainBytes}
 	if size, err := badgerstore.DiskBytes(n.cfg.DataDir); err == nil {
 		keep.EntryBytes = min(keep.EntryBytes, size/logShare)
 	}
+	keep.LagBytes = max(keepEntryBytes, keep.Bytes+n.store.State().Bytes())
 	if n.lowSpace.Load() {
-		keep.Bytes = keep.EntryBytes
+		keep.Bytes, keep.LagBytes = keep.EntryBytes, keepEntryBytes
 	}
 	return keep
 }

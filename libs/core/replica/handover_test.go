@@ -3,6 +3,7 @@ package replica_test
 import (
 	"testing"
 
+	"github.com/kvorum/kvorum/libs/core/bus/membus"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kvorum/kvorum/libs/core/replica"
@@ -27,4 +28,16 @@ func TestHandOverAfterChange(t *testing.T) {
 		t.Fatal("the leader does not hand over")
 	}
 	c.until("the other node to lead", func() bool { return c.nodes[next].role.Serving })
+}
+
+// Raft clears RecentActive at every election timeout, and sets it again a round trip later.
+func TestHandOverAtAnyMoment(t *testing.T) {
+	for wait := int64(1000); wait < 2000; wait += 25 {
+		c := healthy(t, 3)
+		c.net.SetFaults(membus.Faults{DelayMin: 20 * ms, DelayMax: 21 * ms})
+		c.run(wait * ms)
+		if !c.leader().replica.HandOver(0) {
+			t.Errorf("after %d ms, the leader finds no follower to take over", wait)
+		}
+	}
 }

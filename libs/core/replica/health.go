@@ -100,6 +100,13 @@ func (q *quorum) lastHeard(now int64) int64 {
 	return times[(len(times)-1)/2]
 }
 
+// heardWithin reports whether a peer has sent anything in the last nanos. Raft's
+// RecentActive cannot tell: it is cleared at every election timeout.
+func (r *Replica) heardWithin(id uint64, nanos int64) bool {
+	at, ok := r.quorum.last[id]
+	return ok && r.now-at <= nanos
+}
+
 // campaign is what a follower does about a leader that is gone.
 type campaign struct {
 	next  int64 // when to campaign, 0: not at all
@@ -178,7 +185,8 @@ func (r *Replica) bestFollower(except uint64) uint64 {
 	}
 	var best, match uint64
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if id != r.cfg.ID && id != except && !pr.IsLearner && pr.RecentActive && (best == 0 || pr.Match > match || pr.Match == match && id < best) {
+		active := pr.RecentActive || r.heardWithin(id, r.cfg.Tuning.QuorumSilence)
+		if id != r.cfg.ID && id != except && !pr.IsLearner && active && (best == 0 || pr.Match > match || pr.Match == match && id < best) {
 			best, match = id, pr.Match
 		}
 	})

@@ -343,7 +343,7 @@ func (r *Replica) resign() {
 // returns false, on a node that does not lead, and where the other is no voter or
 // has not been heard lately: writes would wait for it in vain.
 func (r *Replica) HandOverTo(id uint64) bool {
-	ok := r.role.Leading && id != r.cfg.ID && slices.Contains(r.voters, id) && r.now-r.quorum.last[id] <= r.cfg.Tuning.QuorumSilence
+	ok := r.role.Leading && id != r.cfg.ID && slices.Contains(r.voters, id) && r.heardWithin(id, r.cfg.Tuning.QuorumSilence)
 	if ok {
 		r.rn.TransferLeader(id)
 	}

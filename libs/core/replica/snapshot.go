@@ -51,11 +51,14 @@ type Retention struct {
 	Entries, EntryBytes uint64
 	// Bytes at most that are kept for a follower that does not answer.
 	Bytes uint64
+	// LagBytes is how far a follower that answers may fall behind before it needs a
+	// snapshot, estimated from the average size of an entry. 0 means no limit.
+	LagBytes uint64
 }
 
 // PlanTruncate is the index up to which the log may be forgotten now: nothing
-// beyond the checkpoint, nothing that a follower which answers still needs or
-// that a snapshot under way makes needed, and nothing within the retention.
+// beyond the checkpoint, nothing that a snapshot under way makes needed, and
+// nothing that the retention keeps for all nodes or for a follower.
 func (r *Replica) PlanTruncate(keep Retention) (index uint64) {
 	log := r.cfg.Log
 	first, err1 := log.FirstIndex()
@@ -64,7 +67,8 @@ func (r *Replica) PlanTruncate(keep Retention) (index uint64) {
 		return 0
 	}
 	entries := keep.Entries
-	if perEntry := log.Bytes() / (last - first + 1); perEntry > 0 {
+	perEntry := log.Bytes() / (last - first + 1)
+	if perEntry > 0 {
 		entries = min(entries, keep.EntryBytes/perEntry)
 	}
 	if last <= entries {
@@ -81,13 +85,15 @@ func (r *Replica) PlanTruncate(keep Retention) (index uint64) {
 		return index
 	}
 	pinnable := log.Bytes() <= keep.Bytes
+	timeout := absentTimeouts * int64(r.cfg.Tuning.ElectionTicks) * TickNanos
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		has := pr.Match
 		if pr.State == tracker.StateProbe {
 			has = max(has, pr.Next-1) // a snapshot has just brought it here
 		}
 		servable := has+1 >= first // if not, it needs a snapshot anyway
-		if id != r.cfg.ID && servable && (pr.RecentActive || pinnable) {
+		catchingUp := r.heardWithin(id, timeout) && (keep.LagBytes == 0 || (last-min(has, last))*perEntry <= keep.LagBytes)
+		if id != r.cfg.ID && servable && (catchingUp || pinnable) {
 			index = min(index, has)
 		}
 	})
