@@ -18,7 +18,7 @@ type Source struct {
 	newest   atomic.Pointer[loaded]
 	node     atomic.Bool // only a node's certificate is good
 	service  bool        // a user's certificate is refused
-	accepted sync.Map    // keys are *accepted
+	accepted *sync.Map   // keys are *accepted
 
 	looking sync.Mutex // of these:
 	every   time.Duration
@@ -33,7 +33,7 @@ func (f Files) Load(log *slog.Logger) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{files: f, log: log, every: lookEvery, looked: now}
+	s := &Source{files: f, log: log, accepted: new(sync.Map), every: lookEvery, looked: now}
 	s.newest.Store(l)
 	s.warn(l.warning(now))
 	return s, nil
