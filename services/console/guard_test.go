@@ -1,9 +1,12 @@
 package console
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -99,11 +102,17 @@ func TestUsers(t *testing.T) {
 
 func (s *stack) enableUsers() {
 	s.t.Helper()
-	if _, err := s.client.ChangeUsers(s.t.Context(),
+	// The reply can be lost with the anonymous connection. This client can reconnect and ask again.
+	root, err := client.Connect(s.t.Context(), s.cfg.NATS, client.NATS(nats.UserInfo("root", "root")), client.Timeout(patience))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer root.Close()
+	if _, err := root.ChangeUsers(s.t.Context(),
 		client.AddUser(&client.Login{Name: "root", Password: "root"}), client.GrantRole("root", "root"),
 		client.AddRole("db"), client.GrantSpan("db", client.MayRead, client.Prefix("/db/")),
 		client.AddUser(&client.Login{Name: "alice", Password: "wonder"}), client.GrantRole("alice", "db"),
-		client.EnableUsers()); err != nil {
+		client.EnableUsers()); err != nil && !errors.Is(err, client.ErrUserExists) {
 		s.t.Fatal(err)
 	}
 }

@@ -128,6 +128,10 @@ func TestPausedHolder(t *testing.T) {
 	if err := procs[first].Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
+	// Its threads stop one after the other, and until then it may still use its grant.
+	if _, err := syscall.Wait4(procs[first].Process.Pid, nil, syscall.WUNTRACED, nil); err != nil {
+		t.Fatal(err)
+	}
 	n.commit("/b") // the stopped one gets it too
 	eventually(t, "the other publishes", func() bool { p := publisher(n); return p != "" && p != first })
 	n.commit("/c")
