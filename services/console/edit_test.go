@@ -156,6 +156,7 @@ func TestEditIsKept(t *testing.T) {
 	}
 	review = b.read(http.StatusOK, b.submit(page, "value", "typed for an hour"))
 	s.enableUsers()
+	b.open(http.StatusSeeOther, "/keys") // the console has noticed
 	if kept := b.read(http.StatusUnauthorized, b.submit(review, "do", "save")); !strings.Contains(kept, "typed for an hour") || !strings.Contains(kept, "Save again") {
 		t.Errorf("it is lost with the login:\n%s", kept)
 	}

@@ -108,6 +108,7 @@ func (s *stack) enableUsers() {
 		s.t.Fatal(err)
 	}
 	defer root.Close()
+	closed := s.client.Conn().StatusChanged(nats.RECONNECTING)
 	if _, err := root.ChangeUsers(s.t.Context(),
 		client.AddUser(&client.Login{Name: "root", Password: "root"}), client.GrantRole("root", "root"),
 		client.AddRole("db"), client.GrantSpan("db", client.MayRead, client.Prefix("/db/")),
@@ -115,6 +116,7 @@ func (s *stack) enableUsers() {
 		client.EnableUsers()); err != nil && !errors.Is(err, client.ErrUserExists) {
 		s.t.Fatal(err)
 	}
+	<-closed // a write that is under way when anonymous connections close has an unknown outcome
 }
 
 func TestNext(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"golang.org/x/crypto/bcrypt"
 
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/torture/internal/longlived"
@@ -29,7 +30,15 @@ func (s *soak) startClients(ctx context.Context) error {
 	if err := s.c.enableUsers(ctx); err != nil {
 		return err
 	}
-	_, err := s.c.admin.ChangeUsers(ctx, client.AddUser(&client.Login{Name: soakUser, Password: soakUser}), client.AddRole(soakUser),
+	cost := bcrypt.DefaultCost
+	if s.race { // otherwise a login takes seconds, and tokens last only ten
+		cost = bcrypt.MinCost
+	}
+	hash, err := bcrypt.GenerateFromPassword([]byte(soakUser), cost)
+	if err != nil {
+		return err
+	}
+	_, err = s.c.admin.ChangeUsers(ctx, client.AddUser(&client.Login{Name: soakUser, PasswordHash: hash}), client.AddRole(soakUser),
 		client.GrantSpan(soakUser, client.MayReadWrite, client.Prefix(longlived.Prefix)), client.GrantRole(soakUser, soakUser))
 	if err != nil {
 		return err
