@@ -58,7 +58,7 @@ var layers = []layer{
 	{"tools/tidy", []string{"tools/tidy"}, nil},
 	{"tools/sim", []string{"libs", "tools/sim"}, []string{pflag}},
 	{"tools/torture/internal/longlived", []string{"libs"}, []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
-	{"tools/torture", []string{"libs", "tools/torture"}, []string{fuse, natsClient, protobuf, pflag, unix}},
+	{"tools/torture", []string{"libs", "tools/torture"}, []string{fuse, natsClient, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt"}},
 	// What it compares with is its own module's to require.
 	{"tools/bench", []string{"libs/api", "libs/client", "libs/svc"}, []string{natsClient, pflag, "github.com/HdrHistogram/hdrhistogram-go", "github.com/google/pprof/profile", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc", unix}},
 	{"tools/man", []string{"libs/svc", "services", "tools/kvorum/cli", "tools/man"}, []string{pflag}},
