@@ -64,8 +64,8 @@ const (
 
 	// quorumSilence is how long a leader serves without hearing from a quorum.
 	quorumSilence = 500 * millisecond
-	// absentTimeouts is after how many election timeouts of silence the log is no
-	// longer kept for a follower as for one that answers.
+	// absentTimeouts is the number of election timeouts of silence after which a
+	// follower counts as absent for log retention.
 	absentTimeouts = 3
 	// diskSilence is how long an append may be outstanding before a leader
 	// hands over, and again before it falls silent.
