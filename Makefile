@@ -171,7 +171,7 @@ api: ## exported Go names of the last release must still compile
 # (protobuf-compiler); the plugin comes with
 # go install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
 generate: ## protobuf code; needs protoc 3.21.12 and protoc-gen-go v1.36.12
-	protoc -I . --go_out=$(OUT) --go_opt=module=$(MODULE) libs/api/kvpb/admin.proto libs/api/kvpb/auth.proto libs/api/kvpb/backup.proto libs/api/kvpb/kv.proto libs/core/command/command.proto
+	protoc -I . --go_out=$(OUT) --go_opt=module=$(MODULE) libs/api/kvpb/*.proto libs/core/command/command.proto
 
 # Fails if the generated code differs from what would be generated now, where
 # the two generators are present in the right versions.

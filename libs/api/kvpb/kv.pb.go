@@ -299,8 +299,12 @@ type KeyValue struct {
 	Version        int64                  `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`                                     // puts since its creation, 1 on creation
 	Lease          int64                  `protobuf:"varint,6,opt,name=lease,proto3" json:"lease,omitempty"`                                         // attached lease, 0 for none
 	TtlMillis      int64                  `protobuf:"varint,7,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`                // its own time to live, 0 for none
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Of the change at mod_revision. All are empty for revisions before cluster version 3.
+	TimeNanos     int64  `protobuf:"varint,8,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"` // Unix time, by the leader's clock
+	Author        string `protobuf:"bytes,9,opt,name=author,proto3" json:"author,omitempty"`                         // the authenticated user; empty without authentication, and for expiry
+	Note          string `protobuf:"bytes,10,opt,name=note,proto3" json:"note,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyValue) Reset() {
@@ -382,17 +386,40 @@ func (x *KeyValue) GetTtlMillis() int64 {
 	return 0
 }
 
+func (x *KeyValue) GetTimeNanos() int64 {
+	if x != nil {
+		return x.TimeNanos
+	}
+	return 0
+}
+
+func (x *KeyValue) GetAuthor() string {
+	if x != nil {
+		return x.Author
+	}
+	return ""
+}
+
+func (x *KeyValue) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
 // Event is one committed change of one key. (revision, sub) is its position.
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Type  Event_Type             `protobuf:"varint,1,opt,name=type,proto3,enum=kvorum.v1.Event_Type" json:"type,omitempty"`
-	// PUT: the new state. DELETE: key and mod_revision (the deleting revision) only.
+	// PUT: the new state. DELETE: key, mod_revision (the deleting revision), time, author
+	// and note only.
 	Kv *KeyValue `protobuf:"bytes,2,opt,name=kv,proto3" json:"kv,omitempty"`
 	// The state before, where asked for and not compacted; absent on creation.
 	PrevKv        *KeyValue `protobuf:"bytes,3,opt,name=prev_kv,json=prevKv,proto3" json:"prev_kv,omitempty"`
 	Sub           int64     `protobuf:"varint,4,opt,name=sub,proto3" json:"sub,omitempty"`         // place inside the revision, from 0
 	Last          bool      `protobuf:"varint,5,opt,name=last,proto3" json:"last,omitempty"`       // no event of this revision follows, in the whole store
 	Expired       bool      `protobuf:"varint,6,opt,name=expired,proto3" json:"expired,omitempty"` // DELETE: its lease or its own time to live ran out
+	Purged        bool      `protobuf:"varint,7,opt,name=purged,proto3" json:"purged,omitempty"`   // DELETE: by a purge of the NATS KeyValue API
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -465,6 +492,13 @@ func (x *Event) GetLast() bool {
 func (x *Event) GetExpired() bool {
 	if x != nil {
 		return x.Expired
+	}
+	return false
+}
+
+func (x *Event) GetPurged() bool {
+	if x != nil {
+		return x.Purged
 	}
 	return false
 }
@@ -4252,7 +4286,7 @@ var File_libs_api_kvpb_kv_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\"\xcd\x01\n" +
+	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\"\x98\x02\n" +
 	"\bKeyValue\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12'\n" +
@@ -4261,14 +4295,20 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\aversion\x18\x05 \x01(\x03R\aversion\x12\x14\n" +
 	"\x05lease\x18\x06 \x01(\x03R\x05lease\x12\x1d\n" +
 	"\n" +
-	"ttl_millis\x18\a \x01(\x03R\tttlMillis\"\xe2\x01\n" +
+	"ttl_millis\x18\a \x01(\x03R\tttlMillis\x12\x1d\n" +
+	"\n" +
+	"time_nanos\x18\b \x01(\x03R\ttimeNanos\x12\x16\n" +
+	"\x06author\x18\t \x01(\tR\x06author\x12\x12\n" +
+	"\x04note\x18\n" +
+	" \x01(\tR\x04note\"\xfa\x01\n" +
 	"\x05Event\x12)\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x15.kvorum.v1.Event.TypeR\x04type\x12#\n" +
 	"\x02kv\x18\x02 \x01(\v2\x13.kvorum.v1.KeyValueR\x02kv\x12,\n" +
 	"\aprev_kv\x18\x03 \x01(\v2\x13.kvorum.v1.KeyValueR\x06prevKv\x12\x10\n" +
 	"\x03sub\x18\x04 \x01(\x03R\x03sub\x12\x12\n" +
 	"\x04last\x18\x05 \x01(\bR\x04last\x12\x18\n" +
-	"\aexpired\x18\x06 \x01(\bR\aexpired\"\x1b\n" +
+	"\aexpired\x18\x06 \x01(\bR\aexpired\x12\x16\n" +
+	"\x06purged\x18\a \x01(\bR\x06purged\"\x1b\n" +
 	"\x04Type\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +
