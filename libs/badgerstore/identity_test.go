@@ -21,10 +21,12 @@ func TestFormatFollowsTheRoster(t *testing.T) {
 	s := open(t, cfg)
 	version2 := rostered
 	version2.Roster = &command.Roster{Version: 2, Members: rostered.Roster.Members, Uid: "00ff"}
+	version3 := rostered
+	version3.Roster = &command.Roster{Version: 3, Members: rostered.Roster.Members, Uid: "00ff"}
 	for _, c := range []struct {
 		m    joining.Membership
 		want string
-	}{{oldMember, `{"format":2,`}, {rostered, `{"format":3,`}, {version2, `{"format":4,`}} {
+	}{{oldMember, `{"format":2,`}, {rostered, `{"format":3,`}, {version2, `{"format":4,`}, {version3, `{"format":5,`}} {
 		ok(t, s.SetMembership(c.m))
 		raw, err := os.ReadFile(filepath.Join(cfg.Dir, "IDENTITY"))
 		ok(t, err)

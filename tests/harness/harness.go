@@ -21,6 +21,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/svc"
 )
 
@@ -213,7 +214,9 @@ func (c *Cluster) awaitVersion(nodes int) {
 	cl := c.Client()
 	defer cl.Close()
 	for i := range nodes {
-		c.Until("cluster version 2", func(ctx context.Context) bool { return c.Status(ctx, cl, i).GetClusterUid() != "" })
+		c.Until("the newest cluster version", func(ctx context.Context) bool {
+			return c.Status(ctx, cl, i).GetClusterVersion() == roster.Version
+		})
 	}
 }
 

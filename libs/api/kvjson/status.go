@@ -16,6 +16,7 @@ func (f fields) status(m proto.Message) bool {
 		f.node("node_id", &m.NodeId, always)
 		f.node("cluster_id", &m.ClusterId, always)
 		f.string("cluster_uid", &m.ClusterUid, filled)
+		f.uint64("cluster_version", &m.ClusterVersion, filled)
 		f.string("version", &m.Version, always)
 		f.string("leader", &m.Leader, always)
 		f.uint64("term", &m.Term, always)

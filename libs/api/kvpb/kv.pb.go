@@ -3493,9 +3493,10 @@ type StatusResponse struct {
 	OpenListeners []string `protobuf:"bytes,27,rep,name=open_listeners,json=openListeners,proto3" json:"open_listeners,omitempty"`
 	// Unique to this cluster, unlike cluster_id, which follows from the founders' names and
 	// the token. Empty below cluster version 2.
-	ClusterUid    string `protobuf:"bytes,28,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ClusterUid     string `protobuf:"bytes,28,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"`
+	ClusterVersion uint64 `protobuf:"varint,29,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"` // as of applied_index
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -3722,6 +3723,13 @@ func (x *StatusResponse) GetClusterUid() string {
 		return x.ClusterUid
 	}
 	return ""
+}
+
+func (x *StatusResponse) GetClusterVersion() uint64 {
+	if x != nil {
+		return x.ClusterVersion
+	}
+	return 0
 }
 
 type MemberListRequest struct {
@@ -4564,7 +4572,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\atrouble\x18\a \x01(\tR\atrouble\x12%\n" +
 	"\x0eclient_address\x18\b \x01(\tR\rclientAddress\x12#\n" +
 	"\rroute_address\x18\t \x01(\tR\frouteAddress\"\x0f\n" +
-	"\rStatusRequest\"\xe6\x06\n" +
+	"\rStatusRequest\"\x8f\a\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x1d\n" +
@@ -4601,7 +4609,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\tetcd_urls\x18\x1a \x03(\tR\betcdUrls\x12%\n" +
 	"\x0eopen_listeners\x18\x1b \x03(\tR\ropenListeners\x12\x1f\n" +
 	"\vcluster_uid\x18\x1c \x01(\tR\n" +
-	"clusterUid\"\x13\n" +
+	"clusterUid\x12'\n" +
+	"\x0fcluster_version\x18\x1d \x01(\x04R\x0eclusterVersion\"\x13\n" +
 	"\x11MemberListRequest\"\xdc\x01\n" +
 	"\x10MemberAddRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +

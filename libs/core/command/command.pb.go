@@ -756,6 +756,8 @@ type Command struct {
 	// From cluster version 2 on, for a change of the principal's own password: AuthUser.since
 	// of the credentials that the leader verified, or 0 if it verified none.
 	VerifiedSince uint64 `protobuf:"varint,14,opt,name=verified_since,json=verifiedSince,proto3" json:"verified_since,omitempty"`
+	// From cluster version 3 on: the sender's note, stored with the revision.
+	Note          string `protobuf:"bytes,15,opt,name=note,proto3" json:"note,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -913,6 +915,13 @@ func (x *Command) GetVerifiedSince() uint64 {
 	return 0
 }
 
+func (x *Command) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -1023,7 +1032,7 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\x05since\x18\x06 \x01(\x04R\x05since\"W\n" +
 	"\bAuthRole\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
-	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"\xb8\x05\n" +
+	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"\xcc\x05\n" +
 	"\aCommand\x12)\n" +
 	"\x03put\x18\x01 \x01(\v2\x15.kvorum.v1.PutRequestH\x00R\x03put\x12B\n" +
 	"\fdelete_range\x18\x02 \x01(\v2\x1d.kvorum.v1.DeleteRangeRequestH\x00R\vdeleteRange\x12)\n" +
@@ -1041,7 +1050,8 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\x06msg_id\x18\v \x01(\tR\x05msgId\x12\x1c\n" +
 	"\tprincipal\x18\f \x01(\tR\tprincipal\x12!\n" +
 	"\frequest_hash\x18\r \x01(\fR\vrequestHash\x12%\n" +
-	"\x0everified_since\x18\x0e \x01(\x04R\rverifiedSinceB\x04\n" +
+	"\x0everified_since\x18\x0e \x01(\x04R\rverifiedSince\x12\x12\n" +
+	"\x04note\x18\x0f \x01(\tR\x04noteB\x04\n" +
 	"\x02opB\x0e\n" +
 	"\f_if_revisionB,Z*github.com/kvorum/kvorum/libs/core/commandb\x06proto3"
 

@@ -123,10 +123,10 @@ func Decode(e *raftpb.Entry) (mvcc.Entry, error) {
 	if err != nil || len(data) == 0 {
 		return out, err
 	}
-	_, commands, err := command.Decode(data)
+	h, commands, err := command.Decode(data)
 	if err != nil {
 		return out, fmt.Errorf("entry %d: %w", e.GetIndex(), err)
 	}
-	out.Commands = commands
+	out.Time, out.Commands = h.Time, commands
 	return out, nil
 }

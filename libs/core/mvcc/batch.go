@@ -40,6 +40,7 @@ type batch struct {
 	liveChanges []livekeys.Change // the keys that the batch has created and deleted
 
 	// Of the current command:
+	stamp   stamp
 	changes []*version // in the order of their subs
 	mark    int        // mutations before it
 	timed   int        // timers before it
@@ -82,6 +83,7 @@ func (b *batch) entry(e *Entry) ([]Result, error) {
 	}
 	for n, c := range e.Commands {
 		b.begin(store.At(e.Index, n))
+		b.stamp = b.stampFor(c, e.Time)
 		if err := b.command(c, &results[n]); err != nil {
 			return nil, err
 		}

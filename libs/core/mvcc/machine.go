@@ -38,6 +38,7 @@ type Machine struct {
 // and nothing else.
 type Entry struct {
 	Index, Term uint64
+	Time        int64 // the leader's wall clock, Unix time in nanoseconds
 	Commands    []*command.Command
 }
 

@@ -27,6 +27,7 @@ type record struct {
 	ttl                         int64  // the key's own, in milliseconds; 0 for none
 	value                       []byte // nil where it is in chunks that were not read
 	lent                        bool   // value is in memory that an iterator uses again
+	stamp                       stamp  // of the revision mod; source.head may leave it out
 }
 
 const (
@@ -138,4 +139,5 @@ func (r *record) keyValue(key, value []byte) *kvpb.KeyValue {
 func (r *record) show(kv *kvpb.KeyValue, key, value []byte) {
 	kv.Key, kv.Value = key, value
 	kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease, kv.TtlMillis = r.create, r.mod, r.version, r.lease, r.ttl
+	r.stamp.show(kv)
 }

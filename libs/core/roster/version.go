@@ -15,6 +15,19 @@ import (
 // requires it is refused while the roster of the state has a lower version.
 const Version2 = 2
 
+// Version3 is the cluster version that introduced the time, author and note of revisions,
+// retention rules and buckets.
+const Version3 = 3
+
+// Require returns an error of kind unavailable if r has a lower version than a feature
+// needs. feature is the subject of the message, such as "a note".
+func Require(r *command.Roster, version uint32, feature string) error {
+	if r.GetVersion() >= version {
+		return nil
+	}
+	return api.Errorf(api.KindUnavailable, "%s needs cluster version %d: upgrade all nodes", feature, version)
+}
+
 // uidBytes is the length of a cluster's UID before hex encoding.
 const uidBytes = 16
 

@@ -41,6 +41,7 @@ func (s *Server) status(r *replica.Replica) *kvpb.StatusResponse {
 		NodeId:          s.Data.NodeID,
 		ClusterId:       s.Data.ClusterID,
 		ClusterUid:      p.Roster.GetUid(),
+		ClusterVersion:  uint64(p.Roster.GetVersion()),
 		Version:         s.Version,
 		Term:            role.Term,
 		RaftIndex:       last,
