@@ -27,6 +27,7 @@ type Client struct {
 	writes  *lane
 	silence *silence // nil: nobody wants to know
 	node    Node     // nil: it is in another process
+	prefix  subjectPrefix
 
 	listening sync.Mutex
 	listener  *listener // of the watches; nil while there are none
@@ -41,6 +42,7 @@ type config struct {
 	silence *silence
 	nats    []nats.Option
 	meter   meter
+	prefix  subjectPrefix
 	// givenOnly: the members' addresses are not used.
 	givenOnly bool
 	node      Node              // see Inside
@@ -77,6 +79,9 @@ func NATS(opts ...nats.Option) Option {
 // end the name with api.SelfFailover: otherwise a partitioned node also disconnects the client.
 func Connect(ctx context.Context, urls string, opts ...Option) (*Client, error) {
 	cfg := configOf(opts)
+	if cfg.prefix.err != nil {
+		return nil, cfg.prefix.err
+	}
 	at, err := parseServers(urls)
 	if err != nil {
 		return nil, err
@@ -104,7 +109,8 @@ func Connect(ctx context.Context, urls string, opts ...Option) (*Client, error) 
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
 	}, cfg.nats...)
 	metered := append(slices.Clone(natsOptions), cfg.meter.count)
-	if cfg.node == nil {
+	direct := cfg.prefix.text == "" // with a prefix, the servers are a hub's
+	if cfg.node == nil && direct {
 		cfg.failover = failover.New()
 		metered = append(metered, cfg.failover.Option)
 	}
@@ -116,7 +122,7 @@ func Connect(ctx context.Context, urls string, opts ...Option) (*Client, error) 
 			if cfg.failover != nil && nc.Opts.AllowReconnect {
 				go cfg.failover.Run(c.link.closed, nc, func(url string) (*nats.Conn, error) { return c.visit(url, natsOptions) })
 			}
-			if !cfg.givenOnly {
+			if !cfg.givenOnly && direct {
 				go c.follow(natsOptions)
 			}
 			return c, nil
@@ -178,7 +184,7 @@ func connectNATS(ctx context.Context, urls string, opts []nats.Option) (*nats.Co
 func New(nc *nats.Conn, opts ...Option) *Client { return newClient(nc, configOf(opts), false) }
 
 func newClient(nc *nats.Conn, cfg *config, owned bool) *Client {
-	c := &Client{nc: nc, owned: owned, timeout: cfg.timeout, silence: cfg.silence, node: cfg.node, link: newLink(nc, owned && cfg.node == nil, &cfg.meter, cfg.failover)}
+	c := &Client{nc: nc, owned: owned, timeout: cfg.timeout, silence: cfg.silence, node: cfg.node, prefix: cfg.prefix, link: newLink(nc, owned && cfg.node == nil, &cfg.meter, cfg.failover)}
 	c.reads, c.writes = newLane(c, api.SubjectBatch), newLane(c, api.SubjectBatchLeader)
 	return c
 }

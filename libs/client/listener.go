@@ -31,6 +31,7 @@ const (
 type listener struct {
 	link     *link
 	nc       *nats.Conn
+	prefix   subjectPrefix
 	messages chan *nats.Msg
 	running  context.Context // ends when nobody listens
 	stop     context.CancelFunc
@@ -67,7 +68,7 @@ func (c *Client) listen(w *Watcher) error {
 	defer c.listening.Unlock()
 	l := c.listener
 	if l == nil {
-		l = &listener{link: c.link, nc: c.nc, messages: make(chan *nats.Msg, watchMessages),
+		l = &listener{link: c.link, nc: c.nc, prefix: c.prefix, messages: make(chan *nats.Msg, watchMessages),
 			topics: make(map[string]*topic), subs: make(map[*nats.Subscription]*topic)}
 		c.hear.Do(c.hearRefusals)
 		link := l.link.current()
@@ -105,6 +106,10 @@ func (c *Client) rest() {
 }
 
 func (l *listener) subscribe(subject string, to **nats.Subscription) (err error) {
+	if l.prefix.err != nil {
+		return l.prefix.err
+	}
+	subject = l.prefix.add(subject)
 	if *to, err = l.nc.ChanSubscribe(subject, l.messages); err != nil {
 		return api.Errorf(api.KindUnavailable, "cannot subscribe to %s: %v", subject, err)
 	}
@@ -206,7 +211,7 @@ func (l *listener) receive(m *nats.Msg) {
 	case t == nil: // nobody listens any more
 	case m.Sub == t.events:
 		t.hears()
-		e, err := watchstate.ParseLive(m.Subject, m.Header, m.Data, t.depth)
+		e, err := watchstate.ParseLive(l.prefix.strip(m.Subject), m.Header, m.Data, t.depth)
 		give(t, err, func(s *watchstate.State) { s.Live(e) })
 	default:
 		end, err := watchstate.ParseTail(m.Header)

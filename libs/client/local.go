@@ -51,12 +51,13 @@ func (c *Client) hand(ctx context.Context, r request, patience time.Duration) (*
 	return c.node.Answer(ctx, &nats.Msg{Subject: r.subject, Header: header, Data: r.body}, timer.C)
 }
 
-// RequestMsgWithContext sends a message once and waits for its answer, as nats.Conn does.
+// RequestMsgWithContext sends a message once and waits for its answer, as nats.Conn does,
+// but under the client's SubjectPrefix.
 func (c *Client) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 	if c.node != nil {
 		if reply, err := c.node.Answer(ctx, m, nil); !errors.Is(err, nats.ErrNoResponders) {
 			return reply, err
 		}
 	}
-	return c.nc.RequestMsgWithContext(ctx, m)
+	return c.requestMsg(ctx, m)
 }

@@ -203,20 +203,23 @@ func (c *Client) exchange(ctx context.Context, m *nats.Msg, patience time.Durati
 	defer cancel()
 	defer context.AfterFunc(c.link.current(), cancel)()
 	m.Header[api.HeaderTimeout] = waitHeader(left(ctx, patience))
-	return c.nc.RequestMsgWithContext(ctx, m)
+	return c.requestMsg(ctx, m)
 }
 
 // transportFailure tells what an error of the NATS client means.
 func (c *Client) transportFailure(r request, err error) *failure {
+	var invalid *api.Error
 	switch {
+	case errors.As(c.prefix.err, &invalid):
+		return &failure{err: invalid}
 	case errors.Is(err, nats.ErrNoResponders):
 		service := "a node"
 		if r.subject == api.SubjectHistory || r.subject == api.SubjectSync {
 			service = "the watch fan-out, kvorum-watch,"
 		}
-		e := api.Errorf(api.KindUnavailable, "nothing answers %s: check that %s runs and that this NATS account reaches it", r.subject, service)
+		e := api.Errorf(api.KindUnavailable, "nothing answers %s: check that %s runs and that this NATS account reaches it", c.Subject(r.subject), service)
 		if r.write {
-			e = api.Errorf(api.KindNoLeader, "no leader takes %s: wait for an election, or check that a majority of the nodes runs", r.subject)
+			e = api.Errorf(api.KindNoLeader, "no leader takes %s: wait for an election, or check that a majority of the nodes runs", c.Subject(r.subject))
 		}
 		return &failure{err: e, again: true, pause: noLeaderPause}
 	// ErrDisconnected ends the requests that are in flight when doubt breaks the
