@@ -48,6 +48,8 @@ const (
 	KindRootNotFound     Kind = "root_not_found"    // the user root, who must exist, does not
 	KindRootWithoutRole  Kind = "root_without_role" // the user root, who must have it, does not have the role root
 	KindRootIsNeeded     Kind = "root_is_needed"    // the change would leave nobody who may change users
+
+	KindBucketExists Kind = "bucket_exists" // a bucket with that name exists, with other settings
 )
 
 // kinds maps every kind to its code in Nats-Service-Error-Code, chosen after
@@ -90,6 +92,7 @@ var kinds = map[Kind]struct {
 	KindRootNotFound:     {409, false},
 	KindRootWithoutRole:  {409, false},
 	KindRootIsNeeded:     {409, false},
+	KindBucketExists:     {409, false},
 }
 
 // Code is the kind's number in Nats-Service-Error-Code; 500 for a kind that

@@ -55,6 +55,7 @@ var every = []struct {
 	{api.KindRootNotFound, "root_not_found", 409, false, false},
 	{api.KindRootWithoutRole, "root_without_role", 409, false, false},
 	{api.KindRootIsNeeded, "root_is_needed", 409, false, false},
+	{api.KindBucketExists, "bucket_exists", 409, false, false},
 	{"of_tomorrow", "of_tomorrow", 500, true, false},
 }
 

@@ -76,6 +76,8 @@ var (
 	ErrRootNotFound    error = &api.Error{Kind: api.KindRootNotFound}
 	ErrRootWithoutRole error = &api.Error{Kind: api.KindRootWithoutRole}
 	ErrRootIsNeeded    error = &api.Error{Kind: api.KindRootIsNeeded}
+	// ErrBucketExists: a bucket with that name exists, with other settings.
+	ErrBucketExists error = &api.Error{Kind: api.KindBucketExists}
 )
 
 // modRevision is the mod revision that an error tells, 0 where it tells none.

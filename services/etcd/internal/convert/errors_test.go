@@ -53,6 +53,7 @@ var golden = map[api.Kind]string{
 	api.KindRootNotFound:     "FailedPrecondition etcdserver: root user does not exist",
 	api.KindRootWithoutRole:  "FailedPrecondition etcdserver: root user does not have root role",
 	api.KindRootIsNeeded:     "InvalidArgument etcdserver: invalid auth management",
+	api.KindBucketExists:     "Unknown kvorum: bucket_exists: why",
 }
 
 func text(err error) string {
