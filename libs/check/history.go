@@ -36,6 +36,8 @@ type Op struct {
 	MsgID string
 	// Repeated: the answer came with Kv-Duplicate, so it may lack what was large.
 	Repeated bool
+	// marker: a delete of the NATS KeyValue API, which makes an event even if its key does not exist.
+	marker bool
 }
 
 // History is what happened to a store while it was looked at.
@@ -51,6 +53,8 @@ type History struct {
 	// none. A revision of such keys alone needs nobody to explain it. What expired
 	// needs nobody either.
 	Others func(key []byte) bool
+	// markers: Ops may include markers.
+	markers bool
 }
 
 // Watch is what one watch of one client delivered.

@@ -49,7 +49,7 @@ func Linearizable(h History) error {
 // order judges each request by itself, and puts them in the order of their
 // places; reads that may be of the past are apart.
 func (h *History) order() (o *owners, ordered, reads []*call, err error) {
-	t, err := newTimeline(h.Start, h.Events)
+	t, err := newTimeline(h.Start, h.Events, h.markers)
 	if err != nil {
 		return nil, nil, nil, err
 	}

@@ -39,6 +39,10 @@ func (t *timeline) do(op *Op, before int64) (*run, proto.Message, error) {
 		resp, err := r.put(q)
 		return r, resp, err
 	case *kvpb.DeleteRangeRequest:
+		if op.marker {
+			r.remove(&kvpb.KeyValue{Key: q.Key})
+			return r, &kvpb.DeleteRangeResponse{Revision: r.revision(), Deleted: 1}, nil
+		}
 		resp := r.deleteRange(q)
 		return r, resp, nil
 	case *kvpb.TxnRequest:

@@ -25,8 +25,8 @@ type version struct {
 
 // newTimeline refuses events that no store can have had: each revision follows
 // the one before and is whole, and each key's revisions and version go on from
-// what the key was.
-func newTimeline(start *kvpb.RangeResponse, events []*kvpb.Event) (*timeline, error) {
+// what the key was. With markers, a key that does not exist may be deleted.
+func newTimeline(start *kvpb.RangeResponse, events []*kvpb.Event, markers bool) (*timeline, error) {
 	t := &timeline{start: 1}
 	versions := map[string][]version{}
 	if start != nil {
@@ -50,7 +50,7 @@ func newTimeline(start *kvpb.RangeResponse, events []*kvpb.Event) (*timeline, er
 		if len(of) > 0 {
 			old = of[len(of)-1].kv
 		}
-		if err := follows(old, ev); err != nil {
+		if err := follows(old, ev, markers); err != nil {
 			return nil, fmt.Errorf("events: %s: %w", name(events, i), err)
 		}
 		next := version{t.end(), ev.Kv}
@@ -81,10 +81,10 @@ func name(events []*kvpb.Event, i int) string {
 }
 
 // follows holds an event against what its key was before.
-func follows(old *kvpb.KeyValue, ev *kvpb.Event) error {
+func follows(old *kvpb.KeyValue, ev *kvpb.Event, markers bool) error {
 	want := &kvpb.KeyValue{Key: ev.Kv.Key, ModRevision: ev.Kv.ModRevision}
 	switch {
-	case ev.Type == kvpb.Event_DELETE && old == nil:
+	case ev.Type == kvpb.Event_DELETE && old == nil && (!markers || ev.Expired):
 		return fmt.Errorf("a delete of a key that did not exist")
 	case ev.Type == kvpb.Event_PUT:
 		want.Value, want.Lease, want.TtlMillis = ev.Kv.Value, ev.Kv.Lease, ev.Kv.TtlMillis
