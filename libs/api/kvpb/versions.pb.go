@@ -25,13 +25,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// RetentionRule keeps versions of the keys under a prefix beyond compaction.
+// RetentionRule keeps versions of the keys under a prefix beyond compaction. Rules are
+// independent: a version is kept while any rule that covers its key keeps it.
 type RetentionRule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Prefix        []byte                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Versions      int64                  `protobuf:"varint,2,opt,name=versions,proto3" json:"versions,omitempty"`                    // per key, including the current one and deletes
-	ForMillis     int64                  `protobuf:"varint,3,opt,name=for_millis,json=forMillis,proto3" json:"for_millis,omitempty"` // how long after it was replaced a version is kept; 0: no limit
-	Revision      int64                  `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`                    // the store's when the prefix got a rule
+	Versions      int64                  `protobuf:"varint,2,opt,name=versions,proto3" json:"versions,omitempty"`                                // per key, including the current one and deletes
+	ForMillis     int64                  `protobuf:"varint,3,opt,name=for_millis,json=forMillis,proto3" json:"for_millis,omitempty"`             // how long after it was replaced a version is kept; 0: no limit
+	Revision      int64                  `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`                                // the store's when the prefix got a rule
+	Bucket        bool                   `protobuf:"varint,5,opt,name=bucket,proto3" json:"bucket,omitempty"`                                    // the history depth of a KeyValue bucket: changed with the bucket only
+	Retained      int64                  `protobuf:"varint,6,opt,name=retained,proto3" json:"retained,omitempty"`                                // replaced versions and deletes that the rule holds
+	RetainedBytes int64                  `protobuf:"varint,7,opt,name=retained_bytes,json=retainedBytes,proto3" json:"retained_bytes,omitempty"` // of their keys and values
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -90,6 +94,27 @@ func (x *RetentionRule) GetForMillis() int64 {
 func (x *RetentionRule) GetRevision() int64 {
 	if x != nil {
 		return x.Revision
+	}
+	return 0
+}
+
+func (x *RetentionRule) GetBucket() bool {
+	if x != nil {
+		return x.Bucket
+	}
+	return false
+}
+
+func (x *RetentionRule) GetRetained() int64 {
+	if x != nil {
+		return x.Retained
+	}
+	return 0
+}
+
+func (x *RetentionRule) GetRetainedBytes() int64 {
+	if x != nil {
+		return x.RetainedBytes
 	}
 	return 0
 }
@@ -244,7 +269,8 @@ func (x *RetentionResponse) GetRules() []*RetentionRule {
 	return nil
 }
 
-// PurgeRequest removes the retained versions of a range. Current values stay.
+// PurgeRequest removes the retained versions of a range. Each key's current value, or its
+// delete, stays. It does not compact.
 type PurgeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -298,9 +324,13 @@ func (x *PurgeRequest) GetRangeEnd() []byte {
 }
 
 type PurgeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Purged        int64                  `protobuf:"varint,2,opt,name=purged,proto3" json:"purged,omitempty"` // versions
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Purged   int64                  `protobuf:"varint,2,opt,name=purged,proto3" json:"purged,omitempty"` // versions
+	Next     []byte                 `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`      // not empty: the range is not finished; repeat the request from this key
+	// Not 0: earlier values may remain readable in the uncompacted history, until a compaction
+	// to this revision.
+	CompactTo     int64 `protobuf:"varint,4,opt,name=compact_to,json=compactTo,proto3" json:"compact_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -345,6 +375,20 @@ func (x *PurgeResponse) GetRevision() int64 {
 func (x *PurgeResponse) GetPurged() int64 {
 	if x != nil {
 		return x.Purged
+	}
+	return 0
+}
+
+func (x *PurgeResponse) GetNext() []byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *PurgeResponse) GetCompactTo() int64 {
+	if x != nil {
+		return x.CompactTo
 	}
 	return 0
 }
@@ -685,13 +729,16 @@ var File_libs_api_kvpb_versions_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_versions_proto_rawDesc = "" +
 	"\n" +
-	"\x1clibs/api/kvpb/versions.proto\x12\tkvorum.v1\x1a\x16libs/api/kvpb/kv.proto\"~\n" +
+	"\x1clibs/api/kvpb/versions.proto\x12\tkvorum.v1\x1a\x16libs/api/kvpb/kv.proto\"\xd9\x01\n" +
 	"\rRetentionRule\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x1a\n" +
 	"\bversions\x18\x02 \x01(\x03R\bversions\x12\x1d\n" +
 	"\n" +
 	"for_millis\x18\x03 \x01(\x03R\tforMillis\x12\x1a\n" +
-	"\brevision\x18\x04 \x01(\x03R\brevision\"b\n" +
+	"\brevision\x18\x04 \x01(\x03R\brevision\x12\x16\n" +
+	"\x06bucket\x18\x05 \x01(\bR\x06bucket\x12\x1a\n" +
+	"\bretained\x18\x06 \x01(\x03R\bretained\x12%\n" +
+	"\x0eretained_bytes\x18\a \x01(\x03R\rretainedBytes\"b\n" +
 	"\rRetainRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x1a\n" +
 	"\bversions\x18\x02 \x01(\x03R\bversions\x12\x1d\n" +
@@ -703,10 +750,13 @@ const file_libs_api_kvpb_versions_proto_rawDesc = "" +
 	"\x05rules\x18\x02 \x03(\v2\x18.kvorum.v1.RetentionRuleR\x05rules\"=\n" +
 	"\fPurgeRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
-	"\trange_end\x18\x02 \x01(\fR\brangeEnd\"C\n" +
+	"\trange_end\x18\x02 \x01(\fR\brangeEnd\"v\n" +
 	"\rPurgeResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x16\n" +
-	"\x06purged\x18\x02 \x01(\x03R\x06purged\"\xd6\x01\n" +
+	"\x06purged\x18\x02 \x01(\x03R\x06purged\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\fR\x04next\x12\x1d\n" +
+	"\n" +
+	"compact_to\x18\x04 \x01(\x03R\tcompactTo\"\xd6\x01\n" +
 	"\x0fVersionsRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x12+\n" +
