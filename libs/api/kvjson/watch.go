@@ -41,6 +41,7 @@ func (f fields) watch(m proto.Message) bool {
 	case *kvpb.SyncRequest:
 		f.keys(&m.Key, &m.RangeEnd, filled)
 		messages(f, "ranges", &m.Ranges, filled)
+		f.bool("events", &m.Events, filled)
 	case *kvpb.SyncRange:
 		f.keys(&m.Key, &m.RangeEnd, filled)
 		f.position("since", &m.Since)
@@ -51,6 +52,7 @@ func (f fields) watch(m proto.Message) bool {
 		f.epoch("epoch", &m.Epoch)
 		list(f, "changed", &m.Changed, filled, (*reader).int64, (*writer).int64)
 		f.millis("pause", &m.PauseMillis, filled)
+		messages(f, "events", &m.Events, filled)
 	default:
 		return false
 	}

@@ -1816,7 +1816,8 @@ type SyncRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	RangeEnd      []byte                 `protobuf:"bytes,2,opt,name=range_end,json=rangeEnd,proto3" json:"range_end,omitempty"`
-	Ranges        []*SyncRange           `protobuf:"bytes,3,rep,name=ranges,proto3" json:"ranges,omitempty"` // instead of key and range_end
+	Ranges        []*SyncRange           `protobuf:"bytes,3,rep,name=ranges,proto3" json:"ranges,omitempty"`  // instead of key and range_end
+	Events        bool                   `protobuf:"varint,4,opt,name=events,proto3" json:"events,omitempty"` // with ranges: also return their events
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1870,6 +1871,13 @@ func (x *SyncRequest) GetRanges() []*SyncRange {
 		return x.Ranges
 	}
 	return nil
+}
+
+func (x *SyncRequest) GetEvents() bool {
+	if x != nil {
+		return x.Events
+	}
+	return false
 }
 
 // SyncRange asks whether a range has changed after a position.
@@ -1941,6 +1949,7 @@ type SyncResponse struct {
 	Epoch         *Epoch                 `protobuf:"bytes,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Changed       []int64                `protobuf:"varint,5,rep,packed,name=changed,proto3" json:"changed,omitempty"`                     // indexes of the ranges that may have changed, ascending
 	PauseMillis   int64                  `protobuf:"varint,6,opt,name=pause_millis,json=pauseMillis,proto3" json:"pause_millis,omitempty"` // wait this long before the next request with ranges
+	Events        []*Event               `protobuf:"bytes,7,rep,name=events,proto3" json:"events,omitempty"`                               // if asked for: all events of the ranges that are not in changed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2015,6 +2024,13 @@ func (x *SyncResponse) GetPauseMillis() int64 {
 		return x.PauseMillis
 	}
 	return 0
+}
+
+func (x *SyncResponse) GetEvents() []*Event {
+	if x != nil {
+		return x.Events
+	}
+	return nil
 }
 
 // FeedRequest is a long poll for committed events, those of the whole store in
@@ -4448,22 +4464,24 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\athrough\x18\x02 \x01(\v2\x13.kvorum.v1.PositionR\athrough\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x1c\n" +
 	"\tcompacted\x18\x04 \x01(\x03R\tcompacted\x12&\n" +
-	"\x05epoch\x18\x05 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\"j\n" +
+	"\x05epoch\x18\x05 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\"\x82\x01\n" +
 	"\vSyncRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x12,\n" +
-	"\x06ranges\x18\x03 \x03(\v2\x14.kvorum.v1.SyncRangeR\x06ranges\"e\n" +
+	"\x06ranges\x18\x03 \x03(\v2\x14.kvorum.v1.SyncRangeR\x06ranges\x12\x16\n" +
+	"\x06events\x18\x04 \x01(\bR\x06events\"e\n" +
 	"\tSyncRange\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x02 \x01(\fR\brangeEnd\x12)\n" +
-	"\x05since\x18\x03 \x01(\v2\x13.kvorum.v1.PositionR\x05since\"\xed\x01\n" +
+	"\x05since\x18\x03 \x01(\v2\x13.kvorum.v1.PositionR\x05since\"\x97\x02\n" +
 	"\fSyncResponse\x12'\n" +
 	"\x04last\x18\x01 \x01(\v2\x13.kvorum.v1.PositionR\x04last\x121\n" +
 	"\tpublished\x18\x02 \x01(\v2\x13.kvorum.v1.PositionR\tpublished\x12\x1c\n" +
 	"\tcompacted\x18\x03 \x01(\x03R\tcompacted\x12&\n" +
 	"\x05epoch\x18\x04 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\x12\x18\n" +
 	"\achanged\x18\x05 \x03(\x03R\achanged\x12!\n" +
-	"\fpause_millis\x18\x06 \x01(\x03R\vpauseMillis\"\xbe\x01\n" +
+	"\fpause_millis\x18\x06 \x01(\x03R\vpauseMillis\x12(\n" +
+	"\x06events\x18\a \x03(\v2\x10.kvorum.v1.EventR\x06events\"\xbe\x01\n" +
 	"\vFeedRequest\x12)\n" +
 	"\x05after\x18\x01 \x01(\v2\x13.kvorum.v1.PositionR\x05after\x12\x1b\n" +
 	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\x12\x1f\n" +
@@ -4758,19 +4776,20 @@ var file_libs_api_kvpb_kv_proto_depIdxs = []int32{
 	7,  // 29: kvorum.v1.SyncResponse.last:type_name -> kvorum.v1.Position
 	7,  // 30: kvorum.v1.SyncResponse.published:type_name -> kvorum.v1.Position
 	8,  // 31: kvorum.v1.SyncResponse.epoch:type_name -> kvorum.v1.Epoch
-	7,  // 32: kvorum.v1.FeedRequest.after:type_name -> kvorum.v1.Position
-	6,  // 33: kvorum.v1.FeedResponse.events:type_name -> kvorum.v1.Event
-	7,  // 34: kvorum.v1.FeedResponse.through:type_name -> kvorum.v1.Position
-	34, // 35: kvorum.v1.LeaseKeepAliveResponse.leases:type_name -> kvorum.v1.LeaseState
-	5,  // 36: kvorum.v1.LeaderResponse.leader:type_name -> kvorum.v1.KeyValue
-	48, // 37: kvorum.v1.StatusResponse.members:type_name -> kvorum.v1.Member
-	48, // 38: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
-	59, // 39: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	6,  // 32: kvorum.v1.SyncResponse.events:type_name -> kvorum.v1.Event
+	7,  // 33: kvorum.v1.FeedRequest.after:type_name -> kvorum.v1.Position
+	6,  // 34: kvorum.v1.FeedResponse.events:type_name -> kvorum.v1.Event
+	7,  // 35: kvorum.v1.FeedResponse.through:type_name -> kvorum.v1.Position
+	34, // 36: kvorum.v1.LeaseKeepAliveResponse.leases:type_name -> kvorum.v1.LeaseState
+	5,  // 37: kvorum.v1.LeaderResponse.leader:type_name -> kvorum.v1.KeyValue
+	48, // 38: kvorum.v1.StatusResponse.members:type_name -> kvorum.v1.Member
+	48, // 39: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
+	59, // 40: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
+	41, // [41:41] is the sub-list for method output_type
+	41, // [41:41] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_kv_proto_init() }
