@@ -50,6 +50,7 @@ var layers = []layer{
 	{"internal/archive", nil, nil},
 	{"internal/tlslog", nil, nil},
 	{"internal/textfile", nil, nil},
+	{"internal/moment", nil, nil},
 	{"internal/flagvalue", nil, []string{pflag, "github.com/dustin/go-humanize"}},
 	{"libs/certs", []string{"libs/certs"}, []string{pflag}},
 	{"libs/svc", []string{"libs/svc"}, []string{pflag, unix, "github.com/coreos/go-systemd/v22/daemon"}},
@@ -70,12 +71,12 @@ var layers = []layer{
 	{"tools/bench", []string{"libs/api", "libs/client", "libs/svc"}, []string{natsClient, pflag, "github.com/HdrHistogram/hdrhistogram-go", "github.com/google/pprof/profile", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc", unix}},
 	{"tools/man", []string{"libs/svc", "services", "tools/kvorum/cli", "tools/man"}, []string{pflag}},
 	{"tools/dist", nil, []string{"github.com/goreleaser/nfpm/v2"}},
-	{"tools/kvorum", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "tools/kvorum", "libs/core/mvcc"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term"}},
+	{"tools/kvorum", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "tools/kvorum", "libs/core/mvcc"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term", "github.com/aymanbagabas/go-udiff"}},
 	{"tests", []string{"libs", "tests"}, []string{natsClient, protobuf}},
 }
 
 // inputPackages read what users type and save. Everything but the client and the core may import them.
-var inputPackages = []string{"internal/flaghelp", "internal/textfile", "internal/flagvalue"}
+var inputPackages = []string{"internal/flaghelp", "internal/textfile", "internal/flagvalue", "internal/moment"}
 
 func checkLayers(t *tree, report func(string, string, ...any)) {
 	t.goFiles(func(f file) {
