@@ -312,7 +312,7 @@ func (b *ClientBus) URL() string { return "nats://" + b.server.srv.Addr().String
 func (b *ClientBus) RouteAddress() string { return b.server.srv.ClusterAddr().String() }
 
 // Routes is the number of other servers that this one is connected to.
-func (b *ClientBus) Routes() int { return b.server.srv.NumRemotes() }
+func (b *ClientBus) Routes() int { return max(0, b.server.srv.NumRemotes()-b.logins.localRoutes()) }
 
 // RouteSet is a number that is another one than at an earlier call if a route to
 // another server was lost or came since; what was under way on a lost one may not

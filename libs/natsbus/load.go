@@ -18,6 +18,7 @@ func (b *PeerBus) Load() Load { return b.server.load() }
 // processes.
 func (b *ClientBus) Load() Load {
 	l := b.server.load()
+	l.Routes = b.Routes()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, nc := range b.conns {

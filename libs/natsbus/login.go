@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/nats-io/nats-server/v2/server"
@@ -23,6 +24,7 @@ type logins struct {
 	operator string // the public key of nobody: see ClientBus.addAccounts
 	srv      *server.Server
 	gateways openGateways
+	route    atomic.Pointer[LocalRoute] // stored under mu
 
 	// Whoever is let in after a revision of the users was judged after it began: both
 	// happen under mu. It is never held while Login runs.

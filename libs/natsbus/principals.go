@@ -62,6 +62,7 @@ func (l *logins) account(principal string) (*server.Account, error) {
 		return nil, api.Errorf(api.KindInternal, "make the account of principal %q: %v", principal, err)
 	}
 	l.accounts[principal] = acc
+	l.extendRoute(principal)
 	return acc, nil
 }
 
@@ -79,7 +80,7 @@ func (l *logins) user(client Client) (*server.User, error) {
 		return nil, err
 	}
 	return &server.User{Account: acc, Permissions: &server.Permissions{
-		Publish:   &server.SubjectPermission{Allow: []string{"kv.>", subjectDiscovery}},
+		Publish:   &server.SubjectPermission{Allow: append([]string{"kv.>", subjectDiscovery}, keyValueSubjects...)},
 		Subscribe: &server.SubjectPermission{Allow: append([]string{subjectInbox + ">"}, client.Allow...), Deny: client.Deny},
 	}}, nil
 }
@@ -93,9 +94,9 @@ func anonymousPermissions() *server.Permissions {
 			api.SubjectWatch + ">", "kvtail.>", api.SubjectProgress, api.SubjectProgress + ".>",
 			"$SYS.>", subjectReply + ">", "$GR.>",
 		}, forPrincipals...)},
-		Subscribe: &server.SubjectPermission{Deny: []string{
+		Subscribe: &server.SubjectPermission{Deny: append([]string{
 			"kv.>", SubjectUnknown + ">", subjectAt + ">", subjectAs + ">", subjectReply + ">",
-		}},
+		}, keyValueSubjects...)},
 	}
 }
 

@@ -1,0 +1,40 @@
+package natsbus
+
+import (
+	"bytes"
+	"strings"
+)
+
+// MaxInboxBytes bounds a subject that ValidInbox accepts.
+const MaxInboxBytes = 512
+
+// keyValueSubjects are those of requests to the NATS KeyValue API.
+var keyValueSubjects = []string{"$JS.>", "$KV.>"}
+
+// ValidInbox reports whether a local route may send to a reply or delivery subject that a
+// principal's client chose. A route has no permissions, so a client could otherwise have it publish
+// requests in another's name, or events.
+func ValidInbox(principal, subject string) bool {
+	if len(subject) > MaxInboxBytes {
+		return false
+	}
+	for i := range len(subject) {
+		if c := subject[i]; c <= ' ' || c == 0x7f || c == '*' || c == '>' {
+			return false
+		}
+	}
+	first, _, _ := strings.Cut(subject, ".")
+	if first == "" || first[0] == '$' || strings.HasSuffix(subject, ".") || strings.Contains(subject, "..") {
+		return false
+	}
+	switch first {
+	case "kv", "kvas", "kvat", "kvunknown", "kvwatch", "kvtail", "kvprogress", "_GR_":
+		return false
+	case "_R_": // replies to principals pass through the anonymous clients' account on these
+		return principal != ""
+	}
+	return true
+}
+
+// literal reports whether a subject has no wildcard characters.
+func literal(subject []byte) bool { return !bytes.ContainsAny(subject, "*>") }
