@@ -141,6 +141,44 @@ func (x *ExpireKey) GetModRevision() int64 {
 	return 0
 }
 
+// Sweep is proposed by a leader when retention rules have work to do: versions to expire, or
+// keys to visit after a rule has changed. Each one does a bounded part of it.
+type Sweep struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Sweep) Reset() {
+	*x = Sweep{}
+	mi := &file_libs_core_command_command_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Sweep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Sweep) ProtoMessage() {}
+
+func (x *Sweep) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_core_command_command_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
+func (*Sweep) Descriptor() ([]byte, []int) {
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{2}
+}
+
 // Member is a node of the cluster.
 type Member struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -158,7 +196,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_libs_core_command_command_proto_msgTypes[2]
+	mi := &file_libs_core_command_command_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -170,7 +208,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[2]
+	mi := &file_libs_core_command_command_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -183,7 +221,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{2}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Member) GetId() uint64 {
@@ -253,7 +291,7 @@ type Roster struct {
 
 func (x *Roster) Reset() {
 	*x = Roster{}
-	mi := &file_libs_core_command_command_proto_msgTypes[3]
+	mi := &file_libs_core_command_command_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -265,7 +303,7 @@ func (x *Roster) String() string {
 func (*Roster) ProtoMessage() {}
 
 func (x *Roster) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[3]
+	mi := &file_libs_core_command_command_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -278,7 +316,7 @@ func (x *Roster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Roster.ProtoReflect.Descriptor instead.
 func (*Roster) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{3}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Roster) GetVersion() uint32 {
@@ -334,7 +372,7 @@ type Raise struct {
 
 func (x *Raise) Reset() {
 	*x = Raise{}
-	mi := &file_libs_core_command_command_proto_msgTypes[4]
+	mi := &file_libs_core_command_command_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -346,7 +384,7 @@ func (x *Raise) String() string {
 func (*Raise) ProtoMessage() {}
 
 func (x *Raise) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[4]
+	mi := &file_libs_core_command_command_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -359,7 +397,7 @@ func (x *Raise) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Raise.ProtoReflect.Descriptor instead.
 func (*Raise) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{4}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Raise) GetVersion() uint32 {
@@ -394,7 +432,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_libs_core_command_command_proto_msgTypes[5]
+	mi := &file_libs_core_command_command_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -406,7 +444,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[5]
+	mi := &file_libs_core_command_command_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -419,7 +457,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{5}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Change) GetChange() isChange_Change {
@@ -536,7 +574,7 @@ type AuthSettings struct {
 
 func (x *AuthSettings) Reset() {
 	*x = AuthSettings{}
-	mi := &file_libs_core_command_command_proto_msgTypes[6]
+	mi := &file_libs_core_command_command_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -548,7 +586,7 @@ func (x *AuthSettings) String() string {
 func (*AuthSettings) ProtoMessage() {}
 
 func (x *AuthSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[6]
+	mi := &file_libs_core_command_command_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -561,7 +599,7 @@ func (x *AuthSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthSettings.ProtoReflect.Descriptor instead.
 func (*AuthSettings) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{6}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AuthSettings) GetEnabled() bool {
@@ -607,7 +645,7 @@ type AuthUser struct {
 
 func (x *AuthUser) Reset() {
 	*x = AuthUser{}
-	mi := &file_libs_core_command_command_proto_msgTypes[7]
+	mi := &file_libs_core_command_command_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -619,7 +657,7 @@ func (x *AuthUser) String() string {
 func (*AuthUser) ProtoMessage() {}
 
 func (x *AuthUser) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[7]
+	mi := &file_libs_core_command_command_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -632,7 +670,7 @@ func (x *AuthUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthUser.ProtoReflect.Descriptor instead.
 func (*AuthUser) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{7}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AuthUser) GetId() uint64 {
@@ -687,7 +725,7 @@ type AuthRole struct {
 
 func (x *AuthRole) Reset() {
 	*x = AuthRole{}
-	mi := &file_libs_core_command_command_proto_msgTypes[8]
+	mi := &file_libs_core_command_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +737,7 @@ func (x *AuthRole) String() string {
 func (*AuthRole) ProtoMessage() {}
 
 func (x *AuthRole) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[8]
+	mi := &file_libs_core_command_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,7 +750,7 @@ func (x *AuthRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthRole.ProtoReflect.Descriptor instead.
 func (*AuthRole) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{8}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AuthRole) GetName() string {
@@ -742,6 +780,9 @@ type Command struct {
 	//	*Command_Expire
 	//	*Command_Change
 	//	*Command_Auth
+	//	*Command_Retain
+	//	*Command_Purge
+	//	*Command_Sweep
 	Op isCommand_Op `protobuf_oneof:"op"`
 	// For put and for delete_range of one key: the key's mod revision must be
 	// this, 0 meaning that it must not exist.
@@ -764,7 +805,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_libs_core_command_command_proto_msgTypes[9]
+	mi := &file_libs_core_command_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -776,7 +817,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[9]
+	mi := &file_libs_core_command_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -789,7 +830,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{9}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Command) GetOp() isCommand_Op {
@@ -880,6 +921,33 @@ func (x *Command) GetAuth() *kvpb.AuthChangeRequest {
 	return nil
 }
 
+func (x *Command) GetRetain() *kvpb.RetainRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Command_Retain); ok {
+			return x.Retain
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPurge() *kvpb.PurgeRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Command_Purge); ok {
+			return x.Purge
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSweep() *Sweep {
+	if x != nil {
+		if x, ok := x.Op.(*Command_Sweep); ok {
+			return x.Sweep
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetIfRevision() int64 {
 	if x != nil && x.IfRevision != nil {
 		return *x.IfRevision
@@ -962,6 +1030,19 @@ type Command_Auth struct {
 	Auth *kvpb.AuthChangeRequest `protobuf:"bytes,9,opt,name=auth,proto3,oneof"` // with hashes in the place of passwords
 }
 
+type Command_Retain struct {
+	// From cluster version 3 on:
+	Retain *kvpb.RetainRequest `protobuf:"bytes,20,opt,name=retain,proto3,oneof"`
+}
+
+type Command_Purge struct {
+	Purge *kvpb.PurgeRequest `protobuf:"bytes,21,opt,name=purge,proto3,oneof"`
+}
+
+type Command_Sweep struct {
+	Sweep *Sweep `protobuf:"bytes,22,opt,name=sweep,proto3,oneof"`
+}
+
 func (*Command_Put) isCommand_Op() {}
 
 func (*Command_DeleteRange) isCommand_Op() {}
@@ -980,18 +1061,25 @@ func (*Command_Change) isCommand_Op() {}
 
 func (*Command_Auth) isCommand_Op() {}
 
+func (*Command_Retain) isCommand_Op() {}
+
+func (*Command_Purge) isCommand_Op() {}
+
+func (*Command_Sweep) isCommand_Op() {}
+
 var File_libs_core_command_command_proto protoreflect.FileDescriptor
 
 const file_libs_core_command_command_proto_rawDesc = "" +
 	"\n" +
-	"\x1flibs/core/command/command.proto\x12\x11kvorum.command.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x16libs/api/kvpb/kv.proto\"j\n" +
+	"\x1flibs/core/command/command.proto\x12\x11kvorum.command.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x16libs/api/kvpb/kv.proto\x1a\x1clibs/api/kvpb/versions.proto\"j\n" +
 	"\x06Expire\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\x03R\x05lease\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\x04R\agranted\x120\n" +
 	"\x04keys\x18\x03 \x03(\v2\x1c.kvorum.command.v1.ExpireKeyR\x04keys\"@\n" +
 	"\tExpireKey\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12!\n" +
-	"\fmod_revision\x18\x02 \x01(\x03R\vmodRevision\"\xe2\x01\n" +
+	"\fmod_revision\x18\x02 \x01(\x03R\vmodRevision\"\a\n" +
+	"\x05Sweep\"\xe2\x01\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
@@ -1032,7 +1120,7 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\x05since\x18\x06 \x01(\x04R\x05since\"W\n" +
 	"\bAuthRole\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
-	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"\xcc\x05\n" +
+	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"\xe3\x06\n" +
 	"\aCommand\x12)\n" +
 	"\x03put\x18\x01 \x01(\v2\x15.kvorum.v1.PutRequestH\x00R\x03put\x12B\n" +
 	"\fdelete_range\x18\x02 \x01(\v2\x1d.kvorum.v1.DeleteRangeRequestH\x00R\vdeleteRange\x12)\n" +
@@ -1043,7 +1131,10 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\flease_revoke\x18\x06 \x01(\v2\x1d.kvorum.v1.LeaseRevokeRequestH\x00R\vleaseRevoke\x123\n" +
 	"\x06expire\x18\a \x01(\v2\x19.kvorum.command.v1.ExpireH\x00R\x06expire\x123\n" +
 	"\x06change\x18\b \x01(\v2\x19.kvorum.command.v1.ChangeH\x00R\x06change\x122\n" +
-	"\x04auth\x18\t \x01(\v2\x1c.kvorum.v1.AuthChangeRequestH\x00R\x04auth\x12$\n" +
+	"\x04auth\x18\t \x01(\v2\x1c.kvorum.v1.AuthChangeRequestH\x00R\x04auth\x122\n" +
+	"\x06retain\x18\x14 \x01(\v2\x18.kvorum.v1.RetainRequestH\x00R\x06retain\x12/\n" +
+	"\x05purge\x18\x15 \x01(\v2\x17.kvorum.v1.PurgeRequestH\x00R\x05purge\x120\n" +
+	"\x05sweep\x18\x16 \x01(\v2\x18.kvorum.command.v1.SweepH\x00R\x05sweep\x12$\n" +
 	"\vif_revision\x18\n" +
 	" \x01(\x03H\x01R\n" +
 	"ifRevision\x88\x01\x01\x12\x15\n" +
@@ -1067,49 +1158,55 @@ func file_libs_core_command_command_proto_rawDescGZIP() []byte {
 	return file_libs_core_command_command_proto_rawDescData
 }
 
-var file_libs_core_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_libs_core_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_libs_core_command_command_proto_goTypes = []any{
 	(*Expire)(nil),                  // 0: kvorum.command.v1.Expire
 	(*ExpireKey)(nil),               // 1: kvorum.command.v1.ExpireKey
-	(*Member)(nil),                  // 2: kvorum.command.v1.Member
-	(*Roster)(nil),                  // 3: kvorum.command.v1.Roster
-	(*Raise)(nil),                   // 4: kvorum.command.v1.Raise
-	(*Change)(nil),                  // 5: kvorum.command.v1.Change
-	(*AuthSettings)(nil),            // 6: kvorum.command.v1.AuthSettings
-	(*AuthUser)(nil),                // 7: kvorum.command.v1.AuthUser
-	(*AuthRole)(nil),                // 8: kvorum.command.v1.AuthRole
-	(*Command)(nil),                 // 9: kvorum.command.v1.Command
-	(*kvpb.Permission)(nil),         // 10: kvorum.v1.Permission
-	(*kvpb.PutRequest)(nil),         // 11: kvorum.v1.PutRequest
-	(*kvpb.DeleteRangeRequest)(nil), // 12: kvorum.v1.DeleteRangeRequest
-	(*kvpb.TxnRequest)(nil),         // 13: kvorum.v1.TxnRequest
-	(*kvpb.CompactRequest)(nil),     // 14: kvorum.v1.CompactRequest
-	(*kvpb.LeaseGrantRequest)(nil),  // 15: kvorum.v1.LeaseGrantRequest
-	(*kvpb.LeaseRevokeRequest)(nil), // 16: kvorum.v1.LeaseRevokeRequest
-	(*kvpb.AuthChangeRequest)(nil),  // 17: kvorum.v1.AuthChangeRequest
+	(*Sweep)(nil),                   // 2: kvorum.command.v1.Sweep
+	(*Member)(nil),                  // 3: kvorum.command.v1.Member
+	(*Roster)(nil),                  // 4: kvorum.command.v1.Roster
+	(*Raise)(nil),                   // 5: kvorum.command.v1.Raise
+	(*Change)(nil),                  // 6: kvorum.command.v1.Change
+	(*AuthSettings)(nil),            // 7: kvorum.command.v1.AuthSettings
+	(*AuthUser)(nil),                // 8: kvorum.command.v1.AuthUser
+	(*AuthRole)(nil),                // 9: kvorum.command.v1.AuthRole
+	(*Command)(nil),                 // 10: kvorum.command.v1.Command
+	(*kvpb.Permission)(nil),         // 11: kvorum.v1.Permission
+	(*kvpb.PutRequest)(nil),         // 12: kvorum.v1.PutRequest
+	(*kvpb.DeleteRangeRequest)(nil), // 13: kvorum.v1.DeleteRangeRequest
+	(*kvpb.TxnRequest)(nil),         // 14: kvorum.v1.TxnRequest
+	(*kvpb.CompactRequest)(nil),     // 15: kvorum.v1.CompactRequest
+	(*kvpb.LeaseGrantRequest)(nil),  // 16: kvorum.v1.LeaseGrantRequest
+	(*kvpb.LeaseRevokeRequest)(nil), // 17: kvorum.v1.LeaseRevokeRequest
+	(*kvpb.AuthChangeRequest)(nil),  // 18: kvorum.v1.AuthChangeRequest
+	(*kvpb.RetainRequest)(nil),      // 19: kvorum.v1.RetainRequest
+	(*kvpb.PurgeRequest)(nil),       // 20: kvorum.v1.PurgeRequest
 }
 var file_libs_core_command_command_proto_depIdxs = []int32{
 	1,  // 0: kvorum.command.v1.Expire.keys:type_name -> kvorum.command.v1.ExpireKey
-	2,  // 1: kvorum.command.v1.Roster.members:type_name -> kvorum.command.v1.Member
-	3,  // 2: kvorum.command.v1.Change.found:type_name -> kvorum.command.v1.Roster
-	2,  // 3: kvorum.command.v1.Change.add:type_name -> kvorum.command.v1.Member
-	2,  // 4: kvorum.command.v1.Change.update:type_name -> kvorum.command.v1.Member
-	4,  // 5: kvorum.command.v1.Change.raise:type_name -> kvorum.command.v1.Raise
-	10, // 6: kvorum.command.v1.AuthRole.permissions:type_name -> kvorum.v1.Permission
-	11, // 7: kvorum.command.v1.Command.put:type_name -> kvorum.v1.PutRequest
-	12, // 8: kvorum.command.v1.Command.delete_range:type_name -> kvorum.v1.DeleteRangeRequest
-	13, // 9: kvorum.command.v1.Command.txn:type_name -> kvorum.v1.TxnRequest
-	14, // 10: kvorum.command.v1.Command.compact:type_name -> kvorum.v1.CompactRequest
-	15, // 11: kvorum.command.v1.Command.lease_grant:type_name -> kvorum.v1.LeaseGrantRequest
-	16, // 12: kvorum.command.v1.Command.lease_revoke:type_name -> kvorum.v1.LeaseRevokeRequest
+	3,  // 1: kvorum.command.v1.Roster.members:type_name -> kvorum.command.v1.Member
+	4,  // 2: kvorum.command.v1.Change.found:type_name -> kvorum.command.v1.Roster
+	3,  // 3: kvorum.command.v1.Change.add:type_name -> kvorum.command.v1.Member
+	3,  // 4: kvorum.command.v1.Change.update:type_name -> kvorum.command.v1.Member
+	5,  // 5: kvorum.command.v1.Change.raise:type_name -> kvorum.command.v1.Raise
+	11, // 6: kvorum.command.v1.AuthRole.permissions:type_name -> kvorum.v1.Permission
+	12, // 7: kvorum.command.v1.Command.put:type_name -> kvorum.v1.PutRequest
+	13, // 8: kvorum.command.v1.Command.delete_range:type_name -> kvorum.v1.DeleteRangeRequest
+	14, // 9: kvorum.command.v1.Command.txn:type_name -> kvorum.v1.TxnRequest
+	15, // 10: kvorum.command.v1.Command.compact:type_name -> kvorum.v1.CompactRequest
+	16, // 11: kvorum.command.v1.Command.lease_grant:type_name -> kvorum.v1.LeaseGrantRequest
+	17, // 12: kvorum.command.v1.Command.lease_revoke:type_name -> kvorum.v1.LeaseRevokeRequest
 	0,  // 13: kvorum.command.v1.Command.expire:type_name -> kvorum.command.v1.Expire
-	5,  // 14: kvorum.command.v1.Command.change:type_name -> kvorum.command.v1.Change
-	17, // 15: kvorum.command.v1.Command.auth:type_name -> kvorum.v1.AuthChangeRequest
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	6,  // 14: kvorum.command.v1.Command.change:type_name -> kvorum.command.v1.Change
+	18, // 15: kvorum.command.v1.Command.auth:type_name -> kvorum.v1.AuthChangeRequest
+	19, // 16: kvorum.command.v1.Command.retain:type_name -> kvorum.v1.RetainRequest
+	20, // 17: kvorum.command.v1.Command.purge:type_name -> kvorum.v1.PurgeRequest
+	2,  // 18: kvorum.command.v1.Command.sweep:type_name -> kvorum.command.v1.Sweep
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_libs_core_command_command_proto_init() }
@@ -1117,7 +1214,7 @@ func file_libs_core_command_command_proto_init() {
 	if File_libs_core_command_command_proto != nil {
 		return
 	}
-	file_libs_core_command_command_proto_msgTypes[5].OneofWrappers = []any{
+	file_libs_core_command_command_proto_msgTypes[6].OneofWrappers = []any{
 		(*Change_Found)(nil),
 		(*Change_Add)(nil),
 		(*Change_Promote)(nil),
@@ -1125,7 +1222,7 @@ func file_libs_core_command_command_proto_init() {
 		(*Change_Update)(nil),
 		(*Change_Raise)(nil),
 	}
-	file_libs_core_command_command_proto_msgTypes[9].OneofWrappers = []any{
+	file_libs_core_command_command_proto_msgTypes[10].OneofWrappers = []any{
 		(*Command_Put)(nil),
 		(*Command_DeleteRange)(nil),
 		(*Command_Txn)(nil),
@@ -1135,6 +1232,9 @@ func file_libs_core_command_command_proto_init() {
 		(*Command_Expire)(nil),
 		(*Command_Change)(nil),
 		(*Command_Auth)(nil),
+		(*Command_Retain)(nil),
+		(*Command_Purge)(nil),
+		(*Command_Sweep)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1142,7 +1242,7 @@ func file_libs_core_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_core_command_command_proto_rawDesc), len(file_libs_core_command_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

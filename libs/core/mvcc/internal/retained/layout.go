@@ -1,0 +1,235 @@
+package retained
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// The state keys. Integers are big-endian.
+//
+//	'p' | rule 8                                              a rule
+//	'v' | rule 8 | 'h' | key                                  head of a key's list
+//	'v' | rule 8 | 'v' | length 2 | key | number 8            a version
+//	'v' | rule 8 | 'v' | length 2 | key | number 8 | chunk 1  a part of its value, if that is large
+//	'v' | rule 8 | 'e' | time 8 | key                         expiry queue
+//	'v' | rule 8 | 'x' | revision 8 | sub 4 | key             revision index, of buckets only
+//
+// Every value is
+//
+//	crc32c 4 | format 1 | fields
+//
+// The checksum covers the state key and everything after itself. A field is an unsigned
+// varint, or bytes after their length. The fields methods of Rule, head and Version list them.
+const (
+	PrefixRule = 'p'
+	PrefixRows = 'v'
+
+	kindHead    = 'h'
+	kindVersion = 'v'
+	kindExpiry  = 'e'
+	kindIndex   = 'x'
+
+	rowFormat      = 1
+	rowHeaderBytes = 4 + 1
+	// kindBytes is the length of a row's key up to and including its kind.
+	kindBytes = 1 + 8 + 1
+
+	// A value of more than inlineBytes is stored in chunks, so that lists are cheap to read.
+	inlineBytes = 4 << 10
+	chunkBytes  = 512 << 10
+)
+
+func ruleKey(id uint64) []byte { return binary.BigEndian.AppendUint64([]byte{PrefixRule}, id) }
+
+// rowsOf returns the beginning of the keys of a rule's rows of one kind, with spare capacity.
+func rowsOf(id uint64, kind byte, spare int) []byte {
+	b := append(make([]byte, 0, kindBytes+spare), PrefixRows)
+	return append(binary.BigEndian.AppendUint64(b, id), kind)
+}
+
+func headKey(id uint64, key []byte) []byte { return append(rowsOf(id, kindHead, len(key)), key...) }
+
+func versionKey(id uint64, key []byte, number int64) []byte {
+	b := binary.BigEndian.AppendUint16(rowsOf(id, kindVersion, 2+len(key)+8+1), uint16(len(key)))
+	return binary.BigEndian.AppendUint64(append(b, key...), uint64(number))
+}
+
+func chunkKey(id uint64, key []byte, number int64, chunk int) []byte {
+	return append(versionKey(id, key, number), byte(chunk))
+}
+
+const (
+	expiryKeyBytes = kindBytes + 8     // before the user key
+	indexKeyBytes  = kindBytes + 8 + 4 // before the user key
+)
+
+func expiryKey(id uint64, due int64, key []byte) []byte {
+	return append(binary.BigEndian.AppendUint64(rowsOf(id, kindExpiry, 8+len(key)), uint64(due)), key...)
+}
+
+func indexKey(id uint64, at api.Position, key []byte) []byte {
+	b := binary.BigEndian.AppendUint64(rowsOf(id, kindIndex, 12+len(key)), uint64(at.Revision))
+	return append(binary.BigEndian.AppendUint32(b, uint32(at.Sub)), key...)
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func checksum(stateKey, b []byte) uint32 {
+	return crc32.Update(crc32.Checksum(stateKey, castagnoli), castagnoli, b)
+}
+
+// codec encodes or decodes the fields of a row, so that each row lists them once.
+type codec struct {
+	b        []byte // encoding: the row so far; decoding: the rest
+	decoding bool
+	short    bool // a field was missing
+}
+
+func encoder(size int) codec {
+	return codec{b: append(make([]byte, 0, rowHeaderBytes+size), 0, 0, 0, 0, rowFormat)}
+}
+
+// seal returns the encoded row.
+func (c *codec) seal(stateKey []byte) []byte {
+	binary.BigEndian.PutUint32(c.b, checksum(stateKey, c.b[4:]))
+	return c.b
+}
+
+// decoder verifies a row. Decoded bytes are parts of it.
+func decoder(stateKey, row []byte) (codec, error) {
+	if len(row) < rowHeaderBytes || binary.BigEndian.Uint32(row) != checksum(stateKey, row[4:]) {
+		return codec{}, corrupt(stateKey, "has a wrong checksum")
+	}
+	if row[4] != rowFormat {
+		return codec{}, fmt.Errorf("retention row %q has format %d, this program knows %d: upgrade it", stateKey, row[4], rowFormat)
+	}
+	return codec{b: row[rowHeaderBytes:], decoding: true}, nil
+}
+
+// done reports whether the decoded row had exactly the expected fields.
+func (c *codec) done(stateKey []byte) error {
+	if c.short || len(c.b) > 0 {
+		return corrupt(stateKey, "is malformed")
+	}
+	return nil
+}
+
+func corrupt(stateKey []byte, what string) error {
+	return fmt.Errorf("%w: retention row %q %s", store.ErrCorrupt, stateKey, what)
+}
+
+func (c *codec) ints(fields ...*int64) {
+	for _, f := range fields {
+		if !c.decoding {
+			c.b = binary.AppendUvarint(c.b, uint64(*f))
+		} else if v, n := binary.Uvarint(c.b); n > 0 {
+			*f, c.b = int64(v), c.b[n:]
+		} else {
+			c.short = true
+		}
+	}
+}
+
+func (c *codec) ts(f *store.TS) {
+	v := int64(*f)
+	if c.ints(&v); c.decoding {
+		*f = store.TS(v)
+	}
+}
+
+// flags makes one field of several booleans, the first in the lowest bit.
+func (c *codec) flags(fields ...*bool) {
+	var bits int64
+	for i, f := range fields {
+		if *f {
+			bits |= 1 << i
+		}
+	}
+	if c.ints(&bits); !c.decoding {
+		return
+	}
+	for i, f := range fields {
+		*f = bits&(1<<i) != 0
+	}
+}
+
+func (c *codec) bytes(f *[]byte) {
+	n := int64(len(*f))
+	switch c.ints(&n); {
+	case !c.decoding:
+		c.b = append(c.b, *f...)
+	case n < 0 || n > int64(len(c.b)):
+		c.short = true
+	default:
+		*f, c.b = c.b[:n:n], c.b[n:]
+	}
+}
+
+func (c *codec) text(f *string) {
+	b := []byte(*f)
+	if c.bytes(&b); c.decoding {
+		*f = string(b)
+	}
+}
+
+// span is the keys in [lower, upper). A nil upper means no bound.
+type span struct{ lower, upper []byte }
+
+// spanOf converts the range of a request.
+func spanOf(key, end []byte) span {
+	switch {
+	case len(end) == 0:
+		return span{key, append(bytes.Clone(key), 0)}
+	case len(end) == 1 && end[0] == 0:
+		return span{key, nil}
+	}
+	return span{key, end}
+}
+
+func prefixSpan(prefix string) span {
+	for n := len(prefix) - 1; n >= 0; n-- {
+		if prefix[n] < 0xff {
+			return span{[]byte(prefix), append([]byte(prefix[:n]), prefix[n]+1)}
+		}
+	}
+	return span{lower: []byte(prefix)}
+}
+
+func (s span) empty() bool { return s.upper != nil && bytes.Compare(s.lower, s.upper) >= 0 }
+
+func (s span) has(key []byte) bool {
+	return bytes.Compare(key, s.lower) >= 0 && (s.upper == nil || bytes.Compare(key, s.upper) < 0)
+}
+
+// single reports whether the span has room for exactly one key.
+func (s span) single() bool {
+	n := len(s.lower)
+	return len(s.upper) == n+1 && s.upper[n] == 0 && bytes.Equal(s.upper[:n], s.lower)
+}
+
+func (s span) contains(o span) bool {
+	return bytes.Compare(o.lower, s.lower) >= 0 && (s.upper == nil || o.upper != nil && bytes.Compare(o.upper, s.upper) <= 0)
+}
+
+func (s span) intersect(o span) span {
+	if bytes.Compare(o.lower, s.lower) > 0 {
+		s.lower = o.lower
+	}
+	if s.upper == nil || o.upper != nil && bytes.Compare(o.upper, s.upper) < 0 {
+		s.upper = o.upper
+	}
+	return s
+}
+
+// end is the span's upper bound as a request has it.
+func (s span) end() []byte {
+	if s.upper == nil {
+		return []byte{0}
+	}
+	return s.upper
+}

@@ -1,0 +1,191 @@
+package retained
+
+import "github.com/kvorum/kvorum/libs/api"
+
+// Earlier offers top the rows of all rules that are in a range and before a position.
+func (r *Reader) Earlier(key, end []byte, before api.Position, top *Top) error {
+	keys := spanOf(key, end)
+	for _, rule := range r.Rules.overlapping(keys) {
+		err := r.lists(rule, keys, false, func(l *list) (bool, error) {
+			n, err := r.search(l, func(v *Version) bool { return before.After(v.Position()) })
+			for more := true; err == nil && more && n > 0; n-- {
+				var v *Version
+				if v, err = r.at(l, n-1); err == nil {
+					more = top.Add(v)
+				}
+			}
+			return true, err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Previous returns the version that came before a change of a key, if a rule has it.
+func (r *Reader) Previous(key []byte, revision int64) (*Version, error) {
+	for _, rule := range r.Rules.Covering(nil, key) {
+		l, err := r.list(rule, key)
+		if err != nil {
+			return nil, err
+		}
+		if v, err := r.newest(l, func(v *Version) bool { return v.Mod < revision }); err != nil || v != nil {
+			return v, err
+		}
+	}
+	return nil, nil
+}
+
+// containing returns the rules that cover all keys of a span.
+func (s *Rules) containing(keys span) (rules []*Rule) {
+	for _, rule := range s.Covering(nil, keys.lower) {
+		if rule.span().contains(keys) {
+			rules = append(rules, rule)
+		}
+	}
+	return rules
+}
+
+// Complete reports whether a rule has every version of a range, from the creation of each key
+// on. It disregards what was deleted before the rule was set.
+func (r *Reader) Complete(key, end []byte) (bool, error) {
+	keys := spanOf(key, end)
+	for _, rule := range r.Rules.containing(keys) {
+		complete := rule.Forgotten.Revision == 0
+		err := r.lists(rule, keys, true, func(l *list) (bool, error) {
+			oldest, err := r.at(l, 0)
+			complete = complete && oldest != nil && l.gone.Revision == 0 && oldest.Create == oldest.Mod
+			return complete, err
+		})
+		if err != nil || complete {
+			return complete, err
+		}
+	}
+	return false, nil
+}
+
+// knowsKeysSince is the revision from which on the rule has a list for every key that existed.
+func (r *Rule) knowsKeysSince() Moment {
+	if r.Forgotten.Revision > r.Since.Revision {
+		return r.Forgotten
+	}
+	return r.Since
+}
+
+// oldest returns the rule that covers a span and has known its keys the longest, or nil.
+func (s *Rules) oldest(keys span) (oldest *Rule) {
+	for _, rule := range s.containing(keys) {
+		if oldest == nil || rule.knowsKeysSince().Revision < oldest.knowsKeysSince().Revision {
+			oldest = rule
+		}
+	}
+	return oldest
+}
+
+// stateIn returns the record that a list's key had at a revision, nil if it did not exist.
+func (r *Reader) stateIn(l *list, revision int64) (v *Version, known bool, err error) {
+	if v, err = r.newest(l, func(v *Version) bool { return v.Mod <= revision }); err != nil {
+		return nil, false, err
+	} else if v != nil && v.Deleted {
+		return nil, true, nil
+	} else if v != nil {
+		return v, true, nil
+	}
+	if revision < max(l.rule.knowsKeysSince().Revision, l.gone.Revision) {
+		return nil, false, nil
+	}
+	// No marker after the revision is missing, so the key can have existed only if its oldest
+	// version is of a key that had been created by then.
+	oldest, err := r.at(l, 0)
+	return nil, oldest == nil || oldest.Create == 0 || oldest.Create > revision, err
+}
+
+// state is stateIn for whichever rule knows it. A key that has not changed since needs none.
+func (r *Reader) state(key []byte, revision int64) (v *Version, known bool, err error) {
+	if v, err = r.live.Get(key); err != nil || v != nil && v.Mod <= revision {
+		return v, true, err
+	}
+	for _, rule := range r.Rules.Covering(nil, key) {
+		l, err := r.list(rule, key)
+		if err != nil {
+			return nil, false, err
+		}
+		l.live = v
+		if v, known, err := r.stateIn(l, revision); err != nil || known {
+			return v, known, err
+		}
+	}
+	return nil, false, nil
+}
+
+// At calls fn with the records that a range had at a revision, in key order, until it returns
+// false. It stops with exact false at the first key whose state is not known, and names it; or
+// at once, if no one rule has covered the whole range since then.
+func (r *Reader) At(key, end []byte, revision int64, fn func(*Version) (bool, error)) (exact bool, unknown []byte, err error) {
+	keys := spanOf(key, end)
+	if keys.empty() {
+		return true, nil, nil
+	}
+	if keys.single() {
+		v, known, err := r.state(key, revision)
+		if err == nil && v != nil {
+			_, err = fn(v)
+		}
+		return known, key, err
+	}
+	rule := r.Rules.oldest(keys)
+	if rule == nil || revision < rule.knowsKeysSince().Revision {
+		return false, nil, nil
+	}
+	err = r.lists(rule, keys, true, func(l *list) (bool, error) {
+		v, known, err := r.stateIn(l, revision)
+		if err == nil && !known {
+			v, known, err = r.state(l.key, revision)
+		}
+		if !known {
+			unknown = l.key
+		}
+		if err != nil || v == nil {
+			return known, err
+		}
+		return fn(v)
+	})
+	return unknown == nil, unknown, err
+}
+
+// RevisionAt returns the newest revision that the lists of a range show to be not after a time,
+// 0 if there is none. If At is exact for it, the range was the same at that time: At would
+// not be exact if a later change were missing from the lists.
+func (r *Reader) RevisionAt(key, end []byte, time int64) (revision int64, err error) {
+	keys := spanOf(key, end)
+	consider := func(m Moment) {
+		if m.Time != 0 && m.Time <= time {
+			revision = max(revision, m.Revision)
+		}
+	}
+	if keys.single() {
+		if v, err := r.live.Get(key); err != nil {
+			return 0, err
+		} else if v != nil {
+			consider(Moment{v.Mod, v.Time})
+		}
+	}
+	oldest := r.Rules.oldest(keys)
+	for _, rule := range r.Rules.overlapping(keys) {
+		consider(rule.Since)
+		consider(rule.Forgotten)
+		err := r.lists(rule, keys, rule == oldest, func(l *list) (bool, error) {
+			consider(l.gone)
+			v, err := r.newest(l, func(v *Version) bool { return v.Time <= time })
+			if v != nil {
+				consider(Moment{v.Mod, v.Time})
+			}
+			return true, err
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return revision, nil
+}

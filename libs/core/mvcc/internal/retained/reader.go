@@ -1,0 +1,259 @@
+package retained
+
+import (
+	"bytes"
+
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// Live gives access to the live records, as of the same moment as the rows.
+type Live interface {
+	// Get returns a key's record, or nil.
+	Get(key []byte) (*Version, error)
+	// Replaced is Get as of before the current command. With brief, the record may lack its
+	// time, author and note. Only a Writer calls it.
+	Replaced(key []byte, brief bool) (*Version, error)
+	// Scan calls fn with the records of a request's range in key order, until it returns false.
+	Scan(key, end []byte, fn func(*Version) (bool, error)) error
+	// About estimates the number of records in a request's range.
+	About(key, end []byte) (int, error)
+	// Value reads a key's value as of a TS that Rules.Hold protects; for 0, its live value.
+	Value(key []byte, at store.TS) ([]byte, error)
+	// Check is called regularly during long reads. Its error ends the read.
+	Check() error
+}
+
+// checkEvery is the number of rows that a scan passes between calls of Live.Check.
+const checkEvery = 64
+
+// Reader reads the lists of rules. Ranges are given as in requests: a key alone, or with an end.
+type Reader struct {
+	// Rules are those of the state that is read.
+	Rules *Rules
+	rows  rows
+	live  Live
+}
+
+// NewReader returns a Reader for a view with its rules and live records.
+func NewReader(view store.View, rules *Rules, live Live) *Reader {
+	return &Reader{Rules: rules, rows: rows{view: view}, live: live}
+}
+
+// list is a key's list in one rule.
+type list struct {
+	rule *Rule
+	key  []byte
+	head
+	stored head     // as in the state
+	live   *Version // nil if the key does not exist, or if it was not read
+}
+
+func (l *list) decodeHead(stateKey, row []byte) error {
+	c, err := decoder(stateKey, row)
+	if err != nil {
+		return err
+	}
+	l.fields(&c)
+	l.stored = l.head
+	return c.done(stateKey)
+}
+
+// len is the number of versions that at can return.
+func (l *list) len() int64 {
+	if l.live != nil {
+		return l.rows() + 1
+	}
+	return l.rows()
+}
+
+// list reads a key's head.
+func (r *Reader) list(rule *Rule, key []byte) (*list, error) {
+	l, stateKey := &list{rule: rule, key: key}, headKey(rule.id, key)
+	row, err := r.rows.get(stateKey)
+	if err != nil || row == nil {
+		return l, err
+	}
+	return l, l.decodeHead(stateKey, row)
+}
+
+// fullList reads a key's head and live record.
+func (r *Reader) fullList(rule *Rule, key []byte) (*list, error) {
+	l, err := r.list(rule, key)
+	if err == nil && !l.deleted {
+		l.live, err = r.live.Get(key)
+	}
+	return l, err
+}
+
+// at returns a version of a list, 0 being the oldest.
+func (r *Reader) at(l *list, i int64) (*Version, error) {
+	if i == l.rows() {
+		return l.live, nil
+	}
+	v := &Version{Key: l.key, rule: l.rule.id, number: l.first + i}
+	stateKey := versionKey(v.rule, v.Key, v.number)
+	c, err := r.rows.need(stateKey)
+	if err != nil {
+		return nil, err
+	}
+	v.fields(&c)
+	return v, c.done(stateKey)
+}
+
+// search returns the number of versions at the old end of a list for which old is true.
+func (r *Reader) search(l *list, old func(*Version) bool) (int64, error) {
+	low, high := int64(0), l.len()
+	for i := high - 1; low < high; i = (low + high) / 2 { // the newest is the most likely
+		v, err := r.at(l, i)
+		if err != nil {
+			return 0, err
+		}
+		if old(v) {
+			low = i + 1
+		} else {
+			high = i
+		}
+	}
+	return low, nil
+}
+
+// newest returns the newest version of a list for which old is true, or nil.
+func (r *Reader) newest(l *list, old func(*Version) bool) (*Version, error) {
+	n, err := r.search(l, old)
+	if err != nil || n == 0 {
+		return nil, err
+	}
+	return r.at(l, n-1)
+}
+
+// lists calls fn, in key order and until it returns false, with the lists of a span that have
+// a head. With withLive, it reads the live records, and includes the keys that have only that.
+func (r *Reader) lists(rule *Rule, keys span, withLive bool, fn func(*list) (bool, error)) error {
+	if keys = keys.intersect(rule.span()); keys.empty() {
+		return nil
+	}
+	if keys.single() {
+		read := r.list
+		if withLive {
+			read = r.fullList
+		}
+		l, err := read(rule, keys.lower)
+		if err == nil && (l.live != nil || l.head != head{}) {
+			_, err = fn(l)
+		}
+		return err
+	}
+	upper := rowsOf(rule.id, kindHead+1, 0)
+	if keys.upper != nil {
+		upper = headKey(rule.id, keys.upper)
+	}
+	m := listMerger{r: r, rule: rule, heads: r.rows.scan(headKey(rule.id, keys.lower), upper), fn: fn}
+	defer m.heads.close()
+	m.more = m.heads.next()
+	if withLive {
+		if err := r.live.Scan(keys.lower, keys.end(), m.through); err != nil || m.stopped {
+			return err
+		}
+	}
+	_, err := m.through(nil)
+	return err
+}
+
+// listMerger joins heads with live records.
+type listMerger struct {
+	r       *Reader
+	rule    *Rule
+	heads   *cursor
+	more    bool // heads is at a row
+	fn      func(*list) (bool, error)
+	calls   int
+	stopped bool
+}
+
+// through reports the lists up to that of a live record; for nil, all remaining ones.
+func (m *listMerger) through(live *Version) (bool, error) {
+	for m.more && (live == nil || bytes.Compare(m.heads.key[kindBytes:], live.Key) <= 0) {
+		l := &list{rule: m.rule, key: bytes.Clone(m.heads.key[kindBytes:])}
+		if err := l.decodeHead(m.heads.key, m.heads.row); err != nil {
+			return false, err
+		}
+		if m.more = m.heads.next(); live != nil && bytes.Equal(l.key, live.Key) {
+			l.live = live
+			return m.report(l)
+		}
+		if goOn, err := m.report(l); err != nil || !goOn {
+			return false, err
+		}
+	}
+	if err := m.heads.err(); err != nil || live == nil {
+		return false, err
+	}
+	return m.report(&list{rule: m.rule, key: live.Key, live: live})
+}
+
+func (m *listMerger) report(l *list) (bool, error) {
+	if m.calls++; m.calls%checkEvery == 0 {
+		if err := m.r.live.Check(); err != nil {
+			return false, err
+		}
+	}
+	goOn, err := m.fn(l)
+	m.stopped = !goOn
+	return goOn, err
+}
+
+// Value returns a version's value, which the caller may keep.
+func (r *Reader) Value(v *Version) ([]byte, error) {
+	switch {
+	case v.Size == 0:
+		return nil, nil
+	case int64(len(v.Value)) == v.Size:
+		return bytes.Clone(v.Value), nil
+	case v.rule == 0 || v.at != 0:
+		return r.live.Value(v.Key, v.at)
+	}
+	value := make([]byte, 0, v.Size)
+	for n := range v.chunks() {
+		c, err := r.rows.need(chunkKey(v.rule, v.Key, v.number, n))
+		if err != nil {
+			return nil, err
+		}
+		value = append(value, c.b...)
+	}
+	if int64(len(value)) != v.Size {
+		return nil, corrupt(versionKey(v.rule, v.Key, v.number), "has a value of another size")
+	}
+	return value, nil
+}
+
+// Marker returns the marker of a deleted key; nil if the key exists, or the rule has none.
+func (r *Reader) Marker(rule *Rule, key []byte) (*Version, error) {
+	l, err := r.list(rule, key)
+	if err != nil || !l.deleted {
+		return nil, err
+	}
+	return r.at(l, l.rows()-1)
+}
+
+// Key returns the versions of a key under the rule's prefix, newest first.
+func (r *Reader) Key(rule *Rule, key []byte) (versions []*Version, err error) {
+	err = r.Keys(rule, key, nil, func(_ []byte, all []*Version) (bool, error) {
+		versions = all
+		return false, nil
+	})
+	return versions, err
+}
+
+// Keys calls fn with the versions of each key of a range, newest first, until it returns false.
+func (r *Reader) Keys(rule *Rule, key, end []byte, fn func(key []byte, versions []*Version) (bool, error)) error {
+	return r.lists(rule, spanOf(key, end), true, func(l *list) (bool, error) {
+		versions := make([]*Version, l.len())
+		for i := range versions {
+			var err error
+			if versions[i], err = r.at(l, l.len()-1-int64(i)); err != nil {
+				return false, err
+			}
+		}
+		return fn(l.key, versions)
+	})
+}

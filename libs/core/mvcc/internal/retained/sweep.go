@@ -1,0 +1,220 @@
+package retained
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+)
+
+// Sweep does one step of the work that Rules.Due reports.
+func (w *Writer) Sweep() error {
+	var expiring, passing []*Rule
+	for r := range w.Rules.All() {
+		if r.due != 0 && r.due <= w.now {
+			expiring = append(expiring, r)
+		}
+		if r.passing {
+			passing = append(passing, r)
+		}
+	}
+	w.reshaped = true
+	// Each kind of work has its own budget, so that none starves the others.
+	for _, job := range [...]struct {
+		rules []*Rule
+		step  func(*Rule) error
+	}{{expiring, w.expire}, {passing, w.pass}, {slices.Clone(w.Rules.removed), w.deleteRows}} {
+		w.left = w.limits
+		for i := range job.rules {
+			if w.left.StepRows <= 0 {
+				break
+			}
+			// For the same reason, the first rule changes from sweep to sweep.
+			r := job.rules[(i+int(w.ts.Index()%uint64(len(job.rules))))%len(job.rules)]
+			if err := job.step(w.edit(r)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// expire processes the due entries of a rule's expiry queue.
+func (w *Writer) expire(r *Rule) error {
+	keys, err := w.dueKeys(r)
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		l, err := w.list(r, key)
+		if err == nil && w.left.StepRows > 0 {
+			_, err = w.trim(l)
+			w.left.StepRows--
+		}
+		if err != nil {
+			return err
+		}
+		w.save(l)
+		r.due = earliest(r.due, l.due)
+	}
+	return nil
+}
+
+// dueKeys returns the first keys of the queue that are due, and sets r.due to the next entry.
+func (w *Writer) dueKeys(r *Rule) (keys [][]byte, err error) {
+	c := w.rows.scan(expiryKey(r.id, r.due, nil), rowsOf(r.id, kindExpiry+1, 0))
+	defer c.close()
+	for r.due = 0; c.next(); keys = append(keys, bytes.Clone(c.key[expiryKeyBytes:])) {
+		if len(c.key) <= expiryKeyBytes {
+			return nil, corrupt(c.key, "has a malformed key")
+		}
+		if due := int64(binary.BigEndian.Uint64(c.key[kindBytes:])); due > w.now || len(keys) >= w.left.StepRows {
+			r.due = due
+			break
+		}
+	}
+	return keys, c.err()
+}
+
+// trim removes the rows that the rule no longer keeps, and sets the list's due time. It
+// returns false if the budget ran out first.
+func (w *Writer) trim(l *list) (done bool, err error) {
+	r, forget := l.rule, int64(0)
+	if l.deleted {
+		marker, err := w.at(l, l.rows()-1)
+		if err != nil {
+			return false, err
+		}
+		forget = r.expiry(marker, true)
+	}
+	for l.rows() > 0 {
+		if l.due = forget; l.length() > 1 {
+			if err := w.scheduleOldest(l); err != nil {
+				return false, err
+			}
+		}
+		if l.length() <= r.Policy.Versions && (l.due == 0 || l.due > w.now) {
+			break
+		}
+		if w.left.StepRows <= 0 {
+			return false, nil
+		}
+		w.left.StepRows--
+		if err := w.dropOldest(l); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// collect returns the first max lists of a span, and the key of the next one.
+func (w *Writer) collect(r *Rule, keys span, withLive bool, max int) (lists []*list, next []byte, err error) {
+	err = w.lists(r, keys, withLive, func(l *list) (bool, error) {
+		if len(lists) >= max {
+			next = l.key
+			return false, nil
+		}
+		lists = append(lists, l)
+		return true, nil
+	})
+	return lists, next, err
+}
+
+// pass continues a rule's pass: it trims lists, copies values and adopts live records.
+func (w *Writer) pass(r *Rule) error {
+	if !r.passing {
+		return nil
+	}
+	lists, next, err := w.collect(r, span{lower: r.cursor}, r.adopting, w.left.StepRows)
+	if err != nil {
+		return err
+	}
+	for _, l := range lists {
+		done, err := w.visit(l)
+		if err != nil {
+			return err
+		}
+		if !done {
+			next = l.key
+			break
+		}
+	}
+	if r.cursor = next; next == nil {
+		r.passing, r.hold = r.again, r.holdAgain
+		r.again, r.adopting, r.holdAgain = false, false, 0
+	}
+	return nil
+}
+
+// visit returns false if the budget ran out before the list was finished.
+func (w *Writer) visit(l *list) (done bool, err error) {
+	if w.left.StepRows <= 0 {
+		return false, nil
+	}
+	defer w.save(l)
+	if done, err := w.trim(l); err != nil || !done {
+		return false, err
+	}
+	for ; l.copied < l.next; l.copied++ {
+		if w.left.StepRows <= 0 || w.left.CopyBytes <= 0 {
+			return false, nil
+		}
+		if err := w.copyValue(l, l.copied-l.first); err != nil {
+			return false, err
+		}
+	}
+	if w.left.StepRows--; l.live != nil {
+		w.countLive(l.rule, l.live, 1)
+	}
+	return true, nil
+}
+
+// copyValue stores a row's value with it, if that is still in the store's history.
+func (w *Writer) copyValue(l *list, i int64) error {
+	w.left.StepRows--
+	v, err := w.at(l, i)
+	if err != nil || v.at == 0 {
+		return err
+	}
+	if v.Value, err = w.Value(v); err != nil {
+		return err
+	}
+	v.at = 0
+	w.left.CopyBytes -= len(v.Value)
+	w.writeVersion(v)
+	return nil
+}
+
+// deleteRows deletes some rows of a removed rule, and with the last one the rule.
+func (w *Writer) deleteRows(r *Rule) error {
+	keys, next, err := w.remainingRows(r)
+	if err != nil {
+		return err
+	}
+	for _, stateKey := range keys {
+		w.write(stateKey, nil)
+	}
+	if r.cursor = next; next == nil {
+		is := func(other *Rule) bool { return other == r }
+		w.Rules.removed, w.dirty = slices.DeleteFunc(w.Rules.removed, is), slices.DeleteFunc(w.dirty, is)
+		w.write(ruleKey(r.id), nil)
+	}
+	return nil
+}
+
+func (w *Writer) remainingRows(r *Rule) (keys [][]byte, next []byte, err error) {
+	lower := r.cursor
+	if len(lower) == 0 {
+		lower = rowsOf(r.id, 0, 0)
+	}
+	c := w.rows.scan(lower, rowsOf(r.id+1, 0, 0))
+	defer c.close()
+	for c.next() {
+		if w.left.StepRows <= 0 || w.left.CopyBytes <= 0 {
+			return keys, bytes.Clone(c.key), nil
+		}
+		w.left.StepRows--
+		w.left.CopyBytes -= len(c.row) // which the scan has read
+		keys = append(keys, bytes.Clone(c.key))
+	}
+	return keys, nil, c.err()
+}

@@ -1,0 +1,62 @@
+package retained
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// Top selects the first versions in the order of positions, in memory proportional to its
+// limit. It never separates versions with the same position, so the last position of a page
+// is a valid cursor for the next.
+type Top struct {
+	Limit       int // at least 1
+	NewestFirst bool
+
+	versions []*Version
+	cut      bool // versions after bound were left out
+	bound    api.Position
+}
+
+func (t *Top) compare(a, b api.Position) int {
+	order := cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Sub, b.Sub))
+	if t.NewestFirst {
+		return -order
+	}
+	return order
+}
+
+// Add offers a version. It returns false if the version, and so every later one in Top's
+// order, is beyond the limit. A version that is offered several times is selected once.
+func (t *Top) Add(v *Version) bool {
+	if t.cut && t.compare(v.Position(), t.bound) > 0 {
+		return false
+	}
+	// Sorting at powers of two keeps the amortized cost logarithmic, also with many ties.
+	if t.versions = append(t.versions, v); len(t.versions) >= 2*t.Limit && len(t.versions)&(len(t.versions)-1) == 0 {
+		t.trim()
+	}
+	return true
+}
+
+func (t *Top) trim() {
+	order := func(a, b *Version) int {
+		return cmp.Or(t.compare(a.Position(), b.Position()), bytes.Compare(a.Key, b.Key))
+	}
+	slices.SortStableFunc(t.versions, order)
+	t.versions = slices.CompactFunc(t.versions, func(a, b *Version) bool { return order(a, b) == 0 })
+	for n := t.Limit; n < len(t.versions); n++ {
+		if last := t.versions[n-1].Position(); last != t.versions[n].Position() {
+			clear(t.versions[n:])
+			t.versions, t.cut, t.bound = t.versions[:n], true, last
+		}
+	}
+}
+
+// Result returns the selected versions in order, and whether others were left out.
+func (t *Top) Result() (versions []*Version, more bool) {
+	t.trim()
+	return t.versions, t.cut
+}
