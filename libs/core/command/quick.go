@@ -50,11 +50,12 @@ func decodeTxn(b []byte) *Command {
 
 // sent takes what Encode adds to a request, if b has nothing else.
 func (c *Command) sent(b []byte) bool {
+	note, b := cut(b, 15)
 	id, b := cut(b, 11)
 	principal, b := cut(b, 12)
 	c.RequestHash, b = cut(b, 13)
-	c.MsgId, c.Principal = string(id), string(principal)
-	return len(b) == 0 && utf8.Valid(id) && utf8.Valid(principal)
+	c.Note, c.MsgId, c.Principal = string(note), string(id), string(principal)
+	return len(b) == 0 && utf8.Valid(id) && utf8.Valid(principal) && (note == nil || utf8.Valid(note))
 }
 
 // cut takes the field of so many bytes with this number off the beginning of a

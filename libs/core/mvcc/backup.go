@@ -252,6 +252,9 @@ const (
 	fieldVersion
 	fieldLease
 	fieldTTL
+	fieldTime
+	fieldAuthor
+	fieldNote
 
 	fieldKvs = 6
 )
@@ -259,9 +262,14 @@ const (
 // key writes a key without making a message of it: there are millions.
 func (w *backupWriter) key(key, value []byte, rec *record) {
 	b := protowire.AppendBytes(protowire.AppendTag(w.scratch[:0], fieldKey, protowire.BytesType), key)
-	for i, v := range [...]int64{rec.create, rec.mod, rec.version, rec.lease, rec.ttl} {
+	for i, v := range [...]int64{rec.create, rec.mod, rec.version, rec.lease, rec.ttl, rec.stamp.time} {
 		if v != 0 {
 			b = protowire.AppendVarint(protowire.AppendTag(b, fieldCreate+protowire.Number(i), protowire.VarintType), uint64(v))
+		}
+	}
+	for i, text := range [...]string{rec.stamp.author, rec.stamp.note} {
+		if text != "" {
+			b = protowire.AppendString(protowire.AppendTag(b, fieldAuthor+protowire.Number(i), protowire.BytesType), text)
 		}
 	}
 	b = protowire.AppendVarint(protowire.AppendTag(b, fieldValue, protowire.BytesType), uint64(len(value)))

@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/livekeys"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"google.golang.org/protobuf/proto"
 )
@@ -32,6 +33,7 @@ type batch struct {
 	told      slab[toldEvent]
 	puts      slab[putAnswer]
 	open      openChanges
+	deleted   *record    // see deletedRecord
 	cuts      []cut      // that it has made
 	firstRev  int64      // the first revision that the batch makes
 	revisions []store.TS // of each revision that it has made
@@ -71,6 +73,7 @@ func newBatch(m *Machine, view store.View, commands int) *batch {
 		roster:   m.roster,
 		auth:     m.auth,
 		judge:    m.judge,
+		deleted:  noRecord,
 		firstRev: m.meta.revision + 1,
 	}
 }
@@ -83,11 +86,13 @@ func (b *batch) entry(e *Entry) ([]Result, error) {
 	}
 	for n, c := range e.Commands {
 		b.begin(store.At(e.Index, n))
-		b.stamp = b.stampFor(c, e.Time)
+		b.advanceTime(e.Time)
+		b.stamp = b.stampFor(c)
 		if err := b.command(c, &results[n]); err != nil {
 			return nil, err
 		}
 	}
+	b.advanceTime(e.Time) // the entry may have raised the cluster version
 	return results, b.end(e.Index, e.Term)
 }
 
@@ -95,9 +100,10 @@ func (b *batch) entry(e *Entry) ([]Result, error) {
 func (b *batch) end(index, term uint64) error {
 	b.closeChanges(0, true)
 	b.closeSlots()
+	b.m.digest.time(&b.meta)
 	b.meta.index, b.meta.term, b.meta.digest = index, term, b.m.digest.end()
 	b.muts = append(b.muts, store.Mutation{
-		Key: metaKey, Value: appendMeta(b.arena.alloc(metaBytes), &b.meta), TS: store.EndOf(index),
+		Key: metaKey, Value: appendMeta(b.arena.alloc(metaBytesTimed), &b.meta), TS: store.EndOf(index),
 	})
 	return b.writeSegments(index)
 }
@@ -113,6 +119,10 @@ func (b *batch) begin(ts store.TS) {
 func (b *batch) command(c *command.Command, res *Result) error {
 	if e := checkWithLimit(c, TxnOpsLimit(b.roster)); e != nil {
 		b.fail(res, e)
+		return nil
+	}
+	if c.Note != "" && b.roster.GetVersion() < roster.Version3 {
+		b.fail(res, ErrNoNotesYet)
 		return nil
 	}
 	var hash uint64
@@ -225,13 +235,15 @@ func (b *batch) commit() error {
 	b.meta.revision++
 	b.revisions, b.cuts = append(b.revisions, b.src.ts), append(b.cuts, b.cut...)
 	b.m.digest.revision(&b.meta, uint64(b.src.ts), b.changes)
+	b.m.digest.stamp(&b.stamp)
 	b.keepChanges()
 	for sub, v := range b.changes {
 		e := b.told.one()
 		e.event.Sub, e.event.Last, e.event.Kv = int64(sub), sub == len(b.changes)-1, &e.kv
 		if v.deleted {
-			e.event.Type, e.event.Expired = kvpb.Event_DELETE, v.expired
+			e.event.Type, e.event.Expired, e.event.Purged = kvpb.Event_DELETE, v.expired, v.purged
 			e.kv.Key, e.kv.ModRevision = v.key, b.meta.revision
+			b.stamp.show(&e.kv)
 		} else {
 			v.rec.show(&e.kv, v.key, v.rec.value)
 		}

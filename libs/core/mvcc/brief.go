@@ -17,11 +17,12 @@ import (
 // all: a command that is repeated has the same request, or its hash would differ.
 //
 //	of a put:          state
-//	of a transaction:  succeeded 1 | results of the branch that ran, each as
-//	  of a put:                                   state
-//	  of the range of one key that was put before:  place of that put in the branch
+//	of a transaction:  succeeded 1 | results of the branch that ran | [stamp]
+//	  result of a put:                                   state
+//	  result of the range of a key put before:      place of that put in the branch
 //	state:             create | version | lease | time to live in milliseconds
 //
+// The stamp is that of the ranges' results, if they have one.
 // Everything else has no brief slot: previous values, and what was there before.
 
 // versionBriefSlots is the cluster version that began brief slots.
@@ -37,6 +38,7 @@ func appendBrief(b []byte, c *command.Command, msg proto.Message) (body []byte, 
 	case *kvpb.TxnResponse:
 		b = append(b, flag(r.Succeeded))
 		ops := branch(c.GetTxn(), r.Succeeded)
+		var made stamp
 		for i, one := range r.Responses {
 			if put := one.GetPut(); put != nil && put.PrevKv == nil {
 				b = appendPutState(b, put.Kv)
@@ -46,7 +48,10 @@ func appendBrief(b []byte, c *command.Command, msg proto.Message) (body []byte, 
 			if at < 0 {
 				return nil, false
 			}
-			b = binary.AppendUvarint(b, uint64(at))
+			b, made = binary.AppendUvarint(b, uint64(at)), stampOf(one.GetRange().Kvs[0])
+		}
+		if made.time != 0 {
+			b = appendStamp(b, &made)
 		}
 		return b, true
 	}
@@ -98,6 +103,14 @@ func (s *slot) briefTxn(cut *cutter, r *kvpb.TxnRequest) *kvpb.TxnResponse {
 		kv.Value = ops[at].GetPut().Value
 		found := &kvpb.RangeResponse{Revision: s.revision, Kvs: []*kvpb.KeyValue{kv}, Count: 1}
 		resp.Responses[i] = &kvpb.ResponseOp{Response: &kvpb.ResponseOp_Range{Range: found}}
+	}
+	if made, rest, ok := cutStamp(cut.rest); ok {
+		cut.rest = rest
+		for _, one := range resp.Responses {
+			for _, kv := range one.GetRange().GetKvs() {
+				made.show(kv)
+			}
+		}
 	}
 	return resp
 }

@@ -11,7 +11,10 @@ import (
 // A change record says what consecutive revisions of one entry changed:
 //
 //	crc32c 4 | format 1 | last 1 | first revision 8 | index 8 | revisions
-//	revision: command 2 | count 2 | count x (kind 1 | length of key 2 | key)
+//	revision: command 2 | count 2 | [stamp] | count x (kind 1 | length of key 2 | key)
+//
+// A revision has the stamp of the one before it in the record, the first one the zero
+// stamp, unless changeHasStamp is set in its command. Records of format 2 have no stamps.
 //
 // Its key names the last of its revisions, so that a seek from a revision finds
 // the record that holds it. A revision of more than blockChanges changes has
@@ -22,19 +25,22 @@ import (
 // change.kind. The TS of a revision is that of its command in the entry at
 // index. The checksum covers the state key and everything after itself.
 const (
-	changeFormat      = 2
-	changeHeaderBytes = 4 + 1 + 1 + 8 + 8
+	changeFormat       = 2
+	changeFormatStamps = 3
+	changeHasStamp     = 1 << 15
+	changeHeaderBytes  = 4 + 1 + 1 + 8 + 8
 	// blockChanges keeps a block of the longest keys within the size of a state
 	// value, and finds the block of a sub by division.
 	blockChanges = 128
 )
 
 // A block of the longest keys fits into a state value.
-const _ = uint(store.MaxStateValueBytes - changeHeaderBytes - 4 - blockChanges*(3+api.MaxKeyBytes))
+const _ = uint(store.MaxStateValueBytes - changeHeaderBytes - 4 - stampFixedBytes - api.MaxUserNameBytes - api.MaxNoteBytes - blockChanges*(3+api.MaxKeyBytes))
 
 type change struct {
 	deleted bool
 	expired bool // deleted because its time had run out
+	purged  bool // deleted by a purge of the NATS KeyValue API
 	key     []byte
 }
 
@@ -42,12 +48,15 @@ const (
 	changePut = iota
 	changeDelete
 	changeExpire
+	changePurge
 )
 
 func (c *change) kind() byte {
 	switch {
 	case c.expired:
 		return changeExpire
+	case c.purged:
+		return changePurge
 	case c.deleted:
 		return changeDelete
 	}
@@ -60,16 +69,22 @@ type openChanges struct {
 	first, last int64
 	changes     int
 	ts          store.TS // of the last revision
+	stamp       stamp    // of the last revision
+	stamped     bool     // data has a stamp
 }
 
 // begin adds a revision of so many changes, which add then adds.
-func (o *openChanges) begin(revision int64, ts store.TS, count int) {
+func (o *openChanges) begin(revision int64, ts store.TS, count int, s *stamp) {
 	if o.changes == 0 {
 		o.first = revision
 	}
 	o.last, o.ts = revision, ts
-	o.data = binary.BigEndian.AppendUint16(o.data, uint16(ts%store.MaxCommands))
+	differs := *s != o.stamp
+	o.data = binary.BigEndian.AppendUint16(o.data, uint16(ts%store.MaxCommands)|uint16(flag(differs))*changeHasStamp)
 	o.data = binary.BigEndian.AppendUint16(o.data, uint16(count))
+	if differs {
+		o.data, o.stamp, o.stamped = appendStamp(o.data, s), *s, true
+	}
 }
 
 func (o *openChanges) add(c change) {
@@ -79,12 +94,15 @@ func (o *openChanges) add(c change) {
 	o.data = append(o.data, c.key...)
 }
 
-func (o *openChanges) reset() { o.data, o.changes = o.data[:0], 0 }
+func (o *openChanges) reset() { *o = openChanges{data: o.data[:0]} }
 
 // appendTo appends the record.
 func (o *openChanges) appendTo(b, recordKey []byte, last bool) []byte {
 	start := len(b)
 	b = append(b, 0, 0, 0, 0, changeFormat, flag(last))
+	if o.stamped {
+		b[start+4] = changeFormatStamps
+	}
 	b = binary.BigEndian.AppendUint64(b, uint64(o.first))
 	b = binary.BigEndian.AppendUint64(b, o.ts.Index())
 	b = append(b, o.data...)
@@ -94,7 +112,7 @@ func (o *openChanges) appendTo(b, recordKey []byte, last bool) []byte {
 
 // keepChanges gives the command's changes to the change records of its entry.
 func (b *batch) keepChanges() {
-	size, all := 4, b.changes
+	size, all := 4+stampFixedBytes+b.stamp.textBytes(), b.changes
 	for _, v := range all {
 		size += 3 + len(v.key)
 	}
@@ -104,9 +122,9 @@ func (b *batch) keepChanges() {
 	}
 	for from := 0; from < len(all); from += blockChanges {
 		block := all[from:min(from+blockChanges, len(all))]
-		o.begin(b.meta.revision, b.src.ts, len(block))
+		o.begin(b.meta.revision, b.src.ts, len(block), &b.stamp)
 		for _, v := range block {
-			o.add(change{deleted: v.deleted, expired: v.expired, key: v.key})
+			o.add(change{deleted: v.deleted, expired: v.expired, purged: v.purged, key: v.key})
 		}
 		if len(all) > blockChanges {
 			b.closeChanges(from/blockChanges, from+len(block) == len(all))
@@ -136,9 +154,10 @@ type changeRecord struct {
 
 	// The current change, after next has returned true:
 	change
-	at  api.Position
-	ts  store.TS // of its revision
-	end bool     // it is the last one of its revision
+	at    api.Position
+	ts    store.TS // of its revision
+	stamp stamp    // of its revision
+	end   bool     // it is the last one of its revision
 
 	rest []byte
 	left int // changes of the current revision in rest
@@ -151,8 +170,8 @@ func decodeChangeRecord(recordKey, b []byte) (r changeRecord, err error) {
 	if len(b) < changeHeaderBytes || binary.BigEndian.Uint32(b) != checksum(recordKey, b[4:]) {
 		return r, fmt.Errorf("%w: change record %x", store.ErrCorrupt, recordKey)
 	}
-	if b[4] != changeFormat {
-		return r, fmt.Errorf("mvcc: change record %x has format %d, this program knows %d: upgrade it", recordKey, b[4], changeFormat)
+	if b[4] != changeFormat && b[4] != changeFormatStamps {
+		return r, fmt.Errorf("mvcc: change record %x has format %d, this program knows up to %d: upgrade it", recordKey, b[4], changeFormatStamps)
 	}
 	r.complete, r.first = b[5] == 1, int64(binary.BigEndian.Uint64(b[6:]))
 	r.index, r.rest = binary.BigEndian.Uint64(b[14:]), b[changeHeaderBytes:]
@@ -176,20 +195,27 @@ func (r *changeRecord) next() (ok bool, err error) {
 		if r.at.Revision == r.last || len(r.rest) < 4 {
 			return false, r.malformed()
 		}
-		command := int(binary.BigEndian.Uint16(r.rest))
+		word := int(binary.BigEndian.Uint16(r.rest))
+		command := word &^ changeHasStamp
 		r.left = int(binary.BigEndian.Uint16(r.rest[2:]))
 		if command >= store.MaxCommands || r.left == 0 || r.left > blockChanges {
 			return false, r.malformed()
 		}
 		r.at = api.Position{Revision: r.at.Revision + 1, Sub: int64(r.block*blockChanges) - 1}
 		r.ts, r.rest = store.At(r.index, command), r.rest[4:]
+		if word&changeHasStamp != 0 {
+			before := r.stamp
+			if r.stamp, r.rest, ok = cutStamp(r.rest); !ok || r.stamp == before {
+				return false, r.malformed()
+			}
+		}
 	}
 	b := r.rest
-	if len(b) < 3 || b[0] > changeExpire || len(b)-3 < int(binary.BigEndian.Uint16(b[1:])) {
+	if len(b) < 3 || b[0] > changePurge || len(b)-3 < int(binary.BigEndian.Uint16(b[1:])) {
 		return false, r.malformed()
 	}
 	n := 3 + int(binary.BigEndian.Uint16(b[1:]))
-	r.change = change{deleted: b[0] != changePut, expired: b[0] == changeExpire, key: b[3:n:n]}
+	r.change = change{deleted: b[0] != changePut, expired: b[0] == changeExpire, purged: b[0] == changePurge, key: b[3:n:n]}
 	r.rest = b[n:]
 	r.at.Sub++
 	r.left--

@@ -48,6 +48,12 @@ func checkWithLimit(c *command.Command, txnOps int) *api.Error {
 	if len(c.GetPrincipal()) > principalBytesMax || len(c.GetRequestHash()) > requestHashBytesMax {
 		return api.Errorf(api.KindBadRequest, "the principal is over %d bytes or the request hash over %d", principalBytesMax, requestHashBytesMax)
 	}
+	if c.GetNote() != "" {
+		var e *api.Error
+		if errors.As(api.CheckNote(c.Note), &e) {
+			return e
+		}
+	}
 	var size int
 	var err *api.Error
 	conditional := false // whether if_revision has a meaning

@@ -21,6 +21,9 @@ import (
 //	'T' | ttl 8 | as 'P'                           the put of a key with a time to live
 //	'D' | length 4 | key
 //	'X' | length 4 | key                           its time had run out
+//	'Z' | length 4 | key                           purged
+//	'S' | time 8 | 2 x (length 4 | text)           the stamp of the revision or key before, if it has one
+//	'W' | time 8 | timed since 8                   the state's time after the entry, if it has one
 //	'C' | compacted 8
 //	'L' | id 8 | ttl 8 | ts 8                      a lease granted
 //	'V' | id 8                                     a lease that ended, before the revision it makes
@@ -89,6 +92,10 @@ func (d *digest) revision(m *meta, ts uint64, changes []*version) {
 			d.buf = append(d.buf, 'X')
 			d.bytes(v.key)
 			continue
+		case v.purged:
+			d.buf = append(d.buf, 'Z')
+			d.bytes(v.key)
+			continue
 		case v.deleted:
 			d.buf = append(d.buf, 'D')
 			d.bytes(v.key)
@@ -114,6 +121,23 @@ func (d *digest) loaded(v *version) {
 	d.buf = append(d.buf, 'K')
 	d.words(uint64(v.rec.mod))
 	d.put(v)
+	d.stamp(&v.rec.stamp)
+}
+
+func (d *digest) stamp(s *stamp) {
+	if s.time != 0 {
+		d.buf = append(d.buf, 'S')
+		d.words(uint64(s.time))
+		d.text(s.author)
+		d.text(s.note)
+	}
+}
+
+func (d *digest) time(m *meta) {
+	if m.time != 0 {
+		d.buf = append(d.buf, 'W')
+		d.words(uint64(m.time), uint64(m.timedSince))
+	}
 }
 
 func (d *digest) compacted(revision int64) {

@@ -160,7 +160,7 @@ func (s *eventScan) record(r *changeRecord) error {
 		if s.q.Matches(r.key) {
 			if values.revision != r.at.Revision {
 				values.close()
-				values = valueReader{p: s.p, revision: r.at.Revision, ts: r.ts}
+				values = valueReader{p: s.p, revision: r.at.Revision, ts: r.ts, stamp: r.stamp}
 			}
 			e, err := values.event(&r.change, s.q.PrevKV)
 			if err != nil {
@@ -179,9 +179,9 @@ func (s *eventScan) record(r *changeRecord) error {
 
 // add gives an event, or says that it must wait for the next page.
 func (s *eventScan) add(e *kvpb.Event) bool {
-	size := len(e.Kv.Key) + len(e.Kv.Value) + kvOverheadBytes
+	size := e.Kv.DataBytes() + kvOverheadBytes
 	if e.PrevKv != nil {
-		size += len(e.PrevKv.Key) + len(e.PrevKv.Value) + kvOverheadBytes
+		size += e.PrevKv.DataBytes() + kvOverheadBytes
 	}
 	if n := len(s.page.Events); n >= s.q.Limit || n > 0 && s.bytes+size > s.q.MaxBytes {
 		s.page.More = true
@@ -197,6 +197,7 @@ type valueReader struct {
 	p             *Published
 	revision      int64
 	ts            store.TS
+	stamp         stamp
 	before, after *source // opened when needed
 }
 
@@ -209,7 +210,8 @@ func (v *valueReader) close() {
 }
 
 func (v *valueReader) event(c *change, prevKV bool) (*kvpb.Event, error) {
-	e := &kvpb.Event{Type: kvpb.Event_DELETE, Expired: c.expired, Kv: &kvpb.KeyValue{Key: append([]byte(nil), c.key...), ModRevision: v.revision}}
+	e := &kvpb.Event{Type: kvpb.Event_DELETE, Expired: c.expired, Purged: c.purged, Kv: &kvpb.KeyValue{Key: append([]byte(nil), c.key...), ModRevision: v.revision}}
+	v.stamp.show(e.Kv)
 	var err error
 	if !c.deleted {
 		e.Type = kvpb.Event_PUT

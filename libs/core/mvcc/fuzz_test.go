@@ -46,10 +46,10 @@ func FuzzRecord(f *testing.F) {
 // someChanges are two revisions of the entry at index 5.
 func someChanges() *openChanges {
 	o := &openChanges{}
-	o.begin(6, store.At(5, 0), 2)
+	o.begin(6, store.At(5, 0), 2, &stamp{})
 	o.add(change{key: []byte("a")})
 	o.add(change{deleted: true, key: []byte("bc")})
-	o.begin(7, store.At(5, 3), 1)
+	o.begin(7, store.At(5, 3), 1, &stamp{time: 9, author: "ann", note: "why"})
 	o.add(change{deleted: true, expired: true, key: []byte("d")})
 	return o
 }
@@ -66,7 +66,7 @@ func readAgain(recordKey, b []byte) (o openChanges, complete bool, err error) {
 			return o, r.complete, err
 		}
 		if r.at.Sub == int64(r.block*blockChanges) {
-			o.begin(r.at.Revision, r.ts, r.left+1)
+			o.begin(r.at.Revision, r.ts, r.left+1, &r.stamp)
 		}
 		o.add(r.change)
 	}
@@ -75,7 +75,7 @@ func readAgain(recordKey, b []byte) (o openChanges, complete bool, err error) {
 func FuzzChangeRecord(f *testing.F) {
 	f.Add(someChanges().appendTo(nil, appendChangeKey(nil, 7, 0), true), int64(7), 0)
 	one := &openChanges{}
-	one.begin(7, store.At(5, 1), 1)
+	one.begin(7, store.At(5, 1), 1, &stamp{})
 	one.add(change{key: []byte("a")})
 	f.Add(one.appendTo(nil, appendChangeKey(nil, 7, 2), false), int64(7), 2)
 	f.Fuzz(func(t *testing.T, b []byte, last int64, block int) {
@@ -89,7 +89,7 @@ func FuzzChangeRecord(f *testing.F) {
 			return
 		}
 		again := o.appendTo(nil, key, complete)
-		b[5] = flag(complete)
+		b[4], b[5] = again[4], flag(complete)
 		if !bytes.Equal(again, sealed(key, b)) || o.last != last {
 			t.Fatalf("%x, then %x: revisions %d to %d", b, again, o.first, o.last)
 		}
@@ -217,7 +217,7 @@ func TestMalformed(t *testing.T) {
 		"half a ttl":       {rec(func(b []byte) []byte { return b[:recordHeaderBytes+4] }), false},
 		"changes":          {changes(changeKey, set(5, 1)), true},
 		"expired":          {changes(changeKey, set(changeHeaderBytes+4, changeExpire)), true},
-		"unknown change":   {changes(changeKey, set(changeHeaderBytes+4, changeExpire+1)), false},
+		"unknown change":   {changes(changeKey, set(changeHeaderBytes+4, changePurge+1)), false},
 		"no changes":       {changes(changeKey, set(changeHeaderBytes+3, 0)), false},
 		"many changes":     {changes(changeKey, set(changeHeaderBytes+3, blockChanges+1)), false},
 		"command too high": {changes(changeKey, set(changeHeaderBytes, 4)), false},
@@ -277,7 +277,7 @@ func TestFlippedBits(t *testing.T) {
 func TestOtherFormats(t *testing.T) {
 	changeKey, slotKey := appendChangeKey(nil, 7, 0), appendSlotKey(nil, 3)
 	other := func(id, b []byte) []byte {
-		b[4]++
+		b[4] = 100
 		return sealed(id, b)
 	}
 	_, metaErr := decodeMeta(other(metaKey, appendMeta(nil, &meta{})))

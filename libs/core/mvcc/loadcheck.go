@@ -68,6 +68,15 @@ func checkLoadedPut(kv *kvpb.KeyValue) error {
 	} else if size > api.MaxRequestBytes {
 		return errRequestTooLarge(size)
 	}
+	return checkLoadedStamp(kv)
+}
+
+// checkLoadedStamp refuses a time, author or note that no revision could have.
+func checkLoadedStamp(kv *kvpb.KeyValue) error {
+	s := stampOf(kv)
+	if s.time < 0 || s.time == 0 && s.textBytes() > 0 || len(s.author) > api.MaxUserNameBytes || len(s.note) > api.MaxNoteBytes {
+		return fmt.Errorf("the backup has an invalid time, author or note in revision %d", kv.GetModRevision())
+	}
 	return nil
 }
 

@@ -40,8 +40,9 @@ func (b *batch) loadKey(kv *kvpb.KeyValue) error {
 	v.key, v.ts = kv.Key, b.src.ts
 	v.rec = &record{
 		mod: kv.ModRevision, create: kv.CreateRevision, version: kv.Version, lease: kv.Lease, ttl: kv.TtlMillis,
-		size: uint32(len(kv.Value)), value: kv.Value,
+		size: uint32(len(kv.Value)), value: kv.Value, stamp: stampOf(kv),
 	}
+	b.meta.time = max(b.meta.time, kv.TimeNanos)
 	if err := b.attach(kv.Key, 0, kv.Lease); err != nil {
 		return err
 	}
@@ -99,6 +100,8 @@ func (l *Loader) events(b *batch, events []*kvpb.Event) ([]*kvpb.Event, error) {
 	index := b.src.ts.Index()
 	for n := 0; n < store.MaxCommands && len(events) > 0; n++ {
 		b.begin(store.At(index, n))
+		b.stamp = stampOf(events[0].GetKv())
+		b.meta.time = max(b.meta.time, b.stamp.time)
 		for last := false; !last; events = events[1:] {
 			if len(events) == 0 {
 				return nil, errPartialRevision(b.meta.revision + 1)
@@ -121,6 +124,9 @@ func (b *batch) replay(e *kvpb.Event) error {
 	if kv.GetModRevision() != revision {
 		return errEventRevision(kv, revision)
 	}
+	if err := checkLoadedStamp(kv); err != nil {
+		return err
+	}
 	if v := b.src.over.find(kv.Key, b.src.ts); v != nil && v.ts == b.src.ts {
 		return errChangedTwice(kv, revision)
 	}
@@ -129,7 +135,11 @@ func (b *batch) replay(e *kvpb.Event) error {
 	case err != nil:
 		return err
 	case e.Type == kvpb.Event_DELETE && found:
-		return b.remove(kv.Key, &prev, e.Expired)
+		if err := b.remove(kv.Key, &prev, e.Expired); err != nil {
+			return err
+		}
+		b.changes[len(b.changes)-1].purged = e.Purged && !e.Expired
+		return nil
 	case e.Type == kvpb.Event_PUT:
 		if err := b.takes(kv); err != nil {
 			return fmt.Errorf("the key %q of the backup: %w", kv.Key, err)

@@ -217,6 +217,7 @@ func (m *Machine) publish() {
 	m.published.Store(&Published{
 		Index: m.meta.index, Term: m.meta.term, TS: ts,
 		Revision: m.meta.revision, Compacted: m.meta.compacted, Digest: m.meta.digest,
+		Time: m.meta.time, TimedSince: m.meta.timedSince,
 		DiscardTS: m.meta.compactedTS, Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.show(), queues: m.queues.show(),
 	})
 }

@@ -11,9 +11,9 @@ import (
 // Every entry writes one, so that the machine can be opened at any index.
 //
 //	crc32c 4 | format 1 | index 8 | term 8 | revision 8 | compacted 8 |
-//	compacted TS 8 | dedup tail 8 | dedup head 8 | digest 32
+//	compacted TS 8 | dedup tail 8 | dedup head 8 | digest 32 | [time 8 | timed since 8]
 //
-// The checksum covers everything after itself.
+// Format 3 has the times, and is used once there is one. The checksum covers everything after itself.
 type meta struct {
 	index, term uint64
 	revision    int64
@@ -22,12 +22,17 @@ type meta struct {
 	dedupTail   uint64   // number of the oldest remembered id
 	dedupHead   uint64   // number of the next one
 	digest      [32]byte
+	time        int64 // see Published.Time
+	timedSince  int64 // see Published.TimedSince
 }
 
 const (
 	// metaFormat is of the whole state: a state of another one is not opened.
 	metaFormat = 2
 	metaBytes  = 4 + 1 + 7*8 + 32
+
+	metaFormatTimed = 3
+	metaBytesTimed  = metaBytes + 2*8
 )
 
 var metaKey = []byte{prefixMeta}
@@ -39,16 +44,20 @@ func appendMeta(b []byte, m *meta) []byte {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
 	b = append(b, m.digest[:]...)
+	if m.time != 0 {
+		b[start+4] = metaFormatTimed
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(m.time)), uint64(m.timedSince))
+	}
 	binary.BigEndian.PutUint32(b[start:], checksum(metaKey, b[start+4:]))
 	return b
 }
 
 func decodeMeta(b []byte) (meta, error) {
-	if len(b) != metaBytes || binary.BigEndian.Uint32(b) != checksum(metaKey, b[4:]) {
+	if len(b) < metaBytes || binary.BigEndian.Uint32(b) != checksum(metaKey, b[4:]) {
 		return meta{}, fmt.Errorf("%w: meta record", store.ErrCorrupt)
 	}
-	if b[4] != metaFormat {
-		return meta{}, fmt.Errorf("mvcc: the state has format %d, this program knows %d: keep it and use the version that wrote it; nodes that are updated one at a time copy their data from the others by themselves", b[4], metaFormat)
+	if b[4] != metaFormat && b[4] != metaFormatTimed {
+		return meta{}, fmt.Errorf("mvcc: the state has format %d, this program knows %d: keep it and use the version that wrote it; nodes that are updated one at a time copy their data from the others by themselves", b[4], metaFormatTimed)
 	}
 	word := func(n int) uint64 { return binary.BigEndian.Uint64(b[5+8*n:]) }
 	m := meta{
@@ -56,5 +65,11 @@ func decodeMeta(b []byte) (meta, error) {
 		compactedTS: store.TS(word(4)), dedupTail: word(5), dedupHead: word(6),
 	}
 	copy(m.digest[:], b[5+7*8:])
+	if b[4] == metaFormatTimed && len(b) == metaBytesTimed {
+		m.time, m.timedSince = int64(binary.BigEndian.Uint64(b[metaBytes:])), int64(binary.BigEndian.Uint64(b[metaBytes+8:]))
+	}
+	if m.time == 0 && (b[4] != metaFormat || len(b) != metaBytes) {
+		return meta{}, fmt.Errorf("%w: meta record of format %d has %d bytes", store.ErrCorrupt, b[4], len(b))
+	}
 	return m, nil
 }

@@ -58,7 +58,7 @@ func (b *batch) putIf(r *kvpb.PutRequest, ifRevision *int64) (*kvpb.PutResponse,
 	one := b.puts.one()
 	resp := &one.resp
 	if r.PrevKv && exists {
-		if b.answer.take(len(r.Key) + int(prev.size) + kvOverheadBytes); !b.answer.over {
+		if b.answer.take(len(r.Key) + int(prev.size) + prev.stamp.textBytes() + kvOverheadBytes); !b.answer.over {
 			if resp.PrevKv, err = b.src.keyValue(r.Key, &prev, true); err != nil {
 				return nil, err
 			}
@@ -71,9 +71,10 @@ func (b *batch) putIf(r *kvpb.PutRequest, ifRevision *int64) (*kvpb.PutResponse,
 	v := b.versions.one()
 	v.key, v.ts, v.rec, v.adds = r.Key, b.src.ts, b.records.one(), adds
 	*v.rec = rec
+	v.rec.stamp = b.stamp
 	b.write(v, prev.chunks())
 	resp.Revision, resp.Kv = b.currentRevision(), &one.kv
-	rec.show(&one.kv, r.Key, nil)
+	rec.show(&one.kv, r.Key, nil) // without the stamp, which remembered results would have to keep
 	return resp, nil
 }
 
@@ -136,7 +137,7 @@ func (b *batch) deleteOne(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResp
 		return api.Errorf(api.KindTooLarge, "the range has more than %d keys to delete: delete it in parts", b.m.limits.deleteKeys)
 	}
 	if r.PrevKv {
-		if b.answer.take(len(key) + int(rec.size) + kvOverheadBytes); !b.answer.over {
+		if b.answer.take(len(key) + int(rec.size) + rec.stamp.textBytes() + kvOverheadBytes); !b.answer.over {
 			kv, err := b.src.keyValue(key, rec, true)
 			if err != nil {
 				return err
@@ -160,7 +161,7 @@ func (b *batch) remove(key []byte, prev *record, expired bool) error {
 
 func (b *batch) delete(key []byte, prev *record, expired bool) *version {
 	v := b.versions.one()
-	v.key, v.ts, v.deleted, v.expired, v.ended, v.adds, v.rec = key, b.src.ts, true, expired, prev.create, -1, noRecord
+	v.key, v.ts, v.deleted, v.expired, v.ended, v.adds, v.rec = key, b.src.ts, true, expired, prev.create, -1, b.deletedRecord()
 	b.write(v, prev.chunks())
 	return v
 }

@@ -14,10 +14,11 @@ type version struct {
 	ts        store.TS
 	deleted   bool
 	expired   bool     // deleted because its time had run out
+	purged    bool     // deleted by a purge of the NATS KeyValue API
 	forgotten bool     // hot has forgotten the key, or is told of a cut
 	adds      int8     // by how many it changes the number of live keys
 	ended     int64    // the create revision of what was deleted
-	rec       *record  // with its whole value, even a chunked one; noRecord for a deletion
+	rec       *record  // with its whole value, even a chunked one; of a deletion, only the stamp
 	older     *version // made by an earlier command of the batch
 }
 

@@ -23,6 +23,9 @@ type Published struct {
 	Revision    int64
 	Compacted   int64    // reads below this revision fail; 0 for none
 	Digest      [32]byte // of the effects of all entries so far
+	// Time is the latest time of any entry or revision, as Unix time in nanoseconds.
+	// TimedSince is when this cluster began to record times. Both are 0 before cluster version 3.
+	Time, TimedSince int64
 	// DiscardTS is the TS as of which the compacted revision is read, 0 before
 	// the first compaction: no read needs older versions of the keys. It may be
 	// given to State.Discard only once the state is durable up to Index.

@@ -95,7 +95,7 @@ func (p *page) add(i *item) (bool, error) {
 		p.resp.More = true
 		return true, nil
 	}
-	size := len(i.key) + kvOverheadBytes
+	size := len(i.key) + rec.stamp.textBytes() + kvOverheadBytes
 	if p.values {
 		size += int(rec.size)
 	}

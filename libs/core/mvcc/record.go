@@ -10,9 +10,11 @@ import (
 
 // record is the state of one key.
 //
-//	crc32c 4 | format 1 | mod 8 | create 8 | version 8 | lease 8 | sub 4 | size 4 | [ttl 8] | value
+//	crc32c 4 | format 1 | mod 8 | create 8 | version 8 | lease 8 | sub 4 | size 4 |
+//	[flags 1] | [ttl 8] | [stamp] | value
 //
-// Format 2 has the time to live, format 1 is of keys without one.
+// Format 1 has none of the optional fields, and format 2 the time to live. Format 3 has
+// flags, which say what follows; it is used only if the others do not suffice.
 // The checksum covers the user key and everything after itself. A value of more
 // than chunkBytes is left out and stored in ceil(size/chunkBytes) chunks:
 //
@@ -33,11 +35,24 @@ type record struct {
 const (
 	recordFormat      = 1
 	recordFormatTTL   = 2
+	recordFormatFlags = 3
 	recordHeaderBytes = 4 + 1 + 4*8 + 2*4
 	recordTTLBytes    = 8
 	chunkHeaderBytes  = 4 + 8
 	chunkBytes        = 512 << 10
 )
+
+// The flags of a record.
+const (
+	recordHasTTL = 1 << iota
+	recordHasStamp
+
+	recordKnownFlags = 1<<iota - 1
+)
+
+func (r *record) flags() byte {
+	return flag(r.ttl > 0)*recordHasTTL | flag(r.stamp.time != 0)*recordHasStamp
+}
 
 // chunks is how many chunks the value takes; 0 where it is inline.
 func (r *record) chunks() int {
@@ -47,9 +62,9 @@ func (r *record) chunks() int {
 	return (int(r.size) + chunkBytes - 1) / chunkBytes
 }
 
-// encodedBytes is the size of what appendRecord appends.
+// encodedBytes bounds the size of what appendRecord appends.
 func (r *record) encodedBytes() int {
-	n := recordHeaderBytes
+	n := recordHeaderBytes + 1 + stampFixedBytes + r.stamp.textBytes()
 	if r.ttl > 0 {
 		n += recordTTLBytes
 	}
@@ -68,9 +83,18 @@ func appendRecord(b, key []byte, r *record) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(r.lease))
 	b = binary.BigEndian.AppendUint32(b, r.sub)
 	b = binary.BigEndian.AppendUint32(b, r.size)
-	if r.ttl > 0 {
+	flags := r.flags()
+	if flags == recordHasTTL {
 		b[start+4] = recordFormatTTL
+	} else if flags != 0 {
+		b[start+4] = recordFormatFlags
+		b = append(b, flags)
+	}
+	if flags&recordHasTTL != 0 {
 		b = binary.BigEndian.AppendUint64(b, uint64(r.ttl))
+	}
+	if flags&recordHasStamp != 0 {
+		b = appendStamp(b, &r.stamp)
 	}
 	if r.chunks() == 0 {
 		b = append(b, r.value...)
@@ -84,8 +108,8 @@ func decodeRecord(key, b []byte) (record, error) {
 	if len(b) < recordHeaderBytes || binary.BigEndian.Uint32(b) != checksum(key, b[4:]) {
 		return record{}, fmt.Errorf("%w: record of key %q", store.ErrCorrupt, key)
 	}
-	if b[4] != recordFormat && b[4] != recordFormatTTL {
-		return record{}, fmt.Errorf("mvcc: record of key %q has format %d, this program knows up to %d: upgrade it", key, b[4], recordFormatTTL)
+	if b[4] < recordFormat || b[4] > recordFormatFlags {
+		return record{}, fmt.Errorf("mvcc: record of key %q has format %d, this program knows up to %d: upgrade it", key, b[4], recordFormatFlags)
 	}
 	r := record{
 		mod:     int64(binary.BigEndian.Uint64(b[5:])),
@@ -95,12 +119,24 @@ func decodeRecord(key, b []byte) (record, error) {
 		sub:     binary.BigEndian.Uint32(b[37:]),
 		size:    binary.BigEndian.Uint32(b[41:]),
 	}
-	inline := b[recordHeaderBytes:]
-	if b[4] == recordFormatTTL {
+	inline, flags := b[recordHeaderBytes:], flag(b[4] == recordFormatTTL)*recordHasTTL
+	if b[4] == recordFormatFlags {
+		if len(inline) == 0 || inline[0] <= recordHasTTL || inline[0] > recordKnownFlags {
+			return record{}, fmt.Errorf("%w: record of key %q has invalid flags", store.ErrCorrupt, key)
+		}
+		flags, inline = inline[0], inline[1:]
+	}
+	if flags&recordHasTTL != 0 {
 		if len(inline) < recordTTLBytes || int64(binary.BigEndian.Uint64(inline)) <= 0 {
 			return record{}, fmt.Errorf("%w: record of key %q has no time to live", store.ErrCorrupt, key)
 		}
 		r.ttl, inline = int64(binary.BigEndian.Uint64(inline)), inline[recordTTLBytes:]
+	}
+	if flags&recordHasStamp != 0 {
+		var ok bool
+		if r.stamp, inline, ok = cutStamp(inline); !ok || r.stamp.time <= 0 {
+			return record{}, fmt.Errorf("%w: record of key %q has an invalid stamp", store.ErrCorrupt, key)
+		}
 	}
 	if r.chunks() == 0 {
 		r.value = inline

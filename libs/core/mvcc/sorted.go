@@ -27,7 +27,7 @@ func (p *page) sorted(logged bool) error {
 			return err == nil, err
 		}
 		if logged {
-			size := len(i.key) + kvOverheadBytes
+			size := len(i.key) + rec.stamp.textBytes() + kvOverheadBytes
 			if p.values || first.byValue {
 				size += int(rec.size)
 			}
@@ -139,7 +139,7 @@ func (f *first) beyond(others, bytes int) bool {
 // offer keeps a key if it may come on the page. key and rec are the caller's.
 func (f *first) offer(key []byte, rec *record) (err error) {
 	c := &f.probe // most are not kept
-	*c = candidate{key: key, rec: *rec, bytes: len(key) + kvOverheadBytes}
+	*c = candidate{key: key, rec: *rec, bytes: len(key) + rec.stamp.textBytes() + kvOverheadBytes}
 	c.kept = c.bytes
 	if f.page.values {
 		c.bytes += int(rec.size)

@@ -94,7 +94,7 @@ func (v *Verifier) events(events []*kvpb.Event) error {
 		case touched[hash]:
 			return errChangedTwice(kv, revision)
 		}
-		if err := v.event(hash, e); err != nil {
+		if err := cmp.Or(checkLoadedStamp(kv), v.event(hash, e)); err != nil {
 			return err
 		}
 		if touched[hash] = true; e.Last {

@@ -1,0 +1,91 @@
+package api
+
+import (
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// Headers with the metadata of a revision, on answers to gets and on watch events.
+// HeaderNote is also a request header of writes. The values of HeaderAuthor and HeaderNote
+// are escaped with EscapeText.
+const (
+	HeaderTime   = "Kv-Time"
+	HeaderAuthor = "Kv-Author"
+	HeaderNote   = "Kv-Note"
+)
+
+// MaxNoteBytes bounds the note of a write, before escaping: too_large.
+const MaxNoteBytes = 256
+
+// CheckNote refuses a note that is too long or is not UTF-8.
+func CheckNote(note string) error {
+	switch {
+	case len(note) > MaxNoteBytes:
+		return Errorf(KindTooLarge, "the note has %d bytes, more than %d", len(note), MaxNoteBytes)
+	case !utf8.ValidString(note):
+		return Errorf(KindBadRequest, "the note is not valid UTF-8")
+	}
+	return nil
+}
+
+// EscapeText encodes text as an ASCII header value, reversibly. '%', bytes that are not
+// printable ASCII, and a space at either end become %XX.
+func EscapeText(text string) string {
+	const hex = "0123456789ABCDEF"
+	var escaped []byte // nil while nothing needed escaping
+	for i := range len(text) {
+		c := text[i]
+		if c == '%' || unprintable(rune(c)) || c == ' ' && (i == 0 || i == len(text)-1) {
+			if escaped == nil {
+				escaped = append(make([]byte, 0, len(text)+16), text[:i]...)
+			}
+			escaped = append(escaped, '%', hex[c>>4], hex[c&15])
+		} else if escaped != nil {
+			escaped = append(escaped, c)
+		}
+	}
+	if escaped == nil {
+		return text
+	}
+	return string(escaped)
+}
+
+// UnescapeText reverses EscapeText. A '%' that is not followed by two hexadecimal digits
+// stands for itself, so most text can be sent unescaped.
+func UnescapeText(value string) string {
+	if !strings.Contains(value, "%") {
+		return value
+	}
+	text := make([]byte, 0, len(value))
+	for i := 0; i < len(value); i++ {
+		c := value[i]
+		if c == '%' && i+2 < len(value) {
+			if n, err := strconv.ParseUint(value[i+1:i+3], 16, 8); err == nil {
+				c, i = byte(n), i+2
+			}
+		}
+		text = append(text, c)
+	}
+	return string(text)
+}
+
+// AppendTime appends a Unix time in nanoseconds as RFC 3339, in UTC.
+func AppendTime(b []byte, nanos int64) []byte {
+	return time.Unix(0, nanos).UTC().AppendFormat(b, time.RFC3339Nano)
+}
+
+// ParseTime converts RFC 3339 to Unix time in nanoseconds. It refuses times that have no
+// such representation above zero.
+func ParseTime(text string) (int64, error) {
+	t, err := time.Parse(time.RFC3339Nano, text)
+	if err != nil {
+		return 0, Errorf(KindBadRequest, "%.64q is not a time like 2026-12-25T14:00:00Z (RFC 3339)", text)
+	}
+	nanos := t.UnixNano()
+	if nanos <= 0 || !time.Unix(0, nanos).Equal(t) {
+		return 0, Errorf(KindBadRequest, "the time %.64s is not between 1970 and 2262", text)
+	}
+	return nanos, nil
+}

@@ -1,0 +1,76 @@
+package mvcc
+
+import (
+	"fmt"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// RevisionAt returns the revision that was current at a time: the newest one whose time is
+// not after it. now is the caller's clock; both are Unix times in nanoseconds.
+//
+// It fails with future_revision for a time after both now and p.Time. It fails with
+// compacted if that revision has been compacted, or if the time is before revisions had times.
+func (p *Published) RevisionAt(time, now int64) (int64, error) {
+	if now = max(now, p.Time); time > now {
+		e := api.Errorf(api.KindFutureRevision, "%s is in the future: the store's time is %s", api.AppendTime(nil, time), api.AppendTime(nil, now))
+		e.Revision = p.Revision
+		return 0, e
+	}
+	p, view, err := p.open()
+	if err != nil {
+		return 0, err
+	}
+	defer view.Close()
+	// Binary search: low is not after the time, and all revisions above high are.
+	low, high := max(p.Compacted, 1), p.Revision
+	lowTime, err := revisionTime(view, low)
+	if err != nil {
+		return 0, err
+	}
+	if lowTime > time {
+		return 0, p.errBeforeHistory(time, lowTime)
+	}
+	for low < high {
+		middle := high - (high-low)/2
+		at, err := revisionTime(view, middle)
+		switch {
+		case err != nil:
+			return 0, err
+		case at <= time:
+			low, lowTime = middle, at
+		default:
+			high = middle - 1
+		}
+	}
+	// Of the revisions without a time, the last one is known to have been current at TimedSince.
+	if lowTime == 0 && (p.TimedSince == 0 || time < p.TimedSince) {
+		return 0, p.errBeforeHistory(time, p.TimedSince)
+	}
+	return low, nil
+}
+
+func (p *Published) errBeforeHistory(time, first int64) *api.Error {
+	e := api.Errorf(api.KindCompacted, "%s is before the history, which has times from %s on", api.AppendTime(nil, time), api.AppendTime(nil, first))
+	if first == 0 {
+		e = api.Errorf(api.KindCompacted, "the history has no times yet: they are recorded once all nodes are upgraded")
+	}
+	e.Compacted = p.Compacted
+	return e
+}
+
+// revisionTime returns the time of a readable revision, 0 if it has none.
+func revisionTime(view store.View, revision int64) (int64, error) {
+	if revision <= 1 {
+		return 0, nil
+	}
+	r, err := findChange(view, api.Position{Revision: revision})
+	if err != nil {
+		return 0, err
+	}
+	if r == nil {
+		return 0, fmt.Errorf("%w: revision %d has no change record", store.ErrCorrupt, revision)
+	}
+	return r.stamp.time, nil
+}
