@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate fuzz sim mutants torture soak race bench bench-gateway bench-backup bench-curves bench-quick
+.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate fuzz sim mutants torture soak race bench bench-gateway bench-nats-kv bench-backup bench-curves bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -123,6 +123,13 @@ bench-gateway: ## the etcd gateway beside etcd, with etcd's clients and Kubernet
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows '$(GATEWAY_ROWS)' --systems gateway-inside,gateway,etcd --watchers 1,100,1000 --keys 10000 \
 		--profiles $(RESULTS)/profiles --profile-rows put/64,compare-and-put/64,get/64,watch-latency/1 --repeat $(REPEAT) --markdown $(RESULTS)/gateway.md $(FLAGS)
+
+NATS_KV_ROWS := put/64,compare-and-put/64,get/64,get-serializable/64,watch-latency/1,watch-max/1000
+
+bench-nats-kv: ## the same NATS KeyValue client against Kvorum and JetStream
+	mkdir -p bin/bench
+	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(NATS_KV_ROWS))' --systems nats-kv,js-always --keys 10000 \
+		--profiles $(RESULTS)/profiles --profile-rows '*/64' --repeat $(REPEAT) --markdown $(RESULTS)/nats-kv.md $(FLAGS)
 
 KEYS ?= 1000000
 

@@ -10,6 +10,9 @@
 // the same code as etcd; in gateway-inside, they are in the processes of the nodes. They
 // run only if --systems names them.
 //
+// The system nats-kv is Kvorum with --nats-kv, driven by the same KeyValue client as
+// JetStream. Its compare-and-put is Update, and its get is linearizable.
+//
 // The command is a module of its own because of its dependencies: etcd's server
 // (go.etcd.io/etcd/server/v3) and nats-server, which it builds and starts
 // unchanged, their clients, github.com/HdrHistogram/hdrhistogram-go for

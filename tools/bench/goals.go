@@ -121,7 +121,7 @@ func goals() (all []goal) {
 		add(row, "leases/s", least, 100_000, own(row, result.perSecond))
 	}
 	add("idle: three nodes", "% of a core", most, 1, own("idle-nodes", result.cpuPercent))
-	return append(all, gatewayGoals()...)
+	return slices.Concat(all, gatewayGoals(), natsKVGoals())
 }
 
 // gatewayGoals are for etcd's own client, at nodes that speak its API.

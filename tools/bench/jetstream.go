@@ -68,14 +68,14 @@ func (j *jetstream) start(ctx context.Context, dir string) error {
 	if err := j.group.start(); err != nil {
 		return err
 	}
-	return j.create(ctx)
+	return createBucket(ctx, j.urls)
 }
 
-// create makes the bucket.
-func (j *jetstream) create(ctx context.Context) (err error) {
+// createBucket makes the bucket.
+func createBucket(ctx context.Context, urls []string) (err error) {
 	var nc *nats.Conn
 	if err = poll(startTimeout, "JetStream to listen", func() bool {
-		nc, err = nats.Connect(strings.Join(j.urls, ","))
+		nc, err = nats.Connect(strings.Join(urls, ","))
 		return err == nil
 	}); err != nil {
 		return err
@@ -151,6 +151,10 @@ func (j *jetstream) open(ctx context.Context, connections int, to place) (sessio
 	if err != nil {
 		return nil, err
 	}
+	return openKeyValue(ctx, urls, connections)
+}
+
+func openKeyValue(ctx context.Context, urls []string, connections int) (session, error) {
 	s := &jetSession{}
 	for i := range connections {
 		if err := s.connect(ctx, from(urls, i)); err != nil {
@@ -192,7 +196,7 @@ func (s *jetSession) do(ctx context.Context, k kind, n int, key string, value []
 	switch k {
 	case put:
 		_, err = kv.Put(ctx, jetKey(key), value)
-	case getSerializable:
+	case get, getSerializable: // the same call: which one it is depends on the server
 		_, err = kv.Get(ctx, jetKey(key))
 	case compareAndPut:
 		var revision uint64

@@ -27,6 +27,7 @@ type kvorum struct {
 	nodes    int    // 0 for three
 	inside   bool   // the nodes speak etcd's API themselves, at etcd
 	etcd     []string
+	flags    []string // more of the nodes
 }
 
 func (k *kvorum) name() string    { return "kvorum" }
@@ -60,7 +61,7 @@ func (k *kvorum) start(ctx context.Context, dir string) error {
 		if k.inside {
 			args = append(args, "--etcd-listen", k.etcd[i])
 		}
-		k.group.add(dir, name, args...)
+		k.group.add(dir, name, append(args, k.flags...)...)
 		k.profiled[name] = profiles[i]
 		k.urls = append(k.urls, "nats://"+clients[i])
 	}

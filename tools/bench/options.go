@@ -37,6 +37,7 @@ var usual = []usualRows{
 	{rows: "limit-sync limit-request/1 limit-request/64 limit-request/256 limit-fanout/100 limit-fanout/1000 limit-fanout/10000"},
 	{rows: "put/1 put/64 put/256 compare-and-put/64 get-serializable/64"},
 	{rows: "idle idle-nodes get/1 get/64 get/256 range-100/64 txn-4/64 lease-*", systems: []string{"kvorum", "etcd"}},
+	{rows: "get/64 watch-max/1000", systems: []string{"nats-kv"}},
 	// JetStream stops at 1000 by default.
 	{rows: "watch-max/1000 watch-max/10000 watch-latency/10000 watch-create/10000", systems: []string{"kvorum", "etcd"}},
 	{rows: "watch-max/100 watch-latency/1 failover-*", systems: []string{"kvorum", "etcd", "js-always"}},
@@ -52,7 +53,7 @@ type usualRows struct {
 func flags(args []string) (o options, err error) {
 	f := pflag.NewFlagSet("bench", pflag.ContinueOnError)
 	f.StringSliceVar(&o.rows, "rows", nil, "rows to measure, as patterns: 'put/*', get/64, 'watch-*', '*'; a usual choice if empty")
-	f.StringSliceVar(&o.systems, "systems", []string{"kvorum", "etcd", "js-always", "js-default"}, "systems to compare; there are also gateway and gateway-inside, which are Kvorum with etcd's clients")
+	f.StringSliceVar(&o.systems, "systems", []string{"kvorum", "nats-kv", "etcd", "js-always", "js-default"}, "systems to compare; there are also gateway and gateway-inside, which are Kvorum with etcd's clients")
 	f.IntSliceVar(&o.clients, "clients", []int{1, 16, 64, 256}, "clients of the closed loops")
 	f.IntSliceVar(&o.watchers, "watchers", []int{1, 100, 1000, 10_000, 100_000}, "watchers of the watch rows")
 	f.DurationVar(&o.time, "time", 3*time.Second, "time of each measurement")

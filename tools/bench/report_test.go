@@ -84,6 +84,21 @@ func TestGatewayGoals(t *testing.T) {
 	}
 }
 
+func TestKeyValueGoals(t *testing.T) {
+	r := &report{Systems: []string{"nats-kv", "js-always"}}
+	r.add("get/64", "nats-kv", result{Ops: 9, Elapsed: time.Second})
+	r.add("get-serializable/64", "js-always", result{Ops: 10, Elapsed: time.Second})
+	r.add("watch-max/1000", "nats-kv", result{Watch: &watched{}})
+	r.add("watch-max/1000", "nats-kv", result{Watch: &watched{Lost: 3}})
+	want := [][]string{
+		{"KeyValue API: linearizable get, 64 clients", ">= 1.00", "0.90", "x JetStream's direct get", "no", "90%", ""},
+		{"KeyValue API: 1,000 watchers, deliveries lost", "<= 0", "3.00", "events", "no", "0%", ""},
+	}
+	if got := measuredGoals(r)[1:]; !reflect.DeepEqual(got, want) {
+		t.Errorf("%q", got)
+	}
+}
+
 func TestEveryRowIsShown(t *testing.T) {
 	o, err := flags(nil)
 	if err != nil {

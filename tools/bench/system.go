@@ -117,7 +117,7 @@ const (
 var errUnsupported = errors.New("this system has no such operation")
 
 // systemNames are all systems, in the order of the tables.
-var systemNames = []string{"kvorum", "gateway", "gateway-inside", "etcd", "js-always", "js-default"}
+var systemNames = []string{"kvorum", "gateway", "gateway-inside", "nats-kv", "etcd", "js-always", "js-default"}
 
 func systemOf(name, bin string) (system, error) {
 	switch name {
@@ -127,6 +127,8 @@ func systemOf(name, bin string) (system, error) {
 		return &gateway{kvorum: kvorum{bin: bin}}, nil
 	case "gateway-inside":
 		return &gateway{kvorum: kvorum{bin: bin, inside: true}}, nil
+	case "nats-kv":
+		return &natsKV{kvorum{bin: bin, flags: []string{"--nats-kv"}}}, nil
 	case "etcd":
 		return &etcd{bin: bin}, nil
 	case "js-always", "js-default":
