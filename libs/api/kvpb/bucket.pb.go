@@ -86,17 +86,17 @@ type BucketSettings struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	History int64                  `protobuf:"varint,1,opt,name=history,proto3" json:"history,omitempty"` // entries per key, markers included: 1 to 64; 0 means 1
 	// The time to live of keys that are put through the bucket, and of their older entries and
-	// markers. 0: none. It cannot change while the bucket has entries.
+	// markers. 0: none. It cannot change while the bucket has keys.
 	TtlMillis int64 `protobuf:"varint,2,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
-	// How long the marker of an expired key stays. Above 0, it also allows writes with a time
-	// to live of their own. With 0, such a marker stays as long as any other, but only
-	// BucketEntriesRequest shows it: for gets and expected revisions the key has no entry.
+	// How long the marker of an expired key stays. With 0, it stays as long as any other, but
+	// is hidden: a get of the key finds no entry, and the expected revision 0 holds.
 	ExpiryMarkerMillis int64 `protobuf:"varint,3,opt,name=expiry_marker_millis,json=expiryMarkerMillis,proto3" json:"expiry_marker_millis,omitempty"`
 	// How long other markers stay; the key's history ends with them. 0: ttl_millis, or 30 days
 	// if that is 0 as well.
 	MarkerMillis  int64  `protobuf:"varint,4,opt,name=marker_millis,json=markerMillis,proto3" json:"marker_millis,omitempty"`
 	MaxValueBytes int64  `protobuf:"varint,5,opt,name=max_value_bytes,json=maxValueBytes,proto3" json:"max_value_bytes,omitempty"` // of writes through the bucket; 0: the store's own limit
 	Config        []byte `protobuf:"bytes,6,opt,name=config,proto3" json:"config,omitempty"`                                       // stored and returned, never interpreted; up to 16 KiB
+	AllowTtl      bool   `protobuf:"varint,7,opt,name=allow_ttl,json=allowTtl,proto3" json:"allow_ttl,omitempty"`                  // writes may have a time to live of their own
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -171,6 +171,13 @@ func (x *BucketSettings) GetConfig() []byte {
 		return x.Config
 	}
 	return nil
+}
+
+func (x *BucketSettings) GetAllowTtl() bool {
+	if x != nil {
+		return x.AllowTtl
+	}
+	return false
 }
 
 type Bucket struct {
@@ -257,10 +264,10 @@ type BucketState struct {
 	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`                                      // of keys and values
 	FirstRevision int64                  `protobuf:"varint,4,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"` // of the oldest entry; 0 if there is none
 	FirstNanos    int64                  `protobuf:"varint,5,opt,name=first_nanos,json=firstNanos,proto3" json:"first_nanos,omitempty"`
-	LastRevision  int64                  `protobuf:"varint,6,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"` // of the newest entry; 0 if there is none
-	LastNanos     int64                  `protobuf:"varint,7,opt,name=last_nanos,json=lastNanos,proto3" json:"last_nanos,omitempty"`
-	Hidden        bool                   `protobuf:"varint,8,opt,name=hidden,proto3" json:"hidden,omitempty"`     // the user may not read the whole bucket: all other fields are 0
-	Adopting      bool                   `protobuf:"varint,9,opt,name=adopting,proto3" json:"adopting,omitempty"` // adopted keys are still being counted
+	LastRevision  int64                  `protobuf:"varint,6,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"` // of the newest entry that the bucket has had
+	LastNanos     int64                  `protobuf:"varint,7,opt,name=last_nanos,json=lastNanos,proto3" json:"last_nanos,omitempty"`          // 0 if that entry is gone
+	Hidden        bool                   `protobuf:"varint,8,opt,name=hidden,proto3" json:"hidden,omitempty"`                                 // the user may not read the whole bucket: all other fields are 0
+	Adopting      bool                   `protobuf:"varint,9,opt,name=adopting,proto3" json:"adopting,omitempty"`                             // adopted keys are still being counted: the other fields are incomplete
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -651,8 +658,8 @@ type BucketWriteRequest struct {
 	// The revision of the key's last entry, be it a marker; 0: it has none. Otherwise the
 	// write fails with compare_failed, and the error's mod_revision is the actual one.
 	ExpectedRevision *int64 `protobuf:"varint,4,opt,name=expected_revision,json=expectedRevision,proto3,oneof" json:"expected_revision,omitempty"`
-	// The time to live of the key or of the marker, instead of the bucket's; -1: a put never
-	// expires. bad_request unless the bucket has expiry_marker_millis.
+	// The time to live of the key or of the marker, at most the bucket's; -1: a put never
+	// expires. bad_request unless the bucket has allow_ttl.
 	TtlMillis     int64 `protobuf:"varint,5,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
 	HeaderBytes   int64 `protobuf:"varint,6,opt,name=header_bytes,json=headerBytes,proto3" json:"header_bytes,omitempty"` // count toward max_value_bytes with the value: too_large
 	unknownFields protoimpl.UnknownFields
@@ -1341,7 +1348,7 @@ var File_libs_api_kvpb_bucket_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\n" +
-	"\x1alibs/api/kvpb/bucket.proto\x12\tkvorum.v1\x1a\x16libs/api/kvpb/kv.proto\"\xe0\x01\n" +
+	"\x1alibs/api/kvpb/bucket.proto\x12\tkvorum.v1\x1a\x16libs/api/kvpb/kv.proto\"\xfd\x01\n" +
 	"\x0eBucketSettings\x12\x18\n" +
 	"\ahistory\x18\x01 \x01(\x03R\ahistory\x12\x1d\n" +
 	"\n" +
@@ -1349,7 +1356,8 @@ const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\x14expiry_marker_millis\x18\x03 \x01(\x03R\x12expiryMarkerMillis\x12#\n" +
 	"\rmarker_millis\x18\x04 \x01(\x03R\fmarkerMillis\x12&\n" +
 	"\x0fmax_value_bytes\x18\x05 \x01(\x03R\rmaxValueBytes\x12\x16\n" +
-	"\x06config\x18\x06 \x01(\fR\x06config\"\xb6\x01\n" +
+	"\x06config\x18\x06 \x01(\fR\x06config\x12\x1b\n" +
+	"\tallow_ttl\x18\a \x01(\bR\ballowTtl\"\xb6\x01\n" +
 	"\x06Bucket\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\bsettings\x18\x02 \x01(\v2\x19.kvorum.v1.BucketSettingsR\bsettings\x12\x0e\n" +

@@ -303,6 +303,7 @@ type KeyValue struct {
 	TimeNanos     int64  `protobuf:"varint,8,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"` // Unix time, by the leader's clock
 	Author        string `protobuf:"bytes,9,opt,name=author,proto3" json:"author,omitempty"`                         // the authenticated user; empty without authentication, and for expiry
 	Note          string `protobuf:"bytes,10,opt,name=note,proto3" json:"note,omitempty"`
+	BucketOwned   bool   `protobuf:"varint,11,opt,name=bucket_owned,json=bucketOwned,proto3" json:"bucket_owned,omitempty"` // the key was created through a bucket, and is deleted with it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -405,6 +406,13 @@ func (x *KeyValue) GetNote() string {
 		return x.Note
 	}
 	return ""
+}
+
+func (x *KeyValue) GetBucketOwned() bool {
+	if x != nil {
+		return x.BucketOwned
+	}
+	return false
 }
 
 // Event is one committed change of one key. (revision, sub) is its position.
@@ -4310,7 +4318,7 @@ var File_libs_api_kvpb_kv_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\"\x98\x02\n" +
+	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\"\xbb\x02\n" +
 	"\bKeyValue\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12'\n" +
@@ -4324,7 +4332,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"time_nanos\x18\b \x01(\x03R\ttimeNanos\x12\x16\n" +
 	"\x06author\x18\t \x01(\tR\x06author\x12\x12\n" +
 	"\x04note\x18\n" +
-	" \x01(\tR\x04note\"\xfa\x01\n" +
+	" \x01(\tR\x04note\x12!\n" +
+	"\fbucket_owned\x18\v \x01(\bR\vbucketOwned\"\xfa\x01\n" +
 	"\x05Event\x12)\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x15.kvorum.v1.Event.TypeR\x04type\x12#\n" +
 	"\x02kv\x18\x02 \x01(\v2\x13.kvorum.v1.KeyValueR\x02kv\x12,\n" +

@@ -255,6 +255,7 @@ const (
 	fieldTime
 	fieldAuthor
 	fieldNote
+	fieldBucketOwned
 
 	fieldKvs = 6
 )
@@ -271,6 +272,9 @@ func (w *backupWriter) key(key, value []byte, rec *record) {
 		if text != "" {
 			b = protowire.AppendString(protowire.AppendTag(b, fieldAuthor+protowire.Number(i), protowire.BytesType), text)
 		}
+	}
+	if rec.owned {
+		b = protowire.AppendVarint(protowire.AppendTag(b, fieldBucketOwned, protowire.VarintType), 1)
 	}
 	b = protowire.AppendVarint(protowire.AppendTag(b, fieldValue, protowire.BytesType), uint64(len(value)))
 	w.scratch = b

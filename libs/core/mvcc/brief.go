@@ -64,7 +64,7 @@ func hasPut(p *kvpb.PutRequest, r *kvpb.RangeResponse, revision int64) bool {
 		return false
 	}
 	kv := r.Kvs[0]
-	return kv.ModRevision == revision && bytes.Equal(kv.Key, p.Key) && bytes.Equal(kv.Value, p.Value)
+	return kv.ModRevision == revision && !kv.BucketOwned && bytes.Equal(kv.Key, p.Key) && bytes.Equal(kv.Value, p.Value)
 }
 
 // briefResult is the inverse of appendBrief.

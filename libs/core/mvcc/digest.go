@@ -19,6 +19,8 @@ import (
 //	'R' | revision 8 | ts 8 | changes 4            a new revision, then its changes:
 //	'P' | length 4 | key | create 8 | version 8 | lease 8 | length 4 | value
 //	'T' | ttl 8 | as 'P'                           the put of a key with a time to live
+//	'O' | as 'P' or 'T'                            the put of a key that was created through a bucket
+//	'B' | length 4 | name | length 4 | kvpb.Bucket a bucket; empty if it was deleted
 //	'D' | length 4 | key
 //	'X' | length 4 | key                           its time had run out
 //	'Z' | length 4 | key                           purged
@@ -106,6 +108,9 @@ func (d *digest) revision(m *meta, ts uint64, changes []*version) {
 }
 
 func (d *digest) put(v *version) {
+	if v.rec.owned {
+		d.buf = append(d.buf, 'O')
+	}
 	if v.rec.ttl > 0 {
 		d.buf = append(d.buf, 'T')
 		d.words(uint64(v.rec.ttl))

@@ -27,8 +27,11 @@ type hot struct {
 type hotPlace struct {
 	id                               hotID
 	mod, create, version, lease, ttl int64
-	sub, size                        uint32
+	sub, size                        uint32 // sub includes hotOwned
 }
+
+// hotOwned is record.owned, in a bit that no sub needs.
+const hotOwned = 1 << 31
 
 // hotID is the first half of a key's SHA-256; all zero in a place that is free.
 type hotID [16]byte
@@ -80,7 +83,10 @@ func (h *hot) get(key []byte) (rec record, exists, known bool) {
 }
 
 func (p *hotPlace) record() record {
-	return record{mod: p.mod, create: p.create, version: p.version, lease: p.lease, ttl: p.ttl, sub: p.sub, size: p.size}
+	return record{
+		mod: p.mod, create: p.create, version: p.version, lease: p.lease, ttl: p.ttl,
+		sub: p.sub &^ hotOwned, size: p.size, owned: p.sub&hotOwned != 0,
+	}
 }
 
 // take is record, and forgets the key.
@@ -111,7 +117,7 @@ func (h *hot) set(v *version) {
 		return
 	}
 	rec := v.rec
-	h.put(hotPlace{idOf(v.key), rec.mod, rec.create, rec.version, rec.lease, rec.ttl, rec.sub, rec.size})
+	h.put(hotPlace{idOf(v.key), rec.mod, rec.create, rec.version, rec.lease, rec.ttl, rec.sub | uint32(flag(rec.owned))*hotOwned, rec.size})
 }
 
 func (h *hot) put(new hotPlace) {

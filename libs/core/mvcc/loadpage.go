@@ -40,7 +40,7 @@ func (b *batch) loadKey(kv *kvpb.KeyValue) error {
 	v.key, v.ts = kv.Key, b.src.ts
 	v.rec = &record{
 		mod: kv.ModRevision, create: kv.CreateRevision, version: kv.Version, lease: kv.Lease, ttl: kv.TtlMillis,
-		size: uint32(len(kv.Value)), value: kv.Value, stamp: stampOf(kv),
+		size: uint32(len(kv.Value)), value: kv.Value, stamp: stampOf(kv), owned: kv.BucketOwned,
 	}
 	b.meta.time = max(b.meta.time, kv.TimeNanos)
 	if err := b.attach(kv.Key, 0, kv.Lease); err != nil {
@@ -144,7 +144,7 @@ func (b *batch) replay(e *kvpb.Event) error {
 		if err := b.takes(kv); err != nil {
 			return fmt.Errorf("the key %q of the backup: %w", kv.Key, err)
 		}
-		resp, err := b.put(&kvpb.PutRequest{Key: kv.Key, Value: kv.Value, Lease: kv.Lease, TtlMillis: kv.TtlMillis})
+		resp, err := b.putOwned(&kvpb.PutRequest{Key: kv.Key, Value: kv.Value, Lease: kv.Lease, TtlMillis: kv.TtlMillis}, nil, kv.BucketOwned)
 		if err != nil {
 			return err
 		}

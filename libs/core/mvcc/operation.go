@@ -21,6 +21,11 @@ func (b *batch) put(r *kvpb.PutRequest) (*kvpb.PutResponse, error) { return b.pu
 
 // putIf puts a key, if its mod revision is as wanted.
 func (b *batch) putIf(r *kvpb.PutRequest, ifRevision *int64) (*kvpb.PutResponse, error) {
+	return b.putOwned(r, ifRevision, false)
+}
+
+// putOwned is putIf. If it creates the key, owned says whether it does so through a bucket.
+func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, owned bool) (*kvpb.PutResponse, error) {
 	prev, exists, err := b.src.headOr(r.Key, r.PrevKv || r.IgnoreValue)
 	if err != nil {
 		return nil, err
@@ -71,10 +76,10 @@ func (b *batch) putIf(r *kvpb.PutRequest, ifRevision *int64) (*kvpb.PutResponse,
 	v := b.versions.one()
 	v.key, v.ts, v.rec, v.adds = r.Key, b.src.ts, b.records.one(), adds
 	*v.rec = rec
-	v.rec.stamp = b.stamp
+	v.rec.stamp, v.rec.owned = b.stamp, prev.owned || owned && !exists
 	b.write(v, prev.chunks())
 	resp.Revision, resp.Kv = b.currentRevision(), &one.kv
-	rec.show(&one.kv, r.Key, nil) // without the stamp, which remembered results would have to keep
+	rec.show(&one.kv, r.Key, nil) // without the stamp and the owner, which remembered results would have to keep
 	return resp, nil
 }
 

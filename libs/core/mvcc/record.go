@@ -28,6 +28,7 @@ type record struct {
 	size                        uint32 // bytes of the value
 	ttl                         int64  // the key's own, in milliseconds; 0 for none
 	value                       []byte // nil where it is in chunks that were not read
+	owned                       bool   // the key was created through a bucket
 	lent                        bool   // value is in memory that an iterator uses again
 	stamp                       stamp  // of the revision mod; source.head may leave it out
 }
@@ -46,12 +47,13 @@ const (
 const (
 	recordHasTTL = 1 << iota
 	recordHasStamp
+	recordOwned
 
 	recordKnownFlags = 1<<iota - 1
 )
 
 func (r *record) flags() byte {
-	return flag(r.ttl > 0)*recordHasTTL | flag(r.stamp.time != 0)*recordHasStamp
+	return flag(r.ttl > 0)*recordHasTTL | flag(r.stamp.time != 0)*recordHasStamp | flag(r.owned)*recordOwned
 }
 
 // chunks is how many chunks the value takes; 0 where it is inline.
@@ -126,6 +128,7 @@ func decodeRecord(key, b []byte) (record, error) {
 		}
 		flags, inline = inline[0], inline[1:]
 	}
+	r.owned = flags&recordOwned != 0
 	if flags&recordHasTTL != 0 {
 		if len(inline) < recordTTLBytes || int64(binary.BigEndian.Uint64(inline)) <= 0 {
 			return record{}, fmt.Errorf("%w: record of key %q has no time to live", store.ErrCorrupt, key)
@@ -175,5 +178,6 @@ func (r *record) keyValue(key, value []byte) *kvpb.KeyValue {
 func (r *record) show(kv *kvpb.KeyValue, key, value []byte) {
 	kv.Key, kv.Value = key, value
 	kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease, kv.TtlMillis = r.create, r.mod, r.version, r.lease, r.ttl
+	kv.BucketOwned = r.owned
 	r.stamp.show(kv)
 }
