@@ -89,3 +89,31 @@ func ParseTime(text string) (int64, error) {
 	}
 	return nanos, nil
 }
+
+// SetMetadata adds the headers for a revision's time, author and note, where they are set.
+func SetMetadata(header map[string][]string, timeNanos int64, author, note string) {
+	if timeNanos != 0 {
+		var buf [len(time.RFC3339Nano)]byte
+		header[HeaderTime] = []string{string(AppendTime(buf[:0], timeNanos))}
+	}
+	if author != "" {
+		header[HeaderAuthor] = []string{EscapeText(author)}
+	}
+	if note != "" {
+		header[HeaderNote] = []string{EscapeText(note)}
+	}
+}
+
+// ParseMetadata is the inverse of SetMetadata.
+func ParseMetadata(header map[string][]string) (timeNanos int64, author, note string, err error) {
+	if v := header[HeaderTime]; len(v) > 0 {
+		timeNanos, err = ParseTime(v[0])
+	}
+	if v := header[HeaderAuthor]; len(v) > 0 {
+		author = UnescapeText(v[0])
+	}
+	if v := header[HeaderNote]; len(v) > 0 {
+		note = UnescapeText(v[0])
+	}
+	return timeNanos, author, note, err
+}

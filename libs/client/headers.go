@@ -46,6 +46,10 @@ func (r *reply) duration(name string) time.Duration {
 
 // keyValue is the key's state as the headers tell it.
 func (r *reply) keyValue(key string, value []byte) KeyValue {
+	nanos, author, note, err := api.ParseMetadata(r.header)
+	if err != nil && r.err == nil {
+		r.err = api.Errorf(api.KindInternal, "the answer's header %s is %q", api.HeaderTime, r.header.Get(api.HeaderTime))
+	}
 	return KeyValue{
 		Key: key, Value: value,
 		CreateRevision: r.number(api.HeaderCreateRevision),
@@ -53,6 +57,9 @@ func (r *reply) keyValue(key string, value []byte) KeyValue {
 		Version:        r.number(api.HeaderVersion),
 		Lease:          r.parse(api.HeaderLease, 16),
 		TTL:            r.duration(api.HeaderTTL),
+		Time:           timeOf(nanos),
+		Author:         author,
+		Note:           note,
 	}
 }
 

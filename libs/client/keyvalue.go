@@ -16,6 +16,12 @@ type KeyValue struct {
 	Version        int64         // puts since its creation, 1 on creation
 	Lease          int64         // 0: none
 	TTL            time.Duration // its own time to live, 0 for none
+
+	// Time, Author and Note describe the revision ModRevision. They are empty for revisions
+	// from before cluster version 3, and in the result of the put itself.
+	Time   time.Time // by the cluster's clock, in UTC
+	Author string    // the authenticated user; empty without authentication, and for expiry
+	Note   string    // see WithNote
 }
 
 // Proto is kv as a message.
@@ -23,14 +29,31 @@ func (kv KeyValue) Proto() *kvpb.KeyValue {
 	return &kvpb.KeyValue{
 		Key: []byte(kv.Key), Value: kv.Value, CreateRevision: kv.CreateRevision,
 		ModRevision: kv.ModRevision, Version: kv.Version, Lease: kv.Lease, TtlMillis: kv.TTL.Milliseconds(),
+		TimeNanos: nanosOf(kv.Time), Author: kv.Author, Note: kv.Note,
 	}
+}
+
+// timeOf converts a time of the protocol, where 0 means none.
+func timeOf(nanos int64) time.Time {
+	if nanos == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, nanos).UTC()
+}
+
+// nanosOf is the inverse of timeOf.
+func nanosOf(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixNano()
 }
 
 func keyValueOf(kv *kvpb.KeyValue) KeyValue {
 	return KeyValue{
 		Key: string(kv.GetKey()), Value: kv.GetValue(), CreateRevision: kv.GetCreateRevision(),
 		ModRevision: kv.GetModRevision(), Version: kv.GetVersion(), Lease: kv.GetLease(),
-		TTL: millis(kv.GetTtlMillis()),
+		TTL: millis(kv.GetTtlMillis()), Time: timeOf(kv.GetTimeNanos()), Author: kv.GetAuthor(), Note: kv.GetNote(),
 	}
 }
 
@@ -53,8 +76,8 @@ func optional(kv *kvpb.KeyValue) *KeyValue {
 
 // Event is one committed change of one key.
 type Event struct {
-	// Delete tells a delete from a put. A delete's KV has the key and, as its
-	// ModRevision, the revision that deleted it.
+	// Delete tells a delete from a put. A delete's KV has the key, and the ModRevision,
+	// Time, Author and Note of the revision that deleted it.
 	Delete bool
 	// Expired tells a delete because a lease or a time to live ran out.
 	Expired bool

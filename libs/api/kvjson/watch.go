@@ -69,6 +69,7 @@ func (f fields) event(m *kvpb.Event) {
 	}
 	enum(f, "type", &m.Type, always, eventTypes)
 	f.bool("expired", &m.Expired, filled)
+	f.bool("purged", &m.Purged, filled)
 	message(f, "kv", &m.Kv)
 	message(f, "prev", &m.PrevKv)
 	revision := m.GetKv().GetModRevision()

@@ -69,6 +69,5 @@ func positionOf(e *kvpb.Event) api.Position {
 // eventBytes is about what an event takes in memory.
 func eventBytes(e *kvpb.Event) int {
 	const overhead = 256
-	return overhead + len(e.GetKv().GetKey()) + len(e.GetKv().GetValue()) +
-		len(e.GetPrevKv().GetKey()) + len(e.GetPrevKv().GetValue())
+	return overhead + e.GetKv().DataBytes() + e.GetPrevKv().DataBytes()
 }

@@ -18,6 +18,10 @@ func ParseLive(subj string, header map[string][]string, body []byte, depth int) 
 	l := Live{Epoch: h.epoch(), Event: &kvpb.Event{Sub: h.number(api.HeaderSub)}}
 	kv := &kvpb.KeyValue{Key: h.key(subj), ModRevision: h.number(api.HeaderRevision)}
 	l.Event.Kv = kv
+	var err error
+	if kv.TimeNanos, kv.Author, kv.Note, err = api.ParseMetadata(header); err != nil {
+		h.fail(api.HeaderTime, h.get(api.HeaderTime))
+	}
 	switch kind := h.get(api.HeaderEvent); kind {
 	case api.EventPut:
 		kv.Value = body

@@ -43,7 +43,7 @@ func Reached(e *kvpb.Event) api.Position {
 }
 
 func eventBytes(e *kvpb.Event) int {
-	return eventOverheadBytes + len(e.Kv.Key) + len(e.Kv.Value)
+	return eventOverheadBytes + e.Kv.DataBytes()
 }
 
 // eventMessage is the message for an event; since is the text of Kv-Since.
@@ -56,6 +56,7 @@ func eventMessage(subj string, e *kvpb.Event, at place, since string, epoch api.
 	if !at.full {
 		h[api.HeaderKey] = []string{subject.EscapeHeader(e.Kv.Key)}
 	}
+	api.SetMetadata(h, e.Kv.TimeNanos, e.Kv.Author, e.Kv.Note)
 	m := Message{Subject: subj, Header: h}
 	if e.Type == kvpb.Event_DELETE {
 		h[api.HeaderEvent] = []string{api.EventDelete}

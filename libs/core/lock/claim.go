@@ -35,6 +35,11 @@ type Claim struct {
 // NewClaim plans a request that CheckLock accepts. Where it names no lease but a time to
 // live, it is granted one, whose id has been put in already: see LeaseFor.
 func NewClaim(ask *kvpb.LockRequest, msgID, principal string) (*Claim, error) {
+	return NewClaimWithNote(ask, msgID, principal, "")
+}
+
+// NewClaimWithNote is NewClaim with a note for the revision that creates the contender's key.
+func NewClaimWithNote(ask *kvpb.LockRequest, msgID, principal, note string) (*Claim, error) {
 	c := &Claim{ask: ask, principal: principal, granted: ask.GetTtlMillis() != 0}
 	if c.granted {
 		grant := &kvpb.LeaseGrantRequest{Id: ask.Lease, TtlMillis: ask.TtlMillis}
@@ -42,7 +47,7 @@ func NewClaim(ask *kvpb.LockRequest, msgID, principal string) (*Claim, error) {
 			return nil, err
 		}
 	}
-	return c, c.plan(&command.Command{Op: &command.Command_Txn{Txn: Lock(ask)}}, msgID)
+	return c, c.plan(&command.Command{Op: &command.Command_Txn{Txn: Lock(ask)}, Note: note}, msgID)
 }
 
 func (c *Claim) plan(cmd *command.Command, msgID string) error {

@@ -55,12 +55,9 @@ func (b *before) with(e *kvpb.Event) *kvpb.Event {
 	if !known {
 		state = unread
 	}
-	return &kvpb.Event{Type: e.Type, Kv: e.Kv, PrevKv: state, Sub: e.Sub, Last: e.Last, Expired: e.Expired}
+	return &kvpb.Event{Type: e.Type, Kv: e.Kv, PrevKv: state, Sub: e.Sub, Last: e.Last, Expired: e.Expired, Purged: e.Purged}
 }
 
 func stateBytes(kv *kvpb.KeyValue) int {
-	if kv == nil {
-		return 0
-	}
-	return len(kv.Key) + len(kv.Value)
+	return kv.DataBytes()
 }

@@ -23,6 +23,9 @@ func (r *Request) completeWrite(h headers) error {
 		return err
 	}
 	c := planCommand(r.Ask, r.MsgID)
+	if note, ok := h.get(api.HeaderNote); ok && c != nil {
+		c.Note = api.UnescapeText(note)
+	}
 	if conditional {
 		c.IfRevision = proto.Int64(rev)
 	}
@@ -35,7 +38,7 @@ func (r *Request) completeWrite(h headers) error {
 	}
 	r.Command = c
 	if ask, ok := r.Ask.(*kvpb.LockRequest); ok {
-		r.Claim, err = lock.NewClaim(ask, r.MsgID, r.Principal)
+		r.Claim, err = lock.NewClaimWithNote(ask, r.MsgID, r.Principal, c.Note)
 		return err
 	}
 	r.Entry, err = command.Encode(c, r.MsgID, r.Principal)

@@ -23,6 +23,9 @@ const (
 // The headers that reads take as options.
 var readOptions = []string{api.HeaderAtRevision, api.HeaderConsistency, api.HeaderMinRevision}
 
+// The headers that writes with a message as their body take as options.
+var writeOptions = []string{api.HeaderNote}
+
 // readBody reads a request whose body is a message.
 func readBody[M any, P interface {
 	*M
@@ -33,6 +36,8 @@ func readBody[M any, P interface {
 	var known []string
 	if _, reads := r.Ask.(*kvpb.RangeRequest); reads {
 		known = readOptions
+	} else if kvpb.TakesNote(r.Ask) {
+		known = writeOptions
 	}
 	if h, err = parseHeaders(m.Header, known...); err != nil {
 		return nil, err
@@ -66,7 +71,7 @@ func readGet(r *Request, m *nats.Msg) (headers, error) {
 }
 
 func readPut(r *Request, m *nats.Msg) (headers, error) {
-	key, h, err := r.readKey(m, api.HeaderIfRevision, api.HeaderPrev, api.HeaderLease, api.HeaderTTL)
+	key, h, err := r.readKey(m, api.HeaderIfRevision, api.HeaderPrev, api.HeaderLease, api.HeaderTTL, api.HeaderNote)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +88,7 @@ func readPut(r *Request, m *nats.Msg) (headers, error) {
 }
 
 func readDelete(r *Request, m *nats.Msg) (headers, error) {
-	key, h, err := r.readKey(m, api.HeaderIfRevision, api.HeaderPrev)
+	key, h, err := r.readKey(m, api.HeaderIfRevision, api.HeaderPrev, api.HeaderNote)
 	if err != nil {
 		return nil, err
 	}
