@@ -216,7 +216,7 @@ func (*RetentionListRequest) Descriptor() ([]byte, []int) {
 	return file_libs_api_kvpb_versions_proto_rawDescGZIP(), []int{2}
 }
 
-// RetentionResponse lists the rules, after the change if one was requested.
+// RetentionResponse lists all rules or, for a RetainRequest, the rule that it has set.
 type RetentionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`

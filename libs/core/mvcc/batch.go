@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/livekeys"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"google.golang.org/protobuf/proto"
@@ -22,6 +23,7 @@ type batch struct {
 	roster *command.Roster
 	auth   *auth.State
 	judge  *auth.View // by auth
+	rules  *retained.Rules
 
 	muts      []store.Mutation
 	rows      rows // of leases, before the batch and as it writes them
@@ -40,8 +42,10 @@ type batch struct {
 	lone      int        // keys that foresee has left to be looked up one by one
 
 	liveChanges []livekeys.Change // the keys that the batch has created and deleted
+	retention   *retained.Writer  // nil until a command needs it
 
 	// Of the current command:
+	marking retained.Marking
 	stamp   stamp
 	changes []*version // in the order of their subs
 	mark    int        // mutations before it
@@ -73,6 +77,7 @@ func newBatch(m *Machine, view store.View, commands int) *batch {
 		roster:   m.roster,
 		auth:     m.auth,
 		judge:    m.judge,
+		rules:    m.rules,
 		deleted:  noRecord,
 		firstRev: m.meta.revision + 1,
 	}
@@ -100,6 +105,9 @@ func (b *batch) entry(e *Entry) ([]Result, error) {
 func (b *batch) end(index, term uint64) error {
 	b.closeChanges(0, true)
 	b.closeSlots()
+	if b.retention != nil {
+		b.muts = b.retention.EndEntry(index, b.muts)
+	}
 	b.m.digest.time(&b.meta)
 	b.meta.index, b.meta.term, b.meta.digest = index, term, b.m.digest.end()
 	b.muts = append(b.muts, store.Mutation{
@@ -148,6 +156,7 @@ func (b *batch) command(c *command.Command, res *Result) error {
 		}
 		b.rollback()
 		b.fail(res, e)
+		b.endRetention()
 	} else {
 		if err := b.commit(); err != nil {
 			return err
@@ -216,6 +225,12 @@ func (b *batch) run(c *command.Command) (proto.Message, error) {
 		return b.change(op.Change)
 	case *command.Command_Auth:
 		return b.changeAuth(op.Auth)
+	case *command.Command_Retain:
+		return b.retain(op.Retain)
+	case *command.Command_Purge:
+		return b.purge(op.Purge)
+	case *command.Command_Sweep:
+		return b.sweep()
 	}
 	return nil, errNoCommand
 }
@@ -224,8 +239,8 @@ func (b *batch) run(c *command.Command) (proto.Message, error) {
 func (b *batch) commit() error {
 	b.src.over.keep()
 	b.muts = b.rows.keep(b.muts)
-	if len(b.changes) == 0 {
-		return nil
+	if err := b.retainChanges(); err != nil || len(b.changes) == 0 {
+		return err
 	}
 	if err := b.m.queues.follow(b.changes); err != nil {
 		return err

@@ -78,6 +78,11 @@ func checkWithLimit(c *command.Command, txnOps int) *api.Error {
 		err = checkExpire(op.Expire, &size)
 	case *command.Command_Auth:
 		errors.As(auth.Check(op.Auth), &err)
+	case *command.Command_Retain:
+		err = checkRetain(op.Retain)
+	case *command.Command_Purge:
+		err = checkKeys(op.Purge.GetKey(), op.Purge.GetRangeEnd(), &size)
+	case *command.Command_Sweep:
 	case *command.Command_Change:
 		if c.MsgId != "" {
 			err = api.Errorf(api.KindBadRequest, "a change of members is not remembered by a message id: it takes effect once anyway")

@@ -22,6 +22,7 @@ import (
 //	'n' | user key                                   segment of live keys that begins there
 //	'g'                                              roster
 //	'u' | kind 1 | name                              settings, users and roles
+//	'p', 'v'                                         retention rules and their rows: package retained
 //	'm'                                              meta
 //
 // Everything that a command writes has the command's TS, a record that several

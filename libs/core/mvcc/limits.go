@@ -3,6 +3,7 @@ package mvcc
 import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/livekeys"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 )
 
 // MaxExpireKeys bounds the keys of one command.Expire: bad_request. Together they
@@ -35,6 +36,10 @@ const (
 	// what was written before, so foreseeAfterKeys are looked up before it.
 	foreseeKeysMin   = 32
 	foreseeAfterKeys = 128
+	// retentionStepRows bounds the rows that a sweep, a purge or a change of a rule visits or
+	// removes, retentionCopyBytes the values that one command copies to retain them.
+	retentionStepRows  = 2048
+	retentionCopyBytes = 8 << 20
 	// principalBytesMax and requestHashBytesMax bound what is remembered with a
 	// message id: bad_request.
 	principalBytesMax   = 256
@@ -51,6 +56,7 @@ type limits struct {
 	deleteKeys  int // keys deleted by one command
 	leaseKeys   int // keys attached to one lease; not more than deleteKeys
 	answerBytes int // results of one command, or page of one range
+	retention   retained.Limits
 	events      int // changes looked at by one call of Events
 	segmentKeys int // live keys counted together; at least 4
 	queueBytes  int // of the queues in memory
@@ -68,6 +74,7 @@ var defaultLimits = limits{
 	deleteKeys:   api.MaxDeleteKeys,
 	leaseKeys:    api.MaxLeaseKeys,
 	answerBytes:  api.MaxAnswerBytes,
+	retention:    retained.Limits{StepRows: retentionStepRows, CopyBytes: retentionCopyBytes},
 	events:       eventScanMax,
 	segmentKeys:  segmentKeysMax,
 	queueBytes:   queueBytesMax,

@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mutant"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/livekeys"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"google.golang.org/protobuf/proto"
 )
@@ -27,6 +28,7 @@ type Machine struct {
 	roster    *command.Roster // never changed, but exchanged
 	auth      *auth.State
 	judge     *auth.View // by auth
+	rules     *retained.Rules
 	digest    digest
 	hot       *hot
 	trimmed   int64 // there are no change records below this revision
@@ -58,7 +60,8 @@ type Applied struct {
 type Result struct {
 	// Response is a *kvpb.PutResponse, *kvpb.DeleteRangeResponse,
 	// *kvpb.TxnResponse, *kvpb.CompactResponse, *kvpb.LeaseGrantResponse, for a
-	// revocation and an expiry *kvpb.LeaseRevokeResponse, *kvpb.AuthChangeResponse or, for
+	// revocation and an expiry *kvpb.LeaseRevokeResponse, *kvpb.AuthChangeResponse, for a
+	// rule and a sweep *kvpb.RetentionResponse, *kvpb.PurgeResponse or, for
 	// a change of members, *command.Roster.
 	Response proto.Message
 	// Err: the command changed nothing. Of its fields Revision is always set.
@@ -103,6 +106,9 @@ func open(st store.State, index uint64, l limits) (*Machine, error) {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	if m.auth, err = readAuth(view); err != nil {
+		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
+	}
+	if m.rules, err = retained.ReadRules(view); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	m.judge = auth.NewView(m.auth)
@@ -204,6 +210,7 @@ func (m *Machine) write(b *batch) error {
 	b.src.over.newest(m.hot.set)
 	m.hot.cut(b.cuts)
 	m.live.Advance(store.EndOf(b.meta.index), b.liveChanges)
+	m.rules = b.rules
 	m.meta, m.roster, m.auth, m.judge = b.meta, b.roster, b.auth, b.judge
 	m.publish()
 	return nil
@@ -214,11 +221,16 @@ func (m *Machine) publish() {
 	if mutant.Is(mutant.PublishEarly) {
 		ts = store.EndOf(m.meta.index - 1)
 	}
+	discard := m.meta.compactedTS
+	if hold := m.rules.Hold(); hold != 0 {
+		discard = min(discard, hold)
+	}
 	m.published.Store(&Published{
 		Index: m.meta.index, Term: m.meta.term, TS: ts,
 		Revision: m.meta.revision, Compacted: m.meta.compacted, Digest: m.meta.digest,
 		Time: m.meta.time, TimedSince: m.meta.timedSince,
-		DiscardTS: m.meta.compactedTS, Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.show(), queues: m.queues.show(),
+		DiscardTS: discard, compactedTS: m.meta.compactedTS, rules: m.rules,
+		Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.show(), queues: m.queues.show(),
 	})
 }
 

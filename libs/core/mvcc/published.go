@@ -7,6 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/tidwall/btree"
 )
@@ -30,7 +31,8 @@ type Published struct {
 	// the first compaction: no read needs older versions of the keys. It may be
 	// given to State.Discard only once the state is durable up to Index.
 	// Otherwise a restart would replay entries from before the compaction,
-	// which may read revisions that it took.
+	// which may read revisions that it took. It is earlier while retention rules have yet
+	// to copy the values of a large delete.
 	DiscardTS store.TS
 	// Roster is who belongs to the cluster. It is not to be changed.
 	Roster *command.Roster
@@ -43,6 +45,9 @@ type Published struct {
 	segments *btree.BTreeG[*segment]
 	queues   queue
 	budget   Budget
+
+	rules       *retained.Rules
+	compactedTS store.TS // of the compacted revision
 }
 
 // Within is p for one read, or several, that share a budget.

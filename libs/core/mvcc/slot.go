@@ -66,6 +66,8 @@ const (
 	outcomeGrant
 	outcomeRevoke
 	outcomeAuth
+	outcomeRetain
+	outcomePurge
 )
 
 const (
@@ -164,6 +166,10 @@ func (s *slot) setResult(c *command.Command, res *Result, brief bool, bytesMax i
 		s.outcome = outcomeRevoke
 	case *kvpb.AuthChangeResponse:
 		s.outcome = outcomeAuth
+	case *kvpb.RetentionResponse:
+		s.outcome = outcomeRetain
+	case *kvpb.PurgeResponse:
+		s.outcome = outcomePurge
 	case nil:
 		s.outcome = outcomeError
 		msg = &kvpb.Error{
@@ -249,6 +255,10 @@ func (s *slot) result(c *command.Command) (Result, error) {
 		res.Response = &kvpb.LeaseRevokeResponse{}
 	case outcomeAuth:
 		res.Response = &kvpb.AuthChangeResponse{}
+	case outcomeRetain:
+		res.Response = &kvpb.RetentionResponse{}
+	case outcomePurge:
+		res.Response = &kvpb.PurgeResponse{}
 	case outcomeError:
 		var e kvpb.Error
 		if err := proto.Unmarshal(s.body, &e); err != nil {

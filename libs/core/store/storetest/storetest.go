@@ -41,6 +41,7 @@ func Run(t *testing.T, open func(t *testing.T) Harness) {
 		{"ReadsAsOfTS", testReadsAsOfTS},
 		{"Scan", testScan},
 		{"ScanMatchesModel", testScanMatchesModel},
+		{"ScanWrites", testScanWrites},
 		{"ValuesStay", testValuesStay},
 		{"RewriteIsIdempotent", testRewrite},
 		{"OutOfOrderTS", testOutOfOrder},

@@ -189,3 +189,15 @@ func (r *Reader) RevisionAt(key, end []byte, time int64) (revision int64, err er
 	}
 	return revision, nil
 }
+
+// Records calls fn with the live records of a range until it returns false.
+func (r *Reader) Records(key, end []byte, fn func(*Version) (bool, error)) error {
+	if len(end) > 0 {
+		return r.live.Scan(key, end, fn)
+	}
+	v, err := r.live.Get(key)
+	if err == nil && v != nil {
+		_, err = fn(v)
+	}
+	return err
+}

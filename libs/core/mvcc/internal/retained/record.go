@@ -31,8 +31,8 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 	r, wasDeleted := l.rule, l.deleted
 	keep, drops := r.Policy.Versions-1, int64(dropsPerWrite) // of the versions before the change
 	if r.Bucket && change.Deleted {
-		change.Purged, change.TTL = m.Purge, m.TTLMillis
-		if m.Purge || m.NoMarker || change.Expired {
+		change.Purged, change.TTL = change.Purged || m.Purge, m.TTLMillis
+		if change.Purged || change.Expired || m.NoMarker {
 			keep, drops = 0, l.rows()
 		}
 	}

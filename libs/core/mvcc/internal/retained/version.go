@@ -34,6 +34,9 @@ type Version struct {
 // a backup all have sub 0, so the keys of one revision can have the same position.
 func (v *Version) Position() api.Position { return api.Position{Revision: v.Mod, Sub: v.Sub} }
 
+// Live reports whether the version is a live record, rather than a row of a rule.
+func (v *Version) Live() bool { return v.rule == 0 }
+
 func (v *Version) fields(c *codec) {
 	c.flags(&v.Deleted, &v.Expired, &v.Purged)
 	c.ints(&v.Mod, &v.Sub, &v.Create, &v.Version, &v.Lease, &v.TTL, &v.Size, &v.Time, &v.Replaced)

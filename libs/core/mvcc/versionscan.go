@@ -1,0 +1,211 @@
+package mvcc
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// changesPerKey is about how many changes can be read from change records for the cost of
+// visiting one key in the store.
+const changesPerKey = 8
+
+// uncompacted adds the changes after the compacted revision. It reads the change records
+// backwards, which is cheapest if the range is busy. Once that has cost as much as a pass over
+// the range's keys, it asks the store which entries wrote to the range, and reads only theirs.
+func (v *versionsPage) uncompacted() error {
+	budget := 0
+	scanner, indexed := v.src.view.(store.WriteScanner)
+	if !indexed {
+		budget = math.MaxInt
+	} else if len(v.r.RangeEnd) > 0 {
+		keys, err := v.src.about(v.r.Key, v.r.RangeEnd)
+		if err != nil {
+			return err
+		}
+		budget = changesPerKey * (keys + v.limit)
+	}
+	if err := v.walk(func(r *changeRecord, changes int) bool { budget -= changes; return budget >= 0 }); err != nil {
+		return err
+	}
+	for !v.uncompactedDone() {
+		indexes, all, err := v.entries(scanner)
+		for i := 0; err == nil && i < len(indexes) && !v.resp.More; i++ {
+			err = v.walkEntry(indexes[i])
+		}
+		if err != nil || all {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *versionsPage) uncompactedDone() bool {
+	return v.resp.More || v.lastRevision() <= max(v.p.Compacted, 1)
+}
+
+// lastRevision is the newest revision that has not been looked at completely.
+func (v *versionsPage) lastRevision() int64 {
+	if v.before.Sub == 0 {
+		return v.before.Revision - 1
+	}
+	return v.before.Revision
+}
+
+// entries returns the newest entries that wrote to the range up to lastRevision, newest first:
+// enough to fill the page, or all.
+func (v *versionsPage) entries(scanner store.WriteScanner) (indexes []uint64, all bool, err error) {
+	through, err := revisionTS(v.src.view, v.lastRevision())
+	if err != nil {
+		return nil, false, err
+	}
+	lower, upper := userBounds(v.r.Key, v.r.RangeEnd)
+	if len(v.r.RangeEnd) == 0 {
+		upper = append(slices.Clone(lower), 0)
+	}
+	// One more tells whether there is another page, and the first may have been read already.
+	want, floor, calls := v.limit-len(v.resp.Events)+2, v.p.compactedTS, 0
+	trim := func() {
+		slices.Sort(indexes)
+		if indexes = slices.Compact(indexes); len(indexes) >= want {
+			indexes = slices.Delete(indexes, 0, len(indexes)-want)
+			floor = store.EndOf(indexes[0])
+		}
+	}
+	err = scanner.ScanWrites(lower, upper, through, func(ts store.TS) (bool, error) {
+		if calls++; calls%budgetEvery == 0 {
+			if err := v.src.spend(0); err != nil {
+				return false, err
+			}
+		}
+		if ts <= floor {
+			return false, nil
+		}
+		if indexes = append(indexes, ts.Index()); len(indexes) >= 2*want {
+			trim()
+		}
+		return true, nil
+	})
+	trim()
+	slices.Reverse(indexes)
+	return indexes, len(indexes) < want, err
+}
+
+// walkEntry adds the changes of one entry.
+func (v *versionsPage) walkEntry(index uint64) error {
+	view, err := v.p.m.st.Read(store.EndOf(index))
+	if err != nil {
+		return err
+	}
+	defer view.Close()
+	row, err := view.Get(metaKey)
+	if err != nil {
+		return fmt.Errorf("mvcc: meta record of entry %d: %w", index, err)
+	}
+	m, err := decodeMeta(row)
+	if err != nil {
+		return err
+	}
+	if end := (api.Position{Revision: m.revision + 1}); v.before.After(end) {
+		v.before = end
+	}
+	return v.walk(func(r *changeRecord, _ int) bool { return r.index == index })
+}
+
+// walk adds the changes before v.before, for as long as take accepts their records.
+func (v *versionsPage) walk(take func(r *changeRecord, changes int) bool) error {
+	if v.uncompactedDone() {
+		return nil
+	}
+	// The record of a revision has the key of its last one, which is of the same entry.
+	upper, err := v.recordAfter()
+	if err != nil {
+		return err
+	}
+	it := v.src.view.Scan(appendChangeKey(nil, v.p.Compacted+1, 0), upper, true)
+	defer it.Close()
+	var matches []changeRecord
+	for !v.uncompactedDone() {
+		if !it.Next() {
+			if err := it.Err(); err != nil {
+				return err
+			}
+			return errMissingChanges(v.lastRevision(), 0)
+		}
+		r, err := changeRecordAt(it)
+		if err != nil {
+			return err
+		}
+		if r.last < v.lastRevision() {
+			return errMissingChanges(v.lastRevision(), 0)
+		}
+		first, changes := api.Position{Revision: r.first, Sub: int64(r.block * blockChanges)}, 0
+		if matches, changes, err = v.matches(&r, matches[:0]); err != nil || !take(&r, changes) {
+			return err
+		}
+		if err := v.addChanges(matches); err != nil {
+			return err
+		}
+		if v.before.After(first) {
+			v.before = first
+		}
+	}
+	return nil
+}
+
+// recordAfter returns the state key just after the change record that has the last change
+// before v.before.
+func (v *versionsPage) recordAfter() ([]byte, error) {
+	revision := v.lastRevision()
+	r, err := findChange(v.src.view, api.Position{Revision: revision})
+	switch {
+	case err != nil:
+		return nil, err
+	case r == nil:
+		return nil, errMissingChanges(revision, 0)
+	case revision == v.before.Revision && !r.complete:
+		return appendChangeKey(nil, revision, int((min(v.before.Sub, math.MaxInt32)-1)/blockChanges)+1), nil
+	}
+	return appendChangeKey(nil, r.last+1, 0), nil
+}
+
+// matches appends the record as it is at each of its changes that the page needs.
+func (v *versionsPage) matches(r *changeRecord, matches []changeRecord) (_ []changeRecord, changes int, err error) {
+	for ; ; changes++ {
+		if ok, err := r.next(); err != nil {
+			return nil, 0, err
+		} else if !ok {
+			return matches, changes, v.src.spend(0)
+		}
+		if v.before.After(r.at) && r.at.Revision > v.p.Compacted && contains(v.r.Key, v.r.RangeEnd, r.key) {
+			matches = append(matches, *r)
+		}
+	}
+}
+
+// addChanges adds changes, the last one first.
+func (v *versionsPage) addChanges(changes []changeRecord) error {
+	var values valueReader
+	defer func() { values.close() }()
+	for _, r := range slices.Backward(changes) {
+		if v.full(r.at) {
+			return nil
+		}
+		if values.revision != r.at.Revision {
+			values.close()
+			values = valueReader{p: v.p, revision: r.at.Revision, ts: r.ts, stamp: r.stamp}
+		}
+		e, err := values.event(&r.change, v.r.PrevKv)
+		if err != nil {
+			return err
+		}
+		e.Sub = r.at.Sub
+		if err := v.add(e); err != nil || v.resp.More {
+			return err
+		}
+	}
+	return nil
+}
