@@ -14,6 +14,7 @@ func (f fields) backup(m proto.Message) bool {
 		f.bytes("next", &m.Next, filled)
 		f.bool("without_keys", &m.WithoutKeys, filled)
 		f.bool("saved", &m.Saved, filled)
+		f.uint64("entry", &m.Entry, filled)
 	case *kvpb.BackupPage:
 		f.int64("revision", &m.Revision, always)
 		f.int64("time_millis", &m.TimeMillis, filled)
@@ -27,6 +28,14 @@ func (f fields) backup(m proto.Message) bool {
 		messages(f, "events", &m.Events, filled)
 		f.bytes("next", &m.Next, filled)
 		list(f, "members", &m.Members, filled, (*reader).hex, (*writer).hex)
+		f.uint64("next_entry", &m.NextEntry, filled)
+		message(f, "entry", &m.Entry)
+	case *kvpb.JournalEntry:
+		f.uint64("number", &m.Number, always)
+		f.revision(&m.Revision)
+		f.bool("made_revision", &m.MadeRevision, filled)
+		f.time("time", &m.TimeNanos)
+		f.bytes("command", &m.Command, filled)
 	case *kvpb.BackupLease:
 		f.leaseID("id", &m.Id, always)
 		f.millis("ttl", &m.TtlMillis, always)

@@ -38,6 +38,7 @@ func (f fields) watch(m proto.Message) bool {
 		f.uint64("term", &m.Term, always)
 		f.uint64("auth_revision", &m.AuthRevision, filled)
 		f.string("cluster_uid", &m.ClusterUid, filled)
+		f.uint64("next_entry", &m.NextEntry, filled)
 	case *kvpb.SyncRequest:
 		f.keys(&m.Key, &m.RangeEnd, filled)
 		messages(f, "ranges", &m.Ranges, filled)

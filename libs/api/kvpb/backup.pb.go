@@ -34,7 +34,10 @@ type BackupRequest struct {
 	WithoutKeys bool                   `protobuf:"varint,3,opt,name=without_keys,json=withoutKeys,proto3" json:"without_keys,omitempty"`
 	// Asks for no page, but reports that a backup was saved just now. The node exports the
 	// time as a metric.
-	Saved         bool `protobuf:"varint,4,opt,name=saved,proto3" json:"saved,omitempty"`
+	Saved bool `protobuf:"varint,4,opt,name=saved,proto3" json:"saved,omitempty"`
+	// Asks for this entry of the journal instead of the store, linearizably. If it does not
+	// exist yet, the page has only the store's revision and next_entry.
+	Entry         uint64 `protobuf:"varint,10,opt,name=entry,proto3" json:"entry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -97,6 +100,13 @@ func (x *BackupRequest) GetSaved() bool {
 	return false
 }
 
+func (x *BackupRequest) GetEntry() uint64 {
+	if x != nil {
+		return x.Entry
+	}
+	return 0
+}
+
 // BackupPage is a part of a backup. The keys, leases, users and roles of all pages together
 // are the store as of one revision. Events are what happened after that.
 type BackupPage struct {
@@ -113,8 +123,12 @@ type BackupPage struct {
 	Next       []byte                 `protobuf:"bytes,10,opt,name=next,proto3" json:"next,omitempty"`    // where the next page begins; empty: this is the last one
 	// On the first page: ids of all members, and of those that were removed. With their data of
 	// before, they do not belong to a cluster that is restored from the backup.
-	Members       []uint64 `protobuf:"varint,11,rep,packed,name=members,proto3" json:"members,omitempty"`
-	ClusterUid    string   `protobuf:"bytes,12,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"` // as in StatusResponse
+	Members    []uint64 `protobuf:"varint,11,rep,packed,name=members,proto3" json:"members,omitempty"`
+	ClusterUid string   `protobuf:"bytes,12,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"` // as in StatusResponse
+	// The number of the first entry of the journal that the store does not include as of this
+	// page. 0 below cluster version 3.
+	NextEntry     uint64        `protobuf:"varint,30,opt,name=next_entry,json=nextEntry,proto3" json:"next_entry,omitempty"`
+	Entry         *JournalEntry `protobuf:"bytes,31,opt,name=entry,proto3" json:"entry,omitempty"` // follows the events of the page
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -233,6 +247,98 @@ func (x *BackupPage) GetClusterUid() string {
 	return ""
 }
 
+func (x *BackupPage) GetNextEntry() uint64 {
+	if x != nil {
+		return x.NextEntry
+	}
+	return 0
+}
+
+func (x *BackupPage) GetEntry() *JournalEntry {
+	if x != nil {
+		return x.Entry
+	}
+	return nil
+}
+
+// JournalEntry is a change that events do not show: of users and roles, which its pages then
+// have, or of retention rules, retained versions or buckets.
+type JournalEntry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`                                 // from 1, without gaps
+	Revision      int64                  `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`                             // the store's after the change
+	MadeRevision  bool                   `protobuf:"varint,3,opt,name=made_revision,json=madeRevision,proto3" json:"made_revision,omitempty"` // the change made that revision
+	TimeNanos     int64                  `protobuf:"varint,4,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`          // Unix time
+	Command       []byte                 `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`                                // what a restore repeats; opaque
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JournalEntry) Reset() {
+	*x = JournalEntry{}
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JournalEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JournalEntry) ProtoMessage() {}
+
+func (x *JournalEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
+func (*JournalEntry) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *JournalEntry) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *JournalEntry) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *JournalEntry) GetMadeRevision() bool {
+	if x != nil {
+		return x.MadeRevision
+	}
+	return false
+}
+
+func (x *JournalEntry) GetTimeNanos() int64 {
+	if x != nil {
+		return x.TimeNanos
+	}
+	return 0
+}
+
+func (x *JournalEntry) GetCommand() []byte {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
 type BackupLease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            int64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -243,7 +349,7 @@ type BackupLease struct {
 
 func (x *BackupLease) Reset() {
 	*x = BackupLease{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[2]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -255,7 +361,7 @@ func (x *BackupLease) String() string {
 func (*BackupLease) ProtoMessage() {}
 
 func (x *BackupLease) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[2]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -268,7 +374,7 @@ func (x *BackupLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupLease.ProtoReflect.Descriptor instead.
 func (*BackupLease) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{2}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BackupLease) GetId() int64 {
@@ -299,7 +405,7 @@ type BackupAuth struct {
 
 func (x *BackupAuth) Reset() {
 	*x = BackupAuth{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -311,7 +417,7 @@ func (x *BackupAuth) String() string {
 func (*BackupAuth) ProtoMessage() {}
 
 func (x *BackupAuth) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -324,7 +430,7 @@ func (x *BackupAuth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupAuth.ProtoReflect.Descriptor instead.
 func (*BackupAuth) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{3}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BackupAuth) GetRevision() uint64 {
@@ -352,12 +458,14 @@ var File_libs_api_kvpb_backup_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1alibs/api/kvpb/backup.proto\x12\tkvorum.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x16libs/api/kvpb/kv.proto\"x\n" +
+	"\x1alibs/api/kvpb/backup.proto\x12\tkvorum.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x16libs/api/kvpb/kv.proto\"\x8e\x01\n" +
 	"\rBackupRequest\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12!\n" +
 	"\fwithout_keys\x18\x03 \x01(\bR\vwithoutKeys\x12\x14\n" +
-	"\x05saved\x18\x04 \x01(\bR\x05saved\"\x8d\x03\n" +
+	"\x05saved\x18\x04 \x01(\bR\x05saved\x12\x14\n" +
+	"\x05entry\x18\n" +
+	" \x01(\x04R\x05entry\"\xdb\x03\n" +
 	"\n" +
 	"BackupPage\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1f\n" +
@@ -375,7 +483,17 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	" \x01(\fR\x04next\x12\x18\n" +
 	"\amembers\x18\v \x03(\x04R\amembers\x12\x1f\n" +
 	"\vcluster_uid\x18\f \x01(\tR\n" +
-	"clusterUid\"<\n" +
+	"clusterUid\x12\x1d\n" +
+	"\n" +
+	"next_entry\x18\x1e \x01(\x04R\tnextEntry\x12-\n" +
+	"\x05entry\x18\x1f \x01(\v2\x17.kvorum.v1.JournalEntryR\x05entry\"\xa0\x01\n" +
+	"\fJournalEntry\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x03R\brevision\x12#\n" +
+	"\rmade_revision\x18\x03 \x01(\bR\fmadeRevision\x12\x1d\n" +
+	"\n" +
+	"time_nanos\x18\x04 \x01(\x03R\ttimeNanos\x12\x18\n" +
+	"\acommand\x18\x05 \x01(\fR\acommand\"<\n" +
 	"\vBackupLease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x1d\n" +
 	"\n" +
@@ -398,27 +516,29 @@ func file_libs_api_kvpb_backup_proto_rawDescGZIP() []byte {
 	return file_libs_api_kvpb_backup_proto_rawDescData
 }
 
-var file_libs_api_kvpb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_libs_api_kvpb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_libs_api_kvpb_backup_proto_goTypes = []any{
 	(*BackupRequest)(nil), // 0: kvorum.v1.BackupRequest
 	(*BackupPage)(nil),    // 1: kvorum.v1.BackupPage
-	(*BackupLease)(nil),   // 2: kvorum.v1.BackupLease
-	(*BackupAuth)(nil),    // 3: kvorum.v1.BackupAuth
-	(*KeyValue)(nil),      // 4: kvorum.v1.KeyValue
-	(*Event)(nil),         // 5: kvorum.v1.Event
-	(*AuthChange)(nil),    // 6: kvorum.v1.AuthChange
+	(*JournalEntry)(nil),  // 2: kvorum.v1.JournalEntry
+	(*BackupLease)(nil),   // 3: kvorum.v1.BackupLease
+	(*BackupAuth)(nil),    // 4: kvorum.v1.BackupAuth
+	(*KeyValue)(nil),      // 5: kvorum.v1.KeyValue
+	(*Event)(nil),         // 6: kvorum.v1.Event
+	(*AuthChange)(nil),    // 7: kvorum.v1.AuthChange
 }
 var file_libs_api_kvpb_backup_proto_depIdxs = []int32{
-	4, // 0: kvorum.v1.BackupPage.kvs:type_name -> kvorum.v1.KeyValue
-	2, // 1: kvorum.v1.BackupPage.leases:type_name -> kvorum.v1.BackupLease
-	3, // 2: kvorum.v1.BackupPage.auth:type_name -> kvorum.v1.BackupAuth
-	5, // 3: kvorum.v1.BackupPage.events:type_name -> kvorum.v1.Event
-	6, // 4: kvorum.v1.BackupAuth.changes:type_name -> kvorum.v1.AuthChange
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	5, // 0: kvorum.v1.BackupPage.kvs:type_name -> kvorum.v1.KeyValue
+	3, // 1: kvorum.v1.BackupPage.leases:type_name -> kvorum.v1.BackupLease
+	4, // 2: kvorum.v1.BackupPage.auth:type_name -> kvorum.v1.BackupAuth
+	6, // 3: kvorum.v1.BackupPage.events:type_name -> kvorum.v1.Event
+	2, // 4: kvorum.v1.BackupPage.entry:type_name -> kvorum.v1.JournalEntry
+	7, // 5: kvorum.v1.BackupAuth.changes:type_name -> kvorum.v1.AuthChange
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_backup_proto_init() }
@@ -434,7 +554,7 @@ func file_libs_api_kvpb_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_api_kvpb_backup_proto_rawDesc), len(file_libs_api_kvpb_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

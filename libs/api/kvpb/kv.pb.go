@@ -2142,6 +2142,7 @@ type FeedResponse struct {
 	Term          uint64    `protobuf:"varint,6,opt,name=term,proto3" json:"term,omitempty"`                                     // the Raft term that the node is in
 	AuthRevision  uint64    `protobuf:"varint,7,opt,name=auth_revision,json=authRevision,proto3" json:"auth_revision,omitempty"` // of users and roles; 0 while they do not count
 	ClusterUid    string    `protobuf:"bytes,8,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"`        // as in StatusResponse
+	NextEntry     uint64    `protobuf:"varint,15,opt,name=next_entry,json=nextEntry,proto3" json:"next_entry,omitempty"`         // of the journal, as in BackupPage
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2230,6 +2231,13 @@ func (x *FeedResponse) GetClusterUid() string {
 		return x.ClusterUid
 	}
 	return ""
+}
+
+func (x *FeedResponse) GetNextEntry() uint64 {
+	if x != nil {
+		return x.NextEntry
+	}
+	return 0
 }
 
 // A lease is a time to live that keys share: its keys end with it, in one revision.
@@ -4498,7 +4506,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"waitMillis\x12\x10\n" +
 	"\x03key\x18\x04 \x01(\fR\x03key\x12\x1b\n" +
 	"\trange_end\x18\x05 \x01(\fR\brangeEnd\x12\x17\n" +
-	"\aprev_kv\x18\x06 \x01(\bR\x06prevKv\"\x8f\x02\n" +
+	"\aprev_kv\x18\x06 \x01(\bR\x06prevKv\"\xae\x02\n" +
 	"\fFeedResponse\x12(\n" +
 	"\x06events\x18\x01 \x03(\v2\x10.kvorum.v1.EventR\x06events\x12-\n" +
 	"\athrough\x18\x02 \x01(\v2\x13.kvorum.v1.PositionR\athrough\x12\x1c\n" +
@@ -4508,7 +4516,9 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\x04term\x18\x06 \x01(\x04R\x04term\x12#\n" +
 	"\rauth_revision\x18\a \x01(\x04R\fauthRevision\x12\x1f\n" +
 	"\vcluster_uid\x18\b \x01(\tR\n" +
-	"clusterUid\"B\n" +
+	"clusterUid\x12\x1d\n" +
+	"\n" +
+	"next_entry\x18\x0f \x01(\x04R\tnextEntry\"B\n" +
 	"\x11LeaseGrantRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x1d\n" +
 	"\n" +

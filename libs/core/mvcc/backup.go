@@ -49,6 +49,9 @@ func NewBackupQuery(ask *kvpb.BackupRequest) (*BackupQuery, error) {
 	if ask.Revision < 0 {
 		return nil, api.Errorf(api.KindBadRequest, "revision %d is negative", ask.Revision)
 	}
+	if len(ask.Next) == 0 && ask.Entry != 0 && ask.Revision != 0 {
+		return nil, api.Errorf(api.KindBadRequest, "give either a revision or an entry")
+	}
 	if len(ask.Next) == 0 {
 		return q, nil
 	}
@@ -84,7 +87,10 @@ func (p *Published) Backup(q *BackupQuery, now int64, cluster uint64, maxBytes i
 		}
 	}()
 	var members []uint64 // told once
+	var entry *kvpb.JournalEntry
 	switch {
+	case q.ts == 0 && q.ask.Entry != 0:
+		entry, err = p.beginEntry(q, cluster)
 	case q.ts == 0:
 		members = roster.IDs(p.Roster)
 		err = p.beginBackup(q, now, cluster)
@@ -101,7 +107,7 @@ func (p *Published) Backup(q *BackupQuery, now int64, cluster uint64, maxBytes i
 		return nil, err
 	}
 	w.buf, err = proto.Marshal(q.head)
-	if err = errors.Join(err, w.add(&kvpb.BackupPage{Members: members})); err == nil {
+	if err = errors.Join(err, w.add(&kvpb.BackupPage{Members: members, Entry: entry})); err == nil {
 		w.max += len(w.buf) // so that something fits
 		err = w.run()
 	}
@@ -126,7 +132,8 @@ func (p *Published) beginBackup(q *BackupQuery, now int64, cluster uint64) error
 	if q.ts, q.from = src.ts, make([]byte, 8); src.ts == 0 {
 		q.ts, q.head.Revision, q.head.TimeMillis = p.TS, p.Revision, now
 	}
-	if !q.ask.WithoutKeys {
+	q.head.NextEntry, err = nextEntryAt(src.view)
+	if err == nil && !q.ask.WithoutKeys {
 		q.head.Count, err = src.count([]byte{0}, []byte{0})
 	}
 	return err
@@ -159,6 +166,10 @@ func (w *backupWriter) run() error {
 		}
 		if err != nil || next != nil {
 			return errors.Join(err, w.end(next))
+		}
+		if w.q.ask.Entry != 0 { // it has no other part
+			w.q.part = backupEnd
+			break
 		}
 		if w.q.from = nil; w.q.part == backupAuth {
 			w.q.from = make([]byte, 8)

@@ -25,6 +25,8 @@ type batch struct {
 	judge  *auth.View // by auth
 	rules  *retained.Rules
 
+	journaled uint64 // entries of the journal so far
+
 	muts      []store.Mutation
 	rows      rows // of leases, before the batch and as it writes them
 	events    []*kvpb.Event
@@ -68,18 +70,19 @@ type (
 
 func newBatch(m *Machine, view store.View, commands int) *batch {
 	return &batch{
-		muts:     make([]store.Mutation, 0, commands+4),
-		events:   make([]*kvpb.Event, 0, commands),
-		m:        m,
-		src:      source{view: view, over: newOverlay(), hot: m.hot, segments: m.segments.show(), queues: m.queues.live(), live: m.live, viewTS: store.EndOf(m.meta.index)},
-		rows:     rows{view: view},
-		meta:     m.meta,
-		roster:   m.roster,
-		auth:     m.auth,
-		judge:    m.judge,
-		rules:    m.rules,
-		deleted:  noRecord,
-		firstRev: m.meta.revision + 1,
+		muts:      make([]store.Mutation, 0, commands+4),
+		events:    make([]*kvpb.Event, 0, commands),
+		m:         m,
+		src:       source{view: view, over: newOverlay(), hot: m.hot, segments: m.segments.show(), queues: m.queues.live(), live: m.live, viewTS: store.EndOf(m.meta.index)},
+		rows:      rows{view: view},
+		meta:      m.meta,
+		roster:    m.roster,
+		auth:      m.auth,
+		judge:     m.judge,
+		rules:     m.rules,
+		deleted:   noRecord,
+		journaled: m.journaled,
+		firstRev:  m.meta.revision + 1,
 	}
 }
 
@@ -158,7 +161,11 @@ func (b *batch) command(c *command.Command, res *Result) error {
 		b.fail(res, e)
 		b.endRetention()
 	} else {
+		before := b.meta.revision
 		if err := b.commit(); err != nil {
+			return err
+		}
+		if err := b.journal(c, before); err != nil {
 			return err
 		}
 		res.Revision = b.meta.revision

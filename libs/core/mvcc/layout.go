@@ -23,6 +23,7 @@ import (
 //	'g'                                              roster
 //	'u' | kind 1 | name                              settings, users and roles
 //	'p', 'v'                                         retention rules and their rows: package retained
+//	'J' | number 8, or nothing                       journal
 //	'm'                                              meta
 //
 // Everything that a command writes has the command's TS, a record that several
@@ -39,6 +40,7 @@ const (
 	prefixSegment    = 'n'
 	prefixRoster     = 'g'
 	prefixAuth       = 'u'
+	prefixJournal    = 'J'
 	prefixMeta       = 'm'
 )
 

@@ -71,6 +71,9 @@ func (l *Loader) Add(p *kvpb.BackupPage) error {
 			return err
 		}
 	}
+	if err := l.repeat(p); err != nil {
+		return err
+	}
 	return checkPageRevision(p, l.m.meta.revision)
 }
 

@@ -232,7 +232,7 @@ func TestBackupOfLoaded(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			all.Term, all.Auth.Revision, all.Members, all.ClusterUid = 0, 0, nil, ""
+			all.Term, all.Auth.Revision, all.Members, all.ClusterUid, all.NextEntry = 0, 0, nil, "", 0
 			return all
 		}
 		if got, want := backup(loaded), backup(p); !proto.Equal(got, want) {

@@ -29,6 +29,7 @@ type Machine struct {
 	auth      *auth.State
 	judge     *auth.View // by auth
 	rules     *retained.Rules
+	journaled uint64 // entries of the journal so far
 	digest    digest
 	hot       *hot
 	trimmed   int64 // there are no change records below this revision
@@ -109,6 +110,9 @@ func open(st store.State, index uint64, l limits) (*Machine, error) {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	if m.rules, err = retained.ReadRules(view); err != nil {
+		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
+	}
+	if m.journaled, err = readJournaled(view); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	m.judge = auth.NewView(m.auth)
@@ -212,6 +216,7 @@ func (m *Machine) write(b *batch) error {
 	m.live.Advance(store.EndOf(b.meta.index), b.liveChanges)
 	m.rules = b.rules
 	m.meta, m.roster, m.auth, m.judge = b.meta, b.roster, b.auth, b.judge
+	m.journaled = b.journaled
 	m.publish()
 	return nil
 }
@@ -231,6 +236,7 @@ func (m *Machine) publish() {
 		Time: m.meta.time, TimedSince: m.meta.timedSince,
 		DiscardTS: discard, compactedTS: m.meta.compactedTS, rules: m.rules,
 		Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.show(), queues: m.queues.show(),
+		journaled: m.journaled,
 	})
 }
 

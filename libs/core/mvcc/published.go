@@ -46,6 +46,8 @@ type Published struct {
 	queues   queue
 	budget   Budget
 
+	journaled uint64 // entries of the journal so far
+
 	rules       *retained.Rules
 	compactedTS store.TS // of the compacted revision
 }

@@ -64,6 +64,9 @@ func (v *Verifier) Add(p *kvpb.BackupPage) error {
 	if err := v.events(p.Events); err != nil {
 		return err
 	}
+	if _, err := entryCommand(p); err != nil {
+		return err
+	}
 	return checkPageRevision(p, v.revision)
 }
 

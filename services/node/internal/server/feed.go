@@ -114,6 +114,7 @@ func (f *feed) serve(r *request, heeded func(key []byte) bool, l lane) {
 			return
 		}
 		resp.Node, resp.Term, resp.ClusterUid = r.out.node, r.out.term(), now.Roster.GetUid()
+		resp.NextEntry = now.NextEntry()
 		if now.Judge != nil {
 			resp.AuthRevision = now.Auth.Settings.Revision
 		}
