@@ -121,7 +121,7 @@ func (d *Dir) append(path string, r *Reader) (err error) {
 		return fmt.Errorf("%s: its name does not begin with a revision", path)
 	}
 	d.size = r.whole
-	d.w = &Writer{w: io.MultiWriter(&d.buf, r.sum), sum: r.sum}
+	d.w = &Writer{w: io.MultiWriter(&d.buf, r.sum), sum: r.sum, begun: true}
 	d.f, err = os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	return err
 }
@@ -139,6 +139,9 @@ func (d *Dir) NewBase() (*File, error) { return Create(filepath.Join(d.path, new
 // Begin has the backup begin anew with a base.
 func (d *Dir) Begin(f *File, is *Summary) error {
 	f.path = filepath.Join(d.path, fmt.Sprintf("%020d%s", is.Revision, baseFile))
+	if err := d.makeRoom(f, is.Revision); err != nil {
+		return err
+	}
 	if err := f.Finish(); err != nil {
 		return err
 	}
@@ -148,6 +151,18 @@ func (d *Dir) Begin(f *File, is *Summary) error {
 	}
 	d.last, d.baseMillis = head(first, nil), first.TimeMillis
 	return d.end()
+}
+
+// makeRoom lets a new base replace the files of its own revision, which have no events: it
+// would sort before them.
+func (d *Dir) makeRoom(f *File, revision int64) error {
+	if d.last.GetRevision() != revision {
+		return nil
+	}
+	if f.replaces = true; d.f == nil || d.after != revision {
+		return nil
+	}
+	return errors.Join(os.Remove(d.f.Name()), d.end(), syncDir(d.path))
 }
 
 // Add goes on with a page, which is on the disk when it returns.

@@ -15,6 +15,8 @@ type File struct {
 	path string
 	f    *os.File
 	buf  *bufio.Writer
+	// replaces: a file of that name may exist.
+	replaces bool
 }
 
 // Create begins a file, which must not exist. Call Abandon in the end.
@@ -66,7 +68,10 @@ func absent(path string) error {
 
 // Finish completes the file.
 func (b *File) Finish() error {
-	if err := errors.Join(b.Close(), b.buf.Flush(), b.f.Sync(), b.f.Close(), absent(b.path)); err != nil {
+	if err := errors.Join(b.Close(), b.buf.Flush(), b.f.Sync(), b.f.Close()); err != nil {
+		return err
+	}
+	if err := absent(b.path); err != nil && !b.replaces {
 		return err
 	}
 	if err := os.Rename(b.f.Name(), b.path); err != nil {

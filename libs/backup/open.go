@@ -26,6 +26,8 @@ const (
 type Until struct {
 	Revision int64
 	Time     time.Time
+	// Approximate accepts a nearby state where the exact one is unknown, instead of ErrInexact.
+	Approximate bool
 }
 
 // passed tells whether a page is of a later moment.
@@ -35,13 +37,14 @@ func (u Until) passed(p *kvpb.BackupPage) bool {
 
 // Pages are the pages of a backup in their order, verified: those of one file, or of the
 // directory of a followed backup. The first ones are a store as of one revision. Each one
-// that has events goes on where the one before ended; its leases come before them.
+// that has events goes on where the one before ended; its leases come before them, and its
+// journal entry after them.
 type Pages struct {
-	until Until
+	until cutter
 	files []string // that are not read yet
 	file  *os.File
 	r     *Reader
-	last  *kvpb.BackupPage // that was given, without its contents
+	last  *kvpb.BackupPage // that was read, without its contents
 	bytes int64            // of the files that were read
 	// passed: these are not the last files of their directory.
 	passed bool
@@ -53,7 +56,7 @@ func Open(path string, until Until) (*Pages, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Pages{until: until, files: []string{path}}
+	b := &Pages{until: cutter{Until: until}, files: []string{path}}
 	if info.IsDir() {
 		if b.files, b.passed, err = chain(path, until); err != nil {
 			return nil, err
@@ -148,16 +151,10 @@ func (b *Pages) Next() (*kvpb.BackupPage, error) {
 			continue
 		case err != nil:
 			return nil, fmt.Errorf("%s: %w", b.files[0], err)
-		case b.until.passed(p):
-			return b.cut(p)
 		}
-		b.last = head(p, b.last)
-		return p, nil
+		return b.take(p)
 	}
-	if u := b.until; b.last != nil && (u.Revision > b.last.Revision || u.Time.UnixMilli() > b.last.TimeMillis) {
-		return nil, fmt.Errorf("the backup ends before that, with %s", moment(b.last))
-	}
-	return nil, io.EOF
+	return nil, b.until.end(b.last)
 }
 
 // read returns the next page of the first file.
@@ -191,25 +188,30 @@ func (b *Pages) read() (p *kvpb.BackupPage, err error) {
 		return nil, fmt.Errorf("it is of the cluster %s, the pages before it of %s", p.ClusterUid, b.last.ClusterUid)
 	case p.Revision < b.last.Revision, len(p.Events) > 0 && p.Events[0].GetKv().GetModRevision() <= b.last.Revision:
 		return nil, fmt.Errorf("%w: a page of revision %d follows one of %d", ErrDamaged, p.Revision, b.last.Revision)
+	case p.Entry != nil && p.Entry.Number != b.last.NextEntry:
+		return nil, fmt.Errorf("%w: entry %d of the journal is where entry %d belongs", ErrDamaged, p.Entry.Number, b.last.NextEntry)
 	}
 	return p, nil
 }
 
-// cut ends with the first page of a later moment, and gives what it has from before that.
-func (b *Pages) cut(p *kvpb.BackupPage) (*kvpb.BackupPage, error) {
-	if b.last == nil {
+// take returns what a page has up to the moment that was asked for.
+func (b *Pages) take(p *kvpb.BackupPage) (_ *kvpb.BackupPage, err error) {
+	inBase := b.last == nil || filepath.Ext(b.files[0]) != eventsFile && len(p.Events) == 0 && p.Revision == b.last.Revision
+	read := head(p, b.last) // before it is cut
+	if b.last == nil && b.until.passed(p) {
 		return nil, fmt.Errorf("the backup begins after that, with %s", moment(p))
+	} else if !inBase {
+		if p, err = b.until.cut(p, b.last); err != nil {
+			b.files, b.until = nil, cutter{}
+			return nil, err
+		}
 	}
-	until := b.until.Revision
-	b.files, b.until = nil, Until{}
-	if until == 0 || until == b.last.Revision {
-		return nil, io.EOF
+	if p.Auth != nil {
+		b.until.auth = p.Auth.Revision
 	}
-	n := len(p.Events)
-	for n > 0 && p.Events[n-1].Kv.ModRevision > until {
-		n--
+	if b.last = read; b.until.reached && b.until.final == nil {
+		b.files = nil
 	}
-	p.Events, p.Revision, p.Auth = p.Events[:n], until, nil
 	return p, nil
 }
 
@@ -217,11 +219,11 @@ func (b *Pages) cut(p *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 // page before, which may be nil.
 func head(p, before *kvpb.BackupPage) *kvpb.BackupPage {
 	uid := cmp.Or(p.ClusterUid, before.GetClusterUid())
-	return &kvpb.BackupPage{Revision: p.Revision, TimeMillis: p.TimeMillis, ClusterId: p.ClusterId, ClusterUid: uid, Term: p.Term}
+	return &kvpb.BackupPage{Revision: p.Revision, TimeMillis: p.TimeMillis, ClusterId: p.ClusterId, ClusterUid: uid, Term: p.Term, NextEntry: p.NextEntry}
 }
 
 func moment(p *kvpb.BackupPage) string {
-	return fmt.Sprintf("revision %d of %s", p.Revision, time.UnixMilli(p.TimeMillis).Format(time.RFC3339))
+	return fmt.Sprintf("revision %d of %s", p.Revision, timeText(p.TimeMillis))
 }
 
 // mayBeCut: a crash has ended the last file of a directory early. If it ends with a

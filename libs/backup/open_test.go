@@ -91,8 +91,8 @@ func TestOpenUntil(t *testing.T) {
 		{Until{Revision: 4}, "", "begins after"},
 		{Until{Revision: 12}, "5+0 5+0 7+2 8+1 9+1", "ends before"},
 		{Until{Revision: 24}, "20+0 23+3", "ends before"},
-		{Until{Time: time.UnixMilli(8999)}, "5+0 5+0 7+2 8+1", ""},
-		{Until{Time: time.UnixMilli(22999)}, "20+0", ""},
+		{Until{Time: time.UnixMilli(8999), Approximate: true}, "5+0 5+0 7+2 8+1", ""},
+		{Until{Time: time.UnixMilli(22999), Approximate: true}, "20+0", ""},
 		{Until{Time: time.UnixMilli(4999)}, "", "begins after"},
 		{Until{Time: time.UnixMilli(23001)}, "20+0 23+3", "ends before"},
 	} {

@@ -12,6 +12,7 @@ import (
 	"io"
 	"slices"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -29,8 +30,10 @@ var (
 )
 
 const (
-	magic   = "KVORUMBK"
-	version = 1
+	magic = "KVORUMBK"
+	// version is the newest format. Format 2 has the same frames as format 1, but pages from
+	// cluster version 3, of which readers of format 1 would silently drop parts.
+	version = 2
 
 	// sealed begins a trailer: the length that no page has, and a word.
 	sealed       = "\x00\x00\x00\x00COMPLETE"
@@ -44,17 +47,39 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Writer writes one file's bytes.
 type Writer struct {
-	w   io.Writer
-	sum hash.Hash
-	buf []byte
+	w     io.Writer
+	sum   hash.Hash
+	buf   []byte
+	begun bool // the header is written
 }
 
-// NewWriter writes the header.
+// NewWriter begins a file. The first page decides its format.
 func NewWriter(w io.Writer) (*Writer, error) {
 	sum := sha256.New()
-	b := &Writer{w: io.MultiWriter(w, sum), sum: sum}
-	_, err := b.w.Write(binary.BigEndian.AppendUint32([]byte(magic), version))
-	return b, err
+	return &Writer{w: io.MultiWriter(w, sum), sum: sum}, nil
+}
+
+// fieldNextEntry is the field of kvpb.BackupPage that all pages from cluster version 3 have.
+const fieldNextEntry = 30
+
+// begin writes the header before the first page, with the oldest format that can hold it.
+func (b *Writer) begin(page []byte) error {
+	if b.begun {
+		return nil
+	}
+	b.begun = true
+	format := uint32(1)
+	for len(page) > 0 {
+		field, _, n := protowire.ConsumeField(page)
+		if n < 0 {
+			break // the reader reports it
+		} else if field == fieldNextEntry {
+			format = version
+		}
+		page = page[n:]
+	}
+	_, err := b.w.Write(binary.BigEndian.AppendUint32([]byte(magic), format))
+	return err
 }
 
 // Add writes a page.
@@ -71,6 +96,9 @@ func (b *Writer) AddEncoded(page []byte) error {
 	if len(page) == 0 || len(page) > maxFrameBytes {
 		return fmt.Errorf("backup: a page of %d bytes, not of 1 to %d", len(page), maxFrameBytes)
 	}
+	if err := b.begin(page); err != nil {
+		return err
+	}
 	head := binary.BigEndian.AppendUint32(make([]byte, 0, 8), uint32(len(page)))
 	if _, err := b.w.Write(binary.BigEndian.AppendUint32(head, frameSum(head, page))); err != nil {
 		return err
@@ -86,6 +114,9 @@ func frameSum(length, page []byte) uint32 {
 // Close writes the trailer: without it, the bytes are not a backup. More pages may
 // follow, and another trailer.
 func (b *Writer) Close() error {
+	if err := b.begin(nil); err != nil {
+		return err
+	}
 	if _, err := b.w.Write([]byte(sealed)); err != nil {
 		return err
 	}

@@ -33,6 +33,8 @@ type Summary struct {
 	Bytes int64 `json:"bytes,string"`
 	// Count is how many keys there must be; 0: it does not say.
 	Count int64 `json:"-"`
+	// NextEntry is the first entry of the cluster's journal that it lacks; 0: it has no journal.
+	NextEntry uint64 `json:"-"`
 }
 
 // Summaries verifies a file or a directory, and tells what is in it: in a directory, of
@@ -123,7 +125,7 @@ func (s *Summary) add(p *kvpb.BackupPage, keys int) {
 		s.ClusterID, s.Revision, s.Time, s.Count = fmt.Sprintf("%016x", p.ClusterId), p.Revision, time.UnixMilli(p.TimeMillis).UTC(), p.Count
 	}
 	s.LastRevision, s.LastTime = p.Revision, time.UnixMilli(p.TimeMillis).UTC()
-	s.ClusterUID = cmp.Or(s.ClusterUID, p.ClusterUid)
+	s.ClusterUID, s.NextEntry = cmp.Or(s.ClusterUID, p.ClusterUid), p.NextEntry
 	s.Keys += int64(keys)
 	s.Leases += int64(len(p.Leases))
 	s.Events += int64(len(p.Events))

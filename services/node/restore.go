@@ -5,10 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
-	"strconv"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/moment"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
@@ -28,7 +29,9 @@ func restoreMain(ctx context.Context, args []string) error {
 	}
 	begun := time.Now()
 	done, err := r.Run(ctx)
-	if err != nil {
+	if errors.Is(err, backup.ErrInexact) {
+		return fmt.Errorf("%w; --approximate accepts a nearby state", err)
+	} else if err != nil {
 		return err
 	}
 	fmt.Printf("restored %d keys as of revision %d in %.1f s; the cluster goes on with revision %d\n",
@@ -45,7 +48,8 @@ func readRestoreFlags(args []string) (r bootstrap.Restore, err error) {
 	peers := fs.String("peers", "", "as the node is started with; it must be the first of them")
 	fs.StringVar(&r.Token, "cluster-token", "", "as the node is started with")
 	fs.Int64Var(&r.Bump, "bump-revision", 1_000_000_000, "by how much the revision goes up, so that no client has seen a later one; 0 only if all writers had stopped before the backup")
-	until := fs.String("until", "", "restore the state of an earlier moment: a revision, or a time such as 2026-01-31T18:30:00Z (default: the end of the backup)")
+	until := fs.String("until", "", "restore the state of an earlier moment: a revision, or a time such as "+moment.Forms+" (default: the end of the backup)")
+	approximate := fs.Bool("approximate", false, "with --until: accept a nearby state if the backup, written by an older release, cannot tell the exact one")
 	if r.Backup, err = svc.ParseCommand(svc.FlagsOf(Main), fs, args, "BACKUP"); err != nil {
 		return r, err
 	}
@@ -53,7 +57,7 @@ func readRestoreFlags(args []string) (r bootstrap.Restore, err error) {
 	if r.Peers, err = ParsePeers(*peers); err != nil {
 		return r, svc.Usagef("%v", err)
 	}
-	if r.Until, err = parseUntil(*until); err != nil {
+	if r.Until, err = parseUntil(*until, *approximate); err != nil {
 		return r, svc.Usagef("%v", err)
 	}
 	if err := checkRestore(&r, name); err != nil {
@@ -62,17 +66,21 @@ func readRestoreFlags(args []string) (r bootstrap.Restore, err error) {
 	return r, nil
 }
 
-func parseUntil(s string) (u backup.Until, err error) {
-	if s == "" {
-		return u, nil
+// parseUntil echoes a local or relative time with its zone.
+func parseUntil(s string, approximate bool) (backup.Until, error) {
+	if s == "" && approximate {
+		return backup.Until{}, errors.New("--approximate requires --until")
+	} else if s == "" {
+		return backup.Until{}, nil
 	}
-	if u.Revision, err = strconv.ParseInt(s, 10, 64); err == nil && u.Revision > 0 {
-		return u, nil
+	m, err := moment.Parse(s, time.Now())
+	if err != nil {
+		return backup.Until{}, fmt.Errorf("--until %w", err)
 	}
-	if u.Time, err = time.Parse(time.RFC3339, s); err != nil {
-		return u, fmt.Errorf("--until %q is neither a revision nor a time such as 2026-01-31T18:30:00Z", s)
+	if m.Implied {
+		fmt.Fprintf(os.Stderr, "--until %q is %s\n", s, m)
 	}
-	return backup.Until{Time: u.Time}, nil
+	return backup.Until{Revision: m.Revision, Time: m.Time, Approximate: approximate}, nil
 }
 
 func checkRestore(r *bootstrap.Restore, name string) error {

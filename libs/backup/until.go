@@ -1,0 +1,134 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// ErrInexact means that the backup cannot tell the state at the moment that was asked for.
+var ErrInexact = errors.New("the backup cannot restore that moment exactly")
+
+// catchUpMillis bounds how long a follower without a journal is assumed to have recorded
+// events that are older than the users and roles that it wrote before them.
+const catchUpMillis = 60_000
+
+// cutter ends the pages that follow a base at a moment.
+//
+// Pages with a journal (NextEntry) give every change its exact place and time. Others, from
+// older programs or clusters, have users and roles as of when the page was written, which can
+// be long after its revision, and may have events without times. Then the cutter refuses any
+// moment whose state it cannot tell.
+type cutter struct {
+	Until
+	auth    uint64 // revision of the users and roles so far
+	reached bool   // no later page is needed
+	// Without a journal:
+	recorded    bool             // the time is that of the page before, which has events
+	doubtMillis int64            // events written up to then may be older than the users; 0: none
+	final       *kvpb.BackupPage // the page that reached the revision, while the next may concern it
+}
+
+// cut returns what a page has up to the moment, or io.EOF. last is the page before.
+func (c *cutter) cut(p, last *kvpb.BackupPage) (*kvpb.BackupPage, error) {
+	switch {
+	case c.final != nil && c.changesAuth(p) && p.TimeMillis == c.final.TimeMillis:
+		return nil, c.errUsers(p)
+	case c.reached, c.Revision > 0 && last.Revision >= c.Revision:
+		return nil, io.EOF
+	case c.Revision > 0:
+		return c.atRevision(p)
+	case !c.Time.IsZero():
+		return c.atTime(p, last)
+	}
+	return p, nil
+}
+
+// guesses reports whether a page is too imprecise to be trusted without further checks.
+func (c *cutter) guesses(p *kvpb.BackupPage) bool { return p.NextEntry == 0 && !c.Approximate }
+
+func (c *cutter) changesAuth(p *kvpb.BackupPage) bool {
+	return c.guesses(p) && p.Auth != nil && p.Auth.Revision != c.auth
+}
+
+// isMark reports whether a page only says that nothing had happened up to its time.
+func isMark(p *kvpb.BackupPage) bool { return len(p.Events) == 0 && p.Auth == nil }
+
+func (c *cutter) atRevision(p *kvpb.BackupPage) (*kvpb.BackupPage, error) {
+	switch {
+	case c.changesAuth(p):
+		c.doubtMillis = p.TimeMillis + catchUpMillis
+	case isMark(p):
+		c.doubtMillis = 0
+	}
+	if p.Revision < c.Revision {
+		return p, nil
+	}
+	if c.guesses(p) && c.doubtMillis != 0 && p.TimeMillis <= c.doubtMillis {
+		return nil, c.errUsers(p)
+	}
+	if c.reached = true; c.guesses(p) {
+		c.final = p
+	}
+	if p.Revision > c.Revision || !p.Entry.GetMadeRevision() {
+		truncate(p, c.Revision)
+	}
+	return p, nil
+}
+
+func (c *cutter) atTime(p, last *kvpb.BackupPage) (*kvpb.BackupPage, error) {
+	later := p.TimeMillis > c.Time.UnixMilli()
+	if p.NextEntry == 0 && later {
+		untimed := slices.ContainsFunc(p.Events, func(e *kvpb.Event) bool { return e.GetKv().GetTimeNanos() == 0 })
+		switch {
+		case isMark(p), (c.Approximate || c.recorded) && (untimed || p.Auth != nil):
+			return nil, io.EOF
+		case untimed:
+			return nil, fmt.Errorf("%w: revisions %d to %d have no times, and were made at some time before %s; name a revision instead",
+				ErrInexact, last.Revision+1, p.Revision, timeText(p.TimeMillis))
+		case c.changesAuth(p):
+			return nil, fmt.Errorf("%w: users or roles changed at some time before %s", ErrInexact, timeText(p.TimeMillis))
+		}
+	}
+	c.recorded = len(p.Events) > 0 && time.UnixMilli(p.TimeMillis).Equal(c.Time)
+	after := func(nanos int64) bool { return time.Unix(0, nanos).After(c.Time) }
+	if i := slices.IndexFunc(p.Events, func(e *kvpb.Event) bool { return after(e.GetKv().GetTimeNanos()) }); i >= 0 {
+		c.reached = true
+		truncate(p, p.Events[i].Kv.ModRevision-1)
+	} else if p.Entry != nil && after(p.Entry.TimeNanos) {
+		c.reached = true
+		truncate(p, p.Revision)
+	}
+	return p, nil
+}
+
+// truncate ends a page with the events of a revision.
+func truncate(p *kvpb.BackupPage, revision int64) {
+	n := len(p.Events)
+	for n > 0 && p.Events[n-1].GetKv().GetModRevision() > revision {
+		n--
+	}
+	p.Events, p.Revision, p.Auth, p.Entry = p.Events[:n], revision, nil, nil
+}
+
+// end refuses a moment that the backup, whose last page this is, does not cover.
+func (c *cutter) end(last *kvpb.BackupPage) error {
+	switch millis := c.Time.UnixMilli(); {
+	case c.reached || last == nil:
+	case c.Revision > last.Revision, !c.Time.IsZero() && millis > last.TimeMillis:
+		return fmt.Errorf("the backup ends before that, with %s", moment(last))
+	case !c.Time.IsZero() && millis < last.TimeMillis && c.guesses(last):
+		return fmt.Errorf("%w: it ends with revision %d, and does not say when the next one was made; name a revision instead", ErrInexact, last.Revision)
+	}
+	return io.EOF
+}
+
+func (c *cutter) errUsers(p *kvpb.BackupPage) error {
+	return fmt.Errorf("%w: users or roles changed before %s, and it does not say whether before or after revision %d", ErrInexact, timeText(p.TimeMillis), c.Revision)
+}
+
+func timeText(millis int64) string { return time.UnixMilli(millis).Format(time.RFC3339) }
