@@ -111,6 +111,7 @@ func TestBadValues(t *testing.T) {
 		"that has the backup":    {"restore": map[string]any{"file": "monday.backup"}},
 		"fullnameOverride":       {"fullnameOverride": "Not_a_name"},
 		"podLabels":              {"podLabels": map[string]any{"number": 1}},
+		"natsKV":                 {"natsKV": "yes"},
 	} {
 		if _, err := renderChart(load(t), values, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v", values, err)

@@ -67,6 +67,15 @@ func TestValuesOfFirstRelease(t *testing.T) {
 	}
 }
 
+func TestNATSKeyValue(t *testing.T) {
+	for values, want := range map[string]bool{"{}": false, "{natsKV: true}": true} {
+		args := find[*apps.StatefulSet](t, objects(t, parse(t, values)), "kvorum").Spec.Template.Spec.Containers[0].Args
+		if slices.Contains(args, "--nats-kv") != want {
+			t.Errorf("with %s, the arguments are %q", values, args)
+		}
+	}
+}
+
 func TestMetadataAndSecurityContexts(t *testing.T) {
 	values := parse(t, `
 commonLabels: {team: a, app.kubernetes.io/component: ignored}

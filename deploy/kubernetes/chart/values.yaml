@@ -7,6 +7,8 @@ nodes: 3
 fanouts: 2
 # Gateways with etcd's API, for etcdctl, clientv3 and Kubernetes. May be 0.
 gateways: 2
+# Serves the NATS KeyValue API, for "nats kv" and stock NATS clients: see docs/nats-kv.md.
+natsKV: false
 # The web console, for kubectl port-forward.
 console: true
 

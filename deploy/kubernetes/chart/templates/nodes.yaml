@@ -53,6 +53,9 @@ spec:
             {{- $_ := required "tls.clients needs tls.nodes" .Values.tls.nodes }}
             - --client-cert-auth
             {{- end }}
+            {{- if .Values.natsKV }}
+            - --nats-kv
+            {{- end }}
             {{- range .Values.flags }}
             - {{ . | quote }}
             {{- end }}
