@@ -76,16 +76,16 @@ func AppendTime(b []byte, nanos int64) []byte {
 	return time.Unix(0, nanos).UTC().AppendFormat(b, time.RFC3339Nano)
 }
 
-// ParseTime converts RFC 3339 to Unix time in nanoseconds. It refuses times that have no
-// such representation above zero.
+// ParseTime converts RFC 3339 to Unix time in nanoseconds. It refuses times that do not
+// fit into an int64, and the epoch itself: the protocol uses 0 for no time.
 func ParseTime(text string) (int64, error) {
 	t, err := time.Parse(time.RFC3339Nano, text)
 	if err != nil {
 		return 0, Errorf(KindBadRequest, "%.64q is not a time like 2026-12-25T14:00:00Z (RFC 3339)", text)
 	}
 	nanos := t.UnixNano()
-	if nanos <= 0 || !time.Unix(0, nanos).Equal(t) {
-		return 0, Errorf(KindBadRequest, "the time %.64s is not between 1970 and 2262", text)
+	if nanos == 0 || !time.Unix(0, nanos).Equal(t) {
+		return 0, Errorf(KindBadRequest, "the time %.64s is not between 1678 and 2262, or is the Unix epoch", text)
 	}
 	return nanos, nil
 }

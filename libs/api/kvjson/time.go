@@ -10,14 +10,11 @@ func (f fields) time(name string, v *int64) bool {
 func (r *reader) time() int64 {
 	nanos, err := api.ParseTime(r.string())
 	if err != nil {
-		r.fail(`want a time between 1970 and 2262 in a string, such as "2026-12-25T14:00:00Z" (RFC 3339)`)
+		r.fail(`want a time between 1678 and 2262 in a string, such as "2026-12-25T14:00:00Z" (RFC 3339)`)
 	}
 	return nanos
 }
 
 func (w *writer) time(nanos int64) {
-	if nanos < 0 {
-		w.fail("%s: %d is before 1970", w.field, nanos)
-	}
 	w.b = append(api.AppendTime(append(w.b, '"'), nanos), '"')
 }
