@@ -81,7 +81,7 @@ func Apply(machine *mvcc.Machine, tasks []*replica.ApplyTask, to Audience) (byte
 		accept(t, applied.Results[from:])
 		from += len(t.Entries)
 	}
-	to.Applied(Applied{Tasks: tasks, Timers: applied.Timers, Roster: machine.Published().Roster, ended: endedIn(committed, applied.Results)})
+	to.Applied(Applied{Tasks: tasks, Timers: applied.Timers, Roster: machine.Published().Roster, time: recordedTime(machine.Published()), ended: endedIn(committed, applied.Results)})
 	for i, c := range committed {
 		for n, p := range c.Proposals {
 			if !internal(p.Tag) {
@@ -91,6 +91,14 @@ func Apply(machine *mvcc.Machine, tasks []*replica.ApplyTask, to Audience) (byte
 	}
 	to.Published(machine.Published(), applied.Events)
 	return bytes, nil
+}
+
+// recordedTime is the state's time. That of a restored backup does not count: it may be years old.
+func recordedTime(p *mvcc.Published) int64 {
+	if p.TimedSince == 0 {
+		return 0
+	}
+	return p.Time
 }
 
 // accept has raft hear of the changes of members that the state machine accepted, and of

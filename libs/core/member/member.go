@@ -78,6 +78,7 @@ type Applied struct {
 	Clock *lease.Clock
 	// Roster is who belongs to the cluster after it.
 	Roster *command.Roster
+	time   int64     // of the state after it, once this cluster has recorded one
 	ended  []*expiry // that were decided
 }
 
@@ -139,6 +140,7 @@ func (m *Member) Step(now int64, in Inputs) {
 	for _, a := range in.Applied {
 		m.Leases.applied(a)
 		m.roster = a.Roster
+		r.TimeRecorded(a.time)
 		for _, t := range a.Tasks {
 			r.Applied(t)
 		}

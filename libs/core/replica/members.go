@@ -60,7 +60,7 @@ func (r *Replica) ProposeChange(p Proposal, change *raftpb.ConfChangeV2) (ok boo
 	}
 	q := &r.proposals
 	g := group{sequence: q.sequence, term: r.role.Term, began: r.now, bytes: len(p.Command), proposals: []Proposal{p}}
-	h := command.Header{Origin: q.origin, Sequence: g.sequence, Time: q.wall(), Count: 1}
+	h := command.Header{Origin: q.origin, Sequence: g.sequence, Time: r.Time(), Count: 1}
 	change.Context = command.Append(nil, h, [][]byte{p.Command})
 	if r.rn.ProposeConfChange(change) != nil {
 		return false

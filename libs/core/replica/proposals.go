@@ -11,7 +11,6 @@ import (
 type proposals struct {
 	origin   uint64
 	sequence uint64
-	wall     func() int64
 
 	line
 	since    int64 // the first one waits
@@ -68,7 +67,7 @@ type group struct {
 // The sequence starts at a random place, so that an entry which an earlier
 // life of this node proposed is not taken for one of this life.
 func newProposals(cfg Config) proposals {
-	return proposals{origin: cfg.ID, sequence: cfg.Nonce, wall: cfg.WallClock, line: newLine()}
+	return proposals{origin: cfg.ID, sequence: cfg.Nonce, line: newLine()}
 }
 
 // Propose queues a command for the log. If there are too many, the next Effects
@@ -101,7 +100,7 @@ func (r *Replica) propose() {
 	}
 	for size := 0; len(q.waiting) > 0 && size < t.ProposeBytes && r.room() && (r.disk.outstanding == 0 && r.now >= q.due(t) || len(q.waiting) >= t.EntryCommands); {
 		q.came(len(q.waiting))
-		g, data := q.gather(t)
+		g, data := q.gather(t, r.Time())
 		g.began, g.term = r.now, r.role.Term
 		size += len(data)
 		if err := r.rn.Propose(data); err != nil {
@@ -151,7 +150,7 @@ func (r *Replica) refuseWaiting(cause Cause) {
 }
 
 // gather takes the next entry's commands off the queue and encodes the entry.
-func (q *proposals) gather(t *Tuning) (group, []byte) {
+func (q *proposals) gather(t *Tuning, time int64) (group, []byte) {
 	n, size := 0, 0
 	commands := make([][]byte, 0, min(len(q.waiting), t.EntryCommands))
 	for n < len(q.waiting) && n < t.EntryCommands {
@@ -165,7 +164,7 @@ func (q *proposals) gather(t *Tuning) (group, []byte) {
 	}
 	g := group{sequence: q.sequence, bytes: size, proposals: q.take(n)}
 	q.sequence++
-	h := command.Header{Origin: q.origin, Sequence: g.sequence, Time: q.wall(), Count: n}
+	h := command.Header{Origin: q.origin, Sequence: g.sequence, Time: time, Count: n}
 	return g, command.Append(make([]byte, 0, command.HeaderBytes+size), h, commands)
 }
 

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kvorum/kvorum/libs/core/clustertime"
 	"github.com/kvorum/kvorum/libs/core/mutant"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -36,7 +37,7 @@ type Config struct {
 	MinTerm uint64
 	// Rand draws a random number; it need not be secret.
 	Rand func() uint64
-	// WallClock is the time written into entries, nanoseconds since 1970.
+	// WallClock is this machine's time in nanoseconds since 1970: see Time.
 	WallClock func() int64
 	// DiskBusy tells since when the disk has been at the write of the log that is under
 	// way, 0 for none. Without it, each append counts from when it was handed out.
@@ -60,6 +61,9 @@ type Replica struct {
 	beat     int     // of a leader: ticks since its last heartbeat
 	applied  entryID // last entry whose effects are readable
 	lastTerm uint64  // of the last entry in the log, written or not
+
+	clock    clustertime.Clock
+	clockOff bool // the last Time was far from WallClock
 
 	proposals  proposals
 	notices    notices
@@ -232,6 +236,7 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 			t == raftpb.MsgProp || t == raftpb.MsgSnap || r.deaf(m) {
 			continue
 		}
+		r.readClock(m)
 		if (t == raftpb.MsgHeartbeat || t == raftpb.MsgApp) && m.GetTerm() >= r.role.Term {
 			r.silence = 0
 		}
@@ -399,6 +404,7 @@ func (r *Replica) take(rd raft.Ready) {
 			r.effects.Snapshots = append(r.effects.Snapshots, m)
 		case !r.disk.silent:
 			m.Commit = r.settling.discreet(m.Commit)
+			r.addClock(m)
 			r.post(m)
 		}
 	}
@@ -425,6 +431,7 @@ func (r *Replica) takeAppend(m *raftpb.Message) {
 		if resp.GetTo() == r.cfg.ID {
 			t.local = append(t.local, resp)
 		} else {
+			r.addClock(resp)
 			t.Remote = append(t.Remote, resp)
 			r.campaign.granted(resp, r.now)
 		}

@@ -29,16 +29,10 @@ type keeper struct {
 	*env
 	space     *Space
 	reclaimer *reclaimer
-	// samples are the revisions of the past, oldest first, for a retention by age.
-	samples []sample
+	byAge     ageRetention
 
 	mu      sync.Mutex
 	waiting []func() // for the next checkpoint that begins
-}
-
-type sample struct {
-	at       time.Time
-	revision int64
 }
 
 // AfterCheckpoint calls fn when a checkpoint that began after the call has let go of what
@@ -61,7 +55,8 @@ func (k *keeper) run(ctx context.Context) {
 			return
 		case <-k.raft.CheckpointDue():
 		case <-ticker.C:
-			k.compact()
+			k.compact(ctx)
+			k.recordTime(ctx)
 		}
 		k.mu.Lock()
 		waiting := k.waiting
@@ -100,7 +95,7 @@ func (k *keeper) retention() replica.Retention {
 }
 
 // compact proposes a compaction where this node leads and the retention allows.
-func (k *keeper) compact() {
+func (k *keeper) compact(ctx context.Context) {
 	p := k.raft.State()
 	var target int64
 	switch {
@@ -110,7 +105,10 @@ func (k *keeper) compact() {
 			return
 		}
 	case k.RetainAge > 0:
-		target = k.aged(p.Revision, k.RetainAge)
+		now := time.Now()
+		if k.byAge.sample(now, p.Revision); k.raft.Role().Serving {
+			target = k.byAge.target(now, func() int64 { return k.revisionAgo(ctx, p, k.RetainAge) })
+		}
 	}
 	if target <= p.Compacted || !k.raft.Role().Serving {
 		return
@@ -122,19 +120,4 @@ func (k *keeper) compact() {
 		return
 	}
 	k.raft.Submit(entry)
-}
-
-// aged samples the revision and returns the newest one that is older than age.
-// Every node samples, so that a new leader knows the past as well.
-func (k *keeper) aged(revision int64, age time.Duration) int64 {
-	now := time.Now()
-	if s := k.samples; len(s) == 0 || now.Sub(s[len(s)-1].at) >= age/100 {
-		k.samples = append(s, sample{now, revision})
-	}
-	var target int64
-	for len(k.samples) > 0 && now.Sub(k.samples[0].at) >= age {
-		target = k.samples[0].revision
-		k.samples = k.samples[1:]
-	}
-	return target
 }

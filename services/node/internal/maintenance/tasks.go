@@ -30,6 +30,7 @@ type Options struct {
 type Raft interface {
 	State() *mvcc.Published
 	Role() replica.Role
+	Time(ctx context.Context) (int64, bool)
 	Submit(entry []byte)
 	CheckpointDue() wait.Signal
 	Checkpoint(ctx context.Context, released func(), keep func() replica.Retention) error
@@ -58,7 +59,7 @@ func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers) *Ta
 	space := &Space{env: e, quota: quota{bytes: int64(min(o.QuotaBytes, math.MaxInt64)), log: o.Log}}
 	space.check()
 	r := &reclaimer{env: e, due: wait.NewSignal()}
-	return &Tasks{space, &keeper{env: e, space: space, reclaimer: r}, r, &scrubber{e, r}, &digests{e, space, peers}}
+	return &Tasks{space, &keeper{env: e, space: space, reclaimer: r, byAge: ageRetention{age: o.RetainAge}}, r, &scrubber{e, r}, &digests{e, space, peers}}
 }
 
 // Run returns when ctx has ended and all tasks have stopped.

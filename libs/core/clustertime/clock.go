@@ -1,0 +1,105 @@
+// Package clustertime decides which time a leader writes into log entries.
+//
+// The times of revisions never decrease, so a single time that is far ahead would affect
+// all later ones. A leader therefore does not simply use its own wall clock:
+//
+//   - It uses the median of the voters' wall clocks, or its own if that is within Tolerance of it.
+//   - A jump of more than JumpMax that no second clock confirms is ignored for JumpDelay.
+//   - While the clocks are behind the last recorded time, the time advances at half speed.
+//
+// Wall times are Unix times, and now is the node's monotonic clock, all in nanoseconds.
+package clustertime
+
+import "slices"
+
+const (
+	second = 1_000_000_000
+	hour   = 3600 * second
+
+	// Tolerance is how far a node's clock may be from the median and still be used.
+	// It covers the delay of the other nodes' readings.
+	Tolerance = 2 * second
+	// JumpMax is the largest jump ahead that one clock can cause at once. A restart after
+	// a long downtime looks the same as a jump, so it is generous.
+	JumpMax = 90 * 24 * hour
+	// JumpDelay is how long a larger jump must persist.
+	JumpDelay = hour
+	// readingAge is how long a peer's reading is used.
+	readingAge = 10 * second
+)
+
+// reading is a wall time and the monotonic time at which it was learned.
+type reading struct{ wall, at int64 }
+
+// advanced is the wall time by now.
+func (r reading) advanced(now int64) int64 { return r.wall + now - r.at }
+
+// slowed is advanced at half speed.
+func (r reading) slowed(now int64) int64 { return r.wall + (now-r.at)/2 }
+
+// Clock is one node's estimate of the cluster's time. The zero value is ready to use.
+type Clock struct {
+	peers    map[uint64]reading
+	recorded reading // the state's time; zero if it has none
+	// beforeJump is the expected time when an unconfirmed jump was first seen; zero if there is none.
+	beforeJump reading
+	sorted     []int64 // reused by median
+}
+
+// Heard records a peer's wall clock.
+func (c *Clock) Heard(peer uint64, wall, now int64) {
+	if c.peers == nil {
+		c.peers = map[uint64]reading{}
+	}
+	c.peers[peer] = reading{wall, now}
+}
+
+// Recorded reports the time in the state machine, 0 if it has none.
+func (c *Clock) Recorded(wall, now int64) {
+	if wall > 0 && (c.recorded.wall == 0 || wall > c.recorded.slowed(now)) {
+		c.recorded = reading{wall, now}
+	}
+}
+
+// Time returns the cluster's time, given this node's wall clock. voters may include this node.
+func (c *Clock) Time(own, now int64, voters []uint64) int64 {
+	wall, confirmed := c.median(own, now, voters)
+	if c.recorded.wall == 0 {
+		return max(wall, 1)
+	}
+	if expected := c.recorded.advanced(now); confirmed || wall-expected <= JumpMax {
+		c.beforeJump = reading{}
+	} else {
+		if c.beforeJump.wall == 0 {
+			c.beforeJump = reading{expected, now}
+		}
+		if now-c.beforeJump.at < JumpDelay {
+			wall = c.beforeJump.advanced(now)
+		}
+	}
+	return max(wall, c.recorded.slowed(now))
+}
+
+// median returns the median of the voters' clocks, and whether two of them have reached it.
+func (c *Clock) median(own, now int64, voters []uint64) (wall int64, confirmed bool) {
+	all := append(c.sorted[:0], own)
+	for _, id := range voters {
+		if r, ok := c.peers[id]; ok && now-r.at <= readingAge {
+			all = append(all, r.advanced(now))
+		}
+	}
+	slices.Sort(all)
+	c.sorted = all
+	// Of two middle values, the later one is used only if it fits the recorded time better:
+	// a time that is too early is corrected by the next entry, one that is too late is not.
+	i := (len(all) - 1) / 2
+	if later, expected := len(all)/2, c.recorded.advanced(now); c.recorded.wall != 0 && distance(all[later], expected) < distance(all[i], expected) {
+		i = later
+	}
+	if wall = all[i]; distance(own, wall) <= Tolerance {
+		wall = own
+	}
+	return wall, i < len(all)-1
+}
+
+func distance(a, b int64) int64 { return max(a-b, b-a) }

@@ -1,0 +1,47 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// recordTimeEvery is how old the state's time may get in an idle cluster with one voter.
+const recordTimeEvery = 24 * time.Hour
+
+// revisionAgo returns the revision that was current so long ago, or 0 if it is not known.
+func (k *keeper) revisionAgo(ctx context.Context, p *mvcc.Published, ago time.Duration) int64 {
+	now, ok := k.raft.Time(ctx)
+	if !ok {
+		return 0
+	}
+	revision, err := p.RevisionAt(now-int64(ago), now)
+	if errors.Is(err, store.ErrCorrupt) {
+		k.Fail(err)
+	}
+	return revision
+}
+
+// recordTime proposes an empty transaction if a single voter has been idle for long.
+// Otherwise, after a restart, months without writes would look like a jump of its clock.
+func (k *keeper) recordTime(ctx context.Context) {
+	p := k.raft.State()
+	if p.TimedSince == 0 || len(p.Roster.GetVoters()) != 1 || !k.raft.Role().Serving || time.Since(time.Unix(0, p.Time)) < recordTimeEvery {
+		return
+	}
+	if now, ok := k.raft.Time(ctx); !ok || now-p.Time < int64(recordTimeEvery) {
+		return
+	}
+	entry, err := command.Encode(&command.Command{Op: &command.Command_Txn{Txn: &kvpb.TxnRequest{}}}, "", auth.System)
+	if err != nil {
+		k.Fail(err)
+		return
+	}
+	k.raft.Submit(entry)
+}
