@@ -12,9 +12,9 @@ const MaxInboxBytes = 512
 var keyValueSubjects = []string{"$JS.>", "$KV.>"}
 
 // ValidInbox reports whether a local route may send to a reply or delivery subject that a
-// principal's client chose. A route has no permissions, so a client could otherwise have it publish
+// client in an account chose. A route has no permissions, so a client could otherwise have it publish
 // requests in another's name, or events.
-func ValidInbox(principal, subject string) bool {
+func ValidInbox(account, subject string) bool {
 	if len(subject) > MaxInboxBytes {
 		return false
 	}
@@ -31,7 +31,7 @@ func ValidInbox(principal, subject string) bool {
 	case "kv", "kvas", "kvat", "kvunknown", "kvwatch", "kvtail", "kvprogress", "_GR_":
 		return false
 	case "_R_": // replies to principals pass through the anonymous clients' account on these
-		return principal != ""
+		return account != ""
 	}
 	return true
 }

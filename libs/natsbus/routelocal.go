@@ -33,7 +33,7 @@ const (
 // RouteMsg is a message that a client has published. Header and Data are only valid until the
 // handler returns.
 type RouteMsg struct {
-	Principal      string // empty for an anonymous client
+	Account        string // empty for anonymous clients; see AccountPrincipal
 	Subject, Reply string
 	Header, Data   []byte
 }
@@ -43,7 +43,7 @@ type RouteHandler interface {
 	Message(*RouteMsg)
 	// Interest reports that a subject got its first subscriber on this server, or lost its last.
 	// Wildcards and queue subscriptions are not reported.
-	Interest(principal, subject string, present bool)
+	Interest(account, subject string, present bool)
 }
 
 // LocalRoute is a route from this process to its own server. Unlike a client connection, it
@@ -89,8 +89,8 @@ func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func
 	l.mu.Lock()
 	l.route.Store(r)
 	r.subscribe(accountKV)
-	for principal := range l.accounts {
-		r.subscribe(principal)
+	for account := range l.accounts {
+		r.subscribe(account)
 	}
 	l.mu.Unlock()
 	if err := r.Flush(ctx); err != nil {
@@ -156,10 +156,10 @@ func (r *LocalRoute) Flush(ctx context.Context) error {
 	}
 }
 
-// Outgoing is a message to a principal's inbox. No subject may contain white space.
+// Outgoing is a message to an inbox in an account. No subject may contain white space.
 type Outgoing struct {
-	Principal, Inbox string
-	Reply            []byte
+	Account, Inbox string
+	Reply          []byte
 	// Subject, if not empty, is what the subscriber sees in place of the inbox. Reply must then
 	// be a JetStream acknowledgement subject.
 	Subject      string
@@ -169,7 +169,7 @@ type Outgoing struct {
 // Send never blocks. It reports false if it dropped the message, because the route has ended or
 // its backlog is full.
 func (r *LocalRoute) Send(m *Outgoing) bool {
-	account := m.Principal
+	account := m.Account
 	if account == "" {
 		account = accountKV
 	}
@@ -317,7 +317,7 @@ func (p *routeParser) next() (verb string, err error) {
 		err = p.message(f[1:], 2)
 	case "RS+", "RS-":
 		if len(f) == 3 && string(f[1]) != accountFeed && literal(f[2]) {
-			p.handler.Interest(principalOf(f[1]), string(f[2]), f[0][2] == '+')
+			p.handler.Interest(accountName(f[1]), string(f[2]), f[0][2] == '+')
 		}
 	case "PING":
 		return "PING", nil
@@ -344,7 +344,7 @@ func (p *routeParser) message(f [][]byte, sizes int) error {
 		return errRouteProtocol
 	}
 	m := &p.msg
-	*m = RouteMsg{Principal: principalOf(f[0]), Subject: string(f[1])}
+	*m = RouteMsg{Account: accountName(f[0]), Subject: string(f[1])}
 	switch between := f[2 : len(f)-sizes]; {
 	case len(between) == 1:
 		m.Reply = string(between[0])
@@ -368,7 +368,7 @@ func (p *routeParser) message(f [][]byte, sizes int) error {
 	return nil
 }
 
-func principalOf(account []byte) string {
+func accountName(account []byte) string {
 	if string(account) == accountKV {
 		return ""
 	}

@@ -23,9 +23,9 @@ func (r recorder) Message(m *RouteMsg) {
 	r.messages <- kept
 }
 
-func (r recorder) Interest(principal, subject string, present bool) {
+func (r recorder) Interest(account, subject string, present bool) {
 	if strings.HasPrefix(subject, "_INBOX.watch") {
-		r.interest <- map[bool]string{true: "+", false: "-"}[present] + principal + " " + subject
+		r.interest <- map[bool]string{true: "+", false: "-"}[present] + account + " " + subject
 	}
 }
 
@@ -41,14 +41,14 @@ func openRoute(t *testing.T, b *ClientBus) (*LocalRoute, recorder) {
 }
 
 // checkRoute uses every part of the protocol between servers that the local route depends on.
-func checkRoute(t *testing.T, r *LocalRoute, got recorder, nc *nats.Conn, principal string) {
+func checkRoute(t *testing.T, r *LocalRoute, got recorder, nc *nats.Conn, account string) {
 	t.Helper()
 	inbox := make(chan *nats.Msg, 1)
 	sub, err := nc.ChanSubscribe("_INBOX.watch", inbox)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if line := first(t, got.interest); line != "+"+principal+" _INBOX.watch" {
+	if line := first(t, got.interest); line != "+"+account+" _INBOX.watch" {
 		t.Fatalf("interest: %q", line)
 	}
 	large := bytes.Repeat([]byte("\r\n"), routeBufferBytes)
@@ -61,18 +61,18 @@ func checkRoute(t *testing.T, r *LocalRoute, got recorder, nc *nats.Conn, princi
 			t.Fatal(err)
 		}
 		in := first(t, got.messages)
-		if in.Principal != principal || in.Subject != m.Subject || in.Reply != m.Reply || !bytes.Equal(in.Data, m.Data) ||
+		if in.Account != account || in.Subject != m.Subject || in.Reply != m.Reply || !bytes.Equal(in.Data, m.Data) ||
 			bytes.Contains(in.Header, []byte("A: b")) != (m.Header != nil) {
-			t.Fatalf("%s arrived as %q %q %q %q with %d bytes", m.Subject, in.Principal, in.Subject, in.Reply, in.Header, len(in.Data))
+			t.Fatalf("%s arrived as %q %q %q %q with %d bytes", m.Subject, in.Account, in.Subject, in.Reply, in.Header, len(in.Data))
 		}
 	}
 	const ack = "$JS.ACK.KV_b.c.1.2.3.4.5"
-	r.Send(&Outgoing{Principal: principal, Inbox: "_INBOX.watch", Reply: []byte(ack), Subject: "$KV.b.k", Header: []byte("NATS/1.0\r\nA: b\r\n\r\n"), Data: []byte("v")})
+	r.Send(&Outgoing{Account: account, Inbox: "_INBOX.watch", Reply: []byte(ack), Subject: "$KV.b.k", Header: []byte("NATS/1.0\r\nA: b\r\n\r\n"), Data: []byte("v")})
 	if m := first(t, inbox); m.Subject != "$KV.b.k" || m.Reply != ack || m.Header.Get("A") != "b" || string(m.Data) != "v" {
 		t.Fatalf("the entry arrived as %+v", m)
 	}
 	sub.Unsubscribe()
-	if line := first(t, got.interest); line != "-"+principal+" _INBOX.watch" {
+	if line := first(t, got.interest); line != "-"+account+" _INBOX.watch" {
 		t.Fatalf("interest: %q", line)
 	}
 }
