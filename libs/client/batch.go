@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
-	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +27,9 @@ const (
 	batchParts       = 64
 	batchAnswerBytes = 1 << 20
 	largeAnswerBytes = 64 << 10
+	// batchHeaderBytes bounds the headers of a batch, and batchFramingBytes what it adds to a part.
+	batchHeaderBytes  = 256
+	batchFramingBytes = 4
 )
 
 // lane is the way of the requests that any node answers, or of those that the leader
@@ -37,7 +40,8 @@ type lane struct {
 	c       *Client
 	subject string // of batches
 
-	parts atomic.Int64 // how many answers of late fit in batchAnswerBytes
+	parts   atomic.Int64 // how many answers of late fit in batchAnswerBytes
+	refused atomic.Bool  // a node has said that the path carries only small replies
 
 	mu      sync.Mutex
 	waiting []*parcel
@@ -53,15 +57,16 @@ func newLane(c *Client, subject string) *lane {
 func (l *lane) answered(requests, bytes int) {
 	parts := 1
 	if each := bytes/requests + 1; each <= largeAnswerBytes {
-		parts = min(batchAnswerBytes/each, batchParts)
+		parts = max(1, min(min(batchAnswerBytes, l.c.maxPayload()/2)/each, batchParts))
 	}
 	l.parts.Store(int64(parts))
 }
 
 // parcel is a request in a batch.
 type parcel struct {
-	part *kvpb.BatchPart
-	done chan outcome // has room for it
+	part    *kvpb.BatchPart
+	done    chan outcome // has room for it
+	results bool         // see request.returnsResults
 }
 
 type outcome struct {
@@ -87,11 +92,20 @@ func (r *request) batched() bool {
 
 // exchange is the client's, but has m sent with others if there are any.
 func (l *lane) exchange(ctx context.Context, m *nats.Msg, patience time.Duration) (*nats.Msg, error) {
+	return l.share(ctx, m, patience, false)
+}
+
+// exchangeForResults is exchange for a write that returns results.
+func (l *lane) exchangeForResults(ctx context.Context, m *nats.Msg, patience time.Duration) (*nats.Msg, error) {
+	return l.share(ctx, m, patience, true)
+}
+
+func (l *lane) share(ctx context.Context, m *nats.Msg, patience time.Duration, results bool) (*nats.Msg, error) {
 	if l.parts.Load() == 1 {
 		return l.alone(ctx, m, patience)
 	}
 	// The caller may have the body back before it is sent, when its context ends.
-	p := &parcel{kvpb.NewBatchPart(m.Subject, m.Header, bytes.Clone(m.Data)), make(chan outcome, 1)}
+	p := &parcel{kvpb.NewBatchPart(m.Subject, m.Header, bytes.Clone(m.Data)), make(chan outcome, 1), results}
 	l.mu.Lock()
 	l.waiting = append(l.waiting, p)
 	first := len(l.waiting) == 1
@@ -105,8 +119,10 @@ func (l *lane) exchange(ctx context.Context, m *nats.Msg, patience time.Duration
 		if len(all) == 1 {
 			return l.alone(ctx, m, patience)
 		}
-		for some := range slices.Chunk(all, int(l.parts.Load())) {
-			go l.send(some, patience)
+		for len(all) > 0 {
+			n := l.fitting(all)
+			go l.send(all[:n], patience)
+			all = all[n:]
 		}
 	}
 	select {
@@ -118,6 +134,18 @@ func (l *lane) exchange(ctx context.Context, m *nats.Msg, patience time.Duration
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// fitting returns how many of the first parcels share a message: at least one.
+func (l *lane) fitting(parcels []*parcel) int {
+	parcels = parcels[:min(len(parcels), int(l.parts.Load()))]
+	room := l.c.maxPayload() - batchHeaderBytes
+	for i, p := range parcels {
+		if room -= proto.Size(p.part) + batchFramingBytes; room < 0 {
+			return max(1, i)
+		}
+	}
+	return len(parcels)
 }
 
 // alone sends a message with one request.
@@ -143,20 +171,31 @@ func (l *lane) send(parcels []*parcel, patience time.Duration) {
 
 func (l *lane) together(parcels []*parcel, patience time.Duration) ([]*nats.Msg, error) {
 	batch := &kvpb.Batch{Parts: make([]*kvpb.BatchPart, len(parcels))}
+	header := nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
 	for i, p := range parcels {
 		batch.Parts[i] = p.part
+		if p.results && header[api.HeaderReplyMinBytes] == nil {
+			header[api.HeaderReplyMinBytes] = []string{strconv.Itoa(api.MaxPayloadBytes)}
+		}
 	}
 	body, err := proto.Marshal(batch)
 	if err != nil {
 		return nil, errAlone // a header that is no text
 	}
-	m := &nats.Msg{Subject: l.subject, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, Data: body}
+	m := &nats.Msg{Subject: l.subject, Header: header, Data: body}
 	reply, err := l.c.exchange(context.Background(), m, patience)
+	if errors.Is(err, nats.ErrMaxPayload) {
+		return nil, errAlone // a single part, or a new server with a lower limit
+	}
 	if err != nil {
 		return nil, err
 	}
 	batch.Reset()
-	if api.ParseError(reply.Header, reply.Data) != nil || proto.Unmarshal(reply.Data, batch) != nil || len(batch.Parts) != len(parcels) {
+	refusal := api.ParseError(reply.Header, reply.Data)
+	if refusal != nil && refusal.Kind == api.KindTooLarge {
+		l.refused.Store(true)
+	}
+	if refusal != nil || proto.Unmarshal(reply.Data, batch) != nil || len(batch.Parts) != len(parcels) {
 		return nil, errAlone
 	}
 	l.answered(len(parcels), len(reply.Data))

@@ -46,6 +46,10 @@ func (c *Client) requestMsg(ctx context.Context, m *nats.Msg) (*nats.Msg, error)
 	if c.prefix.err != nil {
 		return nil, c.prefix.err
 	}
+	m, err := c.withinPayload(m)
+	if err != nil {
+		return nil, err
+	}
 	if c.prefix.text != "" {
 		m = &nats.Msg{Subject: c.prefix.add(m.Subject), Header: m.Header, Data: m.Data}
 	}

@@ -164,8 +164,12 @@ func (c *Client) attempt(ctx context.Context, r request, patience time.Duration)
 		defer time.AfterFunc(slowAttempt, c.link.doubt).Stop() // a server that hangs is left meanwhile
 	}
 	link, send := c.link.current(), c.exchange
-	if r.batched() {
-		send = c.laneOf(r).exchange
+	switch l := c.laneOf(r); {
+	case !r.batched():
+	case !r.returnsResults():
+		send = l.exchange
+	case !l.smallReplies():
+		send = l.exchangeForResults
 	}
 	reply, err := c.hand(ctx, r, patience)
 	if errors.Is(err, nats.ErrNoResponders) {
@@ -233,7 +237,7 @@ func (c *Client) transportFailure(r request, err error) *failure {
 		}
 		return &failure{err: e, again: true, pause: noLeaderPause}
 	case errors.Is(err, nats.ErrMaxPayload):
-		return &failure{err: api.Errorf(api.KindTooLarge, "%s of %d bytes: the connection carries %d at most", r.subject, len(r.body), c.nc.MaxPayload())}
+		return &failure{err: api.Errorf(api.KindTooLarge, "%s of %d bytes: the connection carries %d at most", r.subject, api.MessageBytes(r.header, r.body), c.maxPayload())}
 	case errors.Is(err, nats.ErrConnectionClosed), errors.Is(err, nats.ErrConnectionDraining), errors.Is(err, nats.ErrInvalidConnection):
 		return &failure{err: api.Errorf(api.KindUnavailable, "the NATS connection is closed: make a new client")}
 	case errors.Is(err, nats.ErrBadSubject), errors.Is(err, nats.ErrHeadersNotSupported):

@@ -61,7 +61,7 @@ type PutResult struct {
 	// Prev is the state before, if WithPrev asked for it and the key existed.
 	Prev *KeyValue
 	// Omitted: the put took effect under an earlier attempt whose result was
-	// not kept, so that Prev is not known.
+	// not kept, or its result was too large to send, so that Prev is not known.
 	Omitted bool
 }
 
@@ -126,13 +126,11 @@ func (c *Client) DeleteRange(ctx context.Context, s Span, opts ...WriteOption) (
 	}
 	var resp kvpb.DeleteRangeResponse
 	req := &kvpb.DeleteRangeRequest{Key: s.key, RangeEnd: s.end, PrevKv: o.prev}
-	h, err := c.call(ctx, api.SubjectDeleteRange, o.msgID, req, &resp)
-	if err != nil {
+	if _, err := c.call(ctx, api.SubjectDeleteRange, o.msgID, req, &resp); err != nil {
 		return nil, err
 	}
-	r := reply{header: h}
 	res := deleteResultOf(&resp)
-	res.Omitted = r.duplicate() && o.prev && res.Deleted > 0 && len(res.Prev) == 0
+	res.Omitted = o.prev && res.Deleted > 0 && len(res.Prev) == 0
 	return res, nil
 }
 

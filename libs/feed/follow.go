@@ -63,7 +63,8 @@ func (f *Follower) Restart(after api.Position) { f.state.Restart(after) }
 // Follow gives every event to handle, page by page, until ctx ends, handle fails
 // or the feed cannot be continued: with an *api.Error of api.KindCompacted if
 // what follows is compacted, of api.KindPermissionDenied if the client's user may not read
-// everything, or ErrDiscontinuous. It never returns nil.
+// everything, of api.KindTooLarge if the next event does not fit through a leaf link, or
+// ErrDiscontinuous. It never returns nil.
 //
 // A page has through set even if it is empty: every event up to there was given.
 // It tells the node that gave it, and the Raft term that the node was in.
@@ -96,7 +97,7 @@ func (f *Follower) next(ctx context.Context) (*kvpb.FeedResponse, error) {
 		case errors.Is(err, errAgain):
 			f.state.Again()
 			continue
-		case api.KindOf(err) == api.KindCompacted, api.KindOf(err) == api.KindPermissionDenied:
+		case api.KindOf(err) == api.KindCompacted, api.KindOf(err) == api.KindPermissionDenied, api.KindOf(err) == api.KindTooLarge:
 			return nil, err
 		case err == nil:
 			f.found()

@@ -48,6 +48,9 @@ type ClientConfig struct {
 	TLS        *tls.Config
 	AllowPlain bool
 	RouteTLS   *tls.Config
+	// InboxPrefixes are allowed besides _INBOX for clients that may see only some events. All
+	// other clients, and leaf nodes, may use any.
+	InboxPrefixes []string
 	// Login says who a client is that connects with these credentials. Without it every
 	// client is anonymous, and has no credentials.
 	//
@@ -98,6 +101,15 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 	if err == nil {
 		b.server, err = startServer(opts, cfg.Routes, newServerLog(cfg.Logger, nil), password)
 	}
+	if err == nil {
+		err = b.prepareForClients()
+	}
+	if b.logins != nil {
+		close(b.logins.prepared)
+	}
+	if err != nil && b.server != nil {
+		b.Close()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("start the client bus: %w", err)
 	}
@@ -105,6 +117,22 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 		b.server.log.Warn("accepting two cluster secrets: remove the second line of --secret-file to complete the rotation")
 	}
 	return b, nil
+}
+
+// prepareForClients does what must precede the first login, but needs a running server.
+func (b *ClientBus) prepareForClients() error {
+	if b.cfg.Listen == "" {
+		return nil
+	}
+	srv := b.server.srv
+	srv.SetLoggerV2(&inboxGuard{srv.Logger(), b.logins}, false, false, false)
+	if err := b.primeReplies(); err != nil {
+		return fmt.Errorf("make the first imported request: %w", err)
+	}
+	if err := b.announceLeafMaxPayload(); err != nil {
+		return fmt.Errorf("announce the payload limit of leaf nodes: %w", err)
+	}
+	return nil
 }
 
 // options are those of the embedded server, apart from its routes, as of now; password

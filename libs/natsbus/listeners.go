@@ -1,6 +1,7 @@
 package natsbus
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"net/url"
@@ -22,6 +23,9 @@ type Doors struct {
 	// nowhere. A leaf node is a client with many subscribers: all of its own clients have the
 	// rights of the user as whom it logs in.
 	Leaf string
+	// LeafMaxPayload is the smallest max_payload of the servers behind Leaf; 0 is
+	// DefaultLeafMaxPayload. The smallest of all nodes counts for the whole cluster.
+	LeafMaxPayload int
 }
 
 // handshakeWithin bounds how long a browser may take to open its websocket.
@@ -43,7 +47,7 @@ func (d *Doors) CheckOrigins() error {
 
 // check reports a listener that cannot be opened, which the server would only log.
 func (d *Doors) check() error {
-	if err := d.CheckOrigins(); err != nil {
+	if err := cmp.Or(d.CheckOrigins(), d.CheckLeafMaxPayload()); err != nil {
 		return err
 	}
 	for what, listen := range map[string]string{"websockets": d.Websocket, "leaf nodes": d.Leaf} {

@@ -24,13 +24,14 @@ type logins struct {
 	operator string // the public key of nobody: see ClientBus.addAccounts
 	srv      *server.Server
 	gateways openGateways
+	prepared chan struct{}              // closed when clients may enter: see ClientBus.prepareForClients
 	route    atomic.Pointer[LocalRoute] // stored under mu
 
 	// Whoever is let in after a revision of the users was judged after it began: both
 	// happen under mu. It is never held while Login runs.
 	mu       sync.Mutex
 	revision uint64
-	accounts map[string]*server.Account // of principals; there is no way to remove one
+	accounts map[string]*server.Account // of principals, by name; there is no way to remove one
 	granted  map[string][]Client        // what those who may be connected got, by principal
 	own      map[uint64]bool            // the ids of connections that internal users have had
 }
@@ -43,7 +44,7 @@ func newLogins(cfg *ClientConfig, password string) (*logins, error) {
 	key, err := operator.PublicKey()
 	return &logins{
 		cfg: cfg, password: password, operator: key, accounts: map[string]*server.Account{}, granted: map[string][]Client{},
-		own: map[uint64]bool{}, gateways: openGateways{addresses: map[uint64]string{}},
+		own: map[uint64]bool{}, gateways: openGateways{addresses: map[uint64]string{}}, prepared: make(chan struct{}),
 	}, err
 }
 
@@ -68,6 +69,7 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 	if l.cfg.Listen == "" {
 		return false
 	}
+	<-l.prepared
 	proof := l.credentials(c)
 	for range loginAttempts {
 		revision := l.revised()
@@ -177,12 +179,15 @@ func (l *logins) admit(c server.ClientAuthentication, client Client, revision ui
 	if l.revision != revision {
 		return false, nil
 	}
-	user, err := l.user(client)
+	user, err := l.user(client, c.Kind() == server.LEAF)
 	if err != nil {
 		l.srv.Errorf("client of principal %q: %v", client.Principal, err)
 		return false, err
 	}
 	c.RegisterUser(user)
+	if c.Kind() == server.LEAF {
+		raiseInboundLimit(c)
+	}
 	grants := l.granted[client.Principal]
 	if !slices.ContainsFunc(grants, client.equal) {
 		l.granted[client.Principal] = append(grants, client)

@@ -34,26 +34,31 @@ func export(kv *server.Account) error {
 	return err
 }
 
-// account is that of a principal. l.mu is locked.
-func (l *logins) account(principal string) (*server.Account, error) {
-	if acc := l.accounts[principal]; acc != nil {
+// account is that of a principal's clients or leaf nodes. l.mu is locked.
+func (l *logins) account(client Client, leaf bool) (*server.Account, error) {
+	principal := client.Principal
+	name, imports := accountOf(client, leaf)
+	if acc := l.accounts[name]; acc != nil {
 		return acc, nil
 	}
-	if strings.ContainsAny(principal, " .*>\t\r\n") {
+	if strings.ContainsAny(principal, " .*>\t\r\n"+leafAccountSeparator) {
 		return nil, api.Errorf(api.KindInternal, "%q is no principal: it is no token of a subject", principal)
 	}
 	kv, err := l.srv.LookupAccount(accountKV)
 	if err != nil {
 		return nil, api.Errorf(api.KindInternal, "the clients' account: %v", err)
 	}
-	acc, err := l.srv.RegisterAccount(principal) // fails for the accounts that are no principals'
+	acc, err := l.srv.RegisterAccount(name) // fails for the accounts that are no principals'
+	if err == nil {
+		err = divertReplies(acc)
+	}
 	if err == nil {
 		err = acc.AddServiceImport(kv, "kv.>", As(principal)+"kv.>")
 	}
 	if err == nil {
 		err = acc.AddServiceImport(kv, subjectDiscovery, subjectDiscovery)
 	}
-	for _, subject := range events {
+	for _, subject := range imports {
 		if err == nil {
 			err = acc.AddStreamImport(kv, subject, "")
 		}
@@ -61,13 +66,13 @@ func (l *logins) account(principal string) (*server.Account, error) {
 	if err != nil {
 		return nil, api.Errorf(api.KindInternal, "make the account of principal %q: %v", principal, err)
 	}
-	l.accounts[principal] = acc
-	l.extendRoute(principal)
+	l.accounts[name] = acc
+	l.extendRoute(name)
 	return acc, nil
 }
 
 // user is what the server needs to know of a client. l.mu is locked.
-func (l *logins) user(client Client) (*server.User, error) {
+func (l *logins) user(client Client, leaf bool) (*server.User, error) {
 	if client.Principal == "" {
 		kv, err := l.srv.LookupAccount(accountKV)
 		if err != nil {
@@ -75,13 +80,13 @@ func (l *logins) user(client Client) (*server.User, error) {
 		}
 		return &server.User{Account: kv, Permissions: anonymousPermissions()}, nil
 	}
-	acc, err := l.account(client.Principal)
+	acc, err := l.account(client, leaf)
 	if err != nil {
 		return nil, err
 	}
 	return &server.User{Account: acc, Permissions: &server.Permissions{
 		Publish:   &server.SubjectPermission{Allow: append([]string{"kv.>", subjectDiscovery}, keyValueSubjects...)},
-		Subscribe: &server.SubjectPermission{Allow: append([]string{subjectInbox + ">"}, client.Allow...), Deny: client.Deny},
+		Subscribe: l.subscribePermission(client, leaf),
 	}}, nil
 }
 

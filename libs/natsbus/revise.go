@@ -72,8 +72,9 @@ func (l *logins) revise(now func(string) (Client, bool)) (ended []uint64, requir
 	if _, ok := l.granted[""]; !ok {
 		l.granted[""] = nil
 	}
+	leafs := l.leafsByPrincipal()
 	for principal, grants := range l.granted {
-		connected := l.connections(principal)
+		connected := append(l.connections(principal), leafs[principal]...)
 		if len(connected) == 0 && principal != "" {
 			delete(l.granted, principal)
 			continue
@@ -90,7 +91,7 @@ func (l *logins) revise(now func(string) (Client, bool)) (ended []uint64, requir
 	return ended, required
 }
 
-// connections are the ids of a principal's.
+// connections are the ids of a principal's clients.
 func (l *logins) connections(principal string) (ids []uint64) {
 	account := principal
 	if principal == "" {
@@ -104,13 +105,6 @@ func (l *logins) connections(principal string) (ids []uint64) {
 		if !l.own[c.Cid] {
 			ids = append(ids, c.Cid)
 		}
-	}
-	leafs, err := l.srv.Leafz(&server.LeafzOptions{Account: account})
-	if err != nil {
-		return ids // never, as above
-	}
-	for _, leaf := range leafs.Leafs {
-		ids = append(ids, leaf.ID)
 	}
 	return ids
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
+
+	"github.com/kvorum/kvorum/libs/api"
 )
 
 // ServiceInfo describes an instance of a service to whoever lists them
@@ -68,7 +70,7 @@ func Announce(nc *nats.Conn, info ServiceInfo, stats func() []EndpointStats) (st
 			subject, err := micro.ControlSubject(verb, whose[0], whose[1])
 			var sub *nats.Subscription
 			if err == nil {
-				sub, err = nc.Subscribe(subject, func(m *nats.Msg) { respondJSON(m, answer()) })
+				sub, err = nc.Subscribe(subject, WithValidReply(func(m *nats.Msg) { respondJSON(m, info.ID, answer()) }))
 			}
 			if err != nil {
 				stop()
@@ -106,10 +108,11 @@ func microInfo(identity micro.ServiceIdentity, info ServiceInfo) micro.Info {
 
 // respondJSON answers a question; one without a reply subject, or whose asker
 // is gone, gets no answer.
-func respondJSON(m *nats.Msg, v any) {
+func respondJSON(m *nats.Msg, id string, v any) {
 	data, err := json.Marshal(v)
 	if err != nil {
 		panic("natsbus: encode a service's description: " + err.Error()) // only strings and numbers
 	}
-	_ = m.Respond(data)
+	// With this header, the answer is refused if a principal's reply subject makes a request of it.
+	_ = m.RespondMsg(&nats.Msg{Header: nats.Header{api.HeaderNode: {api.HeaderText(id)}}, Data: data})
 }

@@ -30,6 +30,8 @@ type Client struct {
 	// Allow and Deny are the subjects of events that it may subscribe to, and of those the
 	// ones that it may not.
 	Allow, Deny []string
+	// InboxPrefixes are added to ClientConfig.InboxPrefixes for this client. Invalid ones are ignored.
+	InboxPrefixes []string
 }
 
 // subjectAs is followed by a principal and the subject of its request.

@@ -54,6 +54,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	fs.StringVar(&cfg.DataDir, "data-dir", "", "where this node keeps its data")
 	fs.StringVar(&cfg.Listen, "listen", "127.0.0.1:4222", "address for NATS clients")
 	origins := listenerFlags(fs, &cfg.Doors)
+	fs.StringSliceVar(&cfg.InboxPrefixes, "inbox-prefixes", nil, "further inbox prefixes for users who may read only some keys, besides _INBOX, _INBOX_USER and _INBOX_ROLE; all other clients may use any")
 	fs.StringVar(&cfg.PeerListen, "peer-listen", "", "address for the other nodes' peer buses (default: the port in --peers, otherwise 7000, on every interface)")
 	fs.StringVar(&cfg.RouteListen, "route-listen", "0.0.0.0:6222", "address for the routes of the client bus")
 	fs.StringVar(&cfg.Advertise, "advertise", "", "host under which other nodes and clients reach this one (default: that in --peers, otherwise this machine's address)")
@@ -81,6 +82,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	monitor.Flag(fs, &cfg.MetricsListen)
 	err = svc.ParseAndValidate(fs, args, func() (err error) {
 		cfg.Routes, cfg.Doors.Origins = svc.List(*routes), svc.List(*origins)
+		cfg.InboxPrefixes = svc.List(cfg.InboxPrefixes...)
 		cfg.EtcdAdvertise = svc.List(cfg.EtcdAdvertise...)
 		if cfg.Peers, err = ParsePeers(*peers); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/auditlog"
 	"github.com/kvorum/kvorum/services/node/internal/authn"
@@ -29,6 +30,14 @@ func (c *Config) validate() error {
 	}
 	if err := c.Doors.CheckOrigins(); err != nil {
 		return fmt.Errorf("--websocket-origins: %w", err)
+	}
+	if err := c.Doors.CheckLeafMaxPayload(); err != nil {
+		return fmt.Errorf("--leaf-max-payload-bytes: %w", err)
+	}
+	for _, prefix := range c.InboxPrefixes {
+		if err := natsbus.CheckInboxPrefix(prefix); err != nil {
+			return fmt.Errorf("--inbox-prefixes: %w", err)
+		}
 	}
 	if info, err := os.Stat(c.DataDir); err == nil && !info.IsDir() {
 		return fmt.Errorf("--data-dir %s is not a directory", c.DataDir)

@@ -25,7 +25,7 @@ func (q *requests) answer(op operation, m *nats.Msg) (nats.Header, []byte, error
 		return nil, nil, err
 	}
 	s := q.r.current.Load()
-	body, err := q.encode(op, s, req)
+	body, err := q.encode(op, s, req, q.r.replyLimit(req.principal, m.Header))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -41,6 +41,9 @@ func (q *requests) answer(op operation, m *nats.Msg) (nats.Header, []byte, error
 	}
 	return h, body, nil
 }
+
+// headerBytes bounds the headers of an answer. Any byte of the replica's name may be escaped.
+func (q *requests) headerBytes() int { return 256 + 3*len(q.name) }
 
 // errElsewhere: another replica answers the request.
 var errElsewhere = errors.New("another replica publishes")
@@ -68,8 +71,9 @@ func (q *requests) awake() error {
 
 // encode answers with as much as fits into a message. JSON can be several times
 // as large as what it says.
-func (q *requests) encode(op operation, s *fanout.Snapshot, req *request) (body []byte, err error) {
-	for req.bytes = fanout.HistoryBytes; req.bytes > 0; req.bytes /= 8 {
+func (q *requests) encode(op operation, s *fanout.Snapshot, req *request, limit int) (body []byte, err error) {
+	room := min(limit-q.headerBytes(), answerBytesMax)
+	for req.bytes = min(fanout.HistoryBytes, max(1, room/4*3)); req.bytes > 0; req.bytes /= 8 {
 		m, err := op.answer(q, s, req)
 		if err != nil {
 			return nil, err
@@ -79,9 +83,12 @@ func (q *requests) encode(op operation, s *fanout.Snapshot, req *request) (body 
 		} else {
 			body, err = kvjson.Marshal(m)
 		}
-		if err != nil || len(body) <= answerBytesMax {
+		if err != nil || len(body) <= room {
 			return body, err
 		}
+	}
+	if room < answerBytesMax {
+		return nil, api.ErrReplyTooLarge(len(body)+limit-room, limit)
 	}
 	return nil, api.Errorf(api.KindTooLarge, "an event takes more than %d bytes in JSON: ask with %s: %s",
 		answerBytesMax, api.HeaderContentType, api.ContentProtobuf)

@@ -32,6 +32,9 @@ type replica struct {
 	// routes when the server's routes have changed.
 	interest func(subject string) bool
 	routes   func() uint64
+	// leafLimitBelow and replyLimit are those of natsbus.ClientBus.
+	leafLimitBelow func(size int) int
+	replyLimit     func(principal string, h nats.Header) int
 
 	requests *requests
 	permits  *permits
@@ -80,6 +83,7 @@ func runReplica(ctx context.Context, cfg Config, bus *natsbus.ClientBus, m *metr
 	defer cancel()
 	r := &replica{
 		cfg: cfg, log: cfg.Logger, now: clock, interest: bus.Interest, routes: bus.RouteSet,
+		leafLimitBelow: bus.LeafLimitBelow, replyLimit: bus.ReplyLimit,
 		wanted:   make(chan struct{}, 1),
 		progress: make(chan *nats.Msg, progressMax),
 		released: make(chan *nats.Msg, 1),
@@ -273,7 +277,7 @@ func (r *replica) publish() error {
 		if m.Subject == "" {
 			continue
 		}
-		if err := r.kv.PublishMsg(&nats.Msg{Subject: m.Subject, Header: nats.Header(m.Header), Data: m.Body}); err != nil {
+		if err := r.kv.PublishMsg(r.withinLeafLimit(&nats.Msg{Subject: m.Subject, Header: nats.Header(m.Header), Data: m.Body})); err != nil {
 			return fmt.Errorf("publish on %s: %w", m.Subject, err)
 		}
 		if m.Header[api.HeaderEvent] != nil {

@@ -82,7 +82,7 @@ func (q *requests) open() {
 }
 
 func (q *requests) listen(op operation, endpoint, subject string) {
-	sub, err := q.r.kv.Subscribe(subject, func(m *nats.Msg) { q.take(op, endpoint, m) })
+	sub, err := q.r.kv.Subscribe(subject, natsbus.WithValidReply(func(m *nats.Msg) { q.take(op, endpoint, m) }))
 	if err == nil {
 		q.subs = append(q.subs, sub)
 		err = sub.SetPendingLimits(pendingRequests, pendingBytes)
@@ -130,7 +130,7 @@ func (q *requests) take(op operation, endpoint string, m *nats.Msg) {
 			return
 		}
 		if err != nil {
-			e := asError(err)
+			e := asError(err).Shortened(min(api.ReplyMaxBytes(m.Header)-q.headerBytes(), api.MaxErrorBytes))
 			header, body = nats.Header(e.Header()), e.Body()
 		}
 		q.respond(m, header, body)

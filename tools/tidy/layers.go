@@ -72,6 +72,7 @@ var layers = []layer{
 	{"tools/man", []string{"libs/svc", "services", "tools/kvorum/cli", "tools/man"}, []string{pflag}},
 	{"tools/dist", nil, []string{"github.com/goreleaser/nfpm/v2"}},
 	{"tools/kvorum", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "tools/kvorum", "libs/core/mvcc"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term", "github.com/aymanbagabas/go-udiff"}},
+	{"tests/hub/hubtest", []string{"tests/harness"}, []string{natsClient, natsServer + "/conf", "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys"}},
 	{"tests", []string{"libs", "tests"}, []string{natsClient, protobuf}},
 }
 
@@ -110,7 +111,7 @@ func checkHomes(t *tree, report func(string, string, ...any)) {
 				report(f.path, "imports %s", p)
 			case within(p, badger) && !within(f.path, "libs/badgerstore"):
 				report(f.path, "imports Badger outside libs/badgerstore")
-			case within(p, natsServer) && !within(f.path, "libs/natsbus") && !f.test:
+			case within(p, natsServer) && !withinAny(f.path, []string{"libs/natsbus", "tests/hub/hubtest"}) && !f.test:
 				report(f.path, "imports nats-server outside libs/natsbus")
 			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "tests/etcd", "tests/smoke", "tools/bench", "tools/torture/internal/longlived"}):
 				report(f.path, "imports %s: etcd's API stays in its gateway, in libs/etcddb, and in what tests and measures those", p)

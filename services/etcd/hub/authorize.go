@@ -50,11 +50,17 @@ func (w *watch) authorize(ctx context.Context, users uint64) Message {
 	if w.users = users; refusal == "" {
 		return Message{}
 	}
+	return w.cancel(refusal)
+}
+
+// cancel ends a late watch, unless its client has done so.
+func (w *watch) cancel(reason string) Message {
+	h := w.stream.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if w.stream.watches[w.id] != w {
 		return Message{}
 	}
 	w.leave()
-	return Message{Kind: Canceled, Watch: w.id, Revision: h.now(), Refused: refusal}
+	return Message{Kind: Canceled, Watch: w.id, Revision: h.now(), Refused: reason}
 }

@@ -164,6 +164,8 @@ func (w *watch) read(ctx context.Context) Message {
 		w.pause = 0
 	case errors.As(err, &e) && e.Kind == api.KindCompacted:
 		return Message{Kind: Canceled, Compacted: e.Compacted}
+	case errors.As(err, &e) && e.Kind == api.KindTooLarge: // the next event does not fit through a leaf link
+		return w.cancel("kvorum: " + e.Message)
 	default:
 		w.wait(ctx)
 		return Message{}

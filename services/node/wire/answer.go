@@ -32,15 +32,11 @@ type Answer struct {
 // it: JSON can be several times as large as what it says. The rest is too_large.
 func (r *Request) Answer(resp proto.Message, revision int64) (Answer, error) {
 	a, err := r.write(resp, revision)
-	page, _ := resp.(*kvpb.RangeResponse)
-	for err == nil && len(a.Body) > AnswerBytesMax && len(page.GetKvs()) > 1 {
-		share := float64(AnswerBytesMax) / float64(len(a.Body))
-		page.Kvs, page.More = page.Kvs[:max(1, int(0.9*share*float64(len(page.Kvs))))], true
-		a, err = r.write(page, revision)
-	}
-	if err == nil && len(a.Body) > AnswerBytesMax {
-		err = api.Errorf(api.KindTooLarge, "the answer takes %d bytes, more than a message can carry: ask for less, with limit or max_bytes, or with %s: %s",
-			len(a.Body), api.HeaderContentType, api.ContentProtobuf)
+	for err == nil && !r.Fits(a) {
+		if r.form == formValue || !shorten(resp, 0.9*float64(r.BodyBytesMax(a.Header))/float64(len(a.Body))) {
+			return a, r.ErrTooLarge(a)
+		}
+		a, err = r.write(resp, revision)
 	}
 	return a, err
 }
@@ -70,8 +66,10 @@ func (r *Request) Result(res mvcc.Result) (Answer, error) {
 		return Answer{}, err
 	}
 	a, err := r.write(resp, res.Revision)
-	if err == nil && len(a.Body) > AnswerBytesMax {
-		a, err = r.write(res.Outcome(), res.Revision)
+	if err == nil && !r.Fits(a) {
+		if a, err = r.write(res.Outcome(), res.Revision); err == nil {
+			a.Header[api.HeaderOmitted] = []string{"true"}
+		}
 	}
 	if err == nil && res.Duplicate {
 		a.Header[api.HeaderDuplicate] = []string{"true"}

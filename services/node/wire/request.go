@@ -39,8 +39,9 @@ type Request struct {
 	Serializable bool
 	MinRevision  int64
 
-	form   form
-	txnOps int // the limit of a transaction
+	form       form
+	txnOps     int // the limit of a transaction
+	replyLimit int // see LimitReply; 0: that of the bus
 }
 
 // Parse reads a message that came for the operation from a principal. It refuses whatever

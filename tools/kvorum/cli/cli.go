@@ -90,7 +90,7 @@ func groups() []group {
 		{"Watch and undo changes", []*command{watchCommand(), historyCommand(), diffCommand(), revertCommand()}},
 		{"Manage configuration", []*command{applyCommand(), dumpCommand(), syncCommand(), execCommand()}},
 		{"Coordinate processes", []*command{leaseCommand(), lockCommand(), electCommand(), registerCommand()}},
-		{"Operate a cluster", []*command{statusCommand(), topCommand(), memberCommand(), moveLeaderCommand(), compactCommand(), defragCommand()}},
+		{"Operate a cluster", []*command{statusCommand(), topCommand(), memberCommand(), moveLeaderCommand(), compactCommand(), defragCommand(), natsConfigCommand()}},
 		{"Back up and migrate", []*command{snapshotCommand(), importCommand(), exportCommand()}},
 		{"Control access", []*command{authCommand(), userCommand(), roleCommand(), certCommand()}},
 		{"Develop locally", []*command{devCommand(), completionCommand(), versionCommand()}},

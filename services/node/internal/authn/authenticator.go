@@ -114,5 +114,11 @@ func clientOf(p *mvcc.Published, principal string) natsbus.Client {
 		return natsbus.Client{}
 	}
 	s := p.Judge.Subjects(principal)
-	return natsbus.Client{Principal: principal, Since: p.Judge.User(principal).GetSince(), Allow: s.Allow, Deny: s.Deny}
+	user := p.Judge.User(principal)
+	client := natsbus.Client{Principal: principal, Since: user.GetSince(), Allow: s.Allow, Deny: s.Deny}
+	// With NATS, a custom inbox prefix is usually named after who uses it.
+	for _, name := range append([]string{user.GetName()}, user.GetRoles()...) {
+		client.InboxPrefixes = append(client.InboxPrefixes, "_INBOX_"+name)
+	}
+	return client
 }

@@ -27,7 +27,7 @@ type Options struct {
 	Name, Token, DataDir                       string
 	Peers                                      []Peer
 	Advertise, Listen, PeerListen, RouteListen string
-	Routes                                     []string
+	Routes, InboxPrefixes                      []string
 	Doors                                      natsbus.Doors
 	Certs                                      *certs.Source
 	AllowPlain, ClientCertAuth                 bool

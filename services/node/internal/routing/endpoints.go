@@ -31,6 +31,7 @@ func (s *Router) Announce(version string, stats *natsbus.Stats) (stop func(), er
 
 // RespondError rejects a message that never became a request.
 func RespondError(m *nats.Msg, err error) {
-	a, _ := wire.ErrorAnswer(err)
+	_, e := wire.ErrorAnswer(err)
+	a, _ := wire.ErrorAnswer(e.Shortened(min(api.ReplyMaxBytes(m.Header), api.MaxErrorBytes)))
 	_ = m.RespondMsg(&nats.Msg{Header: a.Header, Data: a.Body})
 }

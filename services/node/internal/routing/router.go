@@ -135,7 +135,7 @@ func (s *Router) Start() error {
 
 // listen subscribes a handler that returns at once.
 func (s *Router) listen(nc *nats.Conn, subject, queue string, h nats.MsgHandler) (*nats.Subscription, error) {
-	sub, err := nc.QueueSubscribe(subject, queue, h) // an empty queue is none
+	sub, err := nc.QueueSubscribe(subject, queue, natsbus.WithValidReply(h)) // an empty queue is none
 	if err != nil {
 		return nil, fmt.Errorf("subscribing to %s: %w", subject, err)
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,15 +42,19 @@ func (s *Server) backup(r *request) {
 		if r.Parsed.JSON() {
 			size = backupPageBytesJSON
 		}
-		q.Held = s.backups.take(q.Moment())
-		page, err := p.Backup(q, time.Now().UnixMilli(), s.Data.ClusterID, size)
-		if q.Held != nil {
-			s.backups.hold(q.Moment(), q.Held)
+		// A page ends after the value that fills it, so one that does not fit is made again, smaller.
+		for size = min(size, r.Parsed.BodyBytesMax(nil)/4*3); ; size /= 2 {
+			a, err := s.backupPage(r, p, size)
+			switch {
+			case err == nil && r.Parsed.Fits(a), err != nil && api.KindOf(err) != api.KindTooLarge:
+				return a, err
+			case size <= 1:
+				return a, cmp.Or(err, r.Parsed.ErrTooLarge(a))
+			}
+			// The page is dropped, and so is its share of the memory for reads.
+			r.out.gathered.Add(-rd.gathered)
+			rd.gathered = 0
 		}
-		if err != nil {
-			return wire.Answer{}, err
-		}
-		return r.Parsed.Encoded(page, &kvpb.BackupPage{}, p.Revision)
 	}
 	if q.Newest() {
 		s.Raft.Read(rd, r.deadline)
@@ -58,6 +63,23 @@ func (s *Server) backup(r *request) {
 	index, revision := q.Awaits()
 	// The client chose the position, so waiting for it does not mean that this node is behind.
 	s.Raft.Await(member.Awaited{Since: r.deadline, Index: index, Revision: revision, Reads: []replica.Read{{Deadline: r.deadline, Tag: rd}}})
+}
+
+// backupPage encodes the page that a request asks for, with about size bytes.
+func (s *Server) backupPage(r *request, p *mvcc.Published, size int) (wire.Answer, error) {
+	q, err := mvcc.NewBackupQuery(r.Parsed.Ask.(*kvpb.BackupRequest)) // a page advances its query
+	if err != nil {
+		return wire.Answer{}, err
+	}
+	q.Held = s.backups.take(q.Moment())
+	page, err := p.Backup(q, time.Now().UnixMilli(), s.Data.ClusterID, size)
+	if q.Held != nil {
+		s.backups.hold(q.Moment(), q.Held)
+	}
+	if err != nil {
+		return wire.Answer{}, err
+	}
+	return r.Parsed.Encoded(page, &kvpb.BackupPage{}, p.Revision)
 }
 
 // backupSaved records a client's report of a completed backup.

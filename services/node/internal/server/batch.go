@@ -16,6 +16,7 @@ import (
 type batch struct {
 	*request
 	answers []*kvpb.BatchPart
+	room    int64 // for the answers
 	left    atomic.Int64
 	bytes   atomic.Int64 // of the answers, also among those that the node has gathered
 }
@@ -26,10 +27,18 @@ type part struct {
 	at int
 }
 
+// noRoomBytes bounds the error that replaces an answer for which a batch has no room.
+const noRoomBytes = 384
+
 // batch serves the requests of a batch. Consensus sees all of them at once.
 func (s *Server) batch(r *request) {
+	if err := r.checkReplyMin(); err != nil {
+		r.Fail(err)
+		return
+	}
 	ask := r.Parsed.Ask.(*kvpb.Batch)
 	b := &batch{request: r, answers: make([]*kvpb.BatchPart, len(ask.Parts))}
+	b.room = int64(r.Parsed.BodyBytesMax(nil) - noRoomBytes*len(ask.Parts))
 	b.left.Store(int64(len(ask.Parts)))
 	s.Raft.Together(func() {
 		for i, p := range ask.Parts {
@@ -56,6 +65,7 @@ func (s *Server) servePart(p *kvpb.BatchPart, at part) {
 	}
 	r := s.newRequest(m, op.Name)
 	r.part, r.From, r.ReplyTo = at, at.in.From, at.in.ReplyTo
+	r.replyLimit = at.in.replyLimit
 	s.dispatch(op, r)
 }
 
@@ -64,7 +74,7 @@ func (p part) collect(a wire.Answer) {
 	b, told := p.in, kvpb.NewBatchPart("", a.Header, a.Body)
 	size := int64(proto.Size(told))
 	b.out.gathered.Add(size)
-	if b.bytes.Add(size) > wire.AnswerBytesMax {
+	if b.bytes.Add(size) > b.room {
 		e := api.Errorf(api.KindTimeout, "the answer has no room beside the others of its batch: repeat the request by itself")
 		told = kvpb.NewBatchPart("", e.Header(), e.Body())
 	}

@@ -55,6 +55,7 @@ func (s *Server) ServeForwarded(m *nats.Msg) {
 func (s *Server) fromBus(op *wire.Operation, m *nats.Msg) *request {
 	r := s.newRequest(m, op.Name)
 	r.From, m.Subject = natsbus.Sender(m.Subject)
+	r.replyLimit = s.Clients.ReplyLimit(r.From, m.Header)
 	return r
 }
 
@@ -125,5 +126,6 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 		r.Fail(err)
 		return
 	}
+	r.Parsed.LimitReply(r.replyLimit)
 	s.handlers[op.Name](s, r)
 }

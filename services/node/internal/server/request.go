@@ -21,16 +21,17 @@ import (
 // request is one client's request, to be answered once.
 type request struct {
 	requestlog.Request
-	timeout   time.Duration // how long it may take, from Began on
-	deadline  int64         // of the node's clock: no later than that
-	forwarded bool          // by another node, so it is not forwarded again
-	retried   bool          // its token was looked at before
-	admitted  int           // bytes that it counts for: admission
-	grows     int           // by how many bytes it makes the store larger: quota
-	part      part          // of a batch
-	answered  atomic.Bool
-	local     chan *nats.Msg // where the answer goes, if not to the bus; it has room for it
-	out       *responder
+	timeout    time.Duration // how long it may take, from Began on
+	deadline   int64         // of the node's clock: no later than that
+	forwarded  bool          // by another node, so it is not forwarded again
+	retried    bool          // its token was looked at before
+	admitted   int           // bytes that it counts for: admission
+	grows      int           // by how many bytes it makes the store larger: quota
+	replyLimit int           // bytes that the reply's path carries, headers included; 0: those of the bus
+	part       part          // of a batch
+	answered   atomic.Bool
+	local      chan *nats.Msg // where the answer goes, if not to the bus; it has room for it
+	out        *responder
 	// later, if not nil, gets the result of a command that succeeded. It answers, or calls Done again.
 	later func(mvcc.Result)
 }
@@ -74,6 +75,7 @@ func (r *request) finish(a wire.Answer, err error) {
 	if err == nil && r.grows > 0 {
 		r.out.wrote(r.grows)
 	}
+	a, err = r.fit(a, err)
 	took := time.Since(r.Began)
 	r.out.stats.Observe(r.Endpoint, took, err)
 	r.out.requests.Observe(r.Endpoint, took, err)

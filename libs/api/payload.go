@@ -1,0 +1,77 @@
+package api
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Headers for paths that carry less than MaxPayloadBytes. They do not start with Kv-, so
+// that older servers ignore them.
+const (
+	// HeaderReplyMaxBytes bounds the reply to a request, headers included.
+	HeaderReplyMaxBytes = "Reply-Max-Bytes"
+	// HeaderReplyMinBytes has a batch refused with too_large if its reply could not have that size.
+	HeaderReplyMinBytes = "Reply-Min-Bytes"
+)
+
+// HeaderOmitted is "true" on the reply to a write that took effect, but whose results do not fit.
+const HeaderOmitted = "Kv-Omitted"
+
+const (
+	// MinReplyBytes is the smallest effective HeaderReplyMaxBytes.
+	MinReplyBytes = 4096
+	// MaxErrorBytes bounds the reply to a failed request, headers included.
+	MaxErrorBytes = 32 << 10
+)
+
+// ReplyMaxBytes returns the limit that a request sets for its reply, or MaxPayloadBytes. A
+// header that is not a positive number is ignored.
+func ReplyMaxBytes(header map[string][]string) int {
+	if n := sizeHeader(header, HeaderReplyMaxBytes); n > 0 {
+		return min(max(n, MinReplyBytes), MaxPayloadBytes)
+	}
+	return MaxPayloadBytes
+}
+
+// ReplyMinBytes returns the room that a batch needs for its reply, or 0.
+func ReplyMinBytes(header map[string][]string) int { return sizeHeader(header, HeaderReplyMinBytes) }
+
+func sizeHeader(header map[string][]string, name string) int {
+	if v := header[name]; len(v) == 1 {
+		if n, err := strconv.Atoi(v[0]); err == nil && n > 0 {
+			return n
+		}
+	}
+	return 0
+}
+
+// MessageBytes returns the size of a message as NATS compares it with max_payload.
+func MessageBytes(header map[string][]string, body []byte) int {
+	if len(header) == 0 {
+		return len(body)
+	}
+	size := len("NATS/1.0\r\n\r\n") + len(body)
+	for name, values := range header {
+		for _, v := range values {
+			size += len(name) + len(": \r\n") + len(v)
+		}
+	}
+	return size
+}
+
+// ErrReplyTooLarge is the error for a reply that exceeds the limit of its path.
+func ErrReplyTooLarge(size, limit int) *Error {
+	return Errorf(KindTooLarge, "the reply takes %d bytes, but the NATS servers on its path carry at most %d: "+
+		"ask for less, or raise their max_payload and the nodes' --leaf-max-payload-bytes", size, limit)
+}
+
+// Shortened returns the error with a message that makes its reply at most limit bytes long.
+// Messages quote parts of requests, which can be of any size.
+func (e *Error) Shortened(limit int) *Error {
+	short := *e
+	for keep := min(len(e.Message), limit); keep > 0 && MessageBytes(short.Header(), short.Body()) > limit; {
+		keep /= 2
+		short.Message = strings.ToValidUTF8(e.Message[:keep], "") + "..."
+	}
+	return &short
+}

@@ -1,0 +1,51 @@
+package natsbus
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// inboxGuard takes all permissions from a connection whose inbox was refused. Otherwise its writes
+// would be applied and never answered. The server reports a refusal only to its logger, but does
+// so before it reads the connection's next message.
+type inboxGuard struct {
+	server.Logger
+	logins *logins
+}
+
+// inboxLike matches the inboxes of NATS's client libraries: a prefix, and then a NUID.
+var inboxLike = regexp.MustCompile(`^[^*>]+\.[0-9A-Za-z]{22}(\.[^.]+)?$`)
+
+// Errorf implements server.Logger.
+func (g *inboxGuard) Errorf(format string, v ...any) {
+	if m := violation.FindStringSubmatch(format); m != nil && len(v) == 0 {
+		subject, _ := strconv.Unquote(m[3])      // the server quoted it
+		id, _ := strconv.ParseUint(m[2], 10, 64) // and formatted this
+		if inboxLike.MatchString(subject) && CheckReply(subject) == nil && g.logins.block(id) {
+			g.Warnf("a client's inbox prefix is not allowed, so its requests are refused: add the prefix to --inbox-prefixes")
+		}
+	}
+	g.Logger.Errorf(format, v...)
+}
+
+// block refuses all further messages and subscriptions of a connection that is limited to a list
+// of inbox prefixes. It reports whether it has.
+func (l *logins) block(id uint64) bool {
+	c := l.srv.GetClient(id)
+	if c == nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	grants := l.granted[c.Account().GetName()]
+	// New permissions would end the filter that keeps denied events from existing subscriptions.
+	if len(grants) == 0 || slices.ContainsFunc(grants, func(g Client) bool { return len(g.Deny) > 0 }) {
+		return false
+	}
+	nothing := &server.SubjectPermission{Deny: []string{">"}}
+	c.RegisterUser(&server.User{Permissions: &server.Permissions{Publish: nothing, Subscribe: nothing}})
+	return true
+}

@@ -1,0 +1,42 @@
+package server
+
+import (
+	"cmp"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/services/node/wire"
+)
+
+// nodeHeaderBytes bounds the headers Kv-Node and Kv-Term, apart from the node's name.
+const nodeHeaderBytes = 64
+
+// fit returns an answer that the reply's path carries: a larger one would close a leaf link.
+// Handlers shorten what they can, so this is for errors, and for the answers of older nodes.
+func (r *request) fit(a wire.Answer, err error) (wire.Answer, error) {
+	limit := cmp.Or(r.replyLimit, api.MaxPayloadBytes)
+	room := limit - nodeHeaderBytes - 3*len(r.out.node) // any byte of the name may be escaped
+	if err != nil {
+		room = min(room, api.MaxErrorBytes)
+	}
+	size := api.MessageBytes(a.Header, a.Body)
+	if size <= room {
+		return a, err
+	}
+	e := api.ParseError(a.Header, a.Body)
+	switch {
+	case e != nil:
+	case r.Parsed != nil && r.Parsed.Operation.Leader: // too_large would mean that it was not applied
+		e = api.Errorf(api.KindTimeout, "the reply takes %d bytes, but its path carries at most %d: repeat the request by itself, with the same %s", size, limit, api.HeaderMsgID)
+	default:
+		e = api.ErrReplyTooLarge(size, limit)
+	}
+	return wire.ErrorAnswer(e.Shortened(room))
+}
+
+// checkReplyMin refuses a batch whose client needs more room for the reply than its path has.
+func (r *request) checkReplyMin() error {
+	if need := api.ReplyMinBytes(r.Msg.Header); r.replyLimit != 0 && need > r.replyLimit {
+		return api.Errorf(api.KindTooLarge, "%s is %d, but the reply's path carries at most %d bytes: send the requests one by one", api.HeaderReplyMinBytes, need, r.replyLimit)
+	}
+	return nil
+}

@@ -1,0 +1,76 @@
+package wire
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// laterHeaderBytes is room for the headers that an Answer gets before it is sent, such as Kv-Node.
+const laterHeaderBytes = 512
+
+// LimitReply bounds the reply, headers included, where its path carries less than the bus. Pages
+// end earlier, and a write omits results that do not fit.
+func (r *Request) LimitReply(bytes int) {
+	if bytes == 0 || bytes >= api.MaxPayloadBytes {
+		return
+	}
+	r.replyLimit = bytes
+	if ask, ok := r.Ask.(*kvpb.RangeRequest); ok && bytes < api.MaxAnswerBytes && (ask.MaxBytes == 0 || ask.MaxBytes > int64(bytes)) {
+		ask.MaxBytes = int64(bytes) // do not read what would be cut off
+	}
+}
+
+// BodyBytesMax is the size of the largest body that a reply with these headers may have.
+func (r *Request) BodyBytesMax(header map[string][]string) int {
+	if r.replyLimit == 0 {
+		return AnswerBytesMax
+	}
+	return max(0, min(r.replyLimit-laterHeaderBytes-api.MessageBytes(header, nil), AnswerBytesMax))
+}
+
+// Fits reports whether the reply's path carries an answer.
+func (r *Request) Fits(a Answer) bool { return len(a.Body) <= r.BodyBytesMax(a.Header) }
+
+// ErrTooLarge is the error of a read whose answer does not fit.
+func (r *Request) ErrTooLarge(a Answer) error {
+	if r.replyLimit != 0 {
+		return api.ErrReplyTooLarge(api.MessageBytes(a.Header, a.Body)+laterHeaderBytes, r.replyLimit)
+	}
+	return api.Errorf(api.KindTooLarge, "the answer takes %d bytes, more than a message can carry: ask for less, with limit or max_bytes, or with %s: %s",
+		len(a.Body), api.HeaderContentType, api.ContentProtobuf)
+}
+
+// shorten ends a page after about this share of its elements, so that the client asks for the
+// rest. It returns false if resp is not a page, or has only one element.
+func shorten(resp proto.Message, share float64) bool {
+	switch page := resp.(type) {
+	case *kvpb.RangeResponse:
+		return keep(&page.Kvs, share, &page.More)
+	case *kvpb.RangeAtResponse:
+		return keep(&page.Kvs, share, &page.More)
+	case *kvpb.LeaseListResponse:
+		return keep(&page.Ids, share, &page.More)
+	case *kvpb.VersionsResponse:
+		if keep(&page.Events, share, &page.More) {
+			page.Truncated = false // it describes the last page
+			return true
+		}
+	case *kvpb.FeedResponse:
+		if keep(&page.Events, share, new(bool)) {
+			last := page.Events[len(page.Events)-1]
+			page.Through = &kvpb.Position{Revision: last.GetKv().GetModRevision(), Sub: last.GetSub()}
+			return true
+		}
+	}
+	return false
+}
+
+func keep[T any](list *[]T, share float64, more *bool) bool {
+	if len(*list) <= 1 {
+		return false
+	}
+	*list, *more = (*list)[:max(1, int(share*float64(len(*list))))], true
+	return true
+}

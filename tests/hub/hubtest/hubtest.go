@@ -1,0 +1,234 @@
+// Package hubtest starts a hub for tests: a cluster of stock nats-servers with JetStream, configured
+// with the output of kvorum nats-config. The test's package must use harness.Main.
+package hubtest
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/conf"
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// App is the account that imports every store. Other imports none.
+const (
+	App   = "APP"
+	Other = "OTHER"
+)
+
+// Link is the account that has the link to the i-th store, under the store's own subjects.
+func Link(i int) string { return "KVORUM" + strconv.Itoa(i+1) }
+
+// Store is a cluster that the hub connects to.
+type Store struct {
+	Cluster *harness.Cluster // started with Doors
+	Prefix  string           // of its subjects in App
+	Login   string           // USER:PASSWORD of the link; empty: that of Cluster.URLs
+	Flags   []string         // further flags of kvorum nats-config
+}
+
+// Options describe a hub.
+type Options struct {
+	Stores   []Store
+	Servers  int    // 0: three
+	Operator bool   // accounts are JWTs, and users have .creds files
+	Config   string // merged into every server's configuration last
+}
+
+// Hub is a running hub. Each account has JetStream and one user.
+type Hub struct {
+	Servers   []*harness.Process
+	Addresses []string // host:port for clients, in the order of Servers
+
+	t        testing.TB
+	stores   []Store
+	operator *operator // nil in account mode
+}
+
+// Start starts a hub, and waits until App reaches every store through every server.
+func Start(t testing.TB, o Options) *Hub {
+	t.Helper()
+	n, dir := cmp.Or(o.Servers, 3), t.TempDir()
+	ports := harness.FreePorts(t, 2*n)
+	h := &Hub{Addresses: ports[:n], t: t, stores: o.Stores}
+	shared := h.sharedConfig(o, dir)
+	program := harness.NATSServer(t)
+	for i, address := range h.Addresses {
+		name := fmt.Sprintf("hub-%d", i+1)
+		config := map[string]any{"server_name": name, "listen": address, "jetstream": map[string]any{"store_dir": filepath.Join(dir, name)}}
+		if n > 1 {
+			routes := strings.Split("nats://"+strings.Join(ports[n:], " nats://"), " ")
+			config["cluster"] = map[string]any{"name": "hub", "listen": ports[n+i], "routes": routes}
+		}
+		merge(config, shared)
+		var text bytes.Buffer
+		enc := json.NewEncoder(&text) // JSON is a configuration too
+		enc.SetEscapeHTML(false)
+		enc.SetIndent("", " ")
+		must(t, enc.Encode(config))
+		path := filepath.Join(dir, name+".conf")
+		must(t, os.WriteFile(path, text.Bytes(), 0o600))
+		h.Servers = append(h.Servers, harness.NewProcess(t, name, program, "-c", path))
+		h.Servers[i].Start()
+	}
+	h.Await()
+	return h
+}
+
+// sharedConfig returns the hub's own accounts, merged with what kvorum nats-config prints.
+func (h *Hub) sharedConfig(o Options, dir string) map[string]any {
+	accounts := []string{App, Other}
+	for i := range o.Stores {
+		accounts = append(accounts, Link(i))
+	}
+	config := map[string]any{}
+	if o.Operator {
+		h.operator = newOperator(h.t, dir, accounts)
+	}
+	for i, s := range o.Stores {
+		text := h.natsConfig(i, s)
+		merge(config, h.parse(text))
+		if o.Operator {
+			h.operator.runCommands(text)
+		}
+	}
+	if o.Operator {
+		merge(config, h.operator.config())
+	} else {
+		for _, a := range accounts {
+			merge(config, h.parse(fmt.Sprintf("accounts { %s: { jetstream: enabled, users: [{ user: %[1]s, password: secret }] } }", a)))
+		}
+	}
+	merge(config, h.parse(o.Config))
+	return config
+}
+
+func (h *Hub) natsConfig(i int, s Store) string {
+	args := []string{"nats-config", "--link-account", Link(i), "--account", App}
+	if s.Prefix != "" {
+		args = append(args, "--subject-prefix", s.Prefix)
+	}
+	if h.operator != nil {
+		args = append(args, "--link-account-key", h.operator.accounts[Link(i)].Subject)
+	}
+	scheme := "nats://"
+	if s.Login != "" {
+		scheme += s.Login + "@"
+	} else if login, _, ok := strings.Cut(s.Cluster.URLs[0], "@"); ok {
+		scheme = login + "@"
+	}
+	for _, address := range s.Cluster.Leafs {
+		args = append(args, scheme+address)
+	}
+	var stderr strings.Builder
+	cmd := exec.Command(filepath.Join(harness.Bin(), "kvorum"), append(args, s.Flags...)...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		h.t.Fatalf("kvorum nats-config: %v\n%s", err, &stderr)
+	}
+	return string(out)
+}
+
+func (h *Hub) parse(text string) map[string]any {
+	config, err := conf.Parse(text)
+	if err != nil {
+		h.t.Fatalf("%v in\n%s", err, text)
+	}
+	return config
+}
+
+// merge adds a configuration to another as an operator would: blocks and lists are joined.
+func merge(into, from map[string]any) {
+	for key, value := range from {
+		switch old := into[key].(type) {
+		case map[string]any:
+			merge(old, value.(map[string]any))
+		case []any:
+			into[key] = append(old, value.([]any)...)
+		default:
+			into[key] = value
+		}
+	}
+}
+
+// Await waits until App reaches every store through every server that runs.
+func (h *Hub) Await() {
+	h.t.Helper()
+	for _, s := range h.stores {
+		subject := strings.TrimPrefix(s.Prefix+".kv.auth.status", ".")
+		for i, p := range h.Servers {
+			s.Cluster.Until(p.Name+" to reach the store", func(context.Context) bool {
+				if !p.Running() {
+					if strings.Contains(p.Log(), "Server is ready") {
+						return true // the test has ended it
+					}
+					h.t.Fatalf("%s does not start", p.Name)
+				}
+				nc, err := nats.Connect(h.Addresses[i], h.Login(App))
+				if err != nil {
+					return false
+				}
+				defer nc.Close()
+				_, err = nc.Request(subject, nil, time.Second)
+				return err == nil
+			})
+		}
+	}
+}
+
+// URL returns the URLs of the given servers, or of all, separated by commas. In account mode they
+// include the login of the account's user; in operator mode, use Creds or Login with them.
+func (h *Hub) URL(account string, servers ...int) string {
+	addresses := h.Addresses
+	if len(servers) > 0 {
+		addresses = nil
+		for _, i := range servers {
+			addresses = append(addresses, h.Addresses[i])
+		}
+	}
+	scheme := "nats://"
+	if h.operator == nil {
+		scheme += account + ":secret@"
+	}
+	return scheme + strings.Join(addresses, ","+scheme)
+}
+
+// Creds returns the path of the .creds file of the account's user. It is for operator mode.
+func (h *Hub) Creds(account string) string { return h.operator.credsPath(account) }
+
+// Login returns the credentials of the account's user.
+func (h *Hub) Login(account string) nats.Option {
+	if h.operator != nil {
+		return nats.UserCredentials(h.Creds(account))
+	}
+	return nats.UserInfo(account, "secret")
+}
+
+// Conn connects to one server as the account's user, until the test ends.
+func (h *Hub) Conn(account string, server int, opts ...nats.Option) *nats.Conn {
+	h.t.Helper()
+	nc, err := nats.Connect(h.Addresses[server], append(opts, h.Login(account), nats.Timeout(time.Minute))...)
+	must(h.t, err)
+	h.t.Cleanup(nc.Close)
+	return nc
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,46 @@
+package cli
+
+import (
+	"context"
+	"io"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/natsconfig"
+)
+
+func natsConfigCommand() *command {
+	var c natsconfig.Config
+	fs := pflag.NewFlagSet("nats-config", pflag.ContinueOnError)
+	fs.SortFlags = false
+	fs.StringSliceVar(&c.Accounts, "account", nil, "`accounts` of the hub that import the store, under --subject-prefix if that is given")
+	fs.StringVar(&c.Prefix, "subject-prefix", "", "`prefix` of the imported subjects")
+	fs.StringVar(&c.LinkAccount, "link-account", "KVORUM", "the hub's `account` for the link; each store needs its own")
+	fs.StringVar(&c.LinkKey, "link-account-key", "", "for a hub in operator mode: the public `key` of that account")
+	fs.Uint64Var(&c.MaxPayload, "max-payload-bytes", api.MaxPayloadBytes, "the hub's max_payload")
+	fs.StringVar(&c.CA, "link-ca-file", "", "`path` on the hub's servers of the CA that signed the nodes' certificates")
+	fs.StringVar(&c.Cert, "link-cert-file", "", "`path` on the hub's servers of the link's client certificate")
+	fs.StringVar(&c.Key, "link-key-file", "", "`path` on the hub's servers of that certificate's key")
+	return &command{
+		name: "nats-config", args: "ADDRESS...", summary: "print the configuration for your NATS cluster", least: 1, most: 100, flags: fs,
+		example: "kvorum nats-config --account APP n1:7422 n2:7422 n3:7422\n" +
+			"kvorum nats-config --account APP --subject-prefix eu --link-account KVORUM_EU nats://hub:PASSWORD@eu1:7422",
+		details: "Prints the settings with which the servers of a NATS cluster, the hub, connect to a store. Each ADDRESS is\n" +
+			"the --leaf-listen of a node, with the link's login if the store has users. All clients of the hub have the\n" +
+			"rights of that one user: the hub's permissions can separate stores, but not keys. This command connects\n" +
+			"to nothing.",
+		run: func(_ context.Context, s *session, addresses []string) error {
+			if s.output != "" {
+				return usagef("nats-config prints NATS's own format: remove --output")
+			}
+			c.Leafs = addresses
+			text, err := c.Text()
+			if err != nil {
+				return usagef("%v", err)
+			}
+			_, err = io.WriteString(s.Out, text)
+			return err
+		},
+	}
+}

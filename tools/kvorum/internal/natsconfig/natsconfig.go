@@ -1,0 +1,107 @@
+// Package natsconfig writes the configuration that connects a NATS cluster, the hub, to a store.
+package natsconfig
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/nats-io/nkeys"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// minPayloadBytes is the smallest --leaf-max-payload-bytes of a node.
+const minPayloadBytes = 64 << 10
+
+// Config describes how a hub reaches one store. Errors name the flags of kvorum nats-config.
+type Config struct {
+	Leafs       []string // the nodes' leaf ports: HOST:PORT or a URL, which may have a login
+	LinkAccount string   // the hub's account for the link
+	LinkKey     string   // that account's public key in operator mode; empty in account mode
+	Accounts    []string // those that import the store
+	Prefix      string   // of the imported subjects; empty: none
+	MaxPayload  uint64
+	// CA, Cert and Key are files on the hub's servers.
+	CA, Cert, Key string
+}
+
+// accountName needs no quoting in shell commands and file names.
+var accountName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_-]*$`)
+
+func (c *Config) check() error {
+	for i, name := range append([]string{c.LinkAccount}, c.Accounts...) {
+		switch {
+		case !accountName.MatchString(name):
+			return fmt.Errorf("account %q: want letters, digits, - and _", name)
+		case i > 0 && name == c.LinkAccount:
+			return fmt.Errorf("--account %s is the link's own account, which needs no imports: leave it out", name)
+		case i > 0 && slices.Contains(c.Accounts[:i-1], name):
+			return fmt.Errorf("--account %s is given twice", name)
+		}
+	}
+	if err := api.CheckSubjectPrefix(c.Prefix); err != nil {
+		return fmt.Errorf("--subject-prefix: %w", err)
+	}
+	switch {
+	case c.Prefix != "" && len(c.Accounts) == 0:
+		return errors.New("--subject-prefix applies to imports: name the importing account with --account")
+	case c.LinkKey != "" && !nkeys.IsValidPublicAccountKey(c.LinkKey):
+		return errors.New("--link-account-key: want the public key of an account, which starts with A")
+	case c.MaxPayload < minPayloadBytes || c.MaxPayload > api.MaxPayloadBytes:
+		return fmt.Errorf("--max-payload-bytes %d: want 64KiB to 8MiB", c.MaxPayload)
+	case (c.Cert == "") != (c.Key == ""):
+		return errors.New("--link-cert-file and --link-key-file go together")
+	case strings.ContainsFunc(c.CA+c.Cert+c.Key, unicode.IsControl):
+		return errors.New("a file name contains a control character")
+	}
+	return nil
+}
+
+// leafURL returns the URL of a remote. The error does not repeat the address, which may have a password.
+func leafURL(address string) (string, error) {
+	if !strings.Contains(address, "://") {
+		address = "nats://" + address
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "nats" && u.Scheme != "tls" || u.Path != "" || u.RawQuery != "" || u.Fragment != "" {
+		return "", errors.New("want HOST:PORT or nats://USER:PASSWORD@HOST:PORT, with special characters of the login as %XX")
+	}
+	host, port, err := net.SplitHostPort(u.Host)
+	if n, _ := strconv.ParseUint(port, 10, 64); err != nil || host == "" || n == 0 || n>>16 != 0 {
+		return "", errors.New("want the HOST:PORT of a node's --leaf-listen")
+	}
+	if net.ParseIP(host).IsUnspecified() {
+		return "", fmt.Errorf("%s is only for listening: want an address that the hub can reach", host)
+	}
+	return u.String(), nil
+}
+
+// Text returns the configuration, or an error if c is invalid.
+func (c *Config) Text() (string, error) {
+	if err := c.check(); err != nil {
+		return "", err
+	}
+	var urls []string
+	for i, address := range c.Leafs {
+		u, err := leafURL(address)
+		if err != nil {
+			return "", fmt.Errorf("address %d: %w", i+1, err)
+		}
+		urls = append(urls, u)
+	}
+	var w writer
+	c.server(&w, urls)
+	if c.LinkKey == "" {
+		c.accounts(&w)
+	} else {
+		c.nscCommands(&w)
+	}
+	return w.String(), nil
+}

@@ -1,0 +1,167 @@
+package natsconfig
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// export is a subject that the link's account exports.
+type export struct{ kind, name, subject string }
+
+var events = []export{
+	{"stream", "kvwatch", api.SubjectWatch + ">"},
+	{"stream", "kvtail", "kvtail.>"},
+	{"stream", "kvprogress", api.SubjectProgress},
+}
+
+// discovery is the name of the export of NATS service discovery, where every node answers.
+const discovery = "discovery"
+
+func (c *Config) exports() []export {
+	all := append([]export{{"service", "kv", "kv.>"}}, events...)
+	if c.Prefix != "" { // without one, it would mix with the discovery of the account's own services
+		all = append(all, export{"service", discovery, "$SRV.>"})
+	}
+	return all
+}
+
+// discarded is the first token of subjects that nobody subscribes to.
+const discarded = "kvdiscarded"
+
+// local is an exported subject in an importing account.
+func (c *Config) local(e export) string {
+	if c.Prefix == "" {
+		return e.subject
+	}
+	return strings.TrimSuffix(c.Prefix, ".") + "." + e.subject
+}
+
+type writer struct{ strings.Builder }
+
+func (w *writer) line(format string, args ...any) { fmt.Fprintf(w, format+"\n", args...) }
+
+// quote writes a string of NATS's configuration format, which has fewer escapes than Go.
+func quote(s string) string { return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"` }
+
+func list(values []string) string {
+	quoted := make([]string, len(values))
+	for i, v := range values {
+		quoted[i] = quote(v)
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
+}
+
+// size writes a number of bytes for the hub, where MB means MiB, and for the nodes.
+func size(n uint64) (hub, node string) {
+	text := strconv.FormatUint(n, 10)
+	if n%(1<<20) == 0 {
+		text = strconv.FormatUint(n>>20, 10)
+		return text + "MB", text + "MiB"
+	}
+	return text, text
+}
+
+func (c *Config) server(w *writer, urls []string) {
+	hub, node := size(c.MaxPayload)
+	w.line("# Merge this into the configuration of every server of the hub. Do not append it:")
+	w.line("# a second block with the same name replaces the first.")
+	w.line("")
+	w.line("# Once all servers have this limit, start the nodes with --leaf-max-payload-bytes %s.", node)
+	w.line("max_payload: %s", hub)
+	w.line("")
+	w.line("# Leave a hung node within 6 s. Clients, too, are disconnected if they answer no ping for 4 s.")
+	w.line(`ping_interval: "2s"`)
+	w.line("ping_max: 2")
+	w.line("")
+	w.line("leafnodes {")
+	w.line("  remotes: [{")
+	w.line("    urls: %s", list(urls))
+	w.line("    account: %s", quote(cmp.Or(c.LinkKey, c.LinkAccount)))
+	var files []string
+	for _, f := range [][2]string{{"ca_file", c.CA}, {"cert_file", c.Cert}, {"key_file", c.Key}} {
+		if f[1] != "" {
+			files = append(files, f[0]+": "+quote(f[1]))
+		}
+	}
+	if files != nil {
+		w.line("    tls: { %s }", strings.Join(files, ", "))
+	}
+	w.line("  }]")
+	w.line("}")
+}
+
+func (c *Config) accounts(w *writer) {
+	w.line("")
+	w.line("accounts {")
+	w.line("  %s: {", quote(c.LinkAccount))
+	if len(c.Accounts) == 0 {
+		w.line("    # The users of this account reach the store.")
+	} else {
+		w.line("    exports: [")
+		for _, e := range c.exports() {
+			many := ""
+			if e.name == discovery {
+				many = `, response_type: "stream", response_threshold: "10s"`
+			}
+			w.line("      { %s: %s, accounts: %s%s }", e.kind, quote(e.subject), list(c.Accounts), many)
+		}
+		w.line("    ]")
+	}
+	w.line("  }")
+	for _, account := range c.Accounts {
+		w.line("  %s: {", quote(account))
+		w.line("    # The users of this account reach the store.")
+		w.line("    imports: [")
+		for _, e := range c.exports() {
+			to := ""
+			if c.Prefix != "" {
+				to = ", to: " + quote(c.local(e))
+			}
+			w.line("      { %s: { account: %s, subject: %s }%s }", e.kind, quote(c.LinkAccount), quote(e.subject), to)
+		}
+		w.line("    ]")
+		w.line("    # Clients cannot forge events, by publishing or with a reply subject.")
+		w.line("    mappings: {")
+		for _, e := range events {
+			w.line("      %s: %s", quote(c.local(e)), quote(discarded+"."+c.local(e)))
+		}
+		w.line("    }")
+		w.line("  }")
+	}
+	w.line("}")
+}
+
+// nscCommands writes the exports and imports of operator mode, where they are part of the accounts'
+// JWTs. The exports are private: any account of the operator could import a public one.
+func (c *Config) nscCommands(w *writer) {
+	if len(c.Accounts) == 0 {
+		return
+	}
+	w.line("")
+	w.line("# Run these commands once, then publish the changed accounts (nsc push):")
+	for _, e := range c.exports() {
+		service := ""
+		if e.kind == "service" {
+			service = " --service"
+		}
+		if e.name == discovery {
+			service += " --response-type Stream --response-threshold 10s"
+		}
+		w.line("#   nsc add export --account %s --name %s --subject '%s' --private%s", c.LinkAccount, e.name, e.subject, service)
+	}
+	for _, account := range c.Accounts {
+		for _, e := range c.exports() {
+			name := c.LinkAccount + "-" + e.name
+			token := account + "-" + name + ".jwt"
+			w.line("#   nsc generate activation --account %s --subject '%s' --target-account %s --output-file %s", c.LinkAccount, e.subject, account, token)
+			w.line("#   nsc add import --account %s --name %s --token %s --local-subject '%s'", account, name, token, c.local(e))
+		}
+		for _, e := range events {
+			w.line("#   nsc add mapping --account %s --from '%s' --to '%s'", account, c.local(e), discarded+"."+c.local(e))
+		}
+	}
+}
