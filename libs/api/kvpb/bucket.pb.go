@@ -1153,6 +1153,7 @@ type BucketPurgeRequest struct {
 	Keep          int64                  `protobuf:"varint,3,opt,name=keep,proto3" json:"keep,omitempty"`     // the last so many entries of each key stay; or
 	Before        int64                  `protobuf:"varint,4,opt,name=before,proto3" json:"before,omitempty"` // entries from this revision on stay
 	From          []byte                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`
+	To            []byte                 `protobuf:"bytes,6,opt,name=to,proto3" json:"to,omitempty"` // if not empty, keys from this one on stay
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1218,6 +1219,13 @@ func (x *BucketPurgeRequest) GetBefore() int64 {
 func (x *BucketPurgeRequest) GetFrom() []byte {
 	if x != nil {
 		return x.From
+	}
+	return nil
+}
+
+func (x *BucketPurgeRequest) GetTo() []byte {
+	if x != nil {
+		return x.To
 	}
 	return nil
 }
@@ -1436,13 +1444,14 @@ const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\aentries\x18\x02 \x03(\v2\x16.kvorum.v1.BucketEntryR\aentries\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x03R\x05count\x12\x1b\n" +
-	"\tbucket_id\x18\x05 \x01(\x04R\bbucketId\"\x84\x01\n" +
+	"\tbucket_id\x18\x05 \x01(\x04R\bbucketId\"\x94\x01\n" +
 	"\x12BucketPurgeRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x16\n" +
 	"\x06filter\x18\x02 \x01(\fR\x06filter\x12\x12\n" +
 	"\x04keep\x18\x03 \x01(\x03R\x04keep\x12\x16\n" +
 	"\x06before\x18\x04 \x01(\x03R\x06before\x12\x12\n" +
-	"\x04from\x18\x05 \x01(\fR\x04from\"A\n" +
+	"\x04from\x18\x05 \x01(\fR\x04from\x12\x0e\n" +
+	"\x02to\x18\x06 \x01(\fR\x02to\"A\n" +
 	"\x13BucketDeleteRequest\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\fR\x04from\"w\n" +

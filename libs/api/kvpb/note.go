@@ -4,7 +4,8 @@ package kvpb
 // type can make a revision.
 func TakesNote(request any) bool {
 	switch request.(type) {
-	case *PutRequest, *DeleteRangeRequest, *TxnRequest, *LeaseRevokeRequest, *LockRequest, *UnlockRequest, *ProclaimRequest:
+	case *PutRequest, *DeleteRangeRequest, *TxnRequest, *LeaseRevokeRequest, *LockRequest, *UnlockRequest, *ProclaimRequest,
+		*BucketWriteRequest, *BucketPurgeRequest, *BucketDeleteRequest:
 		return true
 	}
 	return false

@@ -17,6 +17,10 @@ func HasUnknown(m proto.Message) bool {
 		return len(m.unknownFields) > 0
 	case *PutRequest:
 		return len(m.unknownFields) > 0
+	case *BucketWriteRequest:
+		return len(m.unknownFields) > 0
+	case *BucketGetRequest:
+		return len(m.unknownFields) > 0
 	case *DeleteRangeRequest:
 		return len(m.unknownFields) > 0
 	case *TxnRequest:

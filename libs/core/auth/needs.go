@@ -24,6 +24,8 @@ type Need struct {
 	Root bool
 	// Backup: the user must have the role BackupRole, or root.
 	Backup bool
+	// Any: it is enough to be allowed to read or write one key of the range.
+	Any bool
 }
 
 var root = []Need{{Root: true}}
@@ -43,7 +45,7 @@ func OfCommand(c *command.Command) []Need {
 	case *command.Command_LeaseRevoke:
 		return Needs(op.LeaseRevoke, false)
 	}
-	return root
+	return ofBucket(c.BucketRequest())
 }
 
 // Needs is all that a request may touch, in any state: both branches of transactions,
@@ -96,7 +98,7 @@ func Needs(ask proto.Message, conditional bool) []Need {
 		*kvpb.AuthStatusRequest, *kvpb.LoginRequest:
 		return nil
 	}
-	return root
+	return ofBucket(ask)
 }
 
 // ofRange is for requests in which an empty range is everything.

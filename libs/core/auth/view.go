@@ -98,6 +98,8 @@ func (r *rights) allow(n Need) bool {
 		return false
 	case n.Backup:
 		return r.backup
+	case n.Any:
+		return r.read.overlap(spanOf(n.Key, n.End)) || r.writes.overlap(spanOf(n.Key, n.End))
 	case n.Write:
 		return r.writes.contain(spanOf(n.Key, n.End))
 	}
@@ -132,6 +134,8 @@ func errDenied(u *command.AuthUser, n Need) error {
 		return api.Errorf(api.KindPermissionDenied, "only a user with the role %q may do this, and %q does not have it", Root, u.Name)
 	case n.Backup:
 		return api.Errorf(api.KindPermissionDenied, "a backup requires the role %q, or the role %q and read access to all keys; %q has neither role", Root, BackupRole, u.Name)
+	case n.Any:
+		return api.Errorf(api.KindPermissionDenied, "%q may not read or write any key under %q", u.Name, n.Key)
 	case n.Lease != 0:
 		return api.Errorf(api.KindPermissionDenied, "%q may not %s all keys of lease %016x", u.Name, access, uint64(n.Lease))
 	case openEnd(n.End):

@@ -150,12 +150,12 @@ func checkPurge(r *kvpb.BucketPurgeRequest) *api.Error {
 			return e
 		}
 	}
-	return checkFrom(r.Bucket, r.From)
+	return cmp.Or(checkFrom(r.Bucket, r.From), checkFrom(r.Bucket, r.To))
 }
 
 func checkFrom(name string, from []byte) *api.Error {
 	if len(from) > api.MaxKeyBytes+1 || len(from) > 0 && !bytes.HasPrefix(from, []byte(api.BucketPrefix(name))) {
-		return api.Errorf(api.KindBadRequest, "from is not the next of an earlier answer")
+		return api.Errorf(api.KindBadRequest, "from and to must be keys of the bucket")
 	}
 	return nil
 }

@@ -119,6 +119,8 @@ func hasUnknown(c *Command) bool {
 	switch op := c.Op.(type) {
 	case *Command_Put:
 		return len(c.unknownFields) > 0 || kvpb.HasUnknown(op.Put)
+	case *Command_BucketWrite:
+		return len(c.unknownFields) > 0 || kvpb.HasUnknown(op.BucketWrite)
 	case *Command_DeleteRange:
 		return len(c.unknownFields) > 0 || kvpb.HasUnknown(op.DeleteRange)
 	}

@@ -783,6 +783,10 @@ type Command struct {
 	//	*Command_Retain
 	//	*Command_Purge
 	//	*Command_Sweep
+	//	*Command_BucketWrite
+	//	*Command_BucketSet
+	//	*Command_BucketPurge
+	//	*Command_BucketDelete
 	Op isCommand_Op `protobuf_oneof:"op"`
 	// For put and for delete_range of one key: the key's mod revision must be
 	// this, 0 meaning that it must not exist.
@@ -948,6 +952,42 @@ func (x *Command) GetSweep() *Sweep {
 	return nil
 }
 
+func (x *Command) GetBucketWrite() *kvpb.BucketWriteRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Command_BucketWrite); ok {
+			return x.BucketWrite
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetBucketSet() *kvpb.BucketSetRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Command_BucketSet); ok {
+			return x.BucketSet
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetBucketPurge() *kvpb.BucketPurgeRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Command_BucketPurge); ok {
+			return x.BucketPurge
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetBucketDelete() *kvpb.BucketDeleteRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Command_BucketDelete); ok {
+			return x.BucketDelete
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetIfRevision() int64 {
 	if x != nil && x.IfRevision != nil {
 		return *x.IfRevision
@@ -1043,6 +1083,22 @@ type Command_Sweep struct {
 	Sweep *Sweep `protobuf:"bytes,22,opt,name=sweep,proto3,oneof"`
 }
 
+type Command_BucketWrite struct {
+	BucketWrite *kvpb.BucketWriteRequest `protobuf:"bytes,24,opt,name=bucket_write,json=bucketWrite,proto3,oneof"`
+}
+
+type Command_BucketSet struct {
+	BucketSet *kvpb.BucketSetRequest `protobuf:"bytes,25,opt,name=bucket_set,json=bucketSet,proto3,oneof"`
+}
+
+type Command_BucketPurge struct {
+	BucketPurge *kvpb.BucketPurgeRequest `protobuf:"bytes,26,opt,name=bucket_purge,json=bucketPurge,proto3,oneof"`
+}
+
+type Command_BucketDelete struct {
+	BucketDelete *kvpb.BucketDeleteRequest `protobuf:"bytes,27,opt,name=bucket_delete,json=bucketDelete,proto3,oneof"`
+}
+
 func (*Command_Put) isCommand_Op() {}
 
 func (*Command_DeleteRange) isCommand_Op() {}
@@ -1067,11 +1123,19 @@ func (*Command_Purge) isCommand_Op() {}
 
 func (*Command_Sweep) isCommand_Op() {}
 
+func (*Command_BucketWrite) isCommand_Op() {}
+
+func (*Command_BucketSet) isCommand_Op() {}
+
+func (*Command_BucketPurge) isCommand_Op() {}
+
+func (*Command_BucketDelete) isCommand_Op() {}
+
 var File_libs_core_command_command_proto protoreflect.FileDescriptor
 
 const file_libs_core_command_command_proto_rawDesc = "" +
 	"\n" +
-	"\x1flibs/core/command/command.proto\x12\x11kvorum.command.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x16libs/api/kvpb/kv.proto\x1a\x1clibs/api/kvpb/versions.proto\"j\n" +
+	"\x1flibs/core/command/command.proto\x12\x11kvorum.command.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x1alibs/api/kvpb/bucket.proto\x1a\x16libs/api/kvpb/kv.proto\x1a\x1clibs/api/kvpb/versions.proto\"j\n" +
 	"\x06Expire\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\x03R\x05lease\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\x04R\agranted\x120\n" +
@@ -1120,7 +1184,7 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\x05since\x18\x06 \x01(\x04R\x05since\"W\n" +
 	"\bAuthRole\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
-	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"\xe3\x06\n" +
+	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"\xf0\b\n" +
 	"\aCommand\x12)\n" +
 	"\x03put\x18\x01 \x01(\v2\x15.kvorum.v1.PutRequestH\x00R\x03put\x12B\n" +
 	"\fdelete_range\x18\x02 \x01(\v2\x1d.kvorum.v1.DeleteRangeRequestH\x00R\vdeleteRange\x12)\n" +
@@ -1134,7 +1198,12 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\x04auth\x18\t \x01(\v2\x1c.kvorum.v1.AuthChangeRequestH\x00R\x04auth\x122\n" +
 	"\x06retain\x18\x14 \x01(\v2\x18.kvorum.v1.RetainRequestH\x00R\x06retain\x12/\n" +
 	"\x05purge\x18\x15 \x01(\v2\x17.kvorum.v1.PurgeRequestH\x00R\x05purge\x120\n" +
-	"\x05sweep\x18\x16 \x01(\v2\x18.kvorum.command.v1.SweepH\x00R\x05sweep\x12$\n" +
+	"\x05sweep\x18\x16 \x01(\v2\x18.kvorum.command.v1.SweepH\x00R\x05sweep\x12B\n" +
+	"\fbucket_write\x18\x18 \x01(\v2\x1d.kvorum.v1.BucketWriteRequestH\x00R\vbucketWrite\x12<\n" +
+	"\n" +
+	"bucket_set\x18\x19 \x01(\v2\x1b.kvorum.v1.BucketSetRequestH\x00R\tbucketSet\x12B\n" +
+	"\fbucket_purge\x18\x1a \x01(\v2\x1d.kvorum.v1.BucketPurgeRequestH\x00R\vbucketPurge\x12E\n" +
+	"\rbucket_delete\x18\x1b \x01(\v2\x1e.kvorum.v1.BucketDeleteRequestH\x00R\fbucketDelete\x12$\n" +
 	"\vif_revision\x18\n" +
 	" \x01(\x03H\x01R\n" +
 	"ifRevision\x88\x01\x01\x12\x15\n" +
@@ -1160,27 +1229,31 @@ func file_libs_core_command_command_proto_rawDescGZIP() []byte {
 
 var file_libs_core_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_libs_core_command_command_proto_goTypes = []any{
-	(*Expire)(nil),                  // 0: kvorum.command.v1.Expire
-	(*ExpireKey)(nil),               // 1: kvorum.command.v1.ExpireKey
-	(*Sweep)(nil),                   // 2: kvorum.command.v1.Sweep
-	(*Member)(nil),                  // 3: kvorum.command.v1.Member
-	(*Roster)(nil),                  // 4: kvorum.command.v1.Roster
-	(*Raise)(nil),                   // 5: kvorum.command.v1.Raise
-	(*Change)(nil),                  // 6: kvorum.command.v1.Change
-	(*AuthSettings)(nil),            // 7: kvorum.command.v1.AuthSettings
-	(*AuthUser)(nil),                // 8: kvorum.command.v1.AuthUser
-	(*AuthRole)(nil),                // 9: kvorum.command.v1.AuthRole
-	(*Command)(nil),                 // 10: kvorum.command.v1.Command
-	(*kvpb.Permission)(nil),         // 11: kvorum.v1.Permission
-	(*kvpb.PutRequest)(nil),         // 12: kvorum.v1.PutRequest
-	(*kvpb.DeleteRangeRequest)(nil), // 13: kvorum.v1.DeleteRangeRequest
-	(*kvpb.TxnRequest)(nil),         // 14: kvorum.v1.TxnRequest
-	(*kvpb.CompactRequest)(nil),     // 15: kvorum.v1.CompactRequest
-	(*kvpb.LeaseGrantRequest)(nil),  // 16: kvorum.v1.LeaseGrantRequest
-	(*kvpb.LeaseRevokeRequest)(nil), // 17: kvorum.v1.LeaseRevokeRequest
-	(*kvpb.AuthChangeRequest)(nil),  // 18: kvorum.v1.AuthChangeRequest
-	(*kvpb.RetainRequest)(nil),      // 19: kvorum.v1.RetainRequest
-	(*kvpb.PurgeRequest)(nil),       // 20: kvorum.v1.PurgeRequest
+	(*Expire)(nil),                   // 0: kvorum.command.v1.Expire
+	(*ExpireKey)(nil),                // 1: kvorum.command.v1.ExpireKey
+	(*Sweep)(nil),                    // 2: kvorum.command.v1.Sweep
+	(*Member)(nil),                   // 3: kvorum.command.v1.Member
+	(*Roster)(nil),                   // 4: kvorum.command.v1.Roster
+	(*Raise)(nil),                    // 5: kvorum.command.v1.Raise
+	(*Change)(nil),                   // 6: kvorum.command.v1.Change
+	(*AuthSettings)(nil),             // 7: kvorum.command.v1.AuthSettings
+	(*AuthUser)(nil),                 // 8: kvorum.command.v1.AuthUser
+	(*AuthRole)(nil),                 // 9: kvorum.command.v1.AuthRole
+	(*Command)(nil),                  // 10: kvorum.command.v1.Command
+	(*kvpb.Permission)(nil),          // 11: kvorum.v1.Permission
+	(*kvpb.PutRequest)(nil),          // 12: kvorum.v1.PutRequest
+	(*kvpb.DeleteRangeRequest)(nil),  // 13: kvorum.v1.DeleteRangeRequest
+	(*kvpb.TxnRequest)(nil),          // 14: kvorum.v1.TxnRequest
+	(*kvpb.CompactRequest)(nil),      // 15: kvorum.v1.CompactRequest
+	(*kvpb.LeaseGrantRequest)(nil),   // 16: kvorum.v1.LeaseGrantRequest
+	(*kvpb.LeaseRevokeRequest)(nil),  // 17: kvorum.v1.LeaseRevokeRequest
+	(*kvpb.AuthChangeRequest)(nil),   // 18: kvorum.v1.AuthChangeRequest
+	(*kvpb.RetainRequest)(nil),       // 19: kvorum.v1.RetainRequest
+	(*kvpb.PurgeRequest)(nil),        // 20: kvorum.v1.PurgeRequest
+	(*kvpb.BucketWriteRequest)(nil),  // 21: kvorum.v1.BucketWriteRequest
+	(*kvpb.BucketSetRequest)(nil),    // 22: kvorum.v1.BucketSetRequest
+	(*kvpb.BucketPurgeRequest)(nil),  // 23: kvorum.v1.BucketPurgeRequest
+	(*kvpb.BucketDeleteRequest)(nil), // 24: kvorum.v1.BucketDeleteRequest
 }
 var file_libs_core_command_command_proto_depIdxs = []int32{
 	1,  // 0: kvorum.command.v1.Expire.keys:type_name -> kvorum.command.v1.ExpireKey
@@ -1202,11 +1275,15 @@ var file_libs_core_command_command_proto_depIdxs = []int32{
 	19, // 16: kvorum.command.v1.Command.retain:type_name -> kvorum.v1.RetainRequest
 	20, // 17: kvorum.command.v1.Command.purge:type_name -> kvorum.v1.PurgeRequest
 	2,  // 18: kvorum.command.v1.Command.sweep:type_name -> kvorum.command.v1.Sweep
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	21, // 19: kvorum.command.v1.Command.bucket_write:type_name -> kvorum.v1.BucketWriteRequest
+	22, // 20: kvorum.command.v1.Command.bucket_set:type_name -> kvorum.v1.BucketSetRequest
+	23, // 21: kvorum.command.v1.Command.bucket_purge:type_name -> kvorum.v1.BucketPurgeRequest
+	24, // 22: kvorum.command.v1.Command.bucket_delete:type_name -> kvorum.v1.BucketDeleteRequest
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_libs_core_command_command_proto_init() }
@@ -1235,6 +1312,10 @@ func file_libs_core_command_command_proto_init() {
 		(*Command_Retain)(nil),
 		(*Command_Purge)(nil),
 		(*Command_Sweep)(nil),
+		(*Command_BucketWrite)(nil),
+		(*Command_BucketSet)(nil),
+		(*Command_BucketPurge)(nil),
+		(*Command_BucketDelete)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -25,6 +25,9 @@ type batch struct {
 	judge  *auth.View // by auth
 	rules  *retained.Rules
 
+	buckets   buckets
+	repeating bool // it repeats a command of the journal
+
 	journaled uint64 // entries of the journal so far
 
 	muts      []store.Mutation
@@ -48,6 +51,7 @@ type batch struct {
 
 	// Of the current command:
 	marking retained.Marking
+	effect  *command.Command // of a command about buckets, for the journal; nil: its events show it all
 	stamp   stamp
 	changes []*version // in the order of their subs
 	mark    int        // mutations before it
@@ -80,6 +84,7 @@ func newBatch(m *Machine, view store.View, commands int) *batch {
 		auth:      m.auth,
 		judge:     m.judge,
 		rules:     m.rules,
+		buckets:   m.buckets,
 		deleted:   noRecord,
 		journaled: m.journaled,
 		firstRev:  m.meta.revision + 1,
@@ -238,6 +243,8 @@ func (b *batch) run(c *command.Command) (proto.Message, error) {
 		return b.purge(op.Purge)
 	case *command.Command_Sweep:
 		return b.sweep()
+	case *command.Command_BucketWrite, *command.Command_BucketSet, *command.Command_BucketPurge, *command.Command_BucketDelete:
+		return b.runBucket(c)
 	}
 	return nil, errNoCommand
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/bucket"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
@@ -83,6 +84,8 @@ func checkWithLimit(c *command.Command, txnOps int) *api.Error {
 	case *command.Command_Purge:
 		err = checkKeys(op.Purge.GetKey(), op.Purge.GetRangeEnd(), &size)
 	case *command.Command_Sweep:
+	case *command.Command_BucketWrite, *command.Command_BucketSet, *command.Command_BucketPurge, *command.Command_BucketDelete:
+		err = bucket.Check(c.BucketRequest())
 	case *command.Command_Change:
 		if c.MsgId != "" {
 			err = api.Errorf(api.KindBadRequest, "a change of members is not remembered by a message id: it takes effect once anyway")

@@ -34,8 +34,9 @@ func journalKey(number uint64) []byte {
 // replayed reports whether a restore repeats a command from the journal. It does so after the
 // events of the command's own revision, so the repetition must not change any key.
 func replayed(c *command.Command) bool {
-	switch c.Op.(type) {
-	case *command.Command_Retain, *command.Command_Purge:
+	switch c.GetOp().(type) {
+	case *command.Command_Retain, *command.Command_Purge,
+		*command.Command_BucketSet, *command.Command_BucketPurge, *command.Command_BucketDelete:
 		return true
 	}
 	return false
@@ -44,6 +45,9 @@ func replayed(c *command.Command) bool {
 // journal records a command that has been committed, if it belongs in the journal. before is
 // the store's revision before the command.
 func (b *batch) journal(c *command.Command, before int64) error {
+	if c.BucketRequest() != nil {
+		c = b.effect
+	}
 	if c.GetAuth() == nil && !replayed(c) || b.roster.GetVersion() < roster.Version3 {
 		return nil
 	}
@@ -175,7 +179,7 @@ func (b *batch) repeat(c *command.Command, time int64) (more bool, err error) {
 	defer func(loading *command.Roster) { b.roster = loading }(b.roster)
 	b.roster = &command.Roster{Version: roster.Version3}
 	b.advanceTime(time)
-	b.stamp = stamp{time: b.meta.time}
+	b.stamp, b.repeating = stamp{time: b.meta.time}, true
 	resp, err := b.run(c)
 	if err != nil {
 		return false, err
@@ -184,6 +188,9 @@ func (b *batch) repeat(c *command.Command, time int64) (more bool, err error) {
 	}
 	if purged, ok := resp.(*kvpb.PurgeResponse); ok && len(purged.Next) > 0 {
 		c.GetPurge().Key, more = purged.Next, true
+	}
+	if purged, ok := resp.(*kvpb.BucketPurgeResponse); ok && len(purged.Next) > 0 {
+		c.GetBucketPurge().From, more = purged.Next, true
 	}
 	return more, b.commit()
 }

@@ -24,6 +24,7 @@ import (
 //	'u' | kind 1 | name                              settings, users and roles
 //	'p', 'v'                                         retention rules and their rows: package retained
 //	'J' | number 8, or nothing                       journal
+//	'b' | name                                       bucket
 //	'm'                                              meta
 //
 // Everything that a command writes has the command's TS, a record that several
@@ -41,6 +42,7 @@ const (
 	prefixRoster     = 'g'
 	prefixAuth       = 'u'
 	prefixJournal    = 'J'
+	prefixBucket     = 'b'
 	prefixMeta       = 'm'
 )
 

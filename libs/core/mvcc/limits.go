@@ -40,6 +40,8 @@ const (
 	// removes, retentionCopyBytes the values that one command copies to retain them.
 	retentionStepRows  = 2048
 	retentionCopyBytes = 8 << 20
+	// bucketPurgeKeysMax bounds the keys that one step of a bucket's purge or deletion visits.
+	bucketPurgeKeysMax = 4096
 	// principalBytesMax and requestHashBytesMax bound what is remembered with a
 	// message id: bad_request.
 	principalBytesMax   = 256
@@ -57,6 +59,7 @@ type limits struct {
 	leaseKeys   int // keys attached to one lease; not more than deleteKeys
 	answerBytes int // results of one command, or page of one range
 	retention   retained.Limits
+	purgeKeys   int // visited by one step of a bucket's purge
 	events      int // changes looked at by one call of Events
 	segmentKeys int // live keys counted together; at least 4
 	queueBytes  int // of the queues in memory
@@ -75,6 +78,7 @@ var defaultLimits = limits{
 	leaseKeys:    api.MaxLeaseKeys,
 	answerBytes:  api.MaxAnswerBytes,
 	retention:    retained.Limits{StepRows: retentionStepRows, CopyBytes: retentionCopyBytes},
+	purgeKeys:    bucketPurgeKeysMax,
 	events:       eventScanMax,
 	segmentKeys:  segmentKeysMax,
 	queueBytes:   queueBytesMax,

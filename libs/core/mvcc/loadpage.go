@@ -140,6 +140,8 @@ func (b *batch) replay(e *kvpb.Event) error {
 		}
 		b.changes[len(b.changes)-1].purged = e.Purged && !e.Expired
 		return nil
+	case marksAbsentKey(e):
+		return b.addMarker(kv.Key, e.Purged)
 	case e.Type == kvpb.Event_PUT:
 		if err := b.takes(kv); err != nil {
 			return fmt.Errorf("the key %q of the backup: %w", kv.Key, err)

@@ -29,6 +29,7 @@ type Machine struct {
 	auth      *auth.State
 	judge     *auth.View // by auth
 	rules     *retained.Rules
+	buckets   buckets
 	journaled uint64 // entries of the journal so far
 	digest    digest
 	hot       *hot
@@ -62,7 +63,7 @@ type Result struct {
 	// Response is a *kvpb.PutResponse, *kvpb.DeleteRangeResponse,
 	// *kvpb.TxnResponse, *kvpb.CompactResponse, *kvpb.LeaseGrantResponse, for a
 	// revocation and an expiry *kvpb.LeaseRevokeResponse, *kvpb.AuthChangeResponse, for a
-	// rule and a sweep *kvpb.RetentionResponse, *kvpb.PurgeResponse or, for
+	// rule and a sweep *kvpb.RetentionResponse, *kvpb.PurgeResponse, a response of bucket.proto or, for
 	// a change of members, *command.Roster.
 	Response proto.Message
 	// Err: the command changed nothing. Of its fields Revision is always set.
@@ -113,6 +114,9 @@ func open(st store.State, index uint64, l limits) (*Machine, error) {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	if m.journaled, err = readJournaled(view); err != nil {
+		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
+	}
+	if m.buckets, err = readBuckets(view); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	m.judge = auth.NewView(m.auth)
@@ -214,7 +218,7 @@ func (m *Machine) write(b *batch) error {
 	b.src.over.newest(m.hot.set)
 	m.hot.cut(b.cuts)
 	m.live.Advance(store.EndOf(b.meta.index), b.liveChanges)
-	m.rules = b.rules
+	m.rules, m.buckets = b.rules, b.buckets
 	m.meta, m.roster, m.auth, m.judge = b.meta, b.roster, b.auth, b.judge
 	m.journaled = b.journaled
 	m.publish()
@@ -234,7 +238,7 @@ func (m *Machine) publish() {
 		Index: m.meta.index, Term: m.meta.term, TS: ts,
 		Revision: m.meta.revision, Compacted: m.meta.compacted, Digest: m.meta.digest,
 		Time: m.meta.time, TimedSince: m.meta.timedSince,
-		DiscardTS: discard, compactedTS: m.meta.compactedTS, rules: m.rules,
+		DiscardTS: discard, compactedTS: m.meta.compactedTS, rules: m.rules, buckets: m.buckets,
 		Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.show(), queues: m.queues.show(),
 		journaled: m.journaled,
 	})

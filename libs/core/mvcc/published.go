@@ -49,6 +49,7 @@ type Published struct {
 	journaled uint64 // entries of the journal so far
 
 	rules       *retained.Rules
+	buckets     buckets
 	compactedTS store.TS // of the compacted revision
 }
 

@@ -68,6 +68,9 @@ const (
 	outcomeAuth
 	outcomeRetain
 	outcomePurge
+	outcomeBucketWrite
+	outcomeBucket
+	outcomeBucketPurge
 )
 
 const (
@@ -170,6 +173,12 @@ func (s *slot) setResult(c *command.Command, res *Result, brief bool, bytesMax i
 		s.outcome = outcomeRetain
 	case *kvpb.PurgeResponse:
 		s.outcome = outcomePurge
+	case *kvpb.BucketWriteResponse:
+		s.outcome = outcomeBucketWrite
+	case *kvpb.BucketResponse:
+		s.outcome = outcomeBucket
+	case *kvpb.BucketPurgeResponse:
+		s.outcome = outcomeBucketPurge
 	case nil:
 		s.outcome = outcomeError
 		msg = &kvpb.Error{
@@ -259,6 +268,12 @@ func (s *slot) result(c *command.Command) (Result, error) {
 		res.Response = &kvpb.RetentionResponse{}
 	case outcomePurge:
 		res.Response = &kvpb.PurgeResponse{}
+	case outcomeBucketWrite:
+		res.Response = &kvpb.BucketWriteResponse{}
+	case outcomeBucket:
+		res.Response = &kvpb.BucketResponse{}
+	case outcomeBucketPurge:
+		res.Response = &kvpb.BucketPurgeResponse{}
 	case outcomeError:
 		var e kvpb.Error
 		if err := proto.Unmarshal(s.body, &e); err != nil {

@@ -116,7 +116,7 @@ func (v *Verifier) event(hash uint64, e *kvpb.Event) error {
 	created := prev == absentKey && kv.CreateRevision == kv.ModRevision && kv.Version == 1
 	updated := prev != absentKey && prev == fingerprint(kv.CreateRevision, kv.Version-1)
 	switch {
-	case e.Type == kvpb.Event_DELETE && prev != absentKey:
+	case e.Type == kvpb.Event_DELETE && prev != absentKey, marksAbsentKey(e):
 		v.changed[hash] = absentKey
 		return v.attach(hash, 0)
 	case e.Type == kvpb.Event_PUT && (created || updated):
