@@ -37,7 +37,7 @@ func (c *clockwork) run(now, ppm int64) {
 }
 
 // wall is what the machine takes for the time of day.
-func (c *clockwork) wall(now int64) int64 { return c.show(now) + c.wrong }
+func (c *clockwork) wall(now int64) int64 { return wallEpoch + c.show(now) + c.wrong }
 
 // atLeast is how much virtual time passes at least while a node's clock moves
 // by d, and a little less, for the rounding of steps.

@@ -29,6 +29,9 @@ type judge struct {
 	// changed is the last entry that changed the members, before who voted until then.
 	changed uint64
 	before  []uint64
+	// time is that of the last revision; timed: the following ones must have one.
+	time  int64
+	timed bool
 }
 
 // timer is what is known of one lease or key. Times are virtual.
@@ -80,6 +83,7 @@ func (j *judge) applied(n *node, e mvcc.Entry, a *mvcc.Applied, after state) {
 		}
 	}
 	j.events = append(j.events, a.Events...)
+	j.times(a.Events)
 	for _, ev := range a.Events {
 		j.event(ev)
 	}

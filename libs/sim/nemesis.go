@@ -10,6 +10,8 @@ import (
 
 // nemesis does harm, and undoes it after a while.
 type nemesis struct {
+	faultyClock *node // see UpgradeOneClock
+
 	w       *world
 	weights []int64 // of faults
 	total   int64
@@ -60,6 +62,9 @@ func (w *world) startNemesis() {
 		w.after(w.between(0, w.o.CheckpointMillis), func() { w.upkeep(n) })
 	}
 	w.after(0, w.drift)
+	if w.o.Upgrade != 0 {
+		w.after(w.between(100, 2000), w.upgrade)
+	}
 	w.after(w.between(200, 1000), w.inspect)
 	if w.o.KeepRevisions > 0 {
 		w.after(w.between(200, 2000), w.compact)
@@ -286,8 +291,12 @@ func (m *nemesis) failedDisk(n *node) bool {
 	return true
 }
 
-// clockJump sets the wall clock of a node wrong: nothing may depend on it.
+// clockJump sets the wall clock of a node wrong: only the times of revisions may depend on it.
 func (m *nemesis) clockJump(n *node) bool {
+	if m.w.o.Upgrade == UpgradeOneClock {
+		m.jumpOneClock(n)
+		return true
+	}
 	n.time.wrong = m.w.between(-3_600_000, 3_600_000)
 	m.w.tell("node %d's wall clock is off by %d ms", n.id, n.time.wrong/ms)
 	return true

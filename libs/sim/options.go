@@ -46,6 +46,9 @@ type Options struct {
 	KV, Watchers, Leases, Locks int64
 	// Members says how nodes are added and removed, by one of the constants; 0: not.
 	Members int64
+	// Upgrade says whether the cluster version is raised, and how wall clocks jump, by one
+	// of the constants; 0: it is not raised.
+	Upgrade int64
 	// ThinkMillis is how long a client of the store rests between two requests,
 	// at most.
 	ThinkMillis int64
@@ -124,6 +127,7 @@ func Draw(seed uint64, millis int64) Options {
 	o.GatherMicros = pick(0, 0, 1, 100_000)
 	o.NoticeMicros = pick(0, 0, 1, 100_000)
 	o.Members = pick(0, 0, 1)
+	o.Upgrade = pick(0, UpgradeAnyClock, UpgradeOneClock)
 	return o
 }
 

@@ -29,6 +29,9 @@ func TestSeeds(t *testing.T) {
 	var all sim.Report
 	for _, s := range seeds {
 		o := sim.Draw(s.seed, s.millis)
+		if s.found != "" {
+			o.Upgrade = 0 // as when it was found
+		}
 		r, err := sim.Run(o)
 		if err != nil {
 			t.Errorf("%v (it found once: %q)\n%s", err, s.found, strings.Join(o.Flags(), " "))

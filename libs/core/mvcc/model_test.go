@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"google.golang.org/protobuf/proto"
 )
@@ -22,6 +23,7 @@ type model struct {
 	window    []remembered
 	ids       int // how many are remembered
 	leases    map[int64]modelLease
+	clock     modelClock
 	leaseKeys int // how many one may have
 }
 
@@ -98,6 +100,9 @@ func (t *modelTxn) command(c *command.Command) (proto.Message, *api.Error) {
 		}
 	}
 	switch op := c.Op.(type) {
+	case *command.Command_Change:
+		t.m.clock.roster, _ = roster.Change(t.m.clock.roster, op.Change)
+		return t.m.clock.roster, nil
 	case *command.Command_Put:
 		return t.put(op.Put)
 	case *command.Command_DeleteRange:
@@ -153,6 +158,7 @@ func (t *modelTxn) put(r *kvpb.PutRequest) (*kvpb.PutResponse, *api.Error) {
 	t.events = append(t.events, &kvpb.Event{Kv: kv, PrevKv: old, Sub: int64(len(t.events))})
 	after := proto.Clone(kv).(*kvpb.KeyValue)
 	after.Value = nil
+	t.m.clock.stamp.show(kv)
 	resp := &kvpb.PutResponse{Revision: rev, Kv: after}
 	if r.PrevKv {
 		resp.PrevKv = old
@@ -188,6 +194,7 @@ func (t *modelTxn) remove(k string, expired bool) (old *kvpb.KeyValue) {
 	old = t.now[k]
 	delete(t.now, k)
 	kv := &kvpb.KeyValue{Key: []byte(k), ModRevision: t.m.revision() + 1}
+	t.m.clock.stamp.show(kv)
 	t.events = append(t.events, &kvpb.Event{Type: kvpb.Event_DELETE, Kv: kv, PrevKv: old, Sub: int64(len(t.events)), Expired: expired})
 	return old
 }

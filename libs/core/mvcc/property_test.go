@@ -95,13 +95,19 @@ func newHistory(t *testing.T, g *generator, count int) *history {
 	h.after, h.leases = append(h.after, m.Published()), append(h.leases, nil)
 	for i := range count {
 		e := Entry{Index: uint64(i + 1), Term: uint64(1 + i/10)}
+		next := g.command
+		if g.timed {
+			e.Time, next = g.jumpingTime(e.Index), func() *command.Command { return g.timedCommand(t) }
+		}
 		var want []Result
 		for n := range g.IntN(6) {
-			c := g.command()
+			c := next()
+			h.model.clock.tick(e.Time, c.Note)
 			e.Commands = append(e.Commands, proto.Clone(c).(*command.Command))
 			want = append(want, h.model.apply(c, store.At(e.Index, n)))
 			g.revision = h.model.revision()
 		}
+		h.model.clock.tick(e.Time, "")
 		h.entries, h.results = append(h.entries, e), append(h.results, want)
 		applied, err := m.Apply([]Entry{e})
 		if err != nil {
@@ -233,6 +239,9 @@ func (h *history) read(t *testing.T, p *Published) {
 	}
 	h.readEvents(t, p, q)
 	h.readLeases(t, p)
+	if h.g.timed {
+		h.readTimes(t, p)
+	}
 }
 
 // readLeases compares all that can be read of leases and one lock.
