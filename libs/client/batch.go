@@ -83,7 +83,7 @@ func (r *request) batched() bool {
 	switch {
 	case r.alone || r.slow || len(r.body) > batchPartBytes:
 		return false
-	case r.subject == api.SubjectTxn, r.subject == api.SubjectRange:
+	case r.subject == api.SubjectTxn, r.subject == api.SubjectRange, r.subject == api.SubjectBucketWrite, r.subject == api.SubjectBucketGet:
 		return true
 	}
 	return strings.HasPrefix(r.subject, api.SubjectGet) || strings.HasPrefix(r.subject, api.SubjectPut) ||

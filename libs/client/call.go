@@ -101,6 +101,8 @@ func writes(req proto.Message) bool {
 	case *kvpb.PutRequest, *kvpb.DeleteRangeRequest, *kvpb.CompactRequest,
 		*kvpb.LeaseGrantRequest, *kvpb.LeaseRevokeRequest, *kvpb.LockRequest, *kvpb.UnlockRequest, *kvpb.ProclaimRequest, *kvpb.AuthChangeRequest:
 		return true
+	case *kvpb.BucketWriteRequest, *kvpb.BucketSetRequest, *kvpb.BucketPurgeRequest, *kvpb.BucketDeleteRequest:
+		return true
 	case *kvpb.TxnRequest:
 		return anyWrites(req.GetSuccess()) || anyWrites(req.GetFailure())
 	}
@@ -140,7 +142,8 @@ func slow(req proto.Message) bool {
 	case *kvpb.RangeRequest:
 		return len(req.GetRangeEnd()) > 0
 	case *kvpb.TxnRequest, *kvpb.LeaseGrantRequest, *kvpb.LeaseRevokeRequest, *kvpb.LeaseKeepAliveRequest, *kvpb.LeaseInfoRequest,
-		*kvpb.LockRequest, *kvpb.UnlockRequest, *kvpb.ProclaimRequest, *kvpb.LeaderRequest:
+		*kvpb.LockRequest, *kvpb.UnlockRequest, *kvpb.ProclaimRequest, *kvpb.LeaderRequest,
+		*kvpb.BucketWriteRequest, *kvpb.BucketGetRequest:
 		return false
 	}
 	return true

@@ -28,6 +28,8 @@ var Operations = []string{
 	api.SubjectLeaseGrant, api.SubjectLeaseRevoke, api.SubjectLeaseKeepAlive, api.SubjectLeaseInfo, api.SubjectLeaseList,
 	api.SubjectLock, api.SubjectUnlock,
 	api.SubjectCampaign, api.SubjectProclaim, api.SubjectLeader, api.SubjectObserve, api.SubjectResign,
+	api.SubjectBucketWrite, api.SubjectBucketGet, api.SubjectBucketEntries, api.SubjectBucketInfo,
+	api.SubjectBucketList, api.SubjectBucketSet, api.SubjectBucketPurge, api.SubjectBucketDelete,
 }
 
 // prefixed are the operations that may, but need not, be followed by a prefix

@@ -87,6 +87,14 @@ var everyOperation = map[string]struct{ key, body, may string }{
 	api.SubjectCampaign:       {"", `{"name":"/a/job","ttl":"1s"}`, "root"},
 	api.SubjectProclaim:       {"", `{"name":"/a/job","lease":"0000000000000007","fence":1}`, "root"},
 	api.SubjectResign:         {"", `{"name":"/a/job","lease":"0000000000000007"}`, "root"},
+	api.SubjectBucketWrite:    {"", `{"key":"/a/x"}`, "writer"},
+	api.SubjectBucketGet:      {"", `{"bucket":"a","key":"/a/x"}`, "reader"},
+	api.SubjectBucketEntries:  {"", `{"bucket":"a"}`, "reader"},
+	api.SubjectBucketInfo:     {"", `{"name":"b"}`, "root"}, // any right in the bucket will do: TestBucketRights
+	api.SubjectBucketList:     {"", "", "anybody"},
+	api.SubjectBucketSet:      {"", `{"name":"a"}`, "root"}, // these three read and write
+	api.SubjectBucketPurge:    {"", `{"bucket":"a"}`, "root"},
+	api.SubjectBucketDelete:   {"", `{"bucket":"a"}`, "root"},
 	api.SubjectLeaseGrant:     {"", `{"ttl":"1s"}`, "anybody"},
 	api.SubjectLeaseRevoke:    {"", `{"id":"0000000000000007"}`, "writer"},
 	api.SubjectLeaseKeepAlive: {"", `{"ids":["0000000000000007"]}`, "writer"},

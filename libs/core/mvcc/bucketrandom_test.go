@@ -198,7 +198,7 @@ func (r *bucketRun) check() {
 		r.t.Fatalf("%v, %v; want %d keys at revision %d", live, err, len(r.model.live), r.model.revision)
 	}
 	for _, name := range []string{"a", "a-b"} {
-		info, err := p.BucketInfo("", &kvpb.BucketInfoRequest{Name: name})
+		info, err := r.m.Published().BucketInfo("", &kvpb.BucketInfoRequest{Name: name})
 		b := r.model.buckets[name]
 		if b == nil && api.KindOf(err) == api.KindNotFound {
 			continue

@@ -73,6 +73,14 @@ func planCommand(ask proto.Message, msgID string) *command.Command {
 		return &command.Command{Op: &command.Command_Txn{Txn: lock.Unlock(ask)}}
 	case *kvpb.ProclaimRequest:
 		return &command.Command{Op: &command.Command_Txn{Txn: lock.Proclaim(ask)}}
+	case *kvpb.BucketWriteRequest:
+		return &command.Command{Op: &command.Command_BucketWrite{BucketWrite: ask}}
+	case *kvpb.BucketSetRequest:
+		return &command.Command{Op: &command.Command_BucketSet{BucketSet: ask}}
+	case *kvpb.BucketPurgeRequest:
+		return &command.Command{Op: &command.Command_BucketPurge{BucketPurge: ask}}
+	case *kvpb.BucketDeleteRequest:
+		return &command.Command{Op: &command.Command_BucketDelete{BucketDelete: ask}}
 	}
 	return nil // which the check refuses
 }

@@ -21,6 +21,9 @@ func show(a auth.Need) string {
 	if a.Backup {
 		return "backup"
 	}
+	if a.Any {
+		does = "any of"
+	}
 	if a.Write {
 		does = "write"
 	}
@@ -58,6 +61,14 @@ func TestNeedsOfEveryOperation(t *testing.T) {
 		"resign":          {"", `{"name":"q","lease":"0000000000000007"}`, contender},
 		"leader":          {"", `{"name":"q"}`, `read "q/"-"q0"`},
 		"observe":         {"", `{"name":"q"}`, `read "q/"-"q0"`},
+		"bucket-write":    {"", `{"key":"/a/x","expected_revision":0}`, `read "/a/x", write "/a/x"`},
+		"bucket-get":      {"", `{"bucket":"a","key":"/a/x"}`, `read "/a/x"`},
+		"bucket-entries":  {"", `{"bucket":"a","filters":[{"key":"/a/x*"},{"key":"/a/y/*/z"}]}`, `read "/a/x*", read "/a/y/"-"/a/y0"`},
+		"bucket-info":     {"", `{"name":"a"}`, `any of "/a/"-"/a0"`},
+		"bucket-list":     {"", ``, ``},
+		"bucket-set":      {"", `{"name":"a"}`, `read "/a/"-"/a0", write "/a/"-"/a0"`},
+		"bucket-purge":    {"", `{"bucket":"a","filter":"/a/x"}`, `read "/a/x", write "/a/x"`},
+		"bucket-delete":   {"", `{"bucket":"a"}`, `read "/a/"-"/a0", write "/a/"-"/a0"`},
 		"lease-revoke":    {"", `{"id":"0000000000000007"}`, `write lease 7`},
 		"lease-info":      {"", `{"id":"0000000000000007","keys":true}`, `read lease 7`},
 		"lease-grant":     {"", `{"ttl":"5s"}`, ``},

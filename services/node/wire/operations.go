@@ -58,6 +58,14 @@ var operations = []*Operation{
 	{Name: "proclaim", Subjects: []string{api.SubjectProclaim}, Leader: true, read: readBody[kvpb.ProclaimRequest]},
 	{Name: "leader", Subjects: []string{api.SubjectLeader}, read: readBody[kvpb.LeaderRequest]},
 	{Name: "observe", Subjects: []string{api.SubjectObserve}, Leader: true, Waits: true, read: readBody[kvpb.LeaderRequest]},
+	{Name: "bucket-write", Subjects: []string{api.SubjectBucketWrite}, Leader: true, read: readBody[kvpb.BucketWriteRequest]},
+	{Name: "bucket-get", Subjects: []string{api.SubjectBucketGet}, read: readBody[kvpb.BucketGetRequest]},
+	{Name: "bucket-entries", Subjects: []string{api.SubjectBucketEntries}, read: readBody[kvpb.BucketEntriesRequest]},
+	{Name: "bucket-info", Subjects: []string{api.SubjectBucketInfo}, read: readBody[kvpb.BucketInfoRequest]},
+	{Name: "bucket-list", Subjects: []string{api.SubjectBucketList}, read: readBody[kvpb.BucketListRequest]},
+	{Name: "bucket-set", Subjects: []string{api.SubjectBucketSet}, Leader: true, read: readBody[kvpb.BucketSetRequest]},
+	{Name: "bucket-purge", Subjects: []string{api.SubjectBucketPurge}, Leader: true, read: readBody[kvpb.BucketPurgeRequest]},
+	{Name: "bucket-delete", Subjects: []string{api.SubjectBucketDelete}, Leader: true, read: readBody[kvpb.BucketDeleteRequest]},
 	{Name: "resign", Subjects: []string{api.SubjectResign}, Leader: true, read: readBody[kvpb.UnlockRequest]},
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/bucket"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/lock"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
@@ -94,6 +95,11 @@ func (r *Request) complete(m *nats.Msg, h headers) (err error) {
 		return checkBatch(ask)
 	case *kvpb.LeaseInfoRequest, *kvpb.MoveLeaderRequest, *kvpb.DefragmentRequest, *kvpb.StatusRequest, *kvpb.MemberListRequest,
 		*kvpb.AuthStatusRequest, *kvpb.AuthListRequest:
+		return nil
+	case *kvpb.BucketGetRequest, *kvpb.BucketEntriesRequest, *kvpb.BucketInfoRequest, *kvpb.BucketListRequest:
+		if e := bucket.Check(ask); e != nil {
+			return e
+		}
 		return nil
 	case *kvpb.LoginRequest:
 		return checkLogin(ask)

@@ -33,6 +33,10 @@ func grows(c *command.Command) bool {
 	switch op := c.GetOp().(type) {
 	case *command.Command_Put, *command.Command_LeaseGrant:
 		return true
+	case *command.Command_BucketSet:
+		return !op.BucketSet.Update // an update can lower the history
+	case *command.Command_BucketWrite:
+		return op.BucketWrite.Operation == kvpb.BucketWriteRequest_PUT
 	case *command.Command_Txn:
 		return txnGrows(op.Txn)
 	}

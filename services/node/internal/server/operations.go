@@ -32,6 +32,13 @@ func operations() map[string]handler {
 		"leader":  read(electionLeader),
 		"observe": onLeader((*Server).observe),
 
+		"bucket-write": (*Server).changeBucket, "bucket-set": (*Server).changeBucket,
+		"bucket-purge": (*Server).changeBucket, "bucket-delete": (*Server).changeBucket,
+		"bucket-get":     readAs((*mvcc.Published).BucketGet),
+		"bucket-info":    readAs((*mvcc.Published).BucketInfo),
+		"bucket-list":    readAs((*mvcc.Published).BucketList),
+		"bucket-entries": read((*mvcc.Published).BucketEntries),
+
 		"login":       (*Server).login,
 		"auth-status": (*Server).authStatus,
 		"auth-change": (*Server).changeAuth,

@@ -13,8 +13,13 @@ import (
 
 // read makes a handler of a query of the state.
 func read[Ask, Response proto.Message](query func(*mvcc.Published, Ask) (Response, error)) handler {
+	return readAs(func(p *mvcc.Published, _ string, ask Ask) (Response, error) { return query(p, ask) })
+}
+
+// readAs is read for a query whose answer depends on the principal.
+func readAs[Ask, Response proto.Message](query func(*mvcc.Published, string, Ask) (Response, error)) handler {
 	serve := func(r *request, p *mvcc.Published) (wire.Answer, error) {
-		resp, err := query(p, r.Parsed.Ask.(Ask))
+		resp, err := query(p, r.Parsed.Principal, r.Parsed.Ask.(Ask))
 		if err != nil {
 			return wire.Answer{}, err
 		}
