@@ -89,6 +89,11 @@ type Config struct {
 	EtcdListen    string
 	EtcdAdvertise []string
 	Gateway       Gateway
+	// NatsKV has KeyValue serve the KeyValue API of NATS clients. NatsKVDomain is its JetStream
+	// domain behind leaf nodes; empty: none.
+	NatsKV       bool
+	NatsKVDomain string
+	KeyValue     *KeyValue
 	// MetricsListen is where metrics and probes are served: see monitor.Flag.
 	MetricsListen string
 	Version       string

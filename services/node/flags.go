@@ -23,6 +23,11 @@ func Main(ctx context.Context, args []string) error { return Gateway(nil).Main(c
 
 // Main is Main of a program that has this gateway, for --etcd-listen.
 func (g Gateway) Main(ctx context.Context, args []string) error {
+	return Hosted{Etcd: g}.Main(ctx, args)
+}
+
+// Main is Main of a program that has these services.
+func (h Hosted) Main(ctx context.Context, args []string) error {
 	gctune.Init()
 	if len(args) > 0 && args[0] == "restore" {
 		return restoreMain(ctx, args[1:])
@@ -34,7 +39,7 @@ func (g Gateway) Main(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	cfg.Gateway = g
+	cfg.Gateway, cfg.KeyValue = h.Etcd, h.KeyValue
 	if cfg.Certs != nil {
 		go cfg.Certs.Watch(ctx)
 	}
@@ -79,6 +84,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	fs.StringVar(&cfg.EtcdListen, "etcd-listen", "", "host:port where this node also speaks etcd's API; empty: nowhere")
 	fs.BoolVar(&cfg.EtcdProgressBeforeCompaction, "etcd-watch-progress-before-compaction", false, "at --etcd-listen: send progress to all quiet watches before compaction passes them, so that they can resume after a lost connection; clients must accept responses without events")
 	fs.StringSliceVar(&cfg.EtcdAdvertise, "etcd-advertise-client-urls", nil, "URLs of --etcd-listen, for clients that ask for endpoints; empty: made of --advertise")
+	keyValueFlags(fs, &cfg)
 	monitor.Flag(fs, &cfg.MetricsListen)
 	err = svc.ParseAndValidate(fs, args, func() (err error) {
 		cfg.Routes, cfg.Doors.Origins = svc.List(*routes), svc.List(*origins)

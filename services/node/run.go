@@ -48,6 +48,9 @@ func Run(ctx context.Context, cfg Config) error {
 	if cfg.Certs != nil {
 		m.monitor.Certificate(cfg.Certs.Ends)
 	}
+	if err := cfg.prepareKeyValue(m); err != nil {
+		return err
+	}
 	stop, err := m.monitor.Serve(cfg.MetricsListen, cfg.Logger)
 	if err != nil {
 		return err
@@ -139,6 +142,11 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	wait.Until(starting, func() bool { return n.raft.State().Index >= hard.GetCommit() })
 	wg.Go(func() { n.maintenance.Scrub(work) })
 	wg.Go(func() { n.clients.ExplainRoutes(work) })
+	keyValue, err := n.startKeyValue() // first: a node that is ready serves this API too
+	if err != nil {
+		return err
+	}
+	wg.Go(keyValue)
 	withdraw, err := n.server.Start(&wg)
 	if err != nil {
 		return err

@@ -47,7 +47,7 @@ func (c *Config) validate() error {
 			return fmt.Errorf("--audit-log %s cannot be written: %w", c.AuditLog, err)
 		}
 	}
-	return cmp.Or(c.checkPeerList(), c.checkLimits())
+	return cmp.Or(c.checkPeerList(), c.checkLimits(), c.checkDomain())
 }
 
 func (c *Config) checkLimits() error {

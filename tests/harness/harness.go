@@ -45,6 +45,7 @@ type Options struct {
 	NodeFlags      []string // added to every node's command line
 	GatewayFlags   []string // and to every gateway's
 	Doors          bool     // nodes let browsers and leaf nodes in
+	NatsKV         bool     // nodes serve the KeyValue API of NATS clients
 	OwnUsers       bool     // the test says who the users are, also where all other clusters have some
 	programs       string   // the folder with them, today's if empty
 }
@@ -83,6 +84,9 @@ func Start(t testing.TB, o Options) *Cluster {
 	}
 	if o.programs == "" {
 		o.programs = bin
+	}
+	if o.NatsKV {
+		o.NodeFlags = append([]string{"--nats-kv"}, o.NodeFlags...)
 	}
 	dir := t.TempDir()
 	secretFile := filepath.Join(dir, "secret")

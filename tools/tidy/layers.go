@@ -47,6 +47,7 @@ var layers = []layer{
 	{"libs/etcddb/live", []string{"libs/api", "libs/etcddb"}, []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", protobuf, "google.golang.org/grpc"}},
 	{"libs/etcddb", []string{"libs/api", "libs/etcddb", "internal/archive"}, []string{"go.etcd.io/bbolt", "go.etcd.io/etcd/api/v3", protobuf}},
 	{"internal/flaghelp", nil, []string{pflag}},
+	{"internal/natskv", []string{"libs/api", "internal/natskv"}, nil},
 	{"internal/archive", nil, nil},
 	{"internal/tlslog", nil, nil},
 	{"internal/textfile", nil, nil},
@@ -55,8 +56,9 @@ var layers = []layer{
 	{"libs/certs", []string{"libs/certs"}, []string{pflag}},
 	{"libs/svc", []string{"libs/svc"}, []string{pflag, unix, "github.com/coreos/go-systemd/v22/daemon"}},
 	{"libs/monitor", []string{"libs/api", "libs/svc", "libs/monitor"}, []string{prometheus, pflag}},
-	// The one program with two services in it: each keeps to its own layer.
-	{"services/node/cmd", []string{"libs/svc", "services/node", "services/etcd"}, nil},
+	// The one program with several services in it: each keeps to its own layer.
+	{"services/node/cmd", []string{"libs/svc", "services/node", "services/etcd", "services/natskv"}, nil},
+	{"services/natskv", []string{"libs/api", "libs/core/auth", "libs/feed", "libs/monitor", "libs/natsbus", "internal/natskv", "services/natskv"}, []string{natsClient, "github.com/nats-io/nuid", prometheus, protobuf}},
 	{"services/node", []string{"libs", "services/node"}, []string{natsClient, prometheus, raft, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "github.com/nats-io/nkeys", "github.com/golang-jwt/jwt/v5"}},
 	{"services/watch", []string{"libs", "services/watch"}, []string{natsClient, protobuf, pflag, unix}},
 	{"services/etcd", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/monitor", "libs/svc", "libs/certs", "internal/tlslog", "services/etcd"}, []string{natsClient, prometheus, protobuf, pflag, "go.etcd.io/etcd", "google.golang.org/grpc", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/tidwall/btree"}},
@@ -71,7 +73,7 @@ var layers = []layer{
 	{"tools/bench", []string{"libs/api", "libs/client", "libs/svc"}, []string{natsClient, pflag, "github.com/HdrHistogram/hdrhistogram-go", "github.com/google/pprof/profile", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc", unix}},
 	{"tools/man", []string{"libs/svc", "services", "tools/kvorum/cli", "tools/man"}, []string{pflag}},
 	{"tools/dist", nil, []string{"github.com/goreleaser/nfpm/v2"}},
-	{"tools/kvorum", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "tools/kvorum", "libs/core/mvcc"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term", "github.com/aymanbagabas/go-udiff"}},
+	{"tools/kvorum", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "internal/natskv", "tools/kvorum", "libs/core/mvcc"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term", "github.com/aymanbagabas/go-udiff"}},
 	{"tests/hub/hubtest", []string{"tests/harness"}, []string{natsClient, natsServer + "/conf", "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys"}},
 	{"tests", []string{"libs", "tests"}, []string{natsClient, protobuf}},
 }

@@ -31,6 +31,7 @@ func (l *layout) nodeChildren(program, logLevel string) []*child {
 				"--routes", l.routes(i),
 				"--secret-file", l.secret(),
 				"--log-level", logLevel,
+				"--nats-kv",
 			}, l.etcdFlags(p), l.tlsFlags(name(i))),
 		})
 	}

@@ -169,7 +169,7 @@ func TestCommands(t *testing.T) {
 	l := &layout{dir: "/d", host: "127.0.0.1", ports: []nodePorts{{Peer: 1, Route: 2, client: 3}, {Peer: 4, Route: 5, client: 6}, {Peer: 7, Route: 8, client: 9}}}
 	node := l.nodeChildren("/b/kvorum-node", "info")[1].command()
 	want := "/b/kvorum-node --name node-2 --peers node-1=127.0.0.1:1,node-2=127.0.0.1:4,node-3=127.0.0.1:7 --data-dir /d/node-2" +
-		" --listen 127.0.0.1:6 --peer-listen 127.0.0.1:4 --route-listen 127.0.0.1:5 --routes 127.0.0.1:2,127.0.0.1:8 --secret-file /d/secret --log-level info"
+		" --listen 127.0.0.1:6 --peer-listen 127.0.0.1:4 --route-listen 127.0.0.1:5 --routes 127.0.0.1:2,127.0.0.1:8 --secret-file /d/secret --log-level info --nats-kv"
 	if node != want {
 		t.Errorf("got  %s\nwant %s", node, want)
 	}

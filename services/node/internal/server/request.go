@@ -30,7 +30,8 @@ type request struct {
 	replyLimit int           // bytes that the reply's path carries, headers included; 0: those of the bus
 	part       part          // of a batch
 	answered   atomic.Bool
-	local      chan *nats.Msg // where the answer goes, if not to the bus; it has room for it
+	local      chan *nats.Msg  // where the answer goes, if not to the bus; it has room for it
+	done       func(*nats.Msg) // or who is called with it
 	out        *responder
 	// later, if not nil, gets the result of a command that succeeded. It answers, or calls Done again.
 	later func(mvcc.Result)
@@ -81,6 +82,10 @@ func (r *request) finish(a wire.Answer, err error) {
 	r.out.requests.Observe(r.Endpoint, took, err)
 	r.out.slow.Answered(&r.Request, took, err)
 	r.out.audit.Answered(&r.Request, a, err)
+	if r.done != nil { // a service in this process needs neither the node nor the term
+		r.done(&nats.Msg{Header: a.Header, Data: a.Body})
+		return
+	}
 	if r.Msg.Reply == "" && r.part.in == nil {
 		return
 	}

@@ -1,0 +1,123 @@
+package jsapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+const bucketJSON = `{"name":"KV_b","subjects":["$KV.b.>"],"max_msgs_per_subject":5`
+
+func TestSettings(t *testing.T) {
+	for extra, reason := range map[string]string{
+		``: "",
+		`,"mirror":null,"sources":[],"placement":{"cluster":""},"consumer_limits":{},"no_ack":false,"persist_mode":"default","max_bytes":-1`: "",
+		`,"num_replicas":5,"storage":"memory","compression":"s2"`:                                                                            "",
+
+		`,"mirror":{"name":"KV_a"}`:    `"mirror"`,
+		`,"republish":{"dest":"x"}`:    `"republish"`,
+		`,"allow_atomic":true`:         `"allow_atomic"`,
+		`,"a_future_feature":1`:        `"a_future_feature"`,
+		`,"max_bytes":1000`:            "max_bytes",
+		`,"retention":"workqueue"`:     "retention",
+		`,"max_msgs_per_subject":65`:   "history",
+		`,"max_age":1000`:              "max age",
+		`,"subjects":["$KV.b.>","x"]`:  "subjects",
+		`,"name":"KV_c"`:               "does not match",
+		`,"max_msgs_per_subject":"no"`: "invalid JSON",
+	} {
+		_, err := ParseSettings("b", []byte(bucketJSON+extra+"}"))
+		if (err == nil) != (reason == "") || err != nil && !strings.Contains(err.Error(), reason) {
+			t.Errorf("%s: %v, want %q", extra, err, reason)
+		}
+	}
+}
+
+// checkError fails unless an error is small, and safe in a header.
+func checkError(t *testing.T, err error) {
+	t.Helper()
+	e := ErrorOf(err)
+	if h := e.Header(); len(h) > 2*maxDescriptionBytes || bytes.Count(h, []byte("\n")) != 2 || !json.Valid(e.Body("")) {
+		t.Fatalf("the error %q", h)
+	}
+}
+
+// What STREAM.INFO says of a bucket creates the same bucket again.
+func FuzzSettings(f *testing.F) {
+	f.Add([]byte(bucketJSON + `,"max_age":1000000000,"subject_delete_marker_ttl":2000000000,"max_msg_size":9,"metadata":{"a":"b","_nats.x":"1"}}`))
+	f.Add([]byte(`{"` + strings.Repeat(`\r\né`, 500) + `":1}`))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		settings, err := ParseSettings("b", body)
+		if err != nil {
+			checkError(t, err)
+			return
+		}
+		info, _ := json.Marshal(InfoOf(&kvpb.Bucket{Name: "b", Settings: settings}).Config)
+		if again, err := ParseSettings("b", info); len(info) <= MaxRequestBytes && (err != nil || !proto.Equal(settings, again)) {
+			t.Fatalf("%v became %v, %v", settings, again, err)
+		}
+	})
+}
+
+func FuzzConsumer(f *testing.F) {
+	f.Add([]byte(`{"stream_name":"KV_b","config":{"name":"c","deliver_policy":"by_start_sequence","opt_start_seq":3,"filter_subjects":["$KV.b.a.*"]}}`))
+	f.Add([]byte(`{"stream_name":"KV_b","config":{"name":"a b"}}`))
+	f.Add([]byte(`{"batch":5,"expires":1000,"no_wait":true}`))
+	f.Add([]byte(`99999999999999999999`))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		if c, filters, err := ParseConsumer("b", "", body); err != nil {
+			checkError(t, err)
+		} else if strings.ContainsAny(c.Name, " .@\r\n") || len(filters) == 0 || c.Inactive <= 0 || c.Inactive > maxInactive {
+			t.Fatalf("accepted %+v", c)
+		}
+		if p, err := ParsePull(body); err != nil {
+			checkError(t, err)
+		} else if p.Batch < 1 || p.Expires <= 0 || p.Expires > maxInactive {
+			t.Fatalf("accepted %+v", p)
+		}
+	})
+}
+
+func header(lines ...string) []byte {
+	return []byte("NATS/1.0\r\n" + strings.Join(lines, "\r\n") + "\r\n\r\n")
+}
+
+func TestWriteHeaders(t *testing.T) {
+	var w Write
+	h := header("KV-Operation: PURGE", "Nats-Rollup: sub", "Nats-TTL: 90", "Nats-Expected-Last-Subject-Sequence: 0", "Traceparent: x")
+	want := &kvpb.BucketWriteRequest{Key: []byte("/b/a/c"), Operation: kvpb.BucketWriteRequest_PURGE, TtlMillis: 90_000, ExpectedRevision: new(int64), HeaderBytes: int64(len(h))}
+	if err := w.Parse("$KV.b.a.c", h, nil); err != nil || !proto.Equal(&w.Request, want) {
+		t.Fatalf("%v, %v", &w.Request, err)
+	}
+	for _, line := range []string{
+		"Nats-Expected-Last-Sequence: 3", "Nats-Expected-Last-Subject-Sequence: x", "Nats-Expected-Last-Subject-Sequence-Subject: $KV.b.>", "Nats-Expected-Stream: KV_c",
+		"Nats-Rollup: all", "Nats-Rollup: sub", "Nats-Batch-Id: 1", "Nats-Incr: +1", "Nats-TTL: 10ms", "Nats-TTL: -5", "KV-Operation: MOVE",
+	} {
+		if err := new(Write).Parse("$KV.b.a", header(line), nil); err == nil {
+			t.Errorf("%s is accepted", line)
+		}
+	}
+}
+
+func FuzzWrite(f *testing.F) {
+	f.Add("$KV.b.a", header("KV-Operation: DEL", "Nats-TTL: never", "Nats-Msg-Id: 1"))
+	f.Add("$KV.b.\r\n", []byte("NATS/1.0"))
+	f.Fuzz(func(t *testing.T, subject string, h []byte) {
+		var w Write
+		if err := w.Parse(subject, h, nil); err != nil {
+			checkError(t, err)
+			return
+		}
+		e := EntryOf(w.Bucket, &kvpb.Event{Kv: &kvpb.KeyValue{Key: w.Request.Key}})
+		got, err := nats.DecodeHeadersMsg(e.AppendDirectHeader(nil, w.Bucket))
+		if err != nil || got.Get("Nats-Subject") != subject || !json.Valid(AppendPubAck(nil, w.Bucket, "d", 1, true)) {
+			t.Fatalf("%q comes back as %v, %v", subject, got, err)
+		}
+	})
+}

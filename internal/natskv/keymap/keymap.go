@@ -1,0 +1,141 @@
+// Package keymap translates between the keys of the NATS KeyValue API and those of the store.
+//
+// Dots and slashes change places: the key web-1/2.port of the bucket db is /db/web-1.2/port.
+// A byte that KeyValue clients do not accept is written =xHH, and an empty segment =x2F. Text in a
+// stored key that would read as such an escape gets a 3D after the x. So the mapping is one to one.
+package keymap
+
+import (
+	"encoding/hex"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+const (
+	// SubjectPrefix is followed by a bucket and a key.
+	SubjectPrefix = "$KV."
+	// StreamPrefix is followed by a bucket.
+	StreamPrefix = "KV_"
+
+	escape       = "=x"
+	quote        = "3D"
+	emptySegment = "2F"
+	hexDigits    = "0123456789ABCDEF"
+)
+
+func nameByte(c byte) bool {
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '_'
+}
+
+// plain reports whether a byte of a stored key needs no escape.
+func plain(c byte) bool { return nameByte(c) || c == '=' || c == '.' || c == '/' }
+
+// ValidName reports whether a bucket or a consumer can have a name.
+func ValidName(name string) bool {
+	for i := range len(name) {
+		if !nameByte(name[i]) {
+			return false
+		}
+	}
+	return name != "" && len(name) <= api.MaxBucketNameBytes
+}
+
+// BucketOfStream returns the bucket that a stream stands for.
+func BucketOfStream(stream string) (bucket string, ok bool) {
+	bucket, ok = strings.CutPrefix(stream, StreamPrefix)
+	return bucket, ok && ValidName(bucket)
+}
+
+// Split takes $KV.BUCKET.KEY apart.
+func Split(subject string) (bucket, key string, ok bool) {
+	rest, ok := strings.CutPrefix(subject, SubjectPrefix)
+	bucket, key, _ = strings.Cut(rest, ".")
+	return bucket, key, ok && ValidName(bucket) && key != ""
+}
+
+// Key returns the stored key of a bucket's key, unless no client could have sent that.
+func Key(bucket, key string) (stored []byte, ok bool) {
+	stored = append(append(make([]byte, 0, len(bucket)+len(key)+2), '/'), bucket...)
+	for token := range strings.SplitSeq(key, ".") {
+		if stored, ok = appendSegment(append(stored, '/'), token); !ok {
+			return nil, false
+		}
+	}
+	return stored, true
+}
+
+// Subject returns the subject of a stored key in a bucket.
+func Subject(bucket string, stored []byte) string {
+	b := append(append(make([]byte, 0, len(stored)+len(SubjectPrefix)), SubjectPrefix...), bucket...)
+	for segment := range strings.SplitSeq(string(stored[len(bucket)+2:]), "/") {
+		b = appendToken(append(b, '.'), segment)
+	}
+	return string(b)
+}
+
+// escapeAt reads =x, any number of 3D, and a code at text[at:]. length is 0 if there is none.
+func escapeAt(text string, at int) (length int, code byte, quoted bool) {
+	rest, ok := strings.CutPrefix(text[at:], escape)
+	if !ok {
+		return 0, 0, false
+	}
+	for strings.HasPrefix(rest, quote) {
+		rest, quoted = rest[len(quote):], true
+	}
+	if len(rest) < 2 || !strings.Contains(hexDigits, rest[:1]) || !strings.Contains(hexDigits, rest[1:2]) {
+		return 0, 0, false
+	}
+	decoded, _ := hex.DecodeString(rest[:2]) // both are digits
+	if plain(decoded[0]) && (at > 0 || rest != emptySegment) {
+		return 0, 0, false
+	}
+	return len(text) - at - len(rest) + 2, decoded[0], quoted
+}
+
+func appendSegment(b []byte, token string) ([]byte, bool) {
+	for i := 0; i < len(token); i++ {
+		switch c := token[i]; {
+		case c == '/':
+			b = append(b, '.')
+		case !plain(c):
+			return nil, false
+		case c != '=':
+			b = append(b, c)
+		default:
+			length, code, quoted := escapeAt(token, i)
+			switch {
+			case length == 0:
+				b, length = append(b, c), 1
+			case quoted:
+				b = append(append(b, escape...), token[i+len(escape)+len(quote):i+length]...)
+			case code != '/':
+				b = append(b, code)
+			}
+			i += length - 1
+		}
+	}
+	return b, token != ""
+}
+
+func appendToken(b []byte, segment string) []byte {
+	if segment == "" {
+		return append(b, escape+emptySegment...)
+	}
+	for i := 0; i < len(segment); i++ {
+		switch c := segment[i]; {
+		case c == '.':
+			b = append(b, '/')
+		case !plain(c):
+			b = append(append(b, escape...), hexDigits[c>>4], hexDigits[c&15])
+		default:
+			if length, _, _ := escapeAt(segment, i); length > 0 {
+				b = append(b, escape+quote...)
+				i++
+			} else {
+				b = append(b, c)
+			}
+		}
+	}
+	return b
+}

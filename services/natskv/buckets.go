@@ -1,0 +1,172 @@
+package natskv
+
+import (
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/natskv/internal/consumer"
+)
+
+const (
+	// apiLevel tells clients that keys can have a time to live, and expiry markers.
+	apiLevel = 1
+	// listPage is how many buckets a page of STREAM.LIST has. With the largest settings, it fits in
+	// the default max_payload of a hub.
+	listPage = 48
+)
+
+func (r *request) accountInfo([]byte) (any, error) {
+	var list kvpb.BucketListResponse
+	if err := r.store.Call(r.ctx, r.to(api.SubjectBucketList, false), &kvpb.BucketListRequest{NamesOnly: true, Limit: 1}, &list); err != nil {
+		return nil, err
+	}
+	return map[string]any{
+		"type": r.responseType(), "domain": r.Domain, "streams": list.Total, "consumers": r.Metrics.consumers.Consumers.Load(),
+		"memory": 0, "storage": 0, "reserved_memory": 0, "reserved_storage": 0,
+		"api": map[string]int{"level": apiLevel, "total": 0, "errors": 0},
+		"limits": map[string]any{
+			"max_memory": -1, "max_storage": -1, "max_streams": api.MaxBuckets, "max_consumers": consumer.MaxPerNode, "max_ack_pending": -1,
+			"memory_max_stream_bytes": -1, "storage_max_stream_bytes": -1, "max_bytes_required": false,
+		},
+	}, nil
+}
+
+func (r *request) infoOf(b *kvpb.Bucket) jsapi.StreamInfo {
+	info := jsapi.InfoOf(b)
+	info.Domain, info.State.Consumers = r.Domain, r.consumers.Count(b.GetName())
+	return info
+}
+
+func (r *request) bucketInfo(body []byte) (any, error) {
+	if err := jsapi.Decode(body, new(jsapi.InfoRequest), jsapi.BadRequest); err != nil {
+		return nil, err
+	}
+	var got kvpb.BucketResponse
+	err := r.store.Call(r.ctx, r.to(api.SubjectBucketInfo, false), &kvpb.BucketInfoRequest{Name: r.bucket}, &got)
+	info := r.infoOf(got.Bucket)
+	info.Type = r.responseType()
+	return info, err
+}
+
+func (r *request) createBucket(body []byte) (any, error) { return r.setBucket(body, false) }
+
+func (r *request) updateBucket(body []byte) (any, error) { return r.setBucket(body, true) }
+
+func (r *request) setBucket(body []byte, update bool) (any, error) {
+	settings, err := jsapi.ParseSettings(r.bucket, body)
+	if err != nil {
+		return nil, err
+	}
+	var set kvpb.BucketResponse
+	err = r.store.Call(r.ctx, r.to(api.SubjectBucketSet, true), &kvpb.BucketSetRequest{Name: r.bucket, Settings: settings, Update: update}, &set)
+	if kind := api.KindOf(err); kind == api.KindBadRequest || kind == api.KindTooLarge {
+		return nil, jsapi.StreamInvalid.Errorf("%v", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if info, err := r.bucketInfo(nil); err == nil {
+		return info, nil
+	}
+	info := r.infoOf(set.Bucket) // the change has been made: answer without the state
+	info.Type = r.responseType()
+	return info, nil
+}
+
+// deleteBucket and purgeBucket go on when their client stops waiting.
+func (r *request) deleteBucket([]byte) (any, error) {
+	for ask := (&kvpb.BucketDeleteRequest{Bucket: r.bucket}); ; {
+		var step kvpb.BucketPurgeResponse
+		if err := r.store.Call(r.ctx, r.to(api.SubjectBucketDelete, true), ask, &step); err != nil {
+			return nil, err
+		}
+		if ask.From = step.Next; len(step.Next) == 0 {
+			return jsapi.Success{Type: r.responseType(), Success: true}, nil
+		}
+	}
+}
+
+func (r *request) purgeBucket(body []byte) (any, error) {
+	var purge jsapi.PurgeRequest
+	if err := jsapi.Decode(body, &purge, jsapi.BadRequest); err != nil {
+		return nil, err
+	}
+	filter, ok := keymap.All(r.bucket), true
+	if purge.Filter != "" {
+		filter, ok = keymap.ParseFilter(r.bucket, purge.Filter)
+	}
+	switch {
+	case !ok:
+		return nil, jsapi.BadRequest.Errorf("the filter %q selects no valid key of the bucket %s", purge.Filter, r.bucket)
+	case purge.Keep > 0 && !filter.Single(): // JetStream would count across the keys
+		return nil, jsapi.BadRequest.Unsupported("keep in a purge of more than one key")
+	}
+	var purged int64
+	for ask := (&kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(filter.Pattern), Keep: purge.Keep, Before: purge.Before}); ; {
+		var step kvpb.BucketPurgeResponse
+		if err := r.store.Call(r.ctx, r.to(api.SubjectBucketPurge, true), ask, &step); err != nil {
+			return nil, err
+		}
+		if purged, ask.From = purged+step.Purged, step.Next; len(step.Next) == 0 {
+			return jsapi.Success{Type: r.responseType(), Success: true, Purged: &purged}, nil
+		}
+	}
+}
+
+// list returns a page of the buckets that have a subject, or of all.
+func (r *request) list(body []byte, limit int64, namesOnly bool) (page jsapi.Page, buckets []*kvpb.Bucket, err error) {
+	var ask jsapi.ListRequest
+	if err := jsapi.Decode(body, &ask, jsapi.BadRequest); err != nil {
+		return page, nil, err
+	}
+	page = jsapi.Page{Type: r.responseType(), Offset: max(0, ask.Offset), Limit: limit}
+	only, some := keymap.BucketsOf(ask.Subject)
+	if !some {
+		return page, nil, nil
+	}
+	list := &kvpb.BucketListRequest{Offset: page.Offset, Limit: limit, NamesOnly: namesOnly}
+	if only != "" {
+		list = &kvpb.BucketListRequest{NamesOnly: true}
+	}
+	var got kvpb.BucketListResponse
+	if err := r.store.Call(r.ctx, r.to(api.SubjectBucketList, false), list, &got); err != nil || only == "" {
+		page.Total = got.Total
+		return page, got.Buckets, err
+	}
+	if !slices.ContainsFunc(got.Buckets, func(b *kvpb.Bucket) bool { return b.Name == only }) {
+		return page, nil, nil
+	}
+	if page.Total = 1; page.Offset > 0 {
+		return page, nil, nil
+	}
+	var one kvpb.BucketResponse
+	err = r.store.Call(r.ctx, r.to(api.SubjectBucketInfo, false), &kvpb.BucketInfoRequest{Name: only}, &one)
+	return page, []*kvpb.Bucket{one.Bucket}, err
+}
+
+func (r *request) bucketNames(body []byte) (any, error) {
+	page, buckets, err := r.list(body, api.MaxBuckets, true)
+	names := []string{}
+	for _, b := range buckets {
+		names = append(names, keymap.StreamPrefix+b.GetName())
+	}
+	return struct {
+		jsapi.Page
+		Streams []string `json:"streams"`
+	}{page, names}, err
+}
+
+func (r *request) listBuckets(body []byte) (any, error) {
+	page, buckets, err := r.list(body, listPage, false)
+	infos := []jsapi.StreamInfo{}
+	for _, b := range buckets {
+		infos = append(infos, r.infoOf(b))
+	}
+	return struct {
+		jsapi.Page
+		Streams []jsapi.StreamInfo `json:"streams"`
+	}{page, infos}, err
+}

@@ -1,0 +1,194 @@
+package natskv
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/natskv/internal/backend"
+)
+
+const (
+	apiPrefix   = "$JS.API."
+	writePrefix = keymap.SubjectPrefix
+)
+
+// operation is a request below $JS.API.
+type operation struct {
+	subject string // followed by a stream if it ends in a dot
+	name    string // in metrics, and in the type of the response
+	status  bool   // it fails with a status message instead of JSON
+	// serve must not block, nor keep the body. If it returns an error, it has not answered.
+	serve func(r *request, body []byte) error
+}
+
+var (
+	opWrite       = &operation{name: "write"}
+	opUnsupported = &operation{name: "unsupported"}
+)
+
+// operations are tried in order.
+var operations = []*operation{
+	{subject: "DIRECT.GET.", name: "direct_get", status: true, serve: (*request).get},
+	{subject: "CONSUMER.MSG.NEXT.", name: "consumer_next", status: true, serve: (*request).pull},
+	{subject: "STREAM.MSG.GET.", name: "stream_msg_get", serve: (*request).get},
+	{subject: "CONSUMER.CREATE.", name: "consumer_create", serve: (*request).createConsumer},
+	{subject: "CONSUMER.INFO.", name: "consumer_info", serve: (*request).consumerInfo},
+	{subject: "CONSUMER.DELETE.", name: "consumer_delete", serve: (*request).deleteConsumer},
+	{subject: "INFO", name: "account_info", serve: slowly((*request).accountInfo)},
+	{subject: "STREAM.INFO.", name: "stream_info", serve: slowly((*request).bucketInfo)},
+	{subject: "STREAM.CREATE.", name: "stream_create", serve: slowly((*request).createBucket)},
+	{subject: "STREAM.UPDATE.", name: "stream_update", serve: slowly((*request).updateBucket)},
+	{subject: "STREAM.DELETE.", name: "stream_delete", serve: slowly((*request).deleteBucket)},
+	{subject: "STREAM.PURGE.", name: "stream_purge", serve: slowly((*request).purgeBucket)},
+	{subject: "STREAM.NAMES", name: "stream_names", serve: slowly((*request).bucketNames)},
+	{subject: "STREAM.LIST", name: "stream_list", serve: slowly((*request).listBuckets)},
+}
+
+// request is a client's request, which is answered once.
+type request struct {
+	*session
+	op             *operation
+	account, reply string
+	bucket         string
+	rest           string // of the subject, after the stream
+}
+
+// Interest implements natsbus.RouteHandler.
+func (s *session) Interest(account, subject string, present bool) {
+	s.consumers.Interest(account, subject, present)
+}
+
+// Message implements natsbus.RouteHandler.
+func (s *session) Message(m *natsbus.RouteMsg) {
+	if strings.HasPrefix(m.Subject, s.flowPrefix) {
+		s.consumers.FlowControl(m.Account, m.Subject)
+		return
+	}
+	subject, ok := strings.CutPrefix(m.Subject, apiPrefix)
+	if !ok {
+		subject = strings.TrimPrefix(m.Subject, s.domainPrefix)
+	}
+	write := strings.HasPrefix(subject, writePrefix)
+	// Only a write makes sense without a reply. With a reply subject that is no inbox, nothing is done.
+	if (m.Reply != "" || !write) && !natsbus.ValidInbox(m.Account, m.Reply) {
+		s.Metrics.dropped.Inc()
+		return
+	}
+	r := &request{session: s, op: opWrite, account: m.Account, reply: m.Reply}
+	var err error
+	if !write {
+		err = r.find(subject)
+	}
+	if err == nil {
+		err = s.Node.Supported()
+	}
+	switch {
+	case err != nil:
+	case write:
+		err = r.write(subject, m.Header, m.Data)
+	default:
+		err = r.op.serve(r, m.Data)
+	}
+	if err != nil {
+		r.fail(err)
+	}
+}
+
+// find sets the operation and the bucket that a subject names.
+func (r *request) find(subject string) error {
+	for _, op := range operations {
+		rest, ok := strings.CutPrefix(subject, op.subject)
+		if !ok || rest != "" && !strings.HasSuffix(op.subject, ".") {
+			continue
+		}
+		if r.op = op; rest == "" && !strings.HasSuffix(op.subject, ".") {
+			return nil
+		}
+		var stream string
+		stream, r.rest, _ = strings.Cut(rest, ".")
+		if r.bucket, ok = keymap.BucketOfStream(stream); ok {
+			return nil
+		}
+		if op.name == "stream_create" {
+			return jsapi.StreamInvalid.Unsupported("streams and object stores: %q is not KV_ and a bucket's name of letters, digits, - and _", stream)
+		}
+		return jsapi.StreamNotFound.Errorf("stream not found")
+	}
+	r.op = opUnsupported
+	return jsapi.BadRequest.Unsupported("%s%s", apiPrefix, subject)
+}
+
+// slowly runs a handler that waits for the store in a goroutine, and answers with its response.
+func slowly(serve func(r *request, body []byte) (any, error)) func(*request, []byte) error {
+	return func(r *request, body []byte) error {
+		if len(body) > jsapi.MaxRequestBytes {
+			return jsapi.BadRequest.Errorf("the request has %d bytes, more than %d", len(body), jsapi.MaxRequestBytes)
+		}
+		select {
+		case r.slow <- struct{}{}:
+		default:
+			return jsapi.Unavailable.Errorf("%d requests about buckets are in progress on this node: try again later", slowRequestsMax)
+		}
+		body = append([]byte(nil), body...)
+		go func() {
+			defer func() { <-r.slow }()
+			r.respond(serve(r, body))
+		}()
+		return nil
+	}
+}
+
+// to addresses a request to the store in the client's name.
+func (r *request) to(subject string, write bool) backend.Request {
+	principal, _ := natsbus.AccountPrincipal(r.account)
+	return backend.Request{Principal: principal, Sender: r.reply, Subject: subject, Write: write}
+}
+
+// responseType is the type in the JSON of the response.
+func (r *request) responseType() string {
+	if r.op.subject == "" {
+		return ""
+	}
+	return jsapi.Type(r.op.name)
+}
+
+// respond answers with JSON.
+func (r *request) respond(response any, err error) {
+	var body []byte
+	if err == nil {
+		body, err = json.Marshal(response)
+	}
+	if err != nil {
+		r.fail(err)
+		return
+	}
+	r.succeed(nil, body)
+}
+
+func (r *request) succeed(header, body []byte) {
+	size := len(header) + len(body)
+	if limit := (consumerNode{r.Node, r.Bus}).Exceeded(r.account, size); limit > 0 {
+		r.fail(jsapi.TooLarge.Errorf("the response has %d bytes, more than the link's max_payload of %d", size, limit))
+		return
+	}
+	r.Metrics.answered(r.op, nil)
+	r.send(header, body)
+}
+
+func (r *request) fail(err error) {
+	e := jsapi.ErrorOf(err)
+	if r.Metrics.answered(r.op, e); r.op.status {
+		r.send(e.Header(), nil)
+		return
+	}
+	r.send(nil, e.Body(r.responseType()))
+}
+
+func (r *request) send(header, body []byte) {
+	if r.reply != "" && !r.route.Send(&natsbus.Outgoing{Account: r.account, Inbox: r.reply, Header: header, Data: body}) {
+		r.Metrics.dropped.Inc()
+	}
+}

@@ -1,0 +1,133 @@
+// Package backend makes requests to the store in the name of a client. The node in this process
+// gets them by a function call. What belongs to another node, such as a write on a follower, takes
+// the bus in batches and is repeated with a message id, so that it takes effect once.
+package backend
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// patience bounds all attempts of a request. Most KeyValue clients wait for five seconds, and
+// should get the reason instead of their own timeout.
+const patience = 4 * time.Second
+
+// Submit hands a request to the node in this process, which calls done once, on any goroutine. It
+// reports false, and does nothing, if the request is another node's to answer.
+type Submit func(principal string, m *nats.Msg, done func(*nats.Msg)) bool
+
+// Request is one request to the store.
+type Request struct {
+	Principal string
+	Sender    string // the client's reply subject, by which the node gives senders their turns
+	Subject   string
+	Write     bool
+	// MsgID and Note are optional.
+	MsgID, Note string
+}
+
+// Backend may be used from any goroutine.
+type Backend struct {
+	submit    Submit
+	forwarder *forwarder
+}
+
+// New returns a backend whose conn may send requests for principals. It forwards while Run runs.
+func New(submit Submit, conn *nats.Conn) (*Backend, error) {
+	b := &Backend{submit: submit}
+	var err error
+	b.forwarder, err = newForwarder(conn, b.local)
+	return b, err
+}
+
+// Run forwards requests until ctx ends.
+func (b *Backend) Run(ctx context.Context) { b.forwarder.run(ctx) }
+
+// call is a request in progress. One goroutine at a time owns it.
+type call struct {
+	Request
+	body     []byte
+	done     func(*nats.Msg, error)
+	deadline time.Time
+	attempts int  // that have failed
+	unknown  bool // one of them may have taken effect
+}
+
+// protobuf is the header of most requests. Nobody changes it.
+var protobuf = nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
+
+func (c *call) header() nats.Header {
+	if c.MsgID == "" && c.Note == "" {
+		return protobuf
+	}
+	h := nats.Header{api.HeaderContentType: protobuf[api.HeaderContentType]}
+	if c.MsgID != "" {
+		h[api.HeaderMsgID] = []string{c.MsgID}
+	}
+	if c.Note != "" {
+		h[api.HeaderNote] = []string{c.Note}
+	}
+	return h
+}
+
+// Go starts a request and does not block. It is done with ask when it returns. done is called once
+// unless the node stops, and must not block either.
+func (b *Backend) Go(r Request, ask proto.Message, done func(*nats.Msg, error)) {
+	body, err := proto.Marshal(ask)
+	if err != nil {
+		done(nil, api.Errorf(api.KindBadRequest, "%v", err))
+		return
+	}
+	c := &call{Request: r, body: body, done: done, deadline: time.Now().Add(patience)}
+	if !b.local(c) {
+		b.forwarder.enqueue(c)
+	}
+}
+
+func (b *Backend) local(c *call) bool {
+	return b.submit(c.Principal, &nats.Msg{Subject: c.Subject, Reply: c.Sender, Header: c.header(), Data: c.body}, func(reply *nats.Msg) {
+		b.forwarder.settle(c, reply)
+	})
+}
+
+// Call makes a request and waits for its response.
+func (b *Backend) Call(ctx context.Context, r Request, ask, response proto.Message) error {
+	type outcome struct {
+		reply *nats.Msg
+		err   error
+	}
+	done := make(chan outcome, 1)
+	b.Go(r, ask, func(reply *nats.Msg, err error) { done <- outcome{reply, err} })
+	select {
+	case o := <-done:
+		return Decode(o.reply, o.err, response)
+	case <-ctx.Done():
+		return api.Errorf(api.KindUnavailable, "the request was canceled, and may have taken effect")
+	}
+}
+
+// Decode reads the outcome of Go.
+func Decode(reply *nats.Msg, err error, response proto.Message) error {
+	if err != nil {
+		return err
+	}
+	if err := proto.Unmarshal(reply.Data, response); err != nil {
+		return api.Errorf(api.KindInternal, "the store's response is no %T: %v", response, err)
+	}
+	return nil
+}
+
+// fail ends a call. An error that precedes the lookup of the message id says nothing about earlier
+// attempts.
+func (c *call) fail(e *api.Error) {
+	if c.Write && (e.Kind.Unknown() || c.unknown && (e.Kind.Retryable() || e.Kind == api.KindNoSpace)) {
+		e = &api.Error{Kind: api.KindTimeout, Message: fmt.Sprintf("the write may have taken effect: read the key before sending it again (%v)", e)}
+	}
+	c.done(nil, e)
+}

@@ -1,0 +1,115 @@
+package backend
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+func refusal(kind api.Kind) *nats.Msg {
+	e := api.Errorf(kind, "test")
+	return &nats.Msg{Header: e.Header(), Data: e.Body()}
+}
+
+// start returns a backend, and the requests of the principal 7 that it forwards.
+func start(t *testing.T, submit Submit) (*Backend, <-chan *nats.Msg) {
+	t.Helper()
+	bus, err := natsbus.StartClient(natsbus.ClientConfig{Name: "a", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(bus.Close)
+	conn, err := bus.Delegate()
+	if err != nil {
+		t.Fatal(err)
+	}
+	forwarded := make(chan *nats.Msg, 100)
+	if _, err := conn.ChanSubscribe(natsbus.As("7")+">", forwarded); err != nil {
+		t.Fatal(err)
+	}
+	b, err := New(submit, conn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b, forwarded
+}
+
+func elsewhere(string, *nats.Msg, func(*nats.Msg)) bool { return false }
+
+func write(b *Backend, key string) <-chan error {
+	done := make(chan error, 1)
+	b.Go(Request{Principal: "7", Subject: api.SubjectBucketWrite, Write: true}, &kvpb.BucketWriteRequest{Key: []byte(key)}, func(_ *nats.Msg, err error) { done <- err })
+	return done
+}
+
+func TestLostBatchIsRepeatedWithItsIDs(t *testing.T) {
+	b, forwarded := start(t, elsewhere)
+	first, second := write(b, "/b/1"), write(b, "/b/2")
+	for _, c := range b.forwarder.queue {
+		c.deadline = time.Now().Add(time.Hour)
+	}
+	go b.Run(t.Context())
+	lost := <-forwarded
+	var batch kvpb.Batch
+	if proto.Unmarshal(lost.Data, &batch); len(batch.Parts) != 2 || batch.Parts[0].Header()[api.HeaderMsgID] == nil {
+		t.Fatalf("forwarded %v", &batch)
+	}
+	failed := refusal(api.KindCompareFailed)
+	answers, _ := proto.Marshal(&kvpb.Batch{Parts: []*kvpb.BatchPart{{}, kvpb.NewBatchPart("", failed.Header, failed.Data)}})
+	go func() {
+		for {
+			select {
+			case again := <-forwarded:
+				var repeated kvpb.Batch
+				proto.Unmarshal(again.Data, &repeated)
+				for i, part := range repeated.Parts {
+					if part.Header()[api.HeaderMsgID][0] != batch.Parts[i].Header()[api.HeaderMsgID][0] {
+						t.Error("a write is repeated with another id")
+					}
+				}
+				again.Respond(answers)
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+	if err1, err2 := <-first, <-second; err1 != nil || api.KindOf(err2) != api.KindCompareFailed {
+		t.Fatalf("the writes end with %v and %v", err1, err2)
+	}
+	b.forwarder.mu.Lock()
+	defer b.forwarder.mu.Unlock()
+	if b.forwarder.bytes != 0 {
+		t.Fatalf("%d bytes are still counted", b.forwarder.bytes)
+	}
+}
+
+func TestWriteWithoutIDIsNotRepeated(t *testing.T) {
+	attempts := 0
+	b, _ := start(t, func(_ string, _ *nats.Msg, done func(*nats.Msg)) bool {
+		attempts++
+		done(refusal(api.KindTimeout))
+		return true
+	})
+	go b.Run(t.Context())
+	if err := <-write(b, "/b/1"); attempts != 1 || !strings.Contains(err.Error(), "may have taken effect") {
+		t.Fatalf("%v after %d attempts", err, attempts)
+	}
+}
+
+func TestBacklogIsBounded(t *testing.T) {
+	b, _ := start(t, elsewhere)
+	key := strings.Repeat("k", 1<<20)
+	for range forwardedBytesMax >> 20 {
+		write(b, key)
+	}
+	if err := <-write(b, key); api.KindOf(err) != api.KindOverloaded {
+		t.Fatal(err)
+	}
+}

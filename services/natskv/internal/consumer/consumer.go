@@ -1,0 +1,290 @@
+package consumer
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/natskv/internal/events"
+	"github.com/kvorum/kvorum/services/natskv/internal/failover"
+)
+
+const (
+	// liveBatch is how many entries are taken from the window at once.
+	liveBatch = 64
+	// retryPause precedes another read of a store that is unavailable.
+	retryPause = 250 * time.Millisecond
+)
+
+// Why a consumer ends without a fault.
+var (
+	errDeleted      = errors.New("the consumer was deleted")
+	errUnsubscribed = errors.New("the client has unsubscribed")
+	errInactive     = errors.New("the consumer was inactive")
+)
+
+type consumer struct {
+	set        *Set
+	id         ID
+	principal  string
+	config     jsapi.ConsumerConfig
+	filters    []keymap.Filter
+	connection string
+	inbox      failover.Inbox
+	created    time.Time
+	ctx        context.Context
+	cancel     context.CancelCauseFunc
+	woken      chan struct{}
+
+	// started is set after these, which then stay: the bucket had this id at this revision.
+	started  atomic.Bool
+	bucketID uint64
+	since    int64
+
+	// Owned by the consumer's goroutine.
+	after       api.Position // all up to here has been sent
+	tied        int          // and so many entries of the next position, which restored keys can share
+	replay      *replay      // nil while it follows the window
+	window      *events.Subscription
+	batch       []*jsapi.Entry
+	ack, header []byte
+
+	mu      sync.Mutex
+	sent    jsapi.Sequences
+	pending int64
+	active  time.Time // when it last had a client
+	push
+	pulls []*pull
+}
+
+func (c *consumer) wake() {
+	select {
+	case c.woken <- struct{}{}:
+	default:
+	}
+}
+
+func (c *consumer) watch() failover.Watch {
+	return failover.Watch{Inbox: c.inbox, Bucket: c.id.Bucket, Consumer: c.id.Name}
+}
+
+func (c *consumer) run(created func(*jsapi.ConsumerInfo, error)) {
+	// First, so that the window has all that follows the revision of the replay.
+	c.window = c.set.Window.Subscribe(c.id.Bucket, c.filters, c.wake)
+	defer c.window.Close()
+	err := c.start(created)
+	if err == nil {
+		err = c.serve()
+	}
+	c.set.mu.Lock()
+	c.set.remove(c, err)
+	c.set.mu.Unlock()
+	if !c.started.Load() {
+		created(nil, err)
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.endPulls(context.Cause(c.ctx))
+	switch context.Cause(c.ctx) {
+	case errDeleted, errUnsubscribed, errInactive, context.Cause(c.set.ctx):
+	default:
+		if c.config.Ordered() { // the client asks for another one, and so learns the reason
+			c.set.reset(c.watch())
+		}
+	}
+}
+
+// serve sends entries while the client takes them, and otherwise waits.
+func (c *consumer) serve() error {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	armed := time.Now() // when the timer fires
+	for c.ctx.Err() == nil {
+		more, err := c.deliver()
+		if err != nil {
+			return err
+		}
+		if more {
+			continue
+		}
+		due, err := c.upkeep(time.Now())
+		if err != nil {
+			return err
+		}
+		if armed.IsZero() || due.Before(armed) {
+			armed = due
+			timer.Reset(time.Until(due))
+		}
+		select {
+		case <-c.ctx.Done():
+		case <-c.woken:
+		case <-timer.C:
+			armed = time.Time{}
+		}
+	}
+	return context.Cause(c.ctx)
+}
+
+// deliver sends the next entries, and reports whether there may be more to send now.
+func (c *consumer) deliver() (more bool, err error) {
+	limit := c.credit()
+	if limit == 0 {
+		return false, nil
+	}
+	if c.replay != nil {
+		return true, c.continueReplay(limit)
+	}
+	if c.batch == nil {
+		c.batch = make([]*jsapi.Entry, liveBatch)
+	}
+	entries, from, behind := c.window.Read(c.after, c.batch)
+	defer clear(entries)
+	if c.after = from; behind {
+		c.set.Stats.Replays.Add(1)
+		c.replay = &replay{}
+		return true, nil
+	}
+	if len(entries) == 0 {
+		return false, nil
+	}
+	_, err = c.send(entries, int64(len(entries)))
+	return true, err
+}
+
+// credit returns how many entries the client takes now: 0, a number, or -1 for any.
+func (c *consumer) credit() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.config.Push() && c.bound && !c.stalled():
+		return -1
+	case len(c.pulls) > 0:
+		return c.pulls[0].Batch
+	}
+	return 0
+}
+
+// valid fails if the user may no longer read the keys, or the bucket is gone.
+func (c *consumer) valid() error {
+	if !c.started.Load() {
+		return nil
+	}
+	// A node that is behind the start may know neither the bucket nor the permission yet.
+	id, revision := c.set.Node.BucketID(c.id.Bucket)
+	if revision < c.since {
+		return nil
+	}
+	if id != c.bucketID {
+		return jsapi.StreamNotFound.Errorf("stream not found")
+	}
+	for _, f := range c.filters {
+		key, end := f.Range()
+		if err := c.set.Node.MayRead(c.principal, key, end); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// send delivers entries for as long as the client takes them, and returns their number. left counts
+// them and all that are known to follow.
+func (c *consumer) send(entries []*jsapi.Entry, left int64) (sent int, err error) {
+	if err := c.valid(); err != nil {
+		return 0, err
+	}
+	defer func() { c.set.Stats.Delivered.Add(int64(sent)) }()
+	for _, e := range entries {
+		c.set.Route.AwaitRoom()
+		if ok, err := c.sendOne(e, max(0, left-int64(sent)-1)); !ok {
+			return sent, err
+		}
+		if sent++; sent < len(entries) && entries[sent].Position == e.Position {
+			c.tied++
+		} else {
+			c.after, c.tied = e.Position, 0
+		}
+	}
+	return sent, nil
+}
+
+func (c *consumer) sendOne(e *jsapi.Entry, pending int64) (bool, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.header = e.AppendHeader(c.header[:0], c.config.HeadersOnly)
+	c.ack = e.AppendAck(c.ack[:0], c.id.Bucket, c.id.Name, c.sent.Consumer+1, pending)
+	m := natsbus.Outgoing{Account: c.id.Account, Inbox: c.inbox.Subject, Reply: c.ack, Subject: e.Subject, Header: c.header}
+	if !c.config.HeadersOnly {
+		m.Data = e.Value
+	}
+	size := len(m.Subject) + len(m.Reply) + len(m.Header) + len(m.Data)
+	if !c.config.Push() {
+		m.Inbox = c.nextPull(size)
+	} else if !c.bound || c.stalled() {
+		m.Inbox = ""
+	}
+	if m.Inbox == "" {
+		c.pending = pending + 1
+		return false, nil
+	}
+	if err := c.fits(e); err != nil {
+		return false, err
+	}
+	if !c.set.Route.Send(&m) {
+		return false, jsapi.Unavailable.Errorf("this node cannot keep up with its clients")
+	}
+	c.sent, c.pending = jsapi.Sequences{Consumer: c.sent.Consumer + 1, Stream: e.Position.Revision}, pending
+	if c.config.Push() {
+		c.pushed(size)
+	} else {
+		c.pulled(size)
+	}
+	return true, nil
+}
+
+// fits fails for an entry that would make a leaf node close its link.
+func (c *consumer) fits(e *jsapi.Entry) error {
+	if c.config.HeadersOnly {
+		return nil
+	}
+	if limit := c.set.Node.Exceeded(c.id.Account, len(e.Value)); limit > 0 {
+		return jsapi.TooLarge.Errorf("the value of %s has %d bytes, more than the link's max_payload of %d", e.Subject, len(e.Value), limit)
+	}
+	return nil
+}
+
+// status sends a message that has only a header.
+func (c *consumer) status(inbox, reply string, header []byte) {
+	c.set.Route.Send(&natsbus.Outgoing{Account: c.id.Account, Inbox: inbox, Reply: []byte(reply), Header: header})
+}
+
+// upkeep sends the heartbeats and timeouts that are due, and returns when the next one is.
+func (c *consumer) upkeep(now time.Time) (due time.Time, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	due = now.Add(c.config.Inactive)
+	switch {
+	case c.bound:
+		return c.heartbeat(now, due), nil
+	case len(c.pulls) > 0:
+		return c.expirePulls(now, due), nil
+	}
+	if due = c.active.Add(c.config.Inactive); !due.After(now) {
+		return due, errInactive
+	}
+	return due, nil
+}
+
+// info describes the consumer. c.mu is locked.
+func (c *consumer) info() *jsapi.ConsumerInfo {
+	return &jsapi.ConsumerInfo{
+		Stream: keymap.StreamPrefix + c.id.Bucket, Name: c.id.Name, Created: c.created.UTC(), Config: &c.config, Now: time.Now().UTC(),
+		Delivered: c.sent, AckFloor: c.sent, Waiting: len(c.pulls), Pending: c.pending, PushBound: c.bound,
+	}
+}

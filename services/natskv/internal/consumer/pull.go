@@ -1,0 +1,128 @@
+package consumer
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+)
+
+// pull is a waiting request for entries. Batch and MaxBytes count down.
+type pull struct {
+	jsapi.Pull
+	inbox        string
+	served       bool
+	expires      time.Time
+	lastActivity time.Time
+}
+
+var statusDeleted = jsapi.Status(409, "Consumer Deleted")
+
+// Pull takes a request for entries. It returns the status with which to refuse it, or nil.
+func (s *Set) Pull(id ID, reply string, body []byte) (refusal []byte) {
+	request, err := jsapi.ParsePull(body)
+	if err != nil {
+		return jsapi.ErrorOf(err).Header()
+	}
+	c := s.find(id)
+	if c == nil || !c.started.Load() { // as after a change of node: the client makes another one
+		return statusDeleted
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.ctx.Err() != nil:
+		return statusDeleted
+	case c.config.Push():
+		return jsapi.Status(409, "Consumer is push based")
+	case len(c.pulls) >= c.config.MaxWaiting:
+		return jsapi.Status(409, "Exceeded MaxWaiting")
+	}
+	now := time.Now()
+	c.pulls = append(c.pulls, &pull{Pull: request, inbox: reply, expires: now.Add(request.Expires), lastActivity: now})
+	c.wake()
+	return nil
+}
+
+// finish ends a pull with a status that tells what it did not get.
+func (c *consumer) finish(p *pull, code int, description string) {
+	c.active = time.Now()
+	c.status(p.inbox, "", jsapi.Status(code, description, fmt.Sprint("Nats-Pending-Messages: ", p.Batch), fmt.Sprint("Nats-Pending-Bytes: ", p.MaxBytes)))
+}
+
+// nextPull returns the inbox of the first pull that takes an entry of a size, or "".
+func (c *consumer) nextPull(bytes int) string {
+	for ; len(c.pulls) > 0; c.pulls = c.pulls[1:] {
+		switch p := c.pulls[0]; {
+		case !p.NoWait && time.Now().After(p.expires): // its client has stopped listening
+			c.finish(p, 408, "Request Timeout")
+		case p.MaxBytes > 0 && int64(bytes) > p.MaxBytes:
+			c.finish(p, 409, "Message Size Exceeds MaxBytes")
+		default:
+			return p.inbox
+		}
+	}
+	return ""
+}
+
+// pulled charges an entry to the first pull.
+func (c *consumer) pulled(bytes int) {
+	p := c.pulls[0]
+	bounded := p.MaxBytes > 0
+	if c.active = time.Now(); bounded {
+		p.MaxBytes -= int64(bytes)
+	}
+	p.Batch, p.served, p.lastActivity = p.Batch-1, true, c.active
+	switch {
+	case p.Batch == 0 && p.MaxBytes > 0:
+		c.finish(p, 409, "Batch Completed")
+	case p.Batch > 0 && bounded && p.MaxBytes == 0:
+		c.finish(p, 409, "Message Size Exceeds MaxBytes")
+	case p.Batch > 0:
+		return
+	}
+	c.pulls = c.pulls[1:]
+}
+
+// expirePulls is called when there is nothing to send. It returns when it is due again.
+func (c *consumer) expirePulls(now, due time.Time) time.Time {
+	if len(c.woken) > 0 { // a pull may have arrived since the consumer looked for entries
+		return due
+	}
+	c.pulls = slices.DeleteFunc(c.pulls, func(p *pull) bool {
+		switch {
+		case p.NoWait && !p.served:
+			c.finish(p, 404, "No Messages")
+			return true
+		case p.NoWait, !p.expires.After(now):
+			c.finish(p, 408, "Request Timeout")
+			return true
+		}
+		if p.Heartbeat > 0 && now.Sub(p.lastActivity) >= p.Heartbeat {
+			if p.lastActivity = now; c.set.Node.Current() {
+				c.status(p.inbox, "", jsapi.Heartbeat(c.sent, ""))
+			}
+		}
+		if beat := p.lastActivity.Add(p.Heartbeat); p.Heartbeat > 0 && beat.Before(due) {
+			due = beat
+		}
+		if p.expires.Before(due) {
+			due = p.expires
+		}
+		return false
+	})
+	return due
+}
+
+// endPulls answers the waiting pulls of a consumer that has ended.
+func (c *consumer) endPulls(why error) {
+	status := statusDeleted
+	if e := jsapi.ErrorOf(why); e.Has(jsapi.TooLarge) || e.Has(jsapi.Forbidden) {
+		status = e.Header()
+	}
+	for _, p := range c.pulls {
+		c.status(p.inbox, "", status)
+	}
+	c.pulls = nil
+}

@@ -1,0 +1,166 @@
+package consumer
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/feed"
+	"github.com/kvorum/kvorum/services/natskv/internal/backend"
+)
+
+// replay is the progress of reading entries from the store.
+type replay struct {
+	lastOnly bool
+	revision int64 // as of which the entries are; 0 before the first page
+	left     int64 // entries that have not been sent
+}
+
+// page is a part of a replay. It takes one of the set's places until it is released.
+type page struct {
+	entries []*jsapi.Entry
+	more    bool
+}
+
+// startPosition returns the position after which a consumer starts. A client resumes at its last
+// revision plus one, and may have seen only a part of that revision. So that is read again.
+func (c *consumer) startPosition() api.Position {
+	switch start := c.config.StartSequence; {
+	case c.config.DeliverPolicy == jsapi.DeliverNew:
+		return api.End(math.MaxInt64)
+	case start <= 1:
+		return api.Position{}
+	case len(c.filters) == 1 && c.filters[0].Single(): // a key changes once in a revision
+		return api.End(start - 1)
+	default:
+		return feed.End(start - 2)
+	}
+}
+
+// skipSeen drops the first change of the revision before the start: the client has seen it, or a
+// later one. So a revision with one change is not repeated.
+func (c *consumer) skipSeen(p *page) {
+	first := api.Position{Revision: c.config.StartSequence - 1}
+	if e := p.entries; len(e) > 0 && e[0].Position == first && (len(e) == 1 || e[1].Position != first) {
+		c.after, p.entries = first, e[1:]
+		c.replay.left--
+	}
+}
+
+// start reads the first page, which also checks the bucket and the permissions.
+func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
+	c.after, c.replay = c.startPosition(), &replay{lastOnly: c.config.DeliverPolicy == jsapi.DeliverLastPerSubject}
+	limit := int64(-1)
+	if !c.config.Push() {
+		limit = 1 // no pull waits yet
+	}
+	p, err := c.read(limit)
+	if err != nil {
+		return err
+	}
+	defer c.release()
+	c.skipSeen(&p)
+	for _, e := range p.entries {
+		if err := c.fits(e); err != nil {
+			return err
+		}
+	}
+	c.since = c.replay.revision
+	c.mu.Lock()
+	c.sent.Stream, c.active = max(0, c.config.StartSequence-1), time.Now()
+	if c.config.DeliverPolicy == jsapi.DeliverNew {
+		c.after, c.sent.Stream = api.End(c.since), c.since
+	}
+	c.lastSent, c.pending = c.active, c.replay.left
+	c.started.Store(true)
+	created(c.info(), nil)
+	c.mu.Unlock()
+	return c.sendPage(p)
+}
+
+func (c *consumer) release() { <-c.set.pages }
+
+// read gets the next page, of up to limit entries if that is positive.
+func (c *consumer) read(limit int64) (p page, err error) {
+	select {
+	case c.set.pages <- struct{}{}:
+	case <-c.ctx.Done():
+		return p, context.Cause(c.ctx)
+	}
+	if limit = max(0, limit); limit > 0 {
+		limit = min(limit, pageBytes) + int64(c.tied)
+	}
+	r := c.replay
+	ask := &kvpb.BucketEntriesRequest{
+		Bucket: c.id.Bucket, LastOnly: r.lastOnly, After: feed.Wire(c.after), Revision: r.revision, Count: r.revision == 0,
+		Limit: limit, MaxBytes: pageBytes, KeysOnly: c.config.HeadersOnly,
+	}
+	for _, f := range c.filters {
+		ask.Filters = append(ask.Filters, []byte(f.Pattern))
+	}
+	var got kvpb.BucketEntriesResponse
+	err = c.set.Store.Call(c.ctx, backend.Request{Principal: c.principal, Subject: api.SubjectBucketEntries}, ask, &got)
+	if err == nil && c.started.Load() && got.BucketId != c.bucketID {
+		err = jsapi.StreamNotFound.Errorf("stream not found")
+	}
+	if err != nil {
+		c.release()
+		return p, err
+	}
+	if !c.started.Load() {
+		c.bucketID = got.BucketId
+	}
+	if ask.Count {
+		r.revision, r.left, c.tied = got.Revision, got.Count, 0
+		c.mu.Lock()
+		c.pending = got.Count
+		c.mu.Unlock()
+	}
+	for _, stored := range got.Entries[min(c.tied, len(got.Entries)):] {
+		e := jsapi.EntryOf(c.id.Bucket, stored.Event)
+		e.ValueBytes = stored.ValueBytes
+		p.entries = append(p.entries, &e)
+	}
+	p.more = got.More
+	return p, nil
+}
+
+// continueReplay reads and sends one page. While the store is unavailable it sends no heartbeats,
+// which some clients take for the end of a listing.
+func (c *consumer) continueReplay(limit int64) error {
+	p, err := c.read(limit)
+	switch kind := api.KindOf(err); {
+	case err == nil:
+		defer c.release()
+		return c.sendPage(p)
+	case kind == api.KindCompacted && c.replay.revision != 0:
+		c.replay.revision = 0 // what has changed since then comes later in the order
+		return nil
+	case kind.Retryable():
+		select {
+		case <-c.ctx.Done():
+		case <-time.After(retryPause):
+		}
+		return nil
+	}
+	return err
+}
+
+// sendPage sends what the client takes. The rest is read again later.
+func (c *consumer) sendPage(p page) error {
+	r := c.replay
+	if r.left = max(r.left, int64(len(p.entries))+1); !p.more { // clients stop at a pending count of 0
+		r.left = int64(len(p.entries))
+	}
+	sent, err := c.send(p.entries, r.left)
+	if r.left -= int64(sent); sent == len(p.entries) && !p.more {
+		if end := api.End(r.revision); end.After(c.after) {
+			c.after = end
+		}
+		c.replay, c.tied = nil, 0
+	}
+	return err
+}

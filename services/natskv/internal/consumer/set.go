@@ -1,0 +1,293 @@
+// Package consumer runs the JetStream consumers behind watches, key listings and histories.
+//
+// A consumer first replays entries from the store, page by page and as of one revision. Then it
+// follows the shared window of events from that revision on, and goes back to the store if it falls
+// out of the window. It holds no entries while it waits for its client.
+package consumer
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nuid"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/natskv/internal/backend"
+	"github.com/kvorum/kvorum/services/natskv/internal/events"
+	"github.com/kvorum/kvorum/services/natskv/internal/failover"
+)
+
+const (
+	// MaxPerConnection and MaxPerNode bound the consumers.
+	MaxPerConnection = 4096
+	MaxPerNode       = 65_536
+	// pagesMax pages of pageBytes, or of one larger entry, bound the memory for initial values.
+	pagesMax  = 64
+	pageBytes = 256 << 10
+	// auditEvery is how often idle consumers are checked against permissions and buckets.
+	auditEvery = time.Second
+	// inboxProcessChars is the length of the prefix that all inboxes of a process share.
+	inboxProcessChars = 12
+)
+
+// Node is the state of the node in this process. Its methods do not block.
+type Node interface {
+	// MayRead returns an error unless the principal may read a key or a range.
+	MayRead(principal string, key, end []byte) error
+	// BucketID returns the id of a bucket, or 0, as of a revision.
+	BucketID(name string) (id uint64, revision int64)
+	// Current reports whether the node follows a leader.
+	Current() bool
+	// Exceeded returns the limit for messages in an account if a size is above it, and otherwise 0.
+	Exceeded(account string, size int) int
+}
+
+// Route sends messages to clients: see natsbus.LocalRoute.
+type Route interface {
+	Send(*natsbus.Outgoing) bool
+	AwaitRoom()
+}
+
+// Store reads entries: see backend.Backend.
+type Store interface {
+	Call(ctx context.Context, r backend.Request, ask, response proto.Message) error
+}
+
+// Stats outlive a Set.
+type Stats struct{ Consumers, Delivered, Replays, Resets atomic.Int64 }
+
+// Options are what consumers use.
+type Options struct {
+	Node   Node
+	Route  Route
+	Store  Store
+	Window *events.Window
+	Stats  *Stats
+	// Internal reaches the other nodes, to which this one is NodeName.
+	Internal *nats.Conn
+	NodeName string
+	// FlowPrefix starts the subjects on which clients answer flow control requests.
+	FlowPrefix string
+}
+
+// ID names a consumer. Accounts do not see each other's.
+type ID struct{ Account, Bucket, Name string }
+
+// Set has the consumers of one node. Its methods may be called from any goroutine, and do not block.
+type Set struct {
+	Options
+	ctx       context.Context
+	directory *failover.Directory
+	pages     chan struct{} // one for each page in memory
+	running   sync.WaitGroup
+
+	mu           sync.Mutex // before that of a consumer
+	byID         map[ID]*consumer
+	byInbox      map[failover.Inbox]*consumer
+	byConnection map[string]int
+	byBucket     map[string]int
+	interest     map[failover.Inbox]bool // subscriptions on this server
+}
+
+// NewSet returns a set whose consumers end with ctx.
+func NewSet(ctx context.Context, o Options) *Set {
+	s := &Set{
+		Options: o, ctx: ctx, pages: make(chan struct{}, pagesMax), byID: map[ID]*consumer{}, byInbox: map[failover.Inbox]*consumer{},
+		byConnection: map[string]int{}, byBucket: map[string]int{}, interest: map[failover.Inbox]bool{},
+	}
+	s.directory = failover.New(o.Internal, o.NodeName, func(w failover.Watch) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.interest[w.Inbox] && s.byInbox[w.Inbox] == nil {
+			s.resetOrphan(w.Inbox)
+		}
+	})
+	return s
+}
+
+// Run does the background work until the set's context ends.
+func (s *Set) Run() error {
+	s.running.Go(s.audit)
+	return s.directory.Run(s.ctx)
+}
+
+// Wait returns when all consumers have ended. Create must not be called any more.
+func (s *Set) Wait() { s.running.Wait() }
+
+func (s *Set) audit() {
+	tick := time.NewTicker(auditEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-tick.C:
+		}
+		s.mu.Lock()
+		all := slices.Collect(maps.Values(s.byID))
+		s.mu.Unlock()
+		for _, c := range all {
+			if err := c.valid(); err != nil {
+				c.cancel(err)
+			}
+		}
+	}
+}
+
+// connectionOf identifies a connection by a reply subject, since a route tells no more. Clients
+// append a token to one inbox, or make inboxes that start with the same characters.
+func connectionOf(account, reply string) string {
+	last := strings.LastIndexByte(reply, '.')
+	if strings.IndexByte(reply, '.') == last {
+		last = min(len(reply), last+1+inboxProcessChars)
+	}
+	return account + " " + reply[:last]
+}
+
+// Create starts a consumer for a request with a reply subject. Unless it fails at once, it calls
+// created when the store has answered, before any entry is sent.
+func (s *Set) Create(id ID, reply string, body []byte, created func(*jsapi.ConsumerInfo, error)) error {
+	config, filters, err := jsapi.ParseConsumer(id.Bucket, id.Name, body)
+	if err != nil {
+		return err
+	}
+	if config.Push() && !natsbus.ValidInbox(id.Account, config.DeliverSubject) {
+		return jsapi.ConsumerInvalid.Errorf("the deliver subject must be an inbox, not %q", config.DeliverSubject)
+	}
+	if config.Name == "" {
+		config.Name = nuid.Next()
+	}
+	id.Name = config.Name
+	c := &consumer{
+		set: s, id: id, config: config, filters: filters, connection: connectionOf(id.Account, reply),
+		inbox: failover.Inbox{Account: id.Account, Subject: config.DeliverSubject}, created: time.Now(), woken: make(chan struct{}, 1),
+	}
+	c.principal, _ = natsbus.AccountPrincipal(id.Account)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.byID[id] != nil:
+		return jsapi.ConsumerExists.Errorf("consumer already exists")
+	case s.byInbox[c.inbox] != nil:
+		return jsapi.ConsumerInvalid.Errorf("another consumer delivers to %q", config.DeliverSubject)
+	case s.byConnection[c.connection] >= MaxPerConnection:
+		return jsapi.TooManyConsumers.Errorf("maximum consumers limit reached: a connection has at most %d", MaxPerConnection)
+	case len(s.byID) >= MaxPerNode:
+		return jsapi.Unavailable.Errorf("this node has %d consumers, which is its limit: try another node, or later", MaxPerNode)
+	}
+	c.ctx, c.cancel = context.WithCancelCause(s.ctx)
+	if s.byID[id] = c; config.Push() {
+		s.byInbox[c.inbox], c.bound = c, s.interest[c.inbox]
+	}
+	if config.Ordered() {
+		s.directory.Add(c.watch())
+	}
+	s.byConnection[c.connection]++
+	s.byBucket[id.Bucket]++
+	s.Stats.Consumers.Add(1)
+	s.running.Go(func() { c.run(created) })
+	return nil
+}
+
+// remove ends a consumer and frees its name and inbox. s.mu is locked.
+func (s *Set) remove(c *consumer, why error) {
+	if c.cancel(why); s.byID[c.id] != c {
+		return
+	}
+	delete(s.byID, c.id)
+	delete(s.byInbox, c.inbox)
+	if s.byConnection[c.connection]--; s.byConnection[c.connection] == 0 {
+		delete(s.byConnection, c.connection)
+	}
+	if s.byBucket[c.id.Bucket]--; s.byBucket[c.id.Bucket] == 0 {
+		delete(s.byBucket, c.id.Bucket)
+	}
+	s.Stats.Consumers.Add(-1)
+	s.directory.Remove(c.inbox, why == errUnsubscribed || s.ctx.Err() != nil)
+}
+
+func (s *Set) find(id ID) *consumer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.byID[id]
+}
+
+// Delete ends a consumer. It succeeds if there is none: an ordered one has already ended when its
+// client unsubscribed.
+func (s *Set) Delete(id ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := s.byID[id]; c != nil {
+		s.remove(c, errDeleted)
+	}
+}
+
+// Count returns how many consumers a bucket has on this node.
+func (s *Set) Count(bucket string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.byBucket[bucket]
+}
+
+// Info calls reply with the state of a consumer. No entry is sent until reply returns, so a client
+// can compare the counts with what it has received.
+func (s *Set) Info(id ID, reply func(*jsapi.ConsumerInfo)) error {
+	c := s.find(id)
+	if c == nil || !c.started.Load() {
+		return jsapi.ConsumerNotFound.Errorf("consumer not found")
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	reply(c.info())
+	return nil
+}
+
+// Interest takes a change of the subscriptions on this server.
+func (s *Set) Interest(account, subject string, present bool) {
+	if !natsbus.ValidInbox(account, subject) {
+		return
+	}
+	inbox := failover.Inbox{Account: account, Subject: subject}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.interest[inbox] = true; !present {
+		delete(s.interest, inbox)
+	}
+	switch c := s.byInbox[inbox]; {
+	case c == nil && present:
+		s.resetOrphan(inbox)
+	case c == nil:
+	case !present && c.config.Ordered():
+		s.remove(c, errUnsubscribed)
+	default:
+		c.bind(present)
+	}
+}
+
+func (s *Set) resetOrphan(inbox failover.Inbox) {
+	if w, ok := s.directory.Take(inbox); ok {
+		s.reset(w)
+	}
+}
+
+// wrongSequence is a count that no client expects.
+const wrongSequence = 1 << 50
+
+// reset makes a client replace its ordered consumer. It sends an entry with a wrong count, which
+// clients discard; not all of them act on a heartbeat with one.
+func (s *Set) reset(w failover.Watch) {
+	s.Stats.Resets.Add(1)
+	s.Route.Send(&natsbus.Outgoing{
+		Account: w.Account, Inbox: w.Subject, Subject: keymap.SubjectPrefix + w.Bucket,
+		Reply: new(jsapi.Entry).AppendAck(nil, w.Bucket, w.Consumer, wrongSequence, 1),
+	})
+}

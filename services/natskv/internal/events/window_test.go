@@ -1,0 +1,112 @@
+package events
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// reader reads only when it was woken, and asks the store when it is behind.
+type reader struct {
+	*Subscription
+	start, after api.Position
+	got          []api.Position
+	woken        bool
+}
+
+type store []*kvpb.Event
+
+func (s store) after(p api.Position, r *reader) (all []api.Position) {
+	for _, e := range s {
+		if at := (api.Position{Revision: e.Kv.ModRevision, Sub: e.Sub}); at.After(p) && r.matches(string(e.Kv.Key)) {
+			all = append(all, at)
+		}
+	}
+	return all
+}
+
+func (r *reader) step(s store, revision int64) (behind bool) {
+	entries, from, behind := r.Read(r.after, make([]*jsapi.Entry, 2))
+	r.after, r.woken = from, behind || len(entries) > 0
+	if behind {
+		r.got, r.after = append(r.got, s.after(from, r)...), api.End(revision)
+	}
+	for _, e := range entries {
+		r.got, r.after = append(r.got, e.Position), e.Position
+	}
+	return behind
+}
+
+func TestEveryReaderGetsItsEventsOnce(t *testing.T) {
+	keys := []string{"/b/a", "/b/a/", "/b/a/x", "/b/a/y", "/b/c", "/b/", "/other/a", "/b", "x"}
+	subjects := []string{"$KV.b.>", "$KV.b.a", "$KV.b.a.*", "$KV.b.*.x", "$KV.b.never", "$KV.other.>"}
+	fellBehind := 0
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		var s store
+		var revision int64
+		var readers []*reader
+		fed := 0 // the window lags behind the store
+		w := New(8*entryBytes, func() int64 { return revision })
+		feed := func(n int) {
+			if n > 0 && len(readers) > 0 {
+				last := s[fed+n-1]
+				w.add(s[fed:fed+n], api.Position{Revision: last.Kv.ModRevision, Sub: last.Sub})
+			}
+			fed += n
+		}
+		for range 300 {
+			switch n := random.IntN(100); {
+			case n < 3:
+				if len(readers) == 0 {
+					fed = len(s)
+				}
+				subject := subjects[random.IntN(len(subjects))]
+				bucket, _, _ := keymap.Split(subject)
+				filter, _ := keymap.ParseFilter(bucket, subject)
+				r := &reader{start: api.End(revision), after: api.End(revision), woken: true}
+				r.Subscription = w.Subscribe(bucket, []keymap.Filter{filter}, func() { r.woken = true })
+				readers = append(readers, r)
+			case n < 4 && len(readers) > 0:
+				w.skipTo(api.End(revision))
+				fed = len(s)
+			case n < 35:
+				revision++
+				for sub := range 1 + random.Int64N(3) {
+					s = append(s, &kvpb.Event{Sub: sub, Kv: &kvpb.KeyValue{Key: []byte(keys[random.IntN(len(keys))]), ModRevision: revision}})
+				}
+			case n < 60:
+				feed(random.IntN(len(s) - fed + 1))
+			case len(readers) > 0:
+				if r := readers[random.IntN(len(readers))]; r.woken && r.step(s, revision) {
+					fellBehind++
+				}
+			}
+			if w.bytes > w.bytesMax {
+				t.Fatalf("seed %d: the window has %d bytes", seed, w.bytes)
+			}
+		}
+		feed(len(s) - fed)
+		for _, r := range readers {
+			for r.woken {
+				r.step(s, revision)
+			}
+			if want := s.after(r.start, r); !slices.Equal(r.got, want) {
+				t.Fatalf("seed %d, %v:\ngot  %s\nwant %s", seed, r.filters, fmt.Sprint(r.got), fmt.Sprint(want))
+			}
+			r.Close()
+		}
+		if len(w.byPrefix)+len(w.buckets) > 0 || w.add(nil, api.End(revision)) {
+			t.Fatalf("seed %d: subscriptions are left", seed)
+		}
+	}
+	if fellBehind == 0 {
+		t.Fatal("no reader fell behind")
+	}
+}

@@ -1,0 +1,234 @@
+// Package failover shortens the pause of a watch whose client moves to another node.
+//
+// A consumer lives in one node's memory, and its client notices the loss only after several missed
+// heartbeats. So nodes tell each other the inboxes of their ordered consumers. A node at which such
+// an inbox appears can then make the client replace its consumer at once. Nothing else depends on
+// this: if a message is lost, the client waits for its heartbeats.
+package failover
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nuid"
+)
+
+const (
+	// subject is on the bus's internal account.
+	subject = "natskv.inboxes"
+	// A node repeats its inboxes every refreshEvery, and the others forget them after keptFor. By
+	// then a client has missed its heartbeats.
+	refreshEvery = 20 * time.Second
+	keptFor      = 60 * time.Second
+	// A node that starts asks for the others' inboxes until one answers, up to hellosMax times.
+	helloEvery = 250 * time.Millisecond
+	hellosMax  = 40
+	// gatherFor lets changes share a message.
+	gatherFor = 5 * time.Millisecond
+	// knownMax bounds the inboxes that a node remembers, and perMessage those in a message.
+	knownMax   = 262_144
+	perMessage = 1024
+)
+
+// Inbox is where a consumer delivers.
+type Inbox struct{ Account, Subject string }
+
+// Watch is an ordered consumer.
+type Watch struct {
+	Inbox
+	Bucket, Consumer string
+	Node             string // that has or had it
+}
+
+type message struct {
+	From, Node string
+	Hello      bool    `json:",omitempty"`
+	Add        []Watch `json:",omitempty"`
+	Remove     []Inbox `json:",omitempty"`
+}
+
+type record struct {
+	Watch
+	expires time.Time
+}
+
+// Directory may be used from any goroutine.
+type Directory struct {
+	conn     *nats.Conn
+	node, id string
+	orphaned func(Watch)
+	wake     chan struct{}
+
+	mu      sync.Mutex
+	own     map[Inbox]Watch  // of this node's consumers
+	known   map[Inbox]record // of other nodes' consumers, and of those that this node has lost
+	changed map[Inbox]bool   // since the last message: whether it was added
+	asked   map[string]bool  // nodes that have said hello
+	heard   bool
+}
+
+// New returns a directory that exchanges messages while Run runs. orphaned is told of the
+// consumers that this node had before it restarted, whose clients may be back already.
+func New(conn *nats.Conn, node string, orphaned func(Watch)) *Directory {
+	return &Directory{
+		conn: conn, node: node, id: nuid.Next(), orphaned: orphaned, wake: make(chan struct{}, 1),
+		own: map[Inbox]Watch{}, known: map[Inbox]record{}, changed: map[Inbox]bool{}, asked: map[string]bool{},
+	}
+}
+
+// Add announces a consumer of this node.
+func (d *Directory) Add(w Watch) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	w.Node = d.node
+	d.own[w.Inbox], d.changed[w.Inbox] = w, true
+	d.notify()
+}
+
+// Remove ends the announcements of a consumer. If it is lost, its client may come back and must
+// be told; otherwise the client knows that it has ended.
+func (d *Directory) Remove(inbox Inbox, lost bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if w, ok := d.own[inbox]; ok && lost {
+		d.remember(w)
+	} else if ok {
+		d.changed[inbox] = false
+		d.notify()
+	}
+	delete(d.own, inbox)
+}
+
+// Take returns, and forgets, the consumer that an inbox belonged to elsewhere or earlier.
+func (d *Directory) Take(inbox Inbox) (Watch, bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r, ok := d.known[inbox]
+	delete(d.known, inbox)
+	return r.Watch, ok
+}
+
+func (d *Directory) remember(w Watch) {
+	if _, ok := d.known[w.Inbox]; ok || len(d.known) < knownMax {
+		d.known[w.Inbox] = record{w, time.Now().Add(keptFor)}
+	}
+}
+
+func (d *Directory) notify() {
+	select {
+	case d.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run exchanges inboxes with the other nodes until ctx ends.
+func (d *Directory) Run(ctx context.Context) error {
+	sub, err := d.conn.Subscribe(subject, d.receive)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = sub.Unsubscribe() }() // fails only if the connection is closed
+	refresh := time.NewTicker(refreshEvery)
+	defer refresh.Stop()
+	var gathered <-chan time.Time
+	for hello, hellos := time.After(0), 0; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-hello:
+			if hellos++; hellos <= hellosMax && !d.answered() {
+				d.publish(message{Hello: true})
+				hello = time.After(helloEvery)
+			}
+		case <-d.wake:
+			if gathered == nil {
+				gathered = time.After(gatherFor)
+			}
+		case <-gathered:
+			gathered = nil
+			d.announce(false)
+		case <-refresh.C:
+			d.announce(true)
+		}
+	}
+}
+
+func (d *Directory) answered() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.heard
+}
+
+// announce sends the changes, and all inboxes of this node if it refreshes them or was asked.
+func (d *Directory) announce(refresh bool) {
+	var add []Watch
+	var remove []Inbox
+	now := time.Now()
+	d.mu.Lock()
+	asked := len(d.asked) > 0
+	for inbox, added := range d.changed {
+		if w, ok := d.own[inbox]; !added {
+			remove = append(remove, inbox)
+		} else if ok && !refresh && !asked {
+			add = append(add, w)
+		}
+	}
+	if refresh || asked {
+		add = slices.Collect(maps.Values(d.own))
+		for inbox, r := range d.known {
+			if now.After(r.expires) {
+				delete(d.known, inbox)
+			} else if d.asked[r.Node] {
+				add = append(add, r.Watch)
+			}
+		}
+	}
+	clear(d.changed)
+	clear(d.asked)
+	d.mu.Unlock()
+	if asked && len(add) == 0 {
+		d.publish(message{})
+	}
+	for some := range slices.Chunk(add, perMessage) {
+		d.publish(message{Add: some})
+	}
+	for some := range slices.Chunk(remove, perMessage) {
+		d.publish(message{Remove: some})
+	}
+}
+
+func (d *Directory) publish(m message) {
+	m.From, m.Node = d.id, d.node
+	if body, err := json.Marshal(m); err == nil {
+		_ = d.conn.Publish(subject, body) // the next refresh makes up for it
+	}
+}
+
+func (d *Directory) receive(msg *nats.Msg) {
+	var m message
+	if json.Unmarshal(msg.Data, &m) != nil || m.From == d.id {
+		return
+	}
+	d.mu.Lock()
+	if d.heard = d.heard || !m.Hello; m.Hello {
+		d.asked[m.Node] = true
+		d.notify()
+	}
+	for _, w := range m.Add {
+		d.remember(w)
+	}
+	for _, inbox := range m.Remove {
+		delete(d.known, inbox)
+	}
+	d.mu.Unlock()
+	for _, w := range m.Add {
+		if w.Node == d.node {
+			d.orphaned(w)
+		}
+	}
+}

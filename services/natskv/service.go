@@ -1,0 +1,192 @@
+package natskv
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/natskv/internal/backend"
+	"github.com/kvorum/kvorum/services/natskv/internal/consumer"
+	"github.com/kvorum/kvorum/services/natskv/internal/events"
+)
+
+const (
+	// windowBytes bounds the newest changes that are kept for watches.
+	windowBytes = 32 << 20
+	// slowRequestsMax bounds the requests in progress other than puts, gets and those of consumers.
+	slowRequestsMax = 1024
+	// reopenPause precedes an attempt to open the route again.
+	reopenPause = 250 * time.Millisecond
+	// flushWithin is how long a service that stops waits for its last replies to leave.
+	flushWithin = 250 * time.Millisecond
+)
+
+// Node is the storage node in whose process the service runs. Its methods do not block.
+type Node interface {
+	// Submit hands the node a principal's request, and has done called with the answer. It reports
+	// false, and does nothing, if the request is another node's to answer. m.Reply names the sender.
+	Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool
+	// Revision is the newest one that the node has applied.
+	Revision() int64
+	// Supported returns an error while the cluster's version has no buckets.
+	Supported() error
+	// MayRead returns an error unless the principal may read a key or a range.
+	MayRead(principal string, key, end []byte) error
+	// BucketID returns the id of a bucket, or 0, as of a revision.
+	BucketID(name string) (id uint64, revision int64)
+	// AllowsTTL reports whether writes to a bucket may have a time to live of their own.
+	AllowsTTL(bucket string) bool
+	// Current reports whether the node follows a leader.
+	Current() bool
+}
+
+// Config has the settings of the service.
+type Config struct {
+	Node Node
+	Name string             // of the node
+	Bus  *natsbus.ClientBus // of the node
+	// Domain is the JetStream domain under which clients behind a leaf node reach the service; empty: none.
+	Domain  string
+	Metrics *Metrics
+	Logger  *slog.Logger
+}
+
+// service is what lasts as long as the node.
+type service struct {
+	Config
+	store    *backend.Backend
+	internal *nats.Conn
+}
+
+// Start returns when requests are served. The service runs until ctx ends; wait returns when it has stopped.
+func Start(ctx context.Context, cfg Config) (wait func(), err error) {
+	s := &service{Config: cfg}
+	delegate, err := cfg.Bus.Delegate()
+	if err == nil {
+		s.store, err = backend.New(cfg.Node.Submit, delegate)
+	}
+	if err == nil {
+		s.internal, err = cfg.Bus.Internal()
+	}
+	if err != nil {
+		return nil, err
+	}
+	first, err := s.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() { s.store.Run(ctx) })
+	wg.Go(func() { s.run(ctx, first) })
+	return wg.Wait, nil
+}
+
+// run opens another route when one ends, as after a change of the CA.
+func (s *service) run(ctx context.Context, current *session) {
+	for err := current.run(); ctx.Err() == nil; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(reopenPause):
+		}
+		if err != nil {
+			s.Logger.Warn("the NATS KeyValue API was interrupted; clients recreate their watches", "error", err)
+		}
+		if current, err = s.open(ctx); err == nil {
+			err = current.run()
+		} else {
+			s.Logger.Debug("the NATS KeyValue API is still interrupted", "error", err)
+			err = nil
+		}
+	}
+}
+
+// session is one route, and the consumers that deliver on it.
+type session struct {
+	*service
+	ctx       context.Context
+	cancel    context.CancelCauseFunc
+	route     *natsbus.LocalRoute
+	window    *events.Window
+	consumers *consumer.Set
+	slow      chan struct{} // one for each slow request in progress
+
+	domainPrefix, flowPrefix string
+}
+
+func (s *service) open(ctx context.Context) (*session, error) {
+	// The flow control subjects differ from those of a JetStream at the other end of a link.
+	n := &session{service: s, window: events.New(windowBytes, s.Node.Revision), slow: make(chan struct{}, slowRequestsMax), flowPrefix: "$JS.FC._."}
+	subjects := []string{apiPrefix + ">", writePrefix + ">"}
+	if s.Domain != "" {
+		n.domainPrefix, n.flowPrefix = "$JS."+s.Domain+".API.", "$JS.FC."+s.Domain+"."
+		subjects = append(subjects, n.domainPrefix+">")
+	}
+	n.ctx, n.cancel = context.WithCancelCause(ctx)
+	_, err := s.Bus.OpenRoute(ctx, append(subjects, n.flowPrefix+">"), func(route *natsbus.LocalRoute) natsbus.RouteHandler {
+		n.route, n.consumers = route, consumer.NewSet(n.ctx, consumer.Options{
+			Node: consumerNode{s.Node, s.Bus}, Route: route, Store: s.store, Window: n.window, Stats: &s.Metrics.consumers,
+			Internal: s.internal, NodeName: s.Name, FlowPrefix: n.flowPrefix,
+		})
+		return n
+	})
+	if err != nil {
+		n.cancel(err)
+		return nil, err
+	}
+	return n, nil
+}
+
+// run returns why the session has ended.
+func (s *session) run() error {
+	var wg sync.WaitGroup
+	wg.Go(func() { s.cancel(s.window.Follow(s.ctx, localFeed{s.Node}, s.Logger)) })
+	wg.Go(func() { s.cancel(s.consumers.Run()) })
+	select {
+	case <-s.ctx.Done():
+	case <-s.route.Done():
+		s.cancel(s.route.Err())
+	}
+	flush, cancel := context.WithTimeout(context.Background(), flushWithin)
+	defer cancel()
+	_ = s.route.Flush(flush) // clients that get no reply time out
+	s.route.Close()
+	wg.Wait()
+	s.consumers.Wait()
+	return context.Cause(s.ctx)
+}
+
+// consumerNode adds what the node's NATS server knows.
+type consumerNode struct {
+	Node
+	bus *natsbus.ClientBus
+}
+
+func (n consumerNode) Exceeded(account string, size int) int {
+	if _, leaf := natsbus.AccountPrincipal(account); leaf {
+		return n.bus.LeafLimitBelow(size)
+	}
+	return 0
+}
+
+// localFeed asks this node alone for events, so they are never ahead of the permissions that it knows.
+type localFeed struct{ node Node }
+
+func (f localFeed) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
+	done := make(chan *nats.Msg, 1)
+	if !f.node.Submit(auth.System, m, func(reply *nats.Msg) { done <- reply }) {
+		return nil, errors.New("the node does not serve its own feed")
+	}
+	select {
+	case reply := <-done:
+		return reply, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

@@ -1,0 +1,25 @@
+package server
+
+import (
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/services/node/wire"
+)
+
+// Submit serves a request that a service in this process makes for a principal, if the bus would
+// deliver it to this node; the feed is always this node's own. It is authorized, limited, counted and
+// logged like one from the bus. m.Reply identifies the sender. done gets the answer, and must not block.
+func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
+	op := s.router.Local(m.Subject)
+	if op == nil && m.Subject == api.SubjectFeed {
+		op = wire.Find(m.Subject)
+	}
+	if op == nil {
+		return false
+	}
+	r := s.newRequest(m, op.Name)
+	r.From, r.done = principal, done
+	s.admit(op, r)
+	return true
+}

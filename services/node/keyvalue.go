@@ -1,0 +1,115 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"regexp"
+
+	"github.com/nats-io/nats.go"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// Hosted are the services that a program runs in its node's process, if the flags ask for them.
+type Hosted struct {
+	Etcd     Gateway
+	KeyValue *KeyValue
+}
+
+// KeyValue serves the KeyValue API of NATS clients.
+type KeyValue struct {
+	Metrics prometheus.Collector
+	// Start returns when the service takes requests. It runs until ctx ends, and then wait returns.
+	Start func(ctx context.Context, h KeyValueHost) (wait func(), err error)
+}
+
+// KeyValueHost has the service's settings, and is how it reaches its node.
+type KeyValueHost struct {
+	Name, Domain string
+	Bus          *natsbus.ClientBus
+	Logger       *slog.Logger
+
+	node *Node
+}
+
+// Submit hands the node a principal's request, unless that is another node's to answer.
+func (h KeyValueHost) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
+	return h.node.server.Submit(principal, m, done)
+}
+
+// Revision is the newest one that the node has applied.
+func (h KeyValueHost) Revision() int64 { return h.node.raft.State().Revision }
+
+// Supported returns an error while the cluster's version has no buckets.
+func (h KeyValueHost) Supported() error {
+	return roster.Require(h.node.raft.State().Roster, roster.Version3, "the NATS KeyValue API")
+}
+
+// MayRead returns an error unless the principal may read a key or a range.
+func (h KeyValueHost) MayRead(principal string, key, end []byte) error {
+	return h.node.raft.State().Permit(principal, []auth.Need{{Key: key, End: end}})
+}
+
+// BucketID returns the id of a bucket, or 0, as of a revision.
+func (h KeyValueHost) BucketID(name string) (id uint64, revision int64) {
+	p := h.node.raft.State()
+	return p.Bucket(name).GetId(), p.Revision
+}
+
+// AllowsTTL reports whether writes to a bucket may have a time to live of their own.
+func (h KeyValueHost) AllowsTTL(bucket string) bool {
+	return h.node.raft.State().Bucket(bucket).GetSettings().GetAllowTtl()
+}
+
+// Current reports whether the node follows a leader, and keeps up with it.
+func (h KeyValueHost) Current() bool {
+	now := h.node.server.Standing()
+	return now.Reads && now.Leader != ""
+}
+
+func keyValueFlags(fs *pflag.FlagSet, c *Config) {
+	fs.BoolVar(&c.NatsKV, "nats-kv", false, "also serve the KeyValue API of NATS clients, and nats kv; give all nodes the same")
+	fs.StringVar(&c.NatsKVDomain, "nats-kv-domain", "kvorum", "with --nats-kv: the JetStream domain under which clients behind a leaf node reach that API; empty: none")
+}
+
+var domainPattern = regexp.MustCompile(`^[A-Za-z0-9_-]{0,64}$`)
+
+func (c *Config) checkDomain() error {
+	switch d := c.NatsKVDomain; {
+	case !domainPattern.MatchString(d):
+		return fmt.Errorf("--nats-kv-domain %q: want up to 64 letters, digits, - and _", d)
+	case d == "API", d == "FC", d == "ACK":
+		return fmt.Errorf("--nats-kv-domain %q: JetStream's own subjects start with $JS.%s", d, d)
+	}
+	return nil
+}
+
+// prepareKeyValue fails early if the program lacks the service, and otherwise adds its metrics.
+func (c *Config) prepareKeyValue(m *metrics) error {
+	switch {
+	case !c.NatsKV:
+		return nil
+	case c.KeyValue == nil:
+		return errors.New("--nats-kv: this program does not have the NATS KeyValue API: use kvorum-node")
+	}
+	m.monitor.Add(c.KeyValue.Metrics)
+	return nil
+}
+
+// startKeyValue starts the service, if it is wanted. It ends with the node.
+func (n *Node) startKeyValue() (wait func(), err error) {
+	if !n.cfg.NatsKV {
+		return func() {}, nil
+	}
+	wait, err = n.cfg.KeyValue.Start(n.ctx, KeyValueHost{Name: n.cfg.Name, Domain: n.cfg.NatsKVDomain, Bus: n.clients, Logger: n.cfg.Logger, node: n})
+	if err != nil {
+		return nil, fmt.Errorf("--nats-kv: %w", err)
+	}
+	return wait, nil
+}

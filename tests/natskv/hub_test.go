@@ -1,0 +1,71 @@
+package natskv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/kvorum/kvorum/tests/harness"
+	"github.com/kvorum/kvorum/tests/hub/hubtest"
+)
+
+func TestBehindHub(t *testing.T) {
+	t.Parallel()
+	for _, login := range []string{"", "root:root"} {
+		t.Run("login="+login, func(t *testing.T) {
+			t.Parallel()
+			c := start(t, harness.Options{Nodes: 1, Doors: true, OwnUsers: true, NodeFlags: []string{"--nats-kv-domain", "store", "--leaf-max-payload-bytes", "1MiB"}})
+			native := c.Client()
+			if login != "" {
+				native = enableUsers(t, c)
+			}
+			hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c, Login: login}}, Config: "max_payload: 1MB"})
+			ctx, nc := bounded(t), hub.Conn(hubtest.Link(0), 0)
+			settings := jetstream.KeyValueConfig{Bucket: "b"}
+			js := must(jetstream.NewWithDomain(nc, "store"))
+			kv := retried(t, func(ctx context.Context) (jetstream.KeyValue, error) { return js.CreateKeyValue(ctx, settings) })
+			own := bucketOf(t, nc, settings) // the hub's JetStream has a bucket of the same name
+			put(t, own, "hub", "1")
+
+			w := watch(t, kv, ">")
+			expect(t, w, "current")
+			for i := range 8 { // flow control crosses the link
+				value := fmt.Sprint(i, strings.Repeat("v", 500_000))
+				put(t, kv, "a", value)
+				expect(t, w, "a="+value)
+			}
+			if got := must(native.Get(ctx, "/b/a")); got.Version != 8 {
+				t.Fatalf("8 puts took effect %d times", got.Version)
+			}
+			if _, err := own.Get(ctx, "a"); !errors.Is(err, jetstream.ErrKeyNotFound) {
+				t.Fatalf("the hub's own bucket: %v", err)
+			}
+			messages := must(must(js.OrderedConsumer(ctx, "KV_b", jetstream.OrderedConsumerConfig{})).Messages())
+			if m := must(messages.Next(jetstream.NextContext(ctx))); m.Subject() != "$KV.b.a" {
+				t.Fatalf("pulled %s", m.Subject())
+			}
+			messages.Stop()
+
+			// A value that the hub cannot take gives errors, and leaves the link alone.
+			must(native.Put(ctx, "/b/large", make([]byte, 1<<20+1)))
+			expect(t, w, "closed")
+			if _, err := kv.Get(ctx, "large"); err == nil || !strings.Contains(err.Error(), "max_payload") {
+				t.Errorf("a get of a large value: %v", err)
+			}
+			if _, failure := ask(t, nc, &nats.Msg{Subject: "$JS.store.API.STREAM.MSG.GET.KV_b", Data: []byte(`{"last_by_subj":"$KV.b.large"}`)}); !strings.HasPrefix(failure, "10054") {
+				t.Errorf("the same as JSON: %q", failure)
+			}
+			if keys := must(kv.Keys(ctx)); len(keys) != 2 {
+				t.Errorf("keys: %v", keys)
+			}
+			if log := hub.Servers[0].Log(); strings.Contains(log, "Leafnode connection closed") {
+				t.Errorf("the link was cut:\n%s", log)
+			}
+		})
+	}
+}
