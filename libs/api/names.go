@@ -21,6 +21,13 @@ const (
 	// SubjectDefragment is followed by the name of a node.
 	SubjectDefragment = "kv.admin.defragment."
 
+	// The subjects of earlier versions, and of the rules that retain them.
+	SubjectVersions       = "kv.versions"
+	SubjectRangeAt        = "kv.range-at"
+	SubjectRetentionList  = "kv.retention.list"
+	SubjectRetentionSet   = "kv.retention.set"
+	SubjectRetentionPurge = "kv.retention.purge"
+
 	// The subjects of changes to the members, and of their list.
 	SubjectMemberList    = "kv.cluster.list"
 	SubjectMemberAdd     = "kv.cluster.add"

@@ -98,7 +98,7 @@ func (c *Client) ask(ctx context.Context, subject, msgID string, req proto.Messa
 // writes tells whether a request may change the store.
 func writes(req proto.Message) bool {
 	switch req := req.(type) {
-	case *kvpb.PutRequest, *kvpb.DeleteRangeRequest, *kvpb.CompactRequest,
+	case *kvpb.PutRequest, *kvpb.DeleteRangeRequest, *kvpb.CompactRequest, *kvpb.RetainRequest, *kvpb.PurgeRequest,
 		*kvpb.LeaseGrantRequest, *kvpb.LeaseRevokeRequest, *kvpb.LockRequest, *kvpb.UnlockRequest, *kvpb.ProclaimRequest, *kvpb.AuthChangeRequest:
 		return true
 	case *kvpb.BucketWriteRequest, *kvpb.BucketSetRequest, *kvpb.BucketPurgeRequest, *kvpb.BucketDeleteRequest:

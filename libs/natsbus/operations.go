@@ -23,6 +23,7 @@ var Operations = []string{
 	api.SubjectGet, api.SubjectPut, api.SubjectDelete, api.SubjectTxn, api.SubjectRange, api.SubjectBatch, api.SubjectBatchLeader,
 	api.SubjectList, api.SubjectHistory, api.SubjectSync, api.SubjectFeed, api.SubjectFeedLeader,
 	api.SubjectDeleteRange, api.SubjectCompact, api.SubjectStatus, api.SubjectMoveLeader, api.SubjectBackup, api.SubjectDefragment,
+	api.SubjectVersions, api.SubjectRangeAt, api.SubjectRetentionList, api.SubjectRetentionSet, api.SubjectRetentionPurge,
 	api.SubjectMemberList, api.SubjectMemberAdd, api.SubjectMemberRemove, api.SubjectMemberPromote, api.SubjectMemberUpdate,
 	api.SubjectAuthStatus, api.SubjectAuthList, api.SubjectAuthChange, api.SubjectLogin,
 	api.SubjectLeaseGrant, api.SubjectLeaseRevoke, api.SubjectLeaseKeepAlive, api.SubjectLeaseInfo, api.SubjectLeaseList,

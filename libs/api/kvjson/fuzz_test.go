@@ -29,6 +29,8 @@ var messages = []proto.Message{
 	&kvpb.LockResponse{}, &kvpb.UnlockResponse{}, &kvpb.ProclaimResponse{}, &kvpb.LeaderResponse{},
 	&kvpb.AuthChangeRequest{}, &kvpb.AuthListRequest{}, &kvpb.AuthStatusRequest{}, &kvpb.LoginRequest{},
 	&kvpb.AuthChangeResponse{}, &kvpb.AuthListResponse{}, &kvpb.AuthStatusResponse{}, &kvpb.LoginResponse{},
+	&kvpb.VersionsRequest{}, &kvpb.RangeAtRequest{}, &kvpb.RetainRequest{}, &kvpb.RetentionListRequest{}, &kvpb.PurgeRequest{},
+	&kvpb.VersionsResponse{}, &kvpb.RangeAtResponse{}, &kvpb.RetentionResponse{}, &kvpb.PurgeResponse{},
 	&kvpb.BackupRequest{}, &kvpb.BackupPage{}, &kvpb.KeyValue{}, &kvpb.LeaseState{}, &kvpb.Event{}, &kvpb.Error{},
 }
 

@@ -33,7 +33,7 @@ func Unmarshal(data []byte, m proto.Message) error {
 	if len(data) == 0 {
 		switch m.(type) {
 		case *kvpb.HistoryRequest, *kvpb.SyncRequest, *kvpb.StatusRequest, *kvpb.LeaseListRequest, *kvpb.MemberListRequest,
-			*kvpb.AuthStatusRequest, *kvpb.AuthListRequest, *kvpb.BackupRequest, *kvpb.DefragmentRequest, *kvpb.BucketListRequest:
+			*kvpb.AuthStatusRequest, *kvpb.AuthListRequest, *kvpb.BackupRequest, *kvpb.DefragmentRequest, *kvpb.RetentionListRequest, *kvpb.BucketListRequest:
 			return nil
 		}
 	}
@@ -71,5 +71,5 @@ func noForm(m proto.Message) error {
 
 // message goes over the fields of m. It returns false for a message that it does not know.
 func (f fields) message(m proto.Message) bool {
-	return f.key(m) || f.txn(m) || f.watch(m) || f.lease(m) || f.lock(m) || f.status(m) || f.auth(m) || f.backup(m) || f.list(m) || f.bucket(m)
+	return f.key(m) || f.txn(m) || f.watch(m) || f.lease(m) || f.lock(m) || f.status(m) || f.auth(m) || f.backup(m) || f.list(m) || f.versions(m) || f.bucket(m)
 }

@@ -17,7 +17,7 @@ import (
 // protocol is the protocol document, all of it.
 func protocol(t *testing.T) (text []byte) {
 	t.Helper()
-	for _, name := range []string{"../PROTOCOL.md", "../WATCHING.md", "../LEASES.md", "../ADMIN.md", "../AUTH.md"} {
+	for _, name := range []string{"../PROTOCOL.md", "../WATCHING.md", "../LEASES.md", "../VERSIONS.md", "../ADMIN.md", "../AUTH.md"} {
 		part, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
@@ -97,7 +97,7 @@ func TestProtocolCommands(t *testing.T) {
 		"kv.lock.": &kvpb.LockRequest{}, "kv.unlock.": &kvpb.UnlockRequest{},
 		"kv.elect.campaign": &kvpb.LockRequest{}, "kv.elect.resign": &kvpb.UnlockRequest{}, "kv.elect.proclaim": &kvpb.ProclaimRequest{},
 		"kv.elect.leader": &kvpb.LeaderRequest{}, "kv.elect.observe": &kvpb.LeaderRequest{},
-		"kv.auth.change": &kvpb.AuthChangeRequest{},
+		"kv.retention.set": &kvpb.RetainRequest{}, "kv.auth.change": &kvpb.AuthChangeRequest{},
 	}
 	// A body is in single quotes, with shell variables between two of them.
 	commands := regexp.MustCompile(`nats (?:--user[^\n]*? )?req [^\n]*?(kv\.[a-z.-]+)[^ ]* '((?:[^']|'\$\w+')*)'`).FindAllSubmatch(document, -1)

@@ -69,6 +69,15 @@ func Needs(ask proto.Message, conditional bool) []Need {
 		return ofRange(ask.Key, ask.RangeEnd)
 	case *kvpb.SyncRequest:
 		return ofRange(ask.Key, ask.RangeEnd)
+	case *kvpb.VersionsRequest:
+		return ofRange(ask.Key, ask.RangeEnd)
+	case *kvpb.RangeAtRequest:
+		if len(ask.Key)+len(ask.RangeEnd) == 0 { // it only asks for a revision
+			return nil
+		}
+		return ofRange(ask.Key, ask.RangeEnd)
+	case *kvpb.RetentionListRequest: // prefixes are parts of keys
+		return ofRange(nil, nil)
 	case *kvpb.LockRequest:
 		return ofContender(ask.Name, ask.Lease)
 	case *kvpb.UnlockRequest:

@@ -57,6 +57,10 @@ func planCommand(ask proto.Message, msgID string) *command.Command {
 		return &command.Command{Op: &command.Command_Txn{Txn: ask}}
 	case *kvpb.CompactRequest:
 		return &command.Command{Op: &command.Command_Compact{Compact: ask}}
+	case *kvpb.RetainRequest:
+		return &command.Command{Op: &command.Command_Retain{Retain: ask}}
+	case *kvpb.PurgeRequest:
+		return &command.Command{Op: &command.Command_Purge{Purge: ask}}
 	case *kvpb.LeaseGrantRequest:
 		if ask.Id == 0 {
 			ask.Id = chooseLease(msgID)

@@ -91,10 +91,14 @@ func (r *Request) complete(m *nats.Msg, h headers) (err error) {
 	case *kvpb.BackupRequest:
 		_, err = mvcc.NewBackupQuery(ask)
 		return err
+	case *kvpb.VersionsRequest:
+		return mvcc.CheckVersions(ask)
+	case *kvpb.RangeAtRequest:
+		return mvcc.CheckRangeAt(ask)
 	case *kvpb.Batch:
 		return checkBatch(ask)
 	case *kvpb.LeaseInfoRequest, *kvpb.MoveLeaderRequest, *kvpb.DefragmentRequest, *kvpb.StatusRequest, *kvpb.MemberListRequest,
-		*kvpb.AuthStatusRequest, *kvpb.AuthListRequest:
+		*kvpb.AuthStatusRequest, *kvpb.AuthListRequest, *kvpb.RetentionListRequest:
 		return nil
 	case *kvpb.BucketGetRequest, *kvpb.BucketEntriesRequest, *kvpb.BucketInfoRequest, *kvpb.BucketListRequest:
 		if e := bucket.Check(ask); e != nil {

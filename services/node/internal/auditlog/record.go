@@ -15,15 +15,16 @@ type Record struct {
 	Operation string `json:"operation"`
 	Address   string `json:"address,omitempty"`
 
-	Reads      []string `json:"reads,omitempty"`
-	Writes     []string `json:"writes,omitempty"`
-	Lease      string   `json:"lease,omitempty"`
-	Changes    []string `json:"changes,omitempty"` // of users and roles
-	TargetUser string   `json:"target_user,omitempty"`
-	TargetRole string   `json:"target_role,omitempty"`
-	Member     *Member  `json:"member,omitempty"`
-	Subject    string   `json:"subject,omitempty"`
-	AtRevision int64    `json:"at_revision,omitempty"`
+	Reads      []string   `json:"reads,omitempty"`
+	Writes     []string   `json:"writes,omitempty"`
+	Lease      string     `json:"lease,omitempty"`
+	Changes    []string   `json:"changes,omitempty"` // of users and roles
+	TargetUser string     `json:"target_user,omitempty"`
+	TargetRole string     `json:"target_role,omitempty"`
+	Member     *Member    `json:"member,omitempty"`
+	Retention  *Retention `json:"retention,omitempty"`
+	Subject    string     `json:"subject,omitempty"`
+	AtRevision int64      `json:"at_revision,omitempty"`
 
 	Error        api.Kind `json:"error,omitempty"`
 	Outcome      Outcome  `json:"outcome,omitempty"`
@@ -43,6 +44,13 @@ type Member struct {
 	PeerAddress   string `json:"peer_address,omitempty"`
 	RouteAddress  string `json:"route_address,omitempty"`
 	ClientAddress string `json:"client_address,omitempty"`
+}
+
+// Retention is the rule that a request sets, or with 0 versions removes.
+type Retention struct {
+	Prefix   string `json:"prefix"`
+	Versions int64  `json:"versions"`
+	For      string `json:"for,omitempty"`
 }
 
 // Outcome says whether a request took effect.
@@ -81,6 +89,9 @@ func (r *Record) size() int {
 	n := len(r.User) + len(r.TargetUser) + len(r.TargetRole) + len(r.Subject)
 	if m := r.Member; m != nil {
 		n += len(m.Name) + len(m.PeerAddress) + len(m.RouteAddress) + len(m.ClientAddress)
+	}
+	if r.Retention != nil {
+		n += len(r.Retention.Prefix)
 	}
 	for _, list := range [...][]string{r.Reads, r.Writes, r.Changes} {
 		for _, s := range list {

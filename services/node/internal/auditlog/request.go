@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
@@ -88,6 +89,13 @@ func (r *Record) addTarget(ask proto.Message) {
 		r.Member = &Member{Name: ask.Name, ID: hexID(ask.Id)}
 	case *kvpb.MoveLeaderRequest:
 		r.Member = &Member{Name: ask.To}
+	case *kvpb.RetainRequest:
+		r.Retention = &Retention{Prefix: keyText(ask.Prefix), Versions: ask.Versions}
+		if ask.ForMillis != 0 {
+			r.Retention.For = (time.Duration(ask.ForMillis) * time.Millisecond).String()
+		}
+	case *kvpb.PurgeRequest:
+		r.Writes = []string{keyRange(auth.Need{Key: ask.Key, End: ask.RangeEnd})}
 	case *kvpb.LeaseInfoRequest:
 		r.Lease = hexID(ask.Id)
 	case interface{ GetRevision() int64 }: // range, compaction, backup
@@ -110,6 +118,10 @@ func (r *Record) addResult(response proto.Message) {
 		r.Lease = hexID(resp.Id)
 	case *kvpb.AuthChangeResponse:
 		r.AuthRevision = resp.AuthRevision
+	case *kvpb.RangeAtResponse:
+		r.AtRevision = resp.AtRevision
+	case *kvpb.PurgeResponse:
+		r.Deleted = new(resp.Purged)
 	case *kvpb.MoveLeaderResponse:
 		r.Member = &Member{Name: resp.Leader}
 	case *kvpb.MembersResponse:

@@ -27,7 +27,7 @@ type Space struct {
 }
 
 // grows reports whether a command can make the store larger for good: a put
-// does, alone or in any branch of a transaction, and so does a new lease;
+// does, alone or in any branch of a transaction, and so do a new lease and a retention rule;
 // deletes and compactions make room. No command makes nothing larger.
 func grows(c *command.Command) bool {
 	switch op := c.GetOp().(type) {
@@ -37,6 +37,8 @@ func grows(c *command.Command) bool {
 		return !op.BucketSet.Update // an update can lower the history
 	case *command.Command_BucketWrite:
 		return op.BucketWrite.Operation == kvpb.BucketWriteRequest_PUT
+	case *command.Command_Retain:
+		return op.Retain.Versions > 0
 	case *command.Command_Txn:
 		return txnGrows(op.Txn)
 	}

@@ -22,6 +22,11 @@ func operations() map[string]handler {
 		"batch":   (*Server).batch, "batch-leader": (*Server).batch,
 		"feed": (*Server).poll, "feed-leader": (*Server).poll,
 
+		"versions":       read((*mvcc.Published).Versions),
+		"range-at":       read(rangeAt),
+		"retention-list": read((*mvcc.Published).Retention),
+		"retention-set":  (*Server).changeRetention, "retention-purge": (*Server).changeRetention,
+
 		"lease-grant": write, "lease-revoke": write,
 		"lease-keepalive": onLeader((*Server).renewLeases),
 		"lease-info":      onLeader((*Server).leaseInfo),
