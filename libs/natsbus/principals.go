@@ -1,6 +1,7 @@
 package natsbus
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -16,6 +17,9 @@ const subjectDiscovery = "$SRV.>"
 
 // events are what the fan-out publishes.
 var events = []string{api.SubjectWatch + ">", "kvtail.>", api.SubjectProgress}
+
+// requestSubjects are those on which a principal may publish.
+var requestSubjects = append([]string{"kv.>", subjectDiscovery}, keyValueSubjects...)
 
 // forPrincipals are the subjects on which principals' requests travel.
 var forPrincipals = []string{subjectAs + ">", subjectAt + "*." + subjectAs + ">", SubjectUnknown + subjectAs + ">"}
@@ -53,10 +57,7 @@ func (l *logins) account(client Client, leaf bool) (*server.Account, error) {
 		err = divertReplies(acc)
 	}
 	if err == nil {
-		err = acc.AddServiceImport(kv, "kv.>", As(principal)+"kv.>")
-	}
-	if err == nil {
-		err = acc.AddServiceImport(kv, subjectDiscovery, subjectDiscovery)
+		err = importRequests(acc, kv, principal, leaf)
 	}
 	for _, subject := range imports {
 		if err == nil {
@@ -69,6 +70,24 @@ func (l *logins) account(client Client, leaf bool) (*server.Account, error) {
 	l.accounts[name] = acc
 	l.extendRoute(name)
 	return acc, nil
+}
+
+// importRequests passes a principal's requests to the clients' account. A leaf node cannot be denied
+// subscriptions to the subjects that it sends on, so its requests are first mapped to a denied one:
+// otherwise the principal's other leaf nodes could subscribe to them.
+func importRequests(acc, kv *server.Account, principal string, leaf bool) error {
+	for _, s := range []struct{ from, to string }{{"kv.>", As(principal) + "kv.>"}, {subjectDiscovery, subjectDiscovery}} {
+		if leaf {
+			if err := acc.AddMapping(s.from, As(principal)+s.from); err != nil {
+				return err
+			}
+			s.from = As(principal) + s.from
+		}
+		if err := acc.AddServiceImport(kv, s.from, s.to); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // user is what the server needs to know of a client. l.mu is locked.
@@ -85,7 +104,7 @@ func (l *logins) user(client Client, leaf bool) (*server.User, error) {
 		return nil, err
 	}
 	return &server.User{Account: acc, Permissions: &server.Permissions{
-		Publish:   &server.SubjectPermission{Allow: append([]string{"kv.>", subjectDiscovery}, keyValueSubjects...)},
+		Publish:   &server.SubjectPermission{Allow: slices.Clone(requestSubjects)},
 		Subscribe: l.subscribePermission(client, leaf),
 	}}, nil
 }

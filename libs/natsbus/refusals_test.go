@@ -7,7 +7,9 @@ import (
 )
 
 func TestRefusalsAreReported(t *testing.T) {
-	b := startClient(t, users("7").config("a"))
+	d := users()
+	d.set("7", Client{Principal: "7", Allow: []string{"kvwatch.a.>"}})
+	b := startClient(t, d.config("a"))
 	refusals := make(chan Refusal, 8)
 	b.OnRefusal(func(r Refusal) { refusals <- r })
 	if err := b.SetRoutes(nil); err != nil { // reloads the server's options

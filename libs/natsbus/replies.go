@@ -57,19 +57,17 @@ func isEventToken(token string) bool {
 // subject except the events of other keys", so a client that may see only some events is limited
 // to a list of inbox prefixes. A leaf node is not: its account imports only its events.
 func (l *logins) subscribePermission(client Client, leaf bool) *server.SubjectPermission {
-	if !leaf && seesAllEvents(client) {
+	if leaf || seesAllEvents(client) {
 		deny := slices.Clone(client.Deny)
 		for _, token := range reservedTokens {
-			if !isEventToken(token) {
-				deny = append(deny, token+".>")
+			// A leaf node would not send on denied subjects either: see importRequests.
+			if subject := token + ".>"; !isEventToken(token) && (!leaf || !slices.Contains(requestSubjects, subject)) {
+				deny = append(deny, subject)
 			}
 		}
 		return &server.SubjectPermission{Deny: deny}
 	}
 	allow := append([]string{subjectInbox + ">"}, client.Allow...)
-	if leaf {
-		allow = append(allow, subjectReply+">")
-	}
 	for _, prefix := range slices.Concat(client.InboxPrefixes, l.cfg.InboxPrefixes) {
 		if CheckInboxPrefix(prefix) == nil { // the name of a user or role can be any text
 			allow = append(allow, prefix+".>")

@@ -111,7 +111,7 @@ func TestRepliesArePrimed(t *testing.T) {
 func TestLeafInboxes(t *testing.T) {
 	d, b := bystander(t, true)
 	d.set("7", Client{Principal: "7", Allow: []string{"kvwatch.db.>", "kvwatch.db.first", "kvwatch.db.secret.>"}})
-	nc, err := nats.Connect(far(t, b, "7", nil).ConnectedUrl(), nats.CustomInboxPrefix("_INBOX"))
+	nc, err := nats.Connect(far(t, b, "7", nil).ConnectedUrl(), nats.CustomInboxPrefix("anything"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,6 +129,27 @@ func TestLeafInboxes(t *testing.T) {
 	}
 	if _, imports := accountOf(Client{Principal: "7", Allow: []string{"a.>", "a.b", "a.c.>", "a", "a"}}, true); strings.Join(imports, " ") != "a a.>" {
 		t.Errorf("imports: %q", imports)
+	}
+}
+
+// One site does not see the requests of another, which may contain passwords.
+func TestLeafRequestsStayPrivate(t *testing.T) {
+	_, b := bystander(t, true)
+	spy, nc := far(t, b, "7", nil), far(t, b, "7", nil)
+	heard := make(chan *nats.Msg, 100_000)
+	listen(t, spy, ">", "", heard)
+	for _, c := range []struct {
+		nc      *nats.Conn
+		subject string
+	}{{spy, "kv.get.own"}, {nc, "kv.auth.login"}} {
+		mustEventually(t, "an answer", func() bool {
+			_, err := c.nc.Request(c.subject, nil, time.Second)
+			return err == nil
+		})
+	}
+	publishAll(t, b)
+	if got := until(t, heard); strings.Contains(got, "login") || strings.Contains(got, "other") || strings.Contains(got, "secret") {
+		t.Errorf("the other site sees %q", got)
 	}
 }
 
