@@ -48,6 +48,7 @@ type cluster struct {
 	fanouts  []member
 	gateway  member      // nil without one
 	etcd     string      // URL of the gateway
+	hub      *hub        // nil if clients connect to the nodes
 	net      *network    // nil on the loopback interface
 	stack    *stack      // nil but where the members are containers
 	reserved []io.Closer // its ports on the loopback interface
@@ -75,7 +76,7 @@ type node struct {
 }
 
 // newCluster makes the members in a folder, without starting them.
-func newCluster(dir, bin string, nw *network, newDisk func(dir string) (disk, error), env ...string) (*cluster, error) {
+func newCluster(dir, bin string, nw *network, withHub bool, newDisk func(dir string) (disk, error), env ...string) (*cluster, error) {
 	c := &cluster{dir: dir, bin: bin, secret: filepath.Join(dir, "secret"), env: env, net: nw, excused: map[string]int{}}
 	if err := os.WriteFile(c.secret, []byte("a-secret-of-the-torture-alone"), 0o600); err != nil {
 		return nil, err
@@ -84,6 +85,11 @@ func newCluster(dir, bin string, nw *network, newDisk func(dir string) (disk, er
 		return nil, err
 	}
 	founders := c.places[:nodesCount]
+	if withHub {
+		if err := c.addHub(); err != nil {
+			return nil, err
+		}
+	}
 	routes := of(founders, func(p *place) string { return p.route })
 	var peers []string
 	for i, p := range founders {
@@ -115,6 +121,9 @@ func (c *cluster) newNode(p *place, flags ...string) *node {
 	c.named++
 	name := fmt.Sprintf("node-%d", c.named)
 	c.mu.Unlock()
+	if c.hub != nil {
+		flags = append(slices.Clone(flags), "--leaf-listen", p.leaf)
+	}
 	return &node{place: p, member: c.process(name, "kvorum-node", p.host, slices.Concat([]string{
 		"--name", name, "--peer-listen", p.peer, "--route-listen", p.route, "--listen", p.client,
 		"--data-dir", p.dataDir(), "--secret-file", c.secret,
@@ -128,7 +137,11 @@ func (c *cluster) addGateway(nodes string) error {
 		return err
 	}
 	c.etcd = "http://" + listen
-	c.gateway = c.process("etcd-1", "kvorum-etcd", nil, []string{"--nats", nodes, "--secret-file", c.secret, "--listen", listen, "--watch-progress-notify-interval", "100ms"})
+	connect := []string{"--nats", nodes, "--secret-file", c.secret}
+	if c.hub != nil {
+		connect = []string{"--nats", c.hub.urls(1)}
+	}
+	c.gateway = c.process("etcd-1", "kvorum-etcd", nil, append(connect, "--listen", listen, "--watch-progress-notify-interval", "100ms"))
 	return nil
 }
 
@@ -172,6 +185,9 @@ func (c *cluster) members() []member {
 	var all []member
 	for _, n := range c.present() {
 		all = append(all, n.member)
+	}
+	if c.hub != nil {
+		all = append(all, c.hub.servers...)
 	}
 	if c.gateway != nil {
 		all = append(all, c.gateway)

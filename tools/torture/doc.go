@@ -26,6 +26,8 @@
 // (judge.go). After a failure, the data directories, logs and the history of
 // the phase are kept, and their location is printed.
 //
+// With --hub, the clients connect to a cluster of stock NATS servers (hub.go).
+//
 // With --soak, there are no phases: the programs are built with scaled-down
 // thresholds, and long-lived clients check each answer at once (soak.go).
 //

@@ -14,6 +14,7 @@ const (
 	needsPower               // disks that can fail
 	needsStack               // containers
 	needsFiles               // the files of the nodes
+	needsHub                 // --hub
 )
 
 // kind is a kind of fault.
@@ -49,6 +50,9 @@ var kinds = []kind{
 	{name: "pause-follower", strike: func(f *fault) error { return f.pause(f.follower()) }},
 	{name: "kill-fanout", strike: (*fault).killFanout},
 	{name: "pause-fanout", strike: func(f *fault) error { return f.pause(f.fanout()) }},
+	{name: "kill-hub", needs: needsHub, strike: func(f *fault) error { return f.killHub(f.hubServer()) }},
+	{name: "kill-all-hubs", needs: needsHub, strike: func(f *fault) error { return f.killHub(f.c.hub.servers...) }},
+	{name: "pause-hub", needs: needsHub, strike: func(f *fault) error { return f.pause(f.hubServer()) }},
 	{name: "isolate-leader", needs: needsNetwork, strike: func(f *fault) error { return f.isolate(f.leader()) }},
 	{name: "isolate-follower", needs: needsNetwork, strike: func(f *fault) error { return f.isolate(f.follower()) }},
 	{name: "deaf-leader", needs: needsNetwork, strike: (*fault).deaf},
@@ -191,7 +195,7 @@ func (f *fault) combined() error {
 // can reports whether a kind of fault is possible here.
 func (c *cluster) can(k kind) bool {
 	_, plain := c.present()[0].disk.(plainDisk)
-	able := map[int]bool{needsNetwork: c.net != nil, needsPower: !plain, needsStack: c.stack != nil, needsFiles: c.stack == nil}
+	able := map[int]bool{needsNetwork: c.net != nil, needsPower: !plain, needsStack: c.stack != nil, needsFiles: c.stack == nil, needsHub: c.hub != nil}
 	for need, met := range able {
 		if k.needs&need != 0 && !met {
 			return false

@@ -86,6 +86,9 @@ func (l *load) end() {
 // urls is where a client connects: half of them to one node only, so that some
 // are on every side of a partition. They wait if it is replaced by one elsewhere.
 func (l *load) urls(i int) string {
+	if l.c.hub != nil {
+		return l.c.hub.urls(i)
+	}
 	if i%2 == 0 {
 		nodes := l.c.present()
 		return nodes[(i/2)%len(nodes)].url()

@@ -36,6 +36,7 @@ func run(ctx context.Context, args []string) error {
 	fs.StringVar(&o.mutant, "mutant", "", "builds the services with this planted mistake (docs/track-record.md), which has to be found")
 	fs.BoolVar(&o.containers, "containers", false, "tortures the stack of docker-compose.yml instead; to be run from the repository")
 	fs.BoolVar(&o.users, "users", false, "users count: all clients log in, and one of them gets and loses its rights")
+	fs.BoolVar(&o.hub, "hub", false, "all clients connect to three stock NATS servers, configured by kvorum nats-config, which fail too")
 	fs.BoolVar(&o.soak, "soak", false, "run a soak test: scaled-down lifetimes and sizes, TLS, users and long-lived clients (docs/torture.md)")
 	fs.BoolVar(&o.race, "race", false, "with --soak: build the services with the race detector, and do not check their resources")
 	fs.StringVar(&o.reportFile, "report", "", "file for the report as JSON")
@@ -47,6 +48,9 @@ func run(ctx context.Context, args []string) error {
 	}
 	if err := checkSoakFlags(fs, o); err != nil {
 		return err
+	}
+	if o.hub && (o.soak || o.containers || o.users) {
+		return svc.Usagef("--hub cannot be combined with --soak, --containers or --users")
 	}
 	if o.seed == 0 {
 		o.seed = rand.Uint64N(1 << 32)
@@ -60,6 +64,11 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	args = append(args, "--dir", dir)
+	if o.hub {
+		if err := provideHub(ctx, dir, o); err != nil {
+			return err
+		}
+	}
 	if o.bin == "" {
 		if err := build(ctx, dir, o); err != nil {
 			return err

@@ -20,6 +20,7 @@ type place struct {
 	host                *host // nil on the loopback interface
 	disk                disk
 	peer, route, client string // addresses of the buses
+	leaf                string // for the hub
 }
 
 // dataDir is where a node keeps its data.
@@ -48,7 +49,7 @@ func (c *cluster) makePlaces(newDisk func(dir string) (disk, error)) error {
 		name := fmt.Sprintf("place-%d", i+1)
 		p := &place{}
 		if c.net == nil {
-			for _, address := range []*string{&p.peer, &p.route, &p.client} {
+			for _, address := range []*string{&p.peer, &p.route, &p.client, &p.leaf} {
 				var err error
 				if *address, err = c.freeAddress(); err != nil {
 					return err
@@ -62,6 +63,7 @@ func (c *cluster) makePlaces(newDisk func(dir string) (disk, error)) error {
 			p.peer = net.JoinHostPort(p.host.address, peerPort)
 			p.route = net.JoinHostPort(p.host.address, routePort)
 			p.client = net.JoinHostPort(p.host.address, clientPort)
+			p.leaf = net.JoinHostPort(p.host.address, leafPort)
 		}
 		var err error
 		if p.disk, err = newDisk(filepath.Join(c.dir, name)); err != nil {

@@ -29,7 +29,7 @@ type options struct {
 	reportFile  string
 	mutant      string
 	containers  bool
-	users       bool
+	users, hub  bool
 	soak, race  bool
 }
 
@@ -121,7 +121,7 @@ func (t *torture) cluster() (*cluster, error) {
 			return nil, err
 		}
 	}
-	return newCluster(t.dir, t.bin, nw, newDisk, "KVORUM_MUTANT="+t.mutant, "GORACE=halt_on_error=1")
+	return newCluster(t.dir, t.bin, nw, t.hub, newDisk, "KVORUM_MUTANT="+t.mutant, "GORACE=halt_on_error=1")
 }
 
 // choose finds the kinds of faults that are wanted and possible.
@@ -135,7 +135,7 @@ func (t *torture) choose(kinds []kind) error {
 	for _, k := range kinds {
 		switch {
 		case len(t.faults) > 0 && !slices.Contains(t.faults, k.name):
-		case !t.c.can(k) && k.needs&needsStack != 0 && len(t.faults) == 0:
+		case !t.c.can(k) && k.needs&(needsStack|needsHub) != 0 && len(t.faults) == 0:
 		case !t.c.can(k):
 			not = append(not, k.name)
 		default:
@@ -146,7 +146,7 @@ func (t *torture) choose(kinds []kind) error {
 		}
 	}
 	if len(not) > 0 {
-		say("not possible here (partitions need root, ip and iptables, broken disks root and /dev/fuse, disconnection containers): %s", strings.Join(not, ", "))
+		say("not possible here (partitions need root, ip and iptables, broken disks root and /dev/fuse, disconnection containers, faults of the hub --hub): %s", strings.Join(not, ", "))
 	}
 	if len(t.kinds) == 0 {
 		return errors.New("no fault is possible here")

@@ -71,6 +71,11 @@ func (c *cluster) healthy(ctx context.Context) error {
 				return err
 			}
 		}
+		if c.hub != nil {
+			if err := c.hub.linked(); err != nil {
+				return err
+			}
+		}
 		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
 		_, err := c.admin.Sync(ctx, client.All())

@@ -123,7 +123,7 @@ func (w *watcher) move() {
 	if w.l.ctx.Err() == nil || w.c.Conn().IsConnected() {
 		return
 	}
-	if c, err := w.l.c.connect(context.Background(), w.l.c.urls()); err == nil {
+	if c, err := w.l.c.connect(context.Background(), w.l.urls(1)); err == nil {
 		w.c.Close()
 		w.c = c
 	}
