@@ -87,7 +87,7 @@ func (c *Client) ask(ctx context.Context, subject, msgID string, req proto.Messa
 	if err != nil {
 		return nil, api.Errorf(api.KindBadRequest, "%s: %v", subject, err)
 	}
-	r := request{subject: subject, body: body, write: writes(req), slow: slow(req), wait: waits(req), once: changesMembers(req)}
+	r := request{subject: subject, body: body, write: writes(req), noNote: !kvpb.TakesNote(req), slow: slow(req), wait: waits(req), once: changesMembers(req)}
 	r.header = nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
 	if msgID != "" {
 		r.header.Set(api.HeaderMsgID, msgID)

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+
+	"github.com/kvorum/kvorum/libs/api"
 )
 
 // noteKey is the key of the note in a context.
@@ -16,4 +18,17 @@ type noteKey struct{}
 // ErrUnavailable or ErrBadRequest.
 func WithNote(ctx context.Context, note string) context.Context {
 	return context.WithValue(ctx, noteKey{}, note)
+}
+
+// addNote adds the context's note to a request that takes one.
+func addNote(ctx context.Context, r *request) error {
+	if !r.write || r.noNote {
+		return nil
+	}
+	note, _ := ctx.Value(noteKey{}).(string)
+	if note == "" {
+		return nil
+	}
+	r.header[api.HeaderNote] = []string{api.EscapeText(note)}
+	return api.CheckNote(note)
 }

@@ -33,6 +33,8 @@ type request struct {
 	// write: it carries a Nats-Msg-Id, and an attempt without an answer leaves
 	// the outcome unknown.
 	write bool
+	// noNote: it is a write that takes no note.
+	noNote bool
 	// wait is how long the server may keep the request on purpose.
 	wait time.Duration
 	// slow: the answer may be large or take its time.
@@ -61,6 +63,9 @@ func (c *Client) do(ctx context.Context, r request) (*nats.Msg, error) {
 	}
 	act(ctx, r.header)
 	trace(ctx, r.header)
+	if err := addNote(ctx, &r); err != nil {
+		return nil, err
+	}
 	if r.write && len(r.header[api.HeaderMsgID]) == 0 {
 		r.header[api.HeaderMsgID] = []string{nuid.Next()}
 	}

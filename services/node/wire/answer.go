@@ -146,6 +146,7 @@ func keyHeader(kv *kvpb.KeyValue, revision int64) nats.Header {
 	if kv.TtlMillis != 0 {
 		h[api.HeaderTTL] = []string{(time.Duration(kv.TtlMillis) * time.Millisecond).String()}
 	}
+	api.SetMetadata(h, kv.TimeNanos, kv.Author, kv.Note)
 	return h
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/lock"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/recent"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // Request is what a message asks for.
@@ -56,6 +57,9 @@ func (op *Operation) ParseWithLimit(m *nats.Msg, principal string, txnOps int, m
 	r, err := op.parse(m, principal, txnOps)
 	if supported := mvcc.TxnOpsLimit(members); err == nil && txnOps > supported && r.Command.GetTxn() != nil && mvcc.CheckWithLimit(r.Command, supported) != nil {
 		return nil, errUpgradeFirst
+	}
+	if err == nil && r.Command.GetNote() != "" && members.GetVersion() < roster.Version3 {
+		return nil, mvcc.ErrNoNotesYet
 	}
 	return r, err
 }
