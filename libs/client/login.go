@@ -30,7 +30,7 @@ func errLogin(s servers, options []nats.Option) error {
 		_ = set(&o) // nats.Connect has done the same
 	}
 	certified := o.TLSConfig != nil && (len(o.TLSConfig.Certificates) > 0 || o.TLSConfig.GetClientCertificate != nil)
-	if s.user || o.User != "" || o.Token != "" || o.Nkey != "" || o.UserInfo != nil || o.TokenHandler != nil || certified || o.TLSCertCB != nil {
+	if s.user || o.User != "" || o.Token != "" || o.Nkey != "" || o.UserJWT != nil || o.UserInfo != nil || o.TokenHandler != nil || certified || o.TLSCertCB != nil {
 		return api.Errorf(api.KindLoginFailed, "%s refuses this login: check the user's name, and the password, token, key or certificate", s.shown)
 	}
 	return api.Errorf(api.KindUnauthenticated,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/hubflags"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/svc"
 )
@@ -24,6 +25,9 @@ type Config struct {
 	Logger    *slog.Logger
 	// NATSCerts are the CA and client certificate for the nodes, instead of Nodes.
 	NATSCerts *certs.Source
+	// Hub is for NATS servers that are a hub's. With its credentials there is no login page, so
+	// Listen must be loopback.
+	Hub hubflags.Options
 
 	certs          *certs.Source // of TLS
 	clientCertAuth bool          // TLS requires a client certificate
@@ -39,6 +43,7 @@ func Main(ctx context.Context, args []string) error {
 	fs.BoolVar(&cfg.Published, "published-on-loopback", false, "--listen is reached from this machine only, like that of a container whose port is published on 127.0.0.1")
 	fs.BoolVar(&cfg.ReadOnly, "read-only", false, "change nothing")
 	natsFiles.NATSFlags(fs)
+	cfg.Hub.Flags(fs)
 	fs.StringVar(&files.Cert, "cert-file", "", "`file` with the page's certificate, for https")
 	fs.StringVar(&files.Key, "key-file", "", "`file` with the key of that certificate")
 	fs.StringVar(&files.CA, "ca-file", "", "`file` with the CA of the browsers' certificates; used only with --client-cert-auth")
@@ -84,6 +89,12 @@ func (c *Config) check() error {
 	}
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		return svc.Usagef("--listen %q: want HOST:PORT", c.Listen)
+	}
+	if err := c.Hub.Check(); err != nil {
+		return svc.Usagef("%v", err)
+	}
+	if c.Hub.Creds != "" && !c.restricted() {
+		return svc.Usagef("with --creds, every visitor acts as the user of the hub's link: listen on loopback, or use --client-cert-auth")
 	}
 	return nil
 }

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -116,13 +114,13 @@ func (p *pulse) served(ctx context.Context, nodes int) map[string]served {
 	ctx, cancel := context.WithTimeout(ctx, statsPatience)
 	defer cancel()
 	nc, all := p.c.Conn(), map[string]served{}
-	inbox := nats.NewInbox()
+	inbox := nc.NewInbox()
 	sub, err := nc.SubscribeSync(inbox)
 	if err != nil {
 		return all
 	}
 	defer sub.Unsubscribe() //nolint:errcheck // fails where the connection is gone, and the subscription with it
-	if nc.PublishRequest("$SRV.STATS.kvorum-node", inbox, nil) != nil {
+	if nc.PublishRequest(p.c.Subject("$SRV.STATS.kvorum-node"), inbox, nil) != nil {
 		return all
 	}
 	for len(all) < nodes {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -36,7 +37,7 @@ func (c *Config) connect(ctx context.Context, login ...nats.Option) (*client.Cli
 	} else if c.Nodes != nil {
 		opts = append(opts, nats.ClientTLSConfig(nil, c.Nodes))
 	}
-	cl, err := client.Connect(ctx, c.NATS, client.Timeout(pageTimeout), client.NATS(opts...))
+	cl, err := client.Connect(ctx, c.NATS, append(c.Hub.Client(), client.Timeout(pageTimeout), client.NATS(opts...))...)
 	switch {
 	case len(login) == 0 && errors.Is(err, client.ErrLoginFailed):
 		return nil, client.ErrUnauthenticated // the console's certificate is not a login
@@ -85,19 +86,30 @@ func (vs *visitors) refused(v *visitor) {
 
 // login begins a session of a user and returns its key.
 func (vs *visitors) login(ctx context.Context, user, password string) (string, error) {
+	if vs.cfg.Hub.Creds != "" { // the hub would accept them, and ignore the password
+		return "", api.Errorf(api.KindAuthNotEnabled, "the console has its own credentials")
+	}
+	if user == "" || password == "" { // a hub would take that for its no_auth_user
+		return "", client.ErrLoginFailed
+	}
 	c, err := vs.cfg.connect(ctx, nats.UserInfo(user, password))
 	if err != nil {
 		return "", err
 	}
 	status, err := c.AuthStatus(ctx)
-	if err == nil && !status.GetEnabled() { // nodes accept any login then
+	switch checked := c.Conn().AuthRequired(); {
+	case err != nil:
+	case checked && vs.cfg.Hub.OnHub(): // a user of the hub
+	case !status.GetEnabled(): // nodes accept any login then
 		err = api.Errorf(api.KindAuthNotEnabled, "the cluster has no users")
+	case !checked:
+		err = errors.New("the console's NATS server does not require a login, so it may accept any password: connect the console to the nodes")
 	}
 	if err != nil {
 		c.Close()
 		return "", err
 	}
-	v := newVisitor(c, status.GetUser(), vs.clock)
+	v := newVisitor(c, cmp.Or(status.GetUser(), user), vs.clock)
 	key, ok := vs.sessions.begin(v)
 	if !ok {
 		v.leave()

@@ -62,7 +62,10 @@ func certified(ctx context.Context) string {
 // callUnary has a handler serve the caller. A certificate's user is logged in when the
 // nodes first ask for that: while users do not count, they never do. Nothing was done then.
 func (l *logins) callUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if info.FullMethod == pb.Auth_Authenticate_FullMethodName {
+	switch login := info.FullMethod == pb.Auth_Authenticate_FullMethodName; {
+	case login && l.store.onHub:
+		return nil, errLoginOnHub
+	case login, l.store.onHub:
 		return handler(ctx, req) // clients send their expired token along
 	}
 	token, err := l.sessionOf(ctx)
@@ -101,6 +104,9 @@ func callsItself(method string) bool { return !strings.HasPrefix(method, "/etcds
 
 // streamContext is the context in which a stream serves its caller.
 func (l *logins) streamContext(ctx context.Context) (context.Context, error) {
+	if l.store.onHub {
+		return ctx, nil
+	}
 	if token, err := l.sessionOf(ctx); token != "" || err != nil {
 		return client.Acting(ctx, token), err
 	}

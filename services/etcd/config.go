@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/hubflags"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/client"
@@ -48,6 +49,9 @@ type Config struct {
 	// ProgressBeforeCompaction sends progress to quiet watches before compaction passes them,
 	// even if they did not ask for progress.
 	ProgressBeforeCompaction bool
+	// Hub is for NATS servers that are a hub's. With a subject prefix or credentials, all clients
+	// act as the user of the hub's link, so Listen must be loopback unless ClientCertAuth is set.
+	Hub hubflags.Options
 
 	exposed string // see exposedAt
 }
@@ -71,6 +75,7 @@ func Main(ctx context.Context, args []string) error {
 	fs.BoolVar(&cfg.ProgressBeforeCompaction, "watch-progress-before-compaction", false, "send progress to all quiet watches before compaction passes them, so that they can resume after a lost connection; clients must accept responses without events")
 	secretFile := fs.String("secret-file", "", "`file` with the cluster's secret, or with this gateway's key alone: needed once there are users")
 	natsFiles.NATSFlags(fs)
+	cfg.Hub.Flags(fs)
 	files.Flags(fs)
 	certs.ClientAuthFlag(fs, &cfg.ClientCertAuth)
 	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "with a certificate: clients may also connect without TLS")
@@ -84,7 +89,10 @@ func Main(ctx context.Context, args []string) error {
 		if err := files.CheckListener(cfg.ClientCertAuth, cfg.AllowPlain); err != nil {
 			return svc.Usagef("%v", err)
 		}
-		return cfg.read(*secretFile, natsFiles, files)
+		if err := cfg.read(*secretFile, natsFiles, files); err != nil {
+			return err
+		}
+		return cfg.checkHub()
 	})
 	if err != nil {
 		return err
@@ -144,6 +152,7 @@ func (c *Config) connection() []client.Option {
 	if c.Node != nil {
 		return append(opts, client.Inside(c.Node, c.Key))
 	}
+	opts = append(opts, c.Hub.Client()...)
 	if c.exposed != "" {
 		opts = append(opts, client.NATS(nats.Name(api.OpenGatewayPrefix+c.exposed+" "+api.SelfFailover)))
 	}

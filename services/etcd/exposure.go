@@ -18,7 +18,7 @@ func (c *Config) exposedAt(address net.Addr) string {
 	return address.String()
 }
 
-// warnIfOpen logs a warning if users are disabled, until ctx ends. It does so once per connection
+// warnIfOpen logs a warning if clients need not authenticate, until ctx ends. It does so once per connection
 // to a node, because disabling users closes the connection.
 func warnIfOpen(ctx context.Context, st *store, address string, log *slog.Logger) {
 	var asked uint64
@@ -27,6 +27,9 @@ func warnIfOpen(ctx context.Context, st *store, address string, log *slog.Logger
 			if auth, err := st.AuthStatus(ctx); err == nil {
 				if !auth.Enabled {
 					log.Warn("anonymous clients can read and write every key: "+api.OpenListenerAdvice, "listeners", "etcd "+address)
+				} else if auth.User != "" {
+					log.Warn("every etcd client acts as the user of the gateway's NATS connection: connect to the nodes with --secret-file, or use --client-cert-auth",
+						"user", auth.User, "listeners", "etcd "+address)
 				}
 				asked = connection
 			}

@@ -44,7 +44,7 @@ func (s *store) refused(err error) error {
 		if e.Kind == api.KindUnauthenticated {
 			s.guarded.Store(true)
 			if !s.keyed {
-				return errKeyless
+				return unauthenticated(s.onHub)
 			}
 		}
 	}

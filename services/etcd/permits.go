@@ -19,7 +19,7 @@ import (
 func (s *store) needLogin(ctx context.Context) error {
 	resp := new(kvpb.AuthStatusResponse)
 	err := s.authorize(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, resp)
-	if err == nil && resp.Enabled && client.TokenOf(ctx) == "" {
+	if err == nil && resp.Enabled && !s.onHub && client.TokenOf(ctx) == "" {
 		return convert.ErrNoToken
 	}
 	return err

@@ -50,6 +50,9 @@ const (
 // Run serves until ctx ends. An error means that it could not start, or that a
 // listener failed.
 func Run(ctx context.Context, cfg Config) error {
+	if err := cfg.checkHub(); err != nil {
+		return err
+	}
 	l, err := net.Listen("tcp", cfg.Listen)
 	if err != nil {
 		return fmt.Errorf("%w: choose another address", err)
@@ -126,7 +129,7 @@ func connect(ctx context.Context, cfg Config) *store {
 	for ctx.Err() == nil {
 		c, err := client.Connect(ctx, cfg.NATS, cfg.connection()...)
 		if err == nil {
-			st := &store{Client: c, keyed: cfg.Key != ""}
+			st := &store{Client: c, keyed: cfg.Key != "", onHub: cfg.Hub.OnHub()}
 			if cfg.Node != nil {
 				st.node = c.Conn().ConnectedServerName()
 			}
@@ -136,7 +139,7 @@ func connect(ctx context.Context, cfg Config) *store {
 			c.Close()
 		}
 		if kind := api.KindOf(err); kind == api.KindUnauthenticated || kind == api.KindLoginFailed && cfg.Key == "" && cfg.NATSCerts != nil {
-			err = errKeyless
+			err = unauthenticated(cfg.Hub.OnHub())
 		}
 		cfg.Logger.Warn("no node answers yet: trying on", "nats", svc.RedactURLs(cfg.NATS), "error", err)
 		select {

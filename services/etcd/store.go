@@ -26,6 +26,7 @@ const requestTimeout = 7 * time.Second
 type store struct {
 	*client.Client
 	keyed bool   // see Config.Key
+	onHub bool   // all clients act as the user of the hub's link
 	node  string // the name of the node in whose process the gateway runs; "" if it has its own
 	// guarded: users count, as somebody was told last. It only tells whether to ask.
 	guarded  atomic.Bool

@@ -166,14 +166,14 @@ func (s *session) main(ctx context.Context, args []string) error {
 	}
 	for _, c := range commands() {
 		if c.name == args[0] || c.alias != "" && c.alias == args[0] {
-			return s.run(ctx, c, args[1:])
+			return s.run(ctx, root, c, args[1:])
 		}
 	}
 	return unknown("command", args[0], commandNames(), "kvorum help")
 }
 
-// run parses a command's arguments and runs it.
-func (s *session) run(ctx context.Context, c *command, args []string) error {
+// run parses a command's arguments and runs it. root has the flags before the command.
+func (s *session) run(ctx context.Context, root *pflag.FlagSet, c *command, args []string) error {
 	if !c.signals {
 		interrupted, stop := interruptible(ctx)
 		defer stop()
@@ -190,6 +190,9 @@ func (s *session) run(ctx context.Context, c *command, args []string) error {
 	fs.Usage = func() { s.commandHelp(c) }
 	if err := flagvalue.Parse(fs, numbersLast(fs, args)); err != nil {
 		return parseError(c.name, fs, err)
+	}
+	if err := s.applyVariables(root, fs); err != nil {
+		return err
 	}
 	if n := fs.NArg(); n < c.least || n > c.most {
 		return usagef("%s: usage: kvorum %s %s", given(n), c.name, c.args)
@@ -246,14 +249,14 @@ func (s *session) connect(ctx context.Context, opts ...client.Option) (*client.C
 }
 
 func (s *session) connectOnce(ctx context.Context, opts ...client.Option) (*client.Client, error) {
-	login, err := s.loginOptions(ctx)
+	connection, err := s.connectionOptions(ctx)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	defer s.noticeSilence()()
-	c, err := client.Connect(ctx, s.server, append(opts, client.Timeout(s.timeout), client.NATS(login...))...)
+	c, err := client.Connect(ctx, s.server, slices.Concat(opts, connection, []client.Option{client.Timeout(s.timeout)})...)
 	s.client = c
 	if err == nil {
 		s.noticeNoLeader(c)

@@ -25,6 +25,7 @@ func (s *session) help() {
 		lines = lines[len(g.commands):]
 	}
 	fmt.Fprintf(s.Out, "\nGlobal flags:\n%s", flaghelp.Format(s.globalFlags("")))
+	fmt.Fprint(s.Out, "\n"+environmentHelp)
 	fmt.Fprint(s.Out, "\nExit codes: "+ExitCodes+"\n\nRun kvorum COMMAND --help for details.\n")
 }
 

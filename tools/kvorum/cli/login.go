@@ -16,11 +16,13 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"github.com/kvorum/kvorum/internal/hubflags"
 	"github.com/kvorum/kvorum/internal/textfile"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/natscontext"
 )
 
 const userVariable = "KVORUM_USER"
@@ -32,6 +34,9 @@ type login struct {
 	nkeyFile     string
 	secretFile   string
 	tls          certs.Files
+	hub          hubflags.Options
+	context      string // of the nats command line
+	serverGiven  bool   // --server is on the command line, and overrides the context's URLs
 	// legacyPassword is how earlier releases read the password file: see textfile.Password.
 	legacyPassword string
 }
@@ -42,15 +47,58 @@ func (l *login) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&l.nkeyFile, "nkey-file", l.nkeyFile, "`file` with an nkey to authenticate with, from kvorum user key")
 	fs.StringVar(&l.secretFile, "secret-file", l.secretFile, "`file` with the cluster secret, which grants full access")
 	l.tls.Flags(fs)
+	fs.StringVar(&l.context, "context", l.context, "connect with the nats command line's context of this `name`")
+	l.hub.Flags(fs)
 }
 
 // credentials are those in addresses.
 var credentials = regexp.MustCompile(`(^|,|//)[^/,]*@`)
 
-// loginOptions are those of a connection. It may ask for a password.
-func (s *session) loginOptions(ctx context.Context) (opts []nats.Option, err error) {
+// ways counts the credentials that are given, other than a certificate.
+func (l *login) ways() (n int) {
+	for _, way := range []string{l.user, l.nkeyFile, l.secretFile, l.hub.Creds} {
+		if way != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// check rejects flags that contradict each other, and invalid prefixes.
+func (l *login) check() error {
+	switch {
+	case l.ways() > 1:
+		return usagef("--user, --nkey-file, --secret-file and --creds are different ways to log in: give one")
+	case l.secretFile != "" && l.hub.OnHub():
+		return usagef("--secret-file is for a connection to the nodes, and must not be sent to a NATS hub: remove it, or --subject-prefix")
+	}
+	if err := l.hub.Check(); err != nil {
+		return usagef("%v", err)
+	}
+	return nil
+}
+
+// connectionOptions are those of the flags, which override those of a context. It may ask for a
+// password.
+func (s *session) connectionOptions(ctx context.Context) ([]client.Option, error) {
 	l := &s.login
 	l.applyEnvironment(s.server)
+	if err := l.check(); err != nil {
+		return nil, err
+	}
+	var opts []nats.Option
+	if l.context != "" {
+		c, err := natscontext.Load(l.context)
+		if err != nil {
+			return nil, usagef("%v", err)
+		}
+		if !l.serverGiven {
+			s.server = c.URLs
+		}
+		if opts = c.Options; l.ways() > 0 {
+			opts = append(opts, natscontext.WithoutCredentials)
+		}
+	}
 	if l.tls.Given() {
 		source, err := l.tls.Load(slog.Default())
 		if err != nil {
@@ -59,34 +107,31 @@ func (s *session) loginOptions(ctx context.Context) (opts []nats.Option, err err
 		opts = append(opts, nats.Secure(source.ClientConfig()), nats.ClientTLSConfig(nil, source.Roots),
 			nats.ConnectHandler(func(nc *nats.Conn) { go source.WatchClient(nc) }))
 	}
-	var how nats.Option
-	switch {
-	case l.secretFile != "" && l.nkeyFile != "", l.user != "" && l.secretFile+l.nkeyFile != "":
-		return nil, usagef("--user, --nkey-file and --secret-file are different ways to log in: give one")
+	how, err := s.credentialsOption(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if how != nil {
+		opts = append(opts, how)
+	}
+	if l.ways() > 0 {
+		s.server = credentials.ReplaceAllString(s.server, "$1") // they would take precedence
+	}
+	return append([]client.Option{client.NATS(opts...)}, l.hub.Client()...), nil
+}
+
+// credentialsOption is the option for --secret-file, --nkey-file or --user; nil without them.
+func (s *session) credentialsOption(ctx context.Context) (nats.Option, error) {
+	switch l := &s.login; {
 	case l.secretFile != "":
 		secret, err := svc.ReadSecret(l.secretFile)
-		if err != nil {
-			return nil, err
-		}
-		how = nats.Token(api.SecretToken("system", secret))
+		return nats.Token(api.SecretToken("system", secret)), err
 	case l.nkeyFile != "":
-		if how, err = nkeyLogin(l.nkeyFile); err != nil {
-			return nil, err
-		}
-	default:
-		user := l.user
-		if user == "" && l.tls.Cert == "" {
-			user = os.Getenv(userVariable)
-		}
-		if user == "" {
-			return opts, nil
-		}
-		if how, err = s.passwordLogin(ctx, user); err != nil {
-			return nil, err
-		}
+		return nkeyLogin(l.nkeyFile)
+	case l.user != "":
+		return s.passwordLogin(ctx, l.user)
 	}
-	s.server = credentials.ReplaceAllString(s.server, "$1") // they would count more
-	return append(opts, how), nil
+	return nil, nil
 }
 
 func nkeyLogin(path string) (nats.Option, error) {
@@ -216,7 +261,7 @@ func (s *session) secretly(ctx context.Context, question string) (string, error)
 // explainLogin says which flags help where the cluster asks who somebody is.
 func explainLogin(err error) error {
 	if errors.Is(err, client.ErrUnauthenticated) {
-		return api.Errorf(api.KindUnauthenticated, "the cluster has users, and accepts this connection as none of them: log in with --user NAME, $%s, --nkey-file or a certificate", userVariable)
+		return api.Errorf(api.KindUnauthenticated, "the server requires authentication: log in with --user NAME, $%s, --nkey-file, --creds or a certificate", userVariable)
 	}
 	if err != nil && strings.Contains(err.Error(), "signed by unknown authority") {
 		return api.Errorf(api.KindOf(err), "the servers' certificates are of a CA that this machine does not know: name its certificate with --ca-file")

@@ -3,33 +3,69 @@ package cli
 import (
 	"cmp"
 	"os"
+	"strings"
+
+	"github.com/spf13/pflag"
 )
 
 // Defaults for the flags of the same names. KVORUM_SECRET_FILE would not do: it is a variable of
 // the compose file, and exporting it must not authenticate every command as the cluster.
 const (
-	caFileVariable     = "KVORUM_CLI_CA_FILE"
-	certFileVariable   = "KVORUM_CLI_CERT_FILE"
-	keyFileVariable    = "KVORUM_CLI_KEY_FILE"
-	secretFileVariable = "KVORUM_CLI_SECRET_FILE"
+	variablePrefix     = "KVORUM_CLI_"
+	caFileVariable     = variablePrefix + "CA_FILE"
+	certFileVariable   = variablePrefix + "CERT_FILE"
+	keyFileVariable    = variablePrefix + "KEY_FILE"
+	secretFileVariable = variablePrefix + "SECRET_FILE"
+	nkeyFileVariable   = variablePrefix + "NKEY_FILE"
+	credsVariable      = variablePrefix + "CREDS"
 )
 
-// applyEnvironment fills in what the command line has left open. The secret gives full access, so
-// it applies only if no other credentials are given, including those in the server's URL.
+// environmentHelp follows the global flags in the help.
+const environmentHelp = "The other connection flags default to $" + variablePrefix + "FLAG, such as $" + variablePrefix + "CA_FILE.\n"
+
+// applyVariables sets the flags that select no credentials from the environment, unless one of the
+// flag sets has them from the command line.
+func (s *session) applyVariables(root, fs *pflag.FlagSet) error {
+	given := func(name string) bool { return root.Changed(name) || fs.Changed(name) }
+	s.login.serverGiven = given("server")
+	names := []string{"timeout", "password-file", "inbox-prefix", "subject-prefix"}
+	// The variable's context is for its own servers: its credentials must not go to others.
+	if !s.login.serverGiven && os.Getenv(serverVariable) == "" {
+		names = append(names, "context")
+	}
+	for _, name := range names {
+		variable := variablePrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+		if value := os.Getenv(variable); value != "" && !given(name) {
+			if err := fs.Set(name, value); err != nil {
+				return usagef("$%s: %v", variable, err)
+			}
+		}
+	}
+	return nil
+}
+
+// applyEnvironment fills in the credentials and TLS files that the command line has left open. The
+// secret gives full access, so it applies only if there are no other credentials, including those
+// in the server's URL, and never on a hub.
 func (l *login) applyEnvironment(server string) {
+	if l.context != "" {
+		return // it has its own
+	}
 	l.tls.CA = cmp.Or(l.tls.CA, os.Getenv(caFileVariable))
 	if l.tls.Cert != "" || l.tls.Key != "" {
 		return
 	}
 	l.tls.Cert, l.tls.Key = os.Getenv(certFileVariable), os.Getenv(keyFileVariable)
-	if l.user != "" || l.nkeyFile != "" || l.secretFile != "" {
-		return
-	}
-	if user := os.Getenv(userVariable); user != "" {
-		if l.tls.Cert != "" { // only a certificate on the command line replaces the variable's user
-			l.user = user
-		}
-	} else if !credentials.MatchString(server) {
+	switch {
+	case l.ways() > 0:
+	case os.Getenv(userVariable) != "":
+		l.user = os.Getenv(userVariable)
+	case credentials.MatchString(server):
+	case os.Getenv(credsVariable) != "":
+		l.hub.Creds = os.Getenv(credsVariable)
+	case os.Getenv(nkeyFileVariable) != "":
+		l.nkeyFile = os.Getenv(nkeyFileVariable)
+	case !l.hub.OnHub():
 		l.secretFile = os.Getenv(secretFileVariable)
 	}
 }

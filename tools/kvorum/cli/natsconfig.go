@@ -15,7 +15,6 @@ func natsConfigCommand() *command {
 	fs := pflag.NewFlagSet("nats-config", pflag.ContinueOnError)
 	fs.SortFlags = false
 	fs.StringSliceVar(&c.Accounts, "account", nil, "`accounts` of the hub that import the store, under --subject-prefix if that is given")
-	fs.StringVar(&c.Prefix, "subject-prefix", "", "`prefix` of the imported subjects")
 	fs.StringVar(&c.LinkAccount, "link-account", "KVORUM", "the hub's `account` for the link; each store needs its own")
 	fs.StringVar(&c.LinkKey, "link-account-key", "", "for a hub in operator mode: the public `key` of that account")
 	fs.Uint64Var(&c.MaxPayload, "max-payload-bytes", api.MaxPayloadBytes, "the hub's max_payload")
@@ -34,7 +33,7 @@ func natsConfigCommand() *command {
 			if s.output != "" {
 				return usagef("nats-config prints NATS's own format: remove --output")
 			}
-			c.Leafs = addresses
+			c.Leafs, c.Prefix = addresses, s.login.hub.SubjectPrefix
 			text, err := c.Text()
 			if err != nil {
 				return usagef("%v", err)

@@ -66,7 +66,7 @@ func (s *session) keepRegistered(ctx context.Context, config register.Config) er
 // superviseRegistered runs in the supervisor process.
 func (s *session) superviseRegistered(ctx context.Context, config register.Config, command []string) error {
 	waiting, running := supervisor.Listen(ctx)
-	if _, err := s.loginOptions(waiting); err != nil { // asks for a password before the command has the terminal
+	if _, err := s.connectionOptions(waiting); err != nil { // asks for a password before the command has the terminal
 		return err
 	}
 	job, err := s.startJob(command, nil)

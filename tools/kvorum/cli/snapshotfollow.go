@@ -105,7 +105,7 @@ func (f *following) run(ctx context.Context) error {
 	defer cancel()
 	pages, ended := make(chan *kvpb.FeedResponse), make(chan error, 1)
 	go func() {
-		ended <- feed.NewFollower(f.client.Conn(), feed.Public, api.End(last.Revision), f.log).Follow(ctx, func(p *kvpb.FeedResponse) error {
+		ended <- feed.NewFollower(f.client, feed.Public, api.End(last.Revision), f.log).Follow(ctx, func(p *kvpb.FeedResponse) error {
 			select {
 			case pages <- p:
 			case <-ctx.Done():

@@ -68,7 +68,7 @@ func (m *meter) sample(ctx context.Context) (*Report, error) {
 	}
 	p := newReport(all)
 	p.Time = time.Now()
-	stats, fanout := fetchStats(ctx, m.c.Conn(), p.Members)
+	stats, fanout := fetchStats(ctx, m.c, p.Members)
 	if !fanout && slices.ContainsFunc(stats, func(s *nodeStats) bool { return s != nil }) { // else the connection is lost
 		p.Problems = append(p.Problems, "no watch fan-out answers: watches get no changes, except at etcd gateways")
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/client"
 )
 
 // nodeStats is a node's response to $SRV.STATS.
@@ -24,13 +26,13 @@ type nodeStats struct {
 }
 
 // fetchStats queries the reachable members, and reports whether a watch fan-out answers.
-func fetchStats(ctx context.Context, nc *nats.Conn, members []memberReport) (list []*nodeStats, fanout bool) {
+func fetchStats(ctx context.Context, c *client.Client, members []memberReport) (list []*nodeStats, fanout bool) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	list = make([]*nodeStats, len(members))
 	var wait sync.WaitGroup
 	wait.Go(func() {
-		_, err := nc.RequestWithContext(ctx, "$SRV.PING.kvorum-watch", nil)
+		_, err := c.RequestMsgWithContext(ctx, nats.NewMsg("$SRV.PING.kvorum-watch"))
 		fanout = err == nil
 	})
 	for i, m := range members {
@@ -39,7 +41,7 @@ func fetchStats(ctx context.Context, nc *nats.Conn, members []memberReport) (lis
 		}
 		wait.Go(func() {
 			s := &nodeStats{at: time.Now()}
-			answer, err := nc.RequestWithContext(ctx, "$SRV.STATS.kvorum-node."+m.Name, nil)
+			answer, err := c.RequestMsgWithContext(ctx, nats.NewMsg("$SRV.STATS.kvorum-node."+m.Name))
 			if err == nil && json.Unmarshal(answer.Data, s) == nil {
 				list[i] = s
 			}

@@ -1,0 +1,47 @@
+package etcd
+
+import (
+	"net"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/svc"
+)
+
+// Behind a NATS hub, the store sees every request as made by the user of the hub's link, and
+// ignores tokens. So the gateway cannot tell its clients apart, and its listener must keep
+// strangers out.
+
+var (
+	errLoginOnHub = status.Error(codes.FailedPrecondition,
+		"kvorum: this gateway is behind a NATS hub, where all clients act as the user of the hub's link: connect without a user name")
+	errAnonymousLink = api.Errorf(api.KindUnavailable,
+		"the NATS hub or the store requires authentication: check --creds or the credentials in --nats, and that the hub's link logs in as a user")
+)
+
+// checkHub rejects settings that would give the link's rights, or the gateway's key, to others.
+func (c *Config) checkHub() error {
+	if err := c.Hub.Check(); err != nil {
+		return svc.Usagef("%v", err)
+	}
+	host, _, _ := net.SplitHostPort(c.Listen)
+	switch {
+	case !c.Hub.OnHub():
+		return nil
+	case c.Key != "" || c.Node != nil:
+		return svc.Usagef("--secret-file is for a connection to the nodes, and must not be sent to a NATS hub: remove it, or --creds and --subject-prefix")
+	case !c.ClientCertAuth && host != "localhost" && !net.ParseIP(host).IsLoopback():
+		return svc.Usagef("behind a NATS hub, every etcd client acts as the user of the hub's link: listen on loopback, or use --client-cert-auth")
+	}
+	return nil
+}
+
+// unauthenticated explains why the store does not accept a gateway without a key.
+func unauthenticated(onHub bool) error {
+	if onHub {
+		return errAnonymousLink
+	}
+	return errKeyless
+}
