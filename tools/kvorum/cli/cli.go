@@ -86,10 +86,10 @@ type group struct {
 // groups returns all commands, in the order of the help.
 func groups() []group {
 	return []group{
-		{"Read and write keys", []*command{putCommand(), getCommand(), delCommand(), listCommand(), txnCommand()}},
-		{"Watch and undo changes", []*command{watchCommand(), historyCommand(), diffCommand(), revertCommand()}},
-		{"Manage configuration", []*command{applyCommand(), dumpCommand(), syncCommand(), execCommand()}},
-		{"Coordinate processes", []*command{leaseCommand(), lockCommand(), electCommand(), registerCommand()}},
+		{"Read and write keys", []*command{noted(putCommand()), getCommand(), noted(delCommand()), listCommand(), noted(txnCommand())}},
+		{"Watch and undo changes", []*command{watchCommand(), historyCommand(), logCommand(), diffCommand(), noted(revertCommand()), retainCommand()}},
+		{"Manage configuration", []*command{noted(applyCommand()), dumpCommand(), syncCommand(), execCommand()}},
+		{"Coordinate processes", []*command{noted(leaseCommand()), noted(lockCommand()), noted(electCommand()), noted(registerCommand())}},
 		{"Operate a cluster", []*command{statusCommand(), topCommand(), memberCommand(), moveLeaderCommand(), compactCommand(), defragCommand(), natsConfigCommand()}},
 		{"Back up and migrate", []*command{snapshotCommand(), importCommand(), exportCommand()}},
 		{"Control access", []*command{authCommand(), userCommand(), roleCommand(), certCommand()}},

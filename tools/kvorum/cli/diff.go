@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"strconv"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -15,17 +14,17 @@ func diffCommand() *command {
 	fs := flagSet()
 	key := fs.String("key", "", "compare only `KEY`, or all keys below it if it ends with /")
 	return &command{
-		name: "diff", args: "REVISION [REVISION]", summary: "compare two revisions", least: 1, most: 2, flags: fs,
+		name: "diff", args: "FROM [TO]", summary: "compare two revisions or times", least: 1, most: 2, flags: fs,
 		example: "kvorum diff 120 135\n" +
 			"kvorum diff --key /db/ 120",
 		details: "Prints each key that differs: - with its value at the first revision, + with its value at the second, which\n" +
 			"defaults to the current one. With -o json, prints the changes from the first to the second. Compacted\n" +
-			"revisions cannot be compared.",
+			"revisions can be compared only where kvorum retain keeps the versions: name the prefix with --key.\n\n" + timeHelp,
 		run: func(ctx context.Context, s *session, args []string) error {
-			revisions := make([]int64, 2)
+			revisions := make([]client.Moment, 2)
 			for i, a := range args {
 				var err error
-				if revisions[i], err = revisionOf(a); err != nil {
+				if revisions[i], err = s.momentOf([]string{"FROM", "TO"}[i], a); err != nil {
 					return err
 				}
 			}
@@ -42,14 +41,6 @@ func diffCommand() *command {
 	}
 }
 
-func revisionOf(arg string) (int64, error) {
-	n, err := strconv.ParseInt(arg, 10, 64)
-	if err != nil || n < 1 {
-		return 0, usagef("REVISION %q: want a number from 1 on", arg)
-	}
-	return n, nil
-}
-
 // difference is a key that differs between two revisions. One of the two is nil if the key
 // did not exist then.
 type difference struct{ from, to *client.KeyValue }
@@ -61,12 +52,12 @@ func (d difference) key() string {
 	return d.to.Key
 }
 
-// differences goes through two revisions of a span side by side, 0 being the newest.
-func differences(ctx context.Context, c *client.Client, span client.Span, from, to int64) iter.Seq2[difference, error] {
+// differences goes through a span as of two moments side by side.
+func differences(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment) iter.Seq2[difference, error] {
 	return func(yield func(difference, error) bool) {
-		old, stop := iter.Pull2(c.List(ctx, span, client.AtRevision(from)))
+		old, stop := iter.Pull2(c.ListAt(ctx, span, from))
 		defer stop()
-		now, stop := iter.Pull2(c.List(ctx, span, client.AtRevision(to)))
+		now, stop := iter.Pull2(c.ListAt(ctx, span, to))
 		defer stop()
 		a, err := pull(old)
 		b, failed := pull(now)

@@ -14,10 +14,12 @@ import (
 type readFlags struct {
 	revision, minRevision int64
 	serializable          bool
+	at                    string
 }
 
 func (r *readFlags) add(fs *pflag.FlagSet) {
 	fs.Int64Var(&r.revision, "revision", 0, "read at revision `N`")
+	fs.StringVar(&r.at, "at", "", "read as of a `TIME` or revision, also from retained versions")
 	fs.BoolVar(&r.serializable, "serializable", false, "read from any node without a quorum; the result may be stale")
 	fs.Int64Var(&r.minRevision, "min-revision", 0, "serializable read of revision `N` or later")
 }
@@ -25,6 +27,9 @@ func (r *readFlags) add(fs *pflag.FlagSet) {
 func (r *readFlags) options() ([]client.ReadOption, error) {
 	if r.revision < 0 || r.minRevision < 0 {
 		return nil, usagef("a revision is not negative")
+	}
+	if r.at != "" && (r.revision != 0 || r.minRevision != 0 || r.serializable) {
+		return nil, usagef("--at excludes --revision, --min-revision and --serializable")
 	}
 	opts := []client.ReadOption{client.AtRevision(r.revision)}
 	if r.serializable {
@@ -34,6 +39,14 @@ func (r *readFlags) options() ([]client.ReadOption, error) {
 		opts = append(opts, client.MinRevision(r.minRevision))
 	}
 	return opts, nil
+}
+
+// moment is what --at names; zero without the flag.
+func (r *readFlags) moment(s *session, fs *pflag.FlagSet) (client.Moment, error) {
+	if !fs.Changed("at") {
+		return client.Moment{}, nil
+	}
+	return s.momentOf("--at", r.at)
 }
 
 func getCommand() *command {
@@ -47,7 +60,7 @@ func getCommand() *command {
 		example: "kvorum get /db/primary\n" +
 			"kvorum get --raw /app/config >config.json",
 		details: "Prints each value on a line, or with --output the key with its metadata. Several keys are read at one\n" +
-			"revision. Exit code 3 if a key does not exist.",
+			"revision. Exit code 3 if a key does not exist.\n\n" + timeHelp,
 		run: func(ctx context.Context, s *session, args []string) error {
 			opts, err := reads.options()
 			switch {
@@ -58,17 +71,26 @@ func getCommand() *command {
 			case *prefix && len(args) > 1:
 				return usagef("--prefix takes one KEY")
 			}
+			at, err := reads.moment(s, fs)
+			if err != nil {
+				return err
+			}
 			c, err := s.connect(ctx)
 			if err != nil {
 				return err
 			}
 			if *prefix {
-				return s.printList(c.List(ctx, client.Prefix(args[0]), opts...), 0)
+				return s.printList(listAt(ctx, c, client.Prefix(args[0]), at, opts), 0)
 			}
 			if len(args) > 1 {
-				return s.getMany(ctx, c, args, &reads, *raw)
+				return s.getMany(ctx, c, args, &reads, at, *raw)
 			}
-			kv, err := c.Get(ctx, args[0], opts...)
+			var kv client.KeyValue
+			if at == (client.Moment{}) {
+				kv, err = c.Get(ctx, args[0], opts...)
+			} else {
+				kv, err = c.GetAt(ctx, args[0], at)
+			}
 			if err != nil {
 				return err
 			}
@@ -81,7 +103,7 @@ func getCommand() *command {
 const maxKeys = 1000
 
 // getMany reads keys one after the other, as of one revision.
-func (s *session) getMany(ctx context.Context, c *client.Client, keys []string, reads *readFlags, raw bool) error {
+func (s *session) getMany(ctx context.Context, c *client.Client, keys []string, reads *readFlags, at client.Moment, raw bool) error {
 	var failed error
 	var rows []string
 	for _, key := range keys {
@@ -89,7 +111,7 @@ func (s *session) getMany(ctx context.Context, c *client.Client, keys []string, 
 		if err != nil {
 			return err
 		}
-		page, err := c.Range(ctx, client.Key(key), opts...)
+		page, err := keyAt(ctx, c, key, at, opts)
 		switch {
 		case err != nil:
 			return fmt.Errorf("%s: %w", keyText(key), err)
@@ -103,7 +125,7 @@ func (s *session) getMany(ctx context.Context, c *client.Client, keys []string, 
 				return err
 			}
 		}
-		if reads.revision == 0 && !reads.serializable && reads.minRevision == 0 {
+		if at == (client.Moment{}) && reads.revision == 0 && !reads.serializable && reads.minRevision == 0 {
 			reads.revision = page.Revision
 		}
 	}

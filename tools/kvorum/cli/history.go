@@ -3,10 +3,13 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
+
+const retainHint = "kvorum log shows what is still stored, and kvorum retain keeps versions beyond compaction"
 
 func historyCommand() *command {
 	fs := flagSet()
@@ -16,7 +19,8 @@ func historyCommand() *command {
 	return &command{
 		name: "history", args: "[KEY]", summary: "print past changes", most: 1, flags: fs,
 		example: "kvorum history /db/primary",
-		details: "Prints one line per change, like watch. A KEY that ends with / is a prefix.",
+		details: "Prints one line per change, like watch. A KEY that ends with / is a prefix. Compacted changes are gone: kvorum log\n" +
+			"also shows current and retained versions, with their times and authors.",
 		run: func(ctx context.Context, s *session, args []string) error {
 			if *from < 0 || *limit < 0 {
 				return usagef("--from and --limit are not negative")
@@ -42,8 +46,14 @@ func historyCommand() *command {
 			for {
 				err := each(c.History(ctx, span, first, client.PageLimit(*limit)), *limit, show)
 				var e *api.Error
-				if *from > 0 || printed || !errors.As(err, &e) || e.Kind != api.KindCompacted {
+				switch {
+				case err == nil && *from == 0 && first > 2: // revision 2 is the first change
+					s.logf("changes before revision %d are compacted: %s", first, retainHint)
+					return nil
+				case !errors.As(err, &e) || e.Kind != api.KindCompacted:
 					return err
+				case *from > 0 || printed:
+					return fmt.Errorf("%w; %s", err, retainHint)
 				}
 				// A store that was restored lacks the changes of the compacted revision itself.
 				first = max(e.Compacted, first+1)

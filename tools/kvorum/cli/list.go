@@ -24,7 +24,7 @@ func listCommand() *command {
 		name: "list", alias: "ls", args: "[PREFIX]", summary: "list keys by prefix", most: 1, flags: fs,
 		example: "kvorum list /db/\n" +
 			"kvorum list --count",
-		details: "All keys are read at one revision. PREFIX is matched byte by byte: /db also matches /dbx, and /db/ does not.",
+		details: "All keys are read at one revision. PREFIX is matched byte by byte: /db also matches /dbx, and /db/ does not.\n\n" + timeHelp,
 		run: func(ctx context.Context, s *session, args []string) error {
 			opts, err := reads.options()
 			switch {
@@ -40,21 +40,25 @@ func listCommand() *command {
 			if len(args) > 0 {
 				span = client.Prefix(args[0])
 			}
+			at, err := reads.moment(s, fs)
+			if err != nil {
+				return err
+			}
 			c, err := s.connect(ctx)
 			if err != nil {
 				return err
 			}
 			switch {
 			case *count:
-				res, err := c.Range(ctx, span, append(opts, client.CountOnly())...)
+				n, err := countAt(ctx, c, span, at, opts)
 				if err == nil {
-					_, err = fmt.Fprintln(s.Out, res.Count)
+					_, err = fmt.Fprintln(s.Out, n)
 				}
 				return err
 			case *keys:
-				return s.printKeys(c.List(ctx, span, append(opts, client.KeysOnly())...), *limit)
+				return s.printKeys(listAt(ctx, c, span, at, append(opts, client.KeysOnly())), *limit)
 			}
-			return s.printList(c.List(ctx, span, opts...), *limit)
+			return s.printList(listAt(ctx, c, span, at, opts), *limit)
 		},
 	}
 }

@@ -12,22 +12,25 @@ import (
 func revertCommand() *command {
 	r := &revert{leases: map[int64]bool{0: true}}
 	fs := flagSet()
-	to := fs.Int64("to", 0, "the `REVISION` to restore")
+	to := fs.String("to", "", "the `REVISION` or time to restore")
 	prefix := fs.Bool("prefix", false, "select all keys that begin with KEY")
 	fs.BoolVar(&r.dry, "dry-run", false, "only print what would change")
-	fs.BoolVar(&r.inParts, "parts", false, fmt.Sprintf("revert any number of keys, up to %d per revision", api.MaxTxnOps))
+	fs.BoolVar(&r.inParts, "parts", false, "write several revisions if the changes do not fit in one transaction")
 	return &command{
-		name: "revert", args: "KEY", summary: "restore keys to an earlier revision", least: 1, most: 1, flags: fs,
+		name: "revert", args: "KEY", summary: "restore keys to an earlier revision or time", least: 1, most: 1, flags: fs,
 		example: "kvorum revert --to 120 /db/\n" +
 			"kvorum revert --to 120 --dry-run /db/primary",
 		details: "A KEY that ends with / is a prefix. Prints the changes, like diff. They are one transaction: if one of the\n" +
 			"keys is modified concurrently, nothing changes and the exit code is 3. A key whose lease has ended stays\n" +
-			"deleted.",
+			"deleted. Before the compacted revision, it needs the versions that kvorum retain keeps.\n\n" + timeHelp,
 		run: func(ctx context.Context, s *session, args []string) error {
-			if *to < 1 {
-				return usagef("--to is missing: it is the revision to go back to")
+			if *to == "" {
+				return usagef("--to is missing: it is the revision or time to go back to")
 			}
-			var err error
+			then, err := s.momentOf("--to", *to)
+			if err != nil {
+				return err
+			}
 			if r.c, err = s.connect(ctx); err != nil {
 				return err
 			}
@@ -37,9 +40,9 @@ func revertCommand() *command {
 			if err != nil {
 				return err
 			}
-			err = each(differences(ctx, r.c, span, now.Revision, *to), 0, func(d difference) error { return r.add(ctx, d) })
+			err = each(differences(ctx, r.c, span, client.Moment{Revision: now.Revision}, then), 0, func(d difference) error { return r.add(ctx, d) })
 			if err == nil && r.keys > len(r.step.changes) && !r.inParts && !r.dry {
-				err = api.Errorf(api.KindTooLarge, "%d keys are too much for one transaction: --parts goes in several", r.keys)
+				err = api.Errorf(api.KindTooLarge, "%d keys are too much for one transaction: --parts writes them as several revisions", r.keys)
 			}
 			if err == nil {
 				err = r.commit(ctx)
@@ -83,7 +86,7 @@ func (r *revert) add(ctx context.Context, d difference) error {
 	if r.keys++; r.dry {
 		return r.printDifference(d)
 	}
-	if len(r.step.changes) == api.MaxTxnOps || r.step.bytes+d.bytes() > api.MaxRequestBytes && r.step.bytes > 0 {
+	if len(r.step.changes) == api.TxnOpsCeiling || r.step.bytes+d.bytes() > api.MaxRequestBytes && r.step.bytes > 0 {
 		if !r.inParts {
 			return nil // it is counted, and refused in the end
 		}
@@ -140,13 +143,32 @@ func (s *step) add(d difference) {
 	s.conditions = append(s.conditions, client.ModRevision(d.key()).Equal(seen))
 }
 
-// commit does the step, and prints what it has changed.
+// commit does the step: in one transaction if the cluster's --max-txn-ops allows it.
 func (r *revert) commit(ctx context.Context) error {
 	now := r.step
 	r.step = step{}
-	if len(now.ops) == 0 {
+	n := len(now.ops)
+	if n == 0 {
 		return nil
 	}
+	err := r.transact(ctx, now)
+	switch {
+	case !errors.Is(err, client.ErrTooManyOps):
+		return err
+	case !r.inParts:
+		return fmt.Errorf("%d keys do not fit in one transaction: %w; --parts writes them as several revisions, and kvorum-node --max-txn-ops raises the limit", n, err)
+	}
+	for i := 0; i < n; i += api.MaxTxnOps {
+		end := min(i+api.MaxTxnOps, n)
+		if err := r.transact(ctx, step{changes: now.changes[i:end], conditions: now.conditions[i:end], ops: now.ops[i:end]}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// transact commits a step, and prints what it has changed.
+func (r *revert) transact(ctx context.Context, now step) error {
 	res, err := r.c.Txn().If(now.conditions...).Then(now.ops...).Commit(ctx)
 	if err != nil {
 		return err

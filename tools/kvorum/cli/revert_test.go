@@ -32,6 +32,9 @@ func past(t *testing.T, then, now []*kvpb.KeyValue, committed *[]*kvpb.TxnReques
 		},
 		"kv.txn": func(m *nats.Msg) *nats.Msg {
 			req := request(m, &kvpb.TxnRequest{})
+			if len(req.Success) > api.MaxTxnOps {
+				return refuse(api.Errorf(api.KindTooManyOps, "more than %d operations", api.MaxTxnOps))
+			}
 			*committed = append(*committed, req)
 			return answer(&kvpb.TxnResponse{Revision: 10, Succeeded: len(*committed) != 2})
 		},

@@ -1,0 +1,84 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/changelog"
+)
+
+func logCommand() *command {
+	fs := flagSet()
+	prefix := fs.Bool("prefix", false, "select all keys that begin with KEY")
+	limit := fs.Int64P("limit", "n", 0, "print at most `N` changes")
+	patch := fs.BoolP("patch", "p", false, "print each change as a diff; with -o json, add the previous value")
+	return &command{
+		name: "log", args: "[KEY]", summary: "show who changed keys, when and why", most: 1, flags: fs,
+		example: "kvorum log /db/primary\n" +
+			"kvorum log --patch --limit 5 /app/",
+		details: "Prints the changes newest first, with revision, time, author, value and note. A KEY that ends with / is a prefix.\n" +
+			"Compaction removes replaced versions unless kvorum retain keeps them.",
+		run: func(ctx context.Context, s *session, args []string) error {
+			switch {
+			case *limit < 0:
+				return usagef("--limit %d: want 0 or more", *limit)
+			case *patch && s.output == "table":
+				return usagef("--patch cannot be printed as a table")
+			}
+			c, err := s.connect(ctx)
+			if err != nil {
+				return err
+			}
+			q := client.VersionsQuery{Limit: *limit, Prev: *patch}
+			for {
+				page, err := c.Versions(ctx, spanOf(args, *prefix), q)
+				if err == nil {
+					err = s.printLog(page.Events, *patch)
+				}
+				if err != nil {
+					return err
+				}
+				n := int64(len(page.Events))
+				if !page.More {
+					s.endLog(page, q)
+					return nil
+				} else if n == q.Limit || n == 0 {
+					return nil
+				}
+				q.Before, q.Limit = page.Events[n-1].Position, max(q.Limit-n, 0)
+			}
+		},
+	}
+}
+
+func (s *session) printLog(events []client.Event, patch bool) (err error) {
+	var rows []string
+	for _, e := range events {
+		switch {
+		case s.output == "json":
+			err = s.json(e.Proto())
+		case patch:
+			_, err = fmt.Fprintln(s.Out, changelog.Patch(e))
+		default:
+			rows = append(rows, changelog.Row(e, s.cell))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	return s.table(changelog.Heading, rows)
+}
+
+// endLog explains why the log ends with its last page.
+func (s *session) endLog(last *client.VersionsPage, q client.VersionsQuery) {
+	if len(last.Events) == 0 && q.Before.Revision == 0 {
+		s.logf("no changes are stored")
+	}
+	if last.Truncated {
+		s.logf("older versions may be gone: the history before revision %d is compacted, except for what kvorum retain keeps", last.Compacted)
+	}
+}

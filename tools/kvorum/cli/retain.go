@@ -1,0 +1,127 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/moment"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+func retainCommand() *command {
+	fs := flagSet()
+	versions := fs.Int64("versions", 0, "keep the last `N` versions of each key, including the current one and deletes")
+	age := fs.String("for", "", "with --versions: keep a version at most `DURATION` after it was replaced, such as 30d")
+	remove := fs.Bool("remove", false, "remove the rule of PREFIX, and the versions that only it keeps")
+	purge := fs.Bool("purge", false, "remove the earlier versions of one key, or of a prefix that ends with /")
+	compact := fs.Bool("compact", false, "with --purge: also compact the history of all keys, if it still has such versions")
+	return &command{
+		name: "retain", args: "[PREFIX]", summary: "keep earlier versions of keys beyond compaction", most: 1, flags: fs,
+		example: "kvorum retain /app/ --versions 20 --for 90d\n" +
+			"kvorum retain /app/password --purge --compact",
+		details: "Without flags, lists the rules, or those that overlap PREFIX. PREFIX is matched byte by byte. Where rules overlap,\n" +
+			"a version is kept while any of them keeps it. Changing rules and purging need the role root.",
+		run: func(ctx context.Context, s *session, args []string) error {
+			set := fs.Changed("versions")
+			maxAge, err := maxAgeOf(*age, fs.Changed("for"))
+			switch {
+			case err != nil:
+				return err
+			case set && (*remove || *purge) || *remove && *purge:
+				return usagef("--versions, --remove and --purge exclude each other")
+			case set && (*versions < 1 || *versions > api.MaxRetainedVersions):
+				return usagef("--versions %d: want 1 to %d; --remove removes a rule", *versions, api.MaxRetainedVersions)
+			case maxAge > 0 && !set:
+				return usagef("--for requires --versions")
+			case *compact && !*purge:
+				return usagef("--compact requires --purge")
+			case len(args) == 0 && (set || *remove || *purge):
+				return usagef("PREFIX is missing: usage: kvorum retain PREFIX --versions N")
+			}
+			prefix := strings.Join(args, "")
+			c, err := s.connect(ctx)
+			switch {
+			case err != nil:
+			case *purge:
+				return s.purge(ctx, c, spanOf(args, false), *compact)
+			case *remove:
+				return c.RemoveRetention(ctx, prefix)
+			case set:
+				err = c.Retain(ctx, prefix, *versions, maxAge)
+			}
+			if err != nil {
+				return err
+			}
+			return s.printRules(ctx, c, prefix)
+		},
+	}
+}
+
+func maxAgeOf(text string, given bool) (time.Duration, error) {
+	if !given {
+		return 0, nil
+	}
+	d, err := moment.ParseDuration(text)
+	switch {
+	case err != nil:
+		return 0, usagef("--for %v", err)
+	case d <= 0 || d%time.Millisecond != 0:
+		return 0, usagef("--for %s: want more than 0, in whole milliseconds", text)
+	}
+	return d, nil
+}
+
+// printRules prints the rules that overlap a prefix.
+func (s *session) printRules(ctx context.Context, c *client.Client, prefix string) error {
+	rules, err := c.RetentionRules(ctx)
+	if err != nil {
+		return err
+	}
+	var rows []string
+	for _, r := range rules {
+		if !strings.HasPrefix(r.Prefix, prefix) && !strings.HasPrefix(prefix, r.Prefix) {
+			continue
+		}
+		if s.output == "json" {
+			if err := s.json(r.Proto()); err != nil {
+				return err
+			}
+			continue
+		}
+		age, source := "-", "rule"
+		if r.For > 0 {
+			age = moment.FormatDuration(r.For)
+		}
+		if r.Bucket {
+			source = "bucket"
+		}
+		rows = append(rows, fmt.Sprintf("%s\t%d\t%s\t%d\t%d\t%s\t%s", keyText(r.Prefix), r.Versions, age, r.Revision, r.Retained, size(uint64(r.RetainedBytes)), source))
+	}
+	if s.output == "json" {
+		return nil
+	}
+	return s.table("PREFIX\tVERSIONS\tFOR\tSINCE\tRETAINED\tSIZE\tSOURCE", rows)
+}
+
+// purge removes retained versions, and says if the uncompacted history still has them.
+func (s *session) purge(ctx context.Context, c *client.Client, span client.Span, compact bool) error {
+	res, err := c.Purge(ctx, span)
+	if err != nil {
+		return err
+	}
+	if res.CompactTo != 0 && compact {
+		if _, err := c.Compact(ctx, res.CompactTo, true); err != nil && !errors.Is(err, client.ErrCompacted) {
+			return fmt.Errorf("%d retained versions were purged, but the compaction to revision %d failed: %w", res.Purged, res.CompactTo, err)
+		}
+		res.CompactTo = 0
+	}
+	if res.CompactTo != 0 {
+		s.logf("earlier values stay readable until the history is compacted: kvorum compact %d does that now, for all keys", res.CompactTo)
+	}
+	return s.print(&kvpb.PurgeResponse{Revision: res.Revision, Purged: res.Purged, CompactTo: res.CompactTo}, fmt.Sprint(res.Purged))
+}
