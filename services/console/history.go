@@ -3,6 +3,7 @@ package console
 import (
 	"crypto/rand"
 	"errors"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -52,14 +53,14 @@ func historyPage(v *visit) error {
 	if n, err := strconv.ParseInt(v.query("from"), 10, 64); err == nil && n > 0 && n < from {
 		from, view.Paged = n, true
 	}
-	if view.past, err = pastOf(v.ctx, v.Client, view.Key, from); err != nil {
+	if view.past, err = storedPast(v.ctx, v.Client, view.Key, from); err != nil {
 		return err
 	}
 	if len(view.Versions) == 0 {
 		return v.ok("history", "History of "+flat(view.Key), view)
 	}
 	of, err := strconv.ParseInt(v.query("revision"), 10, 64)
-	if err != nil {
+	if err != nil || of < 1 || of > now.Revision {
 		of = view.Versions[0].Revision
 	}
 	if err := view.choose(v, of, current); err != nil {
@@ -71,17 +72,13 @@ func historyPage(v *visit) error {
 
 // choose shows one version beside the one before and beside the current one.
 func (view *historyView) choose(v *visit, of int64, current version) (err error) {
-	if view.Of, err = stateAt(v.ctx, v.Client, view.Key, of); err != nil {
+	var before *version
+	if view.Of, before, err = storedChange(v.ctx, v.Client, view.Key, of); err != nil {
 		return err
 	}
-	if view.Of.Revision > 1 {
-		before, err := stateAt(v.ctx, v.Client, view.Key, view.Of.Revision-1)
-		if err == nil {
-			c := compare(view.Key, before.content(), view.Of.content())
-			view.Before = &c
-		} else if !errors.Is(err, client.ErrCompacted) {
-			return err
-		}
+	if before != nil {
+		c := compare(view.Key, before.content(), view.Of.content())
+		view.Before = &c
 	}
 	if !view.Of.Deleted && view.Of.Revision != current.Revision {
 		c := compare(view.Key, current.content(), view.Of.content())
@@ -93,15 +90,17 @@ func (view *historyView) choose(v *visit, of int64, current version) (err error)
 // putBack gives a key the value that it had, if it is as the person has seen it.
 func putBack(v *visit, current version) (done bool, err error) {
 	revision, err := strconv.ParseInt(v.query("revision"), 10, 64)
-	if err != nil {
+	if err != nil || revision < 1 || revision == math.MaxInt64 {
 		return false, badRequest("The address names no revision.")
 	}
 	if v.r.PostFormValue("current") != strconv.FormatInt(current.ModRevision, 10) {
 		return false, nil
 	}
-	old, err := v.Get(v.ctx, v.query("key"), client.AtRevision(revision))
+	old, _, err := storedChange(v.ctx, v.Client, v.query("key"), revision)
 	if err != nil {
 		return false, err
+	} else if old.Deleted || old.Revision != revision {
+		return false, badRequest("That revision did not write a value of this key, or is no longer stored.")
 	}
 	e := edit{Key: old.Key, Value: old.Value, ID: v.r.PostFormValue("id")}
 	e.take(current.KeyValue)

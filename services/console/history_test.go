@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -84,5 +85,50 @@ func TestPutBack(t *testing.T) {
 	b.read(http.StatusSeeOther, b.submit(b.open(http.StatusOK, "/history?key=%2Fk&revision=2")))
 	if got := s.value("/k"); got != "one" {
 		t.Errorf("it is %q after it was deleted", got)
+	}
+}
+
+// The history shows retained versions with their notes, and puts them back.
+func TestRetainedHistory(t *testing.T) {
+	s := start(t)
+	if err := s.client.Retain(t.Context(), "/k", 10, 0); err != nil {
+		t.Fatal(err)
+	}
+	s.lives()
+	if _, err := s.client.Put(client.WithNote(t.Context(), "<b>why</b>"), "/k", []byte("four")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.client.Compact(t.Context(), s.put("/other", ""), false); err != nil {
+		t.Fatal(err)
+	}
+	kv, err := s.client.Get(t.Context(), "/k")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := s.browser() // a console that has not seen the changes happen
+	for _, path := range []string{"/key?key=%2Fk", "/history?key=%2Fk"} {
+		page := b.open(http.StatusOK, path)
+		if !strings.Contains(page, kv.Time.UTC().Format(`datetime="`+time.RFC3339)) || !strings.Contains(page, "&lt;b&gt;why&lt;/b&gt;") || strings.Contains(page, "<b>why") {
+			t.Errorf("%s lacks the time %v, or the note as text:\n%s", path, kv.Time, page)
+		}
+	}
+	page := b.open(http.StatusOK, "/history?key=%2Fk&revision=4")
+	if strings.Count(page, `class="preview"`) != 5 || strings.Contains(page, "no longer stored") {
+		t.Errorf("want 5 versions, and revision 4 beside the one before:\n%s", page)
+	}
+	b.read(http.StatusSeeOther, b.submit(page))
+	if got := s.value("/k"); got != "two" {
+		t.Errorf("it is %q", got)
+	}
+}
+
+func TestAgo(t *testing.T) {
+	now := time.Now()
+	for at, want := range map[time.Time]string{
+		{}: "", now.Add(-50 * time.Hour): "2d 2h ago", now.Add(time.Hour): "ahead of this clock",
+	} {
+		if got := ago(at); got != want {
+			t.Errorf("%v: %q, want %q", at, got, want)
+		}
 	}
 }

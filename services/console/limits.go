@@ -42,6 +42,4 @@ const (
 	// answers the curves show.
 	pulseEvery  = 2 * time.Second
 	pulseLength = 150
-	// marksMax are the moments for which it is remembered which revision was the newest.
-	marksMax = 4096
 )

@@ -15,7 +15,8 @@ type change struct {
 	Revision int64
 	What     string // created, changed, deleted or expired
 	Shown    preview
-	At       time.Time // when it was seen to come; zero if it was there before
+	At       time.Time // zero for a revision without a time
+	Author   string
 }
 
 type liveView struct {
@@ -61,11 +62,7 @@ func livePage(v *visit) error {
 	}
 	view.After = after.String()
 	for _, e := range page.GetEvents() {
-		c := changeOf(e)
-		if at, seen := v.s.visitors.clock.when(c.Revision); seen {
-			c.At = at
-		}
-		view.Changes = append(view.Changes, c)
+		view.Changes = append(view.Changes, changeOf(e))
 	}
 	slices.Reverse(view.Changes)
 	return v.ok("live", "Changes", view)
@@ -74,6 +71,9 @@ func livePage(v *visit) error {
 func changeOf(e *kvpb.Event) change {
 	kv := e.GetKv()
 	c := change{Key: string(kv.GetKey()), Revision: kv.GetModRevision(), What: "changed", Shown: previewOf(kv.GetValue())}
+	if c.Author = kv.GetAuthor(); kv.GetTimeNanos() != 0 {
+		c.At = time.Unix(0, kv.GetTimeNanos())
+	}
 	switch {
 	case e.GetExpired():
 		c.What = "expired"

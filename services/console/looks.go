@@ -21,7 +21,7 @@ type looks struct {
 	stamp string // of the files: browsers keep them for as long as it is the same
 }
 
-func newLooks(readOnly bool, c *clock) (*looks, error) {
+func newLooks(readOnly bool) (*looks, error) {
 	l := &looks{pages: map[string]*template.Template{}}
 	sum := sha256.New()
 	err := fs.WalkDir(assets, "assets", func(name string, d fs.DirEntry, err error) error {
@@ -37,7 +37,7 @@ func newLooks(readOnly bool, c *clock) (*looks, error) {
 	}
 	l.stamp = hex.EncodeToString(sum.Sum(nil)[:8])
 	common, err := template.New("").Funcs(functions).
-		Funcs(template.FuncMap{"readOnly": func() bool { return readOnly }, "ago": c.ago, "since": c.since}).ParseFS(assets, "assets/layout.html", "assets/parts.html")
+		Funcs(template.FuncMap{"readOnly": func() bool { return readOnly }, "ago": ago, "since": since}).ParseFS(assets, "assets/layout.html", "assets/parts.html")
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,6 @@ import (
 // with what was before.
 type pulse struct {
 	c      *client.Client
-	clock  *clock
 	cancel context.CancelFunc
 	first  chan struct{} // closed after the first look
 
@@ -36,9 +35,9 @@ type served struct {
 	tries, tryTimes int64 // of writes, with those that failed
 }
 
-func newPulse(c *client.Client, seen *clock) *pulse {
+func newPulse(c *client.Client) *pulse {
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &pulse{c: c, clock: seen, cancel: cancel, first: make(chan struct{})}
+	p := &pulse{c: c, cancel: cancel, first: make(chan struct{})}
 	go p.run(ctx)
 	return p
 }
@@ -79,7 +78,6 @@ func (p *pulse) look(ctx context.Context) look {
 			answering++
 		}
 	}
-	p.clock.see(l.Revision, l.At)
 	l.served = p.served(ctx, answering)
 	return l
 }

@@ -14,9 +14,9 @@ type server struct {
 
 func newServer(cfg Config) (*server, error) {
 	s := &server{cfg: cfg}
-	s.visitors = &visitors{cfg: &s.cfg, clock: &clock{}, sessions: &sessions[*visitor]{}}
+	s.visitors = &visitors{cfg: &s.cfg, sessions: &sessions[*visitor]{}}
 	var err error
-	if s.looks, err = newLooks(cfg.ReadOnly, s.visitors.clock); err != nil {
+	if s.looks, err = newLooks(cfg.ReadOnly); err != nil {
 		return nil, err
 	}
 	return s, nil

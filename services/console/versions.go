@@ -104,6 +104,18 @@ func lastChange(ctx context.Context, c *client.Client, key string, from, to int6
 	return last, nil
 }
 
+// changeAt is storedChange for nodes that do not know kv.versions.
+func changeAt(ctx context.Context, c *client.Client, key string, revision int64) (of version, before *version, err error) {
+	if of, err = stateAt(ctx, c, key, revision); err != nil || of.Revision <= 1 {
+		return of, nil, err
+	}
+	previous, err := stateAt(ctx, c, key, of.Revision-1)
+	if errors.Is(err, client.ErrCompacted) {
+		return of, nil, nil
+	}
+	return of, &previous, err
+}
+
 // stateAt is a key as of a revision.
 func stateAt(ctx context.Context, c *client.Client, key string, revision int64) (version, error) {
 	kv, err := c.Get(ctx, key, client.AtRevision(revision))

@@ -20,8 +20,8 @@ type visitor struct {
 	pulse *pulse
 }
 
-func newVisitor(c *client.Client, user string, seen *clock) *visitor {
-	return &visitor{Client: c, user: user, pulse: newPulse(c, seen)}
+func newVisitor(c *client.Client, user string) *visitor {
+	return &visitor{Client: c, user: user, pulse: newPulse(c)}
 }
 
 func (v *visitor) leave() {
@@ -50,7 +50,6 @@ func (c *Config) connect(ctx context.Context, login ...nats.Option) (*client.Cli
 // visitors are those who have a connection.
 type visitors struct {
 	cfg      *Config
-	clock    *clock
 	sessions *sessions[*visitor]
 
 	mu       sync.Mutex
@@ -69,7 +68,7 @@ func (vs *visitors) anyone(ctx context.Context) (*visitor, error) {
 		if err != nil {
 			return nil, err
 		}
-		vs.everyone = newVisitor(c, "", vs.clock)
+		vs.everyone = newVisitor(c, "")
 	}
 	return vs.everyone, nil
 }
@@ -109,7 +108,7 @@ func (vs *visitors) login(ctx context.Context, user, password string) (string, e
 		c.Close()
 		return "", err
 	}
-	v := newVisitor(c, cmp.Or(status.GetUser(), user), vs.clock)
+	v := newVisitor(c, cmp.Or(status.GetUser(), user))
 	key, ok := vs.sessions.begin(v)
 	if !ok {
 		v.leave()

@@ -71,7 +71,11 @@ if (document.querySelector("[data-left]")) setInterval(tick, 100);
 
 // Times are those of the reader's clock.
 function localTimes(part) {
-  for (const e of part.querySelectorAll("time")) e.textContent = new Date(e.dateTime).toLocaleTimeString();
+  for (const e of part.querySelectorAll("time")) {
+    const at = new Date(e.dateTime);
+    const today = at.toDateString() === new Date().toDateString() && !("date" in e.dataset);
+    e.textContent = today ? at.toLocaleTimeString() : at.toLocaleString([], { timeZoneName: "short" });
+  }
 }
 localTimes(document);
 

@@ -1,0 +1,51 @@
+package console
+
+import (
+	"context"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// storedPast lists the stored versions of a key up to a revision, retained ones included.
+func storedPast(ctx context.Context, c *client.Client, key string, at int64) (*past, error) {
+	page, err := c.Versions(ctx, client.Key(key), client.VersionsQuery{Before: api.Position{Revision: at + 1}, Limit: entriesMax})
+	if api.KindOf(err) == api.KindUnknownOperation { // a node of an older release
+		return pastOf(ctx, c, key, at)
+	} else if err != nil {
+		return nil, err
+	}
+	p := &past{Compacted: page.Truncated}
+	for _, e := range page.Events {
+		p.Versions = append(p.Versions, versionOf(e))
+	}
+	if n := len(p.Versions); page.More && n > 0 {
+		p.Next = p.Versions[n-1].Revision - 1
+	}
+	return p, nil
+}
+
+// storedChange returns a key's version as of a revision, and the one before it, which is nil
+// if that is no longer stored.
+func storedChange(ctx context.Context, c *client.Client, key string, at int64) (of version, before *version, err error) {
+	page, err := c.Versions(ctx, client.Key(key), client.VersionsQuery{Before: api.Position{Revision: at + 1}, Limit: 1, Prev: true})
+	switch {
+	case api.KindOf(err) == api.KindUnknownOperation:
+		return changeAt(ctx, c, key, at)
+	case err != nil:
+		return of, nil, err
+	case len(page.Events) == 0:
+		return of, nil, api.Errorf(api.KindNotFound, "no version of this key is stored for revision %d", at)
+	}
+	e := page.Events[0]
+	if e.Prev != nil {
+		before = &version{KeyValue: *e.Prev, Revision: e.Prev.ModRevision}
+	} else if e.Created() {
+		before = &version{Deleted: true}
+	}
+	return versionOf(e), before, nil
+}
+
+func versionOf(e client.Event) version {
+	return version{KeyValue: e.KV, Revision: e.Position.Revision, Deleted: e.Delete, Expired: e.Expired, Shown: previewOf(e.KV.Value)}
+}
