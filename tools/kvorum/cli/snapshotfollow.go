@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sort"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -52,6 +53,9 @@ type following struct {
 	heard  time.Time // when the cluster last told that there was no more
 	term   uint64
 
+	journal
+	timed bool // the last event that was written has a time
+
 	progress  func()       // resets the stall timeout
 	advanced  time.Time    // when it last made progress
 	confirmed confirmation // not yet reached by the backup; zero for none
@@ -75,8 +79,13 @@ func (f *following) cause() error {
 
 // metadata returns everything but the keys as of a revision, 0 for the newest.
 func (f *following) metadata(ctx context.Context, revision int64) (*kvpb.BackupPage, error) {
+	return f.merged(ctx, &kvpb.BackupRequest{Revision: revision, WithoutKeys: true})
+}
+
+// merged returns all pages that a request asks for as one.
+func (f *following) merged(ctx context.Context, ask *kvpb.BackupRequest) (*kvpb.BackupPage, error) {
 	all := &kvpb.BackupPage{}
-	err := f.client.Backup(ctx, &kvpb.BackupRequest{Revision: revision, WithoutKeys: true}, func(page []byte) error {
+	err := f.client.Backup(ctx, ask, func(page []byte) error {
 		return proto.UnmarshalOptions{Merge: true}.Unmarshal(page, all)
 	})
 	if all.Auth != nil {
@@ -98,6 +107,7 @@ func (f *following) rest(ctx context.Context, revision int64) (*kvpb.BackupPage,
 func (f *following) run(ctx context.Context) error {
 	last := f.dir.Last()
 	f.leases, f.events, f.whole, f.bytes, f.heard, f.term = nil, nil, 0, 0, time.Now(), last.Term
+	f.journal = journal{}
 	if err := f.writeRest(ctx); err != nil {
 		return err
 	}
@@ -115,7 +125,7 @@ func (f *following) run(ctx context.Context) error {
 	}()
 	confirmations := make(chan confirmation)
 	f.confirmed = confirmation{}
-	go confirm(ctx, f.client, min(confirmEvery, cmp.Or(f.stallTimeout/4, confirmEvery)), confirmations)
+	go confirm(ctx, f.client, last.NextEntry != 0, min(confirmEvery, cmp.Or(f.stallTimeout/4, confirmEvery)), confirmations)
 	tick := time.NewTicker(writeEvery)
 	defer tick.Stop()
 	for {
@@ -126,7 +136,7 @@ func (f *following) run(ctx context.Context) error {
 			}
 		case c := <-confirmations:
 			if f.confirmed.at.IsZero() {
-				f.confirmed = c
+				f.confirmed, f.nextEntry = c, max(f.nextEntry, c.nextEntry)
 			}
 		case now := <-tick.C:
 			f.warnIfStalled(now, f.cause())
@@ -146,7 +156,7 @@ func (f *following) tick(ctx context.Context) error {
 		return err
 	}
 	c, last := f.confirmed, f.dir.Last()
-	if c.at.IsZero() || last.Revision < c.revision {
+	if c.at.IsZero() || last.Revision < c.revision || last.NextEntry < c.nextEntry {
 		return nil
 	}
 	f.confirmed, f.failure = confirmation{}, nil
@@ -165,6 +175,8 @@ func (f *following) tick(ctx context.Context) error {
 	switch {
 	case f.baseEvery > 0 && f.dir.BaseDue(f.baseEvery):
 		return errBaseDue
+	case last.NextEntry == 0 && f.timed && f.dir.BaseDue(0): // the cluster has a journal now
+		return errBaseDue
 	case time.Since(f.rested) > restEvery:
 		return f.writeRest(ctx)
 	}
@@ -176,7 +188,7 @@ func (f *following) take(ctx context.Context, p *kvpb.FeedResponse) error {
 	if err := f.checkUID(p.ClusterUid); err != nil {
 		return err
 	}
-	f.heard, f.term = time.Now(), p.Term
+	f.heard, f.term, f.nextEntry = time.Now(), p.Term, max(f.nextEntry, p.NextEntry)
 	for _, e := range p.Events {
 		f.events = append(f.events, e)
 		f.bytes += len(e.Kv.Key) + len(e.Kv.Value)
@@ -188,20 +200,36 @@ func (f *following) take(ctx context.Context, p *kvpb.FeedResponse) error {
 		if err := f.write(ctx); err != nil {
 			return err
 		}
-		if f.auth = p.AuthRevision; changed {
+		if f.auth = p.AuthRevision; changed && f.dir.Last().NextEntry == 0 {
 			return f.writeRest(ctx)
 		}
 	}
 	return nil
 }
 
-// write writes whole revisions.
+// write writes whole revisions, and the entries of the journal between them.
 func (f *following) write(ctx context.Context) error {
-	if f.whole == 0 {
-		return nil
+	for {
+		entry, err := f.dueEntry(ctx)
+		if err != nil {
+			return err
+		}
+		n := f.whole
+		if entry != nil {
+			n = sort.Search(n, func(i int) bool { return f.events[i].Kv.ModRevision > entry.Revision })
+		} else if n == 0 {
+			return nil
+		}
+		if err := f.writePage(ctx, n, entry); err != nil {
+			return err
+		}
 	}
+}
+
+// writePage writes the first n events, and after them a journal entry unless that is nil.
+func (f *following) writePage(ctx context.Context, n int, entry *kvpb.BackupPage) error {
 	p := f.page()
-	p.Events = f.events[:f.whole]
+	p.Events = f.events[:n]
 	for i := len(p.Events) - 1; i >= 0; i-- {
 		kv := p.Events[i].Kv
 		if kv.Lease == 0 || f.leases[kv.Lease] != 0 {
@@ -217,8 +245,18 @@ func (f *following) write(ctx context.Context) error {
 		f.leases[kv.Lease] = gone
 		p.Leases = append(p.Leases, f.unknown(there.Leases)...)
 	}
-	p.Revision = p.Events[f.whole-1].Kv.ModRevision
-	f.events, f.whole, f.bytes = slices.Clone(f.events[f.whole:]), 0, 0
+	if n > 0 {
+		last := p.Events[n-1].Kv
+		p.Revision, f.timed = last.ModRevision, last.TimeNanos != 0
+		advanceTime(p, last.TimeNanos)
+	}
+	if entry != nil {
+		p.Entry, p.Auth, p.NextEntry = entry.Entry, entry.Auth, entry.NextEntry
+		advanceTime(p, entry.Entry.TimeNanos)
+	}
+	if f.events, f.whole = f.events[n:], f.whole-n; f.whole == 0 {
+		f.events, f.bytes = slices.Clone(f.events), 0
+	}
 	if err := f.dir.Add(p); err != nil {
 		return err
 	}
@@ -233,7 +271,11 @@ const gone = -1
 // page goes on where the backup ends.
 func (f *following) page() *kvpb.BackupPage {
 	last := f.dir.Last()
-	return &kvpb.BackupPage{Revision: last.Revision, TimeMillis: max(last.TimeMillis, f.heard.UnixMilli()), ClusterId: last.ClusterId, ClusterUid: f.uid, Term: f.term}
+	p := &kvpb.BackupPage{Revision: last.Revision, TimeMillis: last.TimeMillis, ClusterId: last.ClusterId, ClusterUid: f.uid, Term: f.term, NextEntry: last.NextEntry}
+	if p.NextEntry == 0 {
+		p.TimeMillis = max(p.TimeMillis, f.heard.UnixMilli())
+	}
+	return p
 }
 
 // unknown are the leases that the backup does not have yet, or otherwise.
@@ -247,7 +289,7 @@ func (f *following) unknown(leases []*kvpb.BackupLease) (list []*kvpb.BackupLeas
 	return list
 }
 
-// writeRest writes the leases, users and roles as they are.
+// writeRest writes the leases and members as they are, and without a journal the users and roles.
 func (f *following) writeRest(ctx context.Context) error {
 	there, err := f.rest(ctx, 0)
 	if err != nil {
@@ -255,6 +297,9 @@ func (f *following) writeRest(ctx context.Context) error {
 	}
 	f.leases, f.rested = map[int64]int64{}, time.Now()
 	p := f.page()
-	p.Leases, p.Auth, p.Members = f.unknown(there.Leases), there.Auth, there.Members
+	p.Leases, p.Members, f.nextEntry = f.unknown(there.Leases), there.Members, max(f.nextEntry, there.NextEntry)
+	if p.NextEntry == 0 {
+		p.Auth = there.Auth
+	}
 	return f.dir.Add(p)
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -27,8 +28,9 @@ var errStalled = errors.New("stalled")
 // confirmation says that the cluster's revision was no higher at a time. An empty feed does
 // not prove that: a partitioned node keeps answering it.
 type confirmation struct {
-	revision int64
-	at       time.Time
+	revision  int64
+	nextEntry uint64 // of the journal; 0 if the backup does not record one
+	at        time.Time
 }
 
 // watchdog returns a context that ends with errStalled once progress has not been called
@@ -43,15 +45,13 @@ func watchdog(ctx context.Context, timeout time.Duration) (watched context.Conte
 }
 
 // confirm sends confirmations until ctx ends. Failed reads show as missing progress.
-func confirm(ctx context.Context, c *client.Client, every time.Duration, to chan<- confirmation) {
+func confirm(ctx context.Context, c *client.Client, journal bool, every time.Duration, to chan<- confirmation) {
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	for {
-		var resp kvpb.RangeResponse
-		asked := time.Now()
-		if c.Call(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte{0}, CountOnly: true}, &resp) == nil {
+		if now, err := position(ctx, c, journal); err == nil {
 			select {
-			case to <- confirmation{resp.Revision, asked}:
+			case to <- now:
 			case <-ctx.Done():
 			}
 		}
@@ -61,6 +61,19 @@ func confirm(ctx context.Context, c *client.Client, every time.Duration, to chan
 			return
 		}
 	}
+}
+
+// position reads the cluster's revision linearizably, and the end of its journal if it has one.
+func position(ctx context.Context, c *client.Client, journal bool) (confirmation, error) {
+	asked := time.Now()
+	if journal {
+		var page kvpb.BackupPage
+		err := c.Call(ctx, api.SubjectBackup, &kvpb.BackupRequest{Entry: math.MaxUint64}, &page)
+		return confirmation{revision: page.Revision, nextEntry: page.NextEntry, at: asked}, err
+	}
+	var resp kvpb.RangeResponse
+	err := c.Call(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte{0}, CountOnly: true}, &resp)
+	return confirmation{revision: resp.Revision, at: asked}, err
 }
 
 // reportSaved updates the cluster's metric of the last backup. A failure does not affect

@@ -46,6 +46,9 @@ func (o *followOptions) check(fs *pflag.FlagSet, follow bool) error {
 // errBaseDue ends a run when --base-every has passed.
 var errBaseDue = errors.New("a new base is due")
 
+// errBaseTooNew rejects a scheduled base that has changes from after its time.
+var errBaseTooNew = errors.New("the base has journal entries that the backup lacks")
+
 // followSnapshot keeps the backup in a directory up to date until it is interrupted or stalls.
 func followSnapshot(ctx context.Context, s *session, path string, o followOptions) (err error) {
 	c, err := s.connect(ctx)
@@ -124,9 +127,15 @@ func (f *following) writeBase(ctx context.Context, s *session) error {
 		if err := f.checkUID(is.ClusterUID); err != nil {
 			return err
 		}
+		if how.at.GetNextEntry() != 0 && is.NextEntry > how.at.NextEntry {
+			return errBaseTooNew
+		}
 		return f.dir.Begin(file, is)
 	})
-	if err != nil {
+	if errors.Is(err, errBaseTooNew) {
+		f.baseDue = false // it is due again once the backup has those entries
+		return nil
+	} else if err != nil {
 		return err
 	}
 	f.gap, f.baseDue = false, false
