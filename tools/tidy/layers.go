@@ -53,6 +53,7 @@ var layers = []layer{
 	{"internal/textfile", nil, nil},
 	{"internal/moment", nil, nil},
 	{"internal/flagvalue", nil, []string{pflag, "github.com/dustin/go-humanize"}},
+	{"internal/hubflags", []string{"libs/api", "libs/client"}, []string{natsClient, "github.com/nats-io/nkeys", pflag}},
 	{"libs/certs", []string{"libs/certs"}, []string{pflag}},
 	{"libs/svc", []string{"libs/svc"}, []string{pflag, unix, "github.com/coreos/go-systemd/v22/daemon"}},
 	{"libs/monitor", []string{"libs/api", "libs/svc", "libs/monitor"}, []string{prometheus, pflag}},
@@ -73,13 +74,14 @@ var layers = []layer{
 	{"tools/bench", []string{"libs/api", "libs/client", "libs/svc"}, []string{natsClient, pflag, "github.com/HdrHistogram/hdrhistogram-go", "github.com/google/pprof/profile", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc", unix}},
 	{"tools/man", []string{"libs/svc", "services", "tools/kvorum/cli", "tools/man"}, []string{pflag}},
 	{"tools/dist", nil, []string{"github.com/goreleaser/nfpm/v2"}},
+	{"tools/kvorum/internal/natscontext", nil, []string{natsClient, "github.com/nats-io/jsm.go/natscontext"}},
 	{"tools/kvorum", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "internal/natskv", "tools/kvorum", "libs/core/mvcc"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term", "github.com/aymanbagabas/go-udiff"}},
 	{"tests/hub/hubtest", []string{"tests/harness"}, []string{natsClient, natsServer + "/conf", "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys"}},
 	{"tests", []string{"libs", "tests"}, []string{natsClient, protobuf}},
 }
 
 // inputPackages read what users type and save. Everything but the client and the core may import them.
-var inputPackages = []string{"internal/flaghelp", "internal/textfile", "internal/flagvalue", "internal/moment"}
+var inputPackages = []string{"internal/hubflags", "internal/flaghelp", "internal/textfile", "internal/flagvalue", "internal/moment"}
 
 func checkLayers(t *tree, report func(string, string, ...any)) {
 	t.goFiles(func(f file) {
@@ -115,7 +117,7 @@ func checkHomes(t *tree, report func(string, string, ...any)) {
 				report(f.path, "imports Badger outside libs/badgerstore")
 			case within(p, natsServer) && !withinAny(f.path, []string{"libs/natsbus", "tests/hub/hubtest"}) && !f.test:
 				report(f.path, "imports nats-server outside libs/natsbus")
-			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "tests/etcd", "tests/smoke", "tools/bench", "tools/torture/internal/longlived"}):
+			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "tests/etcd", "tests/smoke", "tests/hub/clients", "tools/bench", "tools/torture/internal/longlived"}):
 				report(f.path, "imports %s: etcd's API stays in its gateway, in libs/etcddb, and in what tests and measures those", p)
 			}
 		}
