@@ -28,6 +28,8 @@ func (f fields) backup(m proto.Message) bool {
 		messages(f, "events", &m.Events, filled)
 		f.bytes("next", &m.Next, filled)
 		list(f, "members", &m.Members, filled, (*reader).hex, (*writer).hex)
+		messages(f, "rules", &m.Rules, filled)
+		messages(f, "versions", &m.Versions, filled)
 		f.uint64("next_entry", &m.NextEntry, filled)
 		message(f, "entry", &m.Entry)
 	case *kvpb.JournalEntry:
@@ -36,6 +38,27 @@ func (f fields) backup(m proto.Message) bool {
 		f.bool("made_revision", &m.MadeRevision, filled)
 		f.time("time", &m.TimeNanos)
 		f.bytes("command", &m.Command, filled)
+	case *kvpb.BackupRule:
+		f.bytes("prefix", &m.Prefix, always)
+		f.bool("bucket", &m.Bucket, filled)
+		f.int64("versions", &m.Versions, always)
+		f.int64("replaced_for_millis", &m.ReplacedForMillis, filled)
+		f.int64("max_age_millis", &m.MaxAgeMillis, filled)
+		f.int64("deleted_for_millis", &m.DeletedForMillis, filled)
+		f.int64("expired_for_millis", &m.ExpiredForMillis, filled)
+		message(f, "since", &m.Since)
+		message(f, "forgotten", &m.Forgotten)
+		f.int64("last_revision", &m.LastRevision, filled)
+	case *kvpb.BackupVersion:
+		f.int64("rule", &m.Rule, always)
+		f.bytes("key", &m.Key, always)
+		message(f, "event", &m.Event)
+		f.time("replaced", &m.ReplacedNanos)
+		message(f, "removed_delete", &m.RemovedDelete)
+		message(f, "removed_creation", &m.RemovedCreation)
+	case *kvpb.BackupMoment:
+		f.revision(&m.Revision)
+		f.time("time", &m.TimeNanos)
 	case *kvpb.BackupLease:
 		f.leaseID("id", &m.Id, always)
 		f.millis("ttl", &m.TtlMillis, always)

@@ -125,6 +125,10 @@ type BackupPage struct {
 	// before, they do not belong to a cluster that is restored from the backup.
 	Members    []uint64 `protobuf:"varint,11,rep,packed,name=members,proto3" json:"members,omitempty"`
 	ClusterUid string   `protobuf:"bytes,12,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"` // as in StatusResponse
+	// Retention rules by prefix, then their versions by rule, key and revision. They follow the
+	// keys, and are left out with them.
+	Rules    []*BackupRule    `protobuf:"bytes,20,rep,name=rules,proto3" json:"rules,omitempty"`
+	Versions []*BackupVersion `protobuf:"bytes,21,rep,name=versions,proto3" json:"versions,omitempty"`
 	// The number of the first entry of the journal that the store does not include as of this
 	// page. 0 below cluster version 3.
 	NextEntry     uint64        `protobuf:"varint,30,opt,name=next_entry,json=nextEntry,proto3" json:"next_entry,omitempty"`
@@ -247,6 +251,20 @@ func (x *BackupPage) GetClusterUid() string {
 	return ""
 }
 
+func (x *BackupPage) GetRules() []*BackupRule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+func (x *BackupPage) GetVersions() []*BackupVersion {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
 func (x *BackupPage) GetNextEntry() uint64 {
 	if x != nil {
 		return x.NextEntry
@@ -339,6 +357,263 @@ func (x *JournalEntry) GetCommand() []byte {
 	return nil
 }
 
+// BackupRule is a retention rule. An age of 0 means no limit.
+type BackupRule struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Prefix            []byte                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Bucket            bool                   `protobuf:"varint,2,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Versions          int64                  `protobuf:"varint,3,opt,name=versions,proto3" json:"versions,omitempty"`
+	ReplacedForMillis int64                  `protobuf:"varint,4,opt,name=replaced_for_millis,json=replacedForMillis,proto3" json:"replaced_for_millis,omitempty"` // a version is kept so long after it was replaced,
+	MaxAgeMillis      int64                  `protobuf:"varint,5,opt,name=max_age_millis,json=maxAgeMillis,proto3" json:"max_age_millis,omitempty"`                // and so long after it was written
+	DeletedForMillis  int64                  `protobuf:"varint,6,opt,name=deleted_for_millis,json=deletedForMillis,proto3" json:"deleted_for_millis,omitempty"`    // a deleted key is kept so long,
+	ExpiredForMillis  int64                  `protobuf:"varint,7,opt,name=expired_for_millis,json=expiredForMillis,proto3" json:"expired_for_millis,omitempty"`    // or if this is not 0, one that expired
+	Since             *BackupMoment          `protobuf:"bytes,8,opt,name=since,proto3" json:"since,omitempty"`                                                     // when the rule was set
+	Forgotten         *BackupMoment          `protobuf:"bytes,9,opt,name=forgotten,proto3" json:"forgotten,omitempty"`                                             // the newest delete of a key that it no longer has
+	LastRevision      int64                  `protobuf:"varint,10,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"`                 // the newest that it has had
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *BackupRule) Reset() {
+	*x = BackupRule{}
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupRule) ProtoMessage() {}
+
+func (x *BackupRule) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupRule.ProtoReflect.Descriptor instead.
+func (*BackupRule) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *BackupRule) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *BackupRule) GetBucket() bool {
+	if x != nil {
+		return x.Bucket
+	}
+	return false
+}
+
+func (x *BackupRule) GetVersions() int64 {
+	if x != nil {
+		return x.Versions
+	}
+	return 0
+}
+
+func (x *BackupRule) GetReplacedForMillis() int64 {
+	if x != nil {
+		return x.ReplacedForMillis
+	}
+	return 0
+}
+
+func (x *BackupRule) GetMaxAgeMillis() int64 {
+	if x != nil {
+		return x.MaxAgeMillis
+	}
+	return 0
+}
+
+func (x *BackupRule) GetDeletedForMillis() int64 {
+	if x != nil {
+		return x.DeletedForMillis
+	}
+	return 0
+}
+
+func (x *BackupRule) GetExpiredForMillis() int64 {
+	if x != nil {
+		return x.ExpiredForMillis
+	}
+	return 0
+}
+
+func (x *BackupRule) GetSince() *BackupMoment {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *BackupRule) GetForgotten() *BackupMoment {
+	if x != nil {
+		return x.Forgotten
+	}
+	return nil
+}
+
+func (x *BackupRule) GetLastRevision() int64 {
+	if x != nil {
+		return x.LastRevision
+	}
+	return 0
+}
+
+// BackupVersion is a replaced version of a key, or a delete, that a rule keeps. A key's first
+// one may have no event, and tell what the rule has removed.
+type BackupVersion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Rule  int64                  `protobuf:"varint,1,opt,name=rule,proto3" json:"rule,omitempty"` // its number among the rules of all pages, from 0
+	Key   []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// Without the key. A delete has the create_revision of the deleted key, and may have a
+	// time to live of its own.
+	Event           *Event        `protobuf:"bytes,3,opt,name=event,proto3" json:"event,omitempty"`
+	ReplacedNanos   int64         `protobuf:"varint,4,opt,name=replaced_nanos,json=replacedNanos,proto3" json:"replaced_nanos,omitempty"` // Unix time
+	RemovedDelete   *BackupMoment `protobuf:"bytes,5,opt,name=removed_delete,json=removedDelete,proto3" json:"removed_delete,omitempty"`
+	RemovedCreation *BackupMoment `protobuf:"bytes,6,opt,name=removed_creation,json=removedCreation,proto3" json:"removed_creation,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *BackupVersion) Reset() {
+	*x = BackupVersion{}
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupVersion) ProtoMessage() {}
+
+func (x *BackupVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupVersion.ProtoReflect.Descriptor instead.
+func (*BackupVersion) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *BackupVersion) GetRule() int64 {
+	if x != nil {
+		return x.Rule
+	}
+	return 0
+}
+
+func (x *BackupVersion) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *BackupVersion) GetEvent() *Event {
+	if x != nil {
+		return x.Event
+	}
+	return nil
+}
+
+func (x *BackupVersion) GetReplacedNanos() int64 {
+	if x != nil {
+		return x.ReplacedNanos
+	}
+	return 0
+}
+
+func (x *BackupVersion) GetRemovedDelete() *BackupMoment {
+	if x != nil {
+		return x.RemovedDelete
+	}
+	return nil
+}
+
+func (x *BackupVersion) GetRemovedCreation() *BackupMoment {
+	if x != nil {
+		return x.RemovedCreation
+	}
+	return nil
+}
+
+type BackupMoment struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	TimeNanos     int64                  `protobuf:"varint,2,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"` // Unix time
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupMoment) Reset() {
+	*x = BackupMoment{}
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupMoment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupMoment) ProtoMessage() {}
+
+func (x *BackupMoment) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupMoment.ProtoReflect.Descriptor instead.
+func (*BackupMoment) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *BackupMoment) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *BackupMoment) GetTimeNanos() int64 {
+	if x != nil {
+		return x.TimeNanos
+	}
+	return 0
+}
+
 type BackupLease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            int64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -349,7 +624,7 @@ type BackupLease struct {
 
 func (x *BackupLease) Reset() {
 	*x = BackupLease{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -361,7 +636,7 @@ func (x *BackupLease) String() string {
 func (*BackupLease) ProtoMessage() {}
 
 func (x *BackupLease) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -374,7 +649,7 @@ func (x *BackupLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupLease.ProtoReflect.Descriptor instead.
 func (*BackupLease) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{3}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BackupLease) GetId() int64 {
@@ -405,7 +680,7 @@ type BackupAuth struct {
 
 func (x *BackupAuth) Reset() {
 	*x = BackupAuth{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -417,7 +692,7 @@ func (x *BackupAuth) String() string {
 func (*BackupAuth) ProtoMessage() {}
 
 func (x *BackupAuth) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -430,7 +705,7 @@ func (x *BackupAuth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupAuth.ProtoReflect.Descriptor instead.
 func (*BackupAuth) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{4}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BackupAuth) GetRevision() uint64 {
@@ -465,7 +740,7 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\fwithout_keys\x18\x03 \x01(\bR\vwithoutKeys\x12\x14\n" +
 	"\x05saved\x18\x04 \x01(\bR\x05saved\x12\x14\n" +
 	"\x05entry\x18\n" +
-	" \x01(\x04R\x05entry\"\xdb\x03\n" +
+	" \x01(\x04R\x05entry\"\xbe\x04\n" +
 	"\n" +
 	"BackupPage\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1f\n" +
@@ -483,7 +758,9 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	" \x01(\fR\x04next\x12\x18\n" +
 	"\amembers\x18\v \x03(\x04R\amembers\x12\x1f\n" +
 	"\vcluster_uid\x18\f \x01(\tR\n" +
-	"clusterUid\x12\x1d\n" +
+	"clusterUid\x12+\n" +
+	"\x05rules\x18\x14 \x03(\v2\x15.kvorum.v1.BackupRuleR\x05rules\x124\n" +
+	"\bversions\x18\x15 \x03(\v2\x18.kvorum.v1.BackupVersionR\bversions\x12\x1d\n" +
 	"\n" +
 	"next_entry\x18\x1e \x01(\x04R\tnextEntry\x12-\n" +
 	"\x05entry\x18\x1f \x01(\v2\x17.kvorum.v1.JournalEntryR\x05entry\"\xa0\x01\n" +
@@ -493,7 +770,31 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\rmade_revision\x18\x03 \x01(\bR\fmadeRevision\x12\x1d\n" +
 	"\n" +
 	"time_nanos\x18\x04 \x01(\x03R\ttimeNanos\x12\x18\n" +
-	"\acommand\x18\x05 \x01(\fR\acommand\"<\n" +
+	"\acommand\x18\x05 \x01(\fR\acommand\"\x95\x03\n" +
+	"\n" +
+	"BackupRule\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x16\n" +
+	"\x06bucket\x18\x02 \x01(\bR\x06bucket\x12\x1a\n" +
+	"\bversions\x18\x03 \x01(\x03R\bversions\x12.\n" +
+	"\x13replaced_for_millis\x18\x04 \x01(\x03R\x11replacedForMillis\x12$\n" +
+	"\x0emax_age_millis\x18\x05 \x01(\x03R\fmaxAgeMillis\x12,\n" +
+	"\x12deleted_for_millis\x18\x06 \x01(\x03R\x10deletedForMillis\x12,\n" +
+	"\x12expired_for_millis\x18\a \x01(\x03R\x10expiredForMillis\x12-\n" +
+	"\x05since\x18\b \x01(\v2\x17.kvorum.v1.BackupMomentR\x05since\x125\n" +
+	"\tforgotten\x18\t \x01(\v2\x17.kvorum.v1.BackupMomentR\tforgotten\x12#\n" +
+	"\rlast_revision\x18\n" +
+	" \x01(\x03R\flastRevision\"\x88\x02\n" +
+	"\rBackupVersion\x12\x12\n" +
+	"\x04rule\x18\x01 \x01(\x03R\x04rule\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12&\n" +
+	"\x05event\x18\x03 \x01(\v2\x10.kvorum.v1.EventR\x05event\x12%\n" +
+	"\x0ereplaced_nanos\x18\x04 \x01(\x03R\rreplacedNanos\x12>\n" +
+	"\x0eremoved_delete\x18\x05 \x01(\v2\x17.kvorum.v1.BackupMomentR\rremovedDelete\x12B\n" +
+	"\x10removed_creation\x18\x06 \x01(\v2\x17.kvorum.v1.BackupMomentR\x0fremovedCreation\"I\n" +
+	"\fBackupMoment\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1d\n" +
+	"\n" +
+	"time_nanos\x18\x02 \x01(\x03R\ttimeNanos\"<\n" +
 	"\vBackupLease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x1d\n" +
 	"\n" +
@@ -516,29 +817,39 @@ func file_libs_api_kvpb_backup_proto_rawDescGZIP() []byte {
 	return file_libs_api_kvpb_backup_proto_rawDescData
 }
 
-var file_libs_api_kvpb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_libs_api_kvpb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_libs_api_kvpb_backup_proto_goTypes = []any{
 	(*BackupRequest)(nil), // 0: kvorum.v1.BackupRequest
 	(*BackupPage)(nil),    // 1: kvorum.v1.BackupPage
 	(*JournalEntry)(nil),  // 2: kvorum.v1.JournalEntry
-	(*BackupLease)(nil),   // 3: kvorum.v1.BackupLease
-	(*BackupAuth)(nil),    // 4: kvorum.v1.BackupAuth
-	(*KeyValue)(nil),      // 5: kvorum.v1.KeyValue
-	(*Event)(nil),         // 6: kvorum.v1.Event
-	(*AuthChange)(nil),    // 7: kvorum.v1.AuthChange
+	(*BackupRule)(nil),    // 3: kvorum.v1.BackupRule
+	(*BackupVersion)(nil), // 4: kvorum.v1.BackupVersion
+	(*BackupMoment)(nil),  // 5: kvorum.v1.BackupMoment
+	(*BackupLease)(nil),   // 6: kvorum.v1.BackupLease
+	(*BackupAuth)(nil),    // 7: kvorum.v1.BackupAuth
+	(*KeyValue)(nil),      // 8: kvorum.v1.KeyValue
+	(*Event)(nil),         // 9: kvorum.v1.Event
+	(*AuthChange)(nil),    // 10: kvorum.v1.AuthChange
 }
 var file_libs_api_kvpb_backup_proto_depIdxs = []int32{
-	5, // 0: kvorum.v1.BackupPage.kvs:type_name -> kvorum.v1.KeyValue
-	3, // 1: kvorum.v1.BackupPage.leases:type_name -> kvorum.v1.BackupLease
-	4, // 2: kvorum.v1.BackupPage.auth:type_name -> kvorum.v1.BackupAuth
-	6, // 3: kvorum.v1.BackupPage.events:type_name -> kvorum.v1.Event
-	2, // 4: kvorum.v1.BackupPage.entry:type_name -> kvorum.v1.JournalEntry
-	7, // 5: kvorum.v1.BackupAuth.changes:type_name -> kvorum.v1.AuthChange
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	8,  // 0: kvorum.v1.BackupPage.kvs:type_name -> kvorum.v1.KeyValue
+	6,  // 1: kvorum.v1.BackupPage.leases:type_name -> kvorum.v1.BackupLease
+	7,  // 2: kvorum.v1.BackupPage.auth:type_name -> kvorum.v1.BackupAuth
+	9,  // 3: kvorum.v1.BackupPage.events:type_name -> kvorum.v1.Event
+	3,  // 4: kvorum.v1.BackupPage.rules:type_name -> kvorum.v1.BackupRule
+	4,  // 5: kvorum.v1.BackupPage.versions:type_name -> kvorum.v1.BackupVersion
+	2,  // 6: kvorum.v1.BackupPage.entry:type_name -> kvorum.v1.JournalEntry
+	5,  // 7: kvorum.v1.BackupRule.since:type_name -> kvorum.v1.BackupMoment
+	5,  // 8: kvorum.v1.BackupRule.forgotten:type_name -> kvorum.v1.BackupMoment
+	9,  // 9: kvorum.v1.BackupVersion.event:type_name -> kvorum.v1.Event
+	5,  // 10: kvorum.v1.BackupVersion.removed_delete:type_name -> kvorum.v1.BackupMoment
+	5,  // 11: kvorum.v1.BackupVersion.removed_creation:type_name -> kvorum.v1.BackupMoment
+	10, // 12: kvorum.v1.BackupAuth.changes:type_name -> kvorum.v1.AuthChange
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_backup_proto_init() }
@@ -554,7 +865,7 @@ func file_libs_api_kvpb_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_api_kvpb_backup_proto_rawDesc), len(file_libs_api_kvpb_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -35,6 +35,7 @@ const (
 	backupAuth byte = iota
 	backupLeases
 	backupKeys
+	backupRetention
 	backupEnd
 )
 
@@ -109,7 +110,7 @@ func (p *Published) Backup(q *BackupQuery, now int64, cluster uint64, maxBytes i
 	w.buf, err = proto.Marshal(q.head)
 	if err = errors.Join(err, w.add(&kvpb.BackupPage{Members: members, Entry: entry})); err == nil {
 		w.max += len(w.buf) // so that something fits
-		err = w.run()
+		err = w.run(p)
 	}
 	return w.buf, err
 }
@@ -150,7 +151,7 @@ type backupWriter struct {
 }
 
 // run writes the parts until the page is full.
-func (w *backupWriter) run() error {
+func (w *backupWriter) run(p *Published) error {
 	for ; w.q.part < backupEnd; w.q.part++ {
 		var next []byte // where the part goes on
 		var err error
@@ -162,6 +163,10 @@ func (w *backupWriter) run() error {
 		case backupKeys:
 			if !w.q.ask.WithoutKeys {
 				next, err = w.keys()
+			}
+		case backupRetention:
+			if !w.q.ask.WithoutKeys {
+				next, err = w.retention(p)
 			}
 		}
 		if err != nil || next != nil {

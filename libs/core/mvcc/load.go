@@ -56,6 +56,9 @@ func (l *Loader) Add(p *kvpb.BackupPage) error {
 			return err
 		}
 	}
+	if err := l.retention(p); err != nil {
+		return err
+	}
 	if len(p.Events) > 0 {
 		l.followed = true
 		if err := l.st.end(); err != nil {

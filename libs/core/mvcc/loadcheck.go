@@ -20,6 +20,7 @@ type backupOrder struct {
 	loaded   int64            // keys that they had
 	last     []byte           // of those keys
 	auth     *kvpb.BackupAuth // the newest
+	retainedOrder
 }
 
 // page records a page's key count, users and roles.
@@ -38,7 +39,7 @@ func (o *backupOrder) page(p *kvpb.BackupPage) error {
 
 // key checks the next key of a store at a revision.
 func (o *backupOrder) key(kv *kvpb.KeyValue, revision int64) error {
-	if o.followed || bytes.Compare(o.last, kv.Key) >= 0 {
+	if o.followed || len(o.rules) > 0 || bytes.Compare(o.last, kv.Key) >= 0 {
 		return fmt.Errorf("the backup has the key %q after %q: it is not in order", kv.Key, o.last)
 	}
 	if kv.CreateRevision < 1 || kv.CreateRevision > kv.ModRevision || kv.ModRevision > revision || kv.Version < 1 {
@@ -57,7 +58,7 @@ func (o *backupOrder) complete() error {
 	case o.loaded != o.count:
 		return fmt.Errorf("the backup has %d keys of %d", o.loaded, o.count)
 	}
-	return nil
+	return o.finished()
 }
 
 // checkLoadedPut refuses a key that no put could have written.

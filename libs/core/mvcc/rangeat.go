@@ -59,7 +59,7 @@ func (p *Published) resolveTime(rows *retained.Reader, r *kvpb.RangeAtRequest, n
 	// The revision stands for the time only if all keys are known, also those of later pages.
 	exact, unknown := false, []byte(nil)
 	if revision > 0 {
-		exact, unknown, err = rows.At(r.Key, r.RangeEnd, revision, func(*retained.Version) (bool, error) { return true, nil })
+		exact, unknown, err = rows.At(r.Key, r.RangeEnd, retained.Instant{Revision: revision, ByTime: true}, func(*retained.Version) (bool, error) { return true, nil })
 	}
 	if err == nil && !exact {
 		err = p.errNotRetained(r, unknown)
@@ -80,7 +80,7 @@ func (p *Published) rangeRetained(rows *retained.Reader, r *kvpb.RangeAtRequest,
 	if r.MaxBytes > 0 {
 		left = min(left, r.MaxBytes)
 	}
-	exact, unknown, err := rows.At(r.Key, r.RangeEnd, resp.AtRevision, func(v *retained.Version) (bool, error) {
+	exact, unknown, err := rows.At(r.Key, r.RangeEnd, retained.Instant{Revision: resp.AtRevision}, func(v *retained.Version) (bool, error) {
 		size := len(v.Key) + len(v.Author) + len(v.Note) + kvOverheadBytes
 		if !r.KeysOnly {
 			size += int(v.Size)

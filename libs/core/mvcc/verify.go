@@ -19,7 +19,8 @@ type Verifier struct {
 	backupOrder
 	revision int64
 
-	base      []keyState        // sorted by hash once there are events
+	base      []keyState        // of the keys
+	sorted    bool              // base, by hash: no more keys may come
 	changed   map[uint64]uint64 // fingerprints by hash; overrides base
 	leaseOf   map[uint64]int64  // by hash
 	leaseKeys map[int64]int
@@ -61,6 +62,9 @@ func (v *Verifier) Add(p *kvpb.BackupPage) error {
 		}
 		v.base = append(v.base, keyState{hash, fingerprint(kv.CreateRevision, kv.Version)})
 	}
+	if err := v.retained(p, v.revision, v.live); err != nil {
+		return err
+	}
 	if err := v.events(p.Events); err != nil {
 		return err
 	}
@@ -83,10 +87,7 @@ func (v *Verifier) events(events []*kvpb.Event) error {
 	if len(events) == 0 {
 		return nil
 	}
-	if !v.followed {
-		v.followed = true
-		slices.SortFunc(v.base, func(a, b keyState) int { return cmp.Compare(a.hash, b.hash) })
-	}
+	v.followed = true
 	touched := map[uint64]bool{} // by the current revision
 	for _, e := range events {
 		kv, revision := e.GetKv(), v.revision+1
@@ -126,9 +127,15 @@ func (v *Verifier) event(hash uint64, e *kvpb.Event) error {
 	return errEventMismatch(kv, kv.ModRevision)
 }
 
+func (v *Verifier) live(key []byte) (uint64, error) { return v.find(xxhash.Sum64(key)), nil }
+
 func (v *Verifier) find(hash uint64) uint64 {
 	if f, ok := v.changed[hash]; ok {
 		return f
+	}
+	if !v.sorted {
+		v.sorted = true
+		slices.SortFunc(v.base, func(a, b keyState) int { return cmp.Compare(a.hash, b.hash) })
 	}
 	if i, ok := slices.BinarySearchFunc(v.base, hash, func(k keyState, hash uint64) int { return cmp.Compare(k.hash, hash) }); ok {
 		return v.base[i].fingerprint

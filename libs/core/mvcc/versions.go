@@ -41,10 +41,12 @@ func (p *Published) Versions(r *kvpb.VersionsRequest) (*kvpb.VersionsResponse, e
 	if r.Before != nil && r.Before.Revision <= p.Revision {
 		v.before = api.Position{Revision: r.Before.Revision, Sub: r.Before.Sub}
 	}
+	before := v.before
 	if err := v.uncompacted(); err != nil {
 		return nil, err
 	}
 	if !v.resp.More && p.Compacted > 1 {
+		v.before = before
 		if err := v.compacted(p.earlier(compacted, p.compactedTS)); err != nil {
 			return nil, err
 		}
@@ -118,7 +120,11 @@ func (v *versionsPage) compacted(src *source) error {
 	}
 	top := &retained.Top{Limit: max(v.limit-len(v.resp.Events), 1), NewestFirst: true}
 	rows, records := v.p.retainedReader(v.src, v.p.rules), v.p.retainedReader(src, v.p.rules)
+	since := v.p.Revision // a rule must be this old to have the predecessors of those records
 	err := records.Records(v.r.Key, v.r.RangeEnd, func(rec *retained.Version) (bool, error) {
+		if rec.Version > 1 {
+			since = v.p.Compacted
+		}
 		if v.before.After(rec.Position()) {
 			top.Add(rec)
 		}
@@ -146,7 +152,7 @@ func (v *versionsPage) compacted(src *source) error {
 	if v.resp.More = more; more {
 		return nil
 	}
-	complete, err := rows.Complete(v.r.Key, v.r.RangeEnd)
+	complete, err := rows.Complete(v.r.Key, v.r.RangeEnd, since)
 	v.resp.Truncated = !complete
 	return err
 }

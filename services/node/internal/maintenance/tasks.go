@@ -1,5 +1,6 @@
-// Package maintenance runs a node's background work: checkpoints, auto-compaction, space alarms,
-// defragmentation, checksum scrubs, and the comparison of states between members.
+// Package maintenance runs a node's background work: checkpoints, auto-compaction, sweeps of
+// retained versions, space alarms, defragmentation, checksum scrubs, and the comparison of states
+// between members.
 package maintenance
 
 import (
@@ -32,6 +33,7 @@ type Raft interface {
 	Role() replica.Role
 	Time(ctx context.Context) (int64, bool)
 	Submit(entry []byte)
+	SubmitAndWait(ctx context.Context, entry []byte) error
 	CheckpointDue() wait.Signal
 	Checkpoint(ctx context.Context, released func(), keep func() replica.Retention) error
 }
@@ -65,7 +67,7 @@ func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers) *Ta
 // Run returns when ctx has ended and all tasks have stopped.
 func (t *Tasks) Run(ctx context.Context) {
 	var wg sync.WaitGroup
-	for _, run := range []func(context.Context){t.Space.run, t.keeper.run, t.reclaimer.run, t.digests.run} {
+	for _, run := range []func(context.Context){t.Space.run, t.keeper.run, t.keeper.sweep, t.reclaimer.run, t.digests.run} {
 		wg.Go(func() { run(ctx) })
 	}
 	wg.Wait()

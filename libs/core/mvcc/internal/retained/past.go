@@ -47,22 +47,48 @@ func (s *Rules) containing(keys span) (rules []*Rule) {
 	return rules
 }
 
-// Complete reports whether a rule has every version of a range, from the creation of each key
-// on. It disregards what was deleted before the rule was set.
-func (r *Reader) Complete(key, end []byte) (bool, error) {
+// Complete reports whether a rule that existed at a revision has every version of a range,
+// from the creation of each key on. It disregards what was deleted before the rule was set.
+func (r *Reader) Complete(key, end []byte, since int64) (bool, error) {
 	keys := spanOf(key, end)
 	for _, rule := range r.Rules.containing(keys) {
-		complete := rule.Forgotten.Revision == 0
+		if rule.Forgotten.Revision > 0 || rule.Since.Revision > since {
+			continue
+		}
+		complete := true
 		err := r.lists(rule, keys, true, func(l *list) (bool, error) {
 			oldest, err := r.at(l, 0)
-			complete = complete && oldest != nil && l.gone.Revision == 0 && oldest.Create == oldest.Mod
+			complete = oldest != nil && l.gone.Revision == 0 && oldest.Create == oldest.Mod
 			return complete, err
 		})
+		if err == nil && complete {
+			complete, err = r.beginWithCreations(keys, rule.Since.Revision)
+		}
 		if err != nil || complete {
 			return complete, err
 		}
 	}
 	return false, nil
+}
+
+// beginWithCreations reports whether all lists of a span that begin at or before a revision
+// begin with the creation of their key.
+func (r *Reader) beginWithCreations(keys span, revision int64) (bool, error) {
+	for _, rule := range r.Rules.overlapping(keys) {
+		if rule.Since.Revision >= revision {
+			continue
+		}
+		all := true
+		err := r.lists(rule, keys, false, func(l *list) (bool, error) {
+			oldest, err := r.at(l, 0)
+			all = oldest == nil || oldest.Mod > revision || oldest.Create == oldest.Mod
+			return all, err
+		})
+		if err != nil || !all {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // knowsKeysSince is the revision from which on the rule has a list for every key that existed.
@@ -83,8 +109,17 @@ func (s *Rules) oldest(keys span) (oldest *Rule) {
 	return oldest
 }
 
+// Instant is a point in history.
+type Instant struct {
+	Revision int64
+	// ByTime says that the revision stands for a time: see RevisionAt. A key that was created
+	// after the revision is then known not to have existed only if its creation has a known time.
+	ByTime bool
+}
+
 // stateIn returns the record that a list's key had at a revision, nil if it did not exist.
-func (r *Reader) stateIn(l *list, revision int64) (v *Version, known bool, err error) {
+func (r *Reader) stateIn(l *list, at Instant) (v *Version, known bool, err error) {
+	revision := at.Revision
 	if v, err = r.newest(l, func(v *Version) bool { return v.Mod <= revision }); err != nil {
 		return nil, false, err
 	} else if v != nil && v.Deleted {
@@ -98,12 +133,16 @@ func (r *Reader) stateIn(l *list, revision int64) (v *Version, known bool, err e
 	// No marker after the revision is missing, so the key can have existed only if its oldest
 	// version is of a key that had been created by then.
 	oldest, err := r.at(l, 0)
-	return nil, oldest == nil || oldest.Create == 0 || oldest.Create > revision, err
+	if err != nil || oldest == nil || oldest.Create == 0 {
+		return nil, true, err
+	}
+	timed := oldest.Create == oldest.Mod || oldest.Create == l.created.Revision
+	return nil, oldest.Create > revision && (timed || !at.ByTime), nil
 }
 
 // state is stateIn for whichever rule knows it. A key that has not changed since needs none.
-func (r *Reader) state(key []byte, revision int64) (v *Version, known bool, err error) {
-	if v, err = r.live.Get(key); err != nil || v != nil && v.Mod <= revision {
+func (r *Reader) state(key []byte, at Instant) (v *Version, known bool, err error) {
+	if v, err = r.live.Get(key); err != nil || v != nil && v.Mod <= at.Revision {
 		return v, true, err
 	}
 	for _, rule := range r.Rules.Covering(nil, key) {
@@ -112,7 +151,7 @@ func (r *Reader) state(key []byte, revision int64) (v *Version, known bool, err 
 			return nil, false, err
 		}
 		l.live = v
-		if v, known, err := r.stateIn(l, revision); err != nil || known {
+		if v, known, err := r.stateIn(l, at); err != nil || known {
 			return v, known, err
 		}
 	}
@@ -122,26 +161,26 @@ func (r *Reader) state(key []byte, revision int64) (v *Version, known bool, err 
 // At calls fn with the records that a range had at a revision, in key order, until it returns
 // false. It stops with exact false at the first key whose state is not known, and names it; or
 // at once, if no one rule has covered the whole range since then.
-func (r *Reader) At(key, end []byte, revision int64, fn func(*Version) (bool, error)) (exact bool, unknown []byte, err error) {
+func (r *Reader) At(key, end []byte, at Instant, fn func(*Version) (bool, error)) (exact bool, unknown []byte, err error) {
 	keys := spanOf(key, end)
 	if keys.empty() {
 		return true, nil, nil
 	}
 	if keys.single() {
-		v, known, err := r.state(key, revision)
+		v, known, err := r.state(key, at)
 		if err == nil && v != nil {
 			_, err = fn(v)
 		}
 		return known, key, err
 	}
 	rule := r.Rules.oldest(keys)
-	if rule == nil || revision < rule.knowsKeysSince().Revision {
+	if rule == nil || at.Revision < rule.knowsKeysSince().Revision {
 		return false, nil, nil
 	}
 	err = r.lists(rule, keys, true, func(l *list) (bool, error) {
-		v, known, err := r.stateIn(l, revision)
+		v, known, err := r.stateIn(l, at)
 		if err == nil && !known {
-			v, known, err = r.state(l.key, revision)
+			v, known, err = r.state(l.key, at)
 		}
 		if !known {
 			unknown = l.key
@@ -155,8 +194,8 @@ func (r *Reader) At(key, end []byte, revision int64, fn func(*Version) (bool, er
 }
 
 // RevisionAt returns the newest revision that the lists of a range show to be not after a time,
-// 0 if there is none. If At is exact for it, the range was the same at that time: At would
-// not be exact if a later change were missing from the lists.
+// 0 if there is none. If At is exact for it with ByTime, the range was the same at that time:
+// At would not be exact if a change before the time could be missing from the lists.
 func (r *Reader) RevisionAt(key, end []byte, time int64) (revision int64, err error) {
 	keys := spanOf(key, end)
 	consider := func(m Moment) {
@@ -177,6 +216,7 @@ func (r *Reader) RevisionAt(key, end []byte, time int64) (revision int64, err er
 		consider(rule.Forgotten)
 		err := r.lists(rule, keys, rule == oldest, func(l *list) (bool, error) {
 			consider(l.gone)
+			consider(l.created)
 			v, err := r.newest(l, func(v *Version) bool { return v.Time <= time })
 			if v != nil {
 				consider(Moment{v.Mod, v.Time})

@@ -157,6 +157,8 @@ func (w *Writer) dropOldest(l *list) error {
 	}
 	if v.Deleted {
 		l.gone = Moment{v.Mod, v.Time}
+	} else if v.Create == v.Mod {
+		l.created = Moment{v.Mod, v.Time}
 	}
 	l.first++
 	l.copied = max(l.copied, l.first)
@@ -168,7 +170,7 @@ func (w *Writer) dropOldest(l *list) error {
 			r.Forgotten, w.reshaped = l.gone, true
 		}
 		w.setDeleted(l, false)
-		l.gone = Moment{}
+		l.gone, l.created = Moment{}, Moment{}
 	}
 	return nil
 }
@@ -208,7 +210,7 @@ func (w *Writer) scheduleOldest(l *list) error {
 func (w *Writer) save(l *list) {
 	r := l.rule
 	if l.rows() == 0 {
-		l.head = head{gone: l.gone}
+		l.head = head{gone: l.gone, created: l.created}
 	}
 	if l.head == l.stored {
 		return

@@ -64,14 +64,16 @@ type head struct {
 	// gone is the newest marker that was removed from the list: nothing is known of the key
 	// before it.
 	gone Moment
-	due  int64 // the time of the key's entry in the expiry queue; 0: it has none
+	// created is the newest creation that was removed from the list.
+	created Moment
+	due     int64 // the time of the key's entry in the expiry queue; 0: it has none
 	// copied: rows from this number on may have values that are yet to be copied.
 	copied int64
 }
 
 func (h *head) fields(c *codec) {
 	c.flags(&h.deleted)
-	c.ints(&h.first, &h.next, &h.gone.Revision, &h.gone.Time, &h.due, &h.copied)
+	c.ints(&h.first, &h.next, &h.gone.Revision, &h.gone.Time, &h.created.Revision, &h.created.Time, &h.due, &h.copied)
 }
 
 func (h *head) rows() int64 { return h.next - h.first }

@@ -1,0 +1,90 @@
+package retained
+
+import "encoding/binary"
+
+// Saved is one item of a rule in a backup: a row of a key's list, or without one, what the rule
+// knows about the versions that it has removed from the list.
+type Saved struct {
+	Key           []byte
+	Row           *Version
+	Gone, Created Moment
+}
+
+// Place is where a backup of a rule continues. The zero Place is the beginning.
+type Place struct {
+	Key  []byte
+	Item uint64 // items of Key that have been saved
+}
+
+// Append encodes the place.
+func (p Place) Append(b []byte) []byte {
+	return append(binary.BigEndian.AppendUint64(b, p.Item), p.Key...)
+}
+
+// PlaceOf is the inverse of Append. Too few bytes are the beginning.
+func PlaceOf(b []byte) Place {
+	if len(b) < 8 {
+		return Place{}
+	}
+	return Place{Key: b[8:], Item: binary.BigEndian.Uint64(b)}
+}
+
+// Save calls fn with a rule's items in order. If fn declines one, Save returns its place.
+func (r *Reader) Save(rule *Rule, from Place, fn func(Saved) (taken bool, err error)) (next *Place, err error) {
+	err = r.lists(rule, span{lower: from.Key}, false, func(l *list) (bool, error) {
+		for i := from.Item; i <= uint64(l.rows()); i++ {
+			item := Saved{Key: l.key, Gone: l.gone, Created: l.created}
+			if i > 0 {
+				v, err := r.at(l, int64(i-1))
+				if err != nil {
+					return false, err
+				}
+				item = Saved{Key: l.key, Row: v}
+			} else if l.gone == (Moment{}) && l.created == (Moment{}) {
+				continue
+			}
+			if taken, err := fn(item); err != nil || !taken {
+				next = &Place{l.key, i}
+				return false, err
+			}
+		}
+		from.Item = 0
+		return true, nil
+	})
+	return next, err
+}
+
+// LoadRule adds a rule of a backup, without its counts, to a state that has all keys.
+func (w *Writer) LoadRule(saved Rule) error {
+	r := w.create(Rule{
+		Prefix: saved.Prefix, Bucket: saved.Bucket, Policy: saved.Policy, Since: saved.Since, Forgotten: saved.Forgotten, Last: saved.Last,
+	})
+	w.changed(r)
+	if err := w.pass(r); err != nil {
+		return err
+	}
+	r.requestPass() // the backup may have been taken before a pass was finished
+	return nil
+}
+
+// Load adds the next item of a rule that LoadRule has added.
+func (w *Writer) Load(rule *Rule, item Saved) error {
+	l, err := w.list(w.edit(rule), item.Key)
+	if err != nil {
+		return err
+	}
+	defer w.save(l)
+	v := item.Row
+	if v == nil {
+		l.gone, l.created = item.Gone, item.Created
+		return nil
+	}
+	live, err := w.live.Get(item.Key)
+	if err != nil {
+		return err
+	}
+	w.append(l, v)
+	w.setDeleted(l, live == nil)
+	l.due = earliest(l.due, l.rule.expiry(v, v.Deleted && live == nil))
+	return nil
+}

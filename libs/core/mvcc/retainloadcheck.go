@@ -1,0 +1,116 @@
+package mvcc
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// retainedOrder is the part of backupOrder that checks rules and retained versions.
+type retainedOrder struct {
+	rules   []*kvpb.BackupRule
+	version *kvpb.BackupVersion // the last one
+	// unfinished: the last version is a put whose successor is neither live nor loaded yet.
+	unfinished bool
+}
+
+// retained checks the rules and versions of a page. live returns the fingerprint of a key.
+func (o *backupOrder) retained(p *kvpb.BackupPage, revision int64, live func(key []byte) (uint64, error)) error {
+	if len(p.Rules)+len(p.Versions) > 0 && (o.followed || o.loaded != o.count) {
+		return errors.New("the backup has retention rules or versions before its last key, or after events")
+	}
+	for _, r := range p.Rules {
+		if err := o.rule(r, revision); err != nil {
+			return fmt.Errorf("the retention rule %q of the backup: %w", r.Prefix, err)
+		}
+	}
+	for _, v := range p.Versions {
+		if err := errors.Join(o.follows(v), checkLoadedVersion(v, revision)); err != nil {
+			return fmt.Errorf("a retained version of the key %q of the backup: %w", v.Key, err)
+		}
+		if o.version, o.unfinished = v, false; v.Event != nil && v.Event.Type == kvpb.Event_PUT {
+			is, err := live(v.Key)
+			if err != nil {
+				return err
+			}
+			o.unfinished = is != fingerprint(v.Event.Kv.CreateRevision, v.Event.Kv.Version+1)
+		}
+	}
+	return nil
+}
+
+func (o *retainedOrder) rule(r *kvpb.BackupRule, revision int64) error {
+	if e := checkRetain(&kvpb.RetainRequest{Prefix: r.Prefix, Versions: r.Versions, ForMillis: r.ReplacedForMillis}); e != nil {
+		return e
+	}
+	if r.Versions == 0 || min(r.MaxAgeMillis, r.DeletedForMillis, r.ExpiredForMillis, r.LastRevision) < 0 || r.LastRevision > revision ||
+		r.Since.GetRevision() < 1 || !validMoment(r.Since, revision) || !validMoment(r.Forgotten, revision) {
+		return errors.New("its limits or revisions are not valid")
+	}
+	if n := len(o.rules); n > 0 {
+		last := o.rules[n-1]
+		if cmp.Or(bytes.Compare(last.Prefix, r.Prefix), cmp.Compare(flag(last.Bucket), flag(r.Bucket))) >= 0 {
+			return errors.New("it is not in order")
+		}
+	}
+	o.rules = append(o.rules, r)
+	return nil
+}
+
+func validMoment(m *kvpb.BackupMoment, revision int64) bool {
+	return m.GetRevision() >= 0 && m.GetRevision() <= revision && m.GetTimeNanos() >= 0
+}
+
+// follows checks that a version is in order, and leaves no gap in its key's list.
+func (o *retainedOrder) follows(v *kvpb.BackupVersion) error {
+	if v.Rule < 0 || v.Rule >= int64(len(o.rules)) || !bytes.HasPrefix(v.Key, o.rules[v.Rule].Prefix) {
+		return errors.New("it has no rule")
+	}
+	if o.version == nil {
+		return nil
+	}
+	order := cmp.Or(cmp.Compare(o.version.Rule, v.Rule), bytes.Compare(o.version.Key, v.Key))
+	if order < 0 {
+		return o.finished()
+	}
+	prev, kv := o.version.Event.GetKv(), v.Event.GetKv()
+	if order > 0 || kv.GetModRevision() <= prev.GetModRevision() {
+		return errors.New("it is not in order")
+	}
+	want := prev.GetVersion() + 1 // a delete has version 0
+	if prev != nil && v.Event.Type == kvpb.Event_PUT && (kv.Version != want || want > 1 && kv.CreateRevision != prev.CreateRevision) {
+		return errors.New("the version before it is missing")
+	}
+	return nil
+}
+
+// finished checks the end of the last key's list.
+func (o *retainedOrder) finished() error {
+	if o.unfinished {
+		return fmt.Errorf("the backup lacks what replaced revision %d of the key %q", o.version.Event.Kv.ModRevision, o.version.Key)
+	}
+	return nil
+}
+
+func checkLoadedVersion(v *kvpb.BackupVersion, revision int64) error {
+	if e := checkKeys(v.Key, nil, new(int)); e != nil {
+		return e
+	}
+	e, kv := v.Event, v.Event.GetKv()
+	valid := validMoment(v.RemovedDelete, revision) && validMoment(v.RemovedCreation, revision)
+	if e != nil {
+		valid = valid && kv != nil && kv.ModRevision >= 1 && kv.ModRevision <= revision && kv.CreateRevision <= kv.ModRevision &&
+			min(kv.CreateRevision, kv.TtlMillis, kv.TimeNanos, v.ReplacedNanos, e.Sub) >= 0 && e.Sub < math.MaxInt32 &&
+			len(kv.Value) <= api.MaxRequestBytes && len(kv.Author) <= api.MaxUserNameBytes && api.CheckNote(kv.Note) == nil &&
+			(e.Type == kvpb.Event_PUT && kv.Version >= 1 && kv.CreateRevision >= 1 || e.Type == kvpb.Event_DELETE && kv.Version == 0 && len(kv.Value) == 0)
+	}
+	if !valid {
+		return fmt.Errorf("no store of revision %d can have had it", revision)
+	}
+	return nil
+}
