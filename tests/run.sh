@@ -76,6 +76,8 @@ linux() { [ "$(uname)" = Linux ]; }
 			skip system "partitions and disk faults in the torture run: need root, ip, iptables and /dev/fuse"
 		phase system "torture" "go run ./tools/torture --bin \"\$KVORUM_BIN\" --seed $seed --time 60s --phase 60s --rate 300 \
 			--faults kill-leader,kill-all,pause-leader,isolate-leader,deaf-leader,power-all,power-one,flip-state,failing-disk,lost-disk,kill-fanout,combined"
+		phase system "torture behind a hub" "go run ./tools/torture --hub --bin \"\$KVORUM_BIN\" --seed $seed --time 20s --rate 200 \
+			--faults kill-hub,kill-all-hubs,kill-leader"
 	fi
 	phase system "containers, packages and fault injection" "\$GOTEST -count=1 -p 1 $(grep -E "$system" "$tmp/packages" | xargs)"
 } >"$tmp/background" 2>&1 &
