@@ -31,6 +31,10 @@ var messages = []proto.Message{
 	&kvpb.AuthChangeResponse{}, &kvpb.AuthListResponse{}, &kvpb.AuthStatusResponse{}, &kvpb.LoginResponse{},
 	&kvpb.VersionsRequest{}, &kvpb.RangeAtRequest{}, &kvpb.RetainRequest{}, &kvpb.RetentionListRequest{}, &kvpb.PurgeRequest{},
 	&kvpb.VersionsResponse{}, &kvpb.RangeAtResponse{}, &kvpb.RetentionResponse{}, &kvpb.PurgeResponse{},
+	&kvpb.BucketSetRequest{}, &kvpb.BucketInfoRequest{}, &kvpb.BucketListRequest{}, &kvpb.BucketPurgeRequest{}, &kvpb.BucketDeleteRequest{},
+	&kvpb.BucketWriteRequest{}, &kvpb.BucketGetRequest{}, &kvpb.BucketEntriesRequest{},
+	&kvpb.BucketResponse{}, &kvpb.BucketListResponse{}, &kvpb.BucketPurgeResponse{},
+	&kvpb.BucketWriteResponse{}, &kvpb.BucketGetResponse{}, &kvpb.BucketEntriesResponse{},
 	&kvpb.BackupRequest{}, &kvpb.BackupPage{}, &kvpb.KeyValue{}, &kvpb.LeaseState{}, &kvpb.Event{}, &kvpb.Error{},
 }
 
@@ -66,7 +70,7 @@ func roundTrip(t *testing.T, m proto.Message) bool {
 // fill sets every field of m to something, at random also to nothing.
 func fill(r *rand.Rand, m protoreflect.Message, depth int) {
 	fields := m.Descriptor().Fields()
-	if oneofs := m.Descriptor().Oneofs(); oneofs.Len() > 0 {
+	if oneofs := m.Descriptor().Oneofs(); oneofs.Len() > 0 && !oneofs.Get(0).IsSynthetic() {
 		i := r.IntN(fields.Len())
 		if depth <= 1 {
 			i = r.IntN(fields.Len() - 1) // the last one nests

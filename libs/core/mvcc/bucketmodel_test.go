@@ -87,19 +87,27 @@ func (m *bucketModel) trim() {
 	past := func(e modelEntry, millis int64) bool { return millis > 0 && e.time+millis*1e6 <= m.now }
 	for _, b := range m.buckets {
 		for key, list := range b.lists {
-			for len(list) > 1 && (len(list) > int(b.History) || past(list[0], b.TtlMillis) || list[0].kind != "put" && past(list[0], list[0].ttl)) {
+			for len(list) > 1 && (len(list) > int(b.History) || past(list[0], b.TtlMillis) || past(list[0], b.markerTTL(list[0]))) {
 				list = list[1:]
 			}
 			b.lists[key] = list
 			last := list[len(list)-1]
-			if last.kind == "expire" {
-				last.ttl = b.ExpiryMarkerMillis
-			}
-			if last.kind != "put" && past(last, cmp.Or(last.ttl, b.MarkerMillis, b.TtlMillis, api.DefaultMarkerMillis)) {
+			if last.kind != "put" && past(last, cmp.Or(b.markerTTL(last), b.MarkerMillis, b.TtlMillis, api.DefaultMarkerMillis)) {
 				delete(b.lists, key)
 			}
 		}
 	}
+}
+
+// markerTTL returns the time to live that a marker has even if other entries follow it.
+func (b *modelBucket) markerTTL(e modelEntry) int64 {
+	switch e.kind {
+	case "put":
+		return 0
+	case "expire":
+		return b.ExpiryMarkerMillis
+	}
+	return e.ttl
 }
 
 // last returns the entry that a get finds.

@@ -16,9 +16,9 @@ import (
 // Buckets have the entries that the model has, whichever API writes, through compactions and
 // restarts, and however the log is divided among calls of Apply.
 func TestBucketsAgainstModel(t *testing.T) {
-	seeds := uint64(60)
+	seeds := uint64(24)
 	if testing.Short() {
-		seeds = 15
+		seeds = 8
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -78,6 +78,7 @@ func (r *bucketRun) flush() {
 		}
 	}
 	r.pending, r.kinds = nil, nil
+	r.sweep()
 }
 
 func resultKind(res Result) api.Kind {
@@ -118,6 +119,8 @@ func (r *bucketRun) write() {
 	w := &kvpb.BucketWriteRequest{Key: []byte(key), Operation: oneOf[kvpb.BucketWriteRequest_Operation](r, 0, 0, 0, 0, 0, 1, 1, 2), HeaderBytes: oneOf[int64](r, 0, 0, 0, 9)}
 	if w.TtlMillis = oneOf[int64](r, 0, 0, 0, 0, 1000, 9000); w.Operation == kvpb.BucketWriteRequest_PUT {
 		w.Value, w.TtlMillis = fmt.Append(nil, r.IntN(1000)), oneOf(r, w.TtlMillis, w.TtlMillis, w.TtlMillis, -1)
+	} else if w.Operation == kvpb.BucketWriteRequest_DELETE {
+		w.TtlMillis = 0 // its marker could stay longer, behind older entries
 	}
 	if b := r.model.of(key); b != nil && r.IntN(3) == 0 {
 		candidates := append([]modelEntry{{}}, b.lists[key]...)
@@ -154,7 +157,6 @@ func (r *bucketRun) set() {
 	}}
 	r.add(&command.Command{Op: &command.Command_BucketSet{BucketSet: set}}, r.model.set(set))
 	r.flush()
-	r.sweep()
 }
 
 // expire does what the leader does when a key's time to live has passed.

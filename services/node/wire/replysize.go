@@ -57,6 +57,10 @@ func shorten(resp proto.Message, share float64) bool {
 			page.Truncated = false // it describes the last page
 			return true
 		}
+	case *kvpb.BucketListResponse:
+		return keep(&page.Buckets, share, new(bool))
+	case *kvpb.BucketEntriesResponse:
+		return keepEntries(page, share)
 	case *kvpb.FeedResponse:
 		if keep(&page.Events, share, new(bool)) {
 			last := page.Events[len(page.Events)-1]
@@ -73,4 +77,19 @@ func keep[T any](list *[]T, share float64, more *bool) bool {
 	}
 	*list, *more = (*list)[:max(1, int(share*float64(len(*list))))], true
 	return true
+}
+
+// keepEntries is keep for a page that cannot end between entries with the same position.
+func keepEntries(page *kvpb.BucketEntriesResponse, share float64) bool {
+	all := page.Entries
+	kept := min(max(1, int(share*float64(len(all)))), len(all)-1)
+	for distance := range len(all) {
+		for _, n := range [...]int{kept - distance, kept + distance} {
+			if n > 0 && n < len(all) && (all[n-1].Event.Kv.ModRevision != all[n].Event.Kv.ModRevision || all[n-1].Event.Sub != all[n].Event.Sub) {
+				page.Entries, page.More = all[:n], true
+				return true
+			}
+		}
+	}
+	return false
 }
