@@ -220,3 +220,22 @@ func TestLeafSendsMoreThanClients(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A reply that a principal directs to the KeyValue API is told apart from a write.
+func TestRepliesAreNoWrites(t *testing.T) {
+	b := startClient(t, users("7").config("a"))
+	_, got := openRoute(t, b)
+	inside := service(t, b)
+	if _, err := Announce(inside, ServiceInfo{Name: "kvorum"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	nc := dial(t, b, as("7"))
+	if err := errors.Join(inside.Flush(), nc.Publish("$KV.b.own", nil), nc.PublishRequest("$SRV.PING", "$KV.b.k", nil)); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []bool{false, true} {
+		if m := first(t, got.messages); m.IsReply() != want {
+			t.Errorf("%s with header %q: IsReply is %v", m.Subject, m.Header, !want)
+		}
+	}
+}

@@ -73,7 +73,7 @@ func (s *session) Message(m *natsbus.RouteMsg) {
 	}
 	write := strings.HasPrefix(subject, writePrefix)
 	// Only a write makes sense without a reply. With a reply subject that is no inbox, nothing is done.
-	if (m.Reply != "" || !write) && !natsbus.ValidInbox(m.Account, m.Reply) {
+	if m.IsReply() || (m.Reply != "" || !write) && !natsbus.ValidInbox(m.Account, m.Reply) {
 		s.Metrics.dropped.Inc()
 		return
 	}

@@ -86,7 +86,7 @@ func (r *revert) add(ctx context.Context, d difference) error {
 	if r.keys++; r.dry {
 		return r.printDifference(d)
 	}
-	if len(r.step.changes) == api.TxnOpsCeiling || r.step.bytes+d.bytes() > api.MaxRequestBytes && r.step.bytes > 0 {
+	if len(r.step.changes) == api.TxnOpsCeiling || r.step.bytes+d.bytes() > r.stepBytesMax() && r.step.bytes > 0 {
 		if !r.inParts {
 			return nil // it is counted, and refused in the end
 		}
@@ -96,6 +96,17 @@ func (r *revert) add(ctx context.Context, d difference) error {
 	}
 	r.step.add(d)
 	return nil
+}
+
+// operationBytes bounds the encoding of a condition and an operation, apart from keys and values.
+const operationBytes = 64
+
+// stepBytesMax bounds the keys and values of the current step. A NATS hub may carry less than the
+// nodes take.
+func (r *revert) stepBytesMax() int {
+	const headerBytes = 4 << 10
+	carried := int(r.c.Conn().MaxPayload()) - headerBytes - operationBytes*(len(r.step.changes)+1)
+	return min(api.MaxRequestBytes, carried)
 }
 
 func (r *revert) leaseExists(ctx context.Context, kv *client.KeyValue) (bool, error) {

@@ -142,7 +142,7 @@ func (d *damaged) listen(ctx context.Context) (err error) {
 		return err
 	}
 	for _, from := range []string{"", natsbus.As("*")} {
-		if _, err = conn.Subscribe(from+api.SubjectStatus+"."+d.view.Name, d.serveStatus); err != nil {
+		if _, err = conn.Subscribe(from+api.SubjectStatus+"."+d.view.Name, natsbus.WithValidReply(d.serveStatus)); err != nil {
 			return err
 		}
 	}

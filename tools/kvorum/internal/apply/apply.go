@@ -96,7 +96,11 @@ func (p *Plan) Commit(ctx context.Context, c *client.Client, parts bool, committ
 	}
 	for rest := p.Changes; len(rest) > 0; {
 		n := p.fit(rest, api.MaxTxnOps)
-		if err := p.commit(ctx, c, rest[:n], committed); err != nil {
+		err := p.commit(ctx, c, rest[:n], committed)
+		for ; n > 1 && errors.Is(err, client.ErrTooLarge); err = p.commit(ctx, c, rest[:n], committed) {
+			n /= 2 // a NATS hub may carry less than the nodes take
+		}
+		if err != nil {
 			return fmt.Errorf("after %d of %d changes: %w", len(p.Changes)-len(rest), len(p.Changes), err)
 		}
 		rest = rest[n:]
