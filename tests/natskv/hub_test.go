@@ -25,7 +25,7 @@ func TestBehindHub(t *testing.T) {
 				native = enableUsers(t, c)
 			}
 			hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c, Login: login}}, Config: "max_payload: 1MB"})
-			ctx, nc := bounded(t), hub.Conn(hubtest.Link(0), 0)
+			ctx, nc := bounded(t), hub.Conn(hubtest.Link(0), 0, nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 			settings := jetstream.KeyValueConfig{Bucket: "b"}
 			js := must(jetstream.NewWithDomain(nc, "store"))
 			kv := retried(t, func(ctx context.Context) (jetstream.KeyValue, error) { return js.CreateKeyValue(ctx, settings) })

@@ -84,7 +84,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 				{message("$KV.b.app.y", "v", "Nats-Expected-Last-Subject-Sequence", "1"), "partial"},
 				{message("$KV.b.other", "", "KV-Operation", "DEL"), "writer"},
 				{message("$JS.kvorum.API.$KV.b.other", "", "KV-Operation", "PURGE"), "writer"},
-				{message("$JS.API.STREAM.PURGE.KV_b", `{"filter":"$KV.b.other"}`), "writer"},
+				{message("$JS.API.STREAM.PURGE.KV_b", `{"filter":"$KV.b.app.y"}`), "partial"},
 				{bucket("CREATE", "c"), ""},
 				{bucket("UPDATE", "c"), ""},
 				{message("$JS.API.STREAM.DELETE.KV_c", ""), ""},

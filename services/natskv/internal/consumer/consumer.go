@@ -3,6 +3,7 @@ package consumer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,6 +75,11 @@ func (c *consumer) watch() failover.Watch {
 	return failover.Watch{Inbox: c.inbox, Bucket: c.id.Bucket, Consumer: c.id.Name}
 }
 
+// identity is what a consumer has in common with its replacement.
+func (c *consumer) identity() string {
+	return fmt.Sprint(c.connection, c.filters, c.config.HeadersOnly)
+}
+
 func (c *consumer) run(created func(*jsapi.ConsumerInfo, error)) {
 	// First, so that the window has all that follows the revision of the replay.
 	c.window = c.set.Window.Subscribe(c.id.Bucket, c.filters, c.wake)
@@ -84,6 +90,9 @@ func (c *consumer) run(created func(*jsapi.ConsumerInfo, error)) {
 	}
 	c.set.mu.Lock()
 	c.set.remove(c, err)
+	if c.started.Load() && c.config.Ordered() && jsapi.ErrorOf(err).Has(jsapi.TooLarge) && len(c.set.failed) < MaxPerNode {
+		c.set.failed[c.identity()] = failure{err, time.Now()}
+	}
 	c.set.mu.Unlock()
 	if !c.started.Load() {
 		created(nil, err)

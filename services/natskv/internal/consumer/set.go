@@ -35,6 +35,8 @@ const (
 	pageBytes = 256 << 10
 	// auditEvery is how often idle consumers are checked against permissions and buckets.
 	auditEvery = time.Second
+	// failureKept is how long a client has to ask for the replacement of a failed consumer.
+	failureKept = 30 * time.Second
 	// inboxProcessChars is the length of the prefix that all inboxes of a process share.
 	inboxProcessChars = 12
 )
@@ -96,13 +98,21 @@ type Set struct {
 	byConnection map[string]int
 	byBucket     map[string]int
 	interest     map[failover.Inbox]bool // subscriptions on this server
+	// failed has the watches that met an entry too large for their link, until the client asks for
+	// the replacement. Its first page may end before that entry, so it could not find out by itself.
+	failed map[string]failure
+}
+
+type failure struct {
+	err error
+	at  time.Time
 }
 
 // NewSet returns a set whose consumers end with ctx.
 func NewSet(ctx context.Context, o Options) *Set {
 	s := &Set{
 		Options: o, ctx: ctx, pages: make(chan struct{}, pagesMax), byID: map[ID]*consumer{}, byInbox: map[failover.Inbox]*consumer{},
-		byConnection: map[string]int{}, byBucket: map[string]int{}, interest: map[failover.Inbox]bool{},
+		byConnection: map[string]int{}, byBucket: map[string]int{}, interest: map[failover.Inbox]bool{}, failed: map[string]failure{},
 	}
 	s.directory = failover.New(o.Internal, o.NodeName, func(w failover.Watch) {
 		s.mu.Lock()
@@ -133,6 +143,7 @@ func (s *Set) audit() {
 		case <-tick.C:
 		}
 		s.mu.Lock()
+		maps.DeleteFunc(s.failed, func(_ string, f failure) bool { return time.Since(f.at) > failureKept })
 		all := slices.Collect(maps.Values(s.byID))
 		s.mu.Unlock()
 		for _, c := range all {
@@ -174,6 +185,12 @@ func (s *Set) Create(id ID, reply string, body []byte, created func(*jsapi.Consu
 	c.principal, _ = natsbus.AccountPrincipal(id.Account)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.failed) > 0 && config.StartSequence > 0 {
+		if f, ok := s.failed[c.identity()]; ok {
+			delete(s.failed, c.identity())
+			return f.err
+		}
+	}
 	switch {
 	case s.byID[id] != nil:
 		return jsapi.ConsumerExists.Errorf("consumer already exists")
