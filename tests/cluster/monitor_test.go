@@ -30,7 +30,7 @@ func TestMonitoring(t *testing.T) {
 	}
 	monitored := []string{"--metrics-listen", "127.0.0.1:0"}
 	c := harness.Start(t, harness.Options{
-		Fanouts: 1, Gateways: 1, NodeFlags: append(slices.Clone(monitored), "--slow-request", "1ns", "--log-format", "json"),
+		Fanouts: 1, Gateways: 1, NatsKV: true, NodeFlags: append(slices.Clone(monitored), "--slow-request", "1ns", "--log-format", "json"),
 		GatewayFlags: append(certificate(t), monitored...),
 	})
 	fanout := c.Fanouts[0]
