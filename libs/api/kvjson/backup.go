@@ -49,6 +49,7 @@ func (f fields) backup(m proto.Message) bool {
 		message(f, "since", &m.Since)
 		message(f, "forgotten", &m.Forgotten)
 		f.int64("last_revision", &m.LastRevision, filled)
+		message(f, "owner", &m.Owner)
 	case *kvpb.BackupVersion:
 		f.int64("rule", &m.Rule, always)
 		f.bytes("key", &m.Key, always)

@@ -370,6 +370,7 @@ type BackupRule struct {
 	Since             *BackupMoment          `protobuf:"bytes,8,opt,name=since,proto3" json:"since,omitempty"`                                                     // when the rule was set
 	Forgotten         *BackupMoment          `protobuf:"bytes,9,opt,name=forgotten,proto3" json:"forgotten,omitempty"`                                             // the newest delete of a key that it no longer has
 	LastRevision      int64                  `protobuf:"varint,10,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"`                 // the newest that it has had
+	Owner             *Bucket                `protobuf:"bytes,11,opt,name=owner,proto3" json:"owner,omitempty"`                                                    // with bucket: the bucket, without its state
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -472,6 +473,13 @@ func (x *BackupRule) GetLastRevision() int64 {
 		return x.LastRevision
 	}
 	return 0
+}
+
+func (x *BackupRule) GetOwner() *Bucket {
+	if x != nil {
+		return x.Owner
+	}
+	return nil
 }
 
 // BackupVersion is a replaced version of a key, or a delete, that a rule keeps. A key's first
@@ -733,7 +741,7 @@ var File_libs_api_kvpb_backup_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1alibs/api/kvpb/backup.proto\x12\tkvorum.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x16libs/api/kvpb/kv.proto\"\x8e\x01\n" +
+	"\x1alibs/api/kvpb/backup.proto\x12\tkvorum.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x1alibs/api/kvpb/bucket.proto\x1a\x16libs/api/kvpb/kv.proto\"\x8e\x01\n" +
 	"\rBackupRequest\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12!\n" +
@@ -770,7 +778,7 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\rmade_revision\x18\x03 \x01(\bR\fmadeRevision\x12\x1d\n" +
 	"\n" +
 	"time_nanos\x18\x04 \x01(\x03R\ttimeNanos\x12\x18\n" +
-	"\acommand\x18\x05 \x01(\fR\acommand\"\x95\x03\n" +
+	"\acommand\x18\x05 \x01(\fR\acommand\"\xbe\x03\n" +
 	"\n" +
 	"BackupRule\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x16\n" +
@@ -783,7 +791,8 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\x05since\x18\b \x01(\v2\x17.kvorum.v1.BackupMomentR\x05since\x125\n" +
 	"\tforgotten\x18\t \x01(\v2\x17.kvorum.v1.BackupMomentR\tforgotten\x12#\n" +
 	"\rlast_revision\x18\n" +
-	" \x01(\x03R\flastRevision\"\x88\x02\n" +
+	" \x01(\x03R\flastRevision\x12'\n" +
+	"\x05owner\x18\v \x01(\v2\x11.kvorum.v1.BucketR\x05owner\"\x88\x02\n" +
 	"\rBackupVersion\x12\x12\n" +
 	"\x04rule\x18\x01 \x01(\x03R\x04rule\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12&\n" +
@@ -829,7 +838,8 @@ var file_libs_api_kvpb_backup_proto_goTypes = []any{
 	(*BackupAuth)(nil),    // 7: kvorum.v1.BackupAuth
 	(*KeyValue)(nil),      // 8: kvorum.v1.KeyValue
 	(*Event)(nil),         // 9: kvorum.v1.Event
-	(*AuthChange)(nil),    // 10: kvorum.v1.AuthChange
+	(*Bucket)(nil),        // 10: kvorum.v1.Bucket
+	(*AuthChange)(nil),    // 11: kvorum.v1.AuthChange
 }
 var file_libs_api_kvpb_backup_proto_depIdxs = []int32{
 	8,  // 0: kvorum.v1.BackupPage.kvs:type_name -> kvorum.v1.KeyValue
@@ -841,15 +851,16 @@ var file_libs_api_kvpb_backup_proto_depIdxs = []int32{
 	2,  // 6: kvorum.v1.BackupPage.entry:type_name -> kvorum.v1.JournalEntry
 	5,  // 7: kvorum.v1.BackupRule.since:type_name -> kvorum.v1.BackupMoment
 	5,  // 8: kvorum.v1.BackupRule.forgotten:type_name -> kvorum.v1.BackupMoment
-	9,  // 9: kvorum.v1.BackupVersion.event:type_name -> kvorum.v1.Event
-	5,  // 10: kvorum.v1.BackupVersion.removed_delete:type_name -> kvorum.v1.BackupMoment
-	5,  // 11: kvorum.v1.BackupVersion.removed_creation:type_name -> kvorum.v1.BackupMoment
-	10, // 12: kvorum.v1.BackupAuth.changes:type_name -> kvorum.v1.AuthChange
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	10, // 9: kvorum.v1.BackupRule.owner:type_name -> kvorum.v1.Bucket
+	9,  // 10: kvorum.v1.BackupVersion.event:type_name -> kvorum.v1.Event
+	5,  // 11: kvorum.v1.BackupVersion.removed_delete:type_name -> kvorum.v1.BackupMoment
+	5,  // 12: kvorum.v1.BackupVersion.removed_creation:type_name -> kvorum.v1.BackupMoment
+	11, // 13: kvorum.v1.BackupAuth.changes:type_name -> kvorum.v1.AuthChange
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_backup_proto_init() }
@@ -858,6 +869,7 @@ func file_libs_api_kvpb_backup_proto_init() {
 		return
 	}
 	file_libs_api_kvpb_auth_proto_init()
+	file_libs_api_kvpb_bucket_proto_init()
 	file_libs_api_kvpb_kv_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

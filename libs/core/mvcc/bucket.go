@@ -34,23 +34,31 @@ func newStoredBucket(b *kvpb.Bucket) *storedBucket {
 
 func bucketKey(name string) []byte { return append([]byte{prefixBucket}, name...) }
 
-// scanBuckets calls fn with the buckets from a name on, until it returns false.
-func scanBuckets(view store.View, from string, fn func(*kvpb.Bucket) (bool, error)) error {
+func decodeBucket(key, encoded []byte) (*kvpb.Bucket, error) {
+	b := &kvpb.Bucket{}
+	if err := proto.Unmarshal(encoded, b); err != nil || b.Name != string(key[1:]) || b.Settings == nil {
+		return nil, fmt.Errorf("%w: row of bucket %q", store.ErrCorrupt, key[1:])
+	}
+	return b, nil
+}
+
+// readBucketRow returns a bucket as of a view, or nil.
+func readBucketRow(view store.View, name string) (*kvpb.Bucket, error) {
 	var encoded []byte
-	return scanRows(view, bucketKey(from), []byte{prefixBucket + 1}, nil, &encoded, func(key []byte) (bool, error) {
-		b := &kvpb.Bucket{}
-		if err := proto.Unmarshal(encoded, b); err != nil || b.Name != string(key[1:]) || b.Settings == nil {
-			return false, fmt.Errorf("%w: row of bucket %q", store.ErrCorrupt, key[1:])
-		}
-		return fn(b)
-	})
+	if found, err := (&rows{view: view}).get(bucketKey(name), nil, &encoded); err != nil || !found {
+		return nil, err
+	}
+	return decodeBucket(bucketKey(name), encoded)
 }
 
 func readBuckets(view store.View) (buckets, error) {
-	all := buckets{}
-	return all, scanBuckets(view, "", func(b *kvpb.Bucket) (bool, error) {
-		all[b.Name] = newStoredBucket(b)
-		return true, nil
+	all, encoded := buckets{}, []byte(nil)
+	return all, scanRows(view, []byte{prefixBucket}, []byte{prefixBucket + 1}, nil, &encoded, func(key []byte) (bool, error) {
+		b, err := decodeBucket(key, encoded)
+		if err == nil {
+			all[b.Name] = newStoredBucket(b)
+		}
+		return true, err
 	})
 }
 
@@ -119,6 +127,9 @@ func (b *batch) setBucket(r *kvpb.BucketSetRequest) (*kvpb.BucketResponse, error
 		next.Id, next.CreatedNanos = old.Id, old.CreatedNanos
 	}
 	b.effect = &command.Command{Op: &command.Command_BucketSet{BucketSet: r}}
+	if err := b.setRule(api.BucketPrefix(r.Name), true, bucketPolicy(next.Settings)); err != nil {
+		return nil, err
+	}
 	return &kvpb.BucketResponse{Revision: b.meta.revision, Bucket: next}, b.storeBucket(next)
 }
 
@@ -134,20 +145,16 @@ func (b *batch) checkTTLChange(old *storedBucket, next *kvpb.BucketSettings) err
 	return err
 }
 
-// storeBucket writes a bucket's row and rule. The command must not fail afterwards.
+// storeBucket writes a bucket's row. The command must not fail afterwards.
 func (b *batch) storeBucket(next *kvpb.Bucket) error {
 	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(next)
 	if err != nil {
 		return err
 	}
-	stored := newStoredBucket(next)
-	if err := b.setRule(stored.prefix, true, bucketPolicy(next.Settings)); err != nil {
-		return err
-	}
 	b.muts = append(b.muts, b.row(bucketKey(next.Name), encoded))
 	b.m.digest.bucket(next.Name, encoded)
 	b.buckets = maps.Clone(b.buckets)
-	b.buckets[next.Name] = stored
+	b.buckets[next.Name] = newStoredBucket(next)
 	return nil
 }
 

@@ -1,10 +1,13 @@
 package mvcc
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/roster"
@@ -99,5 +102,103 @@ func (b *bucketMachine) purgeAll(ask *kvpb.BucketPurgeRequest, remove bool) (sum
 		if len(sum.Next) == 0 {
 			return sum, deleted
 		}
+	}
+}
+
+func bucketCommand(t *testing.T, text string) *command.Command {
+	return parse(t, text, &command.Command{})
+}
+
+func TestBucketsNeedVersion3(t *testing.T) {
+	m, err := Open(memstore.New(nil).State(), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := &bucketMachine{t: t, m: m}
+	if res := b.apply(bucketCommand(t, `bucket_set {name: "a"}`)).Results[0][0]; resultKind(res) != api.KindUnavailable || m.Published().Bucket("a") != nil {
+		t.Errorf("%+v", res)
+	}
+}
+
+func TestBucketCommandsTakeEffectOnce(t *testing.T) {
+	b := newBucketMachine(t, defaultLimits)
+	commands := []string{
+		`bucket_set {name: "a" settings {config: "` + strings.Repeat("x", api.MaxBucketConfigBytes) + `"}}`,
+		`bucket_write {key: "/a/k" expected_revision: 0}`, `bucket_purge {bucket: "a"}`, `bucket_write {key: "/a/k" operation: DELETE}`, `bucket_delete {bucket: "a"}`,
+	}
+	var first []proto.Message
+	for round := range 2 {
+		for i, text := range commands {
+			resp, events := b.must(bucketCommand(t, fmt.Sprintf(`%s msg_id: "%d"`, text, i)))
+			if first = append(first, resp); round > 0 && (len(events) > 0 || !proto.Equal(resp, first[i])) {
+				t.Errorf("%.40s again: %.100v with events %v", text, resp, events)
+			}
+		}
+		b.compactAndRestart()
+	}
+	if b.m.Published().Bucket("a") != nil {
+		t.Error("the repeated command created the bucket again")
+	}
+}
+
+func TestBucketLimit(t *testing.T) {
+	b := newBucketMachine(t, defaultLimits)
+	var commands []*command.Command
+	for i := range api.MaxBuckets + 1 {
+		commands = append(commands, bucketCommand(t, fmt.Sprintf(`bucket_set {name: "b%04d"}`, i)))
+	}
+	if results := b.apply(commands...).Results[0]; results[api.MaxBuckets-1].Err != nil || resultKind(results[api.MaxBuckets]) != api.KindTooLarge {
+		t.Errorf("the last two results: %+v", results[api.MaxBuckets-1:])
+	}
+	for text, want := range map[string]int{
+		``: bucketListMax, `limit: 9999`: bucketListMax, `names_only: true`: api.MaxBuckets, `offset: 990`: 10, `offset: 5000`: 0, `limit: 3`: 3,
+	} {
+		ask := parse(t, text, &kvpb.BucketListRequest{})
+		list, err := b.m.Published().BucketList("", ask)
+		if err != nil || len(list.Buckets) != want || list.Total != api.MaxBuckets || want > 0 && list.Buckets[0].Name != fmt.Sprintf("b%04d", ask.Offset) {
+			t.Errorf("%s: %d buckets of %d, %v; want %d", text, len(list.GetBuckets()), list.GetTotal(), err, want)
+		}
+	}
+}
+
+// A key that is created behind the steps of a bucket's deletion stays. The next bucket adopts it.
+func TestBucketAdoptsKeysOfItsPredecessor(t *testing.T) {
+	b := newBucketMachine(t, defaultLimits)
+	for _, text := range []string{`bucket_set {name: "a"}`, `bucket_write {key: "/a/k"}`, `bucket_delete {bucket: "a" from: "/a/l"}`, `bucket_set {name: "a"}`} {
+		b.must(bucketCommand(t, text))
+	}
+	if sum, deleted := b.purgeAll(&kvpb.BucketPurgeRequest{Bucket: "a"}, true); sum.Adopted != 1 || len(deleted) > 0 {
+		t.Errorf("%v, deleted %q", sum, deleted)
+	}
+}
+
+// Further pages do not show entries that were purged, without a revision, before the first one.
+func TestBucketPagesAreNotStale(t *testing.T) {
+	b := newBucketMachine(t, defaultLimits)
+	for _, text := range []string{
+		`bucket_set {name: "a"}`, `bucket_write {key: "/a/kept"}`, `bucket_write {key: "/a/gone" operation: DELETE}`,
+		`bucket_purge {bucket: "a" filter: "/a/gone"}`, `put {key: "/other"}`,
+	} {
+		b.must(bucketCommand(t, text))
+	}
+	ask := &kvpb.BucketEntriesRequest{Bucket: "a", Revision: 3}
+	if page, err := b.m.Published().BucketEntries(ask); err != nil || len(page.Entries) != 1 {
+		t.Errorf("%v, %v", page, err)
+	}
+	b.compactAndRestart()
+	if _, err := b.m.Published().BucketEntries(ask); api.KindOf(err) != api.KindCompacted {
+		t.Errorf("after a compaction: %v", err)
+	}
+}
+
+// Restored keys of one revision have the same position, so they must share a page.
+func TestBucketPagesOfRestoredTransaction(t *testing.T) {
+	b := newBucketMachine(t, defaultLimits)
+	for _, text := range []string{`bucket_set {name: "a"}`, `txn {success {put {key: "/a/1"}} success {put {key: "/a/2"}}}`, `put {key: "/a/3"}`} {
+		b.must(bucketCommand(t, text))
+	}
+	p := load(t, defaultLimits, []*kvpb.BackupPage{b.backup()}, 1).Published()
+	if page, err := p.BucketEntries(&kvpb.BucketEntriesRequest{Bucket: "a", MaxBytes: 1}); err != nil || len(page.Entries) != 2 || !page.More {
+		t.Errorf("%v, %v", page, err)
 	}
 }

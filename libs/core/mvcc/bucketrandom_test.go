@@ -39,6 +39,10 @@ type bucketRun struct {
 	model   bucketModel
 	pending []*command.Command // of the next entry
 	kinds   []api.Kind         // of their errors
+	// restorable leaves out what a backup does not keep: the order of keys in a revision, the time
+	// to live of a marker after the base, and that a purge before a revision leaves no markers.
+	restorable   bool
+	clockStopped bool
 }
 
 func newBucketRun(t *testing.T, seed uint64) *bucketRun {
@@ -100,15 +104,16 @@ func (r *bucketRun) step() {
 		r.purge()
 	case n < 80:
 		r.expire()
-	case n < 84:
+	case n < 84 && !r.clockStopped:
 		r.flush()
 		r.now += oneOf[int64](r, 1, 400, 1500, 6000, api.DefaultMarkerMillis/2) * 1e6
 		r.model.now = r.now
 		r.model.trim()
 		r.sweep()
 	case n < 87:
-		r.flush()
-		r.compactAndRestart()
+		if r.flush(); !r.restorable {
+			r.compactAndRestart()
+		}
 	default:
 		r.check()
 	}
@@ -119,8 +124,8 @@ func (r *bucketRun) write() {
 	w := &kvpb.BucketWriteRequest{Key: []byte(key), Operation: oneOf[kvpb.BucketWriteRequest_Operation](r, 0, 0, 0, 0, 0, 1, 1, 2), HeaderBytes: oneOf[int64](r, 0, 0, 0, 9)}
 	if w.TtlMillis = oneOf[int64](r, 0, 0, 0, 0, 1000, 9000); w.Operation == kvpb.BucketWriteRequest_PUT {
 		w.Value, w.TtlMillis = fmt.Append(nil, r.IntN(1000)), oneOf(r, w.TtlMillis, w.TtlMillis, w.TtlMillis, -1)
-	} else if w.Operation == kvpb.BucketWriteRequest_DELETE {
-		w.TtlMillis = 0 // its marker could stay longer, behind older entries
+	} else if w.Operation == kvpb.BucketWriteRequest_DELETE || r.restorable {
+		w.TtlMillis = 0 // a delete's marker could stay longer, behind older entries
 	}
 	if b := r.model.of(key); b != nil && r.IntN(3) == 0 {
 		candidates := append([]modelEntry{{}}, b.lists[key]...)
@@ -142,6 +147,9 @@ func (r *bucketRun) writeNatively() {
 		}
 	} else {
 		for _, key := range slices.Compact([]string{from, to}) {
+			if r.restorable && len(entries) > 0 {
+				break
+			}
 			txn.Success = append(txn.Success, &kvpb.RequestOp{Request: &kvpb.RequestOp_Put{Put: &kvpb.PutRequest{Key: []byte(key), Value: []byte("native")}}})
 			entries = append(entries, modelEntry{key: key, kind: "put", value: "native"})
 		}
@@ -176,7 +184,7 @@ func (r *bucketRun) purge() {
 	}
 	if !remove {
 		ask.Filter = oneOf(r, nil, r.filter(ask.Bucket))
-		if ask.Keep = oneOf[int64](r, 0, 0, 1, 2); ask.Keep == 0 {
+		if ask.Keep = oneOf[int64](r, 0, 0, 1, 2); ask.Keep == 0 && !r.restorable {
 			ask.Before = oneOf(r, 0, max(1, r.model.revision-r.Int64N(10)))
 		}
 	}

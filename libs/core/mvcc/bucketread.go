@@ -71,11 +71,7 @@ func (p *Published) bucketReader(view store.View, name string) (*bucketReader, e
 
 // rewind moves the reader to an earlier state.
 func (b *bucketReader) rewind(src *source) error {
-	var then *kvpb.Bucket
-	err := scanBuckets(src.view, b.Name, func(first *kvpb.Bucket) (bool, error) {
-		then = first
-		return false, nil
-	})
+	then, err := readBucketRow(src.view, b.Name)
 	if err != nil {
 		return err
 	}

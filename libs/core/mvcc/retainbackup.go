@@ -29,7 +29,7 @@ func (w *backupWriter) retention(p *Published) (next []byte, err error) {
 			if len(w.buf) >= w.max {
 				return next, nil
 			}
-			if err := w.add(&kvpb.BackupPage{Rules: []*kvpb.BackupRule{backupRule(all[n])}}); err != nil {
+			if err := w.rule(all[n]); err != nil {
 				return nil, err
 			}
 		}
@@ -118,7 +118,7 @@ func (l *Loader) retention(p *kvpb.BackupPage) error {
 			return err
 		}
 		for _, r := range p.Rules {
-			if err := b.retainer().LoadRule(loadedRule(r)); err != nil {
+			if err := b.loadRule(r); err != nil {
 				return err
 			}
 		}

@@ -59,7 +59,7 @@ func (o *retainedOrder) rule(r *kvpb.BackupRule, revision int64) error {
 		}
 	}
 	o.rules = append(o.rules, r)
-	return nil
+	return checkLoadedBucket(r)
 }
 
 func validMoment(m *kvpb.BackupMoment, revision int64) bool {

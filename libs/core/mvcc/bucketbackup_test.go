@@ -1,0 +1,104 @@
+package mvcc
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/store/memstore"
+)
+
+func (b *bucketMachine) backup() *kvpb.BackupPage {
+	all, err := gatherBackup(&kvpb.BackupRequest{}, func(bool) *Published { return b.m.Published() }, 200)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return all
+}
+
+// following returns the pages of a continuous backup after its base.
+func (b *bucketMachine) following(base *kvpb.BackupPage) (pages []*kvpb.BackupPage) {
+	p := b.m.Published()
+	events, err := p.Events(EventQuery{After: api.End(base.Revision)})
+	if err != nil || events.More {
+		b.t.Fatal(events, err)
+	}
+	for number, rest := base.NextEntry, events.Events; number <= p.NextEntry(); number++ {
+		entry, err := journalEntry(p, number)
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		page := &kvpb.BackupPage{Revision: entry.Revision, Entry: entry.Entry}
+		for ; len(rest) > 0 && rest[0].Kv.ModRevision <= page.Revision; rest = rest[1:] {
+			page.Events = append(page.Events, rest[0])
+		}
+		pages = append(pages, page)
+	}
+	return pages
+}
+
+// restore replaces the machine with one that is restored from pages.
+func (r *bucketRun) restore(pages []*kvpb.BackupPage) {
+	var v Verifier
+	for _, p := range pages {
+		if err := v.Add(p); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	r.m = load(r.t, r.limits, pages, 10)
+	r.model.revision += 10
+	r.sweep()
+}
+
+// A restored cluster has the same buckets, entries and owners of keys, and goes on like the
+// original. That also holds for what a continuous backup recorded after its base.
+func TestBucketsAreRestored(t *testing.T) {
+	for seed := range uint64(12) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			r := newBucketRun(t, seed)
+			r.restorable = true
+			steps := func(n int) {
+				for range n {
+					r.step()
+				}
+				r.flush()
+			}
+			steps(100)
+			base := r.backup()
+			r.clockStopped = true // a restore repeats no sweeps, so it can keep expired entries for longer
+			steps(int(seed%3) * 50)
+			r.clockStopped = false
+			r.restore(append([]*kvpb.BackupPage{base}, r.following(base)...))
+			r.check()
+			steps(100)
+			r.check()
+		})
+	}
+}
+
+func TestBackupWithInvalidBucket(t *testing.T) {
+	b := newBucketMachine(t, defaultLimits)
+	b.must(bucketCommand(t, `bucket_set {name: "a" settings {history: 3}}`))
+	for name, damage := range map[string]func(*kvpb.Bucket){
+		"another name":    func(b *kvpb.Bucket) { b.Name = "b" },
+		"another history": func(b *kvpb.Bucket) { b.Settings.History = 4 },
+		"no settings":     func(b *kvpb.Bucket) { b.Settings = nil },
+		"a large config":  func(b *kvpb.Bucket) { b.Settings.Config = make([]byte, api.MaxBucketConfigBytes+1) },
+	} {
+		page := proto.CloneOf(b.backup())
+		damage(page.Rules[0].Owner)
+		loader, err := NewLoader(memstore.New(nil).State(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, err := range []error{loader.Add(page), new(Verifier).Add(page)} {
+			if err == nil || !strings.Contains(err.Error(), "bucket") {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvjson"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// A user with rights in a part of a bucket can open it, and learns nothing about the other keys.
+func TestBucketRights(t *testing.T) {
+	t.Parallel()
+	c := startWithUsers(t, harness.Options{Nodes: 1})
+	ctx, root := bounded(t), clientAs(t, c, 0, "root")
+	if _, err := root.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "part", Password: "part"}), client.AddRole("part"),
+		client.GrantSpan("part", client.MayRead, client.Prefix("/a/open/")), client.GrantRole("part", "part")); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"a", "b"} {
+		if err := root.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: name}, &kvpb.BucketResponse{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var written kvpb.TxnResponse
+	put := func(key string) *kvpb.RequestOp {
+		return &kvpb.RequestOp{Request: &kvpb.RequestOp_Put{Put: &kvpb.PutRequest{Key: []byte(key)}}}
+	}
+	if err := root.Call(ctx, api.SubjectTxn, &kvpb.TxnRequest{Success: []*kvpb.RequestOp{put("/a/secret"), put("/a/open/k")}}, &written); err != nil {
+		t.Fatal(err)
+	}
+	filter := func(f string) proto.Message {
+		return &kvpb.BucketEntriesRequest{Bucket: "a", Filters: [][]byte{[]byte(f)}}
+	}
+	const denied, hidden = "permission_denied", `"state":{"entries":"0","keys":"0","bytes":"0","hidden":true}`
+	byRevision := &kvpb.BucketGetRequest{Bucket: "a", Revision: written.Revision}
+	users := map[string]*client.Client{}
+	for _, name := range []string{"part", "reader", "writer", "nobody"} {
+		users[name] = clientAs(t, c, 0, name)
+	}
+	for _, r := range []struct {
+		user, subject string
+		ask, answer   proto.Message
+		want          string
+	}{
+		{"reader", api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: "a"}, &kvpb.BucketResponse{}, `"entries":"3"`},
+		{"part", api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: "a"}, &kvpb.BucketResponse{}, hidden},
+		{"writer", api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: "a"}, &kvpb.BucketResponse{}, hidden},
+		{"part", api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: "b"}, &kvpb.BucketResponse{}, denied},
+		{"part", api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: "none"}, &kvpb.BucketResponse{}, denied},
+		{"part", api.SubjectBucketList, &kvpb.BucketListRequest{}, &kvpb.BucketListResponse{}, hidden + `}],"total":"1"`},
+		{"nobody", api.SubjectBucketList, &kvpb.BucketListRequest{}, &kvpb.BucketListResponse{}, `"buckets":[],"total":"0"`},
+		{"reader", api.SubjectBucketGet, byRevision, &kvpb.BucketGetResponse{}, "/a/secret"},
+		{"part", api.SubjectBucketGet, byRevision, &kvpb.BucketGetResponse{}, "/a/open/k"},
+		{"part", api.SubjectBucketGet, &kvpb.BucketGetRequest{Bucket: "a", Key: []byte("/a/secret")}, &kvpb.BucketGetResponse{}, denied},
+		{"part", api.SubjectBucketEntries, filter("/a/open/*"), &kvpb.BucketEntriesResponse{}, "/a/open/k"},
+		{"part", api.SubjectBucketEntries, filter("/a/*/k"), &kvpb.BucketEntriesResponse{}, denied},
+		{"part", api.SubjectBucketPurge, &kvpb.BucketPurgeRequest{Bucket: "a", Filter: []byte("/a/open/>")}, &kvpb.BucketPurgeResponse{}, denied},
+		{"writer", api.SubjectBucketWrite, &kvpb.BucketWriteRequest{Key: []byte("/a/k"), ExpectedRevision: new(int64)}, &kvpb.BucketWriteResponse{}, denied},
+	} {
+		got := string(api.KindOf(users[r.user].Call(ctx, r.subject, r.ask, r.answer)))
+		if got == "" {
+			text, err := kvjson.Marshal(r.answer)
+			if got = string(text); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if !strings.Contains(got, r.want) || r.user != "reader" && strings.Contains(got, "secret") {
+			t.Errorf("%s %v by %s: %s, want %s", r.subject, r.ask, r.user, got, r.want)
+		}
+	}
+}
