@@ -17,8 +17,13 @@ x-kvorum: &kvorum
     driver: json-file
     options: {max-size: 10m, max-file: "3"}
 
+# The NATS KeyValue API at every node.
+x-serves-nats-kv: &serves-nats-kv
+  KVORUM_NODE_NATS_KV: "true"
+
 # etcd's API at each of the three nodes.
 x-speaks-etcd: &speaks-etcd
+  <<: *serves-nats-kv
   KVORUM_NODE_ETCD_LISTEN: 0.0.0.0:2379
 
 services:
@@ -113,6 +118,7 @@ services:
       - --leave-on-stop
       - --secret-file=/run/secrets/cluster
       - --metrics-listen=0.0.0.0:9100
+    environment: *serves-nats-kv
     volumes: [/data]
     healthcheck:
       test: [CMD, /kvorum, status, --check, --server, "nats://127.0.0.1:4222", --secret-file, /run/secrets/cluster]
