@@ -19,18 +19,27 @@ func importCommand() *command {
 	fs := flagSet()
 	var l etcdLogin
 	l.flags(fs)
+	var b bucketImport
+	b.flags(fs)
 	return &command{
-		name: "import", args: "etcd SOURCE FILE", summary: "convert etcd data to a backup", least: 3, most: 3, flags: fs,
-		example: "kvorum import etcd snapshot.db etcd.backup",
-		details: "Writes the new backup FILE with all keys, their revisions and versions, leases, users and roles. Restore it\n" +
-			"with `kvorum-node restore`. SOURCE is one of:\n" +
+		name: "import", args: "etcd SOURCE FILE | nats-kv URL BUCKET", summary: "convert etcd data to a backup, or copy a JetStream bucket", least: 3, most: 3, flags: fs,
+		example: "kvorum import etcd snapshot.db etcd.backup\nkvorum import nats-kv nats://10.0.0.9:4222 config --source-creds app.creds",
+		details: "etcd writes the new backup FILE with all keys, their revisions and versions, leases, users and roles. Restore\n" +
+			"it with `kvorum-node restore`. SOURCE is one of:\n" +
 			"  FILE        a snapshot from `etcdctl snapshot save`, or member/snap/db of a stopped etcd; may be gzipped\n" +
 			"  URL,...     a running etcd, such as https://10.0.0.1:2379. After its snapshot, changes are recorded until\n" +
-			"              Ctrl-C, or until there are none for --until-idle. Stop all writers before it ends",
+			"              Ctrl-C, or until there are none for --until-idle. Stop all writers before it ends\n\n" +
+			"nats-kv copies the JetStream bucket BUCKET at URL into the running cluster, with its settings, history and\n" +
+			"delete markers. Entries get new revisions. Repeat the command to continue after an interruption, or to copy\n" +
+			"later changes. The flags --source-* apply to URL, the global flags to Kvorum.",
 		run: func(ctx context.Context, s *session, args []string) error {
 			switch {
+			case args[0] == "nats-kv":
+				return s.importBucket(ctx, &b, l, args[1], args[2])
 			case args[0] != "etcd":
-				return unknown("store", args[0], []string{"etcd"}, "kvorum import --help")
+				return unknown("store", args[0], []string{"etcd", "nats-kv"}, "kvorum import --help")
+			case b.given():
+				return usagef("--on-conflict and the flags --source-* are for nats-kv")
 			case strings.Contains(args[1], "://"):
 				return s.importLive(ctx, l, args[1], args[2])
 			}

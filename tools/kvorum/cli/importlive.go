@@ -24,7 +24,7 @@ type etcdLogin struct {
 }
 
 func (l *etcdLogin) flags(fs *pflag.FlagSet) {
-	fs.DurationVar(&l.idle, "until-idle", 0, "exit after this long without a write to etcd, such as 10s; by default only on Ctrl-C")
+	fs.DurationVar(&l.idle, "until-idle", 0, "exit after this long without a write to the source, such as 10s; by default on Ctrl-C (etcd) or when caught up (nats-kv)")
 	fs.StringVar(&l.files.CA, "cacert", "", "etcdctl's name for --ca-file")
 	fs.StringVar(&l.files.Cert, "cert", "", "etcdctl's name for --cert-file")
 	fs.StringVar(&l.files.Key, "key", "", "etcdctl's name for --key-file")

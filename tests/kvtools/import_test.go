@@ -1,0 +1,298 @@
+package kvtools
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// migration is one bucket at a JetStream server, and the cluster to import it into.
+type migration struct {
+	*testing.T
+	ctx      context.Context
+	bucket   string
+	url      string // of the source
+	cluster  *harness.Cluster
+	native   *client.Client
+	from, to jetstream.JetStream
+	source   jetstream.KeyValue
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func dial(t *testing.T, url string, opts ...nats.Option) jetstream.JetStream {
+	nc := must(nats.Connect(url, opts...))
+	t.Cleanup(nc.Close)
+	return must(jetstream.New(nc, jetstream.WithDefaultTimeout(patience)))
+}
+
+func (m *migration) command(flags ...string) *exec.Cmd {
+	args := []string{"--server", m.cluster.URLs[0], "--timeout", "1m", "import", "nats-kv", m.url, m.bucket}
+	return exec.CommandContext(m.ctx, filepath.Join(harness.Bin(), "kvorum"), append(args, flags...)...)
+}
+
+type importResult struct{ Copied, Present, Kept, Deleted int }
+
+// imports runs an import that must succeed.
+func (m *migration) imports(flags ...string) (r importResult, stderr string) {
+	m.Helper()
+	cmd, errs := m.command(append(flags, "--output", "json")...), &strings.Builder{}
+	cmd.Stderr = errs
+	out, err := cmd.Output()
+	if err != nil || json.Unmarshal(out, &r) != nil {
+		m.Fatalf("import: %v\n%s%s", err, out, errs)
+	}
+	return r, errs.String()
+}
+
+func (m *migration) want(want importResult, flags ...string) {
+	m.Helper()
+	if got, _ := m.imports(flags...); got != want {
+		m.Errorf("import %v: %+v, want %+v", flags, got, want)
+	}
+}
+
+func (m *migration) fails(want string, flags ...string) string {
+	m.Helper()
+	out, err := m.command(flags...).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), want) {
+		m.Errorf("import %v: %v, want %q in: %s", flags, err, want, out)
+	}
+	return string(out)
+}
+
+func (m *migration) put(key string, values ...string) {
+	for _, v := range values {
+		must(m.source.PutString(m.ctx, key, v))
+	}
+}
+
+// entries returns the history of each key of the bucket.
+func (m *migration) entries(js jetstream.JetStream) map[string][]string {
+	w := must(must(js.KeyValue(m.ctx, m.bucket)).WatchAll(m.ctx, jetstream.IncludeHistory()))
+	defer w.Stop()
+	all := map[string][]string{}
+	for e := <-w.Updates(); e != nil; e = <-w.Updates() {
+		all[e.Key()] = append(all[e.Key()], fmt.Sprintf("%v %q", e.Operation(), e.Value()))
+	}
+	return all
+}
+
+func (m *migration) wantEqual() {
+	m.Helper()
+	if got, want := m.entries(m.to), m.entries(m.from); !reflect.DeepEqual(got, want) || len(want) == 0 {
+		m.Errorf("Kvorum has %.2000s\nthe source %.2000s", fmt.Sprint(got), fmt.Sprint(want))
+	}
+}
+
+// wantValue checks a native key; an empty value means that it must not exist.
+func (m *migration) wantValue(key, want string) {
+	m.Helper()
+	if kv, err := m.native.Get(m.ctx, "/"+m.bucket+"/"+key); string(kv.Value) != want {
+		m.Errorf("%s is %q (%v), want %q", key, kv.Value, err, want)
+	}
+}
+
+func (m *migration) putNative(key, value string) {
+	must(m.native.Put(m.ctx, "/"+m.bucket+"/"+key, []byte(value)))
+}
+
+func (m *migration) awaitKey(key string) {
+	m.cluster.Until("the import of "+key, func(ctx context.Context) bool {
+		_, err := m.native.Get(ctx, "/"+m.bucket+"/"+key)
+		return err == nil
+	})
+}
+
+func TestImport(t *testing.T) {
+	t.Parallel()
+	url := startJetStream(t, server.Options{}).ClientURL()
+	c := harness.Start(t, harness.Options{Nodes: 1, NatsKV: true})
+	for bucket, test := range map[string]func(*migration){
+		"history": testHistory, "settings": testSettings, "conflicts": testConflicts, "removed": testRemoved, "recreated": testRecreated,
+		"interrupted": testInterrupted, "written": testWrittenMeanwhile, "refusals": testRefusals, "secure": testSecureSource,
+	} {
+		t.Run(bucket, func(t *testing.T) {
+			m := &migration{T: t, ctx: bounded(t), bucket: bucket, url: url, cluster: c, native: c.Client(), from: dial(t, url), to: dial(t, c.URLs[0])}
+			m.source = must(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: bucket, History: 3}))
+			test(m)
+		})
+	}
+}
+
+func testHistory(m *migration) {
+	m.want(importResult{}) // an empty bucket
+	m.put("a.b", "1", "2", "3", "4")
+	m.put("web-1/2", "", "\x00\xff")
+	m.put("deleted", "1")
+	m.put("purged", "1")
+	m.source.Delete(m.ctx, "deleted")
+	m.source.Purge(m.ctx, "purged")
+	m.want(importResult{Copied: 8})
+	m.wantEqual()
+	m.wantValue("a/b", "4")
+	m.want(importResult{Present: 8})
+
+	m.put("deleted", "again")
+	m.source.Delete(m.ctx, "a.b")
+	m.want(importResult{Copied: 2, Present: 7})
+	m.wantEqual()
+}
+
+func testSettings(m *migration) {
+	config := jetstream.KeyValueConfig{Bucket: m.bucket, Description: "sessions", History: 2, TTL: time.Hour, LimitMarkerTTL: time.Minute,
+		MaxValueSize: 500, MaxBytes: 1 << 20, Metadata: map[string]string{"team": "a"}}
+	m.source = must(m.from.UpdateKeyValue(m.ctx, config))
+	m.put("long", "1")
+	must(m.source.Create(m.ctx, "short", []byte("1"), jetstream.KeyTTL(30*time.Minute)))
+	if _, warnings := m.imports(); !strings.Contains(warnings, "max_bytes") {
+		m.Errorf("the warnings are %q", warnings)
+	}
+	for key, life := range map[string]time.Duration{"long": time.Hour, "short": 30 * time.Minute} {
+		if ttl := must(m.native.Get(m.ctx, "/settings/"+key)).TTL; ttl >= life || ttl < life-patience {
+			m.Errorf("%s has %v left of %v", key, ttl, life)
+		}
+	}
+	// A program that creates its bucket at every start finds the same settings.
+	config.MaxBytes = 0
+	must(m.to.CreateKeyValue(m.ctx, config))
+}
+
+func testConflicts(m *migration) {
+	m.put("same", "1")
+	m.put("other", "source")
+	m.put("new", "1")
+	m.putNative("same", "1")
+	m.putNative("other", "native")
+	m.putNative("own", "native")
+	if out := m.fails(`(1): "/conflicts/other"`); !strings.Contains(out, "--on-conflict") {
+		m.Error(out)
+	}
+	if _, err := m.to.KeyValue(m.ctx, m.bucket); err == nil {
+		m.Error("a refused import has created the bucket")
+	}
+	m.wantValue("new", "")
+	m.want(importResult{Copied: 1, Present: 1, Kept: 1}, "--on-conflict", "keep")
+	m.wantValue("other", "native")
+
+	// A later import does not undo a delete in Kvorum.
+	must(m.native.Delete(m.ctx, "/conflicts/new"))
+	m.fails(`(2): "/conflicts/new", "/conflicts/other"`)
+	m.want(importResult{Copied: 2, Present: 1}, "--on-conflict", "overwrite")
+	m.wantValue("other", "source")
+	m.wantValue("new", "1")
+	m.wantValue("own", "native")
+}
+
+// A key whose delete marker has left the source is deleted only on request.
+func testRemoved(m *migration) {
+	m.put("stays", "1")
+	m.put("gone", "1")
+	m.want(importResult{Copied: 2})
+	m.source.Delete(m.ctx, "gone")
+	m.source.PurgeDeletes(m.ctx, jetstream.DeleteMarkersOlderThan(-1))
+	m.fails(`"/removed/gone"`)
+	m.wantValue("gone", "1")
+	m.want(importResult{Present: 1, Deleted: 1}, "--on-conflict", "overwrite")
+	m.wantValue("gone", "")
+	m.want(importResult{Present: 1})
+}
+
+// The revisions of another bucket with the same name are not taken for imported ones.
+func testRecreated(m *migration) {
+	m.put("a", "old", "old")
+	m.want(importResult{Copied: 2})
+	m.from.DeleteKeyValue(m.ctx, m.bucket)
+	m.source = must(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3}))
+	m.put("a", "new")
+	m.fails(`"/recreated/a"`)
+	m.want(importResult{Copied: 1}, "--on-conflict", "overwrite")
+	m.wantValue("a", "new")
+}
+
+// However far a killed import came, the next one copies each remaining entry once.
+func testInterrupted(m *migration) {
+	const keys = 1500
+	for i := range 2 * keys {
+		must(m.from.PublishAsync(fmt.Sprintf("$KV.interrupted.%d", i%keys), fmt.Append(nil, i)))
+	}
+	<-m.from.PublishAsyncComplete()
+	cmd := m.command("--until-idle", "1h")
+	follow(m.T, cmd)
+	m.awaitKey("0")
+	cmd.Process.Kill()
+	if r, _ := m.imports(); r.Present == 0 || r.Copied+r.Present != 2*keys {
+		m.Errorf("%+v", r)
+	}
+	m.wantEqual()
+}
+
+// Changes during an import are copied, but do not overwrite what Kvorum's clients write.
+func testWrittenMeanwhile(m *migration) {
+	m.put("first", "1")
+	await := follow(m.T, m.command("--until-idle", "1h"))
+	m.awaitKey("first")
+	m.put("second", "1")
+	m.awaitKey("second")
+	m.putNative("first", "native")
+	m.put("first", "2")
+	await(`"/written/first"`)
+	m.wantValue("first", "native")
+}
+
+func testRefusals(m *migration) {
+	must(m.to.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 1}))
+	m.fails("exists with a history of 1")
+	must(m.to.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3}))
+	must(m.from.Publish(m.ctx, "$KV.refusals.a:b", nil))
+	m.fails(`"$KV.refusals.a:b", which is not a valid key`)
+	m.fails("no JetStream answers", "--source-domain", "other")
+	m.bucket = "mirror"
+	m.fails("the source has no bucket mirror")
+	must(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, Mirror: &jetstream.StreamSource{Name: "refusals"}}))
+	m.fails("is a mirror")
+}
+
+func testSecureSource(m *migration) {
+	dir := m.TempDir()
+	file := func(name string) string { return filepath.Join(dir, name) }
+	output(m.T, exec.Command(filepath.Join(harness.Bin(), "kvorum"), "cert", "ensure", "--dir", dir, "--host", "127.0.0.1", "node=source"))
+	config := must(server.GenTLSConfig(&server.TLSConfigOpts{CertFile: file("source.crt"), KeyFile: file("source.key"), CaFile: file("ca.crt"), Verify: true}))
+	s := startJetStream(m.T, server.Options{TLSConfig: config, TLSVerify: true, TLSTimeout: patience.Seconds(), AuthTimeout: patience.Seconds(),
+		Username: "app", Password: "s3cret", JetStreamDomain: "old"})
+	m.url = s.ClientURL()
+	m.from = dial(m.T, m.url, nats.UserInfo("app", "s3cret"), nats.RootCAs(file("ca.crt")), nats.ClientCert(file("source.crt"), file("source.key")))
+	m.source = must(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket}))
+	m.put("a", "1")
+	os.WriteFile(file("password"), []byte("s3cret\n"), 0o600)
+
+	tls := []string{"--source-ca-file", file("ca.crt"), "--source-cert-file", file("source.crt"), "--source-key-file", file("source.key")}
+	m.fails("unknown authority", "--source-user", "app:s3cret")
+	m.fails("Authorization Violation", append(tls, "--source-user", "app:wrong")...)
+	m.want(importResult{Copied: 1}, append(tls, "--source-user", "app", "--source-password-file", file("password"), "--source-domain", "old")...)
+	os.WriteFile(file("context.json"), []byte(`{"user": "app", "password": "s3cret"}`), 0o600)
+	m.want(importResult{Present: 1}, append(tls, "--source-context", file("context.json"))...)
+	m.url = strings.Replace(m.url, "//", "//app:wr0ng@", 1)
+	if out := m.fails("Authorization Violation", tls...); strings.Contains(out, "wr0ng") {
+		m.Errorf("the password is shown: %s", out)
+	}
+}

@@ -1,0 +1,131 @@
+package kvimport
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// settings converts the bucket's configuration, and warns of what Kvorum does not have.
+func (s *Source) settings(warn func(string)) (*kvpb.BucketSettings, error) {
+	from := s.info.Config
+	if from.Mirror != nil {
+		return nil, fmt.Errorf("the bucket is a mirror: import it from its origin, the stream %q", from.Mirror.Name)
+	}
+	var dropped []string
+	for _, setting := range []struct {
+		name string
+		set  bool
+	}{
+		{"max_bytes", from.MaxBytes > 0}, {"max_msgs", from.MaxMsgs > 0}, {"sources", len(from.Sources) > 0},
+		{"republish", from.RePublish != nil}, {"subject_transform", from.SubjectTransform != nil},
+		{"sealed", from.Sealed}, {"deny_purge", from.DenyPurge},
+	} {
+		if setting.set {
+			dropped = append(dropped, setting.name)
+		}
+	}
+	if dropped != nil {
+		warn("these settings do not exist in Kvorum and are left out: " + strings.Join(dropped, ", "))
+	}
+	config, err := json.Marshal(jsapi.StreamConfig{
+		Name: from.Name, Subjects: []string{keymap.SubjectPrefix + s.bucket + ".>"}, Description: from.Description, Metadata: from.Metadata,
+		History: from.MaxMsgsPerSubject, MaxAge: from.MaxAge, MaxMsgSize: from.MaxMsgSize, MarkerTTL: from.SubjectDeleteMarkerTTL,
+		AllowMsgTTL: from.AllowMsgTTL, AllowDirect: from.AllowDirect, AllowRollup: from.AllowRollup, DenyDelete: from.DenyDelete,
+		// These have no effect, but a program that creates its bucket at every start expects them unchanged.
+		Replicas: from.Replicas, DuplicateWindow: from.Duplicates,
+		Discard: jsonName(from.Discard), Storage: jsonName(from.Storage), Compression: jsonName(from.Compression),
+	})
+	if err != nil {
+		return nil, err
+	}
+	settings, err := jsapi.ParseSettings(s.bucket, config)
+	if err != nil {
+		return nil, fmt.Errorf("the bucket's settings cannot be imported: %w", err)
+	}
+	return settings, nil
+}
+
+func jsonName(value json.Marshaler) string {
+	text, _ := value.MarshalJSON() // an unknown value gets the default
+	return strings.Trim(string(text), `"`)
+}
+
+// entry is a message of the source.
+type entry struct {
+	subject  string
+	header   nats.Header
+	value    []byte
+	revision uint64
+	time     time.Time
+}
+
+// key returns the entry's key in Kvorum.
+func (e *entry) key(bucket string) ([]byte, error) {
+	name, key, ok := keymap.Split(e.subject)
+	if stored, valid := keymap.Key(name, key); ok && valid && name == bucket {
+		return stored, nil
+	}
+	return nil, fmt.Errorf("revision %d of the source has the subject %q, which is not a valid key of the bucket: remove it there", e.revision, e.subject)
+}
+
+func (e *entry) operation() kvpb.BucketWriteRequest_Operation {
+	switch operation, reason := e.header.Get("KV-Operation"), e.header.Get(jetstream.MarkerReasonHeader); {
+	case operation == "DEL", operation == "" && reason == "Remove":
+		return kvpb.BucketWriteRequest_DELETE
+	case operation == "PURGE", reason != "":
+		return kvpb.BucketWriteRequest_PURGE
+	}
+	return kvpb.BucketWriteRequest_PUT
+}
+
+// ttlMillis is the time to live that the entry has left, in the form of a write to a bucket.
+func (e *entry) ttlMillis(settings *kvpb.BucketSettings, now time.Time) (int64, error) {
+	header, life := e.header.Get(jetstream.MsgTTLHeader), time.Duration(settings.GetTtlMillis())*time.Millisecond
+	own, err := time.ParseDuration(header)
+	if seconds, invalid := strconv.ParseUint(header, 10, 31); invalid == nil {
+		own, err = time.Duration(seconds)*time.Second, nil
+	}
+	never := strings.EqualFold(header, "never")
+	switch {
+	case header != "" && !never && err != nil:
+		return 0, fmt.Errorf("its time to live %q is invalid", header)
+	case settings.GetExpiryMarkerMillis() == 0 && (own > 0 || never && life > 0):
+		return 0, errors.New("it has its own time to live, which requires a bucket with a marker TTL")
+	case settings.GetExpiryMarkerMillis() == 0:
+		return 0, nil
+	case never && e.operation() == kvpb.BucketWriteRequest_PUT:
+		return -1, nil
+	case own > 0 && (life == 0 || own < life):
+		life = own
+	case life == 0:
+		return 0, nil
+	}
+	return max(min(life-now.Sub(e.time), life), time.Second).Milliseconds(), nil
+}
+
+// noteFormat has the revision in the source, the entry's time, and the source's origin.
+const noteFormat = "imported: revision %d of %s from the JetStream bucket created %s"
+
+func (e *entry) note(origin string) string {
+	return fmt.Sprintf(noteFormat, e.revision, e.time.UTC().Format(time.RFC3339), origin)
+}
+
+// importedRevision returns the source revision in a note, or 0 if it is not of this origin.
+func importedRevision(note, origin string) (revision uint64) {
+	var written, from string
+	if _, err := fmt.Sscanf(note, noteFormat, &revision, &written, &from); err != nil || from != origin {
+		return 0
+	}
+	return revision
+}

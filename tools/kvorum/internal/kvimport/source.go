@@ -1,0 +1,207 @@
+package kvimport
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/kvorum/kvorum/internal/natskv/keymap"
+)
+
+const (
+	// fetchEntries bounds the entries that are read ahead.
+	fetchEntries = 256
+	// pollEvery is the pause after a fetch without entries.
+	pollEvery = 100 * time.Millisecond
+	// consumerIdle is when the source removes the consumer of an import that was killed.
+	consumerIdle = 30 * time.Second
+)
+
+// Source is a bucket in JetStream. It is only read.
+type Source struct {
+	js      jetstream.JetStream
+	api     string // the prefix of requests
+	bucket  string
+	info    *jetstream.StreamInfo
+	opened  time.Time
+	timeout time.Duration
+}
+
+// Open finds a bucket in a JetStream domain, which may be empty. The timeout bounds each request,
+// and the time for which the source may fail to deliver.
+func Open(ctx context.Context, nc *nats.Conn, domain, bucket string, timeout time.Duration) (*Source, error) {
+	s := &Source{api: jetstream.DefaultAPIPrefix, bucket: bucket, timeout: timeout}
+	if domain != "" {
+		s.api = "$JS." + domain + ".API."
+	}
+	var err error
+	if s.js, err = jetstream.NewWithAPIPrefix(nc, s.api); err != nil {
+		return nil, err
+	}
+	s.info, err = s.describe(ctx)
+	s.opened = time.Now()
+	return s, err
+}
+
+func (s *Source) stream() string { return keymap.StreamPrefix + s.bucket }
+
+func (s *Source) describe(ctx context.Context) (*jetstream.StreamInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	stream, err := s.js.Stream(ctx, s.stream())
+	switch {
+	case errors.Is(err, jetstream.ErrStreamNotFound):
+		return nil, fmt.Errorf("the source has no bucket %s", s.bucket)
+	case errors.Is(err, nats.ErrNoResponders):
+		return nil, errors.New("no JetStream answers at the source: check the account and the domain")
+	case err != nil:
+		return nil, s.failure(err)
+	}
+	return stream.CachedInfo(), nil
+}
+
+// failure adds a missing permission, which NATS reports apart from the request that timed out.
+func (s *Source) failure(err error) error {
+	if last := s.js.Conn().LastError(); errors.Is(last, nats.ErrPermissionViolation) {
+		err = last
+	}
+	return fmt.Errorf("reading the source: %w", err)
+}
+
+// origin tells the bucket from others of its name.
+func (s *Source) origin() string { return s.info.Created.UTC().Format(time.RFC3339Nano) }
+
+// now is the time by the source's clock, if it has told it.
+func (s *Source) now() time.Time {
+	if s.info.TimeStamp.IsZero() {
+		return time.Now()
+	}
+	return s.info.TimeStamp.Add(time.Since(s.opened))
+}
+
+// changed reports whether the bucket was written to since Open.
+func (s *Source) changed(ctx context.Context) (bool, error) {
+	info, err := s.describe(ctx)
+	if err != nil {
+		return false, err
+	}
+	if !info.Created.Equal(s.info.Created) {
+		return false, errors.New("the source bucket was deleted and created again during the import")
+	}
+	return info.State.LastSeq != s.info.State.LastSeq, nil
+}
+
+// scan visits the entries in order until it has caught up, and none has come for idle. Stopping
+// at the revision of the start would lose keys that are overwritten before they are read.
+func (s *Source) scan(ctx context.Context, idle time.Duration, visit func(e *entry, pending uint64) error) error {
+	r := &reader{Source: s}
+	defer r.close()
+	for arrived, healthy := time.Now(), time.Now(); ; {
+		entries, pending, err := r.fetch(ctx)
+		for i, e := range entries {
+			if err := visit(e, pending+uint64(len(entries)-1-i)); err != nil {
+				return err
+			}
+		}
+		if len(entries) > 0 {
+			if idle == 0 && pending == 0 && r.revision >= s.info.State.LastSeq {
+				return nil
+			}
+			arrived, healthy = time.Now(), time.Now()
+			continue
+		}
+		if err == nil {
+			err = r.caughtUp(ctx)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err == nil && time.Since(arrived) >= idle:
+			return nil
+		case err == nil:
+			healthy = time.Now()
+		case time.Since(healthy) > s.timeout:
+			return s.failure(err)
+		default:
+			r.close()
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pollEvery):
+		}
+	}
+}
+
+// reader is an ephemeral consumer that is replaced after any failure or lost message.
+type reader struct {
+	*Source
+	consumer  jetstream.Consumer // nil: the next fetch creates one
+	delivered uint64             // by that consumer
+	revision  uint64             // of the last entry
+}
+
+func (r *reader) fetch(ctx context.Context) (entries []*entry, pending uint64, err error) {
+	if r.consumer == nil {
+		ctx, cancel := context.WithTimeout(ctx, r.timeout)
+		defer cancel()
+		r.delivered = 0
+		if r.consumer, err = r.js.CreateConsumer(ctx, r.stream(), jetstream.ConsumerConfig{
+			DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: r.revision + 1,
+			AckPolicy: jetstream.AckNonePolicy, InactiveThreshold: consumerIdle, MemoryStorage: true, Replicas: 1,
+		}); err != nil {
+			return nil, 0, err
+		}
+	}
+	batch, err := r.consumer.FetchNoWait(fetchEntries)
+	if err != nil {
+		return nil, 0, err
+	}
+	for m := range batch.Messages() {
+		meta, err := m.Metadata()
+		if err != nil || meta.Sequence.Consumer != r.delivered+1 {
+			r.close()
+			return entries, pending, cmp.Or(err, errors.New("a message was lost"))
+		}
+		r.delivered, r.revision, pending = meta.Sequence.Consumer, meta.Sequence.Stream, meta.NumPending
+		entries = append(entries, &entry{subject: m.Subject(), header: m.Headers(), value: m.Data(), revision: r.revision, time: meta.Timestamp})
+	}
+	return entries, pending, batch.Error()
+}
+
+// caughtUp fails if there is a further entry. It asks the stream's leader, because the consumer
+// may be on a replica that lags.
+func (r *reader) caughtUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	request := fmt.Appendf(nil, `{"seq":%d,"next_by_subj":"%s%s.>"}`, r.revision+1, keymap.SubjectPrefix, r.bucket)
+	m, err := r.js.Conn().RequestWithContext(ctx, r.api+"STREAM.MSG.GET."+r.stream(), request)
+	if err != nil {
+		return err
+	}
+	var reply struct{ Error *jetstream.APIError }
+	switch err := json.Unmarshal(m.Data, &reply); {
+	case err != nil:
+		return err
+	case reply.Error == nil:
+		return fmt.Errorf("the entries after revision %d are not delivered", r.revision)
+	case reply.Error.ErrorCode != jetstream.JSErrCodeMessageNotFound:
+		return reply.Error
+	}
+	return nil
+}
+
+func (r *reader) close() {
+	if r.consumer == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = r.js.DeleteConsumer(ctx, r.stream(), r.consumer.CachedInfo().Name) // otherwise it expires
+	r.consumer = nil
+}

@@ -1,0 +1,107 @@
+package kvimport
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+const keys = 3 * fetchEntries
+
+// filledSource has keys 0 to keys-1, with a history of 1.
+func filledSource(t *testing.T) (*server.Server, *Source, jetstream.KeyValue) {
+	t.Helper()
+	s, err := server.NewServer(&server.Options{DontListen: true, JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Start()
+	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
+	s.ReadyForConnections(time.Minute)
+	nc, err := nats.Connect("", nats.InProcessServer(s), nats.NoReconnect())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(nc.Close)
+	js, _ := jetstream.New(nc)
+	kv, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "b"})
+	for i := 0; i < keys && err == nil; i++ {
+		_, err = kv.Put(t.Context(), fmt.Sprint(i), nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	src, err := Open(t.Context(), nc, "", "b", time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s, src, kv
+}
+
+// A scan misses no key although its consumer is deleted, and keys are overwritten before it reads them.
+func TestScanOfChangingBucket(t *testing.T) {
+	_, src, kv := filledSource(t)
+	seen := map[string]int{}
+	err := src.scan(t.Context(), 0, func(e *entry, _ uint64) error {
+		if seen[e.subject]++; e.revision != 1 {
+			return nil
+		}
+		for i := fetchEntries; i < keys-1; i++ {
+			kv.Put(t.Context(), fmt.Sprint(i), []byte("new"))
+		}
+		stream, _ := src.js.Stream(t.Context(), "KV_b")
+		return stream.DeleteConsumer(t.Context(), <-stream.ConsumerNames(t.Context()).Name())
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range keys {
+		if n := seen[fmt.Sprint("$KV.b.", i)]; n != 1 {
+			t.Fatalf("key %d was read %d times", i, n)
+		}
+	}
+	if changed, err := src.changed(t.Context()); !changed || err != nil {
+		t.Errorf("changed is %t, %v", changed, err)
+	}
+}
+
+func TestScanFailsWithoutSource(t *testing.T) {
+	s, src, _ := filledSource(t)
+	err := src.scan(t.Context(), 0, func(*entry, uint64) error {
+		s.Shutdown()
+		src.timeout = time.Millisecond
+		return nil
+	})
+	if err == nil || !strings.Contains(err.Error(), "reading the source") {
+		t.Errorf("the scan ended with %v", err)
+	}
+}
+
+func TestRemainingTTL(t *testing.T) {
+	const minute, refused = 60_000, -2
+	now := time.Now()
+	for _, c := range []struct {
+		header             string
+		ttl, markers, want int64
+	}{
+		{"", 0, 0, 0}, {"", 0, 1, 0}, {"", 5 * minute, 0, 0}, {"", 5 * minute, 1, 4 * minute},
+		{"3m", 0, 1, 2 * minute}, {"180", 5 * minute, 1, 2 * minute}, {"1h", 5 * minute, 1, 4 * minute}, {"10s", 0, 1, 1000},
+		{"never", 5 * minute, 1, -1}, {"never", 0, 0, 0}, {"never", minute, 0, refused}, {"3m", 0, 0, refused}, {"soon", 0, 1, refused},
+	} {
+		e := &entry{header: nats.Header{jetstream.MsgTTLHeader: {c.header}}, time: now.Add(-time.Minute)}
+		got, err := e.ttlMillis(&kvpb.BucketSettings{TtlMillis: c.ttl, ExpiryMarkerMillis: c.markers}, now)
+		if err != nil {
+			got = refused
+		}
+		if got != c.want {
+			t.Errorf("%+v: got %d, %v", c, got, err)
+		}
+	}
+}

@@ -1,0 +1,176 @@
+package kvimport
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// conflictsShown bounds the keys in an error.
+const conflictsShown = 10
+
+// target is the bucket in Kvorum.
+type target struct {
+	c        *client.Client
+	bucket   string
+	origin   string
+	policy   Policy
+	settings *kvpb.BucketSettings
+	exists   bool
+	keys     map[string]*keyState
+}
+
+// keyState is what is known of a key in Kvorum. While entries are copied, it belongs to the
+// key's writer.
+type keyState struct {
+	revision int64             // that the next write expects
+	through  uint64            // the source's entries up to this revision need no copy
+	digest   [sha256.Size]byte // of the value; zero for a marker
+	foreign  bool              // its last entry is not from this source
+	expires  bool
+	kept     bool // a conflict was resolved in its favor
+	vanished bool // it was imported, and the source has no entry for it now
+
+	sourceRevision uint64 // of the source's last entry, during compare
+	equal          bool   // that entry has the same value, or both are markers
+}
+
+// stateOf describes a key by its last entry, which may be nil.
+func (t *target) stateOf(e *kvpb.Event) keyState {
+	kv := e.GetKv()
+	if e == nil || e.Expired && t.settings.GetExpiryMarkerMillis() == 0 {
+		return keyState{}
+	}
+	k := keyState{revision: kv.ModRevision, through: importedRevision(kv.Note, t.origin), expires: kv.TtlMillis != 0}
+	k.foreign = k.through == 0 && !e.Expired
+	if e.Type == kvpb.Event_PUT {
+		k.digest = sha256.Sum256(kv.Value)
+	}
+	return k
+}
+
+func (k *keyState) live() bool { return k.digest != [sha256.Size]byte{} }
+
+// survey reads the bucket's settings and the last entry of each key, without changing anything.
+func (t *target) survey(ctx context.Context, wanted *kvpb.BucketSettings, warn func(string)) error {
+	var info kvpb.BucketResponse
+	err := t.c.Call(ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: t.bucket}, &info)
+	if t.settings, t.exists = wanted, err == nil; t.exists {
+		t.settings = info.Bucket.GetSettings()
+	} else if !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+	if have := t.settings; have.GetTtlMillis() != wanted.TtlMillis || have.GetHistory() < wanted.History {
+		return fmt.Errorf("it exists with a history of %d and a TTL of %d ms, but the source has %d and %d ms: change or delete it first",
+			have.GetHistory(), have.GetTtlMillis(), wanted.History, wanted.TtlMillis)
+	}
+	if t.settings.TtlMillis > 0 && t.settings.ExpiryMarkerMillis == 0 {
+		warn("the bucket has no marker TTL, so each key's time to live starts again with its copy")
+	}
+	if t.exists {
+		return t.readEntries(ctx)
+	}
+	return t.readKeys(ctx)
+}
+
+func (t *target) readEntries(ctx context.Context) error {
+	req := &kvpb.BucketEntriesRequest{Bucket: t.bucket, LastOnly: true}
+	for {
+		var page kvpb.BucketEntriesResponse
+		if err := t.c.Call(ctx, api.SubjectBucketEntries, req, &page); err != nil {
+			return err
+		}
+		for _, entry := range page.Entries {
+			e := entry.Event
+			t.keys[string(e.Kv.Key)] = new(t.stateOf(e))
+			req.Revision, req.After = page.Revision, &kvpb.Position{Revision: e.Kv.ModRevision, Sub: e.Sub}
+		}
+		if !page.More {
+			return nil
+		}
+	}
+}
+
+// readKeys reads the keys that the bucket will adopt.
+func (t *target) readKeys(ctx context.Context) error {
+	req := &kvpb.RangeRequest{Key: []byte(api.BucketPrefix(t.bucket)), RangeEnd: []byte("/" + t.bucket + "0")}
+	for {
+		var page kvpb.RangeResponse
+		if err := t.c.Call(ctx, api.SubjectRange, req, &page); err != nil {
+			return err
+		}
+		for _, kv := range page.Kvs {
+			t.keys[string(kv.Key)] = new(t.stateOf(&kvpb.Event{Kv: kv}))
+			req.Key = append(slices.Clip(kv.Key), 0)
+		}
+		if !page.More {
+			return nil
+		}
+	}
+}
+
+// compare reads the source once, and applies the policy to the keys that Kvorum has already.
+func (t *target) compare(ctx context.Context, src *Source, o Options) error {
+	var read uint64
+	err := src.scan(ctx, 0, func(e *entry, pending uint64) error {
+		read++
+		o.Progress(true, read, pending)
+		key, err := e.key(t.bucket)
+		if k := t.keys[string(key)]; k != nil {
+			k.sourceRevision, k.equal = e.revision, !k.live()
+			if e.operation() == kvpb.BucketWriteRequest_PUT {
+				k.equal = k.digest == sha256.Sum256(e.value)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	var conflicts []string
+	for key, k := range t.keys {
+		if k.resolve(t.policy) && t.policy == Fail {
+			conflicts = append(conflicts, strconv.Quote(key))
+		}
+	}
+	if conflicts == nil {
+		return nil
+	}
+	slices.Sort(conflicts)
+	return fmt.Errorf("%w: nothing was changed. Keys that were written in Kvorum or removed from the source (%d): %s",
+		ErrConflict, len(conflicts), strings.Join(conflicts[:min(len(conflicts), conflictsShown)], ", "))
+}
+
+// ErrConflict ends an import with the policy Fail.
+var ErrConflict = errors.New("Kvorum and the source disagree") //nolint:staticcheck // a name
+
+// resolve decides what the copy does with a key, and reports whether that is a conflict.
+func (k *keyState) resolve(policy Policy) (conflict bool) {
+	switch {
+	case k.sourceRevision == 0:
+		// Its delete marker may have been removed, or the whole source emptied after a migration.
+		conflict = !k.foreign && k.live() && !k.expires
+		k.vanished = conflict && policy == Overwrite
+	case k.foreign && k.equal:
+		k.through = k.sourceRevision
+	case k.foreign, k.through > k.sourceRevision:
+		conflict, k.through = true, 0
+	}
+	k.kept = conflict && policy == Keep
+	return conflict
+}
+
+func (t *target) create(ctx context.Context) error {
+	if t.exists {
+		return nil
+	}
+	return t.c.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: t.bucket, Settings: t.settings}, &kvpb.BucketResponse{})
+}
