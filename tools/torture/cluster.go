@@ -32,7 +32,7 @@ const (
 // Flags of every node: no compaction but that of the clients, which keep what
 // the judgement needs; little log, so that a node that was away needs a
 // snapshot; and an alarm for small disks.
-var nodeFlags = []string{"--auto-compaction-retention", "0", "--log-retain-bytes", "1048576", "--min-free-bytes", "67108864"}
+var nodeFlags = []string{"--auto-compaction-retention", "0", "--log-retain-bytes", "1048576", "--min-free-bytes", "67108864", "--nats-kv"}
 
 // restartAfter is when a member that ended by itself is started again, as a
 // container engine or an init system would.

@@ -19,8 +19,8 @@
 // more are skipped, with a message.
 //
 // A run is a sequence of phases. In each phase, clients work (load.go,
-// leases.go, locks.go, watches.go, etcd.go) while random kinds of faults come and go
-// (faults.go). At the end of a phase, everything is healed, and every node must
+// leases.go, locks.go, watches.go, etcd.go, keyvalue.go) while random kinds of faults
+// come and go (faults.go). At the end of a phase, everything is healed, and every node must
 // answer, catch up and have the same digest. The history is read from the first
 // revision of the phase on, and judged together with what was recorded
 // (judge.go). After a failure, the data directories, logs and the history of

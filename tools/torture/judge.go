@@ -44,7 +44,10 @@ func judge(l *load, end *kvpb.RangeResponse) error {
 		return err
 	}
 	slices.SortStableFunc(rec.ops, func(a, b check.Op) int { return cmp.Compare(a.Call, b.Call) })
-	h := check.History{Ops: rec.ops, Events: col.events, Start: col.start, Others: others}
+	h, err := l.keyValue.merge(check.History{Ops: rec.ops, Events: col.events, Start: col.start, Others: others})
+	if err != nil {
+		return fmt.Errorf("KeyValue calls: %w", err)
+	}
 	if err := check.Linearizable(h); err != nil {
 		return fmt.Errorf("reads and writes: %w", err)
 	}
@@ -63,6 +66,9 @@ func judge(l *load, end *kvpb.RangeResponse) error {
 	}
 	if err := check.Watches(slices.Concat(check.Before(col.start), col.events), compactions, watches); err != nil {
 		return fmt.Errorf("watches: %w", err)
+	}
+	if err := l.keyValue.judgeWatches(h); err != nil {
+		return err
 	}
 	if err := check.Leases(h, l.leases.seen, 0); err != nil {
 		return fmt.Errorf("leases: %w", err)
@@ -111,7 +117,8 @@ func lastOf(col *collector, end *kvpb.RangeResponse) api.Position {
 }
 
 // dump writes a phase's history as JSON lines.
-func dump(dir string, rec *recorder, col *collector) {
+func dump(dir string, l *load) {
+	rec, col := l.rec, l.col
 	err := os.MkdirAll(dir, 0o700)
 	write := func(name string, lines func(line func(any))) {
 		var b bytes.Buffer
@@ -152,6 +159,14 @@ func dump(dir string, rec *recorder, col *collector) {
 	write("start.jsonl", func(line func(any)) { line(text(col.start)) })
 	write("watches.jsonl", func(line func(any)) {
 		for _, w := range rec.watches {
+			line(w)
+		}
+	})
+	write("keyvalue.jsonl", func(line func(any)) {
+		for _, op := range l.keyValue.calls {
+			line(op)
+		}
+		for _, w := range l.keyValue.watches {
 			line(w)
 		}
 	})

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -44,12 +45,18 @@ type load struct {
 	leases   *leaseWork
 	locks    *lockWork
 	watches  *watchWork
+	keyValue *keyValueWork
 }
 
 // startLoad lets all clients of a phase begin.
 func startLoad(c *cluster, rec *recorder, col *collector, phase, rate int, seed uint64) (*load, error) {
 	l := &load{c: c, rec: rec, col: col, phase: phase, pace: time.Second * kvClients / time.Duration(rate)}
 	l.ctx, l.stop = context.WithCancel(context.Background())
+	l.keyValue = &keyValueWork{l: l}
+	if err := l.keyValue.createBucket(); err != nil {
+		l.stop()
+		return nil, err
+	}
 	rec.meter.resume()
 	for i := range kvClients {
 		rng := rand.New(rand.NewPCG(seed, uint64(phase*1000+i)))
@@ -67,6 +74,9 @@ func startLoad(c *cluster, rec *recorder, col *collector, phase, rate int, seed 
 		if l.locks, err = startLocks(l); err == nil {
 			l.watches, err = startWatches(l)
 		}
+	}
+	if err == nil {
+		err = errors.Join(l.keyValue.startClients(seed), l.keyValue.startWatchers())
 	}
 	if err == nil && c.login != nil {
 		err = startGuest(l)

@@ -204,7 +204,7 @@ func (t *torture) onePhase(ctx context.Context, phase int, until time.Time) erro
 		t.report.judged(l)
 		return nil
 	}
-	dump(filepath.Join(t.dir, fmt.Sprintf("history-phase-%d", phase)), rec, col)
+	dump(filepath.Join(t.dir, fmt.Sprintf("history-phase-%d", phase)), l)
 	return err
 }
 
