@@ -71,6 +71,16 @@
 //   - watch-create/N: the time until N watchers are in place, created one after
 //     the other on each connection, and on 100 connections at a time. Then one
 //     put must reach all of them.
+//   - scale-direct/N, scale-distinct/N, scale-shared/N: N watches of Kvorum's Go
+//     client in a new cluster. In direct and distinct, each has its own key, 100 on
+//     a connection. In shared, every connection watches the same 1,000 keys.
+//     distinct and shared connect through four stock leaf servers. The row creates
+//     the watches, puts every key and waits for all deliveries ("reach all"), kills
+//     the leader beside 100 puts a second, and puts every key again. After the
+//     kill, a watch is current when it has delivered the writes of its key and has
+//     passed the last revision before the kill. Requests are all messages of the
+//     watches' connections until then, and for --time after that. Memory
+//     per watch is the growth of anonymous memory, connections and garbage included.
 //   - kubernetes: the calls of kube-apiservers, by 64 callers in a fixed mix,
 //     for 20,000 objects of 1 to 2 KiB and 20 resources, with 10 watches of
 //     each. A line for each kind of call shows its share, and the delivery from

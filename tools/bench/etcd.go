@@ -30,7 +30,7 @@ type etcd struct {
 
 func (e *etcd) name() string    { return "etcd" }
 func (e *etcd) servers() *group { return &e.group }
-func (e *etcd) has(k kind) bool { return k != fanOut && k != exporting }
+func (e *etcd) has(k kind) bool { return k != fanOut && k != exporting && k != withLeaves }
 func (e *etcd) resize(n int)    { e.nodes = n }
 
 func (e *etcd) start(ctx context.Context, dir string) error {

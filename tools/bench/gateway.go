@@ -22,7 +22,7 @@ func (g *gateway) name() string {
 	return "gateway"
 }
 func (g *gateway) has(k kind) bool {
-	return !slices.Contains([]kind{fanOut, outliving, replacing, saving, exporting, importing, resizing}, k)
+	return !slices.Contains([]kind{fanOut, outliving, replacing, saving, exporting, importing, resizing, withLeaves}, k)
 }
 
 func (g *gateway) start(ctx context.Context, dir string) error {

@@ -177,6 +177,7 @@ func groups() []tableOf {
 			spread("seconds", seconds), median("p50 ms", result.p50), median("p99 ms", p99), median("CPU/10k s", result.cpuPer10k),
 			median("lost of one put", lost), times("seconds : etcd", seconds),
 		}},
+		{"Watches: many at once, and the end of a leader", []string{"scale-"}, scaleColumns()},
 		{"Kubernetes", []string{"kubernetes"}, []column{
 			spread("ops/s", result.perSecond), spread("p50 ms", result.p50), spread("p99 ms", p99),
 			times("p50 : etcd", result.p50), times("p99 : etcd", p99), times("ops/s : etcd", result.perSecond),

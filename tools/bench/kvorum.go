@@ -28,6 +28,8 @@ type kvorum struct {
 	inside   bool   // the nodes speak etcd's API themselves, at etcd
 	etcd     []string
 	flags    []string // more of the nodes
+	// leafPorts is where the nodes accept leaf nodes.
+	leafPorts []string
 }
 
 func (k *kvorum) name() string    { return "kvorum" }
@@ -42,7 +44,7 @@ func (k *kvorum) start(ctx context.Context, dir string) error {
 		return err
 	}
 	n := cmp.Or(k.nodes, 3)
-	ports, err := freePorts(5*n + k.fanOuts)
+	ports, err := freePorts(6*n + k.fanOuts)
 	if err != nil {
 		return err
 	}
@@ -50,14 +52,14 @@ func (k *kvorum) start(ctx context.Context, dir string) error {
 	for i := range n {
 		peers = append(peers, fmt.Sprintf("node-%d=%s", i+1, ports[i]))
 	}
-	routes, clients, profiles := ports[n:2*n], ports[2*n:3*n], ports[4*n:]
-	k.etcd = ports[3*n : 4*n]
+	routes, clients, profiles := ports[n:2*n], ports[2*n:3*n], ports[5*n:]
+	k.etcd, k.leafPorts = ports[3*n:4*n], ports[4*n:5*n]
 	for i := range n {
 		name := fmt.Sprintf("node-%d", i+1)
 		args := []string{filepath.Join(k.bin, "kvorum-node"), "--name", name, "--peers", strings.Join(peers, ","),
 			"--peer-listen", ports[i], "--route-listen", routes[i], "--routes", without(routes, i),
 			"--listen", clients[i], "--data-dir", filepath.Join(dir, name), "--secret-file", secret,
-			"--pprof-listen", profiles[i]}
+			"--leaf-listen", k.leafPorts[i], "--pprof-listen", profiles[i]}
 		if k.inside {
 			args = append(args, "--etcd-listen", k.etcd[i])
 		}

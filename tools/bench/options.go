@@ -41,6 +41,7 @@ var usual = []usualRows{
 	// JetStream stops at 1000 by default.
 	{rows: "watch-max/1000 watch-max/10000 watch-latency/10000 watch-create/10000", systems: []string{"kvorum", "etcd"}},
 	{rows: "watch-max/100 watch-latency/1 failover-*", systems: []string{"kvorum", "etcd", "js-always"}},
+	{rows: "scale-direct/100000", systems: []string{"kvorum"}, once: true},
 	{rows: "watch-create/100000 keys-*", systems: []string{"kvorum", "etcd"}, once: true},
 }
 

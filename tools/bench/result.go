@@ -8,8 +8,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// result is what one measurement gave. Watch, Failover, Load and Command are of
-// the rows that those names say.
+// result is what one measurement gave. Watch, Failover, Load, Scale and Command
+// are of the rows that those names say.
 type result struct {
 	Ops     int64         `json:"ops"`
 	Errors  int64         `json:"errors"`
@@ -22,6 +22,7 @@ type result struct {
 	Watch      *watched         `json:"watch,omitempty"`
 	Failover   *failedOver      `json:"failover,omitempty"`
 	Load       *loaded          `json:"load,omitempty"`
+	Scale      *scaled          `json:"scale,omitempty"`
 	Command    *spent           `json:"command,omitempty"`
 	// parts are shown as rows of their own, below this one.
 	parts []part

@@ -29,6 +29,7 @@ func rowsOf(o options) (rows []row) {
 	rows = append(rows, loadRows(o.clients)...)
 	rows = append(rows, leaseRows()...)
 	rows = append(rows, watchRows(o.watchers)...)
+	rows = append(rows, scaleRows(o.watchers)...)
 	rows = append(rows, usersRows(o.clients)...)
 	rows = append(rows, failoverRows()...)
 	rows = append(rows, kubernetesRow())

@@ -24,7 +24,7 @@ func TestRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, rows := range map[string]string{
-		"kvorum":         "put/8,compare-and-put/8,get*/8,range-100/8,txn-4/8,lease-keepalive/64,users-*,watch-*,backup/*,keys-1000,curve-clients/8,curve-keys/500,curve-nodes/5",
+		"kvorum":         "put/8,compare-and-put/8,get*/8,range-100/8,txn-4/8,lease-keepalive/64,users-*,watch-*,scale-direct/20,backup/*,keys-1000,curve-clients/8,curve-keys/500,curve-nodes/5",
 		"gateway":        "put/8,users-get/8,lease-keepalive/64,watch-latency/20,kubernetes",
 		"gateway-inside": "put/8,get/8",
 		"nats-kv":        "put/8,compare-and-put/8,get/8,watch-max/20",

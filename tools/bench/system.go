@@ -85,6 +85,7 @@ const (
 	exporting    // to etcd
 	importing    // from etcd
 	resizing     // another number of nodes: a resizable
+	withLeaves   // watches through leaf nodes: Kvorum's own client
 )
 
 // session is a set of connections. A client uses the connection that its number
