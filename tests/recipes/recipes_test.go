@@ -140,11 +140,12 @@ func TestRecipes(t *testing.T) {
 			key := "/recipes/" + language
 			if language == "c" {
 				testFollow(ctx, t, c, key+"/follow", start)
+				testErrors(t, key+"/errors", start, "too_large", "closed", "closed")
 			} else {
 				testWatch(ctx, t, c, key+"/watch", start)
 			}
 			if language == "javascript" || language == "python" {
-				testErrors(t, key+"/errors", start)
+				testErrors(t, key+"/errors", start, "subscribed 2", "subscribed 0", "too_large", "closed")
 			}
 			testCount(ctx, t, c, key+"/count", start)
 			testLock(ctx, t, c, key+"/lock", start)
@@ -154,13 +155,13 @@ func TestRecipes(t *testing.T) {
 
 // testErrors checks that an ended watch unsubscribes, and that permanent errors are not retried
 // as timeouts. The JavaScript driver also reports a refusal to each subscription's callback.
-func testErrors(t *testing.T, prefix string, start starter) {
+func testErrors(t *testing.T, prefix string, start starter, want ...string) {
 	t.Helper()
 	var got []string
 	for line := range start("errors", prefix, "0") {
 		got = append(got, line)
 	}
-	if want := []string{"subscribed 2", "subscribed 0", "too_large", "closed"}; !slices.Equal(got, want) {
+	if !slices.Equal(got, want) {
 		t.Errorf("errors: %q, want %q", got, want)
 	}
 }

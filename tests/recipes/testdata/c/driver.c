@@ -2,6 +2,7 @@
 #include "recipe.h"
 
 static const char *name;
+static natsConnection *closing;
 
 static bool print(const char *value, int size)
 {
@@ -47,6 +48,30 @@ static int hold(natsConnection *nc, int seconds)
     return 0;
 }
 
+static bool close_connection(const char *value, int size)
+{
+    (void)value, (void)size;
+    natsConnection_Close(closing);
+    return true;
+}
+
+/* errors shows that permanent errors are not repeated: with this patience, the test would time out. */
+static int errors(natsConnection *nc)
+{
+    int size = (int)natsConnection_GetMaxPayload(nc) + 1;
+    char *large = calloc((size_t)size, 1);
+    natsStatus s = NATS_OK;
+
+    if (kv_ask(nc, "kv.put.large", large, size, NULL, NULL, 3600000) == NULL)
+        nats_GetLastError(&s);
+    printf("%s\n", s == NATS_MAX_PAYLOAD ? "too_large" : natsStatus_GetText(s));
+    free(large);
+    closing = nc;
+    printf("%s\n", kv_follow(nc, name, close_connection) ? "ended" : "closed");
+    printf("%s\n", kv_follow(nc, name, print) ? "ended" : "closed");
+    return 0;
+}
+
 int main(int argc, char **argv)
 {
     natsConnection *nc = argc == 5 ? kv_connect(argv[1]) : NULL;
@@ -59,6 +84,8 @@ int main(int argc, char **argv)
         failed = count(nc, atoi(argv[4]));
     if (strcmp(argv[2], "follow") == 0)
         failed = !kv_follow(nc, name, print);
+    if (strcmp(argv[2], "errors") == 0)
+        failed = errors(nc);
     if (strcmp(argv[2], "lock") == 0)
         failed = hold(nc, atoi(argv[4]));
     kv_put(nc, "/recipes/c", "done", 4);
