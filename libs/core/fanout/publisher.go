@@ -110,12 +110,16 @@ func (p *Publisher) Fed() api.Position { return p.queue.fed }
 
 // Take makes it publish in an epoch, everything after View's through first.
 // The first progress follows with the first batch.
+//
+// In the epoch that it had before, nobody else has published meanwhile. It continues
+// where it stopped, so that a late renewal of the grant makes no watcher ask.
 func (p *Publisher) Take(epoch api.Epoch) {
-	if p.epoch.Compare(epoch) != 0 {
-		p.sequence, p.broken = 0, false
-	} else {
-		p.broken = true // the tails that were due are forgotten below
+	if p.epoch.Compare(epoch) == 0 {
+		p.holding = true
+		p.Beat()
+		return
 	}
+	p.sequence, p.broken = 0, false
 	if mutant.Is(mutant.TakeoverForgets) {
 		p.queue = queue{fed: p.queue.fed}
 		p.plus, p.out = nil, batch{}
@@ -162,6 +166,10 @@ func (p *Publisher) Skip(through api.Position) {
 // forget drops what the other holder covered.
 func (p *Publisher) forget() {
 	out := &p.out
+	if !p.covered.After(p.window.through()) {
+		return
+	}
+	p.broken = true // these events get no tails, should the epoch continue
 	for len(out.events) > 0 && !positionOf(out.events[0]).After(p.covered) {
 		p.window.add(out.events[:1])
 		out.messages, out.events, out.places = out.messages[1:], out.events[1:], out.places[1:]

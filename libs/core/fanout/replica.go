@@ -5,9 +5,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// When a replica does what. There is one request for the grant at a time: with
-// a second one the leader would take the replica for one that does not know its
-// epoch. An answer has grantTimeout, or, where that was too short, GrantPatience.
+// When a replica does what. There is one request for the grant at a time.
+// An answer has grantTimeout, or, where that was too short, GrantPatience.
 const (
 	// RenewEvery is how often the grant is asked for, RetryAfter how soon again
 	// when nobody answered.

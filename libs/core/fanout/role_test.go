@@ -1,6 +1,7 @@
 package fanout_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -60,20 +61,28 @@ func TestHolderSkipsNothing(t *testing.T) {
 	}
 }
 
-// Tails that were due when the grant ran out are never sent, so the progress
-// that would vouch for them leaves out a number, in the same epoch too.
-func TestTakeInTheSameEpochLeavesOutASequence(t *testing.T) {
-	p := fanout.NewPublisher(fanout.Limits{}, api.Position{})
-	p.Take(api.Epoch{Term: 1, N: 1})
+// After a late renewal of the grant, the tails that were due are sent and progress goes on
+// without a gap. It has one only if events were skipped meanwhile.
+func TestTakeInTheSameEpochContinues(t *testing.T) {
+	p, epoch := fanout.NewPublisher(fanout.Limits{}, api.Position{}), api.Epoch{Term: 1, N: 1}
+	p.Take(epoch)
+	p.Add([]*kvpb.Event{put("/a", 5, 0, true)}, api.End(5))
 	drain(p)
-	if p.Sequence() != 1 {
-		t.Fatalf("the first sequence is %d", p.Sequence())
+	p.Beat()
+	p.Batch() // the tails, which are not published before the grant runs out
+	p.Lose()
+	p.Add(nil, api.End(5))
+	p.Skip(api.End(5)) // its own progress
+	p.Take(epoch)
+	if all := drain(p); p.Sequence() != 2 || !slices.ContainsFunc(all, func(m fanout.Message) bool { return m.Subject == "kvtail.key.a" }) {
+		t.Errorf("sequence %d after 1, with %v", p.Sequence(), all)
 	}
 	p.Lose()
-	p.Take(api.Epoch{Term: 1, N: 1})
-	drain(p)
-	if p.Sequence() != 3 {
-		t.Errorf("sequence %d after 1", p.Sequence())
+	p.Add([]*kvpb.Event{put("/a", 6, 0, true)}, api.End(6))
+	p.Skip(api.End(6))
+	p.Take(epoch)
+	if drain(p); p.Sequence() != 4 {
+		t.Errorf("sequence %d after 2 and a skipped event", p.Sequence())
 	}
 }
 

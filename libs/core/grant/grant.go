@@ -57,9 +57,10 @@ func (l *Leader) Ask(replica string, held api.Epoch, now int64) (epoch api.Epoch
 	switch {
 	case l.term == 0:
 		return api.Epoch{}, false
-	case replica == l.holder && now <= l.until && held == l.epoch():
-		// It goes on.
-	case l.holder != "" && now <= l.until && replica != l.holder:
+	case replica == l.holder:
+		// It keeps its epoch even if it is late: nobody else has had the grant, and a
+		// new epoch would make every watcher ask.
+	case l.holder != "" && now <= l.until:
 		if mutant.Is(mutant.TwoPublishers) {
 			break
 		}

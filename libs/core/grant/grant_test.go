@@ -31,7 +31,8 @@ func TestGrants(t *testing.T) {
 		{"a", e(0, 0), 1000 * ms, "refused"},
 		{"a", e(0, 0), 1001 * ms, "3.2"}, // b did not ask in time
 		{"b", e(3, 1), 1002 * ms, "refused"},
-		{"a", e(0, 0), 1003 * ms, "3.3"}, // it has forgotten its grant: a new epoch
+		{"a", e(0, 0), 1003 * ms, "3.2"}, // its own clock says that the grant has run out
+		{"a", e(0, 0), 1600 * ms, "3.2"}, // it has, but nobody else has asked
 	} {
 		epoch, ok := l.Ask(s.replica, s.held, s.at)
 		got := "refused"
@@ -43,21 +44,21 @@ func TestGrants(t *testing.T) {
 		}
 	}
 	l.Release("b")
-	if h := l.Holder(1100 * ms); h != "a" {
+	if h := l.Holder(1700 * ms); h != "a" {
 		t.Errorf("a stranger's release ended the grant: the holder is %q", h)
 	}
 	l.Release("a")
-	if h := l.Holder(1100 * ms); h != "" {
+	if h := l.Holder(1700 * ms); h != "" {
 		t.Errorf("after the release the holder is %q", h)
 	}
-	if epoch, ok := l.Ask("b", api.Epoch{}, 1101*ms); !ok || epoch != e(3, 4) {
+	if epoch, ok := l.Ask("b", api.Epoch{}, 1701*ms); !ok || epoch != e(3, 3) {
 		t.Errorf("after the release: %v %v", epoch, ok)
 	}
-	l.Lead(4, 1200*ms)
-	if _, ok := l.Ask("c", api.Epoch{}, 1300*ms); ok {
+	l.Lead(4, 1800*ms)
+	if _, ok := l.Ask("c", api.Epoch{}, 1900*ms); ok {
 		t.Error("a new term gave a grant while the old one may run")
 	}
-	if epoch, ok := l.Ask("c", api.Epoch{}, 1701*ms); !ok || epoch != e(4, 1) {
+	if epoch, ok := l.Ask("c", api.Epoch{}, 2301*ms); !ok || epoch != e(4, 1) {
 		t.Errorf("after the old grant has run out: %v %v", epoch, ok)
 	}
 }
