@@ -1,9 +1,11 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -39,9 +41,17 @@ type listener struct {
 	heard    atomic.Uint64                        // progress messages
 	given    [sharedEvents]atomic.Pointer[shared] // by revision
 
+	scheduler scheduler
+	unsteady  unsteady
+	began     time.Time
+	aliveAt   atomic.Int64 // since began: see alive
+
 	mu       sync.Mutex // before that of a Watcher
 	progress *nats.Subscription
 	dropped  int                           // progress messages that did not fit, as last seen
+	last     watchstate.Progress           // the last progress message
+	crowded  bool                          // since then, messages may have been dropped
+	deaf     bool                          // a topic may be
 	topics   map[string]*topic             // by the subject of their events
 	subs     map[*nats.Subscription]*topic // by those of their events and tails
 }
@@ -69,7 +79,8 @@ func (c *Client) listen(w *Watcher) error {
 	l := c.listener
 	if l == nil {
 		l = &listener{link: c.link, nc: c.nc, prefix: c.prefix, messages: make(chan *nats.Msg, watchMessages),
-			topics: make(map[string]*topic), subs: make(map[*nats.Subscription]*topic)}
+			topics: make(map[string]*topic), subs: make(map[*nats.Subscription]*topic), began: time.Now()}
+		l.scheduler.ask, l.scheduler.delayed = (&catchUp{c: c, l: l}).ask, map[time.Duration]*delayed{}
 		c.hear.Do(c.hearRefusals)
 		link := l.link.current()
 		if err := l.subscribe(api.SubjectProgress, &l.progress); err != nil {
@@ -160,6 +171,22 @@ func (l *listener) remove(w *Watcher) {
 	}
 }
 
+// twin reports whether another watch of the same span is in place.
+func (l *listener) twin(w *Watcher) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(w.topic.watches) == 0 {
+		return false
+	}
+	first := w.topic.watches[0]
+	select {
+	case <-first.joined:
+		return !first.acting && !w.acting && bytes.Equal(first.span.key, w.span.key) && bytes.Equal(first.span.end, w.span.end)
+	default:
+		return false
+	}
+}
+
 // run gives out what comes, until nobody listens or the client is closed.
 func (l *listener) run(link context.Context) {
 	for {
@@ -195,16 +222,9 @@ func (l *listener) all() (list []*Watcher) {
 func (l *listener) receive(m *nats.Msg) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.crowded = l.crowded || len(l.messages) > watchMessages/2
 	if m.Sub == l.progress {
-		l.heard.Add(1)
-		lost := increased(&l.dropped, l.progress)
-		p, err := watchstate.ParseProgress(m.Header)
-		for _, t := range l.topics {
-			if missed := increased(&t.dropped, t.events, t.tail); missed || lost {
-				t.give((*watchstate.State).Interrupted)
-			}
-			give(t, err, t.progress(p))
-		}
+		l.receiveProgress(m)
 		return
 	}
 	switch t := l.subs[m.Sub]; {
@@ -232,19 +252,6 @@ func (t *topic) give(message func(*watchstate.State)) {
 	for _, w := range t.watches {
 		w.step(message)
 	}
-}
-
-// begin begins a question and the same one of all others that have it.
-func (l *listener) begin(first asked) []asked {
-	list := []asked{first}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, w := range first.w.topic.watches {
-		if a, ok := w.begin(&first); ok {
-			list = append(list, a)
-		}
-	}
-	return list
 }
 
 // increased tells that subscriptions lost messages since it was last asked.

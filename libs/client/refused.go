@@ -43,17 +43,14 @@ func (l *listener) refused(text string) {
 	defer l.mu.Unlock()
 	for _, t := range l.topics {
 		if strings.Contains(text, `"`+t.events.Subject+`"`) || strings.Contains(text, `"`+t.tail.Subject+`"`) {
-			t.deaf = 1
+			t.deaf, l.deaf = 1, true
 			t.give((*watchstate.State).Interrupted)
 		}
 	}
 }
 
-// progress is what a progress message tells the watches of a topic.
-func (t *topic) progress(p watchstate.Progress) func(*watchstate.State) {
-	if t.deaf == 0 {
-		return func(s *watchstate.State) { s.Progress(p) }
-	}
+// deafProgress is what a progress message tells the watches of a deaf topic.
+func (t *topic) deafProgress(p watchstate.Progress) func(*watchstate.State) {
 	if t.deaf++; t.deaf%deafLooks == 0 {
 		return (*watchstate.State).Interrupted
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"sync"
 	"time"
@@ -65,18 +66,22 @@ type Watcher struct {
 	listener *listener
 	topic    *topic // with place, the listener's
 	place    int
+	fromNow  bool
+	acting   bool            // ctx has a user's token
 	ctx      context.Context // its user's, until it ends
 	cancel   context.CancelFunc
-	joined   chan struct{} // closed when it is known where the watch begins
+	joined   chan struct{} // closed when it is in place
 	done     chan struct{} // closed when it is gone
 	wakeup   chan struct{} // holds one, for one of the waiting readers
 
-	mu      sync.Mutex
-	state   *watchstate.State
-	asker   asker
-	waiting int   // readers
-	trouble error // why the history could not be read last
-	err     error // what ended it
+	mu       sync.Mutex
+	state    *watchstate.State
+	asker    asker
+	inPlace  bool  // joined is closed
+	unsteady bool  // it is in the listener's list
+	waiting  int   // readers
+	trouble  error // why the history could not be read last
+	err      error // what ended it
 }
 
 // Watch watches a span: from now on, unless an option says otherwise. When it
@@ -90,7 +95,7 @@ func (c *Client) Watch(ctx context.Context, s Span, opts ...WatchOption) (*Watch
 	}
 	w := &Watcher{
 		c: c, span: s, scope: watchstate.ScopeOf(s.key, s.end),
-		asker:  asker{pause: newBackoff()},
+		acting: TokenOf(ctx) != "",
 		joined: make(chan struct{}),
 		done:   make(chan struct{}),
 		wakeup: make(chan struct{}, 1),
@@ -99,23 +104,60 @@ func (c *Client) Watch(ctx context.Context, s Span, opts ...WatchOption) (*Watch
 	for _, o := range opts {
 		o(&config)
 	}
-	w.state = watchstate.New(config)
+	w.state, w.fromNow = watchstate.New(config), config.Since == nil
 	w.ctx, w.cancel = context.WithCancel(ctx)
 	if err := c.listen(w); err != nil {
 		w.cancel()
 		return nil, err
 	}
 	context.AfterFunc(w.ctx, func() { w.end(context.Cause(w.ctx)) })
-	w.step(func(*watchstate.State) {}) // asks where it begins
-	if c.link.over() {
+	began := time.Now()
+	w.step(func(*watchstate.State) {}) // asks, if it knows where it begins
+	switch {
+	case c.link.over():
 		w.end(errConnectionClosed)
+	case w.fromNow:
+		w.beginNow()
 	}
-	return w, w.awaitJoin()
+	return w, w.awaitJoin(c.timeout - time.Since(began))
+}
+
+// beginNow reads the revision after which a watch from now on begins.
+func (w *Watcher) beginNow() {
+	ctx := w.ctx
+	if _, bounded := ctx.Deadline(); bounded { // for the whole watch, not for this call
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, w.c.timeout)
+		defer cancel()
+	}
+	now, err := w.c.currentRevision(ctx, w.span)
+	switch {
+	case w.ctx.Err() != nil:
+		w.end(context.Cause(w.ctx))
+	case api.KindOf(err).Retryable():
+		w.end(api.Errorf(api.KindUnavailable, "cannot read the revision at which the watch begins: %v", err))
+	case err != nil:
+		w.end(err)
+	default:
+		// The first answer of the fan-out shows that it runs, and that the user may read the
+		// whole span. If both are known, the watch's question can wait to share a request.
+		known := w.listener.alive() && (w.span.single() || w.listener.twin(w))
+		w.step(func(s *watchstate.State) {
+			if s.Begin(now); known {
+				w.join()
+			}
+		})
+	}
 }
 
 // awaitJoin waits for the first answer, and gives up as any call does.
-func (w *Watcher) awaitJoin() error {
-	patience := time.NewTimer(w.c.timeout)
+func (w *Watcher) awaitJoin(timeout time.Duration) error {
+	select {
+	case <-w.joined:
+		return nil
+	default:
+	}
+	patience := time.NewTimer(timeout)
 	defer patience.Stop()
 	select {
 	case <-w.joined:
@@ -127,6 +169,8 @@ func (w *Watcher) awaitJoin() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
+	case w.trouble != nil && w.err != error(errClosed) && api.KindOf(w.trouble).Retryable():
+		return fmt.Errorf("%w (%w)", w.trouble, w.err)
 	case w.trouble != nil:
 		return w.trouble
 	case w.err == error(errClosed):

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"time"
@@ -19,8 +18,6 @@ const (
 	// again when a round finds a missed event.
 	confirmSoon  = 500 * time.Millisecond
 	confirmEvery = 5 * time.Second
-	// confirmBytes bounds the keys in one request, well below NATS's default max_payload.
-	confirmBytes = 256 << 10
 	// When kv.sync does not work, fallbackRanges ranges are confirmed with kv.history,
 	// fallbackPause apart, before it is tried again.
 	fallbackRanges = 16
@@ -60,6 +57,9 @@ func (f *confirmer) run() {
 // round. A failure ends the round, and the next one starts in another order.
 func (f *confirmer) round(silent bool) {
 	f.missed = false
+	if silent { // nothing else lets go of the watches that have ended
+		relist(f.l.unsteady.take())
+	}
 	list := f.l.unconfirmed(silent)
 	for len(list) > 0 {
 		n, err := f.bySync(list)
@@ -79,12 +79,8 @@ func (f *confirmer) round(silent bool) {
 
 // bySync confirms the first n ranges with one request.
 func (f *confirmer) bySync(list []*quietRange) (n int, err error) {
-	var req kvpb.SyncRequest
-	for bytes := 0; n < min(len(list), api.MaxSyncRanges) && bytes < confirmBytes; n++ {
-		r := list[n]
-		req.Ranges = append(req.Ranges, &kvpb.SyncRange{Key: r.span.key, RangeEnd: r.span.end, Since: wirePosition(r.since)})
-		bytes += len(r.span.key) + len(r.span.end)
-	}
+	req := kvpb.SyncRequest{Ranges: f.c.syncRanges(len(list), func(i int) (Span, api.Position) { return list[i].span, list[i].since })}
+	n = len(req.Ranges)
 	var resp kvpb.SyncResponse
 	if err := f.request(api.SubjectSync, &req, &resp); err != nil {
 		return 0, err
@@ -121,11 +117,7 @@ func (f *confirmer) byHistory(list []*quietRange) (n int, err error) {
 	return n, nil
 }
 
-// apply holds the listener's lock, so that watches that missed the same event share one
-// request for it.
 func (f *confirmer) apply(r *quietRange, through api.Position, changed bool) {
-	f.l.mu.Lock()
-	defer f.l.mu.Unlock()
 	for _, w := range r.watches {
 		w.step(func(s *watchstate.State) {
 			if s.Confirm(watchstate.Confirmation{Since: r.since, Through: through, Changed: changed}) {
@@ -137,22 +129,7 @@ func (f *confirmer) apply(r *quietRange, through api.Position, changed bool) {
 
 // request makes a single attempt: the next round is the retry.
 func (f *confirmer) request(subject string, req, resp proto.Message) error {
-	if f.l.running.Err() != nil {
-		return errClosed
-	}
-	body, err := proto.Marshal(req)
-	if err != nil {
-		return api.Errorf(api.KindInternal, "encode a request for %s: %v", subject, err)
-	}
-	r := request{subject: subject, body: body, header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, slow: true, alone: true}
-	reply, failed := f.c.attempt(f.l.running, r, slowAttempt)
-	if failed != nil {
-		return failed.err
-	}
-	if err := proto.Unmarshal(reply.Data, resp); err != nil {
-		return api.Errorf(api.KindInternal, "decode the reply to %s: %v", subject, err)
-	}
-	return nil
+	return f.c.attemptCall(f.l.running, subject, req, resp, slowAttempt)
 }
 
 // sleep returns false if nobody listens any more.
@@ -167,19 +144,19 @@ func (f *confirmer) sleep(d time.Duration) bool {
 
 // unconfirmed lists the ranges that need a confirmation.
 func (l *listener) unconfirmed(silent bool) (list []*quietRange) {
-	type identity struct {
-		key, end string
-		since    api.Position
-	}
-	index := map[identity]*quietRange{}
+	l.mu.Lock()
+	last := l.last
+	l.mu.Unlock()
+	index := map[position]*quietRange{}
 	for _, w := range l.all() {
 		w.mu.Lock()
+		w.state.Skipped(last)
 		since, ok := w.state.Unconfirmed(silent)
 		w.mu.Unlock()
 		if !ok {
 			continue
 		}
-		id := identity{string(w.span.key), string(w.span.end), since}
+		id := position{string(w.span.key), string(w.span.end), since}
 		r := index[id]
 		if r == nil {
 			r = &quietRange{span: w.span, since: since}
@@ -188,16 +165,4 @@ func (l *listener) unconfirmed(silent bool) (list []*quietRange) {
 		r.watches = append(r.watches, w)
 	}
 	return list
-}
-
-// confirmCompacted moves watches past a compaction if the fan-out remembers that their
-// span has not changed. Otherwise they stay, and end with ErrCompacted.
-func (c *Client) confirmCompacted(ctx context.Context, list []asked) {
-	at, err := c.Sync(ctx, list[0].w.span)
-	if err != nil {
-		return
-	}
-	for _, a := range list {
-		a.w.step(func(s *watchstate.State) { s.Confirm(watchstate.Confirmation{Since: at.Last, Through: at.Published}) })
-	}
 }

@@ -1,33 +1,11 @@
 package client
 
 import (
-	"bytes"
 	"context"
-	"math/rand/v2"
-	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
 )
-
-const (
-	// askPatience bounds one question, its repetitions included. The next one
-	// asks what is missing then.
-	askPatience = 5 * time.Second
-	// herdSpread is over how long the watchers spread that lose the same
-	// message at the same time.
-	herdSpread = 200 * time.Millisecond
-)
-
-// asker is the question under way, if there is one.
-type asker struct {
-	timer  *time.Timer // until it is asked
-	herd   bool        // it waits because others ask, too
-	busy   bool        // it has been asked
-	pause  *backoff    // after a failure
-	failed bool
-}
 
 // step gives the state what happened, if the watch goes on.
 func (w *Watcher) step(happen func(*watchstate.State)) {
@@ -61,7 +39,6 @@ func (w *Watcher) end(err error) {
 	first := w.err == nil
 	if first {
 		w.err = err
-		w.asker.stop()
 	}
 	w.unlock()
 	if first {
@@ -71,120 +48,63 @@ func (w *Watcher) end(err error) {
 	}
 }
 
-// plan sets when the state's question, if it has one, is asked.
+// plan has the state's question asked, if it has one, and progress passed on, if it needs that.
 func (w *Watcher) plan() {
+	if !w.unsteady && !w.state.Steady() {
+		w.unsteady = true
+		w.listener.unsteady.add(w)
+	}
 	a := &w.asker
 	q, ok := w.state.Question()
-	switch {
-	case !ok || a.busy:
-		return
-	case a.timer != nil && (!a.herd || q.Herd):
+	herd := q.Herd && w.inPlace && a.pause == 0
+	if !ok || q.Since == nil || a.busy || a.waiting && (!a.herd || herd) {
 		return
 	}
-	var delay time.Duration
-	switch {
-	case a.failed || q.Futile > 0:
-		delay = a.pause.duration(busyPause)
-	case q.Herd:
-		delay = rand.N(herdSpread)
+	pause := a.pause
+	if herd {
+		pause = herdSpread
 	}
-	a.stop()
-	a.herd = q.Herd
-	a.timer = time.AfterFunc(delay, w.ask)
-}
-
-func (a *asker) stop() {
-	if a.timer != nil {
-		a.timer.Stop()
-		a.timer = nil
-	}
+	a.ticket++
+	a.waiting, a.herd = true, herd
+	w.listener.scheduler.add(entry{w, a.ticket}, pause)
 }
 
 // asked is a question of a watch.
 type asked struct {
 	w        *Watcher
 	question watchstate.Question
+	herd     bool // it has no sign of a missed event, and nobody waits for it to be in place
+	failed   bool // its last request has
+	// unchecked: it begins at a position that its user gave, and has had no answer yet.
+	unchecked bool
 }
 
-// ask asks the state's question, if it still has one, and gives it the answer.
-// What others that stand where it does would ask as well, as they do after a
-// loss, is asked for all of them at once.
-func (w *Watcher) ask() {
-	first, ok := w.begin(nil)
-	if !ok {
-		return
-	}
-	list, ctx, joined := []asked{first}, w.ctx, false
-	select {
-	case <-w.joined:
-		list, joined = w.listener.begin(first), true
-	default: // where it begins is its own question
-	}
-	if len(list) > 1 {
-		ctx = w.listener.link.closed
-	}
-	ctx, cancel := context.WithTimeout(ctx, askPatience)
-	defer cancel()
-	answer, err := w.c.history(ctx, w.span, first.question.Since, nil)
-	w.listener.replies.record(err)
-	switch {
-	case err == nil && first.question.Since == nil:
-		err = w.skipPast(ctx, answer)
-	case joined && api.KindOf(err) == api.KindCompacted:
-		w.c.confirmCompacted(ctx, list)
-	}
-	for _, a := range list {
-		a.w.finish(a.question, answer, err)
-	}
-}
-
-// skipPast moves the start of a watch from now past the writes that are acknowledged, but
-// which the fan-out has not published yet.
-func (w *Watcher) skipPast(ctx context.Context, start *kvpb.HistoryResponse) error {
-	now, err := w.c.currentRevision(ctx, w.span)
-	if now > start.GetThrough().GetRevision() {
-		start.Through = wirePosition(api.End(now))
-	}
-	return err
-}
-
-// begin takes the state's question, if it has one: the same as another's, if
-// there is another.
-func (w *Watcher) begin(other *asked) (a asked, ok bool) {
+// begin takes the state's question, if it still has one.
+func (w *Watcher) begin(ticket int) (a asked, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if other == nil {
-		w.asker.stop()
-	}
-	q, ok := w.state.Question()
-	if !ok || w.asker.busy || w.err != nil || other != nil && !w.asksFor(q, other) {
+	if ticket != w.asker.ticket || w.err != nil {
 		return asked{}, false
 	}
-	w.asker.stop()
-	w.asker.busy = true
-	return asked{w, q}, true
-}
-
-func (w *Watcher) asksFor(q watchstate.Question, other *asked) bool {
-	a, b := q.Since, other.question.Since
-	return (a == nil) == (b == nil) && (a == nil || *a == *b) &&
-		bytes.Equal(w.span.key, other.w.span.key) && bytes.Equal(w.span.end, other.w.span.end)
+	q, ok := w.state.Question()
+	w.asker.waiting, w.asker.busy = false, ok
+	return asked{w: w, question: q, herd: q.Herd && w.inPlace, failed: w.asker.failed, unchecked: !w.inPlace && !w.fromNow}, ok
 }
 
 // finish gives the state what its question has led to.
-func (w *Watcher) finish(q watchstate.Question, answer *kvpb.HistoryResponse, err error) {
+func (w *Watcher) finish(q watchstate.Question, answer *watchstate.Answer, err error) {
 	w.mu.Lock()
-	w.asker.busy, w.asker.failed = false, err != nil
-	if w.err == nil {
-		if err == nil {
-			w.answered(q, answer)
-		} else {
-			w.trouble = err
-			err = w.refused(q, err)
-		}
-		if err == nil {
-			w.plan()
-		}
+	w.asker.busy, w.asker.failed, w.trouble = false, err != nil, err
+	switch {
+	case w.err != nil:
+	case err == nil:
+		w.answered(q, *answer)
+	default:
+		w.asker.backOff(err)
+		err = w.refused(q, err)
+	}
+	if w.err == nil && err == nil {
+		w.plan()
 	}
 	w.unlock()
 	if err != nil {
@@ -192,18 +112,20 @@ func (w *Watcher) finish(q watchstate.Question, answer *kvpb.HistoryResponse, er
 	}
 }
 
-func (w *Watcher) answered(q watchstate.Question, a *kvpb.HistoryResponse) {
-	w.trouble = nil
-	if q.Futile == 0 {
-		w.asker.pause = newBackoff()
+func (w *Watcher) answered(q watchstate.Question, a watchstate.Answer) {
+	w.state.Answer(q, a)
+	if next, _ := w.state.Question(); next.Futile > 0 {
+		w.asker.backOff(nil)
+	} else {
+		w.asker.pause = 0
 	}
-	w.state.Answer(q, watchstate.Answer{
-		Events: a.GetEvents(), Through: positionOf(a.GetThrough()),
-		More: a.GetMore(), Epoch: epochOf(a.GetEpoch()),
-	})
-	select {
-	case <-w.joined:
-	default:
+	w.join()
+}
+
+// join lets Watch return.
+func (w *Watcher) join() {
+	if !w.inPlace {
+		w.inPlace = true
 		close(w.joined)
 	}
 }

@@ -76,6 +76,9 @@ var catches = []catch{
 	{mutant.FullForgets, watches, `watches: `, 20},
 	{mutant.FutureForgotten, watches, `watches: `, 20},
 	{mutant.ProgressTrusted, watches, `watches: `, 20},
+	{mutant.CatchUpCutShort, watches, `watches: `, 20},
+	{mutant.BackfillSkipped, watches, `watches: `, 40},
+	{mutant.ListedIgnored, watches, `watches: `, 5},
 	{mutant.HalfRevision, watches, `is torn`, 5},
 }
 

@@ -31,6 +31,7 @@ func (c *watcher) confirmRegularly() {
 		if c.life != life || c.ended {
 			return
 		}
+		c.state.Skipped(c.last)
 		if since, ok := c.state.Unconfirmed(c.heard == heard); ok {
 			c.confirm(since)
 		}

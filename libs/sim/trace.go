@@ -25,7 +25,9 @@ type Report struct {
 	Publishers, StoreQuestions, FeedCompacted, Rests int
 	// Dropped counts how often subscriptions were taken out of effect, Missed the
 	// confirmations that sent a watch to the history.
-	Dropped, Missed                 int
+	Dropped, Missed int
+	// CaughtUp counts the questions that kv.sync answered, Backfills those that were completed.
+	CaughtUp, Backfills             int
 	Leaders, Snapshots, Checkpoints int
 	Compactions                     int
 	Steps, Messages, Entries        int

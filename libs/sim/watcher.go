@@ -26,11 +26,13 @@ type watcher struct {
 	resumed  bool // nothing was delivered since it was begun anew
 	ended    bool // the watch was told of a compaction
 	reading  bool
-	stalled  bool               // it takes nothing from its connection
-	inbox    [][]fanout.Message // what its connection brought meanwhile
-	buffered int                // messages in inbox
-	lost     bool               // some did not fit, and it does not know
-	heard    int                // progress messages
+	stalled  bool                // it takes nothing from its connection
+	inbox    [][]fanout.Message  // what its connection brought meanwhile
+	buffered int                 // messages in inbox
+	lost     bool                // some did not fit, and it does not know
+	heard    int                 // progress messages
+	last     watchstate.Progress // the last of them
+	readsNow bool                // it learns where it begins by a read
 
 	asking, waiting, herd, failed bool
 	pause                         int64
@@ -65,6 +67,9 @@ func (c *watcher) begin(record *check.Watch) {
 	c.w.report.Watches++
 	c.connect()
 	c.confirmRegularly()
+	if c.readsNow = since == nil && c.w.chance(50); c.readsNow {
+		c.beginNow()
+	}
 	c.moved()
 }
 
@@ -185,7 +190,11 @@ func (c *watcher) take(batch []fanout.Message) {
 					c.state.Interrupted()
 				}
 				c.heard++
-				c.state.Progress(p)
+				if p.Epoch != c.last.Epoch || p.Sequence != c.last.Sequence+1 || !c.state.Steady() {
+					c.state.Skipped(c.last)
+					c.state.Progress(p)
+				}
+				c.last = p
 			}
 		case c.scope.Tail:
 			var t watchstate.Tail
@@ -267,7 +276,7 @@ func (c *watcher) bookmark(r *watchstate.Revision) {
 // plan sets when the state's question, if it has one, is asked.
 func (c *watcher) plan() {
 	q, ok := c.state.Question()
-	if !ok || c.asking || c.waiting && (!c.herd || q.Herd) {
+	if !ok || q.Since == nil && c.readsNow || c.asking || c.waiting && (!c.herd || q.Herd) {
 		return
 	}
 	delay := int64(0)
@@ -287,8 +296,11 @@ func (c *watcher) plan() {
 		}
 		c.waiting = false
 		if q, ok := c.state.Question(); ok {
-			c.asking = true
-			c.ask(q, c.w.now+askMillis*ms)
+			if c.asking = true; q.Since != nil && c.w.chance(70) {
+				c.askTogether(q)
+			} else {
+				c.ask(q, c.w.now+askMillis*ms)
+			}
 		}
 	})
 }
@@ -308,7 +320,9 @@ func (c *watcher) ask(q watchstate.Question, deadline int64) {
 			})
 		default:
 			over = true
-			c.answered(q, a, err)
+			c.answered(q, &watchstate.Answer{Events: a.GetEvents(), More: a.GetMore(),
+				Through: api.Position{Revision: a.GetThrough().GetRevision(), Sub: a.GetThrough().GetSub()},
+				Epoch:   api.Epoch{Term: a.GetEpoch().GetTerm(), N: a.GetEpoch().GetN()}}, err)
 		}
 	}
 	r := &kvpb.HistoryRequest{Key: c.record.Key, RangeEnd: c.record.End}
@@ -364,7 +378,7 @@ func (b *watching) forward(k *conn, request fanRequest) {
 }
 
 // answered gives an answer to the state.
-func (c *watcher) answered(q watchstate.Question, a *kvpb.HistoryResponse, err error) {
+func (c *watcher) answered(q watchstate.Question, a *watchstate.Answer, err error) {
 	if c.ended {
 		return
 	}
@@ -375,9 +389,7 @@ func (c *watcher) answered(q watchstate.Question, a *kvpb.HistoryResponse, err e
 			c.pause = pauseFirst
 		}
 		begins := !c.joined()
-		c.state.Answer(q, watchstate.Answer{Events: a.Events, More: a.More,
-			Through: api.Position{Revision: a.Through.GetRevision(), Sub: a.Through.GetSub()},
-			Epoch:   api.Epoch{Term: a.Epoch.GetTerm(), N: a.Epoch.GetN()}})
+		c.state.Answer(q, *a)
 		if begins {
 			c.bookmark(nil)
 		}

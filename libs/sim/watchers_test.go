@@ -28,7 +28,7 @@ func TestWatches(t *testing.T) {
 	t.Logf("%+v", all)
 	// What does not happen shows nothing.
 	if all.Watches < 100 || all.Delivered < 1000 || all.Resumed < 50 || all.TooOld < 5 || all.Overflows < 50 ||
-		all.Questions < 500 || all.Publishers < 30 || all.StoreQuestions < 100 || all.Rests < 20 || all.Dropped < 20 || all.Missed < 20 {
+		all.Questions < 300 || all.CaughtUp < 300 || all.Backfills < 10 || all.Publishers < 30 || all.StoreQuestions < 100 || all.Rests < 20 || all.Dropped < 20 || all.Missed < 20 {
 		t.Errorf("too little happened: %+v", all)
 	}
 }

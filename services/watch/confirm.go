@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -12,26 +13,30 @@ import (
 
 // confirm answers kv.sync with ranges. A range that the sender may not read is always
 // reported as changed: that reveals nothing, and its watch then fails on kv.history.
-func (q *requests) confirm(s *fanout.Snapshot, req *request, ranges []*kvpb.SyncRange) (*kvpb.SyncResponse, error) {
-	if err := checkRanges(ranges); err != nil {
+func (q *requests) confirm(s *fanout.Snapshot, req *request, m *kvpb.SyncRequest) (answer *kvpb.SyncResponse, err error) {
+	if err := checkRanges(m.Ranges); err != nil {
 		return nil, err
 	}
-	answer, began := s.Confirm(ranges), time.Now()
-	for i, r := range ranges {
-		err := q.r.permits.read(q.ctx, req.principal, req.token, fanout.Range{Key: r.Key, End: r.RangeEnd})
-		switch {
-		case api.KindOf(err) == api.KindPermissionDenied:
-			answer.Changed = append(answer.Changed, int64(i))
-		case err != nil:
-			return nil, err
-		}
-		if time.Since(began) > storeTimeout { // a retry finds the permissions so far in the cache
-			return nil, api.Errorf(api.KindOverloaded, "the permissions for %d ranges were not checked in time: try again", len(ranges))
-		}
+	ctx, cancel := context.WithTimeout(q.ctx, storeTimeout)
+	defer cancel()
+	denied, err := q.r.permits.denied(ctx, req.principal, req.token, m.Ranges)
+	switch {
+	case err != nil && ctx.Err() != nil: // a retry finds the permissions so far in the cache
+		return nil, api.Errorf(api.KindOverloaded, "the permissions for %d ranges were not checked in time: try again", len(m.Ranges))
+	case err != nil:
+		return nil, err
+	case len(denied) < len(m.Ranges):
+		q.backfill(s, m.Ranges)
 	}
+	if m.Events {
+		q.scan(func() { answer = s.CatchUp(m.Ranges, denied, req.bytes) })
+		return answer, nil
+	}
+	answer = s.Confirm(m.Ranges)
+	answer.Changed = append(answer.Changed, denied...)
 	slices.Sort(answer.Changed)
 	answer.Changed = slices.Compact(answer.Changed)
-	answer.PauseMillis = q.pacer.pause(time.Now(), len(ranges)).Milliseconds()
+	answer.PauseMillis = q.pacer.pause(time.Now(), len(m.Ranges)).Milliseconds()
 	return answer, nil
 }
 

@@ -89,7 +89,7 @@ func TestQuietWatchesShareRequests(t *testing.T) {
 	for i := range api.MaxSyncRanges + 10 {
 		list = append(list, n.watch(t, client.Key(fmt.Sprint("/quiet/", i))))
 	}
-	// Repeated, because joining and each new epoch cost a request for each watch.
+	// Repeated, because the watches may still be joining.
 	eventually(t, "all watches advance with a few requests", func() bool {
 		before, other := n.nc.Stats().OutMsgs, n.commit("/other")
 		for _, w := range list {
@@ -120,6 +120,7 @@ func TestSyncRefusesBadRanges(t *testing.T) {
 	const good = `{"key":"/a","since":"1"}`
 	for body, want := range map[string]api.Kind{
 		`{"ranges":[{"key":"/a"}]}`:                                                         api.KindBadRequest,
+		`{"key":"/a","events":true}`:                                                        api.KindBadRequest,
 		`{"key":"/a","ranges":[` + good + `]}`:                                              api.KindBadRequest,
 		`{"ranges":[` + strings.Repeat(good+",", api.MaxSyncRanges) + good + `]}`:           api.KindTooLarge,
 		`{"ranges":[{"since":"1","key":"` + strings.Repeat("k", api.MaxKeyBytes+1) + `"}]}`: api.KindBadKey,

@@ -29,7 +29,9 @@ func (q *requests) history(s *fanout.Snapshot, req *request) (proto.Message, err
 	if err != nil {
 		return nil, err
 	}
-	answer, question, err := s.History(m, keys, req.bytes)
+	var answer *kvpb.HistoryResponse
+	var question *fanout.StoreQuestion
+	q.scan(func() { answer, question, err = s.History(m, keys, req.bytes) })
 	if err != nil || question == nil {
 		return answer, err
 	}
@@ -57,10 +59,14 @@ func (q *requests) sync(s *fanout.Snapshot, req *request) (proto.Message, error)
 	case len(m.Ranges) > 0 && len(keys.Key)+len(keys.End) > 0:
 		return nil, api.Errorf(api.KindBadRequest, "the request has ranges and also a key or prefix: give one of them")
 	case len(m.Ranges) > 0:
-		return q.confirm(s, req, m.Ranges)
+		return q.confirm(s, req, m)
+	case m.Events:
+		return nil, api.Errorf(api.KindBadRequest, "events needs ranges: for the events of one key or prefix, use %s", api.SubjectHistory)
 	}
 	if err := q.r.permits.read(q.ctx, req.principal, req.token, keys); err != nil {
 		return nil, err
 	}
-	return s.Sync(keys), nil
+	var answer *kvpb.SyncResponse
+	q.scan(func() { answer = s.Sync(keys) })
+	return answer, nil
 }

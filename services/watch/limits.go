@@ -16,9 +16,12 @@ const (
 	// standbyPause is how long a standby waits between two pages with events.
 	standbyPause = 100 * time.Millisecond
 
-	// RequestsMax bounds the requests that are answered at the same time:
-	// overloaded past it.
+	// RequestsMax bounds the requests that are answered at the same time. Further ones
+	// wait, and are refused as overloaded once none has been admitted for admitWait.
 	RequestsMax = 256
+	admitWait   = 100 * time.Millisecond
+	// backfillPause is how long no backfill is tried after one has failed.
+	backfillPause = 2 * time.Second
 	// permitsBytes bounds the answers of nodes that permits remembers; past it, it begins anew.
 	// Each counts with its keys and permitBytes, so there is room for 200,000 watched ranges.
 	permitsBytes = 64 << 20

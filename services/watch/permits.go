@@ -64,10 +64,7 @@ func (p *permits) read(ctx context.Context, principal, token string, keys fanout
 	}
 	r := reader{principal, string(keys.Key), string(keys.End)}
 	p.mu.Lock()
-	if p.revision != revision || p.bytes >= permitsBytes {
-		p.revision, p.known, p.bytes = revision, map[reader]*permit{}, 0
-	}
-	known := p.known[r]
+	known := p.at(revision)[r]
 	if known != nil {
 		p.mu.Unlock()
 		<-known.done
@@ -75,7 +72,7 @@ func (p *permits) read(ctx context.Context, principal, token string, keys fanout
 	}
 	asked, all := &permit{done: make(chan struct{})}, p.known
 	all[r] = asked
-	p.bytes += permitBytes + len(r.key) + len(r.end)
+	p.bytes += r.size()
 	p.mu.Unlock()
 	asked.err = p.ask(ctx, principal, token, keys)
 	if asked.err != nil && api.KindOf(asked.err) != api.KindPermissionDenied {
@@ -87,10 +84,23 @@ func (p *permits) read(ctx context.Context, principal, token string, keys fanout
 	return asked.err
 }
 
+// at returns what is known at a revision of the users. p.mu is locked.
+func (p *permits) at(revision int64) map[reader]*permit {
+	if p.revision != revision || p.bytes >= permitsBytes {
+		p.revision, p.known, p.bytes = revision, map[reader]*permit{}, 0
+	}
+	return p.known
+}
+
+func (r reader) size() int { return permitBytes + len(r.key) + len(r.end) }
+
 // ask asks a node.
 func (p *permits) ask(ctx context.Context, principal, token string, keys fanout.Range) error {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
+	return p.request(ctx, principal, token, api.SubjectRange, countOf(keys))
+}
+
+// countOf is a read that needs the same permission as the history of a range.
+func countOf(keys fanout.Range) *kvpb.RangeRequest {
 	question := &kvpb.RangeRequest{Key: keys.Key, RangeEnd: keys.End, CountOnly: true}
 	if len(keys.Key) == 0 {
 		question.Key = []byte{0}
@@ -98,11 +108,18 @@ func (p *permits) ask(ctx context.Context, principal, token string, keys fanout.
 			question.RangeEnd = []byte{0}
 		}
 	}
+	return question
+}
+
+// request sends a read in somebody's name, and returns only its error.
+func (p *permits) request(ctx context.Context, principal, token, subject string, question proto.Message) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
 	body, err := proto.Marshal(question)
 	if err != nil {
 		return fmt.Errorf("encode a question for a permission: %w", err)
 	}
-	m := &nats.Msg{Subject: natsbus.As(principal) + api.SubjectRange, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, Data: body}
+	m := &nats.Msg{Subject: natsbus.As(principal) + subject, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, Data: body}
 	if token != "" {
 		m.Header[api.HeaderToken] = []string{token}
 	}

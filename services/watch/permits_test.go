@@ -1,6 +1,7 @@
 package watch_test
 
 import (
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -43,6 +44,24 @@ func TestPermits(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
+	}
+	var txns atomic.Int64
+	if _, err := nc.Subscribe(natsbus.As("*")+api.SubjectTxn, func(m *nats.Msg) {
+		txns.Add(1)
+		var txn kvpb.TxnRequest
+		if err := proto.Unmarshal(m.Data, &txn); err != nil || len(txn.Compare)+len(txn.Success) > 0 || len(txn.Failure) > api.MaxTxnOps {
+			t.Errorf("asked %v, %v", &txn, err)
+		}
+		for _, op := range txn.Failure {
+			if !strings.HasPrefix(string(op.GetRange().GetKey()), "/a/") {
+				refusal := api.Errorf(api.KindPermissionDenied, "not all")
+				_ = m.RespondMsg(&nats.Msg{Header: refusal.Header(), Data: refusal.Body()})
+				return
+			}
+		}
+		_ = m.Respond(nil)
+	}); err != nil {
+		t.Fatal(err)
 	}
 	start(t, n, "watch-1", 0)
 	as := func(user string) *nats.Conn {
@@ -92,5 +111,24 @@ func TestPermits(t *testing.T) {
 		if asked.Load() != last {
 			t.Error("a node was asked again although no user has changed")
 		}
+	}
+
+	since := n.commit("/other")
+	n.commit("/a/7", "/b/7")
+	var ranges []string
+	for i := range 2 * api.MaxTxnOps {
+		ranges = append(ranges, fmt.Sprintf(`{"key":"/a/%d","since":"%d"}`, i, since))
+	}
+	catchUp := func() string {
+		return string(ask(t, alice, "kv.sync", "", []byte(`{"events":true,"ranges":[`+strings.Join(ranges, ",")+`]}`)).Data)
+	}
+	reads, before := asked.Load(), txns.Load()
+	eventually(t, "the event of a permitted key is returned", func() bool { return strings.Contains(catchUp(), `"key":"/a/7"`) })
+	if asked.Load() != reads || txns.Load()-before > 10 { // two, unless they are repeated
+		t.Errorf("%d reads and %d transactions for %d ranges", asked.Load()-reads, txns.Load()-before, len(ranges))
+	}
+	ranges = append(ranges, fmt.Sprintf(`{"key":"/b/7","since":"%d"}`, since))
+	if got := catchUp(); strings.Contains(got, "/b/7") || !strings.Contains(got, `"changed":["256"]`) {
+		t.Errorf("a range that may not be read is to be listed, without events: %s", got)
 	}
 }

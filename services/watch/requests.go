@@ -21,9 +21,10 @@ type requests struct {
 	name  string
 	r     *replica
 	stats *natsbus.Stats
-	slots chan struct{} // one for each request that is being answered
 	subs  []*nats.Subscription
 	pacer pacer
+	*admission
+	backfiller backfiller
 }
 
 // operation answers one kind of request from a snapshot.
@@ -48,7 +49,7 @@ func endpoints() (list []natsbus.Endpoint) {
 }
 
 func newRequests(ctx context.Context, name string, r *replica) *requests {
-	return &requests{ctx: ctx, name: name, r: r, stats: natsbus.NewStats(endpoints()), slots: make(chan struct{}, RequestsMax)}
+	return &requests{ctx: ctx, name: name, r: r, stats: natsbus.NewStats(endpoints()), admission: newAdmission()}
 }
 
 // announce answers service discovery, also while the replica stands by.
@@ -115,9 +116,7 @@ func (q *requests) wait(limit time.Duration) {
 // take answers a request in a goroutine of its own.
 func (q *requests) take(op operation, endpoint string, m *nats.Msg) {
 	began := time.Now()
-	select {
-	case q.slots <- struct{}{}:
-	default:
+	if !q.admit(m.Sub) {
 		err := api.Errorf(api.KindOverloaded, "the fan-out answers %d requests already: try again later", RequestsMax)
 		q.respond(m, nats.Header(err.Header()), err.Body())
 		q.observe(op, endpoint, time.Since(began), err)

@@ -211,8 +211,8 @@ func TestOneQuestion(t *testing.T) {
 	}
 }
 
-// questions is how many requests for the history were answered.
-func questions(t testing.TB, nc *nats.Conn) int {
+// questions is how many requests were answered.
+func questions(t testing.TB, nc *nats.Conn) (n int) {
 	t.Helper()
 	var stats struct {
 		Endpoints []struct {
@@ -224,7 +224,10 @@ func questions(t testing.TB, nc *nats.Conn) int {
 	if err := json.Unmarshal(m.Data, &stats); err != nil || stats.Endpoints[0].Name != "history" {
 		t.Fatalf("%s %v", m.Data, err)
 	}
-	return stats.Endpoints[0].Requests
+	for _, e := range stats.Endpoints {
+		n += e.Requests
+	}
+	return n
 }
 
 // What several readers of a watch get together is everything once.

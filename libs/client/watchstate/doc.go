@@ -21,6 +21,7 @@
 //     subscriptions of the scope are not in effect. A quiet watch advances by
 //     confirmations: replies that say whether its range has changed. If it
 //     has: ask.
+//   - Many watches can ask with one kv.sync: Split gives each its answer.
 //   - Messages with an epoch lower than the highest one seen are ignored.
 //   - An answer to a question that was asked before an interruption, or an
 //     answer with a lower epoch, says nothing about what was published since:

@@ -20,6 +20,10 @@ const (
 	// the most events it holds.
 	WindowBytes  = 64 << 20
 	WindowEvents = 1 << 20
+	// BackfillRevisions is how far a Backfill reaches back from the replica's start.
+	BackfillRevisions = 1 << 17
+	// catchUpSteps bounds the comparisons of events with ranges in one CatchUp.
+	catchUpSteps = 1 << 20
 	// eventOverheadBytes is what an event takes in memory beside key and value.
 	eventOverheadBytes = 256
 )

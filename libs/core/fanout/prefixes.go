@@ -16,6 +16,9 @@ type prefixes struct {
 	mu     sync.Mutex     // snapshots share the table, which is too large to copy
 	slots  []slot         // len(bounds) sets of setSlots
 	bounds []api.Position // of what a set does not hold
+	// The table covers the events after floor, so no answer is before it. floor is start
+	// until a Backfill lowers it.
+	start, floor api.Position
 }
 
 type slot struct {
@@ -31,11 +34,7 @@ func newPrefixes(n int, start api.Position) *prefixes {
 	for sets*setSlots < n {
 		sets *= 2
 	}
-	t := &prefixes{slots: make([]slot, sets*setSlots), bounds: make([]api.Position, sets)}
-	for i := range t.bounds {
-		t.bounds[i] = start
-	}
-	return t
+	return &prefixes{slots: make([]slot, sets*setSlots), bounds: make([]api.Position, sets), start: start, floor: start}
 }
 
 // record notes an event at p under the prefix and gives the position of the one
@@ -50,7 +49,7 @@ func (t *prefixes) record(tag uint64, p api.Position) (previous api.Position) {
 		s := &set[i]
 		if s.tag == tag {
 			previous, s.last = s.last, p
-			return previous
+			return later(previous, t.floor)
 		}
 		if victim.last.After(s.last) {
 			victim = s
@@ -61,7 +60,48 @@ func (t *prefixes) record(tag uint64, p api.Position) (previous api.Position) {
 		t.bounds[n] = victim.last
 	}
 	*victim = slot{tag: tag, last: p}
-	return previous
+	return later(previous, t.floor)
+}
+
+// recordOld notes an event at p that may be older than what the table has.
+func (t *prefixes) recordOld(tag uint64, p api.Position) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := int(tag % uint64(len(t.bounds)))
+	set := t.slots[n*setSlots : (n+1)*setSlots]
+	oldest := &set[0]
+	for i := range set {
+		s := &set[i]
+		if s.tag == tag {
+			s.last = later(s.last, p)
+			return
+		}
+		if oldest.last.After(s.last) {
+			oldest = s
+		}
+	}
+	switch {
+	case !p.After(t.bounds[n]): // covered, and the prefix may have been evicted with a later event
+	case oldest.last.After(p):
+		t.bounds[n] = p
+	default:
+		t.bounds[n] = later(t.bounds[n], oldest.last)
+		*oldest = slot{tag: tag, last: p}
+	}
+}
+
+// known is the position after which the table covers all events.
+func (t *prefixes) known() api.Position {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.floor
+}
+
+// extend takes that all events after a position have been recorded.
+func (t *prefixes) extend(from api.Position) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.floor = earlier(t.floor, from)
 }
 
 // last is the position of the last event under the prefix, or a later bound.
@@ -71,10 +111,10 @@ func (t *prefixes) last(tag uint64) api.Position {
 	n := int(tag % uint64(len(t.bounds)))
 	for _, s := range t.slots[n*setSlots : (n+1)*setSlots] {
 		if s.tag == tag {
-			return s.last
+			return later(s.last, t.floor)
 		}
 	}
-	return t.bounds[n]
+	return later(t.bounds[n], t.floor)
 }
 
 const (

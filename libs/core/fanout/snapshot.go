@@ -15,7 +15,7 @@ const (
 const storeWaitMillis = 200
 
 // Snapshot is what requests are answered from. It may be read by any goroutine,
-// and never changes, except that the bounds in seen rise.
+// and never changes, except for the bounds in seen.
 type Snapshot struct {
 	view      *View
 	seen      *prefixes
@@ -67,6 +67,9 @@ func (s *Snapshot) History(r *kvpb.HistoryRequest, keys Range, bytes int) (*kvpb
 	// A question from inside a revision that is not published comes from a page
 	// of a node that was ahead, or from nowhere: only the store can tell.
 	ahead := since.Revision > published.Revision && wholeUpTo(since) != since
+	if !ahead && !s.bound(keys).After(since) { // unchanged: no scan, and no question for the store
+		return s.answer(s.view.finish(Page{Through: since})), nil, nil
+	}
 	if !ahead && (!r.PrevKv || !published.After(since)) {
 		if page, ok := s.view.History(q); ok {
 			return s.answer(page), nil, nil

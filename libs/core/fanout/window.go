@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"iter"
 	"slices"
 	"sort"
 
@@ -139,26 +140,40 @@ func (v *View) History(q Query) (Page, bool) {
 	}
 	page := Page{Through: q.Since}
 	bytes := 0
-	i := max(0, sort.Search(len(v.chunks), func(i int) bool { return positionOf(v.chunk(i)[0]).After(q.Since) })-1)
-	for ; i < len(v.chunks); i++ {
-		for _, e := range v.chunk(i) {
-			if !positionOf(e).After(q.Since) || !q.Range.Contains(e.Kv.Key) {
-				continue
+	for e := range v.after(q.Since) {
+		if !q.Range.Contains(e.Kv.Key) {
+			continue
+		}
+		bytes += eventBytes(e)
+		if len(page.Events) > 0 && (len(page.Events) >= q.Limit || bytes > q.Bytes) {
+			page.More = true
+			return page, true
+		}
+		page.Events = append(page.Events, e)
+		page.Through = Reached(e)
+	}
+	return v.finish(page), true
+}
+
+// finish ends a page whose range has no further events in the view.
+func (v *View) finish(page Page) Page {
+	page.Through = later(page.Through, v.through)
+	page.More = wholeUpTo(page.Through) != page.Through
+	return page
+}
+
+// after iterates over the events after a position.
+func (v *View) after(since api.Position) iter.Seq[*kvpb.Event] {
+	return func(yield func(*kvpb.Event) bool) {
+		i := max(0, sort.Search(len(v.chunks), func(i int) bool { return positionOf(v.chunk(i)[0]).After(since) })-1)
+		for ; i < len(v.chunks); i++ {
+			for _, e := range v.chunk(i) {
+				if positionOf(e).After(since) && !yield(e) {
+					return
+				}
 			}
-			bytes += eventBytes(e)
-			if len(page.Events) > 0 && (len(page.Events) >= q.Limit || bytes > q.Bytes) {
-				page.More = true
-				return page, true
-			}
-			page.Events = append(page.Events, e)
-			page.Through = Reached(e)
 		}
 	}
-	if v.through.After(page.Through) {
-		page.Through = v.through
-	}
-	page.More = page.Through.After(api.Position{}) && page.Through != api.End(page.Through.Revision)
-	return page, true
 }
 
 // Last is the position of the last event in a range, or a later bound: where

@@ -12,5 +12,5 @@ var All = []Bug{
 	RenewExpiring, ExpiryForgotten, RenewWithoutQuorum, RenewWithoutLook, LockForAll,
 	ProgressAhead, PlusLeftOut, TakeoverForgets, WindowOverflow, BoundForgotten, TailsLeftOut,
 	TwoPublishers, OldEpoch, Duplicates, FullForgets, InterruptionIgnored, AnchorForgotten,
-	FutureForgotten, HalfRevision, ProgressTrusted,
+	FutureForgotten, HalfRevision, ProgressTrusted, CatchUpCutShort, BackfillSkipped, ListedIgnored,
 }

@@ -108,6 +108,12 @@ const (
 	BoundForgotten Bug = "bound-forgotten"
 	// TailsLeftOut: tails that do not fit are left out and progress goes on.
 	TailsLeftOut Bug = "tails-left-out"
+	// CatchUpCutShort: kv.sync does not list the ranges whose events did not fit.
+	CatchUpCutShort Bug = "catch-up-cut-short"
+	// BackfillSkipped: the time before a replica's start counts as free of events.
+	BackfillSkipped Bug = "backfill-skipped"
+	// ListedIgnored: a watch takes kv.sync for complete although it lists its range.
+	ListedIgnored Bug = "listed-ignored"
 	// TwoPublishers: the leader grants publishing to whoever asks, in one epoch.
 	TwoPublishers Bug = "two-publishers"
 	// OldEpoch: a watch listens to a publisher that was replaced.

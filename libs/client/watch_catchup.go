@@ -1,0 +1,305 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client/watchstate"
+)
+
+const (
+	// historyRequestsMax bounds the kv.history requests that a client's watches have in flight.
+	historyRequestsMax = 16
+	// askPatience is how long a request is waited for after one has failed, and how long
+	// servers may refuse the login before watches end.
+	askPatience = 5 * time.Second
+	// syncBytes bounds the keys in one kv.sync request, well below NATS's default max_payload.
+	syncBytes = 256 << 10
+	// syncRetry is how long kv.sync is not used after it has turned out not to work. That is
+	// suspected after a timeout, or after syncSuspect failures in a row.
+	syncRetry   = 30 * time.Second
+	syncSuspect = 3
+)
+
+// catchUp sends the questions of a client's watches: up to api.MaxSyncRanges in one
+// kv.sync, and with kv.history what that does not answer.
+type catchUp struct {
+	c *Client
+	l *listener
+
+	mu           sync.Mutex
+	queue        []*question // for kv.history
+	workers      int
+	syncFailures int       // in a row
+	historyWorks bool      // it has been answered since the last of them
+	noSyncUntil  time.Time // see syncRetry
+	refusedSince time.Time // of the login; zero after a reply
+}
+
+// question is a range and a position, with the watches that ask about them.
+type question struct {
+	span  Span
+	since api.Position
+	asked []asked
+}
+
+// position identifies what watches can ask together.
+type position struct {
+	key, end string
+	since    api.Position
+}
+
+// ask takes the watches that are due. It returns once each has its answer, or waits for
+// kv.history.
+func (u *catchUp) ask(due []entry) {
+	var list []*question
+	index := map[position]*question{}
+	for _, e := range due {
+		a, ok := e.w.begin(e.ticket)
+		if !ok {
+			continue
+		}
+		span, since := e.w.span, *a.question.Since
+		if e.w.acting { // the request must carry its token
+			u.separately(&question{span, since, []asked{a}})
+			continue
+		}
+		id := position{string(span.key), string(span.end), since}
+		if index[id] == nil {
+			index[id] = &question{span: span, since: since}
+			list = append(list, index[id])
+		}
+		index[id].asked = append(index[id].asked, a)
+	}
+	// For a single range that is new or known to be behind, kv.sync may be a detour.
+	if len(list) == 1 && !list[0].asked[0].herd {
+		u.separately(list...)
+		return
+	}
+	for len(list) > 0 && u.syncs() {
+		list = u.together(list)
+	}
+	u.separately(list...)
+}
+
+// together asks the first questions with one request, and returns those that are left.
+func (u *catchUp) together(list []*question) (rest []*question) {
+	req := &kvpb.SyncRequest{Events: true}
+	req.Ranges = u.c.syncRanges(len(list), func(i int) (Span, api.Position) { return list[i].span, list[i].since })
+	var reply kvpb.SyncResponse
+	err := u.request(u.l.running, api.SubjectSync, req, &reply, list[0])
+	suspect := u.synced(err)
+	if api.KindOf(err).Retryable() {
+		if suspect { // find out whether kv.history works
+			u.separately(list[0])
+			list = list[1:]
+		}
+		if u.syncs() {
+			fail(list, err)
+			return nil
+		}
+		return list
+	}
+	list, rest = list[:len(req.Ranges)], list[len(req.Ranges):]
+	if err != nil { // each watch gets its own error, if any
+		u.separately(list...)
+		return rest
+	}
+	for i, answer := range watchstate.Split(req.Ranges, &reply) {
+		if q := list[i]; answer == nil || q.since.Revision+1 < reply.Compacted && q.unchecked() {
+			u.separately(q)
+		} else {
+			q.finish(answer, nil)
+		}
+	}
+	return rest
+}
+
+// syncRanges returns as many of n ranges as fit in one request, at least one.
+func (c *Client) syncRanges(n int, at func(i int) (Span, api.Position)) (ranges []*kvpb.SyncRange) {
+	const rangeOverhead = 32
+	room := min(syncBytes, int(c.nc.MaxPayload())/2)
+	for i := range min(n, api.MaxSyncRanges) {
+		span, since := at(i)
+		if room -= len(span.key) + len(span.end) + rangeOverhead; room < 0 && i > 0 {
+			break
+		}
+		ranges = append(ranges, &kvpb.SyncRange{Key: span.key, RangeEnd: span.end, Since: wirePosition(since)})
+	}
+	return ranges
+}
+
+func (u *catchUp) syncs() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return time.Now().After(u.noSyncUntil)
+}
+
+// synced takes the outcome of kv.sync. Older fan-outs refuse it. A NATS server on the way
+// may deny the subject, which looks like an outage, except that kv.history is answered.
+func (u *catchUp) synced(err error) (suspect bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch kind := api.KindOf(err); kind {
+	case api.KindBadRequest, api.KindUnknownOperation:
+		u.noSyncUntil = time.Now().Add(syncRetry)
+	case api.KindTimeout, api.KindUnavailable:
+		if u.syncFailures > 0 && u.historyWorks {
+			u.noSyncUntil = time.Now().Add(syncRetry)
+		}
+		u.syncFailures, u.historyWorks = u.syncFailures+1, false
+		return kind == api.KindTimeout || u.syncFailures >= syncSuspect
+	}
+	u.syncFailures = 0
+	return false
+}
+
+// separately queues questions for kv.history.
+func (u *catchUp) separately(list ...*question) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.queue = append(u.queue, list...)
+	for range min(len(list), historyRequestsMax-u.workers) {
+		u.workers++
+		go u.work()
+	}
+}
+
+// work sends queued questions until there are none. After a failure that the others would
+// meet too, they back off without having been sent.
+func (u *catchUp) work() {
+	for q := u.next(); q != nil; q = u.next() {
+		err := u.history(q)
+		var unsent []*question
+		u.mu.Lock()
+		if api.KindOf(err).Retryable() {
+			unsent, u.queue = u.queue, nil
+		} else {
+			u.historyWorks = true
+		}
+		u.mu.Unlock()
+		fail(unsent, err)
+	}
+}
+
+func (u *catchUp) next() (q *question) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(u.queue) == 0 {
+		u.queue = nil
+		u.workers--
+		return nil
+	}
+	q, u.queue[0], u.queue = u.queue[0], nil, u.queue[1:]
+	return q
+}
+
+// history asks one question and passes on the outcome.
+func (u *catchUp) history(q *question) error {
+	ctx := u.l.running
+	if w := q.asked[0].w; len(q.asked) == 1 {
+		ctx = Traced(Acting(ctx, TokenOf(w.ctx)), TraceOf(w.ctx))
+	}
+	var page kvpb.HistoryResponse
+	err := u.request(ctx, api.SubjectHistory, &kvpb.HistoryRequest{Key: q.span.key, RangeEnd: q.span.end, Since: wirePosition(q.since)}, &page, q)
+	if api.KindOf(err) == api.KindCompacted {
+		u.passCompaction(ctx, q)
+	}
+	q.finish(&watchstate.Answer{Events: page.Events, Through: positionOf(page.Through), More: page.More, Epoch: epochOf(page.Epoch)}, err)
+	return err
+}
+
+// passCompaction moves watches past a compaction if the fan-out remembers that their span
+// has not changed. Otherwise they stay, and end with ErrCompacted.
+func (u *catchUp) passCompaction(ctx context.Context, q *question) {
+	if len(q.asked) == 1 && q.unchecked() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, askPatience)
+	defer cancel()
+	at, err := u.c.Sync(ctx, q.span)
+	if err != nil {
+		return
+	}
+	for _, a := range q.asked {
+		if !a.unchecked {
+			a.w.step(func(s *watchstate.State) { s.Confirm(watchstate.Confirmation{Since: at.Last, Through: at.Published}) })
+		}
+	}
+}
+
+// request makes one attempt for a question: the watches back off and repeat it.
+func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.Message, q *question) error {
+	patience := slowAttempt
+	if q.asked[0].failed {
+		patience = askPatience
+	}
+	err := u.c.attemptCall(ctx, subject, req, resp, patience)
+	u.l.replies.record(err)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch {
+	case err == nil:
+		u.refusedSince = time.Time{}
+		u.l.markAlive()
+	case err == error(errLoginEnded): // a server that lags may refuse what the next accepts
+		if u.refusedSince.IsZero() {
+			u.refusedSince = time.Now()
+		}
+		if time.Since(u.refusedSince) < askPatience {
+			return api.Errorf(api.KindUnavailable, "%s", errLoginEnded.Message)
+		}
+	}
+	return err
+}
+
+// attemptCall is Call without repetition.
+func (c *Client) attemptCall(ctx context.Context, subject string, req, resp proto.Message, patience time.Duration) error {
+	if ctx.Err() != nil {
+		return errClosed
+	}
+	body, err := proto.Marshal(req)
+	if err != nil {
+		return api.Errorf(api.KindInternal, "encode a request for %s: %v", subject, err)
+	}
+	r := request{subject: subject, body: body, header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, slow: true, alone: true}
+	act(ctx, r.header)
+	trace(ctx, r.header)
+	reply, failed := c.attempt(ctx, r, patience)
+	if failed != nil {
+		return failed.err
+	}
+	if err := proto.Unmarshal(reply.Data, resp); err != nil {
+		return api.Errorf(api.KindInternal, "decode the reply to %s: %v", subject, err)
+	}
+	return nil
+}
+
+// unchecked reports whether a watch begins at a position that its user gave, and is still to
+// learn whether that is compacted.
+func (q *question) unchecked() bool {
+	for _, a := range q.asked {
+		if a.unchecked {
+			return true
+		}
+	}
+	return false
+}
+
+func (q *question) finish(answer *watchstate.Answer, err error) {
+	for _, a := range q.asked {
+		a.w.finish(a.question, answer, err)
+	}
+}
+
+func fail(list []*question, err error) {
+	for _, q := range list {
+		q.finish(nil, err)
+	}
+}

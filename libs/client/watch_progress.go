@@ -1,0 +1,92 @@
+package client
+
+import (
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/client/watchstate"
+)
+
+// aliveFor is how long the fan-out counts as running after progress or a reply.
+const aliveFor = time.Second
+
+// unsteady lists the watches that need the next progress message: see watchstate.State.Steady.
+type unsteady struct {
+	mu      sync.Mutex // after that of a Watcher
+	watches []*Watcher
+}
+
+func (u *unsteady) add(w *Watcher) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.watches = append(u.watches, w)
+}
+
+func (u *unsteady) take() (watches []*Watcher) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	watches, u.watches = u.watches, nil
+	return watches
+}
+
+// receiveProgress passes on a progress message. While nothing is amiss, its cost does not
+// depend on the number of watches. l.mu is locked.
+func (l *listener) receiveProgress(m *nats.Msg) {
+	l.heard.Add(1)
+	l.markAlive()
+	last := l.last
+	p, err := watchstate.ParseProgress(m.Header)
+	if err != nil {
+		p = watchstate.Progress{}
+	}
+	l.last = p
+	follows := err == nil && p.Epoch == last.Epoch && p.Sequence == last.Sequence+1
+	progress := func(s *watchstate.State) {
+		s.Skipped(last)
+		s.Progress(p)
+	}
+	waiting := l.unsteady.take()
+	if follows && !l.crowded && !l.deaf {
+		for _, w := range waiting {
+			w.step(func(s *watchstate.State) {
+				w.unsteady = false
+				progress(s)
+			})
+		}
+		return
+	}
+	if !follows {
+		l.scheduler.expedite()
+	}
+	lost := increased(&l.dropped, l.progress)
+	l.crowded, l.deaf = false, false
+	for _, t := range l.topics {
+		if missed := increased(&t.dropped, t.events, t.tail); missed || lost {
+			t.give((*watchstate.State).Interrupted)
+		}
+		if t.deaf > 0 {
+			l.deaf = true
+			give(t, err, t.deafProgress(p))
+		} else {
+			give(t, err, progress)
+		}
+	}
+	relist(waiting)
+}
+
+// relist has watches that were taken from the unsteady list enter it again, unless they are
+// steady by now or have ended.
+func relist(watches []*Watcher) {
+	for _, w := range watches {
+		w.step(func(*watchstate.State) { w.unsteady = false })
+	}
+}
+
+func (l *listener) markAlive() { l.aliveAt.Store(int64(time.Since(l.began))) }
+
+func (l *listener) alive() bool {
+	at := time.Duration(l.aliveAt.Load())
+	return at > 0 && time.Since(l.began)-at < aliveFor
+}

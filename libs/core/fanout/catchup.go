@@ -1,0 +1,117 @@
+package fanout
+
+import (
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mutant"
+)
+
+// CatchUp answers kv.sync with ranges and events. For each range that it does not list as
+// changed, the answer has all events after the range's position, up to the published one.
+// It lists the ranges whose indexes are in denied, which must be sorted, and those whose
+// events are not in the window, or do not fit in bytes or in catchUpSteps.
+//
+// The window is scanned once for all ranges, and not at all if none has changed.
+func (s *Snapshot) CatchUp(ranges []*kvpb.SyncRange, denied []int64, bytes int) *kvpb.SyncResponse {
+	answer := s.Confirm(nil)
+	answer.Changed = slices.Clone(denied)
+	var behind []lagging
+	for i, r := range ranges {
+		l := lagging{index: int64(i), Range: Range{r.Key, r.RangeEnd}, since: positionFrom(r.Since)}
+		l.bound = s.bound(l.Range)
+		switch _, isDenied := slices.BinarySearch(denied, l.index); {
+		case isDenied || !l.bound.After(l.since):
+		case s.view.from.After(l.since) || l.since.Revision+1 < s.compacted:
+			answer.Changed = append(answer.Changed, l.index)
+		default:
+			behind = append(behind, l)
+		}
+	}
+	events, stop, complete := s.view.collect(behind, bytes)
+	if !complete && !mutant.Is(mutant.CatchUpCutShort) {
+		behind = slices.DeleteFunc(behind, func(l lagging) bool {
+			cut := !stop.After(l.bound)
+			if cut {
+				answer.Changed = append(answer.Changed, l.index)
+			}
+			return cut
+		})
+		rest := newMatcher(behind)
+		events = slices.DeleteFunc(events, func(e *kvpb.Event) bool { return !rest.wants(e) })
+	}
+	slices.Sort(answer.Changed)
+	answer.Events = events
+	return answer
+}
+
+// lagging is a range that may have events after since, but has none after bound.
+type lagging struct {
+	Range
+	index        int64
+	since, bound api.Position
+}
+
+// collect returns the events of the ranges, in order and once each. If they are not
+// complete, stop is the first position that it has left out.
+func (v *View) collect(ranges []lagging, bytes int) (events []*kvpb.Event, stop api.Position, complete bool) {
+	if len(ranges) == 0 {
+		return nil, stop, true
+	}
+	since, bound := ranges[0].since, ranges[0].bound
+	for _, l := range ranges {
+		since, bound = earlier(since, l.since), later(bound, l.bound)
+	}
+	m, steps := newMatcher(ranges), catchUpSteps
+	for e := range v.after(since) {
+		if positionOf(e).After(bound) {
+			break
+		}
+		steps -= 1 + len(m.intervals)
+		wanted := m.wants(e)
+		if wanted {
+			bytes -= eventBytes(e)
+		}
+		if steps < 0 || bytes < 0 {
+			return events, positionOf(e), false
+		}
+		if wanted {
+			events = append(events, e)
+		}
+	}
+	return events, stop, true
+}
+
+// matcher tells whether any of some ranges lacks an event.
+type matcher struct {
+	keys      map[string]api.Position // the earliest position of each single key
+	intervals []lagging
+}
+
+func newMatcher(ranges []lagging) matcher {
+	m := matcher{keys: map[string]api.Position{}}
+	for _, l := range ranges {
+		if len(l.End) > 0 || len(l.Key) == 0 {
+			m.intervals = append(m.intervals, l)
+		} else if since, ok := m.keys[string(l.Key)]; !ok || since.After(l.since) {
+			m.keys[string(l.Key)] = l.since
+		}
+	}
+	return m
+}
+
+func (m matcher) wants(e *kvpb.Event) bool {
+	p := positionOf(e)
+	if since, ok := m.keys[string(e.Kv.Key)]; ok && p.After(since) {
+		return true
+	}
+	return slices.ContainsFunc(m.intervals, func(l lagging) bool { return p.After(l.since) && l.Contains(e.Kv.Key) })
+}
+
+func later(a, b api.Position) api.Position {
+	if a.After(b) {
+		return a
+	}
+	return b
+}

@@ -1,0 +1,135 @@
+package watch_test
+
+import (
+	"fmt"
+	"net"
+	"sync"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// herd is many watches of distinct keys on one connection.
+type herd struct {
+	*watching
+	keys    []string
+	watches []*client.Watcher
+}
+
+const (
+	herdSize = 1500 // more than one request takes
+	few      = 150  // leaves room for retries on a busy machine
+)
+
+// fewRequests fails if the client sends more than a limit of messages during f.
+func (h *herd) fewRequests(t *testing.T, what string, limit uint64, f func()) {
+	t.Helper()
+	before := h.nc.Stats().OutMsgs
+	f()
+	sent := h.nc.Stats().OutMsgs - before
+	if t.Logf("%s: %d requests", what, sent); sent > limit {
+		t.Errorf("%s took %d requests for %d watches", what, sent, herdSize)
+	}
+}
+
+// reach waits until all watches have passed a revision.
+func (h *herd) reach(t *testing.T, revision int64) {
+	t.Helper()
+	for _, w := range h.watches {
+		eventually(t, "the watch advances", func() bool { return w.Through().Revision >= revision })
+	}
+}
+
+func TestWatchesCatchUpTogether(t *testing.T) {
+	t.Parallel()
+	n := startNode(t)
+	n.serveRevision()
+	n.commit("/other")
+	stop := start(t, n, "watch-1", 0)
+	// The connection stays down while the test holds the lock.
+	var offline sync.Mutex
+	nc, err := nats.Connect(n.bus.URL(), nats.ReconnectBufSize(-1), nats.Timeout(patience), nats.SetCustomDialer(gatedDialer{&offline}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(nc.Close)
+	h := &herd{watching: &watching{n, nc, client.New(nc, client.Timeout(patience))}, watches: make([]*client.Watcher, herdSize)}
+	t.Cleanup(h.c.Close)
+	h.watch(t, client.Key("/other")) // the fan-out answers
+
+	h.fewRequests(t, "creating them", herdSize/2, func() {
+		var wg sync.WaitGroup
+		for i := range herdSize {
+			key := fmt.Sprint("/herd/", i)
+			h.keys = append(h.keys, key)
+			wg.Go(func() {
+				var err error
+				if h.watches[i], err = h.c.Watch(t.Context(), client.Key(key), client.From(2)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		if wg.Wait(); t.Failed() {
+			t.FailNow()
+		}
+	})
+	h.fewRequests(t, "a new leader", few, func() {
+		last := n.commit("/other")
+		n.lead(2)
+		h.reach(t, last)
+	})
+	h.fewRequests(t, "a reconnect in which all keys changed", few, func() {
+		published := make(chan *nats.Msg, 1000)
+		if _, err := dial(t, n).ChanSubscribe(api.SubjectTailKey+"last", published); err != nil {
+			t.Fatal(err)
+		}
+		offline.Lock()
+		if err := nc.ForceReconnect(); err != nil {
+			t.Fatal(err)
+		}
+		changed := n.commit(h.keys...)
+		eventually(t, "the events are published", func() bool { n.commit("/last"); return len(published) > 0 })
+		offline.Unlock()
+		for i, w := range h.watches {
+			reads(t, w, changed, changed, h.keys[i])
+		}
+	})
+	h.fewRequests(t, "a fan-out that knows nothing of the past", few, func() {
+		stop()
+		changed := n.commit(h.keys[0])
+		last := n.commit("/other")
+		start(t, n, "watch-2", 0)
+		reads(t, h.watches[0], changed, changed, h.keys[0])
+		h.reach(t, last)
+	})
+}
+
+// A grant that runs out and is renewed late is no reason to ask.
+func TestLateRenewalKeepsTheEpoch(t *testing.T) {
+	t.Parallel()
+	n := startWatching(t)
+	progress := make(chan *nats.Msg, 1000)
+	if _, err := n.nc.ChanSubscribe(api.SubjectProgress, progress); err != nil {
+		t.Fatal(err)
+	}
+	epoch := (<-progress).Header.Get(api.HeaderEpoch)
+	n.late.Store(4)
+	eventually(t, "the late answers were given", func() bool { return n.late.Load() < -4 })
+	for range len(progress) + 2 {
+		if now := (<-progress).Header.Get(api.HeaderEpoch); now != epoch {
+			t.Fatalf("epoch %s after %s", now, epoch)
+		}
+	}
+}
+
+// gatedDialer connects once it gets the lock.
+type gatedDialer struct{ gate *sync.Mutex }
+
+func (d gatedDialer) Dial(network, address string) (net.Conn, error) {
+	d.gate.Lock()
+	defer d.gate.Unlock()
+	return net.Dial(network, address)
+}
