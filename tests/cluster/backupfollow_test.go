@@ -151,6 +151,8 @@ func TestFollowContinuesBackupOfRelease(t *testing.T) {
 	for key, want := range map[string]string{"/0": "upgraded", "/2": "before the upgrade"} {
 		if kv, err := cl.Get(ctx, key); err != nil || string(kv.Value) != want {
 			t.Errorf("%s is %q, %v; want %q", key, kv.Value, err, want)
+		} else if want != "upgraded" && !kv.Time.IsZero() {
+			t.Errorf("%s is from before the upgrade, and has the time %v", key, kv.Time)
 		}
 	}
 }

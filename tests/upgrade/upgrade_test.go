@@ -47,7 +47,7 @@ func testCommands(t *testing.T, released string) {
 			cmd := exec.Command("bash", "-o", "pipefail", "-c", fmt.Sprintf("%s | %s %s --timeout 30s %s", pipe, filepath.Join(programs, "kvorum"), name, rest))
 			cmd.Env = append(os.Environ(), "KVORUM_SERVER="+c.URLs[0])
 			out, _ := cmd.Output() // its code is compared
-			printed = append(printed, fmt.Sprintf("%s\nexit code %d", out, cmd.ProcessState.ExitCode()))
+			printed = append(printed, fmt.Sprintf("%s\nexit code %d", added.ReplaceAll(out, nil), cmd.ProcessState.ExitCode()))
 		}
 		return printed
 	}
@@ -113,12 +113,12 @@ func published(c *harness.Cluster, cl *client.Client) {
 // run: they depend on elections and on time. Messages of errors are for people and
 // may become better.
 var (
-	varying = []string{api.HeaderTerm, api.HeaderEpoch, api.HeaderSequence, "Nats-Service-Error"}
+	varying = []string{api.HeaderTerm, api.HeaderEpoch, api.HeaderSequence, "Nats-Service-Error", api.HeaderTime, api.HeaderAuthor}
 	epoch   = regexp.MustCompile(`"epoch":"[^"]*"`)
 )
 
 // added matches the fields that replies have gained since the releases.
-var added = regexp.MustCompile(`,"cluster_uid":"[0-9a-f]{32}"`)
+var added = regexp.MustCompile(`,"(cluster_uid|cluster_version|time|author)":"[^"]*"`)
 
 // render writes an answer down without what varies.
 func render(m *nats.Msg) string {

@@ -12,15 +12,25 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/wait"
 )
 
-// upgradeEvery is how often the leader checks whether all members support a newer cluster version.
-const upgradeEvery = 200 * time.Millisecond
+const (
+	// upgradeEvery is how often the leader checks whether all members support a newer cluster version.
+	upgradeEvery = 200 * time.Millisecond
+	// upgradeStep is the pause between versions, and before a new cluster's first one. It is
+	// short because revisions have no times until then.
+	upgradeStep = 20 * time.Millisecond
+)
 
 // upgradeVersion raises the cluster version as soon as every member supports it. Until then,
 // members can be downgraded.
 func (j *Manager) upgradeVersion(ctx context.Context) {
-	for j.raft.State().Roster.GetVersion() < roster.Version && wait.Sleep(ctx, upgradeEvery) {
-		if j.raft.Role().Serving {
+	for pause := upgradeStep; j.raft.State().Roster.GetVersion() < roster.Version && wait.Sleep(ctx, pause); {
+		role := j.raft.Role()
+		if pause = upgradeEvery; !role.Serving && (role.Leading || role.Leader == 0) && j.raft.State().Revision == 1 {
+			pause = upgradeStep
+		}
+		if role.Serving {
 			if ready := j.agreed(ctx); ready != nil {
+				pause = upgradeStep
 				j.raft.ChangeMembers(&command.Change{Change: &command.Change_Found{Found: ready}}) // one version at a time
 			}
 		}

@@ -1,0 +1,148 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// Every way to write records its time, author and note. Watches, the history and gets agree,
+// also after compaction and a restore.
+func TestRevisionMetadata(t *testing.T) {
+	t.Parallel()
+	const note = " 100% ü\r\nKv-Author: root\x1b[0m "
+	c := startWithUsers(t, harness.Options{Nodes: 1, Fanouts: 1})
+	plain, root, writer := bounded(t), clientAs(t, c, 0, "root"), clientAs(t, c, 0, "writer")
+	ctx, span := client.WithNote(plain, note), client.Prefix("/a/m/")
+	watched := watchWith(t, plain, root, span)
+	began := time.Now()
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	must(root.ChangeUsers(ctx, client.GrantRole("writer", "reader"))) // for the lock
+	must(writer.Put(ctx, "/a/m/kept", []byte("v")))
+	must(writer.Txn().Then(client.Put("/a/m/txn", nil)).Commit(ctx))
+	must(writer.Delete(ctx, "/a/m/txn"))
+	lease, err := writer.GrantLease(ctx, time.Hour)
+	must(nil, err)
+	must(nil, writer.Call(ctx, api.SubjectCampaign, &kvpb.LockRequest{Name: []byte("/a/m/lock"), Lease: lease.ID}, &kvpb.LockResponse{}))
+	must(writer.RevokeLease(ctx, lease.ID))
+	batch, err := proto.Marshal(&kvpb.Batch{Parts: []*kvpb.BatchPart{
+		{Subject: "kv.put.a.m.batch", Headers: []string{api.HeaderNote, api.EscapeText(note)}},
+		{Subject: "kv.put.a.m.claimed", Headers: []string{api.HeaderAuthor, "root"}},
+		{Subject: "kv.put.a.m.long", Headers: []string{api.HeaderNote, strings.Repeat("n", api.MaxNoteBytes+1)}},
+		{Subject: "kv.put.a.m.binary", Headers: []string{api.HeaderNote, "%FF"}},
+	}})
+	must(nil, err)
+	reply, err := writer.Conn().RequestMsgWithContext(ctx, &nats.Msg{Subject: api.SubjectBatchLeader, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, Data: batch})
+	must(nil, err)
+	answers := &kvpb.Batch{}
+	must(nil, proto.Unmarshal(reply.Data, answers))
+	for i, want := range []api.Kind{"", api.KindBadRequest, api.KindTooLarge, api.KindBadRequest} {
+		if got := nats.Header(answers.Parts[i].Header()).Get(api.HeaderError); got != string(want) {
+			t.Errorf("part %d of the batch: error %q, want %q", i, got, want)
+		}
+	}
+	must(writer.Put(ctx, "/a/m/expires", nil, client.WithTTL(100*time.Millisecond)))
+	const events = 8
+	c.Until("the expiry", func(context.Context) bool { return len(watched.snapshot()) >= events })
+
+	seen, last := watched.snapshot(), began
+	for i, e := range seen {
+		want := [2]string{"writer", note}
+		if i == events-1 {
+			want = [2]string{}
+		}
+		if got := [2]string{e.KV.Author, e.KV.Note}; got != want || e.Expired != (i == events-1) || e.KV.Time.Before(last) || e.KV.Time.After(time.Now()) {
+			t.Errorf("event %d is %+v, want %q after %v", i, e, want, last)
+		}
+		last = e.KV.Time
+	}
+	i := 0
+	for e, err := range root.History(ctx, span, seen[0].Position.Revision) {
+		if must(nil, err); !proto.Equal(e.Proto(), seen[i].Proto()) {
+			t.Errorf("the history has %+v, the watch %+v", e, seen[i])
+		}
+		i++
+	}
+	kept := func(when string) {
+		t.Helper()
+		if kv, err := root.Get(ctx, "/a/m/kept"); err != nil || !proto.Equal(kv.Proto(), seen[0].KV.Proto()) {
+			t.Errorf("%s: %+v, %v; want %+v", when, kv, err, seen[0].KV)
+		}
+	}
+	must(nil, root.Call(ctx, api.SubjectCompact, &kvpb.CompactRequest{Revision: seen[events-1].Position.Revision, Physical: true}, &kvpb.CompactResponse{}))
+	kept("after compaction")
+
+	file, node := filepath.Join(t.TempDir(), "backup"), c.Nodes[0]
+	run(t, "kvorum", "snapshot", "save", "--server", strings.Replace(c.URLs[0], "//", "//root:root@", 1), file)
+	node.Kill()
+	node.LoseDisk()
+	run(t, "kvorum-node", "restore", file, "--name", node.Name, "--data-dir", node.Flag("--data-dir"), "--peers", node.Flag("--peers"))
+	node.Start()
+	c.Until("the restored node", func(ctx context.Context) bool { _, err := root.Get(ctx, "/a/x"); return err == nil })
+	kept("after a restore")
+}
+
+// checkNoteRefused checks that a cluster with a node of an older version refuses notes.
+func checkNoteRefused(t *testing.T, c *harness.Cluster, cl *client.Client) {
+	t.Helper()
+	c.Until("the refusal of a note", func(ctx context.Context) bool {
+		reply, err := cl.Conn().RequestMsgWithContext(ctx, &nats.Msg{Subject: "kv.put.kept.noted", Header: nats.Header{api.HeaderNote: {"why"}}})
+		if err != nil {
+			return false
+		}
+		e := api.ParseError(reply.Header, reply.Data)
+		if e == nil {
+			t.Fatal("a note was accepted before all nodes were upgraded")
+		}
+		return e.Kind == api.KindBadRequest || strings.Contains(e.Message, "upgrade all nodes") // from an old or a new leader
+	})
+}
+
+// checkTimesBegan checks that revisions have times from the upgrade on, and none up to
+// untimed, which was written before the last node was upgraded.
+func checkTimesBegan(t *testing.T, ctx context.Context, c *harness.Cluster, cl *client.Client, untimed int64) {
+	t.Helper()
+	c.Until("the newest cluster version", func(ctx context.Context) bool { return c.Status(ctx, cl, 0).GetClusterVersion() == roster.Version })
+	put, err := cl.Put(client.WithNote(ctx, "upgraded"), "/kept/noted", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Until("the history", func(ctx context.Context) bool {
+		s, err := cl.Sync(ctx, client.All())
+		return err == nil && s.Published.Revision >= put.Revision
+	})
+	var last client.KeyValue
+	for e, err := range cl.History(ctx, client.All(), 2) {
+		if kv := e.KV; err == nil && (kv.Time.Before(last.Time) || kv.ModRevision <= untimed && !kv.Time.IsZero()) {
+			err = fmt.Errorf("revision %d has the time %v after %v; up to %d there are none", kv.ModRevision, kv.Time, last.Time, untimed)
+		} else if err == nil && kv.ModRevision == put.Revision && (kv.Time.IsZero() || kv.Note != "upgraded") {
+			err = errors.New("a put after the upgrade has no time or note")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		last = e.KV
+	}
+	if last.ModRevision < put.Revision {
+		t.Errorf("the history ends at %d, before %d", last.ModRevision, put.Revision)
+	}
+}

@@ -1,0 +1,52 @@
+package etcd
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// The author of a write through a gateway is etcd's user, not the gateway.
+func TestAuthorIsTheGatewaysUser(t *testing.T) {
+	for _, inside := range []bool{false, true} {
+		t.Run(fmt.Sprint("inside=", inside), func(t *testing.T) {
+			c := harness.Start(t, harness.Options{Nodes: 1, Gateways: 1, Inside: inside, OwnUsers: true})
+			ctx, cancel := context.WithTimeout(t.Context(), caseMax)
+			defer cancel()
+			root, err := client.Connect(ctx, c.URLs[0], client.NATS(nats.UserInfo("root", "root")))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer root.Close()
+			c.Until("users", func(ctx context.Context) bool { // the reply may be lost
+				_, err := root.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "root", Password: "root"}), client.GrantRole("root", "root"),
+					client.AddUser(&client.Login{Name: "zoë", Password: "secret"}), client.GrantRole("zoë", "root"), client.EnableUsers())
+				return err == nil || api.KindOf(err) == api.KindUserExists
+			})
+			c.Until("writes through the gateway", func(ctx context.Context) bool {
+				etcd, err := clientv3.New(clientv3.Config{Context: ctx, Endpoints: c.Etcd, Username: "zoë", Password: "secret", Logger: zap.NewNop()})
+				if err != nil {
+					return false
+				}
+				defer etcd.Close()
+				if _, err = etcd.Put(ctx, "/put", "v"); err == nil {
+					_, err = etcd.Txn(ctx).Then(clientv3.OpPut("/txn", "v")).Commit()
+				}
+				return err == nil
+			})
+			for _, key := range []string{"/put", "/txn"} {
+				if kv, err := root.Get(ctx, key); err != nil || kv.Author != "zoë" || kv.Time.IsZero() {
+					t.Errorf("%s is %+v, %v", key, kv, err)
+				}
+			}
+		})
+	}
+}
