@@ -8,7 +8,7 @@ import (
 
 const (
 	// clocksApart is from which difference on the clocks of two nodes are told to be
-	// wrong. Nothing depends on them but the times that people are shown.
+	// wrong. Nothing depends on them but the times of revisions and logs.
 	clocksApart = 5 * time.Second
 	// clockEvery is how often a peer that is heard is asked for its clock.
 	clockEvery = 30 * time.Second
