@@ -130,22 +130,26 @@ func TestHistoryCommands(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, NodeFlags: []string{"--max-txn-ops", "300"}, OwnUsers: true})
 	ctx, cl, k := bounded(t), c.Client(), commandLine{t, c}
 	k.want(0, `PREFIX.*\n/app/ +5 +30d .*\n`, "^$", "retain", "/app/", "--versions", "5", "--for", "30d")
-	k.ok("put", "/app/a", "x\nold\n")
+	first, err := cl.Put(ctx, "/app/a", []byte("x\nold\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rev := func(n int64) string { return fmt.Sprint(first.Revision + n - 1) } // of the nth write
 	k.ok("put", "/plain", "old")
 	k.ok("put", "/app/b", "b")
 	then := time.Now().Format(time.RFC3339Nano)
 	k.ok("put", "/plain", "new")
 	k.ok("put", "/app/a", "x\nnew\n", "--note", "naïve \"fix\"")
 	k.ok("del", "/app/b", "--note", "unused")
-	const log = `REVISION +TIME +AUTHOR +CHANGE +KEY +VALUE +NOTE\n7 +20\S+ +- +delete +/app/b +- +unused\n6 .* "naïve \\"fix\\""\n4 .*\n2 .*\n`
+	log := `REVISION +TIME +AUTHOR +CHANGE +KEY +VALUE +NOTE\n` + rev(6) + ` +20\S+ +- +delete +/app/b +- +unused\n` + rev(5) + ` .* "naïve \\"fix\\""\n.* /app/b +b +-\n.*old.*\n`
 	read := func() {
 		t.Helper()
 		k.want(0, log, "", "log", "/app/")
-		k.want(0, `revision 6: put /app/a\nTime: .*\nNote: .*\n--- /app/a\trevision 2\n\+\+\+ /app/a\trevision 6\n@@ .*\n x\n-old\n\+new\n\n`, "^$", "log", "/app/a", "--patch", "-n", "1")
+		k.want(0, `revision \d+: put /app/a\nTime: .*\nNote: .*\n--- /app/a\trevision `+rev(1)+`\n\+\+\+ /app/a\trevision `+rev(5)+`\n@@ .*\n x\n-old\n\+new\n\n`, "^$", "log", "/app/a", "--patch", "-n", "1")
 		k.want(0, "x\nold\n\nb\n", "^$", "get", "/app/a", "/app/b", "--at", then)
 		k.want(0, "2\n", "^$", "list", "/app/", "--count", "--at", then)
-		k.want(0, "/app/a\n", "^$", "list", "/app/", "--keys", "--at", "3")
-		k.want(3, "", "did not exist", "get", "/app/b", "--at", "3")
+		k.want(0, "/app/a\n", "^$", "list", "/app/", "--keys", "--at", rev(2))
+		k.want(3, "", "did not exist", "get", "/app/b", "--at", rev(2))
 		k.want(0, `- /app/a .*old.*\n\+ /app/a .*new.*\n- /app/b b\n`, "^$", "diff", then, "--key", "/app/")
 		k.want(1, "", `"2262-01-01 00:00" is 2262-01-01 00:00:00 [+-]\d{4} (?s:.*)future`, "get", "/app/a", "--at", "2262-01-01 00:00")
 	}
@@ -155,15 +159,17 @@ func TestHistoryCommands(t *testing.T) {
 	k.ok("compact", strings.TrimSpace(k.ok("put", "/last", "")))
 	read()
 	k.want(1, "", "compacted", "get", "/plain", "--at", then)
-	k.want(1, "", "compacted", "revert", "/plain", "--to", "3")
-	k.want(0, `.*\n5 .* new .*\n`, "kvorum retain", "log", "/plain")
+	k.want(1, "", "--at also reads", "get", "/app/a", "--revision", rev(1))
+	k.want(1, "", "too_large", "del", "/app/a", "--note", strings.Repeat("x", api.MaxNoteBytes+1))
+	k.want(1, "", "compacted", "revert", "/plain", "--to", rev(2))
+	k.want(0, `.*\n.* new .*\n`, "kvorum retain", "log", "/plain")
 	k.want(0, "", "kvorum retain", "history", "/plain")
 
-	k.want(0, `- /app/a .*\n\+ /app/a .*old.*\n\+ /app/b b\n`, "--to 8 undoes", "revert", "/app/", "--to", then, "--note", "undo")
-	k.want(0, `.*\n(9 .* undo\n){2}`, "^$", "log", "/app/", "--limit", "2")
-	k.want(0, "2\n", "kvorum compact 9", "retain", "/app/a", "--purge")
+	k.want(0, `- /app/a .*\n\+ /app/a .*old.*\n\+ /app/b b\n`, "--to "+rev(7)+" undoes", "revert", "/app/", "--to", then, "--note", "undo")
+	k.want(0, `.*\n(`+rev(8)+` .* undo\n){2}`, "^$", "log", "/app/", "--limit", "2")
+	k.want(0, "2\n", "kvorum compact "+rev(8), "retain", "/app/a", "--purge")
 	k.want(0, "0\n", "^$", "retain", "/app/a", "--purge", "--compact")
-	k.want(0, `.*\n9 .*\n`, "", "log", "/app/a")
+	k.want(0, `.*\n.* undo\n`, "", "log", "/app/a")
 	k.want(3, "", "no retention rule", "retain", "/app", "--remove")
 	k.want(0, "", "^$", "retain", "/app/", "--remove")
 	k.want(0, `PREFIX.*\n`, "^$", "retain")
@@ -175,6 +181,6 @@ func TestHistoryCommands(t *testing.T) {
 	if _, err := txn.Commit(ctx); err != nil {
 		t.Fatal(err)
 	}
-	k.ok("revert", "/many/", "--to", "9")
-	k.want(0, `.*\n(11 .* delete .*\n){200}(10 .* put .*\n){200}`, "", "log", "/many/")
+	k.ok("revert", "/many/", "--to", rev(8))
+	k.want(0, `.*\n(`+rev(10)+` .* delete .*\n){200}(`+rev(9)+` .* put .*\n){200}`, "", "log", "/many/")
 }

@@ -3,8 +3,11 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"time"
+
+	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/moment"
 	"github.com/kvorum/kvorum/libs/client"
@@ -22,6 +25,14 @@ func (s *session) momentOf(name, arg string) (client.Moment, error) {
 		s.logf("%q is %s", arg, m)
 	}
 	return client.Moment{Revision: m.Revision, Time: m.Time}, nil
+}
+
+// explainCompacted points from --revision to --at.
+func explainCompacted(fs *pflag.FlagSet, err error) error {
+	if fs.Changed("revision") && errors.Is(err, client.ErrCompacted) {
+		return fmt.Errorf("%w; --at also reads the versions that kvorum retain keeps", err)
+	}
+	return err
 }
 
 // listAt lists a span as of a moment. For the zero moment, the options say how to read.

@@ -58,6 +58,17 @@ func TestUsage(t *testing.T) {
 		"get -o yaml /a":                  {2, "", "want json or table"},
 		"get --timeout 0s /a":             {2, "", "want more than 0"},
 		"del --prefix --if-revision 1 /a": {2, "", "not for --prefix"},
+		"get /a --at 10m":                 {2, "", "neither a revision nor a time"},
+		"get /a --at=":                    {2, "", "neither a revision nor a time"},
+		"list --at 3 --serializable":      {2, "", "--at excludes"},
+		"revert /a --to 0":                {2, "", "from 1 on"},
+		"log --patch -o table":            {2, "", "cannot be printed as a table"},
+		"retain --versions 3":             {2, "", "PREFIX is missing"},
+		"retain /a --versions 0":          {2, "", "--remove removes a rule"},
+		"retain /a --for 3d":              {2, "", "requires --versions"},
+		"retain /a --versions 3 --for 3":  {2, "", "not a duration"},
+		"retain /a --versions 3 --purge":  {2, "", "exclude each other"},
+		"retain /a --compact":             {2, "", "requires --purge"},
 		"compact x":                       {2, "", "want a number"},
 		"lease":                           {2, "", "usage: kvorum lease grant"},
 		"lease grnt 5s":                   {2, "", "did you mean grant?"},
@@ -273,7 +284,8 @@ func TestCommands(t *testing.T) {
 		{"status --check --node node-3 --timeout 100ms", "", 1, ""},
 	} {
 		code, stdout, stderr := run(t, c.stdin, append([]string{"--server", url}, strings.Fields(c.line)...)...)
-		if code != c.code || stdout != c.stdout && c.stdout != "" || code == 0 && stderr != "" || strings.Count(stderr, "\n") > 1 {
+		notice := c.line == "history" // it has lost what is compacted
+		if code != c.code || stdout != c.stdout && c.stdout != "" || code == 0 && (stderr != "") != notice || strings.Count(stderr, "\n") > 1 {
 			t.Errorf("kvorum %s: exit code %d\nstdout %q\nstderr %q", c.line, code, stdout, stderr)
 		}
 	}

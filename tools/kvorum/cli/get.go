@@ -61,7 +61,8 @@ func getCommand() *command {
 			"kvorum get --raw /app/config >config.json",
 		details: "Prints each value on a line, or with --output the key with its metadata. Several keys are read at one\n" +
 			"revision. Exit code 3 if a key does not exist.\n\n" + timeHelp,
-		run: func(ctx context.Context, s *session, args []string) error {
+		run: func(ctx context.Context, s *session, args []string) (err error) {
+			defer func() { err = explainCompacted(fs, err) }()
 			opts, err := reads.options()
 			switch {
 			case err != nil:

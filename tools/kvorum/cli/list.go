@@ -25,7 +25,8 @@ func listCommand() *command {
 		example: "kvorum list /db/\n" +
 			"kvorum list --count",
 		details: "All keys are read at one revision. PREFIX is matched byte by byte: /db also matches /dbx, and /db/ does not.\n\n" + timeHelp,
-		run: func(ctx context.Context, s *session, args []string) error {
+		run: func(ctx context.Context, s *session, args []string) (err error) {
+			defer func() { err = explainCompacted(fs, err) }()
 			opts, err := reads.options()
 			switch {
 			case err != nil:

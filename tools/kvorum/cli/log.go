@@ -34,7 +34,7 @@ func logCommand() *command {
 			for {
 				page, err := c.Versions(ctx, spanOf(args, *prefix), q)
 				if err == nil {
-					err = s.printLog(page.Events, *patch)
+					err = s.printLog(page.Events, *patch, q.Before.Revision)
 				}
 				if err != nil {
 					return err
@@ -52,7 +52,8 @@ func logCommand() *command {
 	}
 }
 
-func (s *session) printLog(events []client.Event, patch bool) (err error) {
+// printLog prints a page. shown is the revision with which the page before ended.
+func (s *session) printLog(events []client.Event, patch bool, shown int64) (err error) {
 	var rows []string
 	for _, e := range events {
 		switch {
@@ -60,6 +61,12 @@ func (s *session) printLog(events []client.Event, patch bool) (err error) {
 			err = s.json(e.Proto())
 		case patch:
 			_, err = fmt.Fprintln(s.Out, changelog.Patch(e))
+		case s.width > 0 && s.output == "": // seven columns do not fit on a terminal
+			lines := []string{changelog.Title(e), s.fit(changelog.Line(e, s.cell))}
+			if e.Position.Revision == shown {
+				lines = lines[1:]
+			}
+			shown, err = e.Position.Revision, s.print(nil, lines...)
 		default:
 			rows = append(rows, changelog.Row(e, s.cell))
 		}

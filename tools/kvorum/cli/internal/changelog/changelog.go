@@ -5,6 +5,7 @@ package changelog
 import (
 	"bytes"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -29,6 +30,30 @@ func Row(e client.Event, cell func([]byte) string) string {
 	}
 	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s\t%s",
 		e.Position.Revision, timeText(e.KV.Time), optional(e.KV.Author), kind(e), term.QuoteKey(e.KV.Key), value, optional(e.KV.Note))
+}
+
+// Title is the line above the changes of a revision, on a terminal.
+func Title(e client.Event) string {
+	title := fmt.Sprint("revision ", e.Position.Revision)
+	if !e.KV.Time.IsZero() {
+		title += "  " + timeText(e.KV.Time)
+	}
+	if e.KV.Author != "" {
+		title += "  by " + term.QuoteKey(e.KV.Author)
+	}
+	if e.KV.Note != "" {
+		title += "  " + strconv.Quote(e.KV.Note)
+	}
+	return title
+}
+
+// Line is a change below its Title. cell formats a value.
+func Line(e client.Event, cell func([]byte) string) string {
+	line := "  " + kind(e) + " " + term.QuoteKey(e.KV.Key)
+	if !e.Delete {
+		line += " " + cell(e.KV.Value)
+	}
+	return line
 }
 
 // Patch is a change as a header and a unified diff against e.Prev.
