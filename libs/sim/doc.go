@@ -22,6 +22,8 @@
 //   - A lock has one holder at a time, also as its clients see it, who go by
 //     their own clocks; a write that carries a fence is let through only while
 //     that fence is the holder's.
+//   - Retention rules keep the versions that they promise, and a read of the past is
+//     exact or refused.
 //   - Damaged data is not served: the node stops, and begins anew. So does one that
 //     has lost its disk, if it is still a member.
 //   - Within a bounded time after healing there is a leader, writes are

@@ -32,6 +32,8 @@ type judge struct {
 	// time is that of the last revision; timed: the following ones must have one.
 	time  int64
 	timed bool
+	// The revisions at which the rule of a prefix last changed, and a key was last purged.
+	retainedAfter, purgedAt map[string]int64
 }
 
 // timer is what is known of one lease or key. Times are virtual.
@@ -45,7 +47,8 @@ type timer struct {
 
 func newJudge(w *world) *judge {
 	return &judge{w: w, index: 1, ref: newReference(), digests: map[uint64]state{}, leaders: map[uint64]uint64{}, timers: map[lease.ID]*timer{}, clients: map[int64]bool{},
-		queues: map[string]map[int64]int64{}, firsts: map[string]map[int64]bool{}}
+		queues: map[string]map[int64]int64{}, firsts: map[string]map[int64]bool{},
+		retainedAfter: map[string]int64{}, purgedAt: map[string]int64{}}
 }
 
 func (j *judge) timer(id lease.ID) *timer {
@@ -84,6 +87,7 @@ func (j *judge) applied(n *node, e mvcc.Entry, a *mvcc.Applied, after state) {
 	}
 	j.events = append(j.events, a.Events...)
 	j.times(a.Events)
+	j.retentionChanged(e, a)
 	for _, ev := range a.Events {
 		j.event(ev)
 	}
@@ -225,6 +229,9 @@ func (j *judge) inspectNode(n *node) {
 		return
 	}
 	j.commits(n)
+	if j.w.o.Upgrade != 0 && j.w.o.Retention != 0 {
+		j.retained(n)
+	}
 	count := 0
 	n.must(n.machine.Published().Timers(func(t mvcc.Timer) error {
 		count++

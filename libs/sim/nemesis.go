@@ -64,6 +64,9 @@ func (w *world) startNemesis() {
 	w.after(0, w.drift)
 	if w.o.Upgrade != 0 {
 		w.after(w.between(100, 2000), w.upgrade)
+		if w.o.Retention != 0 {
+			w.after(0, w.retain)
+		}
 	}
 	w.after(w.between(200, 1000), w.inspect)
 	if w.o.KeepRevisions > 0 {

@@ -49,6 +49,8 @@ type Options struct {
 	// Upgrade says whether the cluster version is raised, and how wall clocks jump, by one
 	// of the constants; 0: it is not raised.
 	Upgrade int64
+	// Retention, if not 0, has retention rules set and changed after the upgrade.
+	Retention int64
 	// ThinkMillis is how long a client of the store rests between two requests,
 	// at most.
 	ThinkMillis int64
@@ -128,6 +130,7 @@ func Draw(seed uint64, millis int64) Options {
 	o.NoticeMicros = pick(0, 0, 1, 100_000)
 	o.Members = pick(0, 0, 1)
 	o.Upgrade = pick(0, UpgradeAnyClock, UpgradeOneClock)
+	o.Retention = pick(0, 1)
 	return o
 }
 

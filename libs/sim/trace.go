@@ -30,6 +30,7 @@ type Report struct {
 	CaughtUp, Backfills             int
 	Leaders, Snapshots, Checkpoints int
 	Compactions                     int
+	Retained                        int // compacted versions that the judge has checked
 	Steps, Messages, Entries        int
 	Checks                          int
 	SimulatedMillis                 int64
