@@ -53,14 +53,14 @@ func shorten(resp proto.Message, share float64) bool {
 	case *kvpb.LeaseListResponse:
 		return keep(&page.Ids, share, &page.More)
 	case *kvpb.VersionsResponse:
-		if keep(&page.Events, share, &page.More) {
+		if keepPositions(&page.Events, share, &page.More, func(e *kvpb.Event) *kvpb.Event { return e }) {
 			page.Truncated = false // it describes the last page
 			return true
 		}
 	case *kvpb.BucketListResponse:
 		return keep(&page.Buckets, share, new(bool))
 	case *kvpb.BucketEntriesResponse:
-		return keepEntries(page, share)
+		return keepPositions(&page.Entries, share, &page.More, (*kvpb.BucketEntry).GetEvent)
 	case *kvpb.FeedResponse:
 		if keep(&page.Events, share, new(bool)) {
 			last := page.Events[len(page.Events)-1]
@@ -79,14 +79,18 @@ func keep[T any](list *[]T, share float64, more *bool) bool {
 	return true
 }
 
-// keepEntries is keep for a page that cannot end between entries with the same position.
-func keepEntries(page *kvpb.BucketEntriesResponse, share float64) bool {
-	all := page.Entries
+// keepPositions is keep for a page that cannot end between events with the same position, as
+// the keys of one revision have after a restore.
+func keepPositions[T any](list *[]T, share float64, more *bool, event func(T) *kvpb.Event) bool {
+	all := *list
 	kept := min(max(1, int(share*float64(len(all)))), len(all)-1)
 	for distance := range len(all) {
 		for _, n := range [...]int{kept - distance, kept + distance} {
-			if n > 0 && n < len(all) && (all[n-1].Event.Kv.ModRevision != all[n].Event.Kv.ModRevision || all[n-1].Event.Sub != all[n].Event.Sub) {
-				page.Entries, page.More = all[:n], true
+			if n <= 0 || n >= len(all) {
+				continue
+			}
+			if last, next := event(all[n-1]), event(all[n]); last.GetKv().GetModRevision() != next.GetKv().GetModRevision() || last.GetSub() != next.GetSub() {
+				*list, *more = all[:n], true
 				return true
 			}
 		}
