@@ -176,7 +176,12 @@ func (b *batch) command(c *command.Command, res *Result) error {
 		res.Revision = b.meta.revision
 	}
 	if c.MsgId != "" {
-		return b.remember(hash, c, res)
+		if err := b.remember(hash, c, res); err != nil {
+			return err
+		}
+	}
+	if r := c.GetPurge(); r != nil && res.Err == nil {
+		return b.purgeReplies(r)
 	}
 	return nil
 }

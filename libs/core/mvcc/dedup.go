@@ -39,7 +39,8 @@ type dedupEntry struct {
 	older  uint64 // the next id of the list that this one is in: its number + 1
 	hash   uint64
 	size   uint32 // counted
-	place  uint32 // slots before it in its record
+	place  uint16 // slots before it in its record
+	values bool   // slot.mayHaveValues
 }
 
 // openSlots is the record that the entry being applied fills.
@@ -109,6 +110,7 @@ func (d *dedup) load(recordKey, b []byte) error {
 			return fmt.Errorf("%w: dedup slot %d where %d comes next", store.ErrCorrupt, first+place, d.head)
 		}
 		d.add(d.hash(s.msgID), uint32(s.counted()), uint32(place))
+		d.at(d.head - 1).values = s.mayHaveValues()
 	}
 	return err
 }
@@ -119,7 +121,8 @@ func (d *dedup) add(hash uint64, size, place uint32) {
 		d.ring = make([]dedupEntry, min(max(64, 2*len(d.ring)), d.limits.dedupIDs))
 		for d.head = d.tail; d.head < was.head; {
 			e := was.at(d.head)
-			d.link(e.hash, e.size, e.place)
+			d.link(e.hash, e.size, uint32(e.place))
+			d.at(d.head - 1).values = e.values
 		}
 	}
 	d.link(hash, size, place)
@@ -128,7 +131,7 @@ func (d *dedup) add(hash uint64, size, place uint32) {
 
 func (d *dedup) link(hash uint64, size, place uint32) {
 	e, list := d.at(d.head), d.at(hash)
-	e.older, e.hash, e.size, e.place = list.newest, hash, size, place
+	e.older, e.hash, e.size, e.place = list.newest, hash, size, uint16(place)
 	d.head++
 	list.newest = d.head
 }
@@ -177,21 +180,9 @@ func (d *dedup) find(view store.View, hash uint64, c *command.Command, users boo
 // slot reads the slot of a number in the window.
 func (d *dedup) slot(view store.View, number uint64) (s slot, err error) {
 	place := uint64(d.at(number).place)
-	first := number - place
-	slots, fresh := d.fresh[first]
-	if d.open.count > 0 && d.open.first == first {
-		slots = d.open.data
-	} else if !fresh {
-		recordKey := appendSlotKey(nil, first)
-		b, err := view.Get(recordKey)
-		if errors.Is(err, store.ErrNotFound) {
-			return slot{}, fmt.Errorf("%w: dedup record %x is missing", store.ErrCorrupt, recordKey)
-		} else if err != nil {
-			return slot{}, err
-		}
-		if slots, err = decodeSlotRecord(recordKey, b); err != nil {
-			return slot{}, err
-		}
+	slots, err := d.record(view, number-place)
+	if err != nil {
+		return slot{}, err
 	}
 	for range place + 1 {
 		if s, slots, err = cutSlot(slots); err != nil {
@@ -200,6 +191,24 @@ func (d *dedup) slot(view store.View, number uint64) (s slot, err error) {
 	}
 	s.number = number
 	return s, nil
+}
+
+// record returns the slots of the record that begins with a number.
+func (d *dedup) record(view store.View, first uint64) ([]byte, error) {
+	if d.open.count > 0 && d.open.first == first {
+		return d.open.data, nil
+	}
+	if slots, fresh := d.fresh[first]; fresh {
+		return slots, nil
+	}
+	recordKey := appendSlotKey(nil, first)
+	b, err := view.Get(recordKey)
+	if errors.Is(err, store.ErrNotFound) {
+		return nil, fmt.Errorf("%w: dedup record %x is missing", store.ErrCorrupt, recordKey)
+	} else if err != nil {
+		return nil, err
+	}
+	return decodeSlotRecord(recordKey, b)
 }
 
 // remember adds a command's result to the window and evicts what then is too old.
@@ -221,6 +230,7 @@ func (b *batch) remember(hash uint64, c *command.Command, res *Result) error {
 		b.evict()
 	}
 	d.add(hash, uint32(s.counted()), uint32(o.count))
+	d.at(s.number).values = s.mayHaveValues()
 	o.data, o.count, o.ts = appendSlot(o.data, &s), o.count+1, b.src.ts
 	for d.bytes > d.limits.dedupBytes && d.len() > 1 {
 		b.evict()

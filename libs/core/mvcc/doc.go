@@ -35,6 +35,12 @@
 // means. An expiry that comes late therefore does nothing to what was granted
 // or put since.
 //
+// # Retention
+//
+// Retention rules keep earlier versions in rows of their own, which compaction does not
+// touch; package retained explains how. Work that does not fit into one command is left to
+// command.Sweep, which the leader proposes while Published.SweepDue is true.
+//
 // # Goroutines
 //
 // Open, Apply and Trim must be called by one goroutine. Published, and what it

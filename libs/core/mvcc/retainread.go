@@ -67,6 +67,9 @@ func (l *liveRecords) Get(key []byte) (*retained.Version, error) {
 	if err != nil || !found {
 		return nil, err
 	}
+	if len(rec.value) > retained.InlineBytes {
+		rec.value = nil // a read keeps many versions, and only then asks its budget for values
+	}
 	return versionOf(key, &rec), nil
 }
 
@@ -98,7 +101,7 @@ func (l *liveRecords) Check() error { return l.src.spend(0) }
 
 // errValueMoved ends a read that is so old that the values it refers to have been copied, and
 // their originals compacted, since.
-var errValueMoved = api.Errorf(api.KindUnavailable, "retained versions were moved during the read: try again")
+var errValueMoved = api.Errorf(api.KindCompacted, "the state that was being read has been compacted: start again")
 
 func (l *liveRecords) Value(key []byte, at store.TS) ([]byte, error) {
 	src, st := l.src, l.st

@@ -39,8 +39,8 @@ const (
 	// kindBytes is the length of a row's key up to and including its kind.
 	kindBytes = 1 + 8 + 1
 
-	// A value of more than inlineBytes is stored in chunks, so that lists are cheap to read.
-	inlineBytes = 4 << 10
+	// A value of more than InlineBytes is stored in chunks, so that lists are cheap to read.
+	InlineBytes = 4 << 10
 	chunkBytes  = 512 << 10
 )
 

@@ -130,7 +130,7 @@ func (w *Writer) append(l *list, v *Version) {
 }
 
 func (w *Writer) writeVersion(v *Version) {
-	c, stateKey := encoder(64+len(v.Author)+len(v.Note)+min(len(v.Value), inlineBytes)), versionKey(v.rule, v.Key, v.number)
+	c, stateKey := encoder(64+len(v.Author)+len(v.Note)+min(len(v.Value), InlineBytes)), versionKey(v.rule, v.Key, v.number)
 	v.fields(&c)
 	w.write(stateKey, c.seal(stateKey))
 	for n := range v.chunks() {

@@ -42,14 +42,14 @@ func (v *Version) fields(c *codec) {
 	c.ints(&v.Mod, &v.Sub, &v.Create, &v.Version, &v.Lease, &v.TTL, &v.Size, &v.Time, &v.Replaced)
 	c.text(&v.Author)
 	c.text(&v.Note)
-	if c.ts(&v.at); v.at == 0 && v.Size <= inlineBytes {
+	if c.ts(&v.at); v.at == 0 && v.Size <= InlineBytes {
 		c.bytes(&v.Value)
 	}
 }
 
 // chunks is the number of rows that hold the value.
 func (v *Version) chunks() int {
-	if v.at != 0 || v.Size <= inlineBytes {
+	if v.at != 0 || v.Size <= InlineBytes {
 		return 0
 	}
 	return int((v.Size + chunkBytes - 1) / chunkBytes)

@@ -66,6 +66,7 @@ func (w *Writer) EndCommand(muts []store.Mutation) []store.Mutation {
 		w.Rules.updateHold()
 		w.reshaped = false
 	}
+	muts = slices.Grow(muts, len(w.muts))
 	for _, m := range w.muts {
 		muts = append(muts, *m)
 	}

@@ -1,0 +1,100 @@
+package mvcc
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// mayHaveValues reports whether the slot's body can contain values of keys.
+func (s *slot) mayHaveValues() bool {
+	return !s.plain && !s.brief && !s.omitted && (s.outcome == outcomePut || s.outcome == outcomeDelete || s.outcome == outcomeTxn)
+}
+
+// purgeReplies removes the results from remembered replies that have values of a purged range.
+// A command that is repeated then gets its outcome alone, as if the results had been too large.
+// It runs after the purge's own id has been remembered, which may delete records.
+func (b *batch) purgeReplies(r *kvpb.PurgeRequest) error {
+	d := b.m.dedup
+	for number, done := d.tail, uint64(0); number < d.head; number++ {
+		e := d.at(number)
+		first := number - uint64(e.place)
+		// The oldest record can also have slots that are no longer in the window.
+		if number == d.tail || e.values && first != done {
+			if err := b.purgeRecord(first, r); err != nil {
+				return err
+			}
+			done = first
+		}
+	}
+	return nil
+}
+
+func (b *batch) purgeRecord(first uint64, r *kvpb.PurgeRequest) error {
+	d := b.m.dedup
+	rest, err := d.record(b.src.view, first)
+	var slots []byte
+	changed := false
+	for number := first; err == nil && len(rest) > 0; number++ {
+		var s slot
+		if s, rest, err = cutSlot(rest); err == nil && s.mayHaveValues() {
+			err = s.purge(r)
+			if changed = changed || s.omitted; s.omitted && number >= d.tail {
+				b.m.digest.purgedReply(number)
+			}
+		}
+		slots = appendSlot(slots, &s)
+	}
+	switch {
+	case err != nil || !changed:
+		return err
+	case d.open.count > 0 && d.open.first == first:
+		d.open.data = slots
+	default:
+		key := appendSlotKey(nil, first)
+		b.muts = append(b.muts, store.Mutation{Key: key, Value: appendSlotRecord(nil, key, slotFormatBrief, slots), TS: b.src.ts})
+		d.fresh[first] = slots
+	}
+	return nil
+}
+
+// purge omits the slot's results if they have a value of the range. Its counted size stays.
+func (s *slot) purge(r *kvpb.PurgeRequest) error {
+	res, err := s.result(nil)
+	if err != nil || !hasValues(res.Response, r) {
+		return err
+	}
+	s.omitted = true
+	s.body, err = proto.Marshal(withoutResults(res.Response))
+	return err
+}
+
+func hasValues(resp proto.Message, r *kvpb.PurgeRequest) bool {
+	some := func(kvs ...*kvpb.KeyValue) bool {
+		return slices.ContainsFunc(kvs, func(kv *kvpb.KeyValue) bool {
+			return len(kv.GetValue()) > 0 && contains(r.Key, r.RangeEnd, kv.Key)
+		})
+	}
+	switch resp := resp.(type) {
+	case *kvpb.PutResponse:
+		return some(resp.GetPrevKv())
+	case *kvpb.DeleteRangeResponse:
+		return some(resp.GetPrevKvs()...)
+	case *kvpb.TxnResponse:
+		return slices.ContainsFunc(resp.GetResponses(), func(op *kvpb.ResponseOp) bool {
+			return some(op.GetRange().GetKvs()...) || hasValues(op.GetPut(), r) || hasValues(op.GetDeleteRange(), r) || hasValues(op.GetTxn(), r)
+		})
+	}
+	return false
+}
+
+// purgedReply adds that a remembered reply has lost its results:
+//
+//	'Q' | number 8
+func (d *digest) purgedReply(number uint64) {
+	d.buf = append(d.buf, 'Q')
+	d.words(number)
+}
