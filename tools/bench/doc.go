@@ -81,6 +81,8 @@
 //     passed the last revision before the kill. Requests are all messages of the
 //     watches' connections until then, and for --time after that. Memory
 //     per watch is the growth of anonymous memory, connections and garbage included.
+//   - stores/N: puts to N stores behind one stock nats-server, by 16 clients for
+//     each. CPU is that of all stores and the hub.
 //   - kubernetes: the calls of kube-apiservers, by 64 callers in a fixed mix,
 //     for 20,000 objects of 1 to 2 KiB and 20 resources, with 10 watches of
 //     each. A line for each kind of call shows its share, and the delivery from

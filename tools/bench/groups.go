@@ -161,6 +161,7 @@ func groups() []tableOf {
 		{"Writes", []string{"put/", "compare-and-put/", "txn-4/"}, join(throughput, operations, ratios)},
 		{"Reads", []string{"get/", "get-serializable/", "range-100/"}, join(throughput, operations, ratios, []column{ofLimit})},
 		{"Reads and locks in an aged store", []string{"aged-"}, join(throughput, operations, ratios)},
+		{"Several stores behind one hub", []string{"stores/"}, throughput},
 		{"Leases", []string{"lease-"}, join(throughput, operations, ratios)},
 		{"Users", []string{"users-"}, []column{
 			spread("ops/s", result.perSecond), spread("CPU/10k s", result.cpuPer10k), median("driver CPU/10k s", result.driverPer10k),

@@ -30,6 +30,7 @@ func rowsOf(o options) (rows []row) {
 	rows = append(rows, leaseRows()...)
 	rows = append(rows, watchRows(o.watchers)...)
 	rows = append(rows, scaleRows(o.watchers)...)
+	rows = append(rows, storesRows()...)
 	rows = append(rows, usersRows(o.clients)...)
 	rows = append(rows, failoverRows()...)
 	rows = append(rows, kubernetesRow())
