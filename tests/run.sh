@@ -59,7 +59,8 @@ phase unit "tests" "KVORUM_TEST_NO_MOUNT=1 \$GOTEST -short -p 4 $unit"
 if selected integration || selected system; then
 	tiers="$tiers build "
 	phase build "programs" "$make build"
-	export KVORUM_BIN="$PWD/bin"
+	export KVORUM_BIN="$PWD/bin" KVORUM_TEST_NATS_SERVER="$tmp/nats-server"
+	phase build "nats-server" 'CGO_ENABLED=0 go build -trimpath -o "$KVORUM_TEST_NATS_SERVER" github.com/nats-io/nats-server/v2'
 fi
 if selected system; then
 	if docker info >/dev/null 2>&1 && { docker compose version || docker-compose version; } >/dev/null 2>&1; then

@@ -17,9 +17,12 @@ func NewProcess(t testing.TB, name, path string, args ...string) *Process {
 var natsServerBuild sync.Mutex
 
 // NATSServer returns the path of the stock nats-server, in the version of go.mod. It builds the
-// program unless Bin has it.
+// program unless KVORUM_TEST_NATS_SERVER names it or Bin has it.
 func NATSServer(t testing.TB) string {
 	t.Helper()
+	if path := os.Getenv("KVORUM_TEST_NATS_SERVER"); path != "" {
+		return path
+	}
 	natsServerBuild.Lock()
 	defer natsServerBuild.Unlock()
 	path := filepath.Join(bin, "nats-server")

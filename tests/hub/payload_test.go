@@ -5,6 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -62,6 +65,9 @@ func TestSmallPayload(t *testing.T) {
 			}
 			n.pages(t)
 			n.batches(t)
+			if o.hub == limit {
+				n.parts(t, h.URL(hubtest.App))
+			}
 			if o.node == limit {
 				n.plainClient(t, n.app.Conn())
 				n.oversized(t)
@@ -169,6 +175,28 @@ func (n *narrow) batches(t *testing.T) {
 		if bytes.Contains((<-replies).Data, []byte("has no room")) {
 			t.Fatal("a write lost its result in a batch")
 		}
+	}
+}
+
+// parts has the command line write more than a message carries, in several transactions.
+func (n *narrow) parts(t *testing.T, url string) {
+	dir := t.TempDir()
+	for i := range keysCount {
+		must(t, os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), valueOf(0), 0o600))
+	}
+	run := func(args ...string) {
+		if out, err := exec.CommandContext(n.ctx, filepath.Join(harness.Bin(), "kvorum"), append(args, "--parts", "--timeout", "1m", "--server", url)...).CombinedOutput(); err != nil {
+			t.Fatalf("kvorum %s: %v\n%.1000s", args[0], err, out)
+		}
+	}
+	run("apply", dir, "/parts/")
+	deleted, err := n.direct.DeleteRange(n.ctx, client.Prefix("/parts/"))
+	must(t, err)
+	run("revert", "/parts/", "--to", fmt.Sprint(deleted.Revision-1))
+	r, err := n.direct.Range(n.ctx, client.Prefix("/parts/"), client.CountOnly())
+	must(t, err)
+	if deleted.Deleted != keysCount || r.Count != keysCount {
+		t.Errorf("of %d keys, apply wrote %d and revert %d", keysCount, deleted.Deleted, r.Count)
 	}
 }
 
