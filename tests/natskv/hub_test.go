@@ -16,16 +16,17 @@ import (
 
 func TestBehindHub(t *testing.T) {
 	t.Parallel()
-	for _, login := range []string{"", "root:root"} {
-		t.Run("login="+login, func(t *testing.T) {
+	// The link's own account without users, and an importing account with them.
+	for account, login := range map[string]string{hubtest.Link(0): "", hubtest.App: "root:root"} {
+		t.Run(account, func(t *testing.T) {
 			t.Parallel()
 			c := start(t, harness.Options{Nodes: 1, Doors: true, OwnUsers: true, NodeFlags: []string{"--nats-kv-domain", "store", "--leaf-max-payload-bytes", "1MiB"}})
 			native := c.Client()
 			if login != "" {
 				native = enableUsers(t, c)
 			}
-			hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c, Login: login}}, Config: "max_payload: 1MB"})
-			ctx, nc := bounded(t), hub.Conn(hubtest.Link(0), 0, nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
+			hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c, Login: login, Prefix: "a", Flags: []string{"--nats-kv-domain", "store"}}}, Config: "max_payload: 1MB"})
+			ctx, nc := bounded(t), hub.Conn(account, 0, nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 			settings := jetstream.KeyValueConfig{Bucket: "b"}
 			js := must(jetstream.NewWithDomain(nc, "store"))
 			kv := retried(t, func(ctx context.Context) (jetstream.KeyValue, error) { return js.CreateKeyValue(ctx, settings) })

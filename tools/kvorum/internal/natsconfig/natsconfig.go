@@ -27,6 +27,7 @@ type Config struct {
 	LinkKey     string   // that account's public key in operator mode; empty in account mode
 	Accounts    []string // those that import the store
 	Prefix      string   // of the imported subjects; empty: none
+	Domain      string   // of the NATS KeyValue API, if the accounts import that too
 	MaxPayload  uint64
 	// CA, Cert and Key are files on the hub's servers.
 	CA, Cert, Key string
@@ -52,6 +53,8 @@ func (c *Config) check() error {
 	switch {
 	case c.Prefix != "" && len(c.Accounts) == 0:
 		return errors.New("--subject-prefix applies to imports: name the importing account with --account")
+	case c.Domain != "" && (!accountName.MatchString(c.Domain) || slices.Contains([]string{"API", "FC", "ACK"}, c.Domain)):
+		return fmt.Errorf("--nats-kv-domain %q: want that of the nodes, such as kvorum", c.Domain)
 	case c.LinkKey != "" && !nkeys.IsValidPublicAccountKey(c.LinkKey):
 		return errors.New("--link-account-key: want the public key of an account, which starts with A")
 	case c.MaxPayload < minPayloadBytes || c.MaxPayload > api.MaxPayloadBytes:

@@ -26,7 +26,26 @@ func (c *Config) exports() []export {
 	if c.Prefix != "" { // without one, it would mix with the discovery of the account's own services
 		all = append(all, export{"service", discovery, "$SRV.>"})
 	}
+	if c.Domain != "" {
+		all = append(all, export{"service", keyValueAPI, "$JS." + c.Domain + ".API.>"},
+			export{"service", "keyvalue-flow", "$JS.FC." + c.Domain + ".>"}, export{"stream", "keyvalue-watches", "_INBOX.>"})
+	}
 	return all
+}
+
+// keyValueAPI is the name of the export of the NATS KeyValue API. The names of its other exports
+// start with it. They get no prefix: the domain tells stores apart.
+const keyValueAPI = "keyvalue"
+
+// streamed reports whether a request can get many replies.
+func (e export) streamed() bool { return e.name == discovery || e.name == keyValueAPI }
+
+// threshold is how long after a request, or its last reply, further replies are passed on.
+func (e export) threshold() string {
+	if e.name == keyValueAPI {
+		return "2m" // pulls wait
+	}
+	return "10s"
 }
 
 // discarded is the first token of subjects that nobody subscribes to.
@@ -34,7 +53,7 @@ const discarded = "kvdiscarded"
 
 // local is an exported subject in an importing account.
 func (c *Config) local(e export) string {
-	if c.Prefix == "" {
+	if c.Prefix == "" || strings.HasPrefix(e.name, keyValueAPI) {
 		return e.subject
 	}
 	return strings.TrimSuffix(c.Prefix, ".") + "." + e.subject
@@ -104,8 +123,8 @@ func (c *Config) accounts(w *writer) {
 		w.line("    exports: [")
 		for _, e := range c.exports() {
 			many := ""
-			if e.name == discovery {
-				many = `, response_type: "stream", response_threshold: "10s"`
+			if e.streamed() {
+				many = `, response_type: "stream", response_threshold: ` + quote(e.threshold())
 			}
 			w.line("      { %s: %s, accounts: %s%s }", e.kind, quote(e.subject), list(c.Accounts), many)
 		}
@@ -118,7 +137,7 @@ func (c *Config) accounts(w *writer) {
 		w.line("    imports: [")
 		for _, e := range c.exports() {
 			to := ""
-			if c.Prefix != "" {
+			if c.local(e) != e.subject {
 				to = ", to: " + quote(c.local(e))
 			}
 			w.line("      { %s: { account: %s, subject: %s }%s }", e.kind, quote(c.LinkAccount), quote(e.subject), to)
@@ -148,8 +167,8 @@ func (c *Config) nscCommands(w *writer) {
 		if e.kind == "service" {
 			service = " --service"
 		}
-		if e.name == discovery {
-			service += " --response-type Stream --response-threshold 10s"
+		if e.streamed() {
+			service += " --response-type Stream --response-threshold " + e.threshold()
 		}
 		w.line("#   nsc add export --account %s --name %s --subject '%s' --private%s", c.LinkAccount, e.name, e.subject, service)
 	}
