@@ -89,7 +89,7 @@ func mappedSubjects() (known []string) {
 			seldom = append(seldom, sources(op)...)
 		}
 	}
-	known = append(often, subjectInbox+">", subjectReply+">")
+	known = slices.Concat(often, []string{subjectInbox + ">", subjectReply + ">"}, keyValueSubjects)
 	for _, s := range often {
 		known = append(known, anyone+s)
 	}

@@ -42,6 +42,8 @@ type Node interface {
 	BucketID(name string) (id uint64, revision int64)
 	// AllowsTTL reports whether writes to a bucket may have a time to live of their own.
 	AllowsTTL(bucket string) bool
+	// Term is that of the leader, or 0 while the node knows none that can commit.
+	Term() uint64
 	// Current reports whether the node follows a leader.
 	Current() bool
 }
@@ -69,7 +71,7 @@ func Start(ctx context.Context, cfg Config) (wait func(), err error) {
 	s := &service{Config: cfg}
 	delegate, err := cfg.Bus.Delegate()
 	if err == nil {
-		s.store, err = backend.New(cfg.Node.Submit, delegate)
+		s.store, err = backend.New(cfg.Node.Submit, cfg.Node.Term, delegate)
 	}
 	if err == nil {
 		s.internal, err = cfg.Bus.Internal()

@@ -67,6 +67,14 @@ func (h KeyValueHost) AllowsTTL(bucket string) bool {
 	return h.node.raft.State().Bucket(bucket).GetSettings().GetAllowTtl()
 }
 
+// Term is that of the leader, or 0 while the node knows none that can commit.
+func (h KeyValueHost) Term() uint64 {
+	if role := h.node.raft.Role(); role.Leader != 0 && h.node.raft.State().Term == role.Term {
+		return role.Term
+	}
+	return 0
+}
+
 // Current reports whether the node follows a leader, and keeps up with it.
 func (h KeyValueHost) Current() bool {
 	now := h.node.server.Standing()

@@ -39,10 +39,11 @@ type Backend struct {
 }
 
 // New returns a backend whose conn may send requests for principals. It forwards while Run runs.
-func New(submit Submit, conn *nats.Conn) (*Backend, error) {
+// term returns that of the leader, or 0 while the node knows none that can commit.
+func New(submit Submit, term func() uint64, conn *nats.Conn) (*Backend, error) {
 	b := &Backend{submit: submit}
 	var err error
-	b.forwarder, err = newForwarder(conn, b.local)
+	b.forwarder, err = newForwarder(conn, b.local, term)
 	return b, err
 }
 
@@ -55,8 +56,8 @@ type call struct {
 	body     []byte
 	done     func(*nats.Msg, error)
 	deadline time.Time
-	attempts int  // that have failed
-	unknown  bool // one of them may have taken effect
+	retried  bool // after a refusal
+	unknown  bool // an earlier attempt may have taken effect
 }
 
 // protobuf is the header of most requests. Nobody changes it.

@@ -30,11 +30,12 @@ func start(t *testing.T, submit Submit) (*Backend, <-chan *nats.Msg) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	forwarded := make(chan *nats.Msg, 100)
+	forwarded := make(chan *nats.Msg, 4096)
 	if _, err := conn.ChanSubscribe(natsbus.As("7")+">", forwarded); err != nil {
 		t.Fatal(err)
 	}
-	b, err := New(submit, conn)
+	var term uint64 // there is always another leader
+	b, err := New(submit, func() uint64 { term++; return term }, conn)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,6 +88,35 @@ func TestLostBatchIsRepeatedWithItsIDs(t *testing.T) {
 	defer b.forwarder.mu.Unlock()
 	if b.forwarder.bytes != 0 {
 		t.Fatalf("%d bytes are still counted", b.forwarder.bytes)
+	}
+}
+
+func TestLateAnswerCountsAndTheRestWaits(t *testing.T) {
+	b, forwarded := start(t, elsewhere)
+	var done []<-chan error
+	for range inFlightMax + 1 {
+		done = append(done, write(b, "/b/1"))
+	}
+	for _, c := range b.forwarder.queue {
+		c.deadline = time.Now().Add(time.Hour)
+	}
+	go b.Run(t.Context())
+	first := <-forwarded
+	for m := <-forwarded; m.Reply != first.Reply; m = <-forwarded { // until it is repeated
+		if !strings.HasSuffix(m.Subject, api.SubjectBatchLeader) {
+			t.Fatal("more writes are in flight than the limit")
+		}
+	}
+	answers := &kvpb.Batch{}
+	for range api.MaxBatchParts {
+		answers.Parts = append(answers.Parts, &kvpb.BatchPart{})
+	}
+	body, _ := proto.Marshal(answers)
+	first.Respond(body)
+	if err := <-done[0]; err != nil {
+		t.Fatal(err)
+	}
+	for m := <-forwarded; !strings.HasSuffix(m.Subject, api.SubjectBucketWrite); m = <-forwarded { // the last write
 	}
 }
 

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -22,9 +23,17 @@ const (
 	callBytes         = 1 << 10
 	// batchPartBytes bounds a write that shares a message.
 	batchPartBytes = 16 << 10
-	// firstAttempt is how long a forwarded request may stay unanswered, as when it was lost with a
-	// leader. It doubles with each attempt.
-	firstAttempt = 400 * time.Millisecond
+	// inFlightMax and inFlightBytesMax bound what has been sent and not answered. The rest waits here,
+	// where it is neither refused nor repeated.
+	inFlightMax      = 1024
+	inFlightBytesMax = 8 << 20
+	// An unanswered message is sent again as soon as there is another leader. Otherwise it waits for
+	// repeatAfter, or longer if answers are slow: repeating would only add to the load.
+	repeatAfter = 2 * time.Second
+	// busyPatience replaces patience while other messages are being answered.
+	busyPatience = 30 * time.Second
+	// lastAttempt is the time that must be left for an attempt after a refusal.
+	lastAttempt = 400 * time.Millisecond
 	// retryPause precedes the attempt after a refusal.
 	retryPause = 50 * time.Millisecond
 )
@@ -39,6 +48,7 @@ var (
 type forwarder struct {
 	conn  *nats.Conn
 	local func(*call) bool
+	term  func() uint64
 	inbox string
 	wake  chan struct{}
 
@@ -48,16 +58,23 @@ type forwarder struct {
 	sent   map[uint64]*message
 	lastID uint64
 	bytes  int // of the calls in queue, paused and sent
+	// inFlight and inFlightBytes count the calls in sent.
+	inFlight, inFlightBytes int
+	answered                time.Time     // when a message was last answered
+	latency                 time.Duration // of recent answers
 }
 
-// message is a batch, or one call by itself.
+// message is a batch, or one call by itself. An answer to any of its attempts counts.
 type message struct {
-	calls   []*call
-	expires time.Time
+	calls      []*call
+	msg        *nats.Msg
+	sent, last time.Time // of the first attempt and of the latest
+	term       uint64    // at the latest
+	repeats    int
 }
 
-func newForwarder(conn *nats.Conn, local func(*call) bool) (*forwarder, error) {
-	f := &forwarder{conn: conn, local: local, inbox: nats.NewInbox() + ".", wake: make(chan struct{}, 1), sent: map[uint64]*message{}}
+func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64) (*forwarder, error) {
+	f := &forwarder{conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: make(chan struct{}, 1), sent: map[uint64]*message{}}
 	_, err := conn.Subscribe(f.inbox+"*", f.receive)
 	return f, err
 }
@@ -68,13 +85,19 @@ func (f *forwarder) add(to *[]*call, c *call) {
 	f.mu.Lock()
 	full := f.bytes > forwardedBytesMax
 	if !full {
-		*to, f.bytes = append(*to, c), f.bytes+len(c.body)+callBytes
+		*to, f.bytes = append(*to, c), f.bytes+c.size()
 	}
 	f.mu.Unlock()
 	if full {
 		c.fail(errBacklog)
 		return
 	}
+	f.notify()
+}
+
+func (c *call) size() int { return len(c.body) + callBytes }
+
+func (f *forwarder) notify() {
 	select {
 	case f.wake <- struct{}{}:
 	default:
@@ -84,7 +107,7 @@ func (f *forwarder) add(to *[]*call, c *call) {
 // release must be called, with mu locked, for calls that leave the forwarder.
 func (f *forwarder) release(calls []*call) {
 	for _, c := range calls {
-		f.bytes -= len(c.body) + callBytes
+		f.bytes -= c.size()
 	}
 }
 
@@ -99,10 +122,7 @@ func (f *forwarder) run(ctx context.Context) {
 			tick = nil
 			f.repeat(now)
 		}
-		f.mu.Lock()
-		queue, busy := f.queue, f.bytes > 0
-		f.queue = nil
-		f.mu.Unlock()
+		queue, busy := f.admit()
 		for _, calls := range batches(queue) {
 			f.send(calls)
 		}
@@ -110,6 +130,24 @@ func (f *forwarder) run(ctx context.Context) {
 			tick = time.After(retryPause)
 		}
 	}
+}
+
+// admit takes the calls from the queue that may be in flight. busy tells that any call is left.
+func (f *forwarder) admit() (calls []*call, busy bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	n := 0
+	for ; n < len(f.queue) && f.inFlight < inFlightMax && f.inFlightBytes < inFlightBytesMax; n++ {
+		f.inFlight, f.inFlightBytes = f.inFlight+1, f.inFlightBytes+f.queue[n].size()
+	}
+	return f.dequeue(n), f.bytes > 0
+}
+
+func (f *forwarder) dequeue(n int) []*call {
+	calls := slices.Clone(f.queue[:n])
+	clear(f.queue[:n])
+	f.queue = f.queue[n:]
+	return calls
 }
 
 // batches groups calls, and keeps the order of each principal's.
@@ -132,10 +170,15 @@ func batches(queue []*call) (all [][]*call) {
 }
 
 func (f *forwarder) send(calls []*call) {
-	first, attempts := calls[0], 0
+	f.mu.Lock()
+	first, now, answered := calls[0], time.Now(), f.answered
+	f.mu.Unlock()
 	for _, c := range calls {
-		if attempts = max(attempts, c.attempts); c.Write && c.MsgID == "" {
+		if c.Write && c.MsgID == "" {
 			c.MsgID = nuid.Next()
+		}
+		if !c.retried && answered.Add(patience).After(c.deadline) { // the time in a queue that moves does not count
+			c.deadline = now.Add(patience)
 		}
 	}
 	m := &nats.Msg{Subject: first.Subject, Header: first.header(), Data: first.body}
@@ -149,24 +192,24 @@ func (f *forwarder) send(calls []*call) {
 		m.Data, err = proto.Marshal(batch)
 	}
 	m.Subject = natsbus.As(first.Principal) + m.Subject
-	wait := min(firstAttempt<<min(attempts, 2), max(firstAttempt, time.Until(first.deadline)))
 	f.mu.Lock()
 	f.lastID++
 	id := f.lastID
-	f.sent[id] = &message{calls, time.Now().Add(wait)}
+	m.Reply = f.inbox + strconv.FormatUint(id, 10)
+	f.sent[id] = &message{calls: calls, msg: m, sent: now, last: now, term: f.term()}
 	f.mu.Unlock()
-	if m.Reply = f.inbox + strconv.FormatUint(id, 10); err == nil {
+	if err == nil {
 		err = f.conn.PublishMsg(m)
 	}
 	if err != nil {
-		for _, c := range f.take(id) {
+		for _, c := range f.take(id, false) {
 			c.fail(api.Errorf(api.KindUnavailable, "cannot pass the request on: %v", err))
 		}
 	}
 }
 
-// take returns the calls of a message, unless it has been answered or has expired.
-func (f *forwarder) take(id uint64) []*call {
+// take returns the calls of a message, unless it has been answered or given up.
+func (f *forwarder) take(id uint64, answered bool) []*call {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	m := f.sent[id]
@@ -175,20 +218,33 @@ func (f *forwarder) take(id uint64) []*call {
 	}
 	delete(f.sent, id)
 	f.release(m.calls)
+	for _, c := range m.calls {
+		f.inFlight, f.inFlightBytes = f.inFlight-1, f.inFlightBytes-c.size()
+		c.unknown = c.unknown || m.repeats > 0
+	}
+	if answered {
+		f.answered = time.Now()
+		f.latency += (f.answered.Sub(m.sent) - f.latency) / 8
+	}
+	if len(f.queue) > 0 {
+		f.notify()
+	}
 	return m.calls
 }
 
 func (f *forwarder) receive(reply *nats.Msg) {
 	id, _ := strconv.ParseUint(reply.Subject[len(f.inbox):], 10, 64) // no message has the id 0
-	calls := f.take(id)
+	nobody := reply.Header.Get("Status") == "503"
+	refused := api.ParseError(reply.Header, reply.Data)
+	calls := f.take(id, !nobody && (refused == nil || !refused.Kind.Retryable()))
 	var batch kvpb.Batch
 	switch {
 	case len(calls) == 0:
-	case reply.Header.Get("Status") == "503":
+	case nobody:
 		for _, c := range calls {
 			f.retry(c, errNobody)
 		}
-	case len(calls) == 1 || api.ParseError(reply.Header, reply.Data) != nil:
+	case len(calls) == 1 || refused != nil:
 		for _, c := range calls {
 			f.settle(c, reply)
 		}
@@ -215,38 +271,49 @@ func (f *forwarder) settle(c *call, reply *nats.Msg) {
 // retry schedules another attempt if that is safe and may help. An overloaded node is left alone.
 func (f *forwarder) retry(c *call, e *api.Error) {
 	unsafe := c.Write && c.MsgID == "" && e.Kind.Unknown()
-	if !e.Kind.Retryable() || e.Kind == api.KindOverloaded || unsafe || time.Until(c.deadline) < firstAttempt {
+	if !e.Kind.Retryable() || e.Kind == api.KindOverloaded || unsafe || time.Until(c.deadline) < lastAttempt {
 		c.fail(e)
 		return
 	}
-	if e.Kind.Unknown() {
-		c.unknown = true
-		c.attempts++
-	}
+	c.retried, c.unknown = true, c.unknown || e.Kind.Unknown()
 	f.add(&f.paused, c)
 }
 
-// repeat starts the attempts that are due.
+// repeat starts the attempts that are due, and fails the calls whose time is up.
 func (f *forwarder) repeat(now time.Time) {
-	var expired []uint64
+	var again []*nats.Msg
+	var lost []uint64
 	f.mu.Lock()
-	for id, m := range f.sent {
-		if now.After(m.expires) {
-			expired = append(expired, id)
+	term, stalled := f.term(), now.Sub(f.answered) > patience
+	for _, id := range slices.Sorted(maps.Keys(f.sent)) {
+		switch m := f.sent[id]; {
+		case now.After(m.calls[len(m.calls)-1].deadline) && (stalled || now.Sub(m.sent) > busyPatience):
+			lost = append(lost, id)
+		case term != 0 && term != m.term, now.Sub(m.last) > max(repeatAfter, 3*f.latency):
+			m.repeats, m.last, m.term, again = m.repeats+1, now, term, append(again, m.msg)
 		}
 	}
-	f.mu.Unlock()
-	slices.Sort(expired)
-	for _, id := range expired {
-		for _, c := range f.take(id) {
-			f.retry(c, errSilent)
-		}
+	stuck := 0
+	for stalled && stuck < len(f.queue) && now.After(f.queue[stuck].deadline) {
+		stuck++
 	}
-	f.mu.Lock()
-	paused := f.paused
+	unsent, paused := f.dequeue(stuck), f.paused
 	f.paused = nil
+	f.release(unsent)
 	f.release(paused)
 	f.mu.Unlock()
+
+	for _, m := range again {
+		_ = f.conn.PublishMsg(m) // as if it were lost
+	}
+	for _, id := range lost {
+		for _, c := range f.take(id, false) {
+			c.fail(errSilent)
+		}
+	}
+	for _, c := range unsent {
+		c.fail(errNobody)
+	}
 	for _, c := range paused {
 		if !f.local(c) { // this node may lead by now
 			f.enqueue(c)
