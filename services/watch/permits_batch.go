@@ -27,11 +27,10 @@ func (p *permits) denied(ctx context.Context, principal, token string, ranges []
 		}
 	}
 	for some := range slices.Chunk(unknown, api.MaxTxnOps) {
-		// A node checks the permissions for both branches, and runs only the empty one.
-		txn := &kvpb.TxnRequest{}
+		txn := &kvpb.TxnRequest{} // the audit log lists the ranges of the branch that runs
 		for _, i := range some {
 			count := countOf(fanout.Range{Key: ranges[i].Key, End: ranges[i].RangeEnd})
-			txn.Failure = append(txn.Failure, &kvpb.RequestOp{Request: &kvpb.RequestOp_Range{Range: count}})
+			txn.Success = append(txn.Success, &kvpb.RequestOp{Request: &kvpb.RequestOp_Range{Range: count}})
 		}
 		switch err := p.request(ctx, principal, token, api.SubjectTxn, txn); {
 		case err == nil:

@@ -49,11 +49,11 @@ func TestPermits(t *testing.T) {
 	if _, err := nc.Subscribe(natsbus.As("*")+api.SubjectTxn, func(m *nats.Msg) {
 		txns.Add(1)
 		var txn kvpb.TxnRequest
-		if err := proto.Unmarshal(m.Data, &txn); err != nil || len(txn.Compare)+len(txn.Success) > 0 || len(txn.Failure) > api.MaxTxnOps {
+		if err := proto.Unmarshal(m.Data, &txn); err != nil || len(txn.Compare)+len(txn.Failure) > 0 || len(txn.Success) > api.MaxTxnOps {
 			t.Errorf("asked %v, %v", &txn, err)
 		}
-		for _, op := range txn.Failure {
-			if !strings.HasPrefix(string(op.GetRange().GetKey()), "/a/") {
+		for _, op := range txn.Success {
+			if !op.GetRange().GetCountOnly() || !strings.HasPrefix(string(op.GetRange().GetKey()), "/a/") {
 				refusal := api.Errorf(api.KindPermissionDenied, "not all")
 				_ = m.RespondMsg(&nats.Msg{Header: refusal.Header(), Data: refusal.Body()})
 				return
