@@ -1,6 +1,7 @@
 package natsbus
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
@@ -48,6 +49,8 @@ type ClientConfig struct {
 	TLS        *tls.Config
 	AllowPlain bool
 	RouteTLS   *tls.Config
+	// MaxSubscriptions bounds those of one connection or leaf link; 0 is the constant of that name.
+	MaxSubscriptions int
 	// InboxPrefixes are allowed besides _INBOX for clients that may see only some events. All
 	// other clients, and leaf nodes, may use any.
 	InboxPrefixes []string
@@ -162,7 +165,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 	opts := &server.Options{
 		ServerName: cfg.Name,
 		Host:       host, Port: port,
-		MaxConn: b.max, MaxSubs: MaxSubscriptions,
+		MaxConn: b.max, MaxSubs: cmp.Or(cfg.MaxSubscriptions, MaxSubscriptions),
 		MaxPayload: clientPayloadBytesMax, MaxControlLine: MaxControlLineBytes,
 		MaxPending: ClientPendingBytes,
 		// Who takes some of it in that time is slow, and who takes nothing is stuck.

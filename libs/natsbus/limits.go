@@ -54,8 +54,10 @@ const (
 	// the limit of open files is low: half of it, or keptDescriptors, are not for them.
 	MaxConnections  = 65_536
 	keptDescriptors = 4096
-	// MaxSubscriptions bounds the subscriptions of one connection.
-	MaxSubscriptions = 65_536
+	// MaxSubscriptions is the default limit of subscriptions on one connection or leaf link.
+	// A watched key or prefix takes two. The node's own connections need FewestSubscriptions.
+	MaxSubscriptions    = 1 << 20
+	FewestSubscriptions = 1024
 	// MaxControlLineBytes bounds a protocol line, and so a subject: a key of
 	// api.MaxSubjectKeyBytes with every byte escaped fits twice.
 	MaxControlLineBytes = 8192

@@ -45,6 +45,8 @@ type Config struct {
 	Listen, PeerListen, RouteListen string
 	// Doors are for browsers and for other sites.
 	Doors natsbus.Doors
+	// MaxSubscriptions bounds those of one connection or leaf link; 0: natsbus.MaxSubscriptions.
+	MaxSubscriptions int
 	// InboxPrefixes may be used by all clients, also those that may read only some keys.
 	InboxPrefixes []string
 	// Advertise is the host under which others reach this node. Empty: that in Peers, or
@@ -114,6 +116,7 @@ func (c *Config) clusterOptions() cluster.Options {
 		Name: c.Name, Token: c.Token, DataDir: c.DataDir, Secret: c.Secret, SecondarySecret: c.SecondarySecret, Peers: c.Peers,
 		Advertise: c.Advertise, Listen: c.Listen, PeerListen: c.PeerListen, RouteListen: c.RouteListen, Routes: c.Routes, Doors: c.Doors,
 		Certs: c.Certs, AllowPlain: c.AllowPlain, ClientCertAuth: c.ClientCertAuth, Log: c.Logger, InboxPrefixes: c.InboxPrefixes,
+		MaxSubscriptions: c.MaxSubscriptions,
 	}
 }
 

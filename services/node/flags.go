@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/core/mutant"
 	"github.com/kvorum/kvorum/libs/monitor"
+	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/gctune"
@@ -77,6 +78,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	mode := fs.String("auto-compaction-mode", "", "as in etcd: periodic, where a bare number of --auto-compaction-retention means hours, or revision; empty: what the value looks like")
 	fs.Uint64Var(&cfg.MinFreeBytes, "min-free-bytes", 512<<20, "free disk space below which writes that grow the store are refused")
 	fs.Uint64Var(&cfg.QuotaBytes, "quota-bytes", 0, "size of the state above which writes that grow the store are refused; 0: only the disk bounds it")
+	fs.IntVar(&cfg.MaxSubscriptions, "max-subscriptions", natsbus.MaxSubscriptions, "subscriptions that one connection or leaf link may have, two for each watched key or prefix; each takes memory on all nodes")
 	fs.IntVar(&cfg.MaxTxnOps, "max-txn-ops", api.MaxTxnOps, "operations that a transaction may have, from 128 to 10000; give all nodes the same")
 	fs.Uint64Var(&cfg.LogRetainBytes, "log-retain-bytes", 1<<30, "how much log is kept at most for a node that is away")
 	fs.DurationVar(&cfg.ScrubInterval, "scrub-interval", 24*time.Hour, "how often all data is read and its checksums are verified, 0 for never")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"strings"
 	"time"
@@ -58,6 +59,8 @@ func (c *Config) checkLimits() error {
 		return fmt.Errorf("--auth-token-ttl %s: it must be at least %s", c.TokenTTL, minTokenTTL)
 	case c.MaxTxnOps != 0 && (c.MaxTxnOps < api.MaxTxnOps || c.MaxTxnOps > api.TxnOpsCeiling):
 		return fmt.Errorf("--max-txn-ops %d: want %d to %d", c.MaxTxnOps, api.MaxTxnOps, api.TxnOpsCeiling)
+	case c.MaxSubscriptions != 0 && (c.MaxSubscriptions < natsbus.FewestSubscriptions || c.MaxSubscriptions > math.MaxInt32):
+		return fmt.Errorf("--max-subscriptions %d: want %d to %d", c.MaxSubscriptions, natsbus.FewestSubscriptions, math.MaxInt32)
 	case c.SlowRequest < 0:
 		return fmt.Errorf("--slow-request %s: want a duration, or 0 for never", c.SlowRequest)
 	}
