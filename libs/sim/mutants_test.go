@@ -85,7 +85,7 @@ var catches = []catch{
 // calm is a run in which nothing goes wrong, for others to begin with.
 func calm(o *sim.Options) {
 	o.Nodes, o.HarmMillis, o.Faults, o.HealCore = 3, 1000, sim.Weights{}, 0
-	o.KV, o.Watchers, o.Leases, o.Locks, o.Members = 0, 0, 0, 0, 0
+	o.KV, o.Watchers, o.Leases, o.Locks, o.Members, o.Retention = 0, 0, 0, 0, 0, 0
 }
 
 func consensus(o *sim.Options) {

@@ -1,0 +1,88 @@
+package retained
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"testing"
+
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+type row interface{ fields(*codec) }
+
+func someRows() []row {
+	return []row{
+		&Rule{
+			Prefix: "/p", Bucket: true, Policy: Policy{1, 2, 3, 4, 5}, Counts: Counts{6, 7, 8, 9, 10}, Since: Moment{11, 12}, Forgotten: Moment{13, 14},
+			Last: 15, due: 16, passing: true, cursor: []byte("c"), hold: 17, holdAgain: 18,
+		},
+		&head{first: 1, next: 2, deleted: true, gone: Moment{3, 4}, created: Moment{5, 6}, due: 7, copied: 8},
+		&Version{Mod: 1, Sub: 2, Create: 3, Version: 4, Lease: -5, TTL: 6, Size: 1, Value: []byte("v"), Time: 7, Author: "a", Note: "n", Replaced: 8, Expired: true},
+	}
+}
+
+var someKey = []byte("key")
+
+func encode(r row) []byte {
+	c := encoder(0)
+	r.fields(&c)
+	return c.seal(someKey)
+}
+
+// decodeLike decodes a row of the same type as like.
+func decodeLike(like row, b []byte) (row, error) {
+	r := reflect.New(reflect.TypeOf(like).Elem()).Interface().(row)
+	c, err := decoder(someKey, b)
+	if err != nil {
+		return nil, err
+	}
+	r.fields(&c)
+	return r, c.done(someKey)
+}
+
+// Stored rows must stay readable: a change of these bytes needs a new format.
+func TestRowsAreStable(t *testing.T) {
+	want := []string{
+		"\x01\x02/p\x05\x01\x02\x03\x04\x05\x06\a\b\t\n\v\f\r\x0e\x0f\x10\x01c\x11\x12",
+		"\x01\x01\x01\x02\x03\x04\x05\x06\a\b",
+		"\x01\x02\x01\x02\x03\x04\xfb\xff\xff\xff\xff\xff\xff\xff\xff\x01\x06\x01\a\b\x01a\x01n\x00\x01v",
+	}
+	for i, r := range someRows() {
+		b := encode(r)
+		if string(b[4:]) != want[i] {
+			t.Errorf("%T is encoded as %q", r, b[4:])
+		}
+		if got, err := decodeLike(r, b); err != nil || !reflect.DeepEqual(got, r) {
+			t.Errorf("%+v is decoded as %+v: %v", r, got, err)
+		}
+		if _, err := decoder([]byte("other"), b); !errors.Is(err, store.ErrCorrupt) {
+			t.Errorf("%T under another key: %v", r, err)
+		}
+	}
+}
+
+// FuzzRows decodes any fields behind a valid checksum.
+func FuzzRows(f *testing.F) {
+	for _, r := range someRows() {
+		fields := encode(r)[rowHeaderBytes:]
+		f.Add(fields)
+		f.Add(fields[:len(fields)-1])
+	}
+	f.Fuzz(func(t *testing.T, fields []byte) {
+		c := encoder(0)
+		c.b = append(c.b, fields...)
+		for _, like := range someRows() {
+			r, err := decodeLike(like, c.seal(someKey))
+			if err != nil {
+				if !errors.Is(err, store.ErrCorrupt) {
+					t.Fatal(err)
+				}
+				continue
+			}
+			if again, err := decodeLike(like, encode(r)); err != nil || !bytes.Equal(encode(again), encode(r)) {
+				t.Fatalf("%+v is decoded as %+v: %v", r, again, err)
+			}
+		}
+	})
+}
