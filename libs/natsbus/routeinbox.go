@@ -27,13 +27,8 @@ func ValidInbox(account, subject string) bool {
 	if first == "" || first[0] == '$' || strings.HasSuffix(subject, ".") || strings.Contains(subject, "..") {
 		return false
 	}
-	switch first {
-	case "kv", "kvas", "kvat", "kvunknown", "kvwatch", "kvtail", "kvprogress", "_GR_":
-		return false
-	case "_R_": // replies to principals pass through the anonymous clients' account on these
-		return account != ""
-	}
-	return true
+	// Replies to principals pass through the anonymous clients' account on _R_.
+	return CheckReply(subject) == nil && first != "_GR_" && (first != "_R_" || account != "")
 }
 
 // literal reports whether a subject has no wildcard characters.

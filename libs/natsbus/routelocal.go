@@ -20,8 +20,10 @@ import (
 // promise to keep. The tests in routelocal_test.go fail if an upgrade changes it.
 
 const (
-	// routeBacklogMax bounds what waits to be written to a local route. Beyond it, Send drops.
+	// routeBacklogMax bounds what waits to be written to a local route. Beyond it, Send drops all
+	// but messages of up to routeSmallBytes, such as errors, and those too at twice the size.
 	routeBacklogMax = 64 << 20
+	routeSmallBytes = 1 << 10
 	// routeBacklogBusy is the backlog from which AwaitRoom waits.
 	routeBacklogBusy = 1 << 20
 	// routeBufferBytes is the size of the read buffer, which also bounds a protocol line.
@@ -175,7 +177,7 @@ func (r *LocalRoute) Send(m *Outgoing) bool {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.err != nil || len(r.out) > routeBacklogMax {
+	if r.err != nil || len(r.out) > routeBacklogMax && len(m.Data) > routeSmallBytes || len(r.out) > 2*routeBacklogMax {
 		return false
 	}
 	verb := "RMSG "

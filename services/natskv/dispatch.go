@@ -174,8 +174,11 @@ func (r *request) succeed(header, body []byte) {
 		r.fail(jsapi.TooLarge.Errorf("the response has %d bytes, more than the link's max_payload of %d", size, limit))
 		return
 	}
+	if r.reply != "" && !r.route.Send(&natsbus.Outgoing{Account: r.account, Inbox: r.reply, Header: header, Data: body}) {
+		r.fail(jsapi.Unavailable.Errorf("too many replies wait on this node: the request may have taken effect"))
+		return
+	}
 	r.Metrics.answered(r.op, nil)
-	r.send(header, body)
 }
 
 func (r *request) fail(err error) {

@@ -1,0 +1,214 @@
+package natskv
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/feed"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+const patience = time.Minute
+
+// fakeNode has the bucket b, and produces what real nodes do only by chance or with old data. The
+// tests against those are in tests/natskv.
+type fakeNode struct {
+	mu          sync.Mutex
+	unsupported error
+	revision    int64
+	compacted   int64
+	entries     []*kvpb.Event
+	feeds       chan func(*nats.Msg) // the polls that wait
+}
+
+func (n *fakeNode) put(key string, revision int64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.entries = slices.DeleteFunc(n.entries, func(e *kvpb.Event) bool { return string(e.Kv.Key) == "/b/"+key })
+	n.entries, n.revision = append(n.entries, &kvpb.Event{Kv: &kvpb.KeyValue{Key: []byte("/b/" + key), ModRevision: revision}}), revision
+}
+
+func (n *fakeNode) Submit(_ string, m *nats.Msg, done func(*nats.Msg)) bool {
+	if m.Subject == api.SubjectFeed {
+		n.feeds <- done
+		return true
+	}
+	var ask kvpb.BucketEntriesRequest
+	proto.Unmarshal(m.Data, &ask)
+	done(n.page(&ask))
+	return true
+}
+
+func (n *fakeNode) page(ask *kvpb.BucketEntriesRequest) *nats.Msg {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	page := &kvpb.BucketEntriesResponse{Revision: ask.Revision, BucketId: 1}
+	if ask.Revision == 0 {
+		page.Revision = n.revision
+	} else if ask.Revision < n.compacted {
+		e := api.Errorf(api.KindCompacted, "compacted")
+		return &nats.Msg{Header: e.Header(), Data: e.Body()}
+	}
+	last := int64(0)
+	for _, e := range n.entries {
+		revision := e.Kv.ModRevision
+		if revision > page.Revision || !(api.Position{Revision: revision}).After(feed.Position(ask.After)) {
+			continue
+		}
+		page.Count++
+		if page.More = page.More || ask.Limit > 0 && int64(len(page.Entries)) >= ask.Limit && revision != last; !page.More {
+			page.Entries, last = append(page.Entries, &kvpb.BucketEntry{Event: e}), revision
+		}
+	}
+	body, _ := proto.Marshal(page)
+	return &nats.Msg{Data: body}
+}
+
+func (n *fakeNode) Revision() int64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.revision
+}
+
+func (n *fakeNode) Supported() error                     { return n.unsupported }
+func (n *fakeNode) MayRead(string, []byte, []byte) error { return nil }
+func (n *fakeNode) BucketID(string) (uint64, int64)      { return 1, n.Revision() }
+func (n *fakeNode) AllowsTTL(string) bool                { return false }
+func (n *fakeNode) Term() uint64                         { return 1 }
+func (n *fakeNode) Current() bool                        { return true }
+
+func serve(t *testing.T, node *fakeNode) *nats.Conn {
+	t.Helper()
+	node.feeds = make(chan func(*nats.Msg), 1000)
+	bus, err := natsbus.StartClient(natsbus.ClientConfig{Name: "a", Listen: "127.0.0.1:0", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(bus.Close)
+	wait, err := Start(t.Context(), Config{Node: node, Name: "a", Bus: bus, Metrics: NewMetrics(), Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(wait)
+	nc, err := nats.Connect(bus.URL(), nats.Timeout(patience))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(nc.Close)
+	return nc
+}
+
+func ask(t *testing.T, nc *nats.Conn, subject, body string) *nats.Msg {
+	t.Helper()
+	m, err := nc.Request(subject, []byte(body), patience)
+	if err != nil {
+		t.Fatalf("%s: %v", subject, err)
+	}
+	return m
+}
+
+func createPull(t *testing.T, nc *nats.Conn, name, settings string) {
+	t.Helper()
+	ask(t, nc, "$JS.API.CONSUMER.CREATE.KV_b."+name, `{"stream_name":"KV_b","config":{"inactive_threshold":600000000000`+settings+`}}`)
+}
+
+// expectPulls pulls one entry at a time. Each is KEY:PENDING.
+func expectPulls(t *testing.T, nc *nats.Conn, name, entries string) {
+	t.Helper()
+	for want := range strings.FieldsSeq(entries) {
+		m := ask(t, nc, "$JS.API.CONSUMER.MSG.NEXT.KV_b."+name, "1")
+		if got := strings.TrimPrefix(m.Subject, "$KV.b.") + ":" + m.Reply[strings.LastIndexByte(m.Reply, '.')+1:]; got != want {
+			t.Fatalf("pulled %s %v, want %s", got, m.Header, want)
+		}
+	}
+}
+
+func TestBelowClusterVersion(t *testing.T) {
+	nc := serve(t, &fakeNode{unsupported: api.Errorf(api.KindUnavailable, "upgrade all nodes")})
+	for _, subject := range []string{"$JS.API.INFO", "$JS.API.STREAM.LIST", "$KV.b.a", "$JS.API.DIRECT.GET.KV_b.$KV.b.a", "$JS.API.CONSUMER.CREATE.KV_b"} {
+		if m := ask(t, nc, subject, ""); !strings.Contains(fmt.Sprint(m.Header, string(m.Data)), "upgrade all nodes") {
+			t.Errorf("%s: %v %s", subject, m.Header, m.Data)
+		}
+	}
+}
+
+// Restored keys of one revision have the same position.
+func TestEntriesThatSharePositions(t *testing.T) {
+	node := &fakeNode{}
+	for i, revision := range []int64{1, 2, 2, 2, 3} {
+		node.put(fmt.Sprint(i), revision)
+	}
+	nc := serve(t, node)
+	createPull(t, nc, "all", "")
+	expectPulls(t, nc, "all", "0:4 1:3 2:2 3:1 4:0")
+	createPull(t, nc, "inside", `,"deliver_policy":"by_start_sequence","opt_start_seq":3`)
+	expectPulls(t, nc, "inside", "1:3 2:2 3:1 4:0")
+	createPull(t, nc, "after", `,"deliver_policy":"by_start_sequence","opt_start_seq":2`)
+	expectPulls(t, nc, "after", "1:3")
+}
+
+func TestCompactionDuringInitialValues(t *testing.T) {
+	node := &fakeNode{}
+	for i, key := range []string{"a", "b", "c"} {
+		node.put(key, int64(i+1))
+	}
+	nc := serve(t, node)
+	createPull(t, nc, "c", `,"deliver_policy":"last_per_subject"`)
+	expectPulls(t, nc, "c", "a:2")
+	node.put("b", 4)
+	node.put("a", 5)
+	node.mu.Lock()
+	node.compacted = 5
+	node.mu.Unlock()
+	expectPulls(t, nc, "c", "c:2 b:1 a:0")
+}
+
+// A node that has installed a snapshot has a gap in its feed.
+func TestGapInTheFeed(t *testing.T) {
+	node := &fakeNode{}
+	node.put("a", 1)
+	nc := serve(t, node)
+	createPull(t, nc, "c", "")
+	expectPulls(t, nc, "c", "a:0")
+	node.put("b", 2)
+	go answerPolls(t.Context(), node, api.Errorf(api.KindCompacted, "compacted"))
+	expectPulls(t, nc, "c", "b:0")
+}
+
+// answerPolls fails every poll, at a modest rate.
+func answerPolls(ctx context.Context, node *fakeNode, e *api.Error) {
+	for {
+		select {
+		case done := <-node.feeds:
+			done(&nats.Msg{Header: e.Header(), Data: e.Body()})
+			time.Sleep(10 * time.Millisecond)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func TestServiceStartsAgainAfterAFault(t *testing.T) {
+	node := &fakeNode{}
+	node.put("a", 1)
+	nc := serve(t, node)
+	createPull(t, nc, "c", "")
+	go answerPolls(t.Context(), node, api.Errorf(api.KindPermissionDenied, "the feed cannot be continued"))
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+		if m, err := nc.Request("$JS.API.CONSUMER.INFO.KV_b.c", nil, time.Second); err == nil && strings.Contains(string(m.Data), "consumer not found") {
+			return
+		}
+	}
+	t.Fatal("the consumer outlives its feed, or the service does not come back")
+}
