@@ -258,16 +258,18 @@ func (x *Bucket) GetState() *BucketState {
 
 // BucketState summarizes the entries. Its cost does not depend on their number.
 type BucketState struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Entries       int64                  `protobuf:"varint,1,opt,name=entries,proto3" json:"entries,omitempty"`
-	Keys          int64                  `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`                                        // with at least one entry, be it a marker
-	Bytes         int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`                                      // of keys and values
-	FirstRevision int64                  `protobuf:"varint,4,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"` // of the oldest entry; 0 if there is none
-	FirstNanos    int64                  `protobuf:"varint,5,opt,name=first_nanos,json=firstNanos,proto3" json:"first_nanos,omitempty"`
-	LastRevision  int64                  `protobuf:"varint,6,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"` // of the newest entry that the bucket has had
-	LastNanos     int64                  `protobuf:"varint,7,opt,name=last_nanos,json=lastNanos,proto3" json:"last_nanos,omitempty"`          // 0 if that entry is gone
-	Hidden        bool                   `protobuf:"varint,8,opt,name=hidden,proto3" json:"hidden,omitempty"`                                 // the user may not read the whole bucket: all other fields are 0
-	Adopting      bool                   `protobuf:"varint,9,opt,name=adopting,proto3" json:"adopting,omitempty"`                             // adopted keys are still being counted: the other fields are incomplete
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Entries int64                  `protobuf:"varint,1,opt,name=entries,proto3" json:"entries,omitempty"`
+	Keys    int64                  `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`   // with at least one entry, be it a marker
+	Bytes   int64                  `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"` // of keys and values
+	// Of the oldest entry; 0 if there is none. With more than 4,096 entries, it can be a lower
+	// bound, without a time.
+	FirstRevision int64 `protobuf:"varint,4,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
+	FirstNanos    int64 `protobuf:"varint,5,opt,name=first_nanos,json=firstNanos,proto3" json:"first_nanos,omitempty"`
+	LastRevision  int64 `protobuf:"varint,6,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"` // of the newest entry that the bucket has had
+	LastNanos     int64 `protobuf:"varint,7,opt,name=last_nanos,json=lastNanos,proto3" json:"last_nanos,omitempty"`          // 0 if that entry is gone
+	Hidden        bool  `protobuf:"varint,8,opt,name=hidden,proto3" json:"hidden,omitempty"`                                 // the user may not read the whole bucket: all other fields are 0
+	Adopting      bool  `protobuf:"varint,9,opt,name=adopting,proto3" json:"adopting,omitempty"`                             // adopted keys are still being counted: the other fields are incomplete
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -202,3 +202,24 @@ func TestBucketPagesOfRestoredTransaction(t *testing.T) {
 		t.Errorf("%v, %v", page, err)
 	}
 }
+
+// The state of a large bucket has a lower bound for its first revision, which later requests improve.
+func TestFirstRevisionOfLargeBucket(t *testing.T) {
+	b := newBucketMachine(t, defaultLimits)
+	b.must(bucketCommand(t, `bucket_set {name: "a"}`))
+	const keys = oldestSearchMax + 512
+	for from := 0; from < 2*keys; from += 512 {
+		commands := make([]*command.Command, 512)
+		for i := range commands {
+			write := &kvpb.BucketWriteRequest{Key: fmt.Appendf(nil, "/a/%d", (from+i)%keys)}
+			commands[i] = &command.Command{Op: &command.Command_BucketWrite{BucketWrite: write}}
+		}
+		b.apply(commands...)
+	}
+	for _, want := range []string{fmt.Sprint(oldestSearchMax+1, 0), fmt.Sprint(keys+2, b.now)} {
+		info, err := b.m.Published().BucketInfo("", &kvpb.BucketInfoRequest{Name: "a"})
+		if state := info.GetBucket().GetState(); err != nil || fmt.Sprint(state.FirstRevision, state.FirstNanos) != want {
+			t.Errorf("%v, %v; want the first revision and time %s", state, err, want)
+		}
+	}
+}

@@ -13,8 +13,13 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// bucketListMax bounds a page of buckets with their settings.
-const bucketListMax = 128
+const (
+	// bucketListMax bounds a page of buckets with their settings.
+	bucketListMax = 128
+	// oldestSearchMax bounds the search for a bucket's oldest entry, which passes the index rows
+	// of overwritten ones: a bucket with more entries is searched in only so many revisions.
+	oldestSearchMax = 4096
+)
 
 // Bucket returns a bucket without its state, or nil. The caller must not change it.
 func (p *Published) Bucket(name string) *kvpb.Bucket {
@@ -81,12 +86,18 @@ func (b *bucketReader) describe(principal string) (*kvpb.Bucket, error) {
 	if state.Adopting = b.rule.Adopting(); state.Adopting || state.Entries == 0 {
 		return described, nil
 	}
-	first, err := b.first(retained.Query{After: b.beforeOldest()})
-	if err != nil || first == nil {
-		return described, err
+	q := retained.Query{After: b.beforeOldest()}
+	if state.Entries > oldestSearchMax {
+		q.Through = q.After.Revision + oldestSearchMax
 	}
-	b.oldest.Store(&oldestEntry{asOf: b.p.TS, revision: first.Mod})
-	state.FirstRevision, state.FirstNanos = first.Mod, first.Time
+	first, err := b.first(q)
+	if err != nil {
+		return nil, err
+	}
+	if state.FirstRevision = q.Through + 1; first != nil {
+		state.FirstRevision, state.FirstNanos = first.Mod, first.Time
+	}
+	b.oldest.Store(&oldestEntry{asOf: b.p.TS, revision: state.FirstRevision})
 	last, err := b.first(retained.Query{After: api.End(b.rule.Last - 1)})
 	if last != nil {
 		state.LastNanos = last.Time
@@ -94,8 +105,8 @@ func (b *bucketReader) describe(principal string) (*kvpb.Bucket, error) {
 	return described, err
 }
 
-// oldestEntry is the revision of a bucket's oldest entry in one state. No later state has an
-// older one, so its reads can skip the deleted index rows before it.
+// oldestEntry is a lower bound for the revisions of a bucket's entries in one state. It holds
+// for all later states, whose reads can skip the deleted index rows before it.
 type oldestEntry struct {
 	asOf     store.TS
 	revision int64

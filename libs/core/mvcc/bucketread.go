@@ -147,9 +147,13 @@ func (p *Published) BucketEntries(r *kvpb.BucketEntriesRequest) (*kvpb.BucketEnt
 			return nil
 		}
 		versions, more, err := b.Ordered(b.rule, q)
-		if err == nil {
-			err = b.fill(resp, versions, r)
+		if err != nil {
+			return err
 		}
+		if b.selectsAll(r) && (!r.LastOnly || b.rule.Counts.Versions == b.rule.Keys+b.rule.Deleted) && len(versions) > 0 {
+			b.oldest.Store(&oldestEntry{asOf: b.p.TS, revision: versions[0].Mod})
+		}
+		err = b.fill(resp, versions, r)
 		if resp.More = more || len(resp.Entries) < len(versions); err != nil || !r.Count {
 			return err
 		}
@@ -202,9 +206,14 @@ func (b *bucketReader) fill(page *kvpb.BucketEntriesResponse, versions []*retain
 
 // count counts the versions that a query selects, whatever its limit.
 func (b *bucketReader) count(r *kvpb.BucketEntriesRequest, q retained.Query) (int64, error) {
-	whole := len(r.Filters) == 0 || len(r.Filters) == 1 && string(r.Filters[0]) == b.prefix+">"
-	if whole && r.After.GetRevision() <= 1 && b.newest { // the rule's counts have the answer
+	if b.selectsAll(r) { // the rule's counts have the answer
 		q = retained.Query{NewestOnly: q.NewestOnly}
 	}
 	return b.Count(b.rule, q)
+}
+
+// selectsAll reports whether a request is for all keys and revisions, and the rule's counts are complete.
+func (b *bucketReader) selectsAll(r *kvpb.BucketEntriesRequest) bool {
+	whole := len(r.Filters) == 0 || len(r.Filters) == 1 && string(r.Filters[0]) == b.prefix+">"
+	return whole && r.After.GetRevision() == 0 && b.newest && !b.rule.Adopting()
 }
