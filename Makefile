@@ -124,7 +124,7 @@ bench-gateway: ## the etcd gateway beside etcd, with etcd's clients and Kubernet
 	cd tools/bench && GOWORK=off go run . --rows '$(GATEWAY_ROWS)' --systems gateway-inside,gateway,etcd --watchers 1,100,1000 --keys 10000 \
 		--profiles $(RESULTS)/profiles --profile-rows put/64,compare-and-put/64,get/64,watch-latency/1 --repeat $(REPEAT) --markdown $(RESULTS)/gateway.md $(FLAGS)
 
-NATS_KV_ROWS := put/64,compare-and-put/64,get/64,get-serializable/64,watch-latency/1,watch-max/1000
+NATS_KV_ROWS := put/64,compare-and-put/64,get/64,get-serializable/64,watch-max/1000
 
 bench-nats-kv: ## the same NATS KeyValue client against Kvorum and JetStream
 	mkdir -p bin/bench

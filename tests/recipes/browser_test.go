@@ -45,7 +45,7 @@ func inBrowser(t *testing.T, s *site, c *harness.Cluster) starter {
 		t.Skip("SKIPPED: no test of the recipe in JavaScript without Chromium (Debian: chromium)")
 	}
 	// What stands under "Use them" needs a cluster at the usual address.
-	code, _, _ := strings.Cut(blocks(t, page(t, "recipes/javascript.md"), "js"), "\nconst nc = await open(")
+	code, _, _ := strings.Cut(blocks(t, nativeRecipe(t, "javascript"), "js"), "\nconst nc = await open(")
 	for name, content := range map[string]string{"recipe.js": code, "index.html": index} {
 		if err := os.WriteFile(filepath.Join(s.dir, name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)

@@ -18,10 +18,17 @@ import (
 // starter starts a task of a recipe. Its lines arrive on the channel, which closes at the end.
 type starter func(task ...string) <-chan string
 
+// nativeRecipe is a language's page without its KeyValue example, which tests/kvtools runs.
+func nativeRecipe(t *testing.T, language string) string {
+	t.Helper()
+	_, text, _ := strings.Cut(page(t, "recipes/"+language+".md"), "\n## The native protocol\n")
+	return text
+}
+
 // write puts the code of a page beside its driver.
 func write(t *testing.T, dir, language, path string) {
 	t.Helper()
-	code := blocks(t, page(t, "recipes/"+language+".md"), language)
+	code := blocks(t, nativeRecipe(t, language), language)
 	if err := os.WriteFile(filepath.Join(dir, path), []byte(code), 0o600); err != nil {
 		t.Fatal(err)
 	}

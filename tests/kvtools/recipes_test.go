@@ -1,0 +1,64 @@
+package kvtools
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+func buildGo(t *testing.T, source string) string {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), "program")
+	output(t, exec.Command("go", "build", "-o", program, source))
+	return program
+}
+
+// The programs around the first example of a recipe.
+const (
+	cProgram = `#include <stdio.h>
+#include <nats/nats.h>
+int main(int argc, char **argv) { const char *url = argv[argc - 1]; setvbuf(stdout, NULL, _IOLBF, 0);
+%s
+}`
+	goProgram = `package main
+import ("context"; "fmt"; "os"; "github.com/nats-io/nats.go"; "github.com/nats-io/nats.go/jetstream")
+func main() { ctx, url := context.Background(), os.Args[1]
+%s
+}`
+)
+
+// The example that opens a recipe writes a key, and watches it.
+func TestRecipes(t *testing.T) {
+	t.Parallel()
+	for language, r := range map[string]struct {
+		program string
+		build   func(*testing.T, string) string
+	}{"c": {cProgram, buildC}, "go": {goProgram, buildGo}} {
+		t.Run(language, func(t *testing.T) {
+			t.Parallel()
+			page, err := os.ReadFile("../../docs/recipes/" + language + ".md")
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, code, _ := strings.Cut(string(page), "\n```"+language+"\n")
+			code, _, _ = strings.Cut(code, "\n```")
+			source := filepath.Join(t.TempDir(), "main."+language)
+			if err := os.WriteFile(source, fmt.Appendf(nil, r.program, strings.Replace(code, `"nats://127.0.0.1:4222"`, "url", 1)), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			program, ctx := r.build(t, source), bounded(t)
+			c := harness.Start(t, harness.Options{Nodes: 1, NatsKV: true})
+			await := follow(t, exec.CommandContext(ctx, program, c.URLs[0]))
+			await("primary 10.0.0.2")
+			if _, err := c.Client().Put(ctx, "/db/replicas/a", []byte("native")); err != nil {
+				t.Fatal(err)
+			}
+			await("replicas.a native")
+		})
+	}
+}
