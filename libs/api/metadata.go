@@ -71,9 +71,28 @@ func UnescapeText(value string) string {
 	return string(text)
 }
 
-// AppendTime appends a Unix time in nanoseconds as RFC 3339, in UTC.
+// AppendTime appends a Unix time in nanoseconds as RFC 3339, in UTC. The result is that of
+// time.RFC3339Nano, in a fraction of the time: every answer to a get has one.
 func AppendTime(b []byte, nanos int64) []byte {
-	return time.Unix(0, nanos).UTC().AppendFormat(b, time.RFC3339Nano)
+	t := time.Unix(0, nanos).UTC()
+	year, month, day := t.Date()
+	hour, minute, second := t.Clock()
+	text := [...]byte{4: '-', 7: '-', 10: 'T', 13: ':', 16: ':', 19: '.', 28: 0}
+	pair := func(at, n int) { text[at], text[at+1] = '0'+byte(uint(n)/10), '0'+byte(uint(n)%10) }
+	pair(0, year/100)
+	pair(2, year%100)
+	pair(5, int(month))
+	pair(8, day)
+	pair(11, hour)
+	pair(14, minute)
+	pair(17, second)
+	end := 19
+	for i, n := 28, uint(t.Nanosecond()); i > 19; i, n = i-1, n/10 {
+		if text[i] = '0' + byte(n%10); n%10 != 0 {
+			end = max(end, i+1)
+		}
+	}
+	return append(append(b, text[:end]...), 'Z')
 }
 
 // ParseTime converts RFC 3339 to Unix time in nanoseconds. It refuses times that do not

@@ -1,8 +1,10 @@
 package api
 
 import (
+	"math"
 	"strings"
 	"testing"
+	"time"
 )
 
 func FuzzEscapeText(f *testing.F) {
@@ -38,4 +40,15 @@ func TestParseTime(t *testing.T) {
 			t.Errorf("%s: %d, %v; want %d", text, got, err, want)
 		}
 	}
+}
+
+func FuzzAppendTime(f *testing.F) {
+	for _, nanos := range []int64{math.MinInt64, -1, 1, 1e9, 1798207200_500000000, 1798207259_000123450, math.MaxInt64} {
+		f.Add(nanos)
+	}
+	f.Fuzz(func(t *testing.T, nanos int64) {
+		if got, want := string(AppendTime(nil, nanos)), time.Unix(0, nanos).UTC().Format(time.RFC3339Nano); got != want {
+			t.Errorf("%d: %s, want %s", nanos, got, want)
+		}
+	})
 }

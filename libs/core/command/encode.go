@@ -2,7 +2,10 @@ package command
 
 import (
 	"crypto/sha256"
+	"errors"
+	"unicode/utf8"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -24,7 +27,19 @@ func Encode(c *Command, msgID, principal string) ([]byte, error) {
 		c.MsgId, c.RequestHash = msgID, Hash(data)
 	}
 	// Fields may follow in any order, and in several parts.
-	return proto.MarshalOptions{}.MarshalAppend(data, &Command{MsgId: msgID, Principal: principal, RequestHash: c.RequestHash})
+	if !utf8.ValidString(msgID) || !utf8.ValidString(principal) {
+		return nil, errors.New("command: the message id or the principal is not valid UTF-8")
+	}
+	return appendField(appendField(appendField(data, 11, msgID), 12, principal), 13, c.RequestHash), nil
+}
+
+// appendField appends a field of bytes or text, unless it is empty.
+func appendField[T string | []byte](b []byte, number protowire.Number, value T) []byte {
+	if len(value) == 0 {
+		return b
+	}
+	b = protowire.AppendVarint(protowire.AppendTag(b, number, protowire.BytesType), uint64(len(value)))
+	return append(b, value...)
 }
 
 // Hash tells requests apart.

@@ -269,7 +269,9 @@ func (b *batch) commit() error {
 	b.meta.revision++
 	b.revisions, b.cuts = append(b.revisions, b.src.ts), append(b.cuts, b.cut...)
 	b.m.digest.revision(&b.meta, uint64(b.src.ts), b.changes)
-	b.m.digest.stamp(&b.stamp)
+	if b.stamp.textBytes() > 0 || b.stamp.time != b.meta.time { // the state's time is added once per entry
+		b.m.digest.stamp(&b.stamp)
+	}
 	b.keepChanges()
 	for sub, v := range b.changes {
 		e := b.told.one()

@@ -24,7 +24,7 @@ import (
 //	'D' | length 4 | key
 //	'X' | length 4 | key                           its time had run out
 //	'Z' | length 4 | key                           purged
-//	'S' | time 8 | 2 x (length 4 | text)           the stamp of the revision or key before, if it has one
+//	'S' | time 8 | 2 x (length 4 | text)           the stamp of the revision or key before, unless 'W' implies it
 //	'W' | time 8 | timed since 8                   the state's time after the entry, if it has one
 //	'C' | compacted 8
 //	'L' | id 8 | ttl 8 | ts 8                      a lease granted

@@ -133,20 +133,34 @@ func (r *Request) writeValue(resp proto.Message, revision int64) (Answer, error)
 
 // keyHeader tells of a key as it is; kv is nil where that is not known.
 func keyHeader(kv *kvpb.KeyValue, revision int64) nats.Header {
-	h := nats.Header{api.HeaderRevision: {number(revision)}}
 	if kv == nil {
-		return h
+		return nats.Header{api.HeaderRevision: {number(revision)}}
 	}
-	h[api.HeaderCreateRevision] = []string{number(kv.CreateRevision)}
-	h[api.HeaderModRevision] = []string{number(kv.ModRevision)}
-	h[api.HeaderVersion] = []string{number(kv.Version)}
+	// Every get and put passes here, so the usual values share one string and one array.
+	names := [...]string{api.HeaderRevision, api.HeaderCreateRevision, api.HeaderModRevision, api.HeaderVersion, api.HeaderTime}
+	var ends [len(names) + 1]int
+	text := make([]byte, 0, 128)
+	for i, n := range [...]int64{revision, kv.CreateRevision, kv.ModRevision, kv.Version} {
+		text = strconv.AppendInt(text, n, 10)
+		ends[i+1] = len(text)
+	}
+	count := len(names) - 1
+	if kv.TimeNanos != 0 {
+		text, count = api.AppendTime(text, kv.TimeNanos), len(names)
+		ends[count] = len(text)
+	}
+	h, all, values := nats.Header{}, string(text), make([]string, count)
+	for i := range values {
+		values[i] = all[ends[i]:ends[i+1]]
+		h[names[i]] = values[i : i+1 : i+1]
+	}
 	if kv.Lease != 0 {
 		h[api.HeaderLease] = []string{fmt.Sprintf("%016x", uint64(kv.Lease))}
 	}
 	if kv.TtlMillis != 0 {
 		h[api.HeaderTTL] = []string{(time.Duration(kv.TtlMillis) * time.Millisecond).String()}
 	}
-	api.SetMetadata(h, kv.TimeNanos, kv.Author, kv.Note)
+	api.SetMetadata(h, 0, kv.Author, kv.Note)
 	return h
 }
 
