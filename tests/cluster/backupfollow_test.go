@@ -114,8 +114,8 @@ func TestFollowRefusesAnotherCluster(t *testing.T) {
 	}
 }
 
-// A backup that a release began has no UID. Its contents identify the cluster, it continues
-// after the upgrade, and the release can still read it.
+// A backup that a release began has no UID. Its contents identify the cluster, and the
+// release can read it until the upgrade. Then it continues with a new base, which the release refuses.
 func TestFollowContinuesBackupOfRelease(t *testing.T) {
 	t.Parallel()
 	released := harness.SecondRelease(t)
@@ -131,14 +131,21 @@ func TestFollowContinuesBackupOfRelease(t *testing.T) {
 
 	running := startBackup(ctx, t, harness.Bin(), dir, c.URLs[0])
 	backedUp(c, dir, putAll(ctx, t, cl, 3, "before the upgrade"))
+	command(t, released, c.URLs[0], "snapshot", "status", dir)
 	restartFrom(t, c.Nodes[0], harness.Bin())
 	uid := clusterUID(c, cl)
-	all := backedUp(c, dir, putAll(ctx, t, cl, 1, "upgraded"))
+	var all []backup.Summary
+	c.Until("a base with a journal", func(context.Context) bool {
+		all = backedUp(c, dir, putAll(ctx, t, cl, 1, "upgraded"))
+		return all[len(all)-1].NextEntry != 0
+	})
 	running.interrupt(t)
-	if len(all) != 1 || all[0].ClusterUID != uid {
-		t.Errorf("the backup is %+v, want one base of %s", all, uid)
+	if len(all) != 2 || all[0].ClusterUID != uid || all[0].LastRevision != all[1].Revision {
+		t.Errorf("the backup is %+v, want two bases of %s without a gap", all, uid)
 	}
-	command(t, released, c.URLs[0], "snapshot", "status", dir)
+	if out, err := exec.Command(filepath.Join(released, "kvorum"), "snapshot", "status", dir).CombinedOutput(); err == nil || !strings.Contains(string(out), "newer version") {
+		t.Errorf("the release reads a backup of which it would drop parts: %v\n%s", err, out)
+	}
 
 	node := c.Nodes[0]
 	node.Kill()

@@ -1,16 +1,17 @@
 package cluster
 
 import (
-	"context"
+	"errors"
 	"fmt"
-	"os"
-	"os/exec"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -19,21 +20,12 @@ import (
 // followUpTo runs a continuous backup until it has a revision.
 func followUpTo(t *testing.T, c *harness.Cluster, dir string, revision int64) {
 	t.Helper()
-	follow := exec.CommandContext(bounded(t), filepath.Join(harness.Bin(), "kvorum"), "snapshot", "save", "--follow", dir, "--server", c.URLs[0])
-	if err := follow.Start(); err != nil {
-		t.Fatal(err)
-	}
-	c.Until("the backup to catch up", func(context.Context) bool {
-		all, err := backup.Summaries(dir)
-		return err == nil && all[len(all)-1].LastRevision >= revision
-	})
-	_ = follow.Process.Signal(os.Interrupt) // Wait tells if it has ended before
-	if err := follow.Wait(); err != nil {
-		t.Fatal(err)
-	}
+	follow := startBackup(bounded(t), t, harness.Bin(), dir, c.URLs[0])
+	backedUp(c, dir, revision)
+	follow.interrupt(t)
 }
 
-// A restore has the keys, users, rules and retained versions of its moment, although the
+// A restore has the keys, users, rules, buckets and retained versions of its moment, although the
 // backup was not running then.
 func TestRestoreUntilInPause(t *testing.T) {
 	t.Parallel()
@@ -59,14 +51,20 @@ func TestRestoreUntilInPause(t *testing.T) {
 	k.ok("user", "add", "later", "--no-password")
 	k.ok("retain", "/k", "--purge")
 	k.ok("retain", "/other", "--versions", "2")
+	if err := cl.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "b"}, new(kvpb.BucketResponse)); err != nil {
+		t.Fatal(err)
+	}
 	mistake := put("/k", "mistake")
+	if err := cl.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "b"}, new(kvpb.BucketPurgeResponse)); err != nil {
+		t.Fatal(err)
+	}
 	k.ok("retain", "/k", "--remove")
 	followUpTo(t, c, dir, put("/last", "").ModRevision)
 
 	for until, want := range map[string]string{
 		fmt.Sprint(good.ModRevision):          "[good secret] [app] [/k]",
 		between.Format(time.RFC3339Nano):      "[good secret] [] [/k]",
-		mistake.Time.Format(time.RFC3339Nano): "[mistake good] [later] [/k /other]",
+		mistake.Time.Format(time.RFC3339Nano): "[mistake good] [later] [/b/ /k /other]",
 	} {
 		node.Kill()
 		node.LoseDisk()
@@ -75,6 +73,43 @@ func TestRestoreUntilInPause(t *testing.T) {
 		c.Leader()
 		if got := fmt.Sprint(valuesOf(t, cl, "/k"), firstColumn(k.ok("user", "list")), firstColumn(k.ok("retain"))); got != want {
 			t.Errorf("--until %s: versions, users and rules are %s, want %s", until, got, want)
+		}
+	}
+}
+
+// A running backup places each change of users between the right revisions, however fast they
+// alternate.
+func TestFollowOrdersUsersAndKeys(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, OwnUsers: true})
+	ctx, cl, dir := bounded(t), c.Client(), filepath.Join(t.TempDir(), "backup")
+	follow := startBackup(ctx, t, harness.Bin(), dir, c.URLs[0])
+	backedUp(c, dir, 1)
+	var revisions []int64 // by the number of roles
+	for i := range 40 {
+		revisions = append(revisions, putAll(ctx, t, cl, 1, "v"))
+		add := &kvpb.AuthChange{Change: &kvpb.AuthChange_AddRole{AddRole: &kvpb.NameOnly{Name: fmt.Sprint("r", i)}}}
+		if err := cl.Call(ctx, api.SubjectAuthChange, &kvpb.AuthChangeRequest{Changes: []*kvpb.AuthChange{add}}, new(kvpb.AuthChangeResponse)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	backedUp(c, dir, putAll(ctx, t, cl, 1, "v"))
+	follow.interrupt(t)
+	for want, revision := range revisions {
+		pages, err := backup.Open(dir, backup.Until{Revision: revision})
+		if err != nil {
+			t.Fatal(err)
+		}
+		roles := -1
+		for err == nil {
+			var p *kvpb.BackupPage
+			if p, err = pages.Next(); p.GetAuth() != nil {
+				roles = len(p.Auth.Changes)
+			}
+		}
+		pages.Close()
+		if !errors.Is(err, io.EOF) || roles != want {
+			t.Errorf("revision %d has %d roles, want %d; %v", revision, roles, want, err)
 		}
 	}
 }

@@ -42,6 +42,7 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 		programs string
 	}{{order[0], harness.Bin()}, {order[0], released}, {order[0], harness.Bin()}, {order[1], harness.Bin()}, {order[2], harness.Bin()}} {
 		checkNoteRefused(t, c, cl)
+		checkRetentionRefused(t, c, cl)
 		before, err := cl.Put(ctx, "/kept/before", nil)
 		if err != nil {
 			t.Fatal(err)
