@@ -35,6 +35,8 @@ func NewMetrics() *Metrics {
 	m.all = []prometheus.Collector{m.requests, m.dropped, monitor.Collect(func(read func(stats)) { read(&m.consumers) },
 		monitor.Gauge("kvorum_natskv_consumers", "Watches, key listings and histories of the NATS KeyValue API on this node.",
 			func(s stats) float64 { return float64(s.Consumers.Load()) }),
+		monitor.Gauge("kvorum_natskv_resumable_watches", "Watches of other nodes, and those that just ended, which this node would resume at once if their client connected.",
+			func(s stats) float64 { return float64(s.Resumable.Load()) }),
 		monitor.Counter("kvorum_natskv_delivered_total", "Entries sent to consumers.",
 			func(s stats) float64 { return float64(s.Delivered.Load()) }),
 		monitor.Counter("kvorum_natskv_lagging_total", "Times that a consumer fell behind the changes in memory, and read the store instead.",

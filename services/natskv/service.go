@@ -183,7 +183,7 @@ type localFeed struct{ node Node }
 func (f localFeed) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 	done := make(chan *nats.Msg, 1)
 	if !f.node.Submit(auth.System, m, func(reply *nats.Msg) { done <- reply }) {
-		return nil, errors.New("the node does not serve its own feed")
+		return nil, errors.New("the node is stopping")
 	}
 	select {
 	case reply := <-done:

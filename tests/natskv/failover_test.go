@@ -2,7 +2,7 @@ package natskv
 
 import (
 	"context"
-	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -33,9 +33,11 @@ func expectReset(t *testing.T, sub *nats.Subscription) {
 	}
 }
 
+var metricsAddress = regexp.MustCompile(`metrics=http://([^/]+)/`)
+
 func TestWatchesResume(t *testing.T) {
 	t.Parallel()
-	c := start(t, harness.Options{})
+	c := start(t, harness.Options{NodeFlags: []string{"--metrics-listen", "127.0.0.1:0"}})
 	victim := c.Leader()
 	survivor := (victim + 1) % 3
 	settings := jetstream.KeyValueConfig{Bucket: "b", History: 5}
@@ -44,10 +46,13 @@ func TestWatchesResume(t *testing.T) {
 	moved, returned := quietWatch(t, moving, "b"), quietWatch(t, staying, "b")
 	w := watch(t, bucketOf(t, moving, settings), ">")
 	expect(t, w, "current")
-	// Nodes announce their consumers within milliseconds, but tell nobody when they have.
-	for i := range 50 {
-		put(t, writer, "a", fmt.Sprint(i))
-		expect(t, w, fmt.Sprint("a=", i))
+	put(t, writer, "before", "1")
+	expect(t, w, "before=1")
+	for _, node := range []int{survivor, (victim + 2) % 3} {
+		c.Until("the other nodes to know the watches", func(context.Context) bool {
+			address := metricsAddress.FindStringSubmatch(c.Nodes[node].Log())[1]
+			return metric(t, address, "kvorum_natskv_resumable_watches") >= 3
+		})
 	}
 
 	c.Nodes[victim].Kill()

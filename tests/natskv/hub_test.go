@@ -64,7 +64,7 @@ func TestBehindHub(t *testing.T) {
 			if keys := must(kv.Keys(ctx)); len(keys) != 2 {
 				t.Errorf("keys: %v", keys)
 			}
-			if log := hub.Servers[0].Log(); strings.Contains(log, "Leafnode connection closed") {
+			if log := hub.Servers[0].Log(); strings.Contains(strings.ToLower(log), "maximum payload") {
 				t.Errorf("the link was cut:\n%s", log)
 			}
 		})

@@ -116,7 +116,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 	t.Run("revocation ends watches", func(t *testing.T) {
 		// The node closes the reader's connection. It leaves that of a user who loses a range without
 		// subjects of its own, and must end the watch by itself.
-		odd := client.Interval("/b/s", "/b/t")
+		odd := client.Interval("/b/s"+strings.Repeat("a", api.MaxSubjectKeyBytes), "/b/t")
 		must(root.ChangeUsers(ctx, client.GrantSpan("partial", client.MayRead, odd)))
 		reader := must(must(jetstream.New(as("reader", (leader+1)%3))).KeyValue(ctx, "b"))
 		watches := []jetstream.KeyWatcher{watch(t, reader, "secret"), watch(t, partial, "secret")}

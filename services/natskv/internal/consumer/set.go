@@ -65,7 +65,7 @@ type Store interface {
 }
 
 // Stats outlive a Set.
-type Stats struct{ Consumers, Delivered, Replays, Resets atomic.Int64 }
+type Stats struct{ Consumers, Resumable, Delivered, Replays, Resets atomic.Int64 }
 
 // Options are what consumers use.
 type Options struct {
@@ -142,6 +142,7 @@ func (s *Set) audit() {
 			return
 		case <-tick.C:
 		}
+		s.Stats.Resumable.Store(int64(s.directory.Known()))
 		s.mu.Lock()
 		maps.DeleteFunc(s.failed, func(_ string, f failure) bool { return time.Since(f.at) > failureKept })
 		all := slices.Collect(maps.Values(s.byID))

@@ -27,7 +27,7 @@ const (
 	keptFor      = 60 * time.Second
 	// A node that starts asks for the others' inboxes until one answers, up to hellosMax times.
 	helloEvery = 250 * time.Millisecond
-	hellosMax  = 40
+	hellosMax  = int(keptFor / helloEvery)
 	// gatherFor lets changes share a message.
 	gatherFor = 5 * time.Millisecond
 	// knownMax bounds the inboxes that a node remembers, and perMessage those in a message.
@@ -47,9 +47,10 @@ type Watch struct {
 
 type message struct {
 	From, Node string
-	Hello      bool    `json:",omitempty"`
-	Add        []Watch `json:",omitempty"`
-	Remove     []Inbox `json:",omitempty"`
+	Hello      bool     `json:",omitempty"`
+	Answered   []string `json:",omitempty"` // nodes whose hello the previous messages have answered
+	Add        []Watch  `json:",omitempty"`
+	Remove     []Inbox  `json:",omitempty"`
 }
 
 type record struct {
@@ -113,6 +114,13 @@ func (d *Directory) Take(inbox Inbox) (Watch, bool) {
 	return r.Watch, ok
 }
 
+// Known returns how many consumers Take could return.
+func (d *Directory) Known() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.known)
+}
+
 func (d *Directory) remember(w Watch) {
 	if _, ok := d.known[w.Inbox]; ok || len(d.known) < knownMax {
 		d.known[w.Inbox] = record{w, time.Now().Add(keptFor)}
@@ -170,7 +178,8 @@ func (d *Directory) announce(refresh bool) {
 	var remove []Inbox
 	now := time.Now()
 	d.mu.Lock()
-	asked := len(d.asked) > 0
+	answered := slices.Collect(maps.Keys(d.asked))
+	asked := len(answered) > 0
 	for inbox, added := range d.changed {
 		if w, ok := d.own[inbox]; !added {
 			remove = append(remove, inbox)
@@ -191,14 +200,14 @@ func (d *Directory) announce(refresh bool) {
 	clear(d.changed)
 	clear(d.asked)
 	d.mu.Unlock()
-	if asked && len(add) == 0 {
-		d.publish(message{})
-	}
 	for some := range slices.Chunk(add, perMessage) {
 		d.publish(message{Add: some})
 	}
 	for some := range slices.Chunk(remove, perMessage) {
 		d.publish(message{Remove: some})
+	}
+	if asked {
+		d.publish(message{Answered: answered})
 	}
 }
 
@@ -215,7 +224,7 @@ func (d *Directory) receive(msg *nats.Msg) {
 		return
 	}
 	d.mu.Lock()
-	if d.heard = d.heard || !m.Hello; m.Hello {
+	if d.heard = d.heard || slices.Contains(m.Answered, d.node); m.Hello {
 		d.asked[m.Node] = true
 		d.notify()
 	}

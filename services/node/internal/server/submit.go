@@ -8,14 +8,15 @@ import (
 )
 
 // Submit serves a request that a service in this process makes for a principal, if the bus would
-// deliver it to this node; the feed is always this node's own. It is authorized, limited, counted and
+// deliver it to this node; the feed is this node's own, until it stops. It is authorized, limited, counted and
 // logged like one from the bus. m.Reply identifies the sender. done gets the answer, and must not block.
 func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
 	op := s.router.Local(m.Subject)
-	if op == nil && m.Subject == api.SubjectFeed {
+	feed := m.Subject == api.SubjectFeed
+	if feed {
 		op = wire.Find(m.Subject)
 	}
-	if op == nil {
+	if op == nil || feed && s.feed.ctx.Err() != nil {
 		return false
 	}
 	r := s.newRequest(m, op.Name)
