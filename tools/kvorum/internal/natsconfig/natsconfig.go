@@ -23,7 +23,7 @@ const minPayloadBytes = 64 << 10
 // Config describes how a hub reaches one store. Errors name the flags of kvorum nats-config.
 type Config struct {
 	Leafs       []string // the nodes' leaf ports: HOST:PORT or a URL, which may have a login
-	LinkAccount string   // the hub's account for the link
+	LinkAccount string   // the hub's account for the link; empty: the hub has no accounts
 	LinkKey     string   // that account's public key in operator mode; empty in account mode
 	Accounts    []string // those that import the store
 	Prefix      string   // of the imported subjects; empty: none
@@ -39,6 +39,9 @@ var accountName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_-]*$`)
 func (c *Config) check() error {
 	for i, name := range append([]string{c.LinkAccount}, c.Accounts...) {
 		switch {
+		case i == 0 && name == "" && len(c.Accounts) == 0 && c.LinkKey == "":
+		case i == 0 && name == "":
+			return errors.New("an empty --link-account is for a hub without accounts: remove --account and --link-account-key")
 		case !accountName.MatchString(name):
 			return fmt.Errorf("account %q: want letters, digits, - and _", name)
 		case i > 0 && name == c.LinkAccount:
@@ -101,10 +104,11 @@ func (c *Config) Text() (string, error) {
 	}
 	var w writer
 	c.server(&w, urls)
-	if c.LinkKey == "" {
-		c.accounts(&w)
-	} else {
+	switch {
+	case c.LinkKey != "":
 		c.nscCommands(&w)
+	case c.LinkAccount != "":
+		c.accounts(&w)
 	}
 	return w.String(), nil
 }

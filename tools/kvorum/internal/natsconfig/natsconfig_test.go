@@ -15,6 +15,7 @@ func TestInvalidConfig(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"letters, digits":     func(c *Config) { c.Accounts = []string{"a'; rm"} },
 		"link's own account":  func(c *Config) { c.Accounts = []string{"KVORUM"} },
+		"without accounts":    func(c *Config) { c.LinkAccount = "" },
 		"twice":               func(c *Config) { c.Accounts = []string{"A", "B", "A"} },
 		"--subject-prefix:":   func(c *Config) { c.Prefix = "a.>" },
 		"applies to imports":  func(c *Config) { c.Prefix, c.Accounts = "a", nil },
@@ -31,6 +32,14 @@ func TestInvalidConfig(t *testing.T) {
 		if _, err := c.Text(); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("got %v, want an error with %q and no password", err, want)
 		}
+	}
+}
+
+func TestHubWithoutAccounts(t *testing.T) {
+	c := valid()
+	c.LinkAccount, c.Accounts = "", nil
+	if text, err := c.Text(); err != nil || strings.Contains(text, "account") {
+		t.Errorf("%v\n%s", err, text)
 	}
 }
 

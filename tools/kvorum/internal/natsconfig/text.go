@@ -99,7 +99,9 @@ func (c *Config) server(w *writer, urls []string) {
 	w.line("leafnodes {")
 	w.line("  remotes: [{")
 	w.line("    urls: %s", list(urls))
-	w.line("    account: %s", quote(cmp.Or(c.LinkKey, c.LinkAccount)))
+	if account := cmp.Or(c.LinkKey, c.LinkAccount); account != "" {
+		w.line("    account: %s", quote(account))
+	}
 	var files []string
 	for _, f := range [][2]string{{"ca_file", c.CA}, {"cert_file", c.Cert}, {"key_file", c.Key}} {
 		if f[1] != "" {
