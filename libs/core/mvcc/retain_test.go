@@ -279,6 +279,11 @@ func TestRetentionAtTheLimit(t *testing.T) {
 	}
 	f.do(retainCommand("k", 1, 0))
 	f.put("k", "new") // while the list is still too long
+	f.compact()
+	page, err := f.Published().Versions(&kvpb.VersionsRequest{Key: []byte("k"), Limit: 2})
+	if err != nil || len(page.Events) != 2 || page.Events[1].Kv.Version != page.Events[0].Kv.Version-1 {
+		t.Errorf("the versions have a gap: %v, %v", page, err)
+	}
 	if steps := f.sweep(); steps < 3 {
 		t.Errorf("%d versions were removed in %d steps", api.MaxRetainedVersions, steps)
 	}

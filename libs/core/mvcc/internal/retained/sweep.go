@@ -106,10 +106,10 @@ func (w *Writer) trim(l *list) (done bool, err error) {
 	return true, nil
 }
 
-// collect returns the first max lists of a span, and the key of the next one.
-func (w *Writer) collect(r *Rule, keys span, withLive bool, max int) (lists []*list, next []byte, err error) {
+// collect returns the first n lists of a span, and the key of the next one.
+func (w *Writer) collect(r *Rule, keys span, withLive bool, n int) (lists []*list, next []byte, err error) {
 	err = w.lists(r, keys, withLive, func(l *list) (bool, error) {
-		if len(lists) >= max {
+		if len(lists) >= n {
 			next = l.key
 			return false, nil
 		}
