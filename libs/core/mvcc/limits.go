@@ -77,7 +77,7 @@ var defaultLimits = limits{
 	deleteKeys:   api.MaxDeleteKeys,
 	leaseKeys:    api.MaxLeaseKeys,
 	answerBytes:  api.MaxAnswerBytes,
-	retention:    retained.Limits{StepRows: retentionStepRows, CopyBytes: retentionCopyBytes},
+	retention:    retained.Limits{StepRows: retentionStepRows, CopyBytes: retentionCopyBytes, ScanRows: 16 * retentionStepRows},
 	purgeKeys:    bucketPurgeKeysMax,
 	events:       eventScanMax,
 	segmentKeys:  segmentKeysMax,

@@ -146,13 +146,14 @@ func TestRemovedRuleLeavesNothing(t *testing.T) {
 	f := newRetentionFixture(t)
 	f.limits.retention.StepRows = 1
 	f.do(retainCommand("k", 9, 0))
-	f.put("k", "secret", "2", "3")
+	f.put("k", "1", "2", "secret", "4")
+	if f.compact(); !f.stores("secret") {
+		t.Fatal("the value is not retained")
+	}
 	f.do(retainCommand("k", 0, 0), deleteCommand("k", ""), retainCommand("k", 9, 0))
 	f.compact()
 	f.wantLog("k", "")
-	if f.sweep(); !f.stores("secret") {
-		t.Error("the test cannot find the value before the compaction")
-	}
+	f.sweep()
 	if f.compact(); f.stores("secret") {
 		t.Error("the value is still stored")
 	}

@@ -150,6 +150,8 @@ func TestRetentionWorkIsBounded(t *testing.T) {
 	if rule := f.Published().rules.Find("k", false); rule.Counts.Versions != 0 || f.Published().rules.Find("k", true).Keys != keys {
 		t.Errorf("the rule still has %+v", rule.Counts)
 	}
+	f.do(retainCommand("k", 2, 0))
+	f.do(puts...)
 	bounded("a removal", func() { f.do(retainCommand("k", 0, 0)) })
 }
 

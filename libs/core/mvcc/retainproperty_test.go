@@ -68,7 +68,7 @@ func newRetentionRun(t *testing.T, seed uint64) *retentionRun {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 32)), revision: 1, model: newModel(modelWindow, 100)}
 	l := defaultLimits
 	l.dedupIDs, l.segmentKeys, l.cutKeys, l.foreseeKeys, l.foreseeAfter = modelWindow, 4, 4, 2, 0
-	l.retention = retained.Limits{StepRows: 1 + g.IntN(5), CopyBytes: 1 + g.IntN(8)}
+	l.retention = retained.Limits{StepRows: 1 + g.IntN(5), CopyBytes: 1 + g.IntN(8), ScanRows: 1 + g.Int64N(40)}
 	node := memstore.New(nil)
 	m, err := open(node.State(), 0, l)
 	if err != nil {

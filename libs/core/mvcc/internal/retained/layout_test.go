@@ -15,7 +15,7 @@ func someRows() []row {
 	return []row{
 		&Rule{
 			Prefix: "/p", Bucket: true, Policy: Policy{1, 2, 3, 4, 5}, Counts: Counts{6, 7, 8, 9, 10}, Since: Moment{11, 12}, Forgotten: Moment{13, 14},
-			Last: 15, due: 16, passing: true, cursor: []byte("c"), hold: 17, holdAgain: 18,
+			Last: 15, due: 16, queued: 1, churn: 2, passing: true, cursor: []byte("c"), hold: 17, holdAgain: 18,
 		},
 		&head{first: 1, next: 2, deleted: true, gone: Moment{3, 4}, created: Moment{5, 6}, due: 7, copied: 8},
 		&Version{Mod: 1, Sub: 2, Create: 3, Version: 4, Lease: -5, TTL: 6, Size: 1, Value: []byte("v"), Time: 7, Author: "a", Note: "n", Replaced: 8, Expired: true},
@@ -44,7 +44,7 @@ func decodeLike(like row, b []byte) (row, error) {
 // Stored rows must stay readable: a change of these bytes needs a new format.
 func TestRowsAreStable(t *testing.T) {
 	want := []string{
-		"\x01\x02/p\x05\x01\x02\x03\x04\x05\x06\a\b\t\n\v\f\r\x0e\x0f\x10\x01c\x11\x12",
+		"\x01\x02/p\x05\x01\x02\x03\x04\x05\x06\a\b\t\n\v\f\r\x0e\x0f\x10\x01\x02\x01c\x11\x12",
 		"\x01\x01\x01\x02\x03\x04\x05\x06\a\b",
 		"\x01\x02\x01\x02\x03\x04\xfb\xff\xff\xff\xff\xff\xff\xff\xff\x01\x06\x01\a\b\x01a\x01n\x00\x01v",
 	}

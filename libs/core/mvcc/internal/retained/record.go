@@ -161,6 +161,7 @@ func (w *Writer) dropOldest(l *list) error {
 		l.created = Moment{v.Mod, v.Time}
 	}
 	l.first++
+	r.churn++
 	l.copied = max(l.copied, l.first)
 	r.Counts.Versions--
 	r.Bytes -= v.bytes()
@@ -188,6 +189,7 @@ func (w *Writer) countLive(r *Rule, v *Version, n int64) {
 	r.LiveBytes += n * v.bytes()
 	if stateKey := indexKey(r.id, v.Position(), v.Key); n < 0 {
 		w.write(stateKey, nil)
+		r.churn++
 	} else {
 		w.writeEmpty(stateKey)
 		r.Last = max(r.Last, v.Mod)
@@ -216,6 +218,7 @@ func (w *Writer) save(l *list) {
 		return
 	}
 	if l.due != l.stored.due {
+		r.queued += bits(l.due != 0) - bits(l.stored.due != 0)
 		if l.stored.due != 0 {
 			w.write(expiryKey(r.id, l.stored.due, l.key), nil)
 		}

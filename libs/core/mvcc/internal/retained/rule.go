@@ -51,8 +51,10 @@ type Rule struct {
 
 	id      uint64
 	dirty   bool  // its row is out of date; only during an entry
-	removed bool  // its rows are being deleted, from the state key cursor on
+	removed bool  // its rows are being deleted, from cursor on
 	due     int64 // no entry of the expiry queue is earlier; 0: the queue is empty
+	queued  int64 // entries of the expiry queue
+	churn   int64 // about how many rows it has ever deleted
 
 	// A pass visits all keys of the rule, and goes on at cursor. With again, another follows.
 	passing, again bool
@@ -69,7 +71,7 @@ func (r *Rule) fields(c *codec) {
 	c.flags(&r.Bucket, &r.removed, &r.passing, &r.again, &r.adopting)
 	c.ints(&r.Policy.Versions, &r.ReplacedForMillis, &r.MaxAgeMillis, &r.DeletedForMillis, &r.ExpiredForMillis,
 		&r.Counts.Versions, &r.Bytes, &r.Keys, &r.LiveBytes, &r.Deleted,
-		&r.Since.Revision, &r.Since.Time, &r.Forgotten.Revision, &r.Forgotten.Time, &r.Last, &r.due)
+		&r.Since.Revision, &r.Since.Time, &r.Forgotten.Revision, &r.Forgotten.Time, &r.Last, &r.due, &r.queued, &r.churn)
 	c.bytes(&r.cursor)
 	c.ts(&r.hold)
 	c.ts(&r.holdAgain)

@@ -3,6 +3,7 @@ package retained
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"slices"
 )
 
@@ -59,11 +60,18 @@ func (w *Writer) expire(r *Rule) error {
 	return nil
 }
 
-// dueKeys returns the first keys of the queue that are due, and sets r.due to the next entry.
+// lookAheadNanos bounds the search for the next entry of a queue that may have many deleted rows.
+const lookAheadNanos = 30e9
+
+// dueKeys returns the first keys of the queue that are due, and sets r.due for the others.
 func (w *Writer) dueKeys(r *Rule) (keys [][]byte, err error) {
-	c := w.rows.scan(expiryKey(r.id, r.due, nil), rowsOf(r.id, kindExpiry+1, 0))
+	horizon := int64(math.MaxInt64)
+	if w.churned(r) {
+		horizon = min(w.now, horizon-lookAheadNanos) + lookAheadNanos
+	}
+	c := w.rows.scan(expiryKey(r.id, r.due, nil), expiryKey(r.id, horizon, nil))
 	defer c.close()
-	for r.due = 0; c.next(); keys = append(keys, bytes.Clone(c.key[expiryKeyBytes:])) {
+	for r.due = horizon; c.next(); keys = append(keys, bytes.Clone(c.key[expiryKeyBytes:])) {
 		if len(c.key) <= expiryKeyBytes {
 			return nil, corrupt(c.key, "has a malformed key")
 		}
@@ -71,6 +79,9 @@ func (w *Writer) dueKeys(r *Rule) (keys [][]byte, err error) {
 			r.due = due
 			break
 		}
+	}
+	if int64(len(keys)) == r.queued {
+		r.due = 0
 	}
 	return keys, c.err()
 }
@@ -182,39 +193,4 @@ func (w *Writer) copyValue(l *list, i int64) error {
 	w.left.CopyBytes -= len(v.Value)
 	w.writeVersion(v)
 	return nil
-}
-
-// deleteRows deletes some rows of a removed rule, and with the last one the rule.
-func (w *Writer) deleteRows(r *Rule) error {
-	keys, next, err := w.remainingRows(r)
-	if err != nil {
-		return err
-	}
-	for _, stateKey := range keys {
-		w.write(stateKey, nil)
-	}
-	if r.cursor = next; next == nil {
-		is := func(other *Rule) bool { return other == r }
-		w.Rules.removed, w.dirty = slices.DeleteFunc(w.Rules.removed, is), slices.DeleteFunc(w.dirty, is)
-		w.write(ruleKey(r.id), nil)
-	}
-	return nil
-}
-
-func (w *Writer) remainingRows(r *Rule) (keys [][]byte, next []byte, err error) {
-	lower := r.cursor
-	if len(lower) == 0 {
-		lower = rowsOf(r.id, 0, 0)
-	}
-	c := w.rows.scan(lower, rowsOf(r.id+1, 0, 0))
-	defer c.close()
-	for c.next() {
-		if w.left.StepRows <= 0 || w.left.CopyBytes <= 0 {
-			return keys, bytes.Clone(c.key), nil
-		}
-		w.left.StepRows--
-		w.left.CopyBytes -= len(c.row) // which the scan has read
-		keys = append(keys, bytes.Clone(c.key))
-	}
-	return keys, nil, c.err()
 }

@@ -1,7 +1,6 @@
 package retained
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -12,6 +11,9 @@ import (
 type Limits struct {
 	StepRows  int // rows that a sweep, a purge or a change of a rule visits or removes
 	CopyBytes int // values that a command copies
+	// ScanRows is how many rows a rule may have deleted before scans of its rows are bounded,
+	// and the revisions of such a scan.
+	ScanRows int64
 }
 
 // Digest receives the effects of commands: a tag, a rule's prefix or a key, and numbers.
@@ -148,11 +150,7 @@ func (w *Writer) SetRule(prefix string, bucket bool, p Policy, revision int64) e
 	if p.Versions > 0 {
 		return w.pass(r)
 	}
-	w.Rules.tree.Delete(slot{prefix: []byte(prefix), bucket: bucket})
-	*r = Rule{id: r.id, dirty: true, removed: true}
-	w.Rules.removed = append(w.Rules.removed, r)
-	slices.SortFunc(w.Rules.removed, func(a, b *Rule) int { return cmp.Compare(a.id, b.id) })
-	return w.deleteRows(r)
+	return w.remove(r)
 }
 
 func (w *Writer) create(r Rule) *Rule {
