@@ -60,7 +60,7 @@ func (work *keyValueWork) createBucket() error {
 func (work *keyValueWork) startClients(seed uint64) error {
 	l := work.l
 	for i := range keyValueClients {
-		b, err := work.connect(work.urls(i), i >= keyValueClients/2)
+		b, err := work.connect(l.urls(i), i >= keyValueClients/2)
 		if err != nil {
 			return err
 		}
@@ -70,14 +70,6 @@ func (work *keyValueWork) startClients(seed uint64) error {
 		l.writing.Go(c.run)
 	}
 	return nil
-}
-
-// urls is where the i-th client connects. At a hub, that is the account of the leaf link.
-func (work *keyValueWork) urls(i int) string {
-	if hub := work.l.c.hub; hub != nil {
-		return hubURLs(linkAccount, hub.addresses)
-	}
-	return work.l.urls(i)
 }
 
 // bucketConn is a connection of nats.go's KeyValue API.

@@ -32,7 +32,7 @@ type keyValueWatcher struct {
 
 func (work *keyValueWork) startWatchers() error {
 	for i := range keyValueFilters {
-		b, err := work.connect(work.urls(i), i == 1)
+		b, err := work.connect(work.l.urls(i), i == 1)
 		if err != nil {
 			return err
 		}
