@@ -20,8 +20,11 @@ func buildNATS(t *testing.T) string {
 		return path
 	}
 	dir := t.TempDir()
+	// With the module cache as the first proxy, only the first build needs a network.
+	env := strings.Split(strings.TrimSpace(string(must(exec.Command("go", "env", "GOMODCACHE", "GOPROXY").Output()))), "\n")
+	proxies := "file://" + strings.Join(env, "/cache/download,")
 	cmd := exec.Command("go", "install", "-trimpath", "-ldflags", "-s -w", natsCLI)
-	cmd.Env = append(os.Environ(), "GOBIN="+dir, "CGO_ENABLED=0", "GOWORK=off")
+	cmd.Env = append(os.Environ(), "GOBIN="+dir, "CGO_ENABLED=0", "GOWORK=off", "GOPROXY="+proxies)
 	output(t, cmd)
 	return filepath.Join(dir, "nats")
 }

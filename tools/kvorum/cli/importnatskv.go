@@ -139,7 +139,7 @@ func (s *session) importBucket(ctx context.Context, b *bucketImport, l etcdLogin
 	case errors.Is(err, kvimport.ErrConflict):
 		return fmt.Errorf("%w. Choose with --on-conflict keep or --on-conflict overwrite", err)
 	case err != nil && r.Copied > 0:
-		return fmt.Errorf("%w. %d entries were copied: run the command again to continue", err, r.Copied)
+		return fmt.Errorf("%w (entries copied so far: %d; once this is fixed, run the command again to continue)", err, r.Copied)
 	case err != nil:
 		return err
 	case r.Changed && l.idle == 0:
