@@ -48,7 +48,14 @@ type Pages struct {
 	bytes int64            // of the files that were read
 	// passed: these are not the last files of their directory.
 	passed bool
+	// newer: a page so far was from cluster version 3. See LacksJournal for lacking.
+	newer, lacking bool
 }
+
+// LacksJournal reports whether the pages so far include changes from cluster version 3 that were
+// recorded without the journal, as older releases do. Then changes of retention rules and
+// buckets after the base are missing.
+func (b *Pages) LacksJournal() bool { return b.lacking }
 
 // Open opens a file, or the directory of a followed backup.
 func Open(path string, until Until) (*Pages, error) {
@@ -206,6 +213,8 @@ func (b *Pages) take(p *kvpb.BackupPage) (_ *kvpb.BackupPage, err error) {
 			return nil, err
 		}
 	}
+	b.newer = b.newer || p.NextEntry != 0 || len(p.Events) > 0 && p.Events[len(p.Events)-1].GetKv().GetTimeNanos() != 0
+	b.lacking = b.lacking || b.newer && p.NextEntry == 0
 	if p.Auth != nil {
 		b.until.auth = p.Auth.Revision
 	}

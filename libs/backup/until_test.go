@@ -135,6 +135,29 @@ func TestUntil(t *testing.T) {
 	}
 }
 
+func TestLacksJournal(t *testing.T) {
+	for name, c := range map[string]struct {
+		base, next *kvpb.BackupPage
+		want       bool
+	}{
+		"an older cluster":  {page(1), page(2, 2), false},
+		"a journal":         {timed(page(1), 1), timed(page(2, 2), 1), false},
+		"an older follower": {timed(page(1), 1), page(1), true},
+		"an upgrade":        {page(1), timed(page(2, 2), 0), true},
+	} {
+		dir := t.TempDir()
+		writeFile(t, filepath.Join(dir, fileName(1, baseFile)), c.base)
+		writeFile(t, filepath.Join(dir, fileName(1, eventsFile)), c.next)
+		b, err := Open(dir, Until{})
+		for err == nil {
+			_, err = b.Next()
+		}
+		if !errors.Is(err, io.EOF) || b.LacksJournal() != c.want {
+			t.Errorf("%s: %v, want %v", name, err, c.want)
+		}
+	}
+}
+
 // Older programs must refuse what they would restore incompletely, and only that.
 func TestFormatFollowsThePages(t *testing.T) {
 	for nextEntry, want := range map[uint64]uint32{0: 1, 1: 2} {

@@ -125,6 +125,9 @@ func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Mem
 	if err != nil {
 		return done, err
 	}
+	if pages.LacksJournal() {
+		slog.Warn("the backup was recorded by an older release or during an upgrade: retention rules and buckets are as of its base", "baseRevision", first.Revision)
+	}
 	done.Revision = loader.Revision()
 	err = loader.Finish(mvcc.Begin{
 		Index: index, Term: term, Revision: done.Revision + r.Bump, Members: m.Roster.Members, Removed: r.removed(last.Members),
