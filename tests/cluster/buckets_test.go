@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"context"
+	"crypto/rand"
 	"strings"
 	"testing"
 
@@ -73,5 +75,30 @@ func TestBucketRights(t *testing.T) {
 		if !strings.Contains(got, r.want) || r.user != "reader" && strings.Contains(got, "secret") {
 			t.Errorf("%s %v by %s: %s, want %s", r.subject, r.ask, r.user, got, r.want)
 		}
+	}
+}
+
+// Past the quota, a bucket's keys can be deleted, but no marker can be added for another key.
+func TestBucketPastQuota(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: []string{"--quota-bytes=2000000"}})
+	ctx, cl := bounded(t), clientAs(t, c, 0, "root")
+	if err := cl.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "a"}, &kvpb.BucketResponse{}); err != nil {
+		t.Fatal(err)
+	}
+	write := func(operation kvpb.BucketWriteRequest_Operation, key string, value []byte) error {
+		return cl.Call(ctx, api.SubjectBucketWrite, &kvpb.BucketWriteRequest{Key: []byte(key), Operation: operation, Value: value}, &kvpb.BucketWriteResponse{})
+	}
+	c.Until("the quota to be exceeded", func(context.Context) bool {
+		value := make([]byte, 1<<20)
+		rand.Read(value)
+		return api.KindOf(write(kvpb.BucketWriteRequest_PUT, "/a/k", value)) == api.KindNoSpace &&
+			api.KindOf(write(kvpb.BucketWriteRequest_DELETE, "/a/"+rand.Text(), nil)) == api.KindNoSpace
+	})
+	if err := write(kvpb.BucketWriteRequest_DELETE, "/a/k", nil); err != nil {
+		t.Error(err)
+	}
+	if err := cl.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "a"}, &kvpb.BucketPurgeResponse{}); err != nil {
+		t.Error(err)
 	}
 }

@@ -96,6 +96,8 @@ func (r *Record) addTarget(ask proto.Message) {
 		}
 	case *kvpb.PurgeRequest:
 		r.Writes = []string{keyRange(auth.Need{Key: ask.Key, End: ask.RangeEnd})}
+	case *kvpb.BucketWriteRequest:
+		r.Operation += "-" + strings.ToLower(ask.Operation.String())
 	case *kvpb.LeaseInfoRequest:
 		r.Lease = hexID(ask.Id)
 	case interface{ GetRevision() int64 }: // range, compaction, backup
@@ -120,8 +122,8 @@ func (r *Record) addResult(response proto.Message) {
 		r.AuthRevision = resp.AuthRevision
 	case *kvpb.RangeAtResponse:
 		r.AtRevision = resp.AtRevision
-	case *kvpb.PurgeResponse:
-		r.Deleted = new(resp.Purged)
+	case interface{ GetPurged() int64 }: // of retained versions, or of a bucket
+		r.Deleted = new(resp.GetPurged())
 	case *kvpb.MoveLeaderResponse:
 		r.Member = &Member{Name: resp.Leader}
 	case *kvpb.MembersResponse:

@@ -1,6 +1,13 @@
 package server
 
-import "github.com/kvorum/kvorum/libs/core/roster"
+import (
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/core/roster"
+)
 
 // changeBucket proposes a command about a bucket. Older nodes would stop at such a command.
 func (s *Server) changeBucket(r *request) {
@@ -8,5 +15,39 @@ func (s *Server) changeBucket(r *request) {
 		r.Fail(err)
 		return
 	}
+	if ask, ok := r.Parsed.Ask.(*kvpb.BucketWriteRequest); ok && ask.Operation != kvpb.BucketWriteRequest_PUT {
+		if _, full := s.Maintenance.Space.Admit(anyPut, 0); full != nil {
+			s.Raft.Read(deleteWhileFull{r, s, ask.Key, full}, r.deadline)
+			return
+		}
+	}
 	s.write(r)
+}
+
+var anyPut = &command.Command{Op: &command.Command_Put{}}
+
+// deleteWhileFull is a bucket's delete or purge while there is no space. It is refused if the key
+// has no entry, because its marker would only add to the store.
+type deleteWhileFull struct {
+	*request
+	s    *Server
+	key  []byte
+	full error
+}
+
+// Run implements raftnode.Reader.
+func (d deleteWhileFull) Run(p *mvcc.Published) {
+	var last *kvpb.BucketGetResponse
+	err := d.permitted(p)
+	if err == nil {
+		last, err = p.BucketGet(auth.System, &kvpb.BucketGetRequest{Bucket: string(api.BucketOf(d.key)), Key: d.key})
+	}
+	switch {
+	case err != nil:
+		d.Fail(elsewhere(err))
+	case last.Entry == nil:
+		d.Fail(d.full)
+	default:
+		d.s.write(d.request)
+	}
 }
