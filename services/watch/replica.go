@@ -296,6 +296,9 @@ func (r *replica) publish() error {
 
 // skip takes a progress message.
 func (r *replica) skip(m *nats.Msg) {
+	if s := r.current.Load(); s != nil && m.Header.Get(api.HeaderEpoch) == s.Epoch().String() {
+		return // its own, which must not delay the renewal of a grant that has run out
+	}
 	through, err := api.ParsePosition(m.Header.Get(api.HeaderThrough))
 	if err != nil {
 		r.log.Warn("a progress message without a position", "error", err)
