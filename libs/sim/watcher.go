@@ -190,7 +190,7 @@ func (c *watcher) take(batch []fanout.Message) {
 					c.state.Interrupted()
 				}
 				c.heard++
-				if p.Epoch != c.last.Epoch || p.Sequence != c.last.Sequence+1 || !c.state.Steady() {
+				if p.Epoch != c.last.Epoch || p.Sequence != c.last.Sequence+1 || !c.state.Steady() || c.w.chance(50) {
 					c.state.Skipped(c.last)
 					c.state.Progress(p)
 				}
