@@ -22,6 +22,12 @@ func (r *reader) check(m proto.Message) {
 		r.keys(&m.Key, &m.RangeEnd)
 	case *kvpb.SyncRange:
 		r.keys(&m.Key, &m.RangeEnd)
+	case *kvpb.VersionsRequest:
+		r.keys(&m.Key, &m.RangeEnd)
+	case *kvpb.RangeAtRequest:
+		r.keys(&m.Key, &m.RangeEnd)
+	case *kvpb.PurgeRequest:
+		r.keys(&m.Key, &m.RangeEnd)
 	case *kvpb.Permission:
 		r.keys(&m.Key, &m.RangeEnd)
 	case *kvpb.AuthChange:
