@@ -24,6 +24,7 @@ func main() { svc.Main("man", run) }
 func run(_ context.Context, args []string) error {
 	fs := svc.Flags("man")
 	out := fs.String("out", "", "`folder` for the pages; it is made if it is missing")
+	asMarkdown := fs.Bool("markdown", false, "write the reference pages of docs/reference instead")
 	if err := svc.Parse(fs, args); err != nil {
 		return err
 	}
@@ -41,7 +42,11 @@ func run(_ context.Context, args []string) error {
 	if err := os.MkdirAll(*out, 0o755); err != nil {
 		return err
 	}
-	for name, text := range pages(date.UTC().Format(time.DateOnly)) {
+	files := references()
+	if !*asMarkdown {
+		files = pages(date.UTC().Format(time.DateOnly))
+	}
+	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(*out, name), []byte(text), 0o644); err != nil {
 			return err
 		}

@@ -28,12 +28,12 @@ type command struct{ name, args, about string }
 var services = []service{
 	{
 		"kvorum-node", "storage node of Kvorum, a store for coordination data",
-		"A cluster has 1 to 7 nodes, each with a directory of its own. Clients reach them with any NATS client.", node.Main,
-		[]command{{"restore", "BACKUP", "Makes the data directory of the first node of a cluster from a backup. The node must not run."}},
+		"A cluster has 1 to 7 nodes, each with its own data directory. Any NATS client can connect to them.", node.Main,
+		[]command{{"restore", "BACKUP", "Creates the data directory of a cluster's first node from a backup. The node must not be running."}},
 	},
-	{"kvorum-watch", "watch fan-out of Kvorum", "It tells all who watch keys what changes. One replica does the work; others take over when it fails.", watch.Main, nil},
-	{"kvorum-etcd", "gateway of Kvorum for etcd's clients", "It serves etcd's API, version 3, with what a Kvorum cluster stores.", etcd.Main, nil},
-	{"kvorum-console", "web page of a Kvorum cluster", "It shows how the cluster is, and its keys.", console.Main, nil},
+	{"kvorum-watch", "watch fan-out of Kvorum", "It publishes changes to watchers. One replica is active; another takes over if it fails.", watch.Main, nil},
+	{"kvorum-etcd", "gateway of Kvorum for etcd's clients", "It serves etcd's v3 API from a Kvorum cluster.", etcd.Main, nil},
+	{"kvorum-console", "web console of Kvorum", "It shows the health, keys and history of a cluster.", console.Main, nil},
 }
 
 // pages are all manual pages by the names of their files.
@@ -64,11 +64,11 @@ func (s service) page(date string) string {
 	}
 	p.macro("SH", "CONFIGURATION FILE")
 	p.text("Each option can be a line of the file that --config names, such as\n  log-level = warn\n" +
-		"Lines that begin with # are comments. A value has no quotation marks. The command line counts before the environment, and that before the file.")
+		"Lines that begin with # are comments. A value has no quotation marks. The command line overrides the environment, which overrides the file.")
 	p.macro("SH", "ENVIRONMENT")
 	p.text("Each option can be a variable: --log-level is " + settings.Variable(fs, "log-level") + ", and --config is " + settings.Variable(fs, "config") + ".")
 	p.macro("SH", "EXIT STATUS")
-	p.text("0 it was told to stop; 1 it failed, and the last line on stderr says why; 2 the configuration is wrong.")
+	p.text("0 graceful shutdown; 1 failure, with the reason on stderr; 2 invalid configuration.")
 	p.seeAlso(s.name)
 	return p.String()
 }
@@ -98,7 +98,7 @@ func kvorum(date string) string {
 	p.macro("SH", "COMMANDS")
 	for _, c := range commands {
 		p.macro("SS", c.Usage)
-		p.text(strings.ToUpper(c.Summary[:1]) + c.Summary[1:] + ".\n\n" + c.Details)
+		p.text(sentence(c.Summary) + "\n\n" + c.Details)
 		p.flags(c.Flags)
 	}
 	p.macro("SH", "EXIT STATUS")

@@ -94,22 +94,6 @@ func checkPaths(t *tree, report func(string, string, ...any)) {
 	}
 }
 
-var markdownLink = regexp.MustCompile(`\]\(([^)#\s]+)(?:#[^)]*)?\)`)
-
-func checkLinks(t *tree, report func(string, string, ...any)) {
-	for _, f := range t.files {
-		if path.Ext(f.path) != ".md" {
-			continue
-		}
-		for _, m := range markdownLink.FindAllSubmatch(f.content, -1) {
-			target := string(m[1])
-			if !strings.Contains(target, ":") && !t.paths[path.Join(path.Dir(f.path), target)] {
-				report(f.path, "links to %s, which does not exist", target)
-			}
-		}
-	}
-}
-
 func checkLicense(t *tree, report func(string, string, ...any)) {
 	for _, f := range t.files {
 		if f.path == "LICENSE" && bytes.Contains(f.content, []byte("Apache License")) {

@@ -78,6 +78,8 @@ func TestRules(t *testing.T) {
 		{"paths", "docs/x.md", "see `/home" + "/me/x`", "mentions"},
 		{"paths", "docs/x.md", "https://example.com/home/x and x/work/y", ""},
 		{"links", "docs/x.md", "[x](../LICENSE) [y](../gone.md#a)", "links to ../gone.md"},
+		{"links", "docs/x.md", "# 3. `kv.get`, and more\n[x](#3-kvget-and-more)", ""},
+		{"links", "docs/x.md", "[x](../README.md#gone)", "README.md#gone, which is no heading"},
 		{"license", "LICENSE", "All rights reserved", "LICENSE"},
 	}
 	for _, tt := range tests {

@@ -52,6 +52,7 @@ func load(fsys fs.FS) (*tree, error) {
 			return err
 		}
 		f := file{path: p, content: content, test: strings.HasSuffix(p, "_test.go")}
+		f.generated = bytes.HasPrefix(content, []byte("<!-- Code generated "))
 		if path.Ext(p) == ".go" && !strings.Contains(p, "testdata/") {
 			f.syntax, err = parser.ParseFile(token.NewFileSet(), p, content, parser.ParseComments|parser.SkipObjectResolution)
 			if err != nil {
