@@ -31,10 +31,14 @@ var rules = []rule{
 	{"license", "nobody may use what has no license", checkLicense},
 }
 
+// releasedSchema cannot be split: users generate code from it, and its messages would move to
+// other files and classes there. New messages go into other files.
+const releasedSchema = "libs/api/kvpb/kv.proto"
+
 func checkLines(t *tree, report func(string, string, ...any)) {
 	texts := []string{".go", ".md", ".proto", ".c", ".yml"}
 	for _, f := range t.files {
-		if n := f.lines(); n > maxLines && !f.generated && slices.Contains(texts, path.Ext(f.path)) {
+		if n := f.lines(); n > maxLines && !f.generated && f.path != releasedSchema && slices.Contains(texts, path.Ext(f.path)) {
 			report(f.path, "%d lines, at most %d are allowed", n, maxLines)
 		}
 	}
