@@ -173,7 +173,7 @@ func FuzzParseError(f *testing.F) {
 
 // The protocol document has one row for each kind, in this order.
 func TestProtocolErrors(t *testing.T) {
-	document, err := os.ReadFile("PROTOCOL.md")
+	document, err := os.ReadFile("ERRORS.md")
 	if err != nil {
 		t.Fatal(err)
 	}

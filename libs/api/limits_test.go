@@ -11,7 +11,7 @@ import (
 
 // The protocol document's table of limits is what limits.go says.
 func TestProtocolLimits(t *testing.T) {
-	document, err := os.ReadFile("PROTOCOL.md")
+	document, err := os.ReadFile("ERRORS.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -64,7 +64,7 @@ func text(err error) string {
 // The protocol document lists all kinds: one that is added there needs an answer
 // here.
 func TestErrorsOfEveryKind(t *testing.T) {
-	protocol, err := os.ReadFile("../../../../libs/api/PROTOCOL.md")
+	protocol, err := os.ReadFile("../../../../libs/api/ERRORS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
