@@ -11,7 +11,7 @@ import (
 // NATSFlags registers --nats-ca-file, --nats-cert-file and --nats-key-file, for a service that is
 // a client of the nodes.
 func (f *Files) NATSFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&f.CA, "nats-ca-file", "", "`file` with the certificate of the CA that the nodes' certificates must come from; the connection to them has TLS then")
+	fs.StringVar(&f.CA, "nats-ca-file", "", "`file` with the CA certificate that verifies the nodes; enables TLS to them")
 	fs.StringVar(&f.Cert, "nats-cert-file", "", "`file` with a gateway certificate to present to nodes that run with --client-cert-auth")
 	fs.StringVar(&f.Key, "nats-key-file", "", "`file` with the key of that certificate (default: the key in --nats-cert-file)")
 }

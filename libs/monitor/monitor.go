@@ -65,7 +65,7 @@ func (m *Monitor) Metrics() http.Handler {
 
 // Flag adds --metrics-listen, whose value is for Serve.
 func Flag(fs *pflag.FlagSet, address *string) {
-	fs.StringVar(address, "metrics-listen", "", "host:port where /metrics is for Prometheus, and /livez and /readyz are for probes, without TLS or login; empty: nowhere")
+	fs.StringVar(address, "metrics-listen", "", "host:port for /metrics, /livez and /readyz, without TLS or authentication; empty: disabled")
 }
 
 // Serve listens at an address, until stop is called; at an empty one, it does nothing.

@@ -22,7 +22,7 @@ import (
 func Flags(name string) *pflag.FlagSet {
 	fs := pflag.NewFlagSet(name, pflag.ContinueOnError)
 	fs.SortFlags = false
-	fs.String("config", "", "`file` with further flags, one a line: NAME = VALUE")
+	fs.String("config", "", "configuration `file`, with one NAME = VALUE per line")
 	fs.Bool("print-config", false, "print all settings in that format and exit")
 	fs.String("log-level", "info", "minimum log level: debug, info, warn, error")
 	fs.String("log-format", "text", "log format: text or json")

@@ -38,13 +38,13 @@ func Main(ctx context.Context, args []string) error {
 	fs := svc.Flags("kvorum-console")
 	var cfg Config
 	var files, natsFiles certs.Files
-	fs.StringVar(&cfg.NATS, "nats", "nats://127.0.0.1:4222", "NATS servers of the nodes, separated by commas; any one will do")
-	fs.StringVar(&cfg.Listen, "listen", "127.0.0.1:4280", "host:port of the page. Other addresses than loopback need a cluster with users, or --client-cert-auth")
-	fs.BoolVar(&cfg.Published, "published-on-loopback", false, "--listen is reached from this machine only, like that of a container whose port is published on 127.0.0.1")
-	fs.BoolVar(&cfg.ReadOnly, "read-only", false, "change nothing")
+	fs.StringVar(&cfg.NATS, "nats", "nats://127.0.0.1:4222", "NATS URLs of one or more nodes, separated by commas")
+	fs.StringVar(&cfg.Listen, "listen", "127.0.0.1:4280", "host:port for browsers. A non-loopback address requires authentication or --client-cert-auth")
+	fs.BoolVar(&cfg.Published, "published-on-loopback", false, "treat --listen as loopback, for a container whose port is published on 127.0.0.1")
+	fs.BoolVar(&cfg.ReadOnly, "read-only", false, "disable all changes")
 	natsFiles.NATSFlags(fs)
 	cfg.Hub.Flags(fs)
-	fs.StringVar(&files.Cert, "cert-file", "", "`file` with the page's certificate, for https")
+	fs.StringVar(&files.Cert, "cert-file", "", "`file` with the console's certificate, for HTTPS")
 	fs.StringVar(&files.Key, "key-file", "", "`file` with the key of that certificate")
 	fs.StringVar(&files.CA, "ca-file", "", "`file` with the CA of the browsers' certificates; used only with --client-cert-auth")
 	certs.ClientAuthFlag(fs, &cfg.clientCertAuth)

@@ -68,19 +68,19 @@ func Main(ctx context.Context, args []string) error {
 	fs := svc.Flags("kvorum-etcd")
 	var cfg Config
 	var files, natsFiles certs.Files
-	fs.StringVar(&cfg.NATS, "nats", "nats://127.0.0.1:4222", "NATS servers of the nodes, separated by commas; any one will do")
-	fs.StringVar(&cfg.Listen, "listen", "127.0.0.1:2379", "host:port where etcd's clients connect")
-	fs.StringSliceVar(&cfg.Advertise, "advertise-client-urls", nil, "URLs of all gateways, for clients that ask for endpoints: these then use no others; empty: only this gateway, at the address at which the client came")
-	fs.DurationVar(&cfg.ProgressInterval, "watch-progress-notify-interval", defaultProgressInterval, "how often quiet watches hear of progress, where they ask for it")
+	fs.StringVar(&cfg.NATS, "nats", "nats://127.0.0.1:4222", "NATS URLs of one or more nodes, separated by commas")
+	fs.StringVar(&cfg.Listen, "listen", "127.0.0.1:2379", "host:port for etcd clients")
+	fs.StringSliceVar(&cfg.Advertise, "advertise-client-urls", nil, "URLs of all gateways, for endpoint discovery; clients that use it connect to no others. Empty: only the address that the client used")
+	fs.DurationVar(&cfg.ProgressInterval, "watch-progress-notify-interval", defaultProgressInterval, "interval of progress notifications, for idle watches that request them")
 	fs.BoolVar(&cfg.ProgressBeforeCompaction, "watch-progress-before-compaction", false, "send progress to all quiet watches before compaction passes them, so that they can resume after a lost connection; clients must accept responses without events")
-	secretFile := fs.String("secret-file", "", "`file` with the cluster's secret, or with this gateway's key alone: needed once there are users")
+	secretFile := fs.String("secret-file", "", "`file` with the cluster secret or the gateway key; required when authentication is enabled")
 	natsFiles.NATSFlags(fs)
 	cfg.Hub.Flags(fs)
 	files.Flags(fs)
 	certs.ClientAuthFlag(fs, &cfg.ClientCertAuth)
-	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "with a certificate: clients may also connect without TLS")
+	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "accept clients without TLS although a certificate is set")
 	monitor.Flag(fs, &cfg.MetricsListen)
-	check := fs.Bool("check", false, "ask the gateway at --listen whether it can serve, and leave: exit code 0 if so. With --client-cert-auth, it presents --cert-file")
+	check := fs.Bool("check", false, "check the health of the gateway at --listen and exit, with 0 if it is ready. With --client-cert-auth, it presents --cert-file")
 	err := svc.ParseAndValidate(fs, args, func() error {
 		cfg.Advertise, cfg.Logger = svc.List(cfg.Advertise...), slog.Default()
 		if err := cfg.validate(); err != nil || *check {

@@ -43,11 +43,11 @@ func restoreMain(ctx context.Context, args []string) error {
 func readRestoreFlags(args []string) (r bootstrap.Restore, err error) {
 	var name string
 	fs := svc.Flags("kvorum-node restore")
-	fs.StringVar(&name, "name", "", "name of the node that is to start from the backup (default: the name of this host)")
+	fs.StringVar(&name, "name", "", "name of the node to restore (default: the host name)")
 	fs.StringVar(&r.DataDir, "data-dir", "", "its data directory, which must be empty")
-	peers := fs.String("peers", "", "as the node is started with; it must be the first of them")
-	fs.StringVar(&r.Token, "cluster-token", "", "as the node is started with")
-	fs.Int64Var(&r.Bump, "bump-revision", 1_000_000_000, "by how much the revision goes up, so that no client has seen a later one; 0 only if all writers had stopped before the backup")
+	peers := fs.String("peers", "", "the node's --peers, in which it must be the first")
+	fs.StringVar(&r.Token, "cluster-token", "", "the node's --cluster-token")
+	fs.Int64Var(&r.Bump, "bump-revision", 1_000_000_000, "amount to add to the revision, so that it exceeds any that clients have seen; use 0 only if all writers had stopped before the backup")
 	until := fs.String("until", "", "restore the state of an earlier moment: a revision, or a time such as "+moment.Forms+" (default: the end of the backup)")
 	approximate := fs.Bool("approximate", false, "with --until: accept a nearby state if the backup, written by an older release, cannot tell the exact one")
 	if r.Backup, err = svc.ParseCommand(svc.FlagsOf(Main), fs, args, "BACKUP"); err != nil {

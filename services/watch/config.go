@@ -36,11 +36,11 @@ func Main(ctx context.Context, args []string) error {
 		mutant.Plant(mutant.Bug(os.Getenv("KVORUM_MUTANT")))
 	}
 	fs.StringVar(&cfg.Name, "name", "", "name of this replica, unique in the cluster")
-	fs.StringSliceVar(&cfg.Routes, "routes", nil, "client-bus route addresses of the nodes, host:port,...")
-	fs.StringVar(&cfg.RouteListen, "route-listen", "127.0.0.1:0", "host:port where other servers of the client bus connect")
+	fs.StringSliceVar(&cfg.Routes, "routes", nil, "route addresses of the nodes, host:port,...")
+	fs.StringVar(&cfg.RouteListen, "route-listen", "127.0.0.1:0", "host:port for incoming NATS routes")
 	secretFile := fs.String("secret-file", "", "file with the cluster's secret")
-	fs.StringVar(&cfg.ClusterName, "cluster-token", "kvorum", "name of the cluster, the same on all its parts")
-	fs.IntVar(&cfg.WindowBytes, "window-bytes", fanout.WindowBytes, "memory for recent events, which history is answered from")
+	fs.StringVar(&cfg.ClusterName, "cluster-token", "kvorum", "the nodes' --cluster-token")
+	fs.IntVar(&cfg.WindowBytes, "window-bytes", fanout.WindowBytes, "memory for the recent events from which watches catch up")
 	var files certs.Files
 	files.Flags(fs)
 	monitor.Flag(fs, &cfg.MetricsListen)
