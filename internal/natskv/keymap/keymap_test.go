@@ -72,9 +72,8 @@ func FuzzFilterMatchesLikeNATS(f *testing.F) {
 		if got := ok && filter.Match(stored); got != want {
 			t.Fatalf("%q as %+v matches %q: %v", subject, filter, stored, got)
 		}
-		if from, end := filter.Prefix, ""; want && !filter.Single() {
-			_, e := filter.Range()
-			if end = string(e); stored < from || stored >= end {
+		if want && !filter.Single() {
+			if from, end := filter.Range(); stored < string(from) || stored >= string(end) {
 				t.Fatalf("%q is outside the range of %+v", stored, filter)
 			}
 		}
