@@ -91,7 +91,7 @@ func selected[T any](flags []bool, options ...T) (some []T) {
 
 // currentAPI is that of package jetstream.
 type currentAPI struct {
-	ctx context.Context //nolint:containedctx // the legacy API takes none
+	ctx context.Context
 	kv  jetstream.KeyValue
 }
 
@@ -145,7 +145,7 @@ func (a currentAPI) status() (string, error) {
 
 // legacyAPI is that of package nats.
 type legacyAPI struct {
-	ctx context.Context //nolint:containedctx // only bounds watches
+	ctx context.Context
 	kv  nats.KeyValue
 }
 

@@ -34,7 +34,7 @@ func startJetStream(t *testing.T) string {
 // revisions become the numbers of the writes that made them.
 type side struct {
 	t      *testing.T
-	ctx    context.Context //nolint:containedctx // bounds the whole run
+	ctx    context.Context
 	js     jetstream.JetStream
 	legacy nats.JetStreamContext
 	name   string

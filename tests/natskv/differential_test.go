@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -113,6 +114,8 @@ func (d *differential) step() {
 	switch n := d.IntN(100); {
 	case n < 48:
 		d.write()
+	case n < 50:
+		d.compact()
 	case n < 76:
 		d.read()
 	case n < 90:
@@ -152,6 +155,16 @@ func (d *differential) write() {
 	if len(d.sides[0].revisions) > len(d.written) {
 		d.written = append(d.written, key)
 	}
+}
+
+// compact compacts Kvorum's history, which no KeyValue client may notice.
+func (d *differential) compact() {
+	s := d.sides[1]
+	reply := must(s.js.Conn().Request(api.SubjectCompact, fmt.Appendf(nil, `{"revision":%d}`, max(1, slices.Max(s.revisions))), patience))
+	if err := api.ParseError(reply.Header, reply.Data); err != nil && api.KindOf(err) != api.KindCompacted {
+		d.t.Fatal(err)
+	}
+	d.log = append(d.log, "compact")
 }
 
 func (d *differential) read() {
