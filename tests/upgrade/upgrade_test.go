@@ -118,7 +118,7 @@ var (
 )
 
 // added matches the fields that replies have gained since the releases.
-var added = regexp.MustCompile(`,"(cluster_uid|cluster_version|time|author)":"[^"]*"`)
+var added = regexp.MustCompile(`,"(cluster_uid|cluster_version|time|author|next_entry)":"[^"]*"`)
 
 // render writes an answer down without what varies.
 func render(m *nats.Msg) string {
