@@ -25,6 +25,9 @@ const (
 	// suspected after a timeout, or after syncSuspect failures in a row.
 	syncRetry   = 30 * time.Second
 	syncSuspect = 3
+	// syncStrikes is how often kv.history must be answered between two failures of kv.sync,
+	// if that has worked before. Less would mistake a fan-out that comes and goes for a denial.
+	syncStrikes = 4
 )
 
 // catchUp sends the questions of a client's watches: up to api.MaxSyncRanges in one
@@ -36,8 +39,10 @@ type catchUp struct {
 	mu           sync.Mutex
 	queue        []*question // for kv.history
 	workers      int
-	syncFailures int       // in a row
-	historyWorks bool      // it has been answered since the last of them
+	syncFailures int  // in a row
+	historyWorks bool // it has been answered since the last of them
+	strikes      int  // how often that was so
+	syncWorked   bool
 	noSyncUntil  time.Time // see syncRetry
 	refusedSince time.Time // of the login; zero after a reply
 }
@@ -151,12 +156,14 @@ func (u *catchUp) synced(err error) (suspect bool) {
 		u.noSyncUntil = time.Now().Add(syncRetry)
 	case api.KindTimeout, api.KindUnavailable:
 		if u.syncFailures > 0 && u.historyWorks {
-			u.noSyncUntil = time.Now().Add(syncRetry)
+			if u.strikes++; !u.syncWorked || u.strikes >= syncStrikes {
+				u.noSyncUntil = time.Now().Add(syncRetry)
+			}
 		}
 		u.syncFailures, u.historyWorks = u.syncFailures+1, false
 		return kind == api.KindTimeout || u.syncFailures >= syncSuspect
 	}
-	u.syncFailures = 0
+	u.syncFailures, u.strikes, u.syncWorked = 0, 0, u.syncWorked || err == nil
 	return false
 }
 

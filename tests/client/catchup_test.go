@@ -1,0 +1,50 @@
+package client
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// A NATS server on the way may let kv.history pass and not kv.sync.
+func TestWatchesCatchUpWithoutSync(t *testing.T) {
+	f := &fan{b: newBus(t), epoch: api.Epoch{Term: 3, N: 1}, revision: 1, limit: 3}
+	var inFlight, most atomic.Int64
+	if _, err := f.b.nc.Subscribe(api.SubjectHistory, func(m *nats.Msg) {
+		most.Store(max(most.Load(), inFlight.Add(1)))
+		go func() {
+			reply := f.history(reads(t, m, &kvpb.HistoryRequest{}))
+			inFlight.Add(-1)
+			_ = m.RespondMsg(reply) // fails once the test has ended
+		}()
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.b.nc.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	c := f.b.client()
+	keys, watches := make([]string, 200), make([]*client.Watcher, 200)
+	for i := range keys {
+		var err error
+		keys[i] = fmt.Sprint("/k/", i)
+		if watches[i], err = c.Watch(t.Context(), client.Key(keys[i]), client.From(2)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.commit(true, keys...)
+	f.set(func() { f.epoch.N++ })
+	f.progress()
+	for i, w := range watches {
+		expect(t, w, "2 "+keys[i])
+	}
+	if most.Load() > int64(len(keys))/2 {
+		t.Errorf("%d requests were in flight for %d watches", most.Load(), len(keys))
+	}
+}
