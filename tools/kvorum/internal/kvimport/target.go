@@ -150,7 +150,7 @@ func (t *target) compare(ctx context.Context, src *Source, o Options) error {
 }
 
 // ErrConflict ends an import with the policy Fail.
-var ErrConflict = errors.New("Kvorum and the source disagree") //nolint:staticcheck // a name
+var ErrConflict = errors.New("the source and Kvorum disagree")
 
 // resolve decides what the copy does with a key, and reports whether that is a conflict.
 func (k *keyState) resolve(policy Policy) (conflict bool) {
