@@ -31,6 +31,7 @@ func BenchmarkPublish(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
+		close(bus.logins.prepared)
 		inside, err := e.connect(userService, "bench")
 		if err != nil {
 			b.Fatal(err)

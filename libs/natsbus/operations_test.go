@@ -18,9 +18,13 @@ import (
 // Every request subject that the contract names is a known operation: one that
 // is missing here would be answered as unknown.
 func TestOperationsAreTheContracts(t *testing.T) {
-	file, err := parser.ParseFile(token.NewFileSet(), "../api/names.go", nil, 0)
-	if err != nil {
-		t.Fatal(err)
+	file := &ast.File{Name: ast.NewIdent("api")}
+	for _, path := range []string{"../api/names.go", "../api/bucket.go"} {
+		part, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		file.Decls = append(file.Decls, part.Decls...)
 	}
 	found := 0
 	ast.Inspect(file, func(n ast.Node) bool {

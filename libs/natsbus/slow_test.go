@@ -22,6 +22,7 @@ func startImpatient(t *testing.T, d time.Duration) *ClientBus {
 	if b.server, err = startServer(opts, nil, newServerLog(nil, nil), "password"); err != nil {
 		t.Fatal(err)
 	}
+	close(b.logins.prepared)
 	t.Cleanup(b.Close)
 	return b
 }
