@@ -29,7 +29,7 @@ func newBatch(events []*kvpb.Event, prev bool) *Batch {
 
 // eventBytes is about what an event takes in memory.
 func eventBytes(e *kvpb.Event) int {
-	return messageBytes + len(e.Kv.Key) + len(e.Kv.Value) + len(e.PrevKv.GetKey()) + len(e.PrevKv.GetValue())
+	return messageBytes + e.Kv.DataBytes() + e.PrevKv.DataBytes()
 }
 
 func (b *Batch) first() int64 { return b.events[0].Kv.ModRevision }
