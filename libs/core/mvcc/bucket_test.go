@@ -223,3 +223,28 @@ func TestFirstRevisionOfLargeBucket(t *testing.T) {
 		}
 	}
 }
+
+// A step of a bucket's deletion removes the older entries of the keys that it deletes.
+func TestBucketDeletionStepsAreBounded(t *testing.T) {
+	const keys, history = 50, 10
+	l := defaultLimits
+	l.purgeKeys = 20
+	b := newBucketMachine(t, l)
+	b.must(bucketCommand(t, fmt.Sprintf(`bucket_set {name: "a" settings {history: %d}}`, history)))
+	for n := range keys * history {
+		b.must(bucketCommand(t, fmt.Sprintf(`bucket_write {key: "/a/%02d"}`, n%keys)))
+	}
+	deleted := 0
+	for ask := (&kvpb.BucketDeleteRequest{Bucket: "a"}); b.m.Published().Bucket("a") != nil; {
+		resp, events := b.must(&command.Command{Op: &command.Command_BucketDelete{BucketDelete: proto.CloneOf(ask)}})
+		ask.From, deleted = resp.(*kvpb.BucketPurgeResponse).Next, deleted+len(events)
+		if last := ask.From == nil; !last && len(events)*history > l.purgeKeys {
+			t.Fatalf("a step removed %d entries", len(events)*history)
+		} else if last && len(events) < l.purgeKeys-1 {
+			t.Errorf("the last step, which leaves entries to sweeps, deleted only %d keys", len(events))
+		}
+	}
+	if deleted != keys {
+		t.Errorf("%d keys were deleted, want %d", deleted, keys)
+	}
+}

@@ -102,3 +102,39 @@ func TestBackupWithInvalidBucket(t *testing.T) {
 		}
 	}
 }
+
+// The restored revision has no time. It stands for the end of the backup, not for earlier moments.
+func TestRestoredStateIsNotTakenForEarlierTimes(t *testing.T) {
+	b := newBucketMachine(t, defaultLimits)
+	base := b.backup()
+	for _, c := range []string{`bucket_set {name: "a"}`, `put {key: "k" value: "old"}`, `put {key: "k" value: "new"}`, `bucket_set {name: "b"}`} {
+		b.now += 10e9
+		b.must(bucketCommand(t, c))
+	}
+	ask := &kvpb.RangeAtRequest{Key: []byte("k"), TimeNanos: b.now - 15e9} // between the puts
+	b.m = load(t, defaultLimits, append([]*kvpb.BackupPage{base}, b.following(base)...), 10)
+	b.now += 10e9
+	b.must(bucketCommand(t, `put {key: "other"}`))
+	if got, err := b.m.Published().RangeAt(ask, b.now); api.KindOf(err) != api.KindCompacted {
+		t.Errorf("got %v, %v, want compacted", got, err)
+	}
+}
+
+// A rule's row is written once per log entry, after the revisions that the entry makes.
+func TestBucketAsOfRevisionWithinLogEntry(t *testing.T) {
+	b := newBucketMachine(t, defaultLimits)
+	b.must(bucketCommand(t, `bucket_set {name: "a" settings {history: 5}}`))
+	b.must(bucketCommand(t, `bucket_write {key: "/a/k"}`))
+	deleted := b.apply(bucketCommand(t, `bucket_write {key: "/a/k" operation: DELETE}`), bucketCommand(t, `put {key: "other"}`)).Results[0][0].Revision
+	base, err := gatherBackup(&kvpb.BackupRequest{Revision: deleted}, func(bool) *Published { return b.m.Published() }, 200)
+	if err != nil {
+		t.Fatal(err)
+	}
+	restored := load(t, defaultLimits, []*kvpb.BackupPage{base}, 0)
+	for name, m := range map[string]*Machine{"original": b.m, "restored": restored} {
+		page, err := m.Published().BucketEntries(&kvpb.BucketEntriesRequest{Bucket: "a", Revision: deleted})
+		if err != nil || len(page.Entries) != 2 {
+			t.Errorf("%s: got %v, %v, want the put and the marker", name, page, err)
+		}
+	}
+}

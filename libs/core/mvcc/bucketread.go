@@ -52,7 +52,7 @@ func (p *Published) readBucket(name string, revision int64, fn func(*bucketReade
 		return err
 	}
 	defer old.Close()
-	if err := b.rewind(p.earlier(old, next-1)); err != nil {
+	if err := b.rewind(p.earlier(old, next-1), revision); err != nil {
 		return err
 	}
 	return fn(b)
@@ -69,8 +69,8 @@ func (p *Published) bucketReader(view store.View, name string) (*bucketReader, e
 	return &bucketReader{storedBucket: stored, Reader: p.retainedReader(src, p.rules), p: p, src: src, rule: rule, newest: true}, err
 }
 
-// rewind moves the reader to an earlier state.
-func (b *bucketReader) rewind(src *source) error {
+// rewind moves the reader to an earlier state, which has the given revision.
+func (b *bucketReader) rewind(src *source, revision int64) error {
 	then, err := readBucketRow(src.view, b.Name)
 	if err != nil {
 		return err
@@ -83,8 +83,12 @@ func (b *bucketReader) rewind(src *source) error {
 		return err
 	}
 	b.Reader, b.src, b.newest = b.p.retainedReader(src, rules), src, false
-	b.rule, err = b.storedBucket.rule(rules)
-	return err
+	rule, err := b.storedBucket.rule(rules)
+	if err != nil {
+		return err
+	}
+	b.rule = rule.Through(revision)
+	return nil
 }
 
 // first returns the first version that a query selects, or nil.

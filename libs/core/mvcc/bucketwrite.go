@@ -181,8 +181,29 @@ func (b *batch) deleteOwned(rule *retained.Rule, from, end []byte, drop retained
 	})
 }
 
-// deleteBucket does one step of a bucket's deletion. The rule's rows need no steps of their own:
-// sweeps delete them.
+// nextDeletionStep returns the key at which the step after this one begins, or nil if this is the
+// last. Other steps remove the older entries of their keys too, so those count toward the limit.
+func (b *batch) nextDeletionStep(rule *retained.Rule, from, end []byte) (next []byte, err error) {
+	limit, keys, entries := b.m.limits.purgeKeys, 0, 0
+	err = b.src.scan(from, end, false, func(i *item) (bool, error) {
+		if keys++; entries < limit {
+			rows, err := b.retainer().Rows(rule, i.key)
+			entries += 1 + int(rows)
+			return true, err
+		}
+		if next == nil {
+			next = bytes.Clone(i.key)
+		}
+		return keys <= limit, nil
+	})
+	if keys <= limit || b.repeating {
+		return nil, err
+	}
+	return next, err
+}
+
+// deleteBucket does one step of a bucket's deletion. The last one removes the rule, whose
+// remaining rows sweeps then delete.
 func (b *batch) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeResponse, error) {
 	in := b.buckets[r.Bucket]
 	if in == nil {
@@ -197,8 +218,13 @@ func (b *batch) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeResp
 	if len(r.From) > 0 {
 		from = r.From
 	}
-	resp := &kvpb.BucketPurgeResponse{}
-	if err = b.deleteOwned(rule, from, all.End, retained.Drop{Match: all.Match}, resp); err == nil && resp.Next == nil {
+	resp, end := &kvpb.BucketPurgeResponse{}, all.End
+	if resp.Next, err = b.nextDeletionStep(rule, from, end); err != nil {
+		return nil, err
+	} else if resp.Next != nil {
+		end = resp.Next
+	}
+	if err = b.deleteOwned(rule, from, end, retained.Drop{Match: all.Match}, resp); err == nil && resp.Next == nil {
 		b.effect = &command.Command{Op: &command.Command_BucketDelete{BucketDelete: r}}
 		err = b.removeBucket(in)
 	}

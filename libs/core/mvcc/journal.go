@@ -178,7 +178,7 @@ func (l *Loader) repeat(p *kvpb.BackupPage) error {
 func (b *batch) repeat(c *command.Command, time int64) (more bool, err error) {
 	defer func(loading *command.Roster) { b.roster = loading }(b.roster)
 	b.roster = &command.Roster{Version: roster.Version3}
-	b.advanceTime(time)
+	b.meta.time = max(b.meta.time, time) // not timedSince: the restored cluster has no history before its own
 	b.stamp, b.repeating = stamp{time: b.meta.time}, true
 	resp, err := b.run(c)
 	if err != nil {

@@ -84,6 +84,7 @@ func (w *Writer) Load(rule *Rule, item Saved) error {
 		return err
 	}
 	w.append(l, v)
+	l.rule.Last = max(l.rule.Last, v.Mod) // the saved one can be too low: see Through
 	w.setDeleted(l, live == nil)
 	l.due = earliest(l.due, l.rule.expiry(v, v.Deleted && live == nil))
 	return nil

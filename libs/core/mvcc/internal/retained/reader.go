@@ -226,6 +226,12 @@ func (r *Reader) Value(v *Version) ([]byte, error) {
 	return value, nil
 }
 
+// Rows returns the number of a key's versions, apart from its live record.
+func (r *Reader) Rows(rule *Rule, key []byte) (int64, error) {
+	l, err := r.list(rule, key)
+	return l.rows(), err
+}
+
 // Marker returns the marker of a deleted key; nil if the key exists, or the rule has none.
 func (r *Reader) Marker(rule *Rule, key []byte) (*Version, error) {
 	l, err := r.list(rule, key)

@@ -81,6 +81,14 @@ func (r *Rule) fields(c *codec) {
 // Reads are correct meanwhile, but those in revision order cost more.
 func (r *Rule) Adopting() bool { return r.adopting }
 
+// Through returns the rule for reading a view of the given revision. Within a log entry, the
+// rule's row is that from before the entry, so its Last can be too low.
+func (r *Rule) Through(revision int64) *Rule {
+	through := *r
+	through.Last = revision
+	return &through
+}
+
 func (r *Rule) span() span { return prefixSpan(r.Prefix) }
 
 // tracks reports whether a key's live record is counted and indexed.
