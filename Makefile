@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate fuzz sim mutants torture soak race bench bench-gateway bench-nats-kv bench-backup bench-curves bench-quick
+.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate docs fuzz sim mutants torture soak race bench bench-gateway bench-nats-kv bench-backup bench-curves bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -67,7 +67,7 @@ fuzz: ## every fuzz target for FUZZTIME (make fuzz FUZZTIME=1m)
 MUTANTS := ./libs/core/mutant ./libs/client/watchstate ./libs/sim
 
 # The programs as they ship must have no trace of the mistakes.
-mutants: ## every planted mistake must be found (docs/track-record.md)
+mutants: ## every planted mistake must be found (docs/internals/track-record.md)
 	@out=$$(mktemp) && trap 'rm -f "$$out"' EXIT && for p in ./services/node/cmd/kvorum-node ./services/watch/cmd/kvorum-watch; do \
 		go build -o "$$out" $$p || exit 1; \
 		if go tool nm "$$out" | grep core/mutant; then echo "$$p has mistakes in it"; exit 1; fi; done
@@ -102,7 +102,7 @@ race: ## unit tests and a real cluster under load with the race detector; needs 
 
 # ROWS are patterns, for example put/* or watch-*, REPEAT is how often all of it,
 # FLAGS are more of tools/bench's (go run . --help), for example
-# make bench FLAGS='--markdown ../../docs/performance.md', or
+# make bench FLAGS='--markdown ../../docs/benchmarks/performance.md', or
 # make bench-quick FLAGS='--record recorded.json' after a change that is meant to
 # move the ratios.
 ROWS   ?=
@@ -141,10 +141,10 @@ bench-backup: ## backup, restore and disk space beside etcd, for a million keys 
 SYSTEMS ?= kvorum,etcd
 
 bench-curves: REPEAT = 1
-bench-curves: ## charts beside etcd, in docs/curves.md, in 12 minutes (make bench-curves REPEAT=3)
+bench-curves: ## charts beside etcd, in docs/benchmarks/curves.md, in 12 minutes (make bench-curves REPEAT=3)
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),curve-*)' --systems $(SYSTEMS) --keys 10000 --time 4s --quiet 2s \
-		--repeat $(REPEAT) --json $(RESULTS)/curves.json --charts ../../docs --markdown ../../docs/curves.md $(FLAGS)
+		--repeat $(REPEAT) --json $(RESULTS)/curves.json --charts ../../docs/benchmarks --markdown ../../docs/benchmarks/curves.md $(FLAGS)
 
 bench-quick: ## a few rows beside etcd, and their ratios beside the recorded ones
 	cd tools/bench && GOWORK=off go run . --rows put/64,put/256,get/64,range-100/64,watch-max/100 --systems kvorum,etcd \
@@ -179,6 +179,9 @@ api: ## exported Go names of the last release must still compile
 # go install google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12
 generate: ## protobuf code; needs protoc 3.21.12 and protoc-gen-go v1.36.12
 	protoc -I . --go_out=$(OUT) --go_opt=module=$(MODULE) libs/api/kvpb/*.proto libs/core/command/command.proto
+
+docs: ## the generated references of commands and flags
+	go run ./tools/man --markdown --out docs/reference
 
 # Fails if the generated code differs from what would be generated now, where
 # the two generators are present in the right versions.

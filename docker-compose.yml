@@ -175,7 +175,7 @@ services:
     ports: ["127.0.0.1:${KVORUM_CONSOLE_PORT:-4280}:4280"]
     secrets: []
 
-  # docs/monitoring.md
+  # docs/operate/monitoring.md
   prometheus:
     image: prom/prometheus:v3.15.1
     profiles: [monitoring]

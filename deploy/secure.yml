@@ -6,7 +6,7 @@
 # Certificates, the cluster's secret and root's password are made at the first start, in
 # the volume "certs", and renewed at each start when they end within 30 days. All containers
 # can read all of it, also the CA's key: this is for one machine that you trust.
-# docs/security.md tells how to connect.
+# docs/operate/security.md tells how to connect.
 
 x-once: &once
   image: ${KVORUM_IMAGE:-kvorum:dev}

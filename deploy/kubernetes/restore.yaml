@@ -1,4 +1,4 @@
-# Restores a backup into the first node's volume: see "Restore" in docs/kubernetes.md. In a copy of
+# Restores a backup into the first node's volume: see "Restore" in docs/install/kubernetes.md. In a copy of
 # this file, change the backup's name, the image, and everything else that is not the chart's default.
 #
 # This file is generated. Change the chart, and run in tests/kubernetes: GOWORK=off go test -run TestManifests -update .

@@ -26,7 +26,7 @@ const (
 
 // confirmer asks the fan-out whether the quiet watches of a client have missed events.
 // NATS does not always report that a subscription is not in effect, so silence proves
-// nothing (docs/decisions/0031-quiet-watches-are-confirmed.md).
+// nothing (docs/internals/decisions/0031-quiet-watches-are-confirmed.md).
 type confirmer struct {
 	c      *Client
 	l      *listener

@@ -45,7 +45,7 @@ func (a *asker) backOff(err error) {
 // scheduler decides when the watches of a client ask for what they have missed. Watches
 // that have to wait equally long share a timer, and one request is in flight at a time, so
 // that the number of requests follows the connections and not the watches
-// (docs/decisions/0038-catch-up-per-connection.md).
+// (docs/internals/decisions/0038-catch-up-per-connection.md).
 type scheduler struct {
 	ask func([]entry) // on one goroutine at a time
 

@@ -37,7 +37,7 @@
 // request has several mistakes, the gateway reports the same one as etcd.
 // Linearizable means the same as everywhere in Kvorum, whichever gateway a
 // client asks. If the store cannot do what an RPC asks for, the answer is
-// Unimplemented with an explanation. docs/etcd-compatibility.md lists all
+// Unimplemented with an explanation. docs/reference/etcd-compatibility.md lists all
 // differences.
 //
 // # Users

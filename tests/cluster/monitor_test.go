@@ -21,7 +21,7 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// What operators see of all services: docs/monitoring.md has every metric and no other, a
+// What operators see of all services: docs/operate/monitoring.md has every metric and no other, a
 // node without a quorum is live and not ready, and the log has the requests that are slow or
 // fail, with their traces and without their keys and values.
 func TestMonitoring(t *testing.T) {
@@ -46,14 +46,14 @@ func TestMonitoring(t *testing.T) {
 	}
 	documented := documentedMetrics(t)
 	for _, m := range documented {
-		c.Until("docs/monitoring.md has "+m+", and a service has it", func(context.Context) bool { // some need an occasion
+		c.Until("docs/operate/monitoring.md has "+m+", and a service has it", func(context.Context) bool { // some need an occasion
 			return slices.ContainsFunc(slices.Concat(c.Nodes, c.Fanouts, c.Gateways), func(p *harness.Process) bool { return slices.Contains(metricsOf(t, p), m) })
 		})
 	}
 	for _, p := range slices.Concat(c.Nodes, c.Fanouts, c.Gateways) {
 		for _, m := range metricsOf(t, p) {
 			if !slices.Contains(documented, m) {
-				t.Errorf("docs/monitoring.md does not have %s of %s", m, p.Name)
+				t.Errorf("docs/operate/monitoring.md does not have %s of %s", m, p.Name)
 			}
 		}
 	}
@@ -154,7 +154,7 @@ var (
 // documentedMetrics are those of the tables, as name{label,label}.
 func documentedMetrics(t *testing.T) (all []string) {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/monitoring.md")
+	text, err := os.ReadFile("../../docs/operate/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-// restore runs the commands with which docs/backup.md saves a stack, removes it with its
+// restore runs the commands with which docs/operate/backup.md saves a stack, removes it with its
 // volumes, and begins another one from the backup.
 func (s *stack) restore(t *testing.T) {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(s.repo, "docs/backup.md"))
+	page, err := os.ReadFile(filepath.Join(s.repo, "docs/operate/backup.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -19,7 +19,7 @@ func (s *stack) restore(t *testing.T) {
 	_, script, _ := strings.Cut(section, "\n\n    ")
 	script, _, found := strings.Cut(script, "\n\nWith ")
 	if !found {
-		t.Fatal("docs/backup.md does not tell how to restore with the compose file")
+		t.Fatal("docs/operate/backup.md does not tell how to restore with the compose file")
 	}
 	script = strings.ReplaceAll(script, "docker compose", strings.Join(s.compose, " "))
 	// The backup is written to the folder where the commands run.

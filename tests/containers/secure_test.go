@@ -24,7 +24,7 @@ import (
 func testSecure(t *testing.T, s *stack) {
 	s.up()
 	s.waitUsers()
-	// As docs/security.md has it.
+	// As docs/operate/security.md has it.
 	s.run("exec", "-T", "node-1", "kvorum", "--ca-file", "/certs/ca.crt", "--user", "root", "--password-file", "/certs/root.secret", "status")
 	dir := t.TempDir()
 	output(t, s.repo, nil, "docker", "cp", s.container("node-1")+":/certs/.", dir)

@@ -18,7 +18,7 @@ import (
 // TestTutorial types the page's sh blocks into one shell, and repeats the command of each
 // console block until it prints what the page shows.
 func TestTutorial(t *testing.T) {
-	page, err := os.ReadFile("../../docs/load-balancer.md")
+	page, err := os.ReadFile("../../docs/use/load-balancer.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ const (
 #   kubectl create secret generic kvorum --from-literal=cluster="$(head -c 32 /dev/urandom | base64)"
 #   kubectl apply -f deploy/kubernetes/kvorum.yaml
 `
-	restoreHeader = `# Restores a backup into the first node's volume: see "Restore" in docs/kubernetes.md. In a copy of
+	restoreHeader = `# Restores a backup into the first node's volume: see "Restore" in docs/install/kubernetes.md. In a copy of
 # this file, change the backup's name, the image, and everything else that is not the chart's default.
 `
 )

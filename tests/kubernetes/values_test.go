@@ -150,7 +150,7 @@ func TestBackupUser(t *testing.T) {
 // The guide deletes the nodes' claims by all labels of the StatefulSet's selector: fewer could
 // match the claim with the backups.
 func TestGuideDeletesOnlyClaimsOfNodes(t *testing.T) {
-	guide, err := os.ReadFile("../../docs/kubernetes.md")
+	guide, err := os.ReadFile("../../docs/install/kubernetes.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -41,7 +41,7 @@ func TestRecipes(t *testing.T) {
 	}{"c": {cProgram, buildC}, "go": {goProgram, buildGo}} {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
-			page, err := os.ReadFile("../../docs/recipes/" + language + ".md")
+			page, err := os.ReadFile("../../docs/use/recipes/" + language + ".md")
 			if err != nil {
 				t.Fatal(err)
 			}

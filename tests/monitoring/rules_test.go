@@ -17,7 +17,7 @@ const (
 	folder     = "../../deploy/monitoring/"
 	rules      = folder + "alerts.yml"
 	dashboard  = folder + "grafana/kvorum.json"
-	reference  = "../../docs/monitoring.md"
+	reference  = "../../docs/operate/monitoring.md"
 	operations = "../../deploy/README.md"
 )
 

@@ -1,6 +1,6 @@
 // Package packages installs the product's packages on machines with systemd, which it boots
 // from a fresh Debian, each in namespaces of its own with a network that only they have. What
-// it types there is what docs/machines.md says.
+// it types there is what docs/install/machines.md says.
 //
 // It needs root, mmdebstrap, systemd-nspawn and ip, and runs with KVORUM_TEST_PACKAGES=1.
 package packages

@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// manual is docs/machines.md: the commands below each heading.
+// manual is docs/install/machines.md: the commands below each heading.
 type manual map[string][]string
 
 // readManual takes each indented block as one script.
 func readManual(t *testing.T) manual {
-	text, err := os.ReadFile("../../docs/machines.md")
+	text, err := os.ReadFile("../../docs/install/machines.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func readManual(t *testing.T) manual {
 func (m manual) scripts(t *testing.T, heading string, number int) []string {
 	t.Helper()
 	if len(m[heading]) != number {
-		t.Fatalf("docs/machines.md has %d blocks of commands below %q, and this test knows %d", len(m[heading]), heading, number)
+		t.Fatalf("docs/install/machines.md has %d blocks of commands below %q, and this test knows %d", len(m[heading]), heading, number)
 	}
 	return m[heading]
 }

@@ -49,7 +49,7 @@ func machines(t *testing.T, l *lab, old, update string) {
 		m.run(t, install)
 		m.isQuiet(t)
 	}
-	// The figure in docs/machines.md, times ten.
+	// The figure in docs/install/machines.md, times ten.
 	for _, name := range []string{"node", "watch", "etcd", "console"} {
 		client.run(t, "systemd-analyze security --no-pager --offline=true --threshold=12 kvorum-"+name+".service")
 	}
@@ -90,7 +90,7 @@ func machines(t *testing.T, l *lab, old, update string) {
 	for _, m := range nodes {
 		before := m.run(t, running)
 		m.give(t, update)
-		m.run(t, steps.scripts(t, "Update", 1)[0])
+		m.run(t, steps.scripts(t, "Upgrade", 1)[0])
 		if after := m.run(t, running); len(strings.Fields(after)) != len(strings.Fields(before)) || strings.Contains(after, "deleted") {
 			t.Errorf("%s ran %s, and after the update it runs %s", m.name, before, after)
 		}

@@ -25,7 +25,7 @@ const patience = 3 * time.Minute
 // it shows.
 func page(t *testing.T, path string, replace ...string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("../../docs", path))
+	text, err := os.ReadFile(filepath.Join("../../docs/use", path))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package sizing measures what clients cost a node, for docs/sizing.md:
+// Package sizing measures what clients cost a node, for docs/operate/sizing.md:
 //
 //	go test -run '^$' -bench . -benchtime 20000x ./tests/sizing
 //

@@ -1,4 +1,4 @@
-// Package tls takes a running cluster through docs/security.md, and checks every client listener.
+// Package tls takes a running cluster through docs/operate/security.md, and checks every client listener.
 package tls
 
 import (

@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/tools/torture/internal/pki"
 )
 
-// soak is a run that ages one cluster under long-lived clients: see docs/torture.md.
+// soak is a run that ages one cluster under long-lived clients: see docs/internals/torture.md.
 type soak struct {
 	*torture
 	pki       *pki.PKI

@@ -1,4 +1,4 @@
-# Prometheus alerting rules for Kvorum. See docs/monitoring.md.
+# Prometheus alerting rules for Kvorum. See docs/operate/monitoring.md.
 #
 # critical: requests fail, or the next failure causes an outage. warning: investigate today.
 # The label "cluster" is optional; it separates clusters that share a Prometheus.

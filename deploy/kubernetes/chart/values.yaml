@@ -1,4 +1,4 @@
-# See docs/kubernetes.md.
+# See docs/install/kubernetes.md.
 
 # Storage nodes, up to 7. They join and leave the cluster automatically when this changes.
 # A new cluster needs 1 or at least 3. 3 tolerate one failure, 5 tolerate two.
@@ -7,7 +7,7 @@ nodes: 3
 fanouts: 2
 # Gateways with etcd's API, for etcdctl, clientv3 and Kubernetes. May be 0.
 gateways: 2
-# Serves the NATS KeyValue API, for "nats kv" and stock NATS clients: see docs/nats-kv.md.
+# Serves the NATS KeyValue API, for "nats kv" and stock NATS clients: see docs/use/nats-kv.md.
 natsKV: false
 # The web console, for kubectl port-forward.
 console: true

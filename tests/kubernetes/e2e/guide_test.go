@@ -10,14 +10,14 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// guide has the indented command blocks of docs/kubernetes.md by heading.
+// guide has the indented command blocks of docs/install/kubernetes.md by heading.
 type guide map[string][]string
 
 func readGuide() guide {
 	g := guide{}
 	var heading string
 	inBlock := false
-	for line := range strings.Lines(string(must(os.ReadFile(repository + "/docs/kubernetes.md")))) {
+	for line := range strings.Lines(string(must(os.ReadFile(repository + "/docs/install/kubernetes.md")))) {
 		code, isCode := strings.CutPrefix(line, "    ")
 		switch {
 		case isCode && inBlock:
@@ -42,7 +42,7 @@ kubectl create -f - <<END
  "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}
 END`
 
-// The commands of docs/kubernetes.md work as written, except that no image is built or pushed.
+// The commands of docs/install/kubernetes.md work as written, except that no image is built or pushed.
 func testGuide(t *testing.T, c *cluster) {
 	sh, k, g := c.shell(t, "default"), startKubelet(t, c, "default"), readGuide()
 	follow := func(heading string) {

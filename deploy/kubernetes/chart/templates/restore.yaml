@@ -1,6 +1,6 @@
 {{- if (.Values.restore).file }}
 {{- if lookup "v1" "ServiceAccount" .Release.Namespace "default" }}
-{{- fail "restore.file is for helm template only: see \"Restore\" in docs/kubernetes.md" }}
+{{- fail "restore.file is for helm template only: see \"Restore\" in docs/install/kubernetes.md" }}
 {{- end }}
 {{- $name := include "kvorum.name" . }}
 {{- $file := printf "/backups/%s" .Values.restore.file }}

@@ -1,4 +1,4 @@
-// Package auditlog writes a node's audit log, whose format docs/audit-log.md specifies.
+// Package auditlog writes a node's audit log, whose format docs/reference/audit-log.md specifies.
 //
 // Records name keys, users and members, and never contain values or credentials. Adding a
 // record never blocks: while the log runs, each one is either written or counted as lost.

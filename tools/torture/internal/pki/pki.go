@@ -1,5 +1,5 @@
 // Package pki renews the certificates of a running test cluster and rotates its CA, in the
-// steps of docs/security.md.
+// steps of docs/operate/security.md.
 package pki
 
 import (
