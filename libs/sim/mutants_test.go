@@ -205,6 +205,7 @@ func watches(o *sim.Options) {
 // options are those of a mistake's run.
 func (c catch) options(seed uint64) sim.Options {
 	o := sim.Draw(seed, 20_000)
+	o.Upgrade = 0 // the numbers of seeds were measured without it
 	c.tune(&o)
 	return o
 }

@@ -3,6 +3,8 @@ package etcd
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -18,7 +20,11 @@ import (
 func TestAuthorIsTheGatewaysUser(t *testing.T) {
 	for _, inside := range []bool{false, true} {
 		t.Run(fmt.Sprint("inside=", inside), func(t *testing.T) {
-			c := harness.Start(t, harness.Options{Nodes: 1, Gateways: 1, Inside: inside, OwnUsers: true})
+			key := filepath.Join(t.TempDir(), "key")
+			if err := os.WriteFile(key, []byte(api.SecretToken("gateway", "a-secret-of-this-test-alone")), 0o600); err != nil { // the harness's
+				t.Fatal(err)
+			}
+			c := harness.Start(t, harness.Options{Nodes: 1, Gateways: 1, Inside: inside, OwnUsers: true, GatewayFlags: []string{"--secret-file", key}})
 			ctx, cancel := context.WithTimeout(t.Context(), caseMax)
 			defer cancel()
 			root, err := client.Connect(ctx, c.URLs[0], client.NATS(nats.UserInfo("root", "root")))
