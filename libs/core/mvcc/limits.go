@@ -37,9 +37,12 @@ const (
 	foreseeKeysMin   = 32
 	foreseeAfterKeys = 128
 	// retentionStepRows bounds the rows that a sweep, a purge or a change of a rule visits or
-	// removes, retentionCopyBytes the values that one command copies to retain them.
+	// removes, retentionCopyBytes the values that one log entry copies to retain them.
 	retentionStepRows  = 2048
 	retentionCopyBytes = 8 << 20
+	// retainedBatchBytesMax is how many bytes of retained rows end a write to the store. The size
+	// of the entries does not bound them: a small delete copies a large value.
+	retainedBatchBytesMax = 16 << 20
 	// bucketPurgeKeysMax bounds the keys that one step of a bucket's purge or deletion visits.
 	bucketPurgeKeysMax = 4096
 	// principalBytesMax and requestHashBytesMax bound what is remembered with a
@@ -67,6 +70,8 @@ type limits struct {
 	// So many that a transaction deletes are read together, after so many of the batch.
 	foreseeKeys, foreseeAfter int
 
+	retainedBatchBytes int // after which the next entry begins another write
+
 	live livekeys.Limits
 }
 
@@ -86,4 +91,6 @@ var defaultLimits = limits{
 	foreseeKeys:  foreseeKeysMin,
 	foreseeAfter: foreseeAfterKeys,
 	live:         livekeys.Limits{SpanKeys: segmentKeysMax, Bytes: liveBytesMax, LogBytes: liveLogBytesMax},
+
+	retainedBatchBytes: retainedBatchBytesMax,
 }

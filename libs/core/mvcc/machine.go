@@ -158,7 +158,8 @@ func readMeta(view store.View, index uint64) (meta, error) {
 
 // Apply applies consecutive entries, the first of which follows the last one
 // applied: anything else is an error and changes nothing. All they write goes
-// down in one State.Write; they are published together after it returned.
+// down in one State.Write; they are published together after it returned. Only
+// entries that retain many megabytes of versions are written and published in parts.
 //
 // An error of the store leaves the machine unusable: whether the entries were
 // written is open, and they must be applied again after opening it anew.
@@ -186,9 +187,20 @@ func (m *Machine) Apply(entries []Entry) (*Applied, error) {
 }
 
 func (m *Machine) apply(entries []Entry) (*Applied, error) {
+	applied := &Applied{Results: make([][]Result, 0, len(entries))}
+	for len(applied.Results) < len(entries) {
+		if err := m.applyBatch(entries[len(applied.Results):], applied); err != nil {
+			return nil, err
+		}
+	}
+	return applied, nil
+}
+
+// applyBatch applies as many of the entries as make one write, and adds them to applied.
+func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
 	view, err := m.st.Read(store.EndOf(m.meta.index))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer view.Close()
 	commands := 0
@@ -196,17 +208,24 @@ func (m *Machine) apply(entries []Entry) (*Applied, error) {
 		commands += len(e.Commands)
 	}
 	b := newBatch(m, view, commands)
-	if err := m.queues.answer(&b.src); err != nil {
-		return nil, err
+	if applied.Events != nil {
+		b.events, b.timers = applied.Events, applied.Timers
 	}
-	applied := &Applied{Results: make([][]Result, len(entries))}
+	if err := m.queues.answer(&b.src); err != nil {
+		return err
+	}
 	for i := range entries {
-		if applied.Results[i], err = b.entry(&entries[i]); err != nil {
-			return nil, err
+		results, err := b.entry(&entries[i])
+		if err != nil {
+			return err
+		}
+		applied.Results = append(applied.Results, results)
+		if b.retention != nil && b.retention.Written() > m.limits.retainedBatchBytes {
+			break
 		}
 	}
 	applied.Events, applied.Timers = b.events, b.timers
-	return applied, m.write(b)
+	return m.write(b)
 }
 
 // write has the store take what a batch has made, and publishes it.

@@ -10,7 +10,7 @@ import (
 // Limits bound the work of one command. They are the same on all nodes.
 type Limits struct {
 	StepRows  int // rows that a sweep, a purge or a change of a rule visits or removes
-	CopyBytes int // values that a command copies
+	CopyBytes int // values that the commands of a log entry copy together
 	// ScanRows is how many rows a rule may have deleted before scans of its rows are bounded,
 	// and the revisions of such a scan.
 	ScanRows int64
@@ -37,6 +37,7 @@ type Writer struct {
 	owned    map[uint64]*Rule // the copies that it may change, by id
 	dirty    []*Rule          // whose rows are out of date
 	covering []*Rule
+	bytes    int // see Written
 
 	// Of the current command:
 	ts       store.TS
@@ -56,10 +57,17 @@ func NewWriter(view store.View, rules *Rules, live Live, limits Limits, digest D
 
 // Begin starts a command with its TS and time. It does nothing if that is the current one.
 func (w *Writer) Begin(ts store.TS, now int64) {
-	if ts != w.ts {
-		w.ts, w.now, w.left = ts, now, w.limits
+	if ts == w.ts {
+		return
 	}
+	if ts.Index() != w.ts.Index() {
+		w.left.CopyBytes = w.limits.CopyBytes
+	}
+	w.ts, w.now, w.left.StepRows = ts, now, w.limits.StepRows
 }
+
+// Written is about how many bytes of rows the batch has written.
+func (w *Writer) Written() int { return w.bytes }
 
 // EndCommand appends the command's writes to muts.
 func (w *Writer) EndCommand(muts []store.Mutation) []store.Mutation {
@@ -97,6 +105,7 @@ func (w *Writer) writeRules() {
 // write writes a row, or deletes it for nil. A command writes one version of each row.
 func (w *Writer) write(stateKey, row []byte) {
 	m := &store.Mutation{Key: stateKey, Value: row, TS: w.ts, Delete: row == nil}
+	w.bytes += len(stateKey) + len(row)
 	if old, ok := w.rows.written.Set(m); ok && old.TS == w.ts {
 		*old = *m
 		w.rows.written.Set(old)
