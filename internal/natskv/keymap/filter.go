@@ -24,13 +24,14 @@ func ParseFilter(bucket, subject string) (Filter, bool) {
 	pattern, prefix := []byte("/"+bucket), -1
 	for i, token := range tokens[2:] {
 		pattern = append(pattern, '/')
-		start, ok := len(pattern), false
+		start := len(pattern)
 		if token == "*" || token == ">" && i == len(tokens)-3 {
 			if pattern = append(pattern, token...); prefix < 0 {
 				prefix = start
 			}
 			continue
 		}
+		var ok bool
 		// The store would take an escaped wildcard for a real one.
 		if pattern, ok = appendSegment(pattern, token); !ok || string(pattern[start:]) == "*" || string(pattern[start:]) == ">" {
 			return Filter{}, false

@@ -73,7 +73,8 @@ func FuzzFilterMatchesLikeNATS(f *testing.F) {
 			t.Fatalf("%q as %+v matches %q: %v", subject, filter, stored, got)
 		}
 		if want && !filter.Single() {
-			if from, end := filter.Range(); stored < string(from) || stored >= string(end) {
+			from, end := filter.Range()
+			if below, above := stored < string(from), stored >= string(end); below || above {
 				t.Fatalf("%q is outside the range of %+v", stored, filter)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// NoExpiry, as the time to live of a put, overrides that of the bucket.
+// NoExpiry is the time to live of a put that overrides the bucket's.
 const NoExpiry = -1
 
 // Check returns an error for a request about buckets that is invalid in any state.

@@ -85,7 +85,7 @@ func TestJournal(t *testing.T) {
 	if _, err := journalEntry(f.Published(), 3); err != nil {
 		t.Errorf("the oldest entry: %v", err)
 	}
-	reopened, err := Open(f.Machine.st, f.Published().Index)
+	reopened, err := Open(f.st, f.Published().Index)
 	if err != nil || reopened.Published().NextEntry() != journalLength+3 {
 		t.Errorf("after reopening: %v, %v", reopened, err)
 	}

@@ -142,7 +142,8 @@ func (v *versionsPage) walk(take func(r *changeRecord, changes int) bool) error 
 		if r.last < v.lastRevision() {
 			return errMissingChanges(v.lastRevision(), 0)
 		}
-		first, changes := api.Position{Revision: r.first, Sub: int64(r.block * blockChanges)}, 0
+		first := api.Position{Revision: r.first, Sub: int64(r.block * blockChanges)}
+		var changes int
 		if matches, changes, err = v.matches(&r, matches[:0]); err != nil || !take(&r, changes) {
 			return err
 		}

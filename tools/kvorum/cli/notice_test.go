@@ -46,7 +46,7 @@ func TestNotices(t *testing.T) {
 func TestWatchInterrupted(t *testing.T) {
 	ctx, interrupt := signal.NotifyContext(t.Context(), syscall.SIGUSR1)
 	defer interrupt()
-	url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{"kv.history": func(*nats.Msg) *nats.Msg {
+	url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{"kv.range": func(*nats.Msg) *nats.Msg {
 		_ = syscall.Kill(os.Getpid(), syscall.SIGUSR1)
 		return nil
 	}})

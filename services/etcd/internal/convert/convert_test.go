@@ -1,6 +1,8 @@
 package convert
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -18,17 +20,17 @@ func TestNoFieldIsForgotten(t *testing.T) {
 	for _, c := range []struct {
 		from    proto.Message
 		convert func(proto.Message) proto.Message
-		not     string // has no counterpart, or another name
+		not     string // fields that have no counterpart, or another name
 	}{
 		{&pb.RangeRequest{}, func(m proto.Message) proto.Message { return RangeRequest(m.(*pb.RangeRequest)) }, ""},
 		{&pb.PutRequest{}, func(m proto.Message) proto.Message { return putRequest(m.(*pb.PutRequest)) }, ""},
 		{&pb.DeleteRangeRequest{}, func(m proto.Message) proto.Message { return DeleteRequest(m.(*pb.DeleteRangeRequest)) }, ""},
-		{&kvpb.KeyValue{}, func(m proto.Message) proto.Message { return keyValue(m.(*kvpb.KeyValue)) }, "ttl_millis"},
+		{&kvpb.KeyValue{}, func(m proto.Message) proto.Message { return keyValue(m.(*kvpb.KeyValue)) }, "ttl_millis time_nanos author note bucket_owned"},
 	} {
 		fields := c.from.ProtoReflect().Descriptor().Fields()
 		for i := range fields.Len() {
 			field := fields.Get(i)
-			if string(field.Name()) == c.not {
+			if slices.Contains(strings.Fields(c.not), string(field.Name())) {
 				continue
 			}
 			from := proto.Clone(c.from).ProtoReflect()

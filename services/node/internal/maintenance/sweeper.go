@@ -23,7 +23,8 @@ func (e *env) sweep(ctx context.Context) {
 	// ahead is how far this node's clock was ahead of the cluster's at the last sweep. Without
 	// it, a fast clock would cause sweeps that find nothing due.
 	var ahead int64
-	for pause := sweepEvery; ctx.Err() == nil; wait.Sleep(ctx, pause) {
+	var pause time.Duration
+	for ; ctx.Err() == nil; wait.Sleep(ctx, pause) {
 		pause = sweepEvery
 		began := time.Now()
 		if !e.raft.Role().Serving || !e.raft.State().SweepDue(began.UnixNano()-ahead) {
