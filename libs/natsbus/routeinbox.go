@@ -27,7 +27,8 @@ func ValidInbox(account, subject string) bool {
 	if first == "" || first[0] == '$' || strings.HasSuffix(subject, ".") || strings.Contains(subject, "..") {
 		return false
 	}
-	// Replies to principals pass through the anonymous clients' account on _R_.
+	// Replies to principals pass through the anonymous clients' account on _R_. _GR_ marks a request that
+	// has crossed a gateway of a supercluster. A hub does not offer its link there, so none is meant for it.
 	return CheckReply(subject) == nil && first != "_GR_" && (first != "_R_" || account != "")
 }
 

@@ -342,7 +342,7 @@ func (p *routeParser) message(f [][]byte, sizes int) error {
 	if err == nil && sizes == 2 {
 		header, err = strconv.Atoi(string(f[len(f)-2]))
 	}
-	if err != nil || header < 0 || header > size || size > 2*clientPayloadBytesMax {
+	if err != nil || header < 0 || header > size || size > 2*leafInboundBytesMax { // a leaf node may send more than a client
 		return errRouteProtocol
 	}
 	m := &p.msg
