@@ -39,6 +39,16 @@ func TestSettings(t *testing.T) {
 	}
 }
 
+// A note waits in memory and shares a message with other writes, so it is checked first.
+func TestNote(t *testing.T) {
+	for note, want := range map[string]string{"a%20b": "a b", "é\rx": "%C3%A9%0Dx", "\xff": "", "%FF": "", strings.Repeat("n", 257): ""} {
+		var w Write
+		if err := w.Parse("$KV.b.k", []byte("NATS/1.0\r\nKv-Note: "+note+"\r\n\r\n"), nil); (err != nil) != (want == "") || w.Note != want {
+			t.Errorf("%.20q became %.20q, %v", note, w.Note, err)
+		}
+	}
+}
+
 // checkError fails unless an error is small, and safe in a header.
 func checkError(t *testing.T, err error) {
 	t.Helper()

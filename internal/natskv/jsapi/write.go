@@ -82,7 +82,10 @@ func (w *Write) header(name, value string) (err error) {
 	case is(api.HeaderMsgID):
 		w.MsgID = value
 	case is(api.HeaderNote):
-		w.Note = value
+		note := api.UnescapeText(value)
+		if err = api.CheckNote(note); err == nil {
+			w.Note = api.EscapeText(note)
+		}
 	case is("Nats-Request-Info"), is("Nats-Required-Api-Level"), strings.HasPrefix(name, "Nats-Trace-"):
 	case len(name) > 5 && strings.EqualFold(name[:5], "Nats-"):
 		return BadRequest.Unsupported("the header %s: %s", name, value)
