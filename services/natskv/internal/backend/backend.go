@@ -127,7 +127,8 @@ func Decode(reply *nats.Msg, err error, response proto.Message) error {
 // fail ends a call. An error that precedes the lookup of the message id says nothing about earlier
 // attempts.
 func (c *call) fail(e *api.Error) {
-	if c.Write && (e.Kind.Unknown() || c.unknown && (e.Kind.Retryable() || e.Kind == api.KindNoSpace)) {
+	early := e.Kind.Retryable() || e.Kind == api.KindNoSpace || e.Kind == api.KindUnauthenticated || e.Kind == api.KindUnknownOperation
+	if c.Write && (e.Kind.Unknown() || c.unknown && early) {
 		e = &api.Error{Kind: api.KindTimeout, Message: fmt.Sprintf("the write may have taken effect: read the key before sending it again (%v)", e)}
 	}
 	c.done(nil, e)

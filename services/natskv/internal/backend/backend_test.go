@@ -133,6 +133,16 @@ func TestWriteWithoutIDIsNotRepeated(t *testing.T) {
 	}
 }
 
+func TestRefusalOfARepeatLeavesTheOutcomeUnknown(t *testing.T) {
+	for _, kind := range []api.Kind{api.KindUnauthenticated, api.KindUnknownOperation, api.KindNoSpace, api.KindOverloaded} {
+		var got error
+		c := &call{Request: Request{Write: true, MsgID: "id"}, unknown: true, done: func(_ *nats.Msg, err error) { got = err }}
+		if new(forwarder).settle(c, refusal(kind)); !strings.Contains(got.Error(), "may have taken effect") {
+			t.Errorf("%s: %v", kind, got)
+		}
+	}
+}
+
 func TestBacklogIsBounded(t *testing.T) {
 	b, _ := start(t, elsewhere)
 	key := strings.Repeat("k", 1<<20)
