@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +22,10 @@ type unsteady struct {
 func (u *unsteady) add(w *Watcher) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if len(u.watches) == cap(u.watches) { // without progress messages, nothing else removes ended watches
+		u.watches = slices.DeleteFunc(u.watches, func(w *Watcher) bool { return w.ctx.Err() != nil })
+		u.watches = slices.Grow(u.watches, len(u.watches))
+	}
 	u.watches = append(u.watches, w)
 }
 
