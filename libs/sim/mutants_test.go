@@ -61,7 +61,7 @@ var catches = []catch{
 	{mutant.LeaseClockLeaps, leases, `expired`, 30},
 	{mutant.RenewExpiring, leases, `expired`, 30},
 	{mutant.ExpiryForgotten, doubts, `expired`, 40},
-	{mutant.RenewWithoutQuorum, doubts, `expired|was acknowledged`, 20},
+	{mutant.RenewWithoutQuorum, doubts, `expired|was acknowledged|does not exist, which does`, 20},
 	{mutant.RenewWithoutLook, doubts, `was acknowledged`, 40},
 	{mutant.LockForAll, leases, `never was the first`, 5},
 

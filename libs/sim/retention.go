@@ -32,7 +32,9 @@ func (w *world) retentionCommand(leader *node) *command.Command {
 		return &command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{}}}
 	case key == nil || w.chance(75):
 		return nil
-	case w.chance(20) && !bytes.HasPrefix(key, []byte(kvDir)): // whose clients expect repeated replies in full
+	// A purge strips the remembered replies that contain the key. The clients of kvDir expect theirs
+	// in full, and their transactions read from there to the last key.
+	case w.chance(20) && string(key) < kvDir:
 		return &command.Command{Op: &command.Command_Purge{Purge: &kvpb.PurgeRequest{Key: key}}}
 	}
 	r := &kvpb.RetainRequest{Prefix: key[:1+w.rng.IntN(min(len(key), 4))], Versions: w.rng.Int64N(6)}

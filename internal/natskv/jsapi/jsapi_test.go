@@ -61,6 +61,7 @@ func checkError(t *testing.T, err error) {
 // What STREAM.INFO says of a bucket creates the same bucket again.
 func FuzzSettings(f *testing.F) {
 	f.Add([]byte(bucketJSON + `,"max_age":1000000000,"subject_delete_marker_ttl":2000000000,"max_msg_size":9,"metadata":{"a":"b","_nats.x":"1"}}`))
+	f.Add([]byte(bucketJSON + `,"max_age":1000000001,"subject_delete_marker_ttl":1000000001}`))
 	f.Add([]byte(`{"` + strings.Repeat(`\r\né`, 500) + `":1}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		settings, err := ParseSettings("b", body)

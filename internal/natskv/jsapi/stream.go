@@ -51,6 +51,7 @@ func ParseSettings(bucket string, body []byte) (*kvpb.BucketSettings, error) {
 		return nil, err
 	}
 	c.Pedantic, c.AllowMsgTTL = false, c.AllowMsgTTL || c.MarkerTTL > 0
+	c.MaxAge, c.MarkerTTL = c.MaxAge.Truncate(time.Millisecond), c.MarkerTTL.Truncate(time.Millisecond) // as stored
 	maps.DeleteFunc(c.Metadata, func(name, _ string) bool { return strings.HasPrefix(name, "_nats.") })
 	c.complete(bucket)
 	config, err := json.Marshal(c)
