@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -38,13 +39,19 @@ func TestAuthorIsTheGatewaysUser(t *testing.T) {
 				return err == nil || api.KindOf(err) == api.KindUserExists
 			})
 			c.Until("writes through the gateway", func(ctx context.Context) bool {
+				ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+				defer cancel()
 				etcd, err := clientv3.New(clientv3.Config{Context: ctx, Endpoints: c.Etcd, Username: "zoë", Password: "secret", Logger: zap.NewNop()})
 				if err != nil {
+					t.Log("login:", err)
 					return false
 				}
 				defer etcd.Close()
 				if _, err = etcd.Put(ctx, "/put", "v"); err == nil {
 					_, err = etcd.Txn(ctx).Then(clientv3.OpPut("/txn", "v")).Commit()
+				}
+				if err != nil {
+					t.Log("write:", err)
 				}
 				return err == nil
 			})

@@ -87,7 +87,7 @@ func TestAlertsAreExplained(t *testing.T) {
 		if !sections[section] {
 			t.Errorf("%s leads to %s, which is not there", name, section)
 		}
-		if row := regexp.MustCompile("\n\\| `" + name + "` \\| " + severity + " \\| \\[.*\\]\\(../deploy/README.md" + section + "\\) \\|"); !row.MatchString(known) {
+		if row := regexp.MustCompile("\n\\| `" + name + "` \\| " + severity + " \\| \\[.*\\]\\(../../deploy/README.md" + section + "\\) \\|"); !row.MatchString(known) {
 			t.Errorf("%s has no row with %s and %s", reference, name, section)
 		}
 	}
