@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -55,11 +57,25 @@ func (c *crowd) watchesOf(connection int) (first, end int) {
 	return first, min(first+c.layout.perConnection, len(c.watches))
 }
 
+// connect opens one connection. Behind leaf servers it is the program's own, which the client
+// never closes: with a million watches, this process is too slow to read a ping's answer in time,
+// and every connection would reconnect over and over.
+func (c *crowd) connect(ctx context.Context, urls string) (*client.Client, error) {
+	if c.layout.leaves == 0 {
+		return client.Connect(ctx, urls, client.NATS(dontRandomize), client.Timeout(scalePatience))
+	}
+	nc, err := nats.Connect(urls, dontRandomize, nats.Timeout(scalePatience), nats.ReconnectBufSize(-1))
+	if err != nil {
+		return nil, err
+	}
+	return client.New(nc, client.Timeout(scalePatience)), nil
+}
+
 // watch connects and creates all watches.
 func (c *crowd) watch(ctx context.Context, urls []string) error {
 	return inParallel(crowdConnecting, func(worker int) error {
 		for i := worker; i < len(c.clients); i += crowdConnecting {
-			cl, err := client.Connect(ctx, strings.Join(from(urls, i), ","), client.NATS(dontRandomize), client.Timeout(scalePatience))
+			cl, err := c.connect(ctx, strings.Join(from(urls, i), ","))
 			if err != nil {
 				return err
 			}
@@ -173,6 +189,7 @@ func (c *crowd) close() {
 	for _, cl := range c.clients {
 		if cl != nil {
 			cl.Close()
+			cl.Conn().Close()
 		}
 	}
 }

@@ -102,6 +102,7 @@ func (b *bench) scale(ctx context.Context, k *kvorum, l layout, n int) (r result
 	}
 	s.Reach = time.Since(began).Seconds()
 	s.grown(before, k.servers(), leaves)
+	fmt.Fprintf(os.Stderr, "created in %.0f s, reached in %.1f s\n", s.Create, s.Reach) // a large row takes minutes
 
 	if err := c.failover(ctx, k, writer, s); err != nil {
 		return r, err
