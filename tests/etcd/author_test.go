@@ -38,10 +38,7 @@ func TestAuthorIsTheGatewaysUser(t *testing.T) {
 					client.AddUser(&client.Login{Name: "zoë", Password: "secret"}), client.GrantRole("zoë", "root"), client.EnableUsers())
 				return err == nil || api.KindOf(err) == api.KindUserExists
 			})
-			c.Until("root to be logged in", func(ctx context.Context) bool { // its connection stays anonymous for a moment
-				status, err := root.AuthStatus(ctx)
-				return err == nil && status.GetUser() == "root"
-			})
+			c.AwaitLogin(root)
 			c.Until("writes through the gateway", func(ctx context.Context) bool {
 				ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 				defer cancel()

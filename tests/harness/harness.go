@@ -224,6 +224,16 @@ func (c *Cluster) awaitVersion(nodes int) {
 	}
 }
 
+// AwaitLogin waits until a client with root's rights has reconnected after authentication was
+// enabled. Its connection stays anonymous for a moment.
+func (c *Cluster) AwaitLogin(cl *client.Client) {
+	c.t.Helper()
+	c.Until("the client to log in", func(ctx context.Context) bool {
+		_, err := cl.Users(ctx)
+		return err == nil
+	})
+}
+
 // Client connects to all nodes.
 func (c *Cluster) Client() *client.Client { return c.connect(strings.Join(c.URLs, ",")) }
 

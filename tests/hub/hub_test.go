@@ -89,6 +89,7 @@ func TestNATSConfig(t *testing.T) {
 					client.GrantSpan("app", client.MayReadWrite, client.Prefix("/app/")), client.GrantRole("hub", "app"), client.EnableUsers())
 				return err == nil || api.KindOf(err) == api.KindUserExists
 			})
+			c.AwaitLogin(operator)
 			h := hubtest.Start(t, hubtest.Options{
 				Stores: []hubtest.Store{{Cluster: c, Prefix: prefix, Login: "hub:p%40ss"}}, Operator: name == "operator", Config: steady,
 			})

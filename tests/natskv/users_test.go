@@ -42,6 +42,7 @@ func enableUsers(t *testing.T, c *harness.Cluster) *client.Client {
 			return err != nil
 		})
 	}
+	c.AwaitLogin(root)
 	return root
 }
 

@@ -36,6 +36,7 @@ func startWithUsers(t *testing.T, o hubtest.Options) (*harness.Cluster, *hubtest
 			client.AddUser(&client.Login{Name: "link", Password: "link"}), client.GrantRole("link", "root"), client.EnableUsers())
 		return err == nil || api.KindOf(err) == api.KindUserExists
 	})
+	store.AwaitLogin(c)
 	o.Servers, o.Stores = 1, []hubtest.Store{{Cluster: store, Prefix: "eu", Login: "link:link"}}
 	hub := hubtest.Start(t, o)
 	_, err := connect(t, hub, "eu").Put(testContext(t), "/greeting", []byte("hello"))
