@@ -2,7 +2,6 @@ package certs
 
 import (
 	"context"
-	"crypto/tls"
 	"os"
 	"time"
 )
@@ -39,18 +38,20 @@ func (s *Source) Watch(ctx context.Context) {
 
 // ClientConn is a client connection that can reconnect, such as a *nats.Conn.
 type ClientConn interface {
-	TLSConnectionState() (tls.ConnectionState, error)
 	ForceReconnect() error
 	IsClosed() bool
 }
 
-// WatchClient makes c reconnect when the CA of its server's certificate is removed. It returns
-// once c is closed, or immediately if there is no CA file.
+// WatchClient makes c reconnect whenever a CA is removed, so that its server is verified again.
+// It returns once c is closed, or immediately if there is no CA file.
+//
+// It does not check which CA issued the server's certificate: in nats.go 1.55,
+// Conn.TLSConnectionState has a data race with reconnects.
 func (s *Source) WatchClient(c ClientConn) {
-	for ; s.files.CA != "" && !c.IsClosed(); time.Sleep(lookEvery) {
-		state, err := c.TLSConnectionState()
-		if err == nil && state.HandshakeComplete && !s.current().issued(state.PeerCertificates) {
-			s.log.Info("reconnecting: the server's CA was removed", "ca", s.files.CA)
+	for seen := 0; s.files.CA != "" && !c.IsClosed(); time.Sleep(lookEvery) {
+		if removals := s.current().removals; removals != seen {
+			seen = removals
+			s.log.Info("reconnecting: a CA was removed", "ca", s.files.CA)
 			_ = c.ForceReconnect() // fails only if c is closed
 		}
 	}

@@ -2,10 +2,11 @@ package certs_test
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"log/slog"
 	"runtime"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -72,36 +73,34 @@ func TestClosedConnectionsAreForgotten(t *testing.T) {
 	}
 }
 
-// fakeClient is closed by its first reconnect.
+// fakeClient counts its reconnects.
 type fakeClient struct {
-	server      *x509.Certificate
-	reconnected chan struct{}
+	reconnects atomic.Int64
+	closed     atomic.Bool
 }
 
-func (c fakeClient) TLSConnectionState() (tls.ConnectionState, error) {
-	return tls.ConnectionState{HandshakeComplete: true, PeerCertificates: []*x509.Certificate{c.server}}, nil
-}
-func (c fakeClient) ForceReconnect() error { c.reconnected <- struct{}{}; return nil }
-func (c fakeClient) IsClosed() bool        { return len(c.reconnected) > 0 }
+func (c *fakeClient) ForceReconnect() error { c.reconnects.Add(1); return nil }
+func (c *fakeClient) IsClosed() bool        { return c.closed.Load() }
 
-func TestClientLeavesServerOfRemovedCA(t *testing.T) {
+func TestClientReconnectsWhenCAIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca := newCA(t)
-		expiring := forge(t, ca, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(time.Second) })
-		server, err := x509.ParseCertificate(expiring.Certificate[0])
-		if err != nil {
-			t.Fatal(err)
+		path := newCA(t).Files().CA
+		old, next := content(t, path), content(t, newCA(t).Files().CA)
+		s, _ := load(t, certs.Files{CA: path})
+		var c fakeClient
+		go s.WatchClient(&c)
+		for _, step := range []struct {
+			name       string
+			cas        []byte
+			reconnects int64
+		}{{"unchanged", old, 0}, {"added", slices.Concat(old, next), 0}, {"removed", next, 1}} {
+			write(t, path, step.cas)
+			if time.Sleep(5 * time.Second); c.reconnects.Load() != step.reconnects {
+				t.Errorf("CA %s: %d reconnects, want %d", step.name, c.reconnects.Load(), step.reconnects)
+			}
 		}
-		s, _ := load(t, certs.Files{CA: ca.Files().CA})
-		c := fakeClient{server, make(chan struct{}, 1)}
-		go s.WatchClient(c)
-		if time.Sleep(5 * time.Second); c.IsClosed() {
-			t.Fatal("it left a server whose CA is trusted")
-		}
-		write(t, ca.Files().CA, content(t, newCA(t).Files().CA))
-		if time.Sleep(5 * time.Second); !c.IsClosed() {
-			t.Fatal("it stays at a server whose CA was removed")
-		}
+		c.closed.Store(true)
+		time.Sleep(5 * time.Second)
 	})
 }
 
