@@ -246,7 +246,7 @@ func (c *cluster) ended(p *process, how string) {
 	c.exits = append(c.exits, fmt.Sprintf("%s (%s): %s", p.name, how, tail(p)))
 	c.mu.Unlock()
 	if !excused {
-		c.fail("%s ended by itself (%s): %s", p.name, how, tail(p))
+		c.fail("%s ended by itself (%s): %s", p.name, how, crashReport(p))
 		return
 	}
 	c.say("  %s ended (%s): %.200s", p.name, how, tail(p))

@@ -170,3 +170,16 @@ func tail(m member) string {
 	lines := strings.Split(strings.TrimSpace(m.Log()), "\n")
 	return lines[len(lines)-1]
 }
+
+// crashReport is the report of a data race or a panic in a member's log, or else its tail. CI
+// keeps no logs, and the last line of such a report says nothing.
+func crashReport(m member) string {
+	const maxBytes = 4 << 10
+	log := m.Log()
+	for _, marker := range []string{"WARNING: DATA RACE", "\npanic: ", "\nfatal error: "} {
+		if i := strings.LastIndex(log, marker); i >= 0 {
+			return log[i:min(len(log), i+maxBytes)]
+		}
+	}
+	return tail(m)
+}
