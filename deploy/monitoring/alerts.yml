@@ -16,7 +16,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The cluster has no leader, so writes and linearizable reads fail. A majority of the nodes is probably down or partitioned.
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#no-leader
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#no-leader
 
       # A pod that is deleted or unscheduled is not a scrape target: its "up" series ends instead
       # of becoming 0. A cluster counts as existing for a day after its last target disappears.
@@ -28,7 +28,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Prometheus has no scrape target for any node. All node pods are deleted or unscheduled, or service discovery fails.
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#scrape-targets-are-absent
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#scrape-targets-are-absent
 
       # Fan-outs and gateways are optional, so they are missed only if they existed within a day.
       - alert: KvorumServiceAbsent
@@ -39,7 +39,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Prometheus has no scrape target for {{ $labels.job }}. All its pods are deleted or unscheduled, or service discovery fails.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#scrape-targets-are-absent
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#scrape-targets-are-absent
 
       # Covers a single node without a scrape target. A node that runs reports itself as reachable.
       - alert: KvorumVoterUnreachable
@@ -48,7 +48,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'No node can reach the voting member {{ $labels.member }}.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#a-member-is-down
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#a-member-is-down
 
       - alert: KvorumMemberDown
         expr: up{job=~"kvorum-.+"} == 0
@@ -56,7 +56,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} is down, or Prometheus cannot scrape it.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#a-member-is-down
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#a-member-is-down
 
       # Uses the view of the node that reaches the most voters. Clusters of one or two nodes
       # never tolerate a failure, so the alert also requires an unreachable voter.
@@ -69,7 +69,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'One more node failure loses the quorum: only {{ $value }} voters are reachable.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#one-more-failure-stops-the-cluster
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#one-more-failure-stops-the-cluster
 
       - alert: KvorumNodeNotServing
         expr: kvorum_alarm{alarm!="no_space"} == 1
@@ -77,7 +77,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} is not ready: requests fail with {{ $labels.alarm }}.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#a-node-does-not-serve
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#a-node-does-not-serve
 
       - alert: KvorumNoSpace
         expr: kvorum_alarm{alarm="no_space"} == 1
@@ -85,7 +85,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Writes are rejected: the disk of {{ $labels.instance }} is nearly full, or its storage quota is exceeded.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#no-space
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#no-space
 
       - alert: KvorumDiskFills
         expr: kvorum_disk_free_bytes < 2 * kvorum_disk_min_free_bytes
@@ -93,7 +93,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} is low on disk space: {{ $value | humanize1024 }}B free. Writes will soon be rejected.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#no-space
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#no-space
 
       - alert: KvorumQuotaFills
         expr: kvorum_state_bytes / (kvorum_quota_bytes > 0) > 0.9
@@ -101,7 +101,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its storage quota. Writes will soon be rejected.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#no-space
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#no-space
 
       - alert: KvorumLogSyncSlow
         expr: histogram_quantile(0.99, sum by (cluster, instance, le) (rate(kvorum_log_write_duration_seconds_bucket[5m]))) > 0.1
@@ -109,14 +109,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'High disk latency on {{ $labels.instance }}: the 99th percentile of Raft log writes is {{ $value | humanizeDuration }}.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#the-disk-is-slow
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#the-disk-is-slow
 
       - alert: KvorumLeaderChanges
         expr: max by (cluster) (increase(kvorum_raft_leader_changes_total[1h])) > 5
         labels: {severity: warning}
         annotations:
           summary: 'The leader changed {{ $value | printf "%.0f" }} times in the last hour. Each election delays requests.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#leaders-change-often
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#leaders-change-often
 
       - alert: KvorumApplyBehind
         expr: kvorum_raft_apply_lag_entries > 10000
@@ -124,7 +124,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has an apply lag of {{ $value }} log entries, which delays its reads.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#a-node-is-behind
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#a-node-is-behind
 
       # Second condition: there are watchers, but no replica publishes.
       - alert: KvorumWatchersWait
@@ -135,7 +135,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Watch events are delayed or not being delivered.
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#watchers-wait
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#watchers-wait
 
       - alert: KvorumRequestsFail
         expr: >
@@ -145,14 +145,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $value | humanizePercentage }} of all requests fail with {{ $labels.outcome }}.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#requests-fail
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#requests-fail
 
       - alert: KvorumCertificateEnds
         expr: kvorum_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
           summary: 'The TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.'
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#a-certificate-ends
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#a-certificate-expires
 
       # A node knows only the backups reported to it since it started, hence the range. The
       # second part spares a cluster that has been monitored for less than 26 hours.
@@ -163,4 +163,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: No backup has completed in the last 26 hours.
-          runbook_url: https://github.com/kvorum/kvorum/blob/main/deploy/README.md#the-last-backup-is-too-old
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#the-last-backup-is-too-old

@@ -18,7 +18,7 @@ const (
 	rules      = folder + "alerts.yml"
 	dashboard  = folder + "grafana/kvorum.json"
 	reference  = "../../docs/operate/monitoring.md"
-	operations = "../../deploy/README.md"
+	operations = "../../docs/operate/troubleshooting.md"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
@@ -54,7 +54,7 @@ func TestRules(t *testing.T) {
 var (
 	metric = regexp.MustCompile(`\bkvorum_[a-z_]+`)
 	part   = regexp.MustCompile(`_(bucket|sum|count)$`) // of a histogram
-	alert  = regexp.MustCompile(`(?s)- alert: (\w+).*?severity: (\w+).*?runbook_url: \S+/deploy/README\.md(#\S+)`)
+	alert  = regexp.MustCompile(`(?s)- alert: (\w+).*?severity: (\w+).*?runbook_url: \S+/docs/operate/troubleshooting\.md(#\S+)`)
 )
 
 // tests/cluster sees to it that the reference has the metrics that there are.
@@ -87,7 +87,7 @@ func TestAlertsAreExplained(t *testing.T) {
 		if !sections[section] {
 			t.Errorf("%s leads to %s, which is not there", name, section)
 		}
-		if row := regexp.MustCompile("\n\\| `" + name + "` \\| " + severity + " \\| \\[.*\\]\\(../../deploy/README.md" + section + "\\) \\|"); !row.MatchString(known) {
+		if row := regexp.MustCompile("\n\\| `" + name + "` \\| " + severity + " \\| \\[.*\\]\\(troubleshooting.md" + section + "\\) \\|"); !row.MatchString(known) {
 			t.Errorf("%s has no row with %s and %s", reference, name, section)
 		}
 	}
