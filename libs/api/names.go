@@ -150,7 +150,7 @@ const (
 // CheckNodeName refuses a name that no node can have: it is a token of a subject.
 func CheckNodeName(name string) error {
 	if name == "" || strings.ContainsAny(name, " .*>\t\r\n") {
-		return Errorf(KindBadRequest, "%q is no node name: it may not be empty or contain spaces, dots, * or >", name)
+		return Errorf(KindBadRequest, "invalid node name %q: it must not be empty or contain spaces, dots, * or >", name)
 	}
 	return nil
 }

@@ -6,5 +6,5 @@ const (
 	// the node that it is connected to lists it in the open_listeners of its status.
 	OpenGatewayPrefix = "kvorum-etcd open at "
 	// OpenListenerAdvice ends every warning about open listeners.
-	OpenListenerAdvice = "require client certificates (--client-cert-auth) or enable users (kvorum auth enable)"
+	OpenListenerAdvice = "require client certificates (--client-cert-auth) or enable authentication (kvorum auth enable)"
 )

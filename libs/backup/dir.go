@@ -44,7 +44,7 @@ func OpenDir(path string) (*Dir, error) {
 	d := &Dir{path: path, lock: lock}
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		if errors.Is(err, syscall.EWOULDBLOCK) {
-			err = errors.New("another process writes this backup")
+			err = errors.New("another process is writing this backup")
 		}
 		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), d.Close())
 	}

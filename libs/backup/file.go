@@ -58,10 +58,10 @@ func named(path string, err error) error {
 
 func absent(path string) error {
 	if path == "" {
-		return errors.New("the name of the file is empty")
+		return errors.New("the file name is empty")
 	}
 	if _, err := os.Lstat(path); err == nil {
-		return fmt.Errorf("%s exists already: name a new file", path)
+		return fmt.Errorf("%s already exists: choose a new file name", path)
 	}
 	return nil
 }

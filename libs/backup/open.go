@@ -102,13 +102,13 @@ func chains(dir string) (all [][]string, err error) {
 		path := filepath.Join(dir, e.Name())
 		switch kind := filepath.Ext(path); {
 		case compressedPart(path):
-			return nil, fmt.Errorf("%s is compressed: decompress the files of a followed backup first", path)
+			return nil, fmt.Errorf("%s is compressed: decompress the files of a continuous backup first", path)
 		case kind == baseFile:
 			all = append(all, []string{path})
 		case kind == eventsFile && all != nil:
 			all[len(all)-1] = append(all[len(all)-1], path)
 		case kind == eventsFile:
-			return nil, fmt.Errorf("%s: there is no file REVISION%s before it, which it goes on from", path, baseFile)
+			return nil, fmt.Errorf("%s: the preceding base file REVISION%s is missing", path, baseFile)
 		}
 	}
 	if all == nil {
@@ -181,7 +181,7 @@ func (b *Pages) read() (p *kvpb.BackupPage, err error) {
 		}
 		if after, ok := strings.CutSuffix(filepath.Base(b.files[0]), eventsFile); ok && b.last != nil {
 			if n, err := strconv.ParseInt(after, 10, 64); err != nil || n != b.last.Revision {
-				return nil, fmt.Errorf("it does not go on where the file before it ends, with revision %d: one is missing, or they are of two backups", b.last.Revision)
+				return nil, fmt.Errorf("it does not continue the previous file, which ends at revision %d: a file is missing, or the files belong to different backups", b.last.Revision)
 			}
 		}
 	}
@@ -190,13 +190,13 @@ func (b *Pages) read() (p *kvpb.BackupPage, err error) {
 	}
 	switch {
 	case p.ClusterId != b.last.ClusterId:
-		return nil, fmt.Errorf("it is of the cluster %x, what comes before it of %x", p.ClusterId, b.last.ClusterId)
+		return nil, fmt.Errorf("it belongs to cluster %x, but the preceding pages belong to cluster %x", p.ClusterId, b.last.ClusterId)
 	case p.ClusterUid != "" && b.last.ClusterUid != "" && p.ClusterUid != b.last.ClusterUid:
-		return nil, fmt.Errorf("it is of the cluster %s, the pages before it of %s", p.ClusterUid, b.last.ClusterUid)
+		return nil, fmt.Errorf("it belongs to cluster %s, but the preceding pages belong to cluster %s", p.ClusterUid, b.last.ClusterUid)
 	case p.Revision < b.last.Revision, len(p.Events) > 0 && p.Events[0].GetKv().GetModRevision() <= b.last.Revision:
 		return nil, fmt.Errorf("%w: a page of revision %d follows one of %d", ErrDamaged, p.Revision, b.last.Revision)
 	case p.Entry != nil && p.Entry.Number != b.last.NextEntry:
-		return nil, fmt.Errorf("%w: entry %d of the journal is where entry %d belongs", ErrDamaged, p.Entry.Number, b.last.NextEntry)
+		return nil, fmt.Errorf("%w: found journal entry %d, expected entry %d", ErrDamaged, p.Entry.Number, b.last.NextEntry)
 	}
 	return p, nil
 }
@@ -206,7 +206,7 @@ func (b *Pages) take(p *kvpb.BackupPage) (_ *kvpb.BackupPage, err error) {
 	inBase := b.last == nil || filepath.Ext(b.files[0]) != eventsFile && len(p.Events) == 0 && p.Revision == b.last.Revision
 	read := head(p, b.last) // before it is cut
 	if b.last == nil && b.until.passed(p) {
-		return nil, fmt.Errorf("the backup begins after that, with %s", moment(p))
+		return nil, fmt.Errorf("the backup begins after that point, with %s", moment(p))
 	} else if !inBase {
 		if p, err = b.until.cut(p, b.last); err != nil {
 			b.files, b.until = nil, cutter{}

@@ -111,18 +111,18 @@ func TestOpenRefuses(t *testing.T) {
 		spoil func(dir string) error
 		want  string
 	}{
-		"a file is missing": {func(dir string) error { return os.Remove(filepath.Join(dir, fileName(5, eventsFile))) }, "does not go on"},
-		"no base":           {func(dir string) error { return os.Remove(filepath.Join(dir, fileName(5, baseFile))) }, "no file REVISION"},
+		"a file is missing": {func(dir string) error { return os.Remove(filepath.Join(dir, fileName(5, eventsFile))) }, "does not continue"},
+		"no base":           {func(dir string) error { return os.Remove(filepath.Join(dir, fileName(5, baseFile))) }, "preceding base file REVISION"},
 		"another cluster": {func(dir string) error {
 			writeFile(t, filepath.Join(dir, fileName(7, eventsFile)), foreign)
 			return nil
-		}, "of the cluster 8"},
+		}, "belongs to cluster 8"},
 		"repeated": {func(dir string) error {
 			writeFile(t, filepath.Join(dir, fileName(7, eventsFile)), page(8, 7, 8))
 			return nil
-		}, "damaged"},
-		"one that is not the last is cut": {func(dir string) error { return os.Truncate(filepath.Join(dir, fileName(5, eventsFile)), 50) }, "cut off"},
-		"the base is cut":                 {func(dir string) error { return os.Truncate(filepath.Join(dir, fileName(5, baseFile)), 50) }, "cut off"},
+		}, "corrupt"},
+		"one that is not the last is cut": {func(dir string) error { return os.Truncate(filepath.Join(dir, fileName(5, eventsFile)), 50) }, "truncated"},
+		"the base is cut":                 {func(dir string) error { return os.Truncate(filepath.Join(dir, fileName(5, baseFile)), 50) }, "truncated"},
 	} {
 		dir := followed(t)
 		if err := c.spoil(dir); err != nil {

@@ -20,13 +20,13 @@ import (
 
 var (
 	// ErrDamaged: the bytes are not what was written.
-	ErrDamaged = errors.New("the backup is damaged")
+	ErrDamaged = errors.New("the backup is corrupt")
 	// ErrCut: the bytes end before the backup does.
-	ErrCut = errors.New("the backup is incomplete: it was cut off, or is still being written")
+	ErrCut = errors.New("the backup is incomplete: it is truncated, or is still being written")
 	// ErrForeign: the file is something else.
-	ErrForeign = errors.New("this is no backup of Kvorum")
+	ErrForeign = errors.New("not a Kvorum backup")
 	// ErrNewer: a newer program wrote it.
-	ErrNewer = errors.New("a newer version of the program wrote the backup: read it with that")
+	ErrNewer = errors.New("the backup was written by a newer version: use that version to read it")
 )
 
 const (
@@ -94,7 +94,7 @@ func (b *Writer) Add(p *kvpb.BackupPage) error {
 // AddEncoded writes a page as protobuf has it.
 func (b *Writer) AddEncoded(page []byte) error {
 	if len(page) == 0 || len(page) > maxFrameBytes {
-		return fmt.Errorf("backup: a page of %d bytes, not of 1 to %d", len(page), maxFrameBytes)
+		return fmt.Errorf("backup: invalid page size of %d bytes: must be 1 to %d", len(page), maxFrameBytes)
 	}
 	if err := b.begin(page); err != nil {
 		return err

@@ -115,7 +115,7 @@ func unrestorable(file string, err error) error {
 // Whole refuses a backup that lacks keys, if it says how many there are.
 func (s *Summary) Whole() error {
 	if s.Keys != s.Count && s.Count != 0 {
-		return fmt.Errorf("%w: it has %d keys of %d", ErrDamaged, s.Keys, s.Count)
+		return fmt.Errorf("%w: it has %d keys, expected %d", ErrDamaged, s.Keys, s.Count)
 	}
 	return nil
 }

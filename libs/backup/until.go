@@ -88,7 +88,7 @@ func (c *cutter) atTime(p, last *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 		case isMark(p), (c.Approximate || c.recorded) && (untimed || p.Auth != nil):
 			return nil, io.EOF
 		case untimed:
-			return nil, fmt.Errorf("%w: revisions %d to %d have no times, and were made at some time before %s; name a revision instead",
+			return nil, fmt.Errorf("%w: revisions %d to %d have no timestamps, and were written at some time before %s; specify a revision instead",
 				ErrInexact, last.Revision+1, p.Revision, timeText(p.TimeMillis))
 		case c.changesAuth(p):
 			return nil, fmt.Errorf("%w: users or roles changed at some time before %s", ErrInexact, timeText(p.TimeMillis))
@@ -120,15 +120,15 @@ func (c *cutter) end(last *kvpb.BackupPage) error {
 	switch millis := c.Time.UnixMilli(); {
 	case c.reached || last == nil:
 	case c.Revision > last.Revision, !c.Time.IsZero() && millis > last.TimeMillis:
-		return fmt.Errorf("the backup ends before that, with %s", moment(last))
+		return fmt.Errorf("the backup ends before that point, with %s", moment(last))
 	case !c.Time.IsZero() && millis < last.TimeMillis && c.guesses(last):
-		return fmt.Errorf("%w: it ends with revision %d, and does not say when the next one was made; name a revision instead", ErrInexact, last.Revision)
+		return fmt.Errorf("%w: it ends with revision %d, and does not record when the next one was written; specify a revision instead", ErrInexact, last.Revision)
 	}
 	return io.EOF
 }
 
 func (c *cutter) errUsers(p *kvpb.BackupPage) error {
-	return fmt.Errorf("%w: users or roles changed before %s, and it does not say whether before or after revision %d", ErrInexact, timeText(p.TimeMillis), c.Revision)
+	return fmt.Errorf("%w: users or roles changed before %s, and it does not record whether before or after revision %d", ErrInexact, timeText(p.TimeMillis), c.Revision)
 }
 
 func timeText(millis int64) string { return time.UnixMilli(millis).Format(time.RFC3339) }

@@ -140,7 +140,7 @@ func (s *Store) install(received store.Incoming, commit func(number, mark uint64
 	old := s.state
 	s.state, s.number = in.state, in.number
 	if err := old.Remove(); err != nil {
-		s.opts.Logger.Warn("the replaced state was not removed; the next start will try again", "error", err)
+		s.opts.Logger.Warn("cannot remove the replaced state; retrying at the next start", "error", err)
 	}
 	return nil
 }

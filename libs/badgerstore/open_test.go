@@ -39,7 +39,7 @@ func TestOpenRefuses(t *testing.T) {
 		want   error
 		says   string
 	}{
-		{"another cluster", other(func(c *Config) { c.Identity.ClusterID++ }), ErrOtherCluster, "founding members"},
+		{"another cluster", other(func(c *Config) { c.Identity.ClusterID++ }), ErrOtherCluster, "initial members"},
 		{"another node", other(func(c *Config) { c.Identity.NodeID++ }), ErrOtherNode, `node "node-1"`},
 		{"another name", other(func(c *Config) { c.Identity.Name = "x" }), ErrOtherNode, `node "x"`},
 		{"newer format", write("IDENTITY", `{"format":6,"cluster_id":7,"node_id":1,"name":"node-1"}`), ErrNewerFormat, "format 6"},

@@ -180,7 +180,7 @@ func (s *Store) open(bootstrap *raftpb.SnapshotMetadata, initialized bool) error
 		return err
 	}
 	if got := s.state.Mark(); got < mark {
-		return datadir.Corruptf(dir, "the state ends at mark %d, but the log's checkpoint counts on %d", got, mark)
+		return datadir.Corruptf(dir, "the state ends at mark %d, but the log's checkpoint requires %d", got, mark)
 	}
 	return datadir.SyncDir(s.dir)
 }

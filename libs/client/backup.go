@@ -75,7 +75,7 @@ func backupNext(page []byte) (revision int64, next []byte, err error) {
 			size = protowire.ConsumeFieldValue(field, kind, b)
 		}
 		if n < 0 || size < 0 {
-			return 0, nil, api.Errorf(api.KindInternal, "%s: the answer is no page of a backup", api.SubjectBackup)
+			return 0, nil, api.Errorf(api.KindInternal, "%s: the reply is not a backup page", api.SubjectBackup)
 		}
 		switch field {
 		case backupRevisionField:

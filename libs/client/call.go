@@ -77,7 +77,7 @@ func (c *Client) call(ctx context.Context, subject, msgID string, req, resp prot
 		return nil, err
 	}
 	if err := proto.Unmarshal(reply.Data, resp); err != nil {
-		return nil, api.Errorf(api.KindInternal, "%s: the answer is no %T: %v", subject, resp, err)
+		return nil, api.Errorf(api.KindInternal, "%s: the reply is not a %T: %v", subject, resp, err)
 	}
 	return reply.Header, nil
 }

@@ -53,7 +53,7 @@ func (c *Client) conditional(key string, cond *int64, op Op, msgID string) *Txn 
 
 // compareFailed is the error that a put or delete by subject would have had.
 func compareFailed(key string, want int64, res *TxnResult) error {
-	e := api.Errorf(api.KindCompareFailed, "the mod revision of %q is not %d: read it again and decide anew", key, want)
+	e := api.Errorf(api.KindCompareFailed, "the mod revision of %q is not %d: read it again before retrying", key, want)
 	e.Revision = res.Revision
 	if len(res.Results) > 0 && res.Results[0].Range != nil && len(res.Results[0].Range.KVs) > 0 {
 		e.ModRevision = res.Results[0].Range.KVs[0].ModRevision

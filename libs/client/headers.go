@@ -26,7 +26,7 @@ func (r *reply) parse(name string, base int) int64 {
 	}
 	n, err := strconv.ParseUint(text, base, 64)
 	if err != nil && r.err == nil {
-		r.err = api.Errorf(api.KindInternal, "the answer's header %s is %q", name, text)
+		r.err = api.Errorf(api.KindInternal, "invalid reply header %s: %q", name, text)
 	}
 	return int64(n)
 }
@@ -39,7 +39,7 @@ func (r *reply) duration(name string) time.Duration {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil && r.err == nil {
-		r.err = api.Errorf(api.KindInternal, "the answer's header %s is %q", name, text)
+		r.err = api.Errorf(api.KindInternal, "invalid reply header %s: %q", name, text)
 	}
 	return d
 }
@@ -48,7 +48,7 @@ func (r *reply) duration(name string) time.Duration {
 func (r *reply) keyValue(key string, value []byte) KeyValue {
 	nanos, author, note, err := api.ParseMetadata(r.header)
 	if err != nil && r.err == nil {
-		r.err = api.Errorf(api.KindInternal, "the answer's header %s is %q", api.HeaderTime, r.header.Get(api.HeaderTime))
+		r.err = api.Errorf(api.KindInternal, "invalid reply header %s: %q", api.HeaderTime, r.header.Get(api.HeaderTime))
 	}
 	return KeyValue{
 		Key: key, Value: value,

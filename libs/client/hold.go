@@ -28,7 +28,7 @@ func (h *hold) guard() {
 	for pause := newBackoff(); ; {
 		taken, err := h.watch(c, key)
 		if taken {
-			lost := api.Errorf(api.KindNotHeld, "the key %q was deleted: %q may be another's", key, h.place.name)
+			lost := api.Errorf(api.KindNotHeld, "the key %q was deleted: another session may hold %q", key, h.place.name)
 			h.cancel(lost)
 			h.place.gone(lost)
 			return
@@ -88,7 +88,7 @@ func (h *hold) giveUp(ctx context.Context) error {
 	case <-h.place.left:
 		return h.place.err
 	case <-ctx.Done():
-		return withCause(api.Errorf(api.KindTimeout, "no answer yet: the session goes on giving %q up", h.place.name), ctx)
+		return withCause(api.Errorf(api.KindTimeout, "no answer yet: the session keeps trying to release %q", h.place.name), ctx)
 	}
 }
 

@@ -31,11 +31,11 @@ func errLogin(s servers, options []nats.Option) error {
 	}
 	certified := o.TLSConfig != nil && (len(o.TLSConfig.Certificates) > 0 || o.TLSConfig.GetClientCertificate != nil)
 	if s.user || o.User != "" || o.Token != "" || o.Nkey != "" || o.UserJWT != nil || o.UserInfo != nil || o.TokenHandler != nil || certified || o.TLSCertCB != nil {
-		return api.Errorf(api.KindLoginFailed, "%s refuses this login: check the user's name, and the password, token, key or certificate", s.shown)
+		return api.Errorf(api.KindLoginFailed, "authentication failed at %s: check the user name, and the password, token, key or certificate", s.shown)
 	}
 	return api.Errorf(api.KindUnauthenticated,
-		"%s wants to know who you are: log in as one of its users, with nats://NAME:PASSWORD@HOST or another way that the options of the connection have", s.shown)
+		"%s requires authentication: log in with nats://NAME:PASSWORD@HOST, or set credentials in the connection options", s.shown)
 }
 
 var errLoginEnded = api.Errorf(api.KindUnauthenticated,
-	"the cluster accepts this login no longer: users were enabled, its token has expired, or the user was deleted or has another password: log in anew")
+	"the cluster no longer accepts this login: authentication was enabled, the token has expired, the user was deleted, or the password has changed: log in again")

@@ -91,7 +91,7 @@ func (c *Client) changeMembers(ctx context.Context, subject string, req proto.Me
 			return nil, err
 		case failed != nil || !pause.sleep(ctx, busyPause):
 			return nil, withCause(api.Errorf(api.KindTimeout,
-				"it may have taken effect: look at the members before asking for it anew: %v", err), ctx)
+				"it may have taken effect: check the member list before retrying: %v", err), ctx)
 		}
 	}
 }

@@ -19,7 +19,7 @@ const (
 )
 
 // errGivenUp ends a hold whose user gave it up.
-var errGivenUp = api.Errorf(api.KindNotHeld, "it was given up")
+var errGivenUp = api.Errorf(api.KindNotHeld, "it was released")
 
 // place is a session's place in the queue for a name, from before it is asked
 // for until it is certain that it is left. There is one for a name at a time, so
@@ -53,7 +53,7 @@ func (s *Session) reserve(ctx context.Context, name string, value []byte) (*plac
 		leaving := old.leaving
 		s.mu.Unlock()
 		if !leaving {
-			return nil, api.Errorf(api.KindAlreadyHeld, "this session holds or awaits %q already", name)
+			return nil, api.Errorf(api.KindAlreadyHeld, "this session already holds or is waiting for %q", name)
 		}
 		select {
 		case <-old.left:
@@ -94,7 +94,7 @@ func (s *Session) enter(ctx context.Context, name string, value []byte) (*hold, 
 		} else {
 			p.leave()
 			if kind == api.KindTimeout && ctx.Err() != nil {
-				err = withCause(api.Errorf(kind, "the wait for %q is over: another session may hold it", name), ctx)
+				err = withCause(api.Errorf(kind, "timed out waiting for %q: another session may hold it", name), ctx)
 			}
 		}
 		return nil, err

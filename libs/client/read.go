@@ -139,7 +139,7 @@ func (c *Client) List(ctx context.Context, s Span, opts ...ReadOption) iter.Seq2
 	return func(yield func(KeyValue, error) bool) {
 		req := rangeRequest(s, opts)
 		if req.SortOrder != kvpb.RangeRequest_NONE || req.SortTarget != kvpb.RangeRequest_KEY || req.CountOnly {
-			yield(KeyValue{}, api.Errorf(api.KindBadRequest, "List goes by ascending keys: use Range for other orders and for counts"))
+			yield(KeyValue{}, api.Errorf(api.KindBadRequest, "List returns keys in ascending order: use Range for other orders and for counts"))
 			return
 		}
 		if err := s.check(); err != nil {

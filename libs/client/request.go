@@ -152,7 +152,7 @@ func expired(r request, cause *api.Error, unknown bool) *api.Error {
 	}
 	e := api.Errorf(api.KindTimeout, "no answer to %s", r.subject)
 	if r.write {
-		e.Message += ": it may have taken effect: read what it writes before sending it anew"
+		e.Message += ": it may have taken effect: read the keys that it writes before retrying"
 	}
 	if cause != nil {
 		e.Message += " (last known cause: " + cause.Error() + ")"
@@ -192,7 +192,7 @@ func (c *Client) attempt(ctx context.Context, r request, patience time.Duration)
 	}
 	if e := api.ParseError(reply.Header, reply.Data); e != nil {
 		if e.Kind == api.KindUnknownOperation {
-			e.Message = "a node does not know " + r.subject + ": update all nodes to a version that does"
+			e.Message = "a node does not support " + r.subject + ": upgrade all nodes to a version that does"
 		}
 		f := &failure{err: e, again: e.Kind.Retryable(), sent: e.Kind.Unknown(), pause: busyPause}
 		if e.Kind == api.KindNoLeader || e.Kind == api.KindUnavailable {
@@ -226,9 +226,9 @@ func (c *Client) transportFailure(r request, err error) *failure {
 		if r.subject == api.SubjectHistory || r.subject == api.SubjectSync {
 			service = "the watch fan-out, kvorum-watch,"
 		}
-		e := api.Errorf(api.KindUnavailable, "nothing answers %s: check that %s runs and that this NATS account reaches it", c.Subject(r.subject), service)
+		e := api.Errorf(api.KindUnavailable, "nothing answers %s: check that %s is running and reachable from this NATS account", c.Subject(r.subject), service)
 		if r.write {
-			e = api.Errorf(api.KindNoLeader, "no leader takes %s: wait for an election, or check that a majority of the nodes runs", c.Subject(r.subject))
+			e = api.Errorf(api.KindNoLeader, "no leader is available for %s: wait for an election, or check that a majority of the nodes is running", c.Subject(r.subject))
 		}
 		return &failure{err: e, again: true, pause: noLeaderPause}
 	// ErrDisconnected ends the requests that are in flight when doubt breaks the
@@ -236,15 +236,15 @@ func (c *Client) transportFailure(r request, err error) *failure {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, nats.ErrTimeout), errors.Is(err, nats.ErrDisconnected):
 		return &failure{err: api.Errorf(api.KindTimeout, "no answer to %s", r.subject), again: true, sent: true, silent: true}
 	case errors.Is(err, nats.ErrReconnectBufExceeded), errors.Is(err, nats.ErrConnectionReconnecting):
-		e := api.Errorf(api.KindUnavailable, "not connected to a NATS server: check that a node runs at the addresses given")
+		e := api.Errorf(api.KindUnavailable, "not connected to a NATS server: check that a node is running at the given addresses")
 		if refusesLogin(c.nc.LastError()) {
 			e = errLoginEnded
 		}
 		return &failure{err: e, again: true, pause: noLeaderPause}
 	case errors.Is(err, nats.ErrMaxPayload):
-		return &failure{err: api.Errorf(api.KindTooLarge, "%s of %d bytes: the connection carries %d at most", r.subject, api.MessageBytes(r.header, r.body), c.maxPayload())}
+		return &failure{err: api.Errorf(api.KindTooLarge, "%s has %d bytes, more than the connection's maximum payload of %d", r.subject, api.MessageBytes(r.header, r.body), c.maxPayload())}
 	case errors.Is(err, nats.ErrConnectionClosed), errors.Is(err, nats.ErrConnectionDraining), errors.Is(err, nats.ErrInvalidConnection):
-		return &failure{err: api.Errorf(api.KindUnavailable, "the NATS connection is closed: make a new client")}
+		return &failure{err: api.Errorf(api.KindUnavailable, "the NATS connection is closed: create a new client")}
 	case errors.Is(err, nats.ErrBadSubject), errors.Is(err, nats.ErrHeadersNotSupported):
 		return &failure{err: api.Errorf(api.KindBadRequest, "%s cannot be sent: %v", r.subject, err)}
 	}

@@ -22,7 +22,7 @@ type servers struct {
 const (
 	// redacted replaces an address that may be a part of a credential.
 	redacted   = "(redacted)"
-	escapeHint = "in a name or password before the host, write what is no letter or digit as %XX"
+	escapeHint = "percent-encode special characters in the user name and password as %XX"
 )
 
 // parseServers gives the credentials of the first address that has some to those that have
@@ -41,7 +41,7 @@ func parseServers(urls string) (servers, error) {
 		// An @ after the host means that an unescaped /, ? or # has cut a credential short.
 		u, err := url.Parse(at)
 		if err != nil || strings.Count(at, "@") != strings.Count(authority(at), "@") || u.User == nil && strings.Contains(at, "@") {
-			return servers{}, api.Errorf(api.KindBadRequest, "address %d is no URL like nats://HOST:PORT: %s", i+1, escapeHint)
+			return servers{}, api.Errorf(api.KindBadRequest, "address %d is not a URL like nats://HOST:PORT: %s", i+1, escapeHint)
 		}
 		if user == nil {
 			user = u.User
@@ -120,7 +120,7 @@ func (s servers) explain(err error) string {
 	case errors.As(err, &errno):
 		kind = errno.Error()
 	case untrusted(err):
-		kind = "the server has no trusted certificate"
+		kind = "the server's certificate is not trusted"
 	}
 	return fmt.Sprintf("%s (%s)", kind, escapeHint)
 }

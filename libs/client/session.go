@@ -122,7 +122,7 @@ func (c *Client) renewOnce(ctx context.Context, id int64, patience time.Duration
 	}
 	var resp kvpb.LeaseKeepAliveResponse
 	if err := proto.Unmarshal(reply.Data, &resp); err != nil || len(resp.GetLeases()) != 1 {
-		return api.Errorf(api.KindInternal, "the answer to a keep-alive is not one lease: %v", err)
+		return api.Errorf(api.KindInternal, "the keep-alive reply does not contain exactly one lease: %v", err)
 	}
 	return leaseError(resp.GetLeases()[0])
 }
@@ -137,7 +137,7 @@ func (s *Session) Done() <-chan struct{} { return s.ctx.Done() }
 // Then ErrLeaseNotFound if the session was lost, ErrUnavailable if it was closed.
 func (s *Session) Err() error {
 	if s.ctx.Err() == nil && s.Left() <= 0 {
-		s.cancel(api.Errorf(api.KindLeaseNotFound, "the session's lease could not be renewed for %v: what it held may be another's", s.ttl))
+		s.cancel(api.Errorf(api.KindLeaseNotFound, "the session's lease could not be renewed for %v: another session may now hold its locks", s.ttl))
 	}
 	return context.Cause(s.ctx)
 }
@@ -230,7 +230,7 @@ func (s *Session) sleep(until time.Duration) bool {
 		select {
 		case <-s.ctx.Done():
 		case <-s.client.link.closed.Done():
-			s.cancel(api.Errorf(api.KindUnavailable, "the client was closed, or its NATS connection"))
+			s.cancel(api.Errorf(api.KindUnavailable, "the client or its NATS connection was closed"))
 		case <-time.After(min(pause, glance)):
 		}
 	}

@@ -48,11 +48,11 @@ func (s *silence) watch(l *listener) {
 			s.report(nil)
 			continue
 		}
-		why := "check that kvorum-watch runs, and with `kvorum status` that the cluster has a leader"
+		why := "check that kvorum-watch is running, and with `kvorum status` that the cluster has a leader"
 		if !l.nc.IsConnected() {
 			why = "there is no connection to any server"
 		}
-		s.report(api.Errorf(api.KindUnavailable, "nothing has been heard of the watch fan-out for %s, changes may be late: %s", s.after, why))
+		s.report(api.Errorf(api.KindUnavailable, "no message from the watch fan-out for %s, changes may be delayed: %s", s.after, why))
 	}
 }
 

@@ -50,7 +50,7 @@ func Range(s Span, opts ...ReadOption) Op {
 
 func (o writeOptions) checkInTxn(s Span) error {
 	if o.ifRevision != nil || o.msgID != "" {
-		return api.Errorf(api.KindBadRequest, "IfRevision and MsgID are not for single operations: use the transaction's If and MsgID")
+		return api.Errorf(api.KindBadRequest, "IfRevision and MsgID are not allowed on an operation in a transaction: use the transaction's If and MsgID")
 	}
 	return s.check()
 }
@@ -99,7 +99,7 @@ func (t *Txn) MsgID(id string) *Txn {
 func (t *Txn) Op() Op {
 	op := Op{request: &kvpb.RequestOp{Request: &kvpb.RequestOp_Txn{Txn: &t.req}}, err: t.err}
 	if op.err == nil && t.msgID != "" {
-		op.err = api.Errorf(api.KindBadRequest, "MsgID is for the outermost transaction")
+		op.err = api.Errorf(api.KindBadRequest, "MsgID is only allowed on the outermost transaction")
 	}
 	return op
 }

@@ -91,7 +91,7 @@ func (c *Client) GetAt(ctx context.Context, key string, at Moment) (KeyValue, er
 	for kv, err := range c.ListAt(ctx, Key(key), at) {
 		return kv, err
 	}
-	return KeyValue{}, api.Errorf(api.KindNotFound, "the key %q did not exist then", key)
+	return KeyValue{}, api.Errorf(api.KindNotFound, "the key %q did not exist at that point", key)
 }
 
 // ListAt is List as of a moment. Before the compacted revision it reads retained versions,

@@ -42,7 +42,7 @@ type Revision struct {
 // the client.
 var (
 	errClosed           = api.Errorf(api.KindUnavailable, "the watch was closed")
-	errConnectionClosed = api.Errorf(api.KindUnavailable, "the NATS connection is closed: make a new client")
+	errConnectionClosed = api.Errorf(api.KindUnavailable, "the NATS connection is closed: create a new client")
 )
 
 // Watcher delivers every change of a span once, in order, a revision at a time.
@@ -174,7 +174,7 @@ func (w *Watcher) awaitJoin(timeout time.Duration) error {
 	case w.trouble != nil:
 		return w.trouble
 	case w.err == error(errClosed):
-		return api.Errorf(api.KindUnavailable, "no watch fan-out answers: check that one runs")
+		return api.Errorf(api.KindUnavailable, "no watch fan-out answers: check that one is running")
 	}
 	return w.err
 }

@@ -122,7 +122,7 @@ func (c *Client) DeleteRange(ctx context.Context, s Span, opts ...WriteOption) (
 		return nil, err
 	}
 	if o.ifRevision != nil {
-		return nil, api.Errorf(api.KindBadRequest, "IfRevision is for one key: use a transaction to compare a span")
+		return nil, api.Errorf(api.KindBadRequest, "IfRevision applies to a single key: use a transaction to compare a span")
 	}
 	var resp kvpb.DeleteRangeResponse
 	req := &kvpb.DeleteRangeRequest{Key: s.key, RangeEnd: s.end, PrevKv: o.prev}

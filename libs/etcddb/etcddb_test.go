@@ -233,7 +233,7 @@ func TestRefused(t *testing.T) {
 		"not etcd's":      {func(tx *bbolt.Tx) error { return tx.DeleteBucket(bucketKey) }, false, ErrForeign.Error()},
 		"a strange key":   {func(tx *bbolt.Tx) error { return tx.Bucket(bucketKey).Put([]byte("x"), []byte{}) }, false, ErrDamaged.Error()},
 		"a long key":      {func(tx *bbolt.Tx) error { return putKey(tx, strings.Repeat("k", api.MaxKeyBytes+1), "") }, false, "4097 bytes"},
-		"a long value":    {func(tx *bbolt.Tx) error { return putKey(tx, "k", strings.Repeat("v", api.MaxRequestBytes)) }, false, "at most"},
+		"a long value":    {func(tx *bbolt.Tx) error { return putKey(tx, "k", strings.Repeat("v", api.MaxRequestBytes)) }, false, "limit is"},
 	} {
 		path, db := edit(t, c.change)
 		if !c.open {

@@ -9,13 +9,13 @@ import (
 
 var (
 	// ErrForeign: the file is something else.
-	ErrForeign = errors.New("this is no database of etcd: want what `etcdctl snapshot save` writes, or member/snap/db")
+	ErrForeign = errors.New("not an etcd database: want a file from `etcdctl snapshot save`, or member/snap/db")
 	// ErrDamaged: the bytes are not what etcd wrote.
-	ErrDamaged = errors.New("the database is damaged or was cut off: its checksum or its structure is wrong")
+	ErrDamaged = errors.New("the database is corrupt or truncated: its checksum or its structure is invalid")
 	// ErrInUse: a running etcd changes the file.
-	ErrInUse = errors.New("an etcd that runs is using this database: take a snapshot with `etcdctl snapshot save`, or import from its endpoint")
+	ErrInUse = errors.New("a running etcd is using this database: take a snapshot with `etcdctl snapshot save`, or import from its endpoint")
 	// ErrNewer: what is new in the file could be lost.
-	ErrNewer = errors.New("a newer etcd than 3.7 wrote the database: this program does not know what is new in it")
+	ErrNewer = errors.New("the database was written by an etcd newer than 3.7, which this version does not support")
 )
 
 // Buckets, and what is in them.

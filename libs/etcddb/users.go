@@ -126,7 +126,7 @@ func (u *users) change(c *kvpb.AuthChange) error {
 		u.enabled = true
 		return nil
 	}
-	return fmt.Errorf("the backup has a change of users and roles that does not fit: %T", c.Change)
+	return fmt.Errorf("the backup has an unexpected change of users and roles: %T", c.Change)
 }
 
 func (u *users) write(tx *bbolt.Tx) error {

@@ -25,10 +25,10 @@ type File struct {
 // the end.
 func Create(path string) (*File, error) {
 	if path == "" {
-		return nil, errors.New("the name of the file is empty")
+		return nil, errors.New("the file name is empty")
 	}
 	if _, err := os.Lstat(path); err == nil {
-		return nil, fmt.Errorf("%s exists already: name a new file", path)
+		return nil, fmt.Errorf("%s already exists: choose a new file name", path)
 	}
 	b, err := create(filepath.Dir(path), path)
 	var e *fs.PathError

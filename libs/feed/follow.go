@@ -18,7 +18,7 @@ var ErrDiscontinuous = feedstate.ErrDiscontinuous
 
 // Why a question ends whose answer nobody waits for any more.
 var (
-	errAgain    = errors.New("asked again")
+	errAgain    = errors.New("superseded by a retry")
 	errAnswered = errors.New("answered by another node")
 )
 
@@ -106,7 +106,7 @@ func (f *Follower) next(ctx context.Context) (*kvpb.FeedResponse, error) {
 		f.state.Failed(errors.Is(err, context.DeadlineExceeded))
 		if f.state.Lost() && !f.lost {
 			f.lost = true
-			f.log.Warn("the feed of committed revisions is lost; asking on", "error", err)
+			f.log.Warn("the feed of committed revisions is lost; retrying", "error", err)
 		}
 	}
 }

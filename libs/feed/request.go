@@ -58,7 +58,7 @@ func Latest(ctx context.Context, nc Conn, at Subjects) (*kvpb.FeedResponse, erro
 			return nil, err
 		}
 	}
-	return nil, api.Errorf(api.KindUnavailable, "the store is compacted faster than it can be asked for its newest revision")
+	return nil, api.Errorf(api.KindUnavailable, "the store is being compacted faster than its newest revision can be read")
 }
 
 func request(ctx context.Context, nc Conn, subject string, r, answer proto.Message) error {
@@ -78,7 +78,7 @@ func request(ctx context.Context, nc Conn, subject string, r, answer proto.Messa
 		return fmt.Errorf("%s: %w", subject, err)
 	}
 	if err := proto.Unmarshal(msg.Data, answer); err != nil {
-		return fmt.Errorf("%s: the answer is malformed: %w", subject, err)
+		return fmt.Errorf("%s: the reply is malformed: %w", subject, err)
 	}
 	return nil
 }

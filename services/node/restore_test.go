@@ -73,7 +73,7 @@ func TestRestoreOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	peers := "--peers=a=h:1,b=h:2,c=h:3"
-	if _, err := restorationOf(t, broken, "--name=a", "--data-dir="+data, peers).Run(t.Context()); err == nil || !strings.Contains(err.Error(), "damaged") {
+	if _, err := restorationOf(t, broken, "--name=a", "--data-dir="+data, peers).Run(t.Context()); err == nil || !strings.Contains(err.Error(), "corrupt") {
 		t.Fatalf("a damaged backup: %v", err)
 	}
 	cfg := Config{Name: "a", DataDir: data, Secret: strings.Repeat("s", 16), Peers: []Peer{{Name: "a", Address: "h:1"}, {Name: "b", Address: "h:2"}, {Name: "c", Address: "h:3"}}}

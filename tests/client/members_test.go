@@ -118,7 +118,7 @@ func TestRefusedChangeOfMembers(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	_, err := c.PromoteMember(ctx, &client.Member{Name: "node-2"})
-	if !errors.Is(err, client.ErrTimeout) || !strings.Contains(err.Error(), "look at the members") {
+	if !errors.Is(err, client.ErrTimeout) || !strings.Contains(err.Error(), "check the member list") {
 		t.Errorf("the outcome is unknown, and the error is %v", err)
 	}
 	ctx, silence := context.WithCancel(deadline(t))

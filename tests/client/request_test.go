@@ -77,7 +77,7 @@ func TestOlderNode(t *testing.T) {
 	b := newBus(t)
 	b.serve(api.SubjectMemberList, func(int, *nats.Msg) *nats.Msg { return fails(api.KindUnknownOperation) })
 	_, err := b.client().Members(deadline(t))
-	if api.KindOf(err) != api.KindUnknownOperation || !strings.Contains(err.Error(), "update all nodes") {
+	if api.KindOf(err) != api.KindUnknownOperation || !strings.Contains(err.Error(), "upgrade all nodes") {
 		t.Errorf("%v", err)
 	}
 }
@@ -87,7 +87,7 @@ func TestNobodyAnswers(t *testing.T) {
 	c := newBus(t).client(client.Timeout(time.Second))
 	_, status := c.Status(context.Background())
 	_, sync := c.Sync(context.Background(), client.All())
-	if status == nil || !strings.Contains(status.Error(), "a node runs") || sync == nil || !strings.Contains(sync.Error(), "kvorum-watch") {
+	if status == nil || !strings.Contains(status.Error(), "a node is running") || sync == nil || !strings.Contains(sync.Error(), "kvorum-watch") {
 		t.Errorf("status: %v\nsync: %v", status, sync)
 	}
 }

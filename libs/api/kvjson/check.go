@@ -43,7 +43,7 @@ func (r *reader) check(m proto.Message) {
 		}
 	case *kvpb.Event:
 		if n := m.GetKv().GetModRevision(); r.in.revision >= 0 && r.in.revision != n {
-			r.fail("revision %d is not its key's mod_revision %d", r.in.revision, n)
+			r.fail("revision %d does not match the key's mod_revision %d", r.in.revision, n)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func (r *reader) keys(key, rangeEnd *[]byte) {
 	switch {
 	case !r.in.prefix:
 	case r.given("range_end"):
-		r.fail("prefix and range_end exclude each other")
+		r.fail("prefix and range_end are mutually exclusive")
 	case !r.given("key"):
 		r.fail("prefix needs a key; \"key\":\"\" means every key")
 	case len(*key) == 0:

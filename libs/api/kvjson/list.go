@@ -98,7 +98,7 @@ func continuation(revision int64, last []byte) string {
 
 // turn makes m, the request for a first page, one for the page after token.
 func (r *reader) turn(m *kvpb.RangeRequest, token string) {
-	const mistake = "continue: give the token of the page before, unchanged, on the same subject"
+	const mistake = "continue: pass the previous page's token unchanged, on the same subject"
 	if len(token) > tokenEncoding.EncodedLen(tokenHeader+api.MaxKeyBytes) || bytes.ContainsAny([]byte(token), "\r\n") {
 		r.fail(mistake)
 		return
@@ -115,7 +115,7 @@ func (r *reader) turn(m *kvpb.RangeRequest, token string) {
 		!bytes.Equal(m.RangeEnd, []byte{0}) && bytes.Compare(last, m.RangeEnd) >= 0:
 		r.fail(mistake)
 	case m.Revision != 0 && m.Revision != int64(revision):
-		r.fail("continue: the list is at revision %d, not %d: leave revision out", revision, m.Revision)
+		r.fail("continue: the list is at revision %d, not %d: omit revision", revision, m.Revision)
 	}
 	m.Revision, m.Key = int64(revision), successor(last)
 }

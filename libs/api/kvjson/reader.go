@@ -59,7 +59,7 @@ func (r *reader) fail(format string, args ...any) {
 func (r *reader) finish() error {
 	defer readers.Put(r)
 	if c := r.peek(); r.err == nil && c != end {
-		r.fail("%s after the end", describe(c))
+		r.fail("%s after the end of the JSON value", describe(c))
 	}
 	if r.err != nil {
 		r.err.Message = "$" + r.path + ": " + r.err.Message
@@ -149,7 +149,7 @@ func (r *reader) array(item func()) {
 func (r *reader) enter(open rune) {
 	r.take(open)
 	if r.depth++; r.depth > maxDepth {
-		r.fail("nested too deep")
+		r.fail("nested too deeply")
 	}
 }
 

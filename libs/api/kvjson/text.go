@@ -30,7 +30,7 @@ func (r *reader) text() []byte {
 	}
 	if stop >= len(r.data) {
 		r.pos = len(r.data)
-		r.fail("a string does not end")
+		r.fail("unterminated string")
 		return nil
 	}
 	r.pos = stop + 1
@@ -59,7 +59,7 @@ func (r *reader) unescape(s []byte) []byte {
 		if c == 'u' {
 			char, n := unicodeEscape(s)
 			if n == 0 {
-				r.fail("an escape \\u that is no character: send bytes as base64")
+				r.fail("a \\u escape is not a valid character: send bytes as base64")
 				return nil
 			}
 			out, s = utf8.AppendRune(out, char), s[n:]

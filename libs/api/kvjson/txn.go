@@ -82,7 +82,7 @@ func (f fields) compare(m *kvpb.Compare) {
 		f.bytes("lock", &m.Key, always)
 	}
 	if f.w != nil && lock && len(m.RangeEnd) > 0 {
-		f.w.fail("a lock is no range")
+		f.w.fail("a lock comparison cannot have a range")
 	}
 	enum(f, "op", &m.Result, filled, comparisons)
 	for i, name := range targets {

@@ -52,7 +52,7 @@ func (r *reader) int64() int64 {
 	s := r.digits()
 	n, err := strconv.ParseInt(string(s), 10, 64)
 	if err != nil {
-		r.fail("%.20s is no 64-bit integer", s)
+		r.fail("%.20s is not a 64-bit integer", s)
 	}
 	return n
 }
@@ -63,7 +63,7 @@ func (r *reader) uint64() uint64 {
 	s := r.digits()
 	n, err := strconv.ParseUint(string(s), 10, 64)
 	if err != nil {
-		r.fail("%.20s is no unsigned 64-bit integer", s)
+		r.fail("%.20s is not an unsigned 64-bit integer", s)
 	}
 	return n
 }
@@ -139,7 +139,7 @@ func (r *reader) millis() int64 {
 
 func (w *writer) millis(n int64) {
 	if n > maxMillis || n < -maxMillis {
-		w.fail("%s: %d ms is no duration", w.field, n)
+		w.fail("%s: a duration of %d ms is out of range", w.field, n)
 	}
 	w.string((time.Duration(n) * time.Millisecond).String())
 }

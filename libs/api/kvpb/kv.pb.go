@@ -3512,8 +3512,9 @@ type StatusResponse struct {
 	Members         []*Member              `protobuf:"bytes,18,rep,name=members,proto3" json:"members,omitempty"`
 	Alarms          []string               `protobuf:"bytes,19,rep,name=alarms,proto3" json:"alarms,omitempty"` // kinds of error that it answers now
 	Ready           bool                   `protobuf:"varint,20,opt,name=ready,proto3" json:"ready,omitempty"`  // serves linearizable requests
-	// whole; rebuilding: it copies the data of the others anew and does not vote
-	// until it has; damaged: it answers nothing but this.
+	// whole; rebuilding: it copies the data from the other members, and until it has
+	// caught up, it votes only for candidates whose log has everything that it may have
+	// acknowledged; damaged: it answers only status requests.
 	State       string `protobuf:"bytes,21,opt,name=state,proto3" json:"state,omitempty"`
 	StateReason string `protobuf:"bytes,22,opt,name=state_reason,json=stateReason,proto3" json:"state_reason,omitempty"` // why it is not whole, for people
 	QuotaBytes  uint64 `protobuf:"varint,23,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`   // what state_bytes may grow to; 0: as far as the disk allows

@@ -93,9 +93,9 @@ func EncodePrefix(prefix []byte) (string, error) {
 	case n < 0:
 		return "", nil
 	case prefix[n] != '/':
-		return "", api.Errorf(api.KindBadKey, "prefix %q does not end a segment: use %q, or the one that encloses both, and filter", prefix, string(prefix)+"/")
+		return "", api.Errorf(api.KindBadKey, "prefix %q does not end at a segment boundary: use %q, or use the parent prefix and filter", prefix, string(prefix)+"/")
 	case n == 0:
-		return "", api.Errorf(api.KindBadKey, "the prefix \"/\" has no form on a subject: use the whole store and filter")
+		return "", api.Errorf(api.KindBadKey, "the prefix \"/\" cannot be written as a subject: use the whole store and filter")
 	}
 	return Encode(prefix[:n])
 }
@@ -109,7 +109,7 @@ func DecodePrefix(tokens string) (key, rangeEnd []byte, err error) {
 	case "":
 		return []byte{0}, []byte{0}, nil
 	case none:
-		return nil, nil, api.Errorf(api.KindBadKey, "the prefix \"~\" is no contiguous range: use the whole store and filter")
+		return nil, nil, api.Errorf(api.KindBadKey, "the prefix \"~\" is not a contiguous range: use the whole store and filter")
 	}
 	key, err = Decode(tokens)
 	if err != nil {

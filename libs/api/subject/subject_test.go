@@ -91,7 +91,7 @@ func TestDecodeRefuses(t *testing.T) {
 		"db.":           "empty token",
 		".db":           "empty token",
 		"db..x":         "empty token",
-		"~":             "~ is followed by",
+		"~":             "~ must be followed by",
 		"~.":            "empty token",
 		"~.%":           "is empty",
 		"~.%.x":         `write "x"`,
@@ -168,7 +168,7 @@ func TestPrefixes(t *testing.T) {
 		}
 	}
 	for prefix, says := range map[string]string{
-		"/db":                                 "does not end a segment",
+		"/db":                                 "does not end at a segment boundary",
 		"/":                                   "whole store",
 		"/" + strings.Repeat("a", 1025) + "/": "does not fit",
 	} {

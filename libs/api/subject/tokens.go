@@ -76,7 +76,7 @@ func read(tokens string) ([]byte, error) {
 	for first := true; ; first = false {
 		token, after, more := strings.Cut(rest, ".")
 		if tokens == none {
-			return nil, api.Errorf(api.KindBadKey, "key \"~\" is cut: ~ is followed by the segments of a key without a leading '/'")
+			return nil, api.Errorf(api.KindBadKey, "key \"~\" is incomplete: ~ must be followed by the segments of a key without a leading '/'")
 		}
 		if token == "" {
 			return nil, api.Errorf(api.KindBadKey, "key %q has an empty token: an empty segment is written %%", tokens)
@@ -87,7 +87,7 @@ func read(tokens string) ([]byte, error) {
 		if token != "%" {
 			var ok bool
 			if key, ok = appendUnescaped(key, token); !ok {
-				return nil, api.Errorf(api.KindBadKey, "key %q has a %% that two hex digits do not follow", tokens)
+				return nil, api.Errorf(api.KindBadKey, "key %q has a %% that is not followed by two hex digits", tokens)
 			}
 		}
 		if !more {

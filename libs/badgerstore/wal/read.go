@@ -59,7 +59,7 @@ func (l *Log) list() (segments []uint64, err error) {
 		for _, path := range paths {
 			var number uint64
 			if _, err := fmt.Sscanf(filepath.Base(path), "%016x"+string(k), &number); err != nil {
-				return nil, fmt.Errorf("%w: a file %s", ErrDamaged, path)
+				return nil, fmt.Errorf("%w: unexpected file %s", ErrDamaged, path)
 			}
 			if k == free {
 				l.spares = append(l.spares, path)
@@ -92,7 +92,7 @@ func (l *Log) replay(number uint64, newest bool, fn func(at Position, record []b
 	defer s.close()
 	// What a killed process wrote may be in caches, the kernel's or the device's.
 	if err := errors.Join(disk.Sync(s.file), disk.Forget(s.file)); err != nil {
-		return fmt.Errorf("wal: flush what is there: %w", err)
+		return fmt.Errorf("wal: flush existing records: %w", err)
 	}
 	s.seek(blockBytes)
 	for {
@@ -209,7 +209,7 @@ func openSegment(dir string, number uint64) (*segment, error) {
 	}
 	var ok bool
 	if s.header, ok = decodeHeader(first); err == nil && !ok || errors.Is(err, io.EOF) {
-		err = fmt.Errorf("%w: the begin of %s", ErrDamaged, f.Name())
+		err = fmt.Errorf("%w: the header of %s", ErrDamaged, f.Name())
 	}
 	if err == nil && s.number != number {
 		err = fmt.Errorf("wal: segment %d: %w", number, fs.ErrNotExist) // its file is another's now

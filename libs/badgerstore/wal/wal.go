@@ -45,7 +45,7 @@ import (
 )
 
 // ErrDamaged is wrapped by errors about files that are not as they were written.
-var ErrDamaged = errors.New("wal: damaged")
+var ErrDamaged = errors.New("wal: corrupt")
 
 // Options of a log; zero fields have defaults.
 type Options struct {
@@ -195,7 +195,7 @@ func (l *Log) begin(number uint64, endBefore int64) error {
 		err = errors.Join(os.Rename(path, l.path(number, used)), l.syncDir())
 	}
 	if err != nil {
-		return fmt.Errorf("wal: begin a segment: %w", err)
+		return fmt.Errorf("wal: create a segment: %w", err)
 	}
 	if l.file != nil {
 		l.file.Close()

@@ -72,7 +72,7 @@ func (s *State) Compacted(q Question, compacted int64) error {
 	if q.Since != nil && s.have.After(*q.Since) {
 		return nil // an old question
 	}
-	e := api.Errorf(api.KindCompacted, "the changes of revision %d are compacted: list the range at a revision and watch from the one after it", s.have.Revision+1)
+	e := api.Errorf(api.KindCompacted, "the changes of revision %d are compacted: list the range at a revision and watch from the next one", s.have.Revision+1)
 	e.Compacted = compacted
 	return e
 }

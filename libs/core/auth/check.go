@@ -58,11 +58,11 @@ func checkLogin(l *kvpb.Login) error {
 func checkName(what, name string) error {
 	switch {
 	case name == "":
-		return api.Errorf(api.KindBadRequest, "the name of the %s is empty", what)
+		return api.Errorf(api.KindBadRequest, "the %s name is empty", what)
 	case len(name) > api.MaxUserNameBytes:
-		return api.Errorf(api.KindTooLarge, "the name of the %s has %d bytes, more than %d", what, len(name), api.MaxUserNameBytes)
+		return api.Errorf(api.KindTooLarge, "the %s name has %d bytes, more than %d", what, len(name), api.MaxUserNameBytes)
 	case strings.ContainsFunc(name, unicode.IsControl):
-		return api.Errorf(api.KindBadRequest, "the name of the %s %q has control characters", what, name)
+		return api.Errorf(api.KindBadRequest, "the %s name %q contains control characters", what, name)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func checkPermission(p *kvpb.Permission) error {
 	case len(p.RangeEnd) > 0 && !openEnd(p.RangeEnd) && bytes.Compare(p.Key, p.RangeEnd) >= 0:
 		return api.Errorf(api.KindBadRequest, "the permission's range ends at %q, before it begins at %q", p.RangeEnd, p.Key)
 	case p.Access < kvpb.Permission_READ || p.Access > kvpb.Permission_READWRITE:
-		return api.Errorf(api.KindBadRequest, "access %d is neither read, write nor readwrite", p.Access)
+		return api.Errorf(api.KindBadRequest, "invalid access %d: must be read, write or readwrite", p.Access)
 	}
 	return nil
 }

@@ -63,4 +63,4 @@ func cutLast(s string) (before, after string, found bool) {
 	return s[:i], s[i+1:], true
 }
 
-var errBadToken = api.Errorf(api.KindUnauthenticated, "the token is not valid, or not any more: log in again")
+var errBadToken = api.Errorf(api.KindUnauthenticated, "the token is invalid or has expired: log in again")

@@ -36,7 +36,7 @@ func Check(request proto.Message) *api.Error {
 	case *kvpb.BucketDeleteRequest:
 		return cmp.Or(checkName(r.GetBucket()), checkFrom(r.GetBucket(), r.GetFrom()))
 	}
-	return api.Errorf(api.KindBadRequest, "%T is not a request about buckets", request)
+	return api.Errorf(api.KindBadRequest, "%T is not a bucket request", request)
 }
 
 func checkName(name string) *api.Error {
@@ -54,14 +54,14 @@ func notNegative(field string, n int64) *api.Error {
 // checkMillis accepts 0, and what a key's time to live may be.
 func checkMillis(field string, millis int64) *api.Error {
 	if millis != 0 && (millis < api.MinTTLMillis || millis > api.MaxLeaseMillis) {
-		return api.Errorf(api.KindBadRequest, "%s of %d ms is not from %d to %d ms", field, millis, api.MinTTLMillis, int64(api.MaxLeaseMillis))
+		return api.Errorf(api.KindBadRequest, "%s of %d ms is out of range: must be %d to %d ms", field, millis, api.MinTTLMillis, int64(api.MaxLeaseMillis))
 	}
 	return nil
 }
 
 func checkSettings(s *kvpb.BucketSettings) *api.Error {
 	if s.GetHistory() < 0 || s.GetHistory() > api.MaxBucketHistory {
-		return api.Errorf(api.KindBadRequest, "a history of %d entries per key is not from 1 to %d", s.GetHistory(), api.MaxBucketHistory)
+		return api.Errorf(api.KindBadRequest, "a history of %d entries per key is out of range: must be 1 to %d", s.GetHistory(), api.MaxBucketHistory)
 	}
 	if len(s.GetConfig()) > api.MaxBucketConfigBytes {
 		return api.Errorf(api.KindTooLarge, "the bucket's config has %d bytes, more than %d", len(s.GetConfig()), api.MaxBucketConfigBytes)
@@ -88,7 +88,7 @@ func checkKey(name string, key []byte) *api.Error {
 func checkWrite(r *kvpb.BucketWriteRequest) *api.Error {
 	name := string(api.BucketOf(r.GetKey()))
 	if checkName(name) != nil {
-		return api.Errorf(api.KindBadKey, "the key is in no bucket: it must begin with /BUCKET/")
+		return api.Errorf(api.KindBadKey, "the key is not in a bucket: it must begin with /BUCKET/")
 	}
 	if e := cmp.Or(checkKey(name, r.Key), notNegative("expected_revision", r.GetExpectedRevision()), notNegative("header_bytes", r.HeaderBytes)); e != nil {
 		return e
@@ -98,7 +98,7 @@ func checkWrite(r *kvpb.BucketWriteRequest) *api.Error {
 	case kvpb.BucketWriteRequest_Operation_name[int32(r.Operation)] == "":
 		return api.Errorf(api.KindBadRequest, "unknown operation %d", r.Operation)
 	case !put && len(r.Value) > 0:
-		return api.Errorf(api.KindBadRequest, "a delete or purge has no value")
+		return api.Errorf(api.KindBadRequest, "a delete or purge must not have a value")
 	case size > api.MaxRequestBytes:
 		return api.Errorf(api.KindTooLarge, "key and value have %d bytes together, more than %d", size, api.MaxRequestBytes)
 	case put && r.TtlMillis == NoExpiry:

@@ -62,7 +62,7 @@ func DecodeHeader(b []byte) (Header, error) {
 		return Header{}, fmt.Errorf("%w: %d bytes", ErrMalformed, len(b))
 	}
 	if b[0] != Version {
-		return Header{}, fmt.Errorf("%w: version %d, this program knows %d: upgrade it", ErrMalformed, b[0], Version)
+		return Header{}, fmt.Errorf("%w: version %d, this program supports %d: upgrade it", ErrMalformed, b[0], Version)
 	}
 	return Header{
 		Origin:   binary.BigEndian.Uint64(b[1:]),
@@ -83,7 +83,7 @@ func Decode(b []byte) (Header, []*Command, error) {
 	commands := make([]*Command, h.Count)
 	for i := range commands {
 		if len(b) < PrefixBytes || uint64(len(b)-PrefixBytes) < uint64(binary.BigEndian.Uint32(b)) {
-			return h, nil, fmt.Errorf("%w: command %d of %d is cut", ErrMalformed, i, h.Count)
+			return h, nil, fmt.Errorf("%w: command %d of %d is truncated", ErrMalformed, i, h.Count)
 		}
 		n := int(binary.BigEndian.Uint32(b))
 		if commands[i], err = decode(b[PrefixBytes : PrefixBytes+n]); err != nil {
@@ -109,7 +109,7 @@ func decode(b []byte) (*Command, error) {
 		return nil, err
 	}
 	if hasUnknown(c) { // what is left out would make another state than on other nodes
-		return nil, errors.New("it has parts that are not known to this program: upgrade it")
+		return nil, errors.New("it has fields that this program does not support: upgrade it")
 	}
 	return c, nil
 }

@@ -40,15 +40,15 @@ func TestMalformed(t *testing.T) {
 	inside := append([]byte{0x0a, 6, 0x0a, 1, 'a'}, newer[len(newer)-3:]...) // a put with the same field
 	inTxn := append([]byte{0x1a, 10, 0x12, 8, 0x12}, inside[1:]...)          // a transaction with that put
 	for says, entry := range map[string][]byte{
-		"has parts":           command.Append(nil, command.Header{}, [][]byte{inside}),
-		"it has parts":        command.Append(nil, command.Header{}, [][]byte{inTxn}),
+		"has fields":          command.Append(nil, command.Header{}, [][]byte{inside}),
+		"it has fields":       command.Append(nil, command.Header{}, [][]byte{inTxn}),
 		"bytes":               good[:command.HeaderBytes-1],
 		"version 2":           append([]byte{2}, good[1:]...),
-		"is cut":              good[:len(good)-1],
+		"is truncated":        good[:len(good)-1],
 		"after the last":      append(bytes.Clone(good), 0),
 		"command 0":           command.Append(nil, command.Header{}, [][]byte{[]byte("\xff")}),
-		"are not known":       command.Append(nil, command.Header{}, [][]byte{newer}),
-		"command 0 of 1 is c": good[:command.HeaderBytes+2],
+		"does not support":    command.Append(nil, command.Header{}, [][]byte{newer}),
+		"command 0 of 1 is t": good[:command.HeaderBytes+2],
 	} {
 		if _, _, err := command.Decode(entry); !errors.Is(err, command.ErrMalformed) || !strings.Contains(err.Error(), says) {
 			t.Errorf("%q: %v", says, err)

@@ -82,7 +82,7 @@ func (s *Snapshot) History(r *kvpb.HistoryRequest, keys Range, bytes int) (*kvpb
 func (s *Snapshot) since(wire *kvpb.Position) (api.Position, error) {
 	p := api.Position{Revision: wire.Revision, Sub: wire.Sub}
 	if p.Revision < 0 || p.Sub < 0 || p.After(api.End(p.Revision)) {
-		return p, api.Errorf(api.KindBadRequest, "since %v is no position: want REVISION.SUB, both from 0", p)
+		return p, api.Errorf(api.KindBadRequest, "since %v is not a valid position: want REVISION.SUB, neither negative", p)
 	}
 	if p.Revision+1 < s.compacted {
 		return p, errCompacted(p, s.compacted)
@@ -94,7 +94,7 @@ func (s *Snapshot) since(wire *kvpb.Position) (api.Position, error) {
 // was restored lacks the changes of the compacted revision itself.
 func errCompacted(since api.Position, compacted int64) error {
 	asked := since.Revision + 1
-	e := api.Errorf(api.KindCompacted, "the changes of revision %d are compacted: the history begins with revision %d. To go on from now, list at a revision and watch from there",
+	e := api.Errorf(api.KindCompacted, "the changes of revision %d are compacted: the history begins with revision %d. To resume, list at a revision and watch from there",
 		asked, max(compacted, asked+1))
 	e.Compacted = compacted
 	return e

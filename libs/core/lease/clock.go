@@ -22,8 +22,8 @@ const never = int64(math.MaxInt64)
 // Errors of Renew. After ErrExpiring and ErrNotLeading it may be tried again.
 var (
 	ErrNotFound   = errors.New("lease: the lease does not exist")
-	ErrExpiring   = errors.New("lease: the lease has run out and its expiry is under way")
-	ErrNotLeading = errors.New("lease: this node does not keep the time of leases")
+	ErrExpiring   = errors.New("lease: the lease has expired and is being revoked")
+	ErrNotLeading = errors.New("lease: this node does not run the lease timers")
 )
 
 // ID names a timer: that of a lease, or that of a key where Lease is 0.

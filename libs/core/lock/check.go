@@ -14,9 +14,9 @@ func CheckLock(r *kvpb.LockRequest) error {
 	ttl := r.GetTtlMillis()
 	switch {
 	case (r.GetLease() == 0) == (ttl == 0):
-		return api.Errorf(api.KindBadRequest, "give either the contender's lease, or a ttl to have one granted")
+		return api.Errorf(api.KindBadRequest, "specify either the contender's lease, or a ttl for a new lease")
 	case ttl != 0 && (ttl < api.MinLeaseMillis || ttl > api.MaxLeaseMillis):
-		return api.Errorf(api.KindBadRequest, "ttl of %d ms: a lease lasts from %d to %d ms", ttl, api.MinLeaseMillis, int64(api.MaxLeaseMillis))
+		return api.Errorf(api.KindBadRequest, "a ttl of %d ms is out of range: must be %d to %d ms", ttl, api.MinLeaseMillis, int64(api.MaxLeaseMillis))
 	}
 	return checkWait(r.GetWaitMillis())
 }
@@ -40,7 +40,7 @@ func CheckLeader(r *kvpb.LeaderRequest) error {
 		return err
 	}
 	if r.GetAfter() < 0 {
-		return api.Errorf(api.KindBadRequest, "after is %d: a revision is not negative", r.GetAfter())
+		return api.Errorf(api.KindBadRequest, "after is %d: a revision must not be negative", r.GetAfter())
 	}
 	return checkWait(r.GetWaitMillis())
 }
@@ -50,17 +50,17 @@ func checkHolder(name []byte, lease, fence int64) error {
 		return err
 	}
 	if lease == 0 {
-		return api.Errorf(api.KindBadRequest, "the lease of the contender is missing")
+		return api.Errorf(api.KindBadRequest, "the contender's lease is missing")
 	}
 	if fence < 0 {
-		return api.Errorf(api.KindBadRequest, "fence %d: a fence is a revision, not negative", fence)
+		return api.Errorf(api.KindBadRequest, "fence %d: a fence is a revision and must not be negative", fence)
 	}
 	return nil
 }
 
 func checkWait(millis int64) error {
 	if millis < 0 || millis > api.MaxWaitMillis {
-		return api.Errorf(api.KindBadRequest, "wait of %d ms: from 0 to %d ms are allowed; ask again to wait longer", millis, api.MaxWaitMillis)
+		return api.Errorf(api.KindBadRequest, "a wait of %d ms is out of range: must be 0 to %d ms; repeat the request to wait longer", millis, api.MaxWaitMillis)
 	}
 	return nil
 }

@@ -47,10 +47,10 @@ func Held(name []byte, fence int64) *kvpb.Compare {
 
 func checkName(name []byte) error {
 	if len(name) == 0 {
-		return api.Errorf(api.KindBadKey, "the name of the lock is empty")
+		return api.Errorf(api.KindBadKey, "the lock name is empty")
 	}
 	if limit := api.MaxKeyBytes - suffixBytes; len(name) > limit {
-		return api.Errorf(api.KindBadKey, "the name of the lock has %d bytes, at most %d are allowed", len(name), limit)
+		return api.Errorf(api.KindBadKey, "the lock name has %d bytes, at most %d are allowed", len(name), limit)
 	}
 	return nil
 }

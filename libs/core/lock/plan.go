@@ -24,7 +24,7 @@ func Lock(r *kvpb.LockRequest) *kvpb.TxnRequest {
 func Locked(r *kvpb.LockRequest, resp *kvpb.TxnResponse) (*kvpb.LockResponse, error) {
 	if !resp.GetSucceeded() {
 		e := api.Errorf(api.KindAlreadyHeld,
-			"lease %016x already contends for %q, with fence %d: wait on by repeating the first request with its Nats-Msg-Id, or unlock it first",
+			"lease %016x already contends for %q, with fence %d: repeat the first request with its Nats-Msg-Id to keep waiting, or unlock it first",
 			uint64(r.GetLease()), r.GetName(), fenceOf(resp))
 		e.Revision, e.ModRevision = resp.GetRevision(), fenceOf(resp)
 		return nil, e
@@ -85,14 +85,14 @@ func Proclaimed(r *kvpb.ProclaimRequest, resp *kvpb.TxnResponse) (*kvpb.Proclaim
 // because its lease ended.
 func ErrGone(w Waiter, leaseGone bool) error {
 	if leaseGone {
-		return api.Errorf(api.KindLeaseNotFound, "lease %016x ended, and with it its place in the queue for %q", uint64(w.Lease), w.Name)
+		return api.Errorf(api.KindLeaseNotFound, "lease %016x expired or was revoked, and lost its place in the queue for %q", uint64(w.Lease), w.Name)
 	}
 	return api.Errorf(api.KindNotHeld, "lease %016x gave up its place in the queue for %q", uint64(w.Lease), w.Name)
 }
 
 // ErrMoved is the error of everybody who waits on a node that leads no longer.
 func ErrMoved() error {
-	return api.Errorf(api.KindUnavailable, "the leadership moved while the request waited: ask again with the same Nats-Msg-Id to wait on in the same place")
+	return api.Errorf(api.KindUnavailable, "the leader changed while the request was waiting: retry with the same Nats-Msg-Id to keep the place in the queue")
 }
 
 func created(key []byte, is kvpb.Compare_Result, revision int64) *kvpb.Compare {
@@ -121,7 +121,7 @@ func notHeld(name []byte, lease, fence int64, resp *kvpb.TxnResponse) error {
 	case 0:
 		why = fmt.Sprintf("does not contend for %q", name)
 	case fence:
-		why = fmt.Sprintf("waits for %q and does not hold it", name)
+		why = fmt.Sprintf("is waiting for %q and does not hold it", name)
 	}
 	e := api.Errorf(api.KindNotHeld, "lease %016x %s", uint64(lease), why)
 	e.Revision, e.ModRevision = resp.GetRevision(), found

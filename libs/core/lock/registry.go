@@ -107,7 +107,7 @@ func (r *Registry) Observe(id uint64, name []byte, after int64) error {
 
 func (r *Registry) add(id uint64, name []byte, lease, fence int64) (*entry, error) {
 	if len(r.waiting) >= WaitersMax {
-		return nil, api.Errorf(api.KindOverloaded, "%d requests wait on this node: ask again later with the same %s", WaitersMax, api.HeaderMsgID)
+		return nil, api.Errorf(api.KindOverloaded, "%d requests are waiting on this node: retry later with the same %s", WaitersMax, api.HeaderMsgID)
 	}
 	q := r.queues[string(name)]
 	if q == nil {

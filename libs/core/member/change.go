@@ -43,7 +43,7 @@ func (m *Member) Change(r Request, c *command.Change) {
 		return
 	}
 	if id := c.GetPromote(); id != 0 && !m.caughtUp(id) {
-		m.refused(r.Tag, api.Errorf(api.KindUnavailable, "%s has not caught up yet: it becomes a voter by itself when it has", roster.Find(m.roster, id).Name))
+		m.refused(r.Tag, api.Errorf(api.KindUnavailable, "%s has not caught up yet: it is promoted to voter automatically when it has", roster.Find(m.roster, id).Name))
 		return
 	}
 	m.asked = append(m.asked, asked{r, c, m.now})
@@ -68,7 +68,7 @@ func (m *Member) change() {
 			} else if m.now < a.at+answerFor {
 				m.asked = append(m.asked, a)
 			} else {
-				m.refused(a.Tag, api.Errorf(api.KindUnavailable, "only %d of %d voters would answer after this change, no quorum: start these nodes first, or remove them: %q", voters-len(silent), voters, silent))
+				m.refused(a.Tag, api.Errorf(api.KindUnavailable, "only %d of %d voters would be reachable after this change, which is not a quorum: start these nodes first, or remove them: %q", voters-len(silent), voters, silent))
 			}
 		}
 	}
@@ -91,19 +91,19 @@ func (m *Member) silent(r *command.Roster, since int64) (voters int, silent []st
 func (m *Member) propose(a asked) {
 	if a.change.GetRemove() != m.holder.self {
 		if !m.proposeChange(a.Proposal, a.change) {
-			m.refused(a.Tag, api.Errorf(api.KindUnavailable, "another change of the members is under way: try again when it is done"))
+			m.refused(a.Tag, api.Errorf(api.KindUnavailable, "another membership change is in progress: retry when it is done"))
 		}
 	} else if m.Replica.HandOver(0) {
 		m.hold(a.Request)
 	} else {
-		m.refused(a.Tag, api.Errorf(api.KindUnavailable, "this node leads, and no other can take over now: try again"))
+		m.refused(a.Tag, api.Errorf(api.KindUnavailable, "this node is the leader, and no other node can take over now: retry later"))
 	}
 }
 
 func (m *Member) proposeChange(p replica.Proposal, c *command.Change) (ok bool) {
 	data, err := command.Encode(&command.Command{Op: &command.Command_Change{Change: c}}, "", auth.System)
 	if err != nil {
-		panic("member: encode a change of members: " + err.Error()) // its text came in a message
+		panic("member: encode a membership change: " + err.Error()) // its text came in a message
 	}
 	p.Command = data
 	if change := roster.Raft(c); change != nil {

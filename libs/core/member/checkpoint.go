@@ -134,7 +134,7 @@ func (c *Checkpoint) Truncate(m *Member, keep replica.Retention) *LogItem {
 
 func (c *Checkpoint) advance(from, to stage) {
 	if c.stage != from {
-		panic(fmt.Sprintf("member: step %d of a checkpoint where %d comes next", from, c.stage))
+		panic(fmt.Sprintf("member: got checkpoint step %d, expected %d", from, c.stage))
 	}
 	c.stage = to
 }

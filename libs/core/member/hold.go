@@ -74,7 +74,7 @@ type holder struct {
 
 // ErrNoLeader is the error of a request that no leader took.
 func ErrNoLeader(what string) error {
-	return api.Errorf(api.KindNoLeader, "no quorum of nodes is in contact with a leader, so this %s was not done: try again, and look at `kvorum status` if it lasts", what)
+	return api.Errorf(api.KindNoLeader, "no quorum of nodes is in contact with a leader, so this %s was not executed: retry, and check `kvorum status` if the error persists", what)
 }
 
 // lead carries out a request of the leader's, or keeps it for one.
@@ -154,7 +154,7 @@ func (m *Member) pass(r Request) {
 	p := Pass{Request: r, To: m.role.Leader, Waits: r.Deadline-m.now > shortWait}
 	count, most := m.holder.slots(p)
 	if *count >= most {
-		m.refused(r.Tag, api.Errorf(api.KindOverloaded, "too many requests were passed on to the leader: try again later"))
+		m.refused(r.Tag, api.Errorf(api.KindOverloaded, "too many requests were forwarded to the leader: try again later"))
 		return
 	}
 	*count++

@@ -146,7 +146,7 @@ func (m *Member) Step(now int64, in Inputs) {
 		}
 		for _, x := range a.ended {
 			if x.refusal != nil {
-				m.log.Errorf("the expiry of %v and %d others was refused; it is tried again: %v", x.of[0].ID, len(x.of)-1, x.refusal)
+				m.log.Errorf("the expiry of %v and %d others was refused; retrying: %v", x.of[0].ID, len(x.of)-1, x.refusal)
 			}
 		}
 	}

@@ -73,7 +73,7 @@ func Import(rd io.Reader, st store.Node, m *raftpb.Message, from, self uint64) (
 		_, err = io.Copy(io.Discard, rd) // to the end, where a cut shows
 	}
 	if err == nil && (meta.GetIndex() != want.GetIndex() || meta.GetTerm() != want.GetTerm()) {
-		err = fmt.Errorf("the snapshot is of index %d, not %d", meta.GetIndex(), want.GetIndex())
+		err = fmt.Errorf("the snapshot is at index %d, not %d", meta.GetIndex(), want.GetIndex())
 	}
 	if err == nil {
 		err = in.Finish()

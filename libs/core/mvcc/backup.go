@@ -42,7 +42,7 @@ const (
 // A next is a kvpb.BackupPage of the head, whose own next is ts(8) part(1) place.
 const backupPlaceBytes = 8 + 1
 
-var errBackupNext = api.Errorf(api.KindBadRequest, "next is not what a page of a backup said: begin anew")
+var errBackupNext = api.Errorf(api.KindBadRequest, "next is not a value returned by a backup page: restart the backup")
 
 // NewBackupQuery refuses, with an *api.Error, what no page can have asked for.
 func NewBackupQuery(ask *kvpb.BackupRequest) (*BackupQuery, error) {

@@ -171,7 +171,7 @@ func decodeChangeRecord(recordKey, b []byte) (r changeRecord, err error) {
 		return r, fmt.Errorf("%w: change record %x", store.ErrCorrupt, recordKey)
 	}
 	if b[4] != changeFormat && b[4] != changeFormatStamps {
-		return r, fmt.Errorf("mvcc: change record %x has format %d, this program knows up to %d: upgrade it", recordKey, b[4], changeFormatStamps)
+		return r, fmt.Errorf("mvcc: change record %x has format %d, this program supports up to %d: upgrade it", recordKey, b[4], changeFormatStamps)
 	}
 	r.complete, r.first = b[5] == 1, int64(binary.BigEndian.Uint64(b[6:]))
 	r.index, r.rest = binary.BigEndian.Uint64(b[14:]), b[changeHeaderBytes:]
@@ -183,7 +183,7 @@ func decodeChangeRecord(recordKey, b []byte) (r changeRecord, err error) {
 }
 
 func (r *changeRecord) malformed() error {
-	return fmt.Errorf("%w: record of the changes of revisions %d to %d, block %d, is cut or has unknown changes", store.ErrCorrupt, r.first, r.last, r.block)
+	return fmt.Errorf("%w: record of the changes of revisions %d to %d, block %d, is truncated or has unknown changes", store.ErrCorrupt, r.first, r.last, r.block)
 }
 
 // next moves to the next change; false after the last one.

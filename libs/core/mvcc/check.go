@@ -88,7 +88,7 @@ func checkWithLimit(c *command.Command, txnOps int) *api.Error {
 		err = bucket.Check(c.BucketRequest())
 	case *command.Command_Change:
 		if c.MsgId != "" {
-			err = api.Errorf(api.KindBadRequest, "a change of members is not remembered by a message id: it takes effect once anyway")
+			err = api.Errorf(api.KindBadRequest, "a membership change cannot have a message id: it takes effect at most once without one")
 		}
 	default:
 		err = errNoCommand
@@ -97,7 +97,7 @@ func checkWithLimit(c *command.Command, txnOps int) *api.Error {
 	case err != nil:
 		return err
 	case c.IfRevision != nil && !conditional:
-		return api.Errorf(api.KindBadRequest, "if_revision goes with a put or the delete of one key only")
+		return api.Errorf(api.KindBadRequest, "if_revision applies only to a put or to the delete of a single key")
 	case c.GetIfRevision() < 0:
 		return api.Errorf(api.KindBadRequest, "if_revision %d is negative", c.GetIfRevision())
 	case size > api.MaxRequestBytes:
@@ -139,25 +139,25 @@ func checkPut(r *kvpb.PutRequest, size *int) *api.Error {
 		return err
 	}
 	if r.IgnoreValue && len(r.Value) > 0 {
-		return api.Errorf(api.KindBadRequest, "a value is given together with ignore_value")
+		return api.Errorf(api.KindBadRequest, "value and ignore_value are mutually exclusive")
 	}
 	if r.IgnoreLease && r.Lease != 0 {
-		return api.Errorf(api.KindBadRequest, "a lease is given together with ignore_lease")
+		return api.Errorf(api.KindBadRequest, "lease and ignore_lease are mutually exclusive")
 	}
 	switch {
 	case r.TtlMillis == 0:
 		return nil
 	case r.IgnoreLease:
-		return api.Errorf(api.KindBadRequest, "a time to live is given together with ignore_lease")
+		return api.Errorf(api.KindBadRequest, "a time to live and ignore_lease are mutually exclusive")
 	case r.Lease != 0:
-		return api.Errorf(api.KindBadRequest, "a time to live is given together with a lease: the lease has one")
+		return api.Errorf(api.KindBadRequest, "a time to live and a lease are mutually exclusive: the lease has its own")
 	}
 	return checkTTL(r.TtlMillis, api.MinTTLMillis)
 }
 
 func checkTTL(millis, least int64) *api.Error {
 	if millis < least || millis > api.MaxLeaseMillis {
-		return api.Errorf(api.KindBadRequest, "a time to live of %d ms is not from %d to %d ms", millis, least, int64(api.MaxLeaseMillis))
+		return api.Errorf(api.KindBadRequest, "a time to live of %d ms is out of range: must be %d to %d ms", millis, least, int64(api.MaxLeaseMillis))
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func checkGrant(r *kvpb.LeaseGrantRequest) *api.Error {
 
 func checkExpire(r *command.Expire, size *int) *api.Error {
 	if (r.GetLease() != 0) == (len(r.GetKeys()) > 0) {
-		return api.Errorf(api.KindBadRequest, "an expiry is of one lease or of keys")
+		return api.Errorf(api.KindBadRequest, "an expiry must name either one lease or keys")
 	}
 	if len(r.Keys) > MaxExpireKeys {
 		return api.Errorf(api.KindBadRequest, "an expiry of %d keys, more than %d", len(r.Keys), MaxExpireKeys)
@@ -280,7 +280,7 @@ func checkCompare(c *kvpb.Compare, size *int) *api.Error {
 		return api.Errorf(api.KindBadRequest, "unknown comparison %d or target %d", c.Result, c.Target)
 	}
 	if c.Target == kvpb.Compare_LOCK && (len(c.RangeEnd) > 0 || c.Result != kvpb.Compare_EQUAL && c.Result != kvpb.Compare_NOT_EQUAL) {
-		return api.Errorf(api.KindBadRequest, "a lock is compared with EQUAL or NOT_EQUAL, and without a range")
+		return api.Errorf(api.KindBadRequest, "a lock comparison must use EQUAL or NOT_EQUAL, and cannot have a range")
 	}
 	return nil
 }

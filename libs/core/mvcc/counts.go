@@ -126,7 +126,7 @@ func openSegments(view store.View) (segments, error) {
 	it := view.Scan([]byte{prefixKey}, []byte{prefixKey + 1}, false)
 	defer it.Close()
 	if it.Next() {
-		return s, errors.New("the data is of an earlier version of this program, which did not count keys: keep it and use that version; nodes that are updated one at a time copy their data from the others by themselves")
+		return s, errors.New("the data was written by an earlier version, which did not count keys: keep it and use that version; in a rolling upgrade, nodes copy their data from the others automatically")
 	}
 	return s, it.Err()
 }

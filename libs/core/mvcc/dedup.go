@@ -107,7 +107,7 @@ func (d *dedup) load(recordKey, b []byte) error {
 			continue
 		}
 		if first+place != d.head {
-			return fmt.Errorf("%w: dedup slot %d where %d comes next", store.ErrCorrupt, first+place, d.head)
+			return fmt.Errorf("%w: found dedup slot %d, expected %d", store.ErrCorrupt, first+place, d.head)
 		}
 		d.add(d.hash(s.msgID), uint32(s.counted()), uint32(place))
 		d.at(d.head - 1).values = s.mayHaveValues()

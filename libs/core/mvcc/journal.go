@@ -120,7 +120,7 @@ func (p *Published) beginEntry(q *BackupQuery, cluster uint64) (*kvpb.JournalEnt
 	if found, err := (&rows{view: view}).get(journalKey(q.ask.Entry), ts[:], &encoded); err != nil {
 		return nil, err
 	} else if !found {
-		e := api.Errorf(api.KindCompacted, "entry %d of the journal is gone: it keeps the last %d", q.ask.Entry, journalLength)
+		e := api.Errorf(api.KindCompacted, "journal entry %d is no longer available: the journal keeps the last %d", q.ask.Entry, journalLength)
 		e.Compacted = p.Compacted
 		return nil, e
 	}
@@ -144,7 +144,7 @@ func entryCommand(p *kvpb.BackupPage) (*command.Command, error) {
 	}
 	c := &command.Command{}
 	if proto.Unmarshal(e.Command, c) != nil || !replayed(c) || e.Revision != p.Revision {
-		return nil, fmt.Errorf("the backup's journal entry %d is not a command that can be repeated at revision %d", e.Number, p.Revision)
+		return nil, fmt.Errorf("the backup's journal entry %d is not a command that can be replayed at revision %d", e.Number, p.Revision)
 	}
 	if err := Check(c); err != nil {
 		return nil, fmt.Errorf("the backup's journal entry %d: %w", e.Number, err)

@@ -26,7 +26,7 @@ type backupOrder struct {
 // page records a page's key count, users and roles.
 func (o *backupOrder) page(p *kvpb.BackupPage) error {
 	if !o.begun && p.Revision < 1 {
-		return fmt.Errorf("the backup is of revision %d: revisions begin at 1", p.Revision)
+		return fmt.Errorf("the backup has invalid revision %d: revisions begin at 1", p.Revision)
 	}
 	o.begun, o.count = true, max(o.count, p.Count)
 	if more := p.Auth; more.GetContinues() && o.auth != nil {
@@ -40,10 +40,10 @@ func (o *backupOrder) page(p *kvpb.BackupPage) error {
 // key checks the next key of a store at a revision.
 func (o *backupOrder) key(kv *kvpb.KeyValue, revision int64) error {
 	if o.followed || len(o.rules) > 0 || bytes.Compare(o.last, kv.Key) >= 0 {
-		return fmt.Errorf("the backup has the key %q after %q: it is not in order", kv.Key, o.last)
+		return fmt.Errorf("the backup has the key %q after %q: keys are out of order", kv.Key, o.last)
 	}
 	if kv.CreateRevision < 1 || kv.CreateRevision > kv.ModRevision || kv.ModRevision > revision || kv.Version < 1 {
-		return fmt.Errorf("the backup has the key %q with revisions %d and %d and version %d: there is no such key at revision %d",
+		return fmt.Errorf("the backup has the key %q with revisions %d and %d and version %d, which is invalid at revision %d",
 			kv.Key, kv.CreateRevision, kv.ModRevision, kv.Version, revision)
 	}
 	o.last = kv.Key
@@ -56,7 +56,7 @@ func (o *backupOrder) complete() error {
 	case !o.begun:
 		return errors.New("the backup is empty")
 	case o.loaded != o.count:
-		return fmt.Errorf("the backup has %d keys of %d", o.loaded, o.count)
+		return fmt.Errorf("the backup has %d keys, expected %d", o.loaded, o.count)
 	}
 	return o.finished()
 }
@@ -90,7 +90,7 @@ func checkLoadedLease(id, ttlMillis int64) error {
 
 func checkPageRevision(p *kvpb.BackupPage, reached int64) error {
 	if p.Revision != reached {
-		return fmt.Errorf("the backup goes on with revision %d after revision %d: what is between them is missing", p.Revision, reached)
+		return fmt.Errorf("the backup continues with revision %d after revision %d: the revisions between them are missing", p.Revision, reached)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func restoredAuth(a *kvpb.BackupAuth) (*auth.State, auth.Changed, error) {
 }
 
 func errEventRevision(kv *kvpb.KeyValue, revision int64) error {
-	return fmt.Errorf("the backup has an event of revision %d where revision %d goes on", kv.GetModRevision(), revision)
+	return fmt.Errorf("the backup has an event of revision %d, expected revision %d", kv.GetModRevision(), revision)
 }
 
 func errChangedTwice(kv *kvpb.KeyValue, revision int64) error {
@@ -118,7 +118,7 @@ func errChangedTwice(kv *kvpb.KeyValue, revision int64) error {
 }
 
 func errEventMismatch(kv *kvpb.KeyValue, revision int64) error {
-	return fmt.Errorf("the backup's event of revision %d does not fit the key %q as it was", revision, kv.Key)
+	return fmt.Errorf("the backup's event of revision %d does not match the previous state of the key %q", revision, kv.Key)
 }
 
 func errPartialRevision(revision int64) error {

@@ -32,7 +32,7 @@ func (l *Loader) Finish(to Begin) error {
 		return err
 	}
 	if to.Revision < revision || to.Index <= l.m.meta.index {
-		return fmt.Errorf("mvcc: a state of revision %d and index %d cannot go on with %d and %d", revision, l.m.meta.index, to.Revision, to.Index)
+		return fmt.Errorf("mvcc: a state at revision %d and index %d cannot continue at revision %d and index %d", revision, l.m.meta.index, to.Revision, to.Index)
 	}
 	if err := l.st.end(); err != nil {
 		return err

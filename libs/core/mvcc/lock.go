@@ -76,7 +76,7 @@ func (p *Published) Contenders(name []byte, limit int) ([]*kvpb.KeyValue, error)
 func (p *Published) Ahead(key []byte, create int64) (n int64, found bool, err error) {
 	at, ok := placeOf(key, create)
 	if !ok {
-		return 0, false, api.Errorf(api.KindBadKey, "key %q is no contender's", key)
+		return 0, false, api.Errorf(api.KindBadKey, "key %q is not a lock contender's key", key)
 	}
 	p, view, err := p.open()
 	if err != nil {

@@ -141,7 +141,7 @@ func readMeta(view store.View, index uint64) (meta, error) {
 			}
 		}
 		if err == nil && m.index != index {
-			err = fmt.Errorf("%w: the state is of index %d", store.ErrCorrupt, m.index)
+			err = fmt.Errorf("%w: the state is at index %d", store.ErrCorrupt, m.index)
 		}
 		return m, err
 	}
@@ -165,11 +165,11 @@ func readMeta(view store.View, index uint64) (meta, error) {
 // written is open, and they must be applied again after opening it anew.
 func (m *Machine) Apply(entries []Entry) (*Applied, error) {
 	if m.failed != nil {
-		return nil, fmt.Errorf("mvcc: failed before: %w", m.failed)
+		return nil, fmt.Errorf("mvcc: failed earlier: %w", m.failed)
 	}
 	for i, e := range entries {
 		if want := m.meta.index + 1 + uint64(i); e.Index != want {
-			return nil, fmt.Errorf("mvcc: entry %d where entry %d comes next", e.Index, want)
+			return nil, fmt.Errorf("mvcc: got entry %d, expected entry %d", e.Index, want)
 		}
 		if len(e.Commands) > store.MaxCommands {
 			return nil, fmt.Errorf("mvcc: entry %d has %d commands, more than %d", e.Index, len(e.Commands), store.MaxCommands)

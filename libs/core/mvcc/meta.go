@@ -57,7 +57,7 @@ func decodeMeta(b []byte) (meta, error) {
 		return meta{}, fmt.Errorf("%w: meta record", store.ErrCorrupt)
 	}
 	if b[4] != metaFormat && b[4] != metaFormatTimed {
-		return meta{}, fmt.Errorf("mvcc: the state has format %d, this program knows %d: keep it and use the version that wrote it; nodes that are updated one at a time copy their data from the others by themselves", b[4], metaFormatTimed)
+		return meta{}, fmt.Errorf("mvcc: the state has format %d, this program supports %d: keep it and use the version that wrote it; in a rolling upgrade, nodes copy their data from the others automatically", b[4], metaFormatTimed)
 	}
 	word := func(n int) uint64 { return binary.BigEndian.Uint64(b[5+8*n:]) }
 	m := meta{

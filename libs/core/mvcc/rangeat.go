@@ -115,7 +115,7 @@ func (p *Published) errNotRetained(r *kvpb.RangeAtRequest, key []byte) *api.Erro
 	if key != nil {
 		e = api.Errorf(e.Kind, "%s, and the version that key %q had then is not retained", e.Message, key)
 	} else {
-		e.Message += ", and no retention rule has the whole range as it was then"
+		e.Message += ", and no retention rule covers the whole range at that point"
 	}
 	e.Compacted = p.Compacted
 	return e

@@ -111,7 +111,7 @@ func decodeRecord(key, b []byte) (record, error) {
 		return record{}, fmt.Errorf("%w: record of key %q", store.ErrCorrupt, key)
 	}
 	if b[4] < recordFormat || b[4] > recordFormatFlags {
-		return record{}, fmt.Errorf("mvcc: record of key %q has format %d, this program knows up to %d: upgrade it", key, b[4], recordFormatFlags)
+		return record{}, fmt.Errorf("mvcc: record of key %q has format %d, this program supports up to %d: upgrade it", key, b[4], recordFormatFlags)
 	}
 	r := record{
 		mod:     int64(binary.BigEndian.Uint64(b[5:])),

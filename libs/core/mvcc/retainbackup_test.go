@@ -98,17 +98,17 @@ func TestLoadRefusesBadRetention(t *testing.T) {
 		spoil func(p *kvpb.BackupPage)
 	}{
 		{"", func(*kvpb.BackupPage) {}},
-		{"not in order", func(p *kvpb.BackupPage) { slices.Reverse(p.Rules) }},
-		{"not in order", func(p *kvpb.BackupPage) { p.Versions = append(p.Versions, p.Versions[5]) }},
+		{"out of order", func(p *kvpb.BackupPage) { slices.Reverse(p.Rules) }},
+		{"out of order", func(p *kvpb.BackupPage) { p.Versions = append(p.Versions, p.Versions[5]) }},
 		{"not valid", func(p *kvpb.BackupPage) { p.Rules[0].Versions = 0 }},
 		{"not valid", func(p *kvpb.BackupPage) { p.Rules[0].Since.Revision = 99 }},
 		{"has no rule", func(p *kvpb.BackupPage) { p.Versions[5].Rule = 2 }},
 		{"has no rule", func(p *kvpb.BackupPage) { p.Versions[5].Key = []byte("c") }},
-		{"lacks what replaced", func(p *kvpb.BackupPage) { p.Versions = slices.Delete(p.Versions, 2, 3) }},
-		{"lacks what replaced", func(p *kvpb.BackupPage) { p.Versions = p.Versions[:4] }},
+		{"missing the change that replaced", func(p *kvpb.BackupPage) { p.Versions = slices.Delete(p.Versions, 2, 3) }},
+		{"missing the change that replaced", func(p *kvpb.BackupPage) { p.Versions = p.Versions[:4] }},
 		{"before it is missing", func(p *kvpb.BackupPage) { p.Versions[1].Event.Kv.Version = 1 }},
-		{"can have had it", func(p *kvpb.BackupPage) { p.Versions[5].Event.Kv.ModRevision = 99 }},
-		{"can have had it", func(p *kvpb.BackupPage) { p.Versions[5].Event.Kv = nil }},
+		{"invalid for a store", func(p *kvpb.BackupPage) { p.Versions[5].Event.Kv.ModRevision = 99 }},
+		{"invalid for a store", func(p *kvpb.BackupPage) { p.Versions[5].Event.Kv = nil }},
 		{"before its last key", func(p *kvpb.BackupPage) { p.Kvs = p.Kvs[:1] }},
 	} {
 		page := proto.CloneOf(good)

@@ -41,7 +41,7 @@ func checkRetain(r *kvpb.RetainRequest) *api.Error {
 	case r.Versions < 0 || r.Versions > api.MaxRetainedVersions:
 		return api.Errorf(api.KindBadRequest, "a rule keeps 1 to %d versions, not %d; 0 removes it", api.MaxRetainedVersions, r.Versions)
 	case r.ForMillis < 0 || r.ForMillis > api.MaxRetainMillis:
-		return api.Errorf(api.KindBadRequest, "an age limit of %d ms is not from 0 to %d ms", r.ForMillis, int64(api.MaxRetainMillis))
+		return api.Errorf(api.KindBadRequest, "an age limit of %d ms is out of range: must be 0 to %d ms", r.ForMillis, int64(api.MaxRetainMillis))
 	case r.Versions == 0 && r.ForMillis > 0:
 		return api.Errorf(api.KindBadRequest, "an age limit needs a number of versions")
 	}

@@ -55,7 +55,7 @@ func (o *retainedOrder) rule(r *kvpb.BackupRule, revision int64) error {
 	if n := len(o.rules); n > 0 {
 		last := o.rules[n-1]
 		if cmp.Or(bytes.Compare(last.Prefix, r.Prefix), cmp.Compare(flag(last.Bucket), flag(r.Bucket))) >= 0 {
-			return errors.New("it is not in order")
+			return errors.New("it is out of order")
 		}
 	}
 	o.rules = append(o.rules, r)
@@ -80,7 +80,7 @@ func (o *retainedOrder) follows(v *kvpb.BackupVersion) error {
 	}
 	prev, kv := o.version.Event.GetKv(), v.Event.GetKv()
 	if order > 0 || kv.GetModRevision() <= prev.GetModRevision() {
-		return errors.New("it is not in order")
+		return errors.New("it is out of order")
 	}
 	want := prev.GetVersion() + 1 // a delete has version 0
 	if prev != nil && v.Event.Type == kvpb.Event_PUT && (kv.Version != want || want > 1 && kv.CreateRevision != prev.CreateRevision) {
@@ -92,7 +92,7 @@ func (o *retainedOrder) follows(v *kvpb.BackupVersion) error {
 // finished checks the end of the last key's list.
 func (o *retainedOrder) finished() error {
 	if o.unfinished {
-		return fmt.Errorf("the backup lacks what replaced revision %d of the key %q", o.version.Event.Kv.ModRevision, o.version.Key)
+		return fmt.Errorf("the backup is missing the change that replaced revision %d of the key %q", o.version.Event.Kv.ModRevision, o.version.Key)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func checkLoadedVersion(v *kvpb.BackupVersion, revision int64) error {
 			(e.Type == kvpb.Event_PUT && kv.Version >= 1 && kv.CreateRevision >= 1 || e.Type == kvpb.Event_DELETE && kv.Version == 0 && len(kv.Value) == 0)
 	}
 	if !valid {
-		return fmt.Errorf("no store of revision %d can have had it", revision)
+		return fmt.Errorf("it is invalid for a store at revision %d", revision)
 	}
 	return nil
 }

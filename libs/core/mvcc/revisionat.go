@@ -52,9 +52,9 @@ func (p *Published) RevisionAt(time, now int64) (int64, error) {
 }
 
 func (p *Published) errBeforeHistory(time, first int64) *api.Error {
-	e := api.Errorf(api.KindCompacted, "%s is before the history, which has times from %s on", api.AppendTime(nil, time), api.AppendTime(nil, first))
+	e := api.Errorf(api.KindCompacted, "%s is before the history, whose timestamps begin at %s", api.AppendTime(nil, time), api.AppendTime(nil, first))
 	if first == 0 {
-		e = api.Errorf(api.KindCompacted, "the history has no times yet: they are recorded once all nodes are upgraded")
+		e = api.Errorf(api.KindCompacted, "the history has no timestamps yet: they are recorded once all nodes are upgraded")
 	}
 	e.Compacted = p.Compacted
 	return e

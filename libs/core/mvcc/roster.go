@@ -44,7 +44,7 @@ func decodeRoster(b []byte) (*command.Roster, error) {
 		return nil, fmt.Errorf("%w: roster: %w", store.ErrCorrupt, err)
 	}
 	if r.Version > roster.Version {
-		return nil, fmt.Errorf("mvcc: the cluster has version %d, this program knows %d: upgrade it", r.Version, roster.Version)
+		return nil, fmt.Errorf("mvcc: the cluster has version %d, this program supports %d: upgrade it", r.Version, roster.Version)
 	}
 	return r, nil
 }

@@ -45,7 +45,7 @@ func decodeRow(stateKey, b []byte, words []uint64, tail *[]byte) error {
 		return fmt.Errorf("%w: row %q", store.ErrCorrupt, stateKey)
 	}
 	if b[4] != rowFormat {
-		return fmt.Errorf("mvcc: row %q has format %d, this program knows %d: upgrade it", stateKey, b[4], rowFormat)
+		return fmt.Errorf("mvcc: row %q has format %d, this program supports %d: upgrade it", stateKey, b[4], rowFormat)
 	}
 	n := rowHeaderBytes + 8*len(words)
 	if len(b) < n || len(b) > n && tail == nil {

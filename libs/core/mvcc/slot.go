@@ -98,7 +98,7 @@ func cutSlot(slots []byte) (s slot, rest []byte, err error) {
 	s.principal, s.msgID = string(c.bytes(c.uvarint())), string(c.bytes(c.uvarint()))
 	s.hash, s.body = c.bytes(c.uvarint()), c.bytes(c.uvarint())
 	if c.short {
-		return slot{}, nil, fmt.Errorf("%w: dedup slot is cut", store.ErrCorrupt)
+		return slot{}, nil, fmt.Errorf("%w: dedup slot is truncated", store.ErrCorrupt)
 	}
 	s.outcome = outcome(head[0])
 	s.omitted, s.plain, s.brief = head[1]&slotOmitted != 0, head[1]&slotPlain != 0, head[1]&slotBrief != 0
@@ -143,7 +143,7 @@ func decodeSlotRecord(recordKey, b []byte) (slots []byte, err error) {
 		return nil, fmt.Errorf("%w: dedup record %x", store.ErrCorrupt, recordKey)
 	}
 	if b[4] != slotFormat && b[4] != slotFormatBrief {
-		return nil, fmt.Errorf("mvcc: dedup record %x has format %d, this program knows up to %d: upgrade it", recordKey, b[4], slotFormatBrief)
+		return nil, fmt.Errorf("mvcc: dedup record %x has format %d, this program supports up to %d: upgrade it", recordKey, b[4], slotFormatBrief)
 	}
 	return b[slotHeaderBytes:], nil
 }
@@ -230,7 +230,7 @@ func (s *slot) plainResult() (*kvpb.PutResponse, error) {
 	c := cutter{rest: s.body}
 	r := s.putState(&c)
 	if c.short {
-		return nil, fmt.Errorf("%w: response in dedup slot %d is cut", store.ErrCorrupt, s.number)
+		return nil, fmt.Errorf("%w: response in dedup slot %d is truncated", store.ErrCorrupt, s.number)
 	}
 	r.Kv.Key = bytes.Clone(c.rest)
 	return r, nil

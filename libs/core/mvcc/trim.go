@@ -17,7 +17,7 @@ import (
 // those of the revision before it, which Events needs.
 func (m *Machine) Trim(max int) (more bool, err error) {
 	if m.failed != nil {
-		return false, fmt.Errorf("mvcc: failed before: %w", m.failed)
+		return false, fmt.Errorf("mvcc: failed earlier: %w", m.failed)
 	}
 	bound := m.meta.compacted - 1
 	if mutant.Is(mutant.TrimCompacted) {

@@ -27,11 +27,11 @@ type Poll struct {
 func NewPoll(r *kvpb.FeedRequest) (*Poll, error) {
 	switch after := r.After; {
 	case after.GetRevision() < 0 || after.GetSub() < 0:
-		return nil, api.Errorf(api.KindBadRequest, "after %d.%d is no position: want REVISION.SUB, both from 0", after.Revision, after.Sub)
+		return nil, api.Errorf(api.KindBadRequest, "after %d.%d is not a valid position: want REVISION.SUB, neither negative", after.Revision, after.Sub)
 	case r.MaxBytes < 0:
 		return nil, api.Errorf(api.KindBadRequest, "max_bytes %d is negative", r.MaxBytes)
 	case r.WaitMillis < 0 || r.WaitMillis > api.MaxWaitMillis:
-		return nil, api.Errorf(api.KindBadRequest, "a wait of %d ms is not from 0 to %d ms: ask again after the answer", r.WaitMillis, api.MaxWaitMillis)
+		return nil, api.Errorf(api.KindBadRequest, "a wait of %d ms is out of range: must be 0 to %d ms; repeat the request to wait longer", r.WaitMillis, api.MaxWaitMillis)
 	}
 	p := &Poll{WaitMillis: r.WaitMillis, query: mvcc.EventQuery{
 		After: api.Position{Revision: r.After.GetRevision(), Sub: r.After.GetSub()},

@@ -55,13 +55,13 @@ func (r *Replica) checkDisk() {
 	}
 	if !d.handedOver {
 		d.handedOver = true
-		r.cfg.Logger.Warningf("the disk has not answered for %d ms: handing the leadership over", silence/millisecond)
+		r.cfg.Logger.Warningf("the disk has not responded for %d ms: transferring leadership", silence/millisecond)
 		r.HandOver(0)
 		return
 	}
 	if !d.silent && silence >= 2*r.cfg.Tuning.DiskSilence {
 		d.silent = true
-		r.cfg.Logger.Warningf("the disk has not answered for %d ms: falling silent so that another node can lead", silence/millisecond)
+		r.cfg.Logger.Warningf("the disk has not responded for %d ms: suspending Raft messages so that another node can become leader", silence/millisecond)
 	}
 }
 

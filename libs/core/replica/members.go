@@ -25,7 +25,7 @@ func Payload(e *raftpb.Entry) (commands []byte, change *raftpb.ConfChangeV2, err
 		}
 		return change.GetContext(), change, nil
 	}
-	return nil, nil, fmt.Errorf("entry %d is of type %s, which this version does not know: upgrade it", e.GetIndex(), e.GetType())
+	return nil, nil, fmt.Errorf("entry %d has type %s, which this version does not support: upgrade it", e.GetIndex(), e.GetType())
 }
 
 // configure takes the members as of the last applied entry.

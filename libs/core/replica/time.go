@@ -38,7 +38,7 @@ func (r *Replica) Time() int64 {
 	time := r.clock.Time(own, r.now, r.voters)
 	off := max(own-time, time-own) > clockWarning
 	if off && !r.clockOff {
-		r.cfg.Logger.Warningf("this node's clock differs by %+d s from the cluster's time, which revisions get instead: check the clocks of all nodes", (own-time)/(1000*millisecond))
+		r.cfg.Logger.Warningf("this node's clock differs by %+d s from the cluster's time, which is used for revision timestamps instead: check the clocks of all nodes", (own-time)/(1000*millisecond))
 	}
 	r.clockOff = off
 	return time

@@ -36,7 +36,7 @@ func Change(r *command.Roster, c *command.Change) (next *command.Roster, err err
 	if found := c.GetFound(); found != nil {
 		next, err = raise(r, found)
 	} else if r.GetVersion() == 0 {
-		err = api.Errorf(api.KindUnavailable, "members can change when all nodes run a version that knows how: update the others first")
+		err = api.Errorf(api.KindUnavailable, "membership changes need a newer version on every node: upgrade the other nodes first")
 	} else {
 		next = proto.CloneOf(r)
 		err = change(next, c)
@@ -61,7 +61,7 @@ func change(r *command.Roster, c *command.Change) error {
 	case *command.Change_Raise:
 		return raiseVersion(r, c.Raise)
 	}
-	return api.Errorf(api.KindBadRequest, "the change of members is empty")
+	return api.Errorf(api.KindBadRequest, "the membership change is empty")
 }
 
 // raise begins version 1, and records the members, who were not in the state.
@@ -84,13 +84,13 @@ func add(r *command.Roster, m *command.Member) error {
 	case slices.Contains(r.Removed, m.Id):
 		return api.Errorf(api.KindBadRequest, "%s was removed from the cluster: it can join again with an empty data directory", name)
 	case Find(r, m.Id) != nil:
-		return api.Errorf(api.KindBadRequest, "%s is a member already", name)
+		return api.Errorf(api.KindBadRequest, "%s is already a member", name)
 	case same != nil:
-		return api.Errorf(api.KindBadRequest, "another node is a member with the name %s: remove it first, or choose another name", name)
+		return api.Errorf(api.KindBadRequest, "another member already has the name %s: remove it first, or choose another name", name)
 	case len(r.Members) > len(r.Voters):
 		return api.Errorf(api.KindUnavailable, "another node is joining: try again when it has caught up")
 	case len(r.Members) >= VotersMax:
-		return api.Errorf(api.KindBadRequest, "the cluster has %d members, the most that it can have: remove one first", len(r.Members))
+		return api.Errorf(api.KindBadRequest, "the cluster has the maximum of %d members: remove one first", len(r.Members))
 	}
 	i, _ := slices.BinarySearchFunc(r.Members, m, ByID)
 	r.Members = slices.Insert(r.Members, i, m)
@@ -103,7 +103,7 @@ func promote(r *command.Roster, id uint64) error {
 	case m == nil:
 		return errNoMember(id)
 	case slices.Contains(r.Voters, id):
-		return api.Errorf(api.KindBadRequest, "%s is a voter already", m.Name)
+		return api.Errorf(api.KindBadRequest, "%s is already a voter", m.Name)
 	}
 	r.Voters = append(r.Voters, id)
 	slices.Sort(r.Voters)
@@ -116,7 +116,7 @@ func remove(r *command.Roster, id uint64) error {
 	case m == nil:
 		return errNoMember(id)
 	case len(r.Voters) == 1 && r.Voters[0] == id:
-		return api.Errorf(api.KindBadRequest, "%s is the last node that votes: the cluster cannot do without it", m.Name)
+		return api.Errorf(api.KindBadRequest, "%s is the last voter and cannot be removed", m.Name)
 	}
 	r.Members = slices.DeleteFunc(r.Members, func(o *command.Member) bool { return o == m })
 	r.Voters = slices.DeleteFunc(r.Voters, func(v uint64) bool { return v == id })
@@ -133,7 +133,7 @@ func update(r *command.Roster, m *command.Member) error {
 	}
 	if old.Name == "" && m.Name != "" {
 		if Named(r, m.Name) != nil {
-			return api.Errorf(api.KindBadRequest, "another node is a member with the name %s: remove it first, or choose another name", m.Name)
+			return api.Errorf(api.KindBadRequest, "another member already has the name %s: remove it first, or choose another name", m.Name)
 		}
 		old.Name, old.Incarnation = m.Name, m.Incarnation
 	}

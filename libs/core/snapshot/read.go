@@ -76,7 +76,7 @@ func (f *frameReader) header() (*raftpb.SnapshotMetadata, error) {
 		return nil, err
 	}
 	if !bytes.HasPrefix(head, []byte(magic)) {
-		return nil, fmt.Errorf("%w: it does not begin like a snapshot", ErrDamaged)
+		return nil, fmt.Errorf("%w: invalid magic number", ErrDamaged)
 	}
 	got, length := binary.BigEndian.Uint32(head[8:]), binary.BigEndian.Uint32(head[12:])
 	if got > version {
@@ -136,7 +136,7 @@ func (f *frameReader) take(p []byte) error {
 		if len(f.frame) == 0 {
 			err := f.next()
 			if err == io.EOF && done > 0 {
-				return fmt.Errorf("%w: a record is cut off", ErrDamaged)
+				return fmt.Errorf("%w: a record is truncated", ErrDamaged)
 			}
 			if err != nil {
 				return err
@@ -167,7 +167,7 @@ func (f *frameReader) mutation() (m store.Mutation, err error) {
 		err = fmt.Errorf("%w: empty key", ErrDamaged)
 	}
 	if err == io.EOF {
-		err = fmt.Errorf("%w: a record is cut off", ErrDamaged)
+		err = fmt.Errorf("%w: a record is truncated", ErrDamaged)
 	}
 	return m, err
 }
@@ -198,7 +198,7 @@ func (f *frameReader) trailer(count uint64) error {
 		return err
 	}
 	if !bytes.Equal(got, want) {
-		return fmt.Errorf("%w: hash of the whole", ErrDamaged)
+		return fmt.Errorf("%w: hash of the whole snapshot", ErrDamaged)
 	}
 	if written := binary.BigEndian.Uint64(n[:]); written != count {
 		return fmt.Errorf("%w: %d records of %d", ErrDamaged, count, written)

@@ -26,7 +26,7 @@ import (
 )
 
 // ErrDamaged: the bytes are not a complete snapshot.
-var ErrDamaged = errors.New("snapshot: damaged or cut off")
+var ErrDamaged = errors.New("snapshot: corrupt or truncated")
 
 // ErrNewerVersion: a newer version of the program wrote the stream.
 var ErrNewerVersion = errors.New("snapshot: written by a newer version")

@@ -39,7 +39,7 @@ func (s *Source) Follow(ctx context.Context, idle time.Duration, tell func(revis
 		case r, open := <-s.watch:
 			err = s.take(r, open)
 		case <-ctx.Done():
-			err = fmt.Errorf("the etcd has told only of revision %d in %v, although it has %d", s.revision, finishTimeout, newest)
+			err = fmt.Errorf("etcd has sent changes only up to revision %d within %v, but is at revision %d", s.revision, finishTimeout, newest)
 		}
 	}
 	if err != nil {
@@ -83,7 +83,7 @@ func (s *Source) untilStopped(ctx context.Context, idle time.Duration, tell func
 // take adds what a watch tells.
 func (s *Source) take(r clientv3.WatchResponse, open bool) error {
 	if err := r.Err(); err != nil || !open {
-		return fmt.Errorf("the etcd tells no more of its changes: import it again (%w)", cmp.Or(err, errWatchEnded))
+		return fmt.Errorf("etcd stopped sending changes: run the import again (%w)", cmp.Or(err, errWatchEnded))
 	}
 	return s.events(r.Events)
 }

@@ -70,12 +70,12 @@ func (s *Source) Close() { _ = s.client.Close() } // nothing was written to it
 // explain says what to do where etcd does not.
 func explain(err error) error {
 	if errors.Is(err, rpctypes.ErrUserEmpty) {
-		return fmt.Errorf("the etcd has users: log in as root (%w)", err)
+		return fmt.Errorf("etcd requires authentication: log in as root (%w)", err)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return errors.New("the etcd has not answered in time: is it healthy, and does it want https:// or http:// as you have it?")
+		return errors.New("timed out waiting for etcd: check that it is healthy, and that the endpoint's scheme (https:// or http://) is correct")
 	}
-	return fmt.Errorf("the etcd does not answer as it should: %w", err)
+	return fmt.Errorf("the request to etcd failed: %w", err)
 }
 
 // newest is the revision that the etcd has now, whichever member answers.

@@ -15,7 +15,7 @@ func reachable(ctx context.Context, cfg Config) (endpoint string, why error) {
 	for i, e := range cfg.Endpoints {
 		u, err := url.Parse(e)
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return "", fmt.Errorf("address %d is no endpoint: want one such as https://10.0.0.1:2379", i+1)
+			return "", fmt.Errorf("address %d is not a valid endpoint: want one such as https://10.0.0.1:2379", i+1)
 		}
 		if err = dial(ctx, cfg, u); err == nil {
 			return e, nil
@@ -34,7 +34,7 @@ func dial(ctx context.Context, cfg Config, u *url.URL) error {
 	}
 	c, err := dial(ctx, "tcp", u.Host)
 	if err != nil && u.Scheme == "https" {
-		return fmt.Errorf("no connection with TLS: %w", err)
+		return fmt.Errorf("the TLS connection failed: %w", err)
 	} else if err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // ErrDiscontinuous says that a node's page does not continue the one before.
-var ErrDiscontinuous = errors.New("feed: a page does not continue the one before")
+var ErrDiscontinuous = errors.New("feed: a page does not continue the previous one")
 
 const (
 	// pageBytes is how much one page is asked to hold.
@@ -104,14 +104,14 @@ func (s *State) Take(page *kvpb.FeedResponse, took time.Duration) error {
 	for _, e := range page.Events {
 		p := api.Position{Revision: e.GetKv().GetModRevision(), Sub: e.Sub}
 		if !p.After(at) {
-			return fmt.Errorf("%w: node %s gives %v after %v", ErrDiscontinuous, page.Node, p, at)
+			return fmt.Errorf("%w: node %s returned %v after %v", ErrDiscontinuous, page.Node, p, at)
 		}
 		at = p
 	}
 	through := api.Position{Revision: page.Through.GetRevision(), Sub: min(page.Through.GetSub(), math.MaxInt32)}
 	if n := len(page.Events); n > 0 {
 		if at.After(through) {
-			return fmt.Errorf("%w: node %s gives %v and says that it goes through %v", ErrDiscontinuous, page.Node, at, through)
+			return fmt.Errorf("%w: node %s returned %v in a page that ends at %v", ErrDiscontinuous, page.Node, at, through)
 		}
 		if page.Events[n-1].Last {
 			at = api.End(at.Revision)

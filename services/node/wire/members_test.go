@@ -14,7 +14,7 @@ func TestParseMembers(t *testing.T) {
 		"a place":             {api.SubjectMemberAdd, `{"peer_address":"[::1]:7000"}`, ""},
 		"nowhere":             {api.SubjectMemberAdd, `{"name":"n","incarnation":"0000000000000001"}`, "peer_address is missing"},
 		"no incarnation":      {api.SubjectMemberAdd, `{"name":"n","peer_address":"host:1"}`, "incarnation is missing"},
-		"a name with a dot":   {api.SubjectMemberAdd, `{"name":"n.1","incarnation":"0000000000000001","peer_address":"host:1"}`, "no node name"},
+		"a name with a dot":   {api.SubjectMemberAdd, `{"name":"n.1","incarnation":"0000000000000001","peer_address":"host:1"}`, "invalid node name"},
 		"a long name":         {api.SubjectMemberAdd, `{"name":"` + strings.Repeat("n", 129) + `","incarnation":"0000000000000001","peer_address":"host:1"}`, "129 bytes"},
 		"a URL":               {api.SubjectMemberAdd, `{"peer_address":"http://host:1"}`, "not HOST:PORT"},
 		"no port":             {api.SubjectMemberAdd, `{"peer_address":"host:0"}`, "not HOST:PORT"},

@@ -49,7 +49,7 @@ func TestImportAndExport(t *testing.T) {
 			t.Errorf("%s has %v", name, got)
 		}
 	}
-	if code, _, errs := run(t, "", "import", "etcd", file("b"), file("e")); code != 1 || !strings.Contains(errs, "no database of etcd") {
+	if code, _, errs := run(t, "", "import", "etcd", file("b"), file("e")); code != 1 || !strings.Contains(errs, "not an etcd database") {
 		t.Errorf("import of a backup: exit %d, %q", code, errs)
 	}
 	if code, _, errs := run(t, "", "import", "etcd", file("a.db"), file("b")); code != 1 || !strings.Contains(errs, "exists") {

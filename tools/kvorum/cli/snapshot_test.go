@@ -78,7 +78,7 @@ func TestSnapshotSave(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if code, _, errs := run(t, "", "snapshot", "save", file, "--server", url); code != 1 || !strings.Contains(errs, "exists already") {
+	if code, _, errs := run(t, "", "snapshot", "save", file, "--server", url); code != 1 || !strings.Contains(errs, "already exists") {
 		t.Errorf("over a file: exit %d, %q", code, errs)
 	}
 	if now, err := os.ReadFile(file); err != nil || !bytes.Equal(now, was) {
@@ -93,7 +93,7 @@ func TestSnapshotSave(t *testing.T) {
 	if err := os.Truncate(file, int64(len(was)-1)); err != nil {
 		t.Fatal(err)
 	}
-	if code, out, errs := run(t, "", "snapshot", "status", file); code != 1 || out != "" || !strings.Contains(errs, "cut off") {
+	if code, out, errs := run(t, "", "snapshot", "status", file); code != 1 || out != "" || !strings.Contains(errs, "truncated") {
 		t.Errorf("status of a part: exit %d, %q, %q", code, out, errs)
 	}
 	only(t, dir, "a")
@@ -110,7 +110,7 @@ func TestSnapshotSaveFails(t *testing.T) {
 		t.Errorf("refused: exit %d, %q", code, errs)
 	}
 	lacking := backedUp(t, 3, func() *api.Error { return nil })
-	if code, _, errs := run(t, "", args(lacking)...); code != 1 || !strings.Contains(errs, "2 keys of 3") {
+	if code, _, errs := run(t, "", args(lacking)...); code != 1 || !strings.Contains(errs, "2 keys, expected 3") {
 		t.Errorf("a key is missing: exit %d, %q", code, errs)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

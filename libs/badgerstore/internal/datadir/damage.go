@@ -91,13 +91,13 @@ func SettleDamage(dir string, want Identity) error {
 		return fmt.Errorf("%w: %s is being rebuilt as node %q of cluster %016x", ErrOtherNode, dir, next.Name, next.ClusterID)
 	}
 	if err := setAside(dir, found.Drop); err != nil {
-		return fmt.Errorf("badgerstore: set the damaged files aside: %w", err)
+		return fmt.Errorf("badgerstore: move the corrupt files aside: %w", err)
 	}
 	if err := WriteIdentity(dir, *next); err != nil {
 		return err
 	}
 	if err := os.Remove(DamageFile(dir)); err != nil {
-		return fmt.Errorf("badgerstore: begin anew: %w", err)
+		return fmt.Errorf("badgerstore: reinitialize the data directory: %w", err)
 	}
 	return SyncDir(dir)
 }
@@ -136,7 +136,7 @@ func readDamage(dir string) (*damageFile, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("badgerstore: read what is damaged: %w", err)
+		return nil, fmt.Errorf("badgerstore: read the corruption marker: %w", err)
 	}
 	var file damageFile
 	if err := json.Unmarshal(raw, &file); err != nil {
@@ -152,7 +152,7 @@ func writeDamage(dir string, file damageFile) error {
 		return err
 	}
 	if err := replaceFile(DamageFile(dir), append(raw, '\n')); err != nil {
-		return fmt.Errorf("badgerstore: note the damage: %w", err)
+		return fmt.Errorf("badgerstore: write the corruption marker: %w", err)
 	}
 	return nil
 }

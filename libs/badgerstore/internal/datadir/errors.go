@@ -23,16 +23,16 @@ var (
 	ErrNewerFormat = errors.New("badgerstore: directory was written by a newer version")
 	// ErrFailed: after an error of its own, the state takes no more writes, and cannot be read
 	// as a whole.
-	ErrFailed = errors.New("badgerstore: the state takes no more writes after an error")
+	ErrFailed = errors.New("badgerstore: the state accepts no more writes after an error")
 	// ErrNoSpace: the disk is too full to start.
 	ErrNoSpace = errors.New("badgerstore: not enough free disk space")
 	// ErrNotClosed, also of Close: the database may still be at work in this
 	// process, and write to its directory.
 	ErrNotClosed = errors.New("badgerstore: not closed")
 	// ErrNoMapping: the file system cannot hold a database.
-	ErrNoMapping = errors.New("badgerstore: the file system has no shared memory maps")
+	ErrNoMapping = errors.New("badgerstore: the file system does not support shared memory maps (mmap)")
 	// ErrDescriptors: the process may open too few files.
-	ErrDescriptors = errors.New("badgerstore: limit of open files is too low")
+	ErrDescriptors = errors.New("badgerstore: the open file limit is too low")
 )
 
 // Corruptf is store.ErrCorrupt about something in dir.
@@ -64,7 +64,7 @@ func Unreadable(dir string, err error) error {
 // Guard turns a panic of Badger's, which damaged files cause, into err.
 func Guard(dir string, err *error) {
 	if r := recover(); r != nil {
-		*err = Corruptf(dir, "the files are damaged: %v", FirstLine(r))
+		*err = Corruptf(dir, "the files are corrupt: %v", FirstLine(r))
 	}
 }
 

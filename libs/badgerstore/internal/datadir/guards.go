@@ -40,7 +40,7 @@ func (l *DirLock) Release() error { return l.File.Close() }
 func CheckMapping(f *os.File) error {
 	page, err := unix.Mmap(int(f.Fd()), 0, os.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {
-		return fmt.Errorf("%w: %s: %w: keep the data on a local disk (ext4, XFS, btrfs), or mount that file system so that it has them (FUSE: without direct_io; 9p: cache=mmap)",
+		return fmt.Errorf("%w: %s: %w: keep the data on a local disk (ext4, XFS, btrfs), or mount the file system with mmap support (FUSE: without direct_io; 9p: cache=mmap)",
 			ErrNoMapping, filepath.Dir(f.Name()), err)
 	}
 	return unix.Munmap(page)
@@ -50,7 +50,7 @@ func CheckMapping(f *os.File) error {
 func CheckDescriptors() error {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return fmt.Errorf("badgerstore: read the limit of open files: %w", err)
+		return fmt.Errorf("badgerstore: read the open file limit: %w", err)
 	}
 	if limit.Cur < limit.Max {
 		raised := unix.Rlimit{Cur: limit.Max, Max: limit.Max}

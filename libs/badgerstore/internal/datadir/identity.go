@@ -87,10 +87,10 @@ func OpenIdentity(dir string, want Identity) (file IdentityFile, err error) {
 		file = IdentityFile{Identity: want}
 		return file, WriteIdentity(dir, file)
 	case got.ClusterID != want.ClusterID:
-		return file, fmt.Errorf("%w: %s is of cluster %016x (node %q), this is cluster %016x: use another directory, or the founding members and token of that cluster",
+		return file, fmt.Errorf("%w: %s belongs to cluster %016x (node %q), this is cluster %016x: use another directory, or the initial members and token of that cluster",
 			ErrOtherCluster, dir, got.ClusterID, got.Name, want.ClusterID)
 	case got.NodeID != want.NodeID || got.Name != want.Name:
-		return file, fmt.Errorf("%w: %s is of node %q (%016x), this is node %q (%016x): use the directory of this node",
+		return file, fmt.Errorf("%w: %s belongs to node %q (%016x), this is node %q (%016x): use this node's directory",
 			ErrOtherNode, dir, got.Name, got.NodeID, want.Name, want.NodeID)
 	}
 	return *got, nil
@@ -102,7 +102,7 @@ func readIdentity(dir string) (*IdentityFile, error) {
 	raw, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Stat(filepath.Join(dir, "log")); err == nil {
-			return nil, Corruptf(dir, "the file IDENTITY is missing beside a Raft log")
+			return nil, Corruptf(dir, "the file IDENTITY is missing, but a Raft log exists")
 		}
 		return nil, nil
 	}
@@ -118,11 +118,11 @@ func readIdentity(dir string) (*IdentityFile, error) {
 		return nil, fmt.Errorf("%w: %s has format %d, this version reads up to %d: start it with the version that wrote it or a newer one",
 			ErrNewerFormat, dir, got.Format, formatV3)
 	case got.Format == 0:
-		return nil, Corruptf(path, "no format")
+		return nil, Corruptf(path, "the format version is missing")
 	case got.Format < formatFounded:
-		return nil, Corruptf(dir, "it has format %d, of an older version than this", got.Format)
+		return nil, Corruptf(dir, "it has format %d, which is too old for this version", got.Format)
 	case !got.whole():
-		return nil, Corruptf(path, "not what was written")
+		return nil, Corruptf(path, "checksum mismatch")
 	}
 	return &got, nil
 }
@@ -157,7 +157,7 @@ func Create(dir string, id Identity, m joining.Membership) (err error) {
 	case err != nil:
 		return err
 	case old != nil && !slices.Contains([]string{"", joining.StateRemoved, joining.StateRestoring}, old.Membership.State):
-		return fmt.Errorf("%w: %s is of node %q already", ErrOtherNode, dir, old.Name)
+		return fmt.Errorf("%w: %s already belongs to node %q", ErrOtherNode, dir, old.Name)
 	case old != nil:
 		// The identity goes last: without it, what is left would look like damage.
 		states, err := filepath.Glob(filepath.Join(dir, "state-*"))
@@ -165,7 +165,7 @@ func Create(dir string, id Identity, m joining.Membership) (err error) {
 			err = errors.Join(err, os.RemoveAll(path))
 		}
 		if err != nil {
-			return fmt.Errorf("badgerstore: begin anew: %w", err)
+			return fmt.Errorf("badgerstore: reinitialize the data directory: %w", err)
 		}
 	}
 	return WriteIdentity(dir, IdentityFile{Identity: id, Membership: m})

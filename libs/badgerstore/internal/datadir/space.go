@@ -86,7 +86,7 @@ func (s *Space) Check(bytes uint64) error {
 }
 
 func (s *Space) errNoSpace(all, bytes uint64) error {
-	return fmt.Errorf("%w: %s has %d MiB left, %d MiB are needed to go on: free some space first", ErrNoSpace, s.Dir, all>>20, bytes>>20)
+	return fmt.Errorf("%w: %s has %d MiB left, %d MiB are needed to continue: free some space first", ErrNoSpace, s.Dir, all>>20, bytes>>20)
 }
 
 // RequireAtStart is Require, but also removes the log's spare files if necessary.
@@ -138,7 +138,7 @@ func (s *Space) reserved() uint64 {
 func (s *Space) resize(held, want uint64) error {
 	if want == 0 {
 		if err := os.Remove(s.reservePath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("badgerstore: give up reserved disk space: %w", err)
+			return fmt.Errorf("badgerstore: release reserved disk space: %w", err)
 		}
 		return nil
 	}

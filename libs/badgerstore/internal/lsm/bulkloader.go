@@ -49,7 +49,7 @@ func (l *BulkLoader) Write(muts []store.Mutation) error {
 		if err := checkMutation(*m); err != nil {
 			return fmt.Errorf("badgerstore: %w", err)
 		} else if m.Delete || bytes.Compare(l.last, m.Key) >= 0 {
-			return fmt.Errorf("badgerstore: key %q does not fill a state after %q", m.Key, l.last)
+			return fmt.Errorf("badgerstore: bulk load: key %q is a delete, or is out of order after %q", m.Key, l.last)
 		}
 		l.last = append(l.last[:0], m.Key...)
 		if l.buf = addTo(l.next, m, l.buf); l.next.Full() {
@@ -101,7 +101,7 @@ func (s *State) addLast(made []*table.Table) error {
 	levels := s.db.Levels()
 	for _, l := range levels[1:] {
 		if l.NumTables > 0 {
-			return errors.New("badgerstore: a state that has tables already is not to be filled")
+			return errors.New("badgerstore: cannot bulk load a state that already has tables")
 		}
 	}
 	s.pending.begin(made)

@@ -89,14 +89,14 @@ func (c *compactor) run() {
 				return
 			case errors.Is(err, datadir.ErrNoSpace):
 				if !warned {
-					c.logger.Warn("merging tables waits for disk space", "dir", c.dir, "err", err)
+					c.logger.Warn("merging tables is waiting for disk space", "dir", c.dir, "err", err)
 				}
 				warned = true
 			case errors.Is(err, store.ErrCorrupt):
 				c.damaged(err)
 				return
 			case !errors.Is(err, errStopped):
-				c.logger.Warn("merging tables failed, and is tried again", "dir", c.dir, "err", err)
+				c.logger.Warn("merging tables failed; retrying", "dir", c.dir, "err", err)
 			}
 			select {
 			case <-time.After(mergeRetry):
@@ -118,7 +118,7 @@ func (c *compactor) fullest() int {
 	return level
 }
 
-var errStopped = errors.New("badgerstore: the state is closed during a merge")
+var errStopped = errors.New("badgerstore: the state was closed during a merge")
 
 // merge merges tables of a level into a lower one, and leaves keep bytes of the reserve. With keep 0
 // it starts even without space for a full copy, because the output may be smaller.

@@ -90,7 +90,7 @@ func openBadger(opts badger.Options, v *sstable.Verification) (db *badger.DB, er
 	dir := opts.Dir
 	defer func() {
 		if r := recover(); r != nil {
-			err = errors.Join(datadir.Corruptf(dir, "the files are damaged: %v", datadir.FirstLine(r)), datadir.ErrNotClosed)
+			err = errors.Join(datadir.Corruptf(dir, "the files are corrupt: %v", datadir.FirstLine(r)), datadir.ErrNotClosed)
 		}
 	}()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -150,7 +150,7 @@ func closeBadger(dir string, shut func() error, failed bool) error {
 		}
 		return nil
 	case <-timeout.C:
-		return fmt.Errorf("%w: %s: not within %s", datadir.ErrNotClosed, dir, patience)
+		return fmt.Errorf("%w: %s: timed out after %s", datadir.ErrNotClosed, dir, patience)
 	}
 }
 

@@ -37,7 +37,7 @@ func (s *State) guardRead(err *error) {
 	if s.pending.committer.flushed() != nil { // waits for the write in progress
 		*err = s.writable()
 	} else {
-		*err = datadir.Corruptf(s.dir, "the files are damaged: %v", datadir.FirstLine(r))
+		*err = datadir.Corruptf(s.dir, "the files are corrupt: %v", datadir.FirstLine(r))
 	}
 }
 

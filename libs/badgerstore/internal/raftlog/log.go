@@ -122,7 +122,7 @@ func (l *Log) ShareFailure(other error) error {
 
 // fail makes an error final.
 func (l *Log) fail(err error) error {
-	l.failed = fmt.Errorf("badgerstore: the Raft log in %s takes no more writes after an error: %w", l.dir, err)
+	l.failed = fmt.Errorf("badgerstore: the Raft log in %s accepts no more writes after an error: %w", l.dir, err)
 	return l.failed
 }
 

@@ -28,7 +28,7 @@ func ListedTables(dir string, opts badger.Options) (tables []uint64, err error) 
 	if errors.Is(err, fs.ErrNotExist) {
 		// Badger would take the directory for a new one and remove the tables.
 		if left, err := filepath.Glob(filepath.Join(dir, "*.sst")); err != nil || len(left) > 0 {
-			return nil, errors.Join(err, datadir.Corruptf(dir, "the file %s is missing beside tables", badger.ManifestFilename))
+			return nil, errors.Join(err, datadir.Corruptf(dir, "the file %s is missing, but tables exist", badger.ManifestFilename))
 		}
 		return nil, nil
 	}
@@ -135,7 +135,7 @@ func checkTable(path string, whole bool, pace func(bytes int) error) (err error)
 	}
 	for i := first; i < blocks.OffsetsLength(); i++ {
 		if !blocks.Offsets(&place, i) {
-			return fmt.Errorf("block %d has no place", i)
+			return fmt.Errorf("block %d has no offset", i)
 		}
 		if buf, err = checkBlock(file, int64(place.Offset()), int64(place.Len()), buf); err != nil {
 			return fmt.Errorf("block %d: %w", i, err)
@@ -150,7 +150,7 @@ func checkTable(path string, whole bool, pace func(bytes int) error) (err error)
 // checkBlock reads a block into buf, which it returns for the next one.
 func checkBlock(file section, offset, length int64, buf []byte) ([]byte, error) {
 	if length < 4 || offset+length > file.size {
-		return buf, fmt.Errorf("past the end")
+		return buf, fmt.Errorf("extends past the end of the file")
 	}
 	buf = slices.Grow(buf[:0], int(length))[:length]
 	if _, err := file.f.ReadAt(buf, offset); err != nil {
@@ -174,7 +174,7 @@ type section struct {
 func (s *section) takeLast() ([]byte, error) {
 	var raw [4]byte
 	if s.size < int64(len(raw)) {
-		return nil, fmt.Errorf("cut off")
+		return nil, fmt.Errorf("truncated")
 	}
 	if _, err := s.f.ReadAt(raw[:], s.size-4); err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func (s *section) takeLast() ([]byte, error) {
 	s.size -= 4
 	length := int64(binary.BigEndian.Uint32(raw[:]))
 	if length > s.size {
-		return nil, fmt.Errorf("a part of %d bytes in %d", length, s.size)
+		return nil, fmt.Errorf("a section of %d bytes exceeds the remaining %d", length, s.size)
 	}
 	s.size -= length
 	b := make([]byte, length)

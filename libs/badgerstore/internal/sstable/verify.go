@@ -64,7 +64,7 @@ func (v *Verification) Check(dir string, tables []uint64) error {
 	whole := bytes <= v.atOnceBytes
 	if !whole && !v.Pending.Swap(true) {
 		if err := errors.Join(os.WriteFile(v.path, make([]byte, v.unfinished+1), 0o600), datadir.SyncDir(filepath.Dir(v.path))); err != nil {
-			return fmt.Errorf("badgerstore: note that not all is verified: %w", err)
+			return fmt.Errorf("badgerstore: record that verification is pending: %w", err)
 		}
 	}
 	return CheckTables(dir, tables, whole, nil)
@@ -79,7 +79,7 @@ func (v *Verification) Done() error {
 // Forget is called when this process will not end by damage any more.
 func (v *Verification) Forget() error {
 	if err := os.Remove(v.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("badgerstore: note that all is verified: %w", err)
+		return fmt.Errorf("badgerstore: record that verification is complete: %w", err)
 	}
 	return nil
 }

@@ -106,7 +106,7 @@ func decoder(stateKey, row []byte) (codec, error) {
 		return codec{}, corrupt(stateKey, "has a wrong checksum")
 	}
 	if row[4] != rowFormat {
-		return codec{}, fmt.Errorf("retention row %q has format %d, this program knows %d: upgrade it", stateKey, row[4], rowFormat)
+		return codec{}, fmt.Errorf("retention row %q has format %d, this program supports %d: upgrade it", stateKey, row[4], rowFormat)
 	}
 	return codec{b: row[rowHeaderBytes:], decoding: true}, nil
 }
