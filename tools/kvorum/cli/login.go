@@ -269,6 +269,10 @@ func explainLogin(err error) error {
 	if err != nil && strings.Contains(err.Error(), "tls: certificate required") {
 		return api.Errorf(api.KindOf(err), "the server requires a client certificate: give --cert-file and --key-file")
 	}
+	// In TLS 1.3, the client's first write can fail before it has read the server's alert.
+	if err != nil && strings.Contains(err.Error(), "closed by remote after TLS handshake") {
+		return api.Errorf(api.KindOf(err), "the server closed the connection after the TLS handshake: if it requires a client certificate, check --cert-file and --key-file")
+	}
 	return err
 }
 
