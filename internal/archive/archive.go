@@ -76,5 +76,5 @@ func (z gzipErrors) Read(p []byte) (int, error) {
 }
 
 func damaged(cause error) error {
-	return fmt.Errorf("the gzip stream is damaged or truncated: %s", cause.Error())
+	return fmt.Errorf("the gzip stream is corrupt or truncated: %s", cause.Error())
 }

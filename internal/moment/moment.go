@@ -30,7 +30,7 @@ func Parse(text string, now time.Time) (Moment, error) {
 	case err == nil && n >= 1:
 		return Moment{Revision: n}, nil
 	case err == nil, errors.Is(err, strconv.ErrRange):
-		return Moment{}, fmt.Errorf("%q is not a revision: want a number from 1 on", text)
+		return Moment{}, fmt.Errorf("%q is not a revision: want a number of at least 1", text)
 	}
 	m, err := ParseTime(text, now)
 	if errors.Is(err, errNoTime) {

@@ -38,11 +38,11 @@ func ReadRaw(path string) ([]byte, error) {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("%s is a directory: name a file (Docker creates a directory if the file to mount is missing)", path)
+		return nil, fmt.Errorf("%s is a directory, not a file (Docker creates a directory if the file to mount is missing)", path)
 	}
 	raw, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
 	if err == nil && len(raw) > MaxBytes {
-		return nil, fmt.Errorf("%s has more than %d bytes", path, MaxBytes)
+		return nil, fmt.Errorf("%s is larger than %d bytes", path, MaxBytes)
 	}
 	return raw, err
 }
@@ -74,7 +74,7 @@ func fromUTF16(raw []byte, order binary.ByteOrder) ([]byte, error) {
 	runes := utf16.Decode(units)
 	text := []byte(string(runes))
 	if len(raw)%2 != 0 || !slices.Equal(utf16.Encode(runes), units) {
-		return text, errors.New("the text is in UTF-16 and ends within a character, or has an invalid one: save it as UTF-8")
+		return text, errors.New("the text is truncated or invalid UTF-16: save it as UTF-8")
 	}
 	return text, nil
 }

@@ -39,7 +39,7 @@ func TestReadPassword(t *testing.T) {
 		"UTF-32":             {"\xff\xfe\x00\x00a\x00\x00\x00", Password{}, "UTF-32"},
 		"truncated UTF-16":   {"\xff\xfea\x00b", Password{}, "UTF-16"},
 		"unpaired surrogate": {"\xff\xfe\x00\xd8a\x00", Password{}, "UTF-16"},
-		"too large":          {strings.Repeat("a", MaxBytes+1), Password{}, "more than"},
+		"too large":          {strings.Repeat("a", MaxBytes+1), Password{}, "is larger than"},
 	} {
 		path := filepath.Join(t.TempDir(), "file")
 		if err := os.WriteFile(path, []byte(c.content), 0o600); err != nil {

@@ -12,7 +12,7 @@ import (
 
 // ClientAuthFlag registers --client-cert-auth.
 func ClientAuthFlag(fs *pflag.FlagSet, required *bool) {
-	fs.BoolVar(required, "client-cert-auth", false, "refuse clients that have no certificate from the CA in --ca-file, whether or not users are enabled")
+	fs.BoolVar(required, "client-cert-auth", false, "require a client certificate signed by the CA in --ca-file, whether or not authentication is enabled")
 }
 
 // CheckListener validates --client-cert-auth and --allow-plain against each other and the files.
@@ -23,7 +23,7 @@ func (f Files) CheckListener(clientCertAuth, allowPlain bool) error {
 	case clientCertAuth && (f.Cert == "" || f.CA == ""):
 		return errors.New("--client-cert-auth needs --cert-file and --ca-file")
 	case allowPlain && f.Cert == "":
-		return errors.New("--allow-plain is given without --cert-file: without a certificate, no client uses TLS")
+		return errors.New("--allow-plain is set without --cert-file: without a certificate, no client uses TLS")
 	}
 	return nil
 }

@@ -36,10 +36,10 @@ func (s *Source) ServerConfig(protocols ...string) (*tls.Config, error) {
 func (s *Source) NodeConfig() (*tls.Config, error) {
 	l := s.newest.Load()
 	if l.pair == nil || l.roots == nil {
-		return nil, errors.New("TLS between nodes needs --cert-file, --key-file and --ca-file")
+		return nil, errors.New("TLS between nodes requires --cert-file, --key-file and --ca-file")
 	}
 	if err := l.verifyNode(l.chain); err != nil {
-		return nil, fmt.Errorf("the other nodes would refuse %s: %w", s.files.Cert, err)
+		return nil, fmt.Errorf("the other nodes would reject %s: %w", s.files.Cert, err)
 	}
 	s.node.Store(true)
 	return &tls.Config{
@@ -50,7 +50,7 @@ func (s *Source) NodeConfig() (*tls.Config, error) {
 		InsecureSkipVerify:   true, // VerifyConnection does it
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if len(state.PeerCertificates) == 0 {
-				return errors.New("the other side shows no certificate")
+				return errors.New("the peer presented no certificate")
 			}
 			if !state.HandshakeComplete {
 				return s.current().verifyNode(state.PeerCertificates)

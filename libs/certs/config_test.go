@@ -27,10 +27,10 @@ func TestRoutes(t *testing.T) {
 		want string
 	}{
 		{"forged as a node", forge(t, ca, unchanged), ""},
-		{"user", pair(t, issue(t, ca, certs.User, "alice")), `"alice" is not a node's`},
-		{"user called as nodes are", pair(t, issue(t, ca, certs.User, certs.NodeName)), "is not a node's"},
-		{"gateway", pair(t, issue(t, ca, certs.Gateway, "gw", "localhost")), `"gw" is not a node's`},
-		{"gateway for all hosts", pair(t, issue(t, ca, certs.Gateway, "gw", "*.kvorum")), `"gw" is not a node's`},
+		{"user", pair(t, issue(t, ca, certs.User, "alice")), `"alice" is not a node certificate`},
+		{"user called as nodes are", pair(t, issue(t, ca, certs.User, certs.NodeName)), "is not a node certificate"},
+		{"gateway", pair(t, issue(t, ca, certs.Gateway, "gw", "localhost")), `"gw" is not a node certificate`},
+		{"gateway for all hosts", pair(t, issue(t, ca, certs.Gateway, "gw", "*.kvorum")), `"gw" is not a node certificate`},
 		{"node of another CA", pair(t, issue(t, other, certs.Node, "node-3")), "unknown authority"},
 		{"expired", forge(t, ca, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Hour) }), "expired"},
 		{"client only", forge(t, ca, func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] }), "incompatible key usage"},
@@ -59,7 +59,7 @@ func TestNodeConfigNeedsANodesFiles(t *testing.T) {
 	ca, other := newCA(t), newCA(t)
 	node := issue(t, ca, certs.Node, "node-1")
 	for want, files := range map[string]certs.Files{
-		"needs --cert-file":           {CA: node.CA},
+		"requires --cert-file":        {CA: node.CA},
 		"--key-file and --ca-file":    {Cert: node.Cert, Key: node.Key},
 		"kvorum cert node":            issue(t, ca, certs.User, "alice"),
 		"signed by unknown authority": {Cert: node.Cert, Key: node.Key, CA: other.Files().CA},

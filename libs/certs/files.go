@@ -39,7 +39,7 @@ func (f Files) Check() (warning string, err error) {
 func (f Files) load(now time.Time) (*loaded, error) {
 	l := &loaded{files: f}
 	if f.Cert == "" && f.Key != "" {
-		return nil, errors.New("--key-file is given without --cert-file: give both, or neither")
+		return nil, errors.New("--key-file requires --cert-file: set both, or neither")
 	}
 	if f.Cert != "" {
 		if err := l.loadCert(now); err != nil {
@@ -63,9 +63,9 @@ const day = "2006-01-02"
 func (l *loaded) warning(now time.Time) string {
 	switch {
 	case l.pair != nil && l.pair.Leaf.NotAfter.Before(now.Add(warnBefore)):
-		return fmt.Sprintf("the certificate in %s ends on %s: replace it before, for example with kvorum cert renew", l.files.Cert, l.pair.Leaf.NotAfter.Format(day))
+		return fmt.Sprintf("the certificate in %s expires on %s: replace it before then, for example with kvorum cert renew", l.files.Cert, l.pair.Leaf.NotAfter.Format(day))
 	case l.files.CA != "" && l.caEnds.Before(now.Add(warnBefore)):
-		return fmt.Sprintf("the CA in %s ends on %s, and all of its certificates with it: replace it before, for example with kvorum cert renew", l.files.CA, l.caEnds.Format(day))
+		return fmt.Sprintf("the CA in %s expires on %s, and all of its certificates with it: replace it before then, for example with kvorum cert renew", l.files.CA, l.caEnds.Format(day))
 	}
 	return ""
 }

@@ -41,9 +41,9 @@ func (l *loaded) loadCert(now time.Time) error {
 	switch {
 	case len(keys.Keys) > 0:
 	case slices.Contains(keys.other, encrypted):
-		return fmt.Errorf("%s: the key in %s is encrypted, and nobody is there to type its password: decrypt it with: openssl pkey -in %[2]s -out NEW-FILE", flag, path)
+		return fmt.Errorf("%s: the key in %s is encrypted, which is not supported: decrypt it with: openssl pkey -in %[2]s -out NEW-FILE", flag, path)
 	case l.files.Key == "":
-		return fmt.Errorf("--cert-file is given without --key-file, and %s holds no key: give both", path)
+		return fmt.Errorf("--key-file is missing, and the --cert-file %s holds no key: set both", path)
 	default:
 		return fmt.Errorf("--key-file: %s holds no private key, %s", path, keys.holds())
 	}
@@ -63,7 +63,7 @@ func (l *loaded) loadCert(now time.Time) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("the key in %s is not that of the certificate in %s: name the two files that were made together", path, l.files.Cert)
+	return fmt.Errorf("the key in %s does not match the certificate in %s: use a certificate and key that were created together", path, l.files.Cert)
 }
 
 // validityError is a certificate outside its validity period. A supervisor should keep restarting
@@ -75,9 +75,9 @@ func (validityError) RetryLater() bool { return true }
 func valid(c *x509.Certificate, now time.Time) error {
 	switch {
 	case now.After(c.NotAfter):
-		return validityError{fmt.Errorf("ended on %s: replace it, for example with kvorum cert renew", c.NotAfter.Format(day))}
+		return validityError{fmt.Errorf("expired on %s: replace it, for example with kvorum cert renew", c.NotAfter.Format(day))}
 	case now.Before(c.NotBefore):
-		return validityError{fmt.Errorf("begins on %s: set the clock of this machine, or wait", c.NotBefore.Format(time.RFC3339))}
+		return validityError{fmt.Errorf("is not valid until %s: check this machine's clock, or wait", c.NotBefore.Format(time.RFC3339))}
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func (l *loaded) loadCA(now time.Time) error {
 	case ended != nil:
 		return fmt.Errorf("--ca-file: the CA in %s %w", l.files.CA, ended)
 	}
-	return fmt.Errorf("--ca-file: the certificate in %s is not that of a CA: name the file of the CA that signed it (ca.crt of kvorum cert)", l.files.CA)
+	return fmt.Errorf("--ca-file: the certificate in %s is not a CA certificate: use the file of the CA that signed it (ca.crt from kvorum cert)", l.files.CA)
 }
 
 // same tells whether two contents have the same effect.
@@ -126,7 +126,7 @@ func (l *loaded) same(other *loaded) bool {
 // public CA signs for everybody.
 func (l *loaded) verify(chain []*x509.Certificate, usages ...x509.ExtKeyUsage) error {
 	if l.roots == nil {
-		return errors.New("there is no --ca-file to check the certificate with")
+		return errors.New("cannot verify the certificate without --ca-file")
 	}
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -144,7 +144,7 @@ func (l *loaded) verify(chain []*x509.Certificate, usages ...x509.ExtKeyUsage) e
 // verifyNode checks that a certificate is a node's. Each node is both, server and client.
 func (l *loaded) verifyNode(chain []*x509.Certificate) error {
 	if !slices.Contains(chain[0].DNSNames, NodeName) { // exactly: a wildcard is no node
-		return fmt.Errorf("the certificate of %q is not a node's, which has the DNS name %s: make one with kvorum cert node", chain[0].Subject.CommonName, NodeName)
+		return fmt.Errorf("the certificate of %q is not a node certificate, which has the DNS name %s: create one with kvorum cert node", chain[0].Subject.CommonName, NodeName)
 	}
 	return l.verify(chain, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
 }

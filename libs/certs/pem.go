@@ -42,7 +42,7 @@ func parse(raw []byte) (p PEM, err error) {
 	}
 	begun := bytes.Count(raw, []byte("-----BEGIN "))
 	if begun == 0 {
-		return p, errors.New("this is no PEM file, which has lines like -----BEGIN CERTIFICATE-----; convert others with openssl x509, pkey or pkcs12")
+		return p, errors.New("not a PEM file, which has lines like -----BEGIN CERTIFICATE-----; convert other formats with openssl x509, pkey or pkcs12")
 	}
 	for block, rest := pem.Decode(raw); block != nil; block, rest = pem.Decode(rest) {
 		begun--
@@ -50,7 +50,7 @@ func parse(raw []byte) (p PEM, err error) {
 		case block.Type == "CERTIFICATE" || block.Type == "X509 CERTIFICATE":
 			cert, err := x509.ParseCertificate(block.Bytes)
 			if err != nil {
-				return p, fmt.Errorf("certificate %d is damaged: %w", len(p.Certs)+1, err)
+				return p, fmt.Errorf("certificate %d is corrupt: %w", len(p.Certs)+1, err)
 			}
 			p.Certs = append(p.Certs, cert)
 		case block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED"):
@@ -66,7 +66,7 @@ func parse(raw []byte) (p PEM, err error) {
 		}
 	}
 	if begun > 0 {
-		return p, errors.New("a part of the file is damaged or missing: copy it again")
+		return p, errors.New("part of the file is corrupt or missing: copy it again")
 	}
 	return p, nil
 }
@@ -90,11 +90,11 @@ func parseKey(der []byte) (crypto.Signer, error) {
 		if ec, err := x509.ParseECPrivateKey(der); err == nil {
 			return ec, nil
 		}
-		return nil, fmt.Errorf("the key is damaged, or of a kind that TLS does not use: %w", err)
+		return nil, fmt.Errorf("the key is corrupt, or of a type that TLS does not support: %w", err)
 	}
 	signer, ok := key.(crypto.Signer)
 	if !ok {
-		return nil, fmt.Errorf("a key of type %T cannot sign, which TLS needs", key)
+		return nil, fmt.Errorf("a key of type %T cannot sign, which TLS requires", key)
 	}
 	return signer, nil
 }

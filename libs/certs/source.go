@@ -76,7 +76,7 @@ func (s *Source) look(now time.Time) {
 		err = l.verifyService()
 	}
 	if err != nil {
-		s.warn("the TLS files cannot be used, those from before stay in use: " + err.Error())
+		s.warn("cannot reload the TLS files, keeping the previous ones: " + err.Error())
 		return
 	}
 	if before := s.newest.Load(); !l.same(before) {
@@ -84,7 +84,7 @@ func (s *Source) look(now time.Time) {
 			l.removals++
 		}
 		s.newest.Store(l)
-		s.log.Info("the TLS files have changed; all connections from here on use them", "cert", s.files.Cert, "ca", s.files.CA)
+		s.log.Info("reloaded the TLS files; new connections use them", "cert", s.files.Cert, "ca", s.files.CA)
 	}
 	s.warn(l.warning(now))
 }

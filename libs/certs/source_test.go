@@ -97,7 +97,7 @@ func TestExchange(t *testing.T) {
 				t.Error("clients still get the old CA")
 			}
 			stays.talk(t)
-			if log.count("have changed") != 1 || log.count("WARN") != 0 {
+			if log.count("reloaded the TLS files") != 1 || log.count("WARN") != 0 {
 				t.Error("the log:", log.text.String())
 			}
 		})
@@ -118,12 +118,12 @@ func TestBrokenNewFiles(t *testing.T) {
 	}{
 		{"gone", func(f certs.Files) { os.Remove(f.Cert) }, "no such file"},
 		{"empty", func(f certs.Files) { write(t, f.Key, nil) }, "is empty"},
-		{"half", func(f certs.Files) { write(t, f.Cert, content(t, f.Cert)[:300]) }, "damaged or missing"},
-		{"another key", func(f certs.Files) { write(t, f.Key, content(t, user.Key)) }, "is not that of the certificate"},
+		{"half", func(f certs.Files) { write(t, f.Cert, content(t, f.Cert)[:300]) }, "corrupt or missing"},
+		{"another key", func(f certs.Files) { write(t, f.Key, content(t, user.Key)) }, "does not match the certificate"},
 		{"a user's", func(f certs.Files) {
 			write(t, f.Key, content(t, user.Key))
 			write(t, f.Cert, content(t, user.Cert))
-		}, "is not a node's"},
+		}, "is not a node certificate"},
 		{"of another CA", func(f certs.Files) {
 			write(t, f.Key, content(t, stranger.Key))
 			write(t, f.Cert, content(t, stranger.Cert))
@@ -140,12 +140,12 @@ func TestBrokenNewFiles(t *testing.T) {
 					t.Error("the old files are not used:", e.serverErr, e.clientErr)
 				}
 			}
-			if log.count("stay in use") != 1 || log.count(tt.want) != 1 {
+			if log.count("keeping the previous ones") != 1 || log.count(tt.want) != 1 {
 				t.Errorf("the log, which should say %q once: %s", tt.want, log.text.String())
 			}
 			files = issue(t, ca, certs.Node, "node-1")
 			e := connect(t, routes, must(t)(peer.NodeConfig()))
-			if e.clientErr != nil || string(good) == string(content(t, files.Cert)) || log.count("have changed") != 1 {
+			if e.clientErr != nil || string(good) == string(content(t, files.Cert)) || log.count("reloaded the TLS files") != 1 {
 				t.Error("good files are not used:", e.clientErr, log.text.String())
 			}
 		})
@@ -163,10 +163,10 @@ func TestEndsSoon(t *testing.T) {
 			t.Fatal(e.clientErr)
 		}
 	}
-	if log.count("ends on") != 1 {
+	if log.count("expires on") != 1 {
 		t.Error("the log:", log.text.String())
 	}
-	if warning, err := files.Check(); err != nil || !strings.Contains(warning, files.Cert+" ends on") {
+	if warning, err := files.Check(); err != nil || !strings.Contains(warning, files.Cert+" expires on") {
 		t.Errorf("%q, %v", warning, err)
 	}
 }

@@ -40,7 +40,7 @@ func (l *loaded) verifyService() error {
 	if kind := KindOf(l.pair.Leaf); kind == Gateway || kind == Node {
 		return nil
 	}
-	return fmt.Errorf("--nats-cert-file: %s would log everybody in as the user %q: use a certificate with the DNS name %s, from kvorum cert gateway",
+	return fmt.Errorf("--nats-cert-file: %s would authenticate every client as the user %q: use a certificate with the DNS name %s, from kvorum cert gateway",
 		l.files.Cert, l.pair.Leaf.Subject.CommonName, GatewayName)
 }
 

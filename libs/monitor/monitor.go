@@ -35,7 +35,7 @@ type Monitor struct {
 func New(ready func(context.Context) error) *Monitor {
 	m := &Monitor{registry: prometheus.NewRegistry(), ready: ready}
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "kvorum_build_info", Help: "1, with the version of the program.",
+		Name: "kvorum_build_info", Help: "Always 1; the label is the program's version.",
 		ConstLabels: prometheus.Labels{"version": svc.ProgramVersion()},
 	})
 	build.Set(1)
@@ -52,7 +52,7 @@ func (m *Monitor) Certificate(ends func() time.Time) {
 		if end := ends(); !end.IsZero() {
 			read(end)
 		}
-	}, Gauge("kvorum_certificate_expiry_timestamp_seconds", "When the service's certificate ends, in seconds since 1970.",
+	}, Gauge("kvorum_certificate_expiry_timestamp_seconds", "Expiry time of the service's certificate, in Unix seconds.",
 		func(end time.Time) float64 { return float64(end.Unix()) })))
 }
 

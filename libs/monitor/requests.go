@@ -30,9 +30,9 @@ type operation struct {
 func NewRequests(operations ...string) *Requests {
 	r := &Requests{
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "kvorum_requests_total", Help: "Answered requests, by operation and outcome: ok, or the kind of the error.",
+			Name: "kvorum_requests_total", Help: "Completed requests, by operation and outcome: ok, or the error kind.",
 		}, []string{"operation", "outcome"}),
-		seconds:    prometheus.NewHistogramVec(Seconds("kvorum_request_duration_seconds", "Time from a request's arrival to its answer."), []string{"operation"}),
+		seconds:    prometheus.NewHistogramVec(Seconds("kvorum_request_duration_seconds", "Request latency, from arrival to reply."), []string{"operation"}),
 		operations: map[string]*operation{},
 	}
 	for _, name := range operations {

@@ -203,7 +203,7 @@ func connectionsMax(cfg *ClientConfig) int {
 		return MaxConnections
 	}
 	if cfg.Logger != nil && cfg.Listen != "" {
-		cfg.Logger.Info("the limit of open files bounds the clients' connections: raise it (ulimit -n, LimitNOFILE=, or ulimits: in a container) for more",
+		cfg.Logger.Info("the open file limit restricts the number of client connections: raise it (ulimit -n, LimitNOFILE=, or ulimits: in a container) to allow more",
 			"connections", left, "files", files.Cur)
 	}
 	return int(left)
@@ -381,6 +381,6 @@ func (b *ClientBus) Close() {
 		b.server.stop()
 	})
 	if !closed {
-		b.server.log.Error("client bus: the server does not stop", "waited", stopWithin)
+		b.server.log.Error("client bus: timed out waiting for the server to stop", "waited", stopWithin)
 	}
 }

@@ -40,7 +40,7 @@ func (b *PeerBus) compareClocks(p *peer, answered string, sent time.Time, took t
 	case trouble != "" && clockTrouble(before) == "":
 		b.server.log.Warn(p.name() + ": " + trouble)
 	case trouble == "" && clockTrouble(before) != "":
-		b.server.log.Info(p.name() + ": its clock and this node's agree again")
+		b.server.log.Info(p.name() + ": its clock is in sync with this node's again")
 	}
 }
 
@@ -53,5 +53,5 @@ func clockTrouble(ahead time.Duration) string {
 	if ahead < clocksApart {
 		return ""
 	}
-	return fmt.Sprintf("its clock is %s %s this node's: have both set by NTP", ahead.Round(time.Second), side)
+	return fmt.Sprintf("its clock is %s %s this node's: synchronize both with NTP", ahead.Round(time.Second), side)
 }

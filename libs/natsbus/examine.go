@@ -32,9 +32,9 @@ const (
 
 const (
 	// leadsBack is the trouble with an address that is this server's own.
-	leadsBack = "its address leads back to this process"
+	leadsBack = "its address points to this process"
 	// notThere begins the trouble with a server that does not run, or not yet.
-	notThere = "it cannot be connected to: "
+	notThere = "cannot connect: "
 )
 
 // route is what a server needs to have a route to another.
@@ -69,7 +69,7 @@ func (r route) examine(ctx context.Context) string {
 	if r.tls != nil {
 		secure := tls.Client(conn, forRoute(r.tls, r.address))
 		if err := secure.HandshakeContext(ctx); err != nil {
-			return fmt.Sprintf("no TLS with what listens at %s: %v: all servers need certificates of the same CA, or none", r.address, causeOf(err))
+			return fmt.Sprintf("TLS handshake with %s failed: %v: either all servers have certificates from the same CA, or none uses TLS", r.address, causeOf(err))
 		}
 		conn = secure
 	}
@@ -81,17 +81,17 @@ func (r route) examine(ctx context.Context) string {
 	case err != nil:
 		hint := ""
 		if r.tls == nil && errors.Is(err, os.ErrDeadlineExceeded) {
-			hint = " (it may expect TLS, which all servers must have or none)"
+			hint = " (it may expect TLS, which must be enabled on all servers or none)"
 		}
-		return fmt.Sprintf("what listens at %s does not answer: %v%s", r.address, causeOf(err), hint)
+		return fmt.Sprintf("the server at %s does not respond: %v%s", r.address, causeOf(err), hint)
 	case !isServer || json.Unmarshal([]byte(info), &other) != nil:
-		return fmt.Sprintf("what listens at %s is no server of Kvorum", r.address)
+		return fmt.Sprintf("the server at %s is not a Kvorum server", r.address)
 	case other.ID == r.from:
 		return leadsBack
 	case other.Cluster != r.cluster:
 		return fmt.Sprintf("the server at %s belongs to another cluster, or this is the port of another bus: --cluster-token and the names in --peers must be the same everywhere", r.address)
 	case r.server != "" && other.Name != r.server:
-		return fmt.Sprintf("at %s there is %s: its address is wrong here", r.address, other.Name)
+		return fmt.Sprintf("the server at %s is %s: the configured address is wrong", r.address, other.Name)
 	}
 	return r.knock(conn, in)
 }
@@ -128,7 +128,7 @@ func (r route) knock(conn net.Conn, in *bufio.Reader) string {
 		line, err := in.ReadSlice('\n')
 		switch {
 		case strings.HasPrefix(string(line), "-ERR 'Authorization"):
-			return "it has another cluster secret: --secret-file must hold the same everywhere"
+			return "it has a different cluster secret: --secret-file must have the same contents everywhere"
 		case err != nil || strings.HasPrefix(string(line), "PONG"):
 			return "" // nothing, or nothing that can be told
 		}

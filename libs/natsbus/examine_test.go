@@ -18,10 +18,10 @@ func TestTroubleIsNamed(t *testing.T) {
 	}{
 		"secret":     {func(_, two *PeerConfig) { two.Secret = "guess" }, "--secret-file"},
 		"token":      {func(_, two *PeerConfig) { two.ClusterID++ }, "--cluster-token"},
-		"other name": {func(_, two *PeerConfig) { two.NodeID, two.Name = 7, "node-7" }, "there is node-7"},
+		"other name": {func(_, two *PeerConfig) { two.NodeID, two.Name = 7, "node-7" }, " is node-7: the configured address is wrong"},
 		"itself": {func(one, two *PeerConfig) {
 			one.Peers, two.Peers = map[uint64]Peer{2: {Name: two.Name, Address: one.Listen}}, nil
-		}, "back to this process"},
+		}, "points to this process"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -45,9 +45,9 @@ func TestTroubleIsNamed(t *testing.T) {
 // What listens at an address may be anything. What is said of it is the same each time.
 func TestStrangersAreExamined(t *testing.T) {
 	for says, behave := range map[string]func(net.Conn){
-		"does not answer":        func(net.Conn) {},
-		"does not answer: EOF":   func(c net.Conn) { _ = c.Close() },
-		"is no server of Kvorum": func(c net.Conn) { _, _ = c.Write([]byte("SSH-2.0-OpenSSH\r\n")) },
+		"does not respond":       func(net.Conn) {},
+		"does not respond: EOF":  func(c net.Conn) { _ = c.Close() },
+		"is not a Kvorum server": func(c net.Conn) { _, _ = c.Write([]byte("SSH-2.0-OpenSSH\r\n")) },
 	} {
 		t.Run(says, func(t *testing.T) {
 			t.Parallel()

@@ -78,10 +78,10 @@ func decodeFrame(frame []byte) (address, []*raftpb.Message, error) {
 		return a, nil, fmt.Errorf("%w: %d bytes", errFrame, len(frame))
 	}
 	if frame[0] != frameVersion {
-		return a, nil, fmt.Errorf("%w: version %d, this program knows %d", errFrame, frame[0], frameVersion)
+		return a, nil, fmt.Errorf("%w: version %d, this program supports %d", errFrame, frame[0], frameVersion)
 	}
 	if binary.BigEndian.Uint32(frame[frameCRCOffset:]) != frameCRC(frame) {
-		return a, nil, fmt.Errorf("%w: checksum", errFrame)
+		return a, nil, fmt.Errorf("%w: checksum mismatch", errFrame)
 	}
 	a.cluster = binary.BigEndian.Uint64(frame[1:])
 	a.sender = binary.BigEndian.Uint64(frame[9:])
@@ -89,12 +89,12 @@ func decodeFrame(frame []byte) (address, []*raftpb.Message, error) {
 	var msgs []*raftpb.Message
 	for rest := frame[frameHeaderBytes:]; len(rest) > 0; {
 		if len(rest) < framePrefixBytes {
-			return a, nil, fmt.Errorf("%w: cut off", errFrame)
+			return a, nil, fmt.Errorf("%w: truncated", errFrame)
 		}
 		n := binary.BigEndian.Uint32(rest)
 		rest = rest[framePrefixBytes:]
 		if uint64(n) > uint64(len(rest)) {
-			return a, nil, fmt.Errorf("%w: cut off", errFrame)
+			return a, nil, fmt.Errorf("%w: truncated", errFrame)
 		}
 		m := new(raftpb.Message)
 		if err := proto.Unmarshal(rest[:n], m); err != nil {

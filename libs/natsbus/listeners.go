@@ -36,11 +36,11 @@ func (d *Doors) CheckOrigins() error {
 	for _, origin := range d.Origins {
 		u, err := url.Parse(origin)
 		if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.Path != "" || u.RawQuery != "" {
-			return fmt.Errorf("origin %q: want that of a page, such as https://app.example.com", origin)
+			return fmt.Errorf("invalid origin %q: want a scheme and host, such as https://app.example.com", origin)
 		}
 	}
 	if len(d.Origins) > 0 && d.Websocket == "" {
-		return fmt.Errorf("there are origins of pages, but no address for their websockets")
+		return fmt.Errorf("WebSocket origins are set, but there is no WebSocket listener")
 	}
 	return nil
 }

@@ -115,7 +115,7 @@ func TestDoorsThatDoNotOpen(t *testing.T) {
 		"websockets: cannot listen on " + address: {Websocket: address},
 		"leaf nodes: cannot listen on " + address: {Leaf: address},
 		`"app.example.com": want`:                 {Websocket: "127.0.0.1:0", Origins: []string{"app.example.com"}},
-		"no address for their websockets":         {Origins: []string{"https://app.example.com"}},
+		"no WebSocket listener":                   {Origins: []string{"https://app.example.com"}},
 		"want HOST:PORT":                          {Leaf: "7422"},
 	} {
 		cfg := clientConfig("b", "127.0.0.1:0")

@@ -96,9 +96,9 @@ var connection = regexp.MustCompile(`^(\S+):[0-9]+ - [a-z]+:[0-9]+ - |:[0-9]+->|
 
 // meanings are what some texts say about how the cluster was set up.
 var meanings = map[string]string{
-	`authentication error - User "route"`: "a server that presents another cluster secret tried to join: --secret-file must hold the same everywhere",
-	"Leafnode Error 'Maximum Payload":     "a NATS server closed its leaf link over a large message: set --leaf-max-payload-bytes to that server's max_payload",
-	"Authorization Violation":             "the other server has another cluster secret: --secret-file must hold the same everywhere",
+	`authentication error - User "route"`: "a server with a different cluster secret tried to join: --secret-file must have the same contents everywhere",
+	"Leafnode Error 'Maximum Payload":     "a NATS server closed its leaf link because a message was too large: set --leaf-max-payload-bytes to that server's max_payload",
+	"Authorization Violation":             "the other server has a different cluster secret: --secret-file must have the same contents everywhere",
 	"maximum subscriptions exceeded":      "further subscriptions of this connection or leaf link get no events, and its watches deliver seconds late: raise --max-subscriptions",
 	"Rejecting connection, cluster name":  "a server of another cluster tried to join: --cluster-token and the names in --peers must be the same everywhere",
 }

@@ -39,7 +39,7 @@ type logins struct {
 func newLogins(cfg *ClientConfig, password string) (*logins, error) {
 	operator, err := nkeys.CreateOperator()
 	if err != nil {
-		return nil, fmt.Errorf("make an operator's key: %w", err)
+		return nil, fmt.Errorf("create an operator key: %w", err)
 	}
 	key, err := operator.PublicKey()
 	return &logins{
@@ -160,7 +160,7 @@ func (l *logins) ask(proof Credentials) (Client, error) {
 		return l.cfg.Login(proof)
 	}
 	if (proof.User != "" && proof.User != userAnonymous) || proof.Password != "" || proof.Token != "" || proof.Proven != "" {
-		return Client{}, api.Errorf(api.KindLoginFailed, "this server knows no users: connect without credentials")
+		return Client{}, api.Errorf(api.KindLoginFailed, "authentication is disabled on this server: connect without credentials")
 	}
 	return Client{}, nil
 }

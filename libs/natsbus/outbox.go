@@ -88,7 +88,7 @@ func (b *PeerBus) send(p *peer) {
 		for _, frame := range p.out.take() {
 			sealFrame(frame, to)
 			if err := b.raft.Publish(subject, frame); err != nil && p.ctx.Err() == nil {
-				b.server.log.Warn("peer bus: publish", "peer", p.name(), "error", err)
+				b.server.log.Warn("peer bus: publish failed", "peer", p.name(), "error", err)
 			}
 			if unchecked += len(frame); unchecked > routeCheckBytes {
 				unchecked = 0

@@ -192,7 +192,7 @@ func (b *PeerBus) receive(m *nats.Msg) {
 	}
 	if p == nil {
 		if b.dropped.Add(1) == 1 {
-			b.server.log.Warn("dropped a frame, as all like it will be without a further message", "cluster", a.cluster,
+			b.server.log.Warn("dropped a frame; further drops are not logged", "cluster", a.cluster,
 				"sender", a.sender, "target", a.target, "error", err)
 		}
 		return
@@ -233,7 +233,7 @@ func (b *PeerBus) Close() {
 			b.handling.Unlock()
 		})
 		if !closed {
-			b.server.log.Error("peer bus: the server or a handler does not stop", "waited", stopWithin)
+			b.server.log.Error("peer bus: timed out waiting for the server or a handler to stop", "waited", stopWithin)
 		}
 	})
 }

@@ -46,7 +46,7 @@ func (l *logins) account(client Client, leaf bool) (*server.Account, error) {
 		return acc, nil
 	}
 	if strings.ContainsAny(principal, " .*>\t\r\n"+leafAccountSeparator) {
-		return nil, api.Errorf(api.KindInternal, "%q is no principal: it is no token of a subject", principal)
+		return nil, api.Errorf(api.KindInternal, "invalid principal %q: not a subject token", principal)
 	}
 	kv, err := l.srv.LookupAccount(accountKV)
 	if err != nil {
@@ -65,7 +65,7 @@ func (l *logins) account(client Client, leaf bool) (*server.Account, error) {
 		}
 	}
 	if err != nil {
-		return nil, api.Errorf(api.KindInternal, "make the account of principal %q: %v", principal, err)
+		return nil, api.Errorf(api.KindInternal, "create the account of principal %q: %v", principal, err)
 	}
 	l.accounts[name] = acc
 	l.extendRoute(name)
@@ -135,7 +135,7 @@ func (l *logins) internal(name string) (*server.User, error) {
 		permissions = &server.Permissions{Publish: &server.SubjectPermission{Deny: forPrincipals}}
 	case userDelegate:
 	default:
-		return nil, api.Errorf(api.KindInternal, "%q is no internal user", name)
+		return nil, api.Errorf(api.KindInternal, "%q is not an internal user", name)
 	}
 	acc, err := l.srv.LookupAccount(account)
 	if err != nil {

@@ -77,7 +77,7 @@ func (b *PeerBus) watch(p *peer) {
 		if heard := p.heard.Load(); heard != lost {
 			lost = heard
 			if p.at.Load().Address != "" { // a member
-				b.server.log.Info("peer lost: its connections closed and nothing answers for it", "peer", p.name())
+				b.server.log.Info("peer lost: its connections closed and it does not respond", "peer", p.name())
 			}
 			b.handler.PeerLost(p.id)
 		}

@@ -60,7 +60,7 @@ func (b *ClientBus) requireLogin() {
 		err = b.logins.reload(opts)
 	}
 	if err != nil {
-		b.server.log.Error("client bus: clients are not told to log in", "error", err)
+		b.server.log.Error("client bus: cannot tell clients that authentication is required", "error", err)
 	}
 }
 

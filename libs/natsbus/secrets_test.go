@@ -37,7 +37,7 @@ func TestAcceptedSecrets(t *testing.T) {
 			} {
 				mustEventually(t, "the "+bus+" bus to judge the secret "+secret, func() bool {
 					trouble := r.examine(t.Context())
-					return want && trouble == "" || !want && strings.Contains(trouble, "another cluster secret")
+					return want && trouble == "" || !want && strings.Contains(trouble, "different cluster secret")
 				})
 			}
 			for _, principal := range []string{"system", "gateway"} {

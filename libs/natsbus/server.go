@@ -49,7 +49,7 @@ func splitListen(listen string) (host string, port int, err error) {
 func checkFree(what, listen string) error {
 	l, err := net.Listen("tcp", listen)
 	if err != nil {
-		return fmt.Errorf("%s: cannot listen on %s (port taken?): %w", what, listen, err)
+		return fmt.Errorf("%s: cannot listen on %s (port in use?): %w", what, listen, err)
 	}
 	return l.Close()
 }
@@ -103,7 +103,7 @@ func waitListening(srv *server.Server, log *serverLog, started <-chan struct{}) 
 		case err := <-log.fatal:
 			return err
 		case <-deadline.C:
-			return fmt.Errorf("does not listen after %v", startWithin)
+			return fmt.Errorf("not listening after %v", startWithin)
 		case <-poll.C:
 		}
 		select {
@@ -123,7 +123,7 @@ func (e *embedded) stop() {
 		e.srv.WaitForShutdown()
 	})
 	if !stopped {
-		e.log.Error("embedded NATS server does not stop", "server", e.srv.Name(), "waited", stopWithin)
+		e.log.Error("timed out waiting for the embedded NATS server to stop", "server", e.srv.Name(), "waited", stopWithin)
 	}
 }
 
@@ -160,7 +160,7 @@ func (e *embedded) connect(user, name string) (*nats.Conn, error) {
 			if sub != nil {
 				subject = sub.Subject
 			}
-			e.log.Warn("bus connection", "connection", name, "subject", subject, "error", err)
+			e.log.Warn("bus connection error", "connection", name, "subject", subject, "error", err)
 		}),
 	)
 	if err != nil {
@@ -180,4 +180,4 @@ func internalUser(name, password string, acc *server.Account) *server.User {
 // newPassword is one that nobody outside of this process knows.
 func newPassword() string { return rand.Text() }
 
-var errNoSecret = errors.New("the cluster's secret is empty: whoever can open a route owns every account")
+var errNoSecret = errors.New("the cluster secret is empty: anyone who can open a route would have access to every account")

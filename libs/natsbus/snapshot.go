@@ -45,8 +45,8 @@ const (
 const streamBuffer = 64
 
 var (
-	errStreamIdle = errors.New("the other side was silent for too long")
-	errStreamGone = errors.New("the other side is gone")
+	errStreamIdle = errors.New("timed out waiting for the peer")
+	errStreamGone = errors.New("the peer is gone")
 )
 
 // stream is one side of a transfer.
@@ -178,11 +178,11 @@ func openChunk(chunk []byte, number uint64) ([]byte, error) {
 		return nil, fmt.Errorf("chunk of %d bytes", len(chunk))
 	}
 	if got := binary.BigEndian.Uint64(chunk); got != number {
-		return nil, fmt.Errorf("chunk %d arrived where %d was due", got, number)
+		return nil, fmt.Errorf("received chunk %d, expected %d", got, number)
 	}
 	data := chunk[chunkHeaderBytes:]
 	if binary.BigEndian.Uint32(chunk[8:]) != crc32.Checksum(data, castagnoli) {
-		return nil, fmt.Errorf("chunk %d: checksum", number)
+		return nil, fmt.Errorf("chunk %d: checksum mismatch", number)
 	}
 	return data, nil
 }

@@ -112,7 +112,7 @@ func (r *snapshotReader) nextChunk() ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("receive snapshot: %w", err)
 	case step == stepAbort:
-		return nil, fmt.Errorf("receive snapshot: the sender gave up: %s", m.Data)
+		return nil, fmt.Errorf("receive snapshot: the sender aborted: %s", m.Data)
 	case step == stepEnd && len(m.Data) == 8 && binary.BigEndian.Uint64(m.Data) == r.n:
 		return nil, io.EOF
 	case step != stepChunk:

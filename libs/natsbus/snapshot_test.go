@@ -86,7 +86,7 @@ func TestSnapshotErrors(t *testing.T) {
 	})
 	broken := io.MultiReader(bytes.NewReader(randomBytes(SnapshotChunkBytes)), failingReader{})
 	expect(send(broken), "bad sector")
-	expect(first(t, received), "gave up: bad sector")
+	expect(first(t, received), "aborted: bad sector")
 }
 
 type failingReader struct{}

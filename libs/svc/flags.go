@@ -26,7 +26,7 @@ func Flags(name string) *pflag.FlagSet {
 	fs.Bool("print-config", false, "print all settings in that format and exit")
 	fs.String("log-level", "info", "minimum log level: debug, info, warn, error")
 	fs.String("log-format", "text", "log format: text or json")
-	fs.String("pprof-listen", "", "loopback host:port for profiles of this process (go tool pprof); empty: none")
+	fs.String("pprof-listen", "", "loopback host:port for profiling this process (go tool pprof); empty: disabled")
 	fs.Bool("version", false, "print the version and exit")
 	return fs
 }

@@ -63,6 +63,6 @@ func stopping(s os.Signal) {
 
 func notify(state, status string) {
 	if _, err := daemon.SdNotify(false, strings.Join([]string{state, "STATUS=" + status}, "\n")); err != nil {
-		slog.Warn("the service manager does not listen at $NOTIFY_SOCKET", "error", err)
+		slog.Warn("cannot notify the service manager at $NOTIFY_SOCKET", "error", err)
 	}
 }

@@ -50,9 +50,9 @@ func (o *output) Write(line []byte) (int, error) {
 	}
 	text := bytes.Clone(line)
 	if o.lost > 0 {
-		format := "(%d lines are missing here: nobody read the log)\n"
+		format := "(%d log lines dropped: the output was blocked)\n"
 		if bytes.HasPrefix(line, []byte("{")) { // the log is JSON
-			format = `{"level":"WARN","msg":"lines are missing here: nobody read the log","lines":%d}` + "\n"
+			format = `{"level":"WARN","msg":"log lines dropped: the output was blocked","lines":%d}` + "\n"
 		}
 		text = append(fmt.Appendf(nil, format, o.lost), text...)
 		o.lost = 0

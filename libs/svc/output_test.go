@@ -29,7 +29,7 @@ func TestUnreadOutput(t *testing.T) {
 	<-o.written // so that the next line finds it written
 	o.written <- struct{}{}
 	go fmt.Fprintln(o, "again")
-	if got, want := read(), "(99 lines are missing here: nobody read the log)\nagain\n"; got != want {
+	if got, want := read(), "(99 log lines dropped: the output was blocked)\nagain\n"; got != want {
 		t.Errorf("then comes %q, want %q", got, want)
 	}
 }

@@ -14,7 +14,7 @@ import (
 func checkPprof(address string) error {
 	host, _, _ := net.SplitHostPort(address)
 	if ip := net.ParseIP(host); address != "" && host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		return Usagef("--pprof-listen %s: profiles show memory: only a loopback address, such as 127.0.0.1:6060, is allowed", address)
+		return Usagef("--pprof-listen %s: profiles expose memory contents: only a loopback address, such as 127.0.0.1:6060, is allowed", address)
 	}
 	return nil
 }
@@ -32,6 +32,6 @@ func servePprof(address string) error {
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
-	go func() { slog.Warn("profiles are no longer served", "error", server.Serve(l)) }()
+	go func() { slog.Warn("the profiling listener stopped", "error", server.Serve(l)) }()
 	return nil
 }

@@ -36,7 +36,7 @@ func ReadSecret(path string) (string, error) {
 // file and others can read it. A file of another owner, such as a mounted one, is theirs to protect.
 func ReadSecrets(path string) (primary, secondary string, err error) {
 	if path == "" {
-		return "", "", Usagef("--secret-file is missing: routes always carry the cluster's secret; make one with: head -c 32 /dev/urandom | base64 > FILE")
+		return "", "", Usagef("--secret-file is missing: routes always require the cluster secret; create one with: head -c 32 /dev/urandom | base64 > FILE")
 	}
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -49,7 +49,7 @@ func ReadSecrets(path string) (primary, secondary string, err error) {
 		slog.Warn("other users of this machine can read the secret file: chmod 600 it", "file", path)
 	}
 	if strings.HasPrefix(primary, developmentPrefix) || strings.HasPrefix(secondary, developmentPrefix) {
-		slog.Warn("this is the development secret that everybody knows: replace it before others can reach the cluster's network", "file", path)
+		slog.Warn("using the public development secret: replace it before others can reach the cluster's network", "file", path)
 	}
 	return primary, secondary, nil
 }
@@ -66,7 +66,7 @@ func parseSecrets(text string) (primary, secondary string, err error) {
 		return primary, "", err
 	}
 	if err := checkSecret(secondary); err != nil {
-		return "", "", fmt.Errorf("the second line is read as a secret of its own: %w", err)
+		return "", "", fmt.Errorf("the second line is read as a separate secret: %w", err)
 	}
 	return primary, secondary, nil
 }

@@ -38,7 +38,7 @@ func UntilSignal(parent context.Context, name string, told func(os.Signal)) (ctx
 		cancel()
 		for s := range signals {
 			if s != syscall.SIGHUP {
-				say(stderr(), name, s.String()+" again: leaving without a clean stop")
+				say(stderr(), name, s.String()+" again: exiting without a clean shutdown")
 				os.Exit(ExitFailure)
 			}
 		}

@@ -29,8 +29,8 @@ func TestSignals(t *testing.T) {
 		{"stop", []syscall.Signal{term}, ExitOK, "signal=terminated"},
 		{"stop", []syscall.Signal{interrupt}, ExitOK, "signal=interrupt"},
 		{"stop", []syscall.Signal{hup}, ExitOK, "signal=hangup"}, // its terminal was closed
-		{"hang", []syscall.Signal{term, term}, ExitFailure, "terminated again: leaving without a clean stop"},
-		{"hang", []syscall.Signal{hup, hup, interrupt}, ExitFailure, "interrupt again: leaving without a clean stop"},
+		{"hang", []syscall.Signal{term, term}, ExitFailure, "terminated again: exiting without a clean shutdown"},
+		{"hang", []syscall.Signal{hup, hup, interrupt}, ExitFailure, "interrupt again: exiting without a clean shutdown"},
 		{"nohup", []syscall.Signal{hup, hup, term}, ExitOK, "signal=terminated"},
 		{"unread", []syscall.Signal{term}, ExitOK, ""}, // whoever read its log went away
 		{"stuck", []syscall.Signal{term}, ExitOK, ""},  // or does not read on

@@ -116,10 +116,10 @@ func TestReadSecret(t *testing.T) {
 	}{
 		{"trimmed", " 0123456789abcdef\r\n", 0o600, "0123456789abcdef", "", ""},
 		{"open to others", "0123456789abcdef", 0o644, "0123456789abcdef", "", "chmod 600"},
-		{"published", "development-only-0123", 0o600, "development-only-0123", "", "everybody knows"},
+		{"published", "development-only-0123", 0o600, "development-only-0123", "", "public development secret"},
 		{"short", "0123456789abcde", 0o600, "", "15 bytes, want at least 16", ""},
 		{"empty", "\n", 0o600, "", "0 bytes", ""},
-		{"published as the secondary", "0123456789abcdef\ndevelopment-only-0123", 0o600, "0123456789abcdef", "", "everybody knows"},
+		{"published as the secondary", "0123456789abcdef\ndevelopment-only-0123", 0o600, "0123456789abcdef", "", "public development secret"},
 		{"long", strings.Repeat("x", MaxSecretBytes+1), 0o600, "", "more than", ""},
 		{"very long", strings.Repeat("x", MaxSecretBytes*3), 0o600, "", "more than", ""},
 	}

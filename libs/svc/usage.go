@@ -16,7 +16,7 @@ import (
 // usage is what --help prints.
 func usage(program, fs *pflag.FlagSet, what string) string {
 	example := settings.Variable(program, "log-level")
-	return fmt.Sprintf("usage: %s [flags]\n%s\nFlags can also be in a file, or in the environment: --log-level is %s there.\n",
+	return fmt.Sprintf("usage: %s [flags]\n%s\nFlags can also be set in a file, or in the environment: --log-level is %s there.\n",
 		strings.TrimSpace(fs.Name()+" "+what), flaghelp.Format(fs), example)
 }
 

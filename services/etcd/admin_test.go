@@ -48,13 +48,13 @@ func TestRefusals(t *testing.T) {
 		{cluster + "MemberPromote", &pb.MemberPromoteRequest{ID: 11}, rpctypes.ErrGRPCMemberNotLearner},
 
 		{maintenance + "Alarm", &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE}, unimplemented("kvorum: alarms cannot be activated")},
-		{maintenance + "Alarm", &pb.AlarmRequest{Action: 7}, unimplemented("kvorum: unknown action 7")},
+		{maintenance + "Alarm", &pb.AlarmRequest{Action: 7}, unimplemented("kvorum: unknown alarm action 7")},
 		{maintenance + "Downgrade", &pb.DowngradeRequest{Version: "x"}, rpctypes.ErrGRPCWrongDowngradeVersionFormat},
 		{maintenance + "Downgrade", &pb.DowngradeRequest{Version: "3"}, rpctypes.ErrGRPCWrongDowngradeVersionFormat},
 		{maintenance + "Downgrade", &pb.DowngradeRequest{Version: "3.5.0"}, rpctypes.ErrGRPCInvalidDowngradeTargetVersion},
 		{maintenance + "Downgrade", &pb.DowngradeRequest{Version: "3.7"}, rpctypes.ErrGRPCInvalidDowngradeTargetVersion},
-		{maintenance + "Downgrade", &pb.DowngradeRequest{Version: "3.6"}, unimplemented("kvorum: there is nothing to downgrade")},
-		{maintenance + "Downgrade", &pb.DowngradeRequest{Action: pb.DowngradeRequest_ENABLE, Version: "3.6.1"}, unimplemented("kvorum: there is nothing to downgrade")},
+		{maintenance + "Downgrade", &pb.DowngradeRequest{Version: "3.6"}, unimplemented("kvorum: downgrade is not supported")},
+		{maintenance + "Downgrade", &pb.DowngradeRequest{Action: pb.DowngradeRequest_ENABLE, Version: "3.6.1"}, unimplemented("kvorum: downgrade is not supported")},
 		{maintenance + "Downgrade", &pb.DowngradeRequest{Action: 7}, status.Error(codes.Unknown, "etcdserver: unknown method")},
 
 		{auth + "AuthEnable", &pb.AuthEnableRequest{}, errNoKey},

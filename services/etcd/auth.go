@@ -29,7 +29,7 @@ type authServer struct {
 }
 
 var (
-	errNoKey = status.Error(codes.FailedPrecondition, "kvorum: this gateway could not serve users: start it, and all others, with --secret-file, and then enable authentication")
+	errNoKey = status.Error(codes.FailedPrecondition, "kvorum: this gateway cannot authenticate users: restart all gateways with --secret-file, then enable authentication")
 	errHash  = status.Error(codes.InvalidArgument, "kvorum: hashedPassword is not the base64 form of a bcrypt hash")
 )
 
@@ -38,7 +38,7 @@ func (s *authServer) change(ctx context.Context, changes ...*kvpb.AuthChange) (*
 	resp := new(kvpb.AuthChangeResponse)
 	h, err := s.store.call(ctx, api.SubjectAuthChange, &kvpb.AuthChangeRequest{Changes: changes}, resp)
 	if len(resp.Behind) > 0 {
-		s.log.Warn("some nodes lag: until they know of this change of users or roles, they let users read what they could before", "nodes", resp.Behind)
+		s.log.Warn("some nodes are lagging: until they apply this change of users or roles, they allow reads with the old permissions", "nodes", resp.Behind)
 	}
 	return h, err
 }

@@ -114,11 +114,11 @@ func Main(ctx context.Context, args []string) error {
 func (c *Config) validate() error {
 	switch {
 	case c.NATS == "":
-		return svc.Usagef("--nats is missing: name the NATS server of one node at least")
+		return svc.Usagef("--nats is missing: specify the NATS URL of at least one node")
 	case c.Listen == "":
 		return svc.Usagef("--listen is missing")
 	case c.ProgressInterval < minProgressInterval:
-		return svc.Usagef("--watch-progress-notify-interval %v: want %v at least", c.ProgressInterval, minProgressInterval)
+		return svc.Usagef("--watch-progress-notify-interval %v: want at least %v", c.ProgressInterval, minProgressInterval)
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func (c *Config) connection() []client.Option {
 func (c *Config) listenerTLS() (*tls.Config, error) {
 	switch {
 	case c.ClientCertAuth && (c.Certs == nil || c.TLS != nil || c.AllowPlain):
-		return nil, errors.New("ClientCertAuth needs Certs, and excludes TLS and AllowPlain")
+		return nil, errors.New("ClientCertAuth requires Certs, and cannot be combined with TLS or AllowPlain")
 	case c.ClientCertAuth:
 		return c.Certs.MutualConfig(mux.Protocols...)
 	case c.TLS == nil && c.Certs != nil:

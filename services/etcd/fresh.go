@@ -51,7 +51,7 @@ func (s *store) refused(err error) error {
 	return err
 }
 
-var errKeyless = api.Errorf(api.KindUnavailable, "the cluster has users, and does not know this gateway: start it with --secret-file")
+var errKeyless = api.Errorf(api.KindUnavailable, "authentication is enabled, and this gateway is not authenticated: start it with --secret-file")
 
 // askPage asks for a page of a range.
 func (s *store) askPage(ctx context.Context, r *kvpb.RangeRequest) (*nats.Msg, client.Answerer, error) {

@@ -89,7 +89,7 @@ func (r *renewer) join(id int64) (ticket, error) {
 	n := len(r.waiting)
 	if n == 0 || len(r.waiting[n-1].ids) == api.MaxKeepAliveIDs {
 		if n == renewalsWaitingMax {
-			return ticket{}, api.Errorf(api.KindOverloaded, "too many keep-alives wait: try again later")
+			return ticket{}, api.Errorf(api.KindOverloaded, "too many pending keep-alives: try again later")
 		}
 		r.waiting = append(r.waiting, &renewal{done: make(chan struct{})})
 		n++
@@ -139,7 +139,7 @@ func (s *store) renew(token string, ids []int64) ([]*kvpb.LeaseState, *pb.Respon
 		return append(some, others...), cmp.Or(header, first), err
 	}
 	if err == nil && len(resp.Leases) != len(ids) {
-		err = api.Errorf(api.KindInternal, "%d leases were renewed and %d answered", len(ids), len(resp.Leases))
+		err = api.Errorf(api.KindInternal, "sent %d lease renewals, but got %d results", len(ids), len(resp.Leases))
 	}
 	return resp.Leases, header, err
 }

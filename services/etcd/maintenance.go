@@ -90,11 +90,11 @@ func (s *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.
 		}
 	case pb.AlarmRequest_ACTIVATE:
 		if r.Alarm != pb.AlarmType_NONE {
-			return nil, status.Error(codes.Unimplemented, "kvorum: alarms cannot be activated: the nodes raise them themselves")
+			return nil, status.Error(codes.Unimplemented, "kvorum: alarms cannot be activated manually: the nodes raise them")
 		}
 	case pb.AlarmRequest_DEACTIVATE:
 	default:
-		return nil, status.Errorf(codes.Unimplemented, "kvorum: unknown action %d on alarms", r.Action)
+		return nil, status.Errorf(codes.Unimplemented, "kvorum: unknown alarm action %d", r.Action)
 	}
 	return resp, nil
 }
@@ -157,7 +157,7 @@ func (s *maintenanceServer) Downgrade(ctx context.Context, r *pb.DowngradeReques
 		if target.Major != clusterVersion.Major || target.Minor != clusterVersion.Minor-1 {
 			return nil, rpctypes.ErrGRPCInvalidDowngradeTargetVersion
 		}
-		return nil, status.Errorf(codes.Unimplemented, "kvorum: there is nothing to downgrade: the store has no version of etcd, and the gateway speaks that of %s", version.Cluster(clusterVersion.String()))
+		return nil, status.Errorf(codes.Unimplemented, "kvorum: downgrade is not supported: the store has no etcd version, and the gateway implements the API of %s", version.Cluster(clusterVersion.String()))
 	case pb.DowngradeRequest_CANCEL: // no downgrade to cancel is no error in etcd
 		h, err := s.store.headerNow(ctx)
 		if err != nil {

@@ -27,7 +27,7 @@ const (
 )
 
 // errOldLeader: the leader's program is one that cannot change members.
-var errOldLeader = status.Error(codes.Unavailable, "kvorum: members can change when all nodes run a version that knows how: update the others first")
+var errOldLeader = status.Error(codes.Unavailable, "kvorum: membership changes require a newer version on all nodes: upgrade the others first")
 
 // members are those that the leader knows.
 func (s *store) members(ctx context.Context) ([]*kvpb.Member, *pb.ResponseHeader, error) {

@@ -80,7 +80,7 @@ func totalOf(name, help string, n *atomic.Int64) prometheus.Collector {
 func (m *metrics) ready(ctx context.Context) error {
 	st := m.store.Load()
 	if st == nil {
-		return errors.New("no node has answered yet")
+		return errors.New("no node has responded yet")
 	}
 	if err := st.confirm(ctx, false); err != nil {
 		return errors.New(status.Convert(err).Message())

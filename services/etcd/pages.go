@@ -127,7 +127,7 @@ func (p *pages) all(ctx context.Context) (*pb.RangeResponse, error) {
 			size += len(kv.Key) + len(kv.Value)
 		}
 		if size > rangeBytesMax {
-			return nil, api.Errorf(api.KindTooLarge, "the range has more than %d bytes: give it a limit, or use RangeStream", rangeBytesMax)
+			return nil, api.Errorf(api.KindTooLarge, "the range is larger than %d bytes: set a limit, or use RangeStream", rangeBytesMax)
 		}
 		if resp.Kvs == nil {
 			resp.Kvs = kvs

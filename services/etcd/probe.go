@@ -47,7 +47,7 @@ func checkReady(ctx context.Context, address string, secure *tls.Config) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("the gateway at %s answers %s: its log and /readyz?verbose tell why", address, resp.Status)
+		return fmt.Errorf("the gateway at %s returned %s: see its log and /readyz?verbose", address, resp.Status)
 	}
 	return nil
 }

@@ -121,5 +121,5 @@ func (s *store) before(ctx context.Context, key []byte, revision int64) (*mvccpb
 // errOmitted: what was asked for is done, and no error may say otherwise.
 func errOmitted(revision int64) error {
 	return status.Errorf(codes.ResourceExhausted,
-		"kvorum: the request took effect, at revision %d or before it, but its results are too large to give: read what it wrote", revision)
+		"kvorum: the request took effect at or before revision %d, but its results are too large to return: read the keys that it wrote", revision)
 }

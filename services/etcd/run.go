@@ -102,10 +102,10 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 		return err
 	}
 	if cfg.Node == nil {
-		cfg.Logger.Info("speaking etcd's API", "address", l.Addr().String(), "nats", svc.RedactURLs(cfg.NATS))
+		cfg.Logger.Info("serving the etcd API", "address", l.Addr().String(), "nats", svc.RedactURLs(cfg.NATS))
 		go tellReady(ctx, st, cfg.Logger)
 	} else {
-		cfg.Logger.Info("speaking etcd's API", "address", l.Addr().String())
+		cfg.Logger.Info("serving the etcd API", "address", l.Addr().String())
 	}
 	return s.serve(ctx, l, self.Listener)
 }
@@ -141,7 +141,7 @@ func connect(ctx context.Context, cfg Config) *store {
 		if kind := api.KindOf(err); kind == api.KindUnauthenticated || kind == api.KindLoginFailed && cfg.Key == "" && cfg.NATSCerts != nil {
 			err = unauthenticated(cfg.Hub.OnHub())
 		}
-		cfg.Logger.Warn("no node answers yet: trying on", "nats", svc.RedactURLs(cfg.NATS), "error", err)
+		cfg.Logger.Warn("no node is reachable yet: retrying", "nats", svc.RedactURLs(cfg.NATS), "error", err)
 		select {
 		case <-ctx.Done():
 		case <-time.After(connectPause):

@@ -134,7 +134,7 @@ func (w *watchStream) may(ctx context.Context, key, end string) (refusal string,
 // errLoginEnded ends a stream whose user the nodes do not know any more, or not yet, as when
 // his token has expired, or users count since. His client logs in anew, and goes on with its
 // watches where they stood; only of the stream's end does it do so.
-var errLoginEnded = status.Error(codes.Unavailable, "kvorum: the login of this stream has ended: log in again")
+var errLoginEnded = status.Error(codes.Unavailable, "kvorum: this stream's authentication is no longer valid: log in again")
 
 // needsLogin reports whether a new token could overcome a refusal.
 func needsLogin(refusal string) bool {

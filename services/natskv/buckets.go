@@ -100,7 +100,7 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 	}
 	switch {
 	case !ok:
-		return nil, jsapi.BadRequest.Errorf("the filter %q selects no valid key of the bucket %s", purge.Filter, r.bucket)
+		return nil, jsapi.BadRequest.Errorf("the filter %q matches no valid key of the bucket %s", purge.Filter, r.bucket)
 	case purge.Keep > 0 && !filter.Single(): // JetStream would count across the keys
 		return nil, jsapi.BadRequest.Unsupported("keep in a purge of more than one key")
 	}

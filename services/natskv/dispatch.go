@@ -113,7 +113,7 @@ func (r *request) find(subject string) error {
 			return nil
 		}
 		if op.name == "stream_create" {
-			return jsapi.StreamInvalid.Unsupported("streams and object stores: %q is not KV_ and a bucket's name of letters, digits, - and _", stream)
+			return jsapi.StreamInvalid.Unsupported("streams and object stores: %q is not KV_ followed by a bucket name of letters, digits, - and _", stream)
 		}
 		return jsapi.StreamNotFound.Errorf("stream not found")
 	}
@@ -130,7 +130,7 @@ func slowly(serve func(r *request, body []byte) (any, error)) func(*request, []b
 		select {
 		case r.slow <- struct{}{}:
 		default:
-			return jsapi.Unavailable.Errorf("%d requests about buckets are in progress on this node: try again later", slowRequestsMax)
+			return jsapi.Unavailable.Errorf("%d bucket requests are in progress on this node: try again later", slowRequestsMax)
 		}
 		body = append([]byte(nil), body...)
 		go func() {
@@ -175,7 +175,7 @@ func (r *request) succeed(header, body []byte) {
 		return
 	}
 	if r.reply != "" && !r.route.Send(&natsbus.Outgoing{Account: r.account, Inbox: r.reply, Header: header, Data: body}) {
-		r.fail(jsapi.Unavailable.Errorf("too many replies wait on this node: the request may have taken effect"))
+		r.fail(jsapi.Unavailable.Errorf("too many pending replies on this node: the request may have taken effect"))
 		return
 	}
 	r.Metrics.answered(r.op, nil)

@@ -50,7 +50,7 @@ func (r *request) get(body []byte) error {
 	ask := jsapi.GetRequest{LastFor: r.rest}
 	if len(body) > 0 {
 		if r.rest != "" {
-			return jsapi.BadRequest.Errorf("a get with the key in its subject has no body")
+			return jsapi.BadRequest.Errorf("a get with the key in its subject must not have a body")
 		}
 		var decoded jsapi.GetRequest
 		if err := jsapi.Decode(body, &decoded, jsapi.BadRequest); err != nil {

@@ -24,10 +24,10 @@ type Metrics struct {
 func NewMetrics() *Metrics {
 	m := &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "kvorum_natskv_requests_total", Help: "Answered requests of the NATS KeyValue API, by operation and outcome: ok, not_found, conflict, denied, refused or unavailable.",
+			Name: "kvorum_natskv_requests_total", Help: "Completed requests of the NATS KeyValue API, by operation and outcome: ok, not_found, conflict, denied, refused or unavailable.",
 		}, []string{"operation", "outcome"}),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "kvorum_natskv_unanswered_total", Help: "Requests of the NATS KeyValue API that got no reply: the reply subject was no inbox, or too many replies were waiting.",
+			Name: "kvorum_natskv_unanswered_total", Help: "Requests of the NATS KeyValue API that got no reply: the reply subject was not an inbox, or too many replies were pending.",
 		}),
 	}
 	m.requests.WithLabelValues(opWrite.name, "ok") // so that a scrape shows the service before its first request
@@ -41,7 +41,7 @@ func NewMetrics() *Metrics {
 			func(s stats) float64 { return float64(s.Delivered.Load()) }),
 		monitor.Counter("kvorum_natskv_lagging_total", "Times that a consumer fell behind the changes in memory, and read the store instead.",
 			func(s stats) float64 { return float64(s.Replays.Load()) }),
-		monitor.Counter("kvorum_natskv_resets_total", "Times that a client was made to replace its consumer, as after it changed nodes.",
+		monitor.Counter("kvorum_natskv_resets_total", "Times that a client had to recreate its consumer, for example after it changed nodes.",
 			func(s stats) float64 { return float64(s.Resets.Load()) }),
 	)}
 	return m

@@ -146,13 +146,13 @@ func (c *Config) check() error {
 		return err
 	}
 	if c.ClientCertAuth && (c.Certs == nil || c.AllowPlain) {
-		return errors.New("--client-cert-auth needs --cert-file and --ca-file, and excludes --allow-plain")
+		return errors.New("--client-cert-auth requires --cert-file and --ca-file, and cannot be combined with --allow-plain")
 	}
 	if c.DataDir == "" {
-		return fmt.Errorf("--data-dir is missing: say where this node keeps its data")
+		return fmt.Errorf("--data-dir is missing: specify this node's data directory")
 	}
 	if len(c.Secret) < 16 {
-		return fmt.Errorf("the cluster secret is missing or shorter than 16 bytes: give --secret-file, the same on every node")
+		return fmt.Errorf("the cluster secret is missing or shorter than 16 bytes: set --secret-file, with the same secret on every node")
 	}
 	return nil
 }
@@ -162,14 +162,14 @@ func (c *Config) checkPeers() error {
 		return fmt.Errorf("--name: %w", err)
 	}
 	if _, m := badgerstore.Inspect(c.DataDir); len(c.Peers) == 0 && c.Join == "" && m.Roster.GetVersion() == 0 {
-		return errors.New("--peers is missing: NAME=HOST:PORT,... of all founding members; or give --join, with the address of a node for clients, to join a cluster that is there")
+		return errors.New("--peers is missing: list all initial members as NAME=HOST:PORT,...; or set --join to the client address of a node to join an existing cluster")
 	}
 	return c.checkPeerList()
 }
 
 func (c *Config) checkPeerList() error {
 	if n := len(c.Peers); n > 0 && (n%2 == 0 || n > roster.VotersMax) && !c.peersAreMembers() {
-		return fmt.Errorf("--peers names %d nodes: a cluster is founded by 1, 3, 5 or 7, others join it", n)
+		return fmt.Errorf("--peers lists %d nodes: a new cluster starts with 1, 3, 5 or 7; others can join later", n)
 	}
 	seen := map[string]bool{}
 	for _, p := range c.Peers {
@@ -177,7 +177,7 @@ func (c *Config) checkPeerList() error {
 			return fmt.Errorf("--peers: %w", err)
 		}
 		if seen[p.Name] || seen[p.Address] {
-			return fmt.Errorf("--peers: %s=%s repeats a name or an address", p.Name, p.Address)
+			return fmt.Errorf("--peers: %s=%s has a duplicate name or address", p.Name, p.Address)
 		}
 		seen[p.Name], seen[p.Address] = true, true
 	}

@@ -24,13 +24,13 @@ func TestConfig(t *testing.T) {
 		t.Error("the cluster's id does not depend on the token")
 	}
 	for says, change := range map[string]func(*Config){
-		"--name":             func(c *Config) { c.Name = "" },
-		"--peers is missing": func(c *Config) { c.Peers = nil },
-		"1, 3, 5 or 7":       func(c *Config) { c.Peers = peers[:2] },
-		"--data-dir":         func(c *Config) { c.DataDir = "" },
-		"secret":             func(c *Config) { c.Secret = "short" },
-		"repeats":            func(c *Config) { c.Peers = []Peer{peers[0], peers[1], peers[1]} },
-		"dots":               func(c *Config) { c.Peers = []Peer{peers[0], peers[1], {Name: "a.b", Address: "c:3"}} },
+		"--name":                    func(c *Config) { c.Name = "" },
+		"--peers is missing":        func(c *Config) { c.Peers = nil },
+		"1, 3, 5 or 7":              func(c *Config) { c.Peers = peers[:2] },
+		"--data-dir":                func(c *Config) { c.DataDir = "" },
+		"secret":                    func(c *Config) { c.Secret = "short" },
+		"duplicate name or address": func(c *Config) { c.Peers = []Peer{peers[0], peers[1], peers[1]} },
+		"dots":                      func(c *Config) { c.Peers = []Peer{peers[0], peers[1], {Name: "a.b", Address: "c:3"}} },
 	} {
 		c := good
 		change(&c)

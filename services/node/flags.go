@@ -60,7 +60,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	fs.StringVar(&cfg.DataDir, "data-dir", "", "data directory")
 	fs.StringVar(&cfg.Listen, "listen", "127.0.0.1:4222", "address for NATS clients")
 	origins := listenerFlags(fs, &cfg.Doors)
-	fs.StringSliceVar(&cfg.InboxPrefixes, "inbox-prefixes", nil, "further inbox prefixes for users who may read only some keys, besides _INBOX, _INBOX_USER and _INBOX_ROLE; all other clients may use any")
+	fs.StringSliceVar(&cfg.InboxPrefixes, "inbox-prefixes", nil, "additional inbox prefixes for users who may read only some keys, besides _INBOX, _INBOX_USER and _INBOX_ROLE; all other clients may use any")
 	fs.StringVar(&cfg.PeerListen, "peer-listen", "", "address for Raft traffic (default: the port in --peers, otherwise 7000, on every interface)")
 	fs.StringVar(&cfg.RouteListen, "route-listen", "0.0.0.0:6222", "address for NATS routes from other nodes and fan-outs")
 	fs.StringVar(&cfg.Advertise, "advertise", "", "host name or IP address to advertise to nodes and clients (default: the one in --peers, otherwise this machine's address)")
@@ -78,8 +78,8 @@ func readFlags(args []string) (cfg Config, err error) {
 	mode := fs.String("auto-compaction-mode", "", "as in etcd: periodic, where a bare number of --auto-compaction-retention means hours, or revision; empty: inferred from the value")
 	fs.Uint64Var(&cfg.MinFreeBytes, "min-free-bytes", 512<<20, "free disk space below which writes that grow the store are refused")
 	fs.Uint64Var(&cfg.QuotaBytes, "quota-bytes", 0, "size of the state above which writes that grow the store are refused; 0: no quota")
-	fs.IntVar(&cfg.MaxSubscriptions, "max-subscriptions", natsbus.MaxSubscriptions, "subscriptions that one connection or leaf link may have, two for each watched key or prefix; each takes memory on all nodes")
-	fs.IntVar(&cfg.MaxTxnOps, "max-txn-ops", api.MaxTxnOps, "operations that a transaction may have, from 128 to 10000; give all nodes the same")
+	fs.IntVar(&cfg.MaxSubscriptions, "max-subscriptions", natsbus.MaxSubscriptions, "maximum subscriptions per connection or leaf link, two for each watched key or prefix; each takes memory on all nodes")
+	fs.IntVar(&cfg.MaxTxnOps, "max-txn-ops", api.MaxTxnOps, "maximum operations per transaction, from 128 to 10000; use the same value on all nodes")
 	fs.Uint64Var(&cfg.LogRetainBytes, "log-retain-bytes", 1<<30, "maximum size of the Raft log that is kept for an unreachable node")
 	fs.DurationVar(&cfg.ScrubInterval, "scrub-interval", 24*time.Hour, "interval between verifications of all checksums; 0 disables them")
 	fs.DurationVar(&cfg.SlowRequest, "slow-request", time.Second, "log requests that take longer, and those that fail with a server error; 0 disables this log")
@@ -99,7 +99,7 @@ func readFlags(args []string) (cfg Config, err error) {
 			return err
 		}
 		if *set != "" && cfg.LeaveOnStop {
-			return svc.Usagef("--leave-on-stop and --statefulset are given: with the latter, a node knows when it is to leave")
+			return svc.Usagef("--leave-on-stop and --statefulset are mutually exclusive: with --statefulset, the node decides when to leave")
 		}
 		if err := cfg.validate(); err != nil {
 			return err
@@ -122,7 +122,7 @@ func readFlags(args []string) (cfg Config, err error) {
 		}
 	}
 	if *secret == "" {
-		return cfg, svc.Usagef("--secret-file is missing: every route between nodes presents the cluster's secret")
+		return cfg, svc.Usagef("--secret-file is missing: routes between nodes require the cluster secret")
 	}
 	if err := cfg.check(); err != nil {
 		return cfg, svc.Usagef("%v", err)

@@ -65,7 +65,7 @@ func (c *Config) checkGateway() error {
 	case c.EtcdListen == "":
 		return nil
 	case c.Gateway == nil:
-		return errors.New("--etcd-listen: this program has no gateway for etcd's clients: use kvorum-node")
+		return errors.New("--etcd-listen: this program does not include the etcd gateway: use kvorum-node")
 	}
 	l, err := net.Listen("tcp", c.EtcdListen)
 	if err != nil {
@@ -97,7 +97,7 @@ func (n *Node) startGateway() *gateway {
 	go func() {
 		defer close(g.ended)
 		if err := n.cfg.Gateway(ctx, h); err != nil {
-			n.fail(fmt.Errorf("the gateway for etcd's clients: %w", err))
+			n.fail(fmt.Errorf("etcd gateway: %w", err))
 		}
 	}()
 	return g

@@ -62,7 +62,7 @@ func (m *metrics) alarms(read func(alarms []string)) {
 	}
 }
 
-var alarmFamily = monitor.Gauges("kvorum_alarm", "1 while clients of this node meet errors of that kind.", []string{"alarm"},
+var alarmFamily = monitor.Gauges("kvorum_alarm", "1 while clients of this node get errors of that kind.", []string{"alarm"},
 	func(on []string, add func(float64, ...string)) {
 		for _, kind := range [...]api.Kind{api.KindNoLeader, api.KindUnavailable, api.KindNoSpace, api.KindCorrupt} {
 			add(monitor.Bool(slices.Contains(on, string(kind))), string(kind))
@@ -70,14 +70,14 @@ var alarmFamily = monitor.Gauges("kvorum_alarm", "1 while clients of this node m
 	})
 
 var families = slices.Concat([]monitor.Family[*sample]{
-	monitor.Gauge("kvorum_raft_is_leader", "1 if this node leads.", func(s *sample) float64 { return monitor.Bool(s.role.Leading) }),
-	monitor.Gauge("kvorum_raft_has_leader", "1 if this node knows a leader.", func(s *sample) float64 { return monitor.Bool(s.role.Leader != 0) }),
-	monitor.Gauge("kvorum_raft_term", "The Raft term that this node is in.", func(s *sample) float64 { return float64(s.role.Term) }),
-	ofRaft("kvorum_raft_committed_index", "The newest log entry that this node knows to be committed.", func(s *sample) float64 { return float64(s.committed) }),
-	monitor.Gauge("kvorum_raft_applied_index", "The newest log entry that is in this node's state.", func(s *sample) float64 { return float64(s.state.Index) }),
-	ofRaft("kvorum_raft_apply_lag_entries", "Committed log entries that are not in this node's state yet.",
+	monitor.Gauge("kvorum_raft_is_leader", "1 if this node is the leader.", func(s *sample) float64 { return monitor.Bool(s.role.Leading) }),
+	monitor.Gauge("kvorum_raft_has_leader", "1 if this node has a known leader.", func(s *sample) float64 { return monitor.Bool(s.role.Leader != 0) }),
+	monitor.Gauge("kvorum_raft_term", "Current Raft term of this node.", func(s *sample) float64 { return float64(s.role.Term) }),
+	ofRaft("kvorum_raft_committed_index", "Index of the newest log entry that this node knows to be committed.", func(s *sample) float64 { return float64(s.committed) }),
+	monitor.Gauge("kvorum_raft_applied_index", "Index of the newest log entry that this node has applied.", func(s *sample) float64 { return float64(s.state.Index) }),
+	ofRaft("kvorum_raft_apply_lag_entries", "Committed log entries that this node has not applied yet.",
 		func(s *sample) float64 { return float64(s.committed - min(s.committed, s.state.Index)) }),
-	monitor.Gauges("kvorum_member_reachable", "1 if this node reaches that member, by role (voter, learner).", []string{"member", "role"},
+	monitor.Gauges("kvorum_member_reachable", "1 if this node can reach that member, by role (voter, learner).", []string{"member", "role"},
 		func(s *sample, add func(float64, ...string)) {
 			for _, m := range s.peers.Members(s.data.Roster(), s.role.Leader) {
 				role := "voter"
@@ -88,23 +88,23 @@ var families = slices.Concat([]monitor.Family[*sample]{
 			}
 		}),
 
-	monitor.Gauge("kvorum_revision", "The store's revision, as this node has it.", func(s *sample) float64 { return float64(s.state.Revision) }),
+	monitor.Gauge("kvorum_revision", "Current revision of the store on this node.", func(s *sample) float64 { return float64(s.state.Revision) }),
 	monitor.Gauge("kvorum_compacted_revision", "The oldest revision that can be read.", func(s *sample) float64 { return float64(s.state.Compacted) }),
-	monitor.Gauge("kvorum_backup_last_success_timestamp_seconds", "When a backup was last reported to this node, in seconds since 1970; 0 if none since it started.",
+	monitor.Gauge("kvorum_backup_last_success_timestamp_seconds", "Time of the last backup reported to this node, in Unix seconds; 0 if none since it started.",
 		func(s *sample) float64 { return float64(s.server.LastBackup()) }),
-	monitor.Gauge("kvorum_keys", "Keys that there are now.", func(s *sample) float64 { return float64(s.state.Keys()) }),
-	ofRaft("kvorum_leases", "Leases, and keys with a time to live of their own.", func(s *sample) float64 { return float64(s.leases) }),
-	monitor.Gauge("kvorum_state_bytes", "Disk space of the state.", func(s *sample) float64 { return float64(s.data.Store.State().Bytes()) }),
-	monitor.Gauge("kvorum_quota_bytes", "What the state may take before writes that grow the store are refused; 0: no bound.", func(s *sample) float64 { return float64(s.cfg.QuotaBytes) }),
-	monitor.Gauge("kvorum_log_bytes", "Disk space of the Raft log.", func(s *sample) float64 { return float64(s.data.Store.Log().Bytes()) }),
-	monitor.Gauge("kvorum_disk_free_bytes", "Disk space that is left.", func(s *sample) float64 { return float64(s.maintenance.Space.Free()) }),
-	monitor.Gauge("kvorum_disk_min_free_bytes", "Disk space below which writes that grow the store are refused.", func(s *sample) float64 { return float64(s.cfg.MinFreeBytes) }),
+	monitor.Gauge("kvorum_keys", "Current number of keys.", func(s *sample) float64 { return float64(s.state.Keys()) }),
+	ofRaft("kvorum_leases", "Leases, and keys with their own time to live.", func(s *sample) float64 { return float64(s.leases) }),
+	monitor.Gauge("kvorum_state_bytes", "Disk space used by the state.", func(s *sample) float64 { return float64(s.data.Store.State().Bytes()) }),
+	monitor.Gauge("kvorum_quota_bytes", "Storage quota: the size of the state above which writes that grow the store are refused; 0: no quota.", func(s *sample) float64 { return float64(s.cfg.QuotaBytes) }),
+	monitor.Gauge("kvorum_log_bytes", "Disk space used by the Raft log.", func(s *sample) float64 { return float64(s.data.Store.Log().Bytes()) }),
+	monitor.Gauge("kvorum_disk_free_bytes", "Free disk space.", func(s *sample) float64 { return float64(s.maintenance.Space.Free()) }),
+	monitor.Gauge("kvorum_disk_min_free_bytes", "Free disk space below which writes that grow the store are refused.", func(s *sample) float64 { return float64(s.cfg.MinFreeBytes) }),
 
-	monitor.Gauge("kvorum_requests_unanswered", "Requests under way, also those that wait on purpose.",
+	monitor.Gauge("kvorum_requests_unanswered", "Requests in progress, including long polls and lock waits.",
 		func(s *sample) float64 { return float64(s.load.Unanswered) }),
-	monitor.Gauge("kvorum_writes_unanswered_bytes", "Size of the writes under way.", func(s *sample) float64 { return float64(s.load.WriteBytes) }),
-	monitor.Gauge("kvorum_reads_waiting", "Reads that wait until this node's state is new enough.", func(s *sample) float64 { return float64(s.raft.ReadsWaiting()) }),
-	monitor.Gauge("kvorum_locks_waiting", "Requests that wait on this node for a lock or a leadership, or for news of one.", func(s *sample) float64 { return float64(s.load.LocksWaiting) }),
+	monitor.Gauge("kvorum_writes_unanswered_bytes", "Size of the writes in progress.", func(s *sample) float64 { return float64(s.load.WriteBytes) }),
+	monitor.Gauge("kvorum_reads_waiting", "Reads waiting for this node's state to catch up.", func(s *sample) float64 { return float64(s.raft.ReadsWaiting()) }),
+	monitor.Gauge("kvorum_locks_waiting", "Requests waiting on this node to acquire or observe a lock or an election.", func(s *sample) float64 { return float64(s.load.LocksWaiting) }),
 }, buses)
 
 // ofRaft is a gauge that is missing while the consensus goroutine does not answer.
@@ -118,15 +118,15 @@ func ofRaft(name, help string, read func(*sample) float64) monitor.Family[*sampl
 
 // buses are the metrics of the client bus and the peer bus.
 var buses = []monitor.Family[*sample]{
-	monitor.Gauge("kvorum_client_connections", "Connections of clients.", func(s *sample) float64 { return float64(s.busOf["clients"].Connections) }),
+	monitor.Gauge("kvorum_client_connections", "Client connections.", func(s *sample) float64 { return float64(s.busOf["clients"].Connections) }),
 	monitor.Gauge("kvorum_client_subscriptions", "Subscriptions of clients and of this node.", func(s *sample) float64 { return float64(s.busOf["clients"].Subscriptions) }),
-	monitor.Gauges("kvorum_bus_routes", "Other servers that this one is connected to.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.Routes) })),
-	monitor.Gauges("kvorum_bus_pending_bytes", "Bytes that wait to be sent to other servers.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.PendingBytes) })),
-	monitor.Counters("kvorum_bus_slow_consumers_total", "How often a connection did not take its messages in time.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.SlowConsumers) })),
-	monitor.Counters("kvorum_bus_received_messages_total", "Messages that came in.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.Received) })),
-	monitor.Counters("kvorum_bus_sent_messages_total", "Messages that went out, once for each connection: answers, and events to each watcher.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.Sent) })),
-	monitor.Counters("kvorum_bus_received_bytes_total", "Bytes of the messages that came in.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.ReceivedBytes) })),
-	monitor.Counters("kvorum_bus_sent_bytes_total", "Bytes of the messages that went out.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.SentBytes) })),
+	monitor.Gauges("kvorum_bus_routes", "Routes to other servers.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.Routes) })),
+	monitor.Gauges("kvorum_bus_pending_bytes", "Bytes waiting to be sent to other servers.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.PendingBytes) })),
+	monitor.Counters("kvorum_bus_slow_consumers_total", "Times that a connection was a slow consumer.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.SlowConsumers) })),
+	monitor.Counters("kvorum_bus_received_messages_total", "Messages received.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.Received) })),
+	monitor.Counters("kvorum_bus_sent_messages_total", "Messages sent, counted once per connection: replies, and events to each watcher.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.Sent) })),
+	monitor.Counters("kvorum_bus_received_bytes_total", "Bytes received in messages.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.ReceivedBytes) })),
+	monitor.Counters("kvorum_bus_sent_bytes_total", "Bytes sent in messages.", []string{"bus"}, ofBuses(func(l natsbus.Load) float64 { return float64(l.SentBytes) })),
 }
 
 func ofBuses(read func(natsbus.Load) float64) func(*sample, func(float64, ...string)) {

@@ -82,7 +82,7 @@ func (h KeyValueHost) Current() bool {
 }
 
 func keyValueFlags(fs *pflag.FlagSet, c *Config) {
-	fs.BoolVar(&c.NatsKV, "nats-kv", false, "also serve the KeyValue API of NATS clients, and nats kv; give all nodes the same")
+	fs.BoolVar(&c.NatsKV, "nats-kv", false, "also serve the KeyValue API of NATS clients and nats kv; use the same value on all nodes")
 	fs.StringVar(&c.NatsKVDomain, "nats-kv-domain", "kvorum", "with --nats-kv: the JetStream domain under which clients behind a leaf node reach that API; empty: none")
 }
 
@@ -104,7 +104,7 @@ func (c *Config) prepareKeyValue(m *metrics) error {
 	case !c.NatsKV:
 		return nil
 	case c.KeyValue == nil:
-		return errors.New("--nats-kv: this program does not have the NATS KeyValue API: use kvorum-node")
+		return errors.New("--nats-kv: this program does not include the NATS KeyValue API: use kvorum-node")
 	}
 	m.monitor.Add(c.KeyValue.Metrics)
 	return nil

@@ -10,10 +10,10 @@ import (
 
 // listenerFlags defines the flags of the WebSocket and leaf node listeners.
 func listenerFlags(fs *pflag.FlagSet, listeners *natsbus.Doors) (origins *string) {
-	fs.StringVar(&listeners.Websocket, "websocket-listen", "", "address for browsers, which connect with websockets; empty: none. With a certificate, they need TLS")
-	origins = fs.String("websocket-origins", "", "the sites whose pages may use the websockets: https://HOST[:PORT],... (default: only a page from the address of the websockets itself)")
-	fs.StringVar(&listeners.Leaf, "leaf-listen", "", "address for the NATS servers of other sites, which connect as leaf nodes; empty: none. With a certificate, they need TLS")
-	fs.IntVar(&listeners.LeafMaxPayload, "leaf-max-payload-bytes", natsbus.DefaultLeafMaxPayload, "the smallest max_payload of the NATS servers behind --leaf-listen: a larger reply or event would close their link, so none is sent")
+	fs.StringVar(&listeners.Websocket, "websocket-listen", "", "address for WebSocket clients, such as browsers; empty: disabled. Requires TLS if a certificate is set")
+	origins = fs.String("websocket-origins", "", "origins allowed to open WebSocket connections: https://HOST[:PORT],... (default: same origin only)")
+	fs.StringVar(&listeners.Leaf, "leaf-listen", "", "address for leaf node connections from other NATS servers; empty: disabled. Requires TLS if a certificate is set")
+	fs.IntVar(&listeners.LeafMaxPayload, "leaf-max-payload-bytes", natsbus.DefaultLeafMaxPayload, "smallest max_payload of the NATS servers behind --leaf-listen; larger replies and events are not sent, because they would close the link")
 	return origins
 }
 

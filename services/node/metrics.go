@@ -52,7 +52,7 @@ func (m *metrics) ready(ctx context.Context) error {
 	n := m.node.Load()
 	switch {
 	case n == nil && m.damaged.Load():
-		return errors.New("its data is damaged: it is copied from the others")
+		return errors.New("its data is corrupt: rebuilding from the other members")
 	case n == nil:
 		return errors.New("it is starting or stopping")
 	}

@@ -28,7 +28,7 @@ func TestNotServing(t *testing.T) {
 		t.Errorf("before it runs: %v, alarms %q", err, look())
 	}
 	m.damaged.Store(true)
-	if err := m.ready(context.Background()); err == nil || !strings.Contains(err.Error(), "damaged") || !slices.Equal(look(), []string{"corrupt"}) {
+	if err := m.ready(context.Background()); err == nil || !strings.Contains(err.Error(), "corrupt") || !slices.Equal(look(), []string{"corrupt"}) {
 		t.Errorf("damaged: %v, alarms %q", err, look())
 	}
 }

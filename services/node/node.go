@@ -59,7 +59,7 @@ func (n *Node) connect(starting context.Context, m *metrics) (err error) {
 	n.audit = requestlog.NewAudit(cfg.AuditLog, users, cfg.Logger)
 	tokens := authn.Tokens{JWT: (*authn.JWT)(cfg.WebTokens), TTL: cfg.tokenTTL()}
 	if tokens.JWT != nil {
-		cfg.Logger.Info("accepting JSON web tokens", tokens.JWT.LogAttrs()...)
+		cfg.Logger.Info("accepting JSON Web Tokens", tokens.JWT.LogAttrs()...)
 	}
 	authenticator := authn.NewAuthenticator(n.ctx, n.raft, &data.AuthEnabled, n.audit, tokens)
 	if n.clients, err = data.StartClients(authenticator.Connect); err != nil {

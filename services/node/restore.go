@@ -45,11 +45,11 @@ func readRestoreFlags(args []string) (r bootstrap.Restore, err error) {
 	fs := svc.Flags("kvorum-node restore")
 	fs.StringVar(&name, "name", "", "name of the node to restore (default: the host name)")
 	fs.StringVar(&r.DataDir, "data-dir", "", "its data directory, which must be empty")
-	peers := fs.String("peers", "", "the node's --peers, in which it must be the first")
+	peers := fs.String("peers", "", "the node's --peers, in which it must be listed first")
 	fs.StringVar(&r.Token, "cluster-token", "", "the node's --cluster-token")
 	fs.Int64Var(&r.Bump, "bump-revision", 1_000_000_000, "amount to add to the revision, so that it exceeds any that clients have seen; use 0 only if all writers had stopped before the backup")
 	until := fs.String("until", "", "restore the state of an earlier moment: a revision, or a time such as "+moment.Forms+" (default: the end of the backup)")
-	approximate := fs.Bool("approximate", false, "with --until: accept a nearby state if the backup, written by an older release, cannot tell the exact one")
+	approximate := fs.Bool("approximate", false, "with --until: accept a nearby state if the backup, written by an older release, cannot reproduce the exact one")
 	if r.Backup, err = svc.ParseCommand(svc.FlagsOf(Main), fs, args, "BACKUP"); err != nil {
 		return r, err
 	}
@@ -85,7 +85,7 @@ func parseUntil(s string, approximate bool) (backup.Until, error) {
 
 func checkRestore(r *bootstrap.Restore, name string) error {
 	if r.DataDir == "" {
-		return errors.New("--data-dir is missing: say where the node keeps its data")
+		return errors.New("--data-dir is missing: specify the node's data directory")
 	}
 	if len(r.Peers) == 0 {
 		r.Peers = []Peer{{Name: name}}
@@ -98,9 +98,9 @@ func checkRestore(r *bootstrap.Restore, name string) error {
 	}
 	// Restoring on two nodes would create two clusters behind the same addresses.
 	if !slices.ContainsFunc(r.Peers, func(p Peer) bool { return p.Name == name }) {
-		return fmt.Errorf("--peers does not name this node, %s", name)
+		return fmt.Errorf("--peers does not list this node, %s", name)
 	} else if first := r.Peers[0].Name; first != name {
-		return fmt.Errorf("a backup is restored on one node, the first in --peers, which is %s: %s joins that one with an empty data directory; if %s is to begin instead, name it first, here only", first, name, name)
+		return fmt.Errorf("a backup is restored on one node, the first in --peers, which is %s: %s joins it with an empty data directory; to restore on %s instead, list it first, for this command only", first, name, name)
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func TestRestoreOnce(t *testing.T) {
 	if err != nil || done.Keys != 5000 || done.Revision != 5001 {
 		t.Fatalf("%+v, %v", done, err)
 	}
-	if _, err := restorationOf(t, file, "--name=a", "--data-dir="+data, peers).Run(t.Context()); err == nil || !strings.Contains(err.Error(), "has data") {
+	if _, err := restorationOf(t, file, "--name=a", "--data-dir="+data, peers).Run(t.Context()); err == nil || !strings.Contains(err.Error(), "contains data") {
 		t.Fatalf("restored over data: %v", err)
 	}
 
@@ -147,7 +147,7 @@ func TestRestoreFlags(t *testing.T) {
 		"--data-dir d": "takes one BACKUP",
 		"b --name a":   "--data-dir",
 		"b --name b --data-dir d --peers a=h:1,b=h:2,c=h:3": "the first in --peers, which is a",
-		"b --name x --data-dir d --peers a=h:1":             "does not name this node",
+		"b --name x --data-dir d --peers a=h:1":             "does not list this node",
 		"b --name a --data-dir d --until yesterday":         "neither a revision nor a time",
 		"b --name a --data-dir d --bump-revision -1":        "must be from 0",
 	} {

@@ -42,11 +42,11 @@ func ParseRetention(mode, s string) (Retention, error) {
 			number = false
 		}
 		if !duration {
-			return Retention{}, fmt.Errorf("--auto-compaction-retention: %q is neither a duration of at least 1s nor a number of hours, as --auto-compaction-mode=%s asks for", s, mode)
+			return Retention{}, fmt.Errorf("--auto-compaction-retention: %q is neither a duration of at least 1s nor a number of hours, as --auto-compaction-mode=%s requires", s, mode)
 		}
 	case modeRevision:
 		if !number {
-			return Retention{}, fmt.Errorf("--auto-compaction-retention: %q is no number of revisions, as --auto-compaction-mode=%s asks for", s, mode)
+			return Retention{}, fmt.Errorf("--auto-compaction-retention: %q is not a number of revisions, as --auto-compaction-mode=%s requires", s, mode)
 		}
 	default:
 		return Retention{}, fmt.Errorf("--auto-compaction-mode: %q is neither %s nor %s", mode, modePeriodic, modeRevision)
@@ -62,6 +62,6 @@ func (r Retention) doubt(mode string) string {
 	if mode != "" || r.Revisions == 0 || r.Revisions > hoursMax {
 		return ""
 	}
-	return fmt.Sprintf("--auto-compaction-retention=%d counts revisions, not hours: for hours, as in etcd, say %dh or add --auto-compaction-mode=%s; if revisions are meant, add --auto-compaction-mode=%s",
+	return fmt.Sprintf("--auto-compaction-retention=%d counts revisions, not hours: for hours, as in etcd, use %dh or add --auto-compaction-mode=%s; for revisions, add --auto-compaction-mode=%s",
 		r.Revisions, r.Revisions, modePeriodic, modeRevision)
 }

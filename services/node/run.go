@@ -79,11 +79,11 @@ func Run(ctx context.Context, cfg Config) error {
 			return err
 		case errors.Is(err, badgerstore.ErrNotClosed):
 			// What is left of it could write into the new directory.
-			return fmt.Errorf("start the node again, it then rebuilds itself if it must: %w", err)
+			return fmt.Errorf("restart the node, which then rebuilds itself if necessary: %w", err)
 		}
 		if rebuilds = append(rebuilds, time.Now()); len(rebuilds) > rebuildsMax {
 			if time.Since(rebuilds[0]) < rebuildsWithin {
-				return fmt.Errorf("damaged again after %d rebuilds in %s: its disk or memory must be looked at: %w", rebuildsMax, time.Since(rebuilds[0]).Round(time.Second), err)
+				return fmt.Errorf("corrupt again after %d rebuilds in %s: check the node's disk and memory: %w", rebuildsMax, time.Since(rebuilds[0]).Round(time.Second), err)
 			}
 			rebuilds = rebuilds[1:]
 		}
@@ -159,7 +159,7 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 		// At once, and not when a disk that hangs lets the workers end: until then
 		// clients would ask a node that does not answer.
 		n.closeBuses()
-		return fmt.Errorf("the node stops: %w", context.Cause(work))
+		return fmt.Errorf("the node is stopping: %w", context.Cause(work))
 	case <-ctx.Done():
 	}
 	gateway.end()

@@ -54,7 +54,7 @@ func (c *Config) validate() error {
 func (c *Config) checkLimits() error {
 	switch {
 	case c.ScrubInterval != 0 && c.ScrubInterval < time.Second:
-		return fmt.Errorf("--scrub-interval %s: it must be at least 1s, or 0 for never", c.ScrubInterval)
+		return fmt.Errorf("--scrub-interval %s: it must be at least 1s, or 0 to disable scrubs", c.ScrubInterval)
 	case c.tokenTTL() < minTokenTTL:
 		return fmt.Errorf("--auth-token-ttl %s: it must be at least %s", c.TokenTTL, minTokenTTL)
 	case c.MaxTxnOps != 0 && (c.MaxTxnOps < api.MaxTxnOps || c.MaxTxnOps > api.TxnOpsCeiling):
@@ -62,7 +62,7 @@ func (c *Config) checkLimits() error {
 	case c.MaxSubscriptions != 0 && (c.MaxSubscriptions < natsbus.FewestSubscriptions || c.MaxSubscriptions > math.MaxInt32):
 		return fmt.Errorf("--max-subscriptions %d: want %d to %d", c.MaxSubscriptions, natsbus.FewestSubscriptions, math.MaxInt32)
 	case c.SlowRequest < 0:
-		return fmt.Errorf("--slow-request %s: want a duration, or 0 for never", c.SlowRequest)
+		return fmt.Errorf("--slow-request %s: want a duration, or 0 to disable the log", c.SlowRequest)
 	}
 	return nil
 }

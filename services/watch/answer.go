@@ -30,7 +30,7 @@ func (q *requests) answer(op operation, m *nats.Msg) (nats.Header, []byte, error
 		return nil, nil, err
 	}
 	if !s.Speaks(q.r.current.Load(), q.r.now()) {
-		return nil, nil, api.Errorf(api.KindUnavailable, "this replica of the fan-out does not publish any more: ask again")
+		return nil, nil, api.Errorf(api.KindUnavailable, "this fan-out replica is no longer publishing: try again")
 	}
 	h := nats.Header{
 		api.HeaderEpoch:    {s.Epoch().String()},
@@ -46,7 +46,7 @@ func (q *requests) answer(op operation, m *nats.Msg) (nats.Header, []byte, error
 func (q *requests) headerBytes() int { return 256 + 3*len(q.name) }
 
 // errElsewhere: another replica answers the request.
-var errElsewhere = errors.New("another replica publishes")
+var errElsewhere = errors.New("another replica is publishing")
 
 // awake tells that the replica is wanted, and waits until it does not rest.
 func (q *requests) awake() error {
@@ -65,7 +65,7 @@ func (q *requests) awake() error {
 		}
 		return nil
 	case <-time.After(storeTimeout):
-		return api.Errorf(api.KindUnavailable, "the fan-out has rested and finds no leader of the store: ask again")
+		return api.Errorf(api.KindUnavailable, "the fan-out was idle and cannot find the leader: try again")
 	}
 }
 
@@ -90,7 +90,7 @@ func (q *requests) encode(op operation, s *fanout.Snapshot, req *request, limit 
 	if room < answerBytesMax {
 		return nil, api.ErrReplyTooLarge(len(body)+limit-room, limit)
 	}
-	return nil, api.Errorf(api.KindTooLarge, "an event takes more than %d bytes in JSON: ask with %s: %s",
+	return nil, api.Errorf(api.KindTooLarge, "an event takes more than %d bytes in JSON: request it with %s: %s",
 		answerBytesMax, api.HeaderContentType, api.ContentProtobuf)
 }
 
@@ -101,7 +101,7 @@ func asError(err error) *api.Error {
 	case errors.As(err, &e):
 		return e
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, nats.ErrConnectionClosed):
-		return api.Errorf(api.KindUnavailable, "no node gave the history in time: %v", err)
+		return api.Errorf(api.KindUnavailable, "no node returned the history in time: %v", err)
 	}
 	return api.Errorf(api.KindInternal, "%v", err)
 }

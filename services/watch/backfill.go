@@ -45,7 +45,7 @@ func (q *requests) backfill(s *fanout.Snapshot, ranges []*kvpb.SyncRange) {
 		}
 		if err != nil {
 			f.retryAt = time.Now().Add(backfillPause)
-			q.r.log.Info("cannot read the events before this replica's start: watches will ask for them one by one", "error", err)
+			q.r.log.Info("cannot read the events from before this replica started: watches will request them individually", "error", err)
 			return
 		}
 	}

@@ -51,7 +51,7 @@ func Main(ctx context.Context, args []string) error {
 	case cfg.Name == "":
 		return svc.Usagef("--name is missing")
 	case len(cfg.Routes) == 0:
-		return svc.Usagef("--routes is missing: name the client-bus route address of one node at least")
+		return svc.Usagef("--routes is missing: specify the route address (--route-listen) of at least one node")
 	case *secretFile == "":
 		return svc.Usagef("--secret-file is missing")
 	}
@@ -63,7 +63,7 @@ func (c *Config) load(secretFile string, files certs.Files) (err error) {
 	c.Routes, c.Logger = svc.List(c.Routes...), slog.Default()
 	switch {
 	case c.WindowBytes < 1<<20:
-		return svc.Usagef("--window-bytes %d: want 1048576 at least", c.WindowBytes)
+		return svc.Usagef("--window-bytes %d: want at least 1048576", c.WindowBytes)
 	case c.RouteListen == "":
 		return svc.Usagef("--route-listen is empty: want HOST:PORT")
 	case strings.Contains(c.Name, " "), strings.Contains(c.ClusterName, " "):

@@ -40,7 +40,7 @@ func parseRequest(op operation, m *nats.Msg) (*request, error) {
 			continue
 		}
 		if strings.HasPrefix(canonical, "Kv-") {
-			return nil, api.Errorf(api.KindBadRequest, "the header %s is not known to this operation: its options go into the body", canonical)
+			return nil, api.Errorf(api.KindBadRequest, "the header %s is not supported by this operation: its options go in the body", canonical)
 		}
 		if canonical != api.HeaderContentType {
 			continue
@@ -65,7 +65,7 @@ func (req *request) decode(m ranged) (fanout.Range, error) {
 	var r fanout.Range
 	if req.protobuf {
 		if err := proto.Unmarshal(req.body, m); err != nil {
-			return r, api.Errorf(api.KindBadRequest, "the body is no %s: %v", m.ProtoReflect().Descriptor().Name(), err)
+			return r, api.Errorf(api.KindBadRequest, "the body is not a valid %s: %v", m.ProtoReflect().Descriptor().Name(), err)
 		}
 		if hasUnknown(m) {
 			return r, api.Errorf(api.KindBadRequest, "the body has fields that this version of %s does not know", m.ProtoReflect().Descriptor().Name())
@@ -81,7 +81,7 @@ func (req *request) decode(m ranged) (fanout.Range, error) {
 		return r, nil
 	}
 	if len(r.Key)+len(r.End) > 0 {
-		return r, api.Errorf(api.KindBadRequest, "the subject names the prefix %s and the body a key or range: give one of them", req.tokens)
+		return r, api.Errorf(api.KindBadRequest, "the subject has the prefix %s and the body has a key or range: set only one", req.tokens)
 	}
 	var err error
 	r.Key, r.End, err = subject.DecodePrefix(req.tokens)

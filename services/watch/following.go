@@ -109,7 +109,7 @@ func (r *replica) follow(ctx context.Context) {
 			r.fail(err)
 			return
 		}
-		r.log.Warn("events were compacted before they were followed; watchers will be told", "error", err)
+		r.log.Warn("events were compacted before the fan-out read them; watchers will be notified", "error", err)
 		var after api.Position
 		for {
 			limited, cancel := context.WithTimeout(ctx, storeTimeout)
@@ -175,7 +175,7 @@ func (r *replica) release() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), stopWithin)
 	defer cancel()
 	if _, err := feed.AskGrant(ctx, r.inner, request); err != nil {
-		r.log.Info("the grant to publish could not be given up and runs out by itself", "error", err)
+		r.log.Info("cannot release the grant to publish; it will expire", "error", err)
 		return false
 	}
 	return true

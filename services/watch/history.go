@@ -57,11 +57,11 @@ func (q *requests) sync(s *fanout.Snapshot, req *request) (proto.Message, error)
 	case err != nil:
 		return nil, err
 	case len(m.Ranges) > 0 && len(keys.Key)+len(keys.End) > 0:
-		return nil, api.Errorf(api.KindBadRequest, "the request has ranges and also a key or prefix: give one of them")
+		return nil, api.Errorf(api.KindBadRequest, "the request has both ranges and a key or prefix: set only one")
 	case len(m.Ranges) > 0:
 		return q.confirm(s, req, m)
 	case m.Events:
-		return nil, api.Errorf(api.KindBadRequest, "events needs ranges: for the events of one key or prefix, use %s", api.SubjectHistory)
+		return nil, api.Errorf(api.KindBadRequest, "events requires ranges: for the events of one key or prefix, use %s", api.SubjectHistory)
 	}
 	if err := q.r.permits.read(q.ctx, req.principal, req.token, keys); err != nil {
 		return nil, err

@@ -30,10 +30,10 @@ func newMetrics(cfg Config, bus *natsbus.ClientBus) *metrics {
 // ready is nil if the replica publishes, or would as soon as it is needed.
 func (m *metrics) ready(context.Context) error {
 	if m.bus.Routes() == 0 {
-		return errors.New("it is connected to no node")
+		return errors.New("it is not connected to any node")
 	}
 	if r := m.replica.Load(); r == nil || r.current.Load() == nil {
-		return errors.New("it waits for a leader of the store")
+		return errors.New("it is waiting for a leader of the store")
 	}
 	return nil
 }
@@ -59,20 +59,20 @@ func (m *metrics) look(read func(seen)) {
 }
 
 var families = []monitor.Family[seen]{
-	monitor.Gauge("kvorum_fanout_publishing", "1 if this replica publishes; one of all does.", func(s seen) float64 { return monitor.Bool(s.publishes) }),
-	monitor.Gauge("kvorum_fanout_resting", "1 while nobody watches.", func(s seen) float64 { return monitor.Bool(s.rests) }),
-	monitor.Gauge("kvorum_fanout_committed_revision", "The newest revision of the store that this replica has heard of.", func(s seen) float64 { return float64(s.committed) }),
-	monitor.Gauge("kvorum_fanout_published_revision", "The revision up to which everything is published.", func(s seen) float64 { return float64(s.published) }),
-	monitor.Gauge("kvorum_fanout_lag_revisions", "Revisions that are committed and not published; 0 while nobody watches.", func(s seen) float64 {
+	monitor.Gauge("kvorum_fanout_publishing", "1 if this replica is the one that publishes.", func(s seen) float64 { return monitor.Bool(s.publishes) }),
+	monitor.Gauge("kvorum_fanout_resting", "1 while the fan-out is idle because there are no watchers.", func(s seen) float64 { return monitor.Bool(s.rests) }),
+	monitor.Gauge("kvorum_fanout_committed_revision", "Newest revision of the store known to this replica.", func(s seen) float64 { return float64(s.committed) }),
+	monitor.Gauge("kvorum_fanout_published_revision", "Revision up to which all events are published.", func(s seen) float64 { return float64(s.published) }),
+	monitor.Gauge("kvorum_fanout_lag_revisions", "Revisions that are committed but not yet published; 0 while there are no watchers.", func(s seen) float64 {
 		if s.rests {
 			return 0
 		}
 		return float64(max(s.committed-s.published, 0))
 	}),
-	monitor.Counter("kvorum_fanout_events_total", "Events that this replica has published, those that had a subscriber.", func(s seen) float64 { return float64(s.events) }),
-	monitor.Gauges("kvorum_bus_routes", "Other servers that this one is connected to.", []string{"bus"}, ofBus(func(l natsbus.Load) float64 { return float64(l.Routes) })),
-	monitor.Gauges("kvorum_bus_pending_bytes", "Bytes that wait to be sent to other servers.", []string{"bus"}, ofBus(func(l natsbus.Load) float64 { return float64(l.PendingBytes) })),
-	monitor.Counters("kvorum_bus_sent_messages_total", "Messages that went out, once for each connection.", []string{"bus"}, ofBus(func(l natsbus.Load) float64 { return float64(l.Sent) })),
+	monitor.Counter("kvorum_fanout_events_total", "Events published by this replica; only events with a subscriber are published.", func(s seen) float64 { return float64(s.events) }),
+	monitor.Gauges("kvorum_bus_routes", "Routes to other servers.", []string{"bus"}, ofBus(func(l natsbus.Load) float64 { return float64(l.Routes) })),
+	monitor.Gauges("kvorum_bus_pending_bytes", "Bytes waiting to be sent to other servers.", []string{"bus"}, ofBus(func(l natsbus.Load) float64 { return float64(l.PendingBytes) })),
+	monitor.Counters("kvorum_bus_sent_messages_total", "Messages sent, counted once per connection.", []string{"bus"}, ofBus(func(l natsbus.Load) float64 { return float64(l.Sent) })),
 }
 
 func ofBus(read func(natsbus.Load) float64) func(seen, func(float64, ...string)) {

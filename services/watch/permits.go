@@ -117,7 +117,7 @@ func (p *permits) request(ctx context.Context, principal, token, subject string,
 	defer cancel()
 	body, err := proto.Marshal(question)
 	if err != nil {
-		return fmt.Errorf("encode a question for a permission: %w", err)
+		return fmt.Errorf("encode a permission check: %w", err)
 	}
 	m := &nats.Msg{Subject: natsbus.As(principal) + subject, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, Data: body}
 	if token != "" {
@@ -125,7 +125,7 @@ func (p *permits) request(ctx context.Context, principal, token, subject string,
 	}
 	answer, err := p.nc.RequestMsgWithContext(ctx, m)
 	if errors.Is(err, nats.ErrNoResponders) {
-		return api.Errorf(api.KindUnavailable, "no node tells whether you may read this: ask again")
+		return api.Errorf(api.KindUnavailable, "no node responded to the permission check: try again")
 	}
 	if err != nil {
 		return err

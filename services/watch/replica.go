@@ -163,7 +163,7 @@ func (r *replica) connect(bus *natsbus.ClientBus) (err error) {
 	for _, nc := range []*nats.Conn{r.kv, r.inner, delegate} {
 		nc.SetDisconnectErrHandler(func(_ *nats.Conn, err error) {
 			select {
-			case r.lost <- fmt.Errorf("a connection to the embedded server broke: %w", err):
+			case r.lost <- fmt.Errorf("a connection to the embedded server failed: %w", err):
 			default:
 			}
 		})

@@ -117,7 +117,7 @@ func (q *requests) wait(limit time.Duration) {
 func (q *requests) take(op operation, endpoint string, m *nats.Msg) {
 	began := time.Now()
 	if !q.admit(m.Sub) {
-		err := api.Errorf(api.KindOverloaded, "the fan-out answers %d requests already: try again later", RequestsMax)
+		err := api.Errorf(api.KindOverloaded, "the fan-out is already serving %d requests: try again later", RequestsMax)
 		q.respond(m, nats.Header(err.Header()), err.Body())
 		q.observe(op, endpoint, time.Since(began), err)
 		return

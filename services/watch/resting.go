@@ -25,7 +25,7 @@ var errHeeded = errors.New("an event has a subscriber")
 // has a subscriber or there is a watcher. It gives a position that no event with
 // a subscriber is before, nil where that is not known.
 func (r *replica) rest(ctx context.Context, through api.Position) (*api.Position, error) {
-	r.log.Info("ready: resting until somebody watches", "after", through)
+	r.log.Info("ready: idle until there is a watcher", "after", through)
 	r.resting.Store(&rest{over: make(chan struct{})})
 	r.holding.Store(false)
 	r.release()

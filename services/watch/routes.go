@@ -48,7 +48,7 @@ func followMembers(ctx context.Context, cfg Config, bus *natsbus.ClientBus) {
 			continue
 		}
 		if err := bus.SetRoutes(slices.Concat(cfg.Routes, told)); err != nil {
-			cfg.Logger.Warn("the routes stay as they are", "members", told, "error", err)
+			cfg.Logger.Warn("cannot update the routes", "members", told, "error", err)
 			continue
 		}
 		members = told

@@ -47,7 +47,7 @@ func Run(ctx context.Context, cfg Config) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		cfg.Logger.Error("the replica failed and is started anew", "error", err)
+		cfg.Logger.Error("the replica failed; restarting it", "error", err)
 		select {
 		case <-ctx.Done():
 			return nil

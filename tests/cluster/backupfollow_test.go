@@ -229,7 +229,7 @@ func TestDataOfAnotherCluster(t *testing.T) {
 	move(dir, own)
 	move(foreign, dir)
 	node.Start()
-	if code := node.Wait(); code == 0 || !strings.Contains(node.Log(), "is of another cluster with the same node names") {
+	if code := node.Wait(); code == 0 || !strings.Contains(node.Log(), "belongs to another cluster with the same node names") {
 		t.Fatalf("the node ends with code %d", code)
 	}
 	move(dir, foreign)

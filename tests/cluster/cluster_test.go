@@ -363,7 +363,7 @@ func TestSnapshotToFollower(t *testing.T) {
 	outgrowLog(t, ctx, c)
 	cl, leader := c.Client(), c.Leader()
 	l := startLoad(t, c, 4)
-	before := strings.Count(c.Nodes[away].Log(), "answering reads")
+	before := strings.Count(c.Nodes[away].Log(), "serving reads")
 	c.Nodes[away].Start()
 	l.await(c, 500)
 	c.Until("the follower to catch up", func(ctx context.Context) bool {
@@ -375,10 +375,10 @@ func TestSnapshotToFollower(t *testing.T) {
 	l.verify(t, ctx, cl)
 	sameDigests(t, c)
 	c.Until("it to answer reads again", func(context.Context) bool {
-		return strings.Count(c.Nodes[away].Log(), "answering reads") > before
+		return strings.Count(c.Nodes[away].Log(), "serving reads") > before
 	})
 	log := c.Nodes[away].Log()
-	if last := strings.LastIndex(log, "answering reads"); last < strings.LastIndex(log, "received a snapshot") {
+	if last := strings.LastIndex(log, "serving reads"); last < strings.LastIndex(log, "received a snapshot") {
 		t.Error("it answered reads before it had its state")
 	}
 	if !strings.Contains(log, "received a snapshot") {

@@ -122,7 +122,7 @@ func TestDamagedWhileRunning(t *testing.T) {
 			if name == "met by a read" {
 				c.Until("the damage to be met", func(ctx context.Context) bool {
 					readPrecious(t, ctx, through, client.Serializable())
-					return strings.Contains(p.Log(), "not to be trusted")
+					return strings.Contains(p.Log(), "cannot be trusted")
 				})
 			}
 			awaitRebuilt(t, c, victim, 0)
@@ -162,7 +162,7 @@ func TestAllDamaged(t *testing.T) {
 	var undo [3]func()
 	founded := 0
 	for i, p := range c.Nodes {
-		founded += strings.Count(p.Log(), "founding the cluster")
+		founded += strings.Count(p.Log(), "bootstrapping the cluster")
 		stop(t, p)
 		undo[i] = flipAt(t, files(t, p, "state-*/*.sst"), preciousValue(i))
 	}
@@ -171,7 +171,7 @@ func TestAllDamaged(t *testing.T) {
 	}
 	c.Until("all to look for a healthy majority", func(context.Context) bool {
 		for _, p := range c.Nodes {
-			if strings.Count(p.Log(), "(damaged as well), ") == 0 {
+			if strings.Count(p.Log(), "(also corrupt), ") == 0 {
 				return false
 			}
 		}
@@ -182,7 +182,7 @@ func TestAllDamaged(t *testing.T) {
 		if s.State != api.StateDamaged || s.Ready || !strings.Contains(s.StateReason, "table") {
 			t.Errorf("the status of %s: %v", p.Name, s)
 		}
-		founded -= strings.Count(p.Log(), "founding the cluster")
+		founded -= strings.Count(p.Log(), "bootstrapping the cluster")
 		if !missing(badgerstore.AsideDir(p.Flag("--data-dir"))) {
 			t.Errorf("the files of %s were moved", p.Name)
 		}
@@ -222,7 +222,7 @@ func TestDamagedSingleNode(t *testing.T) {
 			t.Fatalf("exit code %d", code)
 		}
 		last := p.Log()[strings.LastIndex(strings.TrimSpace(p.Log()), "\n")+1:]
-		for _, says := range []string{found, "replace the directory by a copy", "remove " + note} {
+		for _, says := range []string{found, "replace the directory with a copy", "remove " + note} {
 			if !strings.Contains(last, says) {
 				t.Errorf("%q is not in: %s", says, last)
 			}

@@ -194,7 +194,7 @@ func TestLoneFounderLosesDisk(t *testing.T) {
 	l.wg.Wait()
 	l.verify(t, ctx, c.Client())
 	sameDigests(t, c)
-	if strings.Count(c.Nodes[0].Log(), "founding the cluster") > 1 {
+	if strings.Count(c.Nodes[0].Log(), "bootstrapping the cluster") > 1 {
 		t.Error("it founded another cluster")
 	}
 }

@@ -105,7 +105,7 @@ func TestAllPutBack(t *testing.T) {
 		t.Error("not all is answered")
 	}
 	for _, p := range c.Nodes {
-		if strings.Contains(p.Log(), "not to be trusted") {
+		if strings.Contains(p.Log(), "cannot be trusted") {
 			t.Errorf("%s takes its data for damaged", p.Name)
 		}
 	}

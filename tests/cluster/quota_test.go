@@ -33,7 +33,7 @@ func TestQuota(t *testing.T) {
 	})
 	c.Until("the leader to refuse a put", func(ctx context.Context) bool {
 		_, err := cl.Put(ctx, "/new", nil)
-		if err != nil && (api.KindOf(err) != api.KindNoSpace || !strings.Contains(err.Error(), p.Name+" has no room left in its --quota-bytes")) {
+		if err != nil && (api.KindOf(err) != api.KindNoSpace || !strings.Contains(err.Error(), "(--quota-bytes) of "+p.Name+" is exceeded")) {
 			t.Fatal(err)
 		}
 		return err != nil

@@ -82,7 +82,7 @@ func TestSecretRotation(t *testing.T) {
 	events := seen.snapshot()
 	checkWatched(t, bounded(t), root, events, events[0].KV.ModRevision)
 	for _, p := range slices.Concat(c.Nodes, c.Fanouts) {
-		if strings.Contains(p.Log(), "another cluster secret") {
+		if strings.Contains(p.Log(), "different cluster secret") {
 			t.Errorf("%s refused a route, or was refused, during the rotation", p.Name)
 		}
 	}
@@ -100,7 +100,7 @@ func TestSecretRotation(t *testing.T) {
 		stop(t, p)
 		p.With("--secret-file", tempFile(t, old))
 		p.Start()
-		c.Until(p.Name+" to be refused", func(context.Context) bool { return strings.Contains(p.Log(), "another cluster secret") })
+		c.Until(p.Name+" to be refused", func(context.Context) bool { return strings.Contains(p.Log(), "different cluster secret") })
 	}
 
 	if out, err := kvorumAt(t, c.URLs[0], "--secret-file", file, "auth", "revoke-tokens"); err != nil {

@@ -52,7 +52,7 @@ func TestAnotherSecret(t *testing.T) {
 	}
 	stop()
 	for _, other := range []string{"node-1", "node-2"} {
-		if n := strings.Count(log.String(), "no connection to "+other+": it has another cluster secret"); n > 1 || other == "node-1" && n == 0 {
+		if n := strings.Count(log.String(), "no connection to "+other+": it has a different cluster secret"); n > 1 || other == "node-1" && n == 0 {
 			t.Errorf("said %d times of %s:\n%s", n, other, &log)
 		}
 	}

@@ -30,7 +30,7 @@ func TestTwin(t *testing.T) {
 		args = with(args, flag, "127.0.0.1:0")
 	}
 	for name, dir := range map[string]string{"copied data": dir, "no data": t.TempDir()} {
-		if code, says := start(t, with(args, "--data-dir", dir)...); code != 1 || !strings.Contains(says, "another process runs as node-3") {
+		if code, says := start(t, with(args, "--data-dir", dir)...); code != 1 || !strings.Contains(says, "another process is running as node-3") {
 			t.Errorf("%s: exit code %d:\n%s", name, code, says)
 		}
 	}
@@ -45,7 +45,7 @@ func TestTwin(t *testing.T) {
 		resp, err := cl.Members(ctx)
 		return err == nil && slices.ContainsFunc(resp.Members, func(m *client.Member) bool { return m.PeerAddress == to[0] && m.Reachable })
 	})
-	if code, says := start(t, left...); code != 1 || !strings.Contains(says, "another process runs as node-3") {
+	if code, says := start(t, left...); code != 1 || !strings.Contains(says, "another process is running as node-3") {
 		t.Errorf("where it was before: exit code %d:\n%s", code, says)
 	}
 }

@@ -43,7 +43,7 @@ var largeCases = []testCase{
 			Range key:"e"`)
 	}, differs: []difference{{"Txn", "the store gives a bounded answer, and the gateway cannot read again what lay between writes",
 		`@5 succeeded:true responses:{response_put:{@5!cluster_id!member_id!raft_term}} responses:{response_range:{@5!cluster_id!member_id!raft_term kvs:{key:"a" create_revision:@1 mod_revision:@1 version:1 value:1048576 bytes 9bc1b2a2} kvs:{key:"b" create_revision:@2 mod_revision:@2 version:1 value:1048576 bytes e56ec8dc} kvs:{key:"c" create_revision:@3 mod_revision:@3 version:1 value:1048576 bytes c5a3e27d} kvs:{key:"d" create_revision:@4 mod_revision:@4 version:1 value:1048576 bytes 3cc61427} count:4}}`,
-		"error ResourceExhausted: kvorum: the request took effect, at revision @5 or before it, but its results are too large to give: read what it wrote"}}},
+		"error ResourceExhausted: kvorum: the request took effect at or before revision @5, but its results are too large to return: read the keys that it wrote"}}},
 	{name: "events", do: func(r *run) {
 		r.do(`watch key:"k" range_end:"l" prev_kv:true`)
 		r.fill(2000, 1000)

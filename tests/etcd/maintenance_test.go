@@ -13,10 +13,10 @@ import (
 
 const (
 	ownAlarms      = "alarms last as long as their reasons"
-	noAlarms       = "error Unimplemented: kvorum: alarms cannot be activated: the nodes raise them themselves"
+	noAlarms       = "error Unimplemented: kvorum: alarms cannot be activated manually: the nodes raise them"
 	olderSnapshots = "etcd 3.6 can restore them, too"
 	oneVersion     = "there is no older version of the store"
-	noDowngrade    = "error Unimplemented: kvorum: there is nothing to downgrade: the store has no version of etcd, and the gateway speaks that of 3.7"
+	noDowngrade    = "error Unimplemented: kvorum: downgrade is not supported: the store has no etcd version, and the gateway implements the API of 3.7"
 )
 
 const keptHashes = "etcd keeps the hashes that its last compactions made, and what had been compacted before each"

@@ -172,7 +172,7 @@ func (n *narrow) batches(t *testing.T) {
 		wg.Wait()
 	}
 	for len(replies) > 0 {
-		if bytes.Contains((<-replies).Data, []byte("has no room")) {
+		if bytes.Contains((<-replies).Data, []byte("does not fit into the batch")) {
 			t.Fatal("a write lost its result in a batch")
 		}
 	}

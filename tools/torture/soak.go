@@ -132,6 +132,6 @@ func (s *soak) print() {
 		m.print(w)
 	}
 	fmt.Fprintf(w, "\n%d CA rotations, %d scrubs, %d defragmentations, %d snapshots received\n",
-		s.rotations, s.logged(scrubDone), s.logged("gave disk space back"), s.logged("received a snapshot"))
+		s.rotations, s.logged(scrubDone), s.logged("reclaimed disk space"), s.logged("received a snapshot"))
 	w.Flush()
 }

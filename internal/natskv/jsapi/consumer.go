@@ -78,7 +78,7 @@ func ParseConsumer(bucket, name string, body []byte) (c ConsumerConfig, filters 
 	case request.Config == nil:
 		return c, nil, ConsumerInvalid.Errorf("consumer config required")
 	case request.Action == "update":
-		return c, nil, ConsumerInvalid.Unsupported("updates of consumers")
+		return c, nil, ConsumerInvalid.Unsupported("updating a consumer")
 	case name != "" && c.Name != "" && name != c.Name:
 		return c, nil, BadRequest.Errorf("consumer name in subject does not match request")
 	}
@@ -103,7 +103,7 @@ func (c *ConsumerConfig) check() error {
 	}
 	switch {
 	case c.Name != "" && !keymap.ValidName(c.Name):
-		return ConsumerInvalid.Errorf("a consumer's name has up to 255 letters, digits, - and _")
+		return ConsumerInvalid.Errorf("a consumer name must be at most 255 letters, digits, - and _")
 	case c.AckPolicy != "none":
 		return ConsumerInvalid.Unsupported("acknowledgements: use an ordered consumer")
 	case c.ReplayPolicy != "instant":
@@ -121,7 +121,7 @@ func (c *ConsumerConfig) check() error {
 	case c.FilterSubject != "" && len(c.FilterSubjects) > 0:
 		return ConsumerInvalid.Errorf("consumer cannot have both FilterSubject and FilterSubjects specified")
 	case len(c.FilterSubjects) > api.MaxBucketFilters:
-		return ConsumerInvalid.Errorf("a consumer has at most %d filters", api.MaxBucketFilters)
+		return ConsumerInvalid.Errorf("a consumer can have at most %d filters", api.MaxBucketFilters)
 	}
 	return nil
 }
@@ -134,7 +134,7 @@ func (c *ConsumerConfig) filters(bucket string) (filters []keymap.Filter, err er
 	for _, subject := range subjects {
 		f, ok := keymap.ParseFilter(bucket, subject)
 		if !ok {
-			return nil, ConsumerInvalid.Errorf("the filter %q selects no valid key of the bucket %s", subject, bucket)
+			return nil, ConsumerInvalid.Errorf("the filter %q matches no valid key of the bucket %s", subject, bucket)
 		}
 		filters = append(filters, f)
 	}

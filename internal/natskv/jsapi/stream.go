@@ -71,7 +71,7 @@ func (c *StreamConfig) check(bucket string) error {
 	case c.Retention != "" && c.Retention != "limits":
 		return StreamInvalid.Unsupported("the retention policy %q", c.Retention)
 	case c.MaxBytes > 0:
-		return StreamInvalid.Unsupported("max_bytes: --quota-bytes bounds the whole store")
+		return StreamInvalid.Unsupported("max_bytes: --quota-bytes limits the whole store")
 	case c.MaxMsgs > 0, c.MaxConsumers > 0:
 		return StreamInvalid.Unsupported("max_msgs and max_consumers")
 	case c.Sealed, c.DenyPurge, c.MirrorDirect:

@@ -83,14 +83,14 @@ func Open(dir string) (*Authority, error) {
 	a := &Authority{dir: dir}
 	cert, err := certs.ReadPEM(a.Files().Cert)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("there is no CA in %s: make one with kvorum cert init, or name its folder with --dir", dir)
+		return nil, fmt.Errorf("there is no CA in %s: create one with kvorum cert init, or specify its directory with --dir", dir)
 	}
 	if err != nil {
 		return nil, err
 	}
 	key, err := certs.ReadPEM(a.Files().Key)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("the CA's key is not in %s: go where it is kept, or put it there to sign", a.Files().Key)
+		return nil, fmt.Errorf("the CA's key is not in %s: run this command where the key is kept, or copy the key there", a.Files().Key)
 	}
 	if err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func Open(dir string) (*Authority, error) {
 			return a, nil
 		}
 	}
-	return nil, fmt.Errorf("the key in %s is not that of the CA in %s", a.Files().Key, a.Files().Cert)
+	return nil, fmt.Errorf("the key in %s does not match the CA in %s", a.Files().Key, a.Files().Cert)
 }
 
 // Files are the CA's own.

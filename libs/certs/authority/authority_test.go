@@ -49,12 +49,12 @@ func TestIssue(t *testing.T) {
 		{Request{Kind: certs.Node, Name: "n", Hosts: []string{"n", "10.0.0.1", "[::1]", "n", "10.0.0.1", "*.db.local"}}, "n.crt", []string{certs.NodeName, "n", "*.db.local", "10.0.0.1", "::1"}, ""},
 		{Request{Kind: certs.Gateway, Name: "g"}, "g.crt", []string{certs.GatewayName}, ""},
 		{Request{Kind: certs.User, Name: "teams/Zoë"}, "teams%2FZo%C3%AB.crt", nil, ""},
-		{Request{Kind: certs.User, Name: "n"}, "", nil, "n.crt exists: keep it, or replace it with --force"},
-		{Request{Kind: certs.User, Name: "CA"}, "", nil, "cannot be the name"},
+		{Request{Kind: certs.User, Name: "n"}, "", nil, "n.crt already exists: use --force to replace it"},
+		{Request{Kind: certs.User, Name: "CA"}, "", nil, "is reserved for the CA's files"},
 		{Request{Kind: certs.User, Name: ""}, "", nil, "is empty"},
-		{Request{Kind: certs.User, Name: "a\nb"}, "", nil, "cannot be printed"},
+		{Request{Kind: certs.User, Name: "a\nb"}, "", nil, "unprintable characters"},
 		{Request{Kind: certs.Gateway, Name: "h", Hosts: []string{"Node.kvorum"}}, "", nil, "cannot be a host"},
-		{Request{Kind: certs.Node, Name: "h", Hosts: []string{"10.0.0.1:4222"}}, "", nil, "without a port"},
+		{Request{Kind: certs.Node, Name: "h", Hosts: []string{"10.0.0.1:4222"}}, "", nil, "omit the port"},
 		{Request{Kind: certs.Node, Name: "h", Hosts: []string{""}}, "", nil, "neither a host name"},
 		{Request{Kind: certs.Node, Name: "h", Hosts: []string{"zoë.de"}}, "", nil, "xn--"},
 	} {
@@ -93,7 +93,7 @@ func TestNothingIsOverwritten(t *testing.T) {
 		if err := os.WriteFile(path, []byte("mine"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.Issue(Request{Kind: certs.User, Name: "x"}, false); !strings.Contains(text(err), existing+" exists") {
+		if _, err := a.Issue(Request{Kind: certs.User, Name: "x"}, false); !strings.Contains(text(err), existing+" already exists") {
 			t.Errorf("%s: %v", existing, err)
 		}
 		entries, _ := os.ReadDir(a.dir)
@@ -129,7 +129,7 @@ func TestOpen(t *testing.T) {
 	if err := os.Rename(other.Files().Key, a.Files().Key); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(a.dir); !strings.Contains(text(err), "is not that of the CA") {
+	if _, err := Open(a.dir); !strings.Contains(text(err), "does not match the CA") {
 		t.Error("another's key:", err)
 	}
 }
@@ -161,7 +161,7 @@ func TestRenew(t *testing.T) {
 			before[path] = read(t, path)
 		}
 		renewed, err := a.Renew(tt.all, Life)
-		if !slices.Equal(renewed, tt.want) || !strings.Contains(text(err), "two.crt holds more than one") {
+		if !slices.Equal(renewed, tt.want) || !strings.Contains(text(err), "two.crt contains more than one") {
 			t.Errorf("all %t: %v, %v", tt.all, renewed, err)
 		}
 		for path, old := range before {

@@ -73,7 +73,7 @@ func (a *Authority) sign(template *x509.Certificate, public any, life time.Durat
 		template.NotAfter = a.cert.NotAfter
 	}
 	if !template.NotAfter.After(now) {
-		return nil, fmt.Errorf("the CA ended on %s: renew it with kvorum cert renew", a.cert.NotAfter.Format(time.DateOnly))
+		return nil, fmt.Errorf("the CA expired on %s: renew it with kvorum cert renew", a.cert.NotAfter.Format(time.DateOnly))
 	}
 	return sign(template, a.cert, public, a.key)
 }
@@ -83,9 +83,9 @@ func checkName(name string) error {
 	case name == "":
 		return fmt.Errorf("the name is empty")
 	case strings.EqualFold(name, "ca"):
-		return fmt.Errorf("%q cannot be the name: the files of the CA are called so", name)
+		return fmt.Errorf("the name %q is reserved for the CA's files", name)
 	case strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):
-		return fmt.Errorf("the name %q has characters that cannot be printed", name)
+		return fmt.Errorf("the name %q contains unprintable characters", name)
 	}
 	return nil
 }
@@ -103,9 +103,9 @@ func addHost(c *x509.Certificate, host string) error {
 	}
 	switch {
 	case strings.EqualFold(host, certs.NodeName), strings.EqualFold(host, certs.GatewayName):
-		return fmt.Errorf("%s says what a certificate is for, and cannot be a host", host)
+		return fmt.Errorf("%s is reserved to mark a certificate's role, and cannot be a host", host)
 	case !hostName.MatchString(host) || len(host) > 253:
-		return fmt.Errorf("%q is neither a host name nor an IP address: give it without a port, and names with other letters as their xn-- form", host)
+		return fmt.Errorf("%q is neither a host name nor an IP address: omit the port, and write international names in their xn-- form", host)
 	case !slices.Contains(c.DNSNames, host):
 		c.DNSNames = append(c.DNSNames, host)
 	}

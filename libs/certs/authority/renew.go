@@ -70,7 +70,7 @@ func (a *Authority) renew(path string, all bool, soon time.Time, life time.Durat
 		return false, nil // somebody else's
 	}
 	if len(p.Certs) != 1 || len(p.Keys) > 0 {
-		return false, fmt.Errorf("%s holds more than one certificate, so it is not renewed: make it anew", path)
+		return false, fmt.Errorf("%s contains more than one certificate and cannot be renewed: issue a new one", path)
 	}
 	old := p.Certs[0]
 	if !all && old.NotAfter.After(soon) {

@@ -44,7 +44,7 @@ func encode(chain []*x509.Certificate) []byte {
 }
 
 func exists(path string) error {
-	return fmt.Errorf("%s exists: keep it, or replace it with --force", path)
+	return fmt.Errorf("%s already exists: use --force to replace it", path)
 }
 
 // write makes a file appear with all of its content, and on disk.

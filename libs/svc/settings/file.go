@@ -21,7 +21,7 @@ func readFile(path string) ([]setting, error) {
 		return nil, fmt.Errorf("--config: %w", err)
 	}
 	if strings.ContainsRune(string(text), 0) {
-		return nil, fmt.Errorf("%s is no text: save it as UTF-8", path)
+		return nil, fmt.Errorf("%s is not a text file: save it as UTF-8", path)
 	}
 	var all []setting
 	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))
@@ -47,11 +47,11 @@ func readFile(path string) ([]setting, error) {
 func checkText(v string) error {
 	switch {
 	case strings.TrimSpace(v) != v || strings.ContainsAny(v, "\r\n\x00"):
-		return errors.New("the value has more than one line, or white space around it")
+		return errors.New("the value has more than one line, or leading or trailing white space")
 	case len(v) > 1 && strings.ContainsRune(`"'`, rune(v[0])) && v[0] == v[len(v)-1]:
-		return errors.New("quotation marks would be part of the value: leave them out")
+		return errors.New("quotation marks would be part of the value: remove them")
 	case strings.HasPrefix(v, "#") || strings.Contains(v, " #") || strings.Contains(v, "\t#"):
-		return errors.New("a comment needs a line of its own")
+		return errors.New("a comment must be on its own line")
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func (s *Settings) unknown(name string) error {
 	if settingName.MatchString(name) {
 		return fmt.Errorf("unknown setting %s", name)
 	}
-	return errors.New("no setting is called that")
+	return errors.New("unknown setting")
 }
 
 var flagInText = regexp.MustCompile(`--[a-z]+(-[a-z]+)*`)

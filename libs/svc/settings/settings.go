@@ -95,7 +95,7 @@ func (s *Settings) readFile() error {
 		case s.program.Lookup(v.name) == nil:
 			return fmt.Errorf("%s: %w", at, s.unknown(v.name))
 		case seen[v.name] != "":
-			return fmt.Errorf("%s: %s is given already in %s", at, v.name, seen[v.name])
+			return fmt.Errorf("%s: %s is already set in %s", at, v.name, seen[v.name])
 		}
 		seen[v.name] = v.from.exact
 		if err := s.put(v); err != nil {

@@ -99,18 +99,18 @@ func TestFaults(t *testing.T) {
 		"\ndata_dir = /x":                  ":2: unknown setting data_dir: did you mean data-dir?",
 		"--name = x":                       ":1: unknown setting --name: did you mean name?",
 		"colour = red":                     ":1: unknown setting colour",
-		"name = a\n#\nname = b":            ":3: name is given already in ",
+		"name = a\n#\nname = b":            ":3: name is already set in ",
 		"window-bytes = many":              ":1: window-bytes: must be an integer",
 		"scrub-interval = 2":               ":1: scrub-interval: must be a duration",
 		"allow-plain =":                    ":1: allow-plain: ",
 		"version = true":                   ":1: version works on the command line only",
 		"config = other":                   ":1: config works",
 		`name = "a"`:                       ":1: quotation marks",
-		"data-dir = /x # here":             ":1: a comment needs a line of its own",
+		"data-dir = /x # here":             ":1: a comment must be on its own line",
 		"s3cretS3cretS3cret":               ":1: want NAME = VALUE",
-		"c2VjcmV0IHNlY3JldCBzZWNyZXQgMQ==": ":1: no setting is called that",
+		"c2VjcmV0IHNlY3JldCBzZWNyZXQgMQ==": ":1: unknown setting",
 		"name\x00":                         "save it as UTF-8",
-		strings.Repeat("#", 1<<20+1):       "more than 1048576 bytes",
+		strings.Repeat("#", 1<<20+1):       "larger than 1048576 bytes",
 	} {
 		_, _, err := read(t, "--config", write(t, content))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "c2V") || strings.Contains(err.Error(), "s3c") {

@@ -90,7 +90,7 @@ func (h *Hub) follow(ctx context.Context) error {
 	h.begin(at, users)
 	err = h.source.Follow(ctx, api.End(at), h.take)
 	if ctx.Err() == nil && !errors.Is(err, errUnused) {
-		h.log.Warn("the feed cannot go on where it stood: all watches read the history", "error", err)
+		h.log.Warn("cannot resume the event feed: all watches catch up from the history", "error", err)
 		sleep(ctx, pauseMin) // whatever it is, it is not to be had a thousand times a second
 	}
 	return err

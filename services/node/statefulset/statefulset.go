@@ -42,10 +42,10 @@ type Set struct {
 const claims = "data"
 
 // ErrNone is that of an object that is not there, or not any more.
-var ErrNone = errors.New("there is none")
+var ErrNone = errors.New("not found")
 
 // errDenied marks a request that RBAC or authentication has rejected.
-var errDenied = errors.New("the pod's service account needs the verb get for it")
+var errDenied = errors.New("the pod's service account needs the get permission for it")
 
 // Scale is how many pods a StatefulSet is to have, and has, counting those that are about to end.
 type Scale struct{ Wanted, Running int }
@@ -56,7 +56,7 @@ func Open(name string) (*Set, error) { return open(name, account) }
 func open(name, account string) (*Set, error) {
 	host, port := os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")
 	if host == "" || port == "" {
-		return nil, errors.New("KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set: this works in a pod of Kubernetes only")
+		return nil, errors.New("KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set: this works only in a Kubernetes pod")
 	}
 	return &Set{name, net.JoinHostPort(host, port), account}, nil
 }
@@ -86,7 +86,7 @@ func (s *Set) First(ctx context.Context, node string) (bool, error) {
 	case err != nil:
 		return false, err
 	}
-	return false, fmt.Errorf("%s-1 has left a volume, which may have the cluster's data: scale to the former count to use it, or delete the claim %s to begin with an empty cluster", s.name, claim)
+	return false, fmt.Errorf("%s-1 has left a volume, which may hold the cluster's data: scale back to the previous replica count to use it, or delete the claim %s to start with an empty cluster", s.name, claim)
 }
 
 // Scale asks Kubernetes.
@@ -115,7 +115,7 @@ func (s *Set) Replicas(ctx context.Context) (int, error) {
 func (s *Set) get(ctx context.Context, group, object, kind string, answer any) (err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("asking Kubernetes for %s: %w", object, err)
+			err = fmt.Errorf("getting %s from Kubernetes: %w", object, err)
 		}
 	}()
 	req, err := s.request(ctx, group, object)
@@ -150,7 +150,7 @@ func (s *Set) get(ctx context.Context, group, object, kind string, answer any) (
 		return err
 	}
 	if is.Kind != kind {
-		return fmt.Errorf("the answer is a %q", is.Kind)
+		return fmt.Errorf("the response has the unexpected kind %q", is.Kind)
 	}
 	return json.Unmarshal(text, answer)
 }

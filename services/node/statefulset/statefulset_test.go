@@ -41,11 +41,11 @@ func TestScale(t *testing.T) {
 	}{
 		{200, `{"kind":"Scale","spec":{"replicas":3},"status":{"replicas":5,"selector":"a=b"}}`, Scale{3, 5}, ""},
 		{200, `{"kind":"Scale","spec":{},"status":{"replicas":1}}`, Scale{0, 1}, ""},
-		{200, `{"kind":"Status"}`, Scale{}, `the answer is a "Status"`},
+		{200, `{"kind":"Status"}`, Scale{}, `unexpected kind "Status"`},
 		{200, `<html>`, Scale{}, "invalid character"},
 		{302, ``, Scale{}, "302 Found"},
-		{404, `{"kind":"Status"}`, Scale{}, "there is none"},
-		{403, `{"kind":"Status"}`, Scale{}, "statefulsets/kv/scale: 403 Forbidden: the pod's service account needs"},
+		{404, `{"kind":"Status"}`, Scale{}, "not found"},
+		{403, `{"kind":"Status"}`, Scale{}, "statefulsets/kv/scale from Kubernetes: 403 Forbidden: the pod's service account needs"},
 	} {
 		k.scale = answer{c.status, c.answer}
 		got, err := s.Scale(t.Context())

@@ -128,7 +128,7 @@ func (r *Request) writeValue(resp proto.Message, revision int64) (Answer, error)
 		e.Revision = revision
 		return Answer{}, e
 	}
-	return Answer{}, fmt.Errorf("%T is no answer for one key", resp)
+	return Answer{}, fmt.Errorf("%T is not a single-key reply", resp)
 }
 
 // keyHeader tells of a key as it is; kv is nil where that is not known.

@@ -43,18 +43,18 @@ func Logins(ask *kvpb.AuthChangeRequest) (all []*kvpb.Login) {
 func checkNewLogin(l *kvpb.Login) error {
 	switch {
 	case l.Password != "" && len(l.PasswordHash) > 0:
-		return api.Errorf(api.KindBadRequest, "a password is given, and a hash of one: want one of them")
+		return api.Errorf(api.KindBadRequest, "password and password_hash are mutually exclusive: set only one")
 	case len(l.Password) > api.MaxPasswordBytes:
 		return api.Errorf(api.KindBadRequest, "the password has %d bytes, more than %d", len(l.Password), api.MaxPasswordBytes)
 	}
 	if len(l.PasswordHash) > 0 {
 		if _, err := bcrypt.Cost(l.PasswordHash); err != nil {
-			return api.Errorf(api.KindBadRequest, "password_hash is no hash of bcrypt, which starts with $2 and has 60 characters")
+			return api.Errorf(api.KindBadRequest, "password_hash is not a bcrypt hash, which starts with $2 and has 60 characters")
 		}
 	}
 	for i, k := range l.Nkeys {
 		if !nkeys.IsValidPublicUserKey(k) {
-			return api.Errorf(api.KindBadRequest, "nkeys[%d] is no public nkey of a user, which starts with U: `kvorum user key` makes one", i)
+			return api.Errorf(api.KindBadRequest, "nkeys[%d] is not a public user nkey, which starts with U: create one with `kvorum user key`", i)
 		}
 	}
 	return nil
@@ -99,9 +99,9 @@ func (r *Request) PlanAuth() (err error) {
 func checkLogin(ask *kvpb.LoginRequest) error {
 	switch {
 	case ask.Name == "" && (ask.Certificate || ask.Password != ""): // an empty request asks for a session token
-		return api.Errorf(api.KindBadRequest, "the name of the user is empty")
+		return api.Errorf(api.KindBadRequest, "the user name is empty")
 	case ask.Certificate && ask.Password != "":
-		return api.Errorf(api.KindBadRequest, "a password is given together with certificate")
+		return api.Errorf(api.KindBadRequest, "password and certificate are mutually exclusive")
 	}
 	return nil
 }

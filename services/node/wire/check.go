@@ -39,7 +39,7 @@ func (r *Request) takeName(m *nats.Msg, name *[]byte) (err error) {
 		return nil // the body has it
 	}
 	if len(*name) > 0 {
-		return api.Errorf(api.KindBadRequest, "a name is given in the body: it is on the subject already")
+		return api.Errorf(api.KindBadRequest, "the body must not have a name: it is already in the subject")
 	}
 	*name, err = r.onSubject(m)
 	return err
@@ -48,7 +48,7 @@ func (r *Request) takeName(m *nats.Msg, name *[]byte) (err error) {
 // checkNoWait: who holds a name is told at once, but to those who observe it.
 func (r *Request) checkNoWait(ask *kvpb.LeaderRequest) error {
 	if !r.Operation.Waits && (ask.After != 0 || ask.WaitMillis != 0) {
-		return api.Errorf(api.KindBadRequest, "after and wait are for %s", api.SubjectObserve)
+		return api.Errorf(api.KindBadRequest, "after and wait apply only to %s", api.SubjectObserve)
 	}
 	return nil
 }
@@ -56,7 +56,7 @@ func (r *Request) checkNoWait(ask *kvpb.LeaderRequest) error {
 func checkKeepAlive(ask *kvpb.LeaseKeepAliveRequest) error {
 	switch n := len(ask.Ids); {
 	case n == 0:
-		return api.Errorf(api.KindBadRequest, "no lease is named: give ids")
+		return api.Errorf(api.KindBadRequest, "no lease is specified: set ids")
 	case n > api.MaxKeepAliveIDs:
 		return api.Errorf(api.KindTooLarge, "%d leases in one request, more than %d", n, api.MaxKeepAliveIDs)
 	}
@@ -79,7 +79,7 @@ func checkBatch(ask *kvpb.Batch) error {
 	}
 	for _, p := range ask.Parts {
 		if len(p.Headers)%2 != 0 {
-			return api.Errorf(api.KindBadRequest, "the headers of a request on %s are not names and values in turn", p.Subject)
+			return api.Errorf(api.KindBadRequest, "the headers of a request on %s are not pairs of names and values", p.Subject)
 		}
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 
 // ErrUnknownOperation answers a request on a subject that belongs to no operation.
 func ErrUnknownOperation(subject string) error {
-	return api.Errorf(api.KindUnknownOperation, "there is no operation %s: `kvorum help` and the protocol document list them", subject)
+	return api.Errorf(api.KindUnknownOperation, "unknown operation %s: see `kvorum help` or the protocol document", subject)
 }
 
 // ErrorAnswer writes an error, and gives it as the client sees it.
@@ -27,7 +27,7 @@ func withKind(err error) *api.Error {
 	case errors.As(err, &e):
 		return e
 	case errors.Is(err, store.ErrCorrupt):
-		return api.Errorf(api.KindCorrupt, "this node's data is damaged and it answers no more from it: %v", err)
+		return api.Errorf(api.KindCorrupt, "this node's data is corrupt, and it has stopped serving it: %v", err)
 	case errors.Is(err, store.ErrClosed), errors.Is(err, store.ErrDiscarded):
 		return api.Errorf(api.KindUnavailable, "this node is switching to a newer state or stopping: try again")
 	}

@@ -40,7 +40,7 @@ func parseHeaders(h nats.Header, known ...string) (headers, error) {
 			continue // somebody else's, tracing for example, or of a gateway for the node
 		}
 		if ours && !slices.Contains(known, canonical) {
-			return nil, api.Errorf(api.KindBadRequest, "the header %s is not known to this operation: it takes %s", canonical, strings.Join(known, ", "))
+			return nil, api.Errorf(api.KindBadRequest, "the header %s is not supported by this operation: it takes %s", canonical, strings.Join(known, ", "))
 		}
 		if _, twice := out.get(canonical); twice || len(values) != 1 {
 			return nil, api.Errorf(api.KindBadRequest, "the header %s is given more than once", canonical)

@@ -18,7 +18,7 @@ type addresses interface {
 
 func checkAdd(ask *kvpb.MemberAddRequest) error {
 	if ask.PeerAddress == "" {
-		return api.Errorf(api.KindBadRequest, "peer_address is missing: where the other nodes reach the new one, as HOST:PORT")
+		return api.Errorf(api.KindBadRequest, "peer_address is missing: the HOST:PORT at which the other nodes reach the new one")
 	}
 	if ask.Name != "" {
 		if err := api.CheckNodeName(ask.Name); err != nil {
@@ -37,7 +37,7 @@ func checkAdd(ask *kvpb.MemberAddRequest) error {
 // checkOne: a member is given in one way.
 func checkOne(name string, id uint64) error {
 	if (name == "") == (id == 0) {
-		return api.Errorf(api.KindBadRequest, "say which member: by name or by id")
+		return api.Errorf(api.KindBadRequest, "specify the member by name or by id")
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func readGet(r *Request, m *nats.Msg) (headers, error) {
 		return nil, err
 	}
 	if len(m.Data) > 0 {
-		return nil, api.Errorf(api.KindBadRequest, "a get has no body: the key is in the subject, options are headers")
+		return nil, api.Errorf(api.KindBadRequest, "a get must not have a body: the key is in the subject, options are headers")
 	}
 	r.Ask = &kvpb.RangeRequest{Key: key}
 	return h, nil
@@ -93,7 +93,7 @@ func readDelete(r *Request, m *nats.Msg) (headers, error) {
 		return nil, err
 	}
 	if len(m.Data) > 0 {
-		return nil, api.Errorf(api.KindBadRequest, "a delete has no body: the key is in the subject, options are headers")
+		return nil, api.Errorf(api.KindBadRequest, "a delete must not have a body: the key is in the subject, options are headers")
 	}
 	ask := &kvpb.DeleteRangeRequest{Key: key}
 	r.Ask = ask
@@ -146,7 +146,7 @@ func (f form) unmarshal(body []byte, m proto.Message) error {
 		return kvjson.Unmarshal(body, m)
 	}
 	if err := kvpb.Unmarshal(body, m); err != nil {
-		return api.Errorf(api.KindBadRequest, "the body is no %s: %v", m.ProtoReflect().Descriptor().Name(), err)
+		return api.Errorf(api.KindBadRequest, "the body is not a valid %s: %v", m.ProtoReflect().Descriptor().Name(), err)
 	}
 	if kvpb.HasUnknown(m) {
 		return api.Errorf(api.KindBadRequest, "the body has fields that this version of %s does not know", m.ProtoReflect().Descriptor().Name())

@@ -38,7 +38,7 @@ func (r *Request) ErrTooLarge(a Answer) error {
 	if r.replyLimit != 0 {
 		return api.ErrReplyTooLarge(api.MessageBytes(a.Header, a.Body)+laterHeaderBytes, r.replyLimit)
 	}
-	return api.Errorf(api.KindTooLarge, "the answer takes %d bytes, more than a message can carry: ask for less, with limit or max_bytes, or with %s: %s",
+	return api.Errorf(api.KindTooLarge, "the reply takes %d bytes, more than a message can carry: request less, with limit or max_bytes, or with %s: %s",
 		len(a.Body), api.HeaderContentType, api.ContentProtobuf)
 }
 

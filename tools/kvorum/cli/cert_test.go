@@ -18,15 +18,15 @@ func TestCert(t *testing.T) {
 		code           int
 		stdout, stderr string
 	}{
-		{"cert node n1 --dir DIR", 1, "", "there is no CA in DIR: make one with kvorum cert init"},
+		{"cert node n1 --dir DIR", 1, "", "there is no CA in DIR: create one with kvorum cert init"},
 		{"cert init --dir DIR", 0, "kvorum cert node --dir 'DIR' --name node-1", ""},
-		{"cert init --dir DIR", 1, "", "exists: keep it, or replace it with --force"},
+		{"cert init --dir DIR", 1, "", "already exists: use --force to replace it"},
 		{"cert init --dir DIR x", 2, "", "its folder is --dir"},
 		{"cert node --dir DIR --name n1 --host n1,10.0.0.1", 0, "--cert-file 'DIR/n1.crt' --key-file 'DIR/n1.key' --ca-file 'DIR/ca.crt'", ""},
 		{"cert gateway --dir DIR gw", 0, "connect to gw, localhost, 127.0.0.1, ::1", ""},
 		{"cert gateway --dir DIR gw2 --host node.kvorum", 1, "", "cannot be a host"},
 		{"cert user --dir DIR alice", 0, "for the user alice", ""},
-		{"cert user --dir DIR alice", 1, "", "alice.crt exists"},
+		{"cert user --dir DIR alice", 1, "", "alice.crt already exists"},
 		{"cert user --dir DIR alice --force --days 20", 0, "for the user alice", ""},
 		{"cert user --dir DIR alice --host x", 2, "", "--host is not for user"},
 		{"cert user --dir DIR alice --name bob", 2, "", "2 names are given"},

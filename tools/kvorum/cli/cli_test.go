@@ -61,7 +61,7 @@ func TestUsage(t *testing.T) {
 		"get /a --at 10m":                 {2, "", "neither a revision nor a time"},
 		"get /a --at=":                    {2, "", "neither a revision nor a time"},
 		"list --at 3 --serializable":      {2, "", "--at excludes"},
-		"revert /a --to 0":                {2, "", "from 1 on"},
+		"revert /a --to 0":                {2, "", "at least 1"},
 		"log --patch -o table":            {2, "", "cannot be printed as a table"},
 		"retain --versions 3":             {2, "", "PREFIX is missing"},
 		"retain /a --versions 0":          {2, "", "--remove removes a rule"},

@@ -229,7 +229,7 @@ func TestSavedByAnEditor(t *testing.T) {
 		"UTF-16":             {wide(little, "\ufeff"+text), ""},
 		"UTF-16, big":        {wide(big, "\ufeff"+text), ""},
 		"UTF-16 without one": {wide(little, text), ""},
-		"UTF-16, cut":        {wide(little, text) + "x", "ends within a character"},
+		"UTF-16, cut":        {wide(little, text) + "x", "truncated or invalid UTF-16"},
 		"UTF-32":             {"\xff\xfe\x00\x00{\x00\x00\x00", "UTF-32"},
 		"Windows-1252":       {strings.Replace(text, "𝄞", "\xfc", 1), "line 2 is not in UTF-8"},
 		"no value":           {`{"then":[{"put":{"key":"/a"}}]}`, "the put of /a has no"},

@@ -104,5 +104,5 @@ func fields(b []byte, f func(number protowire.Number, n int64, bytes []byte) err
 }
 
 func errWire(size int) error {
-	return api.Errorf(api.KindInternal, "the answer is no list of keys: %v", protowire.ParseError(size))
+	return api.Errorf(api.KindInternal, "the response is not a list of keys: %v", protowire.ParseError(size))
 }

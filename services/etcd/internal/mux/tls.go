@@ -106,7 +106,7 @@ func (terminated) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, e
 }
 
 func (terminated) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, errors.New("these credentials are a server's")
+	return nil, nil, errors.New("these credentials are for servers only")
 }
 
 func (s terminated) Clone() credentials.TransportCredentials { return s }

@@ -119,7 +119,7 @@ func Decode(reply *nats.Msg, err error, response proto.Message) error {
 		return err
 	}
 	if err := proto.Unmarshal(reply.Data, response); err != nil {
-		return api.Errorf(api.KindInternal, "the store's response is no %T: %v", response, err)
+		return api.Errorf(api.KindInternal, "the store's response is not a %T: %v", response, err)
 	}
 	return nil
 }

@@ -39,9 +39,9 @@ const (
 )
 
 var (
-	errBacklog = api.Errorf(api.KindOverloaded, "too many requests wait for the leader: try again later")
-	errNobody  = api.Errorf(api.KindNoLeader, "no node takes the request: check that a majority of the nodes runs")
-	errSilent  = api.Errorf(api.KindTimeout, "no node has answered")
+	errBacklog = api.Errorf(api.KindOverloaded, "too many requests are waiting for the leader: try again later")
+	errNobody  = api.Errorf(api.KindNoLeader, "no node accepted the request: check that a majority of the nodes is running")
+	errSilent  = api.Errorf(api.KindTimeout, "no node responded")
 )
 
 // forwarder sends requests over the bus. Writes of one principal that wait together share a message.
@@ -203,7 +203,7 @@ func (f *forwarder) send(calls []*call) {
 	}
 	if err != nil {
 		for _, c := range f.take(id, false) {
-			c.fail(api.Errorf(api.KindUnavailable, "cannot pass the request on: %v", err))
+			c.fail(api.Errorf(api.KindUnavailable, "cannot forward the request: %v", err))
 		}
 	}
 }
@@ -250,7 +250,7 @@ func (f *forwarder) receive(reply *nats.Msg) {
 		}
 	case proto.Unmarshal(reply.Data, &batch) != nil || len(batch.Parts) != len(calls):
 		for _, c := range calls {
-			c.fail(api.Errorf(api.KindInternal, "the leader's answer to a batch is malformed"))
+			c.fail(api.Errorf(api.KindInternal, "the leader's reply to a batch is malformed"))
 		}
 	default:
 		for i, part := range batch.Parts {

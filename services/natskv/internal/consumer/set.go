@@ -198,9 +198,9 @@ func (s *Set) Create(id ID, reply string, body []byte, created func(*jsapi.Consu
 	case s.byInbox[c.inbox] != nil:
 		return jsapi.ConsumerInvalid.Errorf("another consumer delivers to %q", config.DeliverSubject)
 	case s.byConnection[c.connection] >= MaxPerConnection:
-		return jsapi.TooManyConsumers.Errorf("maximum consumers limit reached: a connection has at most %d", MaxPerConnection)
+		return jsapi.TooManyConsumers.Errorf("maximum consumers limit reached: a connection can have at most %d", MaxPerConnection)
 	case len(s.byID) >= MaxPerNode:
-		return jsapi.Unavailable.Errorf("this node has %d consumers, which is its limit: try another node, or later", MaxPerNode)
+		return jsapi.Unavailable.Errorf("this node has reached its limit of %d consumers: try another node, or try again later", MaxPerNode)
 	}
 	c.ctx, c.cancel = context.WithCancelCause(s.ctx)
 	if s.byID[id] = c; config.Push() {

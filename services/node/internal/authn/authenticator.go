@@ -29,7 +29,7 @@ type Audit interface {
 }
 
 // ErrNotCaughtUp rejects a login at a node that does not have the current users.
-var ErrNotCaughtUp = api.Errorf(api.KindUnavailable, "this node does not know yet who may log in: try another, or again in a moment")
+var ErrNotCaughtUp = api.Errorf(api.KindUnavailable, "this node has not caught up and cannot authenticate clients yet: try another node, or try again in a moment")
 
 // Authenticator finds out who clients are.
 type Authenticator struct {
@@ -90,13 +90,13 @@ func (a *Authenticator) user(users *auth.View, c natsbus.Credentials) (*command.
 	case c.Certificate != "":
 		return byCertificate(users, c.Certificate)
 	}
-	return nil, api.Errorf(api.KindUnauthenticated, "users must log in")
+	return nil, api.Errorf(api.KindUnauthenticated, "authentication is required")
 }
 
 func (a *Authenticator) byPassword(ctx context.Context, users *auth.View, source, name, password string) (*command.AuthUser, error) {
 	u := users.Users[name]
 	if ok, err := a.passwords.verify(ctx, source, name, password, u.GetPassword()); err != nil || !ok {
-		return nil, cmp.Or[error](err, api.Errorf(api.KindLoginFailed, "wrong name or password"))
+		return nil, cmp.Or[error](err, api.Errorf(api.KindLoginFailed, "invalid user name or password"))
 	}
 	return u, nil
 }
@@ -105,7 +105,7 @@ func byCertificate(users *auth.View, name string) (*command.AuthUser, error) {
 	if u := users.Users[name]; u != nil {
 		return u, nil
 	}
-	return nil, api.Errorf(api.KindLoginFailed, "there is no user %q, whom the certificate names", name)
+	return nil, api.Errorf(api.KindLoginFailed, "the certificate's user %q does not exist", name)
 }
 
 // clientOf returns a principal's permissions on the bus.

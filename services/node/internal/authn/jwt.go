@@ -80,7 +80,7 @@ func (t *JWT) verify(users *auth.View, token string) (*command.AuthUser, error) 
 	}
 	u := users.Users[claims.Username]
 	if u == nil || claims.Revision < u.Since {
-		return nil, api.Errorf(api.KindUnauthenticated, "the token is older than the login of its user %q: log in again", claims.Username)
+		return nil, api.Errorf(api.KindUnauthenticated, "the token predates the current credentials of user %q: log in again", claims.Username)
 	}
 	return u, nil
 }

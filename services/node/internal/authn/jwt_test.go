@@ -71,7 +71,7 @@ func TestJWT(t *testing.T) {
 	}{
 		"expired":                             {jwt.SigningMethodES256, key, claims("alice", 7, time.Now().Add(-time.Second))},
 		"without an end":                      {jwt.SigningMethodES256, key, jwtClaims{Username: "alice", Revision: 7}},
-		"older than the login":                {jwt.SigningMethodES256, key, claims("alice", 4, hour)},
+		"predates the current credentials":    {jwt.SigningMethodES256, key, claims("alice", 4, hour)},
 		"of nobody":                           {jwt.SigningMethodES256, key, claims("bob", 7, hour)},
 		"unsigned":                            {jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, claims("alice", 7, hour)},
 		"signed with what everybody can know": {jwt.SigningMethodHS256, publicPEM, claims("alice", 7, hour)},

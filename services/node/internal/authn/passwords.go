@@ -67,7 +67,7 @@ func (p *passwords) verify(ctx context.Context, from, name, password string, has
 	return right && exists, err
 }
 
-var errLoginsWait = api.Errorf(api.KindOverloaded, "too many passwords wait to be checked: try again in a moment")
+var errLoginsWait = api.Errorf(api.KindOverloaded, "too many pending password checks: try again in a moment")
 
 // hash runs fn, which hashes a password, if its turn comes before ctx ends.
 func (p *passwords) hash(ctx context.Context, from string, fn func()) error {

@@ -47,7 +47,7 @@ func (a *Authenticator) Login(ctx context.Context, from, source string, h nats.H
 	case !ask.Certificate:
 		u, err = a.byPassword(ctx, users, source, ask.Name, ask.Password)
 	case from != auth.Gateway && from != auth.System:
-		err = api.Errorf(api.KindPermissionDenied, "only a gateway can say whose certificate it has seen")
+		err = api.Errorf(api.KindPermissionDenied, "only a gateway can log in on behalf of a client certificate")
 	default:
 		u, err = byCertificate(users, ask.Name)
 	}

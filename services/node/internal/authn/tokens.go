@@ -78,11 +78,11 @@ func (t Tokens) issue(users *auth.View, u *command.AuthUser) (string, error) {
 func (t Tokens) session(users *auth.View, from, token string) (*kvpb.LoginResponse, error) {
 	switch {
 	case token == "":
-		return nil, api.Errorf(api.KindBadRequest, "the name of the user is empty")
+		return nil, api.Errorf(api.KindBadRequest, "the user name is empty")
 	case users == nil:
 		return nil, api.Errorf(api.KindAuthNotEnabled, "authentication is not enabled: there is no need to log in")
 	case from != auth.Gateway:
-		return nil, api.Errorf(api.KindPermissionDenied, "only a gateway can ask for a session token")
+		return nil, api.Errorf(api.KindPermissionDenied, "only a gateway can request a session token")
 	}
 	u, err := t.holder(users, token)
 	if err != nil {

@@ -39,7 +39,7 @@ func StopThenNote(stop func(error), note func(reason string) error, log *slog.Lo
 		}
 		// serve notes it before it closes the store.
 		if err := note(oneLine(e)); err != nil && !errors.Is(err, store.ErrClosed) {
-			log.Error("the damage could not be noted: the next start may not find it", "damage", oneLine(e), "error", err)
+			log.Error("cannot record the corruption: the next start may not detect it", "damage", oneLine(e), "error", err)
 		}
 	}
 }
@@ -68,9 +68,9 @@ func Rebuild(ctx context.Context, s *cluster.View, version string, reason error)
 	d := &damaged{view: s, version: version, reason: reason, known: was.Founders,
 		self: rules.Self{ID: s.NodeID, Incarnation: cluster.NewIncarnation(), Damaged: true, Roster: s.Roster()}}
 	if s.Alone() {
-		return d.noSource("a cluster of one node has no other to copy it from")
+		return d.noSource("a single-node cluster has no other member to copy it from")
 	}
-	cfg.Log.Error("this node's data is not to be trusted: it answers nothing from it, and looks for a majority of the others to copy it from", "reason", oneLine(reason))
+	cfg.Log.Error("this node's data cannot be trusted: it has stopped serving it, and is looking for a healthy majority to rebuild from", "reason", oneLine(reason))
 	defer d.close()
 	if err := d.listen(ctx); err != nil {
 		return errors.Join(reason, err)
@@ -78,9 +78,9 @@ func Rebuild(ctx context.Context, s *cluster.View, version string, reason error)
 	began := time.Now()
 	decision, err := d.peers.Decide(ctx, d.self, func(_ rules.Decision, missing string) error {
 		if time.Since(began) >= sourceTimeout {
-			return d.noSource("no healthy majority of the other members elected a leader without this node within " + sourceTimeout.String() + " (no help: " + missing + ")")
+			return d.noSource("no healthy majority of the other members elected a leader without this node within " + sourceTimeout.String() + " (unavailable: " + missing + ")")
 		}
-		cfg.Log.Warn("waiting for the others to elect a leader without this node, whose data is damaged (no help: " + missing + ")")
+		cfg.Log.Warn("waiting for the others to elect a leader without this node, whose data is corrupt (unavailable: " + missing + ")")
 		return nil
 	})
 	if err != nil {
@@ -91,7 +91,7 @@ func Rebuild(ctx context.Context, s *cluster.View, version string, reason error)
 	}
 	m := s.Annotate(decision.Membership)
 	m.Reason = oneLine(reason)
-	cfg.Log.Warn("rebuilding: the damaged files are set aside, and the data is copied from the others", "aside", badgerstore.AsideDir(cfg.DataDir), "term", m.MinTerm)
+	cfg.Log.Warn("rebuilding: moving the corrupt files aside, and copying the data from the other members", "aside", badgerstore.AsideDir(cfg.DataDir), "term", m.MinTerm)
 	if err := badgerstore.Replace(s.StoreConfig(), m); err != nil {
 		return errors.Join(reason, err)
 	}
@@ -101,17 +101,17 @@ func Rebuild(ctx context.Context, s *cluster.View, version string, reason error)
 // noSource says what is damaged, where it is, and what to do.
 func (d *damaged) noSource(why string) error {
 	dir := d.view.Options.DataDir
-	do, when := "start the other members, then this one; where a majority is damaged, repair their disks first", "once its files are repaired"
+	do, when := "start the other members, then this one; if a majority has corrupt data, repair their disks first", "once its files are repaired"
 	if d.view.Alone() {
-		do, when = "repair the disk, or replace the directory by a copy that was made while the node was stopped", "once it is repaired, or to go on with what can still be read"
+		do, when = "repair the disk, or replace the directory with a copy that was made while the node was stopped", "once it is repaired, or to continue with what can still be read"
 	}
 	if exists(badgerstore.AsideDir(dir)) {
-		do += "; the files that were found damaged first are in " + badgerstore.AsideDir(dir)
+		do += "; the original corrupt files are in " + badgerstore.AsideDir(dir)
 	}
 	if exists(badgerstore.DamageFile(dir)) {
 		do += "; " + when + ", remove " + badgerstore.DamageFile(dir)
 	}
-	return fmt.Errorf("the data in %s is damaged, or cannot be read and written, and %s: its files are left as they are: %s (%w)", dir, why, do, d.reason)
+	return fmt.Errorf("the data in %s is corrupt or inaccessible, and %s: its files were not changed: %s (%w)", dir, why, do, d.reason)
 }
 
 func exists(path string) bool {
@@ -127,7 +127,7 @@ func (d *damaged) listen(ctx context.Context) (err error) {
 	}
 	d.peers.HandleForward(func(m *nats.Msg) {
 		if m.Subject != cluster.SubjectHello {
-			routing.RespondError(m, api.Errorf(api.KindUnavailable, "this node's data is damaged: ask another"))
+			routing.RespondError(m, api.Errorf(api.KindUnavailable, "this node's data is corrupt: try another node"))
 			return
 		}
 		cluster.Respond(m, rules.Reply{Membership: rules.Membership{

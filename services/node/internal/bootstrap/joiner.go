@@ -37,7 +37,7 @@ func (j *joiner) run(ctx context.Context) (rules.Membership, error) {
 		m, err := j.step(ctx)
 		switch kind := api.KindOf(err); {
 		case ctx.Err() != nil:
-			return m, fmt.Errorf("stopped before the node was a member: %w", context.Cause(ctx))
+			return m, fmt.Errorf("stopped before the node became a member: %w", context.Cause(ctx))
 		case err == nil && m.State != "":
 			return m, nil
 		case err != nil && kind != api.KindUnavailable && kind != api.KindNoLeader && kind != api.KindTimeout:
@@ -55,9 +55,9 @@ func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
 	r := j.view.Roster()
 	switch mine, leader := roster.Named(r, j.view.Name), leaderOf(replies); {
 	case len(replies) == 0 && time.Since(j.began) > contactTimeout:
-		err = fmt.Errorf("no member answers: %s", j.peers.Missing(replies))
+		err = fmt.Errorf("no member responds: %s", j.peers.Missing(replies))
 	case len(replies) == 0:
-		err = api.Errorf(api.KindUnavailable, "no member answers: %s", j.peers.Missing(replies))
+		err = api.Errorf(api.KindUnavailable, "no member responds: %s", j.peers.Missing(replies))
 	case r.Version == 0 && leader != 0 && roster.Named(r, j.replaces) != nil:
 		// The replaced member may never return, so the version upgrade must not wait for it.
 		_, err = j.peers.MemberRequest(ctx, leader, api.SubjectMemberRemove, &kvpb.MemberRemoveRequest{Name: j.replaces})
@@ -99,7 +99,7 @@ func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Memb
 		return m, err
 	}
 	d, err := j.peers.Decide(ctx, rules.Self{ID: mine.Id, Incarnation: j.incarnation, Roster: r}, func(_ rules.Decision, missing string) error {
-		j.view.Options.Log.Warn("this node's disk is empty, but the cluster knows it with data: waiting for the others to elect a leader without it (no help: " + missing + ")")
+		j.view.Options.Log.Warn("this node's data directory is empty, but it had data before: waiting for the others to elect a leader without it (unavailable: " + missing + ")")
 		return nil
 	})
 	if err == nil && d.Outcome == rules.Begin {

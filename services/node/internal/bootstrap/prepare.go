@@ -50,7 +50,7 @@ func Prepare(ctx context.Context, v *cluster.View, o Options) error {
 func join(ctx context.Context, v *cluster.View, o Options) (err error) {
 	dir := v.Options.DataDir
 	if found, m := badgerstore.Inspect(dir); m.State != "" && !v.Removed {
-		return fmt.Errorf("%w: %s is of node %q, and no member of the cluster in --peers: use an empty directory", badgerstore.ErrOtherNode, dir, found.Name)
+		return fmt.Errorf("%w: %s belongs to node %q, which is not a member of the cluster in --peers: use an empty directory", badgerstore.ErrOtherNode, dir, found.Name)
 	}
 	if o.Join != "" {
 		if err := discover(ctx, v, o.Join); err != nil {
@@ -70,7 +70,7 @@ func join(ctx context.Context, v *cluster.View, o Options) (err error) {
 	m = v.Annotate(m)
 	if o.Replaces != "" {
 		if m.Replaces = roster.Named(v.Roster(), o.Replaces).GetId(); m.Replaces == 0 {
-			v.Options.Log.Warn("no member has the name of --replaces: this node joins, and nobody is removed", "replaces", o.Replaces)
+			v.Options.Log.Warn("--replaces matches no member: this node joins, and no member is removed", "replaces", o.Replaces)
 		}
 	}
 	err = badgerstore.Create(dir, v.Identity, m)
@@ -93,11 +93,11 @@ func discover(ctx context.Context, v *cluster.View, urls string) error {
 	defer c.Close()
 	status, err := c.Status(ctx)
 	if err != nil {
-		return fmt.Errorf("--join %s: the cluster does not tell its members: %w", redacted, err)
+		return fmt.Errorf("--join %s: cannot get the cluster's members: %w", redacted, err)
 	}
 	token := c.Conn().ConnectedClusterName()
 	if v.Options.Token != "" && v.Options.Token != token {
-		return fmt.Errorf("--join %s is of the cluster %q, --cluster-token says %q", redacted, token, v.Options.Token)
+		return fmt.Errorf("--join %s belongs to the cluster %q, but --cluster-token is %q", redacted, token, v.Options.Token)
 	}
 	v.Token, v.ClusterID = token, status.ClusterId
 	known := &command.Roster{}

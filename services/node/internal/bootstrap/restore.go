@@ -73,7 +73,7 @@ func (r *Restore) Run(ctx context.Context) (done Restored, err error) {
 	}
 	if done, err = r.fill(ctx, id, m, first, pages); err != nil {
 		if cleanErr := badgerstore.Create(r.DataDir, id, as); cleanErr != nil {
-			slog.Warn("what was restored so far is still there", "error", cleanErr)
+			slog.Warn("cannot remove the partially restored data", "error", cleanErr)
 		}
 		return done, fmt.Errorf("the backup was not restored: %w", err)
 	}
@@ -126,7 +126,7 @@ func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Mem
 		return done, err
 	}
 	if pages.LacksJournal() {
-		slog.Warn("the backup was recorded by an older release or during an upgrade: retention rules and buckets are as of its base", "baseRevision", first.Revision)
+		slog.Warn("the backup was recorded by an older release or during an upgrade: retention rules and buckets are restored as of its base snapshot", "baseRevision", first.Revision)
 	}
 	done.Revision = loader.Revision()
 	err = loader.Finish(mvcc.Begin{
@@ -195,7 +195,7 @@ func (r *Restore) empty() error {
 	dir := r.DataDir
 	found, m := badgerstore.Inspect(dir)
 	if _, err := os.Stat(badgerstore.DamageFile(dir)); err == nil || m.State != "" && m.State != rules.StateRestoring {
-		return fmt.Errorf("%s has data of the node %q: nothing was changed; restore into an empty directory, and move this one away first", dir, found.Name)
+		return fmt.Errorf("%s contains data of node %q: nothing was changed; restore into an empty directory, or move this one away first", dir, found.Name)
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func (v *View) CheckDuplicate(ctx context.Context) error {
 	as := natsbus.PeerConfig{Name: v.Name, ClusterID: v.ClusterID, Secret: v.Options.Secret, RouteTLS: routeTLS}
 	for _, address := range []string{me.Address, me.Also} {
 		if address != "" && natsbus.Twin(ctx, as, address) {
-			return fmt.Errorf("another process runs as %s, at %s: stop that one first, or start this one with another --name and an empty --data-dir", v.Name, address)
+			return fmt.Errorf("another process is running as %s, at %s: stop it first, or start this one with another --name and an empty --data-dir", v.Name, address)
 		}
 	}
 	return nil

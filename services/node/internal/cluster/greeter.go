@@ -62,7 +62,7 @@ func (p *Peers) Hello(ctx context.Context, h rules.Hello) map[uint64]rules.Reply
 	}
 	if r := rules.Newest(nil, replies); r != nil && p.view.Learn(r) {
 		if err := p.SetMembers(p.view.PeerAddresses(), r.Removed); err != nil {
-			p.view.Options.Log.Warn("the members cannot be reached", "error", err)
+			p.view.Options.Log.Warn("cannot update the routes to the members", "error", err)
 		}
 	}
 	return replies
@@ -81,11 +81,11 @@ func (p *Peers) Missing(replies map[uint64]rules.Reply) string {
 			}
 			names = append(names, name)
 		case r.State == rules.StateDamaged:
-			names = append(names, DisplayName(m)+" (damaged as well)")
+			names = append(names, DisplayName(m)+" (also corrupt)")
 		}
 	}
 	if names == nil {
-		return "nobody"
+		return "none"
 	}
 	return strings.Join(names, ", ")
 }

@@ -16,10 +16,10 @@ func TestMissing(t *testing.T) {
 	whole := rules.Reply{Membership: rules.Membership{Incarnation: 1, State: rules.StateMember}}
 	damaged := rules.Reply{Membership: rules.Membership{Incarnation: 1, State: rules.StateDamaged}}
 	for want, replies := range map[string]map[uint64]rules.Reply{
-		"nobody":                {a: whole, c: whole},
-		"a, c":                  {},
-		"a (damaged as well)":   {a: damaged, c: whole},
-		"a (damaged as well), ": {a: damaged},
+		"none":               {a: whole, c: whole},
+		"a, c":               {},
+		"a (also corrupt)":   {a: damaged, c: whole},
+		"a (also corrupt), ": {a: damaged},
 	} {
 		if got := g.Missing(replies); !strings.HasPrefix(got, want) {
 			t.Errorf("%q, want %q", got, want)

@@ -89,7 +89,7 @@ func (p *Peers) MemberRequest(ctx context.Context, leader uint64, subject string
 	}
 	m, err := p.Forward(ctx, leader, natsbus.As(auth.System)+subject, nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, body)
 	if err != nil {
-		return nil, api.Errorf(api.KindTimeout, "the leader does not answer: %v", err)
+		return nil, api.Errorf(api.KindTimeout, "the leader does not respond: %v", err)
 	}
 	if e := api.ParseError(m.Header, m.Data); e != nil {
 		return nil, e

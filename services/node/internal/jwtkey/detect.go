@@ -20,7 +20,7 @@ var textMarkers = []struct {
 	{"a JSON Web Key", regexp.MustCompile(`kty\W{1,40}(RSA|EC|OKP|AKP)["'\\,\s]`)},
 	{"an XML key", regexp.MustCompile(`(RSA|DSA|EC)KeyValue`)},
 	{"a text dump of a key", regexp.MustCompile(`Public-Key:|Modulus=`)},
-	{"PEM that is damaged, encrypted or without a usable key", regexp.MustCompile(pemBegin + `|BEGIN\W.{0,20}(PUBLIC|PRIVATE|CERTIFICATE)`)},
+	{"PEM that is corrupt, encrypted or without a usable key", regexp.MustCompile(pemBegin + `|BEGIN\W.{0,20}(PUBLIC|PRIVATE|CERTIFICATE)`)},
 }
 
 // binaryMarker matches the hex encoding of data that contains a key.
@@ -67,7 +67,7 @@ func identify(data []byte, text string) string {
 		}
 	}
 	if binaryMarker.MatchString(hex.EncodeToString(data)) {
-		return "a key that is damaged, unsupported or inside other data"
+		return "a key that is corrupt, unsupported or embedded in other data"
 	}
 	const nkeyLength = 56
 	if word := strings.TrimSpace(text); len(word) == nkeyLength && nkeys.IsValidPublicKey(word) {

@@ -50,7 +50,7 @@ func parse(data []byte) (Key, error) {
 	}
 	secret := bytes.TrimSpace(data)
 	if len(secret) < minSecretBytes {
-		return Key{}, fmt.Errorf("a secret needs %d bytes at least: shorter ones can be guessed", minSecretBytes)
+		return Key{}, fmt.Errorf("a secret must be at least %d bytes: shorter ones can be guessed", minSecretBytes)
 	}
 	key := Key{Secret: secret}
 	text, err := textfile.Decode(data)

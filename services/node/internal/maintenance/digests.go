@@ -73,7 +73,7 @@ func (d *digests) run(ctx context.Context) {
 			d.Fail(fmt.Errorf("%w: its digest at index %d is %.16s, others have another: %s", cluster.ErrDiverged, index, own, d.named(others)))
 			return
 		case len(others) > 0:
-			d.Log.Error("the states of nodes differ, and no majority answers that agrees on one", "index", index, "digest", own[:16], "others", d.named(others))
+			d.Log.Error("the nodes' states differ, and no reachable majority agrees on one", "index", index, "digest", own[:16], "others", d.named(others))
 		}
 	}
 }

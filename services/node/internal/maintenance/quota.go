@@ -59,8 +59,8 @@ func (q *quota) alarm(over bool) {
 		return
 	}
 	if over {
-		q.log.Warn("the state has no room left in its quota: writes that grow the store are refused", "quotaBytes", q.bytes)
+		q.log.Warn("the storage quota is exceeded: writes that grow the store are refused", "quotaBytes", q.bytes)
 	} else {
-		q.log.Info("the state has room in its quota again", "quotaBytes", q.bytes)
+		q.log.Info("the storage quota is no longer exceeded", "quotaBytes", q.bytes)
 	}
 }

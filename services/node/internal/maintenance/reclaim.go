@@ -60,9 +60,9 @@ func (r *reclaimer) run(ctx context.Context) {
 			return
 		case err != nil && !errors.Is(err, store.ErrClosed): // closed: replaced by a snapshot
 			r.failed.Store(&err)
-			r.Log.Warn("giving disk space back was not finished", "error", err)
+			r.Log.Warn("reclaiming disk space failed", "error", err)
 		case now < before:
-			r.Log.Info("gave disk space back", "bytes", before-now, "stateBytes", now, "took", time.Since(began))
+			r.Log.Info("reclaimed disk space", "bytes", before-now, "stateBytes", now, "took", time.Since(began))
 		}
 		r.rested.Store(new(time.Now().Add(time.Since(began))))
 	}
@@ -78,7 +78,7 @@ func (t *Tasks) Defragment(ctx context.Context, upTo uint64) (*kvpb.DefragmentRe
 	if upTo > 0 {
 		possible = min(possible, store.TS(upTo))
 		if err := r.failed.Swap(nil); err != nil {
-			return nil, api.Errorf(api.KindUnavailable, "%s could not give all disk space back, and tries again when it is asked again: %v", r.view.Name, *err)
+			return nil, api.Errorf(api.KindUnavailable, "%s could not reclaim all disk space; repeat the request to retry: %v", r.view.Name, *err)
 		}
 	}
 	if done < possible {

@@ -70,7 +70,7 @@ func (s *scrubber) verify(ctx context.Context, delay time.Duration, what string,
 		s.Fail(fmt.Errorf("found by %s: %w", what, err))
 		return false
 	case err != nil && !errors.Is(err, store.ErrClosed):
-		s.Log.Warn(what+" was not finished; the next one is in its turn", "error", err)
+		s.Log.Warn(what+" did not finish; the next scrub runs as scheduled", "error", err)
 	case err == nil:
 		s.Log.Info(what+" is done: all checksums match", "bytes", bytes, "took", time.Since(began))
 	}

@@ -64,14 +64,14 @@ func (s *Space) Admit(c *command.Command, entryBytes int) (int, error) {
 	case !low && full == nil && s.quota.bytes == 0, !grows(c):
 		return 0, nil
 	case low:
-		return 0, api.Errorf(api.KindNoSpace, "%s has %d MiB of disk left, less than --min-free-bytes (%d MiB): delete keys, compact, or give it more space",
+		return 0, api.Errorf(api.KindNoSpace, "%s has %d MiB of free disk space, less than --min-free-bytes (%d MiB): delete keys, compact, or add disk space",
 			s.view.Name, s.Free()>>20, s.MinFreeBytes>>20)
 	case !s.quota.admit(entryBytes):
 		full = &s.view.Name
 	case full == nil:
 		return entryBytes, nil
 	}
-	return 0, api.Errorf(api.KindNoSpace, "the state of %s has no room left in its --quota-bytes: delete keys and compact, or raise the quota", *full)
+	return 0, api.Errorf(api.KindNoSpace, "the storage quota (--quota-bytes) of %s is exceeded: delete keys and compact, or raise the quota", *full)
 }
 
 // Wrote counts an admitted write that has succeeded.
@@ -99,9 +99,9 @@ func (s *Space) checkDisk() {
 	case err != nil:
 		s.Fail(err)
 	case size < s.MinFreeBytes/4:
-		s.Fail(fmt.Errorf("the disk of %s has %d MiB of space in all, and --min-free-bytes asks for %d MiB of it: give it more space, or ask for less", s.view.Options.DataDir, size>>20, s.MinFreeBytes>>20))
+		s.Fail(fmt.Errorf("the disk of %s has %d MiB of space in total, but --min-free-bytes is %d MiB: use a larger disk, or lower the setting", s.view.Options.DataDir, size>>20, s.MinFreeBytes>>20))
 	case size < smallDiskBytes:
-		s.Log.Info("the disk is small: merging needs as much space as there is data, so that about half of the rest can be filled",
+		s.Log.Info("the disk is small: merging tables needs as much free space as the data takes, so only about half of the remaining space is usable",
 			"diskBytes", size, "restBytes", free-min(free, s.MinFreeBytes))
 	}
 }
@@ -120,7 +120,7 @@ func (s *Space) check() {
 		if low {
 			s.Log.Warn("the disk is nearly full: writes that grow the store are refused", "freeBytes", free, "minFreeBytes", s.MinFreeBytes)
 		} else {
-			s.Log.Info("the disk has space again", "freeBytes", free)
+			s.Log.Info("the disk has enough free space again", "freeBytes", free)
 		}
 	}
 	s.quota.sample(s.store.State().Bytes)

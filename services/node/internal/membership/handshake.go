@@ -25,7 +25,7 @@ const (
 	handshakeRetry = 20 * time.Millisecond
 )
 
-var errOtherCluster = errors.New("the data directory is of another cluster with the same node names, or from before a restore")
+var errOtherCluster = errors.New("the data directory belongs to another cluster with the same node names, or predates a restore")
 
 // runHandshakes extends the chain and keeps all peers informed of it, until ctx ends.
 func (j *Manager) runHandshakes(ctx context.Context) {
@@ -55,7 +55,7 @@ func (j *Manager) extendChain() {
 		return l, true
 	})
 	if err != nil {
-		j.Log.Warn("an older copy of this node's data could not be told from it later", "error", err)
+		j.Log.Warn("cannot record this node's lineage: a rollback of its data may go undetected", "error", err)
 	}
 }
 
@@ -123,7 +123,7 @@ func (j *Manager) answerHandshake(m *nats.Msg, h rules.Hello, reply rules.Reply)
 	reply.Heard = j.data.Store.Lineage().Heard[h.Node]
 	err := j.data.Store.SetLineage(func(l rules.Lineage) (rules.Lineage, bool) { return l.Hear(h.Node, *h.Chain) })
 	if err != nil {
-		j.Log.Warn("an older copy of another node's data could not be told from it later", "member", j.data.NameOf(h.Node), "error", err)
+		j.Log.Warn("cannot record another node's lineage: a rollback of its data may go undetected", "member", j.data.NameOf(h.Node), "error", err)
 	}
 	if !reply.Leading {
 		cluster.Respond(m, reply)

@@ -37,23 +37,23 @@ func (j *Manager) Join(ctx context.Context) error {
 	self := rules.Self{ID: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Roster: j.data.Roster()}
 	d, err := j.peers.Decide(ctx, self, func(d rules.Decision, missing string) error {
 		if d.Outcome == rules.WaitFounders {
-			j.Log.Warn("waiting for " + missing + ": the first start of a cluster needs all its founding members once")
+			j.Log.Warn("waiting for " + missing + ": the first start of a cluster requires all initial members")
 			return j.checkFounders(ctx)
 		}
-		j.Log.Warn("this node's disk is empty, but the cluster knows it with data: waiting for the others to elect a leader without it (no help: " + missing + ")")
+		j.Log.Warn("this node's data directory is empty, but it had data before: waiting for the others to elect a leader without it (unavailable: " + missing + ")")
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("stopped before the node was a member: %w", err)
+		return fmt.Errorf("stopped before the node became a member: %w", err)
 	}
 	switch d.Outcome {
 	case rules.Join:
 		return ErrOutsider
 	case rules.Found:
-		j.Log.Info("founding the cluster", "members", len(j.data.Roster().Members))
+		j.Log.Info("bootstrapping the cluster", "members", len(j.data.Roster().Members))
 	case rules.Begin:
 		d.Membership.Reason = cluster.ReasonEmpty
-		j.Log.Warn("this node's disk is empty, but the cluster knows it with data: it catches up, and takes part in elections once it has", "term", d.Membership.MinTerm)
+		j.Log.Warn("this node's data directory is empty, but it had data before: it is catching up, and takes full part in elections afterwards", "term", d.Membership.MinTerm)
 	}
 	return j.data.Update(func(m *rules.Membership) { *m = j.data.Annotate(d.Membership) })
 }
@@ -68,7 +68,7 @@ func (j *Manager) awaitOthers(ctx context.Context) {
 	case <-ctx.Done():
 	case <-time.After(aloneFor):
 	case id := <-j.gate.unverified:
-		j.Log.Warn("this node's disk is empty, and it is to found a cluster alone, but another node knows it: it asks that one", "node", cluster.HexID(id))
+		j.Log.Warn("this node's data directory is empty, but another node knows it: contacting that node before bootstrapping a single-node cluster", "node", cluster.HexID(id))
 		r := proto.CloneOf(j.data.Roster())
 		r.Members, r.Voters = append(r.Members, &command.Member{Id: id}), append(r.Voters, id)
 		slices.SortFunc(r.Members, roster.ByID)
@@ -77,7 +77,7 @@ func (j *Manager) awaitOthers(ctx context.Context) {
 }
 
 // ErrOutsider means that the directory is new, and the cluster has other members.
-var ErrOutsider = errors.New("this node is no member of the cluster yet")
+var ErrOutsider = errors.New("this node is not a member of the cluster yet")
 
 // AnswerHello tells a node that asks what this one knows. A leader that still counts
 // on that node's old log hands over.
@@ -98,7 +98,7 @@ func (j *Manager) AnswerHello(m *nats.Msg) {
 		role := j.raft.Role()
 		reply.Term, reply.Leading = role.Term, role.Leading
 		if h.HandsOver(role.Leading, role.Term) {
-			j.Log.Info("handing over: a member has lost its data, and this leader counts on its old log", "member", j.data.NameOf(h.Node))
+			j.Log.Info("transferring leadership: a member has lost its data, and this leader still relies on its old log", "member", j.data.NameOf(h.Node))
 			j.raft.Do(func(on *member.Member) { on.Replica.HandOver(h.Node) })
 		}
 	}
@@ -118,7 +118,7 @@ func (j *Manager) vouch(ctx context.Context, caughtUp func()) {
 		}
 	}
 	if err := j.admit(caughtUp); err != nil {
-		j.Fail(fmt.Errorf("noting that the node has caught up: %w", err))
+		j.Fail(fmt.Errorf("recording that the node has caught up: %w", err))
 	}
 }
 
@@ -131,7 +131,7 @@ func (j *Manager) admit(caughtUp func()) error {
 		if err != nil {
 			return err
 		}
-		j.Log.Warn("the data that the cluster has forgotten is kept: look whether it is missed, then remove it", "directory", kept)
+		j.Log.Warn("kept the data that the cluster has lost: check whether you need it, then remove it", "directory", kept)
 	}
 	if err := j.data.Update(func(m *rules.Membership) { m.State, m.MinTerm, m.Reason = rules.StateMember, term, "" }); err != nil {
 		return err

@@ -32,7 +32,7 @@ func (j *Manager) leave(ctx context.Context, retry func(error) bool) {
 			return
 		}
 		if !retry(err) || !wait.Sleep(ctx, leaveRetry) {
-			j.Log.Warn("this node stays a member while it is down", "because", err)
+			j.Log.Warn("this node remains a member while it is down", "because", err)
 			return
 		}
 	}

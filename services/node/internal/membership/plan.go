@@ -25,7 +25,7 @@ func (j *Manager) Plan(r *command.Roster, ask any) (*command.Change, uint64, err
 		}
 		j.unwanted.Store(m.Id)
 	}
-	return nil, 0, api.Errorf(api.KindUnavailable, "members can change when all other nodes run a version that knows how: update them, and try again")
+	return nil, 0, api.Errorf(api.KindUnavailable, "membership changes require a newer version on all other nodes: upgrade them, and try again")
 }
 
 // Describe lists the members of r as this node sees them.
@@ -52,7 +52,7 @@ func planChange(r *command.Roster, ask any) (*command.Change, uint64, error) {
 			RouteAddress: cmp.Or(ask.RouteAddress, m.GetRouteAddress()), ClientAddress: cmp.Or(ask.ClientAddress, m.GetClientAddress())}
 		return &command.Change{Change: &command.Change_Update{Update: next}}, m.GetId(), err
 	}
-	return nil, 0, fmt.Errorf("%T changes no members", ask)
+	return nil, 0, fmt.Errorf("%T is not a membership change", ask)
 }
 
 // planAdd reserves an entry for an address, gives a node the entry reserved for it, or adds it.
@@ -88,7 +88,7 @@ func findMember(r *command.Roster, name string, id uint64) (*command.Member, err
 		m = roster.Named(r, name)
 	}
 	if m == nil {
-		return nil, api.Errorf(api.KindNotFound, "no member is called %q: `kvorum member list` lists them", cmp.Or(name, cluster.HexID(id)))
+		return nil, api.Errorf(api.KindNotFound, "no member is named %q: see `kvorum member list`", cmp.Or(name, cluster.HexID(id)))
 	}
 	return m, nil
 }

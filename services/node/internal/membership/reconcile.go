@@ -33,7 +33,7 @@ func (j *Manager) reconcile(ctx context.Context, routes Routes) {
 		}
 		err := errors.Join(j.data.Persist(j.raft.State().Roster), j.peers.SetMembers(j.data.PeerAddresses(), r.Removed), routes.SetRoutes(j.data.Routes()))
 		if err != nil && ctx.Err() == nil {
-			j.Fail(fmt.Errorf("following a change of the members: %w", err))
+			j.Fail(fmt.Errorf("applying a membership change: %w", err))
 			return
 		}
 		logChanges(j.Log, was, r)
@@ -64,16 +64,16 @@ func (j *Manager) reconcile(ctx context.Context, routes Routes) {
 
 func logChanges(log *slog.Logger, was, is *command.Roster) {
 	if was.Version < is.Version {
-		log.Info("all members know the new cluster version: from now on, older programs refuse this node's data", "cluster version", is.Version)
+		log.Info("the cluster version was upgraded: from now on, older releases refuse this node's data", "cluster version", is.Version)
 	}
 	for _, m := range is.Members {
 		switch before, name := roster.Find(was, m.Id), cluster.DisplayName(m); {
 		case before == nil && !cluster.IsVoter(is, m.Id):
-			log.Info("a node joins the cluster", "member", name, "address", m.PeerAddress)
+			log.Info("a node is joining the cluster", "member", name, "address", m.PeerAddress)
 		case !cluster.IsVoter(was, m.Id) && cluster.IsVoter(is, m.Id):
-			log.Info("a member votes", "member", name, "voters", len(is.Voters))
+			log.Info("a member became a voter", "member", name, "voters", len(is.Voters))
 		case before.GetPeerAddress() != m.PeerAddress:
-			log.Info("a member has moved", "member", name, "address", m.PeerAddress)
+			log.Info("a member's address has changed", "member", name, "address", m.PeerAddress)
 		}
 	}
 	for _, m := range was.Members {
@@ -95,7 +95,7 @@ func (j *Manager) announceAddress(ctx context.Context) {
 		Id: at.Id, PeerAddress: at.PeerAddress, RouteAddress: at.RouteAddress, ClientAddress: at.ClientAddress,
 	})
 	if err != nil {
-		j.Log.Warn("the other members could not be told this node's address; it is tried again", "error", err)
+		j.Log.Warn("cannot announce this node's address to the other members; retrying", "error", err)
 	}
 }
 
@@ -107,7 +107,7 @@ func (j *Manager) removeReplaced(ctx context.Context) {
 	}
 	if j.data.Find(gone) != nil {
 		if err := j.remove(ctx, gone); err != nil {
-			j.Log.Warn("the member that this node replaces could not be removed; it is tried again", "member", j.data.NameOf(gone), "error", err)
+			j.Log.Warn("cannot remove the member that this node replaces; retrying", "member", j.data.NameOf(gone), "error", err)
 			return
 		}
 	}

@@ -30,14 +30,14 @@ func (j *Manager) LeaveIfScaledDown(ctx context.Context) {
 	if j.Set == nil || !j.scaledDown(ctx) {
 		return
 	}
-	j.Log.Info("the StatefulSet is scaled down: this node leaves the cluster")
+	j.Log.Info("the StatefulSet was scaled down: this node is leaving the cluster")
 	ctx, cancel := context.WithTimeout(ctx, departMax)
 	defer cancel()
 	logged := time.Now()
 	j.leave(ctx, func(err error) bool {
 		if time.Since(logged) >= cluster.WaitingNotice {
 			logged = time.Now()
-			j.Log.Warn("the others cannot do without this node yet: it goes on serving", "because", err)
+			j.Log.Warn("this node cannot leave the cluster yet: it continues to serve", "because", err)
 		}
 		return true
 	})
@@ -53,7 +53,7 @@ func (j *Manager) scaledDown(ctx context.Context) bool {
 			return j.Set.Without(scale, j.data.Name)
 		}
 		if errors.Is(err, statefulset.ErrNone) || !wait.Sleep(ctx, countRetry) {
-			j.Log.Warn("this node stays a member while it is down", "because", err)
+			j.Log.Warn("this node remains a member while it is down", "because", err)
 			return false
 		}
 	}
@@ -68,18 +68,18 @@ func (j *Manager) removeAbsent(ctx context.Context) {
 			}
 			scale, err := j.Set.Scale(ctx)
 			if err == nil && j.Set.Without(scale, m.Name) {
-				j.Log.Info("removing a member that is gone: the StatefulSet is scaled down", "member", cluster.DisplayName(m))
+				j.Log.Info("removing a member that is gone: the StatefulSet was scaled down", "member", cluster.DisplayName(m))
 				err = j.remove(ctx, m.Id)
 			}
 			if err != nil && ctx.Err() == nil {
-				j.Log.Warn("a member is away, and stays one", "member", cluster.DisplayName(m), "because", err)
+				j.Log.Warn("cannot remove an unreachable member", "member", cluster.DisplayName(m), "because", err)
 			}
 		}
 	}
 }
 
 // ErrAlone means that the other initial members, for which a node waits, will never start.
-var ErrAlone = errors.New("the StatefulSet is to have this node only: it founds the cluster alone")
+var ErrAlone = errors.New("the StatefulSet has one replica: this node bootstraps the cluster alone")
 
 // checkFounders returns ErrAlone if the StatefulSet has no other pod, and no volume of one.
 func (j *Manager) checkFounders(ctx context.Context) error {
@@ -88,7 +88,7 @@ func (j *Manager) checkFounders(ctx context.Context) error {
 	}
 	first, err := j.Set.First(ctx, j.data.Name)
 	if err != nil {
-		j.Log.Warn("this node does not found a cluster alone", "because", err)
+		j.Log.Warn("this node cannot bootstrap a cluster alone", "because", err)
 	} else if first {
 		return ErrAlone
 	}

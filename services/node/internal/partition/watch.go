@@ -14,7 +14,7 @@ func Watch(ctx context.Context, view func() View, clients Server, log *slog.Logg
 	for range wait.Every(ctx, Tick) {
 		if !detector.Observe(view()) {
 			if evictor != nil {
-				log.Info("no longer partitioned: clients may stay")
+				log.Info("no longer partitioned: accepting clients again")
 			}
 			evictor = nil
 			continue

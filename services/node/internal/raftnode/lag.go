@@ -17,14 +17,14 @@ func (n *Node) watchLag(ctx context.Context) {
 	var probed time.Time
 	for range wait.Every(ctx, wait.Tick) {
 		if !n.behind.Load() && (n.snapshots.busy.Load() || n.readers.stuck()) {
-			n.opts.Log.Info("the state is behind: leaving reads to the others")
+			n.opts.Log.Info("the state is lagging: redirecting reads to other nodes")
 			n.setBehind(true)
 		}
 		if n.behind.Load() && time.Since(probed) >= probeEvery {
 			probed = time.Now()
 			n.Read(probe(func(err error) {
 				if err == nil && !n.snapshots.busy.Load() && n.behind.Load() {
-					n.opts.Log.Info("the state keeps up: answering reads")
+					n.opts.Log.Info("the state has caught up: serving reads")
 					n.setBehind(false)
 				}
 			}), math.MaxInt64)

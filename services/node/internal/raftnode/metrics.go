@@ -20,13 +20,13 @@ type Metrics struct {
 // NewMetrics creates the metrics and registers them with add.
 func NewMetrics(add func(...prometheus.Collector)) *Metrics {
 	m := &Metrics{
-		writes: prometheus.NewHistogram(monitor.Seconds("kvorum_log_write_duration_seconds", "Time of a write to the Raft log, including the disk's sync.")),
+		writes: prometheus.NewHistogram(monitor.Seconds("kvorum_log_write_duration_seconds", "Latency of writes to the Raft log, including the disk sync.")),
 		entries: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "kvorum_log_write_entries", Help: "Entries in a write to the Raft log.", Buckets: prometheus.ExponentialBuckets(1, 2, 8),
+			Name: "kvorum_log_write_entries", Help: "Entries per write to the Raft log.", Buckets: prometheus.ExponentialBuckets(1, 2, 8),
 		}),
-		proposals: prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_raft_proposals_total", Help: "Writes that came to this node. Those that come together share a log entry."}),
-		leaders:   prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_raft_leader_changes_total", Help: "How often this node has learned of another leader."}),
-		snapshots: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "kvorum_snapshots_total", Help: "Whole states, by direction (sent, received) and outcome (ok, failed)."}, []string{"direction", "outcome"}),
+		proposals: prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_raft_proposals_total", Help: "Writes received by this node. Concurrent writes share a log entry."}),
+		leaders:   prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_raft_leader_changes_total", Help: "Leader changes seen by this node."}),
+		snapshots: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "kvorum_snapshots_total", Help: "Snapshot transfers, by direction (sent, received) and outcome (ok, failed)."}, []string{"direction", "outcome"}),
 	}
 	for _, direction := range [...]string{"sent", "received"} {
 		m.snapshots.WithLabelValues(direction, "ok")

@@ -25,7 +25,7 @@ type failer interface{ Fail(error) }
 // Propose submits a command. Its tag is a Proposer, and for a client's also Forwardable.
 func (n *Node) Propose(p replica.Proposal) {
 	if !n.box.propose(p) {
-		p.Tag.(Proposer).Fail(api.Errorf(api.KindOverloaded, "too many writes wait on this node: try again later"))
+		p.Tag.(Proposer).Fail(api.Errorf(api.KindOverloaded, "too many pending writes on this node: try again later"))
 	}
 }
 
@@ -43,7 +43,7 @@ func (n *Node) OnLeader(p replica.Proposal, bytes int, fn func(*member.Member, m
 		}
 	})
 	if full {
-		p.Tag.(Proposer).Fail(api.Errorf(api.KindOverloaded, "too many requests wait on this node: try again later"))
+		p.Tag.(Proposer).Fail(api.Errorf(api.KindOverloaded, "too many pending requests on this node: try again later"))
 	}
 }
 

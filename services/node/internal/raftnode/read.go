@@ -48,7 +48,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return errors.New("no quorum answers in time")
+		return errors.New("no quorum responded in time")
 	}
 }
 

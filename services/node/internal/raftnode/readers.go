@@ -128,7 +128,7 @@ func (r *readers) expire(now int64) {
 	}
 }
 
-var errReadsWait = api.Errorf(api.KindOverloaded, "too many reads wait on this node: try again later")
+var errReadsWait = api.Errorf(api.KindOverloaded, "too many pending reads on this node: try again later")
 
 // serve gives reads to the workers in batches.
 func (r *readers) serve(reads []replica.Read) {

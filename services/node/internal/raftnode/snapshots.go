@@ -34,7 +34,7 @@ func (s *snapshots) send(m *raftpb.Message) {
 			n.damaged(err)
 		}
 		if err != nil {
-			n.opts.Log.Warn("sending a snapshot failed; it is tried again", "to", n.opts.Cluster.NameOf(m.GetTo()), "error", err)
+			n.opts.Log.Warn("sending a snapshot failed; retrying", "to", n.opts.Cluster.NameOf(m.GetTo()), "error", err)
 		} else {
 			n.opts.Log.Info("sent a snapshot", "to", n.opts.Cluster.NameOf(m.GetTo()), "index", m.GetSnapshot().GetMetadata().GetIndex())
 		}

@@ -27,7 +27,7 @@ func (t transfer) Read(p []byte) (int, error) {
 
 func (t transfer) over() error {
 	if role := t.role(); role.Term > t.term || t.sends && !role.Leading {
-		return fmt.Errorf("its sender led in term %d and leads no more", t.term)
+		return fmt.Errorf("its sender was the leader in term %d, but no longer is", t.term)
 	}
 	return nil
 }

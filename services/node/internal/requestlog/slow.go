@@ -47,7 +47,7 @@ func (s *Slow) Answered(r *Request, took time.Duration, err error) {
 	if !ok {
 		return
 	}
-	what, outcome := "a request took long", "ok"
+	what, outcome := "slow request", "ok"
 	if err != nil {
 		outcome = string(kind)
 	}

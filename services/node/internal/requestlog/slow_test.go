@@ -33,8 +33,8 @@ func TestSlowLog(t *testing.T) {
 		want          []string // nil: nothing is logged
 	}{
 		{"kv.put.hidden", "precious", time.Millisecond, nil, nil},
-		{"kv.put.hidden", "precious", 3 * time.Second, nil, []string{"a request took long", put + "ok", "took=3", "id=the-id", "principal=alice", "traceparent=" + aTrace}},
-		{"kv.put.hidden", "precious", 3 * time.Second, api.Errorf(api.KindCompareFailed, "hidden"), []string{"a request took long", put + "compare_failed"}},
+		{"kv.put.hidden", "precious", 3 * time.Second, nil, []string{"slow request", put + "ok", "took=3", "id=the-id", "principal=alice", "traceparent=" + aTrace}},
+		{"kv.put.hidden", "precious", 3 * time.Second, api.Errorf(api.KindCompareFailed, "hidden"), []string{"slow request", put + "compare_failed"}},
 		{"kv.put.hidden", "precious", 0, api.Errorf(api.KindCompareFailed, "hidden"), nil},
 		{"kv.put.hidden", "precious", 0, api.Errorf(api.KindBadRequest, "hidden"), nil},
 		{"kv.put.hidden", "precious", 0, api.Errorf(api.KindNoLeader, "no quorum"), []string{"a request failed", put + "no_leader", `error="no_leader: no quorum"`}},

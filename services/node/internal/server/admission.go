@@ -32,7 +32,7 @@ func (a *admission) enter(r *request) error {
 	defer a.mu.Unlock()
 	own, left := a.by[sender], unansweredBytesMax-a.used-size
 	if left < 0 || own > 0 && own+size > 3*left {
-		return api.Errorf(api.KindOverloaded, "this connection has %d KiB of writes under way, more than its share: wait for their answers, then try again", own>>10)
+		return api.Errorf(api.KindOverloaded, "this connection has %d KiB of writes in progress, more than its share: wait for their replies, then try again", own>>10)
 	}
 	r.admitted = size
 	a.used += size

@@ -75,7 +75,7 @@ func (p part) collect(a wire.Answer) {
 	size := int64(proto.Size(told))
 	b.out.gathered.Add(size)
 	if b.bytes.Add(size) > b.room {
-		e := api.Errorf(api.KindTimeout, "the answer has no room beside the others of its batch: repeat the request by itself")
+		e := api.Errorf(api.KindTimeout, "the reply does not fit into the batch's reply: repeat the request by itself")
 		told = kvpb.NewBatchPart("", e.Header(), e.Body())
 	}
 	b.answers[p.at] = told

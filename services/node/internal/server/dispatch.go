@@ -43,7 +43,7 @@ func (s *Server) ServeForwarded(m *nats.Msg) {
 	_, subject := natsbus.Sender(m.Subject)
 	op := wire.Find(subject)
 	if op == nil || !op.Leader {
-		routing.RespondError(m, api.Errorf(api.KindInternal, "another node passed on %s, which any node answers", m.Subject))
+		routing.RespondError(m, api.Errorf(api.KindInternal, "another node forwarded %s, which does not need the leader", m.Subject))
 		return
 	}
 	r := s.fromBus(op, m)
@@ -114,7 +114,7 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 		r.Parsed, err = op.ParseWithLimit(r.Msg, principal, s.MaxTxnOps, s.Raft.State().Roster)
 	}
 	if err == nil && r.part.in != nil && r.Parsed.Alone() {
-		err = api.Errorf(api.KindBadRequest, "%s is not for batches: send it by itself", r.Msg.Subject)
+		err = api.Errorf(api.KindBadRequest, "%s is not allowed in a batch: send it by itself", r.Msg.Subject)
 	}
 	if err == nil {
 		err = s.checkReplyPrivate(r)

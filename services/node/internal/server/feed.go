@@ -47,7 +47,7 @@ func newFeed(ctx context.Context, recent *recent, current func() *mvcc.Published
 	return f
 }
 
-var errFeedStops = api.Errorf(api.KindUnavailable, "this node is stopping: ask another")
+var errFeedStops = api.Errorf(api.KindUnavailable, "this node is stopping: try another node")
 
 // poll answers a client's poll.
 func (s *Server) poll(r *request) { s.feed.serve(r, nil, s.feed.clients) }
@@ -91,7 +91,7 @@ func (f *feed) serve(r *request, heeded func(key []byte) bool, l lane) {
 			r.Fail(errFeedStops)
 			return
 		}
-		r.Fail(api.Errorf(api.KindOverloaded, "%d feeds are followed on this node already: ask another, or try again later", pollsMax))
+		r.Fail(api.Errorf(api.KindOverloaded, "this node already serves %d feeds: try another node, or try again later", pollsMax))
 		return
 	}
 	go func() {

@@ -43,7 +43,7 @@ func (l *locks) run(ctx context.Context) {
 			fn()
 		}
 		if err := l.waits.Settle(l.raft.State()); err != nil {
-			l.log.Warn("reading who holds a lock failed: those who wait are to ask again", "error", err)
+			l.log.Warn("cannot read the holder of a lock: waiting clients must retry", "error", err)
 		}
 		l.perform(l.waits.Effects())
 	}
@@ -102,7 +102,7 @@ func (l *locks) changed(events []*kvpb.Event) {
 	if n := int64(len(of)); l.events.Add(n) > lockEventsMax {
 		l.events.Add(-n)
 		l.queue.Put(func() {
-			l.waits.Clear(api.Errorf(api.KindOverloaded, "this node has fallen behind with telling who holds what: ask again with the same %s", api.HeaderMsgID))
+			l.waits.Clear(api.Errorf(api.KindOverloaded, "this node has fallen behind with lock notifications: retry with the same %s", api.HeaderMsgID))
 		})
 		return
 	}
@@ -117,7 +117,7 @@ func (l *locks) changed(events []*kvpb.Event) {
 // judgeAgain has all who wait ask again, since they may have lost the right to.
 func (l *locks) judgeAgain() {
 	l.queue.Put(func() {
-		l.waits.Clear(api.Errorf(api.KindUnavailable, "users or roles have changed while the request waited: ask again with the same %s to wait on in the same place", api.HeaderMsgID))
+		l.waits.Clear(api.Errorf(api.KindUnavailable, "users or roles changed while the request was waiting: retry with the same %s to keep your place in the queue", api.HeaderMsgID))
 	})
 }
 

@@ -33,7 +33,7 @@ func (s *Server) moveLeader(r leading) {
 func (v *moves) begin(rep *replica.Replica, r *request, name string) {
 	to := roster.Named(v.view.Roster(), name)
 	if to == nil {
-		r.Fail(api.Errorf(api.KindNotFound, "%q is no member: `kvorum status` lists them", name))
+		r.Fail(api.Errorf(api.KindNotFound, "%q is not a member: see `kvorum status`", name))
 		return
 	}
 	m := move{r, to}
@@ -42,7 +42,7 @@ func (v *moves) begin(rep *replica.Replica, r *request, name string) {
 		return
 	}
 	if !rep.HandOverTo(to.Id) {
-		r.Fail(api.Errorf(api.KindUnavailable, "%s does not answer %s, which leads on: try again when it runs", name, v.view.Name))
+		r.Fail(api.Errorf(api.KindUnavailable, "%s does not respond to %s, which remains the leader: try again when it is running", name, v.view.Name))
 		return
 	}
 	v.waiting = append(v.waiting, m)
@@ -59,7 +59,7 @@ func (v *moves) onRole(role replica.Role) {
 		if role.Leader == m.to.Id {
 			v.done(m)
 		} else {
-			m.Fail(m.late(v.view.NameOf(role.Leader) + " leads"))
+			m.Fail(m.late(v.view.NameOf(role.Leader) + " is the leader"))
 		}
 	}
 	v.waiting = nil
@@ -70,5 +70,5 @@ func (v *moves) done(m move) {
 }
 
 func (m move) late(now string) error {
-	return api.Errorf(api.KindTimeout, "%s has not taken over in time, and may still do so; %s: look at `kvorum status`, and try again", m.to.Name, now)
+	return api.Errorf(api.KindTimeout, "%s has not taken over in time, but may still do so; %s: check `kvorum status`, and try again", m.to.Name, now)
 }

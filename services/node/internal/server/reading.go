@@ -63,7 +63,7 @@ func (r *readRequest) Run(p *mvcc.Published) {
 // kind of its own.
 func elsewhere(err error) error {
 	if errors.Is(err, badgerstore.ErrFailed) && !errors.Is(err, store.ErrCorrupt) {
-		return api.Errorf(api.KindUnavailable, "this node cannot read its state, and stops: ask another one (%v)", err)
+		return api.Errorf(api.KindUnavailable, "this node cannot read its state and is stopping: try another node (%v)", err)
 	}
 	return err
 }
@@ -77,7 +77,7 @@ func (r *request) Left() time.Duration { return r.timeout - time.Since(r.Began) 
 // Spend fails when the client has stopped waiting, or all reads together use too much memory.
 func (r *readRequest) Spend(bytes int) error {
 	if r.Left() <= 0 {
-		return api.Errorf(api.KindTimeout, "the read was not done in the %v that there were for it: ask for less, or wait longer and say so with %s", r.timeout, api.HeaderTimeout)
+		return api.Errorf(api.KindTimeout, "the read did not finish within %v: request less data, or set a longer timeout with %s", r.timeout, api.HeaderTimeout)
 	}
 	if bytes == 0 {
 		if r.steps++; r.steps > cheapSteps && !r.expensive {
@@ -92,7 +92,7 @@ func (r *readRequest) Spend(bytes int) error {
 // gather reserves memory for a reply. The caller releases it, even after an error.
 func (r *responder) gather(bytes int64) error {
 	if r.gathered.Add(bytes) > gatheredMax {
-		return api.Errorf(api.KindOverloaded, "the reads under way take more than %d bytes on this node: try again later, or ask for less", gatheredMax)
+		return api.Errorf(api.KindOverloaded, "the reads in progress use more than %d bytes on this node: try again later, or request less data", gatheredMax)
 	}
 	return nil
 }

@@ -105,7 +105,7 @@ func (s *Server) EndWaits(ctx context.Context) {
 func (s *Server) Drain(ctx context.Context) {
 	s.Raft.CancelForwards()
 	if err := s.router.Leave(); err != nil {
-		s.Log.Warn("stopping: clients are still sent here", "error", err)
+		s.Log.Warn("stopping: cannot redirect requests to other nodes", "error", err)
 	}
 	if !s.Data.Alone() {
 		s.linger(ctx)

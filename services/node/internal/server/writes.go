@@ -62,6 +62,6 @@ func (s *Server) defragment(r *request) {
 func (s *Server) afterCheckpoint(r *request, next func()) {
 	s.Maintenance.AfterCheckpoint(next)
 	time.AfterFunc(time.Duration(r.deadline-s.Raft.Now()), func() { // no effect once it is answered
-		r.Fail(api.Errorf(api.KindTimeout, "the space is not free yet: repeat the request to wait on. A compaction has taken effect: repeat it with the same %s", api.HeaderMsgID))
+		r.Fail(api.Errorf(api.KindTimeout, "the space has not been reclaimed yet: repeat the request to keep waiting. A compaction has already taken effect: repeat it with the same %s", api.HeaderMsgID))
 	})
 }
