@@ -33,8 +33,11 @@ import (
 //	'K' | mod 8 | as 'P' or 'T'                    a key of a backup
 //	'I' | number 8 | oldest 8 | revision 8 | outcome 1 | 3 x (length 4 | bytes)
 //
-// Results and the bytes that package store sees are not part of it: they may
-// change between versions of the program, effects do not.
+// Results and the bytes that package store sees are not hashed. But the size of a
+// remembered result decides which id is the oldest in 'I' (see slot.counted). So, like
+// effects, the replies and error texts of batch.permit and batch.execute must be the
+// same in all programs that support a cluster version. Errors of Check are not
+// remembered, and their texts may change.
 type digest struct {
 	h   hash.Hash
 	buf []byte
