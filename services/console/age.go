@@ -8,7 +8,7 @@ func ago(t time.Time) string {
 	case t.IsZero():
 		return ""
 	case passed <= -time.Minute:
-		return "ahead of this clock"
+		return "in the future"
 	case passed < 2*time.Second:
 		return "just now"
 	}

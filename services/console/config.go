@@ -85,7 +85,7 @@ func (c *Config) read(natsFiles, files certs.Files) (err error) {
 
 func (c *Config) check() error {
 	if strings.Contains(c.NATS, "@") {
-		return svc.Usagef("--nats has a login, with which everybody would act: leave it out, the page asks for one where it is needed")
+		return svc.Usagef("--nats contains credentials, which every visitor would share: remove them; the console asks for a login if authentication is enabled")
 	}
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
 		return svc.Usagef("--listen %q: want HOST:PORT", c.Listen)

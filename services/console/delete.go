@@ -20,12 +20,12 @@ type deletion struct {
 func deletePage(v *visit) error {
 	d := &deletion{Key: v.query("key"), Prefix: v.query("prefix")}
 	if (d.Key == "") == (d.Prefix == "") {
-		return badRequest("The address names no key and no folder.")
+		return badRequest("The URL is missing a key or prefix.")
 	}
 	if v.r.Method == http.MethodPost {
 		revision, err := strconv.ParseInt(v.r.PostFormValue("revision"), 10, 64)
 		if err != nil {
-			return badRequest("The form has lost its revision: open it again.")
+			return badRequest("The form is missing its revision: reload the page.")
 		}
 		done, err := d.delete(v, revision)
 		if err != nil {
@@ -42,7 +42,7 @@ func deletePage(v *visit) error {
 		return err
 	}
 	if d.Count, d.Revision = r.Count, r.Revision; d.Count == 0 {
-		return &trouble{status: http.StatusNotFound, Title: "There is nothing to delete", Text: "Somebody was faster, or it has expired.", Lasts: true}
+		return &trouble{status: http.StatusNotFound, Title: "Nothing to delete", Text: "It was already deleted, or has expired.", Lasts: true}
 	}
 	status := http.StatusOK
 	if d.Changed {
@@ -67,8 +67,8 @@ func (d *deletion) delete(v *visit, revision int64) (done bool, err error) {
 	}
 	r, err := v.Txn().If(newest.Less(revision + 1)).Then(client.DeleteRange(d.span())).Commit(v.ctx)
 	if errors.Is(err, client.ErrTooLarge) {
-		return false, &trouble{status: http.StatusRequestEntityTooLarge, Title: "That is too much for one step", Lasts: true, Cause: err.Error(),
-			Text: "Delete folder by folder, or use kvorum del --prefix --parts."}
+		return false, &trouble{status: http.StatusRequestEntityTooLarge, Title: "Too many keys to delete at once", Lasts: true, Cause: err.Error(),
+			Text: "Delete one subfolder at a time, or use kvorum del --prefix --parts."}
 	}
 	return err == nil && r.Succeeded, err
 }

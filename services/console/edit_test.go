@@ -28,7 +28,7 @@ func TestEdit(t *testing.T) {
 	} {
 		s.put("/k", tt.before)
 		page := b.open(http.StatusOK, "/edit?key=%2Fk")
-		if got := b.read(http.StatusOK, b.submit(page)); !strings.Contains(got, "There is no difference") {
+		if got := b.read(http.StatusOK, b.submit(page)); !strings.Contains(got, "No differences") {
 			t.Errorf("%s: opening it changes it:\n%s", tt.name, got)
 		}
 		b.save(b.submit(page, "value", tt.typed))
@@ -113,7 +113,7 @@ func TestNewKey(t *testing.T) {
 		t.Errorf("%+v, %v", kv, err)
 	}
 	// The same name again: somebody has it.
-	if got := b.read(http.StatusConflict, b.submit(page, "name", "é", "value", "2")); !strings.Contains(got, "Somebody has changed this key") {
+	if got := b.read(http.StatusConflict, b.submit(page, "name", "é", "value", "2")); !strings.Contains(got, "Another client changed this key") {
 		t.Error(got)
 	}
 	for _, changes := range [][]string{{"name", "x", "ttl", "soon"}, {"name", "x", "revision", "x"}, {"name", "x", "hex", "1", "value", "0"}} {
@@ -151,13 +151,13 @@ func TestEditIsKept(t *testing.T) {
 	page := b.open(http.StatusOK, "/edit?key=%2Fdb%2Fa")
 	huge := strings.Repeat("x", 2<<20)
 	review := b.read(http.StatusOK, b.submit(page, "value", huge))
-	if kept := b.read(http.StatusBadGateway, b.submit(review, "do", "save")); !strings.Contains(kept, huge) || strings.Contains(kept, "Save again") {
+	if kept := b.read(http.StatusBadGateway, b.submit(review, "do", "save")); !strings.Contains(kept, huge) || strings.Contains(kept, "Retry save") {
 		t.Errorf("a value that is too large is lost:\n%.3000s", kept)
 	}
 	review = b.read(http.StatusOK, b.submit(page, "value", "typed for an hour"))
 	s.enableUsers()
 	b.open(http.StatusSeeOther, "/keys") // the console has noticed
-	if kept := b.read(http.StatusUnauthorized, b.submit(review, "do", "save")); !strings.Contains(kept, "typed for an hour") || !strings.Contains(kept, "Save again") {
+	if kept := b.read(http.StatusUnauthorized, b.submit(review, "do", "save")); !strings.Contains(kept, "typed for an hour") || !strings.Contains(kept, "Retry save") {
 		t.Errorf("it is lost with the login:\n%s", kept)
 	}
 }

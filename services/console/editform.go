@@ -45,24 +45,24 @@ func (e *edit) read(form url.Values) (wrong string) {
 	e.Field, e.Hex, e.CRLF, e.TTL = strings.ReplaceAll(form.Get("value"), "\r\n", "\n"), form.Has("hex"), form.Has("crlf"), strings.TrimSpace(form.Get("ttl"))
 	e.Reviewed, e.ID = form.Get("reviewed"), form.Get("id")
 	if e.Revision, err = strconv.ParseInt(form.Get("revision"), 10, 64); err != nil {
-		return "The form has lost the key's revision: open it again."
+		return "The form is missing the key's revision: reload the page."
 	}
 	lease, err := strconv.ParseUint("0"+form.Get("lease"), 16, 64)
 	if e.Lease = int64(lease); err != nil {
-		return "The form has lost the key's lease: open it again."
+		return "The form is missing the key's lease: reload the page."
 	}
 	if e.Key == "" {
 		return "The key needs a name."
 	}
 	if e.TTL != "" {
 		if _, err := time.ParseDuration(e.TTL); err != nil {
-			return fmt.Sprintf("%q is no time to live: write it like 90s, 10m or 1h30m.", e.TTL)
+			return fmt.Sprintf("Invalid time to live %q: use a duration such as 90s, 10m or 1h30m.", e.TTL)
 		}
 	}
 	switch {
 	case e.Hex:
 		if e.Value, err = hex.DecodeString(strings.Join(strings.Fields(e.Field), "")); err != nil {
-			return fmt.Sprintf("These are no hex digits of whole bytes: %v.", err)
+			return fmt.Sprintf("Invalid hex value: %v.", err)
 		}
 	case e.CRLF:
 		e.Value = []byte(strings.ReplaceAll(e.Field, "\n", "\r\n"))

@@ -23,17 +23,17 @@ type trouble struct {
 func (t *trouble) Error() string { return t.Text }
 
 var (
-	errNoPage   = &trouble{status: http.StatusNotFound, Title: "There is no such page", Text: "The address leads nowhere.", Lasts: true}
-	errReadOnly = &trouble{status: http.StatusForbidden, Title: "This console changes nothing", Text: "It was started with --read-only.", Lasts: true}
+	errNoPage   = &trouble{status: http.StatusNotFound, Title: "Page not found", Text: "Check the URL.", Lasts: true}
+	errReadOnly = &trouble{status: http.StatusForbidden, Title: "This console is read-only", Text: "It was started with --read-only.", Lasts: true}
 )
 
 func badRequest(text string) error {
-	return &trouble{status: http.StatusBadRequest, Title: "That makes no sense", Text: text, Lasts: true}
+	return &trouble{status: http.StatusBadRequest, Title: "Invalid request", Text: text, Lasts: true}
 }
 
 // noQuorum is what there is to say while there is none.
 var noQuorum = trouble{Title: "The cluster has no quorum",
-	Text: "Too few of its members reach each other, so nothing can be read or written now. Nothing is lost: it goes on as soon as a majority is back."}
+	Text: "Too few members can reach each other, so reads and writes fail. No data is lost: the cluster resumes as soon as a majority is available."}
 
 // gone tells whether an error means that the visitor has to log in.
 func gone(err error) bool { return errors.Is(err, client.ErrUnauthenticated) }
@@ -56,7 +56,7 @@ func (v *visit) explain(err error) {
 	}
 	var known *api.Error
 	if v.r.Method == http.MethodPost && errors.As(err, &known) && known.Kind.Unknown() {
-		t.Text += " Your change may have taken effect: look before you repeat it."
+		t.Text += " Your change may have taken effect: check before you retry."
 	}
 	v.show(t.status, "trouble", t.Title, t)
 }
@@ -86,29 +86,29 @@ func troubleOf(err error) *trouble {
 	}
 	var tooLong *http.MaxBytesError
 	if errors.As(err, &tooLong) {
-		return &trouble{status: http.StatusRequestEntityTooLarge, Title: "That is too much", Text: "No value can be so large.", Lasts: true}
+		return &trouble{status: http.StatusRequestEntityTooLarge, Title: "Request too large", Text: "The value exceeds the size limit.", Lasts: true}
 	}
-	t := &trouble{status: http.StatusBadGateway, Title: "The cluster refused", Text: "Nothing was changed.", Cause: err.Error(), Lasts: true}
+	t := &trouble{status: http.StatusBadGateway, Title: "The cluster rejected the request", Text: "Nothing was changed.", Cause: err.Error(), Lasts: true}
 	switch kind := api.KindOf(err); kind {
 	case api.KindNoLeader:
 		t.status, t.Title, t.Text, t.Lasts = http.StatusServiceUnavailable, noQuorum.Title, noQuorum.Text, false
 	case api.KindUnavailable, api.KindOverloaded:
-		t.status, t.Title, t.Lasts = http.StatusServiceUnavailable, "The cluster cannot answer now", false
+		t.status, t.Title, t.Lasts = http.StatusServiceUnavailable, "The cluster is unavailable", false
 		t.Text = "Nothing was changed."
 	case api.KindTimeout:
-		t.status, t.Title, t.Lasts = http.StatusGatewayTimeout, "The cluster did not answer in time", false
-		t.Text = "It may be busy, or its leader has just changed."
+		t.status, t.Title, t.Lasts = http.StatusGatewayTimeout, "The request timed out", false
+		t.Text = "The cluster may be busy, or its leader has just changed."
 	case api.KindUnauthenticated:
-		t.status, t.Title, t.Text = http.StatusUnauthorized, "You are logged out", "Log in again in another tab, and go on here."
+		t.status, t.Title, t.Text = http.StatusUnauthorized, "You are logged out", "Log in again in another tab, then continue here."
 	case api.KindPermissionDenied:
-		t.status, t.Title, t.Text = http.StatusForbidden, "You may not do this", "Your user lacks a permission."
+		t.status, t.Title, t.Text = http.StatusForbidden, "Permission denied", "Your user does not have the required permission."
 	case api.KindNotFound:
-		t.status, t.Title, t.Text = http.StatusNotFound, "There is no such key", "It was deleted, or has expired, or never existed."
+		t.status, t.Title, t.Text = http.StatusNotFound, "Key not found", "It was deleted, has expired, or never existed."
 	case api.KindCompacted:
-		t.status, t.Title, t.Text = http.StatusGone, "That is too long ago", "The cluster has compacted what was older, and cannot tell any more."
+		t.status, t.Title, t.Text = http.StatusGone, "Revision compacted", "This revision is no longer stored."
 	case api.KindInternal, "":
 		if errors.Is(err, context.DeadlineExceeded) {
-			t.status, t.Title, t.Lasts = http.StatusGatewayTimeout, "The cluster did not answer in time", false
+			t.status, t.Title, t.Lasts = http.StatusGatewayTimeout, "The request timed out", false
 		}
 	}
 	return t

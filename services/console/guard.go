@@ -24,8 +24,8 @@ func guarded(cfg *Config, next http.Handler) http.Handler {
 		h.Set("Referrer-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
 		if cfg.local() && !loopback(hostOf(r.Host)) {
-			http.Error(w, "This console answers at loopback addresses only, such as http://127.0.0.1 and http://localhost: "+
-				"another name could be that of a site which wants to act as you.", http.StatusMisdirectedRequest)
+			http.Error(w, "This console accepts only loopback host names, such as http://127.0.0.1 and http://localhost, "+
+				"to prevent DNS rebinding attacks.", http.StatusMisdirectedRequest)
 			return
 		}
 		next.ServeHTTP(w, r)

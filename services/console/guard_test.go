@@ -69,7 +69,7 @@ func TestUsers(t *testing.T) {
 	}
 	others := s.browser()
 	others.open(http.StatusSeeOther, "/keys")
-	if page := others.read(http.StatusForbidden, others.submit(others.open(http.StatusOK, "/login"), "user", "x", "password", "y")); !strings.Contains(page, "has no users") {
+	if page := others.read(http.StatusForbidden, others.submit(others.open(http.StatusOK, "/login"), "user", "x", "password", "y")); !strings.Contains(page, "Authentication is disabled") {
 		t.Error(page)
 	}
 	s.enableUsers()

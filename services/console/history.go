@@ -29,7 +29,7 @@ type historyView struct {
 func historyPage(v *visit) error {
 	view := historyView{Key: v.query("key"), ID: rand.Text()}
 	if view.Key == "" {
-		return badRequest("The address names no key.")
+		return badRequest("The URL is missing a key.")
 	}
 	view.Crumbs, view.Name = crumbs(view.Key), nameOf(view.Key)
 	now, err := v.Range(v.ctx, client.Key(view.Key))
@@ -91,7 +91,7 @@ func (view *historyView) choose(v *visit, of int64, current version) (err error)
 func putBack(v *visit, current version) (done bool, err error) {
 	revision, err := strconv.ParseInt(v.query("revision"), 10, 64)
 	if err != nil || revision < 1 || revision == math.MaxInt64 {
-		return false, badRequest("The address names no revision.")
+		return false, badRequest("The URL is missing a revision.")
 	}
 	if v.r.PostFormValue("current") != strconv.FormatInt(current.ModRevision, 10) {
 		return false, nil

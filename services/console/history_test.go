@@ -74,7 +74,7 @@ func TestPutBack(t *testing.T) {
 		}
 	}
 	s.put("/k", "four")
-	if got := b.read(http.StatusConflict, b.submit(page)); s.value("/k") != "four" || !strings.Contains(got, "Nothing was put back") {
+	if got := b.read(http.StatusConflict, b.submit(page)); s.value("/k") != "four" || !strings.Contains(got, "Nothing was restored") {
 		t.Errorf("it is %q:\n%s", s.value("/k"), got)
 	}
 	b.read(http.StatusSeeOther, b.submit(b.open(http.StatusOK, "/history?key=%2Fk&revision=4")))
@@ -125,7 +125,7 @@ func TestRetainedHistory(t *testing.T) {
 func TestAgo(t *testing.T) {
 	now := time.Now()
 	for at, want := range map[time.Time]string{
-		{}: "", now.Add(-50 * time.Hour): "2d 2h ago", now.Add(time.Hour): "ahead of this clock",
+		{}: "", now.Add(-50 * time.Hour): "2d 2h ago", now.Add(time.Hour): "in the future",
 	} {
 		if got := ago(at); got != want {
 			t.Errorf("%v: %q, want %q", at, got, want)

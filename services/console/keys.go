@@ -112,7 +112,7 @@ type keyView struct {
 func keyPage(v *visit) error {
 	key := v.query("key")
 	if key == "" {
-		return badRequest("The address names no key.")
+		return badRequest("The URL is missing a key.")
 	}
 	view := keyView{KeyValue: client.KeyValue{Key: key}, Crumbs: crumbs(key), Name: nameOf(key)}
 	kv, err := v.Get(v.ctx, key)

@@ -56,7 +56,7 @@ func TestChanges(t *testing.T) {
 			break
 		}
 	}
-	if page := b.open(http.StatusOK, next); !strings.Contains(page, "Some are left out") {
+	if page := b.open(http.StatusOK, next); !strings.Contains(page, "some were skipped") {
 		t.Errorf("it does not say that there was more:\n%s", page)
 	}
 }
@@ -65,7 +65,7 @@ func TestChanges(t *testing.T) {
 func TestLocks(t *testing.T) {
 	s := start(t)
 	b := s.browser()
-	if page := b.open(http.StatusOK, "/locks"); !strings.Contains(page, "Nobody holds a lock") {
+	if page := b.open(http.StatusOK, "/locks"); !strings.Contains(page, "no active locks") {
 		t.Error(page)
 	}
 	s.put("/locks/job/config", "no contender")
@@ -78,7 +78,7 @@ func TestLocks(t *testing.T) {
 		s.put("/attached/"+who, "", client.WithLease(lease.ID))
 	}
 	page := b.open(http.StatusOK, "/locks")
-	holds, waits := strings.Index(page, "holds it"), strings.Index(page, "waits")
+	holds, waits := strings.Index(page, ">holder<"), strings.Index(page, ">waiter<")
 	first, second := strings.Index(page, ">first<"), strings.Index(page, ">second<")
 	if holds < 0 || holds > first || first > waits || waits > second || strings.Contains(page, "no contender") || strings.Count(page, "/attached/first") == 0 {
 		t.Error(page)

@@ -28,13 +28,13 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) {
 	key, err := s.visitors.login(ctx, r.PostFormValue("user"), r.PostFormValue("password"))
 	switch {
 	case errors.Is(err, client.ErrLoginFailed), errors.Is(err, client.ErrUnauthenticated):
-		s.showLogin(w, r, http.StatusForbidden, "The cluster has no such user, or not with this password.")
+		s.showLogin(w, r, http.StatusForbidden, "Invalid user name or password.")
 	case errors.Is(err, client.ErrAuthNotEnabled) && s.cfg.restricted():
 		http.Redirect(w, r, nextOf(r), http.StatusSeeOther) // there is no need to log in
 	case errors.Is(err, client.ErrAuthNotEnabled):
-		s.showLogin(w, r, http.StatusForbidden, "The cluster has no users. As this page can be reached from other machines, somebody has to make some first, with kvorum auth enable.")
+		s.showLogin(w, r, http.StatusForbidden, "Authentication is disabled. This console is reachable from other machines, so it requires authentication: run kvorum auth enable.")
 	case err != nil:
-		s.showLogin(w, r, http.StatusServiceUnavailable, "Nobody could check the login: "+err.Error())
+		s.showLogin(w, r, http.StatusServiceUnavailable, "The login could not be verified: "+err.Error())
 	default:
 		http.SetCookie(w, s.cookie(r, key, 0))
 		http.Redirect(w, r, nextOf(r), http.StatusSeeOther)

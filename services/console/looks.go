@@ -89,8 +89,8 @@ func (v *visit) show(status int, page, title string, content any) {
 	}
 	var b bytes.Buffer
 	if err := v.s.looks.pages[page].ExecuteTemplate(&b, "layout", f); err != nil {
-		v.s.cfg.Logger.Error("a page could not be made", "page", page, "error", err)
-		http.Error(v.w, "This page could not be made. The console's log says why.", http.StatusInternalServerError)
+		v.s.cfg.Logger.Error("cannot render a page", "page", page, "error", err)
+		http.Error(v.w, "This page could not be rendered. See the console's log for the cause.", http.StatusInternalServerError)
 		return
 	}
 	v.w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -50,7 +50,7 @@ func membersOf(all []client.NodeStatus) []memberView {
 		for _, other := range all {
 			for _, seen := range other.Status.GetMembers() {
 				if why := seen.GetTrouble(); seen.GetName() == m.Name && why != "" {
-					m.Warnings = append(m.Warnings, fmt.Sprintf("%s says: %s", other.Status.GetNode(), why))
+					m.Warnings = append(m.Warnings, fmt.Sprintf("%s reports: %s", other.Status.GetNode(), why))
 				}
 			}
 		}
@@ -62,10 +62,10 @@ func membersOf(all []client.NodeStatus) []memberView {
 
 // alarms are the errors that clients of a node meet, in words.
 var alarms = map[api.Kind]string{
-	api.KindNoLeader:    "it reaches no quorum",
-	api.KindUnavailable: "it is starting or catching up",
-	api.KindNoSpace:     "its disk is nearly full: writes that grow the store are refused",
-	api.KindCorrupt:     "its data is damaged",
+	api.KindNoLeader:    "cannot reach a quorum",
+	api.KindUnavailable: "starting or catching up",
+	api.KindNoSpace:     "disk nearly full or storage quota exceeded: writes that grow the store are rejected",
+	api.KindCorrupt:     "data is corrupt",
 }
 
 func roleOf(n client.NodeStatus) string {
@@ -117,27 +117,27 @@ func verdict(members []memberView) (mood, text string) {
 	spare := serving - (voters/2 + 1)
 	switch {
 	case voters == 0 || spare < 0:
-		return "bad", "No quorum: nothing can be read or written until a majority of the members is back."
+		return "bad", "No quorum: reads and writes fail until a majority of the members is available."
 	case len(silent) > 0 && spare == 0:
-		return "warn", strings.Join(silent, ", ") + " does not answer. The cluster works, and one more failure stops it."
+		return "warn", "Cannot reach " + strings.Join(silent, ", ") + ". The cluster is available, but cannot tolerate another failure."
 	case len(silent) > 0:
-		return "warn", strings.Join(silent, ", ") + " does not answer. The cluster works."
+		return "warn", "Cannot reach " + strings.Join(silent, ", ") + ". The cluster is available."
 	case len(troubled) > 0:
-		return "warn", "The cluster works, and " + strings.Join(troubled, ", ") + " needs a look."
+		return "warn", "The cluster is available, with warnings for " + strings.Join(troubled, ", ") + "."
 	case voters == 1:
-		return "good", "The only member serves. The cluster stops when it fails."
+		return "good", "The only member is healthy. The cluster cannot tolerate a failure."
 	}
-	return "good", fmt.Sprintf("All %d members serve. The cluster survives the failure of %s.", len(members), some(spare))
+	return "good", fmt.Sprintf("All %d members are healthy. The cluster tolerates %s.", len(members), some(spare))
 }
 
 func some(n int) string {
 	switch n {
 	case 0:
-		return "none"
+		return "no failures"
 	case 1:
-		return "any one"
+		return "one failure"
 	case 2:
-		return "any two"
+		return "two failures"
 	}
-	return fmt.Sprintf("any %d", n)
+	return fmt.Sprintf("%d failures", n)
 }

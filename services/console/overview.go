@@ -32,7 +32,7 @@ func overviewPage(v *visit) error {
 		if gone(now.Err) {
 			return now.Err
 		}
-		o.Mood, o.Verdict, o.Trouble = "bad", "No member answers.", troubleOf(now.Err)
+		o.Mood, o.Verdict, o.Trouble = "bad", "No member is reachable.", troubleOf(now.Err)
 		return v.ok("overview", "Overview", o)
 	}
 	o.Mood, o.Verdict = verdict(now.Members)
@@ -77,9 +77,9 @@ func curves(looks []look) []curve {
 		return count(int64(f + 0.5))
 	}
 	return []curve{
-		draw("Reads a second", reads, rate),
-		draw("Writes a second", writes, rate),
-		draw("Time of a write", times, func(f float64) string { return brief(time.Duration(f)) }),
+		draw("Reads per second", reads, rate),
+		draw("Writes per second", writes, rate),
+		draw("Write latency", times, func(f float64) string { return brief(time.Duration(f)) }),
 	}
 }
 

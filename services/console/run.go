@@ -68,7 +68,7 @@ func (c *Config) checkUsers(ctx context.Context) error {
 		return nil
 	}
 	if c.TLS == nil {
-		c.Logger.Warn("passwords travel unencrypted: give --cert-file and --key-file, unless there is a proxy with TLS before the console")
+		c.Logger.Warn("passwords are sent unencrypted: set --cert-file and --key-file, unless the console is behind a TLS proxy")
 	}
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
@@ -77,13 +77,13 @@ func (c *Config) checkUsers(ctx context.Context) error {
 		return nil
 	}
 	if err != nil {
-		c.Logger.Warn("no node answers yet", "nats", svc.RedactURLs(c.NATS), "error", err)
+		c.Logger.Warn("no node is reachable yet", "nats", svc.RedactURLs(c.NATS), "error", err)
 		return nil
 	}
 	defer cl.Close()
 	if status, err := cl.AuthStatus(ctx); err == nil && !status.GetEnabled() {
-		return svc.Usagef("--listen %s can be reached from other machines, so everybody has to log in, and the cluster has no users: "+
-			"make some and run kvorum auth enable, use --client-cert-auth, or listen on 127.0.0.1", c.Listen)
+		return svc.Usagef("--listen %s is reachable from other machines, but authentication is disabled: "+
+			"run kvorum auth enable, use --client-cert-auth, or listen on 127.0.0.1", c.Listen)
 	}
 	return nil
 }

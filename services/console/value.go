@@ -44,17 +44,17 @@ func show(key string, value []byte) shown {
 		if err == nil {
 			return shown{Form: formJSON, Text: b.String()}
 		}
-		s.Wrong = "This is no valid JSON: " + whereJSON(value, err)
+		s.Wrong = "Invalid JSON: " + whereJSON(value, err)
 		if yaml.Unmarshal(value, new(yaml.Node)) == nil { // [section] begins other formats, and {a: b} is YAML
 			s.Wrong = ""
 		}
 		if strings.HasSuffix(name, ".json") {
-			s.Wrong = "This is no valid JSON: " + whereJSON(value, err)
+			s.Wrong = "Invalid JSON: " + whereJSON(value, err)
 		}
 	case strings.HasSuffix(name, ".yaml"), strings.HasSuffix(name, ".yml"):
 		if s.Form = formYAML; len(trimmed) > 0 {
 			if err := yaml.Unmarshal(value, new(yaml.Node)); err != nil {
-				s.Form, s.Wrong = formText, "This is no valid YAML: "+strings.TrimPrefix(err.Error(), "yaml: ")
+				s.Form, s.Wrong = formText, "Invalid YAML: "+strings.TrimPrefix(err.Error(), "yaml: ")
 			}
 		}
 	case bytes.Contains(trimmed, []byte("\n")):
@@ -77,7 +77,7 @@ func whereJSON(value []byte, err error) string {
 	before := value[:min(len(value), start+int(syntax.Offset))]
 	line := 1 + bytes.Count(before, []byte("\n"))
 	column := len(before) - (bytes.LastIndexByte(before, '\n') + 1)
-	return fmt.Sprintf("%v, in line %d, column %d", err, line, max(column, 1))
+	return fmt.Sprintf("%v at line %d, column %d", err, line, max(column, 1))
 }
 
 // isText tells whether a form's field gives a value back as it was: browsers end all lines

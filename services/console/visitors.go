@@ -100,7 +100,7 @@ func (vs *visitors) login(ctx context.Context, user, password string) (string, e
 	case err != nil:
 	case checked && vs.cfg.Hub.OnHub(): // a user of the hub
 	case !status.GetEnabled(): // nodes accept any login then
-		err = api.Errorf(api.KindAuthNotEnabled, "the cluster has no users")
+		err = api.Errorf(api.KindAuthNotEnabled, "authentication is disabled")
 	case !checked:
 		err = errors.New("the console's NATS server does not require a login, so it may accept any password: connect the console to the nodes")
 	}
@@ -112,7 +112,7 @@ func (vs *visitors) login(ctx context.Context, user, password string) (string, e
 	key, ok := vs.sessions.begin(v)
 	if !ok {
 		v.leave()
-		return "", errors.New("too many people are logged in: try again later")
+		return "", errors.New("too many sessions: try again later")
 	}
 	return key, nil
 }

@@ -76,7 +76,7 @@ func faster(t *testing.T, b *tab, c *harness.Cluster) {
 	b.press("button[value=review]")
 	put("level: theirs")
 	b.press("button[value=save]")
-	for _, part := range []string{"Somebody has changed this key", "level: low", "level: theirs", "level: mine"} {
+	for _, part := range []string{"Another client changed this key", "level: low", "level: theirs", "level: mine"} {
 		if text := b.text(); !strings.Contains(text, part) {
 			t.Errorf("%q is not shown:\n%s", part, text)
 		}
@@ -115,9 +115,9 @@ func pages(t *testing.T, b *tab) {
 	defer b.do(chromedp.ResetViewport())
 	b.do(chromedp.EmulateViewport(390, 800))
 	for path, part := range map[string]string{
-		"/": "All 3 members serve", "/keys": "/shared", "/key?key=%2Fshared": "level: theirs", "/history?key=%2Fshared": "What revision",
-		"/edit?key=%2Fshared": "Show what will change", "/edit?prefix=%2F": "New key", "/delete?key=%2Fshared": "Delete this key?",
-		"/live": "/shared", "/locks": "Locks and elections", "/nothing": "There is no such page",
+		"/": "All 3 members are healthy", "/keys": "/shared", "/key?key=%2Fshared": "level: theirs", "/history?key=%2Fshared": "Changes in revision",
+		"/edit?key=%2Fshared": "Review changes", "/edit?prefix=%2F": "New key", "/delete?key=%2Fshared": "Delete this key?",
+		"/live": "/shared", "/locks": "Locks and elections", "/nothing": "Page not found",
 	} {
 		b.goTo(path)
 		b.until(path, shows(part))
@@ -130,12 +130,12 @@ func pages(t *testing.T, b *tab) {
 // deadLeader: pages that are open survive their leader.
 func deadLeader(t *testing.T, b *tab, c *harness.Cluster) {
 	b.goTo("/")
-	b.until("a healthy cluster", shows("All 3 members serve"))
+	b.until("a healthy cluster", shows("All 3 members are healthy"))
 	leader := c.Nodes[c.Leader()]
 	leader.Kill()
-	b.until("the news", shows(leader.Name+" does not answer. The cluster works"))
+	b.until("the news", shows("Cannot reach "+leader.Name+". The cluster is available"))
 	b.goTo("/live?prefix=%2Fnews%2F")
-	b.until("the page of changes", shows("Nothing has changed lately"))
+	b.until("the page of changes", shows("No recent changes"))
 	next := c.Nodes[c.Leader()]
 	leader.Start()
 	cl := c.Client()

@@ -17,7 +17,7 @@ async function getPage(url, signal) {
     return page;
   } catch (error) {
     if (error.name !== "AbortError") {
-      lost.textContent = "The console does not answer. This page shows what was known before, and tries again.";
+      lost.textContent = "The console is unreachable, so this page may be out of date. Retrying.";
       lost.hidden = false;
     }
     return null;
@@ -126,7 +126,7 @@ async function follow() {
       list.prepend(...more.children);
       while (list.children.length > 1000) list.lastElementChild.remove();
     } else if (page) {
-      lost.textContent = page.querySelector("h1")?.textContent + ". What changes meanwhile comes later.";
+      lost.textContent = page.querySelector("h1")?.textContent + ". Changes will appear after recovery.";
       lost.hidden = false;
     }
   }
