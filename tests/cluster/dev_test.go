@@ -67,7 +67,7 @@ func (d *dev) kill(child string) {
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		d.t.Fatal(err)
 	}
-	d.expect(d.stderr, child+" ended")
+	d.expect(d.stderr, child+" exited")
 }
 
 // TestDevStartsTheFanOutAgain: who asks a running kvorum dev for nodes gets a cluster that is

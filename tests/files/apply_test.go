@@ -36,11 +36,11 @@ func TestApply(t *testing.T) {
 	f.must(os.Symlink("../plain", f.path("escape/link")))
 	for source, why := range map[string]string{
 		"empty": "--prune would delete everything", "empty.yaml": "--prune would delete everything", "null.json": `null.json:1: "b" is null`,
-		"twice.env": "both the variable A", "big": `"big/b": too_large`, "escape": "escapes", "missing": "no such file",
+		"twice.env": "both map to the variable A", "big": `"big/b": too_large`, "escape": "escapes", "missing": "no such file",
 	} {
 		f.run(1, why, "apply", source, "/app/", "--prune")
 	}
-	f.run(2, "give --format", "apply", "plain", "/app/")
+	f.run(2, "use --format", "apply", "plain", "/app/")
 	if now := f.snapshot("/").Revision(); now != before+1 {
 		t.Errorf("refused sources wrote %d revisions", now-before-1)
 	}

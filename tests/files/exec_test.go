@@ -25,7 +25,7 @@ func TestExec(t *testing.T) {
 	}
 	f.run(1, "--allow-empty", "exec", "/none/", "--", "true")
 	f.run(0, "", "exec", "/none/", "--allow-empty", "--", "true")
-	f.run(1, "cannot be started", "exec", "/app/", "--", "./none")
+	f.run(1, "cannot start the command", "exec", "/app/", "--", "./none")
 }
 
 // idle keeps a shell running until it is terminated.
@@ -40,7 +40,7 @@ func TestExecRestart(t *testing.T) {
 	f.put(tree{"/app/a": "2", "/app/b": "2"})
 	f.awaitFile("runs", "11 stop 22 ")
 	f.put(tree{"/app/A": "x"})
-	p.awaitOutput("both the variable A")
+	p.awaitOutput("both map to the variable A")
 	f.replaceCluster()
 	p.awaitOutput("there are no variables")
 	f.put(tree{"/app/a": "3"})
@@ -87,7 +87,7 @@ func TestRegister(t *testing.T) {
 	f.awaitKeys("/r/", registered)
 
 	f.put(tree{"/r/a": "theirs"})
-	p.awaitOutput("somebody else has overwritten")
+	p.awaitOutput("another client has overwritten")
 	f.equal(f.keys("/r/"), tree{"a": "theirs"})
 	f.put(nil, "/r/a")
 	f.awaitKeys("/r/", registered)

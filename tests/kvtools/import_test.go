@@ -265,7 +265,7 @@ func testRefusals(m *migration) {
 	must(m.to.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3}))
 	must(m.from.Publish(m.ctx, "$KV.refusals.a:b", nil))
 	m.fails(`"$KV.refusals.a:b", which is not a valid key`)
-	m.fails("no JetStream answers", "--source-domain", "other")
+	m.fails("JetStream does not respond", "--source-domain", "other")
 	m.bucket = "mirror"
 	m.fails("the source has no bucket mirror")
 	must(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, Mirror: &jetstream.StreamSource{Name: "refusals"}}))

@@ -16,13 +16,13 @@ import (
 func applyCommand() *command {
 	fs := flagSet()
 	dry := fs.Bool("dry-run", false, "only print what would change")
-	prune := fs.Bool("prune", false, "delete the keys below PREFIX that SOURCE does not have")
+	prune := fs.Bool("prune", false, "delete the keys below PREFIX that are not in SOURCE")
 	parts := fs.Bool("parts", false, "write several revisions if the changes do not fit in one transaction")
-	format := fs.String("format", "", "json, yaml or env, if the name of SOURCE does not say it")
+	format := fs.String("format", "", "json, yaml or env, if the file name of SOURCE does not indicate the format")
 	return &command{
 		name: "apply", args: "SOURCE PREFIX", summary: "load keys from a file or directory", least: 2, most: 2, flags: fs,
 		example: "kvorum apply config.yaml /app/",
-		details: "Prints the differences and writes only those, in one transaction. If somebody changes one of those keys meanwhile, or with\n" +
+		details: "Prints the differences and writes only those, in one transaction. If another client changes one of those keys meanwhile, or with\n" +
 			"--prune adds or changes any key below PREFIX, nothing is written: exit code 3.\n\n" +
 			"The files of a directory are stored byte for byte, without .git. In JSON and YAML, nested maps become path segments, scalars\n" +
 			"keep their text, a list is stored as JSON, and null is an error. The output of consul kv export is recognised. SOURCE - is stdin.",
@@ -78,13 +78,13 @@ func (s *session) readSource(ctx context.Context, source string, format keyfile.
 	case source != "-" && err != nil:
 		return nil, "", err
 	case source != "-" && info.IsDir() && format != "":
-		return nil, "", usagef("--format is for a file, and %s is a directory", text(source))
+		return nil, "", usagef("--format applies only to files, and %s is a directory", text(source))
 	case source != "-" && info.IsDir():
 		entries, err := keydir.Read(source)
 		return entries, "", err
 	}
 	if format = cmp.Or(format, keyfile.FormatOf(source)); !format.Valid() {
-		return nil, "", usagef("the format of %s is unknown: give --format json, yaml or env", text(source))
+		return nil, "", usagef("the format of %s is unknown: use --format json, yaml or env", text(source))
 	}
 	var data []byte
 	if source == "-" {
@@ -111,7 +111,7 @@ func readAtMost(path string, limit int) ([]byte, error) {
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
 	if len(data) > limit {
-		return nil, api.Errorf(api.KindTooLarge, "the file has more than %d bytes", limit)
+		return nil, api.Errorf(api.KindTooLarge, "the file is larger than %d bytes", limit)
 	}
 	return data, err
 }

@@ -62,7 +62,7 @@ func enableUsers(ctx context.Context, s *session, _ []string) error {
 		if there {
 			ask = s.password
 		}
-		if password, err = ask(ctx, "Password of the user root: ", s.login.passwordFile, "--password-file"); err != nil {
+		if password, err = ask(ctx, "Password for root: ", s.login.passwordFile, "--password-file"); err != nil {
 			return err
 		}
 	}
@@ -85,12 +85,12 @@ func enableUsers(ctx context.Context, s *session, _ []string) error {
 		resp, err = c.ChangeUsers(ctx, changes...)
 	}
 	if errors.Is(err, client.ErrUnauthenticated) {
-		return errors.New("users are enabled, but this is not how root logs in: try another password, or set one with --secret-file FILE user passwd root")
+		return errors.New("authentication is enabled, but root's credentials were rejected: try another password, or reset it with --secret-file FILE user passwd root")
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Err, "kvorum: every client has to log in from here on: this one with --user root or $%s; make others with kvorum user add\n", userVariable)
+	fmt.Fprintf(s.Err, "kvorum: authentication is enabled: log in with --user root or $%s, and create more users with kvorum user add\n", userVariable)
 	return s.printChange(resp)
 }
 
@@ -130,7 +130,7 @@ func (s *session) changeUsers(ctx context.Context, changes ...*client.AuthChange
 
 func (s *session) printChange(resp *kvpb.AuthChangeResponse) error {
 	if behind := resp.GetBehind(); len(behind) > 0 {
-		fmt.Fprintf(s.Err, "kvorum: %s has not applied this yet, and lets users read what they could read before: see kvorum status, and stop it if it does not catch up\n",
+		fmt.Fprintf(s.Err, "kvorum: %s has not applied this change yet, and still allows reads under the old permissions: see kvorum status, and stop it if it does not catch up\n",
 			strings.Join(behind, ", "))
 	}
 	return s.print(resp)

@@ -146,7 +146,7 @@ func TestUsersAndRoles(t *testing.T) {
 		{"user show backup", 0, "NAME    ROLES  LOGS IN WITH\nbackup  -      password, nkey\nnkey " + public + "\n", ""},
 		{"user revoke alice db", 0, "", ""},
 		{"user revoke alice db", 1, "", "role_not_granted"},
-		{"user delete alice", 0, "", "node-3 has not applied this yet"},
+		{"user delete alice", 0, "", "node-3 has not applied this change yet"},
 		{"user delete alice", 3, "", "user_not_found"},
 		{"role delete db -o json", 0, `{"enabled":true,"auth_revision":"16"}` + "\n", ""},
 		{"role list", 0, "ROLE  ACCESS  KEYS\n", ""},

@@ -69,7 +69,7 @@ func certCommand() *command {
 			}
 			for _, name := range []string{"name", "host", "days", "all", "force"} {
 				if fs.Changed(name) && !slices.Contains(action.flags, name) {
-					return usagef("--%s is not for %s: see kvorum cert --help", name, args[0])
+					return usagef("--%s does not apply to %s: see kvorum cert --help", name, args[0])
 				}
 			}
 			if f.days < 1 || f.days > maxDays {
@@ -98,7 +98,7 @@ func (f certFlags) request(kind certs.Kind, name string) authority.Request {
 
 func certInit(s *session, f certFlags, args []string) error {
 	if len(args) > 0 {
-		return usagef("%s after init: its folder is --dir", given(len(args)))
+		return usagef("%s after init: use --dir to set the directory", given(len(args)))
 	}
 	a, err := authority.Create(f.dir, f.force)
 	if err != nil {
@@ -106,14 +106,14 @@ func certInit(s *session, f certFlags, args []string) error {
 	}
 	dir := shellWord(f.dir)
 	return s.print(nil,
-		a.Files().Cert+"  the CA's certificate, good until "+a.Ends().Format(time.DateOnly)+". All nodes and clients need it",
-		a.Files().Key+"  its key, only for kvorum cert. Whoever has it can enter the cluster: keep it off the nodes",
+		a.Files().Cert+"  the CA certificate, valid until "+a.Ends().Format(time.DateOnly)+". All nodes and clients need it",
+		a.Files().Key+"  its private key, only for kvorum cert. It grants access to the cluster: keep it off the nodes",
 		"",
-		"Next, make a certificate for each node, with all names and addresses at which clients reach it:",
+		"Next, issue a certificate for each node, with all names and addresses at which clients reach it:",
 		"  kvorum cert node --dir "+dir+" --name node-1 --host node-1,127.0.0.1,localhost",
-		"for each gateway for etcd's clients:",
+		"for each etcd gateway:",
 		"  kvorum cert gateway --dir "+dir+" --name etcd-1 --host etcd-1,127.0.0.1,localhost",
-		"and for each user who is to log in without a password:",
+		"and for each user who authenticates with a certificate:",
 		"  kvorum cert user --dir "+dir+" alice")
 }
 
@@ -124,7 +124,7 @@ func certIssue(kind certs.Kind) func(*session, certFlags, []string) error {
 			names = append(names, f.name)
 		}
 		if len(names) != 1 {
-			return usagef("%d names are given: want one, as in kvorum cert %s NAME", len(names), kind)
+			return usagef("got %d names: want one, as in kvorum cert %s NAME", len(names), kind)
 		}
 		name := names[0]
 		r := f.request(kind, name)
@@ -145,15 +145,15 @@ func certIssue(kind certs.Kind) func(*session, certFlags, []string) error {
 			about = "for clients that connect to " + strings.Join(r.Hosts, ", ")
 		}
 		return s.print(nil,
-			files.Cert+"  good until "+p.Certs[0].NotAfter.Format(time.DateOnly)+", "+about,
-			files.Key+"  its key",
+			files.Cert+"  valid until "+p.Certs[0].NotAfter.Format(time.DateOnly)+", "+about,
+			files.Key+"  its private key",
 			"Use them with: --cert-file "+shellWord(files.Cert)+" --key-file "+shellWord(files.Key)+" --ca-file "+shellWord(files.CA))
 	}
 }
 
 func certRenew(s *session, f certFlags, args []string) error {
 	if len(args) > 0 {
-		return usagef("%s after renew, which takes a folder with --dir", given(len(args)))
+		return usagef("%s after renew: use --dir to set the directory", given(len(args)))
 	}
 	a, err := authority.Open(f.dir)
 	if err != nil {
@@ -163,11 +163,11 @@ func certRenew(s *session, f certFlags, args []string) error {
 	lines := renewed
 	switch {
 	case len(renewed) > 0:
-		lines = append(lines, "are renewed, and their keys are as before. Copy them to where they are used: services take them without a restart")
+		lines = append(lines, "are renewed, with the same keys. Copy them to where they are used: services reload them without a restart")
 	case failed == nil && f.all:
-		lines = []string{"there are no certificates of nodes, gateways or users in " + f.dir}
+		lines = []string{"there are no node, gateway or user certificates in " + f.dir}
 	case failed == nil:
-		lines = []string{"nothing in " + f.dir + " ends within 30 days; --all renews everything"}
+		lines = []string{"nothing in " + f.dir + " expires within 30 days; --all renews everything"}
 	}
 	if err := s.print(nil, lines...); err != nil {
 		return err

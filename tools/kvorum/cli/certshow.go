@@ -24,7 +24,7 @@ type shownCert struct {
 // certShow prints all files that it can read, whatever is wrong with others.
 func certShow(s *session, _ certFlags, args []string) error {
 	if len(args) == 0 {
-		return usagef("name the files to show: kvorum cert show FILE...")
+		return usagef("FILE is missing: usage: kvorum cert show FILE...")
 	}
 	var failed []error
 	for _, path := range args {
@@ -39,7 +39,7 @@ func certShow(s *session, _ certFlags, args []string) error {
 			}
 		}
 		if len(p.Certs) == 0 {
-			failed = append(failed, fmt.Errorf("%s holds no certificate", path))
+			failed = append(failed, fmt.Errorf("%s contains no certificate", path))
 		}
 	}
 	return listed(errors.Join(failed...))

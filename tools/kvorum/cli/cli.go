@@ -157,7 +157,7 @@ func (s *session) main(ctx context.Context, args []string) error {
 		args = []string{"version"}
 	case len(args) == 0:
 		s.help()
-		return &usageError{"name a command: see above"}
+		return &usageError{"COMMAND is missing: see the list above"}
 	case args[0] == "help" && len(args) == 1:
 		s.help()
 		return nil

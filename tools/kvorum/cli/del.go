@@ -28,11 +28,11 @@ func delCommand() *command {
 			case err != nil:
 				return err
 			case *prefix && fs.Changed("if-revision"):
-				return usagef("--if-revision is for one key, not for --prefix")
+				return usagef("--if-revision cannot be used with --prefix")
 			case len(args) > 1 && (fs.Changed("if-revision") || *id != ""):
-				return usagef("--if-revision and --id are for one KEY")
+				return usagef("--if-revision and --id require a single KEY")
 			case *parts && (!*prefix || *prev || *id != ""):
-				return usagef("--parts is for --prefix, without --prev and --id")
+				return usagef("--parts requires --prefix, and cannot be used with --prev or --id")
 			}
 			c, err := s.connect(ctx)
 			if err != nil {
@@ -78,9 +78,9 @@ func (s *session) deletePrefix(ctx context.Context, c *client.Client, prefix str
 		res, err = c.DeleteRange(ctx, span, opts...)
 		if errors.Is(err, client.ErrTooLarge) {
 			if !s.asks() {
-				return nil, fmt.Errorf("%w: --parts does that, in several revisions", err)
+				return nil, fmt.Errorf("%w: use --parts to delete them in several revisions", err)
 			}
-			if parts = s.confirm(ctx, "These are too many keys for one revision. Delete them in parts?"); !parts {
+			if parts = s.confirm(ctx, "Too many keys for one revision. Delete them in parts?"); !parts {
 				return nil, errors.New("nothing was deleted")
 			}
 		}

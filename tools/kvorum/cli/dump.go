@@ -26,7 +26,7 @@ func dumpCommand() *command {
 			case !f.Valid():
 				return usagef("--format %s: want json, yaml or env", *format)
 			case len(args) == 2 && *format != "":
-				return usagef("--format is for stdout: leave out DIR")
+				return usagef("--format applies only to stdout: omit DIR")
 			}
 			snapshot, err := s.readPrefix(ctx, prefix)
 			if err != nil {

@@ -24,7 +24,7 @@ func electCommand() *command {
 		run: func(ctx context.Context, s *session, args []string) error {
 			switch {
 			case len(args) == 2 && *follow:
-				return usagef("--follow is for elect without VALUE")
+				return usagef("--follow cannot be used with VALUE")
 			case len(args) == 2:
 				return s.lead(ctx, args[0], []byte(args[1]), *ttl)
 			}
@@ -44,7 +44,7 @@ func electCommand() *command {
 			}
 			if l.Fence == 0 {
 				if s.width == 0 {
-					fmt.Fprintf(s.Err, "kvorum: nobody leads %s\n", keyText(args[0]))
+					fmt.Fprintf(s.Err, "kvorum: %s has no leader\n", keyText(args[0]))
 				}
 				return errNo
 			}
@@ -70,7 +70,7 @@ func (s *session) lead(ctx context.Context, name string, value []byte, ttl time.
 		}
 		select {
 		case <-e.Done():
-			return fmt.Errorf("the leadership is lost: %v", e.Err())
+			return fmt.Errorf("leadership lost: %v", e.Err())
 		case <-ctx.Done():
 		}
 		release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)

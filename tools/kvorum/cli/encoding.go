@@ -17,7 +17,7 @@ func utf8Text(data []byte) ([]byte, error) {
 	}
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		if !utf8.Valid(line) {
-			return nil, api.Errorf(api.KindBadRequest, "line %d is not in UTF-8: save the text as UTF-8, and send bytes as base64", i+1)
+			return nil, api.Errorf(api.KindBadRequest, "line %d is not valid UTF-8: save the text as UTF-8, and send bytes as base64", i+1)
 		}
 	}
 	return text, nil

@@ -21,9 +21,9 @@ func execCommand() *command {
 	return &command{
 		name: "exec", args: "PREFIX -- COMMAND [ARGUMENT...]", summary: "run a command with keys as its environment", least: 2, most: 1 << 20, flags: fs, signals: true,
 		example: "kvorum exec /app/ -- ./server",
-		details: "With the PREFIX /app/, the key /app/db/host is DB_HOST. All variables are of one revision. Keys for PATH, LD_* and other\n" +
+		details: "With the PREFIX /app/, the key /app/db/host is DB_HOST. All keys are read at one revision. Keys for PATH, LD_* and other\n" +
 			"variables that decide which code runs are ignored with a warning.\n\n" +
-			"For a restart, the command and all that it started get SIGTERM, and SIGKILL 5 s later. It keeps running while the cluster is\n" +
+			"For a restart, the command and its descendants get SIGTERM, and SIGKILL 5 s later. It keeps running while the cluster is\n" +
 			"unreachable, the prefix is empty, or a key cannot be a variable. When it exits by itself, so does kvorum, with its exit code.",
 		run: func(ctx context.Context, s *session, args []string) (err error) {
 			e.Logf = s.logf
@@ -58,7 +58,7 @@ func (s *session) execOnce(ctx context.Context, e *envvar.Environment, command [
 	if err == nil {
 		err = syscall.Exec(path, command, envvar.Merge(os.Environ(), env))
 	}
-	return fmt.Errorf("the command cannot be started: %w", err)
+	return fmt.Errorf("cannot start the command: %w", err)
 }
 
 // execRestarting runs in the supervisor process.
@@ -125,7 +125,7 @@ func (s *session) startJob(command, env []string) (*supervisor.Job, error) {
 	cmd.Env = envvar.Merge(os.Environ(), env)
 	job, err := supervisor.Start(cmd, s.Err)
 	if err != nil {
-		return nil, fmt.Errorf("the command cannot be started: %w", err)
+		return nil, fmt.Errorf("cannot start the command: %w", err)
 	}
 	return job, nil
 }

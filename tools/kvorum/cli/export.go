@@ -58,7 +58,7 @@ func (s *session) exportEtcd(ctx context.Context, from, file string) error {
 		case !errors.Is(err, client.ErrCompacted) || n == savesMax:
 			return err
 		}
-		fmt.Fprintln(s.Err, "kvorum: the revision was compacted meanwhile: beginning anew with a newer one")
+		fmt.Fprintln(s.Err, "kvorum: the revision was compacted during the export: restarting at a newer revision")
 	}
 }
 

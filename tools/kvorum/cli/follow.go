@@ -21,10 +21,10 @@ func (s *session) viewPrefix(ctx context.Context, prefix string) (*client.View, 
 	return c.View(ctx, client.Prefix(prefix), client.OnViewError(func(err error) {
 		if err == nil {
 			logged = ""
-			s.logf("following %s again", text(prefix))
+			s.logf("resumed watching %s", text(prefix))
 		} else if line := oneLine(err); line != logged {
 			logged = line
-			s.logf("cannot follow %s, retrying: %s", text(prefix), line)
+			s.logf("cannot watch %s, retrying: %s", text(prefix), line)
 		}
 	}))
 }

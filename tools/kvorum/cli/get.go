@@ -26,10 +26,10 @@ func (r *readFlags) add(fs *pflag.FlagSet) {
 
 func (r *readFlags) options() ([]client.ReadOption, error) {
 	if r.revision < 0 || r.minRevision < 0 {
-		return nil, usagef("a revision is not negative")
+		return nil, usagef("a revision must not be negative")
 	}
 	if r.at != "" && (r.revision != 0 || r.minRevision != 0 || r.serializable) {
-		return nil, usagef("--at excludes --revision, --min-revision and --serializable")
+		return nil, usagef("--at cannot be used with --revision, --min-revision or --serializable")
 	}
 	opts := []client.ReadOption{client.AtRevision(r.revision)}
 	if r.serializable {
@@ -68,7 +68,7 @@ func getCommand() *command {
 			case err != nil:
 				return err
 			case *raw && (*prefix || s.output != ""):
-				return usagef("--raw is for values alone, without --prefix and --output")
+				return usagef("--raw cannot be used with --prefix or --output")
 			case *prefix && len(args) > 1:
 				return usagef("--prefix takes one KEY")
 			}

@@ -23,7 +23,7 @@ func historyCommand() *command {
 			"also shows current and retained versions, with their times and authors.",
 		run: func(ctx context.Context, s *session, args []string) error {
 			if *from < 0 || *limit < 0 {
-				return usagef("--from and --limit are not negative")
+				return usagef("--from and --limit must not be negative")
 			}
 			c, err := s.connect(ctx)
 			if err != nil {

@@ -31,7 +31,7 @@ func importCommand() *command {
 			"              Ctrl-C, or until there are none for --until-idle. Stop all writers before it ends\n\n" +
 			"nats-kv copies the JetStream bucket BUCKET at URL into the running cluster, with its settings, history and\n" +
 			"delete markers. Entries get new revisions. Repeat the command to continue after an interruption, or to copy\n" +
-			"later changes. The flags --source-* apply to URL, the global flags to Kvorum.",
+			"later changes. The --source-* flags apply to URL, the global flags to Kvorum.",
 		run: func(ctx context.Context, s *session, args []string) error {
 			switch {
 			case args[0] == "nats-kv":
@@ -39,7 +39,7 @@ func importCommand() *command {
 			case args[0] != "etcd":
 				return unknown("store", args[0], []string{"etcd", "nats-kv"}, "kvorum import --help")
 			case b.given():
-				return usagef("--on-conflict and the flags --source-* are for nats-kv")
+				return usagef("--on-conflict and the --source-* flags apply only to nats-kv")
 			case strings.Contains(args[1], "://"):
 				return s.importLive(ctx, l, args[1], args[2])
 			}
@@ -106,7 +106,7 @@ func unrestorable(err error) error {
 // interrupted is what an error is called that comes from the end of a command's context.
 func interrupted(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
-		return errors.New("interrupted: there is no new file")
+		return errors.New("interrupted: no file was written")
 	}
 	return err
 }

@@ -51,7 +51,7 @@ func (s *session) importLive(ctx context.Context, l etcdLogin, source, file stri
 	if s.login.user != "" {
 		name, password, given := strings.Cut(s.login.user, ":")
 		if !given {
-			if password, err = s.password(ctx, "Password of "+name+": ", s.login.passwordFile, "--password-file"); err != nil {
+			if password, err = s.password(ctx, "Password for "+name+": ", s.login.passwordFile, "--password-file"); err != nil {
 				return err
 			}
 		}
@@ -71,16 +71,16 @@ func (s *session) importLive(ctx context.Context, l etcdLogin, source, file stri
 	}
 	end := "press Ctrl-C"
 	if l.idle > 0 {
-		end = fmt.Sprintf("wait until nothing was written for %v", l.idle)
+		end = fmt.Sprintf("wait until there have been no writes for %v", l.idle)
 	}
-	fmt.Fprintf(s.Err, "%d keys as of revision %d are copied and verified; recording further changes.\nStop all writers of the etcd, then %s.\n", b.keys, revision, end)
+	fmt.Fprintf(s.Err, "%d keys as of revision %d are copied and verified; recording further changes.\nStop all clients that write to etcd, then %s.\n", b.keys, revision, end)
 	b.ctx = context.WithoutCancel(ctx) // Ctrl-C is the sign to finish
 	revision, err = etcd.Follow(ctx, l.idle, func(revision int64, key string, deleted bool) {
 		if deleted {
-			fmt.Fprintf(s.Err, "revision %d deletes %s: somebody still writes, or its lease has ended\n", revision, text(key))
+			fmt.Fprintf(s.Err, "revision %d deletes %s: a client is still writing, or the key's lease has expired\n", revision, text(key))
 			return
 		}
-		fmt.Fprintf(s.Err, "revision %d writes %s: somebody still writes\n", revision, text(key))
+		fmt.Fprintf(s.Err, "revision %d writes %s: a client is still writing\n", revision, text(key))
 	})
 	if err != nil {
 		return err

@@ -40,7 +40,7 @@ func (b *bucketImport) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&b.tls.CA, "source-ca-file", "", "nats-kv: `file` with the CA certificate of the source")
 	fs.StringVar(&b.tls.Cert, "source-cert-file", "", "nats-kv: `file` with a client certificate for the source")
 	fs.StringVar(&b.tls.Key, "source-key-file", "", "nats-kv: `file` with the key of that certificate")
-	fs.StringVar(&b.context, "source-context", "", "nats-kv: take credentials and certificates for the source from the nats command line's context of this `name`")
+	fs.StringVar(&b.context, "source-context", "", "nats-kv: take credentials and certificates for the source from the nats CLI context with this `name`")
 	fs.StringVar(&b.domain, "source-domain", "", "nats-kv: JetStream domain `name` of the source")
 }
 
@@ -51,19 +51,19 @@ func (b *bucketImport) check(l etcdLogin, bucket string) error {
 	logins := slices.DeleteFunc([]string{b.user, b.nkeyFile, b.creds, b.context}, func(s string) bool { return s == "" })
 	switch {
 	case l.files.Given():
-		return usagef("--cacert, --cert and --key are for etcd: use --source-ca-file, --source-cert-file and --source-key-file")
+		return usagef("--cacert, --cert and --key apply only to etcd: use --source-ca-file, --source-cert-file and --source-key-file")
 	case l.idle < 0:
 		return usagef("--until-idle %v: want 0 or more", l.idle)
 	case !slices.Contains([]kvimport.Policy{kvimport.Fail, kvimport.Keep, kvimport.Overwrite}, kvimport.Policy(b.onConflict)):
 		return usagef("--on-conflict %s: want fail, keep or overwrite", text(b.onConflict))
 	case len(logins) > 1:
-		return usagef("--source-user, --source-nkey-file, --source-creds and --source-context are different ways to log in: give one")
+		return usagef("--source-user, --source-nkey-file, --source-creds and --source-context are mutually exclusive")
 	case b.passwordFile != "" && b.user == "":
 		return usagef("--source-password-file requires --source-user")
 	case strings.ContainsAny(b.domain, ".*> \t\r\n"):
 		return usagef("--source-domain %s: want a name without dots, wildcards and spaces", text(b.domain))
 	case api.CheckBucketName(bucket) != nil:
-		return usagef("%s is not a bucket name: use up to %d letters, digits, - and _", text(bucket), api.MaxBucketNameBytes)
+		return usagef("invalid bucket name %s: use up to %d letters, digits, - and _", text(bucket), api.MaxBucketNameBytes)
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func (s *session) connectSource(ctx context.Context, b *bucketImport, url string
 	if b.tls.Given() {
 		files, err := b.tls.Load(slog.Default())
 		if err != nil {
-			return nil, fmt.Errorf("the source's certificates: %w", err)
+			return nil, fmt.Errorf("loading the source's certificates: %w", err)
 		}
 		opts = append(opts, nats.Secure(files.ClientConfig()), nats.ClientTLSConfig(nil, files.Roots))
 	}
@@ -91,14 +91,14 @@ func (s *session) connectSource(ctx context.Context, b *bucketImport, url string
 	case b.nkeyFile != "":
 		login, err := nkeyLogin(b.nkeyFile)
 		if err != nil {
-			return nil, fmt.Errorf("the source's nkey: %w", err)
+			return nil, fmt.Errorf("loading the source's nkey: %w", err)
 		}
 		opts = append(opts, login)
 	case b.user != "":
 		if !given {
 			var err error
 			prompt := &session{Streams: s.Streams, errTerminal: s.errTerminal} // s would remember the password for Kvorum
-			if password, err = prompt.password(ctx, "Password of "+name+" at the source: ", b.passwordFile, "--source-password-file"); err != nil {
+			if password, err = prompt.password(ctx, "Password for "+name+" at the source: ", b.passwordFile, "--source-password-file"); err != nil {
 				return nil, err
 			}
 		}
@@ -137,7 +137,7 @@ func (s *session) importBucket(ctx context.Context, b *bucketImport, l etcdLogin
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("interrupted after %d entries: run the command again to continue", r.Copied)
 	case errors.Is(err, kvimport.ErrConflict):
-		return fmt.Errorf("%w. Choose with --on-conflict keep or --on-conflict overwrite", err)
+		return fmt.Errorf("%w. Use --on-conflict keep or --on-conflict overwrite", err)
 	case err != nil && r.Copied > 0:
 		return fmt.Errorf("%w (entries copied so far: %d; once this is fixed, run the command again to continue)", err, r.Copied)
 	case err != nil:

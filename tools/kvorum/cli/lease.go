@@ -47,7 +47,7 @@ func leaseCommand() *command {
 func leaseID(text string) (int64, error) {
 	id, err := strconv.ParseUint(text, 16, 64)
 	if err != nil || len(text) != 16 || id == 0 {
-		return 0, usagef("%q is no lease id: want 16 hex digits", text)
+		return 0, usagef("invalid lease ID %q: want 16 hex digits", text)
 	}
 	return int64(id), nil
 }
@@ -55,7 +55,7 @@ func leaseID(text string) (int64, error) {
 func grantLease(ctx context.Context, s *session, ttl, id string) error {
 	d, err := flagvalue.ParseDuration(ttl)
 	if err != nil || d%time.Millisecond != 0 {
-		return usagef("%q is no TTL: want a duration of whole milliseconds, such as 5s", ttl)
+		return usagef("invalid TTL %q: want a duration of whole milliseconds, such as 5s", ttl)
 	}
 	req := &kvpb.LeaseGrantRequest{TtlMillis: d.Milliseconds()}
 	if id != "" {

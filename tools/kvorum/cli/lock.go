@@ -61,7 +61,7 @@ func lockCommand() *command {
 				s.onScreen()
 				return s.printQueue(ctx, args[0])
 			case len(args) < 2:
-				return usagef("no COMMAND is given: usage: kvorum lock NAME -- COMMAND [ARGUMENT...]")
+				return usagef("COMMAND is missing: usage: kvorum lock NAME -- COMMAND [ARGUMENT...]")
 			case *wait < 0:
 				return usagef("--wait %s: want 0 or more", *wait)
 			case !supervisor.IsSupervisor():
@@ -115,7 +115,7 @@ func (s *session) lockWithin(ctx context.Context, lock *client.Election, name st
 	defer cancel()
 	notice := time.AfterFunc(noticeAfter, func() {
 		if l, err := lock.Leader(limited); err == nil && l.Fence != 0 && lock.Fence() == 0 {
-			fmt.Fprintf(s.Err, "kvorum: waiting for %s: %s has it\n", keyText(name), holder(l.Value, l.Lease))
+			fmt.Fprintf(s.Err, "kvorum: waiting for %s: held by %s\n", keyText(name), holder(l.Value, l.Lease))
 		}
 	})
 	defer notice.Stop()
@@ -123,7 +123,7 @@ func (s *session) lockWithin(ctx context.Context, lock *client.Election, name st
 	_, err := lock.Campaign(limited, fmt.Appendf(nil, "%s pid %d", host, os.Getppid()))
 	switch {
 	case ctx.Err() != nil:
-		fmt.Fprintln(s.Err, "kvorum: interrupted while it waited: the command was not run")
+		fmt.Fprintln(s.Err, "kvorum: interrupted while waiting: the command was not run")
 		if code := exitCode(0); supervisor.HasTerminal() && errors.As(context.Cause(ctx), &code) {
 			return code
 		}
@@ -134,7 +134,7 @@ func (s *session) lockWithin(ctx context.Context, lock *client.Election, name st
 	who, cancel := context.WithTimeout(ctx, noticeAfter)
 	defer cancel()
 	l, _ := lock.Leader(who)
-	fmt.Fprintf(s.Err, "kvorum: gave up after %s, the command was not run: %s has %s\n", wait, holder(l.Value, l.Lease), keyText(name))
+	fmt.Fprintf(s.Err, "kvorum: timed out after %s, the command was not run: %s holds %s\n", wait, holder(l.Value, l.Lease), keyText(name))
 	return errNo
 }
 
@@ -197,7 +197,7 @@ func (s *session) runUnder(typed, ctx context.Context, lock *client.Election, he
 	cmd.Env = append(os.Environ(), fmt.Sprintf("KVORUM_FENCE=%d", lock.Fence()), "KVORUM_LOCK="+args[0], fmt.Sprintf("KVORUM_LEASE=%016x", uint64(held.Lease())))
 	j, err := supervisor.Start(cmd, s.Err)
 	if err != nil {
-		return fmt.Errorf("the command cannot be started: %w", err)
+		return fmt.Errorf("cannot start the command: %w", err)
 	}
 	j.Urgent = func() bool { return held.Left() < ttl/killAt }
 	signal.Ignore(syscall.SIGTTOU) // what is said from here on must not stop this process
@@ -208,7 +208,7 @@ func (s *session) runUnder(typed, ctx context.Context, lock *client.Election, he
 			running = false
 		case <-lock.Done():
 			running, lost = false, true
-			fmt.Fprintf(s.Err, "kvorum: the lock is lost, the command is ended: %s\n", oneLine(lock.Err()))
+			fmt.Fprintf(s.Err, "kvorum: the lock is lost, terminating the command: %s\n", oneLine(lock.Err()))
 			j.Stop()
 		case <-ctx.Done():
 			running = false
@@ -216,14 +216,14 @@ func (s *session) runUnder(typed, ctx context.Context, lock *client.Election, he
 		case <-time.After(min(lookAtLease, max(held.Left()-ttl/askAt, time.Millisecond))):
 			if held.Left() < ttl/askAt && held.Err() == nil {
 				running, lost = false, true
-				fmt.Fprintf(s.Err, "kvorum: the lock could not be renewed, the command is ended before another has it\n")
+				fmt.Fprintf(s.Err, "kvorum: cannot renew the lock, terminating the command before the lock expires\n")
 				j.Stop()
 			}
 		}
 	}
 	background, err := j.Finish(typed.Err() != nil)
 	if background {
-		fmt.Fprintf(s.Err, "kvorum: what the command left in the background goes on without the lock: have the command wait for it\n")
+		fmt.Fprintf(s.Err, "kvorum: the command's background processes continue without the lock: make the command wait for them\n")
 	}
 	if err != nil || !lost {
 		return err

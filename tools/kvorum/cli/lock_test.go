@@ -118,7 +118,7 @@ func TestLock(t *testing.T) {
 		"success":         {command: []string{"sh", "-c", "cat; echo $KVORUM_FENCE $KVORUM_LOCK $KVORUM_LEASE"}, stdout: "in12 /l 0000000000000001\n"},
 		"failure":         {command: []string{"sh", "-c", "exit 5"}, code: 5},
 		"killed":          {command: []string{"sh", "-c", "kill -9 $$"}, code: 137},
-		"no command":      {command: []string{"/nowhere/command"}, code: 1, stderr: "cannot be started"},
+		"no command":      {command: []string{"/nowhere/command"}, code: 1, stderr: "cannot start the command"},
 		"interrupted":     {command: []string{"sh", "-c", strings.ReplaceAll(waits, "%", "interrupt")}, code: 7, stdout: "interrupt\nterm\n"},
 		"lost":            {command: []string{"sh", "-c", strings.ReplaceAll(waits, "%", "lose")}, lose: true, code: 7, stdout: "lose\nterm\n", stderr: "the lock is lost"},
 		"lost, and ended": {command: []string{"sh", "-c", strings.ReplaceAll(strings.ReplaceAll(waits, "%", "lose"), "7", "0")}, lose: true, code: 1, stdout: "lose\nterm\n", stderr: "the lock is lost"},
@@ -171,7 +171,7 @@ func TestElect(t *testing.T) {
 		t.Errorf("campaigned with %q", value)
 	}
 	on["12"] = func() { l.over.Store(true) }
-	if code, _, stderr := l.run(t, on, "elect", "--ttl", shortTTL, "/l", "server 1"); code != 1 || !strings.Contains(stderr, "the leadership is lost") {
+	if code, _, stderr := l.run(t, on, "elect", "--ttl", shortTTL, "/l", "server 1"); code != 1 || !strings.Contains(stderr, "leadership lost") {
 		t.Errorf("exit code %d, stderr %q", code, stderr)
 	}
 }

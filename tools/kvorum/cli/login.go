@@ -47,7 +47,7 @@ func (l *login) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&l.nkeyFile, "nkey-file", l.nkeyFile, "`file` with an nkey to authenticate with, from kvorum user key")
 	fs.StringVar(&l.secretFile, "secret-file", l.secretFile, "`file` with the cluster secret, which grants full access")
 	l.tls.Flags(fs)
-	fs.StringVar(&l.context, "context", l.context, "connect with the nats command line's context of this `name`")
+	fs.StringVar(&l.context, "context", l.context, "connect using the nats CLI context with this `name`")
 	l.hub.Flags(fs)
 }
 
@@ -68,7 +68,7 @@ func (l *login) ways() (n int) {
 func (l *login) check() error {
 	switch {
 	case l.ways() > 1:
-		return usagef("--user, --nkey-file, --secret-file and --creds are different ways to log in: give one")
+		return usagef("--user, --nkey-file, --secret-file and --creds are mutually exclusive")
 	case l.secretFile != "" && l.hub.OnHub():
 		return usagef("--secret-file is for a connection to the nodes, and must not be sent to a NATS hub: remove it, or --subject-prefix")
 	}
@@ -141,7 +141,7 @@ func nkeyLogin(path string) (nats.Option, error) {
 	}
 	pair, err := nkeys.ParseDecoratedUserNKey(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s has no key of a user: %w", path, err)
+		return nil, fmt.Errorf("%s contains no user nkey: %w", path, err)
 	}
 	public, err := pair.PublicKey()
 	return nats.Nkey(public, pair.Sign), err
@@ -162,7 +162,7 @@ func (s *session) passwordLogin(ctx context.Context, user string) (nats.Option, 
 	name, password, given := strings.Cut(user, ":")
 	if !given {
 		var err error
-		if password, err = s.password(ctx, "Password of "+name+": ", s.login.passwordFile, "--password-file"); err != nil {
+		if password, err = s.password(ctx, "Password for "+name+": ", s.login.passwordFile, "--password-file"); err != nil {
 			return nil, err
 		}
 	}
@@ -203,7 +203,7 @@ func (s *session) password(ctx context.Context, question, file, flag string) (st
 		return cmp.Or(p.Text, p.Legacy), nil
 	}
 	if !s.asks() {
-		return "", usagef("there is no terminal to ask for the password at: give a file with it as %s", flag)
+		return "", usagef("cannot prompt for the password without a terminal: use %s", flag)
 	}
 	return s.secretly(ctx, question)
 }
@@ -221,9 +221,9 @@ func (s *session) newPassword(ctx context.Context, question, file, flag string) 
 	if err != nil {
 		return "", err
 	}
-	again, err := s.secretly(ctx, "The same again: ")
+	again, err := s.secretly(ctx, "Repeat the password: ")
 	if err == nil && again != password {
-		err = errors.New("these are two passwords: nothing was changed")
+		err = errors.New("the passwords do not match: nothing was changed")
 	}
 	return password, err
 }
@@ -233,7 +233,7 @@ func (s *session) secretly(ctx context.Context, question string) (string, error)
 	fd := int(s.In.(*os.File).Fd()) // s.asks
 	before, err := term.GetState(fd)
 	if err != nil {
-		return "", fmt.Errorf("ask for a password: %w", err)
+		return "", fmt.Errorf("read the password: %w", err)
 	}
 	fmt.Fprint(s.Err, question)
 	defer fmt.Fprintln(s.Err)
@@ -249,7 +249,7 @@ func (s *session) secretly(ctx context.Context, question string) (string, error)
 	select {
 	case a := <-answer:
 		if a.err == nil && len(a.text) == 0 {
-			a.err = errors.New("no password was given")
+			a.err = errors.New("no password was entered")
 		}
 		return string(a.text), a.err
 	case <-ctx.Done():
@@ -264,10 +264,10 @@ func explainLogin(err error) error {
 		return api.Errorf(api.KindUnauthenticated, "the server requires authentication: log in with --user NAME, $%s, --nkey-file, --creds or a certificate", userVariable)
 	}
 	if err != nil && strings.Contains(err.Error(), "signed by unknown authority") {
-		return api.Errorf(api.KindOf(err), "the servers' certificates are of a CA that this machine does not know: name its certificate with --ca-file")
+		return api.Errorf(api.KindOf(err), "the server's certificate is signed by an unknown CA: pass the CA certificate with --ca-file")
 	}
 	if err != nil && strings.Contains(err.Error(), "tls: certificate required") {
-		return api.Errorf(api.KindOf(err), "the server requires a client certificate: give --cert-file and --key-file")
+		return api.Errorf(api.KindOf(err), "the server requires a client certificate: use --cert-file and --key-file")
 	}
 	// In TLS 1.3, the client's first write can fail before it has read the server's alert.
 	if err != nil && strings.Contains(err.Error(), "closed by remote after TLS handshake") {

@@ -41,7 +41,7 @@ func memberCommand() *command {
 			case change == nil && len(args) > 1, change != nil && len(args) == 1:
 				return usagef("%s after %s: see kvorum member --help", given(len(args)-1), args[0])
 			case addresses != (args[0] == "update"):
-				return usagef("addresses are for update, which needs one: see kvorum member --help")
+				return usagef("address flags apply only to update, which requires at least one: see kvorum member --help")
 			}
 			c, err := s.connect(ctx)
 			if err != nil {

@@ -27,9 +27,9 @@ func natsConfigCommand() *command {
 		example: "kvorum nats-config --account APP n1:7422 n2:7422 n3:7422\n" +
 			"kvorum nats-config --account APP --subject-prefix eu --link-account KVORUM_EU nats://hub:PASSWORD@eu1:7422",
 		details: "Prints the settings with which the servers of a NATS cluster, the hub, connect to a store. Each ADDRESS is\n" +
-			"the --leaf-listen of a node, with the link's login if the store has users. All clients of the hub have the\n" +
-			"rights of that one user: the hub's permissions can separate stores, but not keys. This command connects\n" +
-			"to nothing.",
+			"the --leaf-listen of a node, with the link's credentials if authentication is enabled. All clients of the hub\n" +
+			"share that user's permissions: the hub's own permissions can separate stores, but not keys. This command\n" +
+			"works offline.",
 		run: func(_ context.Context, s *session, addresses []string) error {
 			if s.output != "" {
 				return usagef("nats-config prints NATS's own format: remove --output")

@@ -24,7 +24,7 @@ func (s *session) noticeSilence() (stop func() bool) {
 	}
 	to := s.Err
 	return time.AfterFunc(noticeAfter, func() {
-		fmt.Fprintf(to, "kvorum: no answer yet from %s: trying for %v\n", svc.RedactURLs(s.server), s.timeout)
+		fmt.Fprintf(to, "kvorum: no response yet from %s: retrying for up to %v\n", svc.RedactURLs(s.server), s.timeout)
 	}).Stop
 }
 
@@ -36,7 +36,7 @@ func (s *session) noticeNoLeader(c *client.Client) {
 	to := s.Err
 	time.AfterFunc(noticeAfter, func() {
 		if status, err := c.Status(context.Background()); err == nil && status.GetLeader() == "" {
-			fmt.Fprintf(to, "kvorum: the cluster has no leader: requests wait for one for %v\n", s.timeout)
+			fmt.Fprintf(to, "kvorum: the cluster has no leader: waiting up to %v for an election\n", s.timeout)
 		}
 	})
 }

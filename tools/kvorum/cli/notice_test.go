@@ -22,8 +22,8 @@ func TestNotices(t *testing.T) {
 		"kv.admin.status": func(*nats.Msg) *nats.Msg { return answer(&kvpb.StatusResponse{Node: "node-1"}) },
 	})
 	for server, want := range map[string]string{
-		"nats://a:s3cret@127.0.0.1:1": "kvorum: no answer yet from nats://127.0.0.1:1: trying for 1h0m0s",
-		leaderless:                    "kvorum: the cluster has no leader: requests wait for one for 1h0m0s",
+		"nats://a:s3cret@127.0.0.1:1": "kvorum: no response yet from nats://127.0.0.1:1: retrying for up to 1h0m0s",
+		leaderless:                    "kvorum: the cluster has no leader: waiting up to 1h0m0s for an election",
 	} {
 		keys, screen := terminal(t)
 		ctx, interrupt := context.WithTimeout(t.Context(), patience)

@@ -77,23 +77,23 @@ func (s *session) value(ctx context.Context, args []string) ([]byte, error) {
 	case info.Mode().IsRegular():
 		// In the body of a loop that reads a file, what is left of it is not meant.
 		if at, err := stdin.Seek(0, io.SeekCurrent); err != nil || at > 0 {
-			return nil, usagef("no VALUE is given, and stdin has been read in part: give VALUE, or - for the rest of stdin")
+			return nil, usagef("VALUE is missing, and stdin has been partly read: pass VALUE, or - for the rest of stdin")
 		}
 		return s.argument(ctx, "-", api.MaxRequestBytes)
 	case info.Mode()&(os.ModeNamedPipe|os.ModeSocket) == 0:
 		return nil, errNoValue
 	}
-	fmt.Fprintln(s.Err, "kvorum: no VALUE is given: it is read from stdin, to its end")
+	fmt.Fprintln(s.Err, "kvorum: no VALUE argument: reading the value from stdin until EOF")
 	value, err := s.argument(ctx, "-", api.MaxRequestBytes)
 	if err == nil && len(value) == 0 {
-		return nil, usagef("no VALUE is given, and stdin is empty: give VALUE, '' or - for an empty one")
+		return nil, usagef("VALUE is missing, and stdin is empty: pass VALUE, or '' or - for an empty value")
 	}
 	return value, err
 }
 
 var errInterrupted = errors.New("interrupted")
 
-var errNoValue = usagef("no VALUE is given, and stdin is neither a file nor a pipe: usage: kvorum put KEY VALUE")
+var errNoValue = usagef("VALUE is missing, and stdin is neither a file nor a pipe: usage: kvorum put KEY VALUE")
 
 // argument is an argument, or for "-" what stdin has, up to a number of bytes.
 func (s *session) argument(ctx context.Context, arg string, limit int64) ([]byte, error) {
@@ -101,7 +101,7 @@ func (s *session) argument(ctx context.Context, arg string, limit int64) ([]byte
 		return []byte(arg), nil
 	}
 	if term.Width(s.In) > 0 {
-		fmt.Fprintln(s.Err, "kvorum: type it, and end with Ctrl-D on a line of its own")
+		fmt.Fprintln(s.Err, "kvorum: type the value, then press Ctrl-D on a line of its own")
 	}
 	var data []byte
 	var err error

@@ -15,15 +15,15 @@ func registerCommand() *command {
 	config := register.Config{Check: hook.Command{Name: "--check"}}
 	fs := flagSet()
 	fs.StringVar(&config.Check.Line, "check", "", "shell `COMMAND` that must succeed for the key to exist")
-	fs.DurationVar(&config.Interval, "interval", 2*time.Second, "the pause between two checks of the service and of the key")
-	fs.DurationVar(&config.Check.Timeout, "hook-timeout", 5*time.Second, "how long --check may take")
-	fs.DurationVar(&config.TTL, "ttl", client.DefaultSessionTTL, "how long the key stays after this machine has failed")
+	fs.DurationVar(&config.Interval, "interval", 2*time.Second, "interval between checks of the service and the key")
+	fs.DurationVar(&config.Check.Timeout, "hook-timeout", 5*time.Second, "timeout of --check")
+	fs.DurationVar(&config.TTL, "ttl", client.DefaultSessionTTL, "how long the key remains after this machine fails")
 	return &command{
 		name: "register", args: "KEY VALUE [-- COMMAND...]", summary: "register a service while it is healthy", least: 2, most: 1 << 20, flags: fs, signals: true,
 		example: "kvorum register /web/a 10.0.0.7 -- ./server",
 		details: "The key is removed when the check fails or the command exits, and written again when the check passes, after an outage, and\n" +
-			"if somebody deletes it. An outage never stops the command. Without a command, the key stays until kvorum is interrupted.\n\n" +
-			"When kvorum is terminated or killed, the key is removed first. Then the command and all that it started get SIGTERM, and\n" +
+			"if another client deletes it. An outage never stops the command. Without a command, the key stays until kvorum is interrupted.\n\n" +
+			"When kvorum is terminated or killed, the key is removed first. Then the command and its descendants get SIGTERM, and\n" +
 			"SIGKILL 5 s later. The exit code is the command's.",
 		run: func(ctx context.Context, s *session, args []string) error {
 			config.Key, config.Value, config.Logf = args[0], []byte(args[1]), s.logf

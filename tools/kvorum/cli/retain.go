@@ -33,7 +33,7 @@ func retainCommand() *command {
 			case err != nil:
 				return err
 			case set && (*remove || *purge) || *remove && *purge:
-				return usagef("--versions, --remove and --purge exclude each other")
+				return usagef("--versions, --remove and --purge are mutually exclusive")
 			case set && (*versions < 1 || *versions > api.MaxRetainedVersions):
 				return usagef("--versions %d: want 1 to %d; --remove removes a rule", *versions, api.MaxRetainedVersions)
 			case maxAge > 0 && !set:

@@ -21,11 +21,11 @@ func revertCommand() *command {
 		example: "kvorum revert --to 120 /db/\n" +
 			"kvorum revert --to 120 --dry-run /db/primary",
 		details: "A KEY that ends with / is a prefix. Prints the changes, like diff. They are one transaction: if one of the\n" +
-			"keys is modified concurrently, nothing changes and the exit code is 3. A key whose lease has ended stays\n" +
+			"keys is modified concurrently, nothing changes and the exit code is 3. A key whose lease is gone stays\n" +
 			"deleted. Before the compacted revision, it needs the versions that kvorum retain keeps.\n\n" + timeHelp,
 		run: func(ctx context.Context, s *session, args []string) error {
 			if *to == "" {
-				return usagef("--to is missing: it is the revision or time to go back to")
+				return usagef("--to is missing: specify the revision or time to restore")
 			}
 			then, err := s.momentOf("--to", *to)
 			if err != nil {
@@ -42,13 +42,13 @@ func revertCommand() *command {
 			}
 			err = each(differences(ctx, r.c, span, client.Moment{Revision: now.Revision}, then), 0, func(d difference) error { return r.add(ctx, d) })
 			if err == nil && r.keys > len(r.step.changes) && !r.inParts && !r.dry {
-				err = api.Errorf(api.KindTooLarge, "%d keys are too much for one transaction: --parts writes them as several revisions", r.keys)
+				err = api.Errorf(api.KindTooLarge, "%d keys do not fit in one transaction: --parts writes them as several revisions", r.keys)
 			}
 			if err == nil {
 				err = r.commit(ctx)
 			}
 			if err == nil && r.done > 0 {
-				fmt.Fprintf(s.Err, "kvorum: kvorum revert --to %d undoes this\n", now.Revision)
+				fmt.Fprintf(s.Err, "kvorum: to undo this, use kvorum revert --to %d\n", now.Revision)
 			} else if err != nil && !r.dry {
 				err = fmt.Errorf("%d keys were changed: %w", r.done, err)
 			}
@@ -185,7 +185,7 @@ func (r *revert) transact(ctx context.Context, now step) error {
 		return err
 	}
 	if !res.Succeeded {
-		return api.Errorf(api.KindCompareFailed, "somebody else has changed one of them in the meantime: look at them, and try again")
+		return api.Errorf(api.KindCompareFailed, "one of the keys was modified concurrently: review them, and try again")
 	}
 	r.done += len(now.ops)
 	for _, d := range now.changes {

@@ -17,7 +17,7 @@ func roleCommand() *command {
 	span := func(key string) (client.Span, error) {
 		switch {
 		case *prefix && fs.Changed("to"):
-			return client.Span{}, usagef("--prefix and --to exclude each other")
+			return client.Span{}, usagef("--prefix and --to are mutually exclusive")
 		case *prefix:
 			return client.Prefix(key), nil
 		case fs.Changed("to"):

@@ -35,9 +35,9 @@ func snapshotCommand() *command {
 			}
 			switch {
 			case *follow && *alone:
-				return usagef("--follow needs a quorum: it cannot be --serializable")
+				return usagef("--follow needs a quorum, and cannot be used with --serializable")
 			case *follow && args[0] == "-":
-				return usagef("--follow writes files: name a directory")
+				return usagef("--follow cannot write to stdout: specify a directory")
 			case *follow:
 				return followSnapshot(ctx, s, args[0], options)
 			case *alone:
@@ -108,7 +108,7 @@ type save struct {
 	progress func()           // called for each page, if not nil
 }
 
-var errSaveInterrupted = errors.New("interrupted: nothing is saved")
+var errSaveInterrupted = errors.New("interrupted: nothing was saved")
 
 // saveNew writes a new file with all that the store holds. Where its revision is compacted
 // meanwhile, it begins anew with a newer one.
@@ -125,7 +125,7 @@ func (s *session) saveNew(ctx context.Context, c *client.Client, how save, creat
 		if !errors.Is(err, client.ErrCompacted) || n == savesMax || how.at != nil {
 			return done, err
 		}
-		fmt.Fprintf(s.Err, "kvorum: revision %d was compacted meanwhile: beginning anew with a newer one\n", done.Revision)
+		fmt.Fprintf(s.Err, "kvorum: revision %d was compacted during the backup: restarting at a newer revision\n", done.Revision)
 	}
 }
 

@@ -68,7 +68,7 @@ func TestSnapshotSave(t *testing.T) {
 		return nil
 	})
 	code, out, errs := run(t, "", "snapshot", "save", file, "--server", url)
-	if code != 0 || !strings.Contains(out, "has 2 keys") || !strings.Contains(out, "revision 7") || !strings.Contains(errs, "beginning anew") {
+	if code != 0 || !strings.Contains(out, "has 2 keys") || !strings.Contains(out, "revision 7") || !strings.Contains(errs, "restarting at a newer revision") {
 		t.Fatalf("exit %d, %q, %q", code, out, errs)
 	}
 	if b := readBackup(t, file); len(b.Kvs) != 2 || string(b.Kvs[1].Key) != "/b" {

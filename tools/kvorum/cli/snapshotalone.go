@@ -31,9 +31,9 @@ func backupOfOne(ctx context.Context, c *client.Client) (*kvpb.BackupRequest, er
 	}
 	switch {
 	case newest == nil:
-		return nil, errors.New("no node has all of its data: look at `kvorum status`")
+		return nil, errors.New("no reachable node has intact data: see `kvorum status`")
 	case here.GetAppliedIndex() < newest.GetAppliedIndex():
-		return nil, fmt.Errorf("%s has newer data than %s: connect to that one, with --server", newest.GetNode(), c.Conn().ConnectedServerName())
+		return nil, fmt.Errorf("%s has newer data than %s: connect to it with --server", newest.GetNode(), c.Conn().ConnectedServerName())
 	}
 	return &kvpb.BackupRequest{Revision: here.GetRevision()}, nil
 }
@@ -43,5 +43,5 @@ func explainSave(err error) error {
 	if k := api.KindOf(err); k != api.KindNoLeader && k != api.KindTimeout {
 		return err
 	}
-	return fmt.Errorf("%w; if a majority of the nodes is lost for good, --serializable saves what another one has", err)
+	return fmt.Errorf("%w; if a majority of the nodes is permanently lost, --serializable backs up a surviving node", err)
 }

@@ -74,7 +74,7 @@ func (f *following) warnIfStalled(now time.Time, cause error) {
 
 // cause is the best known reason for a lack of progress.
 func (f *following) cause() error {
-	return cmp.Or(f.failure, f.client.Conn().LastError(), errors.New("no quorum of nodes answers"))
+	return cmp.Or(f.failure, f.client.Conn().LastError(), errors.New("no quorum is reachable"))
 }
 
 // metadata returns everything but the keys as of a revision, 0 for the newest.

@@ -21,7 +21,7 @@ const sampleKeys = 64
 var errNewUID = errors.New("the cluster has a UID now")
 
 func errOtherCluster(format string, args ...any) error {
-	return fmt.Errorf("the backup is of another cluster, or this one was restored since (%s): check --server, or name a new directory", fmt.Sprintf(format, args...))
+	return fmt.Errorf("the backup belongs to another cluster, or this cluster has since been restored (%s): check --server, or use a new directory", fmt.Sprintf(format, args...))
 }
 
 // checkUID refuses a reply from another cluster. The client reconnects by itself, possibly

@@ -31,7 +31,7 @@ func (f *following) dueEntry(ctx context.Context) (*kvpb.BackupPage, error) {
 			return nil, err
 		}
 		if page.Entry.GetNumber() != last.NextEntry || page.Revision < last.Revision {
-			return nil, api.Errorf(api.KindInternal, "entry %d of the cluster's journal does not follow revision %d of the backup: name a new directory", last.NextEntry, last.Revision)
+			return nil, api.Errorf(api.KindInternal, "entry %d of the cluster's journal does not follow revision %d of the backup: use a new directory", last.NextEntry, last.Revision)
 		}
 		f.fetched = page
 	}

@@ -57,7 +57,7 @@ func statusCommand() *command {
 // noAnswer is the error of a request to one node, which may not exist or not run.
 func noAnswer(node string, err error) error {
 	if errors.Is(err, client.ErrUnavailable) && strings.Contains(err.Error(), "nothing answers") {
-		return api.Errorf(api.KindUnavailable, "no node called %q answers: `kvorum status` shows all members", node)
+		return api.Errorf(api.KindUnavailable, "no response from a node named %q: `kvorum status` shows all members", node)
 	}
 	return err
 }
@@ -101,7 +101,7 @@ func (s *session) printStatus(all []client.NodeStatus) error {
 		}
 	}
 	if len(silent) > 0 {
-		return fmt.Errorf("no answer from %s: check that it runs and can be reached", strings.Join(silent, ", "))
+		return fmt.Errorf("no response from %s: check that it is running and reachable", strings.Join(silent, ", "))
 	}
 	return nil
 }

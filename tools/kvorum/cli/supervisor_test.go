@@ -111,7 +111,7 @@ func TestNotRenewed(t *testing.T) {
 		if l.freed.Load() != 1 { // a session that is over gives nothing back
 			continue
 		}
-		if code != 128+int(syscall.SIGKILL) || stdout != "silence\n" || !strings.Contains(stderr, "before another has it") {
+		if code != 128+int(syscall.SIGKILL) || stdout != "silence\n" || !strings.Contains(stderr, "before the lock expires") {
 			t.Errorf("exit code %d, stdout %q, stderr %q", code, stdout, stderr)
 		}
 		return
@@ -141,7 +141,7 @@ func TestLeftInTheBackground(t *testing.T) {
 	l := newLocked(t)
 	code, stdout, stderr := l.run(t, map[string]func(){}, "lock", "/l", "--", "sh", "-c", "sleep 1000 >/dev/null 2>&1 & echo $!")
 	pid, err := strconv.Atoi(strings.TrimSpace(stdout))
-	if err != nil || code != 0 || !strings.Contains(stderr, "goes on without the lock") {
+	if err != nil || code != 0 || !strings.Contains(stderr, "continue without the lock") {
 		t.Fatalf("exit code %d, stdout %q, stderr %q", code, stdout, stderr)
 	}
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
@@ -227,7 +227,7 @@ func TestWhoHasIt(t *testing.T) {
 	l := newLocked(t)
 	l.another.Store(true)
 	code, _, stderr := l.run(t, map[string]func(){}, "lock", "--wait", "4s", "/l", "--", "echo", "it ran")
-	if code != cli.ExitNo || !strings.Contains(stderr, "waiting for /l: a b has it") || !strings.Contains(stderr, "a b has /l") {
+	if code != cli.ExitNo || !strings.Contains(stderr, "waiting for /l: held by a b") || !strings.Contains(stderr, "a b holds /l") {
 		t.Errorf("exit code %d, stderr %q", code, stderr)
 	}
 }

@@ -20,14 +20,14 @@ func syncCommand() *command {
 	once := fs.Bool("once", false, "update the files once and exit")
 	fs.StringVar(&config.Check.Line, "check", "", "shell `COMMAND` that must accept the new files, which are in $KVORUM_DIR, before they are installed")
 	fs.StringVar(&config.Reload.Line, "reload", "", "shell `COMMAND` to run after files have changed")
-	timeout := fs.Duration("hook-timeout", time.Minute, "how long --check and --reload may take")
+	timeout := fs.Duration("hook-timeout", time.Minute, "timeout of --check and --reload")
 	mode := fs.String("mode", "", "octal `MODE` of the files; by default that of the replaced file, or 0644 less the umask")
 	owner := fs.String("owner", "", "`USER[:GROUP]` of the files; by default that of the replaced file")
 	fs.BoolVar(&config.AllowEmpty, "allow-empty", false, "accept a prefix without keys, and a template that renders nothing")
 	return &command{
 		name: "sync", args: "PREFIX DIR", summary: "keep files in sync with a prefix", least: 1, most: 2, flags: fs,
 		example: "kvorum sync /app/ /etc/app",
-		details: "Writes a file for each key or, with --template, only the templates. The files are of one revision and are replaced\n" +
+		details: "Writes a file for each key or, with --template, only the templates. The files reflect one revision and are replaced\n" +
 			"atomically. --reload runs once for a transaction, and not if the files are unchanged. If the check fails, a required key is\n" +
 			"missing or the cluster is unreachable, the files stay as they are. Only files that sync wrote are ever deleted.\n\n" +
 			"Templates have the functions get KEY, lookup KEY, list PREFIX, json TEXT, toJSON VALUE, default FALLBACK VALUE and trim TEXT.\n" +
@@ -50,7 +50,7 @@ func syncCommand() *command {
 				return err
 			}
 			if config.Dir == "" {
-				return usagef("no DIR is given: usage: kvorum sync PREFIX DIR")
+				return usagef("DIR is missing: usage: kvorum sync PREFIX DIR")
 			}
 			return s.sync(ctx, config, *once)
 		},
@@ -72,7 +72,7 @@ func addTemplates(config *filesync.Config, flags []string) error {
 		}
 		name, ok := keydir.Below(config.Dir, dest)
 		if !ok || names[name] {
-			return usagef("--template %s: DEST must be a file of its own inside %s", text(flag), text(config.Dir))
+			return usagef("--template %s: DEST must be a distinct file inside %s", text(flag), text(config.Dir))
 		}
 		data, err := textfile.Read(source)
 		if err != nil {

@@ -70,7 +70,7 @@ func TestTLS(t *testing.T) {
 		"--secret-file " + secret:       "login_failed",
 		"--cert-file " + a.Files().Cert: "key",
 		// Whom the client does not trust, it does not try again.
-		"--timeout 1h --ca-file " + other.Files().Cert: "of a CA that this machine does not know",
+		"--timeout 1h --ca-file " + other.Files().Cert: "signed by an unknown CA",
 		"--timeout 1h --server tls://" + plain:         "secure connection not available",
 	} {
 		args := append([]string{"auth", "status", "--timeout", "300ms", "--server", "nats://" + s.Addr().String(), "--ca-file", a.Files().Cert}, strings.Fields(line)...)

@@ -55,8 +55,8 @@ func TestTopOnce(t *testing.T) {
 		mayRead bool
 		want    []string
 	}{
-		{"table", true, []string{"all is well\n", `100%   "/\x1b[31m\a"`}},
-		{"json", false, []string{`"no_changes":"only for`, `"name":"put"`}},
+		{"table", true, []string{"cluster is healthy\n", `100%   "/\x1b[31m\a"`}},
+		{"json", false, []string{`"no_changes":"requires read access`, `"name":"put"`}},
 	} {
 		t.Run(c.output, func(t *testing.T) {
 			t.Parallel()
@@ -91,7 +91,7 @@ func TestTopLeavesTheTerminal(t *testing.T) {
 				code <- cli.Main(ctx, []string{"--server", url, "top"}, cli.Streams{In: screen, Out: screen, Err: screen})
 				_, _ = screen.WriteString(ended)
 			}()
-			shown := readUntil(t, keys, "all is well")
+			shown := readUntil(t, keys, "cluster is healthy")
 			if echoes(screen) {
 				t.Error("what is typed is shown")
 			}

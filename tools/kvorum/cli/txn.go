@@ -24,7 +24,7 @@ func txnCommand() *command {
 Prints the response as JSON. Exit code 3 if the conditions failed and the "else" branch ran.`,
 		run: func(ctx context.Context, s *session, args []string) error {
 			if s.output == "table" {
-				return usagef("txn answers in JSON only")
+				return usagef("txn supports only JSON output")
 			}
 			arg := "-"
 			if len(args) > 0 {

@@ -21,9 +21,9 @@ func usagef(format string, args ...any) error { return &usageError{fmt.Sprintf(f
 // given says how many arguments there are.
 func given(n int) string {
 	if n == 1 {
-		return "1 argument is given"
+		return "got 1 argument"
 	}
-	return fmt.Sprintf("%d arguments are given", n)
+	return fmt.Sprintf("got %d arguments", n)
 }
 
 // parseError is what is wrong with flags, with the nearest one for a typing

@@ -52,11 +52,11 @@ func userCommand() *command {
 func (s *session) newLogin(ctx context.Context, name string, how howToLogIn) (*client.Client, *client.Login, error) {
 	for _, k := range how.nkeys {
 		if !nkeys.IsValidPublicUserKey(k) {
-			return nil, nil, usagef("--nkey is no public key of a user, which starts with U: kvorum user key makes and prints one") // not quoted: it may be the seed
+			return nil, nil, usagef("invalid --nkey: want a user's public key, which starts with U; kvorum user key generates one") // not quoted: it may be the seed
 		}
 	}
 	if how.none && how.file != "" {
-		return nil, nil, usagef("--no-password and --new-password-file exclude each other")
+		return nil, nil, usagef("--no-password and --new-password-file are mutually exclusive")
 	}
 	c, err := s.connect(ctx)
 	if err != nil {
@@ -64,7 +64,7 @@ func (s *session) newLogin(ctx context.Context, name string, how howToLogIn) (*c
 	}
 	l := &client.Login{Name: name, Nkeys: how.nkeys}
 	if !how.none && (len(how.nkeys) == 0 || how.file != "") {
-		l.Password, err = s.newPassword(ctx, "New password of "+name+": ", how.file, "--new-password-file")
+		l.Password, err = s.newPassword(ctx, "New password for "+name+": ", how.file, "--new-password-file")
 	}
 	return c, l, err
 }
@@ -220,7 +220,7 @@ func makeKey(_ context.Context, s *session, args []string) error {
 	}
 	f, err := os.OpenFile(args[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s exists: give another name, or remove it if nobody logs in with it", args[0])
+		return fmt.Errorf("%s already exists: choose another name, or remove the file if its key is unused", args[0])
 	}
 	if err != nil {
 		return err

@@ -172,7 +172,7 @@ func TestManyKeys(t *testing.T) {
 		{"get --raw --prefix /a", 2, "", "--raw"},
 		{"ls --keys", 0, "/a\n/b\n/n\n", ""},
 		{"rm /a /b", 0, "2\n", ""},
-		{"rm --if-revision 3 /a /b", 2, "", "for one KEY"},
+		{"rm --if-revision 3 /a /b", 2, "", "require a single KEY"},
 		{"txn values_test.go", 2, "", "kvorum txn <values_test.go"},
 		{"--version", 0, "kvorum ", ""},
 	} {
@@ -231,7 +231,7 @@ func TestSavedByAnEditor(t *testing.T) {
 		"UTF-16 without one": {wide(little, text), ""},
 		"UTF-16, cut":        {wide(little, text) + "x", "truncated or invalid UTF-16"},
 		"UTF-32":             {"\xff\xfe\x00\x00{\x00\x00\x00", "UTF-32"},
-		"Windows-1252":       {strings.Replace(text, "𝄞", "\xfc", 1), "line 2 is not in UTF-8"},
+		"Windows-1252":       {strings.Replace(text, "𝄞", "\xfc", 1), "line 2 is not valid UTF-8"},
 		"no value":           {`{"then":[{"put":{"key":"/a"}}]}`, "the put of /a has no"},
 		"an empty value":     {`{"then":[{"put":{"key":"/a","value":""}}]}`, ""},
 	} {

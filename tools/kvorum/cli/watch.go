@@ -33,9 +33,9 @@ func watchCommand() *command {
 			case len(args) > 1:
 				return usagef("%s: usage: kvorum watch [KEY] [-- COMMAND...]", given(len(args)))
 			case *from < 0 || *limit < 0:
-				return usagef("--from and --limit are not negative")
+				return usagef("--from and --limit must not be negative")
 			case *initial && *from != 0:
-				return usagef("--initial and --from exclude each other")
+				return usagef("--initial and --from are mutually exclusive")
 			}
 			handle, err := s.eventHandler(ctx, command)
 			if err != nil {
@@ -98,7 +98,7 @@ func (s *session) tellSilence(err error) {
 	if err != nil {
 		fmt.Fprintln(s.Err, "kvorum:", err)
 	} else {
-		fmt.Fprintln(s.Err, "kvorum: the watch fan-out is heard again")
+		fmt.Fprintln(s.Err, "kvorum: the watch fan-out is reachable again")
 	}
 }
 

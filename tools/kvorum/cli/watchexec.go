@@ -32,7 +32,7 @@ func (s *session) eventHandler(ctx context.Context, command []string) (func(clie
 		return s.printEvent, nil
 	}
 	if _, err := exec.LookPath(command[0]); err != nil {
-		return nil, fmt.Errorf("the command cannot be started: %w", err)
+		return nil, fmt.Errorf("cannot start the command: %w", err)
 	}
 	return func(e client.Event) error {
 		kind := "put"

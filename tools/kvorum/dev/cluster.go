@@ -50,10 +50,10 @@ func (c *cluster) run(ctx context.Context, announcement func() string, ready fun
 			c.look()
 		case ch := <-c.exits:
 			c.ended(ch)
-			fmt.Fprintf(c.stderr, "kvorum dev: %s ended (%s), the rest goes on; start it again with:\n  %s\n", ch.name, ch.outcome(), ch.command())
+			fmt.Fprintf(c.stderr, "kvorum dev: %s exited (%s), the other processes keep running; restart it with:\n  %s\n", ch.name, ch.outcome(), ch.command())
 		}
 	}
-	return errors.New("no node is left")
+	return errors.New("all nodes have exited")
 }
 
 // begin starts the children that have not been started, and waits for ready.
@@ -111,7 +111,7 @@ func (c *cluster) awaitReady(ctx context.Context, ready func(context.Context) er
 		case ch := <-c.exits:
 			c.ended(ch)
 			if !ch.leaving {
-				return fmt.Errorf("%s ended before the cluster was ready (%s); its log ends with:\n%s", ch.name, ch.outcome(), ch.lastWords())
+				return fmt.Errorf("%s exited before the cluster was ready (%s); its log ends with:\n%s", ch.name, ch.outcome(), ch.lastWords())
 			}
 		}
 	}

@@ -25,8 +25,8 @@ func TestUsage(t *testing.T) {
 		{"--nodes 2", "1, 3, 5 or 7", 2},
 		{"--nodes 0", "1, 3, 5 or 7", 2},
 		{"--fanouts 4", "0 to 3", 2},
-		{"--client-host here", "no IP address", 2},
-		{"--client-port 65530", "no port", 2},
+		{"--client-host here", "not an IP address", 2},
+		{"--client-port 65530", "not a valid port", 2},
 		{"--log-level loud", "loud", 2},
 		{"--nodse 3", "unknown flag", 2},
 		{"here", "unexpected argument", 2},
@@ -205,7 +205,7 @@ func TestClusterStops(t *testing.T) {
 		log, stderr string
 	}{
 		{polite, time.Hour, "up\nbye", ""},
-		{stubborn, time.Millisecond, "up", "kvorum dev: node-1 has not stopped within 1ms and is killed\n"},
+		{stubborn, time.Millisecond, "up", "kvorum dev: node-1 did not stop within 1ms: killing it\n"},
 	}
 	for _, tt := range tests {
 		c, _, stderr := fake(t, tt.script)
@@ -231,13 +231,13 @@ func TestClusterLosesNodes(t *testing.T) {
 	c.add(&child{name: "watch-1", dir: c.children[0].dir, argv: []string{"sh", "-c", polite}})
 	killWhenReady(t, stdout, c.children[:2]...)
 	err := c.run(context.Background(), func() string { return "hello\n" }, func(context.Context) error { waitLog(t, c.children...); return nil })
-	if err == nil || !strings.Contains(err.Error(), "no node is left") {
+	if err == nil || !strings.Contains(err.Error(), "all nodes have exited") {
 		t.Errorf("err = %v", err)
 	}
 	if got := stdout.String(); got != "hello\nready\n" {
 		t.Errorf("stdout %q", got)
 	}
-	for _, want := range []string{"node-1 ended (signal: killed)", "node-2 ended", "  " + c.children[1].command()} {
+	for _, want := range []string{"node-1 exited (signal: killed)", "node-2 exited", "  " + c.children[1].command()} {
 		if !strings.Contains(stderr.String(), want) {
 			t.Errorf("stderr lacks %q: %s", want, stderr)
 		}
@@ -250,7 +250,7 @@ func TestClusterLosesNodes(t *testing.T) {
 func TestClusterNeverReady(t *testing.T) {
 	c, stdout, _ := fake(t, polite, failing)
 	err := c.run(context.Background(), func() string { return "hello\n" }, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
-	if err == nil || !strings.Contains(err.Error(), "node-2 ended") || !strings.Contains(err.Error(), "no disk") {
+	if err == nil || !strings.Contains(err.Error(), "node-2 exited") || !strings.Contains(err.Error(), "no disk") {
 		t.Errorf("err = %v", err)
 	}
 	if stdout.String() != "" {

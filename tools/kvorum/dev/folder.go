@@ -33,7 +33,7 @@ func openLayout(opts options) (l *layout, unlock func(), err error) {
 		return nil, nil, err
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, nil, fmt.Errorf("data folder: %w", err)
+		return nil, nil, fmt.Errorf("data directory: %w", err)
 	}
 	release, err := lock(dir)
 	if err != nil {
@@ -67,17 +67,17 @@ func openLayout(opts options) (l *layout, unlock func(), err error) {
 }
 
 // errInUse: another dev has locked the data folder.
-var errInUse = errors.New("another kvorum dev uses")
+var errInUse = errors.New("another kvorum dev is using")
 
 // lock keeps other devs from the data folder until unlock.
 func lock(dir string) (unlock func(), err error) {
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("data folder: %w", err)
+		return nil, fmt.Errorf("data directory: %w", err)
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("%w %s: stop it or choose another --data-dir; to change the number of its nodes, give --nodes", errInUse, dir)
+		return nil, fmt.Errorf("%w %s: stop it or choose another --data-dir; to resize its cluster, pass --nodes", errInUse, dir)
 	}
 	return func() { f.Close() }, nil
 }
@@ -99,10 +99,10 @@ func (l *layout) load(nodes int) error {
 	var s saved
 	err = json.Unmarshal(raw, &s)
 	if err == nil && (len(s.Nodes) <= max(s.Former, s.Joined) || min(s.Former, s.Joined) < 0) {
-		err = errors.New("its numbers make no sense")
+		err = errors.New("inconsistent node counts")
 	}
 	if err != nil {
-		return fmt.Errorf("%s cannot be read (%w): restore it, or choose another --data-dir", path, err)
+		return fmt.Errorf("cannot read %s (%w): restore it, or choose another --data-dir", path, err)
 	}
 	l.ports, l.former, l.joined, l.secure = s.Nodes, s.Former, s.Joined, l.secure || s.Secure
 	if nodes == 0 {

@@ -90,17 +90,17 @@ func parse(args []string, stdout io.Writer) (options, error) {
 	case fs.NArg() > 0:
 		return o, fmt.Errorf("unexpected argument %q", fs.Arg(0))
 	case fs.Changed("nodes") && (o.nodes < 1 || o.nodes > 7 || o.nodes%2 == 0 && !founded(o.dataDir)):
-		return o, fmt.Errorf("--nodes %d: a cluster begins with 1, 3, 5 or 7, and has 7 at most", o.nodes)
+		return o, fmt.Errorf("--nodes %d: want 1, 3, 5 or 7 for a new cluster, and at most 7 for an existing one", o.nodes)
 	case o.fanouts < 0 || o.fanouts > 3:
 		return o, fmt.Errorf("--fanouts %d: want 0 to 3", o.fanouts)
 	case net.ParseIP(o.clientHost) == nil:
-		return o, fmt.Errorf("--client-host %q is no IP address", o.clientHost)
+		return o, fmt.Errorf("--client-host %q is not an IP address", o.clientHost)
 	case o.clientPort < 0 || o.clientPort > 65535-7:
-		return o, fmt.Errorf("--client-port %d is no port", o.clientPort)
+		return o, fmt.Errorf("--client-port %d is not a valid port", o.clientPort)
 	case o.etcdPort < 0 || o.etcdPort > 65535:
-		return o, fmt.Errorf("--etcd-port %d is no port", o.etcdPort)
+		return o, fmt.Errorf("--etcd-port %d is not a valid port", o.etcdPort)
 	case o.consolePort < 0 || o.consolePort > 65535:
-		return o, fmt.Errorf("--console-port %d is no port", o.consolePort)
+		return o, fmt.Errorf("--console-port %d is not a valid port", o.consolePort)
 	case o.dataDir == "":
 		return o, errors.New("--data-dir is empty")
 	}

@@ -39,18 +39,18 @@ func (l *layout) choosePorts(opts options, from int) error {
 		}
 		got, err := listen(want)
 		if err != nil {
-			return fmt.Errorf("the client port of node-%d cannot be used: %w: stop what holds it, or choose other ports with --client-port", i+1, err)
+			return fmt.Errorf("cannot listen on the client port of node-%d: %w: stop the process that uses it, or choose other ports with --client-port", i+1, err)
 		}
 		l.ports[i].client = got
 	}
 	if opts.etcdPort != 0 && from == 0 {
 		if _, err := listen(opts.etcdPort); err != nil {
-			return fmt.Errorf("the port for etcd's clients cannot be used: %w: stop what holds it, or choose another with --etcd-port, 0 for none", err)
+			return fmt.Errorf("cannot listen on the etcd port: %w: stop the process that uses it, or choose another with --etcd-port, 0 for none", err)
 		}
 	}
 	if from == 0 {
 		if err := l.chooseConsolePort(opts, listen); err != nil {
-			return fmt.Errorf("the port of the web page cannot be used: %w: stop what holds it, or choose another with --console-port, 0 for none", err)
+			return fmt.Errorf("cannot listen on the console port: %w: stop the process that uses it, or choose another with --console-port, 0 for none", err)
 		}
 	}
 	for i := from; i < len(l.ports); i++ {

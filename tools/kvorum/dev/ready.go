@@ -85,7 +85,7 @@ func checkWeb(ctx context.Context, web *http.Client, who, url string) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s answers %s", who, url, resp.Status)
+		return fmt.Errorf("%s: %s returned %s", who, url, resp.Status)
 	}
 	return nil
 }
@@ -103,10 +103,10 @@ func (l *layout) checkNode(ctx context.Context, url, node string) error {
 		return err
 	}
 	if !status.GetReady() {
-		return errors.New("it answers and is not ready")
+		return errors.New("it is running but not ready")
 	}
 	if slices.ContainsFunc(status.GetMembers(), func(m *client.Member) bool { return m.GetName() == node && m.GetLearner() }) {
-		return errors.New("it is catching up, and has no vote yet")
+		return errors.New("it is a learner that is still catching up")
 	}
 	if _, err := c.Get(ctx, "/"); err != nil && !errors.Is(err, client.ErrNotFound) {
 		return fmt.Errorf("a linearizable read: %w", err)

@@ -26,7 +26,7 @@ const requestFile = "dev.request"
 func readRequest(dir string) (r request, err error) {
 	raw, err := os.ReadFile(filepath.Join(dir, requestFile))
 	if err != nil {
-		return r, fmt.Errorf("the kvorum dev that runs is an older one, which cannot change the number of its nodes: stop it first (%w)", err)
+		return r, fmt.Errorf("the running kvorum dev is an older version, which cannot resize its cluster: stop it first (%w)", err)
 	}
 	return r, json.Unmarshal(raw, &r)
 }
@@ -41,12 +41,12 @@ func ask(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(opts.dataDir, passwordFile)); opts.secure && err != nil {
-		return errors.New("the cluster that runs has no TLS: stop its kvorum dev first, and start that one with --secure")
+		return errors.New("the running cluster has no TLS: stop its kvorum dev, and restart it with --secure")
 	}
 	if !r.Done && r.Nodes != opts.nodes {
-		return fmt.Errorf("the cluster is just getting %d nodes, as another kvorum dev has asked for: try again when it has them", r.Nodes)
+		return fmt.Errorf("another kvorum dev is resizing the cluster to %d nodes: try again when it has finished", r.Nodes)
 	}
-	fmt.Fprintf(stderr, "kvorum dev: asking the one that runs this cluster for --nodes %d\n", opts.nodes)
+	fmt.Fprintf(stderr, "kvorum dev: asking the running kvorum dev to resize the cluster to --nodes %d\n", opts.nodes)
 	if err := (request{Nodes: opts.nodes}).write(opts.dataDir); err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func ask(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 	for told := 0; ; {
 		select {
 		case <-ctx.Done():
-			return errors.New("interrupted: the kvorum dev that runs goes on with it")
+			return errors.New("interrupted: the running kvorum dev continues the resize")
 		case <-look.C:
 		}
 		r, err := readRequest(opts.dataDir)
@@ -76,7 +76,7 @@ func ask(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 			release()
 		}
 		if err == nil || r.Nodes != opts.nodes {
-			return errors.New("the kvorum dev that ran has ended before it was done: start it again, and it goes on")
+			return errors.New("the running kvorum dev exited before the resize finished: restart it to continue")
 		}
 	}
 }
@@ -112,6 +112,6 @@ func (l *layout) answer(ctx context.Context, stdout, stderr io.Writer, change fu
 		fmt.Fprint(stdout, a.Stdout)
 	}
 	if err := a.write(l.dir); err != nil {
-		fmt.Fprintf(stderr, "kvorum dev: another one waits for an answer: %v\n", err)
+		fmt.Fprintf(stderr, "kvorum dev: cannot reply to the resize request: %v\n", err)
 	}
 }

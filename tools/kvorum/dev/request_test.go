@@ -41,7 +41,7 @@ func TestAsk(t *testing.T) {
 			})
 		}
 	}
-	asking := "|kvorum dev: asking the one that runs this cluster for --nodes "
+	asking := "|kvorum dev: asking the running kvorum dev to resize the cluster to --nodes "
 	if got, want := ask(5, answer(nil)), l.announce()+"ready\n"+asking+"5\n5 of them|<nil>"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -51,11 +51,11 @@ func TestAsk(t *testing.T) {
 	if err := (request{Nodes: 5}).write(dir); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := ask(3, func() {}), "||the cluster is just getting 5 nodes"; !strings.HasPrefix(got, want) {
+	if got, want := ask(3, func() {}), "||another kvorum dev is resizing the cluster to 5 nodes"; !strings.HasPrefix(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 	unlock()
-	if got, want := ask(5, func() {}), "the kvorum dev that ran has ended"; !strings.Contains(got, want) {
+	if got, want := ask(5, func() {}), "the running kvorum dev exited"; !strings.Contains(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 	// The next one goes on with it.
@@ -65,7 +65,7 @@ func TestAsk(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, requestFile)); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := ask(5, func() {}), "is an older one"; !strings.Contains(got, want) {
+	if got, want := ask(5, func() {}), "is an older version"; !strings.Contains(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

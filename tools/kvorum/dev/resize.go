@@ -27,7 +27,7 @@ func founded(dir string) bool {
 func (l *layout) resize(n int) error {
 	for i := len(l.nodes()); i < min(n, len(l.ports)); i++ {
 		if l.leaves(i) {
-			return fmt.Errorf("%s has not left the cluster yet: first start kvorum dev without --nodes, until it is ready", name(i))
+			return fmt.Errorf("%s has not left the cluster yet: first run kvorum dev without --nodes until it is ready", name(i))
 		}
 	}
 	for ; len(l.ports) < n; l.joined++ {
@@ -95,7 +95,7 @@ func (l *layout) remove(ctx context.Context, c *client.Client, i int) error {
 			return ctx.Err() // the next start goes on
 		case err != nil && !errors.Is(err, client.ErrNotFound):
 			l.former = len(l.ports) - i - 1
-			return errors.Join(fmt.Errorf("%s stays: %w", name(i), err), l.save())
+			return errors.Join(fmt.Errorf("cannot remove %s: %w", name(i), err), l.save())
 		}
 		time.Sleep(readyPoll)
 	}

@@ -53,7 +53,7 @@ func TestResize(t *testing.T) {
 		{0, nil, "1 2 3 4 5 of 1 2 3"},
 		{2, nil, "1 2 -3 -4 -5 of 1 2 3"},
 		{0, []int{5}, "1 2 -3 -4 of 1 2 3"},
-		{4, nil, "node-3 has not left the cluster yet: first start kvorum dev without --nodes, until it is ready"},
+		{4, nil, "node-3 has not left the cluster yet: first run kvorum dev without --nodes until it is ready"},
 		{4, []int{3, 4}, "1 2 3 4 of 1 2 3"},
 	} {
 		for _, n := range tt.left {
@@ -118,7 +118,7 @@ func fakeMembers(t *testing.T, keeps string) (port int, asked chan string) {
 func TestSettle(t *testing.T) {
 	for _, tt := range []struct{ keeps, err, stderr, nodes string }{
 		{"", "", "kvorum dev: an even number\n", "1 2 of 1 2 3 4"},
-		{"node-3", "node-3 stays: bad_request: no quorum", "", "1 2 3 of 1 2 3 4"},
+		{"node-3", "cannot remove node-3: bad_request: no quorum", "", "1 2 3 of 1 2 3 4"},
 	} {
 		port, asked := fakeMembers(t, tt.keeps)
 		dir := t.TempDir()

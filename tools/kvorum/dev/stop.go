@@ -55,7 +55,7 @@ func (c *cluster) stop() {
 		case <-force.C:
 			for _, ch := range c.children {
 				if ch.running() {
-					fmt.Fprintf(c.stderr, "kvorum dev: %s has not stopped within %v and is killed\n", ch.name, c.grace)
+					fmt.Fprintf(c.stderr, "kvorum dev: %s did not stop within %v: killing it\n", ch.name, c.grace)
 					_ = ch.cmd.Process.Kill() // it may have ended by itself
 				}
 			}

@@ -130,7 +130,7 @@ func (p *Plan) commit(ctx context.Context, c *client.Client, changes []Change, c
 		return err
 	}
 	if !res.Succeeded {
-		return api.Errorf(api.KindCompareFailed, "keys below %q were changed in the meantime, so the transaction wrote nothing: try again", p.prefix)
+		return api.Errorf(api.KindCompareFailed, "keys below %q were modified concurrently, so the transaction wrote nothing: try again", p.prefix)
 	}
 	p.revision = res.Revision
 	return committed(res.Revision, changes)

@@ -21,7 +21,7 @@ func MatchVariables(prefix string, current *client.Snapshot, entries []keyfile.E
 	for i, e := range entries {
 		name := envvar.Name(e.Key)
 		if first, found := places[name]; found {
-			return api.Errorf(api.KindDuplicateKey, "%s and %s are both the variable %s", first, e.Place, name)
+			return api.Errorf(api.KindDuplicateKey, "%s and %s both map to the variable %s", first, e.Place, name)
 		}
 		places[name] = e.Place
 		if _, err := envvar.Names(prefix, keys[name]); err != nil {

@@ -36,7 +36,7 @@ func Names(prefix string, keys []string) (map[string]string, error) {
 			return nil, api.Errorf(api.KindBadKey, "key %q cannot be a variable: the name %q is empty or begins with a digit", prefix+key, name)
 		}
 		if other, taken := names[name]; taken {
-			return nil, api.Errorf(api.KindDuplicateKey, "keys %q and %q are both the variable %s", prefix+other, prefix+key, name)
+			return nil, api.Errorf(api.KindDuplicateKey, "keys %q and %q both map to the variable %s", prefix+other, prefix+key, name)
 		}
 		names[name] = key
 	}

@@ -16,11 +16,11 @@ func TestBuild(t *testing.T) {
 		t.Errorf("merged: %q", got)
 	}
 	for want, values := range map[string]map[string][]byte{
-		`"/app/a-b" and "/app/a/b" are both the variable A_B`: {"a/b": nil, "a-b": nil},
-		`"/app/1" cannot be a variable`:                       {"1": nil},
-		`"/app/" cannot be a variable`:                        {"": nil},
-		`"/app/a" has a NUL byte`:                             {"a": {0}},
-		`"/app/a" is too long`:                                {"a": []byte(strings.Repeat("x", maxBytes))},
+		`"/app/a-b" and "/app/a/b" both map to the variable A_B`: {"a/b": nil, "a-b": nil},
+		`"/app/1" cannot be a variable`:                          {"1": nil},
+		`"/app/" cannot be a variable`:                           {"": nil},
+		`"/app/a" has a NUL byte`:                                {"a": {0}},
+		`"/app/a" is too long`:                                   {"a": []byte(strings.Repeat("x", maxBytes))},
 	} {
 		if _, _, err := Build("/app/", values, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)

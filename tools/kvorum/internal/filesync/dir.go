@@ -62,7 +62,7 @@ func (d *dir) acquire() error {
 		return err
 	}
 	if !info.IsDir() || int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() {
-		return fmt.Errorf("%s is not a directory of this user: run sync as its owner, or change the owner", statePath)
+		return fmt.Errorf("%s is not a directory owned by this user: run sync as its owner, or change the owner", statePath)
 	}
 	d.device = deviceOf(info)
 	if d.lock, err = d.root.OpenFile(lockPath, os.O_RDWR|os.O_CREATE, 0o600); err != nil {

@@ -85,7 +85,7 @@ func (j *journal) replay(data []byte) error {
 	for line := range bytes.Lines(data[:bytes.LastIndexByte(data, '\n')+1]) {
 		var r record
 		if err := json.Unmarshal(line, &r); err != nil {
-			return fmt.Errorf("%s is damaged in line %d: remove it; sync then deletes none of the existing files", journalPath, j.records+1)
+			return fmt.Errorf("%s is corrupt at line %d: remove it; sync then deletes none of the existing files", journalPath, j.records+1)
 		} else if r.Format > journalFormat {
 			return fmt.Errorf("%s was written by a newer version of kvorum", journalPath)
 		}

@@ -124,7 +124,7 @@ func (d *dir) checkWritable(dir string) error {
 		return err
 	}
 	if deviceOf(info) != d.device {
-		return fmt.Errorf("%q is on another file system than %s: run a sync of its own for it", dir, d.path)
+		return fmt.Errorf("%q is on a different file system from %s: run a separate sync for it", dir, d.path)
 	}
 	if err := unix.Faccessat(unix.AT_FDCWD, filepath.Join(d.path, dir), unix.W_OK, unix.AT_EACCESS); err != nil {
 		return fmt.Errorf("cannot write in %q: %w", filepath.Join(d.path, dir), err)

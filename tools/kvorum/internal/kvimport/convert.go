@@ -36,7 +36,7 @@ func (s *Source) settings(warn func(string)) (*kvpb.BucketSettings, error) {
 		}
 	}
 	if dropped != nil {
-		warn("these settings do not exist in Kvorum and are left out: " + strings.Join(dropped, ", "))
+		warn("these settings do not exist in Kvorum and are omitted: " + strings.Join(dropped, ", "))
 	}
 	config, err := json.Marshal(jsapi.StreamConfig{
 		Name: from.Name, Subjects: []string{keymap.SubjectPrefix + s.bucket + ".>"}, Description: from.Description, Metadata: from.Metadata,

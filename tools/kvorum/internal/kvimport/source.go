@@ -59,7 +59,7 @@ func (s *Source) describe(ctx context.Context) (*jetstream.StreamInfo, error) {
 	case errors.Is(err, jetstream.ErrStreamNotFound):
 		return nil, fmt.Errorf("the source has no bucket %s", s.bucket)
 	case errors.Is(err, nats.ErrNoResponders):
-		return nil, errors.New("no JetStream answers at the source: check the account and the domain")
+		return nil, errors.New("JetStream does not respond at the source: check the account and the domain")
 	case err != nil:
 		return nil, s.failure(err)
 	}

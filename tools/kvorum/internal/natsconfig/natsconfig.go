@@ -45,7 +45,7 @@ func (c *Config) check() error {
 		case !accountName.MatchString(name):
 			return fmt.Errorf("account %q: want letters, digits, - and _", name)
 		case i > 0 && name == c.LinkAccount:
-			return fmt.Errorf("--account %s is the link's own account, which needs no imports: leave it out", name)
+			return fmt.Errorf("--account %s is the link's own account, which needs no imports: remove it", name)
 		case i > 0 && slices.Contains(c.Accounts[:i-1], name):
 			return fmt.Errorf("--account %s is given twice", name)
 		}
@@ -57,13 +57,13 @@ func (c *Config) check() error {
 	case c.Prefix != "" && len(c.Accounts) == 0:
 		return errors.New("--subject-prefix applies to imports: name the importing account with --account")
 	case c.Domain != "" && (!accountName.MatchString(c.Domain) || slices.Contains([]string{"API", "FC", "ACK"}, c.Domain)):
-		return fmt.Errorf("--nats-kv-domain %q: want that of the nodes, such as kvorum", c.Domain)
+		return fmt.Errorf("--nats-kv-domain %q: want the nodes' JetStream domain, such as kvorum", c.Domain)
 	case c.LinkKey != "" && !nkeys.IsValidPublicAccountKey(c.LinkKey):
 		return errors.New("--link-account-key: want the public key of an account, which starts with A")
 	case c.MaxPayload < minPayloadBytes || c.MaxPayload > api.MaxPayloadBytes:
 		return fmt.Errorf("--max-payload-bytes %d: want 64KiB to 8MiB", c.MaxPayload)
 	case (c.Cert == "") != (c.Key == ""):
-		return errors.New("--link-cert-file and --link-key-file go together")
+		return errors.New("--link-cert-file and --link-key-file must be used together")
 	case strings.ContainsFunc(c.CA+c.Cert+c.Key, unicode.IsControl):
 		return errors.New("a file name contains a control character")
 	}
@@ -77,7 +77,7 @@ func leafURL(address string) (string, error) {
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "nats" && u.Scheme != "tls" || u.Path != "" || u.RawQuery != "" || u.Fragment != "" {
-		return "", errors.New("want HOST:PORT or nats://USER:PASSWORD@HOST:PORT, with special characters of the login as %XX")
+		return "", errors.New("want HOST:PORT or nats://USER:PASSWORD@HOST:PORT, with special characters in the credentials encoded as %XX")
 	}
 	host, port, err := net.SplitHostPort(u.Host)
 	if n, _ := strconv.ParseUint(port, 10, 64); err != nil || host == "" || n == 0 || n>>16 != 0 {

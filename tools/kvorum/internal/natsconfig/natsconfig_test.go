@@ -21,7 +21,7 @@ func TestInvalidConfig(t *testing.T) {
 		"applies to imports":  func(c *Config) { c.Prefix, c.Accounts = "a", nil },
 		"--link-account-key":  func(c *Config) { c.LinkKey = "KVORUM" },
 		"--max-payload-bytes": func(c *Config) { c.MaxPayload = 1000 },
-		"go together":         func(c *Config) { c.Cert = "a.crt" },
+		"used together":       func(c *Config) { c.Cert = "a.crt" },
 		"control character":   func(c *Config) { c.CA = "a\nb" },
 		"address 2: want the": func(c *Config) { c.Leafs = []string{"n1:7422", "nats://u:hunter2@n2"} },
 		"special characters":  func(c *Config) { c.Leafs = []string{"nats://u:hunter2/x@n1:7422"} },

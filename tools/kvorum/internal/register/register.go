@@ -16,7 +16,7 @@ import (
 // revokeTimeout bounds revoking the lease; it expires otherwise.
 const revokeTimeout = 3 * time.Second
 
-var errTaken = errors.New("somebody else has overwritten the key; it is registered again when they delete it")
+var errTaken = errors.New("another client has overwritten the key; it is registered again once that value is deleted")
 
 // Config is a registration.
 type Config struct {

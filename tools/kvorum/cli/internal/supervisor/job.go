@@ -77,7 +77,7 @@ func (j *Job) Stop() { j.stop(gracePeriod) }
 
 func (j *Job) stop(grace time.Duration) {
 	stuck := time.AfterFunc(grace+gracePeriod, func() {
-		fmt.Fprintln(j.log, "kvorum: something that the command started cannot be ended: it is waited for")
+		fmt.Fprintln(j.log, "kvorum: cannot terminate a process that the command started: waiting for it to exit")
 	})
 	defer stuck.Stop()
 	pause := pollInterval

@@ -68,7 +68,7 @@ func Spawn(ctx context.Context, args []string, stdin io.Reader, stdout, stderr i
 	err = cmd.Start()
 	r.Close()
 	if err != nil {
-		return fmt.Errorf("the supervisor process cannot be started: %w", err)
+		return fmt.Errorf("cannot start the supervisor process: %w", err)
 	}
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }()
@@ -84,7 +84,7 @@ func Spawn(ctx context.Context, args []string, stdin io.Reader, stdout, stderr i
 				return exitError(state.Sys().(syscall.WaitStatus), err)
 			}
 			newJob(0, false, stderr).stop(0) // this process has inherited the orphans
-			return errors.New("the supervisor process was killed: the command was ended")
+			return errors.New("the supervisor process was killed: the command was terminated")
 		case got := <-signals:
 			sig = got.(syscall.Signal)
 			interrupted = interrupted || sig == syscall.SIGINT

@@ -81,7 +81,7 @@ func (t *FullScreen) Draw(render func(width, height int) []Line) error {
 	}
 	width, height, err := term.GetSize(int(t.out.Fd()))
 	if err != nil {
-		return fmt.Errorf("the terminal's size: %w", err)
+		return fmt.Errorf("get the terminal size: %w", err)
 	}
 	if width == 0 || height == 0 { // unknown
 		width, height = 80, 24

@@ -52,7 +52,7 @@ type changePage struct {
 
 // sample reads changes up to revision, and returns the busiest prefixes or why they are unknown.
 func (s *changeSampler) sample(ctx context.Context, c *client.Client, revision int64) (list []changeRate, unknown string) {
-	const denied = "only for those who may read all keys"
+	const denied = "requires read access to all keys"
 	if s.denied {
 		return nil, denied
 	}

@@ -46,10 +46,10 @@ func (p *Report) problems(width, height int) (lines []term.Line) {
 		}
 	}
 	if most := max(height/3, 1); len(lines) > most {
-		lines = append(lines[:most-1], term.Line{Text: "and more: see kvorum status", Style: term.Reverse})
+		lines = append(lines[:most-1], term.Line{Text: "more problems: see kvorum status", Style: term.Reverse})
 	}
 	if lines == nil && p.Members != nil {
-		lines = []term.Line{{Text: "all is well", Style: term.Bold}}
+		lines = []term.Line{{Text: "cluster is healthy", Style: term.Bold}}
 	}
 	return lines
 }
@@ -110,9 +110,9 @@ func (p *Report) changeCells() [][]string {
 	if p.NoChanges != "" && len(p.Changes) == 0 {
 		return [][]string{{"CHANGES/S"}, {p.NoChanges}}
 	}
-	rows := [][]string{{"CHANGES/S", "SHARE", "KEY, OR PREFIX OF OTHERS"}}
+	rows := [][]string{{"CHANGES/S", "SHARE", "KEY OR PREFIX"}}
 	for _, c := range p.Changes {
-		name := "all others"
+		name := "other keys"
 		if c.Prefix != "" {
 			name = term.QuoteKey(c.Prefix)
 		}

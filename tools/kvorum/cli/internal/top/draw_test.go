@@ -47,7 +47,7 @@ func TestRender(t *testing.T) {
 		p.Operations[7].Mean = 0
 		p.Changes = []changeRate{{"/registry/leases/", 300, .6}, {"/a \x1b[31m\n", 150, .3}, {"/語/" + strings.Repeat("long", 30), 25, .05}, {"", 25, .05}}
 	}
-	reports["denied"] = &Report{Members: reports["well"].Members, NoChanges: "only for those who may read all keys"}
+	reports["denied"] = &Report{Members: reports["well"].Members, NoChanges: "requires read access to all keys"}
 	reports["nothing"] = (&meter{last: &Report{}}).stale(errors.New("unavailable: no servers"))
 	datadriven.RunTest(t, "testdata/top", func(t *testing.T, d *datadriven.TestData) string {
 		var name string

@@ -70,7 +70,7 @@ func (m *meter) sample(ctx context.Context) (*Report, error) {
 	p.Time = time.Now()
 	stats, fanout := fetchStats(ctx, m.c, p.Members)
 	if !fanout && slices.ContainsFunc(stats, func(s *nodeStats) bool { return s != nil }) { // else the connection is lost
-		p.Problems = append(p.Problems, "no watch fan-out answers: watches get no changes, except at etcd gateways")
+		p.Problems = append(p.Problems, "no watch fan-out is reachable: watches receive no events, except through etcd gateways")
 	}
 	p.Operations = m.requests.count(p.Members, stats)
 	p.Changes, p.NoChanges = m.changes.sample(ctx, m.c, p.Revision)
@@ -90,9 +90,9 @@ func (m *meter) sampleOrStale(ctx context.Context) *Report {
 // stale returns the previous report, with the error that prevents a new one.
 func (m *meter) stale(err error) *Report {
 	old := *m.last
-	old.Problems = []string{"no member answers: " + term.ErrorLine(err)}
+	old.Problems = []string{"no member is reachable: " + term.ErrorLine(err)}
 	if !old.Time.IsZero() {
-		old.Problems = append(old.Problems, "the rest is as of "+old.Time.Format(time.TimeOnly))
+		old.Problems = append(old.Problems, "showing data from "+old.Time.Format(time.TimeOnly))
 	}
 	return &old
 }

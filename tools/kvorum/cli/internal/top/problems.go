@@ -34,7 +34,7 @@ func problemsOf(all []client.NodeStatus, members []memberReport) []string {
 		}
 		switch why := trouble[name]; {
 		case n.Err != nil:
-			list = append(list, name+" does not answer"+why)
+			list = append(list, name+" is unreachable"+why)
 		case !healthy:
 			list = append(list, fmt.Sprintf("%s is %s: %s", name, st.GetState(), st.GetStateReason()))
 		case !st.GetReady():
@@ -44,14 +44,14 @@ func problemsOf(all []client.NodeStatus, members []memberReport) []string {
 		case lag > maxLag:
 			list = append(list, fmt.Sprintf("%s is %d log entries behind%s", name, lag, why))
 		case why != "":
-			list = append(list, name+" has trouble"+why)
+			list = append(list, name+" has a problem"+why)
 		}
 	}
 	switch quorum := voters/2 + 1; {
 	case up < quorum:
-		list = append([]string{fmt.Sprintf("only %d of %d voters work: without a majority, nothing can be written", up, voters)}, list...)
+		list = append([]string{fmt.Sprintf("no quorum: only %d of %d voters are healthy, so writes fail", up, voters)}, list...)
 	case up == quorum && up < voters:
-		list = append(list, "if one more member fails, nothing can be written")
+		list = append(list, "one more member failure loses the quorum")
 	}
 	return list
 }
