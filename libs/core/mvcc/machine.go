@@ -33,6 +33,7 @@ type Machine struct {
 	journaled uint64 // entries of the journal so far
 	digest    digest
 	hot       *hot
+	revisions revisionCache
 	trimmed   int64 // there are no change records below this revision
 	failed    error // why nothing can be applied any more
 	published atomic.Pointer[Published]

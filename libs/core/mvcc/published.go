@@ -82,7 +82,7 @@ func (p *Published) source(view store.View, revision int64) (src *source, done f
 	if err := readable(revision, p.Revision, p.Compacted); err != nil {
 		return nil, nil, err
 	}
-	ts, err := revisionTS(view, revision)
+	ts, err := p.m.revisions.ts(view, revision)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -22,6 +22,7 @@ type page struct {
 	cut      bool // left out at least one key because of bytesMax
 	filtered bool
 	values   bool
+	shares   bool   // values that never change are not copied: the page is not kept
 	unread   int    // how many more keys are counted one by one
 	last     []byte // the key after which the others were left to be counted together
 }
@@ -45,6 +46,7 @@ func pageOf(src *source, r *kvpb.RangeRequest, l *limits, bytesMax int, logged b
 	if r.SortTarget != kvpb.RangeRequest_KEY && !r.CountOnly {
 		return p, p.sorted(logged)
 	}
+	p.shares = !logged
 	descend := r.SortOrder == kvpb.RangeRequest_DESCEND
 	if err := src.scan(r.Key, r.RangeEnd, descend, p.add); err != nil {
 		return p, err
@@ -106,9 +108,13 @@ func (p *page) add(i *item) (bool, error) {
 	if err := p.src.spend(size); err != nil {
 		return false, err
 	}
-	kv, err := p.src.keyValue(i.key, rec, p.values)
+	shared := p.values && p.shares && !rec.lent && rec.chunks() == 0
+	kv, err := p.src.keyValue(i.key, rec, p.values && !shared)
 	if err != nil {
 		return false, err
+	}
+	if shared {
+		kv.Value = rec.value
 	}
 	p.bytes += size
 	p.resp.Kvs = append(p.resp.Kvs, kv)

@@ -143,7 +143,7 @@ func (i *item) record() (*record, error) {
 		return nil, err
 	}
 	rec, err := decodeRecord(i.key, b)
-	rec.lent = true
+	rec.lent = !livekeys.Stable(i.it)
 	i.rec, i.it = rec, nil
 	return &i.rec, err
 }
@@ -167,6 +167,7 @@ func (s *source) scan(key, end []byte, reverse bool, fn func(*item) (bool, error
 	}
 	it := s.iterator(lower, upper, reverse)
 	defer it.Close()
+	var current item
 	for ok, n := it.Next(), 1; ok || len(own) > 0; n++ {
 		if n%budgetEvery == 0 {
 			if err := s.spend(0); err != nil {
@@ -185,9 +186,11 @@ func (s *source) scan(key, end []byte, reverse bool, fn func(*item) (bool, error
 		}
 		goOn, err := true, it.Err()
 		if err == nil && order > 0 {
-			goOn, err = fn(&item{key: it.Key()[1:], it: it})
+			current = item{key: it.Key()[1:], it: it}
+			goOn, err = fn(&current)
 		} else if err == nil && !own[0].deleted {
-			goOn, err = fn(&item{key: own[0].key, rec: *own[0].rec})
+			current = item{key: own[0].key, rec: *own[0].rec}
+			goOn, err = fn(&current)
 		}
 		if err != nil || !goOn {
 			return err

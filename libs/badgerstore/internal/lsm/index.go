@@ -12,7 +12,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// find returns the version of a key that the view sees in Badger, and a copy of its stored value.
+// find returns the version of a key that the view sees in Badger, and its stored value, which never
+// changes.
 func (v *stateView) find(key []byte) (version uint64, stored []byte, err error) {
 	found, bound := v.state.pending.index.Find(key, &v.room)
 	if ts := min(v.ts, bound); bound > 0 && (found.Version == 0 || ts < bound) {
@@ -26,6 +27,10 @@ func (v *stateView) find(key []byte) (version uint64, stored []byte, err error) 
 
 // search looks in every table that may have the key, unless it finds a version of exactly ts.
 func (v *stateView) search(key []byte, ts store.TS) (version uint64, stored []byte, err error) {
+	cache := v.state.pending.versions.Load()
+	if stored, ok := cache.get(key, ts); ok {
+		return uint64(ts), stored, nil
+	}
 	v.room = append(append(v.room[:0], statePrefix), key...)
 	item, err := v.state.at(ts).Get(v.room)
 	if errors.Is(err, badger.ErrKeyNotFound) {
@@ -33,7 +38,9 @@ func (v *stateView) search(key []byte, ts store.TS) (version uint64, stored []by
 	} else if err != nil {
 		return 0, nil, fmt.Errorf("badgerstore: %s: get key %q: %w", v.state.dir, key, err)
 	}
-	stored, err = v.state.value(item)
+	if stored, err = v.state.value(item); err == nil && item.Version() == uint64(ts) {
+		cache.put(key, ts, stored)
+	}
 	return item.Version(), stored, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/dgraph-io/badger/v4/table"
@@ -34,8 +35,9 @@ type pending struct {
 
 	committer *committer
 
-	index     *keyindex.Index // of what Badger has
-	room      []byte          // for what Badger gets, kept for the next hand-over
+	index     *keyindex.Index              // of what Badger has
+	versions  atomic.Pointer[versionCache] // of what Badger has
+	room      []byte                       // for what Badger gets, kept for the next hand-over
 	compactor *compactor
 	ready     int  // see Shape.ReadyBytes
 	many      bool // the last hand-over had so many
@@ -76,7 +78,9 @@ func newPending(c *committer, opts Options) *pending {
 	newest := store.TS(db.MaxVersion())
 	index := keyindex.New(statePrefix, cmp.Or(opts.HashMask, math.MaxUint64))
 	index.Reset(keysIn(db), newest)
-	return &pending{space: opts.Space, ready: cmp.Or(opts.ReadyBytes, defaultReadyBytes), committer: c, compactor: newCompactor(c, opts, index), young: newWrites(), old: newWrites(), newest: newest, index: index, loaded: true}
+	p := &pending{space: opts.Space, ready: cmp.Or(opts.ReadyBytes, defaultReadyBytes), committer: c, compactor: newCompactor(c, opts, index), young: newWrites(), old: newWrites(), newest: newest, index: index, loaded: true}
+	p.versions.Store(newVersionCache())
+	return p
 }
 
 // add reports whether it is time to hand over, and whether that must be done before

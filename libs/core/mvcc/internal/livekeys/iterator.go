@@ -183,6 +183,12 @@ func (it *iterator) Value() (value []byte) {
 	return value
 }
 
+// Stable reports whether the current value of an iterator stays valid after Next, like one of Get.
+func Stable(it store.Iterator) bool {
+	own, ok := it.(*iterator)
+	return ok && own.scan == nil
+}
+
 func (it *iterator) Err() error { return it.err }
 
 func (it *iterator) Close() {
