@@ -109,13 +109,13 @@ ROWS   ?=
 REPEAT ?= 3
 FLAGS  ?=
 # The rows that run once more for CPU profiles, which are kept in bin/bench/profiles.
-PROFILED := put/1,put/64,put/256,compare-and-put/64,txn-4/64,get/64,get/256,watch-max/100,watch-latency/1
+PROFILED := put/1,put/64,put/256,compare-and-put/64,get/64,get/256,sustained-put/64,watch-latency/1,watch-create/10000,kubernetes
 RESULTS  := ../../bin/bench
 
-bench: ## beside etcd and JetStream, in one run of 25 minutes (make bench ROWS='put/*,get/*' REPEAT=1)
+bench: ## beside etcd and JetStream, in one run of about 50 minutes (make bench ROWS='put/*,get/*' REPEAT=1)
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . $(if $(ROWS),--rows '$(ROWS)',--profiles $(RESULTS)/profiles --profile-rows $(PROFILED)) \
-		--repeat $(REPEAT) --limit 25m --json $(RESULTS)/report.json --markdown $(RESULTS)/performance.md $(FLAGS)
+		--repeat $(REPEAT) --json $(RESULTS)/report.json --markdown $(RESULTS)/performance.md $(FLAGS)
 
 GATEWAY_ROWS := put/1,put/64,compare-and-put/64,get/64,get-serializable/64,txn-4/64,range-100/64,watch-latency/1,watch-*/100,watch-create/1000,lease-keepalive/64,kubernetes
 
@@ -135,7 +135,7 @@ KEYS ?= 1000000
 
 bench-backup: ## backup, restore and disk space beside etcd, for a million keys (make bench-backup KEYS=10000000 REPEAT=1)
 	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows 'backup/*' --systems kvorum,etcd --keys $(KEYS) --time 10s --quiet 10s \
+	cd tools/bench && GOWORK=off go run . --rows 'backup/*' --systems kvorum,etcd --keys $(KEYS) --aging 0 --time 10s --quiet 10s \
 		--row-timeout 1h --repeat $(REPEAT) --json $(RESULTS)/backup.json --markdown $(RESULTS)/backup.md $(FLAGS)
 
 SYSTEMS ?= kvorum,etcd
@@ -148,7 +148,7 @@ bench-curves: ## charts beside etcd, in docs/benchmarks/curves.md, in 12 minutes
 
 bench-quick: ## a few rows beside etcd, and their ratios beside the recorded ones
 	cd tools/bench && GOWORK=off go run . --rows put/64,put/256,get/64,range-100/64,watch-max/100 --systems kvorum,etcd \
-		--time 3s --repeat $(REPEAT) --compare recorded.json $(FLAGS)
+		--aging 0 --time 3s --repeat $(REPEAT) --compare recorded.json $(FLAGS)
 
 tidy: stale ## the repository's own rules, and generated code up to date
 	go run ./tools/tidy

@@ -58,6 +58,14 @@ func agedRows(keys int) (rows []row) {
 	return rows
 }
 
+// agedGoals: the history of a range makes no read more expensive than etcd's.
+func agedGoals() (all []goal) {
+	for _, r := range agedRows(0) {
+		all = append(all, goal{r.name + ": CPU", "x etcd", false, 1, between("gateway-inside", r.name, "etcd", r.name, result.cpuPer10k)})
+	}
+	return all
+}
+
 // age writes a history, compacts it, and waits for the quiet time.
 func (b *bench) age(ctx context.Context, session *etcdSession, a aging) error {
 	const writers, deletedPerGroup = 8, 50_000 // a group is within the limit of one deletion
@@ -87,11 +95,7 @@ func (b *bench) age(ctx context.Context, session *etcdSession, a aging) error {
 	if err := write(a.live*a.versions, func(i int) string { return fmt.Sprintf("live/%08d", i%a.live) }); err != nil {
 		return err
 	}
-	last, err := client.Put(ctx, prefix, "")
-	if err != nil {
-		return err
-	}
-	_, err = client.Compact(ctx, last.Header.Revision, clientv3.WithCompactPhysical())
+	err := session.compact(ctx)
 	sleep(ctx, b.quiet)
 	return err
 }

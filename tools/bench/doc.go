@@ -6,9 +6,10 @@
 //
 //	go run . --rows 'put/*,get/64' --time 5s --repeat 3
 //
+// The system stock is Kvorum driven by nats.go alone, without the Go client's batches.
+//
 // The system gateway is Kvorum behind three gateways for etcd's API, driven by
-// the same code as etcd; in gateway-inside, they are in the processes of the nodes. They
-// run only if --systems names them.
+// the same code as etcd; in gateway-inside, they are in the processes of the nodes.
 //
 // The system nats-kv is Kvorum with --nats-kv, driven by the same KeyValue client as
 // JetStream. Its compare-and-put is Update, and its get is linearizable.
@@ -27,6 +28,9 @@
 // the ratios within each repeat. Every measurement starts with a warm-up of a
 // fifth of its time, which does not count. An operation counts if it ends
 // within the time.
+//
+// Rows that share a cluster find it aged: every key was overwritten --aging times, as many
+// keys were created and deleted, and the history was compacted. Buckets are only filled.
 //
 // CPU/10k is the user and system time, in seconds, that all servers of a system
 // use for 10,000 operations, including the fan-outs. On a small machine that
@@ -51,6 +55,9 @@
 //     gets. compare-and-put compares the revision of the client's own key,
 //     after a check that a wrong revision is refused. JetStream's get may be
 //     stale, so it is compared with the serializable ones.
+//   - sustained-put/64, sustained-get/64: the same for ten times --time, so that
+//     merges are included. sustained-put-4k/64 has a new cluster, values of 4 KiB
+//     and a tenth of the keys.
 //   - lease-grant/64; lease-keepalive/64, -leader/64, -follower/64: connections
 //     to all nodes, the leader, a follower. An operation is one renewed lease.
 //     Each client renews 100 leases at a time in the best way that its protocol

@@ -205,6 +205,14 @@ func (s *etcdSession) putAll(ctx context.Context, n int, keys []string, value []
 	return err
 }
 
+func (s *etcdSession) compact(ctx context.Context) error {
+	last, err := s.of(0).Put(ctx, compactionKey, "")
+	if err == nil {
+		_, err = s.of(0).Compact(ctx, last.Header.Revision, clientv3.WithCompactPhysical())
+	}
+	return err
+}
+
 func (s *etcdSession) watch(ctx context.Context, n int, key string, event func(int64, []byte)) error {
 	ch := s.of(n).Watch(ctx, key, clientv3.WithCreatedNotify())
 	if r := <-ch; r.Err() != nil {

@@ -100,6 +100,8 @@ func goals() (all []goal) {
 			against(fmt.Sprintf("watch-max/%d", n), fmt.Sprintf("limit-fanout/%d", n), limitSystem, result.perSecond))
 	}
 	add("watch, 1 watcher: put to delivery p50", "ms", most, 1, own("watch-latency/1", result.p50))
+	add("watch, 1 watcher: put to delivery p50", "x etcd", most, 1, against("watch-latency/1", "watch-latency/1", "etcd", result.p50))
+	add("watch, 1 watcher: put to delivery p99", "x etcd", most, 1, against("watch-latency/1", "watch-latency/1", "etcd", p99))
 	add("watch, 100,000 watchers: not reached by a put", "watchers", most, 0, worst(lost, "watch-create/100000"))
 	add("watch: deliveries lost", "events", most, 0, worst(lost, "watch-"))
 	add("watch: deliveries repeated", "events", most, 0, worst(repeated, "watch-"))
@@ -123,8 +125,9 @@ func goals() (all []goal) {
 		row := "lease-keepalive" + where + "/64"
 		add(row, "leases/s", least, 100_000, own(row, result.perSecond))
 	}
+	add("idle: nodes and fan-outs", "x etcd", most, 1, against("idle", "idle", "etcd", result.cpuPercent))
 	add("idle: three nodes", "% of a core", most, 1, own("idle-nodes", result.cpuPercent))
-	return slices.Concat(all, gatewayGoals(), natsKVGoals())
+	return slices.Concat(sustainedGoals(), agedGoals(), all, gatewayGoals(), natsKVGoals())
 }
 
 // gatewayGoals are for etcd's own client, at nodes that speak its API.
@@ -137,6 +140,7 @@ func gatewayGoals() []goal {
 		{"etcd's API: compare-and-put, 64 clients", "x etcd", true, 1.5, inside("compare-and-put/64", result.perSecond)},
 		{"etcd's API: linearizable get, 64 clients", "x etcd", true, 1.5, inside("get/64", result.perSecond)},
 		{"etcd's API: 1 watcher, put to delivery p50", "x etcd", false, 1, inside("watch-latency/1", result.p50)},
+		{"Kubernetes' calls, standalone gateways", "x etcd", true, 1, between("gateway", "kubernetes", "etcd", "kubernetes", result.perSecond)},
 	}
 }
 

@@ -158,6 +158,7 @@ func groups() []tableOf {
 	operations := []column{median("switches/op", switchesPerOp), median("bytes written/op", writtenPerOp), median("MB anonymous, node", nodeMemory), median("errors", errorsOf)}
 	return []tableOf{
 		{"The machine's limits", []string{"limit-"}, throughput},
+		{"Sustained load", []string{"sustained-"}, join(throughput, operations, ratios)},
 		{"Writes", []string{"put/", "compare-and-put/", "txn-4/"}, join(throughput, operations, ratios)},
 		{"Reads", []string{"get/", "get-serializable/", "range-100/"}, join(throughput, operations, ratios, []column{ofLimit})},
 		{"Reads and locks in an aged store", []string{"aged-"}, join(throughput, operations, ratios)},

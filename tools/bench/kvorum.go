@@ -202,6 +202,14 @@ func (s *kvorumSession) putAll(ctx context.Context, n int, keys []string, value 
 	return err
 }
 
+func (s *kvorumSession) compact(ctx context.Context) error {
+	last, err := s.of(0).Put(ctx, compactionKey, nil)
+	if err == nil {
+		_, err = s.of(0).Compact(ctx, last.Revision, true)
+	}
+	return err
+}
+
 func (s *kvorumSession) watch(ctx context.Context, n int, key string, event func(int64, []byte)) error {
 	w, err := s.of(n).Watch(ctx, client.Key(key))
 	if err != nil {

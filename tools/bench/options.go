@@ -15,7 +15,7 @@ type options struct {
 	rows, systems           []string
 	clients, watchers       []int
 	time                    time.Duration
-	repeat                  int
+	repeat, aging           int
 	keys, loadKeys          int
 	objects                 int
 	valueBytes              int
@@ -35,14 +35,19 @@ type options struct {
 // so in the first repeat only.
 var usual = []usualRows{
 	{rows: "limit-sync limit-request/1 limit-request/64 limit-request/256 limit-fanout/100 limit-fanout/1000 limit-fanout/10000"},
-	{rows: "put/1 put/64 put/256 compare-and-put/64 get-serializable/64"},
-	{rows: "idle idle-nodes get/1 get/64 get/256 range-100/64 txn-4/64 lease-*", systems: []string{"kvorum", "etcd"}},
-	{rows: "get/64 watch-max/1000", systems: []string{"nats-kv"}},
-	// JetStream stops at 1000 by default.
-	{rows: "watch-max/1000 watch-max/10000 watch-latency/10000 watch-create/10000", systems: []string{"kvorum", "etcd"}},
-	{rows: "watch-max/100 watch-latency/1 failover-*", systems: []string{"kvorum", "etcd", "js-always"}},
+	{rows: "put/1 put/64 compare-and-put/64 get/64"},
+	{rows: "put/256 get-serializable/64", systems: []string{"kvorum", "etcd", "js-always", "js-default"}},
+	{rows: "get/1 get/256 range-100/64 txn-4/64 watch-create/10000", systems: []string{"kvorum", "etcd"}},
+	{rows: "watch-latency/1", systems: []string{"kvorum", "gateway", "gateway-inside", "etcd", "js-always"}},
+	{rows: "kubernetes", systems: []string{"gateway", "gateway-inside", "etcd"}},
+	{rows: "sustained-put/64 sustained-get/64", systems: []string{"kvorum", "stock", "gateway-inside", "etcd"}, once: true},
+	{rows: "aged-*", systems: []string{"gateway-inside", "etcd"}, once: true},
+	{rows: "idle idle-nodes lease-* sustained-put-4k/64 keys-*", systems: []string{"kvorum", "etcd"}, once: true},
+	// JetStream stops at 1000 watchers by default.
+	{rows: "watch-max/1000 watch-max/10000 watch-latency/10000 watch-create/100000", systems: []string{"kvorum", "etcd"}, once: true},
+	{rows: "watch-max/1000", systems: []string{"nats-kv"}, once: true},
+	{rows: "watch-max/100 failover-*", systems: []string{"kvorum", "etcd", "js-always"}, once: true},
 	{rows: "scale-direct/100000", systems: []string{"kvorum"}, once: true},
-	{rows: "watch-create/100000 keys-*", systems: []string{"kvorum", "etcd"}, once: true},
 }
 
 type usualRows struct {
@@ -54,7 +59,7 @@ type usualRows struct {
 func flags(args []string) (o options, err error) {
 	f := pflag.NewFlagSet("bench", pflag.ContinueOnError)
 	f.StringSliceVar(&o.rows, "rows", nil, "rows to measure, as patterns: 'put/*', get/64, 'watch-*', '*'; a usual choice if empty")
-	f.StringSliceVar(&o.systems, "systems", []string{"kvorum", "nats-kv", "etcd", "js-always", "js-default"}, "systems to compare; there are also gateway and gateway-inside, which are Kvorum with etcd's clients")
+	f.StringSliceVar(&o.systems, "systems", systemNames, "systems to compare; stock is Kvorum with plain nats.go, gateway and gateway-inside with etcd's client")
 	f.IntSliceVar(&o.clients, "clients", []int{1, 16, 64, 256}, "clients of the closed loops")
 	f.IntSliceVar(&o.watchers, "watchers", []int{1, 100, 1000, 10_000, 100_000}, "watchers of the watch rows")
 	f.DurationVar(&o.time, "time", 3*time.Second, "time of each measurement")
@@ -62,6 +67,7 @@ func flags(args []string) (o options, err error) {
 	f.DurationVar(&o.limit, "limit", 0, "begin no repeat that would not end in this time; 0: no limit")
 	f.DurationVar(&o.quiet, "quiet", 3*time.Second, "time for the background work of a fill to end before anything is measured")
 	f.IntVar(&o.keys, "keys", 100_000, "keys that the loops write and read")
+	f.IntVar(&o.aging, "aging", 2, "rounds of overwrites and deletions, followed by a compaction, before the rows that share a cluster")
 	f.IntVar(&o.loadKeys, "load-keys", 1_000_000, "keys of the keys row")
 	f.IntVar(&o.objects, "objects", 20_000, "objects of the kubernetes row")
 	f.IntVar(&o.valueBytes, "value-bytes", 256, "size of a value")
@@ -115,6 +121,8 @@ func (o options) check() error {
 		return fmt.Errorf("--time %v: must be positive", o.time)
 	case o.repeat < 1:
 		return fmt.Errorf("--repeat %d: must be at least 1", o.repeat)
+	case o.aging < 0:
+		return fmt.Errorf("--aging %d: must not be negative", o.aging)
 	case o.keys < fillBatch:
 		return fmt.Errorf("--keys %d: must be at least %d, for the ranges", o.keys, fillBatch)
 	case o.loadKeys < fillBatch:

@@ -26,6 +26,8 @@ func oursIn(s system) *kvorum {
 		return s
 	case *gateway:
 		return &s.kvorum
+	case *stock:
+		return &s.kvorum
 	case *natsKV:
 		return &s.kvorum
 	}

@@ -117,8 +117,8 @@ func (r *report) saveMarkdown(path string) error {
 			show(t.title, t.picture, grid)
 		}
 	}
-	if lines := r.troubles(); lines != nil {
-		fmt.Fprintf(&w, "\n## Errors\n\n```\n%s\n```\n", strings.Join(lines, "\n"))
+	if r.Failed != nil { // the tables count the errors of the other rows
+		fmt.Fprintf(&w, "\n## Failed rows\n\n```\n%s\n```\n", strings.Join(r.Failed, "\n"))
 	}
 	return os.WriteFile(path, w.Bytes(), 0o644)
 }

@@ -162,7 +162,7 @@ func TestMarkdown(t *testing.T) {
 	first := page()
 	for _, want := range []string{
 		"# Performance\n", "- Machine: 2 x CPU\n", "- Command: `bench --rows x`\n", "- Date: 2026-11-23 10:00 UTC, 2 repeats in 1m0s", "etcd 3.7.3",
-		"| goal | wanted |", "| put/64 | kvorum | 30000 |", "FAILED etcd range-100/64",
+		"| goal | wanted |", "| put/64 | kvorum | 30000 |", "## Failed rows\n\n```\netcd range-100/64",
 	} {
 		if !strings.Contains(first, want) {
 			t.Errorf("%q is not in:\n%s", want, first)

@@ -20,7 +20,9 @@ type row struct {
 	nodes int
 	// breaks: it ends servers, and a profile of it would say nothing.
 	breaks bool
-	run    func(ctx context.Context, b *bench, s system) (result, error)
+	// long: it measures for sustainedFactor times --time.
+	long bool
+	run  func(ctx context.Context, b *bench, s system) (result, error)
 }
 
 // rowsOf are all rows, in the order in which they run and are shown.
@@ -29,6 +31,7 @@ func rowsOf(o options) (rows []row) {
 	rows = append(rows, loadRows(o.clients)...)
 	rows = append(rows, leaseRows()...)
 	rows = append(rows, watchRows(o.watchers)...)
+	rows = append(rows, sustainedRows()...)
 	rows = append(rows, scaleRows(o.watchers)...)
 	rows = append(rows, storesRows()...)
 	rows = append(rows, usersRows(o.clients)...)

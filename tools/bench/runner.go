@@ -78,6 +78,9 @@ func (r *runner) prepare(ctx context.Context, x row) error {
 	if err := r.fill(ctx, r.system, r.bench.keys); err != nil {
 		return err
 	}
+	if err := r.use(ctx, r.system, r.aging); err != nil {
+		return err
+	}
 	sleep(ctx, r.bench.quiet)
 	return nil
 }
@@ -95,6 +98,8 @@ func (r *runner) one(ctx context.Context, x row) (result, error) {
 	limit := r.rowTimeout + 2*r.bench.time
 	if x.fresh {
 		limit = r.loadTimeout
+	} else if x.long {
+		limit += 2 * sustainedFactor * r.bench.time
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not done in %v", limit))
 	defer cancel()

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/libs/client"
 )
 
 // TestRows runs rows of every kind on clusters of ours, for a moment each. It says
@@ -26,11 +29,13 @@ func TestRows(t *testing.T) {
 	for name, rows := range map[string]string{
 		"kvorum":         "put/8,compare-and-put/8,get*/8,range-100/8,txn-4/8,lease-keepalive/64,users-*,watch-*,scale-direct/20,backup/*,keys-1000,curve-clients/8,curve-keys/500,curve-nodes/5",
 		"gateway":        "put/8,users-get/8,lease-keepalive/64,watch-latency/20,kubernetes",
-		"gateway-inside": "put/8,get/8",
+		"stock":          "put/8,compare-and-put/8,get*/8,sustained-get/64",
+		"gateway-inside": "put/8,get/8,aged-versions/recent,aged-deleted/lock",
 		"nats-kv":        "put/8,compare-and-put/8,get/8,watch-max/20",
 	} {
 		t.Run(name, func(t *testing.T) { testRows(ctx, t, bin, name, rows) })
 	}
+	t.Run("aging", func(t *testing.T) { testAging(ctx, t, bin) })
 }
 
 func testRows(ctx context.Context, t *testing.T, bin, system, rows string) {
@@ -125,5 +130,31 @@ func TestPlaces(t *testing.T) {
 		if got := connectionsFor(connections); got != want {
 			t.Errorf("%d clients have %d connections", connections, got)
 		}
+	}
+}
+
+// testAging: a shared cluster has its keys, overwritten and compacted, and no others.
+func testAging(ctx context.Context, t *testing.T, bin string) {
+	o, err := flags([]string{"--quiet", "0", "--keys", "300", "--aging", "2"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &kvorum{bin: bin}
+	r := &runner{options: o, system: s, dir: t.TempDir()}
+	defer r.end()
+	if err := r.prepare(ctx, row{}); err != nil {
+		t.Fatal(err)
+	}
+	c, err := client.Connect(ctx, s.urls[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	all, err := c.Range(ctx, client.Prefix(prefix))
+	if err != nil || len(all.KVs) != o.keys || all.KVs[0].Version != 3 {
+		t.Fatalf("%.300v, %v", all, err)
+	}
+	if _, err := c.Get(ctx, r.key(0), client.AtRevision(all.KVs[0].CreateRevision)); !errors.Is(err, client.ErrCompacted) {
+		t.Errorf("the first version: %v", err)
 	}
 }

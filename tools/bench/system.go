@@ -109,6 +109,8 @@ const (
 	// prefix begins the keys that the load uses; prefixEnd is behind them.
 	prefix    = "/bench/"
 	prefixEnd = "/bench0"
+	// compactionKey is written for a revision to compact to.
+	compactionKey = "/compacted"
 	// clientsMax bounds the clients of one loop.
 	clientsMax      = 20_000
 	leasesPerClient = 100
@@ -118,12 +120,14 @@ const (
 var errUnsupported = errors.New("this system has no such operation")
 
 // systemNames are all systems, in the order of the tables.
-var systemNames = []string{"kvorum", "gateway", "gateway-inside", "nats-kv", "etcd", "js-always", "js-default"}
+var systemNames = []string{"kvorum", "stock", "gateway", "gateway-inside", "nats-kv", "etcd", "js-always", "js-default"}
 
 func systemOf(name, bin string) (system, error) {
 	switch name {
 	case "kvorum":
 		return &kvorum{bin: bin, fanOuts: 2}, nil
+	case "stock":
+		return &stock{kvorum{bin: bin, fanOuts: 2}}, nil
 	case "gateway":
 		return &gateway{kvorum: kvorum{bin: bin}}, nil
 	case "gateway-inside":
