@@ -64,7 +64,7 @@ func TestUsualRows(t *testing.T) {
 	for _, row := range o.names() {
 		for _, system := range append([]string{limitSystem}, systemNames...) {
 			if o.wanted(row, system, 0) {
-				res := result{Ops: 1, Elapsed: 1, latency: latency{P50: 1}, usage: usage{CPUSeconds: 1, Written: 1}}
+				res := result{Ops: 1, Elapsed: 1, latency: latency{P50: 1, P99: 1}, usage: usage{CPUSeconds: 1, Written: 1, NodeAnonymous: 1}}
 				r.Rows = append(r.Rows, row)
 				r.add(row, system, res)
 			}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -79,7 +80,7 @@ func TestGatewayGoals(t *testing.T) {
 		{"etcd's API: put, 64 clients", ">= 1.50", "1.80", "x etcd", "yes", "120%", ""},
 		{"etcd's API: linearizable get, 64 clients", ">= 1.50", "1.20", "x etcd", "no", "80%", "gRPC 40%, requests 30%, NATS 20%"},
 	}
-	if !reflect.DeepEqual(measuredGoals(r)[1:], want) || len(goalGrid(r)) != 1+len(gatewayGoals()) {
+	if !reflect.DeepEqual(measuredGoals(r)[1:], want) || slices.ContainsFunc(goalGrid(r), func(line []string) bool { return strings.HasPrefix(line[0], "put, ") }) {
 		t.Errorf("%q", goalGrid(r))
 	}
 }
