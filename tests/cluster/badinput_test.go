@@ -64,7 +64,7 @@ func badInputs() []badInput {
 		{"batch that is no protobuf", "kv.batch", nil, `{}`, api.KindBadRequest, "protobuf"},
 		{"batch of nothing", "kv.batch.leader", pb, "", api.KindBadRequest, "no requests"},
 		{"batch of too many", "kv.batch", pb, strings.Repeat("\x0a\x00", api.MaxBatchParts+1), api.KindTooLarge, "256"},
-		{"header without a value in a batch", "kv.batch", pb, "\x0a\x03\x12\x01h", api.KindBadRequest, "in turn"},
+		{"header without a value in a batch", "kv.batch", pb, "\x0a\x03\x12\x01h", api.KindBadRequest, "pairs of names and values"},
 		{"unknown field in a part of a batch", "kv.batch", pb, "\x0a\x03\x98\x3f\x01", api.KindBadRequest, "fields"},
 		{"unknown content type", "kv.txn", h("Content-Type", "text/xml"), "<a/>", api.KindBadRequest, "text/xml"},
 		{"negative revision", "kv.get.a", h("Kv-Revision", "-1"), "", api.KindBadRequest, "-1"},
