@@ -88,7 +88,7 @@ type Tuning struct {
 	// many it takes at most, ProposeBytes where a step stops proposing entries.
 	EntryBytes, EntryCommands, ProposeBytes int
 	// GatherDelay is how long proposals wait at most for the entry before theirs,
-	// NoticeDelay how long a follower may go without word of a new commit index,
+	// NoticeDelay how long a follower may go without word of a new commit index or of a read round,
 	// in nanoseconds.
 	GatherDelay, NoticeDelay int64
 	// MessageBytes bounds an append message, InflightMessages and InflightBytes

@@ -10,8 +10,11 @@ type notices struct {
 	due  int64             // when they go out
 }
 
-// post sends a message, or keeps it as a notice.
+// post sends a message, or keeps it as a notice or a hedge.
 func (r *Replica) post(m *raftpb.Message) {
+	if r.hedge.hold(m, r.now+r.cfg.Tuning.NoticeDelay) {
+		return
+	}
 	if m.GetType() == raftpb.MsgApp {
 		r.notices.take(m.GetTo()) // a newer one
 		if len(m.GetEntries()) == 0 {

@@ -68,6 +68,7 @@ func (r *Replica) askReads() {
 	if r.cfg.Replaced {
 		question = append(question, 0)
 	}
+	r.hedge.armed = r.role.Leading && r.hedge.slower != 0
 	r.rn.ReadIndex(question)
 }
 
@@ -114,6 +115,7 @@ func (r *Replica) releaseReads(rs raft.ReadState) {
 	for i, rd := range r.reads.rounds {
 		if rd.number == number {
 			r.reads.rounds = append(r.reads.rounds[:i:i], r.reads.rounds[i+1:]...)
+			r.hedge.held = nil
 			r.effects.Reads = append(r.effects.Reads, ReleasedReads{rs.Index, rd.reads})
 			return
 		}

@@ -68,6 +68,7 @@ type Replica struct {
 	proposals  proposals
 	notices    notices
 	reads      reads
+	hedge      hedge
 	disk       disk
 	quorum     quorum
 	campaign   campaign
@@ -155,6 +156,7 @@ func (r *Replica) Advance(now int64) {
 	r.now = now
 	r.checkDisk()
 	r.sendNotices()
+	r.sendHedge()
 	if !r.disk.silent {
 		r.maybeCampaign()
 	}
@@ -177,6 +179,7 @@ func (r *Replica) tick() {
 		return
 	}
 	r.beat = (r.beat + 1) % r.cfg.Tuning.HeartbeatTicks
+	r.hedge.slower = 0 // latencies and members change
 	r.rn.Tick()
 }
 
@@ -201,6 +204,9 @@ func (r *Replica) Wake() int64 {
 	}
 	if len(r.notices.held) > 0 {
 		at = min(at, r.notices.due)
+	}
+	if r.hedge.held != nil {
+		at = min(at, r.hedge.due)
 	}
 	if due := r.proposals.due(&r.cfg.Tuning); due != 0 && r.disk.outstanding == 0 && r.room() {
 		at = min(at, due)
@@ -237,6 +243,7 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 			continue
 		}
 		r.readClock(m)
+		r.noteResponse(m)
 		if (t == raftpb.MsgHeartbeat || t == raftpb.MsgApp) && m.GetTerm() >= r.role.Term {
 			r.silence = 0
 		}
