@@ -19,7 +19,7 @@ func ClientAuthFlag(fs *pflag.FlagSet, required *bool) {
 func (f Files) CheckListener(clientCertAuth, allowPlain bool) error {
 	switch {
 	case clientCertAuth && allowPlain:
-		return errors.New("--client-cert-auth and --allow-plain exclude each other: a client without TLS has no certificate")
+		return errors.New("--client-cert-auth and --allow-plain are mutually exclusive: a client without TLS has no certificate")
 	case clientCertAuth && (f.Cert == "" || f.CA == ""):
 		return errors.New("--client-cert-auth needs --cert-file and --ca-file")
 	case allowPlain && f.Cert == "":

@@ -124,7 +124,7 @@ func TestServiceRefusesUserCertificate(t *testing.T) {
 
 func TestCheckListener(t *testing.T) {
 	for want, err := range map[string]error{
-		"exclude each other":  certs.Files{Cert: "c", CA: "ca"}.CheckListener(true, true),
+		"mutually exclusive":  certs.Files{Cert: "c", CA: "ca"}.CheckListener(true, true),
 		"and --ca-file":       certs.Files{Cert: "c"}.CheckListener(true, false),
 		"needs --cert-file":   certs.Files{CA: "ca"}.CheckListener(true, false),
 		"without --cert-file": certs.Files{}.CheckListener(false, true),

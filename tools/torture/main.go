@@ -35,7 +35,7 @@ func run(ctx context.Context, args []string) error {
 	fs.StringVar(&o.disk, "disk", "power", "disks of the nodes: power, which can fail, or host, which are this machine's")
 	fs.StringVar(&o.mutant, "mutant", "", "builds the services with this planted mistake (docs/internals/track-record.md), which has to be found")
 	fs.BoolVar(&o.containers, "containers", false, "tortures the stack of docker-compose.yml instead; to be run from the repository")
-	fs.BoolVar(&o.users, "users", false, "users count: all clients log in, and one of them gets and loses its rights")
+	fs.BoolVar(&o.users, "users", false, "enable authentication, and grant and revoke the permissions of one client")
 	fs.BoolVar(&o.hub, "hub", false, "all clients connect to three stock NATS servers, configured by kvorum nats-config, which fail too")
 	fs.BoolVar(&o.soak, "soak", false, "run a soak test: scaled-down lifetimes and sizes, TLS, users and long-lived clients (docs/internals/torture.md)")
 	fs.BoolVar(&o.race, "race", false, "with --soak: build the services with the race detector, and do not check their resources")
