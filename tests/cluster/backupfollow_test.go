@@ -263,7 +263,12 @@ func TestBackupRoleAndMetric(t *testing.T) {
 	}
 	change(client.AddUser(&client.Login{Name: "root"}), client.GrantRole("root", "root"),
 		client.AddUser(&client.Login{Name: "u", Password: "pw"}), client.AddRole("reader"), client.AddRole("kvorum:backup"),
-		client.GrantSpan("reader", client.MayRead, client.All()), client.GrantRole("u", "reader"), client.EnableUsers())
+		client.GrantSpan("reader", client.MayRead, client.All()), client.GrantRole("u", "reader"))
+	c.Until("authentication to be enabled", func(ctx context.Context) bool { // the reply may be lost with the connection
+		_, err := operator.ChangeUsers(ctx, client.EnableUsers())
+		return err == nil
+	})
+	c.AwaitLogin(operator)
 	url := strings.Replace(c.URLs[0], "://", "://u:pw@", 1)
 	reader, err := client.Connect(ctx, url)
 	if err != nil {
