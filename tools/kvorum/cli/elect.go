@@ -70,7 +70,7 @@ func (s *session) lead(ctx context.Context, name string, value []byte, ttl time.
 		}
 		select {
 		case <-e.Done():
-			return fmt.Errorf("leadership lost: %v", e.Err())
+			return errors.New("leadership lost: " + oneLine(e.Err()))
 		case <-ctx.Done():
 		}
 		release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
