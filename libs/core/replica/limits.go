@@ -27,8 +27,6 @@ const (
 	// be committed: longer than that takes in one data center, and little
 	// between two.
 	gatherDelay = Patience
-	// missesMax bounds how rarely it is tried whether clients come together again.
-	missesMax = 5
 	// Patience is how long an owner may keep what Busy tells of to itself.
 	Patience = 4 * millisecond
 	// noticeDelay is how long followers may go without word of a new commit index.
@@ -87,9 +85,9 @@ type Tuning struct {
 	// EntryBytes is where an entry stops taking in commands, EntryCommands how
 	// many it takes at most, ProposeBytes where a step stops proposing entries.
 	EntryBytes, EntryCommands, ProposeBytes int
-	// GatherDelay is how long proposals wait at most for the entry before theirs,
-	// NoticeDelay how long a follower may go without word of a new commit index or of a read round,
-	// in nanoseconds.
+	// GatherDelay is how long proposals wait at most for the entry before theirs, and proposals
+	// or reads for more of their kind. NoticeDelay is how long a follower may go without word
+	// of a new commit index or of a read round. Both are in nanoseconds.
 	GatherDelay, NoticeDelay int64
 	// MessageBytes bounds an append message, InflightMessages and InflightBytes
 	// what is sent to a follower before it answers.

@@ -31,7 +31,7 @@ func (r *Replica) post(m *raftpb.Message) {
 // noticeDelay is how long a notice waits for an append. A writer who is alone may
 // not write again soon, and whoever watches at a follower waits for the notice.
 func (r *Replica) noticeDelay() int64 {
-	if r.proposals.want > 1 {
+	if r.proposals.batch.want > 1 {
 		return r.cfg.Tuning.NoticeDelay
 	}
 	return r.cfg.Tuning.NoticeDelay / 5

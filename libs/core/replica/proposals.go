@@ -16,43 +16,7 @@ type proposals struct {
 	since    int64 // the first one waits
 	proposed []group
 	lost     []Proposal
-	company
-}
-
-// company is the wait for those who were just answered. Clients who write one time
-// after the other would else fall into two halves that wait for each other's
-// entries, each of which costs as much as one for all.
-type company struct {
-	want  int   // so many proposals are worth an entry at once
-	until int64 // and fewer are as of this time; 0: all are
-	// misses is how often in a row too few came, for which skip entries are not
-	// waited for: they are of clients who come when they like.
-	misses, skip int
-}
-
-// expect is told of a committed entry: how many it had, how many wait by now, and
-// since when it was under way. A wait is no longer than that.
-func (c *company) expect(had, waiting int, began, now int64, t *Tuning) {
-	if c.skip > 0 {
-		c.skip--
-		return
-	}
-	all := had + waiting
-	c.want, c.until = all-all/8, now+min(now-began, t.GatherDelay)
-}
-
-// came is told how many there were for the next entry.
-func (c *company) came(n int) {
-	switch {
-	case c.until == 0:
-		return
-	case n >= c.want:
-		c.misses = 0
-	default:
-		c.misses = min(c.misses+1, missesMax)
-		c.skip = 1 << c.misses
-	}
-	c.until = 0
+	batch    batchWait
 }
 
 // group is what one proposed entry carries.
@@ -86,7 +50,7 @@ func (r *Replica) Propose(p Proposal) {
 // propose turns waiting proposals into entries: at once while no other entry is
 // under way, otherwise when those are committed, or have been waited for long
 // enough and the disk is idle, so that all that came meanwhile shares an entry and
-// a sync, also with those who were just answered: see company. One write takes
+// a sync, also with those who were just answered: see batchWait. One write takes
 // ProposeBytes or little more: a disk that is only busy must answer within
 // diskSilence.
 func (r *Replica) propose() {
@@ -99,7 +63,7 @@ func (r *Replica) propose() {
 		return
 	}
 	for size := 0; len(q.waiting) > 0 && size < t.ProposeBytes && r.room() && (r.disk.outstanding == 0 && r.now >= q.due(t) || len(q.waiting) >= t.EntryCommands); {
-		q.came(len(q.waiting))
+		q.batch.end(len(q.waiting))
 		g, data := q.gather(t, r.Time())
 		g.began, g.term = r.now, r.role.Term
 		size += len(data)
@@ -137,8 +101,8 @@ func (q *proposals) due(t *Tuning) int64 {
 		return 0
 	case len(q.proposed) > 0:
 		return q.since + t.GatherDelay
-	case len(q.waiting) < q.want:
-		return q.until
+	case len(q.waiting) < q.batch.want:
+		return q.batch.until
 	}
 	return 0
 }
@@ -192,7 +156,7 @@ func (q *proposals) committed(e *raftpb.Entry, now int64, t *Tuning) Committed {
 			}
 			c.Proposals = g.proposals
 			q.proposed = q.proposed[i+1:]
-			q.expect(len(g.proposals), len(q.waiting), g.began, now, t)
+			q.batch.begin(len(g.proposals)+len(q.waiting), now, now-g.began, t.GatherDelay)
 			break
 		}
 	}

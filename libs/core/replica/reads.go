@@ -16,6 +16,7 @@ type reads struct {
 	next    uint64 // number of the next round; starts at the nonce
 	waiting []Read
 	rounds  []round
+	batch   batchWait
 }
 
 type round struct {
@@ -48,7 +49,7 @@ func (r *Replica) askReads() {
 		q.waiting = append(q.rounds[0].reads, q.waiting...)
 		q.rounds = q.rounds[1:]
 	}
-	if len(q.waiting) == 0 || len(q.rounds) >= roundsMax {
+	if len(q.waiting) == 0 || len(q.rounds) >= roundsMax || r.MissingReads() > 0 {
 		return
 	}
 	if mutant.Is(mutant.ReadWithoutQuorum) && r.role.Leading ||
@@ -60,6 +61,7 @@ func (r *Replica) askReads() {
 	if r.role.Leader == 0 || r.role.Leading && r.applied.term != r.role.Term {
 		return
 	}
+	q.batch.end(len(q.waiting))
 	rd := round{number: q.next, began: r.now, reads: q.waiting}
 	q.next++
 	q.waiting = nil
@@ -71,6 +73,10 @@ func (r *Replica) askReads() {
 	r.hedge.armed = r.role.Leading && r.hedge.slower != 0
 	r.rn.ReadIndex(question)
 }
+
+// MissingReads is the number of further reads that would start the next quorum round before Wake.
+// It is 0 unless that round waits for the clients of the previous one.
+func (r *Replica) MissingReads() int { return r.reads.batch.missing(len(r.reads.waiting), r.now) }
 
 // questionBytes is the length of the question as of which index a node may read. One
 // that was replaced adds a byte: it may have voted for somebody and not know it.
@@ -116,6 +122,7 @@ func (r *Replica) releaseReads(rs raft.ReadState) {
 		if rd.number == number {
 			r.reads.rounds = append(r.reads.rounds[:i:i], r.reads.rounds[i+1:]...)
 			r.hedge.held = nil
+			r.reads.batch.begin(len(rd.reads)+len(r.reads.waiting), r.now, 0, r.cfg.Tuning.GatherDelay)
 			r.effects.Reads = append(r.effects.Reads, ReleasedReads{rs.Index, rd.reads})
 			return
 		}

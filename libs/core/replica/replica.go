@@ -211,8 +211,11 @@ func (r *Replica) Wake() int64 {
 	if due := r.proposals.due(&r.cfg.Tuning); due != 0 && r.disk.outstanding == 0 && r.room() {
 		at = min(at, due)
 	}
-	if q := &r.proposals; r.now < q.until && q.want > 1 && len(q.proposed) == 0 {
-		at = min(at, q.until) // the owner may have some that it keeps to itself
+	if q := &r.proposals; q.batch.missing(1, r.now) > 0 && len(q.proposed) == 0 {
+		at = min(at, q.batch.until) // the owner may have some that it keeps to itself
+	}
+	if r.MissingReads() > 0 {
+		at = min(at, r.reads.batch.until)
 	}
 	return at
 }
@@ -223,11 +226,9 @@ func (r *Replica) Wake() int64 {
 // more than Patience.
 func (r *Replica) Busy() (proposals int, reads bool) {
 	q := &r.proposals
-	switch {
-	case len(q.proposed) > 0:
+	proposals = q.batch.missing(len(q.waiting)+1, r.now)
+	if len(q.proposed) > 0 {
 		proposals = math.MaxInt
-	case r.now < q.until:
-		proposals = max(q.want-len(q.waiting)-1, 0)
 	}
 	return proposals, len(r.reads.rounds) >= roundsMax
 }

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"fmt"
+	"math"
 	"runtime"
 	"strings"
 	"time"
@@ -34,9 +35,9 @@ func (c *consensus) run(ctx context.Context) {
 	defer timer.Stop()
 	defer c.recoverLostLog()
 	for ctx.Err() == nil {
-		if writes, reads := c.member.Replica.Busy(); !c.box.rest(writes, reads) {
+		if writes, reads := c.busy(); !c.box.rest(writes, reads) {
 			wait := c.member.Wake() - c.node.Now()
-			if writes > 0 || reads {
+			if writes > 0 || reads > 0 {
 				wait = min(wait, replica.Patience)
 			}
 			timer.Reset(time.Duration(wait))
@@ -52,6 +53,15 @@ func (c *consensus) run(ctx context.Context) {
 		}
 		c.step(c.box.take())
 	}
+}
+
+// busy returns how many writes and reads may arrive without waking the goroutine.
+func (c *consensus) busy() (writes, reads int) {
+	writes, inRound := c.member.Replica.Busy()
+	if inRound {
+		return writes, math.MaxInt
+	}
+	return writes, max(c.member.Replica.MissingReads()-1, 0)
 }
 
 // step brings the member everything that came in and performs what follows.

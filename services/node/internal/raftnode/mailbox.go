@@ -26,8 +26,7 @@ type mailbox struct {
 	mu sync.Mutex
 	in inputs
 	// So many writes, and reads, wait for what is under way and wake nobody.
-	writes int
-	reads  bool
+	writes, reads int
 	// So many are adding more than one.
 	adding int
 	wake   wait.Signal
@@ -86,12 +85,12 @@ func (m *mailbox) settle() {
 }
 
 func (m *mailbox) more() bool {
-	return len(m.in.Proposals) > m.writes || !m.reads && len(m.in.Reads) > 0
+	return len(m.in.Proposals) > m.writes || len(m.in.Reads) > m.reads
 }
 
 // rest is called before the owner waits: what it is busy with. It reports whether
 // something has come meanwhile that it is not too busy for.
-func (m *mailbox) rest(writes int, reads bool) (more bool) {
+func (m *mailbox) rest(writes, reads int) (more bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.writes, m.reads = writes, reads

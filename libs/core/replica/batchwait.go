@@ -1,0 +1,59 @@
+package replica
+
+const (
+	// manyRequests is the size from which a batch waits waitPerRequest for each of its requests:
+	// about the time in which a saturated machine turns a reply into the client's next request.
+	manyRequests   = 8
+	waitPerRequest = 150_000
+	// toleratedMisses waits in a row may time out without a backoff, which ends at 2^backoffMax batches.
+	toleratedMisses = 2
+	backoffMax      = 5
+)
+
+// batchWait delays a log entry or a read round until the clients of the previous one have sent their
+// next requests. Clients in a loop would otherwise split into groups that wait for each other's
+// batches, each of which costs as much as one for all.
+type batchWait struct {
+	want  int   // so many requests start the batch at once
+	until int64 // from this time on, fewer do; 0: there is no wait
+	// misses counts the waits in a row that timed out, as they do if clients arrive at random. The
+	// next skip batches then do not wait.
+	misses, skip int
+}
+
+// begin starts the wait after a batch has completed. expected counts its requests and those that are
+// queued. The wait lasts for least, longer for many requests, and never longer than most.
+func (w *batchWait) begin(expected int, now, least, most int64) {
+	if w.skip > 0 {
+		w.skip--
+		return
+	}
+	if expected >= manyRequests {
+		least += int64(expected) * waitPerRequest
+	}
+	if w.until = 0; least > 0 {
+		w.want, w.until = expected-expected/8, now+min(least, most)
+	}
+}
+
+// missing is the number of requests that the next batch still waits for.
+func (w *batchWait) missing(queued int, now int64) int {
+	if now >= w.until {
+		return 0
+	}
+	return max(w.want-queued, 0)
+}
+
+// end is called when the next batch starts with n requests.
+func (w *batchWait) end(n int) {
+	switch {
+	case w.until == 0:
+	case n >= w.want:
+		w.misses = 0
+	default:
+		if w.misses++; w.misses > toleratedMisses {
+			w.skip = 1 << min(w.misses-toleratedMisses, backoffMax)
+		}
+	}
+	w.until = 0
+}
