@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -111,8 +112,14 @@ func (e *etcd) replace(ctx context.Context, dir string, i int) error {
 	}
 	defer c.Close()
 	peer, url := "http://"+ports[0], "http://"+ports[1]
-	added, err := c.MemberAddAsLearner(ctx, []string{peer})
-	if err != nil {
+	// etcd refuses a new member until the others have been connected for five seconds.
+	var added *clientv3.MemberAddResponse
+	var refused error
+	err = poll(startTimeout, "etcd to accept a member", func() bool {
+		added, refused = c.MemberAddAsLearner(ctx, []string{peer})
+		return !errors.Is(refused, rpctypes.ErrUnhealthy)
+	})
+	if err = errors.Join(err, refused); err != nil {
 		return err
 	}
 	old, name := e.group.procs[i], newName("m", ports[0])
