@@ -38,9 +38,8 @@ func (p *pending) flushLocked(db *badger.DB) error {
 	if p.failed = p.ingest(db); p.failed != nil {
 		return p.failed
 	}
-	if p.old.late { // it may have replaced versions
-		p.versions.Store(newVersionCache())
-	}
+	// A late write may have replaced a version. Old entries would also keep the heap fragmented.
+	p.versions.Store(newVersionCache())
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.old.reset()
