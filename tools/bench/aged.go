@@ -11,6 +11,8 @@ import (
 const (
 	agedPrefix = "/aged/"
 	agedPage   = 100
+	// agedFactor times --time keeps one merge or scrub from dominating the CPU time of a single client.
+	agedFactor = 3
 )
 
 // aging is the history of the keys below agedPrefix.
@@ -52,7 +54,9 @@ func agedRows(keys int) (rows []row) {
 			if err != nil {
 				return result{}, err
 			}
-			return b.closedLoop(ctx, s.servers(), 1, func(ctx context.Context, _, _ int) error { return do(ctx) })
+			longer := *b
+			longer.time *= agedFactor
+			return longer.closedLoop(ctx, s.servers(), 1, func(ctx context.Context, _, _ int) error { return do(ctx) })
 		}})
 	}
 	return rows
