@@ -44,7 +44,7 @@ func newOptions(cfg Config) (o options) {
 		newTables /= 3
 		segmentBytes /= 4
 	}
-	o.Shape = cfg.tune.state
+	o.Shape, o.ScanOnly = cfg.tune.state, cfg.ScanOnly
 	o.NewTables = cmp.Or(o.NewTables, newTables+int(cfg.Identity.NodeID%7))
 	o.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	o.Verification = sstable.NewVerification(cfg.Dir, cmp.Or(cfg.tune.atOnceBytes, defaultAtOnceBytes))

@@ -81,6 +81,9 @@ type Config struct {
 	// MinFreeBytes is how much free space Open demands, the reserve of an earlier
 	// process included; 0 means what it takes to go on.
 	MinFreeBytes uint64
+	// ScanOnly, if not nil, selects keys of the state that are read by scans. They are left out of
+	// the key index, so a Get of them is slower.
+	ScanOnly func(key []byte) bool
 
 	tune tuning // tests only
 }

@@ -64,6 +64,10 @@ func (b *batch) dropVersions(rule *retained.Rule, key, end []byte, d retained.Dr
 	return b.retainer().Drop(rule, key, end, d)
 }
 
+// ScanOnly reports whether the state machine reads a state key only in scans, so that a store need
+// not index it.
+func ScanOnly(stateKey []byte) bool { return retained.ScanOnly(stateKey) }
+
 // RequireRetention returns the error for a retain or purge command in a cluster of an older
 // version. A proposer must check it: older programs cannot decode these commands.
 func (p *Published) RequireRetention() error {

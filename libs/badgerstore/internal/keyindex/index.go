@@ -24,8 +24,9 @@ import (
 // Until that call returns, readers must find the new versions in the write buffer.
 type Index struct {
 	seed     maphash.Seed
-	prefix   byte   // precedes each indexed key in the tables
-	hashMask uint64 // all ones, except in tests
+	prefix   byte                  // precedes each indexed key in the tables
+	hashMask uint64                // all ones, except in tests
+	skip     func(key []byte) bool // keys that get no slot
 	current  atomic.Pointer[buckets]
 
 	writeMu sync.Mutex // held while slots are written
@@ -40,9 +41,16 @@ type Index struct {
 	RebuildWanted chan struct{}
 }
 
-// New returns an index that must be Reset before use.
-func New(prefix byte, hashMask uint64) *Index {
-	return &Index{seed: maphash.MakeSeed(), prefix: prefix, hashMask: hashMask, tables: map[uint64]*sstable.Reader{}, RebuildWanted: make(chan struct{}, 1)}
+// New returns an index that must be Reset before use. It leaves out the keys that skip selects, unless
+// that is nil.
+func New(prefix byte, hashMask uint64, skip func(key []byte) bool) *Index {
+	if skip == nil {
+		skip = func([]byte) bool { return false }
+	}
+	return &Index{
+		seed: maphash.MakeSeed(), prefix: prefix, hashMask: hashMask, skip: skip,
+		tables: map[uint64]*sstable.Reader{}, RebuildWanted: make(chan struct{}, 1),
+	}
 }
 
 func (x *Index) hash(key []byte) uint64 { return maphash.Bytes(x.seed, key) & x.hashMask }
@@ -105,6 +113,9 @@ func (x *Index) ResetMisses() {
 // Find returns a copy of the newest version of key. If the index does not know it, Badger has no
 // version above bound; a bound of 0 means that it has none.
 func (x *Index) Find(key []byte, buf *[]byte) (found y.ValueStruct, bound store.TS) {
+	if x.skip(key) {
+		return found, math.MaxUint64
+	}
 	b := x.current.Load()
 	at, _, free := b.find(x.hash(key))
 	switch {
@@ -178,8 +189,9 @@ func (x *Index) AddWrites(writes iter.Seq2[[]byte, store.TS]) {
 	x.writeMu.Lock()
 	defer x.writeMu.Unlock()
 	for key, ts := range writes {
-		x.newest = max(x.newest, ts)
-		x.set(x.hash(key), boundSlot(x.newest))
+		if x.newest = max(x.newest, ts); !x.skip(key) {
+			x.set(x.hash(key), boundSlot(x.newest))
+		}
 	}
 }
 
@@ -235,7 +247,7 @@ func (x *Index) each(t *table.Table, fn func(hash uint64, key []byte, at slot)) 
 		block := r.Block(n)
 		for i := range block.Len() {
 			key, _ = block.Entry(i, key)
-			if key[0] != x.prefix || y.SameKey(key, last) {
+			if key[0] != x.prefix || y.SameKey(key, last) || x.skip(y.ParseKey(key)[1:]) {
 				continue
 			}
 			at, ok := entrySlot(t.ID(), n, i)

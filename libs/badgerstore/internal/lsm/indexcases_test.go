@@ -60,6 +60,36 @@ func TestKeyIndexInLargeBlocks(t *testing.T) {
 	compareAll(t, s, want)
 }
 
+// TestScanOnlyKeysAreNotIndexed: they can still be read, and however many there are, they displace no
+// other key from the index.
+func TestScanOnlyKeysAreNotIndexed(t *testing.T) {
+	for name, ready := range map[string]int{"tables": 1, "memtable": 1 << 30} {
+		t.Run(name, func(t *testing.T) {
+			cfg := config(t.TempDir(), nil)
+			cfg.ReadyBytes = ready
+			cfg.ScanOnly = func(key []byte) bool { return key[0] == 'x' }
+			s := open(t, cfg)
+			want := map[string][]byte{"k": []byte("v")}
+			muts := []store.Mutation{{Key: []byte("k"), Value: want["k"], TS: 10}}
+			for n := range 100_000 {
+				key, value := fmt.Appendf(nil, "x%06d", n), fmt.Append(nil, n)
+				if muts = append(muts, store.Mutation{Key: key, Value: value, TS: 11}); n%100 == 0 {
+					want[string(key)] = value
+				}
+			}
+			ok(t, s.Write(muts))
+			ok(t, s.Flush())
+			compareAll(t, s, want)
+			var buf []byte
+			for n := range 100 {
+				if _, bound := s.pending.index.Find(fmt.Appendf(nil, "absent%d", n), &buf); bound == math.MaxUint64 {
+					t.Fatal("the index is too full to rule out an absent key")
+				}
+			}
+		})
+	}
+}
+
 // TestKeyIndexOfSnapshot: a snapshot arrives in key order, not in version order.
 func TestKeyIndexOfSnapshot(t *testing.T) {
 	cfg := config(t.TempDir(), nil)

@@ -22,6 +22,7 @@ type Options struct {
 	Logger       *slog.Logger
 	Verification *sstable.Verification
 	Space        *datadir.Space
+	ScanOnly     func(key []byte) bool // selects keys that the key index leaves out; may be nil
 }
 
 // Shape is how a state holds its data. Tests vary it; zero fields take the defaults.

@@ -77,6 +77,12 @@ func indexKey(id uint64, at api.Position, key []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(at.Sub)), key...)
 }
 
+// ScanOnly reports whether a state key is in an expiry queue or a revision index. Those are never
+// read one at a time, and nearly every write adds new ones.
+func ScanOnly(stateKey []byte) bool {
+	return len(stateKey) >= kindBytes && stateKey[0] == PrefixRows && (stateKey[kindBytes-1] == kindIndex || stateKey[kindBytes-1] == kindExpiry)
+}
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(stateKey, b []byte) uint32 {

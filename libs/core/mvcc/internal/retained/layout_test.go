@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -85,4 +86,17 @@ func FuzzRows(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestScanOnly(t *testing.T) {
+	for _, key := range [][]byte{indexKey(1, api.Position{}, someKey), expiryKey(1, 2, someKey)} {
+		if !ScanOnly(key) {
+			t.Errorf("%q is indexed", key)
+		}
+	}
+	for _, key := range [][]byte{nil, ruleKey('x'), headKey(1, someKey), versionKey(1, someKey, 2), []byte("kxxxxxxxxxxxx")} {
+		if ScanOnly(key) {
+			t.Errorf("%q is not indexed", key)
+		}
+	}
 }
