@@ -112,14 +112,12 @@ func (e *etcd) replace(ctx context.Context, dir string, i int) error {
 	}
 	defer c.Close()
 	peer, url := "http://"+ports[0], "http://"+ports[1]
-	// etcd refuses a new member until the others have been connected for five seconds.
 	var added *clientv3.MemberAddResponse
-	var refused error
-	err = poll(startTimeout, "etcd to accept a member", func() bool {
-		added, refused = c.MemberAddAsLearner(ctx, []string{peer})
-		return !errors.Is(refused, rpctypes.ErrUnhealthy)
+	err = retryMemberChange(ctx, "etcd to accept a member", nil, func(ctx context.Context) (err error) {
+		added, err = c.MemberAddAsLearner(ctx, []string{peer})
+		return err
 	})
-	if err = errors.Join(err, refused); err != nil {
+	if err != nil {
 		return err
 	}
 	old, name := e.group.procs[i], newName("m", ports[0])
@@ -136,18 +134,16 @@ func (e *etcd) replace(ctx context.Context, dir string, i int) error {
 	if err := p.start(); err != nil {
 		return err
 	}
-	// Until it has caught up, and until the others have been connected to it for a while,
-	// etcd refuses the next step.
-	err = poll(startTimeout, name+" to vote", func() bool {
+	err = retryMemberChange(ctx, name+" to vote", rpctypes.ErrMemberNotLearner, func(ctx context.Context) error {
 		_, err := c.MemberPromote(ctx, added.Member.ID)
-		return err == nil || errors.Is(err, rpctypes.ErrMemberNotLearner)
+		return err
 	})
 	if err != nil {
 		return err
 	}
-	err = poll(startTimeout, old.name+" to be removed", func() bool {
+	err = retryMemberChange(ctx, old.name+" to be removed", rpctypes.ErrMemberNotFound, func(ctx context.Context) error {
 		_, err := c.MemberRemove(ctx, gone)
-		return err == nil || errors.Is(err, rpctypes.ErrMemberNotFound)
+		return err
 	})
 	if err != nil {
 		return err
@@ -157,5 +153,21 @@ func (e *etcd) replace(ctx context.Context, dir string, i int) error {
 	}
 	e.group.swap(i)
 	e.urls[i] = url
+	return nil
+}
+
+// retryMemberChange repeats a call until it succeeds or fails with done. etcd refuses changes until a
+// learner has caught up and all members have been connected for five seconds.
+func retryMemberChange(ctx context.Context, what string, done error, call func(context.Context) error) error {
+	var last error
+	err := poll(startTimeout/2, what, func() bool {
+		once, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		last = call(once)
+		return last == nil || errors.Is(last, done)
+	})
+	if err != nil {
+		return errors.Join(err, last)
+	}
 	return nil
 }
