@@ -116,6 +116,8 @@ func verdict(members []memberView) (mood, text string) {
 	}
 	spare := serving - (voters/2 + 1)
 	switch {
+	case spare < 0 && len(silent) > 0: // the fault may be the console's
+		return "bad", "Cannot reach " + strings.Join(silent, ", ") + ". Unless they are running, there is no quorum, and reads and writes fail."
 	case voters == 0 || spare < 0:
 		return "bad", "No quorum: reads and writes fail until a majority of the members is available."
 	case len(silent) > 0 && spare == 0:
