@@ -109,7 +109,7 @@ ROWS   ?=
 REPEAT ?= 3
 FLAGS  ?=
 # The rows that run once more for CPU profiles, which are kept in bin/bench/profiles.
-PROFILED := put/1,put/64,put/256,compare-and-put/64,get/64,get/256,sustained-put/64,watch-latency/1,watch-create/10000,kubernetes
+PROFILED := put/1,put/64,put/256,compare-and-put/64,get/64,get/256,sustained-*,watch-latency/1,watch-create/10000,kubernetes,idle,idle-nodes
 RESULTS  := ../../bin/bench
 
 bench: ## beside etcd and JetStream, in 30 minutes with REPEAT=1 (make bench ROWS='put/*,get/*' REPEAT=1)

@@ -19,13 +19,13 @@ type bench struct {
 	value   []byte
 	// profile is called when a measurement begins and gives what waits for it to
 	// be saved.
-	profile func(ctx context.Context) (wait func())
+	profile func(ctx context.Context, d time.Duration) (wait func())
 }
 
 func newBench(o options) *bench {
 	return &bench{
 		time: o.time, quiet: o.quiet, keys: o.keys, objects: o.objects, value: []byte(strings.Repeat("x", o.valueBytes)),
-		profile: func(context.Context) func() { return func() {} },
+		profile: func(context.Context, time.Duration) func() { return func() {} },
 	}
 }
 
@@ -37,7 +37,7 @@ func (b *bench) window(ctx context.Context, servers *group, d time.Duration, beg
 	sleep(ctx, d/5)
 	m := measureFrom(servers)
 	begin()
-	wait := b.profile(ctx)
+	wait := b.profile(ctx, d)
 	sleep(ctx, d)
 	end()
 	r := m.result()

@@ -14,10 +14,7 @@ import (
 )
 
 // profiler saves CPU profiles of our processes, as DIR/SYSTEM/ROW.PROCESS.pprof.
-type profiler struct {
-	dir  string
-	time time.Duration
-}
+type profiler struct{ dir string }
 
 // oursIn is the part of a system that has profiles, nil where there is none.
 func oursIn(s system) *kvorum {
@@ -35,7 +32,7 @@ func oursIn(s system) *kvorum {
 }
 
 // begin starts profiles of all processes; the caller calls wait afterwards.
-func (p profiler) begin(ctx context.Context, k *kvorum, row string) (wait func()) {
+func (p profiler) begin(ctx context.Context, k *kvorum, row string, d time.Duration) (wait func()) {
 	names, err := k.roles(ctx)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "no profiles:", err)
@@ -44,7 +41,7 @@ func (p profiler) begin(ctx context.Context, k *kvorum, row string) (wait func()
 	var wg sync.WaitGroup
 	for i, process := range k.group.procs {
 		wg.Go(func() {
-			if err := saveProfile(ctx, k.profiled[process.name], max(p.time, time.Second), p.path(row, names[i])); err != nil {
+			if err := saveProfile(ctx, k.profiled[process.name], max(d, time.Second), p.path(row, names[i])); err != nil {
 				fmt.Fprintln(os.Stderr, "no profile of", names[i]+":", err)
 			}
 		})

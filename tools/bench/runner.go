@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 )
 
 // runner runs the rows of one repeat on one system.
@@ -116,9 +117,9 @@ func (r *runner) profileOf(ctx context.Context, x row) {
 	if ours == nil || r.turn > 0 || r.profiles == "" || x.breaks || !matchesAny(r.profileRows, x.name) {
 		return
 	}
-	p := profiler{filepath.Join(r.profiles, r.system.name()), r.bench.time}
+	p := profiler{filepath.Join(r.profiles, r.system.name())}
 	plain := r.bench.profile
-	r.bench.profile = func(ctx context.Context) func() { return p.begin(ctx, ours, x.name) }
+	r.bench.profile = func(ctx context.Context, d time.Duration) func() { return p.begin(ctx, ours, x.name, d) }
 	_, err := r.one(ctx, x)
 	r.bench.profile = plain
 	if err == nil {

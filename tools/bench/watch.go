@@ -58,6 +58,7 @@ func (b *bench) createWatches(ctx context.Context, s system, n int) (result, err
 	}
 	defer session.close()
 	w := &watchers{counters: make(counters, n), key: b.key(0)}
+	defer b.profile(ctx, time.Second)() // about as long as 10,000 watches take
 	m := measureFrom(s.servers())
 	took, err := w.start(ctx, session)
 	if err != nil {
