@@ -112,7 +112,7 @@ FLAGS  ?=
 PROFILED := put/1,put/64,put/256,compare-and-put/64,get/64,get/256,sustained-*,watch-latency/1,watch-create/10000,kubernetes,idle,idle-nodes
 RESULTS  := ../../bin/bench
 
-bench: ## beside etcd and JetStream, in 30 minutes with REPEAT=1 (make bench ROWS='put/*,get/*' REPEAT=1)
+bench: ## beside etcd and JetStream, in 35 minutes with REPEAT=1 (make bench ROWS='put/*,get/*' REPEAT=1)
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . $(if $(ROWS),--rows '$(ROWS)',--profiles $(RESULTS)/profiles --profile-rows $(PROFILED)) \
 		--repeat $(REPEAT) --json $(RESULTS)/report.json --markdown $(RESULTS)/performance.md $(FLAGS)

@@ -65,7 +65,7 @@
 //     one stream before the first answer is read, as clientv3 does internally,
 //     which is much cheaper than KeepAliveOnce with its stream for each call.
 //   - users-put, users-get, each /CLIENTS: put and get by a user who may read and
-//     write these keys alone, and below /off the same while users do not count.
+//     write these keys alone, and below /off the same with authentication disabled.
 //     Each is measured twice in turns. Clients log in with a password before the
 //     measurement; etcd has its simple tokens.
 //   - watch-max/N, watch-latency/N: N watchers of one key, 100 on a connection.
@@ -114,6 +114,7 @@
 //     10,000 versions each. page reads 100 of 10,000 keys with 30 versions each,
 //     and recent does so at the previous revision. The deleted rows list, count,
 //     or lock and unlock behind 200,000 deleted keys. These sizes scale with --keys.
+//     Each row runs for three times --time.
 //   - keys-N: a new cluster with N keys: the time to write them with 256
 //     clients, in transactions of 100 if the system has transactions, memory
 //     after a quiet time, disk, and a cold restart: all servers are killed and
