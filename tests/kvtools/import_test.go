@@ -18,6 +18,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
+	"github.com/kvorum/kvorum/tests/hub/hubtest"
 )
 
 // migration is one bucket at a JetStream server, and the cluster to import it into.
@@ -130,6 +131,7 @@ func TestImport(t *testing.T) {
 	for bucket, test := range map[string]func(*migration){
 		"history": testHistory, "settings": testSettings, "conflicts": testConflicts, "removed": testRemoved, "recreated": testRecreated,
 		"interrupted": testInterrupted, "written": testWrittenMeanwhile, "refusals": testRefusals, "secure": testSecureSource,
+		"operator": testSourceInOperatorMode,
 	} {
 		t.Run(bucket, func(t *testing.T) {
 			m := &migration{T: t, ctx: bounded(t), bucket: bucket, url: url, cluster: c, native: c.Client(), from: dial(t, url), to: dial(t, c.URLs[0])}
@@ -295,4 +297,17 @@ func testSecureSource(m *migration) {
 	if out := m.fails("Authorization Violation", tls...); strings.Contains(out, "wr0ng") {
 		m.Errorf("the password is shown: %s", out)
 	}
+}
+
+func testSourceInOperatorMode(m *migration) {
+	hub := hubtest.Start(m.T, hubtest.Options{Servers: 1, Operator: true})
+	m.url = hub.URL(hubtest.App)
+	m.from = dial(m.T, m.url, hub.Login(hubtest.App), nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1))
+	m.source = must(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket}))
+	m.put("a", "1")
+
+	m.fails("Authorization Violation")
+	m.fails("the source has no bucket", "--source-creds", hub.Creds(hubtest.Other))
+	m.want(importResult{Copied: 1}, "--source-creds", hub.Creds(hubtest.App))
+	m.wantEqual()
 }
