@@ -4,7 +4,7 @@ const (
 	// manyRequests is the size from which a batch waits waitPerRequest for each of its requests:
 	// about the time in which a saturated machine turns a reply into the client's next request.
 	manyRequests   = 8
-	waitPerRequest = 150_000
+	waitPerRequest = millisecond * 150 / 1000
 	// toleratedMisses waits in a row may time out without a backoff, which ends at 2^backoffMax batches.
 	toleratedMisses = 2
 	backoffMax      = 5
