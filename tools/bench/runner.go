@@ -118,10 +118,10 @@ func (r *runner) profileOf(ctx context.Context, x row) {
 		return
 	}
 	p := profiler{filepath.Join(r.profiles, r.system.name())}
-	plain := r.bench.profile
-	r.bench.profile = func(ctx context.Context, d time.Duration) func() { return p.begin(ctx, ours, x.name, d) }
+	plain := r.profile
+	r.profile = func(ctx context.Context, d time.Duration) func() { return p.begin(ctx, ours, x.name, d) }
 	_, err := r.one(ctx, x)
-	r.bench.profile = plain
+	r.profile = plain
 	if err == nil {
 		err = r.report.addProfiles(x.name, r.system.name(), p)
 	}
