@@ -23,10 +23,12 @@ func TestFormatFollowsTheRoster(t *testing.T) {
 	version2.Roster = &command.Roster{Version: 2, Members: rostered.Roster.Members, Uid: "00ff"}
 	version3 := rostered
 	version3.Roster = &command.Roster{Version: 3, Members: rostered.Roster.Members, Uid: "00ff"}
+	version4 := rostered
+	version4.Roster = &command.Roster{Version: 4, Members: rostered.Roster.Members, Uid: "00ff"}
 	for _, c := range []struct {
 		m    joining.Membership
 		want string
-	}{{oldMember, `{"format":2,`}, {rostered, `{"format":3,`}, {version2, `{"format":4,`}, {version3, `{"format":5,`}} {
+	}{{oldMember, `{"format":2,`}, {rostered, `{"format":3,`}, {version2, `{"format":4,`}, {version3, `{"format":5,`}, {version4, `{"format":6,`}} {
 		ok(t, s.SetMembership(c.m))
 		raw, err := os.ReadFile(filepath.Join(cfg.Dir, "IDENTITY"))
 		ok(t, err)

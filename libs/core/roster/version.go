@@ -19,6 +19,10 @@ const Version2 = 2
 // retention rules and buckets.
 const Version3 = 3
 
+// Version4 is the cluster version that corrects what some commands of version 3 do to the
+// state. Entries written below it keep their meaning.
+const Version4 = 4
+
 // Require returns an error of kind unavailable if r has a lower version than a feature
 // needs. feature is the subject of the message, such as "a note".
 func Require(r *command.Roster, version uint32, feature string) error {
