@@ -105,13 +105,18 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 		return nil, jsapi.BadRequest.Unsupported("keep in a purge of more than one key")
 	}
 	var purged int64
-	for ask := (&kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(filter.Pattern), Keep: purge.Keep, Before: purge.Before}); ; {
+	ask := &kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(filter.Pattern), Keep: purge.Keep, Before: purge.Before}
+	for {
 		var step kvpb.BucketPurgeResponse
 		if err := r.store.Call(r.ctx, r.to(api.SubjectBucketPurge, true), ask, &step); err != nil {
 			return nil, err
 		}
 		if purged, ask.From = purged+step.Purged, step.Next; len(step.Next) == 0 {
 			return jsapi.Success{Type: r.responseType(), Success: true, Purged: &purged}, nil
+		}
+		// What is written from now on stays, also in a new bucket with this name.
+		if ask.Keep == 0 && (ask.Before == 0 || ask.Before > step.Revision) {
+			ask.Before = step.Revision + 1
 		}
 	}
 }

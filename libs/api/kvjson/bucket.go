@@ -25,6 +25,7 @@ func (f fields) bucket(m proto.Message) bool {
 		f.time("created", &m.CreatedNanos)
 		message(f, "settings", &m.Settings)
 		message(f, "state", &m.State)
+		f.bytes("deleting_from", &m.DeletingFrom, filled)
 	case *kvpb.BucketState:
 		f.int64("entries", &m.Entries, always)
 		f.int64("keys", &m.Keys, always)

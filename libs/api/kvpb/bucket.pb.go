@@ -181,12 +181,14 @@ func (x *BucketSettings) GetAllowTtl() bool {
 }
 
 type Bucket struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // 1 to 255 letters, digits, - and _
-	Settings      *BucketSettings        `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
-	Id            uint64                 `protobuf:"varint,3,opt,name=id,proto3" json:"id,omitempty"`                                         // differs from that of an earlier bucket with the same name
-	CreatedNanos  int64                  `protobuf:"varint,4,opt,name=created_nanos,json=createdNanos,proto3" json:"created_nanos,omitempty"` // Unix time
-	State         *BucketState           `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`                                    // in responses only
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Name         string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // 1 to 255 letters, digits, - and _
+	Settings     *BucketSettings        `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
+	Id           uint64                 `protobuf:"varint,3,opt,name=id,proto3" json:"id,omitempty"`                                         // differs from that of an earlier bucket with the same name
+	CreatedNanos int64                  `protobuf:"varint,4,opt,name=created_nanos,json=createdNanos,proto3" json:"created_nanos,omitempty"` // Unix time
+	State        *BucketState           `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`                                    // in responses only
+	// In backups only: the bucket has been deleted, and its keys from this one on are yet to be.
+	DeletingFrom  []byte `protobuf:"bytes,6,opt,name=deleting_from,json=deletingFrom,proto3" json:"deleting_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -252,6 +254,13 @@ func (x *Bucket) GetCreatedNanos() int64 {
 func (x *Bucket) GetState() *BucketState {
 	if x != nil {
 		return x.State
+	}
+	return nil
+}
+
+func (x *Bucket) GetDeletingFrom() []byte {
+	if x != nil {
+		return x.DeletingFrom
 	}
 	return nil
 }
@@ -1143,7 +1152,7 @@ func (x *BucketEntriesResponse) GetBucketId() uint64 {
 }
 
 // BucketPurgeRequest removes entries and leaves no markers. If it removes the current value of
-// a key that was created through the bucket, the key is deleted: watchers get a DELETE
+// a key that was created through a bucket, the key is deleted: watchers get a DELETE
 // event with purged. Any other key is adopted, and keeps its current value.
 //
 // One request handles a bounded number of keys. Send it again, with next as from, until next
@@ -1232,7 +1241,8 @@ func (x *BucketPurgeRequest) GetTo() []byte {
 	return nil
 }
 
-// BucketDeleteRequest purges a bucket, in the same steps, and deletes it with the last one.
+// BucketDeleteRequest deletes a bucket at once, and its keys in steps like those of a purge.
+// The cluster finishes the steps if the client does not. Here, next is not a key.
 type BucketDeleteRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
@@ -1367,13 +1377,14 @@ const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\rmarker_millis\x18\x04 \x01(\x03R\fmarkerMillis\x12&\n" +
 	"\x0fmax_value_bytes\x18\x05 \x01(\x03R\rmaxValueBytes\x12\x16\n" +
 	"\x06config\x18\x06 \x01(\fR\x06config\x12\x1b\n" +
-	"\tallow_ttl\x18\a \x01(\bR\ballowTtl\"\xb6\x01\n" +
+	"\tallow_ttl\x18\a \x01(\bR\ballowTtl\"\xdb\x01\n" +
 	"\x06Bucket\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\bsettings\x18\x02 \x01(\v2\x19.kvorum.v1.BucketSettingsR\bsettings\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12#\n" +
 	"\rcreated_nanos\x18\x04 \x01(\x03R\fcreatedNanos\x12,\n" +
-	"\x05state\x18\x05 \x01(\v2\x16.kvorum.v1.BucketStateR\x05state\"\x91\x02\n" +
+	"\x05state\x18\x05 \x01(\v2\x16.kvorum.v1.BucketStateR\x05state\x12#\n" +
+	"\rdeleting_from\x18\x06 \x01(\fR\fdeletingFrom\"\x91\x02\n" +
 	"\vBucketState\x12\x18\n" +
 	"\aentries\x18\x01 \x01(\x03R\aentries\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\x03R\x04keys\x12\x14\n" +

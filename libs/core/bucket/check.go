@@ -16,6 +16,10 @@ import (
 // NoExpiry is the time to live of a put that overrides the bucket's.
 const NoExpiry = -1
 
+// Continue is the next of every step of a bucket's deletion but the last. As the from of a
+// request, it continues a deletion, and never begins one.
+func Continue(name string) []byte { return []byte(api.BucketPrefix(name) + "(deletion in progress)") }
+
 // Check returns an error for a request about buckets that is invalid in any state.
 func Check(request proto.Message) *api.Error {
 	switch r := request.(type) {

@@ -175,7 +175,7 @@ func (b *batch) command(c *command.Command, res *Result) error {
 		}
 		res.Revision = b.meta.revision
 	}
-	if c.MsgId != "" {
+	if c.MsgId != "" && err != errBucketBeingDeleted {
 		if err := b.remember(hash, c, res); err != nil {
 			return err
 		}

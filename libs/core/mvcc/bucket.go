@@ -111,8 +111,10 @@ func (b *batch) setBucket(r *kvpb.BucketSetRequest) (*kvpb.BucketResponse, error
 	proto.Merge(next.Settings, r.Settings)
 	next.Settings.History = max(next.Settings.History, 1)
 	switch old := b.buckets[r.Name]; {
-	case old == nil && r.Update:
+	case (old == nil || old.deleting()) && r.Update:
 		return nil, errNoBucket(r.Name)
+	case old.deleting():
+		return nil, errBucketBeingDeleted
 	case old == nil && len(b.buckets) >= api.MaxBuckets:
 		return nil, api.Errorf(api.KindTooLarge, "there are %d buckets already: delete one first", len(b.buckets))
 	case old == nil:

@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
 
-// bucketMachine is a machine of cluster version 3, with a clock and the log that it has applied.
+// bucketMachine is a machine with a clock and the log that it has applied.
 type bucketMachine struct {
 	t      *testing.T
 	m      *Machine
@@ -24,6 +24,10 @@ type bucketMachine struct {
 }
 
 func newBucketMachine(t *testing.T, l limits) *bucketMachine {
+	return newBucketMachineAt(t, l, roster.Version)
+}
+
+func newBucketMachineAt(t *testing.T, l limits, version uint32) *bucketMachine {
 	m, err := open(memstore.New(nil).State(), 0, l)
 	if err != nil {
 		t.Fatal(err)
@@ -31,14 +35,18 @@ func newBucketMachine(t *testing.T, l limits) *bucketMachine {
 	b := &bucketMachine{t: t, m: m, limits: l, now: 1e18}
 	founders := &command.Roster{Version: 1, Members: []*command.Member{{Id: 1, Name: "a"}}, Voters: []uint64{1}}
 	b.must(&command.Command{Op: &command.Command_Change{Change: &command.Change{Change: &command.Change_Found{Found: founders}}}})
-	for r := m.Published().Roster; r.Version < roster.Version3; r = m.Published().Roster {
+	b.raiseTo(version)
+	return b
+}
+
+func (b *bucketMachine) raiseTo(version uint32) {
+	for r := b.m.Published().Roster; r.Version < version; r = b.m.Published().Roster {
 		raise, err := roster.NextVersion(r, r)
 		if err != nil {
-			t.Fatal(err)
+			b.t.Fatal(err)
 		}
 		b.must(&command.Command{Op: &command.Command_Change{Change: raise}})
 	}
-	return b
 }
 
 // apply applies one entry.
@@ -161,17 +169,6 @@ func TestBucketLimit(t *testing.T) {
 	}
 }
 
-// A key that is created behind the steps of a bucket's deletion stays. The next bucket adopts it.
-func TestBucketAdoptsKeysOfItsPredecessor(t *testing.T) {
-	b := newBucketMachine(t, defaultLimits)
-	for _, text := range []string{`bucket_set {name: "a"}`, `bucket_write {key: "/a/k"}`, `bucket_delete {bucket: "a" from: "/a/l"}`, `bucket_set {name: "a"}`} {
-		b.must(bucketCommand(t, text))
-	}
-	if sum, deleted := b.purgeAll(&kvpb.BucketPurgeRequest{Bucket: "a"}, true); sum.Adopted != 1 || len(deleted) > 0 {
-		t.Errorf("%v, deleted %q", sum, deleted)
-	}
-}
-
 // Further pages do not show entries that were purged, without a revision, before the first one.
 func TestBucketPagesAreNotStale(t *testing.T) {
 	b := newBucketMachine(t, defaultLimits)
@@ -235,7 +232,7 @@ func TestBucketDeletionStepsAreBounded(t *testing.T) {
 		b.must(bucketCommand(t, fmt.Sprintf(`bucket_write {key: "/a/%02d"}`, n%keys)))
 	}
 	deleted := 0
-	for ask := (&kvpb.BucketDeleteRequest{Bucket: "a"}); b.m.Published().Bucket("a") != nil; {
+	for ask := (&kvpb.BucketDeleteRequest{Bucket: "a"}); b.m.Published().Bucket("a") != nil || ask.From != nil; {
 		resp, events := b.must(&command.Command{Op: &command.Command_BucketDelete{BucketDelete: proto.CloneOf(ask)}})
 		ask.From, deleted = resp.(*kvpb.BucketPurgeResponse).Next, deleted+len(events)
 		if last := ask.From == nil; !last && len(events)*history > l.purgeKeys {

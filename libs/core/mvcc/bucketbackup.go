@@ -29,6 +29,9 @@ func checkLoadedBucket(r *kvpb.BackupRule) error {
 	if e := bucket.Check(&kvpb.BucketSetRequest{Name: b.Name, Settings: b.Settings}); e != nil {
 		return e
 	}
+	if e := bucket.Check(&kvpb.BucketDeleteRequest{Bucket: b.Name, From: b.DeletingFrom}); e != nil {
+		return e
+	}
 	if !r.Bucket || string(r.Prefix) != api.BucketPrefix(b.Name) || b.Settings == nil || b.State != nil || loadedRule(r).Policy != bucketPolicy(b.Settings) {
 		return errors.New("it does not match its bucket")
 	}

@@ -23,7 +23,7 @@ const (
 
 // Bucket returns a bucket without its state, or nil. The caller must not change it.
 func (p *Published) Bucket(name string) *kvpb.Bucket {
-	if b := p.buckets[name]; b != nil {
+	if b := p.buckets.live(name); b != nil {
 		return b.Bucket
 	}
 	return nil
@@ -48,7 +48,7 @@ func (p *Published) BucketList(principal string, r *kvpb.BucketListRequest) (*kv
 	}
 	defer view.Close()
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(p.buckets)), func(name string) bool {
-		return !p.Judge.Allows(principal, auth.InBucket(name))
+		return p.buckets[name].deleting() || !p.Judge.Allows(principal, auth.InBucket(name))
 	})
 	resp := &kvpb.BucketListResponse{Revision: p.Revision, Total: int64(len(names))}
 	limit := int64(bucketListMax)

@@ -183,7 +183,7 @@ func (m *bucketModel) purge(r *kvpb.BucketPurgeRequest) (purged, adopted int64, 
 		list := b.lists[key]
 		for modelMatch(r.Filter, key) && len(list) > int(r.Keep) && (r.Before == 0 || list[0].at.Revision < r.Before) {
 			if k := m.live[key]; k != nil && len(list) == 1 {
-				if k.owner != b {
+				if k.owner == nil {
 					adopted++
 					break
 				}

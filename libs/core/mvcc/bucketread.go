@@ -60,7 +60,7 @@ func (p *Published) readBucket(name string, revision int64, fn func(*bucketReade
 
 // bucketReader returns a reader for p's own view.
 func (p *Published) bucketReader(view store.View, name string) (*bucketReader, error) {
-	stored := p.buckets[name]
+	stored := p.buckets.live(name)
 	if stored == nil {
 		return nil, errNoBucket(name)
 	}

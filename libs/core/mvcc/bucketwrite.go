@@ -10,11 +10,12 @@ import (
 	"github.com/kvorum/kvorum/libs/core/bucket"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // writeEntry adds a put or a marker to a bucket.
 func (b *batch) writeEntry(r *kvpb.BucketWriteRequest) (*kvpb.BucketWriteResponse, error) {
-	in := b.buckets[string(api.BucketOf(r.Key))]
+	in := b.buckets.live(string(api.BucketOf(r.Key)))
 	if in == nil {
 		return nil, errNoBucket(string(api.BucketOf(r.Key)))
 	}
@@ -115,7 +116,7 @@ func marksAbsentKey(e *kvpb.Event) bool {
 
 // purgeBucket does one step of a purge.
 func (b *batch) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResponse, error) {
-	in := b.buckets[r.Bucket]
+	in := b.buckets.live(r.Bucket)
 	if in == nil {
 		return nil, errNoBucket(r.Bucket)
 	}
@@ -153,7 +154,8 @@ func (b *batch) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeRespon
 }
 
 // deleteOwned deletes the keys in [from, end) that drop selects and that were created through
-// the bucket. It adds them to resp, and moves resp.Next back if they are too many for one step.
+// a bucket; before cluster version 4, through this one. It adds them to resp, and moves resp.Next
+// back if they are too many for one step.
 func (b *batch) deleteOwned(rule *retained.Rule, from, end []byte, drop retained.Drop, resp *kvpb.BucketPurgeResponse) error {
 	if b.repeating { // events have deleted them
 		return nil
@@ -172,62 +174,11 @@ func (b *batch) deleteOwned(rule *retained.Rule, from, end []byte, drop retained
 		switch {
 		case err != nil || drop.Before > 0 && rec.mod >= drop.Before:
 			return true, err
-		case !rec.owned || rec.create <= rule.Since.Revision: // or through an earlier bucket
+		case !rec.owned || rec.create <= rule.Since.Revision && b.roster.GetVersion() < roster.Version4:
 			resp.Adopted++
 			return true, nil
 		}
 		resp.Purged++
 		return true, b.removePurging(b.arena.clone(i.key), rec, true)
 	})
-}
-
-// nextDeletionStep returns the key at which the step after this one begins, or nil if this is the
-// last. Other steps remove the older entries of their keys too, so those count toward the limit.
-func (b *batch) nextDeletionStep(rule *retained.Rule, from, end []byte) (next []byte, err error) {
-	limit, keys, entries := b.m.limits.purgeKeys, 0, 0
-	err = b.src.scan(from, end, false, func(i *item) (bool, error) {
-		if keys++; entries < limit {
-			rows, err := b.retainer().Rows(rule, i.key)
-			entries += 1 + int(rows)
-			return true, err
-		}
-		if next == nil {
-			next = bytes.Clone(i.key)
-		}
-		return keys <= limit, nil
-	})
-	if keys <= limit || b.repeating {
-		return nil, err
-	}
-	return next, err
-}
-
-// deleteBucket does one step of a bucket's deletion. The last one removes the rule, whose
-// remaining rows sweeps then delete.
-func (b *batch) deleteBucket(r *kvpb.BucketDeleteRequest) (*kvpb.BucketPurgeResponse, error) {
-	in := b.buckets[r.Bucket]
-	if in == nil {
-		return nil, errNoBucket(r.Bucket)
-	}
-	rule, err := in.rule(b.rules)
-	if err != nil {
-		return nil, err
-	}
-	all := bucket.NewFilter(r.Bucket, nil)
-	from := all.Key
-	if len(r.From) > 0 {
-		from = r.From
-	}
-	resp, end := &kvpb.BucketPurgeResponse{}, all.End
-	if resp.Next, err = b.nextDeletionStep(rule, from, end); err != nil {
-		return nil, err
-	} else if resp.Next != nil {
-		end = resp.Next
-	}
-	if err = b.deleteOwned(rule, from, end, retained.Drop{Match: all.Match}, resp); err == nil && resp.Next == nil {
-		b.effect = &command.Command{Op: &command.Command_BucketDelete{BucketDelete: r}}
-		err = b.removeBucket(in)
-	}
-	resp.Revision = b.currentRevision()
-	return resp, err
 }

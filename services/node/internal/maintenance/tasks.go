@@ -67,7 +67,7 @@ func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers) *Ta
 // Run returns when ctx has ended and all tasks have stopped.
 func (t *Tasks) Run(ctx context.Context) {
 	var wg sync.WaitGroup
-	for _, run := range []func(context.Context){t.Space.run, t.keeper.run, t.keeper.sweep, t.reclaimer.run, t.digests.run} {
+	for _, run := range []func(context.Context){t.Space.run, t.keeper.run, t.keeper.sweep, t.keeper.finishDeletions, t.reclaimer.run, t.digests.run} {
 		wg.Go(func() { run(ctx) })
 	}
 	wg.Wait()

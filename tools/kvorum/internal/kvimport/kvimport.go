@@ -70,6 +70,9 @@ func Run(ctx context.Context, src *Source, c *client.Client, o Options) (Result,
 	}
 	result, err := t.copy(ctx, src, o)
 	if err == nil {
+		err = t.unreplaced(ctx)
+	}
+	if err == nil {
 		result.Changed, err = src.changed(ctx)
 	}
 	return result, err

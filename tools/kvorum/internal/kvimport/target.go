@@ -25,6 +25,7 @@ type target struct {
 	policy   Policy
 	settings *kvpb.BucketSettings
 	exists   bool
+	id       uint64 // of the bucket, once it exists
 	keys     map[string]*keyState
 }
 
@@ -64,7 +65,7 @@ func (t *target) survey(ctx context.Context, wanted *kvpb.BucketSettings, warn f
 	var info kvpb.BucketResponse
 	err := t.c.Call(ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: t.bucket}, &info)
 	if t.settings, t.exists = wanted, err == nil; t.exists {
-		t.settings = info.Bucket.GetSettings()
+		t.settings, t.id = info.Bucket.GetSettings(), info.Bucket.GetId()
 	} else if !errors.Is(err, client.ErrNotFound) {
 		return err
 	}
@@ -172,5 +173,19 @@ func (t *target) create(ctx context.Context) error {
 	if t.exists {
 		return nil
 	}
-	return t.c.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: t.bucket, Settings: t.settings}, &kvpb.BucketResponse{})
+	var set kvpb.BucketResponse
+	err := t.c.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: t.bucket, Settings: t.settings}, &set)
+	t.id = set.Bucket.GetId()
+	return err
+}
+
+// unreplaced fails if the bucket is no longer the one that the import began with, and so lacks
+// the entries that were copied first.
+func (t *target) unreplaced(ctx context.Context) error {
+	var info kvpb.BucketResponse
+	err := t.c.Call(ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: t.bucket}, &info)
+	if errors.Is(err, client.ErrNotFound) || err == nil && info.Bucket.GetId() != t.id {
+		return errors.New("the bucket in Kvorum was deleted during the import: run the import again")
+	}
+	return err
 }
