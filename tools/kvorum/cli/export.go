@@ -5,14 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/etcddb"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/follow"
 )
 
 func exportCommand() *command {
@@ -33,7 +32,7 @@ func exportCommand() *command {
 }
 
 func (s *session) exportEtcd(ctx context.Context, from, file string) error {
-	pages := func(add func(*kvpb.BackupPage) error) error { return eachPage(from, add) }
+	pages := func(add func(*kvpb.BackupPage) error) error { return follow.EachPage(from, add) }
 	if from == "" {
 		c, err := s.connect(ctx)
 		if err != nil {
@@ -72,24 +71,4 @@ func writeForEtcd(ctx context.Context, file string, pages func(func(*kvpb.Backup
 		return 0, interrupted(ctx, err)
 	}
 	return f.Finish()
-}
-
-// eachPage reads a backup.
-func eachPage(path string, add func(*kvpb.BackupPage) error) error {
-	pages, err := backup.Open(path, backup.Until{})
-	if err != nil {
-		return err
-	}
-	defer pages.Close()
-	for {
-		p, err := pages.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		if err := add(p); err != nil {
-			return err
-		}
-	}
 }

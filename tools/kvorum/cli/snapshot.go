@@ -16,11 +16,12 @@ import (
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/follow"
 )
 
 func snapshotCommand() *command {
 	fs := flagSet()
-	follow := fs.Bool("follow", false, "save: write a directory, and record changes continuously until interrupted")
+	following := fs.Bool("follow", false, "save: write a directory, and record changes continuously until interrupted")
 	var options followOptions
 	options.flags(fs)
 	alone := fs.Bool("serializable", false, "save: back up one node's data without a quorum; it may lack recent writes")
@@ -30,15 +31,15 @@ func snapshotCommand() *command {
 		"A backup contains the keys, leases, users and roles at one revision, even during writes. Restore it with\n"+
 			"`kvorum-node restore`.",
 		verb{"save", "FILE|-", "write a backup to a new file or to stdout", func(ctx context.Context, s *session, args []string) error {
-			if err := options.check(fs, *follow); err != nil {
+			if err := options.check(fs, *following); err != nil {
 				return err
 			}
 			switch {
-			case *follow && *alone:
+			case *following && *alone:
 				return usagef("--follow needs a quorum, and cannot be used with --serializable")
-			case *follow && args[0] == "-":
+			case *following && args[0] == "-":
 				return usagef("--follow cannot write to stdout: specify a directory")
-			case *follow:
+			case *following:
 				return followSnapshot(ctx, s, args[0], options)
 			case *alone:
 				s.alone = true
@@ -78,7 +79,7 @@ func saveSnapshot(ctx context.Context, s *session, file string) error {
 		return err
 	}
 	if !s.alone {
-		reportSaved(ctx, c)
+		follow.ReportSaved(ctx, c)
 	}
 	if file == "-" {
 		return nil
@@ -107,8 +108,6 @@ type save struct {
 	at       *kvpb.BackupPage // its revision and time, if not nil
 	progress func()           // called for each page, if not nil
 }
-
-var errSaveInterrupted = errors.New("interrupted: nothing was saved")
 
 // saveNew writes a new file with all that the store holds. Where its revision is compacted
 // meanwhile, it begins anew with a newer one.
@@ -177,7 +176,7 @@ func (s *session) writePages(ctx context.Context, c *client.Client, how save, w 
 	})
 	switch {
 	case ctx.Err() != nil:
-		return done, errSaveInterrupted
+		return done, follow.ErrInterrupted
 	case err != nil:
 		return done, err
 	}

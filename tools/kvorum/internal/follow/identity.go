@@ -1,4 +1,4 @@
-package cli
+package follow
 
 import (
 	"bytes"
@@ -104,7 +104,7 @@ func recentKeys(path string) (map[string]*kvpb.KeyValue, error) {
 			floor = oldest.ModRevision
 		}
 	}
-	return sample, eachPage(path, func(p *kvpb.BackupPage) error {
+	return sample, EachPage(path, func(p *kvpb.BackupPage) error {
 		for _, kv := range p.Kvs {
 			add(kv)
 		}

@@ -1,4 +1,4 @@
-package cli
+package follow
 
 import (
 	"context"
@@ -18,8 +18,8 @@ const (
 	reportEvery = time.Minute
 	// reportTimeout bounds such a report.
 	reportTimeout = 2 * time.Second
-	// stallTimeoutMin leaves room for a confirmation and the write after it.
-	stallTimeoutMin = 3 * writeEvery
+	// StallTimeoutMin leaves room for a confirmation and the write after it.
+	StallTimeoutMin = 3 * writeEvery
 )
 
 // errStalled is the cause with which the stall timeout cancels a followed backup.
@@ -76,9 +76,9 @@ func position(ctx context.Context, c *client.Client, journal bool) (confirmation
 	return confirmation{revision: resp.Revision, at: asked}, err
 }
 
-// reportSaved updates the cluster's metric of the last backup. A failure does not affect
+// ReportSaved updates the cluster's metric of the last backup. A failure does not affect
 // the backup: older nodes refuse the report, and a missing one shows in the alert.
-func reportSaved(ctx context.Context, c *client.Client) {
+func ReportSaved(ctx context.Context, c *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	_ = c.BackupSaved(ctx)

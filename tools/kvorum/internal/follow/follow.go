@@ -1,0 +1,308 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"slices"
+	"sort"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/backup"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/feed"
+)
+
+const (
+	// writeEvery is how often what happened is written, and so how much a crash can cost.
+	writeEvery = time.Second
+	// markEvery is how often a page tells that nothing has happened.
+	markEvery = 10 * time.Second
+	// restEvery is how often leases and users are written as they are, of which the feed
+	// does not tell all.
+	restEvery = time.Hour
+	// stalledEvery is how often a backup that hears nothing from the cluster logs an error.
+	stalledEvery = 30 * time.Second
+	// pendingMax is about how many bytes of events wait to be written.
+	pendingMax = 4 << 20
+)
+
+// following writes what happens to a directory.
+type following struct {
+	Options
+	save   SaveFunc
+	stderr io.Writer
+	client *client.Client
+	path   string
+	uid    string // of the cluster; empty below cluster version 2
+	// A new base is needed: events are missing, or --base-every has passed.
+	gap, baseDue bool
+
+	dir    *backup.Dir
+	log    *slog.Logger
+	leases map[int64]int64 // times to live of leases that the backup has
+	auth   uint64          // revision of the users, as the feed tells it
+	rested time.Time       // when leases and users were written last
+
+	events []*kvpb.Event
+	whole  int       // how many of them are of whole revisions
+	bytes  int       // of all of them
+	heard  time.Time // when the cluster last told that there was no more
+	term   uint64
+
+	journal
+	timed bool // the last event that was written has a time
+
+	progress  func()       // resets the stall timeout
+	advanced  time.Time    // when it last made progress
+	confirmed confirmation // not yet reached by the backup; zero for none
+	failure   error        // the last retryable one since it made progress
+	reported  time.Time    // when it last updated the cluster's metric
+	warned    time.Time    // when it last logged that it is stalled
+}
+
+// warnIfStalled keeps saying so, with the cause, while the backup makes no progress.
+func (f *following) warnIfStalled(now time.Time, cause error) {
+	if silent := now.Sub(f.advanced); silent >= stalledEvery && now.Sub(f.warned) >= stalledEvery {
+		f.warned = now
+		f.log.Error("the backup is not advancing", "for", silent.Round(time.Second), "error", cause)
+	}
+}
+
+// cause is the best known reason for a lack of progress.
+func (f *following) cause() error {
+	return cmp.Or(f.failure, f.client.Conn().LastError(), errors.New("no quorum is reachable"))
+}
+
+// metadata returns everything but the keys as of a revision, 0 for the newest.
+func (f *following) metadata(ctx context.Context, revision int64) (*kvpb.BackupPage, error) {
+	return f.merged(ctx, &kvpb.BackupRequest{Revision: revision, WithoutKeys: true})
+}
+
+// merged returns all pages that a request asks for as one.
+func (f *following) merged(ctx context.Context, ask *kvpb.BackupRequest) (*kvpb.BackupPage, error) {
+	all := &kvpb.BackupPage{}
+	err := f.client.Backup(ctx, ask, func(page []byte) error {
+		return proto.UnmarshalOptions{Merge: true}.Unmarshal(page, all)
+	})
+	if all.Auth != nil {
+		all.Auth.Continues = false // the merged pages are the whole list
+	}
+	return all, err
+}
+
+// rest is metadata from the cluster that is being followed.
+func (f *following) rest(ctx context.Context, revision int64) (*kvpb.BackupPage, error) {
+	all, err := f.metadata(ctx, revision)
+	if err != nil {
+		return nil, err
+	}
+	return all, f.checkUID(all.ClusterUid)
+}
+
+// run follows until ctx ends, or something fails.
+func (f *following) run(ctx context.Context) error {
+	last := f.dir.Last()
+	f.leases, f.events, f.whole, f.bytes, f.heard, f.term = nil, nil, 0, 0, time.Now(), last.Term
+	f.journal = journal{}
+	if err := f.writeRest(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	pages, ended := make(chan *kvpb.FeedResponse), make(chan error, 1)
+	go func() {
+		ended <- feed.NewFollower(f.client, feed.Public, api.End(last.Revision), f.log).Follow(ctx, func(p *kvpb.FeedResponse) error {
+			select {
+			case pages <- p:
+			case <-ctx.Done():
+			}
+			return ctx.Err()
+		})
+	}()
+	confirmations := make(chan confirmation)
+	f.confirmed = confirmation{}
+	go confirm(ctx, f.client, last.NextEntry != 0, min(confirmEvery, cmp.Or(f.StallTimeout/4, confirmEvery)), confirmations)
+	tick := time.NewTicker(writeEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case p := <-pages:
+			if err := f.take(ctx, p); err != nil {
+				return err
+			}
+		case c := <-confirmations:
+			if f.confirmed.at.IsZero() {
+				f.confirmed, f.nextEntry = c, max(f.nextEntry, c.nextEntry)
+			}
+		case now := <-tick.C:
+			f.warnIfStalled(now, f.cause())
+			if err := f.tick(ctx); err != nil {
+				return err
+			}
+		case err := <-ended:
+			// What it has is written, also when it was interrupted.
+			return errors.Join(f.write(context.WithoutCancel(ctx)), err)
+		}
+	}
+}
+
+// tick writes the pending events, and does what is due once the backup is up to date.
+func (f *following) tick(ctx context.Context) error {
+	if err := f.write(ctx); err != nil {
+		return err
+	}
+	c, last := f.confirmed, f.dir.Last()
+	if c.at.IsZero() || last.Revision < c.revision || last.NextEntry < c.nextEntry {
+		return nil
+	}
+	f.confirmed, f.failure = confirmation{}, nil
+	f.progress()
+	if c.at.UnixMilli() >= last.TimeMillis+markEvery.Milliseconds() {
+		mark := f.page()
+		mark.TimeMillis = c.at.UnixMilli()
+		if err := f.dir.Add(mark); err != nil {
+			return err
+		}
+	}
+	if time.Since(f.reported) >= reportEvery {
+		f.reported = time.Now()
+		ReportSaved(ctx, f.client)
+	}
+	switch {
+	case f.BaseEvery > 0 && f.dir.BaseDue(f.BaseEvery):
+		return errBaseDue
+	case last.NextEntry == 0 && f.timed && f.dir.BaseDue(0): // the cluster has a journal now
+		return errBaseDue
+	case time.Since(f.rested) > restEvery:
+		return f.writeRest(ctx)
+	}
+	return nil
+}
+
+// take gathers what happened.
+func (f *following) take(ctx context.Context, p *kvpb.FeedResponse) error {
+	if err := f.checkUID(p.ClusterUid); err != nil {
+		return err
+	}
+	f.heard, f.term, f.nextEntry = time.Now(), p.Term, max(f.nextEntry, p.NextEntry)
+	for _, e := range p.Events {
+		f.events = append(f.events, e)
+		f.bytes += len(e.Kv.Key) + len(e.Kv.Value)
+		if e.Last {
+			f.whole = len(f.events)
+		}
+	}
+	if changed := p.AuthRevision != f.auth; changed || f.bytes > pendingMax {
+		if err := f.write(ctx); err != nil {
+			return err
+		}
+		if f.auth = p.AuthRevision; changed && f.dir.Last().NextEntry == 0 {
+			return f.writeRest(ctx)
+		}
+	}
+	return nil
+}
+
+// write writes whole revisions, and the entries of the journal between them.
+func (f *following) write(ctx context.Context) error {
+	for {
+		entry, err := f.dueEntry(ctx)
+		if err != nil {
+			return err
+		}
+		n := f.whole
+		if entry != nil {
+			n = sort.Search(n, func(i int) bool { return f.events[i].Kv.ModRevision > entry.Revision })
+		} else if n == 0 {
+			return nil
+		}
+		if err := f.writePage(ctx, n, entry); err != nil {
+			return err
+		}
+	}
+}
+
+// writePage writes the first n events, and after them a journal entry unless that is nil.
+func (f *following) writePage(ctx context.Context, n int, entry *kvpb.BackupPage) error {
+	p := f.page()
+	p.Events = f.events[:n]
+	for i := len(p.Events) - 1; i >= 0; i-- {
+		kv := p.Events[i].Kv
+		if kv.Lease == 0 || f.leases[kv.Lease] != 0 {
+			continue
+		}
+		there, err := f.rest(ctx, kv.ModRevision)
+		if errors.Is(err, client.ErrCompacted) {
+			there, err = f.rest(ctx, 0)
+		}
+		if err != nil {
+			return err
+		}
+		f.leases[kv.Lease] = gone
+		p.Leases = append(p.Leases, f.unknown(there.Leases)...)
+	}
+	if n > 0 {
+		last := p.Events[n-1].Kv
+		p.Revision, f.timed = last.ModRevision, last.TimeNanos != 0
+		advanceTime(p, last.TimeNanos)
+	}
+	if entry != nil {
+		p.Entry, p.Auth, p.NextEntry = entry.Entry, entry.Auth, entry.NextEntry
+		advanceTime(p, entry.Entry.TimeNanos)
+	}
+	if f.events, f.whole = f.events[n:], f.whole-n; f.whole == 0 {
+		f.events, f.bytes = slices.Clone(f.events), 0
+	}
+	if err := f.dir.Add(p); err != nil {
+		return err
+	}
+	f.progress()
+	return nil
+}
+
+// gone stands for the time to live of a lease that ended before anybody asked for it. A
+// restore gives it one.
+const gone = -1
+
+// page goes on where the backup ends.
+func (f *following) page() *kvpb.BackupPage {
+	last := f.dir.Last()
+	p := &kvpb.BackupPage{Revision: last.Revision, TimeMillis: last.TimeMillis, ClusterId: last.ClusterId, ClusterUid: f.uid, Term: f.term, NextEntry: last.NextEntry}
+	if p.NextEntry == 0 {
+		p.TimeMillis = max(p.TimeMillis, f.heard.UnixMilli())
+	}
+	return p
+}
+
+// unknown are the leases that the backup does not have yet, or otherwise.
+func (f *following) unknown(leases []*kvpb.BackupLease) (list []*kvpb.BackupLease) {
+	for _, l := range leases {
+		if f.leases[l.Id] != l.TtlMillis {
+			f.leases[l.Id] = l.TtlMillis
+			list = append(list, l)
+		}
+	}
+	return list
+}
+
+// writeRest writes the leases and members as they are, and without a journal the users and roles.
+func (f *following) writeRest(ctx context.Context) error {
+	there, err := f.rest(ctx, 0)
+	if err != nil {
+		return err
+	}
+	f.leases, f.rested = map[int64]int64{}, time.Now()
+	p := f.page()
+	p.Leases, p.Members, f.nextEntry = f.unknown(there.Leases), there.Members, max(f.nextEntry, there.NextEntry)
+	if p.NextEntry == 0 {
+		p.Auth = there.Auth
+	}
+	return f.dir.Add(p)
+}
