@@ -1,6 +1,7 @@
 package badgerstore
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"os"
@@ -79,6 +80,32 @@ func TestNoteDamage(t *testing.T) {
 	}
 	ok(t, Replace(cfg, newMember))
 	begunAnew(t, cfg)
+}
+
+// The marker that a release wrote for overlapping change records is removed, unless a file is damaged.
+func TestOverlapMarker(t *testing.T) {
+	for _, damaged := range []bool{false, true} {
+		cfg := memberDir(t)
+		cfg.tune.atOnceBytes = 1 // an ordinary start would leave the tables to a scrub
+		s := open(t, cfg)
+		ok(t, s.State().Write([]store.Mutation{{Key: []byte("early"), Value: []byte("flipped"), TS: 2}}))
+		ok(t, s.NoteDamage("its data is damaged: store: checksum mismatch: block 0 of the changes of revision 258 is missing"))
+		ok(t, s.Close())
+		tables, err := filepath.Glob(filepath.Join(cfg.Dir, "state-*", "*.sst"))
+		ok(t, err)
+		for _, table := range tables {
+			if raw, err := os.ReadFile(table); err == nil && damaged {
+				ok(t, os.WriteFile(table, bytes.Replace(raw, []byte("flipped"), []byte("flopped"), 1), 0o600))
+			}
+		}
+		if s, err = Open(cfg); err == nil {
+			ok(t, s.Close())
+		}
+		_, missing := os.Stat(DamageFile(cfg.Dir))
+		if errors.Is(err, store.ErrCorrupt) != damaged || (missing == nil) != damaged {
+			t.Errorf("damaged %t: Open: %v; the marker: %v", damaged, err, missing)
+		}
+	}
 }
 
 // beginReplace writes the damage file as the first step of Replace does.

@@ -84,6 +84,15 @@ func (s *Store) NoteDamage(reason string) error {
 	return datadir.NoteDamage(s.dir, reason)
 }
 
+// clearDamage removes the corruption marker if all files pass their checksums.
+func (s *Store) clearDamage() error {
+	s.opts.Logger.Info("verifying the data, which an earlier release has marked as corrupt for overlapping change records")
+	if err := s.Scrub(nil); err != nil {
+		return err
+	}
+	return datadir.ClearDamage(s.dir)
+}
+
 // ForgetDamaged removes what Replace has set aside.
 func (s *Store) ForgetDamaged() error { return os.RemoveAll(AsideDir(s.dir)) }
 

@@ -15,6 +15,7 @@ type options struct {
 	lsm.Options
 	log          raftlog.Options
 	minFreeBytes uint64
+	rollBack     bool
 }
 
 // tuning is what the tests vary; zero fields take the defaults.
@@ -44,7 +45,7 @@ func newOptions(cfg Config) (o options) {
 		newTables /= 3
 		segmentBytes /= 4
 	}
-	o.Shape, o.ScanOnly = cfg.tune.state, cfg.ScanOnly
+	o.Shape, o.ScanOnly, o.rollBack = cfg.tune.state, cfg.ScanOnly, cfg.RollBack
 	o.NewTables = cmp.Or(o.NewTables, newTables+int(cfg.Identity.NodeID%7))
 	o.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	o.Verification = sstable.NewVerification(cfg.Dir, cmp.Or(cfg.tune.atOnceBytes, defaultAtOnceBytes))

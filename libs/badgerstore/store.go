@@ -50,6 +50,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -84,6 +85,9 @@ type Config struct {
 	// ScanOnly, if not nil, selects keys of the state that are read by scans. They are left out of
 	// the key index, so a Get of them is slower.
 	ScanOnly func(key []byte) bool
+	// RollBack makes Open remove the state's versions above the checkpoint. Replay then need not
+	// write the same keys as the program that ran before.
+	RollBack bool
 
 	tune tuning // tests only
 }
@@ -138,8 +142,11 @@ func Open(cfg Config) (s *Store, err error) {
 	if err := opts.Space.RequireAtStart(opts.minFreeBytes); err != nil && (!errors.Is(err, ErrNoSpace) || !hasLog(cfg.Dir)) {
 		return s, err // else open removes what is left of an earlier process, and looks again
 	}
-	if err := datadir.SettleDamage(cfg.Dir, cfg.Identity); err != nil {
-		return s, err
+	recheck := datadir.HasOverlapMarker(cfg.Dir)
+	if !recheck {
+		if err := datadir.SettleDamage(cfg.Dir, cfg.Identity); err != nil {
+			return s, err
+		}
 	}
 	if s.identity, err = datadir.OpenIdentity(cfg.Dir, cfg.Identity); err != nil {
 		return s, err
@@ -147,6 +154,11 @@ func Open(cfg Config) (s *Store, err error) {
 	s.lineage = datadir.ReadLineage(cfg.Dir)
 	if err := s.open(cfg.Bootstrap, s.identity.Initialized); err != nil {
 		return s, err
+	}
+	if recheck {
+		if err := s.clearDamage(); err != nil {
+			return s, err
+		}
 	}
 	if !s.Unverified() {
 		if err := s.opts.Verification.Done(); err != nil {
@@ -179,7 +191,11 @@ func (s *Store) open(bootstrap *raftpb.SnapshotMetadata, initialized bool) error
 	if err := s.opts.makeRoom(dir); err != nil {
 		return err
 	}
-	if s.state, err = lsm.Open(dir, s.opts.Options); err != nil {
+	newest := store.TS(math.MaxUint64)
+	if s.opts.rollBack {
+		newest = store.EndOf(s.log.Checkpoint())
+	}
+	if s.state, err = lsm.OpenAt(dir, s.opts.Options, newest); err != nil {
 		return err
 	}
 	if got := s.state.Mark(); got < mark {

@@ -51,7 +51,7 @@ var catches = []catch{
 	{mutant.PublishEarly, reads, `keys: wrong answer|keeps \d+ timers`, 5},
 	{mutant.PrevFromEntry, batches, `tells `, 20},
 	{mutant.ReadCompactedInTxn, compactions, `no change record|already discarded|another state`, 30},
-	{mutant.TrimCompacted, watches, `tells |watches: |changes of revision \d+ is missing`, 10},
+	{mutant.TrimCompacted, watches, `tells |watches: |history lacks block`, 10},
 	{mutant.SkipCompactedDeletes, watches, `tells |watches: `, 20},
 	{mutant.ExpireAnyGeneration, leases, `expired \d+ ms before`, 20},
 	{mutant.FenceIgnored, leases, `a write with fence`, 10},

@@ -172,6 +172,13 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	n.members.LeaveIfScaledDown(work)
 	withdraw()
 	n.handOver(gateway)
+	stop(nil)
+	wg.Wait()
+	if errors.Is(context.Cause(work), context.Canceled) {
+		if err := n.raft.FinalCheckpoint(); err != nil {
+			cfg.Logger.Warn("no checkpoint at the stop: the next start replays the log", "error", err)
+		}
+	}
 	return nil
 }
 

@@ -14,11 +14,12 @@ import (
 const (
 	firstRelease  = "df563af"
 	secondRelease = "2669586"
+	thirdRelease  = "152edad"
 )
 
 // EachRelease runs a subtest with the programs of each release.
 func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
-	for _, commit := range []string{firstRelease, secondRelease} {
+	for _, commit := range []string{firstRelease, secondRelease, thirdRelease} {
 		t.Run(commit, func(t *testing.T) { test(t, release(t, commit)) })
 	}
 }
@@ -30,6 +31,9 @@ func Released(t testing.TB) string { return release(t, firstRelease) }
 
 // SecondRelease is Released for the first release that has backups.
 func SecondRelease(t testing.TB) string { return release(t, secondRelease) }
+
+// ThirdRelease is Released for the first release that has buckets and retention rules.
+func ThirdRelease(t testing.TB) string { return release(t, thirdRelease) }
 
 func release(t testing.TB, commit string) string {
 	t.Helper()

@@ -21,6 +21,9 @@ import (
 // records to itself, numbered blocks of so many changes each: the first change
 // of a block has the sub block*blockChanges. Every other record is block 0.
 //
+// Records of one entry can overlap, because 152edad replayed entries of earlier releases
+// beside their records. Overlapping records agree, and readers skip what they have seen.
+//
 // Last is 0 where another block of the same revision follows. A kind is one of
 // change.kind. The TS of a revision is that of its command in the entry at
 // index. The checksum covers the state key and everything after itself.
@@ -112,12 +115,17 @@ func (o *openChanges) appendTo(b, recordKey []byte, last bool) []byte {
 
 // keepChanges gives the command's changes to the change records of its entry.
 func (b *batch) keepChanges() {
-	size, all := 4+stampFixedBytes+b.stamp.textBytes(), b.changes
+	// A release that replays this entry after a rollback must split it at the same revisions. 2669586
+	// has no stamps, and 152edad counts one for every revision.
+	size, all := 4, b.changes
+	if b.stamp.time != 0 {
+		size += stampFixedBytes + b.stamp.textBytes()
+	}
 	for _, v := range all {
 		size += 3 + len(v.key)
 	}
 	o := &b.open
-	if len(all) > blockChanges || len(o.data)+size > recordBytes {
+	if len(all) > blockChanges || len(o.data)+size > b.m.limits.changeBytes {
 		b.closeChanges(0, true)
 	}
 	for from := 0; from < len(all); from += blockChanges {

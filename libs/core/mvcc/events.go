@@ -120,7 +120,7 @@ func (s *eventScan) run(view store.View) error {
 		if err != nil {
 			return err
 		}
-		if (r.first != next || r.block != block) && !(first && r.first <= after.Revision && r.block <= from) {
+		if (r.first > next || r.last < next || r.block != block) && !(first && r.first <= after.Revision && r.block <= from) {
 			return errMissingChanges(next, block)
 		}
 		if err := s.record(&r); err != nil {
@@ -137,7 +137,7 @@ func (s *eventScan) run(view store.View) error {
 }
 
 func errMissingChanges(revision int64, block int) error {
-	return fmt.Errorf("%w: block %d of the changes of revision %d is missing", store.ErrCorrupt, block, revision)
+	return fmt.Errorf("%w: the history lacks block %d of revision %d", store.ErrCorrupt, block, revision)
 }
 
 func (s *eventScan) record(r *changeRecord) error {
@@ -147,7 +147,7 @@ func (s *eventScan) record(r *changeRecord) error {
 		if ok, err := r.next(); err != nil || !ok {
 			return err
 		}
-		if !r.at.After(s.q.After) {
+		if !r.at.After(s.page.Through) {
 			continue
 		}
 		if s.seen++; s.seen > s.p.m.limits.events {

@@ -64,6 +64,7 @@ type limits struct {
 	retention   retained.Limits
 	purgeKeys   int // visited by one step of a bucket's purge
 	events      int // changes looked at by one call of Events
+	changeBytes int // of a change record with several revisions
 	segmentKeys int // live keys counted together; at least 4
 	queueBytes  int // of the queues in memory
 	cutKeys     int // about so many that a range deletes are a cut
@@ -85,6 +86,7 @@ var defaultLimits = limits{
 	retention:    retained.Limits{StepRows: retentionStepRows, CopyBytes: retentionCopyBytes, ScanRows: 16 * retentionStepRows},
 	purgeKeys:    bucketPurgeKeysMax,
 	events:       eventScanMax,
+	changeBytes:  recordBytes,
 	segmentKeys:  segmentKeysMax,
 	queueBytes:   queueBytesMax,
 	cutKeys:      cutKeysMin,

@@ -39,7 +39,7 @@ func Tables(db *badger.DB, level int) []*table.Table {
 }
 
 // Replace adds the tables made to a level, and removes old from that level and upper from the level
-// from, in one manifest record.
+// from, in one manifest record. For level 0, old must be empty.
 func Replace(db *badger.DB, level int, made, old []*table.Table, from int, upper []*table.Table) error {
 	var changes []*pb.ManifestChange
 	for _, t := range made {
@@ -52,7 +52,11 @@ func Replace(db *badger.DB, level int, made, old []*table.Table, from int, upper
 		return err
 	}
 	// Readers search the upper level first, so it loses its tables last.
-	if err := replaceTables(handler(db, level).UnsafePointer(), old, made); err != nil || len(upper) == 0 {
+	if level == 0 { // replaceTables would sort it by key
+		for _, t := range made {
+			addTable(handler(db, 0).UnsafePointer(), t)
+		}
+	} else if err := replaceTables(handler(db, level).UnsafePointer(), old, made); err != nil || len(upper) == 0 {
 		return err
 	}
 	return deleteTables(handler(db, from).UnsafePointer(), upper)
@@ -104,6 +108,9 @@ func addChanges(manifest unsafe.Pointer, changes []*pb.ManifestChange, opts badg
 
 //go:linkname replaceTables github.com/dgraph-io/badger/v4.(*levelHandler).replaceTables
 func replaceTables(level unsafe.Pointer, old, made []*table.Table) error
+
+//go:linkname addTable github.com/dgraph-io/badger/v4.(*levelHandler).addTable
+func addTable(level unsafe.Pointer, t *table.Table)
 
 //go:linkname deleteTables github.com/dgraph-io/badger/v4.(*levelHandler).deleteTables
 func deleteTables(level unsafe.Pointer, old []*table.Table) error

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -47,6 +48,24 @@ func NoteDamage(dir, reason string) error {
 		return err
 	}
 	return writeDamage(dir, damageFile{Reason: reason, Since: time.Now().UTC()})
+}
+
+// overlapReason matches what releases up to 152edad report for overlapping change records, which this
+// program can read. Its own error for missing changes must not match.
+var overlapReason = regexp.MustCompile(`block \d+ of the changes of revision \d+ is missing`)
+
+// HasOverlapMarker reports whether the damage file may be due to overlapping change records alone.
+func HasOverlapMarker(dir string) bool {
+	found, err := readDamage(dir)
+	return err == nil && found != nil && found.Replace == nil && overlapReason.MatchString(found.Reason)
+}
+
+// ClearDamage removes the damage file.
+func ClearDamage(dir string) error {
+	if err := os.Remove(DamageFile(dir)); err != nil {
+		return fmt.Errorf("badgerstore: remove the corruption marker: %w", err)
+	}
+	return SyncDir(dir)
 }
 
 // Replace sets the files of a damaged directory aside and begins anew with m.
@@ -96,10 +115,7 @@ func SettleDamage(dir string, want Identity) error {
 	if err := WriteIdentity(dir, *next); err != nil {
 		return err
 	}
-	if err := os.Remove(DamageFile(dir)); err != nil {
-		return fmt.Errorf("badgerstore: reinitialize the data directory: %w", err)
-	}
-	return SyncDir(dir)
+	return ClearDamage(dir)
 }
 
 // setAside moves, or with drop removes, all that Open would read.

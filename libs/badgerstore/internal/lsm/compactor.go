@@ -134,6 +134,11 @@ func (c *compactor) merge(level int, keep uint64) (err error) {
 	if job == nil {
 		return nil
 	}
+	return c.runJob(job, keep)
+}
+
+// runJob replaces the input of a job by its output.
+func (c *compactor) runJob(job *mergeJob, keep uint64) error {
 	c.space.Merges.RLock()
 	defer c.space.Merges.RUnlock()
 	if keep > 0 {

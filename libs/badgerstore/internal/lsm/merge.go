@@ -19,6 +19,7 @@ type mergeJob struct {
 	below        []*table.Table // overlapping tables of level to+1
 	above        []*table.Table // overlapping tables above level to that are not merged
 	deeper       bool           // some level below to overlaps the input
+	dropFrom     uint64         // if not 0, this version of the state's keys and all later ones are dropped
 }
 
 // bytes is the size of the input.
@@ -119,8 +120,8 @@ func (s *versionFilter) next(key []byte, meta byte) bool {
 	if s.done {
 		return false
 	}
-	if y.ParseTs(key) > s.floor {
-		return true
+	if version := y.ParseTs(key); version > s.floor {
+		return s.job.dropFrom == 0 || version < s.job.dropFrom || key[0] != statePrefix
 	}
 	s.done = true
 	return meta&badgerx.Tombstone == 0 || s.job.deeper || s.job.hidesAbove(key)

@@ -73,11 +73,16 @@ type write struct {
 
 func newWrites() *writes { return &writes{at: make(map[string]int32), tree: newSortedWrites()} }
 
+func newIndex(opts Options, keys int64, newest store.TS) *keyindex.Index {
+	index := keyindex.New(statePrefix, cmp.Or(opts.HashMask, math.MaxUint64), opts.ScanOnly)
+	index.Reset(keys, newest)
+	return index
+}
+
 func newPending(c *committer, opts Options) *pending {
 	db := c.db
 	newest := store.TS(db.MaxVersion())
-	index := keyindex.New(statePrefix, cmp.Or(opts.HashMask, math.MaxUint64), opts.ScanOnly)
-	index.Reset(keysIn(db), newest)
+	index := newIndex(opts, keysIn(db), newest)
 	p := &pending{space: opts.Space, ready: cmp.Or(opts.ReadyBytes, defaultReadyBytes), committer: c, compactor: newCompactor(c, opts, index), young: newWrites(), old: newWrites(), newest: newest, index: index, loaded: true}
 	p.versions.Store(newVersionCache())
 	return p

@@ -79,7 +79,10 @@ type State struct {
 var _ store.State = (*State)(nil)
 
 // Open opens or creates the state in dir.
-func Open(dir string, opts Options) (*State, error) {
+func Open(dir string, opts Options) (*State, error) { return OpenAt(dir, opts, math.MaxUint64) }
+
+// OpenAt is Open without the versions above ts, which it removes.
+func OpenAt(dir string, opts Options, ts store.TS) (*State, error) {
 	s := &State{dir: dir, views: make(map[*stateView]struct{})}
 	c := newCommitter(func(err error) { _ = s.fail(err) }) // the next write tells of it
 	b := opts.badger(dir)
@@ -91,6 +94,9 @@ func Open(dir string, opts Options) (*State, error) {
 	// A replayed memtable can be older than tables in level 0, so the first merge must include it.
 	if err := c.flushed(); err != nil {
 		return nil, errors.Join(err, closeBadger(dir, db.Close, true))
+	}
+	if err := newCompactor(c, opts, newIndex(opts, 0, ts)).rollBack(ts); err != nil {
+		return nil, errors.Join(err, closeBadger(dir, c.close, true))
 	}
 	s.pending = newPending(c, opts)
 	s.pending.compactor.damaged = c.onError

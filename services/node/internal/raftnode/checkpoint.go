@@ -2,9 +2,13 @@ package raftnode
 
 import (
 	"context"
+	"errors"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/services/node/internal/wait"
 )
 
@@ -50,4 +54,23 @@ func (n *Node) Checkpoint(ctx context.Context, released func(), keep func() repl
 		}
 	})
 	return nil
+}
+
+// FinalCheckpoint records a checkpoint after Run has returned, so that the next start replays
+// nothing. That start may be of an earlier release, which keeps the rows above the checkpoint.
+func (n *Node) FinalCheckpoint() error {
+	p, log := n.State(), n.opts.Store.Log()
+	if p.Index <= log.Checkpoint() {
+		return nil
+	}
+	hard, _, err := log.InitialState()
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(n.opts.Cluster.Persist(p.Roster), n.opts.Store.State().Sync()); err != nil {
+		return err
+	}
+	hard = proto.CloneOf(hard)
+	hard.Commit = new(max(hard.GetCommit(), p.Index))
+	return log.Append(store.Batch{Hard: hard, Checkpoint: p.Index})
 }

@@ -1,0 +1,85 @@
+package mvcc
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/libs/core/store/memstore"
+)
+
+// The history is whole if two programs have split the same entries at different revisions.
+func TestOverlappingChanges(t *testing.T) {
+	for seed := range uint64(4) {
+		both := memstore.New(nil).State()
+		var p *packed
+		written := map[string]bool{}
+		for _, size := range []int{300 + 70*int(seed), 400} {
+			p = newPacked(t, seed)
+			p.limits.changeBytes = size
+			p.apply(t, 4, 300)
+			view, err := p.st.Read(p.Published().TS)
+			if err != nil {
+				t.Fatal(err)
+			}
+			err = view.Versions(func(m store.Mutation) error {
+				if m.Key[0] == prefixChange && written[string(m.Key)] {
+					return nil
+				}
+				written[string(m.Key)] = true
+				return both.Write([]store.Mutation{m})
+			})
+			if view.Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		m, err := Open(both, p.meta.index)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 10 {
+			p.check(t, m)
+		}
+		var got []*kvpb.Event
+		for r := (&kvpb.VersionsRequest{Key: []byte("k"), RangeEnd: []byte("l"), Limit: 70}); ; {
+			page, err := m.Published().Versions(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got = append(got, page.Events...); !page.More {
+				break
+			}
+			last := got[len(got)-1]
+			r.Before = &kvpb.Position{Revision: last.Kv.ModRevision, Sub: last.Sub}
+		}
+		slices.Reverse(got)
+		if !slices.EqualFunc(got, p.events, func(a, b *kvpb.Event) bool { return a.Kv.ModRevision == b.Kv.ModRevision && a.Sub == b.Sub }) {
+			t.Errorf("seed %d: %d versions differ from the %d events", seed, len(got), len(p.events))
+		}
+	}
+}
+
+// After a rollback, a release replays entries over this program's records, so both must split them
+// at the same revisions.
+func TestChangesAreSplitAsByTheReleases(t *testing.T) {
+	for _, c := range []struct {
+		release  string
+		stamp    stamp
+		keyBytes int
+		want     int64 // revisions in the first record
+	}{
+		{"2669586", stamp{}, 1017, 32},
+		{"152edad", stamp{time: 1}, 3268, 9},
+	} {
+		b := &batch{m: &Machine{limits: defaultLimits}, stamp: c.stamp, changes: []*version{{key: []byte(strings.Repeat("k", c.keyBytes))}}}
+		for len(b.muts) == 0 {
+			b.meta.revision++
+			b.keepChanges()
+		}
+		if got := b.meta.revision - 1; got != c.want {
+			t.Errorf("%d revisions in a record, %s has %d", got, c.release, c.want)
+		}
+	}
+}
