@@ -3,6 +3,7 @@ package console
 import (
 	"errors"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -132,6 +133,34 @@ func TestNext(t *testing.T) {
 		r.URL.RawQuery = q.Encode()
 		if got := nextOf(r); got != want {
 			t.Errorf("%q leads to %q", next, got)
+		}
+	}
+}
+
+// No redirect leaves the console: neither those of the login nor those that net/http makes of a path.
+func TestRedirectsStayOnSite(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	check := func(request string, resp *http.Response) {
+		t.Helper()
+		// Browsers ignore tabs and line ends, and read a backslash as a slash.
+		to := strings.NewReplacer("\t", "", "\n", "", "\r", "", `\`, "/").Replace(resp.Header.Get("Location"))
+		if u, err := url.Parse(to); err != nil || u.Scheme != "" || strings.HasPrefix(to, "//") {
+			t.Errorf("%s redirects to %q", request, resp.Header.Get("Location"))
+		}
+	}
+	for _, start := range []string{"", "/", "/.", "/keys/..", "/assets", "/assets/..", "/assets/%2e%2e", "/#/..", "/%2e", "/\t", "http:"} {
+		for _, slashes := range []string{"/", "//", `/\`, `\`, "/%5C", "/%2F", "/\t/"} {
+			for _, end := range []string{"", "/", "/..", "/%2e%2e", "?a"} {
+				target := start + slashes + "example.invalid" + end
+				resp := b.do(http.MethodPost, "/login?next="+url.QueryEscape(target), url.Values{"user": {"u"}, "password": {"p"}})
+				if check("the login with "+target, resp); resp.StatusCode != http.StatusSeeOther {
+					t.Fatalf("the login with %s: status %d", target, resp.StatusCode)
+				}
+				if target[0] == '/' && !strings.Contains(target, "\t") {
+					check(target, b.do(http.MethodGet, target, nil))
+				}
+			}
 		}
 	}
 }

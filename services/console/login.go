@@ -4,8 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/url"
-	"strings"
+	"regexp"
 
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -56,10 +55,14 @@ func (s *server) cookie(r *http.Request, value string, maxAge int) *http.Cookie 
 	}
 }
 
+// ownPage matches the console's pages, with any query. It admits no other path, because
+// http.Redirect and browsers normalise some into the address of another site, such as /./\host.
+var ownPage = regexp.MustCompile(`^/[a-z]*(\?[^\x00-\x20\x7f]*)?$`)
+
 // nextOf is where somebody wanted to go before he had to log in: a page of this console.
 func nextOf(r *http.Request) string {
 	next := r.URL.Query().Get("next")
-	if u, err := url.Parse(next); err != nil || u.IsAbs() || u.Host != "" || !strings.HasPrefix(next, "/") || strings.ContainsAny(next[:min(2, len(next))], `\`) {
+	if !ownPage.MatchString(next) {
 		return "/"
 	}
 	return next
