@@ -10,5 +10,6 @@
 //   - errors PREFIX 0, in JavaScript and Python, ends a watch and prints how many subscriptions
 //     remain, and then the kinds of error for an oversized value and a closed connection.
 //
-// A language whose client is not on this machine is skipped, with a message.
+// A language whose client is not on this machine is skipped, with a message. The encoding of keys
+// is also tested without a client, in Java and Rust.
 package recipes

@@ -103,7 +103,7 @@ func program(t *testing.T, c *harness.Cluster, command []string) starter {
 		bounded, cancel := context.WithTimeout(t.Context(), patience)
 		t.Cleanup(cancel)
 		cmd := exec.CommandContext(bounded, command[0], args...)
-		cmd.Stderr = os.Stderr
+		cmd.Stderr, cmd.Env = os.Stderr, append(os.Environ(), "LC_ALL=C.UTF-8") // Java decodes its arguments
 		out, err := cmd.StdoutPipe()
 		if err == nil {
 			err = cmd.Start()
@@ -154,6 +154,7 @@ func TestRecipes(t *testing.T) {
 			if language == "javascript" || language == "python" {
 				testErrors(t, key+"/errors", start, "subscribed 2", "subscribed 0", "too_large", "closed")
 			}
+			testKeys(ctx, t, c, language, start)
 			testCount(ctx, t, c, key+"/count", start)
 			testLock(ctx, t, c, key+"/lock", start)
 		})
