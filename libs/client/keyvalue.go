@@ -24,6 +24,10 @@ type KeyValue struct {
 	Note   string    // see WithNote
 }
 
+// Ephemeral reports whether the key has a lease or a time to live. Such a key belongs to a
+// running program, and is not configuration.
+func (kv KeyValue) Ephemeral() bool { return kv.Lease != 0 || kv.TTL != 0 }
+
 // Proto is kv as a message.
 func (kv KeyValue) Proto() *kvpb.KeyValue {
 	return &kvpb.KeyValue{

@@ -23,8 +23,10 @@ type trouble struct {
 func (t *trouble) Error() string { return t.Text }
 
 var (
-	errNoPage   = &trouble{status: http.StatusNotFound, Title: "Page not found", Text: "Check the URL.", Lasts: true}
-	errReadOnly = &trouble{status: http.StatusForbidden, Title: "This console is read-only", Text: "It was started with --read-only.", Lasts: true}
+	errNoPage     = &trouble{status: http.StatusNotFound, Title: "Page not found", Text: "Check the URL.", Lasts: true}
+	errEphemeral  = &trouble{status: http.StatusConflict, Title: "Nothing was restored", Text: "The key or this version has a lease or TTL. Go back and select \"Include ephemeral key\" to restore it.", Lasts: true}
+	errLeaseEnded = &trouble{status: http.StatusConflict, Title: "Nothing was restored", Text: "The lease of this version has ended.", Lasts: true}
+	errReadOnly   = &trouble{status: http.StatusForbidden, Title: "This console is read-only", Text: "It was started with --read-only.", Lasts: true}
 )
 
 func badRequest(text string) error {

@@ -18,8 +18,10 @@ type historyView struct {
 	Crumbs  []crumb
 	Paged   bool // the list does not begin with the newest version
 	Current int64
-	ID      string
-	Changed bool // somebody has written the key since the person looked
+	// Ephemeral: the key or the chosen version has a lease or TTL, so a restore needs confirmation.
+	Ephemeral bool
+	ID        string
+	Changed   bool // somebody has written the key since the person looked
 
 	Of      version     // that was chosen
 	Before  *comparison // what it changed; nil if that is not known any more
@@ -82,7 +84,7 @@ func (view *historyView) choose(v *visit, of int64, current version) (err error)
 	}
 	if !view.Of.Deleted && view.Of.Revision != current.Revision {
 		c := compare(view.Key, current.content(), view.Of.content())
-		view.Restore = &c
+		view.Restore, view.Ephemeral = &c, current.Ephemeral() || view.Of.Ephemeral()
 	}
 	return nil
 }
@@ -102,11 +104,20 @@ func putBack(v *visit, current version) (done bool, err error) {
 	} else if old.Deleted || old.Revision != revision {
 		return false, badRequest("That revision did not write a value of this key, or is no longer stored.")
 	}
+	if (current.Ephemeral() || old.Ephemeral()) && v.r.PostFormValue("include-ephemeral") == "" {
+		return false, errEphemeral
+	}
+	if !current.Ephemeral() { // an ephemeral version does not come back as a permanent key
+		current.Lease, current.TTL = old.Lease, old.TTL
+	}
 	e := edit{Key: old.Key, Value: old.Value, ID: v.r.PostFormValue("id")}
 	e.take(current.KeyValue)
 	err = e.write(v)
 	if errors.Is(err, client.ErrCompareFailed) {
 		return false, nil
+	}
+	if errors.Is(err, client.ErrLeaseNotFound) {
+		return false, errLeaseEnded
 	}
 	if err == nil {
 		http.Redirect(v.w, v.r, "/history?key="+url.QueryEscape(old.Key), http.StatusSeeOther)

@@ -88,6 +88,43 @@ func TestPutBack(t *testing.T) {
 	}
 }
 
+// A restore of or over an ephemeral version needs confirmation, and never makes a permanent key.
+func TestRestoreEphemeral(t *testing.T) {
+	s := start(t)
+	lease, err := s.client.GrantLease(t.Context(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := s.browser()
+	form := func(revision int64) string {
+		return b.open(http.StatusOK, fmt.Sprint("/history?key=%2Fk&revision=", revision))
+	}
+	restore := func(revision int64, want client.KeyValue) {
+		t.Helper()
+		page := form(revision)
+		if !strings.Contains(page, `name="include-ephemeral"`) {
+			t.Errorf("the page has no check box:\n%s", page)
+		}
+		b.read(http.StatusConflict, b.submit(page))
+		b.read(http.StatusSeeOther, b.submit(page, "include-ephemeral", "on"))
+		if kv, err := s.client.Get(t.Context(), "/k"); err != nil || string(kv.Value) != string(want.Value) || kv.Lease != want.Lease || kv.TTL != want.TTL {
+			t.Errorf("revision %d is restored as %+v, %v", revision, kv, err)
+		}
+	}
+	permanent, beat := s.put("/k", "permanent"), s.put("/k", "beat", client.WithTTL(time.Hour))
+	leased := s.put("/k", "leased", client.WithLease(lease.ID))
+	restore(permanent, client.KeyValue{Value: []byte("permanent"), Lease: lease.ID})
+	s.remove("/k")
+	restore(leased, client.KeyValue{Value: []byte("leased"), Lease: lease.ID})
+	if _, err := s.client.RevokeLease(t.Context(), lease.ID); err != nil {
+		t.Fatal(err)
+	}
+	if page := b.read(http.StatusConflict, b.submit(form(leased), "include-ephemeral", "on")); !strings.Contains(page, "has ended") {
+		t.Error(page)
+	}
+	restore(beat, client.KeyValue{Value: []byte("beat"), TTL: time.Hour})
+}
+
 // The history shows retained versions with their notes, and puts them back.
 func TestRetainedHistory(t *testing.T) {
 	s := start(t)

@@ -131,7 +131,7 @@ func TestImport(t *testing.T) {
 	for bucket, test := range map[string]func(*migration){
 		"history": testHistory, "settings": testSettings, "conflicts": testConflicts, "removed": testRemoved, "recreated": testRecreated,
 		"interrupted": testInterrupted, "written": testWrittenMeanwhile, "refusals": testRefusals, "secure": testSecureSource,
-		"operator": testSourceInOperatorMode,
+		"operator": testSourceInOperatorMode, "ephemeral": testEphemeral,
 	} {
 		t.Run(bucket, func(t *testing.T) {
 			m := &migration{T: t, ctx: bounded(t), bucket: bucket, url: url, cluster: c, native: c.Client(), from: dial(t, url), to: dial(t, c.URLs[0])}
@@ -203,6 +203,30 @@ func testConflicts(m *migration) {
 	m.wantValue("other", "source")
 	m.wantValue("new", "1")
 	m.wantValue("own", "native")
+}
+
+// The source's keys keep their TTL, and those of programs that run against Kvorum are overwritten only on request.
+func testEphemeral(m *migration) {
+	must(m.from.UpdateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: m.bucket, History: 3, TTL: time.Hour}))
+	for _, key := range []string{"leased", "beat", "copied"} {
+		m.put(key, "old", "source")
+	}
+	must(m.native.Put(m.ctx, "/ephemeral/leased", []byte("native"), client.WithLease(must(m.native.GrantLease(m.ctx, time.Hour)).ID)))
+	must(m.native.Put(m.ctx, "/ephemeral/beat", []byte("native"), client.WithTTL(time.Hour)))
+	if r, stderr := m.imports("--on-conflict", "overwrite"); r.Copied != 2 || !strings.Contains(stderr, "skipped 2 keys") {
+		m.Errorf("%+v: %s", r, stderr)
+	}
+	m.wantValue("leased", "native")
+	m.wantValue("beat", "native")
+	if kv := must(m.native.Get(m.ctx, "/ephemeral/copied")); kv.TTL == 0 {
+		m.Error("the copy has no TTL")
+	}
+	m.put("copied", "newer")
+	m.imports("--on-conflict", "overwrite")
+	m.wantValue("copied", "newer")
+	m.imports("--on-conflict", "overwrite", "--include-ephemeral")
+	m.wantValue("leased", "source")
+	m.wantValue("beat", "source")
 }
 
 // A key whose delete marker has left the source is deleted only on request.

@@ -19,11 +19,13 @@ func applyCommand() *command {
 	prune := fs.Bool("prune", false, "delete the keys below PREFIX that are not in SOURCE")
 	parts := fs.Bool("parts", false, "write several revisions if the changes do not fit in one transaction")
 	format := fs.String("format", "", "json, yaml or env, if the file name of SOURCE does not indicate the format")
+	ephemeral := newEphemeralFilter(fs)
 	return &command{
 		name: "apply", args: "SOURCE PREFIX", summary: "load keys from a file or directory", least: 2, most: 2, flags: fs,
 		example: "kvorum apply config.yaml /app/",
 		details: "Prints the differences and writes only those, in one transaction. If another client changes one of those keys meanwhile, or with\n" +
-			"--prune adds or changes any key below PREFIX, nothing is written: exit code 3.\n\n" +
+			"--prune adds or changes any key below PREFIX, nothing is written: exit code 3. Keys with a lease or TTL are neither\n" +
+			"overwritten nor pruned; with --include-ephemeral, an overwritten key loses its lease or TTL.\n\n" +
 			"The files of a directory are stored byte for byte, without .git. In JSON and YAML, nested maps become path segments, scalars\n" +
 			"keep their text, a list is stored as JSON, and null is an error. The output of consul kv export is recognised. SOURCE - is stdin.",
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -45,10 +47,13 @@ func applyCommand() *command {
 			if err != nil {
 				return err
 			}
-			plan, err := apply.NewPlan(prefix, current, entries, *prune)
-			switch {
-			case err != nil:
+			plan, err := apply.NewPlan(prefix, current, entries, apply.Options{Prune: *prune, IncludeEphemeral: ephemeral.include})
+			if err != nil {
 				return err
+			}
+			ephemeral.skipped = plan.Skipped
+			ephemeral.report(s)
+			switch {
 			case len(plan.Changes) == 0:
 				s.logf("no changes")
 			case *dry:

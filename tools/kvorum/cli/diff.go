@@ -13,13 +13,15 @@ import (
 func diffCommand() *command {
 	fs := flagSet()
 	key := fs.String("key", "", "compare only `KEY`, or all keys below it if it ends with /")
+	ephemeral := newEphemeralFilter(fs)
 	return &command{
 		name: "diff", args: "FROM [TO]", summary: "compare two revisions or times", least: 1, most: 2, flags: fs,
 		example: "kvorum diff 120 135\n" +
 			"kvorum diff --key /db/ 120",
 		details: "Prints each key that differs: - with its value at the first revision, + with its value at the second, which\n" +
 			"defaults to the current one. With -o json, prints the changes from the first to the second. Compacted\n" +
-			"revisions can be compared only where kvorum retain keeps the versions: name the prefix with --key.\n\n" + timeHelp,
+			"revisions can be compared only where kvorum retain keeps the versions: name the prefix with --key.\n" +
+			"Keys that have a lease or TTL at either revision are skipped.\n\n" + timeHelp,
 		run: func(ctx context.Context, s *session, args []string) error {
 			revisions := make([]client.Moment, 2)
 			for i, a := range args {
@@ -36,7 +38,8 @@ func diffCommand() *command {
 			if err != nil {
 				return err
 			}
-			return each(differences(ctx, c, span, revisions[0], revisions[1]), 0, s.printDifference)
+			defer ephemeral.report(s)
+			return each(differences(ctx, c, span, revisions[0], revisions[1], ephemeral), 0, s.printDifference)
 		},
 	}
 }
@@ -53,7 +56,7 @@ func (d difference) key() string {
 }
 
 // differences goes through a span as of two moments side by side.
-func differences(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment) iter.Seq2[difference, error] {
+func differences(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, ephemeral *ephemeralFilter) iter.Seq2[difference, error] {
 	return func(yield func(difference, error) bool) {
 		old, stop := iter.Pull2(c.ListAt(ctx, span, from))
 		defer stop()
@@ -70,7 +73,7 @@ func differences(ctx context.Context, c *client.Client, span client.Span, from, 
 					d.from = nil
 				}
 			}
-			if !d.same() && !yield(d, nil) {
+			if !d.same() && !ephemeral.skip(d.from, d.to) && !yield(d, nil) {
 				return
 			}
 			if d.from != nil {

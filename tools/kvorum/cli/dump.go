@@ -12,11 +12,12 @@ import (
 func dumpCommand() *command {
 	fs := flagSet()
 	format := fs.String("format", "", "json, yaml or env, for stdout; json by default")
+	ephemeral := newEphemeralFilter(fs)
 	return &command{
 		name: "dump", args: "PREFIX [DIR]", summary: "export keys as files, JSON, YAML or .env", least: 1, most: 2, flags: fs,
 		example: "kvorum dump --format yaml /app/",
 		details: "All keys are read at one revision, and kvorum apply reads the result back unchanged. In DIR, files are replaced atomically\n" +
-			"and none is deleted. Exit code 3 if there are no keys.",
+			"and none is deleted. Keys with a lease or TTL are skipped. Exit code 3 if there are no keys.",
 		run: func(ctx context.Context, s *session, args []string) error {
 			prefix, err := prefixOf(args[0])
 			f := cmp.Or(keyfile.Format(*format), keyfile.JSON)
@@ -34,8 +35,11 @@ func dumpCommand() *command {
 			}
 			var entries []keyfile.Entry
 			for kv := range snapshot.List(prefix) {
-				entries = append(entries, keyfile.Entry{Key: kv.Key[len(prefix):], Value: kv.Value})
+				if !ephemeral.skip(&kv) {
+					entries = append(entries, keyfile.Entry{Key: kv.Key[len(prefix):], Value: kv.Value})
+				}
 			}
+			ephemeral.report(s)
 			switch {
 			case len(entries) == 0:
 				return api.Errorf(api.KindNotFound, "there are no keys below %q", prefix)

@@ -39,7 +39,7 @@ func importCommand() *command {
 			case args[0] != "etcd":
 				return unknown("store", args[0], []string{"etcd", "nats-kv"}, "kvorum import --help")
 			case b.given():
-				return usagef("--on-conflict and the --source-* flags apply only to nats-kv")
+				return usagef("--on-conflict, --include-ephemeral and the --source-* flags apply only to nats-kv")
 			case strings.Contains(args[1], "://"):
 				return s.importLive(ctx, l, args[1], args[2])
 			}

@@ -29,10 +29,12 @@ type bucketImport struct {
 	user, passwordFile, nkeyFile, creds string
 	tls                                 certs.Files
 	context, domain, onConflict         string
+	ephemeral                           ephemeralFilter
 }
 
 func (b *bucketImport) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&b.onConflict, "on-conflict", string(kvimport.Fail), "nats-kv: `policy` for keys that differ in Kvorum: fail, keep or overwrite")
+	fs.BoolVar(&b.ephemeral.include, "include-ephemeral", false, "nats-kv: also overwrite keys that were written in Kvorum with a lease or TTL")
 	fs.StringVar(&b.user, "source-user", "", "nats-kv: authenticate to the source as `NAME[:PASSWORD]`")
 	fs.StringVar(&b.passwordFile, "source-password-file", "", "nats-kv: `file` with that user's password")
 	fs.StringVar(&b.nkeyFile, "source-nkey-file", "", "nats-kv: `file` with an nkey for the source")
@@ -130,9 +132,11 @@ func (s *session) importBucket(ctx context.Context, b *bucketImport, l etcdLogin
 		return err
 	}
 	r, err := kvimport.Run(ctx, source, c, kvimport.Options{
-		OnConflict: kvimport.Policy(b.onConflict), UntilIdle: l.idle,
+		OnConflict: kvimport.Policy(b.onConflict), IncludeEphemeral: b.ephemeral.include, UntilIdle: l.idle,
 		Warn: func(text string) { s.logf("%s", text) }, Progress: s.importProgress(),
 	})
+	b.ephemeral.skipped = int(r.Skipped)
+	b.ephemeral.report(s)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("interrupted after %d entries: run the command again to continue", r.Copied)

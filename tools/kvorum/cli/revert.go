@@ -16,13 +16,16 @@ func revertCommand() *command {
 	prefix := fs.Bool("prefix", false, "select all keys that begin with KEY")
 	fs.BoolVar(&r.dry, "dry-run", false, "only print what would change")
 	fs.BoolVar(&r.inParts, "parts", false, "write several revisions if the changes do not fit in one transaction")
+	ephemeral := newEphemeralFilter(fs)
 	return &command{
 		name: "revert", args: "KEY", summary: "restore keys to an earlier revision or time", least: 1, most: 1, flags: fs,
 		example: "kvorum revert --to 120 /db/\n" +
 			"kvorum revert --to 120 --dry-run /db/primary",
 		details: "A KEY that ends with / is a prefix. Prints the changes, like diff. They are one transaction: if one of the\n" +
-			"keys is modified concurrently, nothing changes and the exit code is 3. A key whose lease is gone stays\n" +
-			"deleted. Before the compacted revision, it needs the versions that kvorum retain keeps.\n\n" + timeHelp,
+			"keys is modified concurrently, nothing changes and the exit code is 3. Before the compacted revision, it\n" +
+			"needs the versions that kvorum retain keeps.\n\n" +
+			"Keys that have a lease or TTL, now or at the earlier revision, are skipped. With --include-ephemeral they are\n" +
+			"restored with their lease or TTL, and a key whose lease has ended is deleted.\n\n" + timeHelp,
 		run: func(ctx context.Context, s *session, args []string) error {
 			if *to == "" {
 				return usagef("--to is missing: specify the revision or time to restore")
@@ -40,7 +43,8 @@ func revertCommand() *command {
 			if err != nil {
 				return err
 			}
-			err = each(differences(ctx, r.c, span, client.Moment{Revision: now.Revision}, then), 0, func(d difference) error { return r.add(ctx, d) })
+			err = each(differences(ctx, r.c, span, client.Moment{Revision: now.Revision}, then, ephemeral), 0, func(d difference) error { return r.add(ctx, d) })
+			ephemeral.report(s)
 			if err == nil && r.keys > len(r.step.changes) && !r.inParts && !r.dry {
 				err = api.Errorf(api.KindTooLarge, "%d keys do not fit in one transaction: --parts writes them as several revisions", r.keys)
 			}
@@ -48,7 +52,11 @@ func revertCommand() *command {
 				err = r.commit(ctx)
 			}
 			if err == nil && r.done > 0 {
-				fmt.Fprintf(s.Err, "kvorum: to undo this, use kvorum revert --to %d\n", now.Revision)
+				undo := "kvorum revert"
+				if ephemeral.include {
+					undo += " --include-ephemeral"
+				}
+				s.logf("to undo this, use %s --to %d", undo, now.Revision)
 			} else if err != nil && !r.dry {
 				err = fmt.Errorf("%d keys were changed: %w", r.done, err)
 			}

@@ -57,7 +57,7 @@ func TestDiffAndRevert(t *testing.T) {
 	run := func(line string) (int, string, string) {
 		return run(t, "", append(strings.Fields(line), "--server", url)...)
 	}
-	code, stdout, stderr := run("diff 5 9")
+	code, stdout, stderr := run("diff --include-ephemeral 5 9")
 	if want := "- /a old\n+ /a new\n+ /added x\n- /deleted d\n- /ended e\n- /living l\n"; code != 0 || stdout != want || stderr != "" {
 		t.Errorf("diff: exit code %d\n%s%s", code, stdout, stderr)
 	}
@@ -69,10 +69,10 @@ func TestDiffAndRevert(t *testing.T) {
 	}
 
 	back := "- /a new\n+ /a old\n- /added x\n+ /deleted d\n+ /living l\n"
-	if code, stdout, _ := run("revert --dry-run --to 5 /"); code != 0 || stdout != back || len(committed) > 0 {
+	if code, stdout, _ := run("revert --include-ephemeral --dry-run --to 5 /"); code != 0 || stdout != back || len(committed) > 0 {
 		t.Errorf("revert --dry-run: exit code %d, %d transactions\n%s", code, len(committed), stdout)
 	}
-	if code, stdout, stderr := run("revert --to 5 /"); code != 0 || stdout != back || !strings.Contains(stderr, "--to 9") || len(committed) != 1 {
+	if code, stdout, stderr := run("revert --include-ephemeral --to 5 /"); code != 0 || stdout != back || !strings.Contains(stderr, "--include-ephemeral --to 9") || len(committed) != 1 {
 		t.Fatalf("revert: exit code %d, %d transactions\n%s%s", code, len(committed), stdout, stderr)
 	}
 	var did []string

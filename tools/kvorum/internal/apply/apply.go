@@ -14,6 +14,15 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 )
 
+// attemptsMax bounds how often a transaction is sent while ephemeral keys below the prefix keep changing.
+const attemptsMax = 100
+
+// Options of a plan.
+type Options struct {
+	Prune            bool // delete the keys that have no entry
+	IncludeEphemeral bool // also overwrite and delete keys with a lease or TTL
+}
+
 // Change is a key that differs. From is nil for a new key, and To for a deleted one.
 type Change struct {
 	Key      string
@@ -23,19 +32,23 @@ type Change struct {
 // Plan is the difference between a snapshot of a prefix and a source.
 type Plan struct {
 	Changes  []Change // sorted by key
+	Skipped  int      // ephemeral keys that would have changed
 	prefix   string
-	prune    bool
-	revision int64 // of the snapshot, then of the last commit
+	options  Options
+	revision int64 // up to which other clients' changes have been checked
 }
 
-// NewPlan compares entries with the current keys. With prune, it deletes the keys that have no entry.
-func NewPlan(prefix string, current *client.Snapshot, entries []keyfile.Entry, prune bool) (*Plan, error) {
-	p := &Plan{prefix: prefix, prune: prune, revision: current.Revision()}
+// NewPlan compares entries with the current keys.
+func NewPlan(prefix string, current *client.Snapshot, entries []keyfile.Entry, o Options) (*Plan, error) {
+	p := &Plan{prefix: prefix, options: o, revision: current.Revision()}
 	wanted := map[string]bool{}
 	for _, e := range entries {
 		c := Change{Key: prefix + e.Key, To: &client.KeyValue{Key: prefix + e.Key, Value: e.Value}}
 		wanted[c.Key] = true
 		if kv, found := current.Get(c.Key); found && bytes.Equal(kv.Value, e.Value) {
+			continue
+		} else if found && p.skips(kv) {
+			p.Skipped++
 			continue
 		} else if found {
 			c.From = &kv
@@ -49,7 +62,11 @@ func NewPlan(prefix string, current *client.Snapshot, entries []keyfile.Entry, p
 		p.Changes = append(p.Changes, c)
 	}
 	for kv := range current.List(prefix) {
-		if prune && !wanted[kv.Key] {
+		switch {
+		case !o.Prune || wanted[kv.Key]:
+		case p.skips(kv):
+			p.Skipped++
+		default:
 			p.Changes = append(p.Changes, Change{Key: kv.Key, From: &kv})
 		}
 	}
@@ -57,11 +74,13 @@ func NewPlan(prefix string, current *client.Snapshot, entries []keyfile.Entry, p
 	return p, nil
 }
 
+func (p *Plan) skips(kv client.KeyValue) bool { return kv.Ephemeral() && !p.options.IncludeEphemeral }
+
 // fit returns how many of the changes fit in a transaction of so many operations.
 func (p *Plan) fit(changes []Change, ops int) int {
 	size := 0
-	if p.prune {
-		ops, size = ops-1, 2*len(p.prefix)
+	if p.options.Prune {
+		ops, size = ops-1, 4*len(p.prefix)
 	}
 	for i, c := range changes {
 		if size += 2 * len(c.Key); c.To != nil {
@@ -109,9 +128,40 @@ func (p *Plan) Commit(ctx context.Context, c *client.Client, parts bool, committ
 }
 
 func (p *Plan) commit(ctx context.Context, c *client.Client, changes []Change, committed func(int64, []Change) error) error {
+	for range attemptsMax {
+		res, err := p.txn(c, changes).Commit(ctx)
+		if err != nil {
+			return err
+		}
+		if !res.Succeeded && !p.onlySkippedChanged(res, changes) {
+			break
+		}
+		if p.revision = res.Revision; res.Succeeded {
+			return committed(res.Revision, changes)
+		}
+	}
+	return api.Errorf(api.KindCompareFailed, "keys below %q were modified concurrently, so the transaction wrote nothing: try again", p.prefix)
+}
+
+// onlySkippedChanged reports whether a transaction failed because of writes to keys that the plan
+// ignores, such as a heartbeat. A comparison of a range cannot exclude them.
+func (p *Plan) onlySkippedChanged(res *client.TxnResult, changes []Change) bool {
+	if len(res.Results) == 0 {
+		return false
+	}
+	written := res.Results[0].Range
+	return len(written.KVs) > 0 && !written.More && !slices.ContainsFunc(written.KVs, func(kv client.KeyValue) bool {
+		_, planned := slices.BinarySearchFunc(changes, kv.Key, func(c Change, key string) int { return strings.Compare(c.Key, key) })
+		return planned || !p.skips(kv)
+	})
+}
+
+// txn makes the changes if their keys are unmodified. That also protects a key that has become ephemeral.
+func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 	txn := c.Txn()
-	if p.prune { // no key was added or changed, not even one that this plan leaves alone
+	if p.options.Prune { // no key was added or changed, not even one that this plan leaves alone
 		txn.If(client.ModRevision(p.prefix).Every().Less(p.revision + 1))
+		txn.Else(client.Range(client.Prefix(p.prefix), client.KeysOnly(), client.ModifiedBetween(p.revision+1, 0)))
 	}
 	for _, change := range changes {
 		var seen int64
@@ -125,13 +175,5 @@ func (p *Plan) commit(ctx context.Context, c *client.Client, changes []Change, c
 			txn.Then(client.Put(change.Key, change.To.Value))
 		}
 	}
-	res, err := txn.Commit(ctx)
-	if err != nil {
-		return err
-	}
-	if !res.Succeeded {
-		return api.Errorf(api.KindCompareFailed, "keys below %q were modified concurrently, so the transaction wrote nothing: try again", p.prefix)
-	}
-	p.revision = res.Revision
-	return committed(res.Revision, changes)
+	return txn
 }

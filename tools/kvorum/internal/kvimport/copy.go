@@ -65,6 +65,8 @@ func (t *target) copy(ctx context.Context, src *Source, o Options) (Result, erro
 	for _, k := range t.keys {
 		if k.kept {
 			r.Kept++
+		} else if k.skipped {
+			r.Skipped++
 		}
 	}
 	return r, context.Cause(ctx)
@@ -122,6 +124,9 @@ func (c *copier) write(ctx context.Context, j job) error {
 			return nil
 		case j.revision != 0 && j.revision <= k.through:
 			c.present.Add(1)
+			return nil
+		case k.protected:
+			k.skipped = true
 			return nil
 		}
 		var resp kvpb.BucketWriteResponse

@@ -29,6 +29,8 @@ const (
 // Options of an import.
 type Options struct {
 	OnConflict Policy
+	// IncludeEphemeral allows overwriting keys that others have written with a lease or TTL.
+	IncludeEphemeral bool
 	// UntilIdle continues the import until the source has had no write for this long.
 	UntilIdle time.Duration
 	Warn      func(text string)
@@ -43,6 +45,7 @@ type Result struct {
 	Present int64  `json:"present"` // entries that needed no copy
 	Kept    int64  `json:"kept"`    // conflicting keys that were left alone
 	Deleted int64  `json:"deleted"` // imported keys that the source no longer has
+	Skipped int64  `json:"skipped"` // keys that were left alone because of their lease or TTL
 	// SourceRevision is the newest one that was read.
 	SourceRevision uint64 `json:"source_revision"`
 	// Changed: the source was written to during the import.
@@ -56,7 +59,7 @@ func Run(ctx context.Context, src *Source, c *client.Client, o Options) (Result,
 	if err != nil {
 		return Result{}, err
 	}
-	t := &target{c: c, bucket: src.bucket, origin: src.origin(), policy: o.OnConflict, keys: map[string]*keyState{}}
+	t := &target{c: c, bucket: src.bucket, origin: src.origin(), policy: o.OnConflict, includeEphemeral: o.IncludeEphemeral, keys: map[string]*keyState{}}
 	if err := t.survey(ctx, settings, o.Warn); err != nil {
 		return Result{}, fmt.Errorf("reading the bucket in Kvorum: %w", err)
 	}

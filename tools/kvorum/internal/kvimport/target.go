@@ -27,18 +27,22 @@ type target struct {
 	exists   bool
 	id       uint64 // of the bucket, once it exists
 	keys     map[string]*keyState
+
+	includeEphemeral bool
 }
 
 // keyState is what is known of a key in Kvorum. While entries are copied, it belongs to the
 // key's writer.
 type keyState struct {
-	revision int64             // that the next write expects
-	through  uint64            // the source's entries up to this revision need no copy
-	digest   [sha256.Size]byte // of the value; zero for a marker
-	foreign  bool              // its last entry is not from this source
-	expires  bool
-	kept     bool // a conflict was resolved in its favor
-	vanished bool // it was imported, and the source has no entry for it now
+	revision  int64             // that the next write expects
+	through   uint64            // the source's entries up to this revision need no copy
+	digest    [sha256.Size]byte // of the value; zero for a marker
+	foreign   bool              // its last entry is not from this source
+	expires   bool
+	kept      bool // a conflict was resolved in its favor
+	protected bool // it is foreign and has a lease or TTL, so it must not be written
+	skipped   bool // an entry was not written for that reason
+	vanished  bool // it was imported, and the source has no entry for it now
 
 	sourceRevision uint64 // of the source's last entry, during compare
 	equal          bool   // that entry has the same value, or both are markers
@@ -54,6 +58,7 @@ func (t *target) stateOf(e *kvpb.Event) keyState {
 	k.foreign = k.through == 0 && !e.Expired
 	if e.Type == kvpb.Event_PUT {
 		k.digest = sha256.Sum256(kv.Value)
+		k.protected = k.foreign && (kv.Lease != 0 || k.expires) && !t.includeEphemeral
 	}
 	return k
 }
