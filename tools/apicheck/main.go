@@ -10,6 +10,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"go/token"
 	"go/types"
 	"os"
 	"regexp"
@@ -57,7 +58,7 @@ func incompatible(oldDir, newDir string) (changes []string, err error) {
 	return changes, nil
 }
 
-// load returns the packages that another module can import.
+// load returns the packages that another module can import, unless they export nothing.
 func load(dir string) (*apidiff.Module, error) {
 	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes | packages.NeedModule}, "./...")
 	if err != nil {
@@ -68,7 +69,7 @@ func load(dir string) (*apidiff.Module, error) {
 	}
 	m := &apidiff.Module{Path: all[0].Module.Path}
 	for _, p := range all {
-		if p.Name != "main" && !slices.Contains(strings.Split(p.PkgPath, "/"), "internal") {
+		if p.Name != "main" && !slices.Contains(strings.Split(p.PkgPath, "/"), "internal") && slices.ContainsFunc(p.Types.Scope().Names(), token.IsExported) {
 			m.Packages = append(m.Packages, p.Types)
 		}
 	}

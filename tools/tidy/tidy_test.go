@@ -41,6 +41,8 @@ var base = map[string]string{
 // TestRules breaks the base in one way at a time and demands the violation.
 func TestRules(t *testing.T) {
 	doc := "// Package x is.\npackage x\n\n"
+	defer func(listed []string) { publicPackages = listed }(publicPackages)
+	publicPackages = append(publicPackages, "libs/core")
 	tests := []struct {
 		rule, path, content string
 		want                string // what a violation contains; empty: none
@@ -69,6 +71,10 @@ func TestRules(t *testing.T) {
 		{"modules", "tools/bench/go.mod", "module x\n\ngo 1.25.0\n", "go 1.25.0, but"},
 		{"modules", "go.mod", "module x\n\ngo 1.26.0\n\nreplace x.y/z => ../z\n", "replaces or excludes"},
 		{"modules", "go.mod", "module x\n\ngo 1.26.0\n\nexclude (\n\tx.y/z v1.0.0\n)\n", "replaces or excludes"},
+		{"public", "libs/core/x/x.go", doc, "public package"},
+		{"public", "libs/core/internal/x/x.go", doc, ""},
+		{"public", "libs/core/x/x_test.go", doc, ""},
+		{"public", "tools/tidy/x/x.go", "// Command x is.\npackage main\n", ""},
 		{"lines", "libs/core/x.go", doc + strings.Repeat("\n", maxLines), "503 lines"},
 		{"bytes", "docs/x.png", strings.Repeat("x", maxBytes+1), "262145 bytes"},
 		{"init", "libs/core/x_test.go", doc + "func init() {}", "func init"},
