@@ -17,6 +17,7 @@ import (
 var deepKey = "/deep" + strings.Repeat("/x", 30)
 
 func TestGet(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	calls := b.serve("kv.get.>", func(_ int, m *nats.Msg) *nats.Msg {
 		if strings.HasSuffix(m.Subject, "missing") {
@@ -44,6 +45,7 @@ func TestGet(t *testing.T) {
 }
 
 func TestDeepKey(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	b.serve("kv.range", func(n int, m *nats.Msg) *nats.Msg {
 		if req := reads(t, m, &kvpb.RangeRequest{}); string(req.GetKey()) != deepKey {
@@ -86,6 +88,7 @@ func TestDeepKey(t *testing.T) {
 }
 
 func TestDelete(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	b.serve("kv.delete.a", func(int, *nats.Msg) *nats.Msg {
 		return &nats.Msg{Header: headers(api.HeaderRevision, 9, api.HeaderDeleted, 1)}
@@ -111,6 +114,7 @@ func TestDelete(t *testing.T) {
 
 // TestListIsOneRevision: later pages are as of the first one's revision.
 func TestListIsOneRevision(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	pages := []*kvpb.RangeResponse{
 		{Revision: 10, More: true, Kvs: []*kvpb.KeyValue{{Key: []byte("/a/1")}, {Key: []byte("/a/2")}}},
@@ -143,6 +147,7 @@ func TestListIsOneRevision(t *testing.T) {
 }
 
 func TestTxn(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	want := `
 compare { target: CREATE key: "/leader" }
@@ -187,6 +192,7 @@ failure { range { key: "/leader" } }`
 
 // TestOnlyWritesHaveAnID: an id makes a request one for the log.
 func TestOnlyWritesHaveAnID(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	calls := b.serve("kv.txn", func(int, *nats.Msg) *nats.Msg { return answers(&kvpb.TxnResponse{Succeeded: true}) })
 	c := b.client()
@@ -205,6 +211,7 @@ func TestOnlyWritesHaveAnID(t *testing.T) {
 }
 
 func TestStatus(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	members := []*kvpb.Member{{Name: "node-1"}, {Id: 7, PeerAddress: "kept:1"}, {Name: "node-2"}}
 	for _, subject := range []string{"kv.admin.status", "kv.admin.status.node-2"} {

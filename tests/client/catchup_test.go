@@ -14,6 +14,7 @@ import (
 
 // A NATS server on the way may let kv.history pass and not kv.sync.
 func TestWatchesCatchUpWithoutSync(t *testing.T) {
+	t.Parallel()
 	f := &fan{b: newBus(t), epoch: api.Epoch{Term: 3, N: 1}, revision: 1, limit: 3}
 	var inFlight, most atomic.Int64
 	if _, err := f.b.nc.Subscribe(api.SubjectHistory, func(m *nats.Msg) {

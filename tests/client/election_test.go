@@ -12,6 +12,7 @@ import (
 )
 
 func TestElection(t *testing.T) {
+	t.Parallel()
 	q := newQueues(t)
 	c := q.f.b.client()
 	if l, err := c.Leader(deadline(t), name); err != nil || l.Fence != 0 {
@@ -69,6 +70,7 @@ func TestElection(t *testing.T) {
 // TestRunWhileLeader: it runs again after a lost leadership, and ends when the
 // work is done.
 func TestRunWhileLeader(t *testing.T) {
+	t.Parallel()
 	q := newQueues(t)
 	runs := 0
 	var last int64
@@ -97,6 +99,7 @@ func TestRunWhileLeader(t *testing.T) {
 
 // TestRunWhileLeaderEnds with what no repetition mends, and with its context.
 func TestRunWhileLeaderEnds(t *testing.T) {
+	t.Parallel()
 	q := newQueues(t)
 	c := q.f.b.client()
 	mine := errors.New("mine")

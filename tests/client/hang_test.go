@@ -105,6 +105,7 @@ func (b *bus) through(g *gate) *client.Client {
 // A server that hangs is left, whatever was sent to it: requests are answered on
 // another connection, as the same writes.
 func TestHungServerIsLeft(t *testing.T) {
+	t.Parallel()
 	for name, size := range map[string]int{"small": 10, "more than the sockets take": 1 << 20} {
 		t.Run(name, func(t *testing.T) {
 			b := newBus(t)
@@ -130,6 +131,7 @@ func TestHungServerIsLeft(t *testing.T) {
 
 // What was under way when a server is left may have taken effect there.
 func TestLeftServerLeavesTheOutcomeUnknown(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	arrived := make(chan struct{})
 	b.serve("kv.put.>", func(n int, _ *nats.Msg) *nats.Msg {
@@ -153,6 +155,7 @@ func TestLeftServerLeavesTheOutcomeUnknown(t *testing.T) {
 
 // A connection that only listens leaves a server that hangs, too.
 func TestQuietServerIsDoubted(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	g := newGate(b)
 	c := b.through(g)
@@ -175,6 +178,7 @@ func TestQuietServerIsDoubted(t *testing.T) {
 
 // A server that answers pings is not left, however long requests take.
 func TestSlowAnswersAreNoHang(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	b.serve("kv.put.>", func(n int, m *nats.Msg) *nats.Msg {
 		if n < 4 {
@@ -194,6 +198,7 @@ func TestSlowAnswersAreNoHang(t *testing.T) {
 // A server that hangs is left while a slow answer is still waited for: it is not
 // asked again.
 func TestHungServerIsLeftMeanwhile(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	b.serve("kv.range", func(int, *nats.Msg) *nats.Msg { return answers(&kvpb.RangeResponse{}) })
 	g := newGate(b)
@@ -216,6 +221,7 @@ func TestHungServerIsLeftMeanwhile(t *testing.T) {
 
 // A server that takes connections and says nothing holds up nobody who gives up.
 func TestConnectToHungServer(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 )
 
 func TestLeases(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	grants := b.serve("kv.lease.grant", func(_ int, m *nats.Msg) *nats.Msg {
 		req := reads(t, m, &kvpb.LeaseGrantRequest{})
@@ -85,6 +86,7 @@ func TestLeases(t *testing.T) {
 }
 
 func TestTTL(t *testing.T) {
+	t.Parallel()
 	f := newFan(t)
 	puts := f.b.serve("kv.put.>", func(int, *nats.Msg) *nats.Msg { return &nats.Msg{Header: headers(api.HeaderTTL, "1.5s")} })
 	txns := f.b.serve("kv.txn", func(int, *nats.Msg) *nats.Msg { return answers(&kvpb.TxnResponse{Succeeded: true}) })

@@ -49,6 +49,7 @@ func mustLock(t *testing.T, m *client.Mutex) int64 {
 
 // TestMutex: three contend, and each has it once, in order.
 func TestMutex(t *testing.T) {
+	t.Parallel()
 	q := newQueues(t)
 	first := client.NewMutex(q.session(), name)
 	fence := mustLock(t, first)
@@ -90,6 +91,7 @@ func TestMutex(t *testing.T) {
 // TestMutexIsAskedForOnce: an answer that the server keeps on purpose is waited
 // for.
 func TestMutexIsAskedForOnce(t *testing.T) {
+	t.Parallel()
 	q := newQueues(t)
 	var once sync.Once
 	q.ask = func(m *nats.Msg) *nats.Msg {
@@ -115,6 +117,7 @@ func TestMutexIsAskedForOnce(t *testing.T) {
 
 // TestMutexOnceInASession: the same session cannot be in a queue twice.
 func TestMutexOnceInASession(t *testing.T) {
+	t.Parallel()
 	q := newQueues(t)
 	s := q.session()
 	mustLock(t, client.NewMutex(s, name))
@@ -127,6 +130,7 @@ func TestMutexOnceInASession(t *testing.T) {
 // TestMutexTaken: the holder is told when its key is deleted, and when its lease
 // is over.
 func TestMutexTaken(t *testing.T) {
+	t.Parallel()
 	q := newQueues(t)
 	s := q.session()
 	m := client.NewMutex(s, name)
@@ -163,6 +167,7 @@ func TestMutexTaken(t *testing.T) {
 // TestMutexGivenUp: who stops waiting leaves the queue, also where it does not
 // know whether it is in there.
 func TestMutexGivenUp(t *testing.T) {
+	t.Parallel()
 	for what, ask := range map[string]func(*nats.Msg) *nats.Msg{
 		"while it waits":          nil,
 		"without an answer":       func(*nats.Msg) *nats.Msg { return nil },
@@ -205,6 +210,7 @@ func TestMutexGivenUp(t *testing.T) {
 
 // TestMutexRefused: what is certain costs no place and no waiting.
 func TestMutexRefused(t *testing.T) {
+	t.Parallel()
 	q := newQueues(t)
 	m := client.NewMutex(q.session(), name)
 	q.mu.Lock()
@@ -222,6 +228,7 @@ func TestMutexRefused(t *testing.T) {
 // TestMutexForgotten: the store keeps a place longer than it remembers the
 // request for it.
 func TestMutexForgotten(t *testing.T) {
+	t.Parallel()
 	q := newQueues(t)
 	holder, waiter := client.NewMutex(q.session(), name), client.NewMutex(q.session(), name)
 	mustLock(t, holder)

@@ -16,6 +16,7 @@ import (
 
 // TestMembers: each request says which member is meant, by name or else by id.
 func TestMembers(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	expect := map[string][]proto.Message{
 		api.SubjectMemberList:    {&kvpb.MemberListRequest{}},
@@ -59,6 +60,7 @@ func TestMembers(t *testing.T) {
 // TestUnansweredChangeOfMembers: it is asked for again only if the members tell that it
 // was not made.
 func TestUnansweredChangeOfMembers(t *testing.T) {
+	t.Parallel()
 	node := func(name string) *client.Member {
 		return &client.Member{Name: name, PeerAddress: "old:1", Learner: true}
 	}
@@ -102,6 +104,7 @@ func TestUnansweredChangeOfMembers(t *testing.T) {
 }
 
 func TestRefusedChangeOfMembers(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	b.serve(api.SubjectMemberRemove, func(n int, _ *nats.Msg) *nats.Msg {
 		if n == 1 {

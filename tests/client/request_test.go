@@ -19,6 +19,7 @@ func ok(*nats.Msg) *nats.Msg { return &nats.Msg{Header: headers(api.HeaderRevisi
 // TestWriteIsRepeatedUnderOneID: whatever may pass is tried again, as the same
 // write.
 func TestWriteIsRepeatedUnderOneID(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	script := []*nats.Msg{nil, fails(api.KindNoLeader), fails(api.KindTimeout), fails(api.KindOverloaded), fails(api.KindUnavailable)}
 	calls := b.serve("kv.put.>", func(n int, m *nats.Msg) *nats.Msg {
@@ -47,6 +48,7 @@ func TestWriteIsRepeatedUnderOneID(t *testing.T) {
 
 // TestConnectTooLate: whoever has given up gets no client, also where a server answers.
 func TestConnectTooLate(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -58,6 +60,7 @@ func TestConnectTooLate(t *testing.T) {
 
 // TestDefiniteErrorsAreFinal: what the cluster decided is not asked again.
 func TestDefiniteErrorsAreFinal(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	want := &api.Error{Kind: api.KindCompareFailed, Message: "no", Revision: 9, ModRevision: 4}
 	calls := b.serve("kv.put.>", func(int, *nats.Msg) *nats.Msg { return failsWith(want) })
@@ -74,6 +77,7 @@ func TestDefiniteErrorsAreFinal(t *testing.T) {
 
 // TestOlderNode: what a node does not know yet, it will after an update.
 func TestOlderNode(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	b.serve(api.SubjectMemberList, func(int, *nats.Msg) *nats.Msg { return fails(api.KindUnknownOperation) })
 	_, err := b.client().Members(deadline(t))
@@ -84,6 +88,7 @@ func TestOlderNode(t *testing.T) {
 
 // TestNobodyAnswers: the error names the program that is missing.
 func TestNobodyAnswers(t *testing.T) {
+	t.Parallel()
 	c := newBus(t).client(client.Timeout(time.Second))
 	_, status := c.Status(context.Background())
 	_, sync := c.Sync(context.Background(), client.All())
@@ -94,6 +99,7 @@ func TestNobodyAnswers(t *testing.T) {
 
 // TestOutcome: an error says "unknown" exactly where the write may have happened.
 func TestOutcome(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		answer *nats.Msg
 		nobody bool
@@ -124,6 +130,7 @@ func TestOutcome(t *testing.T) {
 
 // TestCauseIsKept: silence at the end does not hide what a node has said before.
 func TestCauseIsKept(t *testing.T) {
+	t.Parallel()
 	for name, call := range map[string]func(context.Context, *client.Client) error{
 		"read":  func(ctx context.Context, c *client.Client) error { _, err := c.Get(ctx, "/a"); return err },
 		"write": func(ctx context.Context, c *client.Client) error { _, err := c.Put(ctx, "/a", nil); return err },
@@ -149,6 +156,7 @@ func TestCauseIsKept(t *testing.T) {
 // TestServerIsToldHowLong: every attempt says how long it is waited for, and a slow
 // answer is waited for longer the next time.
 func TestServerIsToldHowLong(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	told := func(m *nats.Msg) time.Duration {
 		d, err := time.ParseDuration(m.Header.Get("Request-Timeout"))
@@ -184,6 +192,7 @@ func TestServerIsToldHowLong(t *testing.T) {
 // TestOverloadIsLeftAlone: of the pauses after it each is twice as long, the first
 // at least 50 ms.
 func TestOverloadIsLeftAlone(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	calls := b.serve("kv.get.a", func(int, *nats.Msg) *nats.Msg { return fails(api.KindOverloaded) })
 	ctx, cancel := context.WithTimeout(context.Background(), 340*time.Millisecond)
@@ -199,6 +208,7 @@ func TestOverloadIsLeftAlone(t *testing.T) {
 // TestSilenceThenRefusal: a later refusal that is certain of itself does not make
 // the first attempt certain.
 func TestSilenceThenRefusal(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -219,6 +229,7 @@ func TestSilenceThenRefusal(t *testing.T) {
 // TestSilenceThenNoSpace: that the disk is full now does not say that the first
 // attempt, which nobody answered, found it so. Without one it is certain.
 func TestSilenceThenNoSpace(t *testing.T) {
+	t.Parallel()
 	for silent, want := range map[bool]error{true: client.ErrTimeout, false: client.ErrNoSpace} {
 		b := newBus(t)
 		b.serve("kv.put.>", func(n int, _ *nats.Msg) *nats.Msg {
@@ -236,6 +247,7 @@ func TestSilenceThenNoSpace(t *testing.T) {
 // TestBrokenConnection: a request whose connection breaks is sent again on the
 // next one.
 func TestBrokenConnection(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	c := b.client()
 	calls := b.serve("kv.put.>", func(n int, m *nats.Msg) *nats.Msg {
@@ -254,6 +266,7 @@ func TestBrokenConnection(t *testing.T) {
 }
 
 func TestClosedClient(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	c := b.client()
 	c.Close()
@@ -266,6 +279,7 @@ func TestClosedClient(t *testing.T) {
 }
 
 func TestConnectFails(t *testing.T) {
+	t.Parallel()
 	for wait := 100 * time.Millisecond; ; wait *= 4 {
 		ctx, cancel := context.WithTimeout(context.Background(), wait)
 		_, err := client.Connect(ctx, "nats://127.0.0.1:1")

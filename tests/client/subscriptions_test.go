@@ -14,6 +14,7 @@ import (
 
 // The fake fan-out refuses kv.sync with ranges, as those of earlier releases do.
 func TestWatchIsConfirmedByOlderFanOut(t *testing.T) {
+	t.Parallel()
 	f := newFan(t)
 	w := watch(t, f, client.Key("/a"))
 	for other, ctx := f.commit(true, "/other"), deadline(t); w.Through().Revision < other; time.Sleep(10 * time.Millisecond) {
@@ -45,6 +46,7 @@ func laggingFan(t *testing.T) *fan {
 }
 
 func TestHistoryWaitsForTheFanOut(t *testing.T) {
+	t.Parallel()
 	f := laggingFan(t)
 	f.commit(true, "/a")
 	var last int64
@@ -62,6 +64,7 @@ func TestHistoryWaitsForTheFanOut(t *testing.T) {
 }
 
 func TestHistoryFailsIfTheFanOutStaysBehind(t *testing.T) {
+	t.Parallel()
 	var last error
 	for _, err := range laggingFan(t).b.client(client.Timeout(200*time.Millisecond)).History(t.Context(), client.Key("/a"), 1) {
 		last = err
@@ -72,6 +75,7 @@ func TestHistoryFailsIfTheFanOutStaysBehind(t *testing.T) {
 }
 
 func TestWatchFromNowSkipsAcknowledgedWrites(t *testing.T) {
+	t.Parallel()
 	f := laggingFan(t)
 	w := watch(t, f, client.Key("/a"))
 	for range 3 {

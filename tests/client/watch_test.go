@@ -45,6 +45,7 @@ func watch(t *testing.T, f *fan, s client.Span, opts ...client.WatchOption) *cli
 }
 
 func TestWatchLive(t *testing.T) {
+	t.Parallel()
 	f := newFan(t)
 	f.commit(false, "/db/old")
 	prefix, key, all := watch(t, f, client.Prefix("/db/")), watch(t, f, client.Key("/db/b")), watch(t, f, client.All())
@@ -61,6 +62,7 @@ func TestWatchLive(t *testing.T) {
 }
 
 func TestWatchFromHistory(t *testing.T) {
+	t.Parallel()
 	f := newFan(t)
 	for i := range 5 {
 		f.commit(true, "/db/a", fmt.Sprintf("/db/%d", i)) // pages of 3 cut revisions
@@ -76,6 +78,7 @@ func TestWatchFromHistory(t *testing.T) {
 
 // TestWatchLosses loses events in the ways that the rules know of.
 func TestWatchLosses(t *testing.T) {
+	t.Parallel()
 	f := newFan(t)
 	c := f.b.client()
 	w, err := c.Watch(deadline(t), client.Prefix("/db/"))
@@ -105,6 +108,7 @@ func TestWatchLosses(t *testing.T) {
 
 // TestWatchSurvivesTheFanOut: while nothing answers, the watch waits.
 func TestWatchSurvivesTheFanOut(t *testing.T) {
+	t.Parallel()
 	f := newFan(t)
 	w := watch(t, f, client.All())
 	f.set(func() { f.refuse = api.Errorf(api.KindUnavailable, "starting") })
@@ -117,6 +121,7 @@ func TestWatchSurvivesTheFanOut(t *testing.T) {
 }
 
 func TestWatchCompacted(t *testing.T) {
+	t.Parallel()
 	f := newFan(t)
 	for range 10 {
 		f.commit(true, "/a")
@@ -141,6 +146,7 @@ func TestWatchCompacted(t *testing.T) {
 
 // TestWatchSlowReader: more is written than a watch holds, and all of it arrives.
 func TestWatchSlowReader(t *testing.T) {
+	t.Parallel()
 	f := newFan(t)
 	f.set(func() { f.limit, f.value = 20, make([]byte, 64<<10) })
 	w := watch(t, f, client.All())
@@ -204,6 +210,7 @@ func TestWatchEnds(t *testing.T) {
 }
 
 func TestWatchWithoutFanOut(t *testing.T) {
+	t.Parallel()
 	b := newBus(t)
 	if _, err := b.client(client.Timeout(1)).Watch(deadline(t), client.All()); !errors.Is(err, client.ErrUnavailable) {
 		t.Fatalf("%v", err)
@@ -211,6 +218,7 @@ func TestWatchWithoutFanOut(t *testing.T) {
 }
 
 func TestHistory(t *testing.T) {
+	t.Parallel()
 	f := newFan(t)
 	for range 5 {
 		f.commit(true, "/a", "/b")

@@ -136,6 +136,7 @@ func refused(t *testing.T, nc *nats.Conn, in badInput) {
 
 // A failed compare tells where the key is.
 func TestCompareFailedTellsTheRevision(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	ctx := bounded(t)
 	cl := c.Client()
@@ -155,6 +156,7 @@ func TestCompareFailedTellsTheRevision(t *testing.T) {
 
 // The forms of one request give the same answer: raw, JSON and protobuf.
 func TestForms(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1})
 	ctx := bounded(t)
 	cl := c.Client()
@@ -191,6 +193,7 @@ func TestForms(t *testing.T) {
 // Every service is found by NATS service discovery. A server that has just
 // started may lack a route to another one, so the question is repeated.
 func TestDiscovery(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{Fanouts: 2})
 	nc := c.Client().Conn()
 	answered(t, nc, &nats.Msg{Subject: "kv.get.ready"})

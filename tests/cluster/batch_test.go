@@ -39,6 +39,7 @@ func askBatch(t *testing.T, nc *nats.Conn, subject string, parts ...*kvpb.BatchP
 
 // Each request of a batch is answered in its place as if it had come by itself.
 func TestBatch(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{})
 	ctx := bounded(t)
 	cl := c.Client()
@@ -188,6 +189,7 @@ func TestLargeAnswersAlone(t *testing.T) {
 // A client whose batches are refused, by an older cluster for one, sends its
 // requests by themselves.
 func TestBatchesRefused(t *testing.T) {
+	t.Parallel()
 	refused := make(chan struct{}, 1000)
 	cl := answering(t, func(m *nats.Msg) { _ = m.Respond([]byte("alone")) }, func(m *nats.Msg) {
 		refused <- struct{}{}

@@ -9,6 +9,7 @@ import (
 // A physical compaction is answered after a checkpoint that has it: only then is
 // anything let go of.
 func TestPhysicalCompaction(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	ctx := bounded(t)
 	cl := c.Client()

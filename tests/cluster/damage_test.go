@@ -208,6 +208,7 @@ func TestAllDamaged(t *testing.T) {
 // A node that has nobody to copy its data from says what to do, at every start,
 // and leaves its files alone.
 func TestDamagedSingleNode(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: []string{"--scrub-interval", "2s"}})
 	ctx := bounded(t)
 	p := c.Nodes[0]

@@ -20,6 +20,7 @@ import (
 // An ordinary client follows every event with the state before it, in order and
 // without a gap, also past the death of the leader.
 func TestFeed(t *testing.T) {
+	t.Parallel()
 	const puts = 100
 	c := harness.Start(t, harness.Options{})
 	ctx := bounded(t)
@@ -75,6 +76,7 @@ func TestFeed(t *testing.T) {
 
 // The feed in JSON, and who answers it.
 func TestFeedAnswers(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{})
 	ctx := bounded(t)
 	put, err := c.Client().Put(ctx, "/a", []byte("1"))

@@ -78,6 +78,7 @@ func leaseBadInputs(holder, stranger string) []badInput {
 // Every bad request about leases, locks and elections is answered with its kind
 // and changes nothing.
 func TestLeaseBadInput(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{})
 	cl := c.Client()
 	s := shellOf(t, cl)

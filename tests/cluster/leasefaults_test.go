@@ -166,6 +166,7 @@ func renewed(c *harness.Cluster, rs []*renewer, more int64) {
 // A renewal that is recorded is not enough to acknowledge it: a leader without
 // a quorum acknowledges none.
 func TestNoRenewalWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{})
 	leader := c.Leader()
 	cl := c.ClientOf(leader)

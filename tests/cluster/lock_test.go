@@ -315,6 +315,7 @@ func TestManyContenders(t *testing.T) {
 
 // An election: its leader proclaims, observers see it, and it resigns.
 func TestElection(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{})
 	s := shellOf(t, c.Client())
 	if l := s.must("kv.elect.leader", `{"name":"/leader"}`); l.Leader != nil {

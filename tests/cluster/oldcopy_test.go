@@ -116,6 +116,7 @@ func TestAllPutBack(t *testing.T) {
 // forgotten something, members included. Who has not says so when it comes back, and keeps
 // what it has.
 func TestForgottenWrites(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{})
 	ctx := bounded(t)
 	putPrecious(t, ctx, c.Client())

@@ -109,6 +109,7 @@ func TestRequestTimeout(t *testing.T) {
 // No value keeps a list or a watcher from going on in JSON: every page has
 // something, and what follows it can be had.
 func TestPagesOfAnyValues(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1})
 	ctx := bounded(t)
 	cl := c.Client()

@@ -50,6 +50,7 @@ func with(args []string, flag, value string) []string {
 
 // A node that cannot work says why and what to do, in one line.
 func TestRefusesToStart(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	running := c.Nodes[0].Args()
 	n := harness.Start(t, harness.Options{Nodes: 1})
@@ -143,6 +144,7 @@ func TestFewDescriptors(t *testing.T) {
 // A node that was killed and is alone answers what may be stale from all that it
 // knew to be committed, not from its last checkpoint.
 func TestRestartDoesNotGoBack(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{})
 	ctx := bounded(t)
 	cl := c.Client()

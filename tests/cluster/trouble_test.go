@@ -15,6 +15,7 @@ import (
 // A node that comes back with another secret is named as such by the others' status,
 // and its own log says it, once for each of them.
 func TestAnotherSecret(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{})
 	c.Nodes[2].Kill()
 	secret := filepath.Join(t.TempDir(), "secret")

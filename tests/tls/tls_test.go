@@ -36,6 +36,7 @@ func page(url string, c *tls.Config) string {
 }
 
 func TestClientCertAuth(t *testing.T) {
+	t.Parallel()
 	s, _ := startMutual(t)
 	strangers := map[string]*tls.Config{"didn't provide a certificate": {InsecureSkipVerify: true}, "unknown authority": newPKI(t).client()}
 	for _, l := range s.listeners {
@@ -61,6 +62,7 @@ func TestClientCertAuth(t *testing.T) {
 }
 
 func TestAllowPlain(t *testing.T) {
+	t.Parallel()
 	s := startTLS(t, "--allow-plain")
 	for _, l := range s.listeners {
 		s.connect(t, l, s.client())
@@ -75,6 +77,7 @@ func TestAllowPlain(t *testing.T) {
 
 // No program restarts. Old certificates are shut out, and the backup and the console continue.
 func TestCARotation(t *testing.T) {
+	t.Parallel()
 	s, console := startMutual(t)
 	old, next, backup := s.client(), newPKI(t), t.TempDir()
 	var conns []net.Conn
@@ -116,6 +119,7 @@ func TestCARotation(t *testing.T) {
 }
 
 func TestOpenListeners(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Gateways: 1, OwnUsers: true})
 	node, gateway, console := c.Nodes[0], c.Gateways[0], startConsole(t, c)
 	const warning = "clients can read and write every key"

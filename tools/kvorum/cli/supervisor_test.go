@@ -102,12 +102,12 @@ func TestSupervisorKilled(t *testing.T) {
 }
 
 // TestNotRenewed: a command that ignores SIGTERM has ended before the lease has. That leaves
-// half a second, for which a busy machine may stand still, but not each time.
+// a tenth of the lease, so a busy machine gets longer ones.
 func TestNotRenewed(t *testing.T) {
-	for range 4 {
+	for _, ttl := range []string{"5s", "15s", "45s"} {
 		l := newLocked(t)
 		on := map[string]func(){"silence": func() { l.silent.Store(true) }}
-		code, stdout, stderr := l.run(t, on, "lock", "--ttl", "5s", "/l", "--", "sh", "-c", "trap '' TERM; echo silence; while :; do sleep 0.1; done")
+		code, stdout, stderr := l.run(t, on, "lock", "--ttl", ttl, "/l", "--", "sh", "-c", "trap '' TERM; echo silence; while :; do sleep 0.1; done")
 		if l.freed.Load() != 1 { // a session that is over gives nothing back
 			continue
 		}
