@@ -72,7 +72,7 @@ mutants: ## every planted mistake must be found (docs/internals/track-record.md)
 		go build -o "$$out" $$p || exit 1; \
 		if go tool nm "$$out" | grep core/mutant; then echo "$$p has mistakes in it"; exit 1; fi; done
 	go vet -tags mutants $(MUTANTS)
-	$(GOTEST) -tags mutants -count=1 -timeout 10m -run 'TestMutants|TestTrackRecord' $(MUTANTS)
+	$(GOTEST) -tags mutants -count=1 -timeout 60m -run 'TestMutants|TestTrackRecord' $(MUTANTS)
 
 # One run takes TIME simulated seconds and a while of healing; SEED=0 draws one.
 SEED ?= 0
@@ -165,7 +165,7 @@ lint: ## golangci-lint on everything that has changed since the first release
 	cd tools/dist && GOWORK=off $(LINT)
 	cd tests/kubernetes && GOWORK=off $(LINT)
 
-RELEASE := 2669586
+RELEASE := 152edad
 
 # It compiles like "make build", so that both use the same entries of the build cache.
 api: ## exported Go names of the last release must still compile

@@ -21,7 +21,7 @@ targets=$(grep -ro --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' internal libs
 processors=$(getconf _NPROCESSORS_ONLN)
 # One program for all targets of a package; linking them leaves processors idle.
 echo "$targets" | cut -d ' ' -f 2 | uniq | xargs -n 1 -P "$processors" sh -c '
-	mkdir -p "$BIN/$1" && go test -c $0 -o "$BIN/$1/fuzz.test" "./$1"' "$guided"
+	mkdir -p "$BIN/$1" && go test -c -vet=off -ldflags "-s -w" $0 -o "$BIN/$1/fuzz.test" "./$1"' "$guided"
 
 echo "$targets" | xargs -n 2 -P "$processors" sh -c '
 	cd "$1"

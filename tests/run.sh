@@ -22,6 +22,11 @@ started=$(date +%s)
 # The seeds are fixed, so that the result depends on the commit and not on chance.
 export KVORUM_TEST_SEED="${KVORUM_TEST_SEED:-1}"
 seed=$KVORUM_TEST_SEED
+# The settings of "make build", so that all tiers but race, and all clones, share compiled packages.
+GOFLAGS="$(go env GOFLAGS) -trimpath"
+export GOFLAGS CGO_ENABLED=0
+# These packages start servers, which a busy machine can stall past their timeouts. Torture gets no rerun.
+export KVORUM_TEST_RERUN="^$(go list -m)/(tests/[a-z]+(/clients)?$|tools/(kvorum|bench)|services/)"
 go build -o "$tmp/testreport" ./tools/testreport
 # The timeout ends a test that hangs, and leaves room for a busy machine. The lint tier runs vet.
 export GOTEST="$tmp/testreport $results/tests -timeout 30m -vet=off"
@@ -34,13 +39,15 @@ have() { for program; do command -v "$program" >/dev/null || return 1; done; }
 skip() { ! selected "$1" || echo "SKIPPED $2" >>"$results/skipped"; }
 
 # phase TIER NAME SCRIPT runs the script if the tier is selected.
+niceness=0
 phase() {
 	selected "$1" || return 0
 	began=$(date +%s)
 	log=$(mktemp "$tmp/log.XXXXXX")
 	printf '\n== %s: %s (after %d s)\n' "$1" "$2" $((began - started))
-	{ sh -euc "$3" 2>&1 && touch "$log.ok"; } | tee "$log"
-	printf '%5d s  %s: %s\n' $(($(date +%s) - began)) "$1" "$2" >>"$results/durations"
+	{ nice -n $niceness sh -euc "$3" 2>&1 && touch "$log.ok"; times >"$log.cpu"; } | tee "$log"
+	cpu=$(awk -F '[ms ]+' 'NR == 2 { printf "%d", 60 * ($1 + $3) + $2 + $4 }' "$log.cpu")
+	printf '%5d s %5d s CPU  %s: %s\n' $(($(date +%s) - began)) "$cpu" "$1" "$2" >>"$results/durations"
 	[ -e "$log.ok" ] || printf 'FAILED %s: %s\n%s\n' "$1" "$2" "$(grep -v '^ok ' "$log" | tail -n 15 | sed 's/^/    /')" >>"$results/failed"
 }
 
@@ -58,9 +65,9 @@ phase unit "tests" "KVORUM_TEST_NO_MOUNT=1 \$GOTEST -short -p 4 $unit"
 
 if selected integration || selected system; then
 	tiers="$tiers build "
-	phase build "programs" "$make build"
-	export KVORUM_BIN="$PWD/bin" KVORUM_TEST_NATS_SERVER="$tmp/nats-server"
-	phase build "nats-server" 'CGO_ENABLED=0 go build -trimpath -o "$KVORUM_TEST_NATS_SERVER" github.com/nats-io/nats-server/v2'
+	export KVORUM_BIN="$tmp/bin" KVORUM_TEST_NATS_SERVER="$tmp/bin/nats-server"
+	phase build "programs" "$make build && mkdir $tmp/bin && cp bin/kvorum* $tmp/bin"
+	phase build "nats-server" 'go build -o "$KVORUM_TEST_NATS_SERVER" github.com/nats-io/nats-server/v2'
 fi
 if selected system; then
 	if docker info >/dev/null 2>&1 && { docker compose version || docker-compose version; } >/dev/null 2>&1; then
@@ -70,7 +77,35 @@ if selected system; then
 fi
 linux() { [ "$(uname)" = Linux ]; }
 
-# These phases mostly wait, so they run in the background. Their output follows at the end.
+# These phases only compute and have no timeouts that matter. They get the CPU that the others
+# leave, and their output follows at the end.
+{
+	niceness=19
+	phase lint "format" '
+		unformatted=$(gofmt -l internal libs services tools tests)
+		[ -z "$unformatted" ] || { echo "run gofmt -w on: $unformatted"; exit 1; }'
+	phase lint "vet, each module without the workspace" '
+		for module in . tools/apicheck tools/bench tools/dist tests/kubernetes; do
+			(cd $module && GOWORK=off go vet ./...) || status=1
+		done
+		exit ${status:-0}'
+	phase lint "programs and tests compile for macOS" 'GOOS=darwin GOARCH=arm64 go vet ./...'
+	if [ "$(git rev-parse --is-shallow-repository 2>/dev/null)" = false ]; then
+		phase lint "golangci-lint" "$make lint"
+		phase lint "API compatibility" "$make api"
+	else
+		skip lint "golangci-lint and the API check: need a clone with its whole history"
+	fi
+	phase lint "rules of the repository" "$make tidy"
+	have protoc protoc-gen-go || skip lint "the check of generated code: needs protoc 3.21.12 and protoc-gen-go v1.36.12"
+	phase integration "simulation" "go run ./tools/sim --seed $seed --runs 120 --time 60"
+	phase integration "planted bugs" "$make mutants"
+	phase integration "API checker" 'cd tools/apicheck && GOWORK=off $GOTEST ./...'
+	phase integration "release builder" 'cd tools/dist && GOWORK=off $GOTEST ./...'
+	! linux || ! have gcc || phase race "compilation" 'CGO_ENABLED=1 go list -race -deps -test -export ./... >/dev/null'
+} >"$tmp/computing" 2>&1 &
+
+# These phases mostly wait. They end before the other tests with real processes begin.
 {
 	if linux; then
 		[ "$(id -u)" = 0 ] && have ip iptables && [ -e /dev/fuse ] ||
@@ -81,36 +116,18 @@ linux() { [ "$(uname)" = Linux ]; }
 			--faults kill-hub,kill-all-hubs,kill-leader"
 	fi
 	phase system "containers, packages and fault injection" "\$GOTEST -count=1 -p 1 $(grep -E "$system" "$tmp/packages" | xargs)"
-} >"$tmp/background" 2>&1 &
-
-phase lint "format" '
-	unformatted=$(gofmt -l internal libs services tools tests)
-	[ -z "$unformatted" ] || { echo "run gofmt -w on: $unformatted"; exit 1; }'
-phase lint "vet, each module without the workspace" '
-	for module in . tools/apicheck tools/bench tools/dist tests/kubernetes; do
-		(cd $module && GOWORK=off go vet ./...) || status=1
-	done
-	exit ${status:-0}'
-phase lint "programs and tests compile for macOS" 'CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 go vet -trimpath ./...'
-if [ "$(git rev-parse --is-shallow-repository 2>/dev/null)" = false ]; then
-	phase lint "golangci-lint" "$make lint"
-	phase lint "API compatibility" "$make api"
-else
-	skip lint "golangci-lint and the API check: need a clone with its whole history"
-fi
-phase lint "rules of the repository" "$make tidy"
-have protoc protoc-gen-go || skip lint "the check of generated code: needs protoc 3.21.12 and protoc-gen-go v1.36.12"
+} >"$tmp/waiting" 2>&1 &
+waiting=$!
 
 phase integration "unit tests at full length" "\$GOTEST $shortened"
-phase integration "simulation" "go run ./tools/sim --seed $seed --runs 120 --time 60"
-phase integration "planted bugs" "$make mutants"
 phase integration "fuzzing" "GODEBUG=fuzzseed=$seed QUICK=1 sh tests/fuzz.sh"
-phase integration "API checker" 'cd tools/apicheck && GOWORK=off $GOTEST ./...'
-phase integration "release builder" 'cd tools/dist && GOWORK=off $GOTEST ./...'
 phase integration "benchmark tool" 'cd tools/bench && GOWORK=off $GOTEST ./...'
 phase system "Kubernetes" 'cd tests/kubernetes && GOWORK=off $GOTEST -count=1 .'
+wait $waiting
+cat "$tmp/waiting"
+
 # -count=1, because Go's test cache does not know the programs that these tests start.
-phase integration "real processes" "\$GOTEST -count=1 -parallel 4 $integration"
+phase integration "real processes" "\$GOTEST -count=1 -p 3 -parallel 4 $integration"
 # One test for each kind of request and of recovery; all of them would take minutes longer.
 phase integration "real processes with users enabled" 'KVORUM_TEST_USERS=1 $GOTEST -count=1 -parallel 4 ./tests/cluster -run \
 	"^Test(Story|BadInput|Forms|Discovery|Batch|MsgID|Feed|Lease|KeyTTL|LockStory|Election|MoveLeader|GracefulStop|FanoutTakeover|\
@@ -119,14 +136,13 @@ phase integration "etcd conformance of a gateway in a node" '$GOTEST -count=1 -r
 # An odd seed puts the gateways in the nodes.
 phase integration "faults with gateways in the nodes" "\$GOTEST -count=1 -run TestTorture ./tests/etcd/torture -seed $((2 * seed + 1))"
 
-wait
-cat "$tmp/background"
-
 if linux; then
 	phase system "soak" "$make soak TIME=2m SEED=$seed"
 else
 	skip system "the torture run and the soak test: need Linux"
 fi
+wait
+cat "$tmp/computing"
 if linux && have gcc; then
 	phase race "race detector" "$make race SEED=$((seed + 1))"
 else

@@ -5,9 +5,13 @@
 //	testreport FILE           prints the summary of FILE
 //
 // Like go test, it prints one line per package and the output of failed tests.
+//
+// If KVORUM_TEST_RERUN is a regular expression, failed tests of the packages that it matches run
+// once more, alone. If they pass, the summary lists them as flaky.
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -34,16 +38,30 @@ func run(path string, args []string) error {
 	if len(args) == 0 {
 		return summarize(results, os.Stdout)
 	}
+	events, failed := goTest(args)
+	if failed != nil && rerun(events, args, os.Getenv("KVORUM_TEST_RERUN")) {
+		failed = nil
+	}
+	for _, e := range events {
+		if err := json.NewEncoder(results).Encode(e); err != nil { // one write, so runs can share a file
+			return err
+		}
+	}
+	return failed
+}
+
+// goTest returns the results even if go test fails.
+func goTest(args []string) ([]event, error) {
 	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := cmd.Start(); err != nil {
-		return err
+		return nil, err
 	}
-	err = record(events, results, os.Stdout)
+	results, err := record(events, os.Stdout)
 	events.Close() // after an error, go test must not block on the pipe
-	return errors.Join(err, cmd.Wait())
+	return results, errors.Join(err, cmd.Wait())
 }

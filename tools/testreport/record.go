@@ -11,15 +11,15 @@ import (
 )
 
 // event is a line of go test -json; see go doc test2json. A line of the results file is
-// an event with the action pass, fail or skip, and with all output of a test that did not pass.
+// an event with the action pass, flaky, fail or skip, and with all output of a test that did not pass.
 type event struct {
 	Action, Package, Test, Output string
 }
 
-// record reads the events of one go test, writes results, and prints what go test prints without -json.
-func record(events io.Reader, results, log io.Writer) error {
+// record reads the events of one go test, returns the results, and prints what go test prints without -json.
+func record(events io.Reader, log io.Writer) (results []event, _ error) {
 	running := map[string]map[string][]string{} // output by package and test; "" is the package itself
-	finish := func(action, pkg, test string) error {
+	finish := func(action, pkg, test string) {
 		output := strings.Join(running[pkg][test], "")
 		delete(running[pkg], test)
 		switch action {
@@ -28,15 +28,15 @@ func record(events io.Reader, results, log io.Writer) error {
 		case "pass":
 			output = ""
 		}
-		return json.NewEncoder(results).Encode(event{action, pkg, test, output}) // one write, so runs can share a file
+		results = append(results, event{action, pkg, test, output})
 	}
 	for decoder := json.NewDecoder(events); ; {
 		var e event
 		err := decoder.Decode(&e)
 		if errors.Is(err, io.EOF) {
-			return nil
+			return results, nil
 		} else if err != nil {
-			return fmt.Errorf("output of go test: %w", err)
+			return results, fmt.Errorf("output of go test: %w", err)
 		}
 		if running[e.Package] == nil {
 			running[e.Package] = map[string][]string{}
@@ -52,17 +52,14 @@ func record(events io.Reader, results, log io.Writer) error {
 				tests[e.Test] = append(tests[e.Test], e.Output)
 			}
 		case e.Test != "" && (e.Action == "pass" || e.Action == "fail" || e.Action == "skip"):
-			err = finish(e.Action, e.Package, e.Test)
+			finish(e.Action, e.Package, e.Test)
 		case e.Action == "pass" && len(tests[""]) > 0:
 			fmt.Fprint(log, tests[""][len(tests[""])-1]) // ok, the package and its duration
 		case e.Action == "fail":
 			// A timeout or a crash leaves tests without a result. The package comes last.
 			for _, test := range slices.Backward(slices.Sorted(maps.Keys(tests))) {
-				err = errors.Join(err, finish("fail", e.Package, test))
+				finish("fail", e.Package, test)
 			}
-		}
-		if err != nil {
-			return err
 		}
 	}
 }

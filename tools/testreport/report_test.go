@@ -2,6 +2,8 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,11 +25,20 @@ func TestFailsOnce(t *testing.T) { if testing.Short() { t.Error("wrong value") }
 import ("os"; "testing")
 func TestExit(t *testing.T) { t.Log("last words"); os.Exit(3) }
 `,
+	"once/once_test.go": `package once
+import ("os"; "testing")
+func first() bool { return os.Mkdir(os.Getenv("ONCE"), 0o700) == nil }
+func TestBusy(t *testing.T) { t.Run("sub", func(t *testing.T) { if first() { t.Error("busy") } }) }
+func TestAlways(t *testing.T) { t.Error("wrong") }
+func TestVerdict(t *testing.T) { if first() { t.Error("NO RERUN") } }
+func TestPanic(t *testing.T) { if first() { panic("bug") } }
+`,
 	"broken/broken_test.go": "package broken\nvar _ = missing\n",
 }
 
-func TestReportOfRealRuns(t *testing.T) {
-	dir := t.TempDir()
+// enterSample changes to a copy of the sample module.
+func enterSample(t *testing.T) (dir string) {
+	dir = t.TempDir()
 	for name, text := range sample {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -39,11 +50,45 @@ func TestReportOfRealRuns(t *testing.T) {
 	}
 	t.Chdir(dir)
 	t.Setenv("GOWORK", "off")
+	return dir
+}
+
+func TestRerun(t *testing.T) {
+	dir := enterSample(t)
+	for _, c := range []struct {
+		test, packages string
+		passes         bool
+	}{
+		{"TestBusy", "once", true}, {"TestBusy", "", false}, {"TestBusy", "other", false},
+		{"TestAlways", "once", false}, {"TestVerdict", "once", false}, {"TestPanic", "once", false},
+	} {
+		t.Setenv("KVORUM_TEST_RERUN", c.packages)
+		t.Setenv("ONCE", filepath.Join(t.TempDir(), "failed"))
+		path := filepath.Join(dir, c.test+c.packages)
+		err := run(path, []string{"-count=1", "-vet=off", "./once", "-run", c.test})
+		results, _ := os.ReadFile(path)
+		var summary strings.Builder
+		if err := summarize(bytes.NewReader(results), &summary); err != nil {
+			t.Fatal(err)
+		}
+		got := summary.String()
+		if (err == nil) != c.passes || strings.Contains(got, "FAILED") == c.passes || strings.Contains(got, "FLAKY sample/once TestBusy/sub\n    once_test.go:4: busy") != c.passes {
+			t.Errorf("%+v: %v\n%s", c, err, got)
+		}
+	}
+}
+
+func TestReportOfRealRuns(t *testing.T) {
+	dir := enterSample(t)
 	var results, log, summary bytes.Buffer
-	for _, args := range []string{"-short ./...", "./mixed"} {
+	for _, args := range []string{"-short ./mixed ./exits ./broken", "./mixed"} {
 		cmd := exec.Command("go", strings.Fields("test -json -vet=off "+args)...)
 		events, _ := cmd.Output() // the first run fails
-		if err := record(bytes.NewReader(events), &results, &log); err != nil {
+		recorded, err := record(bytes.NewReader(events), &log)
+		for _, e := range recorded {
+			err = errors.Join(err, json.NewEncoder(&results).Encode(e))
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -10,14 +10,16 @@ import (
 	"strings"
 )
 
+const module = "github.com/kvorum/kvorum/"
+
 // excerptLines limits the output of a failed test in the summary. The log has all of it.
 const excerptLines = 12
 
 // precedence decides the result of a test that ran several times: one failure counts,
 // and a skip counts only if the test never ran.
-var precedence = map[string]int{"skip": 1, "pass": 2, "fail": 3}
+var precedence = map[string]int{"skip": 1, "pass": 2, "flaky": 3, "fail": 4}
 
-// summarize prints the skipped tests with their reasons, the failed tests, and the totals.
+// summarize prints the skipped tests with their reasons, the flaky and the failed tests, and the totals.
 func summarize(results io.Reader, out io.Writer) error {
 	tests := map[string]event{}
 	for decoder := json.NewDecoder(results); ; {
@@ -27,7 +29,7 @@ func summarize(results io.Reader, out io.Writer) error {
 		} else if err != nil {
 			return fmt.Errorf("results: %w", err)
 		}
-		name := strings.TrimSpace(strings.TrimPrefix(e.Package, "github.com/kvorum/kvorum/") + " " + e.Test)
+		name := strings.TrimSpace(strings.TrimPrefix(e.Package, module) + " " + e.Test)
 		if precedence[e.Action] > precedence[tests[name].Action] {
 			tests[name] = e
 		}
@@ -43,10 +45,12 @@ func summarize(results io.Reader, out io.Writer) error {
 		switch e.Action {
 		case "skip":
 			fmt.Fprintf(&skipped, "SKIPPED %s: %s\n", name, strings.Join(strings.Fields(strings.Join(lines, " ")), " "))
+		case "flaky":
+			fmt.Fprintf(&skipped, "FLAKY %s\n%s", name, strings.Join(lines[:min(len(lines), excerptLines)], ""))
 		case "fail":
 			fmt.Fprintf(&failed, "FAILED %s\n%s", name, strings.Join(lines[:min(len(lines), excerptLines)], ""))
 		}
 	}
-	_, err := fmt.Fprintf(out, "%s%s%d passed, %d failed, %d skipped\n", &skipped, &failed, count["pass"], count["fail"], count["skip"])
+	_, err := fmt.Fprintf(out, "%s%s%d passed, %d failed, %d skipped\n", &skipped, &failed, count["pass"]+count["flaky"], count["fail"], count["skip"])
 	return err
 }
