@@ -14,3 +14,7 @@ const (
 	// key: 90 days.
 	DeletedKeyMillis = 90 * 24 * 60 * 60 * 1000
 )
+
+// CompactionKey is the one key that can be put while there is no space, with an empty value. A
+// compaction frees only what was removed before its revision, and this put creates a later one.
+const CompactionKey = "kvorum.compact"

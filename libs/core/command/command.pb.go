@@ -144,7 +144,12 @@ func (x *ExpireKey) GetModRevision() int64 {
 // Sweep is proposed by a leader when retention rules have work to do: versions to expire, or
 // keys to visit after a rule has changed. Each one does a bounded part of it.
 type Sweep struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// From cluster version 4 on: a voter is low on space. Until a sweep without it, other
+	// commands leave all but small values to be copied by sweeps.
+	LowSpace bool `protobuf:"varint,1,opt,name=low_space,json=lowSpace,proto3" json:"low_space,omitempty"`
+	// With low_space: how many bytes of values this sweep may copy. It can exceed that by one value.
+	CopyBytes     int64 `protobuf:"varint,2,opt,name=copy_bytes,json=copyBytes,proto3" json:"copy_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -177,6 +182,20 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
 	return file_libs_core_command_command_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Sweep) GetLowSpace() bool {
+	if x != nil {
+		return x.LowSpace
+	}
+	return false
+}
+
+func (x *Sweep) GetCopyBytes() int64 {
+	if x != nil {
+		return x.CopyBytes
+	}
+	return 0
 }
 
 // Member is a node of the cluster.
@@ -1142,8 +1161,11 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\x04keys\x18\x03 \x03(\v2\x1c.kvorum.command.v1.ExpireKeyR\x04keys\"@\n" +
 	"\tExpireKey\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12!\n" +
-	"\fmod_revision\x18\x02 \x01(\x03R\vmodRevision\"\a\n" +
-	"\x05Sweep\"\xe2\x01\n" +
+	"\fmod_revision\x18\x02 \x01(\x03R\vmodRevision\"C\n" +
+	"\x05Sweep\x12\x1b\n" +
+	"\tlow_space\x18\x01 \x01(\bR\blowSpace\x12\x1d\n" +
+	"\n" +
+	"copy_bytes\x18\x02 \x01(\x03R\tcopyBytes\"\xe2\x01\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +

@@ -3,6 +3,7 @@ package member
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/lease"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
@@ -29,6 +30,9 @@ const (
 // Leases knows what time is left to leases and to keys with a time to live of
 // their own, and proposes the end of what has run out.
 type Leases struct {
+	// Fits, if not nil, says whether there is space for an expiry. One that does not fit is tried again later.
+	Fits func(*command.Command) bool
+
 	clock   *lease.Clock
 	now     int64
 	serving bool
@@ -116,6 +120,10 @@ func (l *Leases) expire(r *replica.Replica, now int64) {
 		return
 	}
 	for _, x := range expiries(l.due()) {
+		if l.Fits != nil && !l.Fits(x.command) {
+			l.decided(x)
+			continue
+		}
 		x.since = now
 		data, err := proto.Marshal(x.command)
 		if err != nil {

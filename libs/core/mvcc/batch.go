@@ -247,7 +247,7 @@ func (b *batch) run(c *command.Command) (proto.Message, error) {
 	case *command.Command_Purge:
 		return b.purge(op.Purge)
 	case *command.Command_Sweep:
-		return b.sweep()
+		return b.sweep(op.Sweep)
 	case *command.Command_BucketWrite, *command.Command_BucketSet, *command.Command_BucketPurge, *command.Command_BucketDelete:
 		return b.runBucket(c)
 	}

@@ -39,7 +39,7 @@
 //
 // Retention rules keep earlier versions in rows of their own, which compaction does not
 // touch; package retained explains how. Work that does not fit into one command is left to
-// command.Sweep, which the leader proposes while Published.SweepDue is true.
+// command.Sweep, which the leader proposes when Published.NextSweep returns one.
 //
 // # Goroutines
 //

@@ -3,6 +3,7 @@ package mvcc
 import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
@@ -112,16 +113,17 @@ func (b *batch) purge(r *kvpb.PurgeRequest) (*kvpb.PurgeResponse, error) {
 	return resp, err
 }
 
-func (b *batch) sweep() (*kvpb.RetentionResponse, error) {
+func (b *batch) sweep(s *command.Sweep) (*kvpb.RetentionResponse, error) {
 	if err := b.requireRetention(); err != nil {
 		return nil, err
 	}
-	return &kvpb.RetentionResponse{Revision: b.meta.revision}, b.retainer().Sweep()
+	low := s.GetLowSpace() && b.roster.GetVersion() >= roster.Version4
+	return &kvpb.RetentionResponse{Revision: b.meta.revision}, b.retainer().Sweep(low, s.GetCopyBytes())
 }
 
 // SweepDue reports whether a command.Sweep with the given time, in Unix nanoseconds, has work
-// to do. A leader proposes sweeps, one at a time, for as long as it does.
-func (p *Published) SweepDue(now int64) bool { return p.rules.Due(max(now, p.Time)) }
+// to do, given enough space. See NextSweep.
+func (p *Published) SweepDue(now int64) bool { return p.rules.Due(max(now, p.Time), false) }
 
 // Retention lists the retention rules by prefix.
 func (p *Published) Retention(*kvpb.RetentionListRequest) (*kvpb.RetentionResponse, error) {

@@ -22,4 +22,10 @@
 //   - deleting the rows of a removed rule, which no read sees any more;
 //   - copying values that a large delete has left in the store's own history. Until then,
 //     Rules.Hold keeps the store from discarding them.
+//
+// # Low space
+//
+// A Sweep can announce that space is low. From then on, writes copy only small values, and sweeps
+// only as much as they are told. A pass that may copy nothing skips those values, so that it still
+// trims all lists. Its rule keeps a hold until a later pass has copied them or finds them removed.
 package retained

@@ -93,7 +93,7 @@ func (w *Writer) replace(l *list, archive bool) error {
 func (w *Writer) archive(l *list, v Version) (err error) {
 	v.Replaced = w.now
 	switch before := w.ts - 1; {
-	case v.Size > int64(w.left.CopyBytes):
+	case v.Size > int64(w.left.CopyBytes) && (!w.Rules.low || v.Size > smallBytes):
 		v.at, v.Value = before, nil
 		r := l.rule
 		if r.hold = earliest(r.hold, before); r.requestPass() {
@@ -159,6 +159,9 @@ func (w *Writer) dropOldest(l *list) error {
 		l.gone = Moment{v.Mod, v.Time}
 	} else if v.Create == v.Mod {
 		l.created = Moment{v.Mod, v.Time}
+	}
+	if v.at != 0 && !r.removed && (!r.passing || r.holdAgain != 0) {
+		r.requestPass() // a pass may have skipped the value, and only another one ends the hold
 	}
 	l.first++
 	r.churn++

@@ -62,7 +62,7 @@ type Rule struct {
 	// adopting: the live records from cursor on are neither counted nor indexed.
 	adopting bool
 	// hold is the oldest TS as of which a value has yet to be copied, holdAgain the same for
-	// those that the current pass may miss; 0 for none.
+	// those that the current pass may miss or has skipped; 0 for none.
 	hold, holdAgain store.TS
 }
 
@@ -102,6 +102,15 @@ func (r *Rule) requestPass() (further bool) {
 	further = r.passing && len(r.cursor) > 0
 	r.passing, r.again = true, r.again || further
 	return further
+}
+
+// needsPass reports whether a sweep has keys of the rule to visit. With paused, it may copy nothing.
+// Adoption adds rows too, so it then waits, unless the pass may end a hold.
+func (r *Rule) needsPass(paused bool) bool {
+	if paused {
+		return r.passing && (!r.adopting || r.hold != 0)
+	}
+	return r.passing || r.hold != 0
 }
 
 // expiry returns when a version that has a row expires, 0 for never.

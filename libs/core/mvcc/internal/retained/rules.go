@@ -17,6 +17,7 @@ type Rules struct {
 	removed []*Rule // that still have rows, by id
 	hold    store.TS
 	lastID  uint64 // as in the row of rule 0; ids are not reused
+	low     bool   // as in the row of rule 0: the last sweep said that space is low
 }
 
 // slot is a rule's place in the tree: by prefix, a bucket's after an administrator's.
@@ -61,7 +62,9 @@ func (s *Rules) load(stateKey, row []byte) error {
 	if r.id == 0 {
 		var last int64
 		c.ints(&last)
-		s.lastID = uint64(last)
+		if s.lastID = uint64(last); len(c.b) > 0 {
+			c.flags(&s.low)
+		}
 	} else if r.fields(&c); r.removed {
 		s.removed = append(s.removed, r)
 	} else {
@@ -73,7 +76,7 @@ func (s *Rules) load(stateKey, row []byte) error {
 func (s *Rules) put(r *Rule) { s.tree.Set(slot{[]byte(r.Prefix), r.Bucket, r}) }
 
 func (s *Rules) clone() *Rules {
-	return &Rules{tree: s.tree.Copy(), removed: slices.Clone(s.removed), hold: s.hold, lastID: s.lastID}
+	return &Rules{tree: s.tree.Copy(), removed: slices.Clone(s.removed), hold: s.hold, lastID: s.lastID, low: s.low}
 }
 
 func (s *Rules) updateHold() {
@@ -139,10 +142,10 @@ func (s *Rules) overlapping(keys span) []*Rule {
 // Hold is the oldest TS as of which the store must still be readable, 0 for none.
 func (s *Rules) Hold() store.TS { return s.hold }
 
-// Due reports whether a Sweep at the given time has work to do.
-func (s *Rules) Due(now int64) bool {
+// Due reports whether a Sweep at the given time has work to do. With paused, it may copy nothing.
+func (s *Rules) Due(now int64, paused bool) bool {
 	for r := range s.All() {
-		if r.passing || r.due != 0 && r.due <= now {
+		if r.needsPass(paused) || r.due != 0 && r.due <= now {
 			return true
 		}
 	}

@@ -7,14 +7,21 @@ import (
 	"slices"
 )
 
-// Sweep does one step of the work that Rules.Due reports.
-func (w *Writer) Sweep() error {
+// Sweep does one step of the work that Rules.Due reports. It records whether space is low, and if
+// so, stops copying values after copyBytes.
+func (w *Writer) Sweep(low bool, copyBytes int64) error {
+	budget := w.limits
+	if low {
+		budget.CopyBytes = int(min(copyBytes, int64(budget.CopyBytes)))
+	}
+	w.setLow(low)
+	w.paused = low && budget.CopyBytes <= 0
 	var expiring, passing []*Rule
 	for r := range w.Rules.All() {
 		if r.due != 0 && r.due <= w.now {
 			expiring = append(expiring, r)
 		}
-		if r.passing {
+		if r.needsPass(w.paused) {
 			passing = append(passing, r)
 		}
 	}
@@ -24,7 +31,7 @@ func (w *Writer) Sweep() error {
 		rules []*Rule
 		step  func(*Rule) error
 	}{{expiring, w.expire}, {passing, w.pass}, {slices.Clone(w.Rules.removed), w.deleteRows}} {
-		w.left = w.limits
+		w.left = budget
 		for i := range job.rules {
 			if w.left.StepRows <= 0 {
 				break
@@ -132,9 +139,10 @@ func (w *Writer) collect(r *Rule, keys span, withLive bool, n int) (lists []*lis
 
 // pass continues a rule's pass: it trims lists, copies values and adopts live records.
 func (w *Writer) pass(r *Rule) error {
-	if !r.passing {
+	if !r.needsPass(w.paused) {
 		return nil
 	}
+	r.passing = true // it was not if skipped values are all that is left
 	lists, next, err := w.collect(r, span{lower: r.cursor}, r.adopting, w.left.StepRows)
 	if err != nil {
 		return err
@@ -166,8 +174,15 @@ func (w *Writer) visit(l *list) (done bool, err error) {
 		return false, err
 	}
 	for ; l.copied < l.next; l.copied++ {
-		if w.left.StepRows <= 0 || w.left.CopyBytes <= 0 {
+		if w.left.StepRows <= 0 || w.left.CopyBytes <= 0 && !w.paused {
 			return false, nil
+		}
+		if w.paused {
+			if skipped, err := w.skipValue(l); err != nil {
+				return false, err
+			} else if skipped {
+				break
+			}
 		}
 		if err := w.copyValue(l, l.copied-l.first); err != nil {
 			return false, err

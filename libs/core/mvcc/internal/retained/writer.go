@@ -24,6 +24,7 @@ const (
 	effectRule    = 'r' // prefix; id, bucket, policy, since
 	effectKept    = 'k' // key; id, revision, sub, replaced, flags
 	effectDropped = 'd' // key; id, revision
+	effectLow     = 'l' // no key; whether space is low
 )
 
 // Writer makes the changes of one batch of commands, and reads its own writes. It has no
@@ -44,6 +45,7 @@ type Writer struct {
 	now      int64
 	muts     []*store.Mutation
 	left     Limits
+	paused   bool // its passes copy nothing
 	reshaped bool // rules have changed in more than their counts
 }
 
@@ -64,6 +66,9 @@ func (w *Writer) Begin(ts store.TS, now int64) {
 		w.left.CopyBytes = w.limits.CopyBytes
 	}
 	w.ts, w.now, w.left.StepRows = ts, now, w.limits.StepRows
+	if w.paused = w.Rules.low; w.paused {
+		w.left.CopyBytes = 0
+	}
 }
 
 // Written is about how many bytes of rows the batch has written.
@@ -164,11 +169,18 @@ func (w *Writer) SetRule(prefix string, bucket bool, p Policy, revision int64) e
 
 func (w *Writer) create(r Rule) *Rule {
 	w.Rules.lastID++
-	last, c, stateKey := int64(w.Rules.lastID), encoder(8), ruleKey(0)
-	c.ints(&last)
-	w.write(stateKey, c.seal(stateKey))
+	w.writeShared()
 	r.id, r.passing, r.adopting = w.Rules.lastID, r.Bucket, r.Bucket
 	return w.edit(&r)
+}
+
+// writeShared writes the row of rule 0, which has what concerns all rules.
+func (w *Writer) writeShared() {
+	last, c, stateKey := int64(w.Rules.lastID), encoder(8), ruleKey(0)
+	if c.ints(&last); w.Rules.low { // absent otherwise, as in cluster version 3
+		c.flags(&w.Rules.low)
+	}
+	w.write(stateKey, c.seal(stateKey))
 }
 
 func (w *Writer) changed(r *Rule) {

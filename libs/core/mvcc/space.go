@@ -1,0 +1,146 @@
+package mvcc
+
+import (
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/roster"
+)
+
+// Space is what the voter with the least space has left, on its disk and in its quota. The zero
+// Space is unlimited. It decides only what is proposed: applying an entry never depends on it.
+type Space struct {
+	// Low is the alarm: no data may be added.
+	Low bool
+	// CopyBytes is what copies of retained values may take while space is low.
+	CopyBytes int64
+	// SpareBytes is what the markers of deletes and other small writes may take.
+	SpareBytes int64
+}
+
+// exhausted reports whether only commands that help to free space are accepted.
+func (s Space) exhausted() bool { return s.Low && s.SpareBytes <= 0 }
+
+// AddsData reports whether a command is refused whenever space is low: a put, alone or in any
+// branch of a transaction, a new lease, rule or bucket, or a rule that keeps more.
+func (p *Published) AddsData(c *command.Command) bool {
+	switch op := c.GetOp().(type) {
+	case *command.Command_Put:
+		return string(op.Put.GetKey()) != api.CompactionKey || len(op.Put.Value) > 0
+	case *command.Command_LeaseGrant:
+		return true
+	case *command.Command_BucketSet:
+		return !op.BucketSet.Update // an update can lower the history
+	case *command.Command_BucketWrite:
+		return op.BucketWrite.Operation == kvpb.BucketWriteRequest_PUT
+	case *command.Command_Retain:
+		old := p.rules.Find(string(op.Retain.Prefix), false)
+		return op.Retain.Versions > 0 && (old == nil || op.Retain.Versions > old.Policy.Versions)
+	case *command.Command_Txn:
+		return anyOp(op.Txn, func(op *kvpb.RequestOp) bool { return op.GetPut() != nil })
+	}
+	return false
+}
+
+// anyOp reports whether fn is true for an operation in any branch of a transaction.
+func anyOp(t *kvpb.TxnRequest, fn func(*kvpb.RequestOp) bool) bool {
+	for _, ops := range [][]*kvpb.RequestOp{t.GetSuccess(), t.GetFailure()} {
+		for _, op := range ops {
+			if fn(op) || anyOp(op.GetTxn(), fn) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Fits reports whether a command other than a sweep may be proposed. It reads the store only when
+// space is exhausted, or low in cluster version 3; what cannot be read does not fit.
+func (p *Published) Fits(c *command.Command, s Space) bool {
+	switch {
+	case c == nil || s == Space{}:
+		return true
+	case s.Low && p.AddsData(c), s.exhausted() && !p.helps(c):
+		return false
+	case p.rules.Len() == 0:
+		return true
+	}
+	cost := p.retentionCost(c)
+	if cost.rowBytes > max(s.SpareBytes, 0) {
+		return false
+	}
+	// Version 3 cannot postpone copies. Space is measured at intervals, so several entries must fit.
+	const entries = 8
+	if s.Low && p.Roster.GetVersion() < roster.Version4 && s.CopyBytes < entries*int64(p.m.limits.retention.CopyBytes) {
+		return !cost.copies && !p.leaseCopies(c)
+	}
+	return true
+}
+
+// helps reports whether a command can free space or withdraw access. Even one without effect
+// writes a few rows, and its reply is remembered.
+func (p *Published) helps(c *command.Command) bool {
+	switch op := c.Op.(type) {
+	case *command.Command_DeleteRange:
+		return p.hasKeys(op.DeleteRange)
+	case *command.Command_Txn:
+		return anyOp(op.Txn, func(op *kvpb.RequestOp) bool { return op.GetDeleteRange() != nil && p.hasKeys(op.GetDeleteRange()) })
+	case *command.Command_LeaseRevoke:
+		exists, err := p.HasLeases([]int64{op.LeaseRevoke.Id})
+		return err == nil && exists[0]
+	case *command.Command_Auth:
+		for _, change := range op.Auth.Changes {
+			if change.GetAddUser() != nil || change.GetAddRole() != nil || change.GetGrant() != nil || change.GetGrantRole() != nil {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (p *Published) hasKeys(r *kvpb.DeleteRangeRequest) bool {
+	resp, err := p.Range(&kvpb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd, CountOnly: true})
+	return err == nil && resp.Count > 0
+}
+
+// NextSweep returns the sweep that a leader proposes at the given time, in Unix nanoseconds, or nil.
+// It proposes one at a time.
+func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
+	sweep := &command.Sweep{}
+	due := p.rules.Due(max(now, p.Time), s.Low && s.CopyBytes <= 0)
+	var err error
+	switch limits := p.m.limits.retention; {
+	case p.Roster.GetVersion() >= roster.Version4:
+		if sweep.LowSpace = s.Low && p.rules.Len() > 0; sweep.LowSpace {
+			sweep.CopyBytes = max(s.CopyBytes, 0)
+		}
+		due = due || sweep.LowSpace != p.rules.Low()
+	case due && s.Low && s.CopyBytes < int64(limits.CopyBytes):
+		// A sweep of version 3 does all kinds of work, so it waits if it would copy too much.
+		err = p.readRetained(0, func(r *retained.Reader) (err error) {
+			due, err = r.CopiesWithin(limits, max(s.CopyBytes, 0))
+			return err
+		})
+	}
+	if err != nil || !due {
+		return nil, err
+	}
+	return &command.Command{Op: &command.Command_Sweep{Sweep: sweep}}, nil
+}
+
+// Uncopied returns the prefix of a rule that has yet to copy deleted values. Until it has, or they
+// are purged, compaction frees nothing that was deleted later.
+func (p *Published) Uncopied() (prefix string, ok bool) {
+	if p.rules.Hold() != 0 {
+		for r := range p.rules.All() {
+			if r.Holding() {
+				return r.Prefix, true
+			}
+		}
+	}
+	return "", false
+}
+
+// RemovingRules reports whether sweeps have yet to delete the versions of a removed rule.
+func (p *Published) RemovingRules() bool { return p.rules.Removing() }
