@@ -11,7 +11,7 @@ import (
 
 // Backup gives everything that the store holds as of one revision to take, page by page:
 // each is a kvpb.BackupPage in protobuf. While take works, the next page comes. With a
-// revision in ask it is an older one, and with an entry it is that entry of the journal.
+// revision in ask it is an older one, and with an entry it is that entry of the journal, or a batch.
 //
 // The pages may come from several nodes. The error is ErrCompacted if the revision was
 // compacted meanwhile: then begin anew.
@@ -21,7 +21,7 @@ func (c *Client) Backup(ctx context.Context, ask *kvpb.BackupRequest, take func(
 	pages, failed := make(chan []byte), make(chan error, 1)
 	go func() {
 		defer close(pages)
-		failed <- c.backup(ctx, &kvpb.BackupRequest{Revision: ask.GetRevision(), WithoutKeys: ask.GetWithoutKeys(), Entry: ask.GetEntry()}, pages)
+		failed <- c.backup(ctx, &kvpb.BackupRequest{Revision: ask.GetRevision(), WithoutKeys: ask.GetWithoutKeys(), Entry: ask.GetEntry(), Batch: ask.GetBatch()}, pages)
 	}()
 	for page := range pages {
 		if err := take(page); err != nil {

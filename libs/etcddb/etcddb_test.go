@@ -130,7 +130,7 @@ func TestThereAndBack(t *testing.T) {
 		for _, k := range slices.Sorted(maps.Keys(s.keys)) {
 			want.Kvs = append(want.Kvs, s.keys[k])
 		}
-		if !proto.Equal(got, want) {
+		if got.Subs, got.LastChange = nil, nil; !proto.Equal(got, want) { // see TestLastRevision
 			t.Fatalf("seed %d:\ngot  %v\nwant %v", seed, got, want)
 		}
 	}

@@ -1,6 +1,7 @@
 package etcddb
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -45,6 +46,7 @@ func Read(path, dir string, add func(*kvpb.BackupPage) error) error {
 		if err := r.revisions(tx); err != nil {
 			return err
 		}
+		first.LastChange = lastChange(tx, r.head.Revision)
 		var err error
 		if first.Auth, err = readAuth(tx); err != nil {
 			return err
@@ -95,7 +97,30 @@ func (r *reader) revisions(tx *bbolt.Tx) error {
 	return nil
 }
 
-// sortAll sorts the leases, and of each key the newest version: it comes first.
+// lastChange describes the events of the newest revision; nil if a compaction has removed them.
+func lastChange(tx *bbolt.Tx, revision int64) (last *kvpb.BackupRevision) {
+	c := tx.Bucket(bucketKey).Cursor()
+	for k, v := c.Seek(revisionKey(revision, 0)); k != nil; k, v = c.Next() {
+		_, deleted, ok := parseRevision(k)
+		_, name, _ := field(v, 1)
+		if !ok || len(name) == 0 { // a bumped revision, or an exported one whose events are unknown
+			return nil
+		}
+		last = cmp.Or(last, &kvpb.BackupRevision{})
+		if last.Events++; deleted {
+			last.Deletes = append(last.Deletes, &kvpb.Event{
+				Type: kvpb.Event_DELETE, Sub: subOf(k), Kv: &kvpb.KeyValue{Key: slices.Clone(name), ModRevision: revision},
+			})
+		}
+	}
+	return last
+}
+
+// subOf returns the place inside its revision of a valid revision key.
+func subOf(k []byte) int64 { return int64(binary.BigEndian.Uint64(k[revisionBytes-8:])) }
+
+// sortAll sorts the leases, and of each key the newest version: it comes first. A version's
+// record begins with its sub.
 func sortAll(tx *bbolt.Tx, s *sorter) error {
 	if leases := tx.Bucket(bucketLease); leases != nil {
 		err := leases.ForEach(func(k, v []byte) error {
@@ -108,7 +133,7 @@ func sortAll(tx *bbolt.Tx, s *sorter) error {
 			return err
 		}
 	}
-	key := []byte{sortKey}
+	key, record := []byte{sortKey}, []byte(nil)
 	c := tx.Bucket(bucketKey).Cursor()
 	for k, v := c.Last(); k != nil; k, v = c.Prev() {
 		_, deleted, ok := parseRevision(k)
@@ -116,10 +141,10 @@ func sortAll(tx *bbolt.Tx, s *sorter) error {
 		if !ok || !sound {
 			return ErrDamaged
 		}
-		if deleted {
-			v = nil
+		if record = binary.BigEndian.AppendUint64(record[:0], uint64(subOf(k))); !deleted {
+			record = append(record, v...)
 		}
-		if err := s.add(append(key[:1], name...), v); err != nil {
+		if err := s.add(append(key[:1], name...), record); err != nil {
 			return err
 		}
 	}
@@ -130,6 +155,7 @@ func (r *reader) record(k, v []byte) error {
 	if k[0] == sortLease {
 		return r.lease(binary.BigEndian.Uint64(k[1:]), v)
 	}
+	sub, v := int64(binary.BigEndian.Uint64(v)), v[8:]
 	if len(v) == 0 {
 		return nil // it is deleted, or what `etcdutl snapshot restore --bump-revision` leaves
 	}
@@ -148,6 +174,7 @@ func (r *reader) record(k, v []byte) error {
 		kv.Lease = 0
 	}
 	r.count++
+	r.page.Subs = append(r.page.Subs, sub)
 	r.page.Kvs = append(r.page.Kvs, &kvpb.KeyValue{
 		Key: kv.Key, Value: kv.Value, Lease: kv.Lease,
 		CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision, Version: kv.Version,

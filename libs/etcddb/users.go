@@ -1,8 +1,10 @@
 package etcddb
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/authpb"
@@ -93,6 +95,7 @@ func (u *users) add(a *kvpb.BackupAuth) error {
 	if a != nil && !a.Continues {
 		u.begin(a.Revision)
 	}
+	u.revision = max(u.revision, a.GetRevision())
 	for _, c := range a.GetChanges() {
 		if err := u.change(c); err != nil {
 			return err
@@ -110,23 +113,66 @@ func (u *users) change(c *kvpb.AuthChange) error {
 	case *kvpb.AuthChange_Grant:
 		if r := u.roles[c.Grant.Role]; r != nil {
 			p := c.Grant.Permission
-			r.KeyPermission = append(r.KeyPermission, &authpb.Permission{PermType: authpb.Permission_Type(p.GetAccess()), Key: p.GetKey(), RangeEnd: p.GetRangeEnd()})
+			r.KeyPermission = append(without(r, p), &authpb.Permission{PermType: authpb.Permission_Type(p.GetAccess()), Key: p.GetKey(), RangeEnd: p.GetRangeEnd()})
+			slices.SortStableFunc(r.KeyPermission, func(a, b *authpb.Permission) int { return bytes.Compare(a.Key, b.Key) })
 			return nil
 		}
+	case *kvpb.AuthChange_Revoke:
+		if r := u.roles[c.Revoke.Role]; r != nil {
+			r.KeyPermission = without(r, c.Revoke.Permission)
+			return nil
+		}
+	case *kvpb.AuthChange_DeleteRole:
+		delete(u.roles, c.DeleteRole.Name)
+		for _, who := range u.users {
+			who.Roles = otherRoles(who, c.DeleteRole.Name)
+		}
+		return nil
 	case *kvpb.AuthChange_AddUser:
-		l := c.AddUser
-		u.users[l.Name] = &authpb.User{Name: []byte(l.Name), Password: l.PasswordHash, Options: &authpb.UserAddOptions{NoPassword: len(l.PasswordHash) == 0}}
+		u.setLogin(c.AddUser)
+		return nil
+	case *kvpb.AuthChange_SetLogin:
+		u.setLogin(c.SetLogin)
+		return nil
+	case *kvpb.AuthChange_DeleteUser:
+		delete(u.users, c.DeleteUser.Name)
 		return nil
 	case *kvpb.AuthChange_GrantRole:
 		if who := u.users[c.GrantRole.User]; who != nil {
-			who.Roles = append(who.Roles, c.GrantRole.Role)
+			who.Roles = append(otherRoles(who, c.GrantRole.Role), c.GrantRole.Role)
+			slices.Sort(who.Roles) // etcd searches them
+			return nil
+		}
+	case *kvpb.AuthChange_RevokeRole:
+		if who := u.users[c.RevokeRole.User]; who != nil {
+			who.Roles = otherRoles(who, c.RevokeRole.Role)
 			return nil
 		}
 	case *kvpb.AuthChange_Enable:
 		u.enabled = true
 		return nil
+	case *kvpb.AuthChange_Disable:
+		u.enabled = false
+		return nil
 	}
 	return fmt.Errorf("the backup has an unexpected change of users and roles: %T", c.Change)
+}
+
+func (u *users) setLogin(l *kvpb.Login) {
+	u.users[l.Name] = &authpb.User{
+		Name: []byte(l.Name), Password: l.PasswordHash, Roles: u.users[l.Name].GetRoles(), Options: &authpb.UserAddOptions{NoPassword: len(l.PasswordHash) == 0},
+	}
+}
+
+// without returns the permissions of a role, except that for the range of p.
+func without(r *authpb.Role, p *kvpb.Permission) []*authpb.Permission {
+	return slices.DeleteFunc(r.KeyPermission, func(has *authpb.Permission) bool {
+		return bytes.Equal(has.Key, p.GetKey()) && bytes.Equal(has.RangeEnd, p.GetRangeEnd())
+	})
+}
+
+func otherRoles(who *authpb.User, role string) []string {
+	return slices.DeleteFunc(who.Roles, func(has string) bool { return has == role })
 }
 
 func (u *users) write(tx *bbolt.Tx) error {

@@ -3,6 +3,7 @@ package etcddb
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -60,14 +61,25 @@ func (w *writer) Add(p *kvpb.BackupPage) error {
 			return err
 		}
 	}
-	for _, kv := range p.Kvs {
-		if err := w.change(kv, kv.Key, &kvpb.Event{Kv: kv}); err != nil {
+	for i, kv := range p.Kvs {
+		var sub int64 // older backups have none
+		if i < len(p.Subs) {
+			sub = p.Subs[i]
+		}
+		if err := w.change(&kvpb.Event{Kv: kv, Sub: sub}); err != nil {
 			return err
 		}
 	}
-	for _, e := range p.Events {
-		if err := w.change(e.Kv, binary.BigEndian.AppendUint64(nil, uint64(e.Sub)), e); err != nil {
+	for _, e := range slices.Concat(p.LastChange.GetDeletes(), p.Events) {
+		if err := w.change(e); err != nil {
 			return err
+		}
+	}
+	for _, e := range append(slices.Clip(p.Entries), p.Entry) {
+		if l := e.GetLease(); l != nil {
+			if err := w.lease(l.Id, l.TtlMillis); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -125,18 +137,22 @@ func (w *writer) commit() error {
 	return tx.Commit()
 }
 
-// change sorts one; place is where it belongs in its revision.
-func (w *writer) change(kv *kvpb.KeyValue, place []byte, e *kvpb.Event) error {
+// change sorts one by its position.
+func (w *writer) change(e *kvpb.Event) error {
 	v, err := proto.Marshal(e)
 	if err != nil {
 		return err
 	}
-	return w.keys.add(append(binary.BigEndian.AppendUint64(nil, uint64(kv.GetModRevision())), place...), v)
+	return w.keys.add(append(revisionKey(e.Kv.GetModRevision(), e.Sub), e.Kv.GetKey()...), v)
 }
 
+// lease writes a lease, or without a time to live deletes it.
 func (w *writer) lease(id, ttlMillis int64) error {
 	seconds := (ttlMillis + 999) / 1000
 	k, v := binary.BigEndian.AppendUint64(nil, uint64(id)), appendLease(nil, id, seconds)
+	if ttlMillis == 0 {
+		return w.tx.Bucket(bucketLease).Delete(k)
+	}
 	if err := w.tx.Bucket(bucketLease).Put(k, v); err != nil {
 		return err
 	}

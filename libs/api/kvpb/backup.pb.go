@@ -37,7 +37,10 @@ type BackupRequest struct {
 	Saved bool `protobuf:"varint,4,opt,name=saved,proto3" json:"saved,omitempty"`
 	// Asks for this entry of the journal instead of the store, linearizably. If it does not
 	// exist yet, the page has only the store's revision and next_entry.
-	Entry         uint64 `protobuf:"varint,10,opt,name=entry,proto3" json:"entry,omitempty"`
+	Entry uint64 `protobuf:"varint,10,opt,name=entry,proto3" json:"entry,omitempty"`
+	// With entry: asks for the entries from that one on, as many as fit into one page. If the first
+	// needs all users and roles, the answer is as without this field.
+	Batch         bool `protobuf:"varint,11,opt,name=batch,proto3" json:"batch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -107,6 +110,13 @@ func (x *BackupRequest) GetEntry() uint64 {
 	return 0
 }
 
+func (x *BackupRequest) GetBatch() bool {
+	if x != nil {
+		return x.Batch
+	}
+	return false
+}
+
 // BackupPage is a part of a backup. The keys, leases, users and roles of all pages together
 // are the store as of one revision. Events are what happened after that.
 type BackupPage struct {
@@ -123,18 +133,26 @@ type BackupPage struct {
 	Next       []byte                 `protobuf:"bytes,10,opt,name=next,proto3" json:"next,omitempty"`    // where the next page begins; empty: this is the last one
 	// On the first page: ids of all members, and of those that were removed. With their data of
 	// before, they do not belong to a cluster that is restored from the backup.
-	Members    []uint64 `protobuf:"varint,11,rep,packed,name=members,proto3" json:"members,omitempty"`
-	ClusterUid string   `protobuf:"bytes,12,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"` // as in StatusResponse
+	Members    []uint64        `protobuf:"varint,11,rep,packed,name=members,proto3" json:"members,omitempty"`
+	ClusterUid string          `protobuf:"bytes,12,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"` // as in StatusResponse
+	Subs       []int64         `protobuf:"varint,13,rep,packed,name=subs,proto3" json:"subs,omitempty"`                       // of each of kvs, the place of its last put inside that revision; none: 0
+	LastChange *BackupRevision `protobuf:"bytes,14,opt,name=last_change,json=lastChange,proto3" json:"last_change,omitempty"` // absent: unknown, or too large
 	// Retention rules by prefix, then their versions by rule, key and revision. They follow the
 	// keys, and are left out with them.
 	Rules    []*BackupRule    `protobuf:"bytes,20,rep,name=rules,proto3" json:"rules,omitempty"`
 	Versions []*BackupVersion `protobuf:"bytes,21,rep,name=versions,proto3" json:"versions,omitempty"`
 	// The number of the first entry of the journal that the store does not include as of this
 	// page. 0 below cluster version 3.
-	NextEntry     uint64        `protobuf:"varint,30,opt,name=next_entry,json=nextEntry,proto3" json:"next_entry,omitempty"`
-	Entry         *JournalEntry `protobuf:"bytes,31,opt,name=entry,proto3" json:"entry,omitempty"` // follows the events of the page
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NextEntry uint64        `protobuf:"varint,30,opt,name=next_entry,json=nextEntry,proto3" json:"next_entry,omitempty"`
+	Entry     *JournalEntry `protobuf:"bytes,31,opt,name=entry,proto3" json:"entry,omitempty"` // follows the events of the page
+	// The answer to a batch. In a file: entries without a command, a sweep or auth, each of which
+	// belongs among the page's events at its revision. Then leases repeats their grants.
+	Entries []*JournalEntry `protobuf:"bytes,32,rep,name=entries,proto3" json:"entries,omitempty"`
+	// From cluster version 4 on, and in a file if all its pages since the base have it: the journal
+	// has every grant and every end of a lease.
+	LeasesJournaled bool `protobuf:"varint,33,opt,name=leases_journaled,json=leasesJournaled,proto3" json:"leases_journaled,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *BackupPage) Reset() {
@@ -251,6 +269,20 @@ func (x *BackupPage) GetClusterUid() string {
 	return ""
 }
 
+func (x *BackupPage) GetSubs() []int64 {
+	if x != nil {
+		return x.Subs
+	}
+	return nil
+}
+
+func (x *BackupPage) GetLastChange() *BackupRevision {
+	if x != nil {
+		return x.LastChange
+	}
+	return nil
+}
+
 func (x *BackupPage) GetRules() []*BackupRule {
 	if x != nil {
 		return x.Rules
@@ -279,22 +311,98 @@ func (x *BackupPage) GetEntry() *JournalEntry {
 	return nil
 }
 
-// JournalEntry is a change that events do not show: of users and roles, which its pages then
-// have, or of retention rules, retained versions or buckets.
-type JournalEntry struct {
+func (x *BackupPage) GetEntries() []*JournalEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *BackupPage) GetLeasesJournaled() bool {
+	if x != nil {
+		return x.LeasesJournaled
+	}
+	return false
+}
+
+// BackupRevision describes the events of the revision as of which the keys are. Its puts are the
+// keys with that mod_revision.
+type BackupRevision struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`                                 // from 1, without gaps
-	Revision      int64                  `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`                             // the store's after the change
-	MadeRevision  bool                   `protobuf:"varint,3,opt,name=made_revision,json=madeRevision,proto3" json:"made_revision,omitempty"` // the change made that revision
-	TimeNanos     int64                  `protobuf:"varint,4,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`          // Unix time
-	Command       []byte                 `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`                                // what a restore repeats; opaque
+	Events        int64                  `protobuf:"varint,1,opt,name=events,proto3" json:"events,omitempty"`
+	Deletes       []*Event               `protobuf:"bytes,2,rep,name=deletes,proto3" json:"deletes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
+func (x *BackupRevision) Reset() {
+	*x = BackupRevision{}
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupRevision) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupRevision) ProtoMessage() {}
+
+func (x *BackupRevision) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupRevision.ProtoReflect.Descriptor instead.
+func (*BackupRevision) Descriptor() ([]byte, []int) {
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BackupRevision) GetEvents() int64 {
+	if x != nil {
+		return x.Events
+	}
+	return 0
+}
+
+func (x *BackupRevision) GetDeletes() []*Event {
+	if x != nil {
+		return x.Deletes
+	}
+	return nil
+}
+
+// JournalEntry is a change that events do not show: of users and roles, which its pages then
+// have, or of retention rules, retained versions or buckets; from cluster version 4 on, of leases too.
+type JournalEntry struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Number       uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`                                 // from 1, without gaps
+	Revision     int64                  `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`                             // the store's after the change
+	MadeRevision bool                   `protobuf:"varint,3,opt,name=made_revision,json=madeRevision,proto3" json:"made_revision,omitempty"` // the change made that revision
+	TimeNanos    int64                  `protobuf:"varint,4,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`          // Unix time
+	Command      []byte                 `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`                                // what a restore repeats; opaque
+	BucketId     uint64                 `protobuf:"varint,6,opt,name=bucket_id,json=bucketId,proto3" json:"bucket_id,omitempty"`             // of the bucket that the command creates, if it does
+	// From cluster version 4 on:
+	Lease           *BackupLease `protobuf:"bytes,7,opt,name=lease,proto3" json:"lease,omitempty"`                                               // was granted, or without a time to live has ended
+	MarkerTtlMillis int64        `protobuf:"varint,8,opt,name=marker_ttl_millis,json=markerTtlMillis,proto3" json:"marker_ttl_millis,omitempty"` // of the marker that the revision left in a bucket
+	NoMarkers       bool         `protobuf:"varint,9,opt,name=no_markers,json=noMarkers,proto3" json:"no_markers,omitempty"`                     // the deletes of the revision left no markers in their bucket
+	Swept           bool         `protobuf:"varint,10,opt,name=swept,proto3" json:"swept,omitempty"`                                             // a sweep has removed retained versions that were due,
+	SweepContinues  bool         `protobuf:"varint,11,opt,name=sweep_continues,json=sweepContinues,proto3" json:"sweep_continues,omitempty"`     // and has left work for the next one
+	Auth            *BackupAuth  `protobuf:"bytes,12,opt,name=auth,proto3" json:"auth,omitempty"`                                                // in the answer to a batch: the changes of users and roles
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[2]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -306,7 +414,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[2]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -319,7 +427,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{2}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *JournalEntry) GetNumber() uint64 {
@@ -357,6 +465,55 @@ func (x *JournalEntry) GetCommand() []byte {
 	return nil
 }
 
+func (x *JournalEntry) GetBucketId() uint64 {
+	if x != nil {
+		return x.BucketId
+	}
+	return 0
+}
+
+func (x *JournalEntry) GetLease() *BackupLease {
+	if x != nil {
+		return x.Lease
+	}
+	return nil
+}
+
+func (x *JournalEntry) GetMarkerTtlMillis() int64 {
+	if x != nil {
+		return x.MarkerTtlMillis
+	}
+	return 0
+}
+
+func (x *JournalEntry) GetNoMarkers() bool {
+	if x != nil {
+		return x.NoMarkers
+	}
+	return false
+}
+
+func (x *JournalEntry) GetSwept() bool {
+	if x != nil {
+		return x.Swept
+	}
+	return false
+}
+
+func (x *JournalEntry) GetSweepContinues() bool {
+	if x != nil {
+		return x.SweepContinues
+	}
+	return false
+}
+
+func (x *JournalEntry) GetAuth() *BackupAuth {
+	if x != nil {
+		return x.Auth
+	}
+	return nil
+}
+
 // BackupRule is a retention rule. An age of 0 means no limit.
 type BackupRule struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -377,7 +534,7 @@ type BackupRule struct {
 
 func (x *BackupRule) Reset() {
 	*x = BackupRule{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -389,7 +546,7 @@ func (x *BackupRule) String() string {
 func (*BackupRule) ProtoMessage() {}
 
 func (x *BackupRule) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[3]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -402,7 +559,7 @@ func (x *BackupRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRule.ProtoReflect.Descriptor instead.
 func (*BackupRule) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{3}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BackupRule) GetPrefix() []byte {
@@ -500,7 +657,7 @@ type BackupVersion struct {
 
 func (x *BackupVersion) Reset() {
 	*x = BackupVersion{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -512,7 +669,7 @@ func (x *BackupVersion) String() string {
 func (*BackupVersion) ProtoMessage() {}
 
 func (x *BackupVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[4]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -525,7 +682,7 @@ func (x *BackupVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupVersion.ProtoReflect.Descriptor instead.
 func (*BackupVersion) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{4}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BackupVersion) GetRule() int64 {
@@ -580,7 +737,7 @@ type BackupMoment struct {
 
 func (x *BackupMoment) Reset() {
 	*x = BackupMoment{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[5]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +749,7 @@ func (x *BackupMoment) String() string {
 func (*BackupMoment) ProtoMessage() {}
 
 func (x *BackupMoment) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[5]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,7 +762,7 @@ func (x *BackupMoment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupMoment.ProtoReflect.Descriptor instead.
 func (*BackupMoment) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{5}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *BackupMoment) GetRevision() int64 {
@@ -632,7 +789,7 @@ type BackupLease struct {
 
 func (x *BackupLease) Reset() {
 	*x = BackupLease{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[6]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -644,7 +801,7 @@ func (x *BackupLease) String() string {
 func (*BackupLease) ProtoMessage() {}
 
 func (x *BackupLease) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[6]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -657,7 +814,7 @@ func (x *BackupLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupLease.ProtoReflect.Descriptor instead.
 func (*BackupLease) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{6}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BackupLease) GetId() int64 {
@@ -681,14 +838,14 @@ type BackupAuth struct {
 	// What makes them where there are none, and enables them if they were. The server that
 	// makes them chooses what tokens are signed with.
 	Changes       []*AuthChange `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
-	Continues     bool          `protobuf:"varint,3,opt,name=continues,proto3" json:"continues,omitempty"` // the changes of the page before
+	Continues     bool          `protobuf:"varint,3,opt,name=continues,proto3" json:"continues,omitempty"` // the changes follow those of the pages before
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupAuth) Reset() {
 	*x = BackupAuth{}
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[7]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -700,7 +857,7 @@ func (x *BackupAuth) String() string {
 func (*BackupAuth) ProtoMessage() {}
 
 func (x *BackupAuth) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_api_kvpb_backup_proto_msgTypes[7]
+	mi := &file_libs_api_kvpb_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -713,7 +870,7 @@ func (x *BackupAuth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupAuth.ProtoReflect.Descriptor instead.
 func (*BackupAuth) Descriptor() ([]byte, []int) {
-	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{7}
+	return file_libs_api_kvpb_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackupAuth) GetRevision() uint64 {
@@ -741,14 +898,15 @@ var File_libs_api_kvpb_backup_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1alibs/api/kvpb/backup.proto\x12\tkvorum.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x1alibs/api/kvpb/bucket.proto\x1a\x16libs/api/kvpb/kv.proto\"\x8e\x01\n" +
+	"\x1alibs/api/kvpb/backup.proto\x12\tkvorum.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x1alibs/api/kvpb/bucket.proto\x1a\x16libs/api/kvpb/kv.proto\"\xa4\x01\n" +
 	"\rBackupRequest\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12!\n" +
 	"\fwithout_keys\x18\x03 \x01(\bR\vwithoutKeys\x12\x14\n" +
 	"\x05saved\x18\x04 \x01(\bR\x05saved\x12\x14\n" +
 	"\x05entry\x18\n" +
-	" \x01(\x04R\x05entry\"\xbe\x04\n" +
+	" \x01(\x04R\x05entry\x12\x14\n" +
+	"\x05batch\x18\v \x01(\bR\x05batch\"\xec\x05\n" +
 	"\n" +
 	"BackupPage\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1f\n" +
@@ -766,19 +924,36 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	" \x01(\fR\x04next\x12\x18\n" +
 	"\amembers\x18\v \x03(\x04R\amembers\x12\x1f\n" +
 	"\vcluster_uid\x18\f \x01(\tR\n" +
-	"clusterUid\x12+\n" +
+	"clusterUid\x12\x12\n" +
+	"\x04subs\x18\r \x03(\x03R\x04subs\x12:\n" +
+	"\vlast_change\x18\x0e \x01(\v2\x19.kvorum.v1.BackupRevisionR\n" +
+	"lastChange\x12+\n" +
 	"\x05rules\x18\x14 \x03(\v2\x15.kvorum.v1.BackupRuleR\x05rules\x124\n" +
 	"\bversions\x18\x15 \x03(\v2\x18.kvorum.v1.BackupVersionR\bversions\x12\x1d\n" +
 	"\n" +
 	"next_entry\x18\x1e \x01(\x04R\tnextEntry\x12-\n" +
-	"\x05entry\x18\x1f \x01(\v2\x17.kvorum.v1.JournalEntryR\x05entry\"\xa0\x01\n" +
+	"\x05entry\x18\x1f \x01(\v2\x17.kvorum.v1.JournalEntryR\x05entry\x121\n" +
+	"\aentries\x18  \x03(\v2\x17.kvorum.v1.JournalEntryR\aentries\x12)\n" +
+	"\x10leases_journaled\x18! \x01(\bR\x0fleasesJournaled\"T\n" +
+	"\x0eBackupRevision\x12\x16\n" +
+	"\x06events\x18\x01 \x01(\x03R\x06events\x12*\n" +
+	"\adeletes\x18\x02 \x03(\v2\x10.kvorum.v1.EventR\adeletes\"\xa0\x03\n" +
 	"\fJournalEntry\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12#\n" +
 	"\rmade_revision\x18\x03 \x01(\bR\fmadeRevision\x12\x1d\n" +
 	"\n" +
 	"time_nanos\x18\x04 \x01(\x03R\ttimeNanos\x12\x18\n" +
-	"\acommand\x18\x05 \x01(\fR\acommand\"\xbe\x03\n" +
+	"\acommand\x18\x05 \x01(\fR\acommand\x12\x1b\n" +
+	"\tbucket_id\x18\x06 \x01(\x04R\bbucketId\x12,\n" +
+	"\x05lease\x18\a \x01(\v2\x16.kvorum.v1.BackupLeaseR\x05lease\x12*\n" +
+	"\x11marker_ttl_millis\x18\b \x01(\x03R\x0fmarkerTtlMillis\x12\x1d\n" +
+	"\n" +
+	"no_markers\x18\t \x01(\bR\tnoMarkers\x12\x14\n" +
+	"\x05swept\x18\n" +
+	" \x01(\bR\x05swept\x12'\n" +
+	"\x0fsweep_continues\x18\v \x01(\bR\x0esweepContinues\x12)\n" +
+	"\x04auth\x18\f \x01(\v2\x15.kvorum.v1.BackupAuthR\x04auth\"\xbe\x03\n" +
 	"\n" +
 	"BackupRule\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x16\n" +
@@ -826,41 +1001,47 @@ func file_libs_api_kvpb_backup_proto_rawDescGZIP() []byte {
 	return file_libs_api_kvpb_backup_proto_rawDescData
 }
 
-var file_libs_api_kvpb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_libs_api_kvpb_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_libs_api_kvpb_backup_proto_goTypes = []any{
-	(*BackupRequest)(nil), // 0: kvorum.v1.BackupRequest
-	(*BackupPage)(nil),    // 1: kvorum.v1.BackupPage
-	(*JournalEntry)(nil),  // 2: kvorum.v1.JournalEntry
-	(*BackupRule)(nil),    // 3: kvorum.v1.BackupRule
-	(*BackupVersion)(nil), // 4: kvorum.v1.BackupVersion
-	(*BackupMoment)(nil),  // 5: kvorum.v1.BackupMoment
-	(*BackupLease)(nil),   // 6: kvorum.v1.BackupLease
-	(*BackupAuth)(nil),    // 7: kvorum.v1.BackupAuth
-	(*KeyValue)(nil),      // 8: kvorum.v1.KeyValue
-	(*Event)(nil),         // 9: kvorum.v1.Event
-	(*Bucket)(nil),        // 10: kvorum.v1.Bucket
-	(*AuthChange)(nil),    // 11: kvorum.v1.AuthChange
+	(*BackupRequest)(nil),  // 0: kvorum.v1.BackupRequest
+	(*BackupPage)(nil),     // 1: kvorum.v1.BackupPage
+	(*BackupRevision)(nil), // 2: kvorum.v1.BackupRevision
+	(*JournalEntry)(nil),   // 3: kvorum.v1.JournalEntry
+	(*BackupRule)(nil),     // 4: kvorum.v1.BackupRule
+	(*BackupVersion)(nil),  // 5: kvorum.v1.BackupVersion
+	(*BackupMoment)(nil),   // 6: kvorum.v1.BackupMoment
+	(*BackupLease)(nil),    // 7: kvorum.v1.BackupLease
+	(*BackupAuth)(nil),     // 8: kvorum.v1.BackupAuth
+	(*KeyValue)(nil),       // 9: kvorum.v1.KeyValue
+	(*Event)(nil),          // 10: kvorum.v1.Event
+	(*Bucket)(nil),         // 11: kvorum.v1.Bucket
+	(*AuthChange)(nil),     // 12: kvorum.v1.AuthChange
 }
 var file_libs_api_kvpb_backup_proto_depIdxs = []int32{
-	8,  // 0: kvorum.v1.BackupPage.kvs:type_name -> kvorum.v1.KeyValue
-	6,  // 1: kvorum.v1.BackupPage.leases:type_name -> kvorum.v1.BackupLease
-	7,  // 2: kvorum.v1.BackupPage.auth:type_name -> kvorum.v1.BackupAuth
-	9,  // 3: kvorum.v1.BackupPage.events:type_name -> kvorum.v1.Event
-	3,  // 4: kvorum.v1.BackupPage.rules:type_name -> kvorum.v1.BackupRule
-	4,  // 5: kvorum.v1.BackupPage.versions:type_name -> kvorum.v1.BackupVersion
-	2,  // 6: kvorum.v1.BackupPage.entry:type_name -> kvorum.v1.JournalEntry
-	5,  // 7: kvorum.v1.BackupRule.since:type_name -> kvorum.v1.BackupMoment
-	5,  // 8: kvorum.v1.BackupRule.forgotten:type_name -> kvorum.v1.BackupMoment
-	10, // 9: kvorum.v1.BackupRule.owner:type_name -> kvorum.v1.Bucket
-	9,  // 10: kvorum.v1.BackupVersion.event:type_name -> kvorum.v1.Event
-	5,  // 11: kvorum.v1.BackupVersion.removed_delete:type_name -> kvorum.v1.BackupMoment
-	5,  // 12: kvorum.v1.BackupVersion.removed_creation:type_name -> kvorum.v1.BackupMoment
-	11, // 13: kvorum.v1.BackupAuth.changes:type_name -> kvorum.v1.AuthChange
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	9,  // 0: kvorum.v1.BackupPage.kvs:type_name -> kvorum.v1.KeyValue
+	7,  // 1: kvorum.v1.BackupPage.leases:type_name -> kvorum.v1.BackupLease
+	8,  // 2: kvorum.v1.BackupPage.auth:type_name -> kvorum.v1.BackupAuth
+	10, // 3: kvorum.v1.BackupPage.events:type_name -> kvorum.v1.Event
+	2,  // 4: kvorum.v1.BackupPage.last_change:type_name -> kvorum.v1.BackupRevision
+	4,  // 5: kvorum.v1.BackupPage.rules:type_name -> kvorum.v1.BackupRule
+	5,  // 6: kvorum.v1.BackupPage.versions:type_name -> kvorum.v1.BackupVersion
+	3,  // 7: kvorum.v1.BackupPage.entry:type_name -> kvorum.v1.JournalEntry
+	3,  // 8: kvorum.v1.BackupPage.entries:type_name -> kvorum.v1.JournalEntry
+	10, // 9: kvorum.v1.BackupRevision.deletes:type_name -> kvorum.v1.Event
+	7,  // 10: kvorum.v1.JournalEntry.lease:type_name -> kvorum.v1.BackupLease
+	8,  // 11: kvorum.v1.JournalEntry.auth:type_name -> kvorum.v1.BackupAuth
+	6,  // 12: kvorum.v1.BackupRule.since:type_name -> kvorum.v1.BackupMoment
+	6,  // 13: kvorum.v1.BackupRule.forgotten:type_name -> kvorum.v1.BackupMoment
+	11, // 14: kvorum.v1.BackupRule.owner:type_name -> kvorum.v1.Bucket
+	10, // 15: kvorum.v1.BackupVersion.event:type_name -> kvorum.v1.Event
+	6,  // 16: kvorum.v1.BackupVersion.removed_delete:type_name -> kvorum.v1.BackupMoment
+	6,  // 17: kvorum.v1.BackupVersion.removed_creation:type_name -> kvorum.v1.BackupMoment
+	12, // 18: kvorum.v1.BackupAuth.changes:type_name -> kvorum.v1.AuthChange
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_backup_proto_init() }
@@ -877,7 +1058,7 @@ func file_libs_api_kvpb_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_api_kvpb_backup_proto_rawDesc), len(file_libs_api_kvpb_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -91,7 +91,7 @@ func (s *Snapshot) since(wire *kvpb.Position) (api.Position, error) {
 }
 
 // errCompacted answers a question from a position on that is not in the history. A store that
-// was restored lacks the changes of the compacted revision itself.
+// was restored may lack the changes of the compacted revision itself.
 func errCompacted(since api.Position, compacted int64) error {
 	asked := since.Revision + 1
 	e := api.Errorf(api.KindCompacted, "the changes of revision %d are compacted: the history begins with revision %d. To resume, list at a revision and watch from there",

@@ -87,14 +87,16 @@ func (p *Published) Backup(q *BackupQuery, now int64, cluster uint64, maxBytes i
 			q.Held = nil
 		}
 	}()
-	var members []uint64 // told once
-	var entry *kvpb.JournalEntry
+	maxBytes = min(maxBytes, p.m.limits.answerBytes)
+	first := &kvpb.BackupPage{} // what only the first page has
 	switch {
 	case q.ts == 0 && q.ask.Entry != 0:
-		entry, err = p.beginEntry(q, cluster)
+		err = p.beginEntry(q, first, cluster, maxBytes)
 	case q.ts == 0:
-		members = roster.IDs(p.Roster)
-		err = p.beginBackup(q, now, cluster)
+		first.Members = roster.IDs(p.Roster)
+		if err = p.beginBackup(q, now, cluster); err == nil && !q.ask.WithoutKeys {
+			first.LastChange, err = p.describeRevision(q.head.Revision, maxBytes)
+		}
 	case q.head.ClusterId != cluster, q.head.ClusterUid != "" && q.head.ClusterUid != p.Roster.GetUid():
 		err = errBackupNext
 	case q.Held == nil:
@@ -103,12 +105,12 @@ func (p *Published) Backup(q *BackupQuery, now int64, cluster uint64, maxBytes i
 	if err != nil {
 		return nil, err
 	}
-	w := backupWriter{src: &source{view: q.Held, ts: q.ts, budget: p.budget}, q: q, max: min(maxBytes, p.m.limits.answerBytes)}
+	w := backupWriter{src: &source{view: q.Held, ts: q.ts, budget: p.budget}, q: q, max: maxBytes}
 	if err := w.src.spend(w.max); err != nil {
 		return nil, err
 	}
 	w.buf, err = proto.Marshal(q.head)
-	if err = errors.Join(err, w.add(&kvpb.BackupPage{Members: members, Entry: entry})); err == nil {
+	if err = errors.Join(err, w.add(first)); err == nil {
 		w.max += len(w.buf) // so that something fits
 		err = w.run(p)
 	}
@@ -133,7 +135,7 @@ func (p *Published) beginBackup(q *BackupQuery, now int64, cluster uint64) error
 	if q.ts, q.from = src.ts, make([]byte, 8); src.ts == 0 {
 		q.ts, q.head.Revision, q.head.TimeMillis = p.TS, p.Revision, now
 	}
-	q.head.NextEntry, err = nextEntryAt(src.view)
+	err = describeJournal(q.head, src.view)
 	if err == nil && !q.ask.WithoutKeys {
 		q.head.Count, err = src.count([]byte{0}, []byte{0})
 	}
@@ -238,8 +240,9 @@ func (w *backupWriter) keys() (next []byte, err error) {
 	if w.q.head.Count > fewKeys {
 		w.buf = slices.Grow(w.buf, w.max+w.max/16)
 	}
+	var subs []int64
 	err = w.src.scan(w.q.from, []byte{0}, false, func(i *item) (bool, error) {
-		if len(w.buf) >= w.max {
+		if len(w.buf)+2*len(subs) >= w.max {
 			next = append([]byte{}, i.key...)
 			return false, nil
 		}
@@ -254,9 +257,10 @@ func (w *backupWriter) keys() (next []byte, err error) {
 			}
 		}
 		w.key(i.key, value, rec)
+		subs = append(subs, int64(rec.sub))
 		return true, nil
 	})
-	return next, err
+	return next, errors.Join(err, w.add(&kvpb.BackupPage{Subs: subs}))
 }
 
 // The numbers of kvpb.KeyValue's fields, and that of BackupPage.kvs.

@@ -26,7 +26,8 @@ type batch struct {
 	rules  *retained.Rules
 
 	buckets   buckets
-	repeating bool // it repeats a command of the journal
+	repeating bool   // it repeats a command of the journal
+	bucketID  uint64 // of a bucket that the repeated command creates; 0 if the backup does not say
 
 	journaled uint64 // entries of the journal so far
 
@@ -51,7 +52,7 @@ type batch struct {
 
 	// Of the current command:
 	marking retained.Marking
-	effect  *command.Command // of a command about buckets, for the journal; nil: its events show it all
+	effect  *command.Command // of a purge or a command about buckets, for the journal; nil: its events show it all
 	stamp   stamp
 	changes []*version // in the order of their subs
 	mark    int        // mutations before it
@@ -166,11 +167,11 @@ func (b *batch) command(c *command.Command, res *Result) error {
 		b.fail(res, e)
 		b.endRetention()
 	} else {
-		before := b.meta.revision
+		before, marking := b.meta.revision, b.marking
 		if err := b.commit(); err != nil {
 			return err
 		}
-		if err := b.journal(c, before); err != nil {
+		if err := b.journal(c, before, marking); err != nil {
 			return err
 		}
 		res.Revision = b.meta.revision

@@ -107,7 +107,7 @@ func (b *batch) runBucket(c *command.Command) (proto.Message, error) {
 
 // setBucket creates or updates a bucket.
 func (b *batch) setBucket(r *kvpb.BucketSetRequest) (*kvpb.BucketResponse, error) {
-	next := &kvpb.Bucket{Name: r.Name, Settings: &kvpb.BucketSettings{}, Id: uint64(b.src.ts), CreatedNanos: b.stamp.time}
+	next := &kvpb.Bucket{Name: r.Name, Settings: &kvpb.BucketSettings{}, Id: cmp.Or(b.bucketID, uint64(b.src.ts)), CreatedNanos: b.stamp.time}
 	proto.Merge(next.Settings, r.Settings)
 	next.Settings.History = max(next.Settings.History, 1)
 	switch old := b.buckets[r.Name]; {

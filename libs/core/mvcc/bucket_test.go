@@ -188,13 +188,15 @@ func TestBucketPagesAreNotStale(t *testing.T) {
 	}
 }
 
-// Restored keys of one revision have the same position, so they must share a page.
+// Keys of one revision that are restored from a backup without subs have the same position, so they must share a page.
 func TestBucketPagesOfRestoredTransaction(t *testing.T) {
 	b := newBucketMachine(t, defaultLimits)
 	for _, text := range []string{`bucket_set {name: "a"}`, `txn {success {put {key: "/a/1"}} success {put {key: "/a/2"}}}`, `put {key: "/a/3"}`} {
 		b.must(bucketCommand(t, text))
 	}
-	p := load(t, defaultLimits, []*kvpb.BackupPage{b.backup()}, 1).Published()
+	base := b.backup()
+	base.Subs = nil
+	p := load(t, defaultLimits, []*kvpb.BackupPage{base}, 1).Published()
 	if page, err := p.BucketEntries(&kvpb.BucketEntriesRequest{Bucket: "a", MaxBytes: 1}); err != nil || len(page.Entries) != 2 || !page.More {
 		t.Errorf("%v, %v", page, err)
 	}

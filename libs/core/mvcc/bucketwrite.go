@@ -137,16 +137,20 @@ func (b *batch) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeRespon
 	if resp.Purged, resp.Next, err = b.dropVersions(rule, from, end, drop); err != nil {
 		return nil, err
 	}
-	if resp.Next != nil {
-		end = resp.Next
+	stop := resp.Next // of what the step has changed
+	if stop != nil {
+		end = stop
 	}
 	if r.Keep == 0 {
 		err = b.deleteOwned(rule, from, end, drop, resp)
 	}
 	if resp.Revision = b.currentRevision(); resp.Purged > 0 {
 		done := proto.CloneOf(r)
-		if resp.Next != nil {
-			done.To = resp.Next
+		if b.roster.GetVersion() < roster.Version4 { // see Loader.correctPurge
+			stop = resp.Next
+		}
+		if stop != nil {
+			done.To = stop
 		}
 		b.effect = &command.Command{Op: &command.Command_BucketPurge{BucketPurge: done}}
 	}

@@ -75,21 +75,29 @@ func (p *Published) Events(q EventQuery) (*EventPage, error) {
 
 // reachable refuses positions after which events may be missing. The changes of
 // the revision before the compacted one are kept to tell whether a position
-// inside it was its last. A state that was loaded from a backup does not have them.
+// inside it was its last. A state that was loaded from a backup does not have them,
+// and may lack those of the compacted revision too.
 func (p *Published) reachable(view store.View, after api.Position) error {
 	if after.Revision >= p.Compacted {
 		return nil
 	}
 	if after.Revision == p.Compacted-1 {
-		known := after.Revision <= 1
-		if !known {
+		recorded := after.Revision <= 1
+		if !recorded {
 			first, err := findChange(view, api.Position{Revision: after.Revision})
-			if known = first != nil; err != nil {
+			if recorded = first != nil; err != nil {
 				return err
 			}
 		}
 		next, err := findChange(view, api.Position{Revision: after.Revision, Sub: after.Sub + 1})
-		if known && next == nil || err != nil {
+		if err != nil {
+			return err
+		}
+		known := next == nil && (recorded || after == api.End(after.Revision))
+		if known && (!recorded || after.Revision == 1) {
+			known, err = eventsKnown(view, p.Compacted)
+		}
+		if known || err != nil {
 			return err
 		}
 	}
@@ -157,7 +165,7 @@ func (s *eventScan) record(r *changeRecord) error {
 		if mutant.Is(mutant.SkipCompactedDeletes) && r.deleted && r.at.Revision == s.p.Compacted {
 			continue
 		}
-		if s.q.Matches(r.key) {
+		if len(r.key) > 0 && s.q.Matches(r.key) { // see noChanges
 			if values.revision != r.at.Revision {
 				values.close()
 				values = valueReader{p: s.p, revision: r.at.Revision, ts: r.ts, stamp: r.stamp}

@@ -79,11 +79,14 @@ func TestJournal(t *testing.T) {
 	for range journalLength / 2 {
 		f.apply(addRole("r"), authCommand(&kvpb.AuthChange{Change: &kvpb.AuthChange_DeleteRole{DeleteRole: &kvpb.NameOnly{Name: "r"}}}))
 	}
+	if page, err := journalEntry(f.Published(), 1); err != nil || page.Entry.Number != 1 || len(page.Auth.Changes) != users+1 {
+		t.Errorf("an entry that only earlier states have: %v, %v", page, err)
+	}
+	must(put)
+	must(&command.Command{Op: &command.Command_Compact{Compact: &kvpb.CompactRequest{Revision: f.Published().Revision}}})
+	f.st.Discard(f.Published().DiscardTS)
 	if _, err := journalEntry(f.Published(), 2); api.KindOf(err) != api.KindCompacted {
 		t.Errorf("an entry that is gone: %v", err)
-	}
-	if _, err := journalEntry(f.Published(), 3); err != nil {
-		t.Errorf("the oldest entry: %v", err)
 	}
 	reopened, err := Open(f.st, f.Published().Index)
 	if err != nil || reopened.Published().NextEntry() != journalLength+3 {

@@ -14,8 +14,9 @@ import (
 //
 // It writes entries of its own, of which each has one page, and uses their indexes from 1 on.
 type Loader struct {
-	st *loading
-	m  *Machine
+	st   *loading
+	m    *Machine
+	base baseRevision
 	backupOrder
 }
 
@@ -51,6 +52,13 @@ func (l *Loader) Add(p *kvpb.BackupPage) error {
 	if err := l.page(p); err != nil {
 		return err
 	}
+	c, err := checkEntries(p)
+	if err != nil {
+		return err
+	}
+	if p.LastChange != nil {
+		l.base.described = p.LastChange
+	}
 	if len(p.Leases)+len(p.Kvs) > 0 {
 		if err := l.entry(l.m.meta.index+1, 0, func(b *batch) error { return l.keys(b, p) }); err != nil {
 			return err
@@ -65,16 +73,20 @@ func (l *Loader) Add(p *kvpb.BackupPage) error {
 			return err
 		}
 	}
+	markings := markingsOf(p, c)
 	for events := p.Events; len(events) > 0; {
 		err := l.entry(l.m.meta.index+1, 0, func(b *batch) (err error) {
-			events, err = l.events(b, events)
+			events, err = l.events(b, events, markings)
 			return err
 		})
 		if err != nil {
 			return err
 		}
 	}
-	if err := l.repeat(p); err != nil {
+	if err := l.leaseChanges(p); err != nil {
+		return err
+	}
+	if err := l.repeat(p, c); err != nil {
 		return err
 	}
 	return checkPageRevision(p, l.m.meta.revision)

@@ -142,9 +142,9 @@ func (h *history) loadedState(t *testing.T, m *Machine, bump int64, followed boo
 		}
 	}
 	// Whoever has not seen the last revision does not learn what it changed.
-	_, err := p.Events(EventQuery{After: api.End(p.Revision - 1)})
-	if p.Revision > 1 && api.KindOf(err) != api.KindCompacted && (!followed || bump >= 2) {
-		t.Fatalf("events after revision %d: %v", p.Revision-1, err)
+	_, err := p.Events(EventQuery{After: api.End(now - 1)})
+	if now > 1 && api.KindOf(err) != api.KindCompacted && (!followed || bump >= 1) {
+		t.Fatalf("events after revision %d: %v", now-1, err)
 	}
 }
 
@@ -232,7 +232,7 @@ func TestBackupOfLoaded(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			all.Term, all.Auth.Revision, all.Members, all.ClusterUid, all.NextEntry = 0, 0, nil, "", 0
+			all.Term, all.Auth.Revision, all.Members, all.ClusterUid, all.NextEntry, all.LeasesJournaled = 0, 0, nil, "", 0, false
 			return all
 		}
 		if got, want := backup(loaded), backup(p); !proto.Equal(got, want) {

@@ -28,9 +28,12 @@ func (o *backupOrder) page(p *kvpb.BackupPage) error {
 	if !o.begun && p.Revision < 1 {
 		return fmt.Errorf("the backup has invalid revision %d: revisions begin at 1", p.Revision)
 	}
+	if slices.ContainsFunc(p.Subs, func(sub int64) bool { return sub < 0 || sub >= api.End(0).Sub }) {
+		return errors.New("the backup has a key with an invalid place inside its revision")
+	}
 	o.begun, o.count = true, max(o.count, p.Count)
 	if more := p.Auth; more.GetContinues() && o.auth != nil {
-		o.auth.Changes = append(o.auth.Changes, more.Changes...)
+		o.auth.Revision, o.auth.Changes = max(o.auth.Revision, more.Revision), append(o.auth.Changes, more.Changes...)
 	} else if more != nil {
 		o.auth = &kvpb.BackupAuth{Revision: more.Revision, Changes: slices.Clone(more.Changes)}
 	}

@@ -37,16 +37,15 @@ func (l *Loader) Finish(to Begin) error {
 	if err := l.st.end(); err != nil {
 		return err
 	}
-	// Each revision that can be read has changes. Those of the backup's own are not in it.
-	changeless := to.Revision > revision || !l.followed && revision > 1
-	if changeless {
-		l.m.meta.revision = to.Revision - 1
+	// Each revision that can be read has a change record. Events have made that of the last one.
+	recorded := to.Revision == revision && (l.followed || revision == 1)
+	changes, s := l.base.changes()
+	if to.Revision > revision {
+		changes, s = noChanges, stamp{}
 	}
 	return l.entry(to.Index, to.Term, func(b *batch) error {
-		if changeless {
-			if err := b.changeNothing(); err != nil {
-				return err
-			}
+		if !recorded {
+			b.recordRevision(to.Revision, changes, s)
 		}
 		if err := b.found(to.Members, to.Removed); err != nil {
 			return err
@@ -57,23 +56,6 @@ func (l *Loader) Finish(to Begin) error {
 		_, err := b.compact(&kvpb.CompactRequest{Revision: to.Revision})
 		return err
 	})
-}
-
-// changeNothing makes a revision by deleting a key that is not there.
-func (b *batch) changeNothing() error {
-	key := []byte{0}
-	for {
-		if _, found, err := b.src.head(key); err != nil {
-			return err
-		} else if !found {
-			break
-		}
-		key = append(key, 0)
-	}
-	v := b.versions.one()
-	v.key, v.ts, v.deleted, v.rec = key, b.src.ts, true, noRecord
-	b.write(v, 0)
-	return b.commit()
 }
 
 // found begins the newest cluster version, with members who all vote.

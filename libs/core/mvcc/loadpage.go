@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -19,11 +20,14 @@ func (l *Loader) keys(b *batch, p *kvpb.BackupPage) error {
 	}
 	b.expect(0, len(p.Kvs))
 	first := l.loaded == 0
-	for _, kv := range p.Kvs {
+	for i, kv := range p.Kvs {
 		if err := l.key(kv, b.meta.revision); err != nil {
 			return err
 		}
-		if err := b.loadKey(kv); err != nil {
+		if kv.ModRevision == b.meta.revision {
+			l.base.addPut(kv, subOf(p, i))
+		}
+		if err := b.loadKey(kv, subOf(p, i)); err != nil {
 			return fmt.Errorf("the key %q of the backup: %w", kv.Key, err)
 		}
 	}
@@ -31,8 +35,16 @@ func (l *Loader) keys(b *batch, p *kvpb.BackupPage) error {
 	return b.commit()
 }
 
+// subOf returns the place of a page's key inside its revision. Older backups do not have it.
+func subOf(p *kvpb.BackupPage, i int) int64 {
+	if i >= len(p.Subs) {
+		return 0
+	}
+	return p.Subs[i]
+}
+
 // loadKey puts a key that the state does not have, as it was.
-func (b *batch) loadKey(kv *kvpb.KeyValue) error {
+func (b *batch) loadKey(kv *kvpb.KeyValue, sub int64) error {
 	if err := b.takes(kv); err != nil {
 		return err
 	}
@@ -40,7 +52,7 @@ func (b *batch) loadKey(kv *kvpb.KeyValue) error {
 	v.key, v.ts = kv.Key, b.src.ts
 	v.rec = &record{
 		mod: kv.ModRevision, create: kv.CreateRevision, version: kv.Version, lease: kv.Lease, ttl: kv.TtlMillis,
-		size: uint32(len(kv.Value)), value: kv.Value, stamp: stampOf(kv), owned: kv.BucketOwned,
+		sub: uint32(sub), size: uint32(len(kv.Value)), value: kv.Value, stamp: stampOf(kv), owned: kv.BucketOwned,
 	}
 	b.meta.time = max(b.meta.time, kv.TimeNanos)
 	if err := b.attach(kv.Key, 0, kv.Lease); err != nil {
@@ -96,11 +108,11 @@ func (s *segments) fill(kvs []*kvpb.KeyValue, first bool, full int) {
 }
 
 // events applies whole revisions, as many as an entry can have, and returns the rest.
-func (l *Loader) events(b *batch, events []*kvpb.Event) ([]*kvpb.Event, error) {
+func (l *Loader) events(b *batch, events []*kvpb.Event, markings map[int64]retained.Marking) ([]*kvpb.Event, error) {
 	index := b.src.ts.Index()
 	for n := 0; n < store.MaxCommands && len(events) > 0; n++ {
 		b.begin(store.At(index, n))
-		b.stamp = stampOf(events[0].GetKv())
+		b.stamp, b.marking = stampOf(events[0].GetKv()), markings[b.meta.revision+1]
 		b.meta.time = max(b.meta.time, b.stamp.time)
 		for last := false; !last; events = events[1:] {
 			if len(events) == 0 {

@@ -62,6 +62,7 @@ func (b *batch) marker(rule *retained.Rule, key []byte) (*retained.Version, erro
 
 // dropVersions is retained.Writer.Drop.
 func (b *batch) dropVersions(rule *retained.Rule, key, end []byte, d retained.Drop) (dropped int64, next []byte, err error) {
+	d.WholeKeys = b.roster.GetVersion() >= roster.Version4 // so that the journal can name the step's range
 	return b.retainer().Drop(rule, key, end, d)
 }
 
@@ -110,6 +111,10 @@ func (b *batch) purge(r *kvpb.PurgeRequest) (*kvpb.PurgeResponse, error) {
 	}
 	var err error
 	resp.Purged, resp.Next, err = b.dropVersions(nil, r.Key, r.RangeEnd, retained.Drop{})
+	if resp.Next != nil && b.roster.GetVersion() >= roster.Version4 {
+		r = &kvpb.PurgeRequest{Key: r.Key, RangeEnd: resp.Next}
+	}
+	b.effect = &command.Command{Op: &command.Command_Purge{Purge: r}}
 	return resp, err
 }
 

@@ -59,11 +59,6 @@ func restored(t *testing.T, l limits, pages []*kvpb.BackupPage) (*fixture, error
 // restore continues the run on a restored backup that was followed by some events.
 func (r *retentionRun) restore() {
 	pages := backupPages(r.t, r.Published(), 1+r.g.IntN(500))
-	for key, all := range r.model.history { // live records have no sub in a backup
-		if last := all[len(all)-1]; !isDelete(last) {
-			r.model.history[key][len(all)-1] = &kvpb.Event{Kv: last.Kv}
-		}
-	}
 	for range r.g.IntN(2) * 5 {
 		commands := slices.DeleteFunc(r.writes(4), func(c *command.Command) bool { return c.GetCompact() != nil })
 		applied, err := r.Apply([]Entry{{Index: r.Published().Index + 1, Term: 1, Time: r.now, Commands: commands}})

@@ -68,8 +68,13 @@ func (v *Verifier) Add(p *kvpb.BackupPage) error {
 	if err := v.events(p.Events); err != nil {
 		return err
 	}
-	if _, err := entryCommand(p); err != nil {
+	if _, err := checkEntries(p); err != nil {
 		return err
+	}
+	for _, l := range finalLeases(p) {
+		if l.TtlMillis == 0 && v.leaseKeys[l.Id] > 0 {
+			return errEndedLeaseHasKeys(l.Id)
+		}
 	}
 	return checkPageRevision(p, v.revision)
 }

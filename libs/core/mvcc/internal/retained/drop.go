@@ -10,6 +10,8 @@ type Drop struct {
 	Keep    int64 // so many of the newest stay, the live record or marker included
 	Before  int64 // if not 0, versions from this revision on stay
 	Markers bool  // the marker of a deleted key can go too; otherwise it stays like a live record
+	// WholeKeys ends a step only between keys, even if one has more rows than a step removes.
+	WholeKeys bool
 	// Match, if not nil, says which keys of the range are meant.
 	Match func(key []byte) bool
 }
@@ -28,7 +30,9 @@ func (w *Writer) Drop(rule *Rule, key, end []byte, d Drop) (dropped int64, next 
 	var ofKey int64 // a version that several rules keep counts once
 	for i, l := range lists {
 		if i > 0 && !bytes.Equal(l.key, lists[i-1].key) {
-			ofKey = 0
+			if ofKey = 0; d.WholeKeys && w.left.StepRows <= 0 {
+				return dropped, l.key, nil
+			}
 		}
 		n, done, err := w.dropFrom(l, d)
 		if err != nil {
@@ -82,7 +86,7 @@ func (w *Writer) dropFrom(l *list, d Drop) (dropped int64, done bool, err error)
 				return dropped, true, err
 			}
 		}
-		if w.left.StepRows <= 0 {
+		if w.left.StepRows <= 0 && !d.WholeKeys {
 			return dropped, false, nil
 		}
 		w.left.StepRows--

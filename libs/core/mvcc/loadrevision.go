@@ -1,0 +1,106 @@
+package mvcc
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// A restored store is compacted at its first revision, and a watch may start there. A change
+// record cannot be empty, so where that revision has no known events, it has one of these.
+var (
+	// noChanges is for a revision that the restore has made. No key is empty, and Events skips it.
+	noChanges = []change{{deleted: true}}
+	// unknownChanges is for the revision of a backup that does not describe it. Earlier releases
+	// wrote it in both cases, with more zero bytes if the key existed.
+	unknownChanges = []change{{deleted: true, key: []byte{0}}}
+)
+
+// eventsKnown reports whether the change record of a revision has its real events.
+func eventsKnown(view store.View, revision int64) (bool, error) {
+	it := view.Scan(appendChangeKey(nil, revision, 0), appendChangeKey(nil, revision+1, 0), false)
+	defer it.Close()
+	if !it.Next() { // it shares a record with later revisions, which a placeholder never does
+		return true, it.Err()
+	}
+	r, err := changeRecordAt(it)
+	if err == nil {
+		_, err = r.next()
+	}
+	placeholder := r.first == revision && r.end && r.deleted && r.stamp.time == 0 && len(r.key) > 0 && len(bytes.Trim(r.key, "\x00")) == 0
+	return !placeholder, err
+}
+
+// describeRevision returns what a backup needs, beside its keys, to know the events of its
+// revision; nil if they are compacted, or would take much of a page of maxBytes.
+func (p *Published) describeRevision(revision int64, maxBytes int) (*kvpb.BackupRevision, error) {
+	page, err := p.Events(EventQuery{After: api.End(revision - 1)})
+	if isCompacted(err) {
+		return nil, nil
+	} else if err != nil || api.End(revision).After(page.Through) {
+		return nil, err
+	}
+	described := &kvpb.BackupRevision{}
+	for _, e := range page.Events {
+		if e.Kv.ModRevision > revision {
+			break
+		}
+		if described.Events++; e.Type == kvpb.Event_DELETE {
+			described.Deletes = append(described.Deletes, e)
+		}
+	}
+	if proto.Size(described) > max(maxBytes/2, api.MaxKeyBytes) {
+		return nil, nil
+	}
+	return described, nil
+}
+
+// baseRevision gathers the events of the revision that a backup's keys are of.
+type baseRevision struct {
+	described *kvpb.BackupRevision
+	puts      []*kvpb.Event
+}
+
+func (r *baseRevision) addPut(kv *kvpb.KeyValue, sub int64) {
+	r.puts = append(r.puts, &kvpb.Event{Sub: sub, Kv: &kvpb.KeyValue{Key: kv.Key, TimeNanos: kv.TimeNanos, Author: kv.Author, Note: kv.Note}})
+}
+
+// changes returns the events in their order, or unknownChanges unless the backup has them all.
+func (r *baseRevision) changes() (all []change, s stamp) {
+	events := slices.Concat(r.puts, r.described.GetDeletes())
+	if r.described == nil || int64(len(events)) != r.described.Events {
+		return unknownChanges, stamp{}
+	} else if len(events) == 0 {
+		return noChanges, stamp{}
+	}
+	for _, e := range r.described.Deletes {
+		if e.Type != kvpb.Event_DELETE || checkKeys(e.Kv.GetKey(), nil, new(int)) != nil || checkLoadedStamp(e.Kv) != nil {
+			return unknownChanges, stamp{}
+		}
+	}
+	slices.SortFunc(events, func(a, b *kvpb.Event) int { return cmp.Compare(a.Sub, b.Sub) })
+	for sub, e := range events {
+		if e.Sub != int64(sub) {
+			return unknownChanges, stamp{}
+		}
+		all = append(all, change{key: e.Kv.Key, deleted: e.Type == kvpb.Event_DELETE, expired: e.Expired, purged: e.Purged})
+	}
+	return all, stampOf(events[0].Kv)
+}
+
+// recordRevision moves the store to a revision and writes its change record. It changes no key.
+func (b *batch) recordRevision(revision int64, changes []change, s stamp) {
+	for _, c := range changes {
+		b.changes = append(b.changes, &version{key: c.key, deleted: c.deleted, expired: c.expired, purged: c.purged})
+	}
+	b.meta.revision, b.meta.time, b.stamp = revision, max(b.meta.time, s.time), s
+	b.firstRev, b.revisions = revision, []store.TS{b.src.ts}
+	b.keepChanges()
+	b.changes = nil
+}

@@ -1,0 +1,61 @@
+package etcddb
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+func parsePage(t *testing.T, text string) *kvpb.BackupPage {
+	p := &kvpb.BackupPage{}
+	if err := prototext.Unmarshal([]byte(text), p); err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// exported writes pages to a database, and reads it.
+func exported(t *testing.T, pages ...*kvpb.BackupPage) *kvpb.BackupPage {
+	path := filepath.Join(t.TempDir(), "x.db")
+	if _, err := write(path, pages...); err != nil {
+		t.Fatal(err)
+	}
+	got, err := read(t, path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return got
+}
+
+// The events of the newest revision survive an export and an import, for watches that start there.
+func TestLastRevision(t *testing.T) {
+	want := parsePage(t, `revision: 5 subs: [2, 0]
+		kvs {key: "a" create_revision: 5 mod_revision: 5 version: 1} kvs {key: "z" create_revision: 5 mod_revision: 5 version: 1}
+		last_change {events: 3 deletes {type: DELETE sub: 1 kv {key: "old" mod_revision: 5}}}`)
+	if got := exported(t, want); !slices.Equal(got.Subs, want.Subs) || !proto.Equal(got.LastChange, want.LastChange) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if got := exported(t, parsePage(t, `revision: 5`)); got.LastChange != nil {
+		t.Errorf("a revision whose events are unknown has %v", got.LastChange)
+	}
+}
+
+func TestExportOfJournal(t *testing.T) {
+	got := exported(t, &kvpb.BackupPage{Revision: 5, Auth: someUsers(8), Leases: []*kvpb.BackupLease{{Id: 1, TtlMillis: 1000}}},
+		parsePage(t, `revision: 5 entries {lease {id: 1}} entries {lease {id: 2 ttl_millis: 2000}} auth {revision: 20 continues: true
+			changes {disable {}} changes {add_role {name: "gone"}} changes {grant_role {user: "alice" role: "gone"}} changes {delete_role {name: "gone"}}
+			changes {grant {role: "reader" permission {key: "a" range_end: "b"}}} changes {grant {role: "reader" permission {key: "c"}}}
+			changes {revoke {role: "reader" permission {key: "c"}}} changes {set_login {name: "alice" password_hash: "new"}}
+			changes {grant_role {user: "alice" role: "root"}} changes {revoke_role {user: "alice" role: "root"}} changes {delete_user {name: "root"}}}`))
+	want := parsePage(t, `leases {id: 2 ttl_millis: 2000} auth {revision: 20
+		changes {add_role {name: "reader"}} changes {grant {role: "reader" permission {key: "a" range_end: "b"}}}
+		changes {add_user {name: "alice" password_hash: "new"}} changes {grant_role {user: "alice" role: "reader"}}}`)
+	if !proto.Equal(&kvpb.BackupPage{Leases: got.Leases, Auth: got.Auth}, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
