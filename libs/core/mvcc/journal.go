@@ -68,7 +68,7 @@ func (b *batch) journalEntry(c *command.Command, before int64, m retained.Markin
 		Revision: b.meta.revision, MadeRevision: made, TimeNanos: b.stamp.time, Lease: lease, MarkerTtlMillis: m.TTLMillis, NoMarkers: m.NoMarker,
 	}
 	if c.GetSweep() != nil {
-		e.Swept, e.SweepContinues = true, b.rules.Due(b.stamp.time)
+		e.Swept, e.SweepContinues = true, b.rules.Due(b.stamp.time, false)
 	} else if replayed(c) {
 		e.Command, err = deterministic.Marshal(&command.Command{Op: c.Op})
 	}

@@ -173,5 +173,5 @@ func (b *batch) repeat(c *command.Command, e *kvpb.JournalEntry) (more bool, err
 		c.GetBucketPurge().From, more = purged.Next, true
 	}
 	err = b.commit()
-	return more || e.Swept && !e.SweepContinues && b.rules.Due(b.stamp.time), err
+	return more || e.Swept && !e.SweepContinues && b.rules.Due(b.stamp.time, false), err
 }
