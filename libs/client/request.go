@@ -132,14 +132,16 @@ func settle(r request, err *api.Error, unknown bool) *api.Error {
 
 // beforeDeduplication reports whether a write may have been refused before its message id was
 // looked up, so that the refusal says nothing about earlier attempts. Permissions are checked
-// after the lookup.
+// after the lookup, except before passwords are hashed.
 func beforeDeduplication(r request, err *api.Error) bool {
 	switch err.Kind {
 	case api.KindUnavailable, api.KindNoSpace, api.KindLoginFailed, api.KindUnknownOperation:
 		return true
 	case api.KindUnauthenticated:
 		// A token can expire between attempts. Without one, the state machine refuses.
-		return len(r.header[api.HeaderToken]) > 0
+		return len(r.header[api.HeaderToken]) > 0 || r.subject == api.SubjectAuthChange
+	case api.KindPermissionDenied:
+		return r.subject == api.SubjectAuthChange
 	}
 	return false
 }

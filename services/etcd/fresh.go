@@ -60,7 +60,11 @@ func (s *store) askPage(ctx context.Context, r *kvpb.RangeRequest) (*nats.Msg, c
 		reply, from, err := s.Ask(ctx, api.SubjectRange, r)
 		return reply, from, s.refused(err)
 	}
-	if isGone(r, compacted) {
+	if isGone(r, compacted) { // a node authorizes the caller first
+		count := &kvpb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd, CountOnly: true, Serializable: true}
+		if _, _, err := s.Ask(ctx, api.SubjectRange, count); err != nil {
+			return nil, client.Answerer{}, s.refused(err)
+		}
 		return nil, client.Answerer{}, api.Errorf(api.KindCompacted, "revision %d is compacted: %d is the oldest", r.Revision, compacted)
 	}
 	fresh := proto.CloneOf(r)

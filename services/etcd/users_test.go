@@ -3,6 +3,8 @@ package etcd
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -118,5 +120,50 @@ func TestUsers(t *testing.T) {
 	}
 	if _, err := s.etcd.Get(ctx, "a"); err != nil {
 		t.Errorf("when everybody may: %v", err)
+	}
+}
+
+// A caller without the right is told nothing else: not that a revision is compacted or in the
+// future, and not whether a key, user or role exists.
+func TestRefusalsComeFirst(t *testing.T) {
+	s := startStack(t)
+	addUsers(t, s.etcd)
+	ctx := testContext(t)
+	for range 5 {
+		if _, err := s.etcd.Put(ctx, "c", "secret"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := s.etcd.Compact(ctx, 4); err != nil {
+		t.Fatal(err)
+	}
+	enable(t, s.etcd)
+	if _, err := logIn(t, s.address, "root").Get(ctx, "c", clientv3.WithRev(2)); !errors.Is(err, rpctypes.ErrCompacted) {
+		t.Fatal(err) // the gateway now knows of the compaction
+	}
+	ann, errOf := logIn(t, s.address, "ann"), func(_ any, err error) error { return err }
+	for _, key := range []string{"c", "missing"} {
+		calls := map[string]error{
+			"put":    errOf(ann.Put(ctx, key, "", clientv3.WithIgnoreValue())),
+			"lease":  errOf(ann.Put(ctx, key, "", clientv3.WithLease(7))),
+			"delete": errOf(ann.Delete(ctx, key)),
+			"user":   errOf(ann.UserGet(ctx, key)),
+			"role":   errOf(ann.RoleGet(ctx, key)),
+		}
+		for _, revision := range []int64{2, 1000} {
+			at := clientv3.WithRev(revision)
+			calls[fmt.Sprint("range ", revision)] = errOf(ann.Get(ctx, key, at))
+			calls[fmt.Sprint("serializable range ", revision)] = errOf(ann.Get(ctx, key, at, clientv3.WithSerializable()))
+			calls[fmt.Sprint("txn ", revision)] = errOf(ann.Txn(ctx).Then(clientv3.OpGet(key, at, clientv3.WithSerializable())).Commit())
+			calls[fmt.Sprint("compact ", revision)] = errOf(ann.Compact(ctx, revision))
+			calls[fmt.Sprint("hash ", revision)] = errOf(ann.HashKV(ctx, s.address, revision))
+			r := <-ann.Watch(ctx, key, at)
+			calls[fmt.Sprint("watch ", revision)] = r.Err()
+		}
+		for name, err := range calls {
+			if err == nil || !strings.Contains(err.Error(), rpctypes.ErrPermissionDenied.Error()) {
+				t.Errorf("%s of %s: %v", name, key, err)
+			}
+		}
 	}
 }

@@ -3,6 +3,7 @@ package natskv
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"strings"
 
 	"github.com/nats-io/nats.go"
 
@@ -13,6 +14,10 @@ import (
 	"github.com/kvorum/kvorum/libs/feed"
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 )
+
+// ttlNotAllowed is part of the store's error for a bucket without a time to live per key. That text
+// is replicated state, so it does not change.
+const ttlNotAllowed = "does not allow a time to live per key"
 
 // write serves a put, create, update, delete or purge of a key.
 func (r *request) write(subject string, header, data []byte) error {
@@ -33,7 +38,8 @@ func (r *request) write(subject string, header, data []byte) error {
 	r.store.Go(to, &w.Request, func(reply *nats.Msg, err error) {
 		var written kvpb.BucketWriteResponse
 		if err := backend.Decode(reply, err, &written); err != nil {
-			if hasTTL && api.KindOf(err) == api.KindBadRequest && !r.Node.AllowsTTL(r.bucket) {
+			// Other bad requests are refused before they are authorized, and must not reveal the settings.
+			if hasTTL && api.KindOf(err) == api.KindBadRequest && strings.Contains(err.Error(), ttlNotAllowed) && !r.Node.AllowsTTL(r.bucket) {
 				err = jsapi.TTLDisabled.Errorf("per-message TTL is disabled")
 			}
 			r.fail(err)

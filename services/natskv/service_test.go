@@ -91,12 +91,17 @@ func (n *fakeNode) Current() bool                        { return true }
 func serve(t *testing.T, node *fakeNode) *nats.Conn {
 	t.Helper()
 	node.feeds = make(chan func(*nats.Msg), 1000)
+	return serveNode(t, node, NewMetrics())
+}
+
+func serveNode(t *testing.T, node Node, metrics *Metrics) *nats.Conn {
+	t.Helper()
 	bus, err := natsbus.StartClient(natsbus.ClientConfig{Name: "a", Listen: "127.0.0.1:0", RouteListen: "127.0.0.1:0", ClusterName: "test", Secret: "secret"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(bus.Close)
-	wait, err := Start(t.Context(), Config{Node: node, Name: "a", Bus: bus, Metrics: NewMetrics(), Logger: slog.New(slog.DiscardHandler)})
+	wait, err := Start(t.Context(), Config{Node: node, Name: "a", Bus: bus, Metrics: metrics, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,9 +25,8 @@ func (q *requests) confirm(s *fanout.Snapshot, req *request, m *kvpb.SyncRequest
 		return nil, api.Errorf(api.KindOverloaded, "the permissions for %d ranges were not checked in time: try again", len(m.Ranges))
 	case err != nil:
 		return nil, err
-	case len(denied) < len(m.Ranges):
-		q.backfill(s, m.Ranges)
 	}
+	q.backfill(s, without(m.Ranges, denied))
 	if m.Events {
 		q.scan(func() { answer = s.CatchUp(m.Ranges, denied, req.bytes) })
 		return answer, nil
@@ -38,6 +37,16 @@ func (q *requests) confirm(s *fanout.Snapshot, req *request, m *kvpb.SyncRequest
 	answer.Changed = slices.Compact(answer.Changed)
 	answer.PauseMillis = q.pacer.pause(time.Now(), len(m.Ranges)).Milliseconds()
 	return answer, nil
+}
+
+// without returns the ranges whose indexes are not in a sorted list.
+func without(ranges []*kvpb.SyncRange, indexes []int64) (rest []*kvpb.SyncRange) {
+	for i, r := range ranges {
+		if _, listed := slices.BinarySearch(indexes, int64(i)); !listed {
+			rest = append(rest, r)
+		}
+	}
+	return rest
 }
 
 func checkRanges(ranges []*kvpb.SyncRange) error {

@@ -54,13 +54,23 @@ func newPermits(nc *nats.Conn) *permits {
 func (p *permits) told(page *kvpb.FeedResponse) { p.users.Store(int64(page.GetAuthRevision())) }
 
 // read refuses who may not read a range. token is that of the user for whom a gateway asks.
+// Only a node refuses: a cached refusal may be older than a right that was just granted.
 func (p *permits) read(ctx context.Context, principal, token string, keys fanout.Range) error {
+	cached, err := p.lookup(ctx, principal, token, keys)
+	if cached && err != nil {
+		return p.ask(ctx, principal, token, keys)
+	}
+	return err
+}
+
+// lookup returns what a node says about a reader, or has said at this revision of the users.
+func (p *permits) lookup(ctx context.Context, principal, token string, keys fanout.Range) (cached bool, err error) {
 	revision := p.users.Load()
 	switch {
 	case natsbus.Anonymous(principal) && revision == 0:
-		return nil
+		return false, nil
 	case revision <= 0, token != "": // a token ends without a change of users
-		return p.ask(ctx, principal, token, keys)
+		return false, p.ask(ctx, principal, token, keys)
 	}
 	r := reader{principal, string(keys.Key), string(keys.End)}
 	p.mu.Lock()
@@ -68,7 +78,7 @@ func (p *permits) read(ctx context.Context, principal, token string, keys fanout
 	if known != nil {
 		p.mu.Unlock()
 		<-known.done
-		return known.err
+		return true, known.err
 	}
 	asked, all := &permit{done: make(chan struct{})}, p.known
 	all[r] = asked
@@ -81,7 +91,7 @@ func (p *permits) read(ctx context.Context, principal, token string, keys fanout
 		p.mu.Unlock()
 	}
 	close(asked.done)
-	return asked.err
+	return false, asked.err
 }
 
 // at returns what is known at a revision of the users. p.mu is locked.

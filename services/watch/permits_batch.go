@@ -47,7 +47,7 @@ func (p *permits) denied(ctx context.Context, principal, token string, ranges []
 		if permitted[i] {
 			continue
 		}
-		switch err := p.read(ctx, principal, token, fanout.Range{Key: r.Key, End: r.RangeEnd}); {
+		switch _, err := p.lookup(ctx, principal, token, fanout.Range{Key: r.Key, End: r.RangeEnd}); {
 		case api.KindOf(err) == api.KindPermissionDenied:
 			denied = append(denied, int64(i))
 		case err != nil:

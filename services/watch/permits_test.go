@@ -24,6 +24,7 @@ func TestPermits(t *testing.T) {
 		t.Fatal(err)
 	}
 	var asked atomic.Int64
+	var granted atomic.Bool
 	for _, subject := range []string{api.SubjectRange, natsbus.As("*") + api.SubjectRange} {
 		if _, err := nc.Subscribe(subject, func(m *nats.Msg) {
 			asked.Add(1)
@@ -36,7 +37,7 @@ func TestPermits(t *testing.T) {
 			switch {
 			case principal == "":
 				refusal = api.Errorf(api.KindUnauthenticated, "who are you?")
-			case string(r.Key) == "/a/" && string(r.RangeEnd) == "/a0", principal == "root" && string(r.Key) == "\x00" && string(r.RangeEnd) == "\x00":
+			case granted.Load(), string(r.Key) == "/a/" && string(r.RangeEnd) == "/a0", principal == "root" && string(r.Key) == "\x00" && string(r.RangeEnd) == "\x00":
 				_ = m.Respond(nil)
 				return
 			}
@@ -102,7 +103,6 @@ func TestPermits(t *testing.T) {
 		wants(root, "kv.history", "")
 		wants(anonymous, "kv.history.a", api.KindUnauthenticated)
 		last := asked.Load()
-		wants(alice, "kv.history.b", api.KindPermissionDenied)
 		wants(root, "kv.sync", "")
 		both := `{"ranges":[{"key":"/a/","prefix":true,"since":"99"},{"key":"/b/","prefix":true,"since":"99"}]}`
 		if m := ask(t, alice, "kv.sync", "", []byte(both)); !strings.Contains(string(m.Data), `"changed":["1"]`) {
@@ -111,6 +111,9 @@ func TestPermits(t *testing.T) {
 		if asked.Load() != last {
 			t.Error("a node was asked again although no user has changed")
 		}
+		granted.Store(true) // the feed has not told yet
+		wants(alice, "kv.history.b", "")
+		granted.Store(false)
 	}
 
 	since := n.commit("/other")

@@ -98,6 +98,13 @@ func TestWhoMayDoWhat(t *testing.T) {
 				if denied == may || may && failure != "" && !strings.HasPrefix(failure, "10071") {
 					t.Errorf("%s %s by %s: %q", row.request.Subject, row.request.Data, user, failure)
 				}
+				if user == "nobody" && denied { // the same for a bucket that does not exist
+					rename := strings.NewReplacer("KV_b", "KV_none", "KV.b.", "KV.none.", "/b/", "/none/", "/b0", "/none0").Replace
+					_, other := ask(t, nc, &nats.Msg{Subject: rename(row.request.Subject), Header: row.request.Header, Data: []byte(rename(string(row.request.Data)))})
+					if other != rename(failure) && !strings.HasPrefix(other, "10008") && !strings.HasPrefix(other, "500 ") {
+						t.Errorf("%s reveals its bucket: %q, otherwise %q", row.request.Subject, failure, other)
+					}
+				}
 			}
 		}
 	}

@@ -90,6 +90,11 @@ func (v *View) Permit(principal string, needs []Need, keys func(lease int64) ([]
 	return nil
 }
 
+// PermitKeys is Permit without the keys of leases. Its result depends on users and roles alone.
+func (v *View) PermitKeys(principal string, needs []Need) error {
+	return v.Permit(principal, needs, func(int64) ([][]byte, error) { return nil, nil })
+}
+
 func (r *rights) allow(n Need) bool {
 	switch {
 	case r.root:

@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -100,7 +101,14 @@ func (b *batch) permit(c *command.Command) error {
 			return b.judge.PermitOwnLogin(own, c.VerifiedSince)
 		}
 	}
-	return b.judge.Permit(c.Principal, auth.OfCommand(c), b.rows.leased)
+	needs := auth.OfCommand(c)
+	// Keys come before leases, so that the refusal of a key is the same whatever a lease holds.
+	if b.roster.GetVersion() >= roster.Version4 && slices.ContainsFunc(needs, func(n auth.Need) bool { return n.Lease != 0 }) {
+		if err := b.judge.PermitKeys(c.Principal, needs); err != nil {
+			return err
+		}
+	}
+	return b.judge.Permit(c.Principal, needs, b.rows.leased)
 }
 
 // leased lists the keys of a lease, none if there is no such lease.

@@ -190,9 +190,17 @@ func (c *consumer) valid() error {
 	if revision < c.since {
 		return nil
 	}
+	if err := c.permitted(); err != nil {
+		return err
+	}
 	if id != c.bucketID {
 		return jsapi.StreamNotFound.Errorf("stream not found")
 	}
+	return nil
+}
+
+// permitted fails if this node's state does not let the user read the keys.
+func (c *consumer) permitted() error {
 	for _, f := range c.filters {
 		key, end := f.Range()
 		if err := c.set.Node.MayRead(c.principal, key, end); err != nil {

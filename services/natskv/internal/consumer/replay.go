@@ -83,6 +83,14 @@ func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
 
 func (c *consumer) release() { <-c.set.pages }
 
+// patterns returns the filters as the store takes them.
+func (c *consumer) patterns() (all [][]byte) {
+	for _, f := range c.filters {
+		all = append(all, []byte(f.Pattern))
+	}
+	return all
+}
+
 // read gets the next page, of up to limit entries if that is positive.
 func (c *consumer) read(limit int64) (p page, err error) {
 	select {
@@ -96,10 +104,7 @@ func (c *consumer) read(limit int64) (p page, err error) {
 	r := c.replay
 	ask := &kvpb.BucketEntriesRequest{
 		Bucket: c.id.Bucket, LastOnly: r.lastOnly, After: feed.Wire(c.after), Revision: r.revision, Count: r.revision == 0,
-		Limit: limit, MaxBytes: pageBytes, KeysOnly: c.config.HeadersOnly,
-	}
-	for _, f := range c.filters {
-		ask.Filters = append(ask.Filters, []byte(f.Pattern))
+		Limit: limit, MaxBytes: pageBytes, KeysOnly: c.config.HeadersOnly, Filters: c.patterns(),
 	}
 	var got kvpb.BucketEntriesResponse
 	err = c.set.Store.Call(c.ctx, backend.Request{Principal: c.principal, Subject: api.SubjectBucketEntries}, ask, &got)

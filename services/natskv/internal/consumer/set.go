@@ -20,6 +20,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 	"github.com/kvorum/kvorum/services/natskv/internal/events"
@@ -62,6 +64,7 @@ type Route interface {
 // Store reads entries: see backend.Backend.
 type Store interface {
 	Call(ctx context.Context, r backend.Request, ask, response proto.Message) error
+	Go(r backend.Request, ask proto.Message, done func(*nats.Msg, error))
 }
 
 // Stats outlive a Set.
@@ -130,8 +133,14 @@ func (s *Set) Run() error {
 	return s.directory.Run(s.ctx)
 }
 
-// Wait returns when all consumers have ended. Create must not be called any more.
-func (s *Set) Wait() { s.running.Wait() }
+// Wait returns when all consumers have ended. The set's context must have ended.
+func (s *Set) Wait() {
+	func() { // no consumer starts after this
+		s.mu.Lock()
+		defer s.mu.Unlock()
+	}()
+	s.running.Wait()
+}
 
 func (s *Set) audit() {
 	tick := time.NewTicker(auditEvery)
@@ -184,6 +193,26 @@ func (s *Set) Create(id ID, reply string, body []byte, created func(*jsapi.Consu
 		inbox: failover.Inbox{Account: id.Account, Subject: config.DeliverSubject}, created: time.Now(), woken: make(chan struct{}, 1),
 	}
 	c.principal, _ = natsbus.AccountPrincipal(id.Account)
+	if c.permitted() == nil {
+		return s.add(c, created)
+	}
+	// The consumer takes no slot before it is authorized. This node may not know the right yet, so
+	// a linearizable read decides.
+	ask := &kvpb.BucketEntriesRequest{Bucket: id.Bucket, Filters: c.patterns(), Limit: 1, KeysOnly: true}
+	s.Store.Go(backend.Request{Principal: c.principal, Subject: api.SubjectBucketEntries}, ask, func(_ *nats.Msg, err error) {
+		if err == nil {
+			err = s.add(c, created)
+		}
+		if err != nil {
+			created(nil, err)
+		}
+	})
+	return nil
+}
+
+// add registers and starts a consumer.
+func (s *Set) add(c *consumer, created func(*jsapi.ConsumerInfo, error)) error {
+	id, config := c.id, &c.config
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.failed) > 0 && config.StartSequence > 0 {
@@ -193,6 +222,8 @@ func (s *Set) Create(id ID, reply string, body []byte, created func(*jsapi.Consu
 		}
 	}
 	switch {
+	case s.ctx.Err() != nil:
+		return jsapi.Unavailable.Errorf("this node is stopping: try another node")
 	case s.byID[id] != nil:
 		return jsapi.ConsumerExists.Errorf("consumer already exists")
 	case s.byInbox[c.inbox] != nil:

@@ -1,50 +1,112 @@
 package server
 
 import (
+	"slices"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// permitted returns an *api.Error if the principal may not make the request as of p. Writes are
-// authorized when they are applied.
+// A request is authorized twice. screen refuses it before it waits, reads or takes a slot, so that
+// neither the time nor the text of the refusal depends on the data. The second check uses the state
+// that answers it, since rights may change meanwhile: permitted for a read, the applier for a write.
+
+// screen calls the request's handler, unless users and roles alone say that it is not permitted.
+func (s *Server) screen(r *request) {
+	err := r.precheck(s.Raft.State().Judge)
+	if err != nil {
+		s.refuse(r, err, func() { s.screen(r) })
+		return
+	}
+	if r.grows, err = s.Maintenance.Space.Admit(r.Parsed.Command, len(r.Parsed.Entry)); err != nil {
+		r.Fail(err)
+		return
+	}
+	s.handlers[r.Parsed.Operation.Name](s, r)
+}
+
+// refuse fails a request that this node's state does not permit. If that state may lack a right
+// that the request is entitled to, refuse instead calls again once the state is current.
+func (s *Server) refuse(r *request, err error, again func()) {
+	if r.current || r.Parsed.Serializable && r.Parsed.MinRevision <= s.Raft.State().Revision {
+		r.Fail(err)
+		return
+	}
+	r.current = true
+	s.Raft.Read(caughtUp{r, again}, r.deadline)
+}
+
+// precheck is permitted without reading the store: it leaves out the keys of leases.
+func (r *request) precheck(users *auth.View) error {
+	if users == nil {
+		return nil
+	}
+	q := r.Parsed
+	switch ask := q.Ask.(type) {
+	case *kvpb.Batch, *kvpb.LoginRequest: // the parts of a batch are requests of their own
+		return nil
+	case *kvpb.AuthChangeRequest:
+		hashes := slices.ContainsFunc(wire.Logins(ask), func(l *kvpb.Login) bool { return l.Password != "" })
+		if users.OwnLogin(q.Principal, ask) != nil || q.MsgID != "" && !hashes {
+			return nil
+		}
+	}
+	switch {
+	case q.Entry == nil:
+		return r.permit(users, users.PermitKeys)
+	case q.MsgID != "":
+		// It may repeat a write that took effect before the right was lost, and must then get the
+		// original reply. Only the applier knows, and it looks at nothing else before it authorizes.
+		return nil
+	}
+	return users.PermitKeys(q.Principal, auth.OfCommand(q.Command))
+}
+
+// permitted returns an *api.Error if the principal may not make the request as of p.
 func (r *request) permitted(p *mvcc.Published) error {
 	if r.Parsed == nil || p.Judge == nil {
 		return nil
 	}
+	return r.permit(p.Judge, p.Permit)
+}
+
+func (r *request) permit(users *auth.View, check func(principal string, needs []auth.Need) error) error {
 	switch ask := r.Parsed.Ask.(type) {
 	case *kvpb.AuthListRequest:
-		return p.Judge.MayList(r.Parsed.Principal, ask.User, ask.Role)
+		return users.MayList(r.Parsed.Principal, ask.User, ask.Role)
 	case *kvpb.FeedRequest, *kvpb.StatusRequest, *kvpb.AuthStatusRequest, *kvpb.LoginRequest:
 		if r.From == auth.Gateway && r.Parsed.Principal == auth.Anonymous {
 			return nil // a gateway's own requests
 		}
 	}
-	return p.Permit(r.Parsed.Principal, r.Parsed.Needs())
+	return check(r.Parsed.Principal, r.Parsed.Needs())
 }
 
-// authorize runs next if the node's current state permits the request. It uses a read worker,
-// because the check may read the keys of a lease.
+// authorize runs next if the node's state permits the request. It uses a read worker, because the
+// check may read the keys of a lease.
 func (s *Server) authorize(r *request, next func()) {
 	if s.Raft.State().Judge == nil {
 		next()
 		return
 	}
-	s.Raft.Await(member.Awaited{Reads: []replica.Read{{Deadline: r.deadline, Tag: authorized{r, next}}}})
+	s.Raft.Await(member.Awaited{Reads: []replica.Read{{Deadline: r.deadline, Tag: authorized{r, s, next}}}})
 }
 
 type authorized struct {
 	*request
+	s    *Server
 	next func()
 }
 
 // Run implements raftnode.Reader.
 func (a authorized) Run(p *mvcc.Published) {
 	if err := a.permitted(p); err != nil {
-		a.Fail(err)
+		a.s.refuse(a.request, err, func() { a.s.authorize(a.request, a.next) })
 		return
 	}
 	a.next()

@@ -98,15 +98,15 @@ func (s *Server) admit(op *wire.Operation, r *request) {
 	s.dispatch(op, r)
 }
 
-// dispatch authenticates and parses a request, and calls its handler.
+// dispatch authenticates and parses a request, and passes it to screen.
 func (s *Server) dispatch(op *wire.Operation, r *request) {
 	if s.Audit != nil {
 		r.Users = s.Raft.State().Judge
 	}
 	principal, err := s.Auth.Principal(r.From, r.Msg.Header)
-	if err != nil && !r.retried {
+	if err != nil && !r.current {
 		// The token may be newer than this node's state.
-		r.retried = true
+		r.current = true
 		s.Raft.Read(caughtUp{r, func() { s.dispatch(op, r) }}, r.deadline)
 		return
 	}
@@ -119,13 +119,10 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 	if err == nil {
 		err = s.checkReplyPrivate(r)
 	}
-	if err == nil {
-		r.grows, err = s.Maintenance.Space.Admit(r.Parsed.Command, len(r.Parsed.Entry))
-	}
 	if err != nil {
 		r.Fail(err)
 		return
 	}
 	r.Parsed.LimitReply(r.replyLimit)
-	s.handlers[op.Name](s, r)
+	s.screen(r)
 }

@@ -96,7 +96,12 @@ func (f *feed) serve(r *request, heeded func(key []byte) bool, l lane) {
 	}
 	go func() {
 		defer func() { <-l.polls }()
-		resp, err := f.wait(p)
+		before := f.current()
+		var resp *kvpb.FeedResponse
+		err := r.permitted(before)
+		if err == nil {
+			resp, err = f.wait(p, before.Auth)
+		}
 		l.answers <- struct{}{}
 		defer func() { <-l.answers }()
 		now := f.current()
@@ -136,11 +141,11 @@ func (f *feed) stop(ctx context.Context) {
 	}
 }
 
-// wait waits until there is an answer; nil is one that the store has.
-func (f *feed) wait(p *events.Poll) (*kvpb.FeedResponse, error) {
+// wait waits until there is an answer; nil is one that the store has. The wait ends when users
+// or roles change, so that its length tells nothing about keys that may no longer be read.
+func (f *feed) wait(p *events.Poll, users *auth.State) (*kvpb.FeedResponse, error) {
 	timeout := time.NewTimer(time.Duration(p.WaitMillis) * time.Millisecond)
 	defer timeout.Stop()
-	users := f.current().Auth
 	for timeUp := p.WaitMillis == 0; ; {
 		answer, next, changed := f.recent.look(p, timeUp)
 		switch next {
@@ -149,12 +154,14 @@ func (f *feed) wait(p *events.Poll) (*kvpb.FeedResponse, error) {
 		case events.Read:
 			return nil, nil
 		}
+		if timeUp = f.current().Auth != users; timeUp { // tells AuthRevision
+			continue
+		}
 		if p.Heeds() {
 			time.Sleep(heededPause)
 		}
 		select {
 		case <-changed:
-			timeUp = timeUp || f.current().Auth != users // tells AuthRevision
 		case <-timeout.C:
 			timeUp = true
 		case <-f.ctx.Done():

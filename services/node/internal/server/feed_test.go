@@ -4,8 +4,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/member"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
 	events "github.com/kvorum/kvorum/libs/core/recent"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 	"github.com/kvorum/kvorum/services/node/internal/wait"
@@ -56,5 +59,18 @@ func TestRecentWakes(t *testing.T) {
 		default:
 			t.Errorf("%s: those who wait were not woken", name)
 		}
+	}
+}
+
+// A change of users ends a wait, even if it came just before the wait began.
+func TestPollEndsWhenUsersHaveChanged(t *testing.T) {
+	f := newFeed(t.Context(), newRecent(1, 0), func() *mvcc.Published { return &mvcc.Published{Auth: auth.NewState()} })
+	f.end() // a poll that waits fails
+	poll, err := events.NewPoll(&kvpb.FeedRequest{After: &kvpb.Position{Revision: 2}, WaitMillis: api.MaxWaitMillis})
+	if err == nil {
+		_, err = f.wait(poll, auth.NewState())
+	}
+	if err != nil {
+		t.Error(err)
 	}
 }

@@ -49,10 +49,18 @@ func (l *locks) run(ctx context.Context) {
 	}
 }
 
-// begin lets a request wait.
+// begin lets a request wait, unless it has lost its right since it was authorized: judgeAgain may
+// already have run.
 func (l *locks) begin(w *waiter) {
 	l.count.Add(1)
-	l.queue.Put(func() { l.waits.Add(w.wait, l.raft.Now()) })
+	l.queue.Put(func() {
+		if err := w.precheck(l.raft.State().Judge); err != nil {
+			l.count.Add(-1)
+			w.Fail(err)
+			return
+		}
+		l.waits.Add(w.wait, l.raft.Now())
+	})
 }
 
 func (l *locks) perform(e lock.Effects) {

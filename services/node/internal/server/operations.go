@@ -11,7 +11,8 @@ type handler func(*Server, *request)
 //	read(f)      answers from the state, after a quorum round unless it is serializable
 //	onLeader(f)  runs f on the leader's consensus goroutine, once the request is authorized
 //
-// A handler of another kind must authorize the request itself.
+// A handler gets only requests that have passed screen. One of another kind must authorize the
+// request again after every wait, and for the keys of a lease.
 func operations() map[string]handler {
 	write, keys, members := (*Server).write, read((*mvcc.Published).Range), onLeader((*Server).changeMembers)
 	return map[string]handler{

@@ -24,7 +24,7 @@ type request struct {
 	timeout    time.Duration // how long it may take, from Began on
 	deadline   int64         // of the node's clock: no later than that
 	forwarded  bool          // by another node, so it is not forwarded again
-	retried    bool          // its token was looked at before
+	current    bool          // the node has caught up since it arrived, so a refusal is final
 	admitted   int           // bytes that it counts for: admission
 	grows      int           // by how many bytes it makes the store larger: quota
 	replyLimit int           // bytes that the reply's path carries, headers included; 0: those of the bus
