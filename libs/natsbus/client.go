@@ -128,7 +128,8 @@ func (b *ClientBus) prepareForClients() error {
 		return nil
 	}
 	srv := b.server.srv
-	srv.SetLoggerV2(&inboxGuard{srv.Logger(), b.logins}, false, false, false)
+	b.logins.leafs.Logger, b.logins.leafs.srv = srv.Logger(), srv
+	srv.SetLoggerV2(&inboxGuard{&b.logins.leafs, b.logins}, false, false, false)
 	if err := b.primeReplies(); err != nil {
 		return fmt.Errorf("make the first imported request: %w", err)
 	}
@@ -365,7 +366,10 @@ func (b *ClientBus) RouteSet() uint64 {
 // server, closes them within LameDuckWithin and then stops the server. It also
 // closes the connections of this process: what they still have to answer must
 // be answered before.
-func (b *ClientBus) LameDuck() { within(LameDuckWithin+stopWithin, b.server.srv.LameDuckShutdown) }
+func (b *ClientBus) LameDuck() {
+	b.logins.leafs.close()
+	within(LameDuckWithin+stopWithin, b.server.srv.LameDuckShutdown)
+}
 
 // Close closes all connections and stops the server. It returns within
 // stopWithin, whatever hangs.

@@ -2,10 +2,9 @@ package natsbus
 
 import (
 	"log/slog"
-	"regexp"
-	"strings"
 
 	"github.com/kvorum/kvorum/internal/tlslog"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
 // handshakeLogs are the logs of failed TLS handshakes, by nats-server's name for the listener.
@@ -18,17 +17,11 @@ func newHandshakeLogs(log *slog.Logger) handshakeLogs {
 	}
 }
 
-var handshakeLine = regexp.MustCompile(`(?s)^(\S+) - [a-z]+:[0-9]+ - TLS (?:(leafnode|route) )?handshake error: (.*)`)
-
 // take logs a line of the server if it is about a failed handshake, and reports whether it was.
 func (h handshakeLogs) take(line string) bool {
-	if strings.HasPrefix(line, "websocket: TLS handshake error") {
-		_, _ = h["websocket"].Write([]byte(line)) // never fails
-		return true
+	listener, address, reason, ok := natsx.FailedHandshake(line)
+	if ok {
+		h[listener].Failed(address, reason)
 	}
-	m := handshakeLine.FindStringSubmatch(line)
-	if m != nil {
-		h[m[2]].Failed(m[1], m[3])
-	}
-	return m != nil
+	return ok
 }

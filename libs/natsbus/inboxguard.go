@@ -3,9 +3,10 @@ package natsbus
 import (
 	"regexp"
 	"slices"
-	"strconv"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
 // inboxGuard takes all permissions from a connection whose inbox was refused. Otherwise its writes
@@ -21,10 +22,8 @@ var inboxLike = regexp.MustCompile(`^[^*>]+\.[0-9A-Za-z]{22}(\.[^.]+)?$`)
 
 // Errorf implements server.Logger.
 func (g *inboxGuard) Errorf(format string, v ...any) {
-	if m := violation.FindStringSubmatch(format); m != nil && len(v) == 0 {
-		subject, _ := strconv.Unquote(m[3])      // the server quoted it
-		id, _ := strconv.ParseUint(m[2], 10, 64) // and formatted this
-		if inboxLike.MatchString(subject) && CheckReply(subject) == nil && g.logins.block(id) {
+	if r, ok := natsx.ParseViolation(format, v); ok && !r.Publish {
+		if inboxLike.MatchString(r.Subject) && CheckReply(r.Subject) == nil && g.logins.block(r.Connection) {
 			g.Warnf("a client's inbox prefix is not allowed, so its requests are refused: add the prefix to --inbox-prefixes")
 		}
 	}

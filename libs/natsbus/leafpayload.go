@@ -3,11 +3,8 @@ package natsbus
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"strconv"
-	"sync/atomic"
 
-	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -90,13 +87,4 @@ func (b *ClientBus) ReplyLimit(principal string, h nats.Header) int {
 		limit = min(limit, b.LeafMaxPayload())
 	}
 	return limit
-}
-
-// raiseInboundLimit lets a leaf node send up to leafInboundBytesMax. The server has one option for
-// clients and leaf nodes, so this sets its unexported field, which it accesses atomically.
-// TestLeafSendsMoreThanClients fails if an update of the server removes the field.
-func raiseInboundLimit(c server.ClientAuthentication) {
-	if f := reflect.ValueOf(c).Elem().FieldByName("mpay"); f.Kind() == reflect.Int32 {
-		atomic.StoreInt32((*int32)(f.Addr().UnsafePointer()), leafInboundBytesMax)
-	}
 }

@@ -3,10 +3,10 @@ package natsbus
 import (
 	"fmt"
 	"log/slog"
-	"regexp"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
 // serverLog passes a server's log to slog. It is also the only place where the
@@ -49,28 +49,10 @@ func newServerLog(log *slog.Logger, routeClosed func(string)) *serverLog {
 	return &serverLog{log: log, routeClosed: routeClosed, handshakes: newHandshakeLogs(log), fatal: make(chan error, 1), told: map[string]*repeated{}}
 }
 
-const (
-	routeClosedText = "Router connection closed"
-	routeRemoteText = "Remote: "
-)
-
-// expected are warnings of how this package means the server to be: the
-// passwords are random and never leave the process, and a Raft message may be large.
-// The first try to reach a server that is only being started fails; see reportEvery.
-// A principal has an account only on the servers where it has logged in. What verifies
-// a route's certificate is the configuration's VerifyConnection. Websockets are as open as
-// the port for all other clients.
-var expected = []string{
-	"Plaintext passwords detected", "Maximum payloads over", "Error trying to connect to route (attempt 1)",
-	"Unknown account", "TLS certificate chain and hostname of solicited routes will not be verified",
-	"Websocket not configured with TLS",
-}
-
 // Noticef implements server.Logger.
 func (l *serverLog) Noticef(format string, v ...any) {
 	text := fmt.Sprintf(format, v...)
-	if l.routeClosed != nil && strings.Contains(text, routeClosedText) {
-		_, remote, _ := strings.Cut(text, routeRemoteText)
+	if remote, ok := natsx.RouteClosed(text); ok && l.routeClosed != nil {
 		l.routeClosed(remote)
 	}
 	l.log.Debug(text)
@@ -90,40 +72,23 @@ func (l *serverLog) Errorf(format string, v ...any) { l.warn(fmt.Sprintf(format,
 // Warnf implements server.Logger.
 func (l *serverLog) Warnf(format string, v ...any) { l.warn(fmt.Sprintf(format, v...)) }
 
-// connection is what tells one connection to a machine from the next: what the server
-// puts before what it says of it, the port of this side, and the number of the try.
-var connection = regexp.MustCompile(`^(\S+):[0-9]+ - [a-z]+:[0-9]+ - |:[0-9]+->|attempt [0-9]+`)
-
-// meanings are what some texts say about how the cluster was set up.
-var meanings = map[string]string{
-	`authentication error - User "route"`: "a server with a different cluster secret tried to join: --secret-file must have the same contents everywhere",
-	"Leafnode Error 'Maximum Payload":     "a NATS server closed its leaf link because a message was too large: set --leaf-max-payload-bytes to that server's max_payload",
-	"Authorization Violation":             "the other server has a different cluster secret: --secret-file must have the same contents everywhere",
-	"maximum subscriptions exceeded":      "further subscriptions of this connection or leaf link get no events, and its watches deliver seconds late: raise --max-subscriptions",
-	"Rejecting connection, cluster name":  "a server of another cluster tried to join: --cluster-token and the names in --peers must be the same everywhere",
-}
-
 // warn logs a text once in repeatAfter, whichever connection to a machine it is of.
 func (l *serverLog) warn(text string) {
-	text = withoutInput(text)
+	text = natsx.WithoutInput(text)
 	if l.handshakes.take(text) {
 		return
 	}
-	for _, e := range expected {
-		if strings.Contains(text, e) {
-			l.log.Debug(text)
-			return
-		}
+	if natsx.Expected(text) {
+		l.log.Debug(text)
+		return
 	}
-	again, now := l.again(connection.ReplaceAllString(text, "$1 "), time.Now())
+	again, now := l.again(natsx.WithoutConnection(text), time.Now())
 	if !now {
 		return
 	}
 	var attrs []any
-	for part, meaning := range meanings {
-		if strings.Contains(text, part) {
-			attrs = append(attrs, "meaning", meaning)
-		}
+	if meaning := natsx.Meaning(text); meaning != "" {
+		attrs = append(attrs, "meaning", meaning)
 	}
 	if again > 0 {
 		attrs = append(attrs, "repeated", again)

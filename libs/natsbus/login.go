@@ -5,13 +5,13 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nkeys"
 )
@@ -23,6 +23,8 @@ type logins struct {
 	password string // of the internal users
 	operator string // the public key of nobody: see ClientBus.addAccounts
 	srv      *server.Server
+	reloader natsx.Reloader
+	leafs    leafGuard
 	gateways openGateways
 	prepared chan struct{}              // closed when clients may enter: see ClientBus.prepareForClients
 	route    atomic.Pointer[LocalRoute] // stored under mu
@@ -45,6 +47,7 @@ func newLogins(cfg *ClientConfig, password string) (*logins, error) {
 	return &logins{
 		cfg: cfg, password: password, operator: key, accounts: map[string]*server.Account{}, granted: map[string][]Client{},
 		own: map[uint64]bool{}, gateways: openGateways{addresses: map[uint64]string{}}, prepared: make(chan struct{}),
+		leafs: leafGuard{pending: map[uint64]server.ClientAuthentication{}},
 	}, err
 }
 
@@ -56,7 +59,7 @@ const loginAttempts = 5
 // that its options change it also calls it for all connections, whatever they have said so
 // far; nothing about them changes then.
 func (l *logins) Check(c server.ClientAuthentication) bool {
-	if l.isReload() {
+	if l.reloader.InReload() {
 		return true
 	}
 	from := c.RemoteAddress()
@@ -84,6 +87,9 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 		if kind := api.KindOf(err); kind == api.KindUnavailable || kind == api.KindOverloaded {
 			break
 		}
+		if in && c.Kind() == server.LEAF && !l.leafs.enter(c) {
+			break
+		}
 		if in {
 			l.gateways.note(l.srv, c)
 		}
@@ -97,22 +103,7 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 }
 
 // reload changes the server's options.
-func (l *logins) reload(opts *server.Options) error { return l.srv.ReloadOptions(opts) }
-
-// isReload reports whether the caller's caller is reload: the server does not tell.
-func (l *logins) isReload() bool {
-	var callers [16]uintptr
-	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])])
-	for {
-		frame, more := frames.Next()
-		if strings.HasSuffix(frame.Function, "(*logins).reload") {
-			return true
-		}
-		if !more {
-			return false
-		}
-	}
-}
+func (l *logins) reload(opts *server.Options) error { return l.reloader.Reload(l.srv, opts) }
 
 // credentials are what a client proves with its CONNECT.
 func (l *logins) credentials(c server.ClientAuthentication) Credentials {
@@ -186,7 +177,7 @@ func (l *logins) admit(c server.ClientAuthentication, client Client, revision ui
 	}
 	c.RegisterUser(user)
 	if c.Kind() == server.LEAF {
-		raiseInboundLimit(c)
+		natsx.SetMaxPayload(c, leafInboundBytesMax)
 	}
 	grants := l.granted[client.Principal]
 	if !slices.ContainsFunc(grants, client.equal) {

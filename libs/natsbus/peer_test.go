@@ -102,7 +102,7 @@ func TestOneCutRouteIsNoLoss(t *testing.T) {
 	if cut == 0 {
 		t.Fatal("no connection of the Raft account was cut")
 	}
-	mustEventually(t, "the close is noticed", func() bool { return log.contains(routeClosedText) })
+	mustEventually(t, "the close is noticed", func() bool { return log.contains("Router connection closed") })
 	mustEventually(t, "messages arrive again", func() bool {
 		buses[1].Send(2, []*raftpb.Message{raftMessage(1)})
 		return sinks[2].count(1) > 0

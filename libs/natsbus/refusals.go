@@ -1,11 +1,11 @@
 package natsbus
 
 import (
-	"regexp"
-	"strconv"
 	"sync"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
 // Refusal is a subscription or a message that a client's permissions did not allow.
@@ -31,22 +31,12 @@ type refusalLog struct {
 	lookup sync.Mutex // Connz copies the list of connections: limit that to one CPU
 }
 
-const quotedString = `"(?:[^"\\]|\\.)*"`
-
-// violation matches the format string, into which the server has already put the client's
-// labels and a subscription's subject. Clients choose both, so the match is anchored.
-var violation = regexp.MustCompile(`^(\S+) - [cw]id:(\d+)(?: - ` + quotedString + `)* - ` +
-	`(?:Subscription Violation - Subject (` + quotedString + `)|Publish Violation - Subject %q$)`)
-
 // Errorf implements server.Logger.
 func (l *refusalLog) Errorf(format string, v ...any) {
-	if m := violation.FindStringSubmatch(format); m != nil {
-		r := Refusal{Operation: "subscribe", Address: m[1], Principal: l.principal(m[2])}
-		if len(v) == 0 {
-			r.Subject, _ = strconv.Unquote(m[3]) // the server quoted it
-		} else {
-			subject, _ := v[0].([]byte)
-			r.Operation, r.Subject = "publish", string(subject)
+	if found, ok := natsx.ParseViolation(format, v); ok {
+		r := Refusal{Operation: "subscribe", Subject: found.Subject, Address: found.Address, Principal: l.principal(found.Connection)}
+		if found.Publish {
+			r.Operation = "publish"
 		}
 		l.report(r)
 	}
@@ -54,8 +44,7 @@ func (l *refusalLog) Errorf(format string, v ...any) {
 }
 
 // principal asks the server, because the log's labels are stale after a second CONNECT.
-func (l *refusalLog) principal(connection string) string {
-	id, _ := strconv.ParseUint(connection, 10, 64) // the server formatted it
+func (l *refusalLog) principal(id uint64) string {
 	l.lookup.Lock()
 	defer l.lookup.Unlock()
 	found, err := l.srv.Connz(&server.ConnzOptions{CID: id, Username: true})

@@ -16,8 +16,8 @@ import (
 	"github.com/nats-io/nuid"
 )
 
-// This file has all that depends on the protocol between NATS servers, which nats-server does not
-// promise to keep. The tests in routelocal_test.go fail if an upgrade changes it.
+// This file depends on the protocol between NATS servers, which nats-server does not promise to
+// keep: see internal/natsx. The tests in routelocal_test.go fail if an upgrade changes it.
 
 const (
 	// routeBacklogMax bounds what waits to be written to a local route. Beyond it, Send drops all

@@ -1,0 +1,44 @@
+// Package natsx holds what depends on nats-server beyond its documented API, and lists the rest.
+// The compiler checks none of it, so TestServerVersion pins the version.
+//
+// To upgrade nats-server, check each item below against the difference between both versions, adapt
+// the code, and change the version in the test. Then run the tests of libs/natsbus and tests/natskv,
+// and review the section on nats-server in SECURITY.md.
+//
+// # Unexported fields (fields.go)
+//
+//   - Server.mu, routes and accRoutes, and client.mu and nc: RouteConns.
+//   - client.mpay: SetMaxPayload.
+//   - client.flags with the value of infoReceived, and leaf.remoteCluster: FreezeLeafInfo and
+//     ClearInvalidCluster.
+//
+// # Log texts (log.go)
+//
+//   - RouteClosed, LeafConnected, ParseViolation and FailedHandshake report events for which there
+//     is no API. The callers of LeafConnected and ParseViolation need the server to log on the
+//     connection's goroutine, without a lock, before it reads the next message.
+//   - WithoutInput, WithoutConnection, Expected and Meaning shape the node's log.
+//
+// # Reloading options (reload.go)
+//
+//   - ReloadOptions authenticates every client again, on its caller's goroutine: Reloader.
+//
+// # The route protocol (in natsbus)
+//
+//   - routelocal.go speaks it: CONNECT, INFO with gossip_mode, RS+, RS-, RMSG, HMSG, and the reply
+//     suffix @SUBJECT that JetStream uses to deliver under another subject.
+//   - examine.go reads a route's INFO, sends CONNECT, and interprets the text of -ERR.
+//
+// # Behavior (in natsbus)
+//
+//   - client.go: with TrustedKeys, a reload leaves accounts and their imports alone.
+//   - client.go, operations.go: mappings are tried in order, and AddMapping replaces one in its place.
+//   - client.go: the ids of routes increase.
+//   - routes.go: routes are compared by URL, and a reload sorts them in place.
+//   - neighbours.go: the server drops a route to its own port at any address of its machine.
+//   - principals.go, replies.go: mappings precede imports and apply to replies; replies to imported
+//     requests travel below _R_; the first imported request can lose its reply.
+//   - leafaccounts.go: an imported request names its account in the header Nats-Request-Info.
+//   - inboxguard.go: RegisterUser without an account only replaces a connection's permissions.
+//   - leafguard.go: a leaf node's cluster name goes into the route protocol unquoted.
+package natsx

@@ -1,0 +1,88 @@
+package natsx
+
+import (
+	"crypto/tls"
+	"net"
+	"reflect"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// RouteConns returns the TLS connections of a server's established routes. nats-server has no API to
+// close a route and no dialer option for routes, and a tls.Config never sees the connections that it dials.
+func RouteConns(srv *server.Server) (conns []*tls.Conn) {
+	var routes []reflect.Value
+	s := reflect.ValueOf(srv).Elem()
+	mu := field[sync.RWMutex](s, "mu")
+	mu.RLock()
+	for _, name := range []string{"routes", "accRoutes"} {
+		for _, group := range s.FieldByName(name).Seq2() {
+			for _, route := range group.Seq2() {
+				if !route.IsNil() {
+					routes = append(routes, route.Elem())
+				}
+			}
+		}
+	}
+	mu.RUnlock()
+	for _, route := range routes {
+		mu := field[sync.RWMutex](route, "mu")
+		mu.RLock()
+		if conn, ok := (*field[net.Conn](route, "nc")).(*tls.Conn); ok {
+			conns = append(conns, conn)
+		}
+		mu.RUnlock()
+	}
+	return conns
+}
+
+// SetMaxPayload sets the size of the largest message that one connection may send. The server has
+// a single option for clients and leaf nodes.
+func SetMaxPayload(c server.ClientAuthentication, bytes int32) {
+	atomic.StoreInt32(field[int32](reflect.ValueOf(c).Elem(), "mpay"), bytes)
+}
+
+// infoReceived is the server's flag for a connection that has described itself with INFO.
+const infoReceived = 1 << 1
+
+// FreezeLeafInfo makes the server ignore the names in all further INFO messages of a leaf node.
+func FreezeLeafInfo(c server.ClientAuthentication) {
+	locked(c, func(client reflect.Value) {
+		flags := writable(client, "flags")
+		flags.SetUint(flags.Uint() | infoReceived)
+	})
+}
+
+// ClearInvalidCluster removes a leaf node's cluster name if it contains a separator of the NATS
+// protocol, and reports whether it has.
+func ClearInvalidCluster(c server.ClientAuthentication) (invalid bool) {
+	locked(c, func(client reflect.Value) {
+		name := field[string](client.FieldByName("leaf").Elem(), "remoteCluster")
+		if invalid = strings.ContainsAny(*name, " \t\r\n"); invalid {
+			*name = ""
+		}
+	})
+	return invalid
+}
+
+// locked calls f with the server's struct of a connection, under its lock.
+func locked(c server.ClientAuthentication, f func(client reflect.Value)) {
+	client := reflect.ValueOf(c).Elem()
+	mu := field[sync.RWMutex](client, "mu")
+	mu.Lock()
+	defer mu.Unlock()
+	f(client)
+}
+
+// field returns the address of a struct's field. It panics unless the field has type T.
+func field[T any](of reflect.Value, name string) *T {
+	return writable(of, name).Addr().Interface().(*T)
+}
+
+func writable(of reflect.Value, name string) reflect.Value {
+	f := of.FieldByName(name)
+	return reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem()
+}
