@@ -47,6 +47,7 @@ type cluster struct {
 	places   []*place
 	fanouts  []member
 	gateway  member      // nil without one
+	backup   *process    // continuous
 	etcd     string      // URL of the gateway
 	hub      *hub        // nil if clients connect to the nodes
 	net      *network    // nil on the loopback interface
@@ -75,12 +76,19 @@ type node struct {
 	power sync.Mutex // taken while it has none
 }
 
+// emptyCluster has no members yet.
+func emptyCluster(dir, bin string) (*cluster, error) {
+	c := &cluster{dir: dir, bin: bin, secret: filepath.Join(dir, "secret"), excused: map[string]int{}}
+	return c, os.WriteFile(c.secret, []byte("a-secret-of-the-torture-alone"), 0o600)
+}
+
 // newCluster makes the members in a folder, without starting them.
 func newCluster(dir, bin string, nw *network, withHub bool, newDisk func(dir string) (disk, error), env ...string) (*cluster, error) {
-	c := &cluster{dir: dir, bin: bin, secret: filepath.Join(dir, "secret"), env: env, net: nw, excused: map[string]int{}}
-	if err := os.WriteFile(c.secret, []byte("a-secret-of-the-torture-alone"), 0o600); err != nil {
+	c, err := emptyCluster(dir, bin)
+	if err != nil {
 		return nil, err
 	}
+	c.env, c.net = env, nw
 	if err := c.makePlaces(newDisk); err != nil {
 		return nil, err
 	}
@@ -273,6 +281,7 @@ func (c *cluster) close() {
 	for _, p := range c.members() {
 		p.Kill()
 	}
+	c.backup.Kill()
 	if c.admin != nil {
 		c.admin.Close()
 	}

@@ -35,7 +35,11 @@ func newStack(dir, bin string) (*cluster, error) {
 		return nil, err
 	}
 	s.env = append(os.Environ(), "KVORUM_IMAGE="+s.image)
-	c := &cluster{dir: dir, excused: map[string]int{}, stack: s}
+	c, err := emptyCluster(dir, bin)
+	if err != nil {
+		return nil, err
+	}
+	c.stack = s
 	etcd, err := freePort()
 	if err != nil {
 		return nil, err

@@ -163,7 +163,7 @@ func (w *etcdWatcher) fill(committed []*kvpb.Event) {
 		for _, s := range log.Steps {
 			for _, e := range s.Events {
 				if is := known[place{e.Kv.ModRevision, string(e.Kv.Key)}]; is != nil {
-					e.Sub, e.Expired = is.Sub, is.Expired
+					e.Sub, e.Expired, e.Kv.TtlMillis = is.Sub, is.Expired, is.Kv.TtlMillis
 				}
 			}
 		}

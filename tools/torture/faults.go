@@ -50,6 +50,7 @@ var kinds = []kind{
 	{name: "pause-follower", strike: func(f *fault) error { return f.pause(f.follower()) }},
 	{name: "kill-fanout", strike: (*fault).killFanout},
 	{name: "pause-fanout", strike: func(f *fault) error { return f.pause(f.fanout()) }},
+	{name: "kill-backup", alone: true, strike: (*fault).killBackup},
 	{name: "kill-hub", needs: needsHub, strike: func(f *fault) error { return f.killHub(f.hubServer()) }},
 	{name: "kill-all-hubs", needs: needsHub, strike: func(f *fault) error { return f.killHub(f.c.hub.servers...) }},
 	{name: "pause-hub", needs: needsHub, strike: func(f *fault) error { return f.pause(f.hubServer()) }},

@@ -20,15 +20,16 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/check"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/torture/internal/features"
 )
 
 // allKeys is the whole store.
 var allKeys = client.All()
 
 // others reports keys that are written by requests which are not recorded: those
-// of leases, of the queues of locks, of the guest, and of bursts.
+// of leases, of the queues of locks, of the guest, of bursts, and of the feature clients.
 func others(key []byte) bool {
-	for _, prefix := range []string{"/lease/", "/locks/", guestKeys, burstKey} {
+	for _, prefix := range []string{"/lease/", "/locks/", guestKeys, burstKey, features.Prefix} {
 		if strings.HasPrefix(string(key), prefix) {
 			return true
 		}

@@ -64,7 +64,7 @@ func (work *leaseWork) one(c *client.Client, i int, rng *rand.Rand) {
 		return
 	}
 	for range rng.IntN(6) {
-		if !work.wait(ttl/3) || !work.renew(c, x) {
+		if !work.l.wait(ttl/3) || !work.renew(c, x) {
 			return
 		}
 	}
@@ -97,7 +97,7 @@ func (work *leaseWork) renew(c *client.Client, x *check.Lease) bool {
 
 // watchEnd asks for the key until it is gone.
 func (work *leaseWork) watchEnd(c *client.Client, x *check.Lease, key string) {
-	for work.wait(100 * time.Millisecond) {
+	for work.l.wait(100 * time.Millisecond) {
 		_, err := c.Get(work.l.ctx, key)
 		if errors.Is(err, client.ErrNotFound) {
 			work.gone(x, "its key was")
@@ -112,13 +112,4 @@ func (work *leaseWork) watchEnd(c *client.Client, x *check.Lease, key string) {
 // gone takes note of a lease that was seen to be over.
 func (work *leaseWork) gone(x *check.Lease, how string) {
 	x.Gone, x.How = work.l.rec.now(), how
-}
-
-func (work *leaseWork) wait(d time.Duration) bool {
-	select {
-	case <-work.l.ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

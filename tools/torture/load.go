@@ -78,6 +78,9 @@ func startLoad(c *cluster, rec *recorder, col *collector, phase, rate int, seed 
 	if err == nil {
 		err = errors.Join(l.keyValue.startClients(seed), l.keyValue.startWatchers())
 	}
+	if err == nil {
+		err = startFeatureClients(l, seed)
+	}
 	if err == nil && c.login != nil {
 		err = startGuest(l)
 	}
@@ -91,6 +94,16 @@ func startLoad(c *cluster, rec *recorder, col *collector, phase, rate int, seed 
 func (l *load) end() {
 	l.stop()
 	l.writing.Wait()
+}
+
+// wait reports whether the phase still goes on after a while.
+func (l *load) wait(d time.Duration) bool {
+	select {
+	case <-l.ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
 }
 
 // urls is where a client connects: half of them to one node only, so that some

@@ -35,13 +35,16 @@ func run(ctx context.Context, args []string) error {
 	fs.StringVar(&o.disk, "disk", "power", "disks of the nodes: power, which can fail, or host, which are this machine's")
 	fs.StringVar(&o.mutant, "mutant", "", "builds the services with this planted mistake (docs/internals/track-record.md), which has to be found")
 	fs.BoolVar(&o.containers, "containers", false, "tortures the stack of docker-compose.yml instead; to be run from the repository")
-	fs.BoolVar(&o.users, "users", false, "enable authentication, and grant and revoke the permissions of one client")
+	fs.BoolVar(&o.users, "users", true, "enable authentication, and grant and revoke the permissions of one client; --hub and --containers turn it off")
 	fs.BoolVar(&o.hub, "hub", false, "all clients connect to three stock NATS servers, configured by kvorum nats-config, which fail too")
 	fs.BoolVar(&o.soak, "soak", false, "run a soak test: scaled-down lifetimes and sizes, TLS, users and long-lived clients (docs/internals/torture.md)")
 	fs.BoolVar(&o.race, "race", false, "with --soak: build the services with the race detector, and do not check their resources")
 	fs.StringVar(&o.reportFile, "report", "", "file for the report as JSON")
 	if err := svc.Parse(fs, args); err != nil {
 		return err
+	}
+	if !fs.Changed("users") && (o.hub || o.containers) {
+		o.users = false
 	}
 	if os.Getenv(isolated) != "" {
 		return tortured(ctx, o)
@@ -97,7 +100,7 @@ func tortured(ctx context.Context, o options) error {
 	case ctx.Err() != nil:
 		t.report.Verdict = "interrupted, nothing wrong until then"
 	default:
-		t.report.Verdict = "passed: no acknowledged write was lost, no read was stale"
+		t.report.Verdict = "passed: no acknowledged write was lost, no read was stale, the backup restores the cluster"
 	}
 	t.report.print(os.Stdout)
 	if o.reportFile != "" {

@@ -85,6 +85,9 @@ func (t *torture) found(ctx context.Context) error {
 	t.c, c.fail, c.say = c, t.fail, say
 	if t.users {
 		c.login = rootLogin
+		c.addBackup("--user", rootName+":"+rootName)
+	} else {
+		c.addBackup()
 	}
 	if err := t.choose(kinds); err != nil {
 		return err
@@ -92,6 +95,9 @@ func (t *torture) found(ctx context.Context) error {
 	err = c.start(ctx)
 	if err == nil && t.users {
 		err = c.enableUsers(ctx)
+	}
+	if err == nil {
+		err = c.startFeatures(ctx)
 	}
 	if err != nil {
 		c.close()
@@ -169,7 +175,8 @@ func (t *torture) next() kind {
 }
 
 // onePhase lets clients work while faults come and go until a time, closes the
-// history and judges it. A failure leaves the history in the run's folder.
+// history, judges it, and compares the cluster with its backup. A failure
+// leaves the history in the run's folder.
 func (t *torture) onePhase(ctx context.Context, phase int, until time.Time) error {
 	say("phase %d", phase)
 	rec := newRecorder(t.meter)
@@ -202,7 +209,7 @@ func (t *torture) onePhase(ctx context.Context, phase int, until time.Time) erro
 	}
 	if err == nil && t.c.alive() {
 		t.report.judged(l)
-		return nil
+		return t.c.compareWithBackup(context.WithoutCancel(ctx))
 	}
 	dump(filepath.Join(t.dir, fmt.Sprintf("history-phase-%d", phase)), l)
 	return err
@@ -246,8 +253,8 @@ func (t *torture) oneFault(ctx context.Context) error {
 	return nil
 }
 
-// closeHistory waits until nothing is under way any more: no lease is left that
-// could run out, and nothing has changed for a while. It returns the store then,
+// closeHistory waits until nothing is under way any more: no key is about to
+// expire, and nothing has changed for a while. It returns the store then,
 // with all nodes agreeing about it.
 func (t *torture) closeHistory(l *load) (end *kvpb.RangeResponse, err error) {
 	ctx := context.Background()
@@ -255,18 +262,13 @@ func (t *torture) closeHistory(l *load) (end *kvpb.RangeResponse, err error) {
 		return nil, err
 	}
 	changed, last := time.Now(), int64(0)
-	err = t.c.until(ctx, "the end of all leases", func() error {
-		now, err := t.c.admin.Range(ctx, allKeys)
+	err = t.c.until(ctx, "the store to settle", func() error {
+		revision, err := t.c.expired(ctx)
+		if revision != last {
+			changed, last = time.Now(), revision
+		}
 		if err != nil {
 			return err
-		}
-		if now.Revision != last {
-			changed, last = time.Now(), now.Revision
-		}
-		for _, kv := range now.KVs {
-			if kv.Lease != 0 {
-				return fmt.Errorf("%s still has one", kv.Key)
-			}
 		}
 		if time.Since(changed) < settle {
 			return fmt.Errorf("revision %d is new", last)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -21,7 +20,6 @@ type soak struct {
 	*torture
 	pki       *pki.PKI
 	clients   *longlived.Group
-	backup    *process
 	endpoints []string // of etcd's API in the nodes
 	monitored []*monitored
 	rotations int // of the CA
@@ -36,7 +34,6 @@ func (s *soak) run(ctx context.Context) error {
 		return err
 	}
 	defer s.c.close()
-	defer s.backup.Kill()
 	err := s.age(ctx)
 	s.clients.Stop()
 	if err == nil && ctx.Err() == nil {
@@ -100,16 +97,14 @@ func (s *soak) verify(ctx context.Context) error {
 	if status.Compacted == 0 || s.logged(scrubDone) == 0 || s.rotations == 0 {
 		return fmt.Errorf("the cluster did not age: compacted up to %d, %d scrubs, %d CA rotations", status.Compacted, s.logged(scrubDone), s.rotations)
 	}
-	errs := []error{s.c.until(ctx, "a complete backup", func() error { return s.clients.CheckBackup(s.backupDir()) })}
-	if !s.race { // the detector's memory grows by itself
+	errs := []error{s.c.compareWithBackup(ctx), command(s.c.backup.path, "snapshot", "status", s.c.backupDir())} // the latter verifies all bases
+	if !s.race {                                                                                                 // the detector's memory grows by itself
 		for _, m := range s.monitored {
 			errs = append(errs, m.checkGrowth(s.time))
 		}
 	}
 	return errors.Join(errs...)
 }
-
-func (s *soak) backupDir() string { return filepath.Join(s.dir, "backup") }
 
 const scrubDone = "the scrub is done"
 

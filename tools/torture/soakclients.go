@@ -4,13 +4,16 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/nats-io/nats.go"
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/torture/internal/features"
 	"github.com/kvorum/kvorum/tools/torture/internal/longlived"
 )
 
@@ -43,10 +46,10 @@ func (s *soak) startClients(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.backup.Start(); err != nil {
+	if err := s.c.startFeatures(ctx); err != nil {
 		return err
 	}
-	s.clients.TrackBackup(s.backupDir())
+	s.clients.TrackBackup(s.c.backupDir())
 	for _, way := range []struct {
 		name, lock string
 		endpoints  []string
@@ -67,6 +70,16 @@ func (s *soak) startClients(ctx context.Context) error {
 		if way.endpoints == nil {
 			s.clients.Sequence("hot-key", certificate, password, hotKeyBytes, hotKeyInterval)
 		}
+	}
+	for i := range featureClients {
+		w := features.Worker{Client: s.c.admin, Rand: rand.New(rand.NewPCG(s.seed, uint64(600+i)))}
+		s.clients.Repeat(fmt.Sprint("features ", i+1), 2*churnInterval, func(ctx context.Context) error {
+			err := w.Step(ctx)
+			if errors.Is(err, features.ErrUnexpected) {
+				s.fail("feature client %d: %v", i+1, err)
+			}
+			return err
+		})
 	}
 	s.clients.Repeat("short connection", 500*time.Millisecond, s.shortConnection)
 	return nil

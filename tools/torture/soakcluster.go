@@ -30,6 +30,9 @@ const (
 	renewalsPerCA       = 25
 )
 
+// baseIntervalMax bounds the events that the final restore replays, most of all those of the hot key.
+const baseIntervalMax = 4 * time.Minute
+
 // configure creates the cluster with TLS, metrics and scaled lifetimes, without starting it.
 func (s *soak) configure() (err error) {
 	if s.c, err = s.cluster(); err != nil {
@@ -74,8 +77,8 @@ func (s *soak) configure() (err error) {
 	if err := s.add(c.gateway, nil, "", append(s.pki.Flags("gateway"), "--nats-ca-file", s.pki.Bundle())); err != nil {
 		return err
 	}
-	s.backup = c.process("backup", "kvorum", nil, append(s.pki.Flags(rootName), "--server", c.urls(), "snapshot", "save", "--follow", s.backupDir()))
-	s.monitored = append(s.monitored, &monitored{process: s.backup})
+	c.addBackup(append(s.pki.Flags(rootName), "--base-every", min(s.time*2/5, baseIntervalMax).String())...)
+	s.monitored = append(s.monitored, &monitored{process: c.backup})
 	return s.choose(soakKinds())
 }
 

@@ -31,7 +31,7 @@ func checkSoakFlags(fs *pflag.FlagSet, o options) error {
 	case o.time < soakMinTime:
 		return svc.Usagef("--soak needs a --time of at least %v", soakMinTime)
 	}
-	for _, name := range []string{"bin", "containers", "disk", "phase", "rate", "report"} {
+	for _, name := range []string{"bin", "containers", "disk", "phase", "rate", "report", "users"} {
 		if fs.Changed(name) {
 			return svc.Usagef("--%s does not apply to --soak", name)
 		}

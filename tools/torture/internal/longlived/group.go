@@ -10,11 +10,10 @@ import (
 
 // Group runs tasks and tracks their progress.
 type Group struct {
-	ctx       context.Context
-	cancel    context.CancelFunc
-	fail      func(error)
-	running   sync.WaitGroup
-	sequences []*sequence
+	ctx     context.Context
+	cancel  context.CancelFunc
+	fail    func(error)
+	running sync.WaitGroup
 
 	mu    sync.Mutex
 	tasks []*Progress

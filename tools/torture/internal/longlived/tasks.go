@@ -15,7 +15,6 @@ const checkInterval = 500 * time.Millisecond
 // Sequence has one client write a step at every interval, and another one read and watch them.
 func (g *Group) Sequence(name string, writer, reader Client, headBytes int, interval time.Duration) {
 	s := &sequence{prefix: Prefix + name + "/", headBytes: headBytes}
-	g.sequences = append(g.sequences, s)
 	g.Repeat(name+" write", interval, s.writeWith(writer))
 	g.start(name+" watch", checkInterval, func(ctx context.Context, advance func()) error {
 		return s.follow(ctx, reader, func() error {

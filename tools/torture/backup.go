@@ -1,0 +1,175 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/backup"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/torture/internal/features"
+)
+
+// lastKey is written after everything else that a restore must have.
+const lastKey = features.Prefix + "last"
+
+func (c *cluster) backupDir() string { return filepath.Join(c.dir, "backup") }
+
+// addBackup adds the continuous backup, without starting it. It knows the places of later nodes too.
+func (c *cluster) addBackup(flags ...string) {
+	urls := c.urls()
+	if len(c.places) > 0 {
+		urls = strings.Join(of(c.places, (*place).url), ",")
+	}
+	c.backup = c.process("backup", "kvorum", nil, append([]string{"--server", urls, "snapshot", "save", "--follow", c.backupDir()}, flags...))
+}
+
+// startFeatures creates rules and buckets, starts the backup, and waits for its first base.
+func (c *cluster) startFeatures(ctx context.Context) error {
+	if err := c.until(ctx, "rules and buckets", func() error { return features.Setup(ctx, c.admin) }); err != nil {
+		return err
+	}
+	if err := c.backup.Start(); err != nil {
+		return err
+	}
+	_, err := c.awaitBackup(ctx, 1)
+	return err
+}
+
+// awaitBackup waits until the backup has a revision, and describes its last base and what follows.
+func (c *cluster) awaitBackup(ctx context.Context, revision int64) (description string, err error) {
+	err = c.until(ctx, fmt.Sprint("the backup of revision ", revision), func() error {
+		pages, err := backup.Open(c.backupDir(), backup.Until{})
+		if err != nil {
+			return err
+		}
+		defer pages.Close()
+		var reached int64
+		for events, entries := 0, 0; ; {
+			page, err := pages.Next()
+			switch {
+			case errors.Is(err, io.EOF) && reached >= revision:
+				description = fmt.Sprintf("a base, %d events and %d journal entries", events, entries)
+				return nil
+			case err != nil:
+				return fmt.Errorf("after revision %d: %w", reached, err)
+			case page.Entry != nil:
+				entries++
+			}
+			reached, events = page.Revision, events+len(page.Events)
+		}
+	})
+	return description, err
+}
+
+// expired returns the store's revision, and an error while a key is about to expire.
+func (c *cluster) expired(ctx context.Context) (revision int64, err error) {
+	now, err := c.admin.Range(ctx, allKeys)
+	if err != nil {
+		return 0, err
+	}
+	if i := slices.IndexFunc(now.KVs, features.Expiring); i >= 0 {
+		err = fmt.Errorf("%s has not expired", now.KVs[i].Key)
+	}
+	return now.Revision, err
+}
+
+// compareWithBackup restores the backup to a new node, and compares that with the cluster.
+// Nobody may write meanwhile. It compacts the cluster's history, as a restore does.
+func (c *cluster) compareWithBackup(ctx context.Context) error {
+	var last *client.PutResult
+	err := c.until(ctx, "the last write", func() (err error) {
+		if _, err = c.expired(ctx); err == nil {
+			last, err = c.admin.Put(ctx, lastKey, nil)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	description, err := c.awaitBackup(ctx, last.Revision)
+	if err != nil {
+		return err
+	}
+	err = c.until(ctx, "a compaction", func() error {
+		if _, err := c.admin.Compact(ctx, last.Revision, false); !errors.Is(err, client.ErrCompacted) {
+			return err
+		}
+		return nil // an answer was lost
+	})
+	if err != nil {
+		return err
+	}
+	dir := filepath.Join(c.dir, "restored")
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+	node, url, err := c.restore(dir)
+	if err != nil {
+		return fmt.Errorf("restoring the backup: %w", err)
+	}
+	defer node.Kill()
+	contents, err := c.compare(ctx, url)
+	if err == nil {
+		say("the restore of %s equals the cluster: %v", description, contents)
+	}
+	return err
+}
+
+// restore restores the backup into dir as a cluster of one node, and starts that.
+func (c *cluster) restore(dir string) (node *process, url string, err error) {
+	var peer, route, listen string
+	for _, address := range []*string{&peer, &route, &listen} {
+		if *address, err = c.freeAddress(); err != nil {
+			return nil, "", err
+		}
+	}
+	flags := []string{"--name", "restored", "--data-dir", dir, "--peers", "restored=" + peer}
+	node = c.process("restored", "kvorum-node", nil, slices.Concat(flags, nodeFlags,
+		[]string{"--peer-listen", peer, "--route-listen", route, "--listen", listen, "--secret-file", c.secret}))
+	if err := command(node.path, append([]string{"restore", c.backupDir()}, flags...)...); err != nil {
+		return nil, "", err
+	}
+	return node, "nats://" + listen, node.Start()
+}
+
+// compare waits until the node at url has the cluster's contents. Retained versions and markers
+// still expire, at the same time in both stores, but each one sweeps them when it gets to it.
+func (c *cluster) compare(ctx context.Context, url string) (contents features.Contents, err error) {
+	var opts []client.Option
+	if c.login != nil {
+		opts = append(opts, client.NATS(rootLogin...))
+	}
+	patient, cancel := context.WithTimeout(ctx, healPatience)
+	defer cancel()
+	restored, err := client.Connect(patient, url, opts...)
+	if err != nil {
+		return nil, fmt.Errorf("connecting to the restored node: %w", err)
+	}
+	defer restored.Close()
+	err = c.until(ctx, "the restored node to equal the cluster", func() error {
+		copied, err := features.Read(ctx, restored)
+		if err != nil {
+			return fmt.Errorf("reading the restored node: %w", err)
+		}
+		if contents, err = features.Read(ctx, c.admin); err != nil {
+			return fmt.Errorf("reading the cluster: %w", err)
+		}
+		return features.Compare(contents, copied)
+	})
+	return contents, err
+}
+
+func (f *fault) killBackup() error {
+	f.c.backup.Kill()
+	f.hold(0, 4*time.Second)
+	return f.c.backup.Start()
+}
