@@ -133,8 +133,12 @@ phase integration "real processes with users enabled" 'KVORUM_TEST_USERS=1 $GOTE
 	"^Test(Story|BadInput|Forms|Discovery|Batch|MsgID|Feed|Lease|KeyTTL|LockStory|Election|MoveLeader|GracefulStop|FanoutTakeover|\
 SnapshotToFollower|AllKilledAtOnce|GrowFromOne|LostDisk|DamagedWhileRunning|BackupUnderWrites|Restore)\$"'
 phase integration "etcd conformance of a gateway in a node" '$GOTEST -count=1 -run TestConformance ./tests/etcd -inside'
-# An odd seed puts the gateways in the nodes.
-phase integration "faults with gateways in the nodes" "\$GOTEST -count=1 -run TestTorture ./tests/etcd/torture -seed $((2 * seed + 1))"
+if linux; then
+	phase integration "faults of gateways, alone and in the nodes" "go run ./tools/torture --bin \"\$KVORUM_BIN\" --seed $seed --time 70s --rate 300 --disk host \
+		--faults kill-gateway,kill-gateways,stop-gateway,pause-gateway,kill-leader,stop-leader,pause-leader,kill-follower,pause-follower,kill-all"
+else
+	skip integration "faults of gateways: need Linux"
+fi
 
 if linux; then
 	phase system "soak" "$make soak TIME=2m SEED=$seed"

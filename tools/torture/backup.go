@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
@@ -166,10 +165,4 @@ func (c *cluster) compare(ctx context.Context, url string) (contents features.Co
 		return features.Compare(contents, copied)
 	})
 	return contents, err
-}
-
-func (f *fault) killBackup() error {
-	f.c.backup.Kill()
-	f.hold(0, 4*time.Second)
-	return f.c.backup.Start()
 }

@@ -25,8 +25,9 @@ import (
 
 // How many members there are.
 const (
-	nodesCount   = 3
-	fanoutsCount = 2
+	nodesCount    = 3
+	fanoutsCount  = 2
+	gatewaysCount = 2 // beside the one in each node
 )
 
 // Flags of every node: no compaction but that of the clients, which keep what
@@ -46,9 +47,9 @@ type cluster struct {
 	env      []string
 	places   []*place
 	fanouts  []member
-	gateway  member      // nil without one
+	gateways []member    // those that are processes of their own
 	backup   *process    // continuous
-	etcd     string      // URL of the gateway
+	etcd     []string    // their addresses
 	hub      *hub        // nil if clients connect to the nodes
 	net      *network    // nil on the loopback interface
 	stack    *stack      // nil but where the members are containers
@@ -120,7 +121,7 @@ func newCluster(dir, bin string, nw *network, withHub bool, newDisk func(dir str
 		}
 		c.fanouts = append(c.fanouts, c.process(name, "kvorum-watch", h, args))
 	}
-	return c, c.addGateway(strings.Join(of(founders, (*place).url), ","))
+	return c, c.addGateways(strings.Join(of(founders, (*place).url), ","))
 }
 
 // newNode makes a node that is at a place, under a name that none had.
@@ -134,23 +135,8 @@ func (c *cluster) newNode(p *place, flags ...string) *node {
 	}
 	return &node{place: p, member: c.process(name, "kvorum-node", p.host, slices.Concat([]string{
 		"--name", name, "--peer-listen", p.peer, "--route-listen", p.route, "--listen", p.client,
-		"--data-dir", p.dataDir(), "--secret-file", c.secret,
+		"--etcd-listen", p.etcd, "--data-dir", p.dataDir(), "--secret-file", c.secret,
 	}, flags, nodeFlags))}
-}
-
-// addGateway adds one for etcd's API, on the machine of the clients.
-func (c *cluster) addGateway(nodes string) error {
-	listen, err := c.freeAddress()
-	if err != nil {
-		return err
-	}
-	c.etcd = "http://" + listen
-	connect := []string{"--nats", nodes, "--secret-file", c.secret}
-	if c.hub != nil {
-		connect = []string{"--nats", c.hub.urls(1)}
-	}
-	c.gateway = c.process("etcd-1", "kvorum-etcd", nil, append(connect, "--listen", listen, "--watch-progress-notify-interval", "100ms"))
-	return nil
 }
 
 // freeAddress is one of the loopback interface that stays the cluster's.
@@ -197,10 +183,7 @@ func (c *cluster) members() []member {
 	if c.hub != nil {
 		all = append(all, c.hub.servers...)
 	}
-	if c.gateway != nil {
-		all = append(all, c.gateway)
-	}
-	return append(all, c.fanouts...)
+	return slices.Concat(all, c.gateways, c.fanouts)
 }
 
 // start starts all members and connects the torture's own client.

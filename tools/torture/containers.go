@@ -44,7 +44,7 @@ func newStack(dir, bin string) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.env, c.etcd = append(s.env, "KVORUM_ETCD_PORT="+etcd), "http://127.0.0.1:"+etcd
+	s.env, c.etcd = append(s.env, "KVORUM_ETCD_PORT="+etcd), []string{"127.0.0.1:" + etcd}
 	for i := range nodesCount {
 		port, err := freePort()
 		if err != nil {

@@ -1,8 +1,8 @@
 //go:build linux
 
 // Command torture injects faults into a cluster of real processes and judges
-// what its clients saw. It starts three storage nodes, two fan-outs and a
-// gateway for etcd's clients, as users run them, lets clients of every kind work
+// what its clients saw. It starts three storage nodes, two fan-outs and two
+// gateways for etcd's clients, beside those in the nodes. It lets clients of every kind work
 // on them, injects one fault after the other, and compares the recorded
 // histories with what is promised (libs/check).
 //
@@ -19,7 +19,7 @@
 // more are skipped, with a message.
 //
 // A run is a sequence of phases. In each phase, clients work (load.go,
-// leases.go, locks.go, watches.go, etcd.go, keyvalue.go, features.go) while random kinds of faults
+// leases.go, locks.go, watches.go, etcd*.go, keyvalue.go, features.go) while random kinds of faults
 // come and go (faults.go). At the end of a phase, everything is healed, and every node must
 // answer, catch up and have the same digest. The history is read from the first
 // revision of the phase on, and judged together with what was recorded

@@ -4,6 +4,8 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"math/rand/v2"
 	"time"
 )
@@ -13,7 +15,7 @@ const (
 	needsNetwork = 1 << iota // members with networks of their own
 	needsPower               // disks that can fail
 	needsStack               // containers
-	needsFiles               // the files of the nodes
+	needsFiles               // the files and processes of the members
 	needsHub                 // --hub
 )
 
@@ -37,6 +39,8 @@ type fault struct {
 	rng  *rand.Rand
 	any  []kind // what can be combined
 	note func(format string, args ...any)
+	// accompanied: other faults come at the same time.
+	accompanied bool
 }
 
 // kinds are all kinds of faults.
@@ -50,9 +54,13 @@ var kinds = []kind{
 	{name: "pause-follower", strike: func(f *fault) error { return f.pause(f.follower()) }},
 	{name: "kill-fanout", strike: (*fault).killFanout},
 	{name: "pause-fanout", strike: func(f *fault) error { return f.pause(f.fanout()) }},
-	{name: "kill-backup", alone: true, strike: (*fault).killBackup},
-	{name: "kill-hub", needs: needsHub, strike: func(f *fault) error { return f.killHub(f.hubServer()) }},
-	{name: "kill-all-hubs", needs: needsHub, strike: func(f *fault) error { return f.killHub(f.c.hub.servers...) }},
+	{name: "kill-gateway", needs: needsFiles, strike: func(f *fault) error { return f.kill(f.gateway()) }},
+	{name: "kill-gateways", needs: needsFiles, strike: func(f *fault) error { return f.kill(f.c.gateways...) }},
+	{name: "stop-gateway", needs: needsFiles, strike: func(f *fault) error { return f.restart(f.gateway()) }},
+	{name: "pause-gateway", needs: needsFiles, strike: func(f *fault) error { return f.pause(f.gateway()) }},
+	{name: "kill-backup", alone: true, strike: func(f *fault) error { return f.kill(f.c.backup) }},
+	{name: "kill-hub", needs: needsHub, strike: func(f *fault) error { return f.kill(f.hubServer()) }},
+	{name: "kill-all-hubs", needs: needsHub, strike: func(f *fault) error { return f.kill(f.c.hub.servers...) }},
 	{name: "pause-hub", needs: needsHub, strike: func(f *fault) error { return f.pause(f.hubServer()) }},
 	{name: "isolate-leader", needs: needsNetwork, strike: func(f *fault) error { return f.isolate(f.leader()) }},
 	{name: "isolate-follower", needs: needsNetwork, strike: func(f *fault) error { return f.isolate(f.follower()) }},
@@ -125,10 +133,16 @@ func (f *fault) fanout() member {
 	return p
 }
 
-func (f *fault) kill(n *node) error {
-	n.Kill()
+// kill kills members, and starts them again after a while.
+func (f *fault) kill(members ...member) (err error) {
+	for _, p := range members {
+		p.Kill()
+	}
 	f.hold(0, 4*time.Second)
-	return n.Start()
+	for _, p := range members {
+		err = errors.Join(err, p.Start())
+	}
+	return err
 }
 
 func (f *fault) killAll() error {
@@ -147,8 +161,11 @@ func (f *fault) killAll() error {
 // stopPatienceOfNode is how long a node may take to stop in order.
 const stopPatienceOfNode = 20 * time.Second
 
-func (f *fault) restart(n *node) error {
-	if !n.Terminate(stopPatienceOfNode) {
+// restart stops a member in order. Only other faults at the same time excuse a failure to do so.
+func (f *fault) restart(n member) error {
+	if !f.accompanied && !n.Terminate(healPatience) {
+		return fmt.Errorf("%s did not stop in order: %s", n.Name(), tail(n))
+	} else if f.accompanied && !n.Terminate(stopPatienceOfNode) {
 		f.note("%s did not stop in order", n.Name())
 	}
 	f.hold(0, 2*time.Second)
@@ -179,7 +196,7 @@ func (f *fault) combined() error {
 	done := make(chan error, count)
 	for range count {
 		k := f.any[f.rng.IntN(len(f.any))]
-		one := &fault{ctx: f.ctx, c: f.c, rng: rand.New(rand.NewPCG(f.rng.Uint64(), 0)),
+		one := &fault{accompanied: true, ctx: f.ctx, c: f.c, rng: rand.New(rand.NewPCG(f.rng.Uint64(), 0)),
 			note: func(format string, args ...any) { f.note(k.name+" "+format, args...) }}
 		f.note("%s", k.name)
 		go func() { done <- k.strike(one) }()

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"time"
 
 	"github.com/kvorum/kvorum/tools/torture/internal/features"
 )
@@ -25,7 +24,7 @@ func startFeatureClients(l *load, seed uint64) error {
 		l.writing.Go(func() {
 			defer c.Close()
 			for l.wait(rand.N(l.pace)) {
-				ctx, cancel := context.WithTimeout(context.Background(), 8*time.Second)
+				ctx, cancel := context.WithTimeout(context.Background(), requestPatience)
 				if err := w.Step(ctx); errors.Is(err, features.ErrUnexpected) {
 					l.c.fail("feature client %d: %v", i, err)
 				}

@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -131,16 +130,4 @@ func (f *fault) hubServer() member {
 	p := f.c.hub.servers[f.rng.IntN(len(f.c.hub.servers))]
 	f.note("%s", p.Name())
 	return p
-}
-
-// killHub kills servers of the hub, and starts them again after a while.
-func (f *fault) killHub(servers ...member) (err error) {
-	for _, p := range servers {
-		p.Kill()
-	}
-	f.hold(0, 4*time.Second)
-	for _, p := range servers {
-		err = errors.Join(err, p.Start())
-	}
-	return err
 }

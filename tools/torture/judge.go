@@ -45,6 +45,10 @@ func judge(l *load, end *kvpb.RangeResponse) error {
 		return err
 	}
 	slices.SortStableFunc(rec.ops, func(a, b check.Op) int { return cmp.Compare(a.Call, b.Call) })
+	events := slices.Concat(check.Before(col.start), col.events)
+	if err := completeEtcd(rec.ops, l.etcdWatches.views, events); err != nil {
+		return fmt.Errorf("watches: %w", err)
+	}
 	h, err := l.keyValue.merge(check.History{Ops: rec.ops, Events: col.events, Start: col.start, Others: others})
 	if err != nil {
 		return fmt.Errorf("KeyValue calls: %w", err)
@@ -58,20 +62,21 @@ func judge(l *load, end *kvpb.RangeResponse) error {
 			compactions = append(compactions, c.Revision)
 		}
 	}
-	if l.watches.etcd != nil {
-		l.watches.etcd.fill(col.events)
-	}
 	watches := make([]check.Watch, len(rec.watches))
 	for i, w := range rec.watches {
 		watches[i] = *w
 	}
-	if err := check.Watches(slices.Concat(check.Before(col.start), col.events), compactions, watches); err != nil {
+	if err := check.Watches(events, compactions, watches); err != nil {
 		return fmt.Errorf("watches: %w", err)
 	}
 	if err := l.keyValue.judgeWatches(h); err != nil {
 		return err
 	}
-	if err := check.Leases(h, l.leases.seen, 0); err != nil {
+	var leases []check.Lease
+	for _, x := range l.leases.seen {
+		leases = append(leases, *x)
+	}
+	if err := check.Leases(h, leases, 0); err != nil {
 		return fmt.Errorf("leases: %w", err)
 	}
 	if err := check.Locks(h, l.locks.spans, 0); err != nil {

@@ -48,7 +48,7 @@ func (w *keyValueWatcher) matches(key string) bool {
 
 func (w *keyValueWatcher) run() {
 	defer func() { w.bucket.js.Conn().Close() }()
-	for l := w.work.l; !w.aborted() && (!w.bucket.open() || !w.watch()); time.Sleep(etcdWatchRetry) {
+	for l := w.work.l; !w.aborted() && (!w.bucket.open() || !w.watch()); time.Sleep(retryPause) {
 		if !w.over() {
 			continue
 		}
@@ -108,7 +108,7 @@ func (w *keyValueWatcher) watch() bool {
 	w.work.mu.Unlock()
 
 	renew := began.Add(3*time.Second + rand.N(20*time.Second))
-	tick := time.NewTicker(etcdWatchRetry)
+	tick := time.NewTicker(retryPause)
 	defer tick.Stop()
 	seen, initialized := map[string]int64{}, false
 	for !w.aborted() {

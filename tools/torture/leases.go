@@ -19,12 +19,12 @@ import (
 type leaseWork struct {
 	l       *load
 	mu      sync.Mutex
-	seen    []check.Lease
+	seen    map[int64]*check.Lease // by id
 	expired int
 }
 
 func startLeases(l *load) (*leaseWork, error) {
-	work := &leaseWork{l: l}
+	work := &leaseWork{l: l, seen: map[int64]*check.Lease{}}
 	for i := range leaseClients {
 		c, err := l.dial(i)
 		if err != nil {
@@ -54,7 +54,7 @@ func (work *leaseWork) one(c *client.Client, i int, rng *rand.Rand) {
 	defer func() {
 		work.mu.Lock()
 		defer work.mu.Unlock()
-		work.seen = append(work.seen, *x)
+		work.seen[x.ID] = x
 	}()
 	key := fmt.Sprintf("/lease/%d/%016x", i, uint64(x.ID))
 	if _, err := c.Put(work.l.ctx, key, []byte(key), client.WithLease(x.ID)); err != nil {

@@ -23,35 +23,46 @@ import (
 
 // Clients of a phase. Each does one thing at a time.
 const (
-	kvClients    = 20
-	etcdClients  = 2 // the last of these, where there is a gateway
+	kvClients    = 24
+	etcdClients  = 6 // the last of these
 	leaseClients = 3
 	lockClients  = 4
 	watchClients = 5
+	// gatewayReader is the id of the client that reads through each gateway after a fault.
+	gatewayReader = kvClients + lockClients + 1
+)
+
+const (
+	requestPatience = 8 * time.Second
+	retryPause      = 100 * time.Millisecond
+	// keptRevisions is about how many revisions a compaction leaves.
+	keptRevisions = 300
 )
 
 // load is the clients of one phase.
 type load struct {
-	c        *cluster
-	rec      *recorder
-	col      *collector
-	phase    int
-	pace     time.Duration // between two requests of one client
-	revised  atomic.Int64  // the highest revision that a client has seen
-	ctx      context.Context
-	stop     context.CancelFunc
-	writing  sync.WaitGroup // all but the watches
-	watching sync.WaitGroup
-	leases   *leaseWork
-	locks    *lockWork
-	watches  *watchWork
-	keyValue *keyValueWork
+	c           *cluster
+	rec         *recorder
+	col         *collector
+	phase       int
+	pace        time.Duration // between two requests of one client
+	revised     atomic.Int64  // the highest revision that a client has seen
+	ctx         context.Context
+	stop        context.CancelFunc
+	writing     sync.WaitGroup // all but the watches
+	watching    sync.WaitGroup
+	leases      *leaseWork
+	locks       *lockWork
+	watches     *watchWork
+	etcdWatches *etcdWatchWork
+	keyValue    *keyValueWork
 }
 
 // startLoad lets all clients of a phase begin.
 func startLoad(c *cluster, rec *recorder, col *collector, phase, rate int, seed uint64) (*load, error) {
 	l := &load{c: c, rec: rec, col: col, phase: phase, pace: time.Second * kvClients / time.Duration(rate)}
 	l.ctx, l.stop = context.WithCancel(context.Background())
+	l.raise(col.start.Revision)
 	l.keyValue = &keyValueWork{l: l}
 	if err := l.keyValue.createBucket(); err != nil {
 		l.stop()
@@ -60,7 +71,7 @@ func startLoad(c *cluster, rec *recorder, col *collector, phase, rate int, seed 
 	rec.meter.resume()
 	for i := range kvClients {
 		rng := rand.New(rand.NewPCG(seed, uint64(phase*1000+i)))
-		w := &kvClient{l: l, id: i, rng: rng, work: workload.New(fmt.Sprintf("p%d-c%d", phase, i), rng, false)}
+		w := &kvClient{l: l, id: i, rng: rng, work: workload.New(fmt.Sprintf("p%d-c%d", phase, i), rng, i >= kvClients-etcdClients)}
 		if err := w.connect(); err != nil {
 			l.end()
 			return nil, err
@@ -76,6 +87,8 @@ func startLoad(c *cluster, rec *recorder, col *collector, phase, rate int, seed 
 		}
 	}
 	if err == nil {
+		l.startEtcdLeases()
+		l.etcdWatches = startEtcdWatches(l)
 		err = errors.Join(l.keyValue.startClients(seed), l.keyValue.startWatchers())
 	}
 	if err == nil {
@@ -138,8 +151,9 @@ type kvClient struct {
 // connect gives half of the clients the Go client and lets the others speak the
 // protocol themselves, or that of etcd.
 func (w *kvClient) connect() error {
-	if url := w.l.c.etcd; url != "" && w.id >= kvClients-etcdClients {
-		w.caller, w.close = etcdCaller{url, w.l.c.token}, func() {}
+	if w.id >= kvClients-etcdClients {
+		e := w.l.c.newEtcdCaller(w.id)
+		w.caller, w.close = e, e.close
 		return nil
 	}
 	if w.id%4 < 2 {
@@ -188,7 +202,7 @@ func (w *kvClient) run() {
 func (w *kvClient) one(req proto.Message) {
 	w.n++
 	// Some give up early, so that outcomes stay unknown.
-	patience := 8 * time.Second
+	patience := requestPatience
 	if w.rng.IntN(30) == 0 {
 		patience = time.Duration(1+w.rng.IntN(300)) * time.Millisecond
 	}
@@ -216,28 +230,24 @@ func (w *kvClient) one(req proto.Message) {
 	w.l.rec.op(op, err, unknown)
 }
 
-// compactor forgets the past now and then, but only what was collected.
+// compactor forgets the past now and then, through either API, but only what was collected.
 func (l *load) compactor() {
 	c, err := l.dial(1)
 	if err != nil {
 		return
 	}
 	defer c.Close()
-	raw := libCaller{c}
-	for {
-		select {
-		case <-l.ctx.Done():
-			return
-		case <-time.After(5*time.Second + rand.N(5*time.Second)):
-		}
-		target := l.col.revision() - 300
+	etcd := l.c.newEtcdCaller(0)
+	defer etcd.close()
+	for l.wait(2*time.Second + rand.N(5*time.Second)) {
+		target := l.col.revision() - keptRevisions
 		if target <= l.col.start.Revision {
 			continue
 		}
 		req := &kvpb.CompactRequest{Revision: target, Physical: rand.IntN(3) == 0}
 		op := check.Op{Client: kvClients, Request: req, Call: l.rec.now()}
-		ctx, cancel := context.WithTimeout(context.Background(), 8*time.Second)
-		resp, err := raw.call(ctx, req, "")
+		ctx, cancel := context.WithTimeout(context.Background(), requestPatience)
+		resp, err := []caller{libCaller{c}, etcd}[rand.IntN(2)].call(ctx, req, "")
 		cancel()
 		op.Response, op.Repeated = resp.Message, resp.repeated
 		l.rec.op(op, err, unknownOutcome(err))

@@ -21,6 +21,7 @@ type place struct {
 	disk                disk
 	peer, route, client string // addresses of the buses
 	leaf                string // for the hub
+	etcd                string // of the gateway in the node
 }
 
 // dataDir is where a node keeps its data.
@@ -49,7 +50,7 @@ func (c *cluster) makePlaces(newDisk func(dir string) (disk, error)) error {
 		name := fmt.Sprintf("place-%d", i+1)
 		p := &place{}
 		if c.net == nil {
-			for _, address := range []*string{&p.peer, &p.route, &p.client, &p.leaf} {
+			for _, address := range []*string{&p.peer, &p.route, &p.client, &p.leaf, &p.etcd} {
 				var err error
 				if *address, err = c.freeAddress(); err != nil {
 					return err
@@ -64,6 +65,7 @@ func (c *cluster) makePlaces(newDisk func(dir string) (disk, error)) error {
 			p.route = net.JoinHostPort(p.host.address, routePort)
 			p.client = net.JoinHostPort(p.host.address, clientPort)
 			p.leaf = net.JoinHostPort(p.host.address, leafPort)
+			p.etcd = net.JoinHostPort(p.host.address, "2379")
 		}
 		var err error
 		if p.disk, err = newDisk(filepath.Join(c.dir, name)); err != nil {

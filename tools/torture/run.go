@@ -189,7 +189,9 @@ func (t *torture) onePhase(ctx context.Context, phase int, until time.Time) erro
 		return err
 	}
 	for n := 0; (n == 0 || time.Now().Before(until)) && ctx.Err() == nil && err == nil; n++ {
-		err = t.oneFault(ctx)
+		if err = t.oneFault(ctx); err == nil && t.c.alive() {
+			err = l.readThroughGateways(context.WithoutCancel(ctx))
+		}
 	}
 	t.meter.rest()
 	l.stop()
@@ -279,6 +281,9 @@ func (t *torture) closeHistory(l *load) (end *kvpb.RangeResponse, err error) {
 		return nil, err
 	}
 	if err := t.c.agree(ctx); err != nil {
+		return nil, err
+	}
+	if err := l.readThroughGateways(ctx); err != nil {
 		return nil, err
 	}
 	bounded, cancel := context.WithTimeout(ctx, healPatience)

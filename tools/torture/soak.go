@@ -20,7 +20,6 @@ type soak struct {
 	*torture
 	pki       *pki.PKI
 	clients   *longlived.Group
-	endpoints []string // of etcd's API in the nodes
 	monitored []*monitored
 	rotations int // of the CA
 }

@@ -53,7 +53,7 @@ func (s *soak) startClients(ctx context.Context) error {
 	for _, way := range []struct {
 		name, lock string
 		endpoints  []string
-	}{{"nats", "nats", nil}, {"gateway", "etcd", []string{s.c.etcd}}, {"etcd-in-nodes", "etcd", s.endpoints}} {
+	}{{"nats", "nats", nil}, {"gateway", "etcd", s.c.etcd}, {"etcd-in-nodes", "etcd", s.c.nodeEndpoints()}} {
 		certificate, err := s.dial(ctx, way.endpoints, soakUser, "")
 		if err != nil {
 			return err

@@ -8,7 +8,6 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -53,14 +52,8 @@ func (s *soak) configure() (err error) {
 		return err
 	}
 	c.login = []nats.Option{nats.Secure(s.pki.ClientConfig(rootName))}
-	c.etcd = strings.Replace(c.etcd, "http:", "https:", 1)
 	for _, n := range c.present() {
-		listen, err := s.address(n.host, "2379")
-		if err != nil {
-			return err
-		}
-		s.endpoints = append(s.endpoints, "https://"+listen)
-		flags := []string{"--etcd-listen", listen, "--audit-log", filepath.Join(s.dir, n.Name()+".audit")}
+		flags := []string{"--audit-log", filepath.Join(s.dir, n.Name()+".audit")}
 		if err := s.add(n.member, n.host, n.dataDir(), slices.Concat(flags, soakNodeFlags, s.pki.Flags("node"))); err != nil {
 			return err
 		}
@@ -74,8 +67,10 @@ func (s *soak) configure() (err error) {
 			return err
 		}
 	}
-	if err := s.add(c.gateway, nil, "", append(s.pki.Flags("gateway"), "--nats-ca-file", s.pki.Bundle())); err != nil {
-		return err
+	for _, g := range c.gateways {
+		if err := s.add(g, nil, "", append(s.pki.Flags("gateway"), "--nats-ca-file", s.pki.Bundle())); err != nil {
+			return err
+		}
 	}
 	c.addBackup(append(s.pki.Flags(rootName), "--base-every", min(s.time*2/5, baseIntervalMax).String())...)
 	s.monitored = append(s.monitored, &monitored{process: c.backup})

@@ -20,7 +20,6 @@ type watchWork struct {
 	l    *load
 	end  chan struct{} // closed when last is known
 	last api.Position  // of the phase's last event
-	etcd *etcdWatcher  // nil without a gateway
 }
 
 // watcher is one of them.
@@ -54,10 +53,6 @@ func startWatches(l *load) (*watchWork, error) {
 			defer func() { w.c.Close() }()
 			work.run(w)
 		})
-	}
-	if l.c.etcd != "" {
-		work.etcd = &etcdWatcher{l: l, work: work, etcd: etcdCaller{l.c.etcd, l.c.token}}
-		l.watching.Go(work.etcd.run)
 	}
 	return work, nil
 }

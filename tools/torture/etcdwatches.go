@@ -1,10 +1,13 @@
-package torture
+//go:build linux
+
+package main
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -17,26 +20,36 @@ import (
 )
 
 const (
-	watchers = 15
+	etcdWatchers = 15
 	// progressEvery is how often the watches of a client are asked for progress.
-	progressEvery = 50 * time.Millisecond
-	// catchUp bounds how long a watch may take to the end of a history.
-	catchUp = time.Minute
+	progressEvery = 100 * time.Millisecond
 )
+
+// etcdWatchWork is the watches of etcd's API in one phase.
+type etcdWatchWork struct {
+	l        *load
+	ctx      context.Context // ends when all watches have, or have had their time
+	watching sync.WaitGroup
+
+	mu    sync.Mutex
+	views []*view
+}
 
 // view is what one watch saw, in the checker's words.
 type view struct{ check.Watch }
 
-// view begins to record a watch of a range from a revision on, 0 from now on.
-func (l *load) view(what string, key, end string, from int64) *view {
-	v := &view{Watch: check.Watch{Name: fmt.Sprintf("%s, phase %d", what, l.phase), Key: []byte(key), End: []byte(end), Asked: l.now()}}
+// newView begins to record a watch of a range from a revision on, 0 from now on.
+func (work *etcdWatchWork) newView(what string, key, end string, from int64) *view {
+	l := work.l
+	v := &view{Watch: check.Watch{Name: fmt.Sprintf("%s, phase %d", what, l.phase), Key: []byte(key), End: []byte(end), Asked: l.rec.now()}}
 	if from > 0 {
 		since := api.End(from - 1)
 		v.Since = &since
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.watches = append(l.watches, v)
+	l.rec.watch(&v.Watch)
+	work.mu.Lock()
+	defer work.mu.Unlock()
+	work.views = append(work.views, v)
 	return v
 }
 
@@ -79,9 +92,9 @@ func (v *view) take(at int64, r clientv3.WatchResponse) bool {
 	return true
 }
 
-// watcher watches one range, with one watch after the other.
-type watcher struct {
-	l       *load
+// etcdWatcher watches one range, with one watch after the other.
+type etcdWatcher struct {
+	*etcdWatchWork
 	id      int
 	rng     *rand.Rand
 	clients []*clientv3.Client // one of them for each watch
@@ -90,37 +103,45 @@ type watcher struct {
 	*view
 }
 
-// startWatches lets watches share few clients, and so streams, in which some are
+// startEtcdWatches lets watches share few clients, and so streams, in which some are
 // late while others are not.
-func (l *load) startWatches() {
-	clients := []*clientv3.Client{l.dial(l.c.Etcd...)}
-	for _, one := range l.c.Etcd {
-		clients = append(clients, l.dial(one))
-	}
+func startEtcdWatches(l *load) *etcdWatchWork {
+	ctx, cancel := context.WithCancel(context.Background())
+	work := &etcdWatchWork{l: l, ctx: ctx}
+	clients := append(l.c.newEtcdCaller(0).clients, l.c.newEtcdCaller(2).clients...)
 	for _, c := range clients {
-		l.watching.Go(func() {
-			defer c.Close()
-			tick := time.NewTicker(progressEvery)
-			defer tick.Stop()
-			for l.gone.Err() == nil {
-				select {
-				case <-tick.C:
-					// Lost with a connection, as they may be.
-					_ = c.RequestProgress(l.gone)
-					_ = c.RequestProgress(clientv3.WithRequireLeader(l.gone))
-				case <-l.gone.Done():
-				}
-			}
-		})
+		l.watching.Go(func() { work.requestProgress(c) })
 	}
-	for id := range watchers {
-		w := &watcher{l: l, id: id, rng: l.source(100 + id), clients: clients, patient: id%3 == 0}
-		l.views.Go(w.run)
+	for id := range etcdWatchers {
+		w := &etcdWatcher{etcdWatchWork: work, id: id, rng: rand.New(rand.NewPCG(uint64(l.phase), uint64(700+id))), clients: clients, patient: id%3 == 0}
+		work.watching.Go(w.run)
+	}
+	for id := range idleClients {
+		work.watching.Go(func() { work.idle(id) })
+	}
+	l.watching.Go(func() {
+		defer cancel()
+		<-l.watches.end
+		defer time.AfterFunc(healPatience, cancel).Stop()
+		for _, c := range clients {
+			c.SetEndpoints(l.c.endpoints()...) // its only node may have been replaced
+		}
+		work.watching.Wait()
+		etcdCaller{clients: clients}.close()
+	})
+	return work
+}
+
+func (work *etcdWatchWork) requestProgress(c *clientv3.Client) {
+	for tick := time.Tick(progressEvery); work.ctx.Err() == nil; <-tick {
+		// Lost with a connection, as they may be.
+		_ = c.RequestProgress(work.ctx)
+		_ = c.RequestProgress(clientv3.WithRequireLeader(work.ctx))
 	}
 }
 
-func (w *watcher) run() {
-	for again := false; w.l.gone.Err() == nil; {
+func (w *etcdWatcher) run() {
+	for again := false; w.ctx.Err() == nil; {
 		if !again {
 			w.begin()
 		}
@@ -132,30 +153,30 @@ func (w *watcher) run() {
 }
 
 // begin draws where the next watch begins: now, in the past or in the future.
-func (w *watcher) begin() {
+func (w *etcdWatcher) begin() {
 	from := int64(0)
-	switch seen := w.l.seen.Load(); w.rng.IntN(3) {
+	switch seen := w.l.revised.Load(); w.rng.IntN(3) {
 	case 0:
-		from = max(w.l.history.start.Revision, seen-w.rng.Int64N(2*keptRevisions)) + 1
+		from = max(w.l.col.start.Revision, seen-w.rng.Int64N(2*keptRevisions)) + 1
 	case 1:
 		from = seen + 1 + w.rng.Int64N(50)
 	}
 	r := workload.Watched[w.id%len(workload.Watched)]
-	w.view = w.l.view(fmt.Sprintf("watcher %d", w.id), r.Key, r.End, from)
+	w.view = w.newView(fmt.Sprintf("etcd watcher %d", w.id), r.Key, r.End, from)
 }
 
 // resumes records that the next watch goes on where this one stands, if that is
 // known.
-func (w *watcher) resumes() bool {
+func (w *etcdWatcher) resumes() bool {
 	if w.Since == nil && len(w.Steps) == 0 {
 		return false
 	}
-	w.Steps = append(w.Steps, check.Step{At: w.l.now(), Through: api.End(w.through()), Resumed: true})
+	w.Steps = append(w.Steps, check.Step{At: w.l.rec.now(), Through: api.End(w.through()), Resumed: true})
 	return true
 }
 
 // open begins a watch where the last one stands, or where it is drawn to.
-func (w *watcher) open(ctx context.Context) clientv3.WatchChan {
+func (w *etcdWatcher) open(ctx context.Context) clientv3.WatchChan {
 	if !w.patient && w.rng.IntN(2) == 0 {
 		ctx = clientv3.WithRequireLeader(ctx)
 	}
@@ -171,27 +192,28 @@ func (w *watcher) open(ctx context.Context) clientv3.WatchChan {
 
 // watch watches until it is time for something else: to go on by hand behind what
 // was delivered, to begin with another watch, or to end.
-func (w *watcher) watch() (again, done bool) {
-	ctx, cancel := context.WithCancel(w.l.gone)
+func (w *etcdWatcher) watch() (again, done bool) {
+	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
 	responses := w.open(ctx)
-	var lifetime, limit <-chan time.Time
+	var lifetime <-chan time.Time
 	if !w.patient {
 		lifetime = time.After(time.Duration(w.rng.Int64N(int64(4 * time.Second))))
 	}
-	for over := w.l.over; ; {
+	for over := w.l.watches.end; ; {
 		select {
 		case r, open := <-responses:
 			switch {
 			case !w.patient && errors.Is(rpctypes.Error(r.Err()), rpctypes.ErrNoLeader):
-				time.Sleep(pace) // it may be so for a while
+				time.Sleep(retryPause) // it may be so for a while
 				return w.resumes(), false
-			case !open || r.Err() != nil && r.CompactRevision == 0:
-				if w.l.gone.Err() == nil {
-					w.l.t.Errorf("%s ended: %v", w.Name, r.Err())
-				}
+			case w.ctx.Err() != nil:
+				w.Ended = true // it had its time: let the judgement name what is missing
 				return false, true
-			case !w.take(w.l.now(), r):
+			case !open || r.Err() != nil && r.CompactRevision == 0:
+				w.l.c.fail("%s ended: %v", w.Name, r.Err())
+				return false, true
+			case !w.take(w.l.rec.now(), r):
 				return false, false
 			}
 		case <-lifetime:
@@ -199,12 +221,9 @@ func (w *watcher) watch() (again, done bool) {
 				return w.rng.IntN(3) > 0 && w.resumes(), false
 			}
 		case <-over:
-			over, limit = nil, time.After(catchUp)
-		case <-limit:
-			w.Ended = true // it had its time: let the judgement name what is missing
-			return false, true
+			over = nil
 		}
-		if over == nil && w.through() >= w.l.last {
+		if over == nil && w.through() >= w.l.watches.last.Revision {
 			w.Ended = true
 			return false, true
 		}

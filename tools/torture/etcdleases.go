@@ -1,4 +1,6 @@
-package torture
+//go:build linux
+
+package main
 
 import (
 	"context"
@@ -16,63 +18,56 @@ import (
 	"github.com/kvorum/kvorum/libs/check"
 )
 
-const leaseClients = 6
-
-// leaseWork is all leases of a phase, by their ids.
-type leaseWork struct {
-	mu  sync.Mutex
-	all map[int64]*check.Lease
-}
+const etcdLeaseClients = 6
 
 // change changes the record of a lease, if there is one.
 func (work *leaseWork) change(id int64, do func(*check.Lease)) {
 	work.mu.Lock()
 	defer work.mu.Unlock()
-	if x := work.all[id]; x != nil {
+	if x := work.seen[id]; x != nil {
 		do(x)
 	}
 }
 
-// gone takes note of a lease that was seen to be over.
+// leaseGone takes note of a lease that was seen to be over.
 func (l *load) leaseGone(id int64, how string) {
 	l.leases.change(id, func(x *check.Lease) {
 		if x.Gone == 0 {
-			x.Gone, x.How = l.now(), how
+			x.Gone, x.How = l.rec.now(), how
 		}
 	})
 }
 
-func (l *load) startLeases() {
-	l.leases.all = map[int64]*check.Lease{}
-	for i := range leaseClients {
-		endpoints := l.c.Etcd
+func (l *load) startEtcdLeases() {
+	for i := range etcdLeaseClients {
+		endpoints := l.c.endpoints()
 		if i%2 == 0 {
-			endpoints = endpoints[i/2%gateways:][:1]
+			endpoints = oneOf(endpoints, i)
 		}
-		c := l.dialWith([]grpc.DialOption{grpc.WithChainStreamInterceptor(l.hearRenewals)}, endpoints...)
-		rng := l.source(300 + i)
+		c := l.c.dialEtcd(endpoints, grpc.WithChainStreamInterceptor(l.hearRenewals))
+		rng := rand.New(rand.NewPCG(uint64(l.phase), uint64(400+i)))
 		l.writing.Go(func() {
 			defer c.Close()
-			for l.wait(pace) {
-				l.lease(c, fmt.Sprintf("/lease/%d", i), rng)
+			for l.wait(retryPause) {
+				l.etcdLease(c, fmt.Sprintf("/lease/etcd-%d", i), rng)
 			}
 		})
 	}
 }
 
-// lease is the life of one lease. Failures of the cluster end it early; that is
+// etcdLease is the life of one lease. Failures of the cluster end it early; that is
 // no fault of the lease.
-func (l *load) lease(c *clientv3.Client, key string, rng *rand.Rand) {
-	ctx, cancel := context.WithTimeout(l.ctx, patience)
+func (l *load) etcdLease(c *clientv3.Client, key string, rng *rand.Rand) {
+	ctx, cancel := context.WithTimeout(l.ctx, requestPatience)
 	defer cancel()
-	sent := l.now()
+	sent := l.rec.now()
 	granted, err := c.Grant(ctx, 2+rng.Int64N(2))
 	if err != nil {
 		return
 	}
 	id, ttl := granted.ID, time.Duration(granted.TTL)*time.Second
 	l.leases.mu.Lock()
-	l.leases.all[int64(id)] = &check.Lease{ID: int64(id), TTL: int64(ttl), Renewed: []int64{sent}}
+	l.leases.seen[int64(id)] = &check.Lease{ID: int64(id), TTL: int64(ttl), Renewed: []int64{sent}}
 	l.leases.mu.Unlock()
 	key = fmt.Sprintf("%s/%016x", key, uint64(id))
 	if _, err := c.Put(ctx, key, key, clientv3.WithLease(id)); err != nil {
@@ -99,7 +94,7 @@ func (l *load) lease(c *clientv3.Client, key string, rng *rand.Rand) {
 			}
 		}
 	case 2:
-		l.leases.change(int64(id), func(x *check.Lease) { x.Ended = l.now() })
+		l.leases.change(int64(id), func(x *check.Lease) { x.Ended = l.rec.now() })
 		_, _ = c.Revoke(ctx, id) // a failure leaves it to run out
 	}
 	for over := false; !over && l.wait(100*time.Millisecond); {
@@ -109,7 +104,7 @@ func (l *load) lease(c *clientv3.Client, key string, rng *rand.Rand) {
 
 // leaseOver asks whether a lease is over, by its time to live or by its key.
 func (l *load) leaseOver(c *clientv3.Client, id clientv3.LeaseID, key string, byKey bool) bool {
-	ctx, cancel := context.WithTimeout(l.ctx, patience)
+	ctx, cancel := context.WithTimeout(l.ctx, requestPatience)
 	defer cancel()
 	if byKey {
 		r, err := c.Get(ctx, key)
@@ -148,7 +143,7 @@ type renewals struct {
 func (s *renewals) SendMsg(m any) error {
 	if _, ok := m.(*pb.LeaseKeepAliveRequest); ok {
 		s.mu.Lock()
-		s.sent = append(s.sent, s.l.now())
+		s.sent = append(s.sent, s.l.rec.now())
 		s.mu.Unlock()
 	}
 	return s.ClientStream.SendMsg(m)

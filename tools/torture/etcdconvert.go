@@ -1,4 +1,6 @@
-package torture
+//go:build linux
+
+package main
 
 import (
 	"fmt"
@@ -86,7 +88,7 @@ func compare(c *kvpb.Compare) clientv3.Cmp {
 	return clientv3.Compare(of(string(c.Key)), map[kvpb.Compare_Result]string{kvpb.Compare_EQUAL: "=", kvpb.Compare_LESS: "<"}[c.Result], c.Number)
 }
 
-func answer(r clientv3.OpResponse) proto.Message {
+func fromEtcd(r clientv3.OpResponse) proto.Message {
 	switch {
 	case r.Get() != nil:
 		return rangeAnswer((*pb.RangeResponse)(r.Get()))
