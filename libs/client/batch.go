@@ -6,7 +6,6 @@ import (
 	"errors"
 	"runtime"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/ops"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -80,14 +80,7 @@ var errAlone = errors.New("the batch was refused")
 // batched tells whether a request may share a message. One that was not answered
 // in a batch is repeated by itself.
 func (r *request) batched() bool {
-	switch {
-	case r.alone || r.slow || len(r.body) > batchPartBytes:
-		return false
-	case r.subject == api.SubjectTxn, r.subject == api.SubjectRange, r.subject == api.SubjectBucketWrite, r.subject == api.SubjectBucketGet:
-		return true
-	}
-	return strings.HasPrefix(r.subject, api.SubjectGet) || strings.HasPrefix(r.subject, api.SubjectPut) ||
-		strings.HasPrefix(r.subject, api.SubjectDelete)
+	return !r.alone && !r.slow && len(r.body) <= batchPartBytes && ops.Find(r.subject).Has(ops.Batched)
 }
 
 // exchange is the client's, but has m sent with others if there are any.

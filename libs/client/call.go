@@ -2,12 +2,12 @@ package client
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/ops"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -51,8 +51,8 @@ func (c *Client) Ask(ctx context.Context, subject string, req proto.Message) (*n
 // Send is Ask for a request that has its key in the subject and its options in
 // headers, which it may change.
 func (c *Client) Send(ctx context.Context, m *nats.Msg) (*nats.Msg, Answerer, error) {
-	write := strings.HasPrefix(m.Subject, api.SubjectPut) || strings.HasPrefix(m.Subject, api.SubjectDelete)
-	reply, err := c.do(ctx, request{subject: m.Subject, header: m.Header, body: m.Data, write: write})
+	op := ops.Find(m.Subject)
+	reply, err := c.do(ctx, request{subject: m.Subject, header: m.Header, body: m.Data, write: op.Has(ops.Write), noNote: !kvpb.TakesNote(op.Request), once: op.Has(ops.Once)})
 	if err != nil {
 		return nil, Answerer{}, err
 	}
@@ -87,7 +87,7 @@ func (c *Client) ask(ctx context.Context, subject, msgID string, req proto.Messa
 	if err != nil {
 		return nil, api.Errorf(api.KindBadRequest, "%s: %v", subject, err)
 	}
-	r := request{subject: subject, body: body, write: writes(req), noNote: !kvpb.TakesNote(req), slow: slow(req), wait: waits(req), once: changesMembers(req)}
+	r := request{subject: subject, body: body, write: writes(req), noNote: !kvpb.TakesNote(req), slow: slow(req), wait: waits(req), once: ops.Of(req).Has(ops.Once)}
 	r.header = nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
 	if msgID != "" {
 		r.header.Set(api.HeaderMsgID, msgID)
@@ -97,16 +97,10 @@ func (c *Client) ask(ctx context.Context, subject, msgID string, req proto.Messa
 
 // writes tells whether a request may change the store.
 func writes(req proto.Message) bool {
-	switch req := req.(type) {
-	case *kvpb.PutRequest, *kvpb.DeleteRangeRequest, *kvpb.CompactRequest, *kvpb.RetainRequest, *kvpb.PurgeRequest,
-		*kvpb.LeaseGrantRequest, *kvpb.LeaseRevokeRequest, *kvpb.LockRequest, *kvpb.UnlockRequest, *kvpb.ProclaimRequest, *kvpb.AuthChangeRequest:
-		return true
-	case *kvpb.BucketWriteRequest, *kvpb.BucketSetRequest, *kvpb.BucketPurgeRequest, *kvpb.BucketDeleteRequest:
-		return true
-	case *kvpb.TxnRequest:
-		return anyWrites(req.GetSuccess()) || anyWrites(req.GetFailure())
+	if txn, ok := req.(*kvpb.TxnRequest); ok {
+		return anyWrites(txn.GetSuccess()) || anyWrites(txn.GetFailure())
 	}
-	return false
+	return ops.Of(req).Has(ops.Write)
 }
 
 func anyWrites(ops []*kvpb.RequestOp) bool {
@@ -125,12 +119,7 @@ func anyWrites(ops []*kvpb.RequestOp) bool {
 
 // waits is how long the server may keep a request before it answers.
 func waits(req proto.Message) time.Duration {
-	switch req := req.(type) {
-	case *kvpb.LockRequest:
-		return millis(req.GetWaitMillis())
-	case *kvpb.LeaderRequest:
-		return millis(req.GetWaitMillis())
-	case *kvpb.FeedRequest:
+	if req, ok := req.(interface{ GetWaitMillis() int64 }); ok {
 		return millis(req.GetWaitMillis())
 	}
 	return 0
@@ -138,13 +127,8 @@ func waits(req proto.Message) time.Duration {
 
 // slow tells whether a request's answer may take long.
 func slow(req proto.Message) bool {
-	switch req := req.(type) {
-	case *kvpb.RangeRequest:
+	if req, ok := req.(*kvpb.RangeRequest); ok {
 		return len(req.GetRangeEnd()) > 0
-	case *kvpb.TxnRequest, *kvpb.LeaseGrantRequest, *kvpb.LeaseRevokeRequest, *kvpb.LeaseKeepAliveRequest, *kvpb.LeaseInfoRequest,
-		*kvpb.LockRequest, *kvpb.UnlockRequest, *kvpb.ProclaimRequest, *kvpb.LeaderRequest,
-		*kvpb.BucketWriteRequest, *kvpb.BucketGetRequest:
-		return false
 	}
-	return true
+	return !ops.Of(req).Has(ops.Quick)
 }

@@ -96,15 +96,6 @@ func (c *Client) changeMembers(ctx context.Context, subject string, req proto.Me
 	}
 }
 
-// changesMembers tells whether a request has an effect that a repetition is refused for.
-func changesMembers(req proto.Message) bool {
-	switch req.(type) {
-	case *kvpb.MemberAddRequest, *kvpb.MemberRemoveRequest, *kvpb.MemberPromoteRequest, *kvpb.MemberUpdateRequest:
-		return true
-	}
-	return false
-}
-
 func which(m *Member) (name string, id uint64) {
 	if m.GetName() != "" {
 		return m.GetName(), 0

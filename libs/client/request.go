@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nuid"
 
+	"github.com/kvorum/kvorum/internal/ops"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -225,7 +226,7 @@ func (c *Client) transportFailure(r request, err error) *failure {
 		return &failure{err: invalid}
 	case errors.Is(err, nats.ErrNoResponders):
 		service := "a node"
-		if r.subject == api.SubjectHistory || r.subject == api.SubjectSync {
+		if ops.Find(r.subject).Has(ops.Fanout) {
 			service = "the watch fan-out, kvorum-watch,"
 		}
 		e := api.Errorf(api.KindUnavailable, "nothing answers %s: check that %s is running and reachable from this NATS account", c.Subject(r.subject), service)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/ops"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/nats-io/nats.go"
 	"go.etcd.io/raft/v3/raftpb"
@@ -144,7 +145,7 @@ func TestUnknownOperationArrivesApart(t *testing.T) {
 	for _, op := range Operations {
 		if strings.HasSuffix(op, ".") {
 			op += "db.primary"
-		} else if prefixed[op] {
+		} else if ops.Find(op).Has(ops.Prefixed) {
 			subjects = append(subjects, op+".db")
 		}
 		subjects = append(subjects, op)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/ops"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/nats-io/nats-server/v2/server"
 )
@@ -18,24 +19,13 @@ import (
 const SubjectUnknown = "kvunknown."
 
 // Operations are the subjects of all requests. One that ends in a dot takes a
-// key or the name of a lock; for the others see prefixed.
-var Operations = []string{
-	api.SubjectGet, api.SubjectPut, api.SubjectDelete, api.SubjectTxn, api.SubjectRange, api.SubjectBatch, api.SubjectBatchLeader,
-	api.SubjectList, api.SubjectHistory, api.SubjectSync, api.SubjectFeed, api.SubjectFeedLeader,
-	api.SubjectDeleteRange, api.SubjectCompact, api.SubjectStatus, api.SubjectMoveLeader, api.SubjectBackup, api.SubjectDefragment,
-	api.SubjectVersions, api.SubjectRangeAt, api.SubjectRetentionList, api.SubjectRetentionSet, api.SubjectRetentionPurge,
-	api.SubjectMemberList, api.SubjectMemberAdd, api.SubjectMemberRemove, api.SubjectMemberPromote, api.SubjectMemberUpdate,
-	api.SubjectAuthStatus, api.SubjectAuthList, api.SubjectAuthChange, api.SubjectLogin,
-	api.SubjectLeaseGrant, api.SubjectLeaseRevoke, api.SubjectLeaseKeepAlive, api.SubjectLeaseInfo, api.SubjectLeaseList,
-	api.SubjectLock, api.SubjectUnlock,
-	api.SubjectCampaign, api.SubjectProclaim, api.SubjectLeader, api.SubjectObserve, api.SubjectResign,
-	api.SubjectBucketWrite, api.SubjectBucketGet, api.SubjectBucketEntries, api.SubjectBucketInfo,
-	api.SubjectBucketList, api.SubjectBucketSet, api.SubjectBucketPurge, api.SubjectBucketDelete,
-}
-
-// prefixed are the operations that may, but need not, be followed by a prefix
-// or, for the status, by the name of a node.
-var prefixed = map[string]bool{api.SubjectList: true, api.SubjectHistory: true, api.SubjectSync: true, api.SubjectStatus: true}
+// key or the name of a lock; some others may be followed by a prefix.
+var Operations = func() (subjects []string) {
+	for _, op := range ops.All {
+		subjects = append(subjects, op.Subject)
+	}
+	return subjects
+}()
 
 // hot are the operations asked most often: the server tries mappings in order,
 // so that the first ones are found soonest.
@@ -81,12 +71,12 @@ func mapUnknown(acc *server.Account) error {
 // latter once for anonymous clients and once for principals.
 func mappedSubjects() (known []string) {
 	var often, seldom []string
-	for _, op := range hot {
-		often = append(often, sources(op)...)
+	for _, subject := range hot {
+		often = append(often, ops.All[slices.Index(Operations, subject)].Patterns()...)
 	}
-	for _, op := range Operations {
-		if !slices.Contains(hot, op) {
-			seldom = append(seldom, sources(op)...)
+	for _, op := range ops.All {
+		if !slices.Contains(hot, op.Subject) {
+			seldom = append(seldom, op.Patterns()...)
 		}
 	}
 	known = slices.Concat(often, []string{subjectInbox + ">", subjectReply + ">"}, keyValueSubjects)
@@ -98,15 +88,4 @@ func mappedSubjects() (known []string) {
 		known = append(known, anyone+s)
 	}
 	return known
-}
-
-// sources are the subjects of an operation, as mappings have them.
-func sources(op string) []string {
-	switch {
-	case strings.HasSuffix(op, "."):
-		return []string{op + ">"}
-	case prefixed[op]:
-		return []string{op, op + ".>"}
-	}
-	return []string{op}
 }

@@ -34,12 +34,13 @@ const (
 // client → feed, all of those → services. The first layer that a file is in
 // counts.
 var layers = []layer{
-	{"libs/api", []string{"libs/api"}, []string{protobuf}},
-	{"libs/client", []string{"libs/api", "libs/client"}, []string{natsClient, "github.com/nats-io/nuid", protobuf}},
+	{"internal/ops", []string{"libs/api"}, []string{protobuf}},
+	{"libs/api", []string{"libs/api", "internal/ops"}, []string{protobuf}},
+	{"libs/client", []string{"libs/api", "libs/client", "internal/ops"}, []string{natsClient, "github.com/nats-io/nuid", protobuf}},
 	{"libs/core", []string{"libs/api", "libs/core"}, []string{raft, protobuf, "github.com/tidwall/btree", "github.com/cespare/xxhash/v2"}},
 	{"libs/badgerstore/internal/testkit", []string{"libs/core", "libs/badgerstore", "tests/testseed"}, []string{badger, unix}},
 	{"libs/badgerstore", []string{"libs/api", "libs/core", "libs/badgerstore"}, []string{badger, "github.com/dgraph-io/ristretto/v2", "github.com/google/flatbuffers/go", "github.com/tidwall/btree", raft, protobuf, unix}},
-	{"libs/natsbus", []string{"libs/api", "libs/core", "libs/natsbus", "internal/tlslog"}, []string{natsServer, natsClient, "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys", "github.com/nats-io/nuid", raft, protobuf}},
+	{"libs/natsbus", []string{"libs/api", "libs/core", "libs/natsbus", "internal/ops", "internal/tlslog"}, []string{natsServer, natsClient, "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys", "github.com/nats-io/nuid", raft, protobuf}},
 	{"libs/check", []string{"libs/api", "libs/check"}, []string{porcupine, protobuf}},
 	{"libs/sim", []string{"libs/api", "libs/core", "libs/client/watchstate", "libs/feed/feedstate", "libs/check", "libs/sim"}, []string{raft, protobuf}},
 	{"libs/feed", []string{"libs/api", "libs/client", "libs/feed"}, []string{natsClient, protobuf}},
@@ -60,7 +61,7 @@ var layers = []layer{
 	// The one program with several services in it: each keeps to its own layer.
 	{"services/node/cmd", []string{"libs/svc", "services/node", "services/etcd", "services/natskv"}, nil},
 	{"services/natskv", []string{"libs/api", "libs/core/auth", "libs/feed", "libs/monitor", "libs/natsbus", "internal/natskv", "services/natskv"}, []string{natsClient, "github.com/nats-io/nuid", prometheus, protobuf}},
-	{"services/node", []string{"libs", "services/node"}, []string{natsClient, prometheus, raft, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "github.com/nats-io/nkeys", "github.com/golang-jwt/jwt/v5"}},
+	{"services/node", []string{"libs", "internal/ops", "services/node"}, []string{natsClient, prometheus, raft, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "github.com/nats-io/nkeys", "github.com/golang-jwt/jwt/v5"}},
 	{"services/watch", []string{"libs", "services/watch"}, []string{natsClient, protobuf, pflag, unix}},
 	{"services/etcd", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/monitor", "libs/svc", "libs/certs", "internal/tlslog", "services/etcd"}, []string{natsClient, prometheus, protobuf, pflag, "go.etcd.io/etcd", "google.golang.org/grpc", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/tidwall/btree"}},
 	{"services/console", []string{"libs/api", "libs/client", "libs/svc", "libs/certs", "internal/tlslog", "services/console"}, []string{natsClient, "go.yaml.in/yaml/v3"}},

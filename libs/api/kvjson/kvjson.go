@@ -20,6 +20,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/ops"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -30,12 +31,8 @@ import (
 // status, lease list, member list, auth status or auth list request. The error is an *api.Error.
 func Unmarshal(data []byte, m proto.Message) error {
 	proto.Reset(m)
-	if len(data) == 0 {
-		switch m.(type) {
-		case *kvpb.HistoryRequest, *kvpb.SyncRequest, *kvpb.StatusRequest, *kvpb.LeaseListRequest, *kvpb.MemberListRequest,
-			*kvpb.AuthStatusRequest, *kvpb.AuthListRequest, *kvpb.BackupRequest, *kvpb.DefragmentRequest, *kvpb.RetentionListRequest, *kvpb.BucketListRequest:
-			return nil
-		}
+	if len(data) == 0 && ops.Of(m).Has(ops.EmptyBody) {
+		return nil
 	}
 	r := newReader(data)
 	r.lenient = !strings.HasSuffix(string(m.ProtoReflect().Descriptor().Name()), "Request")

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"reflect"
+	"slices"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -72,6 +74,14 @@ const (
 	outcomeBucket
 	outcomeBucketPurge
 )
+
+// responses has the type of response for each outcome but outcomeError.
+var responses = [...]proto.Message{
+	outcomePut: &kvpb.PutResponse{}, outcomeDelete: &kvpb.DeleteRangeResponse{}, outcomeTxn: &kvpb.TxnResponse{},
+	outcomeCompact: &kvpb.CompactResponse{}, outcomeGrant: &kvpb.LeaseGrantResponse{}, outcomeRevoke: &kvpb.LeaseRevokeResponse{},
+	outcomeAuth: &kvpb.AuthChangeResponse{}, outcomeRetain: &kvpb.RetentionResponse{}, outcomePurge: &kvpb.PurgeResponse{},
+	outcomeBucketWrite: &kvpb.BucketWriteResponse{}, outcomeBucket: &kvpb.BucketResponse{}, outcomeBucketPurge: &kvpb.BucketPurgeResponse{},
+}
 
 const (
 	slotFormat      = 2
@@ -154,39 +164,17 @@ func decodeSlotRecord(recordKey, b []byte) (slots []byte, err error) {
 func (s *slot) setResult(c *command.Command, res *Result, brief bool, bytesMax int, buf []byte) error {
 	s.revision, s.omitted = res.Revision, res.Omitted
 	msg := res.Response
-	switch r := msg.(type) {
-	case *kvpb.PutResponse:
-		s.outcome = outcomePut
-	case *kvpb.DeleteRangeResponse:
-		s.outcome = outcomeDelete
-	case *kvpb.TxnResponse:
-		s.outcome = outcomeTxn
-	case *kvpb.CompactResponse:
-		s.outcome = outcomeCompact
-	case *kvpb.LeaseGrantResponse:
-		s.outcome = outcomeGrant
-	case *kvpb.LeaseRevokeResponse:
-		s.outcome = outcomeRevoke
-	case *kvpb.AuthChangeResponse:
-		s.outcome = outcomeAuth
-	case *kvpb.RetentionResponse:
-		s.outcome = outcomeRetain
-	case *kvpb.PurgeResponse:
-		s.outcome = outcomePurge
-	case *kvpb.BucketWriteResponse:
-		s.outcome = outcomeBucketWrite
-	case *kvpb.BucketResponse:
-		s.outcome = outcomeBucket
-	case *kvpb.BucketPurgeResponse:
-		s.outcome = outcomeBucketPurge
-	case nil:
+	switch i := slices.IndexFunc(responses[:], func(m proto.Message) bool { return reflect.TypeOf(m) == reflect.TypeOf(msg) }); {
+	case msg == nil:
 		s.outcome = outcomeError
 		msg = &kvpb.Error{
 			Kind: string(res.Err.Kind), Message: res.Err.Message, Revision: res.Err.Revision,
 			ModRevision: res.Err.ModRevision, Compacted: res.Err.Compacted,
 		}
+	case i < 0:
+		return fmt.Errorf("mvcc: cannot remember a %T", msg)
 	default:
-		return fmt.Errorf("mvcc: cannot remember a %T", r)
+		s.outcome = outcome(i)
 	}
 	s.size = proto.Size(msg)
 	if s.outcome != outcomeError && s.size > bytesMax {
@@ -244,37 +232,14 @@ func (s *slot) result(c *command.Command) (Result, error) {
 		res.Response, err = s.briefResult(c)
 		return res, err
 	}
-	switch s.outcome {
-	case outcomePut:
-		if s.plain {
-			var err error
-			res.Response, err = s.plainResult()
-			return res, err
-		}
-		res.Response = &kvpb.PutResponse{}
-	case outcomeDelete:
-		res.Response = &kvpb.DeleteRangeResponse{}
-	case outcomeTxn:
-		res.Response = &kvpb.TxnResponse{}
-	case outcomeCompact:
-		res.Response = &kvpb.CompactResponse{}
-	case outcomeGrant:
-		res.Response = &kvpb.LeaseGrantResponse{}
-	case outcomeRevoke:
-		res.Response = &kvpb.LeaseRevokeResponse{}
-	case outcomeAuth:
-		res.Response = &kvpb.AuthChangeResponse{}
-	case outcomeRetain:
-		res.Response = &kvpb.RetentionResponse{}
-	case outcomePurge:
-		res.Response = &kvpb.PurgeResponse{}
-	case outcomeBucketWrite:
-		res.Response = &kvpb.BucketWriteResponse{}
-	case outcomeBucket:
-		res.Response = &kvpb.BucketResponse{}
-	case outcomeBucketPurge:
-		res.Response = &kvpb.BucketPurgeResponse{}
-	case outcomeError:
+	switch {
+	case s.outcome == outcomePut && s.plain:
+		var err error
+		res.Response, err = s.plainResult()
+		return res, err
+	case int(s.outcome) < len(responses) && responses[s.outcome] != nil:
+		res.Response = responses[s.outcome].ProtoReflect().New().Interface()
+	case s.outcome == outcomeError:
 		var e kvpb.Error
 		if err := proto.Unmarshal(s.body, &e); err != nil {
 			return Result{}, fmt.Errorf("%w: error in dedup slot %d: %v", store.ErrCorrupt, s.number, err)

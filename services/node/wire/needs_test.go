@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/ops"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -96,7 +97,7 @@ func TestNeedsOfEveryOperation(t *testing.T) {
 		"batch":           {"", string(aBatch), ``},
 		"batch-leader":    {"", string(aBatch), ``},
 	}
-	for _, op := range append(Operations(), Status, FeedLeader, FeedFanout) {
+	for _, op := range append(Operations(), Status, Defragment, FeedLeader, FeedFanout) {
 		c, known := requests[op.Name]
 		if !known {
 			t.Errorf("what does %s need?", op.Name)
@@ -113,6 +114,12 @@ func TestNeedsOfEveryOperation(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", op.Name, err)
 			continue
+		}
+		// Clients repeat what is not marked, so an effect without a mark could happen twice.
+		_, users := r.Ask.(*kvpb.AuthChangeRequest) // its command is planned later
+		members := strings.HasPrefix(op.Name, "member-") && op.Name != "member-list"
+		if traits := ops.Of(r.Ask); traits.Has(ops.Write) != (r.Command != nil || users) || traits.Has(ops.Once) != members {
+			t.Errorf("%s: Write and Once in its row of internal/ops do not match what it does", op.Name)
 		}
 		var needs []string
 		for _, n := range r.Needs() {

@@ -3,6 +3,7 @@ package wire
 import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
@@ -26,12 +27,12 @@ var readOptions = []string{api.HeaderAtRevision, api.HeaderConsistency, api.Head
 // The headers that writes with a message as their body take as options.
 var writeOptions = []string{api.HeaderNote}
 
-// readBody reads a request whose body is a message.
-func readBody[M any, P interface {
-	*M
-	proto.Message
-}](r *Request, m *nats.Msg) (h headers, err error) {
-	ask := P(new(M))
+// bodyReader returns the reader of requests whose body is a message.
+func bodyReader(of protoreflect.MessageType) reader {
+	return func(r *Request, m *nats.Msg) (headers, error) { return r.readBody(m, of.New().Interface()) }
+}
+
+func (r *Request) readBody(m *nats.Msg, ask proto.Message) (h headers, err error) {
 	r.Ask = ask
 	var known []string
 	if _, reads := r.Ask.(*kvpb.RangeRequest); reads {
