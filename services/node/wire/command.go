@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -23,7 +24,7 @@ func (r *Request) completeWrite(h headers) error {
 		return err
 	}
 	c := planCommand(r.Ask, r.MsgID)
-	if note, ok := h.get(api.HeaderNote); ok && c != nil {
+	if note, ok := h.get(api.HeaderNote); ok {
 		c.Note = api.UnescapeText(note)
 	}
 	if conditional {
@@ -51,23 +52,12 @@ func planCommand(ask proto.Message, msgID string) *command.Command {
 	switch ask := ask.(type) {
 	case *kvpb.PutRequest:
 		return &command.Command{Op: &command.Command_Put{Put: ask}}
-	case *kvpb.DeleteRangeRequest:
-		return &command.Command{Op: &command.Command_DeleteRange{DeleteRange: ask}}
 	case *kvpb.TxnRequest:
 		return &command.Command{Op: &command.Command_Txn{Txn: ask}}
-	case *kvpb.CompactRequest:
-		return &command.Command{Op: &command.Command_Compact{Compact: ask}}
-	case *kvpb.RetainRequest:
-		return &command.Command{Op: &command.Command_Retain{Retain: ask}}
-	case *kvpb.PurgeRequest:
-		return &command.Command{Op: &command.Command_Purge{Purge: ask}}
 	case *kvpb.LeaseGrantRequest:
 		if ask.Id == 0 {
 			ask.Id = chooseLease(msgID)
 		}
-		return &command.Command{Op: &command.Command_LeaseGrant{LeaseGrant: ask}}
-	case *kvpb.LeaseRevokeRequest:
-		return &command.Command{Op: &command.Command_LeaseRevoke{LeaseRevoke: ask}}
 	case *kvpb.LockRequest:
 		if ask.Lease == 0 {
 			ask.Lease = chooseLease(msgID)
@@ -77,16 +67,15 @@ func planCommand(ask proto.Message, msgID string) *command.Command {
 		return &command.Command{Op: &command.Command_Txn{Txn: lock.Unlock(ask)}}
 	case *kvpb.ProclaimRequest:
 		return &command.Command{Op: &command.Command_Txn{Txn: lock.Proclaim(ask)}}
-	case *kvpb.BucketWriteRequest:
-		return &command.Command{Op: &command.Command_BucketWrite{BucketWrite: ask}}
-	case *kvpb.BucketSetRequest:
-		return &command.Command{Op: &command.Command_BucketSet{BucketSet: ask}}
-	case *kvpb.BucketPurgeRequest:
-		return &command.Command{Op: &command.Command_BucketPurge{BucketPurge: ask}}
-	case *kvpb.BucketDeleteRequest:
-		return &command.Command{Op: &command.Command_BucketDelete{BucketDelete: ask}}
 	}
-	return nil // which the check refuses
+	// Any other request is its own command. Puts and transactions are only spared the reflection.
+	c := (&command.Command{}).ProtoReflect()
+	for fields, i := c.Descriptor().Fields(), 0; i < fields.Len(); i++ {
+		if f := fields.Get(i); f.Message() == ask.ProtoReflect().Descriptor() {
+			c.Set(f, protoreflect.ValueOfMessage(ask.ProtoReflect()))
+		}
+	}
+	return c.Interface().(*command.Command) // the check refuses an empty one
 }
 
 // chooseLease gives the id of a lease that nobody else has.
