@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -138,14 +139,14 @@ func (d *Dir) NewBase() (*File, error) { return Create(filepath.Join(d.path, new
 
 // Begin has the backup begin anew with a base.
 func (d *Dir) Begin(f *File, is *Summary) error {
-	f.path = filepath.Join(d.path, fmt.Sprintf("%020d%s", is.Revision, baseFile))
+	f.f.Path = filepath.Join(d.path, fmt.Sprintf("%020d%s", is.Revision, baseFile))
 	if err := d.makeRoom(f, is.Revision); err != nil {
 		return err
 	}
 	if err := f.Finish(); err != nil {
 		return err
 	}
-	first, err := firstPage(f.path)
+	first, err := firstPage(f.f.Path)
 	if err != nil {
 		return err
 	}
@@ -162,7 +163,7 @@ func (d *Dir) makeRoom(f *File, revision int64) error {
 	if f.replaces = true; d.f == nil || d.after != revision {
 		return nil
 	}
-	return errors.Join(os.Remove(d.f.Name()), d.end(), syncDir(d.path))
+	return errors.Join(os.Remove(d.f.Name()), d.end(), atomicfile.SyncDir(d.path))
 }
 
 // Add goes on with a page, which is on the disk when it returns.
@@ -201,7 +202,7 @@ func (d *Dir) create() (err error) {
 	if d.w, err = NewWriter(&d.buf); err != nil {
 		return err
 	}
-	return syncDir(d.path)
+	return atomicfile.SyncDir(d.path)
 }
 
 // end ends the file that is written to.

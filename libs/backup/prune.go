@@ -4,6 +4,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/atomicfile"
 )
 
 // BaseDue reports whether the backup extends at least every beyond its newest base, and a
@@ -26,7 +28,7 @@ func (d *Dir) Prune(keep int) (removed int, err error) {
 			if err := os.Remove(file); err != nil {
 				return removed, err
 			}
-			if err := syncDir(d.path); err != nil {
+			if err := atomicfile.SyncDir(d.path); err != nil {
 				return removed, err
 			}
 		}

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 
+	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/libs/certs"
 )
 
@@ -47,23 +47,18 @@ func exists(path string) error {
 	return fmt.Errorf("%s already exists: use --force to replace it", path)
 }
 
-// write makes a file appear with all of its content, and on disk.
+// write creates a file atomically and durably.
 func write(path string, text []byte, mode fs.FileMode, force bool) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
+	f, err := atomicfile.Create(path)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
+	defer f.Abandon()
 	_, err = f.Write(text)
-	if err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
+	if err = errors.Join(err, f.Chmod(mode)); err == nil {
+		err = f.Commit(force)
 	}
-	if force {
-		return os.Rename(f.Name(), path)
-	}
-	// Unlike a rename, a link replaces nothing, whoever else writes.
-	err = os.Link(f.Name(), path)
-	if errors.Is(err, fs.ErrExist) {
+	if !force && errors.Is(err, fs.ErrExist) {
 		return exists(path)
 	}
 	return err

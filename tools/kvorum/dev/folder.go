@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/kvorum/kvorum/internal/atomicfile"
 )
 
 // saved is dev.json: see layout.
@@ -145,8 +147,5 @@ func write(path string, content any) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(path+".new", append(raw, '\n'), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
+	return atomicfile.Replace(path, append(raw, '\n'))
 }

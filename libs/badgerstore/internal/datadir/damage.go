@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/libs/core/joining"
 )
 
@@ -167,7 +168,7 @@ func writeDamage(dir string, file damageFile) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceFile(DamageFile(dir), append(raw, '\n')); err != nil {
+	if err := atomicfile.Replace(DamageFile(dir), append(raw, '\n')); err != nil {
 		return fmt.Errorf("badgerstore: write the corruption marker: %w", err)
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/libs/core/joining"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
@@ -184,36 +185,14 @@ func WriteIdentity(dir string, file IdentityFile) error {
 	if err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(dir, "IDENTITY"), append(raw, '\n')); err != nil {
+	if err := atomicfile.Replace(filepath.Join(dir, "IDENTITY"), append(raw, '\n')); err != nil {
 		return fmt.Errorf("badgerstore: write the identity: %w", err)
 	}
 	return nil
 }
 
-func replaceFile(path string, data []byte) error {
-	next := path + ".new"
-	f, err := os.OpenFile(next, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err != nil {
-		return err
-	}
-	if err := os.Rename(next, path); err != nil {
-		return err
-	}
-	return SyncDir(filepath.Dir(path))
-}
-
 func SyncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return fmt.Errorf("badgerstore: flush a directory: %w", err)
-	}
-	err = errors.Join(f.Sync(), f.Close())
-	if err != nil {
+	if err := atomicfile.SyncDir(dir); err != nil {
 		return fmt.Errorf("badgerstore: flush the directory %s: %w", dir, err)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/libs/core/joining"
 )
 
@@ -35,7 +36,7 @@ func WriteLineage(space *Space, l joining.Lineage) error {
 	if err := space.Require(2*uint64(len(body)) + 64<<10); err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(space.Dir, lineageName), append([]byte(lineageSum(body)+" "), body...)); err != nil {
+	if err := atomicfile.Replace(filepath.Join(space.Dir, lineageName), append([]byte(lineageSum(body)+" "), body...)); err != nil {
 		return fmt.Errorf("badgerstore: write the lineage: %w", err)
 	}
 	return nil
