@@ -33,7 +33,7 @@ func applyCommand() *command {
 			if err != nil {
 				return err
 			}
-			entries, f, err := s.readSource(ctx, args[0], keyfile.Format(*format))
+			entries, f, err := readSource(ctx, s, args[0], keyfile.Format(*format))
 			if err != nil {
 				return err
 			}
@@ -57,17 +57,17 @@ func applyCommand() *command {
 			case len(plan.Changes) == 0:
 				s.logf("no changes")
 			case *dry:
-				return s.printChanges(plan.Changes)
+				return printChanges(s, plan.Changes)
 			}
 			return plan.Commit(ctx, s.client, *parts, func(revision int64, changes []apply.Change) error {
 				defer s.logf("revision %d: %d changed", revision, len(changes))
-				return s.printChanges(changes)
+				return printChanges(s, changes)
 			})
 		},
 	}
 }
 
-func (s *session) printChanges(changes []apply.Change) error {
+func printChanges(s *session, changes []apply.Change) error {
 	for _, c := range changes {
 		if err := s.printDifference(difference{c.From, c.To}); err != nil {
 			return err
@@ -77,7 +77,7 @@ func (s *session) printChanges(changes []apply.Change) error {
 }
 
 // readSource reads a directory, a file or stdin. It returns the format, "" for a directory.
-func (s *session) readSource(ctx context.Context, source string, format keyfile.Format) ([]keyfile.Entry, keyfile.Format, error) {
+func readSource(ctx context.Context, s *session, source string, format keyfile.Format) ([]keyfile.Entry, keyfile.Format, error) {
 	info, err := os.Stat(source)
 	switch {
 	case source != "-" && err != nil:

@@ -23,19 +23,13 @@ func authCommand() *command {
 		"enable prompts for the password of the user root, or reads it from --password-file, and creates that user if\n"+
 			"needed. All clients must then authenticate. Manage users and roles, before or afterwards, with kvorum user and\n"+
 			"kvorum role. The cluster secret (--secret-file) always grants access, for example to reset a lost password.",
-		verb{"status", "", "print whether authentication is enabled, and the current user", authStatus},
-		verb{"enable", "", "require all clients to authenticate", enableUsers},
-		verb{"disable", "", "allow anonymous access to everything; users and roles are kept", func(ctx context.Context, s *session, _ []string) error {
-			return s.changeUsers(ctx, client.DisableUsers())
-		}},
-		verb{"revoke-tokens", "", "invalidate all tokens, except JWTs, by replacing their signing key", revokeTokens})
+		verb{"status", "", "", "print whether authentication is enabled, and the current user", connected(authStatus)},
+		verb{"enable", "", "", "require all clients to authenticate", connected(enableUsers)},
+		verb{"disable", "", "", "allow anonymous access to everything; users and roles are kept", authChange(func([]string) *client.AuthChange { return client.DisableUsers() })},
+		verb{"revoke-tokens", "", "", "invalidate all tokens, except JWTs, by replacing their signing key", connected(revokeTokens)})
 }
 
-func authStatus(ctx context.Context, s *session, _ []string) error {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
+func authStatus(ctx context.Context, s *session, c *client.Client, _ []string) error {
 	st, err := c.AuthStatus(ctx)
 	if err != nil {
 		return err
@@ -46,18 +40,14 @@ func authStatus(ctx context.Context, s *session, _ []string) error {
 
 // enableUsers does what is missing: the user root, its role, the switch. It logs in as root
 // while that means nothing yet, because the change ends every connection that is nobody's.
-func enableUsers(ctx context.Context, s *session, _ []string) error {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
+func enableUsers(ctx context.Context, s *session, c *client.Client, _ []string) error {
 	all, err := c.Users(ctx)
 	if err != nil {
 		return err
 	}
 	there := slices.ContainsFunc(all.GetUsers(), func(u *kvpb.User) bool { return u.GetName() == rootName })
 	name, password, _ := strings.Cut(s.login.user, ":")
-	if name != rootName && (!there || !s.login.other()) {
+	if name != rootName && (!there || !s.login.hasKey()) {
 		ask := s.newPassword
 		if there {
 			ask = s.password
@@ -66,7 +56,7 @@ func enableUsers(ctx context.Context, s *session, _ []string) error {
 			return err
 		}
 	}
-	if name != rootName && !s.login.other() {
+	if name != rootName && !s.login.hasKey() {
 		s.login.user = rootName + ":" + password
 		c.Close()
 		if c, err = s.connect(ctx); err != nil {
@@ -91,16 +81,12 @@ func enableUsers(ctx context.Context, s *session, _ []string) error {
 		return err
 	}
 	fmt.Fprintf(s.Err, "kvorum: authentication is enabled: log in with --user root or $%s, and create more users with kvorum user add\n", userVariable)
-	return s.printChange(resp)
+	return printChange(s, resp)
 }
 
 // revokeTokens relies on enable choosing a new key. Both changes are applied as one, so
 // authentication stays enabled throughout.
-func revokeTokens(ctx context.Context, s *session, _ []string) error {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
+func revokeTokens(ctx context.Context, s *session, c *client.Client, _ []string) error {
 	status, err := c.AuthStatus(ctx)
 	if err != nil {
 		return err
@@ -108,27 +94,26 @@ func revokeTokens(ctx context.Context, s *session, _ []string) error {
 	if !status.GetEnabled() {
 		return errors.New("authentication is disabled: there are no tokens to revoke")
 	}
-	resp, err := c.ChangeUsers(ctx, client.DisableUsers(), client.EnableUsers())
-	if err != nil {
-		return err
-	}
-	return s.printChange(resp)
+	return changeUsers(ctx, s, c, client.DisableUsers(), client.EnableUsers())
+}
+
+// authChange returns a verb's function that makes one change.
+func authChange(change func(args []string) *client.AuthChange) runFunc {
+	return connected(func(ctx context.Context, s *session, c *client.Client, args []string) error {
+		return changeUsers(ctx, s, c, change(args))
+	})
 }
 
 // changeUsers makes changes, and prints the answer.
-func (s *session) changeUsers(ctx context.Context, changes ...*client.AuthChange) error {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
+func changeUsers(ctx context.Context, s *session, c *client.Client, changes ...*client.AuthChange) error {
 	resp, err := c.ChangeUsers(ctx, changes...)
 	if err != nil {
 		return err
 	}
-	return s.printChange(resp)
+	return printChange(s, resp)
 }
 
-func (s *session) printChange(resp *kvpb.AuthChangeResponse) error {
+func printChange(s *session, resp *kvpb.AuthChangeResponse) error {
 	if behind := resp.GetBehind(); len(behind) > 0 {
 		fmt.Fprintf(s.Err, "kvorum: %s has not applied this change yet, and still allows reads under the old permissions: see kvorum status, and stop it if it does not catch up\n",
 			strings.Join(behind, ", "))

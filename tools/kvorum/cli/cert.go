@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -11,33 +9,10 @@ import (
 	"github.com/kvorum/kvorum/libs/certs/authority"
 )
 
-// certFlags are those of kvorum cert. Which ones an action takes is in certActions.
-type certFlags struct {
-	dir, name  string
-	hosts      []string
-	days       int
-	all, force bool
-}
-
-// certActions are what kvorum cert does, with the flags that each takes beside --dir.
-var certActions = map[string]struct {
-	flags []string
-	run   func(s *session, f certFlags, args []string) error
-}{
-	"init":    {[]string{"force"}, certInit},
-	"node":    {[]string{"name", "host", "days", "force"}, certIssue(certs.Node)},
-	"gateway": {[]string{"name", "host", "days", "force"}, certIssue(certs.Gateway)},
-	"user":    {[]string{"name", "days", "force"}, certIssue(certs.User)},
-	"ensure":  {[]string{"host", "days"}, certEnsure},
-	"renew":   {[]string{"all", "days"}, certRenew},
-	"show":    {nil, certShow},
-}
-
 // maxDays is a hundred years: what Go can add to a time without overflow, and nobody needs more.
 const maxDays = 36500
 
 func certCommand() *command {
-	const actions = "init|node|gateway|user|ensure|renew|show"
 	fs := flagSet()
 	var f certFlags
 	fs.StringVar(&f.dir, "dir", "certs", "`directory` of the CA and the issued certificates")
@@ -46,60 +21,30 @@ func certCommand() *command {
 	fs.IntVar(&f.days, "days", int(authority.Life/(24*time.Hour)), "validity in days, at most until the CA expires")
 	fs.BoolVar(&f.all, "all", false, "renew: include certificates that do not expire within 30 days")
 	fs.BoolVar(&f.force, "force", false, "replace existing files")
-	return &command{
-		name: "cert", args: actions + " [NAME...]", summary: "manage TLS certificates",
-		example: "kvorum cert init\n" +
-			"kvorum cert node node-1 --host 10.0.0.1",
-		least: 1, most: 1000, flags: fs,
-		details: "  init           create a CA, valid for ten years\n" +
-			"  node NAME      issue a node certificate\n" +
-			"  gateway NAME   issue a certificate for an etcd gateway\n" +
-			"  user NAME      issue a client certificate that authenticates the user NAME\n" +
-			"  ensure KIND=NAME...\n" +
-			"                 create the CA and certificates that are missing, and renew those that expire within 30 days;\n" +
-			"                 idempotent, for scripts. KIND is node, gateway or user; secret=NAME creates NAME.secret with\n" +
-			"                 a random line, for use as a password or as the cluster secret\n" +
-			"  renew          renew certificates that expire within 30 days, with the same names and keys\n" +
-			"  show FILE...   describe PEM files\n\n" +
-			"Keys are ECDSA P-256, and their files are readable only by you. Existing files are replaced only with --force.",
-		run: func(_ context.Context, s *session, args []string) error {
-			action, ok := certActions[args[0]]
-			if !ok {
-				return unknown("cert command", args[0], strings.Split(actions, "|"), "kvorum cert --help")
-			}
-			for _, name := range []string{"name", "host", "days", "all", "force"} {
-				if fs.Changed(name) && !slices.Contains(action.flags, name) {
-					return usagef("--%s does not apply to %s: see kvorum cert --help", name, args[0])
-				}
-			}
+	with := func(run func(*session, certFlags, []string) error) runFunc {
+		return func(_ context.Context, s *session, args []string) error {
 			if f.days < 1 || f.days > maxDays {
 				return usagef("--days %d: want 1 to %d", f.days, maxDays)
 			}
-			return action.run(s, f, args[1:])
-		},
+			return run(s, f, args)
+		}
 	}
+	return verbs(&command{name: "cert", args: "[NAME...]", summary: "manage TLS certificates", flags: fs,
+		example: "kvorum cert init\n" +
+			"kvorum cert node node-1 --host 10.0.0.1"},
+		"\nKeys are ECDSA P-256, and their files are readable only by you. Existing files are replaced only with --force.",
+		verb{"init", "", "force", "create a CA, valid for ten years", with(certInit)},
+		verb{"node", "[NAME]", "name host days force", "issue a node certificate", with(certIssue(certs.Node))},
+		verb{"gateway", "[NAME]", "name host days force", "issue a certificate for an etcd gateway", with(certIssue(certs.Gateway))},
+		verb{"user", "[NAME]", "name days force", "issue a client certificate that authenticates the user NAME", with(certIssue(certs.User))},
+		verb{"ensure", "[KIND=NAME...]", "host days", "create the CA and certificates that are missing, and renew those that expire within 30 days;\n" +
+			"idempotent, for scripts. KIND is node, gateway or user; secret=NAME creates NAME.secret with\n" +
+			"a random line, for use as a password or as the cluster secret", with(certEnsure)},
+		verb{"renew", "", "all days", "renew certificates that expire within 30 days, with the same names and keys", with(certRenew)},
+		verb{"show", "FILE...", "", "describe PEM files", with(certShow)})
 }
 
-func (f certFlags) life() time.Duration { return time.Duration(f.days) * 24 * time.Hour }
-
-func (f certFlags) request(kind certs.Kind, name string) authority.Request {
-	r := authority.Request{Kind: kind, Name: name, Life: f.life()}
-	if kind == certs.User {
-		return r
-	}
-	for _, h := range f.hosts {
-		r.Hosts = append(r.Hosts, strings.TrimSpace(h))
-	}
-	if len(r.Hosts) == 0 {
-		r.Hosts = []string{name, "localhost", "127.0.0.1", "::1"}
-	}
-	return r
-}
-
-func certInit(s *session, f certFlags, args []string) error {
-	if len(args) > 0 {
-		return usagef("%s after init: use --dir to set the directory", given(len(args)))
-	}
+func certInit(s *session, f certFlags, _ []string) error {
 	a, err := authority.Create(f.dir, f.force)
 	if err != nil {
 		return err
@@ -151,10 +96,7 @@ func certIssue(kind certs.Kind) func(*session, certFlags, []string) error {
 	}
 }
 
-func certRenew(s *session, f certFlags, args []string) error {
-	if len(args) > 0 {
-		return usagef("%s after renew: use --dir to set the directory", given(len(args)))
-	}
+func certRenew(s *session, f certFlags, _ []string) error {
 	a, err := authority.Open(f.dir)
 	if err != nil {
 		return err
@@ -172,15 +114,7 @@ func certRenew(s *session, f certFlags, args []string) error {
 	if err := s.print(nil, lines...); err != nil {
 		return err
 	}
-	return listed(failed)
-}
-
-// listed is an error that has several in a line.
-func listed(err error) error {
-	if err == nil {
-		return nil
-	}
-	return errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
+	return joinLines(failed)
 }
 
 // shellWord is a path as a shell takes it.

@@ -50,5 +50,5 @@ func certEnsure(s *session, f certFlags, args []string) error {
 	if err := s.print(nil, renewed...); err != nil {
 		return err
 	}
-	return listed(failed)
+	return joinLines(failed)
 }

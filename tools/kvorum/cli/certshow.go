@@ -23,9 +23,6 @@ type shownCert struct {
 
 // certShow prints all files that it can read, whatever is wrong with others.
 func certShow(s *session, _ certFlags, args []string) error {
-	if len(args) == 0 {
-		return usagef("FILE is missing: usage: kvorum cert show FILE...")
-	}
 	var failed []error
 	for _, path := range args {
 		p, err := certs.ReadPEM(path)
@@ -34,7 +31,7 @@ func certShow(s *session, _ certFlags, args []string) error {
 			continue
 		}
 		for _, c := range p.Certs {
-			if err := s.showCert(path, c); err != nil {
+			if err := showCert(s, path, c); err != nil {
 				return err
 			}
 		}
@@ -42,10 +39,10 @@ func certShow(s *session, _ certFlags, args []string) error {
 			failed = append(failed, fmt.Errorf("%s contains no certificate", path))
 		}
 	}
-	return listed(errors.Join(failed...))
+	return joinLines(errors.Join(failed...))
 }
 
-func (s *session) showCert(path string, c *x509.Certificate) error {
+func showCert(s *session, path string, c *x509.Certificate) error {
 	shown := shownCert{path, certs.KindOf(c), c.Subject.String(), c.DNSNames, c.Issuer.String(), c.NotAfter}
 	for _, ip := range c.IPAddresses {
 		shown.Names = append(shown.Names, ip.String())

@@ -81,7 +81,7 @@ func TestUsage(t *testing.T) {
 		"member add node-4":               {2, "", "see kvorum member --help"},
 		"member list x":                   {2, "", "got 1 argument after list"},
 		"member remove":                   {2, "", "got 0 arguments after remove"},
-		"member update node-4":            {2, "", "address flags apply only to update, which requires at least one"},
+		"member update node-4":            {2, "", "update requires at least one address flag"},
 		"member promote --peer-address a": {2, "", "got 0 arguments after promote"},
 		"snapshot save":                   {2, "", "got 0 arguments after save"},
 		"snapshot save --follow -":        {2, "", "specify a directory"},

@@ -25,14 +25,10 @@ func compactCommand() *command {
 				return err
 			}
 			at, err := c.Compact(ctx, revision, *physical)
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
-			case s.output == "json":
-				return s.json(&kvpb.CompactResponse{Compacted: at})
 			}
-			_, err = fmt.Fprintln(s.Out, at)
-			return err
+			return s.print(&kvpb.CompactResponse{Compacted: at}, fmt.Sprint(at))
 		},
 	}
 }

@@ -8,23 +8,18 @@ import (
 	"github.com/spf13/pflag"
 )
 
-func completionCommand() *command {
-	return &command{
-		name: "completion", args: "bash|zsh|fish", summary: "print a shell completion script", least: 1, most: 1,
-		example: "kvorum completion bash",
-		details: "To install it:\n" +
-			"  bash   echo 'source <(kvorum completion bash)' >>~/.bashrc; source <(kvorum completion bash)\n" +
-			"  zsh    echo 'source <(kvorum completion zsh)' >>~/.zshrc; source <(kvorum completion zsh)\n" +
-			"  fish   kvorum completion fish >~/.config/fish/completions/kvorum.fish",
-		run: func(_ context.Context, s *session, args []string) error {
-			print, ok := map[string]func() string{"bash": s.bash, "zsh": s.zsh, "fish": s.fish}[args[0]]
-			if !ok {
-				return unknown("shell", args[0], []string{"bash", "zsh", "fish"}, "kvorum completion --help")
-			}
-			_, err := fmt.Fprint(s.Out, print())
+func completionCommand(commands func() []*command) *command {
+	script := func(generate func(*session, []*command) string) runFunc {
+		return func(_ context.Context, s *session, _ []string) error {
+			_, err := fmt.Fprint(s.Out, generate(s, commands()))
 			return err
-		},
+		}
 	}
+	return verbs(&command{name: "completion", summary: "print a shell completion script", example: "kvorum completion bash"},
+		"\nRun the line of your shell to install its script.",
+		verb{"bash", "", "", "echo 'source <(kvorum completion bash)' >>~/.bashrc; source <(kvorum completion bash)", script(bashScript)},
+		verb{"zsh", "", "", "echo 'source <(kvorum completion zsh)' >>~/.zshrc; source <(kvorum completion zsh)", script(zshScript)},
+		verb{"fish", "", "", "kvorum completion fish >~/.config/fish/completions/kvorum.fish", script(fishScript)})
 }
 
 // services are the other programs. Their flags are those that they tell of themselves, when
@@ -35,7 +30,7 @@ const services = "kvorum-node kvorum-watch kvorum-etcd kvorum-console"
 type word struct{ text, about string }
 
 // flagWords are the flags of a command, or those of all for nil.
-func (s *session) flagWords(c *command) (words []word) {
+func flagWords(s *session, c *command) (words []word) {
 	add := func(f *pflag.Flag) {
 		_, usage := pflag.UnquoteUsage(f)
 		words = append(words, word{"--" + f.Name, usage})
@@ -69,8 +64,8 @@ func argumentWords(c *command) (words []word) {
 	return words
 }
 
-func commandWords() (words []word) {
-	for _, c := range commands() {
+func commandWords(commands []*command) (words []word) {
+	for _, c := range commands {
 		if words = append(words, word{c.name, c.summary}); c.alias != "" {
 			words = append(words, word{c.alias, c.summary})
 		}
@@ -86,22 +81,19 @@ func texts(words []word) string {
 	return strings.Join(list, " ")
 }
 
-// names are the names of a command as a pattern of the shells.
-func (c *command) names() string { return strings.TrimSuffix(c.name+"|"+c.alias, "|") }
-
-func (s *session) bash() string {
+func bashScript(s *session, commands []*command) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `_kvorum() {
   local cur=${COMP_WORDS[COMP_CWORD]} words=%q w
   for w in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
     case $w in
-`, texts(commandWords())+" "+texts(s.flagWords(nil)))
-	for _, c := range commands() {
+`, texts(commandWords(commands))+" "+texts(flagWords(s, nil)))
+	for _, c := range commands {
 		files := ""
 		if takesFiles(c) {
 			files = "compopt -o default; "
 		}
-		fmt.Fprintf(&b, "    %s) words=%q; %sbreak ;;\n", c.names(), strings.TrimSpace(texts(argumentWords(c))+" "+texts(s.flagWords(c))), files)
+		fmt.Fprintf(&b, "    %s) words=%q; %sbreak ;;\n", c.names(), strings.TrimSpace(texts(argumentWords(c))+" "+texts(flagWords(s, c))), files)
 	}
 	fmt.Fprintf(&b, `    help) words=%q; break ;;
     esac
@@ -115,11 +107,11 @@ _kvorum_service() {
   [[ $cur == -* ]] && COMPREPLY=($(compgen -W "$("$1" $restore --help 2>/dev/null | sed -n 's/^ *\(--[a-z-]*\).*/\1/p')" -- "$cur"))
 }
 complete -o default -F _kvorum_service %s
-`, texts(commandWords()), services)
+`, texts(commandWords(commands)), services)
 	return b.String()
 }
 
-func (s *session) zsh() string {
+func zshScript(s *session, commands []*command) string {
 	var b strings.Builder
 	list := func(words []word) string {
 		var quoted []string
@@ -133,21 +125,21 @@ func (s *session) zsh() string {
 		return strings.Join(quoted, " ")
 	}
 	fmt.Fprintf(&b, "#compdef kvorum "+services+"\n_kvorum() {\n  local w\n  local -a items=(%s)\n  for w in ${words[2,CURRENT-1]}; do\n    case $w in\n",
-		list(append(commandWords(), s.flagWords(nil)...)))
-	for _, c := range commands() {
+		list(append(commandWords(commands), flagWords(s, nil)...)))
+	for _, c := range commands {
 		files := ""
 		if takesFiles(c) {
 			files = "_files; "
 		}
-		fmt.Fprintf(&b, "    %s) items=(%s); %sbreak ;;\n", c.names(), list(append(argumentWords(c), s.flagWords(c)...)), files)
+		fmt.Fprintf(&b, "    %s) items=(%s); %sbreak ;;\n", c.names(), list(append(argumentWords(c), flagWords(s, c)...)), files)
 	}
-	fmt.Fprintf(&b, "    help) items=(%s); break ;;\n    esac\n  done\n  _describe kvorum items\n}\n", list(commandWords()))
+	fmt.Fprintf(&b, "    help) items=(%s); break ;;\n    esac\n  done\n  _describe kvorum items\n}\n", list(commandWords(commands)))
 	return b.String() + "(( $+functions[compdef] )) || { autoload -Uz compinit; compinit }\ncompdef _kvorum kvorum\ncompdef _gnu_generic " + services + "\n" +
 		// As a file in $fpath, all of this is read at the first completion, as its function.
 		"if [[ ${funcstack[1]} == _kvorum ]]; then\n  if [[ $service == kvorum ]]; then _kvorum; else _gnu_generic; fi\nfi\n"
 }
 
-func (s *session) fish() string {
+func fishScript(s *session, commands []*command) string {
 	var b strings.Builder
 	quote := strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace
 	line := func(when string, w word) {
@@ -158,18 +150,18 @@ func (s *session) fish() string {
 		fmt.Fprintf(&b, "complete -c kvorum -n '%s' %s -d '%s'\n", when, flag, quote(w.about))
 	}
 	var files []string
-	for _, c := range commands() {
+	for _, c := range commands {
 		if takesFiles(c) {
 			files = append(files, c.name)
 		}
 	}
 	fmt.Fprintf(&b, "complete -c kvorum -f -n 'not __fish_seen_subcommand_from %s'\n", strings.Join(files, " "))
-	for _, w := range append(commandWords(), s.flagWords(nil)...) {
+	for _, w := range append(commandWords(commands), flagWords(s, nil)...) {
 		line("__fish_use_subcommand", w)
 	}
-	for _, c := range commands() {
+	for _, c := range commands {
 		when := "__fish_seen_subcommand_from " + strings.ReplaceAll(c.names(), "|", " ")
-		for _, w := range append(argumentWords(c), s.flagWords(c)...) {
+		for _, w := range append(argumentWords(c), flagWords(s, c)...) {
 			line(when, w)
 		}
 	}

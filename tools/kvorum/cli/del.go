@@ -65,7 +65,7 @@ func delCommand() *command {
 // and says afterwards how to read what is gone.
 func (s *session) deletePrefix(ctx context.Context, c *client.Client, prefix string, parts bool, opts []client.WriteOption) (*client.DeleteResult, error) {
 	span := client.Prefix(prefix)
-	if s.asks() {
+	if s.interactive() {
 		if n, all, err := covers(ctx, c, span); err != nil {
 			return nil, err
 		} else if all && !s.confirm(ctx, "Delete everything in the store, %d keys?", n) {
@@ -77,7 +77,7 @@ func (s *session) deletePrefix(ctx context.Context, c *client.Client, prefix str
 	if !parts {
 		res, err = c.DeleteRange(ctx, span, opts...)
 		if errors.Is(err, client.ErrTooLarge) {
-			if !s.asks() {
+			if !s.interactive() {
 				return nil, fmt.Errorf("%w: use --parts to delete them in several revisions", err)
 			}
 			if parts = s.confirm(ctx, "Too many keys for one revision. Delete them in parts?"); !parts {

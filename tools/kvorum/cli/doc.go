@@ -1,5 +1,5 @@
 // Package cli implements the commands of kvorum. Each command has its own file,
-// with its flags, its help and what it does. Commands use a
+// with its flags, its help and what it does; main.go lists them. Commands use a
 // cluster only through libs/client, like any user's program.
 //
 // Scripts can rely on this: stdout has results and nothing else, errors and

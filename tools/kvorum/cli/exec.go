@@ -32,17 +32,17 @@ func execCommand() *command {
 			}
 			switch {
 			case !*restart:
-				return s.execOnce(ctx, e, args[1:])
+				return execOnce(ctx, s, e, args[1:])
 			case !supervisor.IsSupervisor():
 				return supervisor.Spawn(ctx, s.args, s.In, s.Out, s.Err)
 			}
-			return s.execRestarting(ctx, e, args[1:])
+			return execRestarting(ctx, s, e, args[1:])
 		},
 	}
 }
 
 // execOnce replaces this process with the command.
-func (s *session) execOnce(ctx context.Context, e *envvar.Environment, command []string) error {
+func execOnce(ctx context.Context, s *session, e *envvar.Environment, command []string) error {
 	ctx, stop := interruptible(ctx)
 	defer stop()
 	snapshot, err := s.readPrefix(ctx, e.Prefix)
@@ -62,7 +62,7 @@ func (s *session) execOnce(ctx context.Context, e *envvar.Environment, command [
 }
 
 // execRestarting runs in the supervisor process.
-func (s *session) execRestarting(ctx context.Context, e *envvar.Environment, command []string) error {
+func execRestarting(ctx context.Context, s *session, e *envvar.Environment, command []string) error {
 	waiting, running := supervisor.Listen(ctx)
 	following, stop := context.WithCancel(running)
 	defer stop()

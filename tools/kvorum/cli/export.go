@@ -17,21 +17,13 @@ import (
 func exportCommand() *command {
 	fs := flagSet()
 	from := fs.String("from", "", "convert this `BACKUP` instead of reading the cluster")
-	return &command{
-		name: "export", args: "etcd FILE", summary: "write an etcd snapshot", least: 2, most: 2, flags: fs,
-		example: "kvorum export etcd snapshot.db",
-		details: "Writes the new file FILE with all keys, their revisions and versions, leases, users and roles. `etcdutl\n" +
-			"snapshot restore` restores it for etcd 3.6 or later. Per-key TTLs become leases. Users' nkeys are omitted.",
-		run: func(ctx context.Context, s *session, args []string) error {
-			if args[0] != "etcd" {
-				return unknown("store", args[0], []string{"etcd"}, "kvorum export --help")
-			}
-			return s.exportEtcd(ctx, *from, args[1])
-		},
-	}
+	return verbs(&command{name: "export", args: "FILE", summary: "write an etcd snapshot", flags: fs, example: "kvorum export etcd snapshot.db"},
+		"\n`etcdutl snapshot restore` restores it for etcd 3.6 or later. Per-key TTLs become leases. Users' nkeys are omitted.",
+		verb{"etcd", "FILE", "", "write the new file FILE with all keys, their revisions and versions, leases, users and roles",
+			func(ctx context.Context, s *session, args []string) error { return exportEtcd(ctx, s, *from, args[0]) }})
 }
 
-func (s *session) exportEtcd(ctx context.Context, from, file string) error {
+func exportEtcd(ctx context.Context, s *session, from, file string) error {
 	pages := func(add func(*kvpb.BackupPage) error) error { return follow.EachPage(from, add) }
 	if from == "" {
 		c, err := s.connect(ctx)

@@ -5,49 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/spf13/pflag"
-
 	"github.com/kvorum/kvorum/libs/client"
 )
-
-// readFlags are the flags of commands that read.
-type readFlags struct {
-	revision, minRevision int64
-	serializable          bool
-	at                    string
-}
-
-func (r *readFlags) add(fs *pflag.FlagSet) {
-	fs.Int64Var(&r.revision, "revision", 0, "read at revision `N`")
-	fs.StringVar(&r.at, "at", "", "read as of a `TIME` or revision, also from retained versions")
-	fs.BoolVar(&r.serializable, "serializable", false, "read from any node without a quorum; the result may be stale")
-	fs.Int64Var(&r.minRevision, "min-revision", 0, "serializable read of revision `N` or later")
-}
-
-func (r *readFlags) options() ([]client.ReadOption, error) {
-	if r.revision < 0 || r.minRevision < 0 {
-		return nil, usagef("a revision must not be negative")
-	}
-	if r.at != "" && (r.revision != 0 || r.minRevision != 0 || r.serializable) {
-		return nil, usagef("--at cannot be used with --revision, --min-revision or --serializable")
-	}
-	opts := []client.ReadOption{client.AtRevision(r.revision)}
-	if r.serializable {
-		opts = append(opts, client.Serializable())
-	}
-	if r.minRevision > 0 {
-		opts = append(opts, client.MinRevision(r.minRevision))
-	}
-	return opts, nil
-}
-
-// moment is what --at names; zero without the flag.
-func (r *readFlags) moment(s *session, fs *pflag.FlagSet) (client.Moment, error) {
-	if !fs.Changed("at") {
-		return client.Moment{}, nil
-	}
-	return s.momentOf("--at", r.at)
-}
 
 func getCommand() *command {
 	var reads readFlags
@@ -99,9 +58,6 @@ func getCommand() *command {
 		},
 	}
 }
-
-// maxKeys bounds the keys of one get or del.
-const maxKeys = 1000
 
 // getMany reads keys one after the other, as of one revision.
 func (s *session) getMany(ctx context.Context, c *client.Client, keys []string, reads *readFlags, at client.Moment, raw bool) error {

@@ -9,15 +9,15 @@ import (
 )
 
 // help prints the commands by group, each with a summary and an example.
-func (s *session) help() {
+func help(s *session, groups []group) {
 	fmt.Fprint(s.Out, "Kvorum is a distributed key-value store for coordination data, on NATS.\n\nusage: kvorum COMMAND [flags] [arguments]\n")
 	var rows [][]string
-	for _, c := range commands() {
+	for _, c := range commandsOf(groups) {
 		example, _, _ := strings.Cut(c.example, "\n")
 		rows = append(rows, []string{strings.TrimSuffix(c.name+", "+c.alias, ", "), c.summary, example})
 	}
 	lines := term.Align(rows, 0)
-	for _, g := range groups() {
+	for _, g := range groups {
 		fmt.Fprintf(s.Out, "\n%s:\n", g.title)
 		for _, line := range lines[:len(g.commands)] {
 			fmt.Fprintf(s.Out, "  %s\n", strings.TrimSpace(line))
@@ -30,7 +30,7 @@ func (s *session) help() {
 }
 
 // commandHelp prints the help of one command.
-func (s *session) commandHelp(c *command) {
+func commandHelp(s *session, c *command) {
 	fmt.Fprintf(s.Out, "%s.\n\nusage: kvorum %s\n", strings.ToUpper(c.summary[:1])+c.summary[1:], strings.TrimSpace(c.name+" [flags] "+c.args))
 	if d := c.description(); d != "" {
 		fmt.Fprintf(s.Out, "\n%s\n", d)
@@ -48,3 +48,7 @@ func (c *command) description() string {
 	}
 	return strings.TrimLeft(c.details+"\n\nExamples:\n  "+strings.ReplaceAll(c.example, "\n", "\n  "), "\n")
 }
+
+// ExitCodes describes the exit codes.
+const ExitCodes = "0 success; 1 failure, with the reason on stderr; 2 invalid command line;\n" +
+	"3 the key, lease or user does not exist, or a condition failed."

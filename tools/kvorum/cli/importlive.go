@@ -31,7 +31,7 @@ func (l *etcdLogin) flags(fs *pflag.FlagSet) {
 }
 
 // importLive copies an etcd that runs.
-func (s *session) importLive(ctx context.Context, l etcdLogin, source, file string) error {
+func importLive(ctx context.Context, s *session, l etcdLogin, source, file string) error {
 	if l.idle < 0 {
 		return usagef("--until-idle %v: want 0 or more", l.idle)
 	}
@@ -45,7 +45,7 @@ func (s *session) importLive(ctx context.Context, l etcdLogin, source, file stri
 	}
 	defer b.Abandon()
 	cfg := live.Config{Endpoints: svc.List(source), Timeout: s.timeout, Add: b.add}
-	if cfg.TLS, err = s.etcdTLS(l, source); err != nil {
+	if cfg.TLS, err = etcdTLS(s, l, source); err != nil {
 		return err
 	}
 	if s.login.user != "" {
@@ -93,7 +93,7 @@ func (s *session) importLive(ctx context.Context, l etcdLogin, source, file stri
 }
 
 // etcdTLS is nil for URLs without TLS.
-func (s *session) etcdTLS(l etcdLogin, source string) (*tls.Config, error) {
+func etcdTLS(s *session, l etcdLogin, source string) (*tls.Config, error) {
 	if !strings.Contains(source, "https://") {
 		return nil, nil
 	}

@@ -46,9 +46,6 @@ func (b *bucketImport) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&b.domain, "source-domain", "", "nats-kv: JetStream domain `name` of the source")
 }
 
-// given reports whether any flag differs from its default.
-func (b *bucketImport) given() bool { return *b != bucketImport{onConflict: string(kvimport.Fail)} }
-
 func (b *bucketImport) check(l etcdLogin, bucket string) error {
 	logins := slices.DeleteFunc([]string{b.user, b.nkeyFile, b.creds, b.context}, func(s string) bool { return s == "" })
 	switch {
@@ -70,7 +67,7 @@ func (b *bucketImport) check(l etcdLogin, bucket string) error {
 	return nil
 }
 
-func (s *session) connectSource(ctx context.Context, b *bucketImport, url string) (*nats.Conn, error) {
+func connectSource(ctx context.Context, s *session, b *bucketImport, url string) (*nats.Conn, error) {
 	opts := []nats.Option{nats.Name("kvorum import"), nats.Timeout(s.timeout), nats.MaxReconnects(-1), nats.ReconnectWait(200 * time.Millisecond),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})}
 	if b.context != "" {
@@ -114,11 +111,11 @@ func (s *session) connectSource(ctx context.Context, b *bucketImport, url string
 }
 
 // importBucket copies a JetStream bucket into the cluster.
-func (s *session) importBucket(ctx context.Context, b *bucketImport, l etcdLogin, url, bucket string) error {
+func importBucket(ctx context.Context, s *session, b *bucketImport, l etcdLogin, url, bucket string) error {
 	if err := b.check(l, bucket); err != nil {
 		return err
 	}
-	nc, err := s.connectSource(ctx, b, url)
+	nc, err := connectSource(ctx, s, b, url)
 	if err != nil {
 		return err
 	}
@@ -133,7 +130,7 @@ func (s *session) importBucket(ctx context.Context, b *bucketImport, l etcdLogin
 	}
 	r, err := kvimport.Run(ctx, source, c, kvimport.Options{
 		OnConflict: kvimport.Policy(b.onConflict), IncludeEphemeral: b.ephemeral.include, UntilIdle: l.idle,
-		Warn: func(text string) { s.logf("%s", text) }, Progress: s.importProgress(),
+		Warn: func(text string) { s.logf("%s", text) }, Progress: importProgress(s),
 	})
 	b.ephemeral.skipped = int(r.Skipped)
 	b.ephemeral.report(s)
@@ -149,10 +146,10 @@ func (s *session) importBucket(ctx context.Context, b *bucketImport, l etcdLogin
 	case r.Changed && l.idle == 0:
 		s.logf("the source was written to during the import: stop its writers, and run the command again")
 	}
-	return s.printImport(r)
+	return printImport(s, r)
 }
 
-func (s *session) importProgress() func(comparing bool, read, pending uint64) {
+func importProgress(s *session) func(comparing bool, read, pending uint64) {
 	printed := time.Now()
 	return func(comparing bool, read, pending uint64) {
 		if time.Since(printed) < importProgressEvery {
@@ -167,7 +164,7 @@ func (s *session) importProgress() func(comparing bool, read, pending uint64) {
 	}
 }
 
-func (s *session) printImport(r kvimport.Result) error {
+func printImport(s *session, r kvimport.Result) error {
 	if s.output == "json" {
 		return json.NewEncoder(s.Out).Encode(r)
 	}

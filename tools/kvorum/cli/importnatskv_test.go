@@ -17,7 +17,7 @@ func TestImportBucketUsage(t *testing.T) {
 		"nats-kv URL db --source-user a":                  "--source-password-file",
 		"nats-kv URL db --source-domain a.b":              "without dots",
 		"nats-kv URL db --until-idle -1s":                 "want 0 or more",
-		"etcd a b --source-user a":                        "apply only to nats-kv",
+		"etcd a b --source-user a":                        "--source-user does not apply to etcd",
 	} {
 		args := strings.Fields("import " + strings.Replace(line, "URL", "nats://127.0.0.1:1", 1))
 		if code, _, stderr := run(t, "", args...); code != 2 || !strings.Contains(stderr, want) {

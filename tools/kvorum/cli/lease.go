@@ -9,47 +9,21 @@ import (
 	"github.com/kvorum/kvorum/internal/flagvalue"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
 )
 
 func leaseCommand() *command {
 	fs := flagSet()
 	id := fs.String("id", "", "grant: use this `ID`, 16 hex digits, instead of a generated one")
 	keys := fs.Bool("keys", false, "info: also print the attached keys")
-	return &command{
-		name: "lease", args: "grant|revoke|keepalive|info|list [ARGUMENT...]", summary: "manage leases",
-		example: "kvorum lease grant 30s",
-		least:   1, most: 1 + api.MaxKeepAliveIDs, flags: fs,
-		details: "  grant TTL          create a lease that expires TTL, such as 5s, after its last renewal, and print its ID\n" +
-			"  keepalive ID...    renew leases once and print their remaining time; exit code 3 if one has expired\n" +
-			"  info ID            print the lease's TTL and remaining time\n" +
-			"  list               print the IDs of all leases\n" +
-			"  revoke ID          revoke a lease and print the number of deleted keys",
-		run: func(ctx context.Context, s *session, args []string) error {
-			verb, rest := args[0], args[1:]
-			run, ok := map[string]func(context.Context, *session, []string) error{
-				"grant":     func(ctx context.Context, s *session, args []string) error { return grantLease(ctx, s, args[0], *id) },
-				"info":      func(ctx context.Context, s *session, args []string) error { return leaseInfo(ctx, s, args[0], *keys) },
-				"revoke":    revokeLease,
-				"keepalive": keepAlive,
-				"list":      listLeases,
-			}[verb]
-			switch {
-			case !ok:
-				return unknown("lease command", verb, []string{"grant", "revoke", "keepalive", "info", "list"}, "kvorum lease --help")
-			case verb == "list" && len(rest) > 0, verb == "keepalive" && len(rest) == 0, verb != "list" && verb != "keepalive" && len(rest) != 1:
-				return usagef("%s after %s: see kvorum lease --help", given(len(rest)), verb)
-			}
-			return run(ctx, s, rest)
-		},
-	}
-}
-
-func leaseID(text string) (int64, error) {
-	id, err := strconv.ParseUint(text, 16, 64)
-	if err != nil || len(text) != 16 || id == 0 {
-		return 0, usagef("invalid lease ID %q: want 16 hex digits", text)
-	}
-	return int64(id), nil
+	return verbs(&command{name: "lease", args: "[ARGUMENT...]", summary: "manage leases", flags: fs, lenient: true, example: "kvorum lease grant 30s"}, "",
+		verb{"grant", "TTL", "id", "create a lease that expires TTL, such as 5s, after its last renewal, and print its ID",
+			func(ctx context.Context, s *session, args []string) error { return grantLease(ctx, s, args[0], *id) }},
+		verb{"revoke", "ID", "note", "revoke a lease and print the number of deleted keys", revokeLease},
+		verb{"keepalive", "ID...", "", "renew leases once and print their remaining time; exit code 3 if one has expired", keepAlive},
+		verb{"info", "ID", "keys", "print the lease's TTL and remaining time",
+			func(ctx context.Context, s *session, args []string) error { return leaseInfo(ctx, s, args[0], *keys) }},
+		verb{"list", "", "", "print the IDs of all leases", connected(listLeases)})
 }
 
 func grantLease(ctx context.Context, s *session, ttl, id string) error {
@@ -127,17 +101,9 @@ func leaseInfo(ctx context.Context, s *session, text string, keys bool) error {
 	return s.print(&resp, lines...)
 }
 
-func listLeases(ctx context.Context, s *session, _ []string) error {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
+func listLeases(ctx context.Context, s *session, c *client.Client, _ []string) error {
 	return each(c.Leases(ctx), 0, func(id int64) error {
-		if s.output == "json" {
-			return s.json(&kvpb.LeaseState{Id: id})
-		}
-		_, err := fmt.Fprintf(s.Out, "%016x\n", uint64(id))
-		return err
+		return s.print(&kvpb.LeaseState{Id: id}, fmt.Sprintf("%016x", uint64(id)))
 	})
 }
 

@@ -2,16 +2,11 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 
 	"github.com/kvorum/kvorum/libs/client"
 )
-
-// tableRows is how many rows a table holds to align them; longer ones come in
-// parts, so that memory does not grow with the store.
-const tableRows = 1000
 
 func listCommand() *command {
 	var reads readFlags
@@ -64,50 +59,8 @@ func listCommand() *command {
 	}
 }
 
-// printList prints up to limit keys, or all for 0, as a table or an object a
-// line.
-func (s *session) printList(list iter.Seq2[client.KeyValue, error], limit int64) error {
-	var rows []string
-	err := each(list, limit, func(kv client.KeyValue) error {
-		if s.output == "json" {
-			return s.json(kv.Proto())
-		}
-		if rows = append(rows, s.kvRow(kv)); len(rows) < tableRows {
-			return nil
-		}
-		part := rows
-		rows = nil
-		return s.table(kvHeading, part)
-	})
-	if len(rows) > 0 {
-		err = errors.Join(err, s.table(kvHeading, rows))
-	}
-	return err
-}
-
 func (s *session) printKeys(list iter.Seq2[client.KeyValue, error], limit int64) error {
 	return each(list, limit, func(kv client.KeyValue) error {
-		if s.output == "json" {
-			return s.json(kv.Proto())
-		}
-		_, err := fmt.Fprintln(s.Out, keyText(kv.Key))
-		return err
+		return s.print(kv.Proto(), keyText(kv.Key))
 	})
-}
-
-// each calls fn with up to limit elements, or all for 0.
-func each[T any](list iter.Seq2[T, error], limit int64, fn func(T) error) error {
-	var n int64
-	for x, err := range list {
-		if err != nil {
-			return err
-		}
-		if err := fn(x); err != nil {
-			return err
-		}
-		if n++; n == limit {
-			return nil
-		}
-	}
-	return nil
 }

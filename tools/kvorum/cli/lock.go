@@ -6,21 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"slices"
 	"syscall"
 	"time"
 
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/supervisor"
 )
 
 // releasePatience bounds giving a name back; it runs out otherwise.
 const releasePatience = 3 * time.Second
-
-// noticeAfter is how long a lock is waited for before something is said.
-const noticeAfter = time.Second
 
 // lookAtLease is how often is looked how much time the lock has left.
 const lookAtLease = 250 * time.Millisecond
@@ -58,7 +55,7 @@ func lockCommand() *command {
 			case *list:
 				ctx, stop := interruptible(ctx)
 				defer stop()
-				s.onScreen()
+				s.detectTerminals()
 				return s.printQueue(ctx, args[0])
 			case len(args) < 2:
 				return usagef("COMMAND is missing: usage: kvorum lock NAME -- COMMAND [ARGUMENT...]")
@@ -169,35 +166,25 @@ func (s *session) printQueue(ctx context.Context, name string) error {
 		return errNo
 	}
 	slices.SortFunc(queue, func(a, b client.KeyValue) int { return cmp.Compare(a.CreateRevision, b.CreateRevision) })
+	var messages []*kvpb.KeyValue
 	var rows []string
 	for i, kv := range queue {
-		if s.output == "json" {
-			if err := s.json(kv.Proto()); err != nil {
-				return err
-			}
-			continue
-		}
+		messages = append(messages, kv.Proto())
 		state := "waits"
 		if i == 0 {
 			state = "holds"
 		}
 		rows = append(rows, fmt.Sprintf("%s\t%d\t%016x\t%s", state, kv.CreateRevision, uint64(kv.Lease), s.cell(kv.Value)))
 	}
-	if s.output == "json" {
-		return nil
-	}
-	return s.table("STATE\tFENCE\tLEASE\tWHO", rows)
+	return printAll(s, messages, "STATE\tFENCE\tLEASE\tWHO", rows)
 }
 
 // runUnder runs a command while a lock is held, and returns when all that it started
 // has ended. It is ended when ctx does; typed has ended when somebody interrupted it.
 func (s *session) runUnder(typed, ctx context.Context, lock *client.Election, held *client.Session, ttl time.Duration, args []string) error {
-	cmd := exec.Command(args[1], args[2:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = s.In, s.Out, s.Err
-	cmd.Env = append(os.Environ(), fmt.Sprintf("KVORUM_FENCE=%d", lock.Fence()), "KVORUM_LOCK="+args[0], fmt.Sprintf("KVORUM_LEASE=%016x", uint64(held.Lease())))
-	j, err := supervisor.Start(cmd, s.Err)
+	j, err := s.startJob(args[1:], []string{fmt.Sprintf("KVORUM_FENCE=%d", lock.Fence()), "KVORUM_LOCK=" + args[0], fmt.Sprintf("KVORUM_LEASE=%016x", uint64(held.Lease()))})
 	if err != nil {
-		return fmt.Errorf("cannot start the command: %w", err)
+		return err
 	}
 	j.Urgent = func() bool { return held.Left() < ttl/killAt }
 	signal.Ignore(syscall.SIGTTOU) // what is said from here on must not stop this process

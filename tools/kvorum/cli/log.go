@@ -34,14 +34,14 @@ func logCommand() *command {
 			for {
 				page, err := c.Versions(ctx, spanOf(args, *prefix), q)
 				if err == nil {
-					err = s.printLog(page.Events, *patch, q.Before.Revision)
+					err = printLog(s, page.Events, *patch, q.Before.Revision)
 				}
 				if err != nil {
 					return err
 				}
 				n := int64(len(page.Events))
 				if !page.More {
-					s.endLog(page, q)
+					endLog(s, page, q)
 					return nil
 				} else if n == q.Limit || n == 0 {
 					return nil
@@ -53,7 +53,7 @@ func logCommand() *command {
 }
 
 // printLog prints a page. shown is the revision with which the page before ended.
-func (s *session) printLog(events []client.Event, patch bool, shown int64) (err error) {
+func printLog(s *session, events []client.Event, patch bool, shown int64) (err error) {
 	var rows []string
 	for _, e := range events {
 		switch {
@@ -81,7 +81,7 @@ func (s *session) printLog(events []client.Event, patch bool, shown int64) (err 
 }
 
 // endLog explains why the log ends with its last page.
-func (s *session) endLog(last *client.VersionsPage, q client.VersionsQuery) {
+func endLog(s *session, last *client.VersionsPage, q client.VersionsQuery) {
 	if len(last.Events) == 0 && q.Before.Revision == 0 {
 		s.logf("no changes are stored")
 	}

@@ -25,7 +25,7 @@ const environmentHelp = "The other connection flags default to $" + variablePref
 
 // applyVariables sets the flags that select no credentials from the environment, unless one of the
 // flag sets has them from the command line.
-func (s *session) applyVariables(root, fs *pflag.FlagSet) error {
+func applyVariables(s *session, root, fs *pflag.FlagSet) error {
 	given := func(name string) bool { return root.Changed(name) || fs.Changed(name) }
 	s.login.serverGiven = given("server")
 	names := []string{"timeout", "password-file", "inbox-prefix", "subject-prefix"}
@@ -57,7 +57,7 @@ func (l *login) applyEnvironment(server string) {
 	}
 	l.tls.Cert, l.tls.Key = os.Getenv(certFileVariable), os.Getenv(keyFileVariable)
 	switch {
-	case l.ways() > 0:
+	case l.credentialCount() > 0:
 	case os.Getenv(userVariable) != "":
 		l.user = os.Getenv(userVariable)
 	case credentials.MatchString(server):

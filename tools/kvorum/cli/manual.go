@@ -23,7 +23,3 @@ func Manual() (list []Command, global *pflag.FlagSet) {
 	s := &session{server: defaultServers, timeout: client.DefaultTimeout}
 	return list, s.globalFlags("kvorum")
 }
-
-// ExitCodes describes the exit codes.
-const ExitCodes = "0 success; 1 failure, with the reason on stderr; 2 invalid command line;\n" +
-	"3 the key, lease or user does not exist, or a condition failed."

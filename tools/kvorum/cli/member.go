@@ -16,51 +16,38 @@ func memberCommand() *command {
 	fs.StringVar(&to.PeerAddress, "peer-address", "", "update: `HOST:PORT` for other nodes")
 	fs.StringVar(&to.RouteAddress, "route-address", "", "update: `HOST:PORT` for NATS routes")
 	fs.StringVar(&to.ClientAddress, "client-address", "", "update: `HOST:PORT` for clients")
-	return &command{
-		name: "member", args: "list|remove|promote|update [NAME]", summary: "manage cluster membership",
-		example: "kvorum member list\n" +
-			"kvorum member remove node-3",
-		least: 1, most: 2, flags: fs,
-		details: "  list           print the members; a learner is catching up and does not vote\n" +
-			"  remove NAME    remove a node permanently: it stops, and cannot rejoin with its data\n" +
-			"  promote NAME   make a learner a voter; this is automatic unless it was added to stay a learner\n" +
-			"  update NAME    change the addresses given as flags\n\n" +
-			"To add a node, start it with --join. A member that has not started yet has no name: use the number that list\n" +
-			"shows. Every change prints the new membership.",
-		run: func(ctx context.Context, s *session, args []string) error {
-			change, ok := map[string]func(*client.Client, context.Context, *client.Member) (*kvpb.MembersResponse, error){
-				"list":    nil,
-				"remove":  (*client.Client).RemoveMember,
-				"promote": (*client.Client).PromoteMember,
-				"update":  (*client.Client).UpdateMember,
-			}[args[0]]
-			addresses := to.PeerAddress != "" || to.RouteAddress != "" || to.ClientAddress != ""
-			switch {
-			case !ok:
-				return unknown("member command", args[0], []string{"list", "remove", "promote", "update"}, "kvorum member --help")
-			case change == nil && len(args) > 1, change != nil && len(args) == 1:
-				return usagef("%s after %s: see kvorum member --help", given(len(args)-1), args[0])
-			case addresses != (args[0] == "update"):
-				return usagef("address flags apply only to update, which requires at least one: see kvorum member --help")
-			}
-			c, err := s.connect(ctx)
-			if err != nil {
+	change := func(do func(*client.Client, context.Context, *client.Member) (*kvpb.MembersResponse, error)) runFunc {
+		return connected(func(ctx context.Context, s *session, c *client.Client, args []string) error {
+			if err := resolveMember(ctx, c, &to, args[0]); err != nil {
 				return err
 			}
-			if change == nil {
-				return s.printMembers(c.Members(ctx))
-			}
-			if err := meant(ctx, c, &to, args[1]); err != nil {
-				return err
-			}
-			return s.printMembers(change(c, ctx, &to))
-		},
+			resp, err := do(c, ctx, &to)
+			return printMembers(s, resp, err)
+		})
 	}
+	return verbs(&command{name: "member", args: "[NAME]", summary: "manage cluster membership", flags: fs,
+		example: "kvorum member list\n" +
+			"kvorum member remove node-3"},
+		"\nTo add a node, start it with --join. A member that has not started yet has no name: use the number that list\n"+
+			"shows. Every change prints the new membership.",
+		verb{"list", "", "", "print the members; a learner is catching up and does not vote", connected(listMembers)},
+		verb{"remove", "NAME", "", "remove a node permanently: it stops, and cannot rejoin with its data", change((*client.Client).RemoveMember)},
+		verb{"promote", "NAME", "", "make a learner a voter; this is automatic unless it was added to stay a learner", change((*client.Client).PromoteMember)},
+		verb{"update", "NAME", "peer-address route-address client-address", "change the addresses given as flags", func(ctx context.Context, s *session, args []string) error {
+			if to.PeerAddress+to.RouteAddress+to.ClientAddress == "" {
+				return usagef("update requires at least one address flag: see kvorum member --help")
+			}
+			return change((*client.Client).UpdateMember)(ctx, s, args)
+		}})
 }
 
-// meant says which member a command is about: the one that has no name and that id, or
-// else the one that is called so.
-func meant(ctx context.Context, c *client.Client, m *client.Member, text string) error {
+func listMembers(ctx context.Context, s *session, c *client.Client, _ []string) error {
+	resp, err := c.Members(ctx)
+	return printMembers(s, resp, err)
+}
+
+// resolveMember selects the unnamed member with that id, or else the member of that name.
+func resolveMember(ctx context.Context, c *client.Client, m *client.Member, text string) error {
 	m.Name = text
 	if len(text) != 16 {
 		return nil // no id, as they are printed
@@ -74,7 +61,7 @@ func meant(ctx context.Context, c *client.Client, m *client.Member, text string)
 	return err
 }
 
-func (s *session) printMembers(resp *kvpb.MembersResponse, err error) error {
+func printMembers(s *session, resp *kvpb.MembersResponse, err error) error {
 	if err != nil {
 		return err
 	}

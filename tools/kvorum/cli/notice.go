@@ -11,15 +11,12 @@ import (
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
 )
 
-// Somebody at a terminal is told after noticeAfter why nothing happens. Scripts have the
-// error in the end.
+// stderrIsTerminal also works for commands that do not call detectTerminals.
+func stderrIsTerminal(s *session) bool { return s.errTerminal || term.Width(s.Err) > 0 }
 
-// watched tells whether Err is a terminal, also where kvorum lock leaves it as it is.
-func (s *session) watched() bool { return s.errTerminal || term.Width(s.Err) > 0 }
-
-// noticeSilence tells that no server answers, unless it is stopped before.
-func (s *session) noticeSilence() (stop func() bool) {
-	if !s.watched() {
+// warnIfNoResponse prints that no server answers, unless it is stopped first.
+func (s *session) warnIfNoResponse() (stop func() bool) {
+	if !stderrIsTerminal(s) {
 		return func() bool { return false }
 	}
 	to := s.Err
@@ -28,9 +25,9 @@ func (s *session) noticeSilence() (stop func() bool) {
 	}).Stop
 }
 
-// noticeNoLeader tells that the cluster has no leader, if the command still runs then.
-func (s *session) noticeNoLeader(c *client.Client) {
-	if !s.watched() {
+// warnIfNoLeader prints that the cluster has no leader, if the command still runs then.
+func (s *session) warnIfNoLeader(c *client.Client) {
+	if !stderrIsTerminal(s) {
 		return
 	}
 	to := s.Err
@@ -45,5 +42,19 @@ func (s *session) noticeNoLeader(c *client.Client) {
 func (s *session) hintPrefix(key, action string) {
 	if strings.HasSuffix(key, "/") {
 		fmt.Fprintf(s.Err, "kvorum: %s is a single key here: add --prefix to %s all keys that begin with it\n", keyText(key), action)
+	}
+}
+
+// noticeAfter is how long a command waits before it says why.
+const noticeAfter = time.Second
+
+// silentAfter is how long the fan-out may be silent before a warning.
+const silentAfter = 5 * time.Second
+
+func (s *session) logWatchSilence(err error) {
+	if err != nil {
+		fmt.Fprintln(s.Err, "kvorum:", err)
+	} else {
+		fmt.Fprintln(s.Err, "kvorum: the watch fan-out is reachable again")
 	}
 }

@@ -2,17 +2,50 @@ package cli
 
 import (
 	"context"
-	"strings"
+	"time"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// prefixOf ends a PREFIX argument with a slash, so that /app does not include /apple.
-func prefixOf(arg string) (string, error) {
-	if arg == "" {
-		return "", usagef("PREFIX is empty")
+// viewPrefix connects and follows a prefix. It logs when the view falls behind.
+func (s *session) viewPrefix(ctx context.Context, prefix string) (*client.View, error) {
+	if s.client != nil {
+		s.client.Close()
 	}
-	return strings.TrimSuffix(arg, "/") + "/", nil
+	c, err := s.connect(ctx, client.OnWatchSilence(silentAfter, s.logWatchSilence))
+	if err != nil {
+		return nil, err
+	}
+	var logged string
+	return c.View(ctx, client.Prefix(prefix), client.OnViewError(func(err error) {
+		if err == nil {
+			logged = ""
+			s.logf("resumed watching %s", text(prefix))
+		} else if line := oneLine(err); line != logged {
+			logged = line
+			s.logf("cannot watch %s, retrying: %s", text(prefix), line)
+		}
+	}))
+}
+
+// whileUnavailable repeats run while it fails with a temporary error of the cluster.
+func (s *session) whileUnavailable(ctx context.Context, run func() error) error {
+	for logged := ""; ; {
+		err := run()
+		if kind := api.KindOf(err); ctx.Err() != nil || !kind.Retryable() && kind != api.KindCompacted {
+			return err
+		}
+		if line := oneLine(err); line != logged {
+			logged = line
+			s.logf("retrying: %s", line)
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 // readPrefix connects and reads a prefix at one revision.

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -10,7 +9,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
 )
 
 func putCommand() *command {
@@ -91,55 +89,7 @@ func (s *session) value(ctx context.Context, args []string) ([]byte, error) {
 	return value, err
 }
 
-var errInterrupted = errors.New("interrupted")
-
 var errNoValue = usagef("VALUE is missing, and stdin is neither a file nor a pipe: usage: kvorum put KEY VALUE")
-
-// argument is an argument, or for "-" what stdin has, up to a number of bytes.
-func (s *session) argument(ctx context.Context, arg string, limit int64) ([]byte, error) {
-	if arg != "-" {
-		return []byte(arg), nil
-	}
-	if term.Width(s.In) > 0 {
-		fmt.Fprintln(s.Err, "kvorum: type the value, then press Ctrl-D on a line of its own")
-	}
-	var data []byte
-	var err error
-	read := make(chan struct{})
-	go func() { // nothing else ends a read of a terminal or a pipe
-		defer close(read)
-		data, err = io.ReadAll(io.LimitReader(s.In, limit+1))
-	}()
-	select {
-	case <-ctx.Done():
-		return nil, errInterrupted
-	case <-read:
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reading stdin: %w", err)
-	}
-	if int64(len(data)) > limit {
-		return nil, api.Errorf(api.KindTooLarge, "stdin has more than %d bytes", limit)
-	}
-	return data, nil
-}
-
-func writeOptions(conditional bool, ifRevision int64, prev bool, id string) ([]client.WriteOption, error) {
-	var opts []client.WriteOption
-	if conditional {
-		if ifRevision < 0 {
-			return nil, usagef("--if-revision %d: want 0 or more", ifRevision)
-		}
-		opts = append(opts, client.IfRevision(ifRevision))
-	}
-	if prev {
-		opts = append(opts, client.WithPrev())
-	}
-	if id != "" {
-		opts = append(opts, client.MsgID(id))
-	}
-	return opts, nil
-}
 
 func (s *session) printPut(res *client.PutResult, prev bool) error {
 	switch {
@@ -158,10 +108,4 @@ func (s *session) printPut(res *client.PutResult, prev bool) error {
 		return nil
 	}
 	return s.printValue(res.Prev.Value)
-}
-
-// printValue prints a value as it is, and ends the line on the way.
-func (s *session) printValue(value []byte) error {
-	_, err := s.Out.Write(append(value[:len(value):len(value)], '\n'))
-	return err
 }

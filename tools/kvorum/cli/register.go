@@ -39,17 +39,17 @@ func registerCommand() *command {
 			case len(args) == 2:
 				ctx, stop := interruptible(ctx)
 				defer stop()
-				return s.keepRegistered(ctx, config)
+				return keepRegistered(ctx, s, config)
 			case !supervisor.IsSupervisor():
 				return supervisor.Spawn(ctx, s.args, s.In, s.Out, s.Err)
 			}
-			return s.superviseRegistered(ctx, config, args[2:])
+			return superviseRegistered(ctx, s, config, args[2:])
 		},
 	}
 }
 
 // keepRegistered connects, however long that takes, and keeps the key until ctx ends.
-func (s *session) keepRegistered(ctx context.Context, config register.Config) error {
+func keepRegistered(ctx context.Context, s *session, config register.Config) error {
 	err := s.whileUnavailable(ctx, func() error {
 		c, err := s.connect(ctx)
 		if err != nil {
@@ -64,7 +64,7 @@ func (s *session) keepRegistered(ctx context.Context, config register.Config) er
 }
 
 // superviseRegistered runs in the supervisor process.
-func (s *session) superviseRegistered(ctx context.Context, config register.Config, command []string) error {
+func superviseRegistered(ctx context.Context, s *session, config register.Config, command []string) error {
 	waiting, running := supervisor.Listen(ctx)
 	if _, err := s.connectionOptions(waiting); err != nil { // asks for a password before the command has the terminal
 		return err
@@ -79,7 +79,7 @@ func (s *session) superviseRegistered(ctx context.Context, config register.Confi
 		<-job.Exited()
 		deregister()
 	}()
-	refused := s.keepRegistered(registered, config)
+	refused := keepRegistered(registered, s, config)
 	if refused != nil || running.Err() != nil {
 		job.Stop()
 	}

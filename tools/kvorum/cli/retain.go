@@ -48,7 +48,7 @@ func retainCommand() *command {
 			switch {
 			case err != nil:
 			case *purge:
-				return s.purge(ctx, c, spanOf(args, false), *compact)
+				return purgeVersions(ctx, s, c, spanOf(args, false), *compact)
 			case *remove:
 				return c.RemoveRetention(ctx, prefix)
 			case set:
@@ -57,7 +57,7 @@ func retainCommand() *command {
 			if err != nil {
 				return err
 			}
-			return s.printRules(ctx, c, prefix)
+			return printRules(ctx, s, c, prefix)
 		},
 	}
 }
@@ -77,22 +77,18 @@ func maxAgeOf(text string, given bool) (time.Duration, error) {
 }
 
 // printRules prints the rules that overlap a prefix.
-func (s *session) printRules(ctx context.Context, c *client.Client, prefix string) error {
+func printRules(ctx context.Context, s *session, c *client.Client, prefix string) error {
 	rules, err := c.RetentionRules(ctx)
 	if err != nil {
 		return err
 	}
+	var messages []*kvpb.RetentionRule
 	var rows []string
 	for _, r := range rules {
 		if !strings.HasPrefix(r.Prefix, prefix) && !strings.HasPrefix(prefix, r.Prefix) {
 			continue
 		}
-		if s.output == "json" {
-			if err := s.json(r.Proto()); err != nil {
-				return err
-			}
-			continue
-		}
+		messages = append(messages, r.Proto())
 		age, source := "-", "rule"
 		if r.For > 0 {
 			age = moment.FormatDuration(r.For)
@@ -102,14 +98,11 @@ func (s *session) printRules(ctx context.Context, c *client.Client, prefix strin
 		}
 		rows = append(rows, fmt.Sprintf("%s\t%d\t%s\t%d\t%d\t%s\t%s", keyText(r.Prefix), r.Versions, age, r.Revision, r.Retained, size(uint64(r.RetainedBytes)), source))
 	}
-	if s.output == "json" {
-		return nil
-	}
-	return s.table("PREFIX\tVERSIONS\tFOR\tSINCE\tRETAINED\tSIZE\tSOURCE", rows)
+	return printAll(s, messages, "PREFIX\tVERSIONS\tFOR\tSINCE\tRETAINED\tSIZE\tSOURCE", rows)
 }
 
-// purge removes retained versions, and says if the uncompacted history still has them.
-func (s *session) purge(ctx context.Context, c *client.Client, span client.Span, compact bool) error {
+// purgeVersions removes retained versions, and says if the uncompacted history still has them.
+func purgeVersions(ctx context.Context, s *session, c *client.Client, span client.Span, compact bool) error {
 	res, err := c.Purge(ctx, span)
 	if err != nil {
 		return err

@@ -25,29 +25,25 @@ func roleCommand() *command {
 		}
 		return client.Key(key), nil
 	}
-	change := func(make func(name string) *client.AuthChange) func(context.Context, *session, []string) error {
-		return func(ctx context.Context, s *session, args []string) error { return s.changeUsers(ctx, make(args[0])) }
+	change := func(ctx context.Context, s *session, c *client.AuthChange) error {
+		return authChange(func([]string) *client.AuthChange { return c })(ctx, s, nil)
 	}
-	return verbs(&command{name: "role", summary: "manage roles and permissions (RBAC)", args: "[ARGUMENT...]", flags: fs,
+	return verbs(&command{name: "role", summary: "manage roles and permissions (RBAC)", args: "[ARGUMENT...]", flags: fs, lenient: true,
 		example: "kvorum role add db\n" +
 			"kvorum role grant db readwrite /db/ --prefix\n" +
 			"kvorum user grant alice db"},
 		"ACCESS is read, write or readwrite. grant replaces an existing permission for the same range; revoke removes\n"+
 			"the permission for exactly that range. The built-in role root permits everything.",
-		verb{"list", "", "print all roles", listRoles},
-		verb{"show", "ROLE", "print a role's permissions", func(ctx context.Context, s *session, args []string) error {
-			c, err := s.connect(ctx)
-			if err != nil {
-				return err
-			}
+		verb{"list", "", "", "print all roles", connected(listRoles)},
+		verb{"show", "ROLE", "", "print a role's permissions", connected(func(ctx context.Context, s *session, c *client.Client, args []string) error {
 			r, err := c.Role(ctx, args[0])
 			if err != nil {
 				return err
 			}
-			return s.printRoles([]*kvpb.Role{r})
-		}},
-		verb{"add", "ROLE", "create a role without permissions", change(client.AddRole)},
-		verb{"grant", "ROLE ACCESS KEY", "grant access to a key or range", func(ctx context.Context, s *session, args []string) error {
+			return printAll(s, []*kvpb.Role{r}, roleHeading, roleRows(r))
+		})},
+		verb{"add", "ROLE", "", "create a role without permissions", authChange(func(args []string) *client.AuthChange { return client.AddRole(args[0]) })},
+		verb{"grant", "ROLE ACCESS KEY", "prefix to", "grant access to a key or range", func(ctx context.Context, s *session, args []string) error {
 			access, ok := map[string]client.Access{"read": client.MayRead, "write": client.MayWrite, "readwrite": client.MayReadWrite}[args[1]]
 			keys, err := span(args[2])
 			switch {
@@ -56,25 +52,25 @@ func roleCommand() *command {
 			case err != nil:
 				return err
 			}
-			if err = s.changeUsers(ctx, client.GrantSpan(args[0], access, keys)); err == nil && !*prefix && !fs.Changed("to") {
+			if err = change(ctx, s, client.GrantSpan(args[0], access, keys)); err == nil && !*prefix && !fs.Changed("to") {
 				s.hintPrefix(args[2], "grant access to")
 			}
 			return err
 		}},
-		verb{"revoke", "ROLE KEY", "revoke a permission", func(ctx context.Context, s *session, args []string) error {
+		verb{"revoke", "ROLE KEY", "prefix to", "revoke a permission", func(ctx context.Context, s *session, args []string) error {
 			keys, err := span(args[1])
 			if err != nil {
 				return err
 			}
-			return s.changeUsers(ctx, client.RevokeSpan(args[0], keys))
+			return change(ctx, s, client.RevokeSpan(args[0], keys))
 		}},
-		verb{"delete", "ROLE", "delete a role and remove it from all users", change(client.DeleteRole)})
+		verb{"delete", "ROLE", "", "delete a role and remove it from all users", authChange(func(args []string) *client.AuthChange { return client.DeleteRole(args[0]) })})
 }
 
 const roleHeading = "ROLE\tACCESS\tKEYS"
 
 // roleRows has a row for each permission.
-func roleRows(roles []*kvpb.Role) (rows []string) {
+func roleRows(roles ...*kvpb.Role) (rows []string) {
 	for _, r := range roles {
 		for _, p := range r.GetPermissions() {
 			access := map[client.Access]string{client.MayRead: "read", client.MayWrite: "write", client.MayReadWrite: "readwrite"}[p.GetAccess()]
@@ -104,26 +100,10 @@ func keysOf(p *kvpb.Permission) string {
 	return key + " --to " + keyText(string(end))
 }
 
-func listRoles(ctx context.Context, s *session, _ []string) error {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
+func listRoles(ctx context.Context, s *session, c *client.Client, _ []string) error {
 	all, err := c.Users(ctx)
 	if err != nil {
 		return err
 	}
-	return s.printRoles(all.GetRoles())
-}
-
-func (s *session) printRoles(roles []*kvpb.Role) error {
-	if s.output != "json" {
-		return s.table(roleHeading, roleRows(roles))
-	}
-	for _, r := range roles {
-		if err := s.json(r); err != nil {
-			return err
-		}
-	}
-	return nil
+	return printAll(s, all.GetRoles(), roleHeading, roleRows(all.GetRoles()...))
 }

@@ -27,11 +27,7 @@ func statusCommand() *command {
 			"ROLE is leader, follower, learner (catching up, without a vote), damaged (serves no requests until it is\n" +
 			"rebuilt) or rebuilding (copying its data from other members). The cause of the last two is printed below the\n" +
 			"table.",
-		run: func(ctx context.Context, s *session, _ []string) error {
-			c, err := s.connect(ctx)
-			if err != nil {
-				return err
-			}
+		run: connected(func(ctx context.Context, s *session, c *client.Client, _ []string) error {
 			switch {
 			case *check:
 				return checkNode(ctx, c, *node)
@@ -50,7 +46,7 @@ func statusCommand() *command {
 				return err
 			}
 			return s.printStatus(all)
-		},
+		}),
 	}
 }
 

@@ -52,7 +52,7 @@ func syncCommand() *command {
 			if config.Dir == "" {
 				return usagef("DIR is missing: usage: kvorum sync PREFIX DIR")
 			}
-			return s.sync(ctx, config, *once)
+			return syncFiles(ctx, s, config, *once)
 		},
 	}
 }
@@ -87,7 +87,7 @@ func addTemplates(config *filesync.Config, flags []string) error {
 	return nil
 }
 
-func (s *session) sync(ctx context.Context, config filesync.Config, once bool) error {
+func syncFiles(ctx context.Context, s *session, config filesync.Config, once bool) error {
 	syncer, err := filesync.Open(config)
 	if err != nil {
 		return err

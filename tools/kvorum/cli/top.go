@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/top"
 )
 
@@ -21,11 +22,7 @@ func topCommand() *command {
 			"  ERRORS/S       includes results such as not_found\n" +
 			"  CHANGES/S      estimated from a sample of the last ten seconds; requires read access to all keys\n" +
 			"  SLOW CLIENTS   slow-consumer events, mostly of watchers, since the member started",
-		run: func(ctx context.Context, s *session, _ []string) error {
-			c, err := s.connect(ctx)
-			if err != nil {
-				return err
-			}
+		run: connected(func(ctx context.Context, s *session, c *client.Client, _ []string) error {
 			if !*once && s.output == "" && s.width > 0 && os.Getenv("TERM") != "dumb" {
 				return top.Live(ctx, c, s.In, s.Out)
 			}
@@ -41,6 +38,6 @@ func topCommand() *command {
 				lines = append(lines, l.Text)
 			}
 			return s.print(nil, lines...)
-		},
+		}),
 	}
 }

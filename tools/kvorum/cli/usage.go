@@ -79,16 +79,6 @@ func unknown(what, name string, names []string, help string) error {
 	return usagef("unknown %s %s: see %s", what, name, help)
 }
 
-func commandNames() []string {
-	names := []string{"help"}
-	for _, c := range commands() {
-		if names = append(names, c.name); c.alias != "" {
-			names = append(names, c.alias)
-		}
-	}
-	return names
-}
-
 // numbersLast puts arguments such as -5 behind all flags: no flag is called that.
 func numbersLast(fs *pflag.FlagSet, args []string) []string {
 	var flags, rest []string

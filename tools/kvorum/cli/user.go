@@ -16,8 +16,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// howToLogIn are the flags of a new login.
-type howToLogIn struct {
+// loginFlags are the credentials of add and passwd.
+type loginFlags struct {
 	file  string
 	nkeys []string
 	none  bool
@@ -25,31 +25,30 @@ type howToLogIn struct {
 
 func userCommand() *command {
 	flags := flagSet()
-	var how howToLogIn
+	var how loginFlags
 	flags.StringVar(&how.file, "new-password-file", "", "add, passwd: read the password from `file` instead of prompting")
 	flags.StringSliceVar(&how.nkeys, "nkey", nil, "add, passwd: public `key` to authenticate with, from kvorum user key; repeatable")
 	flags.BoolVar(&how.none, "no-password", false, "add, passwd: set no password, for programs with an nkey or a certificate")
-	change := func(make func(args []string) *client.AuthChange) func(context.Context, *session, []string) error {
-		return func(ctx context.Context, s *session, args []string) error { return s.changeUsers(ctx, make(args)) }
-	}
-	return verbs(&command{name: "user", summary: "manage users", args: "[ARGUMENT...]", flags: flags,
+	return verbs(&command{name: "user", summary: "manage users", args: "[ARGUMENT...]", flags: flags, lenient: true,
 		example: "kvorum user add alice\n" +
 			"kvorum user grant alice db"},
 		"A user authenticates with a password, an nkey, or a certificate whose common name is the user's name. passwd\n"+
 			"keeps the nkeys unless --nkey replaces them. passwd and delete close the user's connections.",
-		verb{"list", "", "print all users", listUsers},
-		verb{"show", "NAME", "print a user and its permissions", showUser},
-		verb{"add", "NAME", "create a user without roles; prompts for the password", func(ctx context.Context, s *session, args []string) error { return s.addUser(ctx, args[0], how) }},
-		verb{"passwd", "NAME", "change a user's password; with --user NAME, your own", func(ctx context.Context, s *session, args []string) error { return s.setPassword(ctx, args[0], how) }},
-		verb{"grant", "NAME ROLE", "grant a role to a user", change(func(args []string) *client.AuthChange { return client.GrantRole(args[0], args[1]) })},
-		verb{"revoke", "NAME ROLE", "revoke a role from a user", change(func(args []string) *client.AuthChange { return client.RevokeRole(args[0], args[1]) })},
-		verb{"delete", "NAME", "delete a user", change(func(args []string) *client.AuthChange { return client.DeleteUser(args[0]) })},
-		verb{"key", "FILE", "generate an nkey, write it to FILE, and print its public key", makeKey})
+		verb{"list", "", "", "print all users", connected(listUsers)},
+		verb{"show", "NAME", "", "print a user and its permissions", connected(showUser)},
+		verb{"add", "NAME", "new-password-file nkey no-password", "create a user without roles; prompts for the password",
+			func(ctx context.Context, s *session, args []string) error { return addUser(ctx, s, args[0], how) }},
+		verb{"passwd", "NAME", "new-password-file nkey no-password", "change a user's password; with --user NAME, your own",
+			func(ctx context.Context, s *session, args []string) error { return setPassword(ctx, s, args[0], how) }},
+		verb{"grant", "NAME ROLE", "", "grant a role to a user", authChange(func(args []string) *client.AuthChange { return client.GrantRole(args[0], args[1]) })},
+		verb{"revoke", "NAME ROLE", "", "revoke a role from a user", authChange(func(args []string) *client.AuthChange { return client.RevokeRole(args[0], args[1]) })},
+		verb{"delete", "NAME", "", "delete a user", authChange(func(args []string) *client.AuthChange { return client.DeleteUser(args[0]) })},
+		verb{"key", "FILE", "", "generate an nkey, write it to FILE, and print its public key", makeKey})
 }
 
 // newLogin connects, and asks for the new password if the flags do not say how the user
 // logs in.
-func (s *session) newLogin(ctx context.Context, name string, how howToLogIn) (*client.Client, *client.Login, error) {
+func newLogin(ctx context.Context, s *session, name string, how loginFlags) (*client.Client, *client.Login, error) {
 	for _, k := range how.nkeys {
 		if !nkeys.IsValidPublicUserKey(k) {
 			return nil, nil, usagef("invalid --nkey: want a user's public key, which starts with U; kvorum user key generates one") // not quoted: it may be the seed
@@ -69,20 +68,16 @@ func (s *session) newLogin(ctx context.Context, name string, how howToLogIn) (*c
 	return c, l, err
 }
 
-func (s *session) addUser(ctx context.Context, name string, how howToLogIn) error {
-	c, l, err := s.newLogin(ctx, name, how)
+func addUser(ctx context.Context, s *session, name string, how loginFlags) error {
+	c, l, err := newLogin(ctx, s, name, how)
 	if err != nil {
 		return err
 	}
-	resp, err := c.ChangeUsers(ctx, client.AddUser(l))
-	if err != nil {
-		return err
-	}
-	return s.printChange(resp)
+	return changeUsers(ctx, s, c, client.AddUser(l))
 }
 
-func (s *session) setPassword(ctx context.Context, name string, how howToLogIn) error {
-	c, l, err := s.newLogin(ctx, name, how)
+func setPassword(ctx context.Context, s *session, name string, how loginFlags) error {
+	c, l, err := newLogin(ctx, s, name, how)
 	if err != nil {
 		return err
 	}
@@ -99,11 +94,7 @@ func (s *session) setPassword(ctx context.Context, name string, how howToLogIn) 
 			return err
 		}
 	}
-	resp, err := c.ChangeUsers(ctx, client.SetLogin(l))
-	if err != nil {
-		return err
-	}
-	return s.printChange(resp)
+	return changeUsers(ctx, s, c, client.SetLogin(l))
 }
 
 // currentPassword returns the password if u needs it to change it. Otherwise it is left out,
@@ -138,35 +129,19 @@ func names(all []string) string {
 	return cmp.Or(strings.Join(list, ", "), "-")
 }
 
-func listUsers(ctx context.Context, s *session, _ []string) error {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
+func listUsers(ctx context.Context, s *session, c *client.Client, _ []string) error {
 	all, err := c.Users(ctx)
 	if err != nil {
 		return err
 	}
 	var rows []string
 	for _, u := range all.GetUsers() {
-		if s.output == "json" {
-			if err := s.json(u); err != nil {
-				return err
-			}
-		}
 		rows = append(rows, userRow(u))
 	}
-	if s.output == "json" {
-		return nil
-	}
-	return s.table(userHeading, rows)
+	return printAll(s, all.GetUsers(), userHeading, rows)
 }
 
-func showUser(ctx context.Context, s *session, args []string) error {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
+func showUser(ctx context.Context, s *session, c *client.Client, args []string) error {
 	u, err := c.User(ctx, args[0])
 	if err != nil {
 		return err
@@ -200,7 +175,7 @@ func showUser(ctx context.Context, s *session, args []string) error {
 	if len(all.GetRoles()) == 0 {
 		return nil
 	}
-	return s.table(roleHeading, roleRows(all.GetRoles()))
+	return s.table(roleHeading, roleRows(all.GetRoles()...))
 }
 
 // makeKey writes a new key to a file that only its owner can read.

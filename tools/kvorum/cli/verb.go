@@ -3,36 +3,77 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
+
+	"github.com/spf13/pflag"
 )
 
-// verb is what a command does that its first argument names.
+// repeatsMax bounds an argument that may be repeated.
+const repeatsMax = 1000
+
+// verb is a subcommand, named by the first argument.
 type verb struct {
-	name, args, summary string
-	run                 func(ctx context.Context, s *session, args []string) error
+	name    string
+	args    string // as in the help: [X] is optional, and X... may be repeated
+	flags   string // names of its own flags; those that no verb names are for all
+	summary string
+	run     runFunc
 }
 
-// verbs is a command that has some. Its details are a line for each, and then more.
+// arity returns the least and the most arguments.
+func (v verb) arity() (least, most int) {
+	most = len(strings.Fields(v.args))
+	least = most - strings.Count(v.args, "[")
+	if strings.Contains(v.args, "...") {
+		most += repeatsMax - 1
+	}
+	return least, most
+}
+
+// verbs makes a command dispatch to subcommands. Its details are a line for each, and then more.
 func verbs(c *command, more string, list ...verb) *command {
 	var names, lines []string
+	width := 0
 	for _, v := range list {
-		names = append(names, v.name)
-		c.most = max(c.most, 1+len(strings.Fields(v.args)))
-		lines = append(lines, fmt.Sprintf("  %-26s %s", strings.TrimSpace(v.name+" "+v.args), v.summary))
+		_, most := v.arity()
+		names, c.most, width = append(names, v.name), max(c.most, 1+most), max(width, len(v.name+" "+v.args))
+	}
+	for _, v := range list {
+		summary := strings.ReplaceAll(v.summary, "\n", "\n"+strings.Repeat(" ", width+4))
+		lines = append(lines, fmt.Sprintf("  %-*s  %s", width, v.name+" "+v.args, summary))
 	}
 	c.args, c.least = strings.TrimSpace(strings.Join(names, "|")+" "+c.args), 1
-	c.details = strings.Join(append(lines, more), "\n")
+	c.details = strings.TrimRight(strings.Join(append(lines, more), "\n"), "\n")
 	c.run = func(ctx context.Context, s *session, args []string) error {
-		for _, v := range list {
-			if v.name != args[0] {
-				continue
-			}
-			if n := len(args) - 1; n != len(strings.Fields(v.args)) {
-				return usagef("%s after %s: usage: kvorum %s %s %s", given(n), v.name, c.name, v.name, v.args)
-			}
-			return v.run(ctx, s, args[1:])
+		i := slices.Index(names, args[0])
+		if i < 0 {
+			return unknown(c.name+" command", args[0], names, "kvorum "+c.name+" --help")
 		}
-		return unknown(c.name+" command", args[0], names, "kvorum "+c.name+" --help")
+		v, args := list[i], args[1:]
+		if least, most := v.arity(); len(args) < least || len(args) > most {
+			return usagef("%s after %s: usage: kvorum %s", given(len(args)), v.name, strings.TrimSpace(c.name+" "+v.name+" "+v.args))
+		}
+		for _, flag := range v.foreignFlags(c.flags, list) {
+			if !c.lenient {
+				return usagef("--%s does not apply to %s: see kvorum %s --help", flag, v.name, c.name)
+			}
+			s.logf("--%s does not apply to %s, and is ignored", flag, v.name)
+		}
+		return v.run(ctx, s, args)
 	}
 	return c
+}
+
+// foreignFlags returns the flags that differ from their defaults, and belong only to other verbs.
+func (v verb) foreignFlags(fs *pflag.FlagSet, all []verb) (foreign []string) {
+	own := strings.Fields(v.flags)
+	for _, other := range all {
+		for _, name := range strings.Fields(other.flags) {
+			if f := fs.Lookup(name); f.Value.String() != f.DefValue && !slices.Contains(own, name) && !slices.Contains(foreign, name) {
+				foreign = append(foreign, name)
+			}
+		}
+	}
+	return foreign
 }

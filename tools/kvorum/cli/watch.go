@@ -3,9 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"iter"
-	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
@@ -37,11 +35,11 @@ func watchCommand() *command {
 			case *initial && *from != 0:
 				return usagef("--initial and --from are mutually exclusive")
 			}
-			handle, err := s.eventHandler(ctx, command)
+			handle, err := eventHandler(ctx, s, command)
 			if err != nil {
 				return err
 			}
-			c, err := s.connect(ctx, client.OnWatchSilence(silentAfter, s.tellSilence))
+			c, err := s.connect(ctx, client.OnWatchSilence(silentAfter, s.logWatchSilence))
 			if err != nil {
 				return err
 			}
@@ -89,42 +87,4 @@ func events(initial *client.Snapshot, w *client.Watcher) iter.Seq2[client.Event,
 			}
 		}
 	}
-}
-
-// silentAfter is for how long nothing is heard of the fan-out before that is told.
-const silentAfter = 5 * time.Second
-
-func (s *session) tellSilence(err error) {
-	if err != nil {
-		fmt.Fprintln(s.Err, "kvorum:", err)
-	} else {
-		fmt.Fprintln(s.Err, "kvorum: the watch fan-out is reachable again")
-	}
-}
-
-// spanOf is the key, prefix or everything that arguments name.
-func spanOf(args []string, prefix bool) client.Span {
-	switch {
-	case len(args) == 0:
-		return client.All()
-	case prefix || args[0] != "" && args[0][len(args[0])-1] == '/':
-		return client.Prefix(args[0])
-	}
-	return client.Key(args[0])
-}
-
-// printEvent prints an event on a line.
-func (s *session) printEvent(e client.Event) error {
-	if s.output == "json" {
-		return s.json(e.Proto())
-	}
-	line := fmt.Sprintf("%d put %s %s", e.Position.Revision, keyText(e.KV.Key), s.cell(e.KV.Value))
-	switch {
-	case e.Expired:
-		line = fmt.Sprintf("%d expire %s", e.Position.Revision, keyText(e.KV.Key))
-	case e.Delete:
-		line = fmt.Sprintf("%d delete %s", e.Position.Revision, keyText(e.KV.Key))
-	}
-	_, err := fmt.Fprintln(s.Out, s.fit(line))
-	return err
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
 	"syscall"
 	"time"
 
@@ -16,18 +15,8 @@ import (
 // commandGrace is how long the command of a watch has to exit after SIGTERM.
 const commandGrace = 5 * time.Second
 
-// splitCommand separates the arguments after "--".
-func (s *session) splitCommand(args []string) (before, command []string) {
-	dash := slices.Index(s.args, "--")
-	n := len(s.args) - dash - 1
-	if dash < 0 || n > len(args) {
-		return args, nil
-	}
-	return args[:len(args)-n], args[len(args)-n:]
-}
-
 // eventHandler returns a function that prints an event, or runs a command for it.
-func (s *session) eventHandler(ctx context.Context, command []string) (func(client.Event) error, error) {
+func eventHandler(ctx context.Context, s *session, command []string) (func(client.Event) error, error) {
 	if len(command) == 0 {
 		return s.printEvent, nil
 	}

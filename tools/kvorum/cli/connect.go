@@ -1,0 +1,167 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/textfile"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/natscontext"
+)
+
+// connect connects to the cluster.
+func (s *session) connect(ctx context.Context, opts ...client.Option) (*client.Client, error) {
+	c, err := connectOnce(ctx, s, opts...)
+	if errors.Is(err, client.ErrLoginFailed) && s.login.useLegacyPassword() {
+		if c, err = connectOnce(ctx, s, opts...); err == nil {
+			fmt.Fprintf(s.Err, "kvorum: this password was set with invisible bytes from %s, such as a byte-order mark: set it again with kvorum user passwd\n", s.login.passwordFile)
+		}
+	}
+	return c, err
+}
+
+func connectOnce(ctx context.Context, s *session, opts ...client.Option) (*client.Client, error) {
+	connection, err := s.connectionOptions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	defer s.warnIfNoResponse()()
+	c, err := client.Connect(ctx, s.server, slices.Concat(opts, connection, []client.Option{client.Timeout(s.timeout)})...)
+	s.client = c
+	if err == nil {
+		s.warnIfNoLeader(c)
+	}
+	return c, explainLogin(err)
+}
+
+// call connects and sends one message.
+func (s *session) call(ctx context.Context, subject string, req, resp proto.Message) error {
+	c, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	return c.Call(ctx, subject, req, resp)
+}
+
+// connected returns a command's function that connects first.
+func connected(run func(ctx context.Context, s *session, c *client.Client, args []string) error) runFunc {
+	return func(ctx context.Context, s *session, args []string) error {
+		c, err := s.connect(ctx)
+		if err != nil {
+			return err
+		}
+		return run(ctx, s, c, args)
+	}
+}
+
+// connectionOptions are those of the flags, which override those of a context. It may ask for a
+// password.
+func (s *session) connectionOptions(ctx context.Context) ([]client.Option, error) {
+	l := &s.login
+	l.applyEnvironment(s.server)
+	if err := l.check(); err != nil {
+		return nil, err
+	}
+	var opts []nats.Option
+	if l.context != "" {
+		c, err := natscontext.Load(l.context)
+		if err != nil {
+			return nil, usagef("%v", err)
+		}
+		if !l.serverGiven {
+			s.server = c.URLs
+		}
+		if opts = c.Options; l.credentialCount() > 0 {
+			opts = append(opts, natscontext.WithoutCredentials)
+		}
+	}
+	if l.tls.Given() {
+		source, err := l.tls.Load(slog.Default())
+		if err != nil {
+			return nil, err
+		}
+		opts = append(opts, nats.Secure(source.ClientConfig()), nats.ClientTLSConfig(nil, source.Roots),
+			nats.ConnectHandler(func(nc *nats.Conn) { go source.WatchClient(nc) }))
+	}
+	how, err := credentialsOption(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	if how != nil {
+		opts = append(opts, how)
+	}
+	if l.credentialCount() > 0 {
+		s.server = credentials.ReplaceAllString(s.server, "$1") // they would take precedence
+	}
+	return append([]client.Option{client.NATS(opts...)}, l.hub.Client()...), nil
+}
+
+// credentialsOption is the option for --secret-file, --nkey-file or --user; nil without them.
+func credentialsOption(ctx context.Context, s *session) (nats.Option, error) {
+	switch l := &s.login; {
+	case l.secretFile != "":
+		secret, err := svc.ReadSecret(l.secretFile)
+		return nats.Token(api.SecretToken("system", secret)), err
+	case l.nkeyFile != "":
+		return nkeyLogin(l.nkeyFile)
+	case l.user != "":
+		return passwordLogin(ctx, s, l.user)
+	}
+	return nil, nil
+}
+
+func nkeyLogin(path string) (nats.Option, error) {
+	text, err := textfile.Read(path)
+	if err != nil {
+		return nil, fmt.Errorf("--nkey-file: %w", err)
+	}
+	pair, err := nkeys.ParseDecoratedUserNKey(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s contains no user nkey: %w", path, err)
+	}
+	public, err := pair.PublicKey()
+	return nats.Nkey(public, pair.Sign), err
+}
+
+func passwordLogin(ctx context.Context, s *session, user string) (nats.Option, error) {
+	name, password, given := strings.Cut(user, ":")
+	if !given {
+		var err error
+		if password, err = s.password(ctx, "Password for "+name+": ", s.login.passwordFile, "--password-file"); err != nil {
+			return nil, err
+		}
+	}
+	s.login.user = name + ":" + password // asked once for all connections
+	s.passwords.set(password)
+	return nats.UserInfoHandler(func() (string, string) { return name, s.passwords.next() }), nil
+}
+
+// explainLogin says which flags help where the cluster asks who somebody is.
+func explainLogin(err error) error {
+	if errors.Is(err, client.ErrUnauthenticated) {
+		return api.Errorf(api.KindUnauthenticated, "the server requires authentication: log in with --user NAME, $%s, --nkey-file, --creds or a certificate", userVariable)
+	}
+	if err != nil && strings.Contains(err.Error(), "signed by unknown authority") {
+		return api.Errorf(api.KindOf(err), "the server's certificate is signed by an unknown CA: pass the CA certificate with --ca-file")
+	}
+	if err != nil && strings.Contains(err.Error(), "tls: certificate required") {
+		return api.Errorf(api.KindOf(err), "the server requires a client certificate: use --cert-file and --key-file")
+	}
+	// In TLS 1.3, the client's first write can fail before it has read the server's alert.
+	if err != nil && strings.Contains(err.Error(), "closed by remote after TLS handshake") {
+		return api.Errorf(api.KindOf(err), "the server closed the connection after the TLS handshake: if it requires a client certificate, check --cert-file and --key-file")
+	}
+	return err
+}
