@@ -57,23 +57,20 @@ func applyCommand() *command {
 			case len(plan.Changes) == 0:
 				s.logf("no changes")
 			case *dry:
-				return printChanges(s, plan.Changes)
+				return s.printChanges(plan.Changes...)
 			}
-			return plan.Commit(ctx, s.client, *parts, func(revision int64, changes []apply.Change) error {
+			done := 0
+			err = plan.Commit(ctx, s.client, *parts, func(revision int64, changes []apply.Change) error {
+				done += len(changes)
 				defer s.logf("revision %d: %d changed", revision, len(changes))
-				return printChanges(s, changes)
+				return s.printChanges(changes...)
 			})
+			if err != nil && done > 0 {
+				return fmt.Errorf("after %d of %d changes: %w", done, len(plan.Changes), err)
+			}
+			return err
 		},
 	}
-}
-
-func printChanges(s *session, changes []apply.Change) error {
-	for _, c := range changes {
-		if err := s.printDifference(difference{c.From, c.To}); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // readSource reads a directory, a file or stdin. It returns the format, "" for a directory.

@@ -3,11 +3,11 @@ package cli
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"iter"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/apply"
 )
 
 func diffCommand() *command {
@@ -39,25 +39,14 @@ func diffCommand() *command {
 				return err
 			}
 			defer ephemeral.report(s)
-			return each(differences(ctx, c, span, revisions[0], revisions[1], ephemeral), 0, s.printDifference)
+			return each(differences(ctx, c, span, revisions[0], revisions[1], ephemeral), 0, func(c apply.Change) error { return s.printChanges(c) })
 		},
 	}
 }
 
-// difference is a key that differs between two revisions. One of the two is nil if the key
-// did not exist then.
-type difference struct{ from, to *client.KeyValue }
-
-func (d difference) key() string {
-	if d.from != nil {
-		return d.from.Key
-	}
-	return d.to.Key
-}
-
 // differences goes through a span as of two moments side by side.
-func differences(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, ephemeral *ephemeralFilter) iter.Seq2[difference, error] {
-	return func(yield func(difference, error) bool) {
+func differences(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, ephemeral *ephemeralFilter) iter.Seq2[apply.Change, error] {
+	return func(yield func(apply.Change, error) bool) {
 		old, stop := iter.Pull2(c.ListAt(ctx, span, from))
 		defer stop()
 		now, stop := iter.Pull2(c.ListAt(ctx, span, to))
@@ -65,21 +54,21 @@ func differences(ctx context.Context, c *client.Client, span client.Span, from, 
 		a, err := pull(old)
 		b, failed := pull(now)
 		for err == nil && failed == nil && (a != nil || b != nil) {
-			d := difference{a, b}
+			d := apply.Change{From: a, To: b}
 			if a != nil && b != nil && a.Key != b.Key {
 				if a.Key < b.Key {
-					d.to = nil
+					d.To = nil
 				} else {
-					d.from = nil
+					d.From = nil
 				}
 			}
-			if !d.same() && !ephemeral.skip(d.from, d.to) && !yield(d, nil) {
+			if !same(d) && !ephemeral.skip(d.From, d.To) && !yield(d, nil) {
 				return
 			}
-			if d.from != nil {
+			if d.From != nil {
 				a, err = pull(old)
 			}
-			if d.to != nil {
+			if d.To != nil {
 				b, failed = pull(now)
 			}
 		}
@@ -87,7 +76,7 @@ func differences(ctx context.Context, c *client.Client, span client.Span, from, 
 			err = failed
 		}
 		if err != nil {
-			yield(difference{}, err)
+			yield(apply.Change{}, err)
 		}
 	}
 }
@@ -101,30 +90,22 @@ func pull(next func() (client.KeyValue, error, bool)) (*client.KeyValue, error) 
 	return &kv, nil
 }
 
-func (d difference) same() bool {
-	return d.from != nil && d.to != nil && bytes.Equal(d.from.Value, d.to.Value) && d.from.Lease == d.to.Lease && d.from.TTL == d.to.TTL
+func same(d apply.Change) bool {
+	return d.From != nil && d.To != nil && bytes.Equal(d.From.Value, d.To.Value) && d.From.Lease == d.To.Lease && d.From.TTL == d.To.TTL
 }
 
-func (s *session) printDifference(d difference) error {
-	if s.output == "json" {
-		e := &kvpb.Event{Type: kvpb.Event_DELETE, Kv: &kvpb.KeyValue{Key: []byte(d.key())}}
-		if d.from != nil {
-			e.PrevKv = d.from.Proto()
+// printChanges prints changes as events in JSON, or as the lines of a diff.
+func (s *session) printChanges(changes ...apply.Change) error {
+	for _, c := range changes {
+		e := &kvpb.Event{Type: kvpb.Event_DELETE, Kv: &kvpb.KeyValue{Key: []byte(c.Key())}}
+		var lines []string
+		if c.From != nil {
+			e.PrevKv, lines = c.From.Proto(), append(lines, s.fit("- "+keyText(c.Key())+" "+s.cell(c.From.Value)))
 		}
-		if d.to != nil {
-			e.Type, e.Kv = kvpb.Event_PUT, d.to.Proto()
+		if c.To != nil {
+			e.Type, e.Kv, lines = kvpb.Event_PUT, c.To.Proto(), append(lines, s.fit("+ "+keyText(c.Key())+" "+s.cell(c.To.Value)))
 		}
-		return s.json(e)
-	}
-	for _, side := range []struct {
-		sign string
-		kv   *client.KeyValue
-	}{{"-", d.from}, {"+", d.to}} {
-		if side.kv == nil {
-			continue
-		}
-		line := fmt.Sprintf("%s %s %s", side.sign, keyText(side.kv.Key), s.cell(side.kv.Value))
-		if _, err := fmt.Fprintln(s.Out, s.fit(line)); err != nil {
+		if err := s.print(e, lines...); err != nil {
 			return err
 		}
 	}

@@ -107,20 +107,27 @@ func each[T any](list iter.Seq2[T, error], limit int64, fn func(T) error) error 
 	return nil
 }
 
+// eventType names what an event did.
+func eventType(e client.Event) string {
+	switch {
+	case e.Expired:
+		return "expire"
+	case e.Delete:
+		return "delete"
+	}
+	return "put"
+}
+
 // printEvent prints an event on a line.
 func (s *session) printEvent(e client.Event) error {
 	if s.output == "json" {
 		return s.json(e.Proto())
 	}
-	line := fmt.Sprintf("%d put %s %s", e.Position.Revision, keyText(e.KV.Key), s.cell(e.KV.Value))
-	switch {
-	case e.Expired:
-		line = fmt.Sprintf("%d expire %s", e.Position.Revision, keyText(e.KV.Key))
-	case e.Delete:
-		line = fmt.Sprintf("%d delete %s", e.Position.Revision, keyText(e.KV.Key))
+	line := fmt.Sprintf("%d %s %s", e.Position.Revision, eventType(e), keyText(e.KV.Key))
+	if !e.Delete {
+		line += " " + s.cell(e.KV.Value)
 	}
-	_, err := fmt.Fprintln(s.Out, s.fit(line))
-	return err
+	return s.print(nil, s.fit(line))
 }
 
 // printAll prints messages as JSON, one on each line, or else a table.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/apply"
 )
 
 func revertCommand() *command {
@@ -43,9 +44,9 @@ func revertCommand() *command {
 			if err != nil {
 				return err
 			}
-			err = each(differences(ctx, r.c, span, client.Moment{Revision: now.Revision}, then, ephemeral), 0, func(d difference) error { return r.add(ctx, d) })
+			err = each(differences(ctx, r.c, span, client.Moment{Revision: now.Revision}, then, ephemeral), 0, func(d apply.Change) error { return r.add(ctx, d) })
 			ephemeral.report(s)
-			if err == nil && r.keys > len(r.step.changes) && !r.inParts && !r.dry {
+			if err == nil && r.keys > len(r.pending) && !r.inParts && !r.dry {
 				err = api.Errorf(api.KindTooLarge, "%d keys do not fit in one transaction: --parts writes them as several revisions", r.keys)
 			}
 			if err == nil {
@@ -65,36 +66,29 @@ func revertCommand() *command {
 	}
 }
 
-// revert takes keys back, a transaction at a time.
+// revert restores keys, one transaction at a time.
 type revert struct {
 	*session
 	c            *client.Client
 	dry, inParts bool
 	leases       map[int64]bool // whether they exist
-	step         step
-	keys, done   int // that differ; that were changed
+	pending      []apply.Change // from now to then; at most one transaction
+	bytes        int            // of pending
+	keys, done   int            // that differ; that were changed
 }
 
-// step is a transaction.
-type step struct {
-	changes    []difference // from now to then
-	conditions []client.Compare
-	ops        []client.Op
-	bytes      int
-}
-
-func (r *revert) add(ctx context.Context, d difference) error {
-	if exists, err := r.leaseExists(ctx, d.to); err != nil {
+func (r *revert) add(ctx context.Context, d apply.Change) error {
+	if exists, err := r.leaseExists(ctx, d.To); err != nil {
 		return err
 	} else if !exists {
-		if d.to = nil; d.from == nil {
+		if d.To = nil; d.From == nil {
 			return nil
 		}
 	}
 	if r.keys++; r.dry {
-		return r.printDifference(d)
+		return r.printChanges(d)
 	}
-	if len(r.step.changes) == api.TxnOpsCeiling || r.step.bytes+d.bytes() > r.stepBytesMax() && r.step.bytes > 0 {
+	if len(r.pending) == api.TxnOpsCeiling || r.bytes+d.Size() > api.MaxRequestBytes && r.bytes > 0 {
 		if !r.inParts {
 			return nil // it is counted, and refused in the end
 		}
@@ -102,19 +96,8 @@ func (r *revert) add(ctx context.Context, d difference) error {
 			return err
 		}
 	}
-	r.step.add(d)
+	r.pending, r.bytes = append(r.pending, d), r.bytes+d.Size()
 	return nil
-}
-
-// operationBytes bounds the encoding of a condition and an operation, apart from keys and values.
-const operationBytes = 64
-
-// stepBytesMax bounds the keys and values of the current step. A NATS hub may carry less than the
-// nodes take.
-func (r *revert) stepBytesMax() int {
-	const headerBytes = 4 << 10
-	carried := int(r.c.Conn().MaxPayload()) - headerBytes - operationBytes*(len(r.step.changes)+1)
-	return min(api.MaxRequestBytes, carried)
 }
 
 func (r *revert) leaseExists(ctx context.Context, kv *client.KeyValue) (bool, error) {
@@ -133,73 +116,12 @@ func (r *revert) leaseExists(ctx context.Context, kv *client.KeyValue) (bool, er
 	return err == nil, nil
 }
 
-// bytes is what the transaction grows by: a condition and an operation.
-func (d difference) bytes() int {
-	n := 2 * len(d.key())
-	if d.to != nil {
-		n += len(d.to.Value)
-	}
-	return n
-}
-
-func (s *step) add(d difference) {
-	seen, op := int64(0), client.Delete(d.key())
-	if d.from != nil {
-		seen = d.from.ModRevision
-	}
-	if d.to != nil {
-		var opts []client.WriteOption
-		if d.to.Lease != 0 {
-			opts = append(opts, client.WithLease(d.to.Lease))
-		}
-		if d.to.TTL != 0 {
-			opts = append(opts, client.WithTTL(d.to.TTL))
-		}
-		op = client.Put(d.to.Key, d.to.Value, opts...)
-	}
-	s.bytes += d.bytes()
-	s.changes, s.ops = append(s.changes, d), append(s.ops, op)
-	s.conditions = append(s.conditions, client.ModRevision(d.key()).Equal(seen))
-}
-
-// commit does the step: in one transaction if the cluster's --max-txn-ops allows it.
+// commit writes the pending changes, and prints them.
 func (r *revert) commit(ctx context.Context) error {
-	now := r.step
-	r.step = step{}
-	n := len(now.ops)
-	if n == 0 {
-		return nil
-	}
-	err := r.transact(ctx, now)
-	switch {
-	case !errors.Is(err, client.ErrTooManyOps):
-		return err
-	case !r.inParts:
-		return fmt.Errorf("%d keys do not fit in one transaction: %w; --parts writes them as several revisions, and kvorum-node --max-txn-ops raises the limit", n, err)
-	}
-	for i := 0; i < n; i += api.MaxTxnOps {
-		end := min(i+api.MaxTxnOps, n)
-		if err := r.transact(ctx, step{changes: now.changes[i:end], conditions: now.conditions[i:end], ops: now.ops[i:end]}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// transact commits a step, and prints what it has changed.
-func (r *revert) transact(ctx context.Context, now step) error {
-	res, err := r.c.Txn().If(now.conditions...).Then(now.ops...).Commit(ctx)
-	if err != nil {
-		return err
-	}
-	if !res.Succeeded {
-		return api.Errorf(api.KindCompareFailed, "one of the keys was modified concurrently: review them, and try again")
-	}
-	r.done += len(now.ops)
-	for _, d := range now.changes {
-		if err := r.printDifference(d); err != nil {
-			return err
-		}
-	}
-	return nil
+	plan := apply.Plan{Changes: r.pending}
+	r.pending, r.bytes = nil, 0
+	return plan.Commit(ctx, r.c, r.inParts, func(_ int64, changes []apply.Change) error {
+		r.done += len(changes)
+		return r.printChanges(changes...)
+	})
 }

@@ -115,13 +115,8 @@ func (s *session) statusTable(all []client.NodeStatus) error {
 	if s.width > 0 && slices.ContainsFunc(lines, func(l string) bool { return term.TextWidth(l) > s.width }) {
 		lines = term.Align(term.Transpose(term.Cells(statusHeading, rows)), s.width)
 	}
-	if err := s.print(nil, lines...); err != nil {
+	if err := s.print(nil, append(lines, reasons...)...); err != nil {
 		return err
-	}
-	for _, r := range reasons {
-		if _, err := fmt.Fprintln(s.Out, r); err != nil {
-			return err
-		}
 	}
 	s.warnOpen(all)
 	return nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
 )
 
 // loginFlags are the credentials of add and passwd.
@@ -157,25 +158,16 @@ func showUser(ctx context.Context, s *session, c *client.Client, args []string) 
 		}
 		all.Roles = append(all.Roles, r)
 	}
-	if s.output == "json" {
-		return s.json(all)
-	}
-	if err := s.table(userHeading, []string{userRow(u)}); err != nil {
-		return err
-	}
+	lines := term.Align(term.Cells(userHeading, []string{userRow(u)}), s.width)
 	for _, k := range u.GetNkeys() {
-		if _, err := fmt.Fprintln(s.Out, "nkey", k); err != nil {
-			return err
-		}
+		lines = append(lines, "nkey "+k)
 	}
 	if slices.Contains(u.GetRoles(), rootName) {
-		_, err := fmt.Fprintln(s.Out, "The role root may do everything.")
-		return err
+		lines = append(lines, "The role root may do everything.")
+	} else if len(all.GetRoles()) > 0 {
+		lines = append(lines, term.Align(term.Cells(roleHeading, roleRows(all.GetRoles()...)), s.width)...)
 	}
-	if len(all.GetRoles()) == 0 {
-		return nil
-	}
-	return s.table(roleHeading, roleRows(all.GetRoles()...))
+	return s.print(all, lines...)
 }
 
 // makeKey writes a new key to a file that only its owner can read.

@@ -24,15 +24,9 @@ func eventHandler(ctx context.Context, s *session, command []string) (func(clien
 		return nil, fmt.Errorf("cannot start the command: %w", err)
 	}
 	return func(e client.Event) error {
-		kind := "put"
-		if e.Expired {
-			kind = "expire"
-		} else if e.Delete {
-			kind = "delete"
-		}
 		cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(e.KV.Value), s.Out, s.Err
-		cmd.Env = append(os.Environ(), "KVORUM_EVENT="+kind, "KVORUM_KEY="+e.KV.Key, fmt.Sprint("KVORUM_REVISION=", e.Position.Revision))
+		cmd.Env = append(os.Environ(), "KVORUM_EVENT="+eventType(e), "KVORUM_KEY="+e.KV.Key, fmt.Sprint("KVORUM_REVISION=", e.Position.Revision))
 		cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, commandGrace
 		if err := cmd.Run(); err != nil && ctx.Err() == nil {
 			s.logf("the command failed for %s at revision %d: %v", keyText(e.KV.Key), e.Position.Revision, err)

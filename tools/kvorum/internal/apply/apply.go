@@ -3,6 +3,7 @@ package apply
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,12 +25,21 @@ type Options struct {
 }
 
 // Change is a key that differs. From is nil for a new key, and To for a deleted one.
-type Change struct {
-	Key      string
-	From, To *client.KeyValue
+type Change struct{ From, To *client.KeyValue }
+
+// Key is the name of the key.
+func (c Change) Key() string { return cmp.Or(c.From, c.To).Key }
+
+// Size is the bytes of keys and values that the change adds to a transaction.
+func (c Change) Size() int {
+	if c.To == nil {
+		return 2 * len(c.From.Key)
+	}
+	return 2*len(c.To.Key) + len(c.To.Value)
 }
 
-// Plan is the difference between a snapshot of a prefix and a source.
+// Plan is the difference between a snapshot of a prefix and a source. One with only Changes
+// set makes those changes.
 type Plan struct {
 	Changes  []Change // sorted by key
 	Skipped  int      // ephemeral keys that would have changed
@@ -43,9 +53,9 @@ func NewPlan(prefix string, current *client.Snapshot, entries []keyfile.Entry, o
 	p := &Plan{prefix: prefix, options: o, revision: current.Revision()}
 	wanted := map[string]bool{}
 	for _, e := range entries {
-		c := Change{Key: prefix + e.Key, To: &client.KeyValue{Key: prefix + e.Key, Value: e.Value}}
-		wanted[c.Key] = true
-		if kv, found := current.Get(c.Key); found && bytes.Equal(kv.Value, e.Value) {
+		c := Change{To: &client.KeyValue{Key: prefix + e.Key, Value: e.Value}}
+		wanted[c.Key()] = true
+		if kv, found := current.Get(c.Key()); found && bytes.Equal(kv.Value, e.Value) {
 			continue
 		} else if found && p.skips(kv) {
 			p.Skipped++
@@ -53,8 +63,8 @@ func NewPlan(prefix string, current *client.Snapshot, entries []keyfile.Entry, o
 		} else if found {
 			c.From = &kv
 		}
-		if len(c.Key) > api.MaxKeyBytes {
-			return nil, api.Errorf(api.KindBadKey, "%s: the key has %d bytes, the limit is %d", e.Place, len(c.Key), api.MaxKeyBytes)
+		if len(c.Key()) > api.MaxKeyBytes {
+			return nil, api.Errorf(api.KindBadKey, "%s: the key has %d bytes, the limit is %d", e.Place, len(c.Key()), api.MaxKeyBytes)
 		}
 		if p.fit([]Change{c}, api.MaxTxnOps) == 0 {
 			return nil, api.Errorf(api.KindTooLarge, "%s: the value has %d bytes; a write has at most %d, keys included", e.Place, len(e.Value), api.MaxRequestBytes)
@@ -67,10 +77,10 @@ func NewPlan(prefix string, current *client.Snapshot, entries []keyfile.Entry, o
 		case p.skips(kv):
 			p.Skipped++
 		default:
-			p.Changes = append(p.Changes, Change{Key: kv.Key, From: &kv})
+			p.Changes = append(p.Changes, Change{From: &kv})
 		}
 	}
-	slices.SortFunc(p.Changes, func(a, b Change) int { return strings.Compare(a.Key, b.Key) })
+	slices.SortFunc(p.Changes, func(a, b Change) int { return strings.Compare(a.Key(), b.Key()) })
 	return p, nil
 }
 
@@ -83,10 +93,7 @@ func (p *Plan) fit(changes []Change, ops int) int {
 		ops, size = ops-1, 4*len(p.prefix)
 	}
 	for i, c := range changes {
-		if size += 2 * len(c.Key); c.To != nil {
-			size += len(c.To.Value)
-		}
-		if i == ops || size > api.MaxRequestBytes {
+		if size += c.Size(); i == ops || size > api.MaxRequestBytes {
 			return i
 		}
 	}
@@ -114,13 +121,13 @@ func (p *Plan) Commit(ctx context.Context, c *client.Client, parts bool, committ
 		return fmt.Errorf("%d changes do not fit in one transaction, and nothing was written: %w; --parts writes them as several revisions%s", len(p.Changes), err, hint)
 	}
 	for rest := p.Changes; len(rest) > 0; {
-		n := p.fit(rest, api.MaxTxnOps)
+		n := max(1, p.fit(rest, api.MaxTxnOps))
 		err := p.commit(ctx, c, rest[:n], committed)
 		for ; n > 1 && errors.Is(err, client.ErrTooLarge); err = p.commit(ctx, c, rest[:n], committed) {
 			n /= 2 // a NATS hub may carry less than the nodes take
 		}
 		if err != nil {
-			return fmt.Errorf("after %d of %d changes: %w", len(p.Changes)-len(rest), len(p.Changes), err)
+			return err
 		}
 		rest = rest[n:]
 	}
@@ -140,7 +147,7 @@ func (p *Plan) commit(ctx context.Context, c *client.Client, changes []Change, c
 			return committed(res.Revision, changes)
 		}
 	}
-	return api.Errorf(api.KindCompareFailed, "keys below %q were modified concurrently, so the transaction wrote nothing: try again", p.prefix)
+	return api.Errorf(api.KindCompareFailed, "keys were modified concurrently, so the transaction wrote nothing: try again")
 }
 
 // onlySkippedChanged reports whether a transaction failed because of writes to keys that the plan
@@ -151,7 +158,7 @@ func (p *Plan) onlySkippedChanged(res *client.TxnResult, changes []Change) bool 
 	}
 	written := res.Results[0].Range
 	return len(written.KVs) > 0 && !written.More && !slices.ContainsFunc(written.KVs, func(kv client.KeyValue) bool {
-		_, planned := slices.BinarySearchFunc(changes, kv.Key, func(c Change, key string) int { return strings.Compare(c.Key, key) })
+		_, planned := slices.BinarySearchFunc(changes, kv.Key, func(c Change, key string) int { return strings.Compare(c.Key(), key) })
 		return planned || !p.skips(kv)
 	})
 }
@@ -168,11 +175,11 @@ func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 		if change.From != nil {
 			seen = change.From.ModRevision
 		}
-		txn.If(client.ModRevision(change.Key).Equal(seen))
+		txn.If(client.ModRevision(change.Key()).Equal(seen))
 		if change.To == nil {
-			txn.Then(client.Delete(change.Key))
+			txn.Then(client.Delete(change.Key()))
 		} else {
-			txn.Then(client.Put(change.Key, change.To.Value))
+			txn.Then(client.Put(change.Key(), change.To.Value, client.WithLease(change.To.Lease), client.WithTTL(change.To.TTL)))
 		}
 	}
 	return txn
