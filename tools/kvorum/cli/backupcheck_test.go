@@ -58,7 +58,7 @@ func gzipFile(t *testing.T, path string) string {
 func TestImportKeepsTheRightsOfEtcd34(t *testing.T) {
 	source := etcdSnapshot(t, pageWithRole("app",
 		&kvpb.Permission{Key: []byte("*"), RangeEnd: []byte("*")}, &kvpb.Permission{RangeEnd: []byte{0}},
-		&kvpb.Permission{Access: kvpb.Permission_READ, Key: []byte("/a")}, &kvpb.Permission{Access: kvpb.Permission_WRITE, Key: []byte("/a")}))
+		&kvpb.Permission{Access: kvpb.Permission_READWRITE, Key: []byte("/a")}))
 	file := filepath.Join(t.TempDir(), "backup")
 	if code, _, errs := run(t, "", "import", "etcd", source, file); code != 0 || strings.Count(errs, "grants nothing") != 2 {
 		t.Fatalf("exit %d, %q", code, errs)
