@@ -112,6 +112,8 @@ const (
 	HeaderDuplicate      = "Kv-Duplicate"
 	HeaderCompacted      = "Kv-Compacted"
 	HeaderError          = "Kv-Error"
+	// HeaderClusterUID identifies the store that a message's revisions belong to.
+	HeaderClusterUID = "Kv-Cluster-Uid"
 	// The error headers of the NATS services convention.
 	HeaderServiceError     = "Nats-Service-Error"
 	HeaderServiceErrorCode = "Nats-Service-Error-Code"
@@ -135,6 +137,8 @@ const (
 	ContentProtobuf         = "application/protobuf"
 	EventPut                = "put"
 	EventDelete             = "delete"
+	// NoClusterUID is the HeaderClusterUID of a server that knows no UID yet.
+	NoClusterUID = "none"
 )
 
 // States of a node, in its status.

@@ -195,6 +195,9 @@ func (l *lane) together(parcels []*parcel, patience time.Duration) ([]*nats.Msg,
 	replies := make([]*nats.Msg, len(parcels))
 	for i, part := range batch.Parts {
 		replies[i] = &nats.Msg{Header: part.Header(), Data: part.Body}
+		if uid := reply.Header[api.HeaderClusterUID]; uid != nil {
+			replies[i].Header[api.HeaderClusterUID] = uid
+		}
 	}
 	return replies, nil
 }

@@ -27,6 +27,8 @@ type Answerer struct {
 	Node     string
 	Term     uint64
 	Revision int64
+	// ClusterUID identifies the store. It is empty where the node does not tell it.
+	ClusterUID string
 }
 
 // Exchange is Call that also tells who answered.
@@ -66,6 +68,9 @@ func answererOf(h nats.Header) (Answerer, error) {
 	}
 	r := reply{header: h}
 	from := Answerer{Node: api.ParseHeaderText(h.Get(api.HeaderNode)), Term: uint64(r.number(api.HeaderTerm)), Revision: r.number(api.HeaderRevision)}
+	if uid := uidOf(h); uid != api.NoClusterUID {
+		from.ClusterUID = uid
+	}
 	return from, r.err
 }
 

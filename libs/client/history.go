@@ -23,6 +23,7 @@ func PageLimit(n int64) HistoryOption { return func(r *kvpb.HistoryRequest) { r.
 // revision is below the compacted one.
 func (c *Client) History(ctx context.Context, s Span, from int64, opts ...HistoryOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
+		ctx := OneStore(ctx)
 		now, err := c.currentRevision(ctx, s)
 		for since := api.End(max(from, 1) - 1); err == nil; {
 			var page *kvpb.HistoryResponse
@@ -103,6 +104,8 @@ type SyncResult struct {
 	Published api.Position // events are published through here
 	Compacted int64
 	Epoch     api.Epoch
+	// ClusterUID is the store that the positions belong to; empty where the fan-out does not tell it.
+	ClusterUID string
 }
 
 // Sync asks the watch fan-out where it stands.
@@ -111,12 +114,13 @@ func (c *Client) Sync(ctx context.Context, s Span) (*SyncResult, error) {
 		return nil, err
 	}
 	var resp kvpb.SyncResponse
+	ctx = OneStore(ctx)
 	if err := c.Call(ctx, api.SubjectSync, &kvpb.SyncRequest{Key: s.key, RangeEnd: s.end}, &resp); err != nil {
 		return nil, err
 	}
 	return &SyncResult{
 		Last: positionOf(resp.GetLast()), Published: positionOf(resp.GetPublished()),
-		Compacted: resp.GetCompacted(), Epoch: epochOf(resp.GetEpoch()),
+		Compacted: resp.GetCompacted(), Epoch: epochOf(resp.GetEpoch()), ClusterUID: pinOf(ctx).known(),
 	}, nil
 }
 

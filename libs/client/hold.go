@@ -41,14 +41,15 @@ func (h *hold) guard() {
 
 // watch returns when the key was taken away, or when it cannot be told.
 func (h *hold) watch(c *Client, key string) (taken bool, err error) {
-	now, err := c.Range(h.ctx, Key(key))
+	ctx := new(pin).in(h.ctx)
+	now, err := c.Range(ctx, Key(key))
 	if err != nil {
 		return false, err
 	}
 	if len(now.KVs) == 0 || now.KVs[0].CreateRevision != h.place.fence {
 		return true, nil
 	}
-	w, err := c.Watch(h.ctx, Key(key), From(now.Revision+1))
+	w, err := c.Watch(ctx, Key(key), From(now.Revision+1))
 	if err != nil {
 		return false, err
 	}

@@ -50,6 +50,7 @@ type listener struct {
 	progress *nats.Subscription
 	dropped  int                           // progress messages that did not fit, as last seen
 	last     watchstate.Progress           // the last progress message
+	lastUID  string                        // of its store
 	crowded  bool                          // since then, messages may have been dropped
 	deaf     bool                          // a topic may be
 	topics   map[string]*topic             // by the subject of their events
@@ -232,20 +233,23 @@ func (l *listener) receive(m *nats.Msg) {
 	case m.Sub == t.events:
 		t.hears()
 		e, err := watchstate.ParseLive(l.prefix.strip(m.Subject), m.Header, m.Data, t.depth)
-		give(t, err, func(s *watchstate.State) { s.Live(e) })
+		give(t, uidOf(m.Header), err, func(s *watchstate.State) { s.Live(e) })
 	default:
 		end, err := watchstate.ParseTail(m.Header)
-		give(t, err, func(s *watchstate.State) { s.Tail(end) })
+		give(t, uidOf(m.Header), err, func(s *watchstate.State) { s.Tail(end) })
 	}
 }
 
-// give gives a message to the watches of a topic. One that cannot be read is as
-// good as lost.
-func give(t *topic, err error, message func(*watchstate.State)) {
-	if err != nil {
-		message = (*watchstate.State).Interrupted
+// give gives a message of a store to the watches of a topic. One that cannot be read, or
+// that may be of another store, is as good as lost.
+func give(t *topic, uid string, err error, message func(*watchstate.State)) {
+	for _, w := range t.watches {
+		if w.accepts(uid) && err == nil {
+			w.step(message)
+		} else {
+			w.step((*watchstate.State).Interrupted)
+		}
 	}
-	t.give(message)
 }
 
 func (t *topic) give(message func(*watchstate.State)) {

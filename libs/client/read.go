@@ -137,7 +137,7 @@ func (c *Client) Range(ctx context.Context, s Span, opts ...ReadOption) (*RangeR
 // is gone.
 func (c *Client) List(ctx context.Context, s Span, opts ...ReadOption) iter.Seq2[KeyValue, error] {
 	return func(yield func(KeyValue, error) bool) {
-		req := rangeRequest(s, opts)
+		ctx, req := OneStore(ctx), rangeRequest(s, opts)
 		if req.SortOrder != kvpb.RangeRequest_NONE || req.SortTarget != kvpb.RangeRequest_KEY || req.CountOnly {
 			yield(KeyValue{}, api.Errorf(api.KindBadRequest, "List returns keys in ascending order: use Range for other orders and for counts"))
 			return

@@ -55,6 +55,7 @@ type failure struct {
 	// silent: it tells nothing of the cause.
 	silent bool
 	pause  time.Duration
+	uid    string // of the store that refused
 }
 
 // do sends r until it has a definite answer or ctx ends.
@@ -193,11 +194,14 @@ func (c *Client) attempt(ctx context.Context, r request, patience time.Duration)
 		}
 		return nil, f
 	}
+	if e := pinOf(ctx).check(uidOf(reply.Header)); e != nil && !r.write && !r.once {
+		return nil, &failure{err: e, again: e.Kind.Retryable(), pause: busyPause}
+	}
 	if e := api.ParseError(reply.Header, reply.Data); e != nil {
 		if e.Kind == api.KindUnknownOperation {
 			e.Message = "a node does not support " + r.subject + ": upgrade all nodes to a version that does"
 		}
-		f := &failure{err: e, again: e.Kind.Retryable(), sent: e.Kind.Unknown(), pause: busyPause}
+		f := &failure{err: e, again: e.Kind.Retryable(), sent: e.Kind.Unknown(), pause: busyPause, uid: uidOf(reply.Header)}
 		if e.Kind == api.KindNoLeader || e.Kind == api.KindUnavailable {
 			f.pause = noLeaderPause
 		}

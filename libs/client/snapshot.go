@@ -24,7 +24,7 @@ func (c *Client) Snapshot(ctx context.Context, s Span) (*Snapshot, error) {
 	if err := s.check(); err != nil {
 		return nil, err
 	}
-	snap := &Snapshot{}
+	ctx, snap := OneStore(ctx), &Snapshot{}
 	for req := rangeRequest(s, nil); ; {
 		var page kvpb.RangeResponse
 		if err := c.Call(ctx, api.SubjectRange, req, &page); err != nil {

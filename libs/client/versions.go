@@ -99,6 +99,7 @@ func (c *Client) GetAt(ctx context.Context, key string, at Moment) (KeyValue, er
 // Limit and KeysOnly apply.
 func (c *Client) ListAt(ctx context.Context, s Span, at Moment, opts ...ReadOption) iter.Seq2[KeyValue, error] {
 	return func(yield func(KeyValue, error) bool) {
+		ctx := OneStore(ctx)
 		req, err := at.request(s)
 		if err == nil {
 			err = s.check()

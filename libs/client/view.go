@@ -13,7 +13,7 @@ var errViewClosed = api.Errorf(api.KindUnavailable, "the view was closed")
 // a transaction is visible entirely or not at all. Like any cache, it may be behind.
 //
 // It reads the span again when it cannot continue from its revision: after a compaction, a
-// restore, or a new connection, which may lead to another cluster. Only then can the revision
+// restore, a new connection, or when another store answers. Only then can the revision
 // decrease. During an outage it keeps its last snapshot. It ends with its context, with Close,
 // with its Client, or with an error that retrying cannot fix, such as ErrPermissionDenied.
 type View struct {
@@ -25,6 +25,7 @@ type View struct {
 
 	// Owned by the goroutine of run.
 	connection uint64 // the client's reconnects before the last read of the span
+	store      *pin   // of that read
 	failing    bool
 
 	mu      sync.Mutex

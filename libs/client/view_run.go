@@ -43,8 +43,8 @@ func (v *View) run(ctx context.Context) error {
 }
 
 func (v *View) read(ctx context.Context) error {
-	v.connection = v.c.nc.Stats().Reconnects
-	s, err := v.c.Snapshot(ctx, v.span)
+	v.connection, v.store = v.c.nc.Stats().Reconnects, new(pin)
+	s, err := v.c.Snapshot(v.store.in(ctx), v.span)
 	if err == nil {
 		v.publish(s)
 	}
@@ -57,7 +57,7 @@ func (v *View) reconnected() bool { return v.c.nc.Stats().Reconnects != v.connec
 func (v *View) follow(ctx context.Context) error {
 	var prober sync.WaitGroup
 	defer prober.Wait()
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancel := context.WithCancelCause(v.store.in(ctx))
 	defer cancel(nil)
 	s := v.Snapshot()
 	w, err := v.c.Watch(ctx, v.span, From(s.revision+1))
@@ -83,8 +83,8 @@ func (v *View) follow(ctx context.Context) error {
 	}
 }
 
-// probe returns when the store is unreachable or contradicts the view. A watch notices
-// neither: it waits for ever for a cluster that was replaced by one with lower revisions.
+// probe returns when the store is unreachable or contradicts the view. A watch does not
+// notice the former, nor that a store whose servers send no UID was replaced.
 func (v *View) probe(ctx context.Context) error {
 	var newest int64
 	var differed *Snapshot // from the store's count, at the last probe

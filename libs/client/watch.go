@@ -54,7 +54,8 @@ var (
 // It rides out lost connections, failovers and the absence of the watch fan-out
 // for as long as its context lives. What ends it is the context, Close, or
 // ErrCompacted, when the changes that are next were compacted before they could
-// be read; or ErrPermissionDenied and ErrUnauthenticated in a cluster with users.
+// be read, or the store was set up anew or restored; or ErrPermissionDenied and
+// ErrUnauthenticated in a cluster with users.
 //
 // If NATS drops its subscriptions, for a limit or a permission, it still delivers
 // every change, some seconds late. If replies are dropped for minutes while the
@@ -69,7 +70,8 @@ type Watcher struct {
 	fromNow  bool
 	acting   bool            // ctx has a user's token
 	ctx      context.Context // its user's, until it ends
-	cancel   context.CancelFunc
+	cancel   context.CancelCauseFunc
+	pin      *pin          // of ctx
 	joined   chan struct{} // closed when it is in place
 	done     chan struct{} // closed when it is gone
 	wakeup   chan struct{} // holds one, for one of the waiting readers
@@ -105,9 +107,10 @@ func (c *Client) Watch(ctx context.Context, s Span, opts ...WatchOption) (*Watch
 		o(&config)
 	}
 	w.state, w.fromNow = watchstate.New(config), config.Since == nil
-	w.ctx, w.cancel = context.WithCancel(ctx)
+	w.ctx, w.cancel = context.WithCancelCause(OneStore(ctx))
+	w.pin = pinOf(w.ctx)
 	if err := c.listen(w); err != nil {
-		w.cancel()
+		w.cancel(nil)
 		return nil, err
 	}
 	context.AfterFunc(w.ctx, func() { w.end(context.Cause(w.ctx)) })

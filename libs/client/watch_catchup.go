@@ -98,7 +98,7 @@ func (u *catchUp) together(list []*question) (rest []*question) {
 	req := &kvpb.SyncRequest{Events: true}
 	req.Ranges = u.c.syncRanges(len(list), func(i int) (Span, api.Position) { return list[i].span, list[i].since })
 	var reply kvpb.SyncResponse
-	err := u.request(u.l.running, api.SubjectSync, req, &reply, list[0])
+	uid, err := u.request(u.l.running, api.SubjectSync, req, &reply, list[0])
 	suspect := u.synced(err)
 	if api.KindOf(err).Retryable() {
 		if suspect { // find out whether kv.history works
@@ -120,7 +120,7 @@ func (u *catchUp) together(list []*question) (rest []*question) {
 		if q := list[i]; answer == nil || q.since.Revision+1 < reply.Compacted && q.unchecked() {
 			u.separately(q)
 		} else {
-			q.finish(answer, nil)
+			q.finish(uid, answer, nil)
 		}
 	}
 	return rest
@@ -214,11 +214,11 @@ func (u *catchUp) history(q *question) error {
 		ctx = Traced(Acting(ctx, TokenOf(w.ctx)), TraceOf(w.ctx))
 	}
 	var page kvpb.HistoryResponse
-	err := u.request(ctx, api.SubjectHistory, &kvpb.HistoryRequest{Key: q.span.key, RangeEnd: q.span.end, Since: wirePosition(q.since)}, &page, q)
+	uid, err := u.request(ctx, api.SubjectHistory, &kvpb.HistoryRequest{Key: q.span.key, RangeEnd: q.span.end, Since: wirePosition(q.since)}, &page, q)
 	if api.KindOf(err) == api.KindCompacted {
 		u.passCompaction(ctx, q)
 	}
-	q.finish(&watchstate.Answer{Events: page.Events, Through: positionOf(page.Through), More: page.More, Epoch: epochOf(page.Epoch)}, err)
+	q.finish(uid, &watchstate.Answer{Events: page.Events, Through: positionOf(page.Through), More: page.More, Epoch: epochOf(page.Epoch)}, err)
 	return err
 }
 
@@ -235,19 +235,19 @@ func (u *catchUp) passCompaction(ctx context.Context, q *question) {
 		return
 	}
 	for _, a := range q.asked {
-		if !a.unchecked {
+		if !a.unchecked && a.w.accepts(at.ClusterUID) {
 			a.w.step(func(s *watchstate.State) { s.Confirm(watchstate.Confirmation{Since: at.Last, Through: at.Published}) })
 		}
 	}
 }
 
 // request makes one attempt for a question: the watches back off and repeat it.
-func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.Message, q *question) error {
+func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.Message, q *question) (uid string, err error) {
 	patience := slowAttempt
 	if q.asked[0].failed {
 		patience = askPatience
 	}
-	err := u.c.attemptCall(ctx, subject, req, resp, patience)
+	uid, err = u.c.attemptCall(ctx, subject, req, resp, patience)
 	u.l.replies.record(err)
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -260,32 +260,32 @@ func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.M
 			u.refusedSince = time.Now()
 		}
 		if time.Since(u.refusedSince) < askPatience {
-			return api.Errorf(api.KindUnavailable, "%s", errLoginEnded.Message)
+			return "", api.Errorf(api.KindUnavailable, "%s", errLoginEnded.Message)
 		}
 	}
-	return err
+	return uid, err
 }
 
-// attemptCall is Call without repetition.
-func (c *Client) attemptCall(ctx context.Context, subject string, req, resp proto.Message, patience time.Duration) error {
+// attemptCall is Call without repetition. uid is that of the store that answered or refused.
+func (c *Client) attemptCall(ctx context.Context, subject string, req, resp proto.Message, patience time.Duration) (uid string, err error) {
 	if ctx.Err() != nil {
-		return errClosed
+		return "", errClosed
 	}
 	body, err := proto.Marshal(req)
 	if err != nil {
-		return api.Errorf(api.KindInternal, "encode a request for %s: %v", subject, err)
+		return "", api.Errorf(api.KindInternal, "encode a request for %s: %v", subject, err)
 	}
 	r := request{subject: subject, body: body, header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, slow: true, alone: true}
 	act(ctx, r.header)
 	trace(ctx, r.header)
 	reply, failed := c.attempt(ctx, r, patience)
 	if failed != nil {
-		return failed.err
+		return failed.uid, failed.err
 	}
 	if err := proto.Unmarshal(reply.Data, resp); err != nil {
-		return api.Errorf(api.KindInternal, "decode the reply to %s: %v", subject, err)
+		return "", api.Errorf(api.KindInternal, "decode the reply to %s: %v", subject, err)
 	}
-	return nil
+	return uidOf(reply.Header), nil
 }
 
 // unchecked reports whether a watch begins at a position that its user gave, and is still to
@@ -299,14 +299,20 @@ func (q *question) unchecked() bool {
 	return false
 }
 
-func (q *question) finish(answer *watchstate.Answer, err error) {
+func (q *question) finish(uid string, answer *watchstate.Answer, err error) {
 	for _, a := range q.asked {
-		a.w.finish(a.question, answer, err)
+		if e := a.w.pin.check(uid); e == errNoUID {
+			a.w.finish(a.question, nil, e)
+		} else if e != nil {
+			a.w.end(e)
+		} else {
+			a.w.finish(a.question, answer, err)
+		}
 	}
 }
 
 func fail(list []*question, err error) {
 	for _, q := range list {
-		q.finish(nil, err)
+		q.finish("", nil, err)
 	}
 }

@@ -82,12 +82,13 @@ func (f *confirmer) bySync(list []*quietRange) (n int, err error) {
 	req := kvpb.SyncRequest{Ranges: f.c.syncRanges(len(list), func(i int) (Span, api.Position) { return list[i].span, list[i].since })}
 	n = len(req.Ranges)
 	var resp kvpb.SyncResponse
-	if err := f.request(api.SubjectSync, &req, &resp); err != nil {
+	uid, err := f.request(api.SubjectSync, &req, &resp)
+	if err != nil {
 		return 0, err
 	}
 	for i, r := range list[:n] {
 		_, changed := slices.BinarySearch(resp.Changed, int64(i))
-		f.apply(r, positionOf(resp.Published), changed)
+		f.apply(r, uid, positionOf(resp.Published), changed)
 	}
 	f.sleep(millis(resp.PauseMillis))
 	return n, nil
@@ -100,11 +101,11 @@ func (f *confirmer) byHistory(list []*quietRange) (n int, err error) {
 	for _, r := range list[:n] {
 		var page kvpb.HistoryResponse
 		req := &kvpb.HistoryRequest{Key: r.span.key, RangeEnd: r.span.end, Since: wirePosition(r.since), Limit: 1}
-		err := f.request(api.SubjectHistory, req, &page)
+		uid, err := f.request(api.SubjectHistory, req, &page)
 		f.l.replies.record(err)
 		switch {
 		case err == nil:
-			f.apply(r, positionOf(page.Through), len(page.Events) > 0 || page.More)
+			f.apply(r, uid, positionOf(page.Through), len(page.Events) > 0 || page.More)
 		case api.KindOf(err).Retryable():
 			return 0, err
 		default: // the watches ask for themselves, and handle the error
@@ -117,8 +118,11 @@ func (f *confirmer) byHistory(list []*quietRange) (n int, err error) {
 	return n, nil
 }
 
-func (f *confirmer) apply(r *quietRange, through api.Position, changed bool) {
+func (f *confirmer) apply(r *quietRange, uid string, through api.Position, changed bool) {
 	for _, w := range r.watches {
+		if !w.accepts(uid) {
+			continue
+		}
 		w.step(func(s *watchstate.State) {
 			if s.Confirm(watchstate.Confirmation{Since: r.since, Through: through, Changed: changed}) {
 				f.missed = true
@@ -128,7 +132,7 @@ func (f *confirmer) apply(r *quietRange, through api.Position, changed bool) {
 }
 
 // request makes a single attempt: the next round is the retry.
-func (f *confirmer) request(subject string, req, resp proto.Message) error {
+func (f *confirmer) request(subject string, req, resp proto.Message) (uid string, err error) {
 	return f.c.attemptCall(f.l.running, subject, req, resp, slowAttempt)
 }
 

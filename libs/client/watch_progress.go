@@ -46,7 +46,11 @@ func (l *listener) receiveProgress(m *nats.Msg) {
 	if err != nil {
 		p = watchstate.Progress{}
 	}
-	l.last = p
+	uid := uidOf(m.Header)
+	if uid != l.lastUID {
+		last = watchstate.Progress{}
+	}
+	l.last, l.lastUID = p, uid
 	follows := err == nil && p.Epoch == last.Epoch && p.Sequence == last.Sequence+1
 	progress := func(s *watchstate.State) {
 		s.Skipped(last)
@@ -56,8 +60,9 @@ func (l *listener) receiveProgress(m *nats.Msg) {
 	if follows && !l.crowded && !l.deaf {
 		for _, w := range waiting {
 			w.step(func(s *watchstate.State) {
-				w.unsteady = false
-				progress(s)
+				if w.unsteady = false; w.accepts(uid) {
+					progress(s)
+				}
 			})
 		}
 		return
@@ -73,9 +78,9 @@ func (l *listener) receiveProgress(m *nats.Msg) {
 		}
 		if t.deaf > 0 {
 			l.deaf = true
-			give(t, err, t.deafProgress(p))
+			give(t, uid, err, t.deafProgress(p))
 		} else {
-			give(t, err, progress)
+			give(t, uid, err, progress)
 		}
 	}
 	relist(waiting)

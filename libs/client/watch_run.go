@@ -42,7 +42,7 @@ func (w *Watcher) end(err error) {
 	}
 	w.unlock()
 	if first {
-		w.cancel()
+		w.cancel(nil)
 		w.c.ignore(w)
 		close(w.done)
 	}

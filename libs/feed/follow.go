@@ -3,6 +3,7 @@ package feed
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -16,6 +17,16 @@ import (
 // ErrDiscontinuous says that a node's page does not continue the one before.
 var ErrDiscontinuous = feedstate.ErrDiscontinuous
 
+// ErrReplaced says that the store was set up anew or restored. An error that wraps it is also
+// an *api.Error of api.KindCompacted, with the new store's Revision.
+var ErrReplaced = errors.New("the store was set up anew or restored")
+
+// unidentifiedMax is how many pages in a row may lack the store's UID, as those of a node that
+// lags or of a new store do for a moment. More come from a store that will never have one.
+const unidentifiedMax = 4
+
+var errNoUID = errors.New("the node does not know the cluster's UID")
+
 // Why a question ends whose answer nobody waits for any more.
 var (
 	errAgain    = errors.New("superseded by a retry")
@@ -27,12 +38,17 @@ type Follower struct {
 	// PrevKV has events come with the state before them, where that is not
 	// compacted. Set it before Follow.
 	PrevKV bool
+	// ClusterUID is the store that the position belongs to. Set it before Follow, or the
+	// first page that has one does.
+	ClusterUID string
 
 	nc    Conn
 	at    Subjects
 	state *feedstate.State
 	log   *slog.Logger
 	lost  bool // and logged
+
+	unidentified int // pages in a row without ClusterUID
 
 	mu     sync.Mutex
 	giveUp context.CancelCauseFunc // the question under way
@@ -58,13 +74,16 @@ func (f *Follower) Again() {
 
 // Restart goes on from another position: what followed is compacted. Call it
 // when Follow has returned.
-func (f *Follower) Restart(after api.Position) { f.state.Restart(after) }
+func (f *Follower) Restart(after api.Position) {
+	f.state.Restart(after)
+	f.ClusterUID, f.unidentified = "", 0
+}
 
 // Follow gives every event to handle, page by page, until ctx ends, handle fails
 // or the feed cannot be continued: with an *api.Error of api.KindCompacted if
 // what follows is compacted, of api.KindPermissionDenied if the client's user may not read
-// everything, of api.KindTooLarge if the next event does not fit through a leaf link, or
-// ErrDiscontinuous. It never returns nil.
+// everything, of api.KindTooLarge if the next event does not fit through a leaf link,
+// ErrReplaced or ErrDiscontinuous. It never returns nil.
 //
 // A page has through set even if it is empty: every event up to there was given.
 // It tells the node that gave it, and the Raft term that the node was in.
@@ -91,6 +110,9 @@ func (f *Follower) next(ctx context.Context) (*kvpb.FeedResponse, error) {
 		}
 		asked := time.Now()
 		page, err := f.ask(ctx, q)
+		if err == nil {
+			err = f.identify(page)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
@@ -109,6 +131,21 @@ func (f *Follower) next(ctx context.Context) (*kvpb.FeedResponse, error) {
 			f.log.Warn("the feed of committed revisions is lost; retrying", "error", err)
 		}
 	}
+}
+
+// identify returns an error unless a page is of the same store as the earlier ones.
+func (f *Follower) identify(page *kvpb.FeedResponse) error {
+	switch {
+	case f.ClusterUID == "" || f.ClusterUID == page.ClusterUid:
+		f.ClusterUID, f.unidentified = page.ClusterUid, 0
+		return nil
+	case page.ClusterUid == "" && f.unidentified < unidentifiedMax:
+		f.unidentified++
+		return errNoUID
+	}
+	e := api.Errorf(api.KindCompacted, "its UID is %q, not %q", page.ClusterUid, f.ClusterUID)
+	e.Revision = page.Revision
+	return fmt.Errorf("%w: %w", ErrReplaced, e)
 }
 
 func (f *Follower) found() {

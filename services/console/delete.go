@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strconv"
 
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -13,8 +15,9 @@ import (
 type deletion struct {
 	Key, Prefix string
 	Count       int64
-	Revision    int64 // what was changed later is not deleted
-	Changed     bool  // something was, so it has to be confirmed again
+	Revision    int64  // what was changed later is not deleted
+	Store       string // the UID that Revision belongs to
+	Changed     bool   // something was, so it has to be confirmed again
 }
 
 func deletePage(v *visit) error {
@@ -27,7 +30,7 @@ func deletePage(v *visit) error {
 		if err != nil {
 			return badRequest("The form is missing its revision: reload the page.")
 		}
-		done, err := d.delete(v, revision)
+		done, err := d.delete(v, v.r.PostFormValue("store"), revision)
 		if err != nil {
 			return err
 		}
@@ -37,11 +40,10 @@ func deletePage(v *visit) error {
 		}
 		d.Changed = true
 	}
-	r, err := v.Range(v.ctx, d.span(), client.CountOnly())
-	if err != nil {
+	if err := d.count(v); err != nil {
 		return err
 	}
-	if d.Count, d.Revision = r.Count, r.Revision; d.Count == 0 {
+	if d.Count == 0 {
 		return &trouble{status: http.StatusNotFound, Title: "Nothing to delete", Text: "It was already deleted, or has expired.", Lasts: true}
 	}
 	status := http.StatusOK
@@ -59,8 +61,22 @@ func (d *deletion) span() client.Span {
 	return client.Prefix(d.Prefix)
 }
 
-// delete deletes unless something was written after a revision.
-func (d *deletion) delete(v *visit, revision int64) (done bool, err error) {
+// count reads how many keys there are to delete, and as of which store and revision.
+func (d *deletion) count(v *visit) error {
+	req, resp := &kvpb.RangeRequest{Key: []byte(d.Key), CountOnly: true}, new(kvpb.RangeResponse)
+	if d.Key == "" {
+		req.Key, req.RangeEnd = []byte(d.Prefix), prefixEnd(d.Prefix)
+	}
+	from, err := v.Exchange(v.ctx, api.SubjectRange, req, resp)
+	d.Count, d.Revision, d.Store = resp.Count, resp.Revision, from.ClusterUID
+	return err
+}
+
+// delete deletes unless something was written after a revision, or the store is another one.
+func (d *deletion) delete(v *visit, store string, revision int64) (done bool, err error) {
+	if err := d.count(v); err != nil || store != "" && d.Store != "" && d.Store != store {
+		return false, err
+	}
 	newest := client.ModRevision(d.Key)
 	if d.Key == "" {
 		newest = client.ModRevision(d.Prefix).Every()

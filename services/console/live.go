@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -20,12 +21,14 @@ type change struct {
 }
 
 type liveView struct {
-	Prefix  string
-	Typed   string
-	Crumbs  []crumb
-	Changes []change // the newest first
-	After   string   // position to go on from
-	Skipped bool     // there were more
+	Prefix   string
+	Typed    string
+	Crumbs   []crumb
+	Changes  []change // the newest first
+	After    string   // position to go on from
+	Store    string   // the UID of the store that it belongs to
+	Skipped  bool     // there were more
+	Replaced bool     // the store is another one than that of the last page
 }
 
 // livePage shows the changes after a position. The script gets it again and again, each time
@@ -36,12 +39,14 @@ func livePage(v *visit) error {
 	if isText([]byte(view.Prefix)) {
 		view.Typed = view.Prefix
 	}
+	now, err := v.Sync(v.ctx, client.Prefix(view.Prefix))
+	if err != nil {
+		return err
+	}
+	view.Store = cmp.Or(now.ClusterUID, v.query("store"))
+	view.Replaced = v.query("store") != "" && v.query("store") != view.Store
 	after, err := api.ParsePosition(v.query("after"))
-	if err != nil { // this is the first look
-		now, err := v.Sync(v.ctx, client.Prefix(view.Prefix))
-		if err != nil {
-			return err
-		}
+	if err != nil || view.Replaced { // this is the first look
 		after = api.End(max(now.Published.Revision-eventsBefore, now.Compacted, 0))
 	}
 	req := &kvpb.HistoryRequest{Key: []byte{0}, RangeEnd: []byte{0}, Since: &kvpb.Position{Revision: after.Revision, Sub: after.Sub}, Limit: eventsMax}

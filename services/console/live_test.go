@@ -84,3 +84,17 @@ func TestLocks(t *testing.T) {
 		t.Error(page)
 	}
 }
+
+// A position or a confirmation from another store is not applied to this one.
+func TestPagesOfAnotherStore(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	s.put("/a/0", "")
+	var page string
+	for deadline := time.Now().Add(patience); !changed.MatchString(page) || !strings.Contains(page, "set up anew"); {
+		if page = b.open(http.StatusOK, "/live?prefix=%2Fa%2F&store=another&after=1"); time.Now().After(deadline) {
+			t.Fatalf("it does not start again:\n%s", page)
+		}
+	}
+	b.read(http.StatusConflict, b.submit(b.open(http.StatusOK, "/delete?prefix=%2Fa%2F"), "store", "another"))
+}

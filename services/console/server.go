@@ -3,6 +3,8 @@ package console
 import (
 	"context"
 	"net/http"
+
+	"github.com/kvorum/kvorum/libs/client"
 )
 
 // server answers browsers.
@@ -68,7 +70,7 @@ func (s *server) page(p page) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 		defer cancel()
-		v := &visit{s: s, w: w, r: r, ctx: ctx}
+		v := &visit{s: s, w: w, r: r, ctx: client.OneStore(ctx)}
 		r.Body = http.MaxBytesReader(w, r.Body, formBytesMax)
 		var err error
 		if v.visitor, err = s.visitorOf(ctx, r); err == nil {

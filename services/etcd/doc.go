@@ -9,6 +9,7 @@
 //	run.go        the listeners, and the order in which things start and stop
 //	store.go      the connection to Kvorum; headers of responses
 //	fresh.go      no answer is older than an earlier one
+//	identity.go   what is forgotten when the store is set up anew or restored
 //	intercept.go  what applies to every call: client versions, hasleader; with
 //	              leadership.go, streams.go and metrics.go
 //	kv.go         the KV service

@@ -60,11 +60,16 @@ func (s *store) askPage(ctx context.Context, r *kvpb.RangeRequest) (*nats.Msg, c
 		reply, from, err := s.Ask(ctx, api.SubjectRange, r)
 		return reply, from, s.refused(err)
 	}
-	if isGone(r, compacted) { // a node authorizes the caller first
+	if isGone(r, compacted) { // a node authorizes the caller first, and may be of another store
 		count := &kvpb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd, CountOnly: true, Serializable: true}
-		if _, _, err := s.Ask(ctx, api.SubjectRange, count); err != nil {
+		_, from, err := s.Ask(ctx, api.SubjectRange, count)
+		if err != nil {
 			return nil, client.Answerer{}, s.refused(err)
 		}
+		s.observe(from.ClusterUID, from.Revision)
+		revision, compacted = s.Seen()
+	}
+	if isGone(r, compacted) {
 		return nil, client.Answerer{}, api.Errorf(api.KindCompacted, "revision %d is compacted: %d is the oldest", r.Revision, compacted)
 	}
 	fresh := proto.CloneOf(r)

@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/api/subject"
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
@@ -81,7 +82,7 @@ func (s *kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*
 	if err := convert.CheckSize(r); err != nil {
 		return nil, err
 	}
-	resp := new(kvpb.DeleteRangeResponse)
+	ctx, resp := client.OneStore(ctx), new(kvpb.DeleteRangeResponse)
 	header, err := s.store.call(ctx, api.SubjectDeleteRange, convert.DeleteRequest(r), resp)
 	if err != nil {
 		return nil, err
@@ -113,7 +114,7 @@ func (s *kvServer) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 			return nil, err
 		}
 	}
-	resp := new(kvpb.TxnResponse)
+	ctx, resp := client.OneStore(ctx), new(kvpb.TxnResponse)
 	from, err := s.store.exchangeTxn(ctx, r, resp)
 	var to *pb.TxnResponse
 	switch {

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"math"
 
@@ -52,6 +53,7 @@ type pages struct {
 
 	// From the first page on:
 	header *pb.ResponseHeader // with the store's revision as it was then
+	uid    string             // of the store
 	count  int64              // of the whole range
 	more   bool               // keys follow those that were read
 }
@@ -80,6 +82,10 @@ func (p *pages) read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
 	reply, from, err := p.store.askPage(bounded(ctx), p.next)
 	if err != nil {
 		return nil, err
+	}
+	p.store.observe(from.ClusterUID, from.Revision)
+	if p.uid = cmp.Or(p.uid, from.ClusterUID); from.ClusterUID != "" && from.ClusterUID != p.uid {
+		return nil, api.Errorf(api.KindCompacted, "the store was set up anew or restored during the read")
 	}
 	page, err := convert.DecodePage(reply.Data)
 	if err != nil {

@@ -165,6 +165,8 @@ type servers struct {
 // newServers makes the servers of a gateway that listens at address.
 func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.Addr) (*servers, error) {
 	s := &servers{tls: mux.NewTerminator(cfg.TLS, cfg.AllowPlain, cfg.Logger), gone: cfg.Gone, health: health.NewServer(), watches: hub.New(source{st, cfg.Logger}, cfg.Logger)}
+	st.id.log = cfg.Logger
+	st.id.watches.Store(s.watches)
 	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction
 	s.calls.leader.store, s.calls.logins.store, s.calls.metrics = st, st, m
 	s.grpc = grpc.NewServer(s.calls.options()...)

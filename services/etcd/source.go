@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -22,6 +23,7 @@ func (s source) Revision(ctx context.Context) (revision int64, users uint64, err
 	if err := s.Call(ctx, api.SubjectStatus, &kvpb.StatusRequest{}, n); err != nil {
 		return 0, 0, err
 	}
+	s.observe(n.ClusterUid, n.Revision)
 	auth := new(kvpb.AuthStatusResponse)
 	err = s.Call(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, auth)
 	switch {
@@ -35,15 +37,27 @@ func (s source) Revision(ctx context.Context) (revision int64, users uint64, err
 
 func (s source) Follow(ctx context.Context, after api.Position, handle func(*kvpb.FeedResponse) error) error {
 	f := feed.NewFollower(s.Client, feed.Public, after, s.log)
-	f.PrevKV = true
-	return f.Follow(ctx, func(p *kvpb.FeedResponse) error {
+	generation := s.id.generation()
+	f.PrevKV, f.ClusterUID = true, s.id.known()
+	err := f.Follow(ctx, func(p *kvpb.FeedResponse) error {
+		s.observe(p.ClusterUid, p.Revision)
 		s.answerer.Store(&client.Answerer{Node: p.Node, Term: p.Term})
 		return handle(p)
 	})
+	if e := (*api.Error)(nil); errors.Is(err, feed.ErrReplaced) && errors.As(err, &e) {
+		s.replaced(generation, e.Revision)
+	}
+	return err
 }
 
 // Page asks for the gateway itself: the hub sees to it that a client may read what it gets.
 func (s source) Page(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
 	resp := new(kvpb.FeedResponse)
-	return resp, s.Call(client.Acting(ctx, ""), api.SubjectFeed, r, resp)
+	if err := s.Call(client.Acting(ctx, ""), api.SubjectFeed, r, resp); err != nil {
+		return nil, err
+	}
+	if s.observe(resp.ClusterUid, resp.Revision); resp.ClusterUid == "" && s.id.known() != "" {
+		return nil, api.Errorf(api.KindUnavailable, "node %s does not know the cluster's UID", resp.Node)
+	}
+	return resp, nil
 }

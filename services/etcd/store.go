@@ -30,6 +30,7 @@ type store struct {
 	node  string // the name of the node in whose process the gateway runs; "" if it has its own
 	// guarded: users count, as somebody was told last. It only tells whether to ask.
 	guarded  atomic.Bool
+	id       identity
 	cluster  atomic.Pointer[cluster]
 	learning atomic.Bool                     // the members are being asked for
 	urls     sync.Map                        // of nodes that speak etcd's API themselves, []string by name
@@ -51,7 +52,8 @@ type cluster struct {
 // whatever deadline the client has.
 func (s *store) exchange(ctx context.Context, subject string, req, resp proto.Message) (client.Answerer, error) {
 	from, err := s.Exchange(bounded(ctx), subject, req, resp)
-	raise(&s.revision, from.Revision) // some errors tell of it
+	s.observe(from.ClusterUID, from.Revision)
+	s.raiseFor(from.ClusterUID, &s.revision, from.Revision)
 	return from, s.refused(err)
 }
 
@@ -77,8 +79,8 @@ func (s *store) call(ctx context.Context, subject string, req, resp proto.Messag
 		return nil, convert.Error(ctx, err)
 	}
 	if r, ok := resp.(*kvpb.CompactResponse); ok {
-		raise(&s.compactedByClient, r.Compacted)
-		raise(&s.compacted, r.Compacted)
+		s.raiseFor(from.ClusterUID, &s.compactedByClient, r.Compacted)
+		s.raiseFor(from.ClusterUID, &s.compacted, r.Compacted)
 	}
 	return s.header(from, from.Revision), nil
 }
@@ -90,12 +92,13 @@ func (s *store) send(ctx context.Context, m *nats.Msg) (*pb.ResponseHeader, erro
 	if err != nil {
 		return nil, convert.Error(ctx, s.refused(err))
 	}
+	s.observe(from.ClusterUID, from.Revision)
 	return s.header(from, from.Revision), nil
 }
 
 // header is the header of a response that a node gave.
 func (s *store) header(from client.Answerer, revision int64) *pb.ResponseHeader {
-	raise(&s.revision, revision)
+	s.raiseFor(from.ClusterUID, &s.revision, revision)
 	if last := s.answerer.Load(); last.Node != from.Node || last.Term != from.Term {
 		s.answerer.Store(&client.Answerer{Node: from.Node, Term: from.Term})
 	}
@@ -127,6 +130,8 @@ func (s *store) status(ctx context.Context, node string) (*kvpb.StatusResponse, 
 	if _, err := s.exchange(client.Acting(ctx, ""), subject, &kvpb.StatusRequest{}, resp); err != nil {
 		return nil, convert.Error(ctx, err)
 	}
+	s.observe(resp.ClusterUid, resp.Revision) // older nodes have it only here
+	s.raiseFor(resp.ClusterUid, &s.revision, resp.Revision)
 	s.learn(resp.ClusterId, resp.Members)
 	s.urls.Store(resp.Node, resp.EtcdUrls)
 	s.answerer.CompareAndSwap(nil, &client.Answerer{Node: resp.Node, Term: resp.Term})

@@ -104,7 +104,7 @@ func alarms(n *kvpb.StatusResponse) (all []*pb.AlarmMember) {
 // statusHeader is the header of a response that is made of a node's status. The
 // node may be behind what clients were told of, their revision may not.
 func (s *store) statusHeader(n *kvpb.StatusResponse) *pb.ResponseHeader {
-	raise(&s.revision, n.Revision)
+	s.raiseFor(n.ClusterUid, &s.revision, n.Revision)
 	return &pb.ResponseHeader{ClusterId: n.ClusterId, MemberId: n.NodeId, Revision: s.revision.Load(), RaftTerm: n.Term}
 }
 

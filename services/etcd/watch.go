@@ -102,6 +102,8 @@ func (w *watchStream) create(ctx context.Context, r *pb.WatchCreateRequest) erro
 		spec.NoPut = spec.NoPut || f == pb.WatchCreateRequest_NOPUT
 		spec.NoDelete = spec.NoDelete || f == pb.WatchCreateRequest_NODELETE
 	}
+	w.store.verifyAfterReconnect(ctx)
+	spec.Generation = w.hub.Generation()
 	// While users do not count, only who has logged in costs a question.
 	if users := w.hub.Users(); users != 0 || client.TokenOf(ctx) != "" || w.store.guarded.Load() {
 		refusal, err := w.may(ctx, spec.Key, spec.End)
@@ -151,7 +153,10 @@ func (w *watchStream) tell(ctx context.Context) error {
 		if m.Kind == hub.Canceled && needsLogin(m.Refused) {
 			return errLoginEnded
 		}
-		r := &pb.WatchResponse{Header: w.store.headerAt(m.Revision), WatchId: m.Watch, CancelReason: m.Refused, CompactRevision: m.Compacted,
+		w.store.told(m)
+		header := w.store.headerAt(0)
+		header.Revision = m.Revision
+		r := &pb.WatchResponse{Header: header, WatchId: m.Watch, CancelReason: m.Refused, CompactRevision: m.Compacted,
 			Created: m.Kind == hub.Created, Canceled: m.Kind == hub.Canceled || m.Refused != ""}
 		if m.Kind == hub.Events {
 			err = w.events(r, m)

@@ -170,6 +170,12 @@ type consumerNode struct {
 	bus *natsbus.ClientBus
 }
 
+// Lost is optional for a Node.
+func (n consumerNode) Lost(revision int64) bool {
+	restored, ok := n.Node.(interface{ Lost(revision int64) bool })
+	return ok && restored.Lost(revision)
+}
+
 func (n consumerNode) Exceeded(account string, size int) int {
 	if _, leaf := natsbus.AccountPrincipal(account); leaf {
 		return n.bus.LeafLimitBelow(size)

@@ -62,6 +62,12 @@ func (h KeyValueHost) BucketID(name string) (id uint64, revision int64) {
 	return p.Bucket(name).GetId(), p.Revision
 }
 
+// Lost reports whether a revision is one that the cluster skipped when it was restored.
+func (h KeyValueHost) Lost(revision int64) bool {
+	r := h.node.raft.State().Roster
+	return r.GetLostAfter() < revision && revision < r.GetLostBefore()
+}
+
 // AllowsTTL reports whether writes to a bucket may have a time to live of their own.
 func (h KeyValueHost) AllowsTTL(bucket string) bool {
 	return h.node.raft.State().Bucket(bucket).GetSettings().GetAllowTtl()

@@ -43,7 +43,7 @@ func (q *requests) answer(op operation, m *nats.Msg) (nats.Header, []byte, error
 }
 
 // headerBytes bounds the headers of an answer. Any byte of the replica's name may be escaped.
-func (q *requests) headerBytes() int { return 256 + 3*len(q.name) }
+func (q *requests) headerBytes() int { return 320 + 3*len(q.name) }
 
 // errElsewhere: another replica answers the request.
 var errElsewhere = errors.New("another replica is publishing")

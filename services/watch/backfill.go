@@ -36,7 +36,7 @@ func (q *requests) backfill(s *fanout.Snapshot, ranges []*kvpb.SyncRange) {
 		var err error
 		for _, subject := range []string{feed.SubjectAny, feed.SubjectLeader} {
 			var page *kvpb.FeedResponse
-			if page, err = feed.Ask(ctx, q.r.inner, subject, b.Request()); err == nil {
+			if page, err = feed.Ask(ctx, &q.r.inner, subject, b.Request()); err == nil {
 				q.scan(func() { done, err = b.Add(page) })
 			}
 			if err == nil {

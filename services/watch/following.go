@@ -29,7 +29,7 @@ func (r *replica) ask(ctx context.Context) {
 	go func() {
 		limited, cancel := context.WithTimeout(ctx, time.Duration(patience))
 		defer cancel()
-		response, err := feed.AskGrant(limited, r.inner, request)
+		response, err := feed.AskGrant(limited, &r.inner, request)
 		if err != nil {
 			response = nil
 		}
@@ -105,7 +105,7 @@ func (r *replica) follow(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if api.KindOf(err) != api.KindCompacted {
+		if api.KindOf(err) != api.KindCompacted || errors.Is(err, feed.ErrReplaced) {
 			r.fail(err)
 			return
 		}
@@ -113,7 +113,7 @@ func (r *replica) follow(ctx context.Context) {
 		var after api.Position
 		for {
 			limited, cancel := context.WithTimeout(ctx, storeTimeout)
-			after, err = feed.Newest(limited, r.inner, feed.Internal)
+			after, err = feed.Newest(limited, &r.inner, feed.Internal)
 			cancel()
 			if err == nil {
 				break
@@ -174,7 +174,7 @@ func (r *replica) release() bool {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), stopWithin)
 	defer cancel()
-	if _, err := feed.AskGrant(ctx, r.inner, request); err != nil {
+	if _, err := feed.AskGrant(ctx, &r.inner, request); err != nil {
 		r.log.Info("cannot release the grant to publish; it will expire", "error", err)
 		return false
 	}

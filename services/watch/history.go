@@ -37,13 +37,13 @@ func (q *requests) history(s *fanout.Snapshot, req *request) (proto.Message, err
 	}
 	ctx, cancel := context.WithTimeout(q.ctx, storeTimeout)
 	defer cancel()
-	page, err := feed.Ask(ctx, q.r.inner, feed.SubjectAny, question.Request)
+	page, err := feed.Ask(ctx, &q.r.inner, feed.SubjectAny, question.Request)
 	var e *api.Error
 	if errors.As(err, &e) && e.Kind == api.KindCompacted {
 		return nil, question.Compacted(e.Compacted)
 	}
 	if err != nil || question.Behind(page) {
-		if page, err = feed.Ask(ctx, q.r.inner, feed.SubjectLeader, question.Request); err != nil {
+		if page, err = feed.Ask(ctx, &q.r.inner, feed.SubjectLeader, question.Request); err != nil {
 			return nil, err
 		}
 	}

@@ -24,7 +24,7 @@ func (r *replica) withinLeafLimit(m *nats.Msg) *nats.Msg {
 func oversizedNotice(event *nats.Msg, size, limit int) *nats.Msg {
 	e := api.Errorf(api.KindTooLarge, "the event takes %d bytes, more than the nodes' --leaf-max-payload-bytes of %d: read it with %s", size, limit, api.SubjectHistory)
 	h := nats.Header{}
-	for _, name := range []string{api.HeaderRevision, api.HeaderSub, api.HeaderEpoch, api.HeaderKey} {
+	for _, name := range []string{api.HeaderRevision, api.HeaderSub, api.HeaderEpoch, api.HeaderKey, api.HeaderClusterUID} {
 		if v := event.Header[name]; v != nil {
 			h[name] = v
 		}

@@ -27,7 +27,7 @@ type replica struct {
 	log   *slog.Logger
 	now   func() fanout.Instant
 	kv    *nats.Conn // the clients' account: events, requests and their answers
-	inner *nats.Conn // the internal account: the feed and the grant
+	inner nodes      // the internal account: the feed and the grant
 	// interest tells whether anybody subscribes to a subject of the clients' account,
 	// routes when the server's routes have changed.
 	interest func(subject string) bool
@@ -135,7 +135,7 @@ func (r *replica) live(ctx context.Context, after *api.Position) (through api.Po
 	}
 	r.log.Info("following the store", "after", start)
 	r.rules.Begin(start)
-	r.feed = feed.NewFollower(r.inner, feed.Internal, start, r.log)
+	r.feed = feed.NewFollower(&r.inner, feed.Internal, start, r.log)
 	var following sync.WaitGroup
 	following.Go(func() { r.follow(ctx) })
 	defer following.Wait()
@@ -149,7 +149,8 @@ func (r *replica) connect(bus *natsbus.ClientBus) (err error) {
 	if r.kv, err = bus.Service(); err != nil {
 		return err
 	}
-	if r.inner, err = bus.Internal(); err != nil {
+	r.inner.fail = r.fail
+	if r.inner.Conn, err = bus.Internal(); err != nil {
 		r.kv.Close()
 		return err
 	}
@@ -160,7 +161,7 @@ func (r *replica) connect(bus *natsbus.ClientBus) (err error) {
 		return err
 	}
 	r.permits = newPermits(delegate)
-	for _, nc := range []*nats.Conn{r.kv, r.inner, delegate} {
+	for _, nc := range []*nats.Conn{r.kv, r.inner.Conn, delegate} {
 		nc.SetDisconnectErrHandler(func(_ *nats.Conn, err error) {
 			select {
 			case r.lost <- fmt.Errorf("a connection to the embedded server failed: %w", err):
@@ -252,6 +253,7 @@ func (r *replica) settle() {
 
 // told takes a page of the feed.
 func (r *replica) told(p *kvpb.FeedResponse) {
+	_ = r.inner.check(p.ClusterUid) // older nodes have it only here; a mismatch ends the replica
 	r.permits.told(p)
 	r.committed.Store(p.GetRevision())
 }
@@ -277,6 +279,7 @@ func (r *replica) publish() error {
 		if m.Subject == "" {
 			continue
 		}
+		r.inner.stamp(m.Header)
 		if err := r.kv.PublishMsg(r.withinLeafLimit(&nats.Msg{Subject: m.Subject, Header: nats.Header(m.Header), Data: m.Body})); err != nil {
 			return fmt.Errorf("publish on %s: %w", m.Subject, err)
 		}

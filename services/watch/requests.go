@@ -132,6 +132,9 @@ func (q *requests) take(op operation, endpoint string, m *nats.Msg) {
 			e := asError(err).Shortened(min(api.ReplyMaxBytes(m.Header)-q.headerBytes(), api.MaxErrorBytes))
 			header, body = nats.Header(e.Header()), e.Body()
 		}
+		if err == nil || !asError(err).Kind.Retryable() { // else the replica may not know the current store
+			q.r.inner.stamp(header)
+		}
 		q.respond(m, header, body)
 		q.observe(op, endpoint, time.Since(began), err)
 	}()

@@ -33,7 +33,7 @@ func (r *replica) rest(ctx context.Context, through api.Position) (*api.Position
 	r.requests.open()
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	follower := feed.NewFollower(r.inner, feed.Heeded, through, r.log)
+	follower := feed.NewFollower(&r.inner, feed.Heeded, through, r.log)
 	ended := make(chan error, 1)
 	go func() {
 		ended <- follower.Follow(ctx, func(p *kvpb.FeedResponse) error {
@@ -67,6 +67,9 @@ func (r *replica) rest(ctx context.Context, through api.Position) (*api.Position
 		case <-r.progress: // of another that does not rest
 			continue
 		case err := <-ended:
+			if errors.Is(err, feed.ErrReplaced) {
+				return nil, err
+			}
 			return after(err), ctx.Err()
 		case err := <-r.lost:
 			return nil, err
@@ -102,10 +105,10 @@ func (r *replica) rouse() {
 // the first event after a position that has a subscriber.
 func (r *replica) begins(ctx context.Context, after *api.Position) (start api.Position, err error) {
 	if after != nil {
-		page, err := feed.Ask(ctx, r.inner, feed.SubjectHeeded, &kvpb.FeedRequest{After: feed.Wire(*after)})
+		page, err := feed.Ask(ctx, &r.inner, feed.SubjectHeeded, &kvpb.FeedRequest{After: feed.Wire(*after)})
 		r.newest = feed.End(page.Revision)
 		if err == nil {
-			r.permits.told(page)
+			r.told(page)
 			r.rules.Compacted(page.Compacted)
 		}
 		switch {
@@ -115,9 +118,9 @@ func (r *replica) begins(ctx context.Context, after *api.Position) (start api.Po
 			return r.newest, err
 		}
 	}
-	page, err := feed.Latest(ctx, r.inner, feed.Internal)
+	page, err := feed.Latest(ctx, &r.inner, feed.Internal)
 	if err == nil {
-		r.permits.told(page)
+		r.told(page)
 		r.rules.Compacted(page.Compacted)
 		r.newest = feed.End(page.Revision)
 	}

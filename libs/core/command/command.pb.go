@@ -303,7 +303,11 @@ type Roster struct {
 	Removed []uint64  `protobuf:"varint,4,rep,packed,name=removed,proto3" json:"removed,omitempty"` // ids
 	Changes uint64    `protobuf:"varint,5,opt,name=changes,proto3" json:"changes,omitempty"`        // how many have been made
 	// Unique to this cluster, in hex. Set when it reaches version 2, and never changed.
-	Uid           string `protobuf:"bytes,6,opt,name=uid,proto3" json:"uid,omitempty"`
+	Uid string `protobuf:"bytes,6,opt,name=uid,proto3" json:"uid,omitempty"`
+	// Of a restored cluster: the revisions that it skipped, after lost_after and before lost_before.
+	// Whoever has seen one of them has seen writes that the backup lacks.
+	LostAfter     int64 `protobuf:"varint,7,opt,name=lost_after,json=lostAfter,proto3" json:"lost_after,omitempty"`
+	LostBefore    int64 `protobuf:"varint,8,opt,name=lost_before,json=lostBefore,proto3" json:"lost_before,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -378,6 +382,20 @@ func (x *Roster) GetUid() string {
 		return x.Uid
 	}
 	return ""
+}
+
+func (x *Roster) GetLostAfter() int64 {
+	if x != nil {
+		return x.LostAfter
+	}
+	return 0
+}
+
+func (x *Roster) GetLostBefore() int64 {
+	if x != nil {
+		return x.LostBefore
+	}
+	return 0
 }
 
 // Raise raises the cluster version from 1 or higher.
@@ -1173,14 +1191,18 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\fpeer_address\x18\x04 \x01(\tR\vpeerAddress\x12#\n" +
 	"\rroute_address\x18\x05 \x01(\tR\frouteAddress\x12%\n" +
 	"\x0eclient_address\x18\x06 \x01(\tR\rclientAddress\x12#\n" +
-	"\rstays_learner\x18\a \x01(\bR\fstaysLearner\"\xb5\x01\n" +
+	"\rstays_learner\x18\a \x01(\bR\fstaysLearner\"\xf5\x01\n" +
 	"\x06Roster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x123\n" +
 	"\amembers\x18\x02 \x03(\v2\x19.kvorum.command.v1.MemberR\amembers\x12\x16\n" +
 	"\x06voters\x18\x03 \x03(\x04R\x06voters\x12\x18\n" +
 	"\aremoved\x18\x04 \x03(\x04R\aremoved\x12\x18\n" +
 	"\achanges\x18\x05 \x01(\x04R\achanges\x12\x10\n" +
-	"\x03uid\x18\x06 \x01(\tR\x03uid\";\n" +
+	"\x03uid\x18\x06 \x01(\tR\x03uid\x12\x1d\n" +
+	"\n" +
+	"lost_after\x18\a \x01(\x03R\tlostAfter\x12\x1f\n" +
+	"\vlost_before\x18\b \x01(\x03R\n" +
+	"lostBefore\";\n" +
 	"\x05Raise\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\achanges\x18\x02 \x01(\x04R\achanges\"\x91\x02\n" +

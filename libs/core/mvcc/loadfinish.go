@@ -47,7 +47,7 @@ func (l *Loader) Finish(to Begin) error {
 		if !recorded {
 			b.recordRevision(to.Revision, changes, s)
 		}
-		if err := b.found(to.Members, to.Removed); err != nil {
+		if err := b.found(&command.Roster{Members: to.Members, Removed: to.Removed, LostAfter: revision, LostBefore: to.Revision}); err != nil {
 			return err
 		}
 		if err := b.loadAuth(l.auth, &to); err != nil {
@@ -59,8 +59,8 @@ func (l *Loader) Finish(to Begin) error {
 }
 
 // found begins the newest cluster version, with members who all vote.
-func (b *batch) found(members []*command.Member, removed []uint64) error {
-	r := &command.Roster{Members: slices.SortedFunc(slices.Values(members), roster.ByID), Removed: removed}
+func (b *batch) found(r *command.Roster) error {
+	r.Members = slices.SortedFunc(slices.Values(r.Members), roster.ByID)
 	for _, m := range r.Members {
 		r.Voters = append(r.Voters, m.Id)
 	}

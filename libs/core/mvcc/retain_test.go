@@ -24,7 +24,7 @@ type retentionFixture struct {
 
 func newRetentionFixture(t *testing.T) *retentionFixture {
 	f := &retentionFixture{newFixture(t), 1e18}
-	found := loggedEntry{Entry: Entry{Index: 1, Term: 1}, fill: func(b *batch) error { return b.found([]*command.Member{{Id: 7, Name: "a"}}, nil) }}
+	found := loggedEntry{Entry: Entry{Index: 1, Term: 1}, fill: func(b *batch) error { return b.found(&command.Roster{Members: []*command.Member{{Id: 7, Name: "a"}}}) }}
 	if _, err := found.applyTo(f.Machine); err != nil {
 		t.Fatal(err)
 	}

@@ -78,7 +78,7 @@ func newRetentionRun(t *testing.T, seed uint64) *retentionRun {
 	for range g.IntN(10) { // versions without a time
 		r.entry(r.writes(1)...)
 	}
-	r.custom(func(b *batch) error { return b.found([]*command.Member{{Id: 7, Name: "a"}}, nil) })
+	r.custom(func(b *batch) error { return b.found(&command.Roster{Members: []*command.Member{{Id: 7, Name: "a"}}}) })
 	return r
 }
 

@@ -13,8 +13,8 @@
 // A watch gets every event of its range from its first revision on, once and in
 // order, and a revision is never split between two batches. Progress means that
 // everything up to a revision was delivered before it, and is reported for live
-// watches only. A watch ends only by its client, or by the compaction of what
-// it needs next.
+// watches only. A watch ends only by its client, by the compaction of what
+// it needs next, or when the store is replaced.
 //
 // # Concurrency
 //

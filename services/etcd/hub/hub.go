@@ -40,7 +40,12 @@ type Hub struct {
 	reads  chan struct{} // one for each question that is under way
 	share  atomic.Int64  // of each stream in queuesBytes
 
+	generation atomic.Uint64 // written with mu held
+
 	mu       sync.Mutex
+	open     map[*Stream]struct{}
+	followed uint64 // the generation that Run follows
+	unfollow context.CancelCauseFunc
 	index    index
 	window   window
 	handouts handouts
@@ -61,7 +66,8 @@ var errUnused = errors.New("nobody watches")
 // New makes a hub; Run has to be called for it to do anything.
 func New(source Source, log *slog.Logger) *Hub {
 	return &Hub{source: source, log: log, needed: make(chan struct{}, 1), reads: make(chan struct{}, readsMax),
-		index: newIndex(), begun: make(chan struct{}), asking: make(map[*Stream]struct{})}
+		index: newIndex(), begun: make(chan struct{}), asking: make(map[*Stream]struct{}),
+		open: make(map[*Stream]struct{}), unfollow: func(error) {}}
 }
 
 // Run follows the store whenever there are streams, until ctx ends.
@@ -80,6 +86,11 @@ func (h *Hub) Run(ctx context.Context) {
 // follow follows the store from where it stands now. It returns when there is no
 // use any more, or when what follows cannot be had: then the watches are late.
 func (h *Hub) follow(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	h.mu.Lock()
+	h.followed, h.unfollow = h.Generation(), cancel
+	h.mu.Unlock()
 	at, users, err := h.source.Revision(ctx)
 	for pause := pauseMin; err != nil; pause = min(2*pause, pauseMax) {
 		if !sleep(ctx, pause) {
@@ -100,6 +111,9 @@ func (h *Hub) follow(ctx context.Context) error {
 func (h *Hub) begin(at int64, users uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.followed != h.Generation() {
+		return
+	}
 	for _, t := range h.index.topics {
 		for len(t.watches) > 0 {
 			w := t.watches[len(t.watches)-1]
@@ -110,9 +124,7 @@ func (h *Hub) begin(at int64, users uint64) {
 	for s := range h.asking {
 		s.tell()
 	}
-	select {
-	case <-h.begun:
-	default:
+	if !h.hasBegun() {
 		close(h.begun)
 	}
 }
@@ -124,6 +136,9 @@ func (h *Hub) take(p *kvpb.FeedResponse) error {
 	at := wholeUpTo(through)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.followed != h.Generation() {
+		return errReset
+	}
 	if p.AuthRevision != h.users {
 		h.revised(p.AuthRevision)
 	}

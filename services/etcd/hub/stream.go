@@ -17,6 +17,7 @@ type Spec struct {
 	Notify          bool   // it hears of progress at every interval of its stream without events
 	Fragment        bool   // comes back with each batch
 	Users           uint64 // the revision of the users at which Stream.May let it read; 0: it is to be asked
+	Generation      uint64 // of the hub, before Users was read
 }
 
 // Kind says what a Message tells.
@@ -50,6 +51,8 @@ type Message struct {
 	Refused   string
 	Batch     *Batch
 	Fragment  bool // as the watch was asked for
+	// Generation is the hub's that Revision belongs to.
+	Generation uint64
 
 	begins *watch // late, and in line once all before this was taken
 	bytes  int    // in the queue
@@ -93,8 +96,10 @@ func (h *Hub) Stream(interval time.Duration) *Stream {
 	defer h.mu.Unlock()
 	h.count(1)
 	signal(h.needed)
-	return &Stream{hub: h, quiet: time.NewTicker(interval), watches: make(map[int64]*watch),
+	s := &Stream{hub: h, quiet: time.NewTicker(interval), watches: make(map[int64]*watch),
 		wake: make(chan struct{}, 1), room: make(chan struct{}, 1)}
+	h.open[s] = struct{}{}
+	return s
 }
 
 // count counts streams, which share the memory of the queues.
@@ -113,6 +118,7 @@ func (s *Stream) Close() {
 	}
 	s.closed = true
 	s.quiet.Stop()
+	delete(s.hub.open, s)
 	delete(s.hub.asking, s)
 	for _, w := range s.watches {
 		w.leave()
@@ -124,16 +130,21 @@ func (s *Stream) Close() {
 // or refused by the message Created. It waits while the hub does not know where
 // the store stands, and fails only when ctx ends.
 func (s *Stream) Watch(ctx context.Context, id int64, spec Spec) error {
-	if err := s.hub.await(ctx); err != nil {
-		return err
+	h := s.hub
+	for h.mu.Lock(); !h.hasBegun(); h.mu.Lock() {
+		h.mu.Unlock()
+		if err := h.await(ctx); err != nil {
+			return err
+		}
 	}
+	defer h.mu.Unlock()
 	if spec.End != "" && spec.End != "\x00" && spec.Key >= spec.End {
-		s.Refuse(refusedEmpty)
+		s.refuse(refusedEmpty)
 		return nil
 	}
-	h := s.hub
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	if spec.Generation != h.Generation() {
+		spec.Users = 0
+	}
 	if id == 0 {
 		for s.watches[s.nextID] != nil {
 			s.nextID++
@@ -239,7 +250,11 @@ func (s *Stream) Next(ctx context.Context) (Message, error) {
 	for {
 		m, late := s.pop()
 		if late != nil {
+			generation := s.hub.Generation()
 			m = late.forward(ctx)
+			if m.Generation = generation; m.Kind == Events && generation != s.hub.Generation() {
+				continue // Reset has canceled the watch, and these may be events of the new store
+			}
 		}
 		switch {
 		case m.Kind != None:
@@ -311,6 +326,7 @@ func (s *Stream) put(m Message) {
 }
 
 func (s *Stream) append(m Message) {
+	m.Generation = s.hub.Generation()
 	s.queue = append(s.queue, m)
 	s.bytes += m.bytes
 	signal(s.wake)

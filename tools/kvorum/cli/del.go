@@ -115,6 +115,7 @@ const partKeys = 10_000
 
 // deleteParts deletes the keys that a span has now, in steps that let others through.
 func (s *session) deleteParts(ctx context.Context, c *client.Client, span client.Span) (*client.DeleteResult, error) {
+	ctx = client.OneStore(ctx)
 	now, err := c.Range(ctx, span, client.CountOnly())
 	if err != nil {
 		return nil, err

@@ -43,6 +43,7 @@ func watchCommand() *command {
 			if err != nil {
 				return err
 			}
+			ctx = client.OneStore(ctx)
 			span, current := spanOf(args, *prefix), &client.Snapshot{}
 			if *initial {
 				if current, err = c.Snapshot(ctx, span); err != nil {

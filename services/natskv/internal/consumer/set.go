@@ -49,6 +49,8 @@ type Node interface {
 	MayRead(principal string, key, end []byte) error
 	// BucketID returns the id of a bucket, or 0, as of a revision.
 	BucketID(name string) (id uint64, revision int64)
+	// Lost reports whether a revision is one that the cluster skipped when it was restored.
+	Lost(revision int64) bool
 	// Current reports whether the node follows a leader.
 	Current() bool
 	// Exceeded returns the limit for messages in an account if a size is above it, and otherwise 0.

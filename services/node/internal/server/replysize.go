@@ -7,8 +7,8 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
-// nodeHeaderBytes bounds the headers Kv-Node and Kv-Term, apart from the node's name.
-const nodeHeaderBytes = 64
+// nodeHeaderBytes bounds the headers Kv-Node, Kv-Term and Kv-Cluster-Uid, apart from the node's name.
+const nodeHeaderBytes = 128
 
 // fit returns an answer that the reply's path carries: a larger one would close a leaf link.
 // Handlers shorten what they can, so this is for errors, and for the answers of older nodes.

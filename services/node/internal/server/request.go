@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 	"sync/atomic"
@@ -42,6 +43,7 @@ type responder struct {
 	node  string
 	stats *natsbus.Stats
 	term  func() uint64
+	uid   func() string // of the cluster; empty if the state has none
 	// taken and answered count requests.
 	taken, answered atomic.Int64
 	writes          admission
@@ -99,6 +101,9 @@ func (r *request) finish(a wire.Answer, err error) {
 	if r.part.in != nil {
 		r.part.collect(a)
 		return
+	}
+	if r.out.uid != nil { // once for a batch
+		a.Header[api.HeaderClusterUID] = []string{cmp.Or(r.out.uid(), api.NoClusterUID)}
 	}
 	answer := &nats.Msg{Header: a.Header, Data: a.Body}
 	if r.local != nil {

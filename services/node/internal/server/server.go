@@ -71,6 +71,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 	s.grants.raft, s.moves.raft, s.moves.view = o.Raft, o.Raft, o.Data.View
 	s.out = responder{
 		node: o.Data.Name, stats: natsbus.NewStats(routing.Endpoints()), term: func() uint64 { return o.Raft.Role().Term },
+		uid:     func() string { return o.Raft.State().Roster.GetUid() },
 		damaged: func(err error) { o.Fail(cluster.Damaged(err)) }, wrote: o.Maintenance.Space.Wrote,
 		writes: admission{by: map[string]int{}}, audit: o.Audit, requests: o.Requests, slow: o.Slow,
 	}

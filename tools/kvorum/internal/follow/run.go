@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/feed"
 )
 
 // Options say when a backup gives up, and when it starts and deletes bases. Zero disables each.
@@ -60,7 +61,7 @@ func Run(ctx context.Context, c *client.Client, path string, o Options, stderr i
 		case errors.Is(context.Cause(ctx), errStalled):
 			return 0, fmt.Errorf("the backup in %s has made no progress for %v (--stall-timeout) and has everything up to revision %d: %w",
 				path, o.StallTimeout, dir.Last().GetRevision(), f.cause())
-		case errors.Is(err, errNewUID):
+		case errors.Is(err, errNewUID), errors.Is(err, feed.ErrReplaced): // the next attempt identifies the cluster
 		case dir.Last() == nil:
 			return 0, err
 		case errors.Is(err, errBaseDue):

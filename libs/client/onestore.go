@@ -1,0 +1,81 @@
+package client
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// OneStore returns a context whose reads and watches all belong to one store: that of the first
+// reply. A connection outlives a store that is set up anew or restored, and the revisions of one
+// store mean nothing in another. Once another store answers, they fail with ErrCompacted: start
+// again with a new context. Writes are not refused.
+//
+// Use it where one call continues from the revision of another, as in a Range and then a Watch.
+// List, ListAt, Snapshot, History, Watch and View do so by themselves. It has no effect with servers
+// of releases that do not send api.HeaderClusterUID.
+func OneStore(ctx context.Context) context.Context {
+	if pinOf(ctx) != nil {
+		return ctx
+	}
+	return new(pin).in(ctx)
+}
+
+// pin is the UID of the store that some calls belong to, once a reply has told it.
+type pin struct{ uid atomic.Pointer[string] }
+
+type pinKey struct{}
+
+func (p *pin) in(ctx context.Context) context.Context { return context.WithValue(ctx, pinKey{}, p) }
+
+func pinOf(ctx context.Context) *pin {
+	p, _ := ctx.Value(pinKey{}).(*pin)
+	return p
+}
+
+// known is the UID, or empty.
+func (p *pin) known() string {
+	if uid := p.uid.Load(); uid != nil {
+		return *uid
+	}
+	return ""
+}
+
+// errNoUID is temporary: a server that lags catches up, and a new store soon gets a UID.
+var errNoUID = api.Errorf(api.KindUnavailable, "the server does not know the cluster's UID yet: try again")
+
+// check returns an error unless a message with this UID belongs to the store. p may be nil.
+func (p *pin) check(uid string) *api.Error {
+	if p == nil || uid == "" {
+		return nil
+	}
+	if p.uid.Load() == nil {
+		if uid == api.NoClusterUID {
+			return nil
+		}
+		p.uid.CompareAndSwap(nil, new(uid))
+	}
+	switch pinned := p.known(); uid {
+	case pinned:
+		return nil
+	case api.NoClusterUID:
+		return errNoUID
+	default:
+		return api.Errorf(api.KindCompacted, "the store was set up anew or restored (its UID is %s, not %s): read the keys again", uid, pinned)
+	}
+}
+
+func uidOf(h nats.Header) string { return h.Get(api.HeaderClusterUID) }
+
+// accepts reports whether a message with this UID belongs to the watch's store, and ends the
+// watch if it comes from another. The caller may hold the listener's lock.
+func (w *Watcher) accepts(uid string) bool {
+	e := w.pin.check(uid)
+	if e != nil && e != errNoUID {
+		w.cancel(e)
+	}
+	return e == nil
+}

@@ -1,0 +1,142 @@
+package etcd
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/etcd/hub"
+)
+
+// verifyEvery bounds how often nodes that send no UID are asked whether their store was replaced.
+const verifyEvery = time.Second
+
+// identity is the store that the gateway's revisions belong to. A gateway outlives a store that
+// is set up anew or restored, and then forgets them.
+type identity struct {
+	// mu is held for writing while the store changes, and for reading while a revision is raised.
+	mu      sync.RWMutex
+	uid     atomic.Value            // a string, empty until a reply tells it
+	watches atomic.Pointer[hub.Hub] // nil until the gateway serves
+	log     *slog.Logger
+
+	reconnects atomic.Uint64 // of the connection, when the store was last identified
+	verified   atomic.Int64  // Unix nanoseconds
+}
+
+func (id *identity) known() string {
+	uid, _ := id.uid.Load().(string)
+	return uid
+}
+
+// generation is that of the hub.
+func (id *identity) generation() uint64 {
+	if h := id.watches.Load(); h != nil {
+		return h.Generation()
+	}
+	return 0
+}
+
+// observe takes the UID and the revision of a reply, before anything else is done with it.
+func (s *store) observe(uid string, revision int64) {
+	switch {
+	case uid == "" && revision > 0 && revision < s.revision.Load():
+		s.suspect()
+	case uid != "" && uid != s.id.known():
+		s.id.mu.Lock()
+		defer s.id.mu.Unlock()
+		if known := s.id.known(); known != "" && known != uid {
+			s.forget(revision)
+		}
+		s.id.uid.Store(uid)
+	}
+}
+
+// forget drops what is known of the last store. The new one is at a revision. id.mu is locked.
+func (s *store) forget(revision int64) {
+	forget := func() {
+		s.revision.Store(0)
+		s.compacted.Store(0)
+		s.compactedByClient.Store(0)
+	}
+	watches := s.id.watches.Load()
+	if watches == nil {
+		forget()
+		return
+	}
+	watches.Reset(revision, forget)
+	s.id.log.Warn("the store was set up anew or restored: all watches are canceled", "revision", revision)
+	go s.status(context.Background(), "") //nolint:errcheck // for the ids in headers, which any later status updates too
+}
+
+// replaced forgets the store for one whose UID is unknown, unless that has happened since a
+// generation of the hub.
+func (s *store) replaced(generation uint64, revision int64) {
+	s.id.mu.Lock()
+	defer s.id.mu.Unlock()
+	if s.id.generation() == generation {
+		s.forget(revision)
+		s.id.uid.Store("")
+	}
+}
+
+// raiseFor raises a revision, unless the reply that told it is of an earlier store.
+func (s *store) raiseFor(uid string, a *atomic.Int64, to int64) {
+	if to <= a.Load() {
+		return
+	}
+	s.id.mu.RLock()
+	defer s.id.mu.RUnlock()
+	if uid == "" || uid == s.id.known() {
+		raise(a, to)
+	}
+}
+
+// told raises the revision for a message of the hub, unless that is of an earlier store.
+func (s *store) told(m hub.Message) {
+	if m.Revision <= s.revision.Load() {
+		return
+	}
+	s.id.mu.RLock()
+	defer s.id.mu.RUnlock()
+	if m.Generation == s.id.generation() {
+		raise(&s.revision, m.Revision)
+	}
+}
+
+// suspect verifies the store in the background.
+func (s *store) suspect() {
+	last, now := s.id.verified.Load(), time.Now().UnixNano()
+	if s.id.watches.Load() != nil && time.Duration(now-last).Abs() >= verifyEvery && s.id.verified.CompareAndSwap(last, now) {
+		go s.verify(context.Background())
+	}
+}
+
+// verifyAfterReconnect verifies the store if the connection is a new one.
+func (s *store) verifyAfterReconnect(ctx context.Context) {
+	if n := s.Conn().Stats().Reconnects; n != s.id.reconnects.Load() {
+		s.verify(ctx)
+		s.id.reconnects.Store(n)
+	}
+}
+
+// verify asks a node for the store's UID. A store without one has been replaced if a
+// linearizable read returns a lower revision than an earlier reply did.
+func (s *store) verify(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), nodePatience)
+	defer cancel()
+	generation := s.id.generation()
+	seen := s.revision.Load()
+	if n, err := s.status(ctx, ""); err != nil || n.ClusterUid != "" || n.Revision >= seen {
+		return
+	}
+	now, err := s.Exchange(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte{0}, CountOnly: true}, new(kvpb.RangeResponse))
+	if err == nil && now.Revision < seen {
+		s.replaced(generation, now.Revision)
+	}
+}

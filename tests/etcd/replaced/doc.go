@@ -1,0 +1,2 @@
+// Package replaced tests services and clients that outlive their store.
+package replaced
