@@ -18,6 +18,7 @@ type incoming struct {
 
 	mu      sync.Mutex
 	state   *lsm.State
+	space   *datadir.Space
 	written uint64 // mutations given to Write
 	phase   phase
 }
@@ -47,7 +48,7 @@ func (s *Store) Receive() (store.Incoming, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.recv = &incoming{number: s.next, dir: s.stateDir(s.next), state: state}
+	s.recv = &incoming{number: s.next, dir: s.stateDir(s.next), state: state, space: s.opts.Space}
 	s.next++
 	return s.recv, datadir.SyncDir(s.dir)
 }
@@ -58,6 +59,10 @@ func (in *incoming) Write(muts []store.Mutation) error {
 	defer in.mu.Unlock()
 	if in.phase != receiving {
 		return store.ErrClosed
+	}
+	// A transfer can fail and be repeated. The state in use needs the last of the space.
+	if err := in.space.Check(datadir.WorkBytes); err != nil {
+		return err
 	}
 	in.written += uint64(len(muts))
 	return in.state.Write(muts)

@@ -129,3 +129,18 @@ func TestLeftFilesMakeRoom(t *testing.T) {
 		ok(t, s.Close())
 	}
 }
+
+// A received state leaves the last of the disk to the state in use.
+func TestReceiveLeavesSpace(t *testing.T) {
+	cfg := config(t.TempDir(), nil)
+	cfg.tune.free = func(string) (uint64, error) { return datadir.WorkBytes - 1, nil }
+	s, row := open(t, cfg), []store.Mutation{{Key: []byte("k"), Value: []byte("v"), TS: 2}}
+	in, err := s.Receive()
+	ok(t, err)
+	if err := in.Write(row); !errors.Is(err, ErrNoSpace) {
+		t.Errorf("receiving: %v", err)
+	}
+	ok(t, in.Abort())
+	ok(t, s.State().Write(row))
+	ok(t, s.State().Sync())
+}

@@ -263,6 +263,12 @@ func (s *Store) FreeBytes() (uint64, error) {
 	return s.opts.Space.Available(s.current().MergingBytes())
 }
 
+// SpareBytes is FreeBytes plus half of the space for merges, which deletes may use: the merge that
+// frees what they have deleted writes less than it reads.
+func (s *Store) SpareBytes() (uint64, error) {
+	return s.opts.Space.Left(s.current().MergingBytes() / 2)
+}
+
 // Pace is told how many bytes a scrub has just read, and may wait. An error
 // ends the scrub with it.
 type Pace func(bytes int) error

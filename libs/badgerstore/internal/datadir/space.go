@@ -44,7 +44,8 @@ const (
 
 func (s *Space) reservePath() string { return filepath.Join(s.Dir, "RESERVE") }
 
-// Require is Take, but waits for running merges before it fails.
+// Require is Take, but waits for running merges before it fails. Without them, half of WorkBytes
+// is enough: that lets a node replay its log and delete after it has stopped for lack of space.
 func (s *Space) Require(bytes uint64) error {
 	err := s.Take(bytes, 0)
 	if !errors.Is(err, ErrNoSpace) {
@@ -52,7 +53,10 @@ func (s *Space) Require(bytes uint64) error {
 	}
 	s.Merges.Lock()
 	defer s.Merges.Unlock()
-	return s.Take(bytes, 0)
+	if err = s.Take(bytes, 0); errors.Is(err, ErrNoSpace) && bytes >= WorkBytes && s.Take(bytes-WorkBytes/2, 0) == nil {
+		return nil
+	}
+	return err
 }
 
 // Take shrinks the reserve until bytes are free, but not below keep. If that is impossible, it
@@ -89,14 +93,12 @@ func (s *Space) errNoSpace(all, bytes uint64) error {
 	return fmt.Errorf("%w: %s has %d MiB left, %d MiB are needed to continue: free some space first", ErrNoSpace, s.Dir, all>>20, bytes>>20)
 }
 
-// RequireAtStart is Require, but also removes the log's spare files if necessary.
+// RequireAtStart is Require, but also removes the log's spare files if little is left for replay.
 func (s *Space) RequireAtStart(bytes uint64) error {
-	err := s.Require(bytes)
-	if !errors.Is(err, ErrNoSpace) {
-		return err
-	}
-	if spareErr := wal.RemoveSpares(filepath.Join(s.Dir, "log")); spareErr != nil {
-		return errors.Join(err, spareErr)
+	if err := s.Check(max(bytes, 2*WorkBytes)); errors.Is(err, ErrNoSpace) {
+		if spareErr := wal.RemoveSpares(filepath.Join(s.Dir, "log")); spareErr != nil {
+			return errors.Join(err, spareErr)
+		}
 	}
 	return s.Require(bytes)
 }
@@ -122,6 +124,14 @@ func (s *Space) Available(mergeBytes uint64) (uint64, error) {
 		}
 	}
 	return less(all, needed+WorkBytes), nil
+}
+
+// Left is Available without adjusting the reserve.
+func (s *Space) Left(mergeBytes uint64) (uint64, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	free, err := s.Free(s.Dir)
+	return less(free+s.reserved(), mergeBytes+2*WorkBytes), err
 }
 
 func less(a, b uint64) uint64 { return a - min(a, b) }

@@ -23,3 +23,13 @@ func TestReserveOutlastsOthers(t *testing.T) {
 		t.Errorf("a failed Take left %d MiB in reserve: %v", s.reserved()>>20, err)
 	}
 }
+
+// Writes go on with half of WorkBytes, which lets a node that has stopped for lack of space start.
+func TestRequireNeedsHalfOfWorkBytes(t *testing.T) {
+	for free, want := range map[uint64]error{WorkBytes / 2: nil, WorkBytes/2 - 1: ErrNoSpace} {
+		s := &Space{Dir: t.TempDir(), Free: func(string) (uint64, error) { return free, nil }}
+		if err := s.Require(WorkBytes); !errors.Is(err, want) {
+			t.Errorf("with %d bytes: %v", free, err)
+		}
+	}
+}

@@ -32,7 +32,11 @@ func (p *pending) flushLocked(db *badger.DB) error {
 	p.old, p.young = p.young, p.old
 	p.newest = max(p.newest, p.old.newest)
 	p.mu.Unlock()
-	if p.failed = p.space.Require(datadir.WorkBytes + 2*uint64(p.old.bytes)); p.failed != nil {
+	bytes := uint64(p.old.bytes)
+	if p.old.bytes < p.ready {
+		bytes *= 2 // in the memtable, and in its table
+	}
+	if p.failed = p.space.Require(datadir.WorkBytes + bytes); p.failed != nil {
 		return p.failed
 	}
 	if p.failed = p.ingest(db); p.failed != nil {
