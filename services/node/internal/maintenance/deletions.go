@@ -11,22 +11,23 @@ import (
 
 // finishDeletions proposes the remaining steps of deleted buckets while this node leads, until ctx
 // ends. Like sweep, it pauses after a step for as long as the step took.
-func (e *env) finishDeletions(ctx context.Context) {
+func (s *Space) finishDeletions(ctx context.Context) {
 	var pause time.Duration
 	for ; ctx.Err() == nil; wait.Sleep(ctx, pause) {
 		pause = sweepEvery
-		step := e.raft.State().DeletionStep()
-		if step == nil || !e.raft.Role().Serving {
+		step := s.raft.State().DeletionStep()
+		c := &command.Command{Op: &command.Command_BucketDelete{BucketDelete: step}}
+		if step == nil || !s.raft.Role().Serving || !s.fits(c) {
 			continue
 		}
-		entry, err := command.Encode(&command.Command{Op: &command.Command_BucketDelete{BucketDelete: step}}, "", auth.System)
+		entry, err := command.Encode(c, "", auth.System)
 		if err != nil {
-			e.Fail(err)
+			s.Fail(err)
 			return
 		}
 		began := time.Now()
-		if err := e.raft.SubmitAndWait(ctx, entry); err != nil {
-			e.Log.Debug("a step of a bucket's deletion failed", "bucket", step.Bucket, "error", err)
+		if err := s.raft.SubmitAndWait(ctx, entry); err != nil {
+			s.Log.Debug("a step of a bucket's deletion failed", "bucket", step.Bucket, "error", err)
 			continue
 		}
 		pause = min(time.Since(began), sweepEvery)

@@ -22,17 +22,16 @@ const digestsEvery = 5 * time.Second
 type digests struct {
 	*env
 	space *Space
-	peers *cluster.Peers
 }
 
 // digestMessage asks for the digest of the state as of an index, and answers
 // with it: empty where the node has not come so far or has forgotten it. Both also tell
-// whether the sender's state is over its quota.
+// the sender's space.
 type digestMessage struct {
-	Index     uint64 `json:"index"`
-	Node      uint64 `json:"node,omitempty"` // who asks
-	Digest    string `json:"digest,omitempty"`
-	OverQuota bool   `json:"over_quota,omitempty"`
+	Index  uint64 `json:"index"`
+	Node   uint64 `json:"node,omitempty"` // who asks
+	Digest string `json:"digest,omitempty"`
+	report
 }
 
 // run compares the state with those of the other nodes, every
@@ -51,19 +50,14 @@ func (d *digests) run(ctx context.Context) {
 		case <-ticker.C:
 		}
 		digests, voters := map[uint64]string{}, d.view.Roster().Voters
-		var full *string
-		for id, m := range d.ask(ctx, index) {
+		for id, m := range d.space.exchange(ctx, index) {
 			if m.Index != index || !slices.Contains(voters, id) {
 				continue
-			}
-			if m.OverQuota {
-				full = new(d.view.NameOf(id))
 			}
 			if m.Digest != "" {
 				digests[id] = m.Digest
 			}
 		}
-		d.space.fullVoter.Store(full)
 		own := d.digestAt(index)
 		if own == "" {
 			continue
@@ -76,11 +70,6 @@ func (d *digests) run(ctx context.Context) {
 			d.Log.Error("the nodes' states differ, and no reachable majority agrees on one", "index", index, "digest", own[:16], "others", d.named(others))
 		}
 	}
-}
-
-// ask asks the other nodes, which hear of this one's quota by that.
-func (d *digests) ask(ctx context.Context, index uint64) map[uint64]digestMessage {
-	return cluster.Broadcast[digestMessage](ctx, d.peers, cluster.SubjectDigest, digestMessage{Index: index, Node: d.view.NodeID, OverQuota: d.space.quota.over.Load()})
 }
 
 // differ are the nodes whose digest is not own, and whether a majority of all
@@ -128,10 +117,8 @@ func (t *Tasks) AnswerDigest(m *nats.Msg) {
 		return // no node of ours
 	}
 	s := t.Space
-	if full := s.fullVoter.Load(); full != nil && !q.OverQuota && *full == s.view.NameOf(q.Node) {
-		s.fullVoter.CompareAndSwap(full, nil)
-	}
+	s.hear(q.Node, q.report)
 	go func() {
-		cluster.Respond(m, digestMessage{Index: q.Index, Digest: t.digests.digestAt(q.Index), OverQuota: s.quota.over.Load()})
+		cluster.Respond(m, digestMessage{Index: q.Index, Digest: t.digests.digestAt(q.Index), report: s.report()})
 	}()
 }

@@ -2,12 +2,20 @@ package maintenance
 
 import (
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 )
 
 // The alarm clears when 1/quotaRoom of the quota is free, so that it does not flap.
 const quotaRoom = 20
+
+// Deletes may exceed the quota by 1/quotaMargin of it, and at least by quotaMarginBytes. The copies
+// that retention rules make of deleted values may use half of that.
+const (
+	quotaMargin      = 4
+	quotaMarginBytes = 16 << 20
+)
 
 // quota limits the size of the state. The size is sampled, and writes since then are added to it.
 type quota struct {
@@ -27,6 +35,15 @@ func (q *quota) admit(bytes int) bool {
 		q.alarm(true)
 	}
 	return !q.over.Load()
+}
+
+// left returns the bytes of an mvcc.Space.
+func (q *quota) left() (copyBytes, spareBytes int64) {
+	if q.bytes == 0 || q.bytes > math.MaxInt64/2 {
+		return math.MaxInt64, math.MaxInt64
+	}
+	free, margin := q.bytes-q.used.Load(), max(q.bytes/quotaMargin, quotaMarginBytes)
+	return free + margin/2, free + margin
 }
 
 // wrote counts a write that was answered.

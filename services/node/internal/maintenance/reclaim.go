@@ -85,8 +85,8 @@ func (t *Tasks) Defragment(ctx context.Context, upTo uint64) (*kvpb.DefragmentRe
 		resp.UpTo = uint64(possible)
 		r.asked.Store(true)
 		r.due.Notify()
-	} else if r.QuotaBytes > 0 {
-		t.digests.ask(ctx, r.raft.State().Index) // tells the leader of the free quota before the client writes again
+	} else if r.QuotaBytes > 0 || t.Space.Free() < r.MinFreeBytes+nearBytes {
+		t.Space.exchange(ctx, r.raft.State().Index) // tells the leader of the free space before the client writes again
 	}
 	return resp, nil
 }

@@ -2,13 +2,13 @@ package maintenance
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
-	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/badgerstore"
-	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/wait"
 )
 
@@ -16,62 +16,27 @@ import (
 // of it holds data.
 const smallDiskBytes = 2 << 30
 
-// Space tracks the free disk space and the quota.
+// Within nearBytes of --min-free-bytes, the disk is checked every checkNearEvery: deletes under
+// retention rules write much more than their requests take.
+const (
+	nearBytes      = 256 << 20
+	checkNearEvery = 25 * time.Millisecond
+)
+
+// Space tracks the free disk space and the quota of all voters.
 type Space struct {
 	*env
-	free  atomic.Uint64
-	low   atomic.Bool
-	quota quota
-	// fullVoter is the name of another voter that is over its quota; nil: none.
-	fullVoter atomic.Pointer[string]
-}
+	peers  *cluster.Peers
+	free   atomic.Uint64
+	spare  atomic.Uint64
+	low    atomic.Bool
+	quota  quota
+	others reports
 
-// grows reports whether a command can make the store larger for good: a put
-// does, alone or in any branch of a transaction, and so do a new lease and a retention rule;
-// deletes and compactions make room. No command makes nothing larger.
-func grows(c *command.Command) bool {
-	switch op := c.GetOp().(type) {
-	case *command.Command_Put, *command.Command_LeaseGrant:
-		return true
-	case *command.Command_BucketSet:
-		return !op.BucketSet.Update // an update can lower the history
-	case *command.Command_BucketWrite:
-		return op.BucketWrite.Operation == kvpb.BucketWriteRequest_PUT
-	case *command.Command_Retain:
-		return op.Retain.Versions > 0
-	case *command.Command_Txn:
-		return txnGrows(op.Txn)
-	}
-	return false
-}
-
-func txnGrows(t *kvpb.TxnRequest) bool {
-	for _, ops := range [][]*kvpb.RequestOp{t.Success, t.Failure} {
-		for _, op := range ops {
-			if op.GetPut() != nil || op.GetTxn() != nil && txnGrows(op.GetTxn()) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// Admit refuses a write that grows the store while this node's disk is nearly full, or
-// if there is no room for it in the quota of any voter. It returns the bytes for Wrote.
-func (s *Space) Admit(c *command.Command, entryBytes int) (int, error) {
-	low, full := s.low.Load(), s.fullVoter.Load()
-	switch {
-	case !low && full == nil && s.quota.bytes == 0, !grows(c):
-		return 0, nil
-	case low:
-		return 0, api.Errorf(api.KindNoSpace, "%s has %d MiB of free disk space, less than --min-free-bytes (%d MiB): delete keys, compact, or add disk space",
-			s.view.Name, s.Free()>>20, s.MinFreeBytes>>20)
-	case !s.quota.admit(entryBytes):
-		full = &s.view.Name
-	case full == nil:
-		return entryBytes, nil
-	}
-	return 0, api.Errorf(api.KindNoSpace, "the storage quota (--quota-bytes) of %s is exceeded: delete keys and compact, or raise the quota", *full)
+	applied      atomic.Uint64 // the state's index at the last check
+	alarmed      atomic.Bool   // at the last check
+	alarmChanged wait.Signal
+	sweepDue     wait.Signal // some voter's alarm has changed
 }
 
 // Wrote counts an admitted write that has succeeded.
@@ -87,7 +52,9 @@ func (s *Space) Free() uint64 { return s.free.Load() }
 func (s *Space) run(ctx context.Context) {
 	s.checkDisk()
 	for range wait.Every(ctx, wait.Tick) {
-		s.check()
+		for s.check(); s.Free() < s.MinFreeBytes+nearBytes && wait.Sleep(ctx, checkNearEvery); {
+			s.check()
+		}
 	}
 }
 
@@ -109,12 +76,18 @@ func (s *Space) checkDisk() {
 // check raises the alarm well before the disk is full. What is still written then
 // has its space in reserve.
 func (s *Space) check() {
+	var applied uint64
+	if s.raft.Started() {
+		applied = s.raft.State().Index
+	}
 	free, err := s.store.FreeBytes()
-	if err != nil {
+	spare, spareErr := s.store.SpareBytes()
+	if err = errors.Join(err, spareErr); err != nil {
 		s.Fail(fmt.Errorf("reading the free disk space: %w", err))
 		return
 	}
 	s.free.Store(free)
+	s.spare.Store(spare)
 	low := free < s.MinFreeBytes
 	if s.low.Swap(low) != low {
 		if low {
@@ -124,4 +97,19 @@ func (s *Space) check() {
 		}
 	}
 	s.quota.sample(s.store.State().Bytes)
+	s.applied.Store(applied)
+	if alarm := s.Alarm(); s.alarmed.Swap(alarm) != alarm {
+		s.alarmChanged.Notify()
+		s.sweepDue.Notify()
+	}
+}
+
+// report returns this node's space as of the last check. Copies may use half of --min-free-bytes,
+// and take twice their size of it, because of merges.
+func (s *Space) report() report {
+	copyBytes, spare := s.quota.left()
+	return report{
+		OverQuota: s.Alarm(), LowDisk: s.low.Load(), Applied: s.applied.Load(),
+		CopyBytes: min(copyBytes, (int64(s.Free())-int64(s.MinFreeBytes/2))/2), SpareBytes: min(spare, int64(s.spare.Load())),
+	}
 }

@@ -2,42 +2,102 @@ package maintenance
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/services/node/internal/wait"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-// sweepEvery is how often a leader checks whether retention rules have work to do.
-const sweepEvery = 200 * time.Millisecond
+const (
+	// sweepEvery is how often a leader checks whether retention rules have work to do.
+	sweepEvery = 200 * time.Millisecond
+	// ampleBytes is more than sweeps copy between two comparisons of digests, which report space too.
+	ampleBytes = 4 << 30
+)
 
 // sweep proposes the work of retention rules while this node leads, until ctx ends. It proposes
 // one step at a time, and then pauses for as long as the step took.
-func (e *env) sweep(ctx context.Context) {
-	entry, err := command.Encode(&command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{}}}, "", auth.System)
-	if err != nil {
-		e.Fail(err)
-		return
-	}
+func (s *Space) sweep(ctx context.Context) {
 	// ahead is how far this node's clock was ahead of the cluster's at the last sweep. Without
 	// it, a fast clock would cause sweeps that find nothing due.
 	var ahead int64
-	var pause time.Duration
-	for ; ctx.Err() == nil; wait.Sleep(ctx, pause) {
+	var copied [2]uint64 // the indexes after the last two sweeps that may have copied
+	for pause := time.Duration(0); s.awaitSweep(ctx, pause); {
 		pause = sweepEvery
 		began := time.Now()
-		if !e.raft.Role().Serving || !e.raft.State().SweepDue(began.UnixNano()-ahead) {
+		sweep, copies := s.nextSweep(ctx, began.UnixNano()-ahead, copied[0])
+		if sweep == nil {
 			ahead -= ahead / 64 // the clock may have been corrected
 			continue
 		}
-		if err := e.raft.SubmitAndWait(ctx, entry); err != nil {
-			e.Log.Debug("sweep of retained versions failed", "error", err)
+		entry, err := command.Encode(sweep, "", auth.System)
+		if err != nil {
+			s.Fail(err)
+			return
+		}
+		if err := s.raft.SubmitAndWait(ctx, entry); err != nil {
+			s.Log.Debug("sweep of retained versions failed", "error", err)
 			continue
 		}
-		p := e.raft.State()
+		p := s.raft.State()
+		if copies {
+			copied = [2]uint64{copied[1], p.Index}
+		}
 		if ahead = max(began.UnixNano()-p.Time, 0); p.SweepDue(0) {
 			pause = min(time.Since(began), sweepEvery)
 		}
 	}
+}
+
+// awaitSweep pauses, unless an alarm changes. It returns false when ctx has ended.
+func (s *Space) awaitSweep(ctx context.Context, pause time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-s.sweepDue:
+	case <-time.After(pause):
+	}
+	return ctx.Err() == nil
+}
+
+// nextSweep returns the sweep to propose, or nil, and whether it may copy values.
+func (s *Space) nextSweep(ctx context.Context, now int64, copied uint64) (sweep *command.Command, copies bool) {
+	if !s.raft.Role().Serving {
+		return nil, false
+	}
+	space := s.least()
+	if _, copies = s.raft.State().Uncopied(); copies && space.CopyBytes > 0 {
+		space = s.spaceForCopies(ctx, copied)
+	}
+	sweep, err := s.raft.State().NextSweep(now, space)
+	if errors.Is(err, store.ErrCorrupt) {
+		s.Fail(cluster.Damaged(err))
+	} else if err != nil {
+		s.Log.Warn("cannot plan the sweep of retained versions", "error", err)
+	}
+	return sweep, copies && space.CopyBytes > 0
+}
+
+// spaceForCopies measures the voters' space anew. Nothing is copied while one that has little has
+// not applied the entry at index copied: its report lacks those copies.
+func (s *Space) spaceForCopies(ctx context.Context, copied uint64) mvcc.Space {
+	s.check()
+	// Before the first exchange, there are no reports.
+	ask := len(s.others.all()) == 0
+	for _, r := range s.others.all() {
+		ask = ask || r.measured() && r.CopyBytes < ampleBytes
+	}
+	if ask {
+		s.exchange(ctx, s.raft.State().Index)
+	}
+	space := s.least()
+	for _, r := range s.others.all() {
+		if r.measured() && r.CopyBytes < ampleBytes && r.Applied < copied {
+			space.Low, space.CopyBytes = true, 0
+		}
+	}
+	return space
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/libs/badgerstore"
+	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
@@ -29,9 +30,11 @@ type Options struct {
 
 // Raft is what the tasks need of the Raft node.
 type Raft interface {
+	Started() bool
 	State() *mvcc.Published
 	Role() replica.Role
 	Time(ctx context.Context) (int64, bool)
+	Do(fn func(*member.Member))
 	Submit(entry []byte)
 	SubmitAndWait(ctx context.Context, entry []byte) error
 	CheckpointDue() wait.Signal
@@ -58,16 +61,20 @@ type Tasks struct {
 // New creates the tasks, and reads the free disk space.
 func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers) *Tasks {
 	e := &env{o, raft, data.View, data.Store}
-	space := &Space{env: e, quota: quota{bytes: int64(min(o.QuotaBytes, math.MaxInt64)), log: o.Log}}
+	space := &Space{
+		env: e, peers: peers, quota: quota{bytes: int64(min(o.QuotaBytes, math.MaxInt64)), log: o.Log},
+		alarmChanged: wait.NewSignal(), sweepDue: wait.NewSignal(),
+	}
 	space.check()
 	r := &reclaimer{env: e, due: wait.NewSignal()}
-	return &Tasks{space, &keeper{env: e, space: space, reclaimer: r, byAge: ageRetention{age: o.RetainAge}}, r, &scrubber{e, r}, &digests{e, space, peers}}
+	return &Tasks{space, &keeper{env: e, space: space, reclaimer: r, byAge: ageRetention{age: o.RetainAge}}, r, &scrubber{e, r}, &digests{e, space}}
 }
 
 // Run returns when ctx has ended and all tasks have stopped.
 func (t *Tasks) Run(ctx context.Context) {
+	t.Space.raft.Do(func(m *member.Member) { m.Leases.Fits = t.Space.fits })
 	var wg sync.WaitGroup
-	for _, run := range []func(context.Context){t.Space.run, t.keeper.run, t.keeper.sweep, t.keeper.finishDeletions, t.reclaimer.run, t.digests.run} {
+	for _, run := range []func(context.Context){t.Space.run, t.Space.announce, t.Space.sweep, t.Space.finishDeletions, t.keeper.run, t.reclaimer.run, t.digests.run} {
 		wg.Go(func() { run(ctx) })
 	}
 	wg.Wait()

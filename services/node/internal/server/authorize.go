@@ -24,7 +24,7 @@ func (s *Server) screen(r *request) {
 		return
 	}
 	if r.grows, err = s.Maintenance.Space.Admit(r.Parsed.Command, len(r.Parsed.Entry)); err != nil {
-		r.Fail(err)
+		s.authorize(r, func() { r.Fail(err) }) // it tells of keys and rules, and precheck lets some writes pass
 		return
 	}
 	s.handlers[r.Parsed.Operation.Name](s, r)

@@ -1,4 +1,4 @@
-package maintenance
+package mvcc
 
 import (
 	"testing"
@@ -11,7 +11,7 @@ import (
 // A command that grows is refused at low space, so somebody must decide this for each.
 func TestGrowthOfEveryCommand(t *testing.T) {
 	op := (&command.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("op")
-	decided := map[string]bool{}
+	p, decided := newFixture(t).Published(), map[string]bool{}
 	for text, want := range map[string]bool{
 		`put {}`: true, `txn { failure { put {} } }`: true, `lease_grant {}`: true, `retain { versions: 1 }`: true,
 		`bucket_set {}`: true, `bucket_write {}`: true,
@@ -24,7 +24,7 @@ func TestGrowthOfEveryCommand(t *testing.T) {
 		if err := prototext.Unmarshal([]byte(text), c); err != nil {
 			t.Fatal(err)
 		}
-		if decided[string(c.ProtoReflect().WhichOneof(op).Name())] = true; grows(c) != want {
+		if decided[string(c.ProtoReflect().WhichOneof(op).Name())] = true; p.AddsData(c) != want {
 			t.Errorf("%s grows: %v", text, !want)
 		}
 	}

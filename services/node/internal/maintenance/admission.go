@@ -1,0 +1,88 @@
+package maintenance
+
+import (
+	"fmt"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+)
+
+// Admit refuses a write for which this node or another voter lacks disk space or quota. It returns
+// the bytes for Wrote.
+func (s *Space) Admit(c *command.Command, entryBytes int) (int, error) {
+	if c == nil {
+		return 0, nil
+	}
+	p := s.raft.State()
+	adds := s.quota.bytes > 0 && p.AddsData(c)
+	if adds && !s.quota.admit(entryBytes) {
+		return 0, s.refusal(p, true)
+	}
+	switch space := s.least(); {
+	case !p.Fits(c, space):
+		return 0, s.refusal(p, space.Low && p.AddsData(c))
+	case space.Low && c.GetPut() != nil && p.RemovingRules(): // the put of api.CompactionKey
+		return 0, api.Errorf(api.KindUnavailable, "the versions of a removed rule or bucket are still being deleted: try again%s", uncopied(p))
+	case adds:
+		return entryBytes, nil
+	}
+	return 0, nil
+}
+
+func (s *Space) fits(c *command.Command) bool { return s.raft.State().Fits(c, s.least()) }
+
+// least combines the space of all voters.
+func (s *Space) least() mvcc.Space {
+	own := s.report()
+	space := mvcc.Space{Low: own.OverQuota, CopyBytes: own.CopyBytes, SpareBytes: own.SpareBytes}
+	for _, r := range s.others.all() {
+		space.Low = space.Low || r.OverQuota
+		if r.measured() || r.OverQuota {
+			space.CopyBytes = min(space.CopyBytes, r.CopyBytes)
+		}
+		if r.measured() {
+			space.SpareBytes = min(space.SpareBytes, r.SpareBytes)
+		}
+	}
+	return space
+}
+
+// refusal names the cause, and the ways to free space.
+func (s *Space) refusal(p *mvcc.Published, addsData bool) error {
+	const reclaim = "then run kvorum defrag --compact"
+	if addsData {
+		return api.Errorf(api.KindNoSpace, "%s, or free space: delete keys, purge the versions that retention rules and buckets keep "+
+			"(kvorum retain lists them; kvorum retain PREFIX --purge), %s%s", s.cause(), reclaim, uncopied(p))
+	}
+	return api.Errorf(api.KindNoSpace, "%s. This request would take space and free none. To free space, remove the retention rules and buckets "+
+		"that keep deleted keys (kvorum retain lists them; kvorum retain PREFIX --remove, nats kv del BUCKET), delete keys, %s", s.cause(), reclaim)
+}
+
+func uncopied(p *mvcc.Published) string {
+	if prefix, ok := p.Uncopied(); ok {
+		return fmt.Sprintf(". Deleted values under %q wait to be retained: until they are purged, later deletes free nothing", prefix)
+	}
+	return ""
+}
+
+// cause says which node lacks what, and how to add it.
+func (s *Space) cause() string {
+	overQuota := func(name string) string {
+		return fmt.Sprintf("the storage quota (--quota-bytes) of %s is exceeded: raise the quota", name)
+	}
+	switch {
+	case s.low.Load():
+		return fmt.Sprintf("%s has %d MiB of free disk space, less than --min-free-bytes (%d MiB): add disk space", s.view.Name, s.Free()>>20, s.MinFreeBytes>>20)
+	case s.quota.over.Load():
+		return overQuota(s.view.Name)
+	}
+	for id, r := range s.others.all() {
+		if r.LowDisk {
+			return s.view.NameOf(id) + " has less free disk space than --min-free-bytes: add disk space"
+		} else if r.OverQuota {
+			return overQuota(s.view.NameOf(id))
+		}
+	}
+	return "a node has too little space left for this request: delete fewer keys at a time"
+}

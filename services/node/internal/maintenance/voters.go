@@ -1,0 +1,101 @@
+package maintenance
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
+)
+
+// announceEvery is how often a node that is short of space tells the others what is left.
+const announceEvery = time.Second
+
+// report is a node's space, as it tells the others. Older releases send only OverQuota.
+type report struct {
+	// OverQuota is the alarm, whatever its cause: an older leader refuses writes for this field alone.
+	OverQuota bool `json:"over_quota,omitempty"`
+	LowDisk   bool `json:"low_disk,omitempty"`
+	// Applied is the index of the state that was measured. The bytes are those of mvcc.Space.
+	Applied    uint64 `json:"applied,omitempty"`
+	CopyBytes  int64  `json:"copy_bytes,omitempty"`
+	SpareBytes int64  `json:"spare_bytes,omitempty"`
+}
+
+// measured reports whether the bytes are known.
+func (r report) measured() bool { return r.Applied > 0 }
+
+// reports are the latest of the other voters, by id.
+type reports struct {
+	mu   sync.Mutex // of writers
+	byID atomic.Pointer[map[uint64]report]
+}
+
+// all returns a map that must not be changed.
+func (r *reports) all() map[uint64]report {
+	if all := r.byID.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// change replaces the map by a copy that fn has changed.
+func (r *reports) change(fn func(map[uint64]report)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	next := map[uint64]report{}
+	maps.Copy(next, r.all())
+	fn(next)
+	r.byID.Store(&next)
+}
+
+// hear records what another node has said about its space.
+func (s *Space) hear(id uint64, r report) {
+	if !slices.Contains(s.view.Roster().Voters, id) {
+		return
+	}
+	changed := s.others.all()[id].OverQuota != r.OverQuota
+	if s.others.change(func(all map[uint64]report) { all[id] = r }); changed {
+		s.sweepDue.Notify()
+	}
+}
+
+// exchange tells the other nodes this one's space, and returns their digests as of index. It
+// records the space of the voters that answer. One that does not is down, and must not stop writes.
+func (s *Space) exchange(ctx context.Context, index uint64) map[uint64]digestMessage {
+	before := s.others.all()
+	answers := cluster.Broadcast[digestMessage](ctx, s.peers, cluster.SubjectDigest, digestMessage{Index: index, Node: s.view.NodeID, report: s.report()})
+	voters := s.view.Roster().Voters
+	s.others.change(func(all map[uint64]report) {
+		for _, id := range slices.Concat(voters, slices.Collect(maps.Keys(all))) {
+			switch m, answered := answers[id]; {
+			case all[id] != before[id]: // it has told this node meanwhile, perhaps after its answer
+			case answered && slices.Contains(voters, id):
+				all[id] = m.report
+			default:
+				delete(all, id)
+			}
+		}
+	})
+	return answers
+}
+
+// announce tells the other nodes at once when the alarm begins or ends, and regularly in between.
+func (s *Space) announce(ctx context.Context) {
+	for {
+		var again <-chan time.Time
+		if s.Alarm() {
+			again = time.After(announceEvery)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.alarmChanged:
+		case <-again:
+		}
+		s.exchange(ctx, s.raft.State().Index)
+	}
+}

@@ -1,0 +1,199 @@
+package cluster
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// retainedFill fills a store with keys under /app/, which a rule and a bucket cover.
+type retainedFill struct {
+	t     *testing.T
+	ctx   context.Context
+	c     *harness.Cluster
+	cl    *client.Client
+	value []byte
+}
+
+func newRetainedFill(t *testing.T, c *harness.Cluster) *retainedFill {
+	f := &retainedFill{t, bounded(t), c, c.Client(), make([]byte, 1_000_000)}
+	rand.Read(f.value)
+	putPrecious(t, f.ctx, f.cl)
+	c.Until("the rule", func(ctx context.Context) bool { return f.cl.Retain(ctx, "/app/", 5, 0) == nil })
+	bucket := &kvpb.BucketSetRequest{Name: "app", Settings: &kvpb.BucketSettings{History: 5}}
+	if err := f.cl.Call(f.ctx, api.SubjectBucketSet, bucket, &kvpb.BucketResponse{}); err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+// fill puts keys until there is no space, and returns their number and the error.
+func (f *retainedFill) fill() (int, error) {
+	for n := 0; ; n++ {
+		_, err := f.cl.Put(f.ctx, fmt.Sprint("/app/", n), f.value)
+		if api.KindOf(err) == api.KindNoSpace {
+			return n, err
+		} else if err != nil && !api.KindOf(err).Unknown() {
+			f.t.Fatal(err)
+		}
+	}
+}
+
+// follow runs a command that the refusal names. PREFIX stands for the rule's.
+func (f *retainedFill) follow(refusal error, line string) {
+	f.t.Helper()
+	if !strings.Contains(refusal.Error(), "kvorum "+line) {
+		f.t.Fatalf("the error does not name %q: %v", line, refusal)
+	}
+	words := strings.Fields(strings.Replace(line, "PREFIX", "/app/", 1))
+	command(f.t, harness.Bin(), strings.Join(f.c.URLs, ","), words[0], words[1:]...)
+}
+
+// wantRoom waits until a large value is accepted, and checks that nothing else was lost.
+func (f *retainedFill) wantRoom() {
+	f.t.Helper()
+	f.c.Until("room for new data", func(ctx context.Context) bool {
+		_, err := f.cl.Put(ctx, "/new", f.value)
+		return err == nil
+	})
+	for _, p := range f.c.Nodes {
+		if !p.Running() {
+			f.t.Fatalf("%s has stopped", p.Name)
+		}
+	}
+	if !readPrecious(f.t, f.ctx, f.cl) {
+		f.t.Error("other keys cannot be read")
+	}
+	sameDigests(f.t, f.c)
+}
+
+func smallDiskFlags(t *testing.T) []string {
+	return []string{"--data-dir", filepath.Join(harness.SmallDisk(t, "200m"), "node"), "--min-free-bytes", "20000000"}
+}
+
+// Deleted values that two rules retain take three times their space, which no voter is made to
+// write if it lacks that. They stay readable, and the error's advice frees their space.
+func TestDeleteRetainedWithoutSpace(t *testing.T) {
+	quota := func(*testing.T) []string { return []string{"--quota-bytes", "40000000"} }
+	for name, tc := range map[string]struct {
+		nodes    int
+		flags    func(*testing.T) []string
+		oneByOne bool
+	}{
+		"the leader's disk":  {1, smallDiskFlags, false},
+		"a follower's disk":  {3, smallDiskFlags, true},
+		"the leader's quota": {1, quota, true},
+		"a follower's quota": {3, quota, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			flags, o := tc.flags(t), harness.Options{Nodes: tc.nodes}
+			if tc.nodes == 1 {
+				o.NodeFlags = flags
+			}
+			c := harness.Start(t, o)
+			full := (c.Leader() + 1) % tc.nodes
+			if tc.nodes > 1 {
+				c.Nodes[full].Kill()
+				c.Nodes[full].With(flags...)
+				c.Nodes[full].Start()
+			}
+			f := newRetainedFill(t, c)
+			c.Until("the node to be ready", func(ctx context.Context) bool { return c.Status(ctx, f.cl, full).GetReady() })
+			n, refusal := f.fill()
+			if !strings.Contains(refusal.Error(), c.Nodes[full].Name) {
+				t.Errorf("the error does not name the node: %v", refusal)
+			}
+			for i := 0; tc.oneByOne && i < n; i++ {
+				if _, err := f.cl.Delete(f.ctx, fmt.Sprint("/app/", i)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if _, err := f.cl.DeleteRange(f.ctx, client.Prefix("/app/")); err != nil {
+				t.Fatal(err)
+			}
+			// Two checkpoints give the sweeps time. The compaction must not discard what they have left.
+			f.follow(refusal, "defrag --compact")
+			f.follow(refusal, "defrag --compact")
+			if _, err := f.cl.Put(f.ctx, "/new", f.value); err == nil || !strings.Contains(err.Error(), "wait to be retained") {
+				t.Fatalf("a put while copies wait: %v", err)
+			}
+			if bytes := c.Status(f.ctx, f.cl, full).GetStateBytes(); bytes == 0 || bytes > uint64(n+25)*1_000_000 {
+				t.Fatalf("%d values take %d bytes after their deletion", n, bytes)
+			}
+			page := &kvpb.VersionsResponse{}
+			if err := f.cl.Call(f.ctx, api.SubjectVersions, &kvpb.VersionsRequest{Key: []byte("/app/9")}, page); err != nil ||
+				len(page.Events) != 2 || string(page.Events[1].Kv.Value) != string(f.value) {
+				t.Fatalf("the deleted key has %d versions: %v", len(page.Events), err)
+			}
+			f.follow(refusal, "retain PREFIX --purge")
+			f.follow(refusal, "defrag --compact")
+			f.wantRoom()
+		})
+	}
+}
+
+// Until all nodes are upgraded, copies cannot be postponed: so deletes that need them are refused.
+func TestDeleteRetainedWithoutSpaceDuringUpgrade(t *testing.T) {
+	c := harness.StartFrom(t, harness.ThirdRelease(t), harness.Options{NodeFlags: []string{"--quota-bytes", "20000000"}})
+	f := newRetainedFill(t, c)
+	old := c.Leader()
+	restartFrom(t, c.Nodes[(old+1)%3], harness.Bin())
+	restartFrom(t, c.Nodes[(old+2)%3], harness.Bin())
+	for c.Leader() == old {
+		restartFrom(t, c.Nodes[old], harness.ThirdRelease(t))
+	}
+	var refusal error
+	c.Until("a delete to be refused", func(ctx context.Context) bool {
+		_, _ = f.fill()
+		_, refusal = f.cl.Delete(ctx, "/app/absent")
+		return api.KindOf(refusal) == api.KindNoSpace
+	})
+	f.follow(refusal, "retain PREFIX --remove")
+	if err := f.cl.Call(f.ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "app"}, &kvpb.BucketPurgeResponse{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.cl.DeleteRange(f.ctx, client.Prefix("/app/")); err != nil {
+		t.Fatal(err)
+	}
+	f.follow(refusal, "defrag --compact")
+	f.wantRoom()
+	if version := c.Status(f.ctx, f.cl, old).GetClusterVersion(); version != roster.Version3 {
+		t.Errorf("the cluster has version %d", version)
+	}
+}
+
+// The third release filled its disk with such copies, and stopped again at every start.
+func TestStartAfterCopiesFilledTheDisk(t *testing.T) {
+	c := harness.StartFrom(t, harness.ThirdRelease(t), harness.Options{Nodes: 1, NodeFlags: smallDiskFlags(t)})
+	f, p := newRetainedFill(t, c), c.Nodes[0]
+	if err := f.cl.Retain(f.ctx, "/app", 5, 0); err != nil { // two copies can just fit
+		t.Fatal(err)
+	}
+	_, _ = f.fill()
+	if _, err := f.cl.DeleteRange(f.ctx, client.Prefix("/app/")); err != nil {
+		t.Fatal(err)
+	}
+	c.Until("the release to stop", func(context.Context) bool { return !p.Running() })
+	if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "not enough free disk space") {
+		t.Fatalf("the release has exited with code %d", code)
+	}
+	p.From(harness.Bin())
+	p.Start()
+	var refusal error
+	c.Until("the node to refuse a put", func(ctx context.Context) bool {
+		_, refusal = f.cl.Put(ctx, "/new", f.value)
+		return api.KindOf(refusal) == api.KindNoSpace
+	})
+	f.follow(refusal, "retain PREFIX --purge")
+	f.follow(refusal, "defrag --compact")
+	f.wantRoom()
+}
