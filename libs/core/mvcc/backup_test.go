@@ -2,7 +2,6 @@ package mvcc
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -39,71 +38,6 @@ func gatherBackup(ask *kvpb.BackupRequest, next func(first bool) *Published, max
 		if ask = (&kvpb.BackupRequest{Revision: all.Revision, Next: all.Next, WithoutKeys: ask.WithoutKeys}); len(ask.Next) == 0 {
 			return all, nil
 		}
-	}
-}
-
-// A backup is everything as of one moment, however many pages it has, whatever is written
-// meanwhile, and whichever node gives them.
-func TestBackupAgainstModel(t *testing.T) {
-	for seed := range uint64(10) {
-		g := &generator{Rand: rand.New(rand.NewPCG(seed, 5)), revision: 1}
-		h := newHistory(t, g, 120)
-		for range 30 {
-			at := g.IntN(len(h.after))
-			later := func(first bool) *Published {
-				if first {
-					return h.after[at]
-				}
-				return h.after[at+g.IntN(len(h.after)-at)]
-			}
-			got, err := gatherBackup(&kvpb.BackupRequest{}, later, 1+g.IntN(200))
-			if err != nil {
-				t.Fatal(err)
-			}
-			p, leases := h.after[at], h.leases[at]
-			if got.Revision != p.Revision || got.Count != int64(len(got.Kvs)) || got.TimeMillis != 1234 || got.ClusterId != 7 || got.Term != p.Term {
-				t.Fatalf("seed %d, entry %d: %v", seed, at, got)
-			}
-			h.sameKeys(t, got)
-			for _, l := range got.Leases {
-				if leases[l.Id].ttl != l.TtlMillis || l.TtlMillis == 0 {
-					t.Fatalf("seed %d, entry %d: lease %v, want %v", seed, at, l, leases)
-				}
-			}
-			if len(got.Leases) != len(leases) {
-				t.Fatalf("seed %d, entry %d: leases %v, want %v", seed, at, got.Leases, leases)
-			}
-			h.backupOf(t, p, g.rev())
-		}
-	}
-}
-
-func (h *history) sameKeys(t *testing.T, got *kvpb.BackupPage) {
-	t.Helper()
-	want := h.model.states[got.Revision]
-	for _, kv := range got.Kvs {
-		if !proto.Equal(kv, want[string(kv.Key)]) {
-			t.Fatalf("revision %d: %v, want %v", got.Revision, kv, want[string(kv.Key)])
-		}
-	}
-	if len(got.Kvs) != len(want) {
-		t.Fatalf("revision %d: %d keys, want %d", got.Revision, len(got.Kvs), len(want))
-	}
-}
-
-// backupOf compares the backup of an older revision.
-func (h *history) backupOf(t *testing.T, p *Published, revision int64) {
-	t.Helper()
-	got, err := gatherBackup(&kvpb.BackupRequest{Revision: revision}, func(bool) *Published { return p }, 100)
-	switch {
-	case revision > p.Revision, revision < p.Compacted:
-		if k := api.KindOf(err); k != api.KindFutureRevision && k != api.KindCompacted {
-			t.Fatalf("revision %d of %d-%d: %v", revision, p.Compacted, p.Revision, err)
-		}
-	case err != nil || got.Revision != revision:
-		t.Fatalf("revision %d: %v, %v", revision, got, err)
-	default:
-		h.sameKeys(t, got)
 	}
 }
 

@@ -123,7 +123,7 @@ func TestBucketsNeedVersion3(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := &bucketMachine{t: t, m: m}
-	if res := b.apply(bucketCommand(t, `bucket_set {name: "a"}`)).Results[0][0]; resultKind(res) != api.KindUnavailable || m.Published().Bucket("a") != nil {
+	if res := b.apply(bucketCommand(t, `bucket_set {name: "a"}`)).Results[0][0]; kindOf(res) != api.KindUnavailable || m.Published().Bucket("a") != nil {
 		t.Errorf("%+v", res)
 	}
 }
@@ -155,7 +155,7 @@ func TestBucketLimit(t *testing.T) {
 	for i := range api.MaxBuckets + 1 {
 		commands = append(commands, bucketCommand(t, fmt.Sprintf(`bucket_set {name: "b%04d"}`, i)))
 	}
-	if results := b.apply(commands...).Results[0]; results[api.MaxBuckets-1].Err != nil || resultKind(results[api.MaxBuckets]) != api.KindTooLarge {
+	if results := b.apply(commands...).Results[0]; results[api.MaxBuckets-1].Err != nil || kindOf(results[api.MaxBuckets]) != api.KindTooLarge {
 		t.Errorf("the last two results: %+v", results[api.MaxBuckets-1:])
 	}
 	for text, want := range map[string]int{

@@ -1,7 +1,6 @@
 package mvcc
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -39,45 +38,6 @@ func (b *bucketMachine) following(base *kvpb.BackupPage) (pages []*kvpb.BackupPa
 		pages = append(pages, page)
 	}
 	return pages
-}
-
-// restore replaces the machine with one that is restored from pages.
-func (r *bucketRun) restore(pages []*kvpb.BackupPage) {
-	var v Verifier
-	for _, p := range pages {
-		if err := v.Add(p); err != nil {
-			r.t.Fatal(err)
-		}
-	}
-	r.m = load(r.t, r.limits, pages, 10)
-	r.model.revision += 10
-	r.sweep()
-}
-
-// A restored cluster has the same buckets, entries and owners of keys, and goes on like the
-// original. That also holds for what a continuous backup recorded after its base.
-func TestBucketsAreRestored(t *testing.T) {
-	for seed := range uint64(12) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			r := newBucketRun(t, seed)
-			r.restorable = true
-			steps := func(n int) {
-				for range n {
-					r.step()
-				}
-				r.flush()
-			}
-			steps(100)
-			base := r.backup()
-			r.clockStopped = true // a restore repeats no sweeps, so it can keep expired entries for longer
-			steps(int(seed%3) * 50)
-			r.clockStopped = false
-			r.restore(append([]*kvpb.BackupPage{base}, r.following(base)...))
-			r.check()
-			steps(100)
-			r.check()
-		})
-	}
 }
 
 func TestBackupWithInvalidBucket(t *testing.T) {

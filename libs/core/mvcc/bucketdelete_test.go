@@ -65,7 +65,7 @@ func TestBucketIsGoneAfterTheFirstStep(t *testing.T) {
 		`bucket_write {key: "/a/0"}`: api.KindNotFound, `bucket_purge {bucket: "a"}`: api.KindNotFound,
 		`bucket_set {name: "a" update: true}`: api.KindNotFound, create: api.KindUnavailable,
 	} {
-		if got := resultKind(b.apply(bucketCommand(t, text)).Results[0][0]); got != want {
+		if got := kindOf(b.apply(bucketCommand(t, text)).Results[0][0]); got != want {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}

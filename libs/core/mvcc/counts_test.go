@@ -15,9 +15,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
 
-// TestCounts is TestAgainstModel with many keys, so that segments split and join
-// all the time. Beyond that it looks at the segments themselves, and at counts of
-// every revision.
+// TestCounts has many keys, so that segments split and join all the time. It looks at the
+// segments themselves, and at counts of every revision.
 func TestCounts(t *testing.T) {
 	seeds := 10
 	if testing.Short() {
@@ -31,7 +30,6 @@ func TestCounts(t *testing.T) {
 			}
 			g.keys[0] = "\x00" // as a range's end it would mean something else
 			h := newHistory(t, g, 60)
-			h.replicate(t)
 			h.sameSegments(t)
 		})
 	}

@@ -24,6 +24,22 @@ func deleteCommand(key, end string) *command.Command {
 	return &command.Command{Op: &command.Command_DeleteRange{DeleteRange: &kvpb.DeleteRangeRequest{Key: []byte(key), RangeEnd: []byte(end)}}}
 }
 
+func retainCommand(prefix string, versions, forMillis int64) *command.Command {
+	return &command.Command{Op: &command.Command_Retain{Retain: &kvpb.RetainRequest{Prefix: []byte(prefix), Versions: versions, ForMillis: forMillis}}}
+}
+
+func purgeCommand(key, end []byte) *command.Command {
+	return &command.Command{Op: &command.Command_Purge{Purge: &kvpb.PurgeRequest{Key: key, RangeEnd: end}}}
+}
+
+func sweepCommand() *command.Command {
+	return &command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{}}}
+}
+
+func compactCommand(revision int64) *command.Command {
+	return &command.Command{Op: &command.Command_Compact{Compact: &kvpb.CompactRequest{Revision: revision}}}
+}
+
 // fixture is a machine over memstore.
 type fixture struct {
 	*Machine
@@ -64,7 +80,7 @@ func (f *fixture) get(key string, revision int64) *kvpb.KeyValue {
 
 // stateKeys counts the live state keys that begin with prefix.
 func (f *fixture) stateKeys(prefix byte) (n int) {
-	view, err := f.node.State().Read(f.Published().TS)
+	view, err := f.st.Read(f.Published().TS)
 	if err != nil {
 		f.t.Fatal(err)
 	}

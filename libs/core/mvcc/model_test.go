@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -17,14 +18,21 @@ import (
 // model is the state machine as naively as it can be: the whole state of every
 // revision, and no storage. It knows nothing of bounds on bytes.
 type model struct {
-	states    []state         // of each revision, from 0
-	events    [][]*kvpb.Event // of each revision, with prev_kv
-	compacted int64
-	window    []remembered
-	ids       int // how many are remembered
-	leases    map[int64]modelLease
-	clock     modelClock
-	leaseKeys int // how many one may have
+	states     []state         // of each revision, from 0
+	events     [][]*kvpb.Event // of each revision, with prev_kv
+	compacted  int64
+	window     []remembered
+	ids        int // how many are remembered
+	leases     map[int64]modelLease
+	leaseKeys  int // how many one may have
+	roster     *command.Roster
+	users      *auth.State
+	history    map[string][]modelVersion // of each key, oldest first
+	rules      map[ruleName]*modelRule
+	now        int64 // the time, since the first one that this cluster had
+	since      int64
+	restored   int64 // the revision with which a restored cluster began
+	eventsLost bool  // the backup had no room for its events
 }
 
 // modelLease is a lease; its keys are those of the state that name it.
@@ -41,12 +49,41 @@ type remembered struct {
 }
 
 func newModel(ids, leaseKeys int) *model {
-	return &model{states: []state{{}, {}}, events: make([][]*kvpb.Event, 2), ids: ids, leases: map[int64]modelLease{}, leaseKeys: leaseKeys}
+	return &model{
+		states: []state{{}, {}}, events: make([][]*kvpb.Event, 2), ids: ids, leases: map[int64]modelLease{}, leaseKeys: leaseKeys,
+		roster: &command.Roster{}, users: auth.NewState(), history: map[string][]modelVersion{}, rules: map[ruleName]*modelRule{},
+	}
 }
+
+// clone returns a model that later commands to m do not change, and vice versa.
+func (m *model) clone() *model {
+	c := *m
+	c.states, c.events, c.window = slices.Clip(m.states), slices.Clip(m.events), slices.Clip(m.window)
+	c.leases, c.history, c.rules = maps.Clone(m.leases), maps.Clone(m.history), maps.Clone(m.rules)
+	for name, r := range c.rules {
+		rule := *r
+		rule.lists, c.rules[name] = maps.Clone(r.lists), &rule
+	}
+	return &c
+}
+
+// tick follows the time of an entry, before each of its commands and after the last.
+func (m *model) tick(time int64) {
+	if m.roster.Version >= roster.Version3 {
+		m.now = max(m.now, time)
+		m.since = cmp.Or(m.since, m.now)
+	}
+}
+
+func (m *model) current() state { return m.states[m.revision()] }
 
 func (m *model) revision() int64 { return int64(len(m.states)) - 1 }
 
-func (m *model) apply(c *command.Command, ts store.TS) Result {
+// apply returns the result of a command. It has no response if that depends on the progress of sweeps.
+func (m *model) apply(c *command.Command, ts store.TS) Result { return m.applyStep(c, ts, nil) }
+
+// applyStep is apply for any command, including the steps of longer operations.
+func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Result {
 	for _, r := range m.window {
 		if c.MsgId != "" && r.c.MsgId == c.MsgId && r.c.Principal == c.Principal {
 			if !bytes.Equal(r.c.RequestHash, c.RequestHash) {
@@ -56,7 +93,10 @@ func (m *model) apply(c *command.Command, ts store.TS) Result {
 			return r.res
 		}
 	}
-	t := &modelTxn{m: m, ts: ts, now: maps.Clone(m.states[m.revision()])}
+	t := &modelTxn{m: m, ts: ts, now: maps.Clone(m.current()), step: step}
+	if m.now != 0 {
+		t.stamp = stamp{time: m.now, author: auth.NewView(m.users).User(c.Principal).GetName(), note: c.Note}
+	}
 	var res Result
 	if resp, err := t.command(c); err != nil {
 		res.Err = err
@@ -64,13 +104,15 @@ func (m *model) apply(c *command.Command, ts store.TS) Result {
 		if res.Response = resp; len(t.events) > 0 {
 			t.events[len(t.events)-1].Last = true
 			m.states, m.events = append(m.states, t.now), append(m.events, t.events)
+			t.record()
 		}
 		if c := c.GetCompact(); c != nil {
 			m.compacted = c.Revision
 		}
 	}
+	m.age()
 	res.Revision = m.revision()
-	if c.MsgId != "" {
+	if c.MsgId != "" && (c.GetBucketSet() == nil || kindOf(res) != api.KindUnavailable) { // that one can be retried
 		m.window = append(m.window, remembered{c, res})
 		m.window = m.window[max(0, len(m.window)-m.ids):]
 	}
@@ -83,6 +125,12 @@ type modelTxn struct {
 	ts     store.TS
 	now    state
 	events []*kvpb.Event
+	stamp  stamp
+	step   *modelStep
+	// Of a command about a bucket:
+	owned     bool
+	markerTTL int64
+	unmarked  bool
 }
 
 func (t *modelTxn) revision() int64 {
@@ -93,6 +141,9 @@ func (t *modelTxn) revision() int64 {
 }
 
 func (t *modelTxn) command(c *command.Command) (proto.Message, *api.Error) {
+	if err := t.permit(c); err != nil {
+		return nil, err
+	}
 	if c.IfRevision != nil {
 		key := append(c.GetPut().GetKey(), c.GetDeleteRange().GetKey()...)
 		if is := t.now[string(key)].GetModRevision(); is != *c.IfRevision {
@@ -101,8 +152,28 @@ func (t *modelTxn) command(c *command.Command) (proto.Message, *api.Error) {
 	}
 	switch op := c.Op.(type) {
 	case *command.Command_Change:
-		t.m.clock.roster, _ = roster.Change(t.m.clock.roster, op.Change)
-		return t.m.clock.roster, nil
+		next, err := roster.Change(t.m.roster, op.Change)
+		t.m.roster = cmp.Or(next, t.m.roster)
+		return next, refusal(err)
+	case *command.Command_Auth:
+		next, _, err := auth.Change(t.m.users, op.Auth)
+		t.m.users = cmp.Or(next, t.m.users)
+		return &kvpb.AuthChangeResponse{Enabled: t.m.users.Settings.Enabled, AuthRevision: t.m.users.Settings.Revision}, refusal(err)
+	case *command.Command_Retain:
+		return nil, t.retain(op.Retain)
+	case *command.Command_Sweep:
+		return nil, nil
+	case *command.Command_Purge:
+		t.purge(op.Purge)
+		return nil, nil
+	case *command.Command_BucketSet:
+		return t.setBucket(op.BucketSet)
+	case *command.Command_BucketWrite:
+		return t.writeBucket(op.BucketWrite)
+	case *command.Command_BucketPurge:
+		return nil, t.purgeBucket(op.BucketPurge)
+	case *command.Command_BucketDelete:
+		return nil, t.deleteBucket(op.BucketDelete)
 	case *command.Command_Put:
 		return t.put(op.Put)
 	case *command.Command_DeleteRange:
@@ -128,13 +199,33 @@ func (t *modelTxn) command(c *command.Command) (proto.Message, *api.Error) {
 	return &kvpb.CompactResponse{Revision: t.m.revision(), Compacted: r}, nil
 }
 
+// permit asks package auth, whose rules have their own tests, with the model's users and leases.
+func (t *modelTxn) permit(c *command.Command) *api.Error {
+	if c.GetExpire() != nil {
+		return nil
+	}
+	return refusal(auth.NewView(t.m.users).Permit(c.Principal, auth.OfCommand(c), func(id int64) (keys [][]byte, _ error) {
+		for _, key := range t.now.attached(id) {
+			keys = append(keys, []byte(key))
+		}
+		return keys, nil
+	}))
+}
+
+func refusal(err error) *api.Error {
+	if err == nil {
+		return nil
+	}
+	return &api.Error{Kind: api.KindOf(err)}
+}
+
 func (t *modelTxn) put(r *kvpb.PutRequest) (*kvpb.PutResponse, *api.Error) {
 	old := t.now[string(r.Key)]
 	rev := t.m.revision() + 1
 	kv := &kvpb.KeyValue{Key: r.Key, Value: r.Value, CreateRevision: rev, ModRevision: rev, Version: 1}
-	kv.Lease, kv.TtlMillis = r.Lease, r.TtlMillis
+	kv.Lease, kv.TtlMillis, kv.BucketOwned = r.Lease, r.TtlMillis, t.owned
 	if old != nil {
-		kv.CreateRevision, kv.Version = old.CreateRevision, old.Version+1
+		kv.CreateRevision, kv.Version, kv.BucketOwned = old.CreateRevision, old.Version+1, old.BucketOwned
 	} else if _, found := t.m.leases[r.Lease]; r.IgnoreValue && r.Lease != 0 && !found {
 		return nil, &api.Error{Kind: api.KindLeaseNotFound}
 	} else if r.IgnoreValue || r.IgnoreLease {
@@ -157,8 +248,8 @@ func (t *modelTxn) put(r *kvpb.PutRequest) (*kvpb.PutResponse, *api.Error) {
 	t.now[string(r.Key)] = kv
 	t.events = append(t.events, &kvpb.Event{Kv: kv, PrevKv: old, Sub: int64(len(t.events))})
 	after := proto.Clone(kv).(*kvpb.KeyValue)
-	after.Value = nil
-	t.m.clock.stamp.show(kv)
+	after.Value, after.BucketOwned = nil, false
+	t.stamp.show(kv)
 	resp := &kvpb.PutResponse{Revision: rev, Kv: after}
 	if r.PrevKv {
 		resp.PrevKv = old
@@ -194,7 +285,7 @@ func (t *modelTxn) remove(k string, expired bool) (old *kvpb.KeyValue) {
 	old = t.now[k]
 	delete(t.now, k)
 	kv := &kvpb.KeyValue{Key: []byte(k), ModRevision: t.m.revision() + 1}
-	t.m.clock.stamp.show(kv)
+	t.stamp.show(kv)
 	t.events = append(t.events, &kvpb.Event{Type: kvpb.Event_DELETE, Kv: kv, PrevKv: old, Sub: int64(len(t.events)), Expired: expired})
 	return old
 }

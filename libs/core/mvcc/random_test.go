@@ -16,7 +16,6 @@ type generator struct {
 	value    int
 	model    *model   // to expire what is there; may be nil
 	keys     []string // to choose from; nil for someKeys
-	timed    bool     // see timedCommand
 	bulk     int      // most puts of one transaction, beside its other operations
 }
 

@@ -24,11 +24,19 @@ type retentionFixture struct {
 
 func newRetentionFixture(t *testing.T) *retentionFixture {
 	f := &retentionFixture{newFixture(t), 1e18}
-	found := loggedEntry{Entry: Entry{Index: 1, Term: 1}, fill: func(b *batch) error { return b.found(&command.Roster{Members: []*command.Member{{Id: 7, Name: "a"}}}) }}
-	if _, err := found.applyTo(f.Machine); err != nil {
-		t.Fatal(err)
-	}
+	f.custom(func(b *batch) error { return b.found(&command.Roster{Members: []*command.Member{{Id: 7, Name: "a"}}}) })
 	return f
+}
+
+// custom applies an entry that does what no single command does.
+func (f *fixture) custom(fill func(*batch) error) {
+	must(f.t, (&Loader{m: f.Machine}).entry(f.Published().Index+1, 1, func(b *batch) error {
+		b.stamp = b.stampFor(&command.Command{})
+		if err := fill(b); err != nil {
+			return err
+		}
+		return b.commit()
+	}))
 }
 
 // try applies an entry, and discards what a node would.
@@ -273,8 +281,7 @@ func TestRetentionAtTheLimit(t *testing.T) {
 		f.do(some...)
 	}
 	f.compact()
-	run := &retentionRun{fixture: f.fixture}
-	all, truncated := run.allVersions(&kvpb.VersionsRequest{Key: []byte("k")})
+	all, truncated := allVersions(t, f.Published(), &kvpb.VersionsRequest{Key: []byte("k")})
 	if len(all) != api.MaxRetainedVersions || string(all[len(all)-1].Kv.Value) != "5" || !truncated {
 		t.Fatalf("%d versions, from %v, truncated %v", len(all), all[len(all)-1], truncated)
 	}

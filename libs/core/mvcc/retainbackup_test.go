@@ -13,9 +13,13 @@ import (
 )
 
 // backupPages takes a backup.
-func backupPages(t *testing.T, p *Published, maxBytes int) (pages []*kvpb.BackupPage) {
+func backupPages(t *testing.T, p *Published, maxBytes int) []*kvpb.BackupPage {
+	return backupPagesAt(t, p, 0, maxBytes)
+}
+
+func backupPagesAt(t *testing.T, p *Published, revision int64, maxBytes int) (pages []*kvpb.BackupPage) {
 	t.Helper()
-	for ask := (&kvpb.BackupRequest{}); len(pages) == 0 || len(ask.Next) > 0; {
+	for ask := (&kvpb.BackupRequest{Revision: revision}); len(pages) == 0 || len(ask.Next) > 0; {
 		q, err := NewBackupQuery(ask)
 		if err != nil {
 			t.Fatal(err)
@@ -54,29 +58,6 @@ func restored(t *testing.T, l limits, pages []*kvpb.BackupPage) (*fixture, error
 	}
 	m, err := open(node.State(), loadedIndex, l)
 	return &fixture{m, t, node}, err
-}
-
-// restore continues the run on a restored backup that was followed by some events.
-func (r *retentionRun) restore() {
-	pages := backupPages(r.t, r.Published(), 1+r.g.IntN(500))
-	for range r.g.IntN(2) * 5 {
-		commands := slices.DeleteFunc(r.writes(4), func(c *command.Command) bool { return c.GetCompact() != nil })
-		applied, err := r.Apply([]Entry{{Index: r.Published().Index + 1, Term: 1, Time: r.now, Commands: commands}})
-		r.must(err)
-		r.model.add(applied.Events)
-		pages = append(pages, &kvpb.BackupPage{Revision: r.Published().Revision, Events: applied.Events})
-	}
-	f, err := restored(r.t, r.limits, pages)
-	r.must(err)
-	r.now = max(r.now, r.Published().Time) + 2e6
-	r.fixture = f
-	r.entry(sweepCommand())
-	if r.model.sweep(r.now); r.exact {
-		r.settle()
-	}
-	for rule := range r.Published().rules.All() {
-		r.checkRule(rule)
-	}
 }
 
 func TestLoadRefusesBadRetention(t *testing.T) {

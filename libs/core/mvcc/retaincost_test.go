@@ -105,7 +105,7 @@ func TestVersionsOfALargeRevision(t *testing.T) {
 	}
 	f.do(append(puts, deleteCommand("k", "l"), putCommand("z", nil))...)
 	for _, limit := range []int64{blockChanges - 1, blockChanges, 1 + blockChanges/2} {
-		all, _ := (&retentionRun{fixture: f.fixture}).allVersions(&kvpb.VersionsRequest{Key: []byte("k"), RangeEnd: []byte("l"), Limit: limit})
+		all, _ := allVersions(t, f.Published(), &kvpb.VersionsRequest{Key: []byte("k"), RangeEnd: []byte("l"), Limit: limit})
 		for i, e := range all {
 			if want := fmt.Sprintf("k%03d", len(puts)-1-i%len(puts)); string(e.Kv.Key) != want || isDelete(e) != (i < len(puts)) {
 				t.Fatalf("limit %d: event %d is %v", limit, i, e)
@@ -137,10 +137,7 @@ func TestRetentionWorkIsBounded(t *testing.T) {
 	f.do(puts...)
 	bounded("a new rule", func() { f.do(retainCommand("k", 3, 0)) })
 	bounded("a new bucket", func() {
-		e := loggedEntry{Entry: Entry{Index: f.Published().Index + 1}, fill: func(b *batch) error { return b.setRule("k", true, retained.Policy{Versions: 1}) }}
-		if _, err := e.applyTo(f.Machine); err != nil {
-			t.Fatal(err)
-		}
+		f.custom(func(b *batch) error { return b.setRule("k", true, retained.Policy{Versions: 1}) })
 	})
 	f.do(puts...)
 	f.do(puts...)
