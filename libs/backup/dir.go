@@ -1,7 +1,7 @@
 package backup
 
 import (
-	"bytes"
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -17,6 +19,9 @@ import (
 // fileBytesMax is when what follows goes on in a new file: each can be copied elsewhere
 // once it is complete.
 const fileBytesMax = 64 << 20
+
+// writeBufferBytes is the size of the buffer before a file.
+const writeBufferBytes = 64 << 10
 
 // Dir is the directory of a followed backup that goes on. One process has it.
 type Dir struct {
@@ -27,8 +32,9 @@ type Dir struct {
 	// The .events file that is written to, nil for none; it begins after a revision.
 	f     *os.File
 	w     *Writer
-	buf   bytes.Buffer // that w writes to
-	size  int64
+	buf   *bufio.Writer // between w and f
+	size  int64         // up to the last trailer
+	added int64         // about so many bytes follow that
 	after int64
 }
 
@@ -121,10 +127,12 @@ func (d *Dir) append(path string, r *Reader) (err error) {
 	if _, err := fmt.Sscanf(filepath.Base(path), "%d", &d.after); err != nil {
 		return fmt.Errorf("%s: its name does not begin with a revision", path)
 	}
-	d.size = r.whole
-	d.w = &Writer{w: io.MultiWriter(&d.buf, r.sum), sum: r.sum, begun: true}
-	d.f, err = os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
-	return err
+	if d.f, err = os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0); err != nil {
+		return err
+	}
+	d.size, d.buf = r.whole, bufio.NewWriterSize(d.f, writeBufferBytes)
+	d.w = &Writer{w: io.MultiWriter(d.buf, r.sum), sum: r.sum, begun: true}
+	return nil
 }
 
 // Last is the revision, time, term and cluster with which the backup ends; nil: it has no
@@ -167,8 +175,17 @@ func (d *Dir) makeRoom(f *File, revision int64) error {
 }
 
 // Add goes on with a page, which is on the disk when it returns.
-func (d *Dir) Add(p *kvpb.BackupPage) (err error) {
-	if d.f != nil && d.size > fileBytesMax && d.last.Revision > d.after {
+func (d *Dir) Add(p *kvpb.BackupPage) error {
+	if err := d.Append(p); err != nil {
+		return err
+	}
+	return d.Sync()
+}
+
+// Append is Add for a page that is on the disk only after the next Sync. After an error of
+// either, close the directory and open it again.
+func (d *Dir) Append(p *kvpb.BackupPage) error {
+	if d.f != nil && d.size+d.added > fileBytesMax && d.last.Revision > d.after {
 		if err := d.end(); err != nil {
 			return err
 		}
@@ -178,17 +195,31 @@ func (d *Dir) Add(p *kvpb.BackupPage) (err error) {
 			return err
 		}
 	}
-	if err := errors.Join(d.w.Add(p), d.w.Close()); err != nil {
-		return err
+	if err := d.w.Add(p); err != nil {
+		return d.undo(err)
 	}
-	n, err := d.f.Write(d.buf.Bytes())
-	d.buf.Reset()
-	if err := errors.Join(err, d.f.Sync()); err != nil {
-		return errors.Join(err, d.f.Truncate(d.size)) // the disk may be full
-	}
-	d.size += int64(n)
+	d.added += int64(proto.Size(p))
 	d.last = head(p, d.last)
 	return nil
+}
+
+// Sync puts the pages that were appended on the disk.
+func (d *Dir) Sync() error {
+	if d.added == 0 {
+		return nil
+	}
+	if err := errors.Join(d.w.Close(), d.buf.Flush(), d.f.Sync()); err != nil {
+		return d.undo(err)
+	}
+	size, err := d.f.Seek(0, io.SeekEnd)
+	d.size, d.added = size, 0
+	return err
+}
+
+// undo removes what follows the last trailer after a write has failed: the disk may be full.
+func (d *Dir) undo(err error) error {
+	d.added = 0
+	return errors.Join(err, d.f.Truncate(d.size))
 }
 
 // create begins a file of what follows.
@@ -198,8 +229,8 @@ func (d *Dir) create() (err error) {
 	if d.f, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_APPEND, 0o600); err != nil {
 		return err
 	}
-	d.size = 0
-	if d.w, err = NewWriter(&d.buf); err != nil {
+	d.size, d.buf = 0, bufio.NewWriterSize(d.f, writeBufferBytes)
+	if d.w, err = NewWriter(d.buf); err != nil {
 		return err
 	}
 	return atomicfile.SyncDir(d.path)
@@ -210,9 +241,9 @@ func (d *Dir) end() error {
 	if d.f == nil {
 		return nil
 	}
-	f := d.f
+	err := errors.Join(d.Sync(), d.f.Close())
 	d.f = nil
-	return f.Close()
+	return err
 }
 
 // Close ends the writing.

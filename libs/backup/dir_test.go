@@ -1,12 +1,18 @@
 package backup
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 func openDir(t *testing.T, path string) *Dir {
@@ -130,5 +136,36 @@ func TestDirOfOthers(t *testing.T) {
 	}
 	if _, err := OpenDir(path); err == nil {
 		t.Error("it is taken for a backup")
+	}
+}
+
+// The deletion of very many long keys is one revision, and so one page of any size.
+func TestPageOfSeveralFrames(t *testing.T) {
+	path := t.TempDir()
+	d := openDir(t, path)
+	begin(t, d, 1)
+	large := page(2, 2)
+	large.Events[0].Kv.Value = bytes.Repeat([]byte("0123456"), maxFrameBytes/7+1)
+	if err := errors.Join(d.Append(large), d.Close()); err != nil {
+		t.Fatal(err)
+	}
+	pages, err := Open(path, Until{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pages.Close()
+	for _, want := range []*kvpb.BackupPage{page(1), large} {
+		if got, err := pages.Next(); err != nil || !proto.Equal(got, want) {
+			t.Fatalf("the page of revision %d differs: %v", want.Revision, err)
+		}
+	}
+	// A crash between the frames leaves nothing of the page.
+	if err := os.Truncate(filepath.Join(path, fileName(1, eventsFile)), int64(len(magic)+4+8+maxFrameBytes)); err != nil {
+		t.Fatal(err)
+	}
+	d = openDir(t, path)
+	defer closeDir(t, d)
+	if got := d.Last().Revision; got != 1 {
+		t.Errorf("after a crash it goes on from revision %d", got)
 	}
 }

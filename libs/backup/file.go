@@ -25,7 +25,7 @@ func Create(path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &File{f: f, buf: bufio.NewWriterSize(f, 64<<10)}
+	b := &File{f: f, buf: bufio.NewWriterSize(f, writeBufferBytes)}
 	if b.Writer, err = NewWriter(b.buf); err != nil {
 		b.Abandon()
 		return nil, err

@@ -195,8 +195,11 @@ func (b *Pages) read() (p *kvpb.BackupPage, err error) {
 		return nil, fmt.Errorf("it belongs to cluster %s, but the preceding pages belong to cluster %s", p.ClusterUid, b.last.ClusterUid)
 	case p.Revision < b.last.Revision, len(p.Events) > 0 && p.Events[0].GetKv().GetModRevision() <= b.last.Revision:
 		return nil, fmt.Errorf("%w: a page of revision %d follows one of %d", ErrDamaged, p.Revision, b.last.Revision)
-	case p.Entry != nil && p.Entry.Number != b.last.NextEntry:
-		return nil, fmt.Errorf("%w: found journal entry %d, expected entry %d", ErrDamaged, p.Entry.Number, b.last.NextEntry)
+	}
+	for i, e := range append(slices.Clip(p.Entries), p.Entry) {
+		if want := b.last.NextEntry + uint64(i); e != nil && e.Number != want {
+			return nil, fmt.Errorf("%w: found journal entry %d, expected entry %d", ErrDamaged, e.Number, want)
+		}
 	}
 	return p, nil
 }
@@ -228,7 +231,10 @@ func (b *Pages) take(p *kvpb.BackupPage) (_ *kvpb.BackupPage, err error) {
 // page before, which may be nil.
 func head(p, before *kvpb.BackupPage) *kvpb.BackupPage {
 	uid := cmp.Or(p.ClusterUid, before.GetClusterUid())
-	return &kvpb.BackupPage{Revision: p.Revision, TimeMillis: p.TimeMillis, ClusterId: p.ClusterId, ClusterUid: uid, Term: p.Term, NextEntry: p.NextEntry}
+	return &kvpb.BackupPage{
+		Revision: p.Revision, TimeMillis: p.TimeMillis, ClusterId: p.ClusterId, ClusterUid: uid, Term: p.Term,
+		NextEntry: p.NextEntry, LeasesJournaled: p.LeasesJournaled,
+	}
 }
 
 func moment(p *kvpb.BackupPage) string {

@@ -39,8 +39,12 @@ const (
 	sealed       = "\x00\x00\x00\x00COMPLETE"
 	trailerBytes = len(sealed) + sha256.Size
 
-	// maxFrameBytes is far more than any page has.
-	maxFrameBytes = 64 << 20
+	// maxFrameBytes bounds a frame. A larger page has several, all but the last with frameContinues
+	// in their length.
+	maxFrameBytes  = 64 << 20
+	frameContinues = 1 << 31
+	// maxPageBytes is four times the events of the largest revision.
+	maxPageBytes = 1<<31 - 1
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -88,22 +92,35 @@ func (b *Writer) Add(p *kvpb.BackupPage) error {
 	if b.buf, err = (proto.MarshalOptions{}).MarshalAppend(b.buf[:0], p); err != nil {
 		return err
 	}
-	return b.AddEncoded(b.buf)
+	page := b.buf
+	if len(page) > maxFrameBytes {
+		b.buf = nil // too large to keep
+	}
+	return b.AddEncoded(page)
 }
 
 // AddEncoded writes a page as protobuf has it.
 func (b *Writer) AddEncoded(page []byte) error {
-	if len(page) == 0 || len(page) > maxFrameBytes {
-		return fmt.Errorf("backup: invalid page size of %d bytes: must be 1 to %d", len(page), maxFrameBytes)
+	if len(page) == 0 || len(page) > maxPageBytes {
+		return fmt.Errorf("backup: invalid page size of %d bytes: must be 1 to %d", len(page), maxPageBytes)
 	}
 	if err := b.begin(page); err != nil {
 		return err
 	}
-	head := binary.BigEndian.AppendUint32(make([]byte, 0, 8), uint32(len(page)))
-	if _, err := b.w.Write(binary.BigEndian.AppendUint32(head, frameSum(head, page))); err != nil {
+	for ; len(page) > maxFrameBytes; page = page[maxFrameBytes:] {
+		if err := b.frame(page[:maxFrameBytes], frameContinues); err != nil {
+			return err
+		}
+	}
+	return b.frame(page, 0)
+}
+
+func (b *Writer) frame(data []byte, flags uint32) error {
+	head := binary.BigEndian.AppendUint32(make([]byte, 0, 8), uint32(len(data))|flags)
+	if _, err := b.w.Write(binary.BigEndian.AppendUint32(head, frameSum(head, data))); err != nil {
 		return err
 	}
-	_, err := b.w.Write(page)
+	_, err := b.w.Write(data)
 	return err
 }
 
@@ -131,7 +148,7 @@ type Reader struct {
 	read int64 // bytes
 	// whole is up to where the bytes are a backup: the end of the last trailer.
 	whole int64
-	frame []byte // of the last page
+	page  []byte // the last one
 }
 
 // NewReader reads the header.
@@ -176,30 +193,36 @@ func (b *Reader) Next() (*kvpb.BackupPage, error) {
 
 // next returns the next page as protobuf has it, until it is called again.
 func (b *Reader) next() ([]byte, error) {
-	for {
+	for b.page = b.page[:0]; ; {
 		length, err := b.take(make([]byte, 4))
 		if err != nil {
 			return nil, err
 		}
-		n := binary.BigEndian.Uint32(length)
-		if n > maxFrameBytes {
-			return nil, ErrDamaged
-		}
-		if n == 0 {
+		word, have := binary.BigEndian.Uint32(length), len(b.page)
+		n := int(word &^ frameContinues)
+		switch {
+		case word == 0 && have == 0:
 			if err := b.end(); err != nil {
 				return nil, err
 			}
 			continue
+		case n == 0, n > maxFrameBytes, n > maxPageBytes-have:
+			return nil, ErrDamaged
 		}
-		b.frame = slices.Grow(b.frame[:0], int(4+n))
-		frame, err := b.take(b.frame[:4+n])
+		sum, err := b.take(make([]byte, 4))
 		if err != nil {
 			return nil, err
 		}
-		if binary.BigEndian.Uint32(frame) != frameSum(length, frame[4:]) {
+		b.page = slices.Grow(b.page, n)[:have+n]
+		if _, err := b.take(b.page[have:]); err != nil {
+			return nil, err
+		}
+		if binary.BigEndian.Uint32(sum) != frameSum(length, b.page[have:]) {
 			return nil, ErrDamaged
 		}
-		return frame[4:], nil
+		if word&frameContinues == 0 {
+			return b.page, nil
+		}
 	}
 }
 

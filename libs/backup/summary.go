@@ -135,6 +135,8 @@ func (s *Summary) add(p *kvpb.BackupPage, keys int) {
 	for _, c := range p.Auth.GetChanges() {
 		if c.GetAddUser() != nil {
 			s.Users++
+		} else if c.GetDeleteUser() != nil {
+			s.Users--
 		}
 	}
 }

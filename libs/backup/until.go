@@ -77,6 +77,9 @@ func (c *cutter) atRevision(p *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 	if p.Revision > c.Revision || !p.Entry.GetMadeRevision() {
 		truncate(p, c.Revision)
 	}
+	dropEntries(p, func(e *kvpb.JournalEntry) bool {
+		return e.Revision > c.Revision || e.Revision == c.Revision && !e.MadeRevision
+	})
 	return p, nil
 }
 
@@ -103,6 +106,7 @@ func (c *cutter) atTime(p, last *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 		c.reached = true
 		truncate(p, p.Revision)
 	}
+	c.reached = dropEntries(p, func(e *kvpb.JournalEntry) bool { return after(e.TimeNanos) }) || c.reached
 	return p, nil
 }
 
@@ -113,6 +117,23 @@ func truncate(p *kvpb.BackupPage, revision int64) {
 		n--
 	}
 	p.Events, p.Revision, p.Auth, p.Entry = p.Events[:n], revision, nil, nil
+}
+
+// dropEntries removes a page's journal entries from the first late one on, and the leases that
+// they grant. It reports whether there were any.
+func dropEntries(p *kvpb.BackupPage, late func(*kvpb.JournalEntry) bool) bool {
+	i := slices.IndexFunc(p.Entries, late)
+	if i < 0 {
+		return false
+	}
+	granted := map[int64]bool{}
+	for _, e := range p.Entries[i:] {
+		if e.Lease.GetTtlMillis() != 0 {
+			granted[e.Lease.Id] = true
+		}
+	}
+	p.Entries, p.Leases = p.Entries[:i], slices.DeleteFunc(p.Leases, func(l *kvpb.BackupLease) bool { return granted[l.Id] })
+	return true
 }
 
 // end refuses a moment that the backup, whose last page this is, does not cover.

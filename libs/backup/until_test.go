@@ -194,3 +194,37 @@ func TestBaseReplacesItsRevision(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// The entries among a page's events end at the same moment as they do.
+func TestUntilAmongEntries(t *testing.T) {
+	followed := timed(written(40, 3, 2, 3), 5)
+	for i, e := range []struct {
+		second, revision, ttl int64
+		made                  bool
+	}{{15, 1, 1000, false}, {20, 2, 0, true}, {25, 2, 1000, false}, {35, 3, 1000, false}} {
+		lease := &kvpb.BackupLease{Id: e.second, TtlMillis: e.ttl}
+		followed.Entries = append(followed.Entries, &kvpb.JournalEntry{
+			Number: uint64(i + 1), Revision: e.revision, MadeRevision: e.made, TimeNanos: e.second * int64(time.Second), Lease: lease,
+		})
+		if e.ttl != 0 {
+			followed.Leases = append(followed.Leases, lease)
+		}
+	}
+	dir := t.TempDir()
+	writeFile(t, filepath.Join(dir, fileName(1, baseFile)), timed(written(10, 1), 1))
+	writeFile(t, filepath.Join(dir, fileName(1, eventsFile)), followed)
+	for until, want := range map[Until]string{ // the revision, entries and leases
+		{}: "3 4 3", {Revision: 2}: "2 2 1", {Revision: 3}: "3 3 2", second(16): "1 1 1", second(26): "2 3 2", second(34): "3 3 2",
+	} {
+		pages, err := Open(dir, until)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages.Next()
+		p, err := pages.Next()
+		if got := fmt.Sprint(p.GetRevision(), len(p.GetEntries()), len(p.GetLeases())); err != nil || got != want {
+			t.Errorf("until %v: got %s, %v; want %s", until, got, err, want)
+		}
+		pages.Close()
+	}
+}

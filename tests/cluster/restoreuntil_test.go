@@ -103,7 +103,9 @@ func TestFollowOrdersUsersAndKeys(t *testing.T) {
 		roles := -1
 		for err == nil {
 			var p *kvpb.BackupPage
-			if p, err = pages.Next(); p.GetAuth() != nil {
+			if p, err = pages.Next(); p.GetAuth().GetContinues() {
+				roles += len(p.Auth.Changes)
+			} else if p.GetAuth() != nil {
 				roles = len(p.Auth.Changes)
 			}
 		}

@@ -112,7 +112,7 @@ func (j *journalReader) batch(number uint64, maxBytes int) (entries []*kvpb.Jour
 	for size := 0; number <= j.last; number++ {
 		e, ts, err := j.entry(number)
 		if err == nil && changesAuth(e) {
-			if e.Auth, err = j.authChanges(e, ts); e.Auth == nil && err == nil {
+			if e.Auth, err = j.authChanges(e, ts); e.Auth == nil && (err == nil || isCompacted(err)) {
 				break
 			}
 		}
@@ -129,11 +129,18 @@ func (j *journalReader) batch(number uint64, maxBytes int) (entries []*kvpb.Jour
 
 // authChanges returns the changes of an entry for users and roles, nil if they were not recorded.
 func (j *journalReader) authChanges(e *kvpb.JournalEntry, ts store.TS) (*kvpb.BackupAuth, error) {
+	if a, err := readAuthChanges(j.view, e); a != nil || err != nil { // no compaction takes the newest
+		return a, err
+	}
 	view, err := j.p.readAt(ts, e.Revision)
 	if err != nil {
 		return nil, err
 	}
 	defer view.Close()
+	return readAuthChanges(view, e)
+}
+
+func readAuthChanges(view store.View, e *kvpb.JournalEntry) (*kvpb.BackupAuth, error) {
 	var number [1]uint64
 	var encoded []byte
 	if _, err := (&rows{view: view}).get(journalAuthKey, number[:], &encoded); err != nil || number[0] != e.Number {

@@ -37,6 +37,9 @@ func eventsKnown(view store.View, revision int64) (bool, error) {
 	return !placeholder, err
 }
 
+// smallRevisionBytes is the size of a description that fits into the smallest reply.
+const smallRevisionBytes = 512
+
 // describeRevision returns what a backup needs, beside its keys, to know the events of its
 // revision; nil if they are compacted, or would take much of a page of maxBytes.
 func (p *Published) describeRevision(revision int64, maxBytes int) (*kvpb.BackupRevision, error) {
@@ -55,7 +58,7 @@ func (p *Published) describeRevision(revision int64, maxBytes int) (*kvpb.Backup
 			described.Deletes = append(described.Deletes, e)
 		}
 	}
-	if proto.Size(described) > max(maxBytes/2, api.MaxKeyBytes) {
+	if proto.Size(described) > max(maxBytes/2, smallRevisionBytes) {
 		return nil, nil
 	}
 	return described, nil

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"slices"
-	"sort"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -24,13 +22,15 @@ const (
 	writeEvery = time.Second
 	// markEvery is how often a page tells that nothing has happened.
 	markEvery = 10 * time.Second
-	// restEvery is how often leases and users are written as they are, of which the feed
-	// does not tell all.
+	// restEvery is how often members, and leases and users that the journal lacks, are written as
+	// they are.
 	restEvery = time.Hour
 	// stalledEvery is how often a backup that hears nothing from the cluster logs an error.
 	stalledEvery = 30 * time.Second
 	// pendingMax is about how many bytes of events wait to be written.
 	pendingMax = 4 << 20
+	// eventBytes is about what an event takes beside its key and value.
+	eventBytes = 64
 )
 
 // following writes what happens to a directory.
@@ -57,7 +57,8 @@ type following struct {
 	term   uint64
 
 	journal
-	timed bool // the last event that was written has a time
+	timed       bool  // the last event that was written has a time
+	leasesSince int64 // after this revision the journal has leases, though the backup's does not; 0: unknown
 
 	progress  func()       // resets the stall timeout
 	advanced  time.Time    // when it last made progress
@@ -75,14 +76,17 @@ func (f *following) warnIfStalled(now time.Time, cause error) {
 	}
 }
 
+// working counts a part of a long write as progress, unless an attempt has failed since the backup
+// was last up to date: it might repeat that part for ever.
+func (f *following) working() {
+	if f.failure == nil {
+		f.progress()
+	}
+}
+
 // cause is the best known reason for a lack of progress.
 func (f *following) cause() error {
 	return cmp.Or(f.failure, f.client.Conn().LastError(), errors.New("no quorum is reachable"))
-}
-
-// metadata returns everything but the keys as of a revision, 0 for the newest.
-func (f *following) metadata(ctx context.Context, revision int64) (*kvpb.BackupPage, error) {
-	return f.merged(ctx, &kvpb.BackupRequest{Revision: revision, WithoutKeys: true})
 }
 
 // merged returns all pages that a request asks for as one.
@@ -97,9 +101,9 @@ func (f *following) merged(ctx context.Context, ask *kvpb.BackupRequest) (*kvpb.
 	return all, err
 }
 
-// rest is metadata from the cluster that is being followed.
-func (f *following) rest(ctx context.Context, revision int64) (*kvpb.BackupPage, error) {
-	all, err := f.metadata(ctx, revision)
+// rest is merged, for the cluster that is being followed.
+func (f *following) rest(ctx context.Context, ask *kvpb.BackupRequest) (*kvpb.BackupPage, error) {
+	all, err := f.merged(ctx, ask)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +152,7 @@ func (f *following) run(ctx context.Context) error {
 			}
 		case err := <-ended:
 			// What it has is written, also when it was interrupted.
-			return errors.Join(f.write(context.WithoutCancel(ctx)), err)
+			return cmp.Or(f.write(context.WithoutCancel(ctx)), err)
 		}
 	}
 }
@@ -164,6 +168,11 @@ func (f *following) tick(ctx context.Context) error {
 	}
 	f.confirmed, f.failure = confirmation{}, nil
 	f.progress()
+	if last.LeasesJournaled {
+		f.leasesSince = 0
+	} else if c.leasesJournaled && f.leasesSince == 0 {
+		f.leasesSince = c.revision
+	}
 	if c.at.UnixMilli() >= last.TimeMillis+markEvery.Milliseconds() {
 		mark := f.page()
 		mark.TimeMillis = c.at.UnixMilli()
@@ -180,6 +189,8 @@ func (f *following) tick(ctx context.Context) error {
 		return errBaseDue
 	case last.NextEntry == 0 && f.timed && f.dir.BaseDue(0): // the cluster has a journal now
 		return errBaseDue
+	case f.leasesSince != 0 && last.Revision > f.leasesSince && f.dir.BaseDue(0):
+		return errBaseDue
 	case time.Since(f.rested) > restEvery:
 		return f.writeRest(ctx)
 	}
@@ -192,9 +203,12 @@ func (f *following) take(ctx context.Context, p *kvpb.FeedResponse) error {
 		return err
 	}
 	f.heard, f.term, f.nextEntry = time.Now(), p.Term, max(f.nextEntry, p.NextEntry)
+	if len(p.Events) > 0 {
+		f.working() // one revision can take many pages
+	}
 	for _, e := range p.Events {
 		f.events = append(f.events, e)
-		f.bytes += len(e.Kv.Key) + len(e.Kv.Value)
+		f.bytes += e.Kv.DataBytes() + eventBytes
 		if e.Last {
 			f.whole = len(f.events)
 		}
@@ -208,101 +222,4 @@ func (f *following) take(ctx context.Context, p *kvpb.FeedResponse) error {
 		}
 	}
 	return nil
-}
-
-// write writes whole revisions, and the entries of the journal between them.
-func (f *following) write(ctx context.Context) error {
-	for {
-		entry, err := f.dueEntry(ctx)
-		if err != nil {
-			return err
-		}
-		n := f.whole
-		if entry != nil {
-			n = sort.Search(n, func(i int) bool { return f.events[i].Kv.ModRevision > entry.Revision })
-		} else if n == 0 {
-			return nil
-		}
-		if err := f.writePage(ctx, n, entry); err != nil {
-			return err
-		}
-	}
-}
-
-// writePage writes the first n events, and after them a journal entry unless that is nil.
-func (f *following) writePage(ctx context.Context, n int, entry *kvpb.BackupPage) error {
-	p := f.page()
-	p.Events = f.events[:n]
-	for i := len(p.Events) - 1; i >= 0; i-- {
-		kv := p.Events[i].Kv
-		if kv.Lease == 0 || f.leases[kv.Lease] != 0 {
-			continue
-		}
-		there, err := f.rest(ctx, kv.ModRevision)
-		if errors.Is(err, client.ErrCompacted) {
-			there, err = f.rest(ctx, 0)
-		}
-		if err != nil {
-			return err
-		}
-		f.leases[kv.Lease] = gone
-		p.Leases = append(p.Leases, f.unknown(there.Leases)...)
-	}
-	if n > 0 {
-		last := p.Events[n-1].Kv
-		p.Revision, f.timed = last.ModRevision, last.TimeNanos != 0
-		advanceTime(p, last.TimeNanos)
-	}
-	if entry != nil {
-		p.Entry, p.Auth, p.NextEntry = entry.Entry, entry.Auth, entry.NextEntry
-		advanceTime(p, entry.Entry.TimeNanos)
-	}
-	if f.events, f.whole = f.events[n:], f.whole-n; f.whole == 0 {
-		f.events, f.bytes = slices.Clone(f.events), 0
-	}
-	if err := f.dir.Add(p); err != nil {
-		return err
-	}
-	f.progress()
-	return nil
-}
-
-// gone stands for the time to live of a lease that ended before anybody asked for it. A
-// restore gives it one.
-const gone = -1
-
-// page goes on where the backup ends.
-func (f *following) page() *kvpb.BackupPage {
-	last := f.dir.Last()
-	p := &kvpb.BackupPage{Revision: last.Revision, TimeMillis: last.TimeMillis, ClusterId: last.ClusterId, ClusterUid: f.uid, Term: f.term, NextEntry: last.NextEntry}
-	if p.NextEntry == 0 {
-		p.TimeMillis = max(p.TimeMillis, f.heard.UnixMilli())
-	}
-	return p
-}
-
-// unknown are the leases that the backup does not have yet, or otherwise.
-func (f *following) unknown(leases []*kvpb.BackupLease) (list []*kvpb.BackupLease) {
-	for _, l := range leases {
-		if f.leases[l.Id] != l.TtlMillis {
-			f.leases[l.Id] = l.TtlMillis
-			list = append(list, l)
-		}
-	}
-	return list
-}
-
-// writeRest writes the leases and members as they are, and without a journal the users and roles.
-func (f *following) writeRest(ctx context.Context) error {
-	there, err := f.rest(ctx, 0)
-	if err != nil {
-		return err
-	}
-	f.leases, f.rested = map[int64]int64{}, time.Now()
-	p := f.page()
-	p.Leases, p.Members, f.nextEntry = f.unknown(there.Leases), there.Members, max(f.nextEntry, there.NextEntry)
-	if p.NextEntry == 0 {
-		p.Auth = there.Auth
-	}
-	return f.dir.Add(p)
 }

@@ -41,7 +41,7 @@ func (f *following) checkUID(uid string) error {
 
 // identify makes sure that the cluster is the one that the directory holds, and sets f.uid.
 func (f *following) identify(ctx context.Context) error {
-	now, err := f.metadata(ctx, 0)
+	now, err := f.merged(ctx, &kvpb.BackupRequest{WithoutKeys: true})
 	if err != nil {
 		return err
 	}

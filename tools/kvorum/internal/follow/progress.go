@@ -31,6 +31,8 @@ type confirmation struct {
 	revision  int64
 	nextEntry uint64 // of the journal; 0 if the backup does not record one
 	at        time.Time
+
+	leasesJournaled bool
 }
 
 // watchdog returns a context that ends with errStalled once progress has not been called
@@ -69,7 +71,7 @@ func position(ctx context.Context, c *client.Client, journal bool) (confirmation
 	if journal {
 		var page kvpb.BackupPage
 		err := c.Call(ctx, api.SubjectBackup, &kvpb.BackupRequest{Entry: math.MaxUint64}, &page)
-		return confirmation{revision: page.Revision, nextEntry: page.NextEntry, at: asked}, err
+		return confirmation{revision: page.Revision, nextEntry: page.NextEntry, at: asked, leasesJournaled: page.LeasesJournaled}, err
 	}
 	var resp kvpb.RangeResponse
 	err := c.Call(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte{0}, CountOnly: true}, &resp)

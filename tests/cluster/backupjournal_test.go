@@ -1,0 +1,168 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/backup"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// storeContents returns the keys, leases, users and roles of a cluster.
+func storeContents(ctx context.Context, t *testing.T, cl *client.Client) *kvpb.BackupPage {
+	t.Helper()
+	all := &kvpb.BackupPage{}
+	if err := cl.Backup(ctx, nil, func(page []byte) error { return proto.UnmarshalOptions{Merge: true}.Unmarshal(page, all) }); err != nil {
+		t.Fatal(err)
+	}
+	return &kvpb.BackupPage{Kvs: all.Kvs, Subs: all.Subs, Leases: all.Leases, Auth: &kvpb.BackupAuth{Changes: all.Auth.Changes}}
+}
+
+// restoreAlone replaces the data of a cluster's only node, and returns the new contents.
+func restoreAlone(ctx context.Context, t *testing.T, node *harness.Process, cl *client.Client, args ...string) *kvpb.BackupPage {
+	t.Helper()
+	node.Kill()
+	node.LoseDisk()
+	run(t, "kvorum-node", append([]string{"restore", "--name", node.Name, "--data-dir", node.Flag("--data-dir"), "--peers", node.Flag("--peers")}, args...)...)
+	node.Start()
+	return storeContents(ctx, t, cl)
+}
+
+// lockOften takes and releases locks, each with its own lease.
+func lockOften(ctx context.Context, t *testing.T, cl *client.Client, workers, times int) {
+	var all sync.WaitGroup
+	for range workers {
+		all.Go(func() {
+			for range times {
+				lease, err := cl.GrantLease(ctx, time.Hour)
+				if err == nil {
+					_, err = cl.Put(ctx, fmt.Sprint("/lock/", lease.ID), nil, client.WithLease(lease.ID))
+				}
+				if err == nil {
+					_, err = cl.RevokeLease(ctx, lease.ID)
+				}
+				if err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+// A backup gets past more journal entries than the newest state has, without a gap, and records
+// only what has changed. The restored cluster has the same contents, and can be watched from its
+// first revision.
+func TestFollowRecordsJournal(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, OwnUsers: true})
+	ctx, cl, dir := bounded(t), c.Client(), filepath.Join(t.TempDir(), "backup")
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Until("a journal with leases", func(ctx context.Context) bool {
+		var page kvpb.BackupPage
+		return cl.Backup(ctx, nil, func(b []byte) error { return proto.Unmarshal(b, &page) }) == nil && page.LeasesJournaled
+	})
+	must(cl.GrantLease(ctx, time.Hour))
+	must(cl.ChangeUsers(ctx, client.AddRole("kept"), client.AddRole("deleted")))
+	p := startBackup(ctx, t, harness.Bin(), dir, c.URLs[0])
+	backedUp(c, dir, putAll(ctx, t, cl, 1, "v"))
+	p.interrupt(t)
+
+	must(cl.ChangeUsers(ctx, client.DeleteRole("deleted")))
+	must(cl.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "u"})))
+	must(cl.GrantLease(ctx, 2*time.Hour)) // no event names it
+	const locks = 2100
+	lockOften(ctx, t, cl, 100, locks/100)
+	p = startBackup(ctx, t, harness.Bin(), dir, c.URLs[0])
+	last := putAll(ctx, t, cl, 1, "v")
+	all := backedUp(c, dir, last)
+	p.interrupt(t)
+	if len(all) != 1 || all[0].Users != 1 {
+		t.Fatalf("the backup is %+v, want one base and one user", all)
+	}
+	pages, err := backup.Open(dir, backup.Until{})
+	must(nil, err)
+	defer pages.Close()
+	var leases, changes int
+	for page, err := pages.Next(); err == nil; page, err = pages.Next() {
+		leases, changes = leases+len(page.Leases), changes+len(page.Auth.GetChanges())
+	}
+	if leases != locks+2 || changes != 4 {
+		t.Errorf("the backup has %d leases and %d changes of users, want each once", leases, changes)
+	}
+
+	want := storeContents(ctx, t, cl)
+	if got := restoreAlone(ctx, t, c.Nodes[0], cl, dir); !proto.Equal(got, want) {
+		t.Errorf("restored %.2000v, want %v", got, want)
+	}
+	restored := putAll(ctx, t, cl, 1, "restored") - 1
+	watcher, err := cl.Watch(ctx, client.All(), client.From(restored))
+	must(nil, err)
+	r, err := watcher.Next(ctx)
+	if err != nil || r.Revision != restored+1 || !slices.ContainsFunc(r.Events, func(e client.Event) bool { return string(e.KV.Value) == "restored" }) {
+		t.Errorf("a watch from the restored revision %d gets %+v, %v", restored, r, err)
+	}
+}
+
+// The third release's journal has no leases and no batches. Its backup is resumed, and gets a new
+// base after the upgrade. Both parts can be restored.
+func TestFollowContinuesJournalOfRelease(t *testing.T) {
+	t.Parallel()
+	released := harness.ThirdRelease(t)
+	c := harness.StartFrom(t, released, harness.Options{Nodes: 1, OwnUsers: true})
+	ctx, cl, dir, node := bounded(t), c.Client(), filepath.Join(t.TempDir(), "backup"), c.Nodes[0]
+	c.Until("a journal", func(ctx context.Context) bool {
+		return cl.Retain(ctx, "/", 3, 0) == nil
+	})
+	work := func(name string) int64 {
+		lockOften(ctx, t, cl, 1, 2)
+		if _, err := cl.ChangeUsers(ctx, client.AddRole(name)); err != nil {
+			t.Fatal(err)
+		}
+		return putAll(ctx, t, cl, 2, name)
+	}
+	old := startBackup(ctx, t, released, dir, c.URLs[0])
+	backedUp(c, dir, 1)
+	backedUp(c, dir, work("released"))
+	old.interrupt(t)
+	running := startBackup(ctx, t, harness.Bin(), dir, c.URLs[0])
+	resumed := work("resumed")
+	backedUp(c, dir, resumed)
+	command(t, released, c.URLs[0], "snapshot", "status", dir)
+	before := storeContents(ctx, t, cl)
+
+	restartFrom(t, node, harness.Bin())
+	c.Until("a base whose journal has leases", func(context.Context) bool {
+		return len(backedUp(c, dir, putAll(ctx, t, cl, 1, "upgraded"))) > 1
+	})
+	all := backedUp(c, dir, work("upgraded"))
+	running.interrupt(t)
+	if len(all) != 2 || all[0].LastRevision != all[1].Revision {
+		t.Errorf("the backup is %+v, want two bases without a gap", all)
+	}
+	command(t, released, c.URLs[0], "snapshot", "status", dir)
+	after := storeContents(ctx, t, cl)
+
+	if got := restoreAlone(ctx, t, node, cl, dir); !proto.Equal(got, after) {
+		t.Errorf("restored %v, want %v", got, after)
+	}
+	got := restoreAlone(ctx, t, node, cl, dir, "--until", fmt.Sprint(resumed))
+	if got.Leases, got.Subs = nil, nil; !proto.Equal(got, before) { // the release does not tell when leases end
+		t.Errorf("restored %v, want %v", got, before)
+	}
+}
