@@ -128,7 +128,9 @@ func (s *eventScan) run(view store.View) error {
 		if err != nil {
 			return err
 		}
-		if (r.first > next || r.last < next || r.block != block) && !(first && r.first <= after.Revision && r.block <= from) {
+		continues := r.first <= next && next <= r.last && r.block == block
+		resumes := first && r.first <= after.Revision && r.block <= from
+		if !continues && !resumes {
 			return errMissingChanges(next, block)
 		}
 		if err := s.record(&r); err != nil {
