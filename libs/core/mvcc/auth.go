@@ -57,12 +57,33 @@ func (b *batch) changeAuth(r *kvpb.AuthChangeRequest) (*kvpb.AuthChangeResponse,
 	if b.roster.GetVersion() < roster.VersionAuth {
 		return nil, ErrNoUsersYet
 	}
-	next, changed, err := auth.Change(b.auth, r)
+	next, changed, err := changedAuth(b.auth, r)
 	if err != nil {
 		return nil, err
 	}
 	b.setAuth(next, changed)
 	return &kvpb.AuthChangeResponse{Enabled: next.Settings.Enabled, AuthRevision: next.Settings.Revision}, nil
+}
+
+var errAuthRowTooLarge = api.Errorf(api.KindTooLarge, "a user or role would exceed 768 KiB: use shorter or fewer permissions and roles")
+
+// changedAuth is auth.Change, but refuses a user or role that does not fit into a row.
+func changedAuth(s *auth.State, r *kvpb.AuthChangeRequest) (*auth.State, auth.Changed, error) {
+	next, changed, err := auth.Change(s, r)
+	if err != nil {
+		return nil, changed, err
+	}
+	largest := 0
+	for _, name := range changed.Users {
+		largest = max(largest, proto.Size(next.Users[name]))
+	}
+	for _, name := range changed.Roles {
+		largest = max(largest, proto.Size(next.Roles[name]))
+	}
+	if rowHeaderBytes+largest > store.MaxStateValueBytes {
+		return nil, changed, errAuthRowTooLarge
+	}
+	return next, changed, nil
 }
 
 func (b *batch) setAuth(next *auth.State, changed auth.Changed) {

@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"fmt"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -41,6 +42,24 @@ func withUsers(t *testing.T) *fixture {
 		}
 	}
 	return f
+}
+
+// A role that does not fit into a row is refused. Writing it would stop every node.
+func TestOversizedRole(t *testing.T) {
+	f := withUsers(t)
+	for batch, want := range []api.Kind{"", api.KindTooLarge} {
+		var grants []*kvpb.AuthChange
+		for i := range 100 {
+			p := &kvpb.Permission{Access: kvpb.Permission_READ, Key: fmt.Appendf(nil, "/%d/%04000d", batch, i)}
+			grants = append(grants, &kvpb.AuthChange{Change: &kvpb.AuthChange_Grant{Grant: &kvpb.RolePermission{Role: "a", Permission: p}}})
+		}
+		if err := f.apply(authCommand(grants...)).Results[0][0].Err; (err == nil) != (want == "") || err != nil && err.Kind != want {
+			t.Fatalf("batch %d: %v, want %q", batch, err, want)
+		}
+	}
+	if n := len(f.Published().Auth.Roles["a"].Permissions); n != 101 {
+		t.Errorf("the role has %d permissions, want 101", n)
+	}
 }
 
 var enableUsers = authCommand(&kvpb.AuthChange{Change: &kvpb.AuthChange_Enable{Enable: &kvpb.Switch{TokenKey: []byte("k")}}})

@@ -105,7 +105,7 @@ func restoredAuth(a *kvpb.BackupAuth) (*auth.State, auth.Changed, error) {
 			return nil, auth.Changed{}, fmt.Errorf("users and roles of the backup: %w", err)
 		}
 	}
-	next, changed, err := auth.Change(auth.NewState(), &kvpb.AuthChangeRequest{Changes: a.Changes})
+	next, changed, err := changedAuth(auth.NewState(), &kvpb.AuthChangeRequest{Changes: a.Changes})
 	if err != nil {
 		err = fmt.Errorf("users and roles of the backup: %w", err)
 	}

@@ -48,6 +48,9 @@ func TestRememberedResultsAreStable(t *testing.T) {
 	if want := "sorting takes more than 67108864 bytes of keys and values: narrow the range or sort by key"; errSortTooLarge.Message != want {
 		t.Errorf("\n got: %s\nwant: %s", errSortTooLarge.Message, want)
 	}
+	if want := "a user or role would exceed 768 KiB: use shorter or fewer permissions and roles"; errAuthRowTooLarge.Message != want {
+		t.Errorf("\n got: %s\nwant: %s", errAuthRowTooLarge.Message, want)
+	}
 	if t.Failed() {
 		t.Error(whyResultsAreStable)
 	}
