@@ -6,6 +6,10 @@ public class Driver {
     static String mine;
 
     public static void main(String[] args) throws Exception {
+        Thread.currentThread().setUncaughtExceptionHandler((thread, e) -> { // the client's threads would keep it running
+            e.printStackTrace();
+            System.exit(1);
+        });
         Kv kv = new Kv(args[0]);
         String name = args[2];
         int number = Integer.parseInt(args[3]);
