@@ -56,7 +56,7 @@ func anyOp(t *kvpb.TxnRequest, fn func(*kvpb.RequestOp) bool) bool {
 }
 
 // Fits reports whether a command other than a sweep may be proposed. It reads the store only when
-// space is exhausted, or low in cluster version 3; what cannot be read does not fit.
+// space is low; what cannot be read does not fit.
 func (p *Published) Fits(c *command.Command, s Space) bool {
 	switch {
 	case c == nil || s == Space{}:
@@ -67,13 +67,20 @@ func (p *Published) Fits(c *command.Command, s Space) bool {
 		return true
 	}
 	cost := p.retentionCost(c)
+	if s.Low {
+		keys, ok := p.leaseCost(c)
+		if !ok {
+			return false
+		}
+		cost.add(keys)
+	}
 	if cost.rowBytes > max(s.SpareBytes, 0) {
 		return false
 	}
 	// Version 3 cannot postpone copies. Space is measured at intervals, so several entries must fit.
 	const entries = 8
 	if s.Low && p.Roster.GetVersion() < roster.Version4 && s.CopyBytes < entries*int64(p.m.limits.retention.CopyBytes) {
-		return !cost.copies && !p.leaseCopies(c)
+		return !cost.copies
 	}
 	return true
 }

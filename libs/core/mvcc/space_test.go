@@ -224,10 +224,10 @@ func TestFits(t *testing.T) {
 		"a nested retained delete":  {nested(&kvpb.RequestOp{Request: &kvpb.RequestOp_DeleteRange{DeleteRange: spaceDelete("/a/1", "").GetDeleteRange()}}), false, true, false},
 		"a revocation":              {revoke(2), true, true, true},
 		"a revocation of nothing":   {revoke(3), true, true, false},
-		"a retained revocation":     {revoke(1), false, true, true},
+		"a retained revocation":     {revoke(1), false, true, false},
 		"a lease's expiry":          {expire(&command.Expire{Lease: 2}), true, true, true},
-		"a retained lease's expiry": {expire(&command.Expire{Lease: 1}), false, true, true},
-		"a retained key's expiry":   {expire(&command.Expire{Keys: []*command.ExpireKey{{Key: []byte("/a/1")}}}), false, true, true},
+		"a retained lease's expiry": {expire(&command.Expire{Lease: 1}), false, true, false},
+		"a retained key's expiry":   {expire(&command.Expire{Keys: []*command.ExpireKey{{Key: []byte("/a/1")}}}), false, true, false},
 		"a new user":                {changeUser(&kvpb.AuthChange{Change: &kvpb.AuthChange_AddUser{AddUser: &kvpb.Login{}}}), true, true, false},
 		"the deletion of a user":    {changeUser(&kvpb.AuthChange{Change: &kvpb.AuthChange_DeleteUser{DeleteUser: &kvpb.NameOnly{}}}), true, true, true},
 	} {

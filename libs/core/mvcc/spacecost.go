@@ -1,8 +1,6 @@
 package mvcc
 
 import (
-	"slices"
-
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -27,8 +25,7 @@ func (c *retentionCost) add(other retentionCost) {
 	c.rowBytes, c.copies = c.rowBytes+other.rowBytes, c.copies || other.copies
 }
 
-// retentionCost needs only what is in memory. The rows of an expiry do not count: it cannot be
-// refused, and no further keys are accepted while space is low.
+// retentionCost needs only what is in memory, so it leaves out the keys of a lease.
 func (p *Published) retentionCost(c *command.Command) (cost retentionCost) {
 	l := &p.m.limits
 	switch op := c.Op.(type) {
@@ -42,7 +39,9 @@ func (p *Published) retentionCost(c *command.Command) (cost retentionCost) {
 			return false
 		})
 	case *command.Command_Expire:
-		cost.copies = slices.ContainsFunc(op.Expire.Keys, func(k *command.ExpireKey) bool { return p.deleteCost(k.Key, nil, 1, false).copies })
+		for _, k := range op.Expire.Keys {
+			cost.add(p.expiryCost(k.Key))
+		}
 	case *command.Command_BucketWrite:
 		if r := op.BucketWrite; r.Operation != kvpb.BucketWriteRequest_PUT {
 			return p.deleteCost(r.Key, nil, 1, r.Operation != kvpb.BucketWriteRequest_PURGE)
@@ -59,6 +58,11 @@ func (p *Published) retentionCost(c *command.Command) (cost retentionCost) {
 		cost.copies = r != nil && r.Holding() && op.Retain.Versions > 0
 	}
 	return cost
+}
+
+// expiryCost is that of one key. A bucket keeps a marker of it, but no value.
+func (p *Published) expiryCost(key []byte) retentionCost {
+	return retentionCost{p.deleteCost(key, nil, 1, true).rowBytes, p.deleteCost(key, nil, 1, false).copies}
 }
 
 // bucketCost is that of one step of a bucket's purge or deletion.
@@ -91,15 +95,20 @@ func (p *Published) deleteCost(key, end []byte, maxKeys int, inBucket bool) (cos
 	return cost
 }
 
-// leaseCopies reports whether a command ends a lease with a key whose value a rule would copy.
-func (p *Published) leaseCopies(c *command.Command) bool {
+// leaseCost is that of the keys of the lease that a command ends, if any. It reads the store, and
+// returns false if that fails.
+func (p *Published) leaseCost(c *command.Command) (cost retentionCost, ok bool) {
 	id := c.GetExpire().GetLease() | c.GetLeaseRevoke().GetId()
 	if id == 0 {
-		return false
+		return cost, true
 	}
 	info, err := p.Lease(id, true)
-	if err != nil {
-		return api.KindOf(err) != api.KindLeaseNotFound
+	for _, key := range info.GetKeys() {
+		if c.GetExpire() != nil {
+			cost.add(p.expiryCost(key))
+		} else {
+			cost.add(p.deleteCost(key, nil, 1, true))
+		}
 	}
-	return slices.ContainsFunc(info.Keys, func(key []byte) bool { return p.deleteCost(key, nil, 1, c.GetExpire() == nil).copies })
+	return cost, err == nil || api.KindOf(err) == api.KindLeaseNotFound
 }
