@@ -9,6 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/services/node/internal/wait"
 )
@@ -19,6 +20,8 @@ const (
 	reclaimRests = 3
 	// A scrub starts reclaiming if more than 1/wastedShare of the state is garbage.
 	wastedShare = 4
+	// reclaimRetriesMax failures in a row for lack of space are retried: a merge may hold the space.
+	reclaimRetriesMax = 20
 )
 
 // reclaimer frees the disk space of compacted versions: after a scrub that finds much garbage,
@@ -29,6 +32,20 @@ type reclaimer struct {
 	asked  atomic.Bool               // a client waits
 	failed atomic.Pointer[error]     // the last error, until a client has been told
 	rested atomic.Pointer[time.Time] // when makeRoom may start it again
+
+	retries reclaimRetries
+}
+
+// reclaimRetries counts the failures for lack of space that clients were told to retry.
+type reclaimRetries struct{ atomic.Int32 }
+
+// refusal ends the retries in time: another attempt frees no more until there is another compaction.
+func (r *reclaimRetries) refusal(node string, err error) error {
+	if errors.Is(err, badgerstore.ErrNoSpace) && r.Add(1) > reclaimRetriesMax {
+		r.Store(0)
+		return api.Errorf(api.KindNoSpace, "%s lacks the space to rewrite its tables: run kvorum defrag --compact again, or add disk space: %v", node, err)
+	}
+	return api.Errorf(api.KindUnavailable, "%s could not reclaim all disk space; repeat the request to retry: %v", node, err)
 }
 
 // makeRoom is for a node that is short of space. Every compaction would start the work again, so
@@ -54,7 +71,9 @@ func (r *reclaimer) run(ctx context.Context) {
 			wait.Sleep(ctx, took)
 			return ctx.Err()
 		})
-		r.asked.Store(false)
+		if r.asked.Store(false); err == nil {
+			r.retries.Store(0)
+		}
 		switch now := r.store.State().Bytes(); {
 		case ctx.Err() != nil:
 			return
@@ -78,7 +97,7 @@ func (t *Tasks) Defragment(ctx context.Context, upTo uint64) (*kvpb.DefragmentRe
 	if upTo > 0 {
 		possible = min(possible, store.TS(upTo))
 		if err := r.failed.Swap(nil); err != nil {
-			return nil, api.Errorf(api.KindUnavailable, "%s could not reclaim all disk space; repeat the request to retry: %v", r.view.Name, *err)
+			return nil, r.retries.refusal(r.view.Name, *err)
 		}
 	}
 	if done < possible {

@@ -3,8 +3,24 @@ package maintenance
 import (
 	"testing"
 
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
+
+// Clients retry unavailable for ever, so a lasting lack of space must end with another kind.
+func TestReclaimRetriesEnd(t *testing.T) {
+	var r reclaimRetries
+	for i := range 2 * (reclaimRetriesMax + 1) {
+		want := api.KindUnavailable
+		if i%(reclaimRetriesMax+1) == reclaimRetriesMax {
+			want = api.KindNoSpace
+		}
+		if err := r.refusal("n", badgerstore.ErrNoSpace); api.KindOf(err) != want {
+			t.Fatalf("failure %d: %v, want %s", i+1, err, want)
+		}
+	}
+}
 
 // A census counts what nobody can read as of the floor or later.
 func TestCensus(t *testing.T) {
