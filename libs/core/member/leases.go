@@ -30,8 +30,8 @@ const (
 // Leases knows what time is left to leases and to keys with a time to live of
 // their own, and proposes the end of what has run out.
 type Leases struct {
-	// Fits, if not nil, says whether there is space for an expiry. One that does not fit is tried again later.
-	Fits func(*command.Command) bool
+	// Space, if not nil, says whether there is space for an expiry. One that does not fit is tried again later.
+	Space interface{ Fits(*command.Command) bool }
 
 	clock   *lease.Clock
 	now     int64
@@ -120,7 +120,7 @@ func (l *Leases) expire(r *replica.Replica, now int64) {
 		return
 	}
 	for _, x := range expiries(l.due()) {
-		if l.Fits != nil && !l.Fits(x.command) {
+		if l.Space != nil && !l.Space.Fits(x.command) {
 			l.decided(x)
 			continue
 		}

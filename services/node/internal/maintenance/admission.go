@@ -30,7 +30,8 @@ func (s *Space) Admit(c *command.Command, entryBytes int) (int, error) {
 	return 0, nil
 }
 
-func (s *Space) fits(c *command.Command) bool { return s.raft.State().Fits(c, s.least()) }
+// Fits reports whether all voters have the space for a command that the node proposes itself.
+func (s *Space) Fits(c *command.Command) bool { return s.raft.State().Fits(c, s.least()) }
 
 // least combines the space of all voters.
 func (s *Space) least() mvcc.Space {

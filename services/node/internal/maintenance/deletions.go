@@ -17,7 +17,7 @@ func (s *Space) finishDeletions(ctx context.Context) {
 		pause = sweepEvery
 		step := s.raft.State().DeletionStep()
 		c := &command.Command{Op: &command.Command_BucketDelete{BucketDelete: step}}
-		if step == nil || !s.raft.Role().Serving || !s.fits(c) {
+		if step == nil || !s.raft.Role().Serving || !s.Fits(c) {
 			continue
 		}
 		entry, err := command.Encode(c, "", auth.System)

@@ -72,7 +72,7 @@ func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers) *Ta
 
 // Run returns when ctx has ended and all tasks have stopped.
 func (t *Tasks) Run(ctx context.Context) {
-	t.Space.raft.Do(func(m *member.Member) { m.Leases.Fits = t.Space.fits })
+	t.Space.raft.Do(func(m *member.Member) { m.Leases.Space = t.Space })
 	var wg sync.WaitGroup
 	for _, run := range []func(context.Context){t.Space.run, t.Space.announce, t.Space.sweep, t.Space.finishDeletions, t.keeper.run, t.reclaimer.run, t.digests.run} {
 		wg.Go(func() { run(ctx) })
