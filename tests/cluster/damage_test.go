@@ -144,6 +144,9 @@ func TestDigestDiffers(t *testing.T) {
 	stop(t, p)
 	divert(t, p)
 	p.Start()
+	if _, err := c.Client().Put(ctx, "/after", nil); err != nil {
+		t.Fatal(err)
+	}
 	awaitRebuilt(t, c, victim, 0)
 	if !strings.Contains(p.Log(), "differs from that of a majority") {
 		t.Error("it does not say why")

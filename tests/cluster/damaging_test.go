@@ -177,7 +177,7 @@ func divert(t *testing.T, p *harness.Process) {
 	}
 	meta = bytes.Clone(meta)
 	view.Close()
-	meta[len(meta)-1] ^= 1
+	meta[4+1+7*8] ^= 1 // the first byte of the digest
 	table := crc32.MakeTable(crc32.Castagnoli)
 	binary.BigEndian.PutUint32(meta, crc32.Update(crc32.Checksum([]byte("m"), table), table, meta[4:]))
 	err = s.State().Write([]store.Mutation{{Key: []byte("m"), Value: meta, TS: ts}})
