@@ -55,7 +55,7 @@ func startWithUsers(t *testing.T, o harness.Options) *harness.Cluster {
 	c.Until("users", func(ctx context.Context) bool {
 		_, err := cl.ChangeUsers(ctx, changes...)
 		switch kind := api.KindOf(err); {
-		case kind == api.KindTimeout: // the answer can get lost with the connection, which must log in
+		case kind == api.KindTimeout, kind == api.KindUnauthenticated, kind == api.KindUserExists: // the answer can get lost with the connection, which must log in
 			s, err := cl.AuthStatus(ctx)
 			return err == nil && s.Enabled
 		case err != nil && kind != api.KindUnavailable:
