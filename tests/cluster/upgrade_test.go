@@ -35,19 +35,25 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 	l := startLoad(t, c, 8)
 	l.await(c, 200)
 
+	timed := released == harness.ThirdRelease(t) // it has times, notes and retention rules
+
 	var untimed int64 // a revision from before the last node was upgraded
 	order := testseed.New(t).Perm(len(c.Nodes))
 	for _, step := range []struct {
 		node     int
 		programs string
 	}{{order[0], harness.Bin()}, {order[0], released}, {order[0], harness.Bin()}, {order[1], harness.Bin()}, {order[2], harness.Bin()}} {
-		checkNoteRefused(t, c, cl)
-		checkRetentionRefused(t, c, cl)
+		if !timed {
+			checkNoteRefused(t, c, cl)
+			checkRetentionRefused(t, c, cl)
+		}
 		before, err := cl.Put(ctx, "/kept/before", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		untimed = before.Revision
+		if !timed {
+			untimed = before.Revision
+		}
 		restartFrom(t, c.Nodes[step.node], step.programs)
 		c.Until("the node to answer reads", func(ctx context.Context) bool {
 			s := c.Status(ctx, cl, step.node)

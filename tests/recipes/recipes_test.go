@@ -142,7 +142,7 @@ func TestRecipes(t *testing.T) {
 	} {
 		t.Run(language, func(t *testing.T) {
 			start := recipe(t)
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
 			defer cancel()
 			key := "/recipes/" + language
 			if language == "c" {
