@@ -127,7 +127,7 @@ wait $waiting
 cat "$tmp/waiting"
 
 # -count=1, because Go's test cache does not know the programs that these tests start.
-phase integration "real processes" "\$GOTEST -count=1 -p 3 -parallel 4 $integration"
+phase integration "real processes" "\$GOTEST -count=1 -parallel 4 $integration"
 # One test for each kind of request and of recovery; all of them would take minutes longer.
 phase integration "real processes with users enabled" 'KVORUM_TEST_USERS=1 $GOTEST -count=1 -parallel 4 ./tests/cluster -run \
 	"^Test(Story|BadInput|Forms|Discovery|Batch|MsgID|Feed|Lease|KeyTTL|LockStory|Election|MoveLeader|GracefulStop|FanoutTakeover|\

@@ -15,7 +15,6 @@ import (
 
 // Who gets no answer is told why, as far as any node has said.
 func TestLostQuorumIsNamed(t *testing.T) {
-	t.Parallel()
 	c := harness.Start(t, harness.Options{})
 	ctx := bounded(t)
 	cl := c.ClientOf(0)

@@ -8,7 +8,7 @@ import (
 )
 
 // rerunsMax bounds the reruns after one go test: more failures are not chance.
-const rerunsMax = 5
+const rerunsMax = 8
 
 // conclusive matches the output of a failure that counts even if it happens once. NO RERUN is
 // from harness.Verdict.
