@@ -52,7 +52,9 @@ func (r *request) precheck(users *auth.View) error {
 		return nil
 	case *kvpb.AuthChangeRequest:
 		hashes := slices.ContainsFunc(wire.Logins(ask), func(l *kvpb.Login) bool { return l.Password != "" })
-		if users.OwnLogin(q.Principal, ask) != nil || q.MsgID != "" && !hashes {
+		// Enabling authentication closes the sender's connection, so its retry must get the original reply.
+		enables := slices.ContainsFunc(ask.Changes, func(c *kvpb.AuthChange) bool { return c.GetEnable() != nil })
+		if users.OwnLogin(q.Principal, ask) != nil || q.MsgID != "" && (enables || !hashes) {
 			return nil
 		}
 	}
