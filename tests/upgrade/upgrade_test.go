@@ -113,7 +113,7 @@ func published(c *harness.Cluster, cl *client.Client) {
 // run: they depend on elections and on time. Messages of errors are for people and
 // may become better.
 var (
-	varying = []string{api.HeaderTerm, api.HeaderEpoch, api.HeaderSequence, "Nats-Service-Error", api.HeaderTime, api.HeaderAuthor}
+	varying = []string{api.HeaderTerm, api.HeaderEpoch, api.HeaderSequence, "Nats-Service-Error", api.HeaderTime, api.HeaderAuthor, api.HeaderClusterUID}
 	epoch   = regexp.MustCompile(`"epoch":"[^"]*"`)
 )
 
