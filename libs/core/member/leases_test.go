@@ -205,7 +205,7 @@ func TestKeepAliveAgreesWithTheState(t *testing.T) {
 // An expiry for which there is no space is not proposed, and is tried again.
 func TestExpiryWaitsForSpace(t *testing.T) {
 	l, asked := newLeases(lease.New()), 0
-	l.Fits = func(*command.Command) bool { asked++; return false }
+	l.Space = fitsFunc(func(*command.Command) bool { asked++; return false })
 	l.applied(Applied{Timers: []mvcc.Timer{{Lease: 1, TTLMillis: 500, Generation: 7}}})
 	l.onRole(replica.Role{Term: 1, Leading: true, Serving: true})
 	for step := range int64(50) {
@@ -216,3 +216,7 @@ func TestExpiryWaitsForSpace(t *testing.T) {
 		t.Errorf("asked %d times, %d outstanding", asked, l.outstanding)
 	}
 }
+
+type fitsFunc func(*command.Command) bool
+
+func (f fitsFunc) Fits(c *command.Command) bool { return f(c) }
