@@ -24,7 +24,8 @@ func TestTwin(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	node.Start()
-	awaitVoters(t, c, c.Client(), 3)
+	cl := c.ClientOf(0)
+	c.Until("the node to be ready", func(ctx context.Context) bool { return c.Status(ctx, cl, 2).GetReady() })
 	args := node.Args()
 	for _, flag := range []string{"--listen", "--peer-listen", "--route-listen"} {
 		args = with(args, flag, "127.0.0.1:0")
@@ -40,7 +41,6 @@ func TestTwin(t *testing.T) {
 	peers := strings.ReplaceAll(node.Flag("--peers"), node.Flag("--peer-listen"), to[0])
 	node.With("--peers", peers, "--peer-listen", to[0], "--route-listen", to[1], "--listen", to[2], "--data-dir", dir)
 	node.Start()
-	cl := c.ClientOf(0)
 	c.Until("the members to know where it is", func(ctx context.Context) bool {
 		resp, err := cl.Members(ctx)
 		return err == nil && slices.ContainsFunc(resp.Members, func(m *client.Member) bool { return m.PeerAddress == to[0] && m.Reachable })
