@@ -141,6 +141,27 @@ func TestDeleteRetainedWithoutSpace(t *testing.T) {
 	}
 }
 
+// Deletes that begin below the quota raise the alarm themselves, before their copies use up the margin.
+func TestDeleteRetainedBelowTheQuota(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: []string{"--quota-bytes", "40000000"}})
+	f := newRetainedFill(t, c)
+	const keys = 30
+	for i := range keys {
+		if _, err := f.cl.Put(f.ctx, fmt.Sprint("/app/", i), f.value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i := range keys {
+		if _, err := f.cl.Delete(f.ctx, fmt.Sprint("/app/", i)); err != nil {
+			t.Fatalf("delete %d: %v", i, err)
+		}
+	}
+	if bytes := c.Status(f.ctx, f.cl, 0).GetStateBytes(); bytes == 0 || bytes > 56_000_000 {
+		t.Errorf("the state has %d bytes", bytes)
+	}
+}
+
 // Until all nodes are upgraded, copies cannot be postponed: so deletes that need them are refused.
 func TestDeleteRetainedWithoutSpaceDuringUpgrade(t *testing.T) {
 	c := harness.StartFrom(t, harness.ThirdRelease(t), harness.Options{NodeFlags: []string{"--quota-bytes", "20000000"}})

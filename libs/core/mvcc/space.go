@@ -136,6 +136,21 @@ func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 	return &command.Command{Op: &command.Command_Sweep{Sweep: sweep}}, nil
 }
 
+// Copies reports whether a command that adds no data may copy values into retention rules, leaving
+// out the keys of a lease.
+func (p *Published) Copies(c *command.Command) bool {
+	return p.rules.Len() > 0 && p.retentionCost(c).copies
+}
+
+// AlarmSweep returns the sweep that stops other commands from copying values, or nil if space is
+// not low or the state already says so.
+func (p *Published) AlarmSweep(s Space) *command.Command {
+	if !s.Low || p.rules.Len() == 0 || p.rules.Low() || p.Roster.GetVersion() < roster.Version4 {
+		return nil
+	}
+	return &command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{LowSpace: true}}}
+}
+
 // Uncopied returns the prefix of a rule that has yet to copy deleted values. Until it has, or they
 // are purged, compaction frees nothing that was deleted later.
 func (p *Published) Uncopied() (prefix string, ok bool) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
@@ -15,12 +16,15 @@ func (s *Space) Admit(c *command.Command, entryBytes int) (int, error) {
 		return 0, nil
 	}
 	p := s.raft.State()
+	if s.nearAlarm() && p.Copies(c) { // copies are much larger than their requests
+		s.check()
+	}
 	adds := s.quota.bytes > 0 && p.AddsData(c)
 	if adds && !s.quota.admit(entryBytes) {
 		return 0, s.refusal(p, true)
 	}
 	switch space := s.least(); {
-	case !p.Fits(c, space):
+	case !s.fits(p, c, space):
 		return 0, s.refusal(p, space.Low && p.AddsData(c))
 	case space.Low && c.GetPut() != nil && p.RemovingRules(): // the put of api.CompactionKey
 		return 0, api.Errorf(api.KindUnavailable, "the versions of a removed rule or bucket are still being deleted: try again%s", uncopied(p))
@@ -31,7 +35,27 @@ func (s *Space) Admit(c *command.Command, entryBytes int) (int, error) {
 }
 
 // Fits reports whether all voters have the space for a command that the node proposes itself.
-func (s *Space) Fits(c *command.Command) bool { return s.raft.State().Fits(c, s.least()) }
+func (s *Space) Fits(c *command.Command) bool { return s.fits(s.raft.State(), c, s.least()) }
+
+// fits also proposes a new alarm ahead of the command, which would copy values until the next
+// regular sweep.
+func (s *Space) fits(p *mvcc.Published, c *command.Command, space mvcc.Space) bool {
+	if sweep := p.AlarmSweep(space); sweep != nil && s.raft.Role().Serving && s.alarmProposed.Swap(p.Index) != p.Index {
+		entry, err := command.Encode(sweep, "", auth.System)
+		if err != nil {
+			s.Fail(err)
+			return false
+		}
+		s.raft.Submit(entry)
+	}
+	return p.Fits(c, space)
+}
+
+// nearAlarm reports whether this node has no alarm, but could reach one before the next check.
+func (s *Space) nearAlarm() bool {
+	room, _ := s.quota.left()
+	return !s.Alarm() && (room < nearBytes || s.Free() < s.MinFreeBytes+nearBytes)
+}
 
 // least combines the space of all voters.
 func (s *Space) least() mvcc.Space {

@@ -33,10 +33,11 @@ type Space struct {
 	quota  quota
 	others reports
 
-	applied      atomic.Uint64 // the state's index at the last check
-	alarmed      atomic.Bool   // at the last check
-	alarmChanged wait.Signal
-	sweepDue     wait.Signal // some voter's alarm has changed
+	applied       atomic.Uint64 // the state's index at the last check
+	alarmed       atomic.Bool   // at the last check
+	alarmProposed atomic.Uint64 // the state's index when an alarm was last proposed
+	alarmChanged  wait.Signal
+	sweepDue      wait.Signal // some voter's alarm has changed
 }
 
 // Wrote counts an admitted write that has succeeded.
