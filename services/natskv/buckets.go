@@ -80,13 +80,20 @@ func (r *request) setBucket(body []byte, update bool) (any, error) {
 func (r *request) deleteBucket([]byte) (any, error) {
 	for ask := (&kvpb.BucketDeleteRequest{Bucket: r.bucket}); ; {
 		var step kvpb.BucketPurgeResponse
-		if err := r.store.Call(r.ctx, r.to(api.SubjectBucketDelete, true), ask, &step); err != nil {
+		err := r.store.Call(r.ctx, r.to(api.SubjectBucketDelete, true), ask, &step)
+		// Once the first step has taken effect, the leader finishes the deletion.
+		if err != nil && (len(ask.From) == 0 || !r.bucketIsGone()) {
 			return nil, err
 		}
 		if ask.From = step.Next; len(step.Next) == 0 {
 			return jsapi.Success{Type: r.responseType(), Success: true}, nil
 		}
 	}
+}
+
+func (r *request) bucketIsGone() bool {
+	_, err := r.bucketInfo(nil)
+	return api.KindOf(err) == api.KindNotFound
 }
 
 func (r *request) purgeBucket(body []byte) (any, error) {
