@@ -88,11 +88,11 @@ func (c *consumer) run(created func(*jsapi.ConsumerInfo, error)) {
 	if err == nil {
 		err = c.serve()
 	}
+	if c.started.Load() && c.config.Ordered() && jsapi.ErrorOf(err).Has(jsapi.TooLarge) {
+		c.set.recordFailure(failureKey{identity: c.identity()}, err)
+	}
 	c.set.mu.Lock()
 	c.set.remove(c, err)
-	if c.started.Load() && c.config.Ordered() && jsapi.ErrorOf(err).Has(jsapi.TooLarge) && len(c.set.failed) < MaxPerNode {
-		c.set.failed[c.identity()] = failure{err, time.Now()}
-	}
 	c.set.mu.Unlock()
 	if !c.started.Load() {
 		created(nil, err)

@@ -63,7 +63,9 @@ func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
 	}
 	defer c.release()
 	if seen := c.config.StartSequence - 1; seen > c.replay.revision || c.set.Node.Lost(seen) {
-		return jsapi.ConsumerInvalid.Errorf("this store never had revision %d, so it was set up anew or restored: start a new watch", seen)
+		err := jsapi.ConsumerInvalid.Errorf("this store never had revision %d, so it was set up anew or restored: start a new watch", seen)
+		c.set.recordFailure(failureKey{c.identity(), c.config.StartSequence}, err)
+		return err
 	}
 	c.skipSeen(&p)
 	for _, e := range p.entries {

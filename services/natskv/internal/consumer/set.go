@@ -37,8 +37,6 @@ const (
 	pageBytes = 256 << 10
 	// auditEvery is how often idle consumers are checked against permissions and buckets.
 	auditEvery = time.Second
-	// failureKept is how long a client has to ask for the replacement of a failed consumer.
-	failureKept = 30 * time.Second
 	// inboxProcessChars is the length of the prefix that all inboxes of a process share.
 	inboxProcessChars = 12
 )
@@ -103,21 +101,14 @@ type Set struct {
 	byConnection map[string]int
 	byBucket     map[string]int
 	interest     map[failover.Inbox]bool // subscriptions on this server
-	// failed has the watches that met an entry too large for their link, until the client asks for
-	// the replacement. Its first page may end before that entry, so it could not find out by itself.
-	failed map[string]failure
-}
-
-type failure struct {
-	err error
-	at  time.Time
+	failed       map[failureKey]failure
 }
 
 // NewSet returns a set whose consumers end with ctx.
 func NewSet(ctx context.Context, o Options) *Set {
 	s := &Set{
 		Options: o, ctx: ctx, pages: make(chan struct{}, pagesMax), byID: map[ID]*consumer{}, byInbox: map[failover.Inbox]*consumer{},
-		byConnection: map[string]int{}, byBucket: map[string]int{}, interest: map[failover.Inbox]bool{}, failed: map[string]failure{},
+		byConnection: map[string]int{}, byBucket: map[string]int{}, interest: map[failover.Inbox]bool{}, failed: map[failureKey]failure{},
 	}
 	s.directory = failover.New(o.Internal, o.NodeName, func(w failover.Watch) {
 		s.mu.Lock()
@@ -155,7 +146,7 @@ func (s *Set) audit() {
 		}
 		s.Stats.Resumable.Store(int64(s.directory.Known()))
 		s.mu.Lock()
-		maps.DeleteFunc(s.failed, func(_ string, f failure) bool { return time.Since(f.at) > failureKept })
+		maps.DeleteFunc(s.failed, func(_ failureKey, f failure) bool { return time.Since(f.at) > failureKept })
 		all := slices.Collect(maps.Values(s.byID))
 		s.mu.Unlock()
 		for _, c := range all {
@@ -217,11 +208,8 @@ func (s *Set) add(c *consumer, created func(*jsapi.ConsumerInfo, error)) error {
 	id, config := c.id, &c.config
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.failed) > 0 && config.StartSequence > 0 {
-		if f, ok := s.failed[c.identity()]; ok {
-			delete(s.failed, c.identity())
-			return f.err
-		}
+	if err := s.earlierFailure(c); err != nil {
+		return err
 	}
 	switch {
 	case s.ctx.Err() != nil:

@@ -1,0 +1,33 @@
+package natskv
+
+import (
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// A client that retries a refused resume must not be accepted once this store has reached the
+// revision: it would miss the earlier writes.
+func TestResumeFromAnotherStoreStaysRefused(t *testing.T) {
+	t.Parallel()
+	c := start(t, harness.Options{Nodes: 1})
+	config := jetstream.KeyValueConfig{Bucket: "b"}
+	kv := bucketOf(t, connect(t, c.URLs[0]), config)
+	last := put(t, kv, "a", "1")
+	resume := jetstream.ResumeFromRevision(last + 3)
+	wantRefused := func() {
+		t.Helper()
+		if _, err := kv.WatchAll(bounded(t), resume); errorCode(err) != 10012 {
+			t.Fatalf("the resumed watch: %v", err)
+		}
+	}
+	wantRefused()
+	put(t, kv, "b", "2")
+	put(t, kv, "c", "3")
+	wantRefused()
+	wantRefused()
+	expect(t, watch(t, kv, ">", jetstream.ResumeFromRevision(last+1)), "b=2", "c=3", "current")
+	expect(t, watch(t, kv, ">"), "a=1", "b=2", "c=3", "current")
+}
