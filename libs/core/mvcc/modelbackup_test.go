@@ -13,6 +13,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -31,6 +32,11 @@ func (r *modelRun) beginBackup() {
 		return
 	}
 	revision := oneOf(r.generator, 0, max(p.Compacted, 1, p.Revision-r.Int64N(20)))
+	if revision != 0 && r.valuesMoved(p, revision) {
+		if _, err := gatherBackup(&kvpb.BackupRequest{Revision: revision}, func(bool) *Published { return p }, 1<<20); errors.Is(err, errValueMoved) {
+			return
+		}
+	}
 	base := backupPagesAt(r.t, p, revision, oneOf(r.generator, 1, 300, 1<<20))
 	last := base[len(base)-1]
 	if !last.LeasesJournaled {
@@ -39,6 +45,15 @@ func (r *modelRun) beginBackup() {
 	r.tell("  at revision %d", last.Revision)
 	r.backup = &modelBackup{base: base, last: last}
 	r.follow(withoutPrev(slices.Concat(r.model.events[last.Revision+1:]...)), false)
+}
+
+// valuesMoved reports whether a revision has deferred copies whose originals may be discarded by now.
+func (r *modelRun) valuesMoved(p *Published, revision int64) (moved bool) {
+	must(r.t, p.readRetained(revision, func(reader *retained.Reader) error {
+		moved = reader.Rules.Hold() != 0 && reader.Rules.Hold() < p.DiscardTS
+		return nil
+	}))
+	return moved
 }
 
 // follow adds new events and the new entries of the journal, as kvorum snapshot save --follow does.

@@ -101,7 +101,7 @@ func (l *liveRecords) Check() error { return l.src.spend(0) }
 
 // errValueMoved ends a read that is so old that the values it refers to have been copied, and
 // their originals compacted, since.
-var errValueMoved = api.Errorf(api.KindCompacted, "the state that was being read has been compacted: start again")
+var errValueMoved = api.Errorf(api.KindCompacted, "the state that was being read has been compacted: start again at a later revision")
 
 func (l *liveRecords) Value(key []byte, at store.TS) ([]byte, error) {
 	src, st := l.src, l.st
