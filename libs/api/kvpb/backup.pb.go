@@ -393,8 +393,8 @@ type JournalEntry struct {
 	Lease           *BackupLease `protobuf:"bytes,7,opt,name=lease,proto3" json:"lease,omitempty"`                                               // was granted, or without a time to live has ended
 	MarkerTtlMillis int64        `protobuf:"varint,8,opt,name=marker_ttl_millis,json=markerTtlMillis,proto3" json:"marker_ttl_millis,omitempty"` // of the marker that the revision left in a bucket
 	NoMarkers       bool         `protobuf:"varint,9,opt,name=no_markers,json=noMarkers,proto3" json:"no_markers,omitempty"`                     // the deletes of the revision left no markers in their bucket
-	Swept           bool         `protobuf:"varint,10,opt,name=swept,proto3" json:"swept,omitempty"`                                             // a sweep has removed retained versions that were due,
-	SweepContinues  bool         `protobuf:"varint,11,opt,name=sweep_continues,json=sweepContinues,proto3" json:"sweep_continues,omitempty"`     // and has left work for the next one
+	Swept           bool         `protobuf:"varint,10,opt,name=swept,proto3" json:"swept,omitempty"`                                             // a sweep has removed retained versions that were due
+	SweepContinues  bool         `protobuf:"varint,11,opt,name=sweep_continues,json=sweepContinues,proto3" json:"sweep_continues,omitempty"`     // the sweep or command has left work for the next sweep
 	Auth            *BackupAuth  `protobuf:"bytes,12,opt,name=auth,proto3" json:"auth,omitempty"`                                                // in the answer to a batch: the changes of users and roles
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

@@ -39,7 +39,7 @@ func checkEntries(p *kvpb.BackupPage) (*command.Command, error) {
 	}
 	e := p.Entry
 	if e.GetSwept() {
-		return &command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{}}}, nil
+		return sweepCommand(), nil
 	} else if len(e.GetCommand()) == 0 {
 		return nil, nil
 	}
@@ -51,6 +51,10 @@ func checkEntries(p *kvpb.BackupPage) (*command.Command, error) {
 		return nil, fmt.Errorf("the backup's journal entry %d: %w", e.Number, err)
 	}
 	return c, nil
+}
+
+func sweepCommand() *command.Command {
+	return &command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{}}}
 }
 
 // markingsOf returns, by revision, the markers that a page's deletes left in buckets, unless they
@@ -119,9 +123,9 @@ func (l *Loader) repeat(p *kvpb.BackupPage, c *command.Command) error {
 	if r := c.GetBucketPurge(); err == nil && r != nil && r.Keep == 0 && len(r.To) > 0 && !p.Entry.NoMarkers {
 		err = l.correctPurge(p, r)
 	}
-	for more := true; more && err == nil; {
+	for c != nil && err == nil {
 		err = l.entry(l.m.meta.index+1, 0, func(b *batch) (err error) {
-			more, err = b.repeat(c, p.Entry)
+			c, err = b.repeat(c, p.Entry)
 			return err
 		})
 	}
@@ -152,26 +156,28 @@ func (l *Loader) correctPurge(p *kvpb.BackupPage, r *kvpb.BucketPurgeRequest) er
 	return err
 }
 
-// repeat runs the command of a journal entry. more means that it must run again: the steps of a
-// purge, which then names the rest of its range, or of sweeps need not end where they did in the
-// cluster.
-func (b *batch) repeat(c *command.Command, e *kvpb.JournalEntry) (more bool, err error) {
+// repeat runs the command of a journal entry, and returns the command that must follow, if any.
+// Steps need not end where they did in the cluster: a purge continues with the rest of its range,
+// and sweeps continue if the cluster had no work left.
+func (b *batch) repeat(c *command.Command, e *kvpb.JournalEntry) (next *command.Command, err error) {
 	defer func(loading *command.Roster) { b.roster = loading }(b.roster)
 	b.roster = &command.Roster{Version: roster.Version3}
 	b.meta.time = max(b.meta.time, e.TimeNanos) // not timedSince: the restored cluster has no history before its own
 	b.stamp, b.repeating, b.bucketID = stamp{time: b.meta.time}, true, e.BucketId
 	resp, err := b.run(c)
 	if err != nil {
-		return false, err
+		return nil, err
 	} else if len(b.changes) > 0 {
-		return false, errors.New("it changes keys")
+		return nil, errors.New("it changes keys")
 	}
 	if purged, ok := resp.(*kvpb.PurgeResponse); ok && len(purged.Next) > 0 {
-		c.GetPurge().Key, more = purged.Next, true
+		c.GetPurge().Key, next = purged.Next, c
 	}
 	if purged, ok := resp.(*kvpb.BucketPurgeResponse); ok && len(purged.Next) > 0 {
-		c.GetBucketPurge().From, more = purged.Next, true
+		c.GetBucketPurge().From, next = purged.Next, c
 	}
-	err = b.commit()
-	return more || e.Swept && !e.SweepContinues && b.rules.Due(b.stamp.time, false), err
+	if err = b.commit(); next == nil && !e.SweepContinues && b.rules.Due(b.stamp.time, false) {
+		next = sweepCommand()
+	}
+	return next, err
 }

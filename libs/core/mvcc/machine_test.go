@@ -32,10 +32,6 @@ func purgeCommand(key, end []byte) *command.Command {
 	return &command.Command{Op: &command.Command_Purge{Purge: &kvpb.PurgeRequest{Key: key, RangeEnd: end}}}
 }
 
-func sweepCommand() *command.Command {
-	return &command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{}}}
-}
-
 func compactCommand(revision int64) *command.Command {
 	return &command.Command{Op: &command.Command_Compact{Compact: &kvpb.CompactRequest{Revision: revision}}}
 }

@@ -34,6 +34,8 @@ type modelRule struct {
 	bucket   *kvpb.Bucket // nil for an administrator's rule
 	lists    map[string]modelList
 	deleting bool
+	// changedInSweep: the policy changed while sweeps were under way, and a restore may keep what they had removed.
+	changedInSweep bool
 }
 
 // modelList counts versions of a key's history from the oldest.
@@ -103,14 +105,15 @@ func (m *model) kept(r *modelRule, key string) []modelVersion {
 func (m *model) age() {
 	for _, r := range m.rules {
 		for key, l := range r.lists {
-			l.expired = m.expire(r, key, max(l.gone, l.expired, l.purged))
+			l.expired = m.expire(r, key, max(l.gone, l.expired, l.purged), true)
 			r.lists[key] = l
 		}
 	}
 }
 
 // expire returns how many versions of a key the policy does not keep now, if from are gone already.
-func (m *model) expire(r *modelRule, key string, from int) int {
+// A marker that later versions follow may outlive its own TTL; earlierMarkers says that it does not.
+func (m *model) expire(r *modelRule, key string, from int, earlierMarkers bool) int {
 	all := m.history[key]
 	over := func(time, millis int64) bool { return millis > 0 && time+millis*1e6 <= m.now }
 	markerTTL := func(v modelVersion) int64 {
@@ -131,7 +134,7 @@ func (m *model) expire(r *modelRule, key string, from int) int {
 		if isDelete(v.Event) {
 			replaced = v.Kv.TimeNanos
 		}
-		if !over(replaced, r.ReplacedForMillis) && !over(cmp.Or(v.Kv.TimeNanos, replaced), r.MaxAgeMillis) && !over(v.Kv.TimeNanos, markerTTL(v)) {
+		if !over(replaced, r.ReplacedForMillis) && !over(cmp.Or(v.Kv.TimeNanos, replaced), r.MaxAgeMillis) && (!earlierMarkers || !over(v.Kv.TimeNanos, markerTTL(v))) {
 			break
 		}
 	}
@@ -151,6 +154,9 @@ func (m *model) setRule(name ruleName, p retained.Policy) *modelRule {
 				r.lists[key] = modelList{gone: n, purged: n}
 			}
 		}
+	}
+	for _, l := range r.lists {
+		r.changedInSweep = r.changedInSweep || l.gone > l.purged && p != r.Policy
 	}
 	r.Policy, m.rules[name] = p, r
 	return r

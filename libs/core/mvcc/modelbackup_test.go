@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"testing"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
@@ -32,7 +33,7 @@ func (r *modelRun) beginBackup() {
 		return
 	}
 	revision := oneOf(r.generator, 0, max(p.Compacted, 1, p.Revision-r.Int64N(20)))
-	if revision != 0 && r.valuesMoved(p, revision) {
+	if revision != 0 && valuesMoved(r.t, p, revision) {
 		if _, err := gatherBackup(&kvpb.BackupRequest{Revision: revision}, func(bool) *Published { return p }, 1<<20); errors.Is(err, errValueMoved) {
 			return
 		}
@@ -48,8 +49,8 @@ func (r *modelRun) beginBackup() {
 }
 
 // valuesMoved reports whether a revision has deferred copies whose originals may be discarded by now.
-func (r *modelRun) valuesMoved(p *Published, revision int64) (moved bool) {
-	must(r.t, p.readRetained(revision, func(reader *retained.Reader) error {
+func valuesMoved(t *testing.T, p *Published, revision int64) (moved bool) {
+	must(t, p.readRetained(revision, func(reader *retained.Reader) error {
 		moved = reader.Rules.Hold() != 0 && reader.Rules.Hold() < p.DiscardTS
 		return nil
 	}))

@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -30,10 +31,10 @@ func (r modelReader) observe() {
 				}
 				all := r.m.history[key]
 				gone := len(all) - len(got)
-				if gone < max(l.gone, l.purged) || gone > max(l.gone, l.purged, l.expired, l.purging) || settled && r.m.expire(rule, key, gone) > gone {
-					r.fatalf("rule %v %+v has %d versions of %q, settled %v; of these %d, %+v:\n%.200v", name, rule.Policy, len(got), key, settled, len(all), l, all)
+				if gone < max(l.gone, l.purged) || gone > max(l.gone, l.purged, l.expired, l.purging) || settled && r.m.expire(rule, key, gone, gone == 0) > gone {
+					r.fatalf("rule %v %+v has %d versions of %q, settled %v; of these %d, %+v:\n%.200v", name, rule.Policy, len(got), key, settled, len(all), l, all[max(min(gone, l.gone)-1, 0):])
 				}
-				if settled {
+				if settled && !rule.changedInSweep {
 					l.purging = gone
 				}
 				rule.lists[key] = modelList{gone: gone, expired: l.expired, purged: max(l.purged, min(gone, l.purging))}
@@ -261,6 +262,9 @@ func (r modelReader) bucketEntries(b *modelRule, ask *kvpb.BucketEntriesRequest)
 	var got []*kvpb.Event
 	for ask.Count = true; ; {
 		page, err := r.p.BucketEntries(ask)
+		if errors.Is(err, errValueMoved) && valuesMoved(r.t, r.p, ask.Revision) {
+			return
+		}
 		if err != nil || page.Count != int64(len(want)-len(got)) || page.BucketId != b.bucket.Id {
 			r.fatalf("entries %v: %.1000v, %v; want %d after %d", ask, page, err, len(want), len(got))
 		}
