@@ -3,6 +3,7 @@ package etcd
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"os/exec"
@@ -17,6 +18,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"golang.org/x/crypto/bcrypt"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -85,6 +89,30 @@ func TestNodesSpeak(t *testing.T) {
 	}
 	close(stop)
 	wait.Wait()
+}
+
+// Enabling authentication closes the connection that a follower's gateway has to the leader. The call
+// returns after that, or the next write could be cut off with an unknown outcome.
+func TestAuthEnableAtFollower(t *testing.T) {
+	c := harness.Start(t, harness.Options{Gateways: 3, Inside: true, OwnUsers: true})
+	ctx, leader := t.Context(), c.Leader()
+	conn, err := dial(c.Etcd[(leader+1)%3])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	auth := pb.NewAuthClient(conn)
+	hash := try(bcrypt.GenerateFromPassword([]byte("r"), bcrypt.MinCost)).must(t)
+	try(auth.UserAdd(ctx, &pb.AuthUserAddRequest{Name: "root", HashedPassword: base64.StdEncoding.EncodeToString(hash)}, grpc.WaitForReady(true))).must(t)
+	try(auth.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: "root", Role: "root"})).must(t)
+	try(auth.AuthEnable(ctx, &pb.AuthEnableRequest{})).must(t)
+	token := try(auth.Authenticate(ctx, &pb.AuthenticateRequest{Name: "root", Password: "r"})).must(t).Token
+	try(pb.NewKVClient(conn).Put(metadata.AppendToOutgoingContext(ctx, "token", token), &pb.PutRequest{Key: []byte("k")})).must(t)
+	for line := range strings.Lines(c.Nodes[leader].Log()) {
+		if strings.Contains(line, "operation=put") && strings.Contains(line, "about to close") {
+			t.Fatalf("the write used the anonymous connection: %s", line)
+		}
+	}
 }
 
 // etcdctl shows each node as itself, and saves what the last node has after the others are lost.

@@ -66,7 +66,8 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 	if m.Subject == api.SubjectFeedLeader && s.Raft.Role().Serving {
 		op = wire.FeedLeader
 	}
-	if op == nil {
+	// After enabling authentication, the gateway logs in to wait until its connection is no longer anonymous.
+	if op == nil || m.Subject == api.SubjectLogin {
 		return nil, nats.ErrNoResponders
 	}
 	r := s.newRequest(&nats.Msg{Subject: m.Subject, Reply: auth.Gateway, Header: m.Header, Data: m.Data}, op.Name)
