@@ -156,7 +156,7 @@ func Start(t testing.TB, o Options) *Cluster {
 	}
 	c.awaitReady(o.Fanouts > 0)
 	if o.programs == bin {
-		c.awaitVersion(o.Nodes)
+		c.AwaitVersion(o.Nodes, roster.Version)
 	}
 	if login != "" {
 		c.enableUsers()
@@ -211,15 +211,15 @@ func (c *Cluster) awaitReady(fanout bool) {
 	}
 }
 
-// awaitVersion waits until the initial members have applied the newest cluster version. A cluster
-// stays at an older one if a node stops before that.
-func (c *Cluster) awaitVersion(nodes int) {
+// AwaitVersion waits until the first nodes have applied a cluster version. A cluster stays at an
+// older one if a node stops before that.
+func (c *Cluster) AwaitVersion(nodes int, version uint64) {
 	c.t.Helper()
 	cl := c.Client()
 	defer cl.Close()
 	for i := range nodes {
-		c.Until("the newest cluster version", func(ctx context.Context) bool {
-			return c.Status(ctx, cl, i).GetClusterVersion() == roster.Version
+		c.Until("the cluster version", func(ctx context.Context) bool {
+			return c.Status(ctx, cl, i).GetClusterVersion() == version
 		})
 	}
 }

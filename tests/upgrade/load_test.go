@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -33,6 +34,10 @@ func TestUnderLoad(t *testing.T) {
 		for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 			t.Run(signal.String(), func(t *testing.T) {
 				c := harness.StartFrom(t, released, harness.Options{})
+				if released == harness.ThirdRelease(t) {
+					// Below its own version, it can only be returned to after a stop: see TestReplayOfOtherRows.
+					c.AwaitVersion(len(c.Nodes), roster.Version3)
+				}
 				l := &load{t: t, c: c}
 				l.restart(signal, harness.Bin(), 0)
 				l.restart(signal, released, 0)
