@@ -144,11 +144,9 @@ func (b *batch) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeRespon
 	if r.Keep == 0 {
 		err = b.deleteOwned(rule, from, end, drop, resp)
 	}
-	// Even a step that found nothing is recorded: a restore may have versions that a sweep had removed here.
-	old := b.roster.GetVersion() < roster.Version4
-	if resp.Revision = b.currentRevision(); resp.Purged > 0 || !old {
+	if resp.Revision = b.currentRevision(); resp.Purged > 0 {
 		done := proto.CloneOf(r)
-		if old { // see Loader.correctPurge
+		if b.roster.GetVersion() < roster.Version4 { // see Loader.correctPurge
 			stop = resp.Next
 		}
 		if stop != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // The model's retention rules. The machine removes versions in steps whose size is its own
@@ -34,8 +35,7 @@ type modelRule struct {
 	bucket   *kvpb.Bucket // nil for an administrator's rule
 	lists    map[string]modelList
 	deleting bool
-	// changedInSweep: the policy changed while sweeps were under way, and a restore may keep what they had removed.
-	changedInSweep bool
+	version3 bool // it existed in cluster version 3
 }
 
 // modelList counts versions of a key's history from the oldest.
@@ -43,7 +43,7 @@ type modelList struct {
 	gone    int // when the test last looked
 	expired int // may be gone, because the policy did not keep them at some time
 	purging int // may be gone, because the last command was a step of a purge
-	purged  int // must be gone, also after a restore
+	purged  int // must be gone
 }
 
 // modelStep is what the machine made of a step of a purge or of a bucket's deletion.
@@ -112,7 +112,7 @@ func (m *model) age() {
 }
 
 // expire returns how many versions of a key the policy does not keep now, if from are gone already.
-// A marker that later versions follow may outlive its own TTL; earlierMarkers says that it does not.
+// Without earlierMarkers, it ignores the TTL of a marker that later versions follow.
 func (m *model) expire(r *modelRule, key string, from int, earlierMarkers bool) int {
 	all := m.history[key]
 	over := func(time, millis int64) bool { return millis > 0 && time+millis*1e6 <= m.now }
@@ -145,7 +145,7 @@ func (m *model) expire(r *modelRule, key string, from int, earlierMarkers bool) 
 func (m *model) setRule(name ruleName, p retained.Policy) *modelRule {
 	r := m.rules[name]
 	if r == nil {
-		r = &modelRule{since: m.revision(), lists: map[string]modelList{}}
+		r = &modelRule{since: m.revision(), version3: m.roster.GetVersion() < roster.Version4, lists: map[string]modelList{}}
 		for key, all := range m.history {
 			if n := len(all); strings.HasPrefix(key, name.prefix) {
 				if m.current()[key] != nil {
@@ -154,9 +154,6 @@ func (m *model) setRule(name ruleName, p retained.Policy) *modelRule {
 				r.lists[key] = modelList{gone: n, purged: n}
 			}
 		}
-	}
-	for _, l := range r.lists {
-		r.changedInSweep = r.changedInSweep || l.gone > l.purged && p != r.Policy
 	}
 	r.Policy, m.rules[name] = p, r
 	return r

@@ -19,6 +19,7 @@ func (b *batch) retainer() *retained.Writer {
 		b.rules = b.retention.Rules
 	}
 	b.retention.Begin(b.src.ts, b.stamp.time)
+	b.retention.ExpireEarlierMarkers = b.repeating || b.roster.GetVersion() != roster.Version3 // a restore has no version yet
 	return b.retention
 }
 

@@ -79,7 +79,12 @@ func (w *Writer) dropFrom(l *list, d Drop) (dropped int64, done bool, err error)
 	if !d.Markers {
 		d.Keep = max(d.Keep, 1)
 	}
-	defer w.save(l)
+	defer func(first int64) {
+		if err == nil && w.mayExpose(l, first) {
+			err = w.scheduleOldest(l)
+		}
+		w.save(l)
+	}(l.first)
 	for ; l.rows() > 0 && l.length() > d.Keep; dropped++ {
 		if d.Before > 0 {
 			if v, err := w.at(l, 0); err != nil || v.Mod >= d.Before {

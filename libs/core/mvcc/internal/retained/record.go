@@ -28,7 +28,7 @@ func (w *Writer) Record(change *Version, m Marking) error {
 }
 
 func (w *Writer) record(l *list, change Version, m Marking) error {
-	r, wasDeleted := l.rule, l.deleted
+	r, wasDeleted, first := l.rule, l.deleted, l.first
 	keep, drops := r.Policy.Versions-1, int64(dropsPerWrite) // of the versions before the change
 	if r.Bucket && change.Deleted {
 		change.Purged, change.TTL = change.Purged || m.Purge, m.TTLMillis
@@ -48,7 +48,7 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 			return err
 		}
 	}
-	if wasDeleted { // the old marker now has the age limits of earlier versions
+	if wasDeleted || w.mayExpose(l, first) { // the old marker now has the age limits of earlier versions
 		if err := w.scheduleOldest(l); err != nil {
 			return err
 		}
@@ -197,6 +197,11 @@ func (w *Writer) countLive(r *Rule, v *Version, n int64) {
 		w.writeEmpty(stateKey)
 		r.Last = max(r.Last, v.Mod)
 	}
+}
+
+// mayExpose reports whether a list that began at first may now begin with a marker that has a TTL.
+func (w *Writer) mayExpose(l *list, first int64) bool {
+	return w.ExpireEarlierMarkers && l.rule.Bucket && l.first != first
 }
 
 // scheduleOldest moves the list's due time forward to the expiry of its oldest row.

@@ -32,6 +32,10 @@ const (
 // the batch.
 type Writer struct {
 	Reader
+	// ExpireEarlierMarkers applies the TTL of a marker that becomes the oldest version of its key.
+	// Cluster version 3 leaves it until the key is next trimmed.
+	ExpireEarlierMarkers bool
+
 	limits Limits
 	digest Digest
 
