@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -144,7 +145,7 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	wg.Go(func() { n.clients.ExplainRoutes(work) })
 	keyValue, err := n.startKeyValue() // first: a node that is ready serves this API too
 	if err != nil {
-		return err
+		return cmp.Or(context.Cause(work), err) // a failed replay cancels the start
 	}
 	wg.Go(keyValue)
 	withdraw, err := n.server.Start(&wg)
