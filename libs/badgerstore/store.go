@@ -266,7 +266,8 @@ func (s *Store) FreeBytes() (uint64, error) {
 // SpareBytes is FreeBytes plus half of the space for merges, which deletes may use: the merge that
 // frees what they have deleted writes less than it reads.
 func (s *Store) SpareBytes() (uint64, error) {
-	return s.opts.Space.Left(s.current().MergingBytes() / 2)
+	state := s.current()
+	return s.opts.Space.Left(state.MergingBytes()/2 + state.BufferedBytes())
 }
 
 // Pace is told how many bytes a scrub has just read, and may wait. An error

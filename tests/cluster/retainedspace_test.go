@@ -58,6 +58,18 @@ func (f *retainedFill) follow(refusal error, line string) {
 	command(f.t, harness.Bin(), strings.Join(f.c.URLs, ","), words[0], words[1:]...)
 }
 
+// deleteBucket compacts whenever the deletion is refused.
+func (f *retainedFill) deleteBucket() {
+	f.t.Helper()
+	f.c.Until("the bucket's deletion", func(ctx context.Context) bool {
+		err := f.cl.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "app"}, &kvpb.BucketPurgeResponse{})
+		if api.KindOf(err) == api.KindNoSpace {
+			f.follow(err, "defrag --compact")
+		}
+		return err == nil
+	})
+}
+
 // wantRoom waits until a large value is accepted, and checks that nothing else was lost.
 func (f *retainedFill) wantRoom() {
 	f.t.Helper()
@@ -179,9 +191,7 @@ func TestDeleteRetainedWithoutSpaceDuringUpgrade(t *testing.T) {
 		return api.KindOf(refusal) == api.KindNoSpace
 	})
 	f.follow(refusal, "retain PREFIX --remove")
-	if err := f.cl.Call(f.ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "app"}, &kvpb.BucketPurgeResponse{}); err != nil {
-		t.Fatal(err)
-	}
+	f.deleteBucket()
 	if _, err := f.cl.DeleteRange(f.ctx, client.Prefix("/app/")); err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ func (r *modelRun) fillDisk() {
 	if r.model.roster.Version < commandKinds["sweep"].version {
 		return
 	}
-	r.space = Space{Low: true, CopyBytes: oneOf[int64](r.generator, 0, 0, 5000), SpareBytes: 1 << 30}
+	r.space = Space{Low: true, CopyBytes: oneOf[int64](r.generator, 0, 0, 5000), SpareBytes: 1 << 30, DeleteBytes: 1 << 30}
 	if c := r.nextSweep(); c != nil {
 		r.entry(c)
 	}
@@ -33,7 +33,9 @@ func (r *modelRun) freeDisk() {
 	if r.space.Low && r.chance(30) {
 		others := len(r.operations)
 		for r.entry(purgeCommand([]byte{0}, []byte{0})); len(r.operations) > others; {
-			r.nextStep(others)
+			op := r.operations[others]
+			r.operations = r.operations[:others]
+			r.apply(&op.modelStep, 1, func() *command.Command { return op.next })
 		}
 		r.sweep()
 		if p := r.leader.m.Published(); p.DiscardTS != p.compactedTS {

@@ -17,6 +17,18 @@ type Space struct {
 	CopyBytes int64
 	// SpareBytes is what the markers of deletes and other small writes may take.
 	SpareBytes int64
+	// DeleteBytes is what the rows of deletes themselves may take. The quota does not limit them.
+	DeleteBytes int64
+	// Busy says that the commands in flight could copy more than CopyBytes.
+	Busy bool
+}
+
+// OverdraftBytes is how much deletes may write after each compaction, however full the disk is.
+const OverdraftBytes = 4 << 20
+
+// Covers reports whether the rows of a command fit in addition to others of so many bytes.
+func (s Space) Covers(c Cost, others int64) bool {
+	return (c.RuleBytes == 0 || c.RuleBytes+c.DeleteBytes+others <= s.SpareBytes) && (c.DeleteBytes == 0 || c.DeleteBytes+others <= s.DeleteBytes)
 }
 
 // exhausted reports whether only commands that help to free space are accepted.
@@ -63,24 +75,22 @@ func (p *Published) Fits(c *command.Command, s Space) bool {
 		return true
 	case s.Low && p.AddsData(c), s.exhausted() && !p.helps(c):
 		return false
-	case p.rules.Len() == 0:
-		return true
 	}
-	cost := p.retentionCost(c)
-	if s.Low {
+	cost := p.Cost(c)
+	if s.Low && p.rules.Len() > 0 {
 		keys, ok := p.leaseCost(c)
 		if !ok {
 			return false
 		}
 		cost.add(keys)
 	}
-	if cost.rowBytes > max(s.SpareBytes, 0) {
+	if !s.Covers(cost, 0) {
 		return false
 	}
 	// Version 3 cannot postpone copies. Space is measured at intervals, so several entries must fit.
 	const entries = 8
 	if s.Low && p.Roster.GetVersion() < roster.Version4 && s.CopyBytes < entries*int64(p.m.limits.retention.CopyBytes) {
-		return !cost.copies
+		return cost.CopyBytes == 0
 	}
 	return true
 }
@@ -119,7 +129,7 @@ func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 	var err error
 	switch limits := p.m.limits.retention; {
 	case p.Roster.GetVersion() >= roster.Version4:
-		if sweep.LowSpace = s.Low && p.rules.Len() > 0; sweep.LowSpace {
+		if sweep.LowSpace = (s.Low || s.Busy) && p.rules.Len() > 0; sweep.LowSpace {
 			sweep.CopyBytes = max(s.CopyBytes, 0)
 		}
 		due = due || sweep.LowSpace != p.rules.Low()
@@ -136,16 +146,10 @@ func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 	return &command.Command{Op: &command.Command_Sweep{Sweep: sweep}}, nil
 }
 
-// Copies reports whether a command that adds no data may copy values into retention rules, leaving
-// out the keys of a lease.
-func (p *Published) Copies(c *command.Command) bool {
-	return p.rules.Len() > 0 && p.retentionCost(c).copies
-}
-
-// AlarmSweep returns the sweep that stops other commands from copying values, or nil if space is
-// not low or the state already says so.
+// AlarmSweep returns the sweep that stops other commands from copying values, or nil if there is
+// room for that or the state already stops them.
 func (p *Published) AlarmSweep(s Space) *command.Command {
-	if !s.Low || p.rules.Len() == 0 || p.rules.Low() || p.Roster.GetVersion() < roster.Version4 {
+	if !s.Low && !s.Busy || p.rules.Len() == 0 || p.rules.Low() || p.Roster.GetVersion() < roster.Version4 {
 		return nil
 	}
 	return &command.Command{Op: &command.Command_Sweep{Sweep: &command.Sweep{LowSpace: true}}}

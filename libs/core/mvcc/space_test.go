@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	noRoomToCopy   = Space{Low: true, SpareBytes: 1 << 20}
-	exhaustedSpace = Space{Low: true}
+	noRoomToCopy   = Space{Low: true, SpareBytes: 1 << 20, DeleteBytes: 1 << 20}
+	exhaustedSpace = Space{Low: true, DeleteBytes: 1 << 20}
 )
 
 const spaceValueBytes = 2000
@@ -201,7 +201,10 @@ func TestFits(t *testing.T) {
 		}
 		for i := range 400 {
 			m.must(putCommand(fmt.Sprint("/b/", strings.Repeat("long", 500), i), nil))
+			m.must(putCommand(fmt.Sprint("/c/", strings.Repeat("long", 1000), i), nil))
 		}
+		m.must(spaceRule(api.CompactionKey, 2))
+		m.must(putCommand(api.CompactionKey, nil))
 		machines[version] = m
 	}
 	for name, c := range map[string]struct {
@@ -215,7 +218,9 @@ func TestFits(t *testing.T) {
 		"a higher limit":            {command: spaceRule("/a/", 6)},
 		"a value for compaction":    {command: putCommand(api.CompactionKey, []byte("v"))},
 		"more markers than fit":     {command: spaceDelete("/b/", "/b0")},
+		"more tombstones than fit":  {command: spaceDelete("/c/", "/c0")},
 		"a revision for compaction": {putCommand(api.CompactionKey, nil), true, true, true},
+		"the delete for compaction": {spaceDelete(api.CompactionKey, ""), true, true, true},
 		"a lower limit":             {spaceRule("/a/", 2), true, true, true},
 		"the removal of a rule":     {spaceRule("/a/", 0), true, true, true},
 		"a delete":                  {spaceDelete("leased", ""), true, true, true},

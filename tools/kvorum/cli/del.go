@@ -12,7 +12,7 @@ import (
 func delCommand() *command {
 	fs := flagSet()
 	prefix := fs.Bool("prefix", false, "delete all keys that begin with KEY, in one revision")
-	parts := fs.Bool("parts", false, "with --prefix: delete any number of keys, 10,000 per revision")
+	parts := fs.Bool("parts", false, "with --prefix: delete any number of keys, up to 10,000 per revision")
 	ifRevision := fs.Int64("if-revision", 0, "delete only if the key's mod revision is `N`")
 	prev := fs.Bool("prev", false, "print the deleted keys and values")
 	id := fs.String("id", "", "idempotency key: repeating the command with it deletes only once")
@@ -110,8 +110,11 @@ func covers(ctx context.Context, c *client.Client, span client.Span) (n int64, a
 	return in.Count, in.Count > 0 && in.Count == every.Count, nil
 }
 
-// partKeys is how many keys one step of --parts deletes.
-const partKeys = 10_000
+// One step of --parts deletes partKeys keys, or fewer of partBytes. Even a full disk has room for that.
+const (
+	partKeys  = 10_000
+	partBytes = 512 << 10
+)
 
 // deleteParts deletes the keys that a span has now, in steps that let others through.
 func (s *session) deleteParts(ctx context.Context, c *client.Client, span client.Span) (*client.DeleteResult, error) {
@@ -121,14 +124,14 @@ func (s *session) deleteParts(ctx context.Context, c *client.Client, span client
 		return nil, err
 	}
 	all := &client.DeleteResult{Revision: now.Revision}
-	first, last, seen := "", "", int64(0)
+	first, last, seen, bytes := "", "", 0, 0
 	step := func() error {
 		res, err := c.DeleteRange(ctx, client.Interval(first, last+"\x00"))
 		if err != nil {
 			return fmt.Errorf("after %d keys were deleted: %w", all.Deleted, err)
 		}
 		all.Revision, all.Deleted = res.Revision, all.Deleted+res.Deleted
-		first = ""
+		first, seen, bytes = "", 0, 0
 		fmt.Fprintf(s.Err, "kvorum: %d of %d keys deleted\n", all.Deleted, now.Count)
 		return nil
 	}
@@ -138,7 +141,7 @@ func (s *session) deleteParts(ctx context.Context, c *client.Client, span client
 			first = kv.Key
 		}
 		last = kv.Key
-		if seen++; seen%partKeys != 0 {
+		if seen, bytes = seen+1, bytes+len(kv.Key); seen < partKeys && bytes < partBytes {
 			return nil
 		}
 		return step()

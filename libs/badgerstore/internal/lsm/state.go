@@ -323,8 +323,11 @@ func (s *State) Bytes() (bytes uint64) {
 	for _, l := range s.db.Levels() {
 		bytes += uint64(l.Size)
 	}
-	return bytes + datadir.FileBytes(s.dir, ".mem") + uint64(s.pending.held())
+	return bytes + datadir.FileBytes(s.dir, ".mem") + s.BufferedBytes()
 }
+
+// BufferedBytes are the writes that wait for Badger.
+func (s *State) BufferedBytes() uint64 { return uint64(s.pending.held()) }
 
 // MergingBytes is how much more disk the state may take for a while: the new tables, and
 // what memory holds, are merged with the level below them, and removed once the result

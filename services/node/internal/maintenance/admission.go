@@ -9,29 +9,52 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// Admit refuses a write for which this node or another voter lacks disk space or quota. It returns
-// the bytes for Wrote.
-func (s *Space) Admit(c *command.Command, entryBytes int) (int, error) {
+// measureAboveBytes is the cost of a command before which a node that is short of space measures it anew.
+const measureAboveBytes = 256 << 10
+
+// Debit is what an admitted command may write. It counts against the space until Settle.
+type Debit struct{ grows, rows, copies int64 }
+
+// Admit refuses a write for which this node or another voter lacks disk space or quota.
+func (s *Space) Admit(c *command.Command, entryBytes int) (Debit, error) {
 	if c == nil {
-		return 0, nil
+		return Debit{}, nil
 	}
 	p := s.raft.State()
-	if s.nearAlarm() && p.Copies(c) { // copies are much larger than their requests
+	cost := p.Cost(c)
+	d := Debit{rows: cost.DeleteBytes + cost.RuleBytes, copies: cost.CopyBytes}
+	if d.rows+d.copies > measureAboveBytes && s.tight() {
 		s.check()
 	}
-	adds := s.quota.bytes > 0 && p.AddsData(c)
-	if adds && !s.quota.admit(entryBytes) {
-		return 0, s.refusal(p, true)
+	if s.quota.bytes > 0 && p.AddsData(c) {
+		if d.grows = int64(entryBytes); !s.quota.admit(entryBytes) {
+			return Debit{}, s.refusal(p, true)
+		}
 	}
+	others := s.rowsInFlight.Add(d.rows) - d.rows
+	s.copiesInFlight.Add(d.copies)
+	var err error
 	switch space := s.least(); {
 	case !s.fits(p, c, space):
-		return 0, s.refusal(p, space.Low && p.AddsData(c))
+		err = s.refusal(p, space.Low && p.AddsData(c))
+	case !space.Covers(cost, others):
+		err = api.Errorf(api.KindOverloaded, "the deletes in progress may need all the space that is left: try again")
 	case space.Low && c.GetPut() != nil && p.RemovingRules(): // the put of api.CompactionKey
-		return 0, api.Errorf(api.KindUnavailable, "the versions of a removed rule or bucket are still being deleted: try again%s", uncopied(p))
-	case adds:
-		return entryBytes, nil
+		err = api.Errorf(api.KindUnavailable, "the versions of a removed rule or bucket are still being deleted: try again%s", uncopied(p))
+	default:
+		return d, nil
 	}
-	return 0, nil
+	s.Settle(d, false)
+	return Debit{}, err
+}
+
+// Settle ends the debit of a command that has been answered.
+func (s *Space) Settle(d Debit, succeeded bool) {
+	if succeeded {
+		s.quota.wrote(int(d.grows))
+	}
+	s.rowsInFlight.Add(-d.rows)
+	s.copiesInFlight.Add(-d.copies)
 }
 
 // Fits reports whether all voters have the space for a command that the node proposes itself.
@@ -51,25 +74,26 @@ func (s *Space) fits(p *mvcc.Published, c *command.Command, space mvcc.Space) bo
 	return p.Fits(c, space)
 }
 
-// nearAlarm reports whether this node has no alarm, but could reach one before the next check.
-func (s *Space) nearAlarm() bool {
+// tight reports whether deletes could use up this node's space before the next check.
+func (s *Space) tight() bool {
 	room, _ := s.quota.left()
-	return !s.Alarm() && (room < nearBytes || s.Free() < s.MinFreeBytes+nearBytes)
+	return room < nearBytes || s.Free() < s.MinFreeBytes+nearBytes
 }
 
 // least combines the space of all voters.
 func (s *Space) least() mvcc.Space {
 	own := s.report()
-	space := mvcc.Space{Low: own.OverQuota, CopyBytes: own.CopyBytes, SpareBytes: own.SpareBytes}
+	space := mvcc.Space{Low: own.OverQuota, CopyBytes: own.CopyBytes, SpareBytes: own.SpareBytes, DeleteBytes: own.DeleteBytes}
 	for _, r := range s.others.all() {
 		space.Low = space.Low || r.OverQuota
 		if r.measured() || r.OverQuota {
 			space.CopyBytes = min(space.CopyBytes, r.CopyBytes)
 		}
 		if r.measured() {
-			space.SpareBytes = min(space.SpareBytes, r.SpareBytes)
+			space.SpareBytes, space.DeleteBytes = min(space.SpareBytes, r.SpareBytes), min(space.DeleteBytes, r.DeleteBytes)
 		}
 	}
+	space.Busy = s.copiesInFlight.Load() > max(space.CopyBytes, 0)
 	return space
 }
 
@@ -80,8 +104,9 @@ func (s *Space) refusal(p *mvcc.Published, addsData bool) error {
 		return api.Errorf(api.KindNoSpace, "%s, or free space: delete keys, purge the versions that retention rules and buckets keep "+
 			"(kvorum retain lists them; kvorum retain PREFIX --purge), %s%s", s.cause(), reclaim, uncopied(p))
 	}
-	return api.Errorf(api.KindNoSpace, "%s. This request would take space and free none. To free space, remove the retention rules and buckets "+
-		"that keep deleted keys (kvorum retain lists them; kvorum retain PREFIX --remove, nats kv del BUCKET), delete keys, %s", s.cause(), reclaim)
+	return api.Errorf(api.KindNoSpace, "%s. Even a delete takes space until it is compacted. To free space, remove the retention rules and buckets "+
+		"that keep deleted keys (kvorum retain lists them; kvorum retain PREFIX --remove, nats kv del BUCKET), delete fewer keys at a time "+
+		"(kvorum del --prefix --parts), %s and repeat", s.cause(), reclaim)
 }
 
 func uncopied(p *mvcc.Published) string {
@@ -109,5 +134,5 @@ func (s *Space) cause() string {
 			return overQuota(s.view.NameOf(id))
 		}
 	}
-	return "a node has too little space left for this request: delete fewer keys at a time"
+	return "a node has too little space left for this request"
 }

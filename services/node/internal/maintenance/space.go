@@ -33,15 +33,15 @@ type Space struct {
 	quota  quota
 	others reports
 
+	overdraft                    overdraft
+	rowsInFlight, copiesInFlight atomic.Int64 // the sums of all debits
+
 	applied       atomic.Uint64 // the state's index at the last check
 	alarmed       atomic.Bool   // at the last check
 	alarmProposed atomic.Uint64 // the state's index when an alarm was last proposed
 	alarmChanged  wait.Signal
 	sweepDue      wait.Signal // some voter's alarm has changed
 }
-
-// Wrote counts an admitted write that has succeeded.
-func (s *Space) Wrote(bytes int) { s.quota.wrote(bytes) }
 
 // Alarm reports whether this node lacks disk space or is over its quota.
 func (s *Space) Alarm() bool { return s.low.Load() || s.quota.over.Load() }
@@ -78,8 +78,9 @@ func (s *Space) checkDisk() {
 // has its space in reserve.
 func (s *Space) check() {
 	var applied uint64
+	var compacted int64
 	if s.raft.Started() {
-		applied = s.raft.State().Index
+		applied, compacted = s.raft.State().Index, s.raft.State().Compacted
 	}
 	free, err := s.store.FreeBytes()
 	spare, spareErr := s.store.SpareBytes()
@@ -98,6 +99,7 @@ func (s *Space) check() {
 		}
 	}
 	s.quota.sample(s.store.State().Bytes)
+	s.overdraft.sample(spare == 0, compacted, s.store.State().Bytes)
 	s.applied.Store(applied)
 	if alarm := s.Alarm(); s.alarmed.Swap(alarm) != alarm {
 		s.alarmChanged.Notify()
@@ -105,12 +107,14 @@ func (s *Space) check() {
 	}
 }
 
-// report returns this node's space as of the last check. Copies may use half of --min-free-bytes,
-// and take twice their size of it, because of merges.
+// report returns this node's space as of the last check. Copies may use half of --min-free-bytes.
+// Everything takes twice its size of the disk, because of merges.
 func (s *Space) report() report {
 	copyBytes, spare := s.quota.left()
+	disk := int64(s.spare.Load() / 2)
 	return report{
 		OverQuota: s.Alarm(), LowDisk: s.low.Load(), Applied: s.applied.Load(),
-		CopyBytes: min(copyBytes, (int64(s.Free())-int64(s.MinFreeBytes/2))/2), SpareBytes: min(spare, int64(s.spare.Load())),
+		CopyBytes: min(copyBytes, (int64(s.Free())-int64(s.MinFreeBytes/2))/2), SpareBytes: min(spare, disk),
+		DeleteBytes: max(disk, s.overdraft.left()),
 	}
 }

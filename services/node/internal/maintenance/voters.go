@@ -12,7 +12,7 @@ import (
 )
 
 // announceEvery is how often a node that is short of space tells the others what is left.
-const announceEvery = time.Second
+const announceEvery = 200 * time.Millisecond
 
 // report is a node's space, as it tells the others. Older releases send only OverQuota.
 type report struct {
@@ -20,9 +20,10 @@ type report struct {
 	OverQuota bool `json:"over_quota,omitempty"`
 	LowDisk   bool `json:"low_disk,omitempty"`
 	// Applied is the index of the state that was measured. The bytes are those of mvcc.Space.
-	Applied    uint64 `json:"applied,omitempty"`
-	CopyBytes  int64  `json:"copy_bytes,omitempty"`
-	SpareBytes int64  `json:"spare_bytes,omitempty"`
+	Applied     uint64 `json:"applied,omitempty"`
+	CopyBytes   int64  `json:"copy_bytes,omitempty"`
+	SpareBytes  int64  `json:"spare_bytes,omitempty"`
+	DeleteBytes int64  `json:"delete_bytes,omitempty"`
 }
 
 // measured reports whether the bytes are known.

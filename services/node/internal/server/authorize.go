@@ -23,7 +23,7 @@ func (s *Server) screen(r *request) {
 		s.refuse(r, err, func() { s.screen(r) })
 		return
 	}
-	if r.grows, err = s.Maintenance.Space.Admit(r.Parsed.Command, len(r.Parsed.Entry)); err != nil {
+	if r.debit, err = s.Maintenance.Space.Admit(r.Parsed.Command, len(r.Parsed.Entry)); err != nil {
 		s.authorize(r, func() { r.Fail(err) }) // it tells of keys and rules, and precheck lets some writes pass
 		return
 	}

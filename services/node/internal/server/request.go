@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
@@ -22,14 +23,14 @@ import (
 // request is one client's request, to be answered once.
 type request struct {
 	requestlog.Request
-	timeout    time.Duration // how long it may take, from Began on
-	deadline   int64         // of the node's clock: no later than that
-	forwarded  bool          // by another node, so it is not forwarded again
-	current    bool          // the node has caught up since it arrived, so a refusal is final
-	admitted   int           // bytes that it counts for: admission
-	grows      int           // by how many bytes it makes the store larger: quota
-	replyLimit int           // bytes that the reply's path carries, headers included; 0: those of the bus
-	part       part          // of a batch
+	timeout    time.Duration     // how long it may take, from Began on
+	deadline   int64             // of the node's clock: no later than that
+	forwarded  bool              // by another node, so it is not forwarded again
+	current    bool              // the node has caught up since it arrived, so a refusal is final
+	admitted   int               // bytes that it counts for: admission
+	debit      maintenance.Debit // what it may add to the store
+	replyLimit int               // bytes that the reply's path carries, headers included; 0: those of the bus
+	part       part              // of a batch
 	answered   atomic.Bool
 	local      chan *nats.Msg  // where the answer goes, if not to the bus; it has room for it
 	done       func(*nats.Msg) // or who is called with it
@@ -47,7 +48,7 @@ type responder struct {
 	// taken and answered count requests.
 	taken, answered atomic.Int64
 	writes          admission
-	wrote           func(bytes int)   // counts toward the quota
+	settle          func(d maintenance.Debit, succeeded bool)
 	audit           *requestlog.Audit // nil: nobody wants one
 	requests        *monitor.Requests
 	slow            *requestlog.Slow // nil: nobody wants to know
@@ -75,8 +76,8 @@ func (r *request) finish(a wire.Answer, err error) {
 	}
 	defer r.out.answered.Add(1)
 	r.out.writes.leave(r)
-	if err == nil && r.grows > 0 {
-		r.out.wrote(r.grows)
+	if r.debit != (maintenance.Debit{}) {
+		r.out.settle(r.debit, err == nil)
 	}
 	a, err = r.fit(a, err)
 	took := time.Since(r.Began)
