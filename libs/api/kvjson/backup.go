@@ -51,6 +51,7 @@ func (f fields) backup(m proto.Message) bool {
 		f.int64("marker_ttl_millis", &m.MarkerTtlMillis, filled)
 		f.bool("no_markers", &m.NoMarkers, filled)
 		f.bool("swept", &m.Swept, filled)
+		f.bool("sweep_continues", &m.SweepContinues, filled)
 		message(f, "auth", &m.Auth)
 	case *kvpb.BackupRule:
 		f.bytes("prefix", &m.Prefix, always)

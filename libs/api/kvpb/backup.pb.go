@@ -394,7 +394,8 @@ type JournalEntry struct {
 	MarkerTtlMillis int64        `protobuf:"varint,8,opt,name=marker_ttl_millis,json=markerTtlMillis,proto3" json:"marker_ttl_millis,omitempty"` // of the marker that the revision left in a bucket
 	NoMarkers       bool         `protobuf:"varint,9,opt,name=no_markers,json=noMarkers,proto3" json:"no_markers,omitempty"`                     // the deletes of the revision left no markers in their bucket
 	Swept           bool         `protobuf:"varint,10,opt,name=swept,proto3" json:"swept,omitempty"`                                             // a sweep has removed retained versions that were due
-	Auth            *BackupAuth  `protobuf:"bytes,11,opt,name=auth,proto3" json:"auth,omitempty"`                                                // in the answer to a batch: the changes of users and roles
+	SweepContinues  bool         `protobuf:"varint,11,opt,name=sweep_continues,json=sweepContinues,proto3" json:"sweep_continues,omitempty"`     // the sweep or command has left work for the next sweep
+	Auth            *BackupAuth  `protobuf:"bytes,12,opt,name=auth,proto3" json:"auth,omitempty"`                                                // in the answer to a batch: the changes of users and roles
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -495,6 +496,13 @@ func (x *JournalEntry) GetNoMarkers() bool {
 func (x *JournalEntry) GetSwept() bool {
 	if x != nil {
 		return x.Swept
+	}
+	return false
+}
+
+func (x *JournalEntry) GetSweepContinues() bool {
+	if x != nil {
+		return x.SweepContinues
 	}
 	return false
 }
@@ -929,7 +937,7 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\x10leases_journaled\x18! \x01(\bR\x0fleasesJournaled\"T\n" +
 	"\x0eBackupRevision\x12\x16\n" +
 	"\x06events\x18\x01 \x01(\x03R\x06events\x12*\n" +
-	"\adeletes\x18\x02 \x03(\v2\x10.kvorum.v1.EventR\adeletes\"\xf7\x02\n" +
+	"\adeletes\x18\x02 \x03(\v2\x10.kvorum.v1.EventR\adeletes\"\xa0\x03\n" +
 	"\fJournalEntry\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12#\n" +
@@ -943,8 +951,9 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\n" +
 	"no_markers\x18\t \x01(\bR\tnoMarkers\x12\x14\n" +
 	"\x05swept\x18\n" +
-	" \x01(\bR\x05swept\x12)\n" +
-	"\x04auth\x18\v \x01(\v2\x15.kvorum.v1.BackupAuthR\x04auth\"\xbe\x03\n" +
+	" \x01(\bR\x05swept\x12'\n" +
+	"\x0fsweep_continues\x18\v \x01(\bR\x0esweepContinues\x12)\n" +
+	"\x04auth\x18\f \x01(\v2\x15.kvorum.v1.BackupAuthR\x04auth\"\xbe\x03\n" +
 	"\n" +
 	"BackupRule\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x16\n" +

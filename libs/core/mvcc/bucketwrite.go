@@ -144,9 +144,11 @@ func (b *batch) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeRespon
 	if r.Keep == 0 {
 		err = b.deleteOwned(rule, from, end, drop, resp)
 	}
-	if resp.Revision = b.currentRevision(); resp.Purged > 0 {
+	// Even a step that found nothing is recorded: a restore may have versions that a sweep had removed here.
+	old := b.roster.GetVersion() < roster.Version4
+	if resp.Revision = b.currentRevision(); resp.Purged > 0 || !old {
 		done := proto.CloneOf(r)
-		if b.roster.GetVersion() < roster.Version4 { // see Loader.correctPurge
+		if old { // see Loader.correctPurge
 			stop = resp.Next
 		}
 		if stop != nil {

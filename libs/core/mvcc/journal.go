@@ -67,7 +67,10 @@ func (b *batch) journalEntry(c *command.Command, before int64, m retained.Markin
 	e := &kvpb.JournalEntry{
 		Revision: b.meta.revision, MadeRevision: made, TimeNanos: b.stamp.time, Lease: lease, MarkerTtlMillis: m.TTLMillis, NoMarkers: m.NoMarker,
 	}
-	if e.Swept = c.GetSweep() != nil; replayed(c) {
+	if e.Swept = c.GetSweep() != nil; b.roster.GetVersion() >= roster.Version4 && (e.Swept || replayed(c)) {
+		e.SweepContinues = b.rules.Due(b.stamp.time, false)
+	}
+	if replayed(c) {
 		e.Command, err = deterministic.Marshal(&command.Command{Op: c.Op})
 	}
 	return e, err

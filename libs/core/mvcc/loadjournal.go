@@ -158,7 +158,7 @@ func (l *Loader) correctPurge(p *kvpb.BackupPage, r *kvpb.BucketPurgeRequest) er
 
 // repeat runs the command of a journal entry, and returns the command that must follow, if any.
 // Steps need not end where they did in the cluster: a purge continues with the rest of its range,
-// and sweeps continue to their end, so that a restore has no version that the cluster had removed.
+// and sweeps continue if the cluster had no work left.
 func (b *batch) repeat(c *command.Command, e *kvpb.JournalEntry) (next *command.Command, err error) {
 	defer func(loading *command.Roster) { b.roster = loading }(b.roster)
 	b.roster = &command.Roster{Version: roster.Version3}
@@ -176,7 +176,7 @@ func (b *batch) repeat(c *command.Command, e *kvpb.JournalEntry) (next *command.
 	if purged, ok := resp.(*kvpb.BucketPurgeResponse); ok && len(purged.Next) > 0 {
 		c.GetBucketPurge().From, next = purged.Next, c
 	}
-	if err = b.commit(); next == nil && b.rules.Due(b.stamp.time, false) {
+	if err = b.commit(); next == nil && !e.SweepContinues && b.rules.Due(b.stamp.time, false) {
 		next = sweepCommand()
 	}
 	return next, err

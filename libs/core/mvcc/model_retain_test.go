@@ -43,7 +43,7 @@ type modelList struct {
 	gone    int // when the test last looked
 	expired int // may be gone, because the policy did not keep them at some time
 	purging int // may be gone, because the last command was a step of a purge
-	purged  int // must be gone
+	purged  int // must be gone, also after a restore
 }
 
 // modelStep is what the machine made of a step of a purge or of a bucket's deletion.

@@ -171,4 +171,9 @@ func (m *model) restore(to modelReader, bump int64) {
 		to.fatalf("the restored leases are %v, want %v", leases, m.leases)
 	}
 	m.leases = leases
+	for _, r := range m.rules {
+		for key, l := range r.lists { // sweeps that were under way may have got less far
+			r.lists[key] = modelList{gone: l.purged, purged: l.purged, expired: max(l.expired, l.gone)}
+		}
+	}
 }

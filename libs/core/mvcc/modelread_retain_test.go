@@ -34,7 +34,10 @@ func (r modelReader) observe() {
 				if gone < max(l.gone, l.purged) || gone > max(l.gone, l.purged, l.expired, l.purging) || settled && r.m.expire(rule, key, gone, !rule.version3) > gone {
 					r.fatalf("rule %v %+v has %d versions of %q, settled %v; of these %d, %+v:\n%.200v", name, rule.Policy, len(got), key, settled, len(all), l, all[max(min(gone, l.gone)-1, 0):])
 				}
-				rule.lists[key] = modelList{gone: gone, expired: l.expired, purged: gone}
+				if gone > l.gone {
+					l.purged = max(l.purged, min(gone, l.purging))
+				}
+				rule.lists[key] = modelList{gone: gone, expired: l.expired, purged: l.purged}
 			}
 		}
 		return nil

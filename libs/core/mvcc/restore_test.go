@@ -96,11 +96,9 @@ func TestRestoreEqualsOriginal(t *testing.T) {
 			text = strings.NewReplacer("K", fmt.Sprint(1+r.IntN(9)), " N", fmt.Sprint(" ", 1+r.IntN(3)), "/N", fmt.Sprint("/", r.IntN(4)),
 				" R", fmt.Sprint(" ", b.m.Published().Revision)).Replace(text)
 			b.now += 5e8
-			c := bucketCommand(t, text)
-			if b.apply(c); replayed(c) || c.GetSweep() != nil || n == 100 {
-				b.sweep() // as the leader does next, and the restore at once
-			}
+			b.apply(bucketCommand(t, text))
 			if n == 100 {
+				b.sweep()
 				base = b.backup()
 			}
 			if n%20 == 0 || strings.Contains(text, "purge") || strings.Contains(text, "bucket_delete") {
