@@ -19,7 +19,7 @@ import (
 )
 
 // fillWithLongKeys returns the keys under /app/ that it has put until there was no space.
-func (f *retainedFill) fillWithLongKeys() []string {
+func (f *retainedFill) fillWithLongKeys(opts ...client.WriteOption) []string {
 	keys := make([][]string, 50)
 	var wg sync.WaitGroup
 	for i := range keys {
@@ -29,7 +29,7 @@ func (f *retainedFill) fillWithLongKeys() []string {
 				for len(key) < 3000 {
 					key += rand.Text()
 				}
-				if _, err := f.cl.Put(f.ctx, key, nil); api.KindOf(err) == api.KindNoSpace {
+				if _, err := f.cl.Put(f.ctx, key, nil, opts...); api.KindOf(err) == api.KindNoSpace {
 					return
 				}
 				keys[i] = append(keys[i], key)
@@ -88,6 +88,28 @@ func TestDeleteLongKeysWithoutSpace(t *testing.T) {
 		t.Fatalf("deleting all at once: %v", refusal)
 	}
 	f.deleteAll()
+	f.follow(refusal, "defrag --compact")
+	f.wantRoom()
+}
+
+// The end of a lease deletes its keys in one revision. It waits until there is space for that.
+func TestEndLargeLeaseWithoutSpace(t *testing.T) {
+	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: smallDiskFlags(t)})
+	f := &retainedFill{t, bounded(t), c, c.Client(), make([]byte, 1_000_000)}
+	putPrecious(t, f.ctx, f.cl)
+	lease, err := f.cl.GrantLease(f.ctx, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.fillWithLongKeys(client.WithLease(lease.ID))
+	_, refusal := f.cl.RevokeLease(f.ctx, lease.ID)
+	if api.KindOf(refusal) != api.KindNoSpace {
+		t.Fatalf("the revocation: %v", refusal)
+	}
+	f.deleteAll()
+	if _, err := f.cl.RevokeLease(f.ctx, lease.ID); err != nil {
+		t.Fatal(err)
+	}
 	f.follow(refusal, "defrag --compact")
 	f.wantRoom()
 }

@@ -109,19 +109,20 @@ func (b *batch) deleteBucketFrom(in *storedBucket, from []byte, r *kvpb.BucketDe
 // nextDeletionStep returns the key at which the step after this one begins, or nil if this is the
 // last. Other steps remove the older entries of their keys too, so those count toward the limit.
 func (b *batch) nextDeletionStep(rule *retained.Rule, from, end []byte) (next []byte, err error) {
-	limit, keys, entries := b.m.limits.purgeKeys, 0, 0
+	limit, keys, entries, last := b.m.limits.purgeKeys, 0, 0, true
 	err = b.src.scan(from, end, false, func(i *item) (bool, error) {
-		if keys++; entries < limit {
+		weight := stepWeight(b.roster, i.key)
+		if keys, last = keys+weight, keys < limit; entries < limit {
 			rows, err := b.retainer().Rows(rule, i.key)
-			entries += 1 + int(rows)
+			entries += weight * (1 + int(rows))
 			return true, err
 		}
 		if next == nil {
 			next = bytes.Clone(i.key)
 		}
-		return keys <= limit, nil
+		return last, nil
 	})
-	if keys <= limit || b.repeating {
+	if last || b.repeating {
 		return nil, err
 	}
 	return next, err

@@ -169,11 +169,11 @@ func (b *batch) deleteOwned(rule *retained.Rule, from, end []byte, drop retained
 	b.marking = retained.Marking{NoMarker: true}
 	left := b.m.limits.purgeKeys
 	return b.src.scan(from, end, false, func(i *item) (bool, error) {
-		if left--; left < 0 {
+		if left <= 0 {
 			resp.Next = bytes.Clone(i.key)
 			return false, nil
 		}
-		if !drop.Match(i.key) {
+		if left -= stepWeight(b.roster, i.key); !drop.Match(i.key) {
 			return true, nil
 		}
 		rec, err := i.record()

@@ -239,7 +239,7 @@ func (r *modelRun) apply(step *modelStep, n int, draw func() *command.Command) {
 		if c.GetSweep() != nil && r.space.Low {
 			c = r.nextSweep()
 		}
-		if c == nil || c.BucketRequest() != nil && sweeping || r.unpredictable(c) || !before.Fits(c, r.space) {
+		if c == nil || c.BucketRequest() != nil && sweeping || r.unpredictable(c) || !fits(r.t, before, c, r.space) {
 			continue
 		}
 		sweeping = sweeping || c.GetSweep() != nil || c.GetBucketSet() != nil

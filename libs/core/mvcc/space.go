@@ -26,6 +26,12 @@ type Space struct {
 // OverdraftBytes is how much deletes may write after each compaction, however full the disk is.
 const OverdraftBytes = 4 << 20
 
+// scarceBytes is more than the rows of the largest delete take.
+const scarceBytes = 1 << 30
+
+// Scarce reports whether it is worth reading the keys of a command to know its cost.
+func (s Space) Scarce() bool { return s.Low || min(s.SpareBytes, s.DeleteBytes) < scarceBytes }
+
 // Covers reports whether the rows of a command fit in addition to others of so many bytes.
 func (s Space) Covers(c Cost, others int64) bool {
 	return (c.RuleBytes == 0 || c.RuleBytes+c.DeleteBytes+others <= s.SpareBytes) && (c.DeleteBytes == 0 || c.DeleteBytes+others <= s.DeleteBytes)
@@ -68,23 +74,12 @@ func anyOp(t *kvpb.TxnRequest, fn func(*kvpb.RequestOp) bool) bool {
 }
 
 // Fits reports whether a command other than a sweep may be proposed. It reads the store only when
-// space is low; what cannot be read does not fit.
-func (p *Published) Fits(c *command.Command, s Space) bool {
+// space is exhausted; what cannot be read does not fit.
+func (p *Published) Fits(c *command.Command, cost Cost, s Space) bool {
 	switch {
-	case c == nil || s == Space{}:
+	case s == Space{}:
 		return true
-	case s.Low && p.AddsData(c), s.exhausted() && !p.helps(c):
-		return false
-	}
-	cost := p.Cost(c)
-	if s.Low && p.rules.Len() > 0 {
-		keys, ok := p.leaseCost(c)
-		if !ok {
-			return false
-		}
-		cost.add(keys)
-	}
-	if !s.Covers(cost, 0) {
+	case s.Low && p.AddsData(c), s.exhausted() && !p.helps(c), !s.Covers(cost, 0):
 		return false
 	}
 	// Version 3 cannot postpone copies. Space is measured at intervals, so several entries must fit.

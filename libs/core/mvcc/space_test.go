@@ -178,6 +178,40 @@ func TestSweepsOfVersion3WaitForSpace(t *testing.T) {
 	}
 }
 
+func fits(t *testing.T, p *Published, c *command.Command, s Space) bool {
+	cost, err := p.Cost(c, s.Low)
+	must(t, err)
+	return p.Fits(c, cost, s)
+}
+
+// A step of a bucket's purge or deletion fits into the overdraft, however long the keys are.
+func TestBucketStepsOfLongKeys(t *testing.T) {
+	const keys = 1000
+	for _, text := range []string{`bucket_purge {bucket: "a"}`, `bucket_delete {bucket: "a"}`} {
+		m := newBucketMachine(t, defaultLimits)
+		m.must(bucketCommand(t, `bucket_set {name: "a" settings {history: 1}}`))
+		for i := range keys {
+			m.must(bucketCommand(t, fmt.Sprintf(`bucket_write {key: "/a/%04000d"}`, i)))
+		}
+		var purged int64
+		for c := bucketCommand(t, text); c != nil; {
+			cost, err := m.m.Published().Cost(c, true)
+			must(t, err)
+			answer, _ := m.must(c)
+			resp := answer.(*kvpb.BucketPurgeResponse)
+			if written := rowsPerDelete * 4000 * resp.Purged; written > cost.DeleteBytes || cost.DeleteBytes > OverdraftBytes {
+				t.Fatalf("%s: a step writes %d bytes, and costs %d", text, written, cost.DeleteBytes)
+			}
+			if purged, c = purged+resp.Purged, continued(c, resp.Next); len(resp.Next) == 0 {
+				c = nil
+			}
+		}
+		if purged != keys {
+			t.Errorf("%s has removed %d keys", text, purged)
+		}
+	}
+}
+
 func TestFits(t *testing.T) {
 	revoke := func(id int64) *command.Command {
 		return &command.Command{Op: &command.Command_LeaseRevoke{LeaseRevoke: &kvpb.LeaseRevokeRequest{Id: id}}}
@@ -199,9 +233,12 @@ func TestFits(t *testing.T) {
 			m.must(&command.Command{Op: &command.Command_LeaseGrant{LeaseGrant: &kvpb.LeaseGrantRequest{Id: int64(i + 1), TtlMillis: 60_000}}})
 			m.must(&command.Command{Op: &command.Command_Put{Put: &kvpb.PutRequest{Key: []byte(key), Lease: int64(i + 1)}}})
 		}
+		m.must(&command.Command{Op: &command.Command_LeaseGrant{LeaseGrant: &kvpb.LeaseGrantRequest{Id: 4, TtlMillis: 60_000}}})
 		for i := range 400 {
 			m.must(putCommand(fmt.Sprint("/b/", strings.Repeat("long", 500), i), nil))
-			m.must(putCommand(fmt.Sprint("/c/", strings.Repeat("long", 1000), i), nil))
+			long := fmt.Appendf(nil, "/c/%03d%s", i, strings.Repeat("long", 1000))
+			m.must(putCommand(string(long[:6]), nil))
+			m.must(&command.Command{Op: &command.Command_Put{Put: &kvpb.PutRequest{Key: long, Lease: 4}}})
 		}
 		m.must(spaceRule(api.CompactionKey, 2))
 		m.must(putCommand(api.CompactionKey, nil))
@@ -219,6 +256,9 @@ func TestFits(t *testing.T) {
 		"a value for compaction":    {command: putCommand(api.CompactionKey, []byte("v"))},
 		"more markers than fit":     {command: spaceDelete("/b/", "/b0")},
 		"more tombstones than fit":  {command: spaceDelete("/c/", "/c0")},
+		"a large revocation":        {command: revoke(4)},
+		"a large expiry":            {command: expire(&command.Expire{Lease: 4})},
+		"a few long keys":           {spaceDelete("/c/000", "/c/100"), true, true, true},
 		"a revision for compaction": {putCommand(api.CompactionKey, nil), true, true, true},
 		"the delete for compaction": {spaceDelete(api.CompactionKey, ""), true, true, true},
 		"a lower limit":             {spaceRule("/a/", 2), true, true, true},
@@ -237,7 +277,7 @@ func TestFits(t *testing.T) {
 		"the deletion of a user":    {changeUser(&kvpb.AuthChange{Change: &kvpb.AuthChange_DeleteUser{DeleteUser: &kvpb.NameOnly{}}}), true, true, true},
 	} {
 		v3, v4 := machines[roster.Version3].m.Published(), machines[roster.Version4].m.Published()
-		got := [...]bool{v3.Fits(c.command, noRoomToCopy), v4.Fits(c.command, noRoomToCopy), v4.Fits(c.command, exhaustedSpace), v3.Fits(c.command, Space{})}
+		got := [...]bool{fits(t, v3, c.command, noRoomToCopy), fits(t, v4, c.command, noRoomToCopy), fits(t, v4, c.command, exhaustedSpace), fits(t, v3, c.command, Space{})}
 		if want := [...]bool{c.low3, c.low, c.exhausted, true}; got != want {
 			t.Errorf("%s fits (version 3, version 4, exhausted, unlimited): %v, want %v", name, got, want)
 		}

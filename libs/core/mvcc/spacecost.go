@@ -5,11 +5,13 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// A delete writes rowsPerDelete rows for a key: the tombstone and the change. It writes up to
-// rowsPerRule into each rule that covers the key: the replaced version, the marker, the head, and
-// entries of the expiry queue and the index. Each has the key and about rowBytes more.
+// A delete writes rowsPerDelete rows for a key: the tombstone and the change; a key with a lease or
+// TTL has one more. It writes up to rowsPerRule into each rule that covers the key: the replaced
+// version, the marker, the head, and entries of the expiry queue and the index. Each has the key and
+// about rowBytes more.
 const (
 	rowsPerDelete = 2
 	rowsPerRule   = 6
@@ -18,120 +20,161 @@ const (
 
 // Cost estimates what a command writes for the keys that it deletes.
 type Cost struct {
-	// DeleteBytes are its own rows. Those of an expiry or a lease's end are left out: they cannot wait.
-	DeleteBytes int64
-	// RuleBytes are the rows of retention rules, without values.
-	RuleBytes int64
-	// CopyBytes is the most that it copies of values.
-	CopyBytes int64
+	DeleteBytes int64 // its own rows
+	RuleBytes   int64 // the rows of retention rules, without values
+	CopyBytes   int64 // the most that it copies of values
 }
 
-func (c *Cost) add(other Cost) {
-	*c = Cost{c.DeleteBytes + other.DeleteBytes, c.RuleBytes + other.RuleBytes, c.CopyBytes + other.CopyBytes}
+// deletionKind says what is written for a deleted key, apart from the rows of administrators' rules.
+type deletionKind struct {
+	rows                      int64
+	bucketMarker, bucketValue bool
 }
 
-// Cost needs only what is in memory, so it leaves out the keys of a lease.
-func (p *Published) Cost(c *command.Command) (cost Cost) {
-	l := &p.m.limits
-	pass := func(r *retained.Rule) { // a change of a rule does one step of its pass
-		if r != nil && r.Holding() {
-			cost.CopyBytes = int64(l.retention.CopyBytes)
-		}
-	}
+var (
+	plainDelete = deletionKind{rowsPerDelete, true, true}
+	revocation  = deletionKind{rowsPerDelete + 1, true, true}
+	expiration  = deletionKind{rowsPerDelete + 1, true, false}
+	bucketPurge = deletionKind{rows: rowsPerDelete}
+)
+
+// costing adds up the cost of one command.
+type costing struct {
+	Cost
+	p    *Published
+	scan bool
+	left int // keys that it may still delete
+	err  error
+}
+
+// Cost reads the keys of ranges and leases if scan is set. Otherwise it needs only what is in memory,
+// and leaves out their rows.
+func (p *Published) Cost(c *command.Command, scan bool) (Cost, error) {
+	k := costing{p: p, scan: scan, left: p.m.limits.deleteKeys}
 	switch op := c.Op.(type) {
 	case *command.Command_DeleteRange:
-		cost = p.deleteCost(op.DeleteRange.Key, op.DeleteRange.RangeEnd, l.deleteKeys, true)
+		k.deleteRange(op.DeleteRange)
 	case *command.Command_Txn:
 		anyOp(op.Txn, func(op *kvpb.RequestOp) bool {
 			if r := op.GetDeleteRange(); r != nil {
-				cost.add(p.deleteCost(r.Key, r.RangeEnd, l.deleteKeys, true))
+				k.deleteRange(r)
 			}
 			return false
 		})
+	case *command.Command_LeaseRevoke:
+		k.lease(op.LeaseRevoke.Id, revocation)
 	case *command.Command_Expire:
-		for _, k := range op.Expire.Keys {
-			cost.add(p.endCost(k.Key, true))
+		k.lease(op.Expire.Lease, expiration)
+		for _, expired := range op.Expire.Keys {
+			k.key(expired.Key, expiration)
 		}
 	case *command.Command_BucketWrite:
-		if r := op.BucketWrite; r.Operation != kvpb.BucketWriteRequest_PUT {
-			cost = p.deleteCost(r.Key, nil, 1, r.Operation != kvpb.BucketWriteRequest_PURGE)
+		if r := op.BucketWrite; r.Operation == kvpb.BucketWriteRequest_PURGE {
+			k.key(r.Key, bucketPurge)
+		} else if r.Operation != kvpb.BucketWriteRequest_PUT {
+			k.key(r.Key, plainDelete)
 		}
 	case *command.Command_BucketPurge:
-		cost = p.bucketCost(op.BucketPurge.Bucket)
+		k.bucketStep(op.BucketPurge.Bucket)
 	case *command.Command_BucketDelete:
-		cost = p.bucketCost(op.BucketDelete.Bucket)
+		k.bucketStep(op.BucketDelete.Bucket)
 	case *command.Command_BucketSet:
-		pass(p.rules.Find(api.BucketPrefix(op.BucketSet.Name), true))
+		k.pass(p.rules.Find(api.BucketPrefix(op.BucketSet.Name), true))
 	case *command.Command_Retain:
 		if op.Retain.Versions > 0 {
-			pass(p.rules.Find(string(op.Retain.Prefix), false))
+			k.pass(p.rules.Find(string(op.Retain.Prefix), false))
 		}
 	}
-	cost.CopyBytes = min(cost.CopyBytes, int64(l.retention.CopyBytes))
-	return cost
+	k.CopyBytes = min(k.CopyBytes, int64(p.m.limits.retention.CopyBytes))
+	return k.Cost, k.err
 }
 
-// endCost is that of one key whose TTL or lease ends. Of an expired one, a bucket keeps a marker but no value.
-func (p *Published) endCost(key []byte, expired bool) Cost {
-	return Cost{RuleBytes: p.deleteCost(key, nil, 1, true).RuleBytes, CopyBytes: p.deleteCost(key, nil, 1, !expired).CopyBytes}
+func (k *costing) key(key []byte, kind deletionKind) {
+	if string(key) == api.CompactionKey { // compaction must always be possible
+		return
+	}
+	row := int64(len(key)) + rowBytes
+	k.DeleteBytes += kind.rows * row
+	var buf [api.MaxNestedRules + 1]*retained.Rule
+	for _, r := range k.p.rules.Covering(buf[:0], key) {
+		if !r.Bucket || kind.bucketMarker {
+			k.RuleBytes += rowsPerRule * row
+		}
+		if r.Policy.Versions > 1 && (!r.Bucket || kind.bucketValue) {
+			k.CopyBytes += api.MaxRequestBytes
+		}
+	}
 }
 
-// bucketCost is that of one step of a bucket's purge or deletion. Nobody can make the step smaller,
-// so its own rows never count for more than the overdraft.
-func (p *Published) bucketCost(name string) Cost {
+func (k *costing) deleteRange(r *kvpb.DeleteRangeRequest) {
+	if len(r.RangeEnd) == 0 {
+		k.key(r.Key, plainDelete)
+		return
+	}
+	k.keys(r.Key, r.RangeEnd, plainDelete, func([]byte) int { return 1 })
+}
+
+// bucketStep adds one step of a bucket's purge or deletion.
+func (k *costing) bucketStep(name string) {
 	key, end := []byte(api.BucketPrefix(name)), []byte(api.BucketPrefix(name))
 	end[len(end)-1]++
-	cost := p.deleteCost(key, end, p.m.limits.purgeKeys, false)
-	cost.DeleteBytes = min(cost.DeleteBytes, OverdraftBytes/2)
-	return cost
+	k.left = k.p.m.limits.purgeKeys
+	k.keys(key, end, bucketPurge, func(key []byte) int { return stepWeight(k.p.Roster, key) })
 }
 
-// deleteCost is that of deleting at most maxKeys of a range. Without inBucket, a bucket's own rule
-// keeps no value of them.
-func (p *Published) deleteCost(key, end []byte, maxKeys int, inBucket bool) (cost Cost) {
-	if len(end) == 0 && string(key) == api.CompactionKey { // compaction must always be possible
-		return cost
+// keys adds the first keys of a range, until their weights reach k.left.
+func (k *costing) keys(key, end []byte, kind deletionKind, weight func(key []byte) int) {
+	if !k.scan && k.p.rules.Overlaps(key, end) {
+		k.CopyBytes += int64(k.p.m.limits.retention.CopyBytes)
 	}
-	_, bytes := p.estimateKeys(key, end, maxKeys)
-	cost.DeleteBytes = rowsPerDelete * bytes
-	p.rules.Overlapping(key, end, func(r *retained.Rule, key, end []byte) {
-		if r.Bucket && !inBucket {
-			return
-		}
-		keys, bytes := p.estimateKeys(key, end, maxKeys)
-		if cost.RuleBytes += rowsPerRule * bytes; r.Policy.Versions > 1 {
-			cost.CopyBytes += keys * api.MaxRequestBytes
-		}
-	})
-	return cost
-}
-
-// estimateKeys returns about how many keys a range has, up to maxKeys, and the bytes of one row for each.
-func (p *Published) estimateKeys(key, end []byte, maxKeys int) (keys, bytes int64) {
-	keys, bytes = 1, int64(len(key))
-	if len(end) > 0 {
-		// The first key of a segment stands for the length of all its keys.
-		p.segments.Ascend(&segment{first: string(key)}, func(g *segment) bool {
-			if !isOpenEnd(end) && g.first >= string(end) || keys >= int64(maxKeys) {
-				return false
-			}
-			keys, bytes = keys+g.keys, bytes+g.keys*int64(len(g.first))
-			return true
+	k.read(func(src *source) error {
+		return src.scan(key, end, false, func(i *item) (bool, error) {
+			k.key(i.key, kind)
+			k.left -= weight(i.key)
+			return k.left > 0, nil
 		})
-	}
-	return keys, bytes + keys*rowBytes
+	})
 }
 
-// leaseCost is that of the keys of the lease that a command ends, if any. It reads the store, and
-// returns false if that fails.
-func (p *Published) leaseCost(c *command.Command) (cost Cost, ok bool) {
-	id := c.GetExpire().GetLease() | c.GetLeaseRevoke().GetId()
-	if id == 0 {
-		return cost, true
+func (k *costing) lease(id int64, kind deletionKind) {
+	k.read(func(src *source) error {
+		r := rows{view: src.view}
+		l, found, err := r.lease(id)
+		if err != nil || !found {
+			return err
+		}
+		keys, err := r.attached(id, &l)
+		for _, key := range keys {
+			k.key(key, kind)
+		}
+		return err
+	})
+}
+
+// read calls fn with the newest state, if it may scan.
+func (k *costing) read(fn func(*source) error) {
+	if !k.scan || k.left <= 0 || k.err != nil {
+		return
 	}
-	info, err := p.Lease(id, true)
-	for _, key := range info.GetKeys() {
-		cost.add(p.endCost(key, c.GetExpire() != nil))
+	p, view, err := k.p.open()
+	if k.err = err; err == nil {
+		defer view.Close()
+		k.err = fn(p.current(view))
 	}
-	return cost, err == nil || api.KindOf(err) == api.KindLeaseNotFound
+}
+
+// pass adds the step of a rule's pass that a change of the rule does.
+func (k *costing) pass(r *retained.Rule) {
+	if r != nil && r.Holding() {
+		k.CopyBytes += int64(k.p.m.limits.retention.CopyBytes)
+	}
+}
+
+// stepWeight is how many keys one counts for in a step of a bucket's purge or deletion. That keeps
+// the step within OverdraftBytes.
+func stepWeight(r *command.Roster, key []byte) int {
+	if r.GetVersion() < roster.Version4 {
+		return 1
+	}
+	return 1 + len(key)/128
 }

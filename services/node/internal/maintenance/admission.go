@@ -2,6 +2,7 @@ package maintenance
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -9,33 +10,76 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// measureAboveBytes is the cost of a command before which a node that is short of space measures it anew.
-const measureAboveBytes = 256 << 10
+const (
+	// measureAboveBytes is the cost of a command before which a node that is short of space measures it anew.
+	measureAboveBytes = 256 << 10
+	// ownDebitFor is how long the node's own commands count as in flight.
+	ownDebitFor = time.Second
+	// postponeFor is how long a large lease without the space to end waits: reading its keys takes long.
+	postponeFor = 5 * time.Second
+)
 
 // Debit is what an admitted command may write. It counts against the space until Settle.
 type Debit struct{ grows, rows, copies int64 }
 
-// Admit refuses a write for which this node or another voter lacks disk space or quota.
-func (s *Space) Admit(c *command.Command, entryBytes int) (Debit, error) {
+// Admit refuses a write for which this node or another voter lacks disk space or quota. It reads
+// the keys that the write deletes only if permitted returns true.
+func (s *Space) Admit(c *command.Command, entryBytes int, permitted func() bool) (Debit, error) {
 	if c == nil {
 		return Debit{}, nil
 	}
 	p := s.raft.State()
-	cost := p.Cost(c)
-	d := Debit{rows: cost.DeleteBytes + cost.RuleBytes, copies: cost.CopyBytes}
-	if d.rows+d.copies > measureAboveBytes && s.tight() {
+	adds := s.quota.bytes > 0 && p.AddsData(c)
+	if adds && !s.quota.admit(entryBytes) {
+		return Debit{}, s.refusal(p, true)
+	}
+	cost, err := p.Cost(c, c.GetPut() == nil && s.least().Scarce() && permitted())
+	if err != nil {
+		return Debit{}, err
+	}
+	if cost.DeleteBytes+cost.RuleBytes+cost.CopyBytes > measureAboveBytes && s.tight() {
 		s.check()
 	}
-	if s.quota.bytes > 0 && p.AddsData(c) {
-		if d.grows = int64(entryBytes); !s.quota.admit(entryBytes) {
-			return Debit{}, s.refusal(p, true)
-		}
+	d, err := s.debit(p, c, cost)
+	if adds {
+		d.grows = int64(entryBytes)
 	}
+	return d, err
+}
+
+// Fits reports whether all voters have the space for a command that the node proposes itself.
+func (s *Space) Fits(c *command.Command) bool {
+	if !s.least().Scarce() {
+		return true
+	}
+	lease := c.GetExpire().GetLease()
+	if _, waits := s.postponed.Load(lease); waits {
+		return false
+	}
+	p := s.raft.State()
+	cost, err := p.Cost(c, true)
+	if err != nil {
+		return false
+	}
+	d, err := s.debit(p, c, cost)
+	if err == nil {
+		time.AfterFunc(ownDebitFor, func() { s.Settle(d, false) })
+	} else if lease != 0 && cost.DeleteBytes > measureAboveBytes {
+		s.postponed.Store(lease, nil)
+		time.AfterFunc(postponeFor, func() { s.postponed.Delete(lease) })
+	}
+	return err == nil
+}
+
+// debit counts a command as in flight, or refuses it.
+func (s *Space) debit(p *mvcc.Published, c *command.Command, cost mvcc.Cost) (_ Debit, err error) {
+	d := Debit{rows: cost.DeleteBytes + cost.RuleBytes, copies: cost.CopyBytes}
 	others := s.rowsInFlight.Add(d.rows) - d.rows
 	s.copiesInFlight.Add(d.copies)
-	var err error
-	switch space := s.least(); {
-	case !s.fits(p, c, space):
+	space := s.least()
+	s.proposeAlarm(p, space)
+	switch {
+	case !p.Fits(c, cost, space):
 		err = s.refusal(p, space.Low && p.AddsData(c))
 	case !space.Covers(cost, others):
 		err = api.Errorf(api.KindOverloaded, "the deletes in progress may need all the space that is left: try again")
@@ -57,21 +101,17 @@ func (s *Space) Settle(d Debit, succeeded bool) {
 	s.copiesInFlight.Add(-d.copies)
 }
 
-// Fits reports whether all voters have the space for a command that the node proposes itself.
-func (s *Space) Fits(c *command.Command) bool { return s.fits(s.raft.State(), c, s.least()) }
-
-// fits also proposes a new alarm ahead of the command, which would copy values until the next
-// regular sweep.
-func (s *Space) fits(p *mvcc.Published, c *command.Command, space mvcc.Space) bool {
-	if sweep := p.AlarmSweep(space); sweep != nil && s.raft.Role().Serving && s.alarmProposed.Swap(p.Index) != p.Index {
-		entry, err := command.Encode(sweep, "", auth.System)
-		if err != nil {
-			s.Fail(err)
-			return false
-		}
+// proposeAlarm stops commands from copying values now, and not only at the next regular sweep.
+func (s *Space) proposeAlarm(p *mvcc.Published, space mvcc.Space) {
+	sweep := p.AlarmSweep(space)
+	if sweep == nil || !s.raft.Role().Serving || s.alarmProposed.Swap(p.Index) == p.Index {
+		return
+	}
+	if entry, err := command.Encode(sweep, "", auth.System); err != nil {
+		s.Fail(err)
+	} else {
 		s.raft.Submit(entry)
 	}
-	return p.Fits(c, space)
 }
 
 // tight reports whether deletes could use up this node's space before the next check.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +36,7 @@ type Space struct {
 
 	overdraft                    overdraft
 	rowsInFlight, copiesInFlight atomic.Int64 // the sums of all debits
+	postponed                    sync.Map     // the ids of leases whose expiry waits
 
 	applied       atomic.Uint64 // the state's index at the last check
 	alarmed       atomic.Bool   // at the last check

@@ -18,12 +18,16 @@ import (
 
 // screen calls the request's handler, unless users and roles alone say that it is not permitted.
 func (s *Server) screen(r *request) {
-	err := r.precheck(s.Raft.State().Judge)
+	users := s.Raft.State().Judge
+	err := r.precheck(users)
 	if err != nil {
 		s.refuse(r, err, func() { s.screen(r) })
 		return
 	}
-	if r.debit, err = s.Maintenance.Space.Admit(r.Parsed.Command, len(r.Parsed.Entry)); err != nil {
+	permitted := func() bool {
+		return users == nil || users.PermitKeys(r.Parsed.Principal, auth.OfCommand(r.Parsed.Command)) == nil
+	}
+	if r.debit, err = s.Maintenance.Space.Admit(r.Parsed.Command, len(r.Parsed.Entry), permitted); err != nil {
 		s.authorize(r, func() { r.Fail(err) }) // it tells of keys and rules, and precheck lets some writes pass
 		return
 	}

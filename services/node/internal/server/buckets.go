@@ -16,7 +16,7 @@ func (s *Server) changeBucket(r *request) {
 		return
 	}
 	if ask, ok := r.Parsed.Ask.(*kvpb.BucketWriteRequest); ok && ask.Operation != kvpb.BucketWriteRequest_PUT {
-		if _, full := s.Maintenance.Space.Admit(anyPut, 0); full != nil {
+		if _, full := s.Maintenance.Space.Admit(anyPut, 0, nil); full != nil {
 			s.Raft.Read(deleteWhileFull{r, s, ask.Key, full}, r.deadline)
 			return
 		}

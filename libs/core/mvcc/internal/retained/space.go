@@ -32,17 +32,8 @@ func (w *Writer) skipValue(l *list) (bool, error) {
 // Holding reports whether the rule has values that are yet to be copied.
 func (r *Rule) Holding() bool { return r.hold != 0 }
 
-// Overlapping calls fn with each rule that covers a key of a range, and with the part that it covers.
-func (s *Rules) Overlapping(key, end []byte, fn func(r *Rule, key, end []byte)) {
-	keys := spanOf(key, end)
-	for _, r := range s.overlapping(keys) {
-		if part := keys.intersect(r.span()); part.single() {
-			fn(r, part.lower, nil)
-		} else {
-			fn(r, part.lower, part.end())
-		}
-	}
-}
+// Overlaps reports whether a rule covers a part of a request's range.
+func (s *Rules) Overlaps(key, end []byte) bool { return len(s.overlapping(spanOf(key, end))) > 0 }
 
 // CopiesWithin reports whether the next step of the passes is sure to copy no more than so many
 // bytes, when it is not told a limit.
