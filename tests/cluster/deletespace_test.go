@@ -135,14 +135,7 @@ func TestConcurrentDeletesBelowTheQuota(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: []string{"--quota-bytes", "80000000"}})
 	f := newRetainedFill(t, c)
-	var keys []string
-	for i := range 75 {
-		keys = append(keys, fmt.Sprint("/app/", i))
-		if _, err := f.cl.Put(f.ctx, keys[i], f.value); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := f.deleteAtOnce(keys); err != nil {
+	if err := f.deleteAtOnce(f.put(75)); err != nil {
 		t.Fatal(err)
 	}
 	c.Until("the alarm", func(ctx context.Context) bool {

@@ -36,6 +36,17 @@ func newRetainedFill(t *testing.T, c *harness.Cluster) *retainedFill {
 	return f
 }
 
+// put puts n keys that must fit, and returns them.
+func (f *retainedFill) put(n int) (keys []string) {
+	for i := range n {
+		keys = append(keys, fmt.Sprint("/app/", i))
+		if _, err := f.cl.Put(f.ctx, keys[i], f.value); err != nil {
+			f.t.Fatal(err)
+		}
+	}
+	return keys
+}
+
 // fill puts keys until there is no space, and returns their number and the error.
 func (f *retainedFill) fill() (int, error) {
 	for n := 0; ; n++ {
@@ -158,15 +169,9 @@ func TestDeleteRetainedBelowTheQuota(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: []string{"--quota-bytes", "40000000"}})
 	f := newRetainedFill(t, c)
-	const keys = 30
-	for i := range keys {
-		if _, err := f.cl.Put(f.ctx, fmt.Sprint("/app/", i), f.value); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for i := range keys {
-		if _, err := f.cl.Delete(f.ctx, fmt.Sprint("/app/", i)); err != nil {
-			t.Fatalf("delete %d: %v", i, err)
+	for _, key := range f.put(30) {
+		if _, err := f.cl.Delete(f.ctx, key); err != nil {
+			t.Fatalf("delete %s: %v", key, err)
 		}
 	}
 	if bytes := c.Status(f.ctx, f.cl, 0).GetStateBytes(); bytes == 0 || bytes > 56_000_000 {

@@ -23,10 +23,10 @@ type Space struct {
 	Busy bool
 }
 
-// OverdraftBytes is how much deletes may write after each compaction, however full the disk is.
-const OverdraftBytes = 4 << 20
+// DeleteAllowanceBytes is how much deletes may write after each compaction, however full the disk is.
+const DeleteAllowanceBytes = 4 << 20
 
-// scarceBytes is more than the rows of the largest delete take.
+// scarceBytes is about what the rows of the largest delete take, without those of rules.
 const scarceBytes = 1 << 30
 
 // Scarce reports whether it is worth reading the keys of a command to know its cost.

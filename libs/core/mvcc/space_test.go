@@ -184,7 +184,7 @@ func fits(t *testing.T, p *Published, c *command.Command, s Space) bool {
 	return p.Fits(c, cost, s)
 }
 
-// A step of a bucket's purge or deletion fits into the overdraft, however long the keys are.
+// A step of a bucket's purge or deletion fits into the allowance, however long the keys are.
 func TestBucketStepsOfLongKeys(t *testing.T) {
 	const keys = 1000
 	for _, text := range []string{`bucket_purge {bucket: "a"}`, `bucket_delete {bucket: "a"}`} {
@@ -199,7 +199,7 @@ func TestBucketStepsOfLongKeys(t *testing.T) {
 			must(t, err)
 			answer, _ := m.must(c)
 			resp := answer.(*kvpb.BucketPurgeResponse)
-			if written := rowsPerDelete * 4000 * resp.Purged; written > cost.DeleteBytes || cost.DeleteBytes > OverdraftBytes {
+			if written := rowsPerDelete * 4000 * resp.Purged; written > cost.DeleteBytes || cost.DeleteBytes > DeleteAllowanceBytes {
 				t.Fatalf("%s: a step writes %d bytes, and costs %d", text, written, cost.DeleteBytes)
 			}
 			if purged, c = purged+resp.Purged, continued(c, resp.Next); len(resp.Next) == 0 {

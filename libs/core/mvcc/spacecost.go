@@ -8,8 +8,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// A delete writes rowsPerDelete rows for a key: the tombstone and the change; a key with a lease or
-// TTL has one more. It writes up to rowsPerRule into each rule that covers the key: the replaced
+// A delete writes rowsPerDelete rows for a key: the tombstone and the change; the end of a lease or
+// TTL writes one more. It writes up to rowsPerRule into each rule that covers the key: the replaced
 // version, the marker, the head, and entries of the expiry queue and the index. Each has the key and
 // about rowBytes more.
 const (
@@ -171,7 +171,7 @@ func (k *costing) pass(r *retained.Rule) {
 }
 
 // stepWeight is how many keys one counts for in a step of a bucket's purge or deletion. That keeps
-// the step within OverdraftBytes.
+// the step within DeleteAllowanceBytes.
 func stepWeight(r *command.Roster, key []byte) int {
 	if r.GetVersion() < roster.Version4 {
 		return 1

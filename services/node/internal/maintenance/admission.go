@@ -13,38 +13,38 @@ import (
 const (
 	// measureAboveBytes is the cost of a command before which a node that is short of space measures it anew.
 	measureAboveBytes = 256 << 10
-	// ownDebitFor is how long the node's own commands count as in flight.
-	ownDebitFor = time.Second
+	// ownReservationFor is how long the node's own commands count as in flight.
+	ownReservationFor = time.Second
 	// postponeFor is how long a large lease without the space to end waits: reading its keys takes long.
 	postponeFor = 5 * time.Second
 )
 
-// Debit is what an admitted command may write. It counts against the space until Settle.
-type Debit struct{ grows, rows, copies int64 }
+// Reservation is what an admitted command may write. It counts against the space until Release.
+type Reservation struct{ grows, rows, copies int64 }
 
 // Admit refuses a write for which this node or another voter lacks disk space or quota. It reads
 // the keys that the write deletes only if permitted returns true.
-func (s *Space) Admit(c *command.Command, entryBytes int, permitted func() bool) (Debit, error) {
+func (s *Space) Admit(c *command.Command, entryBytes int, permitted func() bool) (Reservation, error) {
 	if c == nil {
-		return Debit{}, nil
+		return Reservation{}, nil
 	}
 	p := s.raft.State()
 	adds := s.quota.bytes > 0 && p.AddsData(c)
 	if adds && !s.quota.admit(entryBytes) {
-		return Debit{}, s.refusal(p, true)
+		return Reservation{}, s.refusal(p, true)
 	}
 	cost, err := p.Cost(c, c.GetPut() == nil && s.least().Scarce() && permitted())
 	if err != nil {
-		return Debit{}, err
+		return Reservation{}, err
 	}
 	if cost.DeleteBytes+cost.RuleBytes+cost.CopyBytes > measureAboveBytes && s.tight() {
 		s.check()
 	}
-	d, err := s.debit(p, c, cost)
+	r, err := s.reserve(p, c, cost)
 	if adds {
-		d.grows = int64(entryBytes)
+		r.grows = int64(entryBytes)
 	}
-	return d, err
+	return r, err
 }
 
 // Fits reports whether all voters have the space for a command that the node proposes itself.
@@ -61,9 +61,9 @@ func (s *Space) Fits(c *command.Command) bool {
 	if err != nil {
 		return false
 	}
-	d, err := s.debit(p, c, cost)
+	r, err := s.reserve(p, c, cost)
 	if err == nil {
-		time.AfterFunc(ownDebitFor, func() { s.Settle(d, false) })
+		time.AfterFunc(ownReservationFor, func() { s.Release(r, false) })
 	} else if lease != 0 && cost.DeleteBytes > measureAboveBytes {
 		s.postponed.Store(lease, nil)
 		time.AfterFunc(postponeFor, func() { s.postponed.Delete(lease) })
@@ -71,11 +71,11 @@ func (s *Space) Fits(c *command.Command) bool {
 	return err == nil
 }
 
-// debit counts a command as in flight, or refuses it.
-func (s *Space) debit(p *mvcc.Published, c *command.Command, cost mvcc.Cost) (_ Debit, err error) {
-	d := Debit{rows: cost.DeleteBytes + cost.RuleBytes, copies: cost.CopyBytes}
-	others := s.rowsInFlight.Add(d.rows) - d.rows
-	s.copiesInFlight.Add(d.copies)
+// reserve counts a command as in flight, or refuses it.
+func (s *Space) reserve(p *mvcc.Published, c *command.Command, cost mvcc.Cost) (_ Reservation, err error) {
+	r := Reservation{rows: cost.DeleteBytes + cost.RuleBytes, copies: cost.CopyBytes}
+	others := s.rowsInFlight.Add(r.rows) - r.rows
+	s.copiesInFlight.Add(r.copies)
 	space := s.least()
 	s.proposeAlarm(p, space)
 	switch {
@@ -86,19 +86,19 @@ func (s *Space) debit(p *mvcc.Published, c *command.Command, cost mvcc.Cost) (_ 
 	case space.Low && c.GetPut() != nil && p.RemovingRules(): // the put of api.CompactionKey
 		err = api.Errorf(api.KindUnavailable, "the versions of a removed rule or bucket are still being deleted: try again%s", uncopied(p))
 	default:
-		return d, nil
+		return r, nil
 	}
-	s.Settle(d, false)
-	return Debit{}, err
+	s.Release(r, false)
+	return Reservation{}, err
 }
 
-// Settle ends the debit of a command that has been answered.
-func (s *Space) Settle(d Debit, succeeded bool) {
+// Release ends the reservation of a command that has been answered.
+func (s *Space) Release(r Reservation, succeeded bool) {
 	if succeeded {
-		s.quota.wrote(int(d.grows))
+		s.quota.wrote(int(r.grows))
 	}
-	s.rowsInFlight.Add(-d.rows)
-	s.copiesInFlight.Add(-d.copies)
+	s.rowsInFlight.Add(-r.rows)
+	s.copiesInFlight.Add(-r.copies)
 }
 
 // proposeAlarm stops commands from copying values now, and not only at the next regular sweep.

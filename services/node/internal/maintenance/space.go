@@ -34,8 +34,8 @@ type Space struct {
 	quota  quota
 	others reports
 
-	overdraft                    overdraft
-	rowsInFlight, copiesInFlight atomic.Int64 // the sums of all debits
+	allowance                    allowance
+	rowsInFlight, copiesInFlight atomic.Int64 // the sums of all reservations
 	postponed                    sync.Map     // the ids of leases whose expiry waits
 
 	applied       atomic.Uint64 // the state's index at the last check
@@ -101,7 +101,7 @@ func (s *Space) check() {
 		}
 	}
 	s.quota.sample(s.store.State().Bytes)
-	s.overdraft.sample(spare == 0, compacted, s.store.State().Bytes)
+	s.allowance.sample(spare == 0, compacted, s.store.State().Bytes)
 	s.applied.Store(applied)
 	if alarm := s.Alarm(); s.alarmed.Swap(alarm) != alarm {
 		s.alarmChanged.Notify()
@@ -117,6 +117,6 @@ func (s *Space) report() report {
 	return report{
 		OverQuota: s.Alarm(), LowDisk: s.low.Load(), Applied: s.applied.Load(),
 		CopyBytes: min(copyBytes, (int64(s.Free())-int64(s.MinFreeBytes/2))/2), SpareBytes: min(spare, disk),
-		DeleteBytes: max(disk, s.overdraft.left()),
+		DeleteBytes: max(disk, s.allowance.left()),
 	}
 }

@@ -27,7 +27,7 @@ func (s *Server) screen(r *request) {
 	permitted := func() bool {
 		return users == nil || users.PermitKeys(r.Parsed.Principal, auth.OfCommand(r.Parsed.Command)) == nil
 	}
-	if r.debit, err = s.Maintenance.Space.Admit(r.Parsed.Command, len(r.Parsed.Entry), permitted); err != nil {
+	if r.reservation, err = s.Maintenance.Space.Admit(r.Parsed.Command, len(r.Parsed.Entry), permitted); err != nil {
 		s.authorize(r, func() { r.Fail(err) }) // it tells of keys and rules, and precheck lets some writes pass
 		return
 	}

@@ -23,18 +23,18 @@ import (
 // request is one client's request, to be answered once.
 type request struct {
 	requestlog.Request
-	timeout    time.Duration     // how long it may take, from Began on
-	deadline   int64             // of the node's clock: no later than that
-	forwarded  bool              // by another node, so it is not forwarded again
-	current    bool              // the node has caught up since it arrived, so a refusal is final
-	admitted   int               // bytes that it counts for: admission
-	debit      maintenance.Debit // what it may add to the store
-	replyLimit int               // bytes that the reply's path carries, headers included; 0: those of the bus
-	part       part              // of a batch
-	answered   atomic.Bool
-	local      chan *nats.Msg  // where the answer goes, if not to the bus; it has room for it
-	done       func(*nats.Msg) // or who is called with it
-	out        *responder
+	timeout     time.Duration           // how long it may take, from Began on
+	deadline    int64                   // of the node's clock: no later than that
+	forwarded   bool                    // by another node, so it is not forwarded again
+	current     bool                    // the node has caught up since it arrived, so a refusal is final
+	admitted    int                     // bytes that it counts for: admission
+	reservation maintenance.Reservation // what it may add to the store
+	replyLimit  int                     // bytes that the reply's path carries, headers included; 0: those of the bus
+	part        part                    // of a batch
+	answered    atomic.Bool
+	local       chan *nats.Msg  // where the answer goes, if not to the bus; it has room for it
+	done        func(*nats.Msg) // or who is called with it
+	out         *responder
 	// later, if not nil, gets the result of a command that succeeded. It answers, or calls Done again.
 	later func(mvcc.Result)
 }
@@ -48,7 +48,7 @@ type responder struct {
 	// taken and answered count requests.
 	taken, answered atomic.Int64
 	writes          admission
-	settle          func(d maintenance.Debit, succeeded bool)
+	release         func(r maintenance.Reservation, succeeded bool)
 	audit           *requestlog.Audit // nil: nobody wants one
 	requests        *monitor.Requests
 	slow            *requestlog.Slow // nil: nobody wants to know
@@ -76,8 +76,8 @@ func (r *request) finish(a wire.Answer, err error) {
 	}
 	defer r.out.answered.Add(1)
 	r.out.writes.leave(r)
-	if r.debit != (maintenance.Debit{}) {
-		r.out.settle(r.debit, err == nil)
+	if r.reservation != (maintenance.Reservation{}) {
+		r.out.release(r.reservation, err == nil)
 	}
 	a, err = r.fit(a, err)
 	took := time.Since(r.Began)

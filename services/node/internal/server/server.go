@@ -72,7 +72,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 	s.out = responder{
 		node: o.Data.Name, stats: natsbus.NewStats(routing.Endpoints()), term: func() uint64 { return o.Raft.Role().Term },
 		uid:     func() string { return o.Raft.State().Roster.GetUid() },
-		damaged: func(err error) { o.Fail(cluster.Damaged(err)) }, settle: o.Maintenance.Space.Settle,
+		damaged: func(err error) { o.Fail(cluster.Damaged(err)) }, release: o.Maintenance.Space.Release,
 		writes: admission{by: map[string]int{}}, audit: o.Audit, requests: o.Requests, slow: o.Slow,
 	}
 	s.router, err = routing.New(o.Data.Name, o.Clients, s)

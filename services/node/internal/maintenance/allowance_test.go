@@ -6,8 +6,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-func TestOverdraft(t *testing.T) {
-	var o overdraft
+func TestAllowance(t *testing.T) {
+	var o allowance
 	for _, step := range []struct {
 		name      string
 		exhausted bool
@@ -25,7 +25,7 @@ func TestOverdraft(t *testing.T) {
 		{"space is back", false, 2, 4400, 0},
 	} {
 		o.sample(step.exhausted, step.compacted, func() uint64 { return step.size })
-		if used := mvcc.OverdraftBytes - o.left(); used != step.used {
+		if used := mvcc.DeleteAllowanceBytes - o.left(); used != step.used {
 			t.Errorf("%s: %d bytes are used, want %d", step.name, used, step.used)
 		}
 	}
