@@ -27,10 +27,12 @@ func TestFormatFollowsTheRoster(t *testing.T) {
 	version4.Roster = &command.Roster{Version: 4, Members: rostered.Roster.Members, Uid: "00ff"}
 	version5 := rostered
 	version5.Roster = &command.Roster{Version: 5, Members: rostered.Roster.Members, Uid: "00ff"}
+	version6 := rostered
+	version6.Roster = &command.Roster{Version: 6, Members: rostered.Roster.Members, Uid: "00ff"}
 	for _, c := range []struct {
 		m    joining.Membership
 		want string
-	}{{oldMember, `{"format":2,`}, {rostered, `{"format":3,`}, {version2, `{"format":4,`}, {version3, `{"format":5,`}, {version4, `{"format":6,`}, {version5, `{"format":7,`}} {
+	}{{oldMember, `{"format":2,`}, {rostered, `{"format":3,`}, {version2, `{"format":4,`}, {version3, `{"format":5,`}, {version4, `{"format":6,`}, {version5, `{"format":7,`}, {version6, `{"format":8,`}} {
 		ok(t, s.SetMembership(c.m))
 		raw, err := os.ReadFile(filepath.Join(cfg.Dir, "IDENTITY"))
 		ok(t, err)

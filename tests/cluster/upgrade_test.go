@@ -95,13 +95,13 @@ func refuses(t *testing.T, c *harness.Cluster, released string) {
 	p := c.Nodes[0]
 	c.Until("the new cluster version", func(context.Context) bool {
 		identity, err := os.ReadFile(filepath.Join(p.Flag("--data-dir"), "IDENTITY"))
-		return err == nil && strings.Contains(string(identity), `"format":7`)
+		return err == nil && strings.Contains(string(identity), `"format":8`)
 	})
 	p.Signal(syscall.SIGTERM)
 	p.Wait()
 	p.From(released)
 	p.Start()
-	if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "format 7") {
+	if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "format 8") {
 		t.Errorf("the released program ends with code %d on newer data", code)
 	}
 	p.From(harness.Bin())

@@ -27,6 +27,10 @@ const Version4 = 4
 // api.MaxRequestBytes.
 const Version5 = 5
 
+// Version6 is the cluster version that introduced quotas, limits of users, the minimum lifetime of message
+// ids, and deletes of large ranges.
+const Version6 = 6
+
 // Require returns an error of kind unavailable if r has a lower version than a feature
 // needs. feature is the subject of the message, such as "a note".
 func Require(r *command.Roster, version uint32, feature string) error {
