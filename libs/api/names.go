@@ -93,6 +93,9 @@ const (
 	// HeaderTimeout is how long the client waits for the answer, from the request's
 	// arrival on.
 	HeaderTimeout = "Request-Timeout"
+	// HeaderSender names the connection for which a proxy sends the request. It counts while
+	// authentication is disabled.
+	HeaderSender = "Request-Sender"
 	// HeaderToken is the token of the user for whom a gateway asks.
 	HeaderToken = "Kv-Token"
 )

@@ -5,6 +5,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -25,9 +26,11 @@ func TokenOf(ctx context.Context) string {
 	return token
 }
 
-// act adds the token of a context to the headers of a request.
+// act adds the token of a context to the headers of a request, or else a gateway's client connection.
 func act(ctx context.Context, header nats.Header) {
 	if token := TokenOf(ctx); token != "" {
 		header[api.HeaderToken] = []string{api.HeaderText(token)}
+	} else if call := fair.CallOf(ctx); call != nil {
+		header[api.HeaderSender] = call.Header()
 	}
 }

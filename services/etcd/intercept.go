@@ -51,7 +51,7 @@ func (i *interceptor) unary(ctx context.Context, req any, info *grpc.UnaryServer
 		if proposes {
 			i.metrics.pending.Inc()
 		}
-		resp, err = i.logins.callUnary(traced(ctx), req, info, handler)
+		resp, err = i.logins.callUnary(newCall(traced(ctx)), req, info, handler)
 		if proposes {
 			i.metrics.proposed(err)
 		}
@@ -66,7 +66,7 @@ func (i *interceptor) stream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 	ctx := ss.Context()
 	needsLeader, err := i.admit(ctx, "stream")
 	if err == nil {
-		ctx, err = i.logins.streamContext(traced(ctx))
+		ctx, err = i.logins.streamContext(newCall(traced(ctx)))
 	}
 	if err == nil {
 		err = i.streams.serve(ctx, srv, i.logins.extending(ss), needsLeader, m, handler)

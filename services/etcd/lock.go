@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -158,6 +159,7 @@ func passOn(ctx context.Context, c *clientv3.Client) (context.Context, *clientv3
 	}
 	token := client.TokenOf(ctx)
 	if token == "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, metadataSender, fair.SenderOf(ctx).Name)
 		return ctx, c
 	}
 	his := clientv3.NewCtxClient(metadata.AppendToOutgoingContext(context.Background(), metadataSession, token))

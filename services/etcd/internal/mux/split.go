@@ -121,6 +121,19 @@ type conn struct {
 	bytes *Traffic
 }
 
+// RemoteAddr returns an address that is formatted once, since every call asks for its text.
+func (c *conn) RemoteAddr() net.Addr {
+	addr := c.Conn.RemoteAddr()
+	return formattedAddr{addr, addr.String()}
+}
+
+type formattedAddr struct {
+	net.Addr
+	text string
+}
+
+func (a formattedAddr) String() string { return a.text }
+
 func (c *conn) Read(p []byte) (n int, err error) {
 	if len(c.head) > 0 {
 		n = copy(p, c.head)

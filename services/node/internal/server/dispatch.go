@@ -36,7 +36,7 @@ func timeoutOf(h nats.Header) time.Duration {
 }
 
 // ServeRequest implements routing.Handler.
-func (s *Server) ServeRequest(op *wire.Operation, m *nats.Msg) { s.admit(op, s.fromBus(op, m)) }
+func (s *Server) ServeRequest(op *wire.Operation, m *nats.Msg) { s.dispatch(op, s.fromBus(op, m)) }
 
 // ServeForwarded takes a request that another node has forwarded to this one as its leader.
 func (s *Server) ServeForwarded(m *nats.Msg) {
@@ -48,7 +48,7 @@ func (s *Server) ServeForwarded(m *nats.Msg) {
 	}
 	r := s.fromBus(op, m)
 	r.forwarded = true
-	s.admit(op, r)
+	s.dispatch(op, r)
 }
 
 // fromBus makes a request of a message whose subject starts with its sender.
@@ -75,7 +75,7 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 	if s.Raft.State().Judge != nil {
 		r.From = auth.Gateway
 	}
-	s.admit(op, r)
+	s.dispatch(op, r)
 	select {
 	case reply := <-r.local:
 		return reply, nil
@@ -88,23 +88,20 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 	}
 }
 
-// admit dispatches a request unless its sender has too many writes in flight.
-func (s *Server) admit(op *wire.Operation, r *request) {
-	if op.Leader {
-		if err := s.out.writes.enter(r); err != nil {
-			r.Fail(err)
-			return
-		}
-	}
-	s.dispatch(op, r)
-}
-
-// dispatch authenticates and parses a request, and passes it to screen.
+// dispatch authenticates, admits and parses a request, and passes it to screen.
 func (s *Server) dispatch(op *wire.Operation, r *request) {
 	if s.Audit != nil {
 		r.Users = s.Raft.State().Judge
 	}
 	principal, err := s.Auth.Principal(r.From, r.Msg.Header)
+	r.leave() // if this is the second call, the sender may have changed
+	r.identify(principal)
+	if op.Leader && op.Name != "batch-leader" { // the parts of a batch count for their own senders
+		if err := r.admit(); err != nil {
+			r.Fail(err)
+			return
+		}
+	}
 	if err != nil && !r.current {
 		// The token may be newer than this node's state.
 		r.current = true

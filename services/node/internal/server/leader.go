@@ -25,7 +25,7 @@ type leading struct {
 func onLeader(serve func(*Server, leading)) handler {
 	return func(s *Server, r *request) {
 		s.Audit.Submitted(&r.Request)
-		s.out.writes.leave(r) // it may wait for a long time
+		r.leave() // it may wait for a long time
 		s.lead(r, serve, false)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -27,7 +28,8 @@ type request struct {
 	deadline    int64                   // of the node's clock: no later than that
 	forwarded   bool                    // by another node, so it is not forwarded again
 	current     bool                    // the node has caught up since it arrived, so a refusal is final
-	admitted    int                     // bytes that it counts for: admission
+	sender      fair.Sender             // set once it is authenticated
+	admitted    int64                   // bytes that it counts for: admission
 	reservation maintenance.Reservation // what it may add to the store
 	replyLimit  int                     // bytes that the reply's path carries, headers included; 0: those of the bus
 	largeLimit  int                     // replaces it for a reply with values above api.MaxRequestBytes
@@ -48,7 +50,7 @@ type responder struct {
 	uid   func() string // of the cluster; empty if the state has none
 	// taken and answered count requests.
 	taken, answered atomic.Int64
-	writes          admission
+	writes          *fair.Pool
 	release         func(r maintenance.Reservation, succeeded bool)
 	audit           *requestlog.Audit // nil: nobody wants one
 	requests        *monitor.Requests
@@ -76,7 +78,7 @@ func (r *request) finish(a wire.Answer, err error) {
 		return
 	}
 	defer r.out.answered.Add(1)
-	r.out.writes.leave(r)
+	r.leave()
 	if r.reservation != (maintenance.Reservation{}) {
 		r.out.release(r.reservation, err == nil)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/monitor"
@@ -74,7 +75,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 		node: o.Data.Name, stats: natsbus.NewStats(routing.Endpoints()), term: func() uint64 { return o.Raft.Role().Term },
 		uid:     func() string { return o.Raft.State().Roster.GetUid() },
 		damaged: func(err error) { o.Fail(cluster.Damaged(err)) }, release: o.Maintenance.Space.Release,
-		writes: admission{by: map[string]int{}}, audit: o.Audit, requests: o.Requests, slow: o.Slow,
+		writes: fair.NewPool(writeBytesShare), audit: o.Audit, requests: o.Requests, slow: o.Slow,
 	}
 	s.router, err = routing.New(o.Data.Name, o.Clients, s)
 	return s, err

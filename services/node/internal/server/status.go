@@ -113,5 +113,5 @@ type Load struct{ Taken, Unanswered, WriteBytes, LocksWaiting int64 }
 func (s *Server) Load() Load {
 	answered := s.out.answered.Load() // first, since it follows the other
 	taken := s.out.taken.Load()
-	return Load{taken, taken - answered, int64(s.out.writes.size()), s.locks.count.Load()}
+	return Load{taken, taken - answered, s.out.writes.Used(), s.locks.count.Load()}
 }

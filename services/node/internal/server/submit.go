@@ -9,7 +9,7 @@ import (
 
 // Submit serves a request that a service in this process makes for a principal, if the bus would
 // deliver it to this node; the feed is this node's own, until it stops. It is authorized, limited, counted and
-// logged like one from the bus. m.Reply identifies the sender. done gets the answer, and must not block.
+// logged like one from the bus. m.Reply or api.HeaderSender names the connection. done gets the answer, and must not block.
 func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
 	op := s.router.Local(m.Subject)
 	feed := m.Subject == api.SubjectFeed
@@ -21,6 +21,6 @@ func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) boo
 	}
 	r := s.newRequest(m, op.Name)
 	r.From, r.done = principal, done
-	s.admit(op, r)
+	s.dispatch(op, r)
 	return true
 }

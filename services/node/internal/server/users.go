@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
@@ -12,14 +11,10 @@ import (
 // hashing runs fn in a goroutine, with a context that ends when the client stops waiting. source is
 // the request's share of password hashing: a user, or one connection of a gateway.
 func (s *Server) hashing(r *request, fn func(ctx context.Context, source string)) {
-	source := r.From
-	if r.From == auth.Gateway {
-		source = r.sender()
-	}
 	go func() {
 		ctx, cancel := context.WithTimeout(s.ctx, r.Left())
 		defer cancel()
-		fn(ctx, source)
+		fn(ctx, r.sender.Name)
 	}()
 }
 

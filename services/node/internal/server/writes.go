@@ -17,7 +17,7 @@ func (s *Server) write(r *request) {
 		return
 	}
 	s.Audit.Submitted(&r.Request)
-	s.Raft.Propose(replica.Proposal{Command: entry, Deadline: r.deadline, Sender: r.sender(), Client: true, Passed: r.forwarded, Tag: r})
+	s.Raft.Propose(replica.Proposal{Command: entry, Deadline: r.deadline, Sender: r.sender.Name, Client: true, Passed: r.forwarded, Tag: r})
 }
 
 // txn serves a transaction that writes nothing as a read.

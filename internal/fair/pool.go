@@ -1,0 +1,70 @@
+package fair
+
+import "sync/atomic"
+
+const (
+	// shareFactor is how many times as much a sender may hold as it leaves for all others.
+	shareFactor = 3
+	// columns is the width of a Usage.
+	columns = 1024
+)
+
+// WithinShare reports whether a sender may hold own while left is free.
+func WithinShare(own, left int64) bool { return own <= shareFactor*left }
+
+// Usage is an amount for each sender, as a count-min sketch: it has a fixed size and needs no lock.
+// An amount is never too low. It includes that of a given other sender with a probability of 2^-20.
+type Usage struct{ rows [2][columns]atomic.Int64 }
+
+// Add adds n to a sender's amount and returns the sum.
+func (u *Usage) Add(s Sender, n int64) int64 {
+	return min(u.rows[0][s.ID%columns].Add(n), u.rows[1][s.ID/columns%columns].Add(n))
+}
+
+// Of returns a sender's amount.
+func (u *Usage) Of(s Sender) int64 {
+	return min(u.rows[0][s.ID%columns].Load(), u.rows[1][s.ID/columns%columns].Load())
+}
+
+// Halve halves all amounts, rounding down.
+func (u *Usage) Halve() {
+	for i := range u.rows {
+		for j := range u.rows[i] {
+			if c := &u.rows[i][j]; c.Load() > 0 {
+				c.Add(-(c.Load() + 1) / 2)
+			}
+		}
+	}
+}
+
+// Pool bounds the bytes or slots that are in use. A sender may hold at most three times what
+// remains free, so one that floods is refused while the others still have room, and large requests
+// are refused before small ones. All methods may be called from any goroutine.
+type Pool struct {
+	size int64
+	used atomic.Int64
+	by   Usage
+}
+
+// NewPool returns a pool of which a lone sender can take share. Its size is a third more.
+func NewPool(share int64) *Pool { return &Pool{size: share + (share+shareFactor-1)/shareFactor} }
+
+// Take takes n for a sender, unless that exceeds its share. own is what the sender then holds. An
+// empty pool admits any n.
+func (p *Pool) Take(s Sender, n int64) (own int64, ok bool) {
+	own, used := p.by.Add(s, n), p.used.Add(n)
+	if used == n || WithinShare(own, p.size-used) {
+		return own, true
+	}
+	p.Add(s, -n)
+	return own - n, false
+}
+
+// Add adds n to what a sender holds, whatever its share, and reports whether it is within that.
+// A negative n releases.
+func (p *Pool) Add(s Sender, n int64) bool {
+	return WithinShare(p.by.Add(s, n), p.size-p.used.Add(n))
+}
+
+// Used returns what all senders hold.
+func (p *Pool) Used() int64 { return p.used.Load() }

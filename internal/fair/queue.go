@@ -1,0 +1,100 @@
+package fair
+
+import (
+	"context"
+	"sync"
+)
+
+// Queue serves senders round-robin, and the items of each sender in order. The zero value is empty.
+// It is not safe for concurrent use, and its owner must bound it.
+type Queue[T any] struct {
+	items map[uint64][]T // by Sender.ID
+	order []uint64       // of the senders that have items
+	len   int
+}
+
+// Len returns the number of items.
+func (q *Queue[T]) Len() int { return q.len }
+
+// Ahead estimates how many items would be served before a sender's next one.
+func (q *Queue[T]) Ahead(s Sender) int { return min(q.len, (len(q.items[s.ID])+1)*len(q.order)) }
+
+// Push appends an item to those of its sender.
+func (q *Queue[T]) Push(s Sender, item T) {
+	if q.items == nil {
+		q.items = map[uint64][]T{}
+	}
+	if len(q.items[s.ID]) == 0 {
+		q.order = append(q.order, s.ID)
+	}
+	q.items[s.ID] = append(q.items[s.ID], item)
+	q.len++
+}
+
+// Pop removes the next item. The queue must not be empty.
+func (q *Queue[T]) Pop() T {
+	id := q.order[0]
+	items := q.items[id]
+	item := items[0]
+	clear(items[:1])
+	q.order, q.len = q.order[1:], q.len-1
+	if len(items) == 1 {
+		delete(q.items, id)
+	} else {
+		q.items[id], q.order = items[1:], append(q.order, id)
+	}
+	return item
+}
+
+// Semaphore limits concurrency, and admits waiting senders round-robin. Its owner must bound how
+// many wait.
+type Semaphore struct {
+	mu      sync.Mutex
+	free    int
+	waiting Queue[*waiter]
+}
+
+type waiter struct {
+	admitted chan struct{}
+	settled  bool // it was admitted or has given up
+}
+
+// NewSemaphore returns a semaphore with n slots.
+func NewSemaphore(n int) *Semaphore { return &Semaphore{free: n} }
+
+// Acquire waits for a slot. It returns false if ctx ends first.
+func (m *Semaphore) Acquire(ctx context.Context, s Sender) bool {
+	m.mu.Lock()
+	if m.free > 0 {
+		m.free--
+		m.mu.Unlock()
+		return true
+	}
+	w := &waiter{admitted: make(chan struct{})}
+	m.waiting.Push(s, w)
+	m.mu.Unlock()
+	select {
+	case <-w.admitted:
+		return true
+	case <-ctx.Done():
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	admitted := w.settled
+	w.settled = true
+	return admitted
+}
+
+// Release frees a slot.
+func (m *Semaphore) Release() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for m.waiting.Len() > 0 {
+		if w := m.waiting.Pop(); !w.settled {
+			w.settled = true
+			close(w.admitted)
+			return
+		}
+	}
+	m.free++
+}
