@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/kvorum/kvorum/internal/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/apply"
@@ -61,7 +62,7 @@ func applyCommand() *command {
 					entries = append(entries, e)
 				}
 			}
-			plan, err := apply.NewPlan(prefix, current, entries, apply.Options{Prune: *prune, IncludeEphemeral: ephemeral.include})
+			plan, err := apply.NewPlan(prefix, current, entries, changeset.Options{Prune: *prune, IncludeEphemeral: ephemeral.include})
 			if err != nil {
 				return err
 			}
@@ -79,7 +80,7 @@ func applyCommand() *command {
 				}
 			}
 			done := 0
-			err = plan.Commit(ctx, s.client, *parts, func(revision int64, changes []apply.Change) error {
+			err = plan.Commit(ctx, s.client, *parts, func(revision int64, changes []changeset.Change) error {
 				done += len(changes)
 				defer s.logf("revision %d: %d changed", revision, len(changes))
 				return s.printChanges(changes...)

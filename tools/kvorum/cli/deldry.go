@@ -3,9 +3,9 @@ package cli
 import (
 	"context"
 
+	"github.com/kvorum/kvorum/internal/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/apply"
 )
 
 // previewDelete prints and counts the keys that del would delete. It fails if the cluster would
@@ -23,7 +23,7 @@ func previewDelete(ctx context.Context, s *session, what selection, parts bool) 
 	case res.Deleted > api.MaxDeleteKeys && !parts:
 		err = api.Errorf(api.KindTooLarge, "%d keys are more than one revision can delete: use --parts", res.Deleted)
 	default:
-		_, err = s.client.Txn().If(client.ModRevision(first).Equal(apply.Never)).Then(client.DeleteRange(what.Span())).Commit(ctx)
+		_, err = s.client.Txn().If(client.ModRevision(first).Equal(changeset.Never)).Then(client.DeleteRange(what.Span())).Commit(ctx)
 	}
 	return res, err
 }

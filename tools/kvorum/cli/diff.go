@@ -1,13 +1,11 @@
 package cli
 
 import (
-	"bytes"
 	"context"
-	"iter"
 
+	"github.com/kvorum/kvorum/internal/changeset"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/apply"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
 )
 
@@ -41,7 +39,7 @@ func diffCommand() *command {
 			}
 			defer ephemeral.report(s)
 			differs := false
-			err = each(differences(ctx, c, span, revisions[0], revisions[1], ephemeral), 0, func(c apply.Change) error {
+			err = each(changeset.Diff(ctx, c, span, revisions[0], revisions[1], ephemeral.skip), 0, func(c changeset.Change) error {
 				differs = true
 				return s.printChanges(c)
 			})
@@ -53,58 +51,8 @@ func diffCommand() *command {
 	}
 }
 
-// differences goes through a span as of two moments side by side.
-func differences(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, ephemeral *ephemeralFilter) iter.Seq2[apply.Change, error] {
-	return func(yield func(apply.Change, error) bool) {
-		old, stop := iter.Pull2(c.ListAt(ctx, span, from))
-		defer stop()
-		now, stop := iter.Pull2(c.ListAt(ctx, span, to))
-		defer stop()
-		a, err := pull(old)
-		b, failed := pull(now)
-		for err == nil && failed == nil && (a != nil || b != nil) {
-			d := apply.Change{From: a, To: b}
-			if a != nil && b != nil && a.Key != b.Key {
-				if a.Key < b.Key {
-					d.To = nil
-				} else {
-					d.From = nil
-				}
-			}
-			if !same(d) && !ephemeral.skip(d.From, d.To) && !yield(d, nil) {
-				return
-			}
-			if d.From != nil {
-				a, err = pull(old)
-			}
-			if d.To != nil {
-				b, failed = pull(now)
-			}
-		}
-		if err == nil {
-			err = failed
-		}
-		if err != nil {
-			yield(apply.Change{}, err)
-		}
-	}
-}
-
-// pull returns the next key, nil at the end.
-func pull(next func() (client.KeyValue, error, bool)) (*client.KeyValue, error) {
-	kv, err, ok := next()
-	if err != nil || !ok {
-		return nil, err
-	}
-	return &kv, nil
-}
-
-func same(d apply.Change) bool {
-	return d.From != nil && d.To != nil && bytes.Equal(d.From.Value, d.To.Value) && d.From.Lease == d.To.Lease && d.From.TTL == d.To.TTL
-}
-
 // printChanges prints changes as events in JSON, or as the lines of a diff.
-func (s *session) printChanges(changes ...apply.Change) error {
+func (s *session) printChanges(changes ...changeset.Change) error {
 	for _, c := range changes {
 		e := &kvpb.Event{Type: kvpb.Event_DELETE, Kv: &kvpb.KeyValue{Key: []byte(c.Key())}}
 		var lines []string

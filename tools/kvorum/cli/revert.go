@@ -6,15 +6,15 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/apply"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
 )
 
 func revertCommand() *command {
-	r := &revert{leases: map[int64]bool{0: true}}
+	r := &revert{}
 	fs := flagSet()
 	to := fs.String("to", "", "the `REVISION` or time to restore")
 	prefix := fs.Bool("prefix", false, "select all keys that begin with KEY")
@@ -47,7 +47,7 @@ func revertCommand() *command {
 			if err != nil {
 				return err
 			}
-			err = each(differences(ctx, r.c, span, client.Moment{Revision: now.Revision}, then, ephemeral), 0, func(d apply.Change) error { return r.add(ctx, d) })
+			err = each(changeset.Revert(ctx, r.c, span, now.Revision, then, ephemeral.skip), 0, func(d changeset.Change) error { return r.add(ctx, d) })
 			ephemeral.report(s)
 			if err == nil && r.keys > len(r.pending) && !r.inParts {
 				err = api.Errorf(api.KindTooLarge, "%d keys do not fit in one transaction: --parts writes them as several revisions", r.keys)
@@ -79,11 +79,10 @@ type revert struct {
 	*session
 	c            *client.Client
 	dry, inParts bool
-	leases       map[int64]bool // whether they exist
-	pending      []apply.Change // from now to then; at most one transaction
-	bytes        int            // of pending
-	keys, done   int            // that differ; that were changed
-	undoBytes    int            // of the transaction that would undo all changes
+	pending      []changeset.Change // from now to then; at most one transaction
+	bytes        int                // of pending
+	keys, done   int                // that differ; that were changed
+	undoBytes    int                // of the transaction that would undo all changes
 }
 
 // undoCommand returns the command line that restores a revision.
@@ -104,15 +103,8 @@ func (r *revert) undoCommand(what selection, revision int64, ephemeral bool) str
 	return shell.Join(append(words, what.Key)...)
 }
 
-func (r *revert) add(ctx context.Context, d apply.Change) error {
-	if exists, err := r.leaseExists(ctx, d.To); err != nil {
-		return err
-	} else if !exists {
-		if d.To = nil; d.From == nil {
-			return nil
-		}
-	}
-	r.undoBytes += apply.Change{From: d.To, To: d.From}.Size()
+func (r *revert) add(ctx context.Context, d changeset.Change) error {
+	r.undoBytes += changeset.Change{From: d.To, To: d.From}.Size()
 	if r.keys++; r.dry {
 		if err := r.printChanges(d); err != nil {
 			return err
@@ -130,27 +122,11 @@ func (r *revert) add(ctx context.Context, d apply.Change) error {
 	return nil
 }
 
-func (r *revert) leaseExists(ctx context.Context, kv *client.KeyValue) (bool, error) {
-	if kv == nil {
-		return true, nil
-	}
-	exists, known := r.leases[kv.Lease]
-	if known {
-		return exists, nil
-	}
-	_, err := r.c.LeaseInfo(ctx, kv.Lease, false)
-	if err != nil && !errors.Is(err, client.ErrLeaseNotFound) {
-		return false, err
-	}
-	r.leases[kv.Lease] = err == nil
-	return err == nil, nil
-}
-
 // commit writes the pending changes, and prints them.
 func (r *revert) commit(ctx context.Context) error {
-	plan := apply.Plan{Changes: r.pending, DryRun: r.dry}
+	plan := changeset.Plan{Changes: r.pending, DryRun: r.dry}
 	r.pending, r.bytes = nil, 0
-	err := plan.Commit(ctx, r.c, r.inParts, func(_ int64, changes []apply.Change) error {
+	err := plan.Commit(ctx, r.c, r.inParts, func(_ int64, changes []changeset.Change) error {
 		r.done += len(changes)
 		return r.printChanges(changes...)
 	})

@@ -8,9 +8,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/apply"
 )
 
 func kv(key, value string, mod int64) *kvpb.KeyValue {
@@ -36,7 +36,7 @@ func past(t *testing.T, then, now []*kvpb.KeyValue, committed *[]*kvpb.TxnReques
 			if len(req.Success) > api.MaxTxnOps {
 				return refuse(api.Errorf(api.KindTooManyOps, "more than %d operations", api.MaxTxnOps))
 			}
-			if req.Compare[0].Number == apply.Never {
+			if req.Compare[0].Number == changeset.Never {
 				return answer(&kvpb.TxnResponse{Revision: 9})
 			}
 			*committed = append(*committed, req)

@@ -1,0 +1,91 @@
+package changeset
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"iter"
+
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// Filter reports whether to leave out a key that has these versions, of which any may be nil.
+type Filter func(versions ...*client.KeyValue) bool
+
+// Diff yields the keys of a span that differ between two moments, in order.
+func Diff(ctx context.Context, c *client.Client, span client.Span, from, to client.Moment, skip Filter) iter.Seq2[Change, error] {
+	return func(yield func(Change, error) bool) {
+		old, stop := iter.Pull2(c.ListAt(ctx, span, from))
+		defer stop()
+		now, stop := iter.Pull2(c.ListAt(ctx, span, to))
+		defer stop()
+		a, err := pull(old)
+		b, failed := pull(now)
+		for err == nil && failed == nil && (a != nil || b != nil) {
+			d := Change{From: a, To: b}
+			if a != nil && b != nil && a.Key != b.Key {
+				if a.Key < b.Key {
+					d.To = nil
+				} else {
+					d.From = nil
+				}
+			}
+			if !same(d) && !skip(d.From, d.To) && !yield(d, nil) {
+				return
+			}
+			if d.From != nil {
+				a, err = pull(old)
+			}
+			if d.To != nil {
+				b, failed = pull(now)
+			}
+		}
+		if err == nil {
+			err = failed
+		}
+		if err != nil {
+			yield(Change{}, err)
+		}
+	}
+}
+
+// pull returns the next key, nil at the end.
+func pull(next func() (client.KeyValue, error, bool)) (*client.KeyValue, error) {
+	kv, err, ok := next()
+	if err != nil || !ok {
+		return nil, err
+	}
+	return &kv, nil
+}
+
+func same(d Change) bool {
+	return d.From != nil && d.To != nil && bytes.Equal(d.From.Value, d.To.Value) && d.From.Lease == d.To.Lease && d.From.TTL == d.To.TTL
+}
+
+// Revert yields the changes that restore a span from a revision to an earlier moment. A key
+// whose lease has ended since then is not restored, and is deleted if it exists.
+func Revert(ctx context.Context, c *client.Client, span client.Span, now int64, then client.Moment, skip Filter) iter.Seq2[Change, error] {
+	return func(yield func(Change, error) bool) {
+		exists := map[int64]bool{0: true} // by lease
+		for d, err := range Diff(ctx, c, span, client.Moment{Revision: now}, then, skip) {
+			if err == nil && d.To != nil {
+				if _, known := exists[d.To.Lease]; !known {
+					_, err = c.LeaseInfo(ctx, d.To.Lease, false)
+					if exists[d.To.Lease] = err == nil; errors.Is(err, client.ErrLeaseNotFound) {
+						err = nil
+					}
+				}
+				if !exists[d.To.Lease] {
+					d.To = nil
+				}
+			}
+			if err != nil {
+				yield(Change{}, err)
+				return
+			}
+			if d != (Change{}) && !yield(d, nil) {
+				return
+			}
+		}
+	}
+}

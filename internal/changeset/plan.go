@@ -1,0 +1,159 @@
+// Package changeset finds the keys that differ between two moments, and writes changes with
+// conditional transactions. The command line and the console share it.
+package changeset
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// attemptsMax bounds how often a transaction is sent while ephemeral keys below the prefix keep changing.
+const attemptsMax = 100
+
+// Never is a revision that no key has.
+const Never = math.MaxInt64
+
+// Options of a plan.
+type Options struct {
+	Prune            bool // delete the keys that have no entry
+	IncludeEphemeral bool // also overwrite and delete keys with a lease or TTL
+}
+
+// Change is a key that differs. From is nil for a new key, and To for a deleted one.
+type Change struct{ From, To *client.KeyValue }
+
+// Key is the name of the key.
+func (c Change) Key() string { return cmp.Or(c.From, c.To).Key }
+
+// Size is the bytes of keys and values that the change adds to a transaction.
+func (c Change) Size() int {
+	if c.To == nil {
+		return 2 * len(c.From.Key)
+	}
+	return 2*len(c.To.Key) + len(c.To.Value)
+}
+
+// Plan is the difference between a snapshot of a prefix and a source. One with only Changes
+// set makes those changes.
+type Plan struct {
+	Changes []Change // sorted by key
+	Skipped int      // ephemeral keys that would have changed
+	// DryRun has Commit send its transactions with a condition that never holds. The cluster
+	// checks their limits and permissions, and writes nothing.
+	DryRun   bool
+	Prefix   string
+	Options  Options
+	Revision int64 // up to which other clients' changes have been checked
+}
+
+// Skips reports whether the plan leaves a key alone because it is ephemeral.
+func (p *Plan) Skips(kv client.KeyValue) bool { return kv.Ephemeral() && !p.Options.IncludeEphemeral }
+
+// Fit returns how many of the changes fit in a transaction of so many operations.
+func (p *Plan) Fit(changes []Change, ops int) int {
+	size := 0
+	if p.Options.Prune {
+		ops, size = ops-1, 4*len(p.Prefix)
+	}
+	for i, c := range changes {
+		if size += c.Size(); i == ops || size > api.MaxRequestBytes {
+			return i
+		}
+	}
+	return len(changes)
+}
+
+// Commit writes the changes as one revision. If they exceed the cluster's limits, it writes
+// nothing, or with parts several revisions. It calls committed after each of them.
+func (p *Plan) Commit(ctx context.Context, c *client.Client, parts bool, committed func(revision int64, changes []Change) error) error {
+	if len(p.Changes) == 0 {
+		return nil
+	}
+	var err error = api.Errorf(api.KindTooLarge, "the transaction has more than %d bytes of keys and values", api.MaxRequestBytes)
+	if len(p.Changes) == 1 || p.Fit(p.Changes, len(p.Changes)+1) == len(p.Changes) {
+		err = p.commit(ctx, c, p.Changes, committed) // only the cluster knows its --max-txn-ops and --max-request-bytes
+	}
+	if !errors.Is(err, client.ErrTooManyOps) && !errors.Is(err, client.ErrTooLarge) {
+		return err
+	}
+	if !parts {
+		hint := ""
+		if errors.Is(err, client.ErrTooManyOps) {
+			hint = ", and kvorum-node --max-txn-ops raises the limit"
+		}
+		return fmt.Errorf("%d changes do not fit in one transaction, and nothing was written: %w; --parts writes them as several revisions%s", len(p.Changes), err, hint)
+	}
+	for rest := p.Changes; len(rest) > 0; {
+		n := max(1, p.Fit(rest, api.MaxTxnOps))
+		err := p.commit(ctx, c, rest[:n], committed)
+		for ; n > 1 && errors.Is(err, client.ErrTooLarge); err = p.commit(ctx, c, rest[:n], committed) {
+			n /= 2 // a NATS hub may carry less than the nodes take
+		}
+		if err != nil {
+			return err
+		}
+		rest = rest[n:]
+	}
+	return nil
+}
+
+func (p *Plan) commit(ctx context.Context, c *client.Client, changes []Change, committed func(int64, []Change) error) error {
+	for range attemptsMax {
+		res, err := p.txn(c, changes).Commit(ctx)
+		if err != nil || p.DryRun {
+			return err
+		}
+		if !res.Succeeded && !p.onlySkippedChanged(res, changes) {
+			break
+		}
+		if p.Revision = res.Revision; res.Succeeded {
+			return committed(res.Revision, changes)
+		}
+	}
+	return api.Errorf(api.KindCompareFailed, "keys were modified concurrently, so the transaction wrote nothing: try again")
+}
+
+// onlySkippedChanged reports whether a transaction failed because of writes to keys that the plan
+// ignores, such as a heartbeat. A comparison of a range cannot exclude them.
+func (p *Plan) onlySkippedChanged(res *client.TxnResult, changes []Change) bool {
+	if len(res.Results) == 0 {
+		return false
+	}
+	written := res.Results[0].Range
+	return len(written.KVs) > 0 && !written.More && !slices.ContainsFunc(written.KVs, func(kv client.KeyValue) bool {
+		_, planned := slices.BinarySearchFunc(changes, kv.Key, func(c Change, key string) int { return strings.Compare(c.Key(), key) })
+		return planned || !p.Skips(kv)
+	})
+}
+
+// txn makes the changes if their keys are unmodified. That also protects a key that has become ephemeral.
+func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
+	txn := c.Txn()
+	if p.Options.Prune { // no key was added or changed, not even one that this plan leaves alone
+		txn.If(client.ModRevision(p.Prefix).Every().Less(p.Revision + 1))
+		txn.Else(client.Range(client.Prefix(p.Prefix), client.KeysOnly(), client.ModifiedBetween(p.Revision+1, 0)))
+	}
+	for _, change := range changes {
+		var seen int64
+		if p.DryRun {
+			seen = Never
+		} else if change.From != nil {
+			seen = change.From.ModRevision
+		}
+		txn.If(client.ModRevision(change.Key()).Equal(seen))
+		if change.To == nil {
+			txn.Then(client.Delete(change.Key()))
+		} else {
+			txn.Then(client.Put(change.Key(), change.To.Value, client.WithLease(change.To.Lease), client.WithTTL(change.To.TTL)))
+		}
+	}
+	return txn
+}
