@@ -1,7 +1,7 @@
 # Everything a developer runs. Needs Go and nothing else; the test targets say what
 # they left out where more would be needed.
 
-# Empty: that of the commit, as Go has it. Programs print it with --version.
+# Empty: the one in libs/svc/version.go. Programs print it with --version.
 VERSION ?=
 MODULE  := github.com/kvorum/kvorum
 # The binaries.
@@ -32,7 +32,7 @@ run: build ## a cluster on this machine without Docker, data in ./data
 	bin/kvorum dev --nodes 3 --data-dir ./data
 
 up: ## the stack in containers
-	KVORUM_VERSION=$$($(BUILD) ./tools/kvorum && bin/kvorum --version | cut -d ' ' -f 2) $(COMPOSE) up --build
+	$(if $(VERSION),KVORUM_VERSION='$(VERSION)') $(COMPOSE) up --build
 
 down: ## stop the containers; the data stays
 	$(COMPOSE) down

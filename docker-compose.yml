@@ -38,7 +38,7 @@ services:
       dockerfile: deploy/Dockerfile
       args:
         BUILDER_IMAGE: ${KVORUM_BUILDER_IMAGE:-golang:1.26-bookworm}
-        VERSION: ${KVORUM_VERSION:-dev}
+        VERSION: ${KVORUM_VERSION:-}
 
   node-1:
     <<: *kvorum

@@ -15,7 +15,7 @@ COPY go.work go.work.sum go.mod go.sum ./
 RUN go mod download
 # What .dockerignore lets in.
 COPY . .
-ARG VERSION=dev
+ARG VERSION
 ARG TARGETARCH
 RUN GOARCH=${TARGETARCH} go build -trimpath -ldflags "-s -w -X github.com/kvorum/kvorum/libs/svc.Version=${VERSION}" \
     -o /out/bin/ ./tools/kvorum ./services/node/cmd/kvorum-node ./services/watch/cmd/kvorum-watch ./services/etcd/cmd/kvorum-etcd \
@@ -26,13 +26,13 @@ RUN cas=/etc/ssl/certs/ca-certificates.crt; [ ! -f $cas ] || while IFS= read -r 
 WORKDIR /out/data
 
 FROM scratch
-ARG VERSION=dev
+ARG VERSION
 LABEL org.kvorum.stage=product \
     org.opencontainers.image.title=kvorum \
     org.opencontainers.image.description="A distributed key-value store for coordination data on NATS, with etcd's API" \
     org.opencontainers.image.source=https://github.com/kvorum/kvorum \
     org.opencontainers.image.licenses=Apache-2.0 \
-    org.opencontainers.image.version=${VERSION}
+    org.opencontainers.image.version=${VERSION:-0.4.0}
 COPY --from=build /out/bin/ /
 # A new named volume takes the owner of the directory that it is mounted on.
 COPY --from=build --chown=65532:65532 /out/data /data

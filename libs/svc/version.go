@@ -1,29 +1,20 @@
 package svc
 
-import (
-	"cmp"
-	"runtime/debug"
-)
+import "cmp"
 
-// Version is where a build says its version, with
+// release is the version of this source. tools/tidy checks the copies that the chart, the image's
+// label and the changelog need.
+const release = "0.4.0"
+
+// Version replaces the release's number in a build with
 // -ldflags "-X github.com/kvorum/kvorum/libs/svc.Version=...".
 // Programs print ProgramVersion.
 var Version = "dev"
 
-// ProgramVersion is the version of this program: what its build said, else that of
-// the module that "go install ...@VERSION" got, else that of the clone or the archive
-// that it was built in. It is "dev" if nothing of this is known.
+// ProgramVersion is the version of this program: what its build said, or else the release's number.
 func ProgramVersion() string {
-	info, _ := debug.ReadBuildInfo()
-	return programVersion(Version, info, archived)
-}
-
-func programVersion(linked string, info *debug.BuildInfo, archived string) string {
-	switch {
-	case linked != "dev" && linked != "":
-		return linked
-	case info == nil || info.Main.Version == "" || info.Main.Version == "(devel)":
-		return cmp.Or(archivedVersion(archived), "dev")
+	if Version == "dev" {
+		return release
 	}
-	return info.Main.Version
+	return cmp.Or(Version, release)
 }

@@ -20,9 +20,6 @@ const patience = 2 * time.Minute
 // productImage is what the stack under test runs.
 const productImage = "kvorum-test:local"
 
-// version is what the programs in the image say that they are.
-const version = "container-test"
-
 // image is a built image, and how to use it.
 type image struct {
 	repo    string
@@ -55,7 +52,6 @@ func prepareImage(t *testing.T) *image {
 	}
 	i.env = []string{
 		"KVORUM_IMAGE=" + productImage,
-		"KVORUM_VERSION=" + version,
 		"KVORUM_BUILDER_IMAGE=" + builder,
 	}
 	return i

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/svc"
 )
 
 const prefix = "/containers/"
@@ -136,8 +137,8 @@ func (s *stack) checkStart(nodes []string) {
 		return nil
 	})
 	for _, program := range []string{"kvorum", "/kvorum"} { // as people type it, and as scripts do
-		if out := s.run("exec", "-T", nodes[0], program, "version"); !strings.Contains(out, version) {
-			s.t.Errorf("%s version: %q, want %s", program, out, version)
+		if out := s.run("exec", "-T", nodes[0], program, "version"); !strings.Contains(out, svc.ProgramVersion()) {
+			s.t.Errorf("%s version: %q, want %s", program, out, svc.ProgramVersion())
 		}
 	}
 }

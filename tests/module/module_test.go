@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -63,8 +64,8 @@ func TestFromAnotherModule(t *testing.T) {
 	}
 
 	output(t, user, env, "go", "install", product+"/tools/kvorum@"+commit)
-	if got := output(t, user, nil, filepath.Join(bin, "kvorum"), "version"); !strings.HasSuffix(got, "-"+commit[:12]) {
-		t.Errorf("kvorum version prints %q, want the version of commit %s", got, commit)
+	if got := output(t, user, nil, filepath.Join(bin, "kvorum"), "version"); got != "kvorum "+svc.ProgramVersion() {
+		t.Errorf("kvorum version prints %q, want %s", got, svc.ProgramVersion())
 	}
 }
 

@@ -21,14 +21,6 @@ func sameBytes(t *testing.T, dir string) {
 	if got != want || strings.Count(got, "\n") != 3 {
 		t.Errorf("here:\n%sin another clone:\n%s", want, got)
 	}
-
-	// An archive of the commit has no history, and the same version.
-	archive := t.TempDir()
-	host(t, nil, "sh", "-c", "git -C ../.. archive HEAD | tar --extract --directory "+archive)
-	said := host(t, []string{"CGO_ENABLED=0"}, "go", "-C", archive, "run", "-trimpath", "./tools/kvorum", "--version")
-	if version := strings.TrimSpace(strings.TrimPrefix(said, "kvorum ")); !strings.Contains(want, "kvorum-"+version+"-linux-") {
-		t.Errorf("an archive is version %s, and a clone has\n%s", version, want)
-	}
 }
 
 // sums is the list of checksums in a folder, which are right.

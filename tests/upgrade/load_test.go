@@ -49,7 +49,7 @@ func TestUnderLoad(t *testing.T) {
 	})
 }
 
-// 152edad writes its own change records beside those of 2669586, and then marks the data as damaged.
+// 0.3.0 writes its own change records beside those of 0.2.0, and then marks the data as damaged.
 func TestOverlappingRecords(t *testing.T) {
 	var l *load
 	for try := 0; l == nil || l.history(0) == nil; try++ { // a checkpoint just before the stop prevents it
@@ -73,7 +73,7 @@ func TestOverlappingRecords(t *testing.T) {
 	}
 }
 
-// Below cluster version 3, 152edad splits change records at other revisions than today's program, and
+// Below cluster version 3, 0.3.0 splits change records at other revisions than today's program, and
 // cannot read them if they overlap. So the upgrade must remove its rows above the checkpoint, and the
 // stop before the rollback must leave none.
 func TestReplayOfOtherRows(t *testing.T) {

@@ -23,13 +23,13 @@ type release struct {
 	work    string    // for what is built on the way; removed at the end
 	out     string    // the finished files
 	version string    // as the programs print it
-	given   bool      // the version is not the commit's
+	given   bool      // the version is not the source's
 	time    time.Time // of the commit
 }
 
 func main() {
 	out := flag.String("out", "dist", "folder for the files")
-	version := flag.String("version", "", "version, such as v1.2.3 (default: that of the commit)")
+	version := flag.String("version", "", "version, such as v1.2.3 (default: the one in libs/svc/version.go)")
 	only := flag.String("only", "", "make only files whose names contain one of these, separated by commas, such as _amd64.deb,darwin")
 	flag.Parse()
 	if flag.NArg() > 0 {

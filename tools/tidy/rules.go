@@ -29,6 +29,7 @@ var rules = []rule{
 	{"names", "a package is a noun of the field; a grab bag has no reason to refuse anything", checkNames},
 	{"paths", "the repository stands alone: a path of somebody's machine means nothing to its reader", checkPaths},
 	{"links", "a link that leads nowhere is worse than none", checkLinks},
+	{"version", "every way of building and installing must report the same release", checkVersion},
 	{"license", "nobody may use what has no license", checkLicense},
 }
 

@@ -26,6 +26,7 @@ func TestRepository(t *testing.T) {
 var base = map[string]string{
 	"LICENSE":                    "Apache License",
 	"README.md":                  "See [the core](libs/core/a.go#x) and [NATS](https://nats.io).",
+	"libs/svc/version.go":        "// Package svc is.\npackage svc\n\nconst release = \"1.2.3\"\n",
 	"go.work":                    "go 1.26.0\n\nuse .\n",
 	"go.mod":                     "module " + module + "\n\ngo 1.26.0\n\nrequire google.golang.org/protobuf v1.36.12\n",
 	"tools/bench/go.mod":         "module " + module + "/tools/bench\n\ngo 1.26.0\n\nreplace " + module + " => ../..\n",
@@ -75,6 +76,8 @@ func TestRules(t *testing.T) {
 		{"public", "libs/core/internal/x/x.go", doc, ""},
 		{"public", "libs/core/x/x_test.go", doc, ""},
 		{"public", "tools/tidy/x/x.go", "// Command x is.\npackage main\n", ""},
+		{"version", "CHANGELOG.md", "# Changelog\n\n## 1.2.3\n", ""},
+		{"version", "CHANGELOG.md", "# Changelog\n\n## 1.2.30\n", "does not have the version"},
 		{"lines", "libs/core/x.go", doc + strings.Repeat("\n", maxLines), "503 lines"},
 		{"bytes", "docs/x.png", strings.Repeat("x", maxBytes+1), "262145 bytes"},
 		{"init", "libs/core/x_test.go", doc + "func init() {}", "func init"},

@@ -21,7 +21,7 @@ import (
 // records to itself, numbered blocks of so many changes each: the first change
 // of a block has the sub block*blockChanges. Every other record is block 0.
 //
-// Records of one entry can overlap, because 152edad replayed entries of earlier releases
+// Records of one entry can overlap, because 0.3.0 replayed entries of earlier releases
 // beside their records. Overlapping records agree, and readers skip what they have seen.
 //
 // Last is 0 where another block of the same revision follows. A kind is one of
@@ -115,8 +115,8 @@ func (o *openChanges) appendTo(b, recordKey []byte, last bool) []byte {
 
 // keepChanges gives the command's changes to the change records of its entry.
 func (b *batch) keepChanges() {
-	// A release that replays this entry after a rollback must split it at the same revisions. 2669586
-	// has no stamps, and 152edad counts one for every revision.
+	// A release that replays this entry after a rollback must split it at the same revisions. 0.2.0
+	// has no stamps, and 0.3.0 counts one for every revision.
 	size, all := 4, b.changes
 	if b.stamp.time != 0 {
 		size += stampFixedBytes + b.stamp.textBytes()

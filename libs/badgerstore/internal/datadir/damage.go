@@ -51,7 +51,7 @@ func NoteDamage(dir, reason string) error {
 	return writeDamage(dir, damageFile{Reason: reason, Since: time.Now().UTC()})
 }
 
-// overlapReason matches what releases up to 152edad report for overlapping change records, which this
+// overlapReason matches what releases up to 0.3.0 report for overlapping change records, which this
 // program can read. Its own error for missing changes must not match.
 var overlapReason = regexp.MustCompile(`block \d+ of the changes of revision \d+ is missing`)
 

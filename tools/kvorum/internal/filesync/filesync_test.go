@@ -40,7 +40,7 @@ func TestIdenticalFileIsAdopted(t *testing.T) {
 	}
 }
 
-// The records are as 152edad writes them when it is killed between two renames.
+// The records are as 0.3.0 writes them when it is killed between two renames.
 func TestJournalOfEarlierRelease(t *testing.T) {
 	path := t.TempDir()
 	journal := `{"format":1,"commit":{"sequence":1,"write":[{"name":"gone","sum":"` + sumOf([]byte("1")) + `"}]},"installed":true}
