@@ -26,6 +26,9 @@ type Config struct {
 	// Peers are the founding members with the addresses of their peer buses. A node that
 	// is not among them joins their cluster.
 	Peers []Peer
+	// NewCluster promises that the cluster has never run. Otherwise a single node with an empty
+	// directory first listens for members that remember it.
+	NewCluster bool
 	// Join is where NATS clients reach a cluster that the node is to join: URLs, separated
 	// by commas. Only its first start needs it, in the place of Peers.
 	Join string
@@ -104,6 +107,8 @@ type Config struct {
 	MetricsListen string
 	Version       string
 	Logger        *slog.Logger
+
+	tuneGC bool // the node owns the process, as in Main
 }
 
 // Peer is a founding member.

@@ -40,7 +40,7 @@ func (h Hosted) Main(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	cfg.Gateway, cfg.KeyValue = h.Etcd, h.KeyValue
+	cfg.Gateway, cfg.KeyValue, cfg.tuneGC = h.Etcd, h.KeyValue, true
 	if cfg.Certs != nil {
 		go cfg.Certs.Watch(ctx)
 	}

@@ -50,7 +50,7 @@ func (n *Node) connect(starting context.Context, m *metrics) (err error) {
 	if n.peers, err = data.StartPeers(starting, gate); err != nil {
 		return err
 	}
-	n.members = membership.New(membership.Options{Set: cfg.Set, Log: cfg.Logger, Fail: n.fail}, n.raft, data, n.peers, gate)
+	n.members = membership.New(membership.Options{Set: cfg.Set, Log: cfg.Logger, Fail: n.fail, NewCluster: cfg.NewCluster}, n.raft, data, n.peers, gate)
 	n.peers.HandleForward(n.servePeer)
 	if err := n.members.Join(starting); err != nil {
 		return err
@@ -115,9 +115,11 @@ func (n *Node) startWorkers(wg *sync.WaitGroup) {
 	wg.Go(func() { n.members.Run(n.ctx, n.clients, n.server.Refresh) })
 	wg.Go(func() { n.enforcer.Run(n.ctx, n.server.Revoked) })
 	wg.Go(func() { n.maintenance.Run(n.ctx) })
-	wg.Go(func() {
-		gctune.Run(n.ctx, func() uint64 { return n.raft.State().Index + uint64(n.server.Load().Taken) })
-	})
+	if n.cfg.tuneGC {
+		wg.Go(func() {
+			gctune.Run(n.ctx, func() uint64 { return n.raft.State().Index + uint64(n.server.Load().Taken) })
+		})
+	}
 	if n.audit != nil {
 		n.clients.OnRefusal(n.audit.Refused)
 		wg.Go(func() { n.audit.Run(n.ctx) })

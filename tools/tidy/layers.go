@@ -74,8 +74,10 @@ var layers = []layer{
 	{"libs/svc", []string{"libs/svc"}, []string{pflag, unix, "github.com/coreos/go-systemd/v22/daemon"}},
 	{"libs/monitor", []string{"libs/api", "libs/svc", "libs/monitor"}, []string{prometheus, pflag}},
 	{"internal/etcdstatus", []string{"libs/api", "libs/monitor"}, nil},
-	// The one program with several services in it: each keeps to its own layer.
-	{"services/node/cmd", []string{"libs/svc", "services/node", "services/etcd", "services/natskv"}, nil},
+	// Several services in one process: each keeps to its own layer.
+	{"internal/hosted", []string{"services/node", "services/etcd", "services/natskv"}, nil},
+	{"services/node/cmd", []string{"libs/svc", "services/node", "internal/hosted"}, nil},
+	{"libs/kvorumtest", []string{"libs/api", "libs/client", "libs/core/fanout", "libs/core/roster", "libs/svc", "services/node", "services/watch", "internal/hosted"}, []string{natsClient}},
 	{"services/natskv", []string{"libs/api", "libs/core/auth", "libs/feed", "libs/monitor", "libs/natsbus", "internal/natskv", "services/natskv"}, []string{natsClient, "github.com/nats-io/nuid", prometheus, protobuf}},
 	{"services/node", []string{"libs", "internal/backups", "internal/encryption", "internal/etcdstatus", "internal/ops", "services/node"}, []string{natsClient, prometheus, raft, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "github.com/nats-io/nkeys", "github.com/golang-jwt/jwt/v5"}},
 	{"services/watch", []string{"libs", "services/watch"}, []string{natsClient, protobuf, pflag, unix}},
@@ -142,7 +144,7 @@ func checkHomes(t *tree, report func(string, string, ...any)) {
 				report(f.path, "imports Badger outside libs/badgerstore")
 			case within(p, natsServer) && !withinAny(f.path, []string{"libs/natsbus", "tests/hub/hubtest", "internal/must/natstest"}) && !f.test:
 				report(f.path, "imports nats-server outside libs/natsbus")
-			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "tests/etcd", "tests/smoke", "tests/hub/clients", "tools/bench", "tools/torture"}):
+			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "libs/kvorumtest", "tests/etcd", "tests/smoke", "tests/hub/clients", "tools/bench", "tools/torture"}):
 				report(f.path, "imports %s: etcd's API stays in its gateway, in libs/etcddb, and in what tests and measures those", p)
 			}
 		}

@@ -15,7 +15,7 @@ var publicPackages = strings.Fields(`
 	libs/core/command libs/core/fanout libs/core/grant libs/core/joining libs/core/lease libs/core/lock libs/core/member
 	libs/core/mutant libs/core/mvcc libs/core/recent libs/core/replica libs/core/roster libs/core/snapshot libs/core/store
 	libs/core/store/memstore libs/core/store/storetest libs/etcddb libs/etcddb/live libs/feed libs/feed/feedstate
-	libs/monitor libs/natsbus libs/sim libs/svc libs/svc/settings libs/svc/spelling services/console services/etcd
+	libs/kvorumtest libs/monitor libs/natsbus libs/sim libs/svc libs/svc/settings libs/svc/spelling services/console services/etcd
 	services/etcd/hub services/natskv services/node services/node/statefulset services/node/wire services/watch
 	tools/kvorum/cli tools/kvorum/dev tools/torture/diskerror tools/torture/powerfs
 `)

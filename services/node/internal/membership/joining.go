@@ -31,7 +31,7 @@ func (j *Manager) Join(ctx context.Context) error {
 	if j.data.Get().State != "" {
 		return nil
 	}
-	if j.data.Alone() {
+	if j.data.Alone() && !j.NewCluster {
 		j.awaitOthers(ctx)
 	}
 	self := rules.Self{ID: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Roster: j.data.Roster()}

@@ -22,6 +22,8 @@ type Options struct {
 	Set  *statefulset.Set // nil outside Kubernetes
 	Log  *slog.Logger
 	Fail func(error) // stops the node
+	// NewCluster is as in node.Config.
+	NewCluster bool
 }
 
 // Raft is what a Manager needs of the Raft node.

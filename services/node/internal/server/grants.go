@@ -26,11 +26,18 @@ type grants struct {
 	rules grant.Leader
 }
 
+// firstLeaderTerm follows the term in which a cluster is bootstrapped.
+const firstLeaderTerm = 2
+
 func (g *grants) onRole(role replica.Role) {
 	if role.Serving {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.rules.Lead(role.Term, g.raft.Now())
+		since := g.raft.Now()
+		if role.Term == firstLeaderTerm {
+			since -= grant.Period // there is no earlier grant to wait for
+		}
+		g.rules.Lead(role.Term, since)
 	}
 }
 
