@@ -23,3 +23,28 @@ func TestFormat(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
+
+func TestWrap(t *testing.T) {
+	const text = `One two three four five six
+seven.
+
+Flags:
+  -a  one two three four five
+      six
+  --a-long-name  one two
+  an example that is too long
+`
+	const want = `One two three four
+five six seven.
+
+Flags:
+  -a  one two three
+      four five six
+  --a-long-name
+          one two
+  an example that is too long
+`
+	if got := Wrap(text, 20); got != want {
+		t.Errorf("got:\n%s", got)
+	}
+}

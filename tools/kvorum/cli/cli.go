@@ -72,6 +72,7 @@ type command struct {
 	local               bool // takes no global flags
 	signals             bool // sees to signals itself; the context of all others ends with the first
 	lenient             bool // a flag of another verb is only a warning, because a release accepted it
+	verbs               []verb
 	run                 runFunc
 }
 
@@ -112,7 +113,7 @@ func (s *session) globalFlags(name string) *pflag.FlagSet {
 	return fs
 }
 
-// names are the names of a command as a pattern of the shells.
+// names returns the name and the alias of a command, separated by |.
 func (c *command) names() string { return strings.TrimSuffix(c.name+"|"+c.alias, "|") }
 
 // group is the commands for one task.

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 )
 
 // connectionArgs returns the global flags that were given before or after the command, without
@@ -26,4 +28,9 @@ func connectionArgs(root, command *pflag.FlagSet) (args []string) {
 		}
 	})
 	return args
+}
+
+// commandLine returns a command for a hint. It reaches the same cluster as the session.
+func commandLine(s *session, name string, args ...string) string {
+	return shell.Join(slices.Concat([]string{"kvorum", name}, s.connectionArgs, args)...)
 }

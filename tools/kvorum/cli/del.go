@@ -108,7 +108,7 @@ func (s *session) deletePrefix(ctx context.Context, c *client.Client, prefix str
 		return res, err
 	}
 	if left, err := c.Range(ctx, client.All(), client.CountOnly(), client.AtRevision(res.Revision)); prefix == "" || err == nil && left.Count == 0 {
-		fmt.Fprintf(s.Err, "kvorum: everything in the store was deleted; until it is compacted, kvorum list --revision %d still reads it\n", res.Revision-1)
+		fmt.Fprintf(s.Err, "kvorum: everything in the store was deleted; until it is compacted, %s still reads it\n", commandLine(s, "list", "--revision", fmt.Sprint(res.Revision-1)))
 	}
 	return res, nil
 }

@@ -3,7 +3,9 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"github.com/kvorum/kvorum/internal/moment"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/changelog"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
@@ -13,19 +15,24 @@ func logCommand() *command {
 	fs := flagSet()
 	prefix := fs.Bool("prefix", false, "select all keys that begin with KEY")
 	limit := fs.Int64P("limit", "n", 0, "print at most `N` changes")
+	since := fs.String("since", "", "print only the changes from this `TIME` or revision on; 1h means 1h ago")
 	patch := fs.BoolP("patch", "p", false, "print each change as a diff; with -o json, add the previous value")
 	return &command{
 		name: "log", args: "[KEY]", summary: "show who changed keys, when and why", most: 1, flags: fs,
 		example: "kvorum log /db/primary\n" +
-			"kvorum log --patch --limit 5 /app/",
+			"kvorum log --patch --since 1h /app/",
 		details: "Prints the changes newest first, with revision, time, author, value and note. A KEY that ends with / is a prefix.\n" +
-			"Compaction removes replaced versions unless kvorum retain keeps them.",
+			"Compaction removes replaced versions unless kvorum retain keeps them.\n\n" + timeHelp,
 		run: func(ctx context.Context, s *session, args []string) error {
 			switch {
 			case *limit < 0:
 				return usagef("--limit %d: want 0 or more", *limit)
 			case *patch && s.output == "table":
 				return usagef("--patch cannot be printed as a table")
+			}
+			older, err := olderThan(s, *since, fs.Changed("since"))
+			if err != nil {
+				return err
 			}
 			c, err := s.connect(ctx)
 			if err != nil {
@@ -34,10 +41,17 @@ func logCommand() *command {
 			q := client.VersionsQuery{Limit: *limit, Prev: *patch}
 			for {
 				page, err := c.Versions(ctx, spanOf(args, *prefix), q)
-				if err == nil {
-					err = printLog(s, page.Events, *patch, q.Before.Revision)
-				}
 				if err != nil {
+					return err
+				}
+				if i := slices.IndexFunc(page.Events, older); i >= 0 {
+					if i == 0 && q.Before.Revision == 0 {
+						s.logf("no changes since then are stored")
+					}
+					warnIfCompacted(s, page, page.Events[i].Position.Revision < page.Compacted)
+					return printLog(s, page.Events[:i], *patch, q.Before.Revision)
+				}
+				if err := printLog(s, page.Events, *patch, q.Before.Revision); err != nil {
 					return err
 				}
 				n := int64(len(page.Events))
@@ -55,6 +69,18 @@ func logCommand() *command {
 			}
 		},
 	}
+}
+
+// olderThan returns a function that reports whether a change precedes the value of --since.
+func olderThan(s *session, since string, given bool) (func(client.Event) bool, error) {
+	if !given {
+		return func(client.Event) bool { return false }, nil
+	}
+	if d, err := moment.ParseDuration(since); err == nil && d > 0 {
+		since += " ago"
+	}
+	m, err := s.momentOf("--since", since)
+	return func(e client.Event) bool { return e.Position.Revision < m.Revision || e.KV.Time.Before(m.Time) }, err
 }
 
 // printLog prints a page. shown is the revision with which the page before ended.
@@ -90,7 +116,11 @@ func endLog(s *session, last *client.VersionsPage, q client.VersionsQuery, hint 
 	if len(last.Events) == 0 && q.Before.Revision == 0 {
 		s.logf("no changes are stored%s", hint)
 	}
-	if last.Truncated {
+	warnIfCompacted(s, last, last.Truncated)
+}
+
+func warnIfCompacted(s *session, last *client.VersionsPage, compacted bool) {
+	if compacted {
 		s.logf("older versions may be gone: the history before revision %d is compacted, except for what kvorum retain keeps", last.Compacted)
 	}
 }

@@ -17,18 +17,28 @@ import (
 // groups returns all commands, in the order of the help.
 func groups() []group {
 	return []group{
-		{"Read and write keys", []*command{noted(putCommand()), getCommand(), noted(delCommand()), listCommand(), noted(txnCommand())}},
+		{"Read and write keys", []*command{noted(putCommand()), getCommand(), noted(editCommand()), noted(delCommand()), listCommand(), noted(txnCommand())}},
 		{"Watch and undo changes", []*command{watchCommand(), historyCommand(), logCommand(), diffCommand(), noted(revertCommand()), retainCommand()}},
 		{"Manage configuration", []*command{noted(applyCommand()), dumpCommand(), syncCommand(), execCommand()}},
 		{"Coordinate processes", []*command{noted(leaseCommand()), noted(lockCommand()), noted(electCommand()), noted(registerCommand())}},
 		{"Operate a cluster", []*command{statusCommand(), topCommand(), memberCommand(), moveLeaderCommand(), compactCommand(), defragCommand(), natsConfigCommand()}},
 		{"Back up and migrate", []*command{snapshotCommand(), importCommand(), exportCommand()}},
 		{"Control access", []*command{authCommand(), userCommand(), roleCommand(), certCommand()}},
-		{"Develop locally", []*command{devCommand(), completionCommand(commands), versionCommand()}},
+		{"Develop locally", []*command{devCommand(), completionCommand(), versionCommand()}},
 	}
 }
 
 func commands() []*command { return commandsOf(groups()) }
+
+// commandNamed returns the command with a name or an alias, or nil.
+func commandNamed(name string) *command {
+	for _, c := range commands() {
+		if c.name == name || c.alias != "" && c.alias == name {
+			return c
+		}
+	}
+	return nil
+}
 
 func commandNames() []string {
 	names := []string{"help"}
@@ -91,16 +101,16 @@ func dispatch(ctx context.Context, s *session, args []string) error {
 	case len(args) == 0:
 		help(s, groups())
 		return &usageError{"COMMAND is missing: see the list above"}
+	case args[0] == completeCommand && len(args) > 1:
+		return complete(ctx, s.Out, args[1:])
 	case args[0] == "help" && len(args) == 1:
 		help(s, groups())
 		return nil
 	case args[0] == "help":
 		args = []string{args[1], "--help"}
 	}
-	for _, c := range commands() {
-		if c.name == args[0] || c.alias != "" && c.alias == args[0] {
-			return runCommand(ctx, s, root, c, args[1:])
-		}
+	if c := commandNamed(args[0]); c != nil {
+		return runCommand(ctx, s, root, c, args[1:])
 	}
 	return unknown("command", args[0], commandNames(), "kvorum help")
 }

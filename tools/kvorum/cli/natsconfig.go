@@ -25,7 +25,7 @@ func natsConfigCommand() *command {
 	return &command{
 		name: "nats-config", args: "ADDRESS...", summary: "print the configuration for your NATS cluster", least: 1, most: 100, flags: fs,
 		example: "kvorum nats-config --account APP n1:7422 n2:7422 n3:7422\n" +
-			"kvorum nats-config --account APP --subject-prefix eu --link-account KVORUM_EU nats://hub:PASSWORD@eu1:7422",
+			"kvorum nats-config --account APP --subject-prefix eu \\\n  --link-account KVORUM_EU nats://hub:PASSWORD@eu1:7422",
 		details: "Prints the settings with which the servers of a NATS cluster, the hub, connect to a store. Each ADDRESS is\n" +
 			"the --leaf-listen of a node, with the link's credentials if authentication is enabled. All clients of the hub\n" +
 			"share that user's permissions: the hub's own permissions can separate stores, but not keys. This command\n" +

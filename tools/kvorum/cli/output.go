@@ -50,7 +50,7 @@ func (s *session) logf(format string, args ...any) {
 
 // table prints rows below a heading. Tabs separate the cells.
 func (s *session) table(heading string, rows []string) error {
-	return s.print(nil, term.Align(term.Cells(heading, rows), s.width)...)
+	return s.print(nil, term.Table(term.Cells(heading, rows), s.width)...)
 }
 
 const kvHeading = "KEY\tVALUE\tMOD\tCREATE\tVERSION"

@@ -136,7 +136,7 @@ func purgeVersions(ctx context.Context, s *session, c *client.Client, what selec
 		res.CompactTo = 0
 	}
 	if res.CompactTo != 0 {
-		s.logf("earlier values stay readable until the history is compacted: kvorum compact %d does that now, for all keys", res.CompactTo)
+		s.logf("earlier values stay readable until the history is compacted: %s does that now, for all keys", commandLine(s, "compact", fmt.Sprint(res.CompactTo)))
 	}
 	return cmp.Or(s.print(&kvpb.PurgeResponse{Revision: res.Revision, Purged: res.Purged, CompactTo: res.CompactTo}, fmt.Sprint(res.Purged)), mistaken)
 }

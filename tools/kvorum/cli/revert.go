@@ -9,7 +9,6 @@ import (
 	"github.com/kvorum/kvorum/internal/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
 )
 
@@ -87,7 +86,7 @@ type revert struct {
 
 // undoCommand returns the command line that restores a revision.
 func (r *revert) undoCommand(what selection, revision int64, ephemeral bool) string {
-	words := append([]string{"kvorum", "revert"}, r.connectionArgs...)
+	var words []string
 	if ephemeral {
 		words = append(words, "--include-ephemeral")
 	}
@@ -100,7 +99,7 @@ func (r *revert) undoCommand(what selection, revision int64, ephemeral bool) str
 	if words = append(words, "--to", fmt.Sprint(revision)); strings.HasPrefix(what.Key, "-") {
 		words = append(words, "--")
 	}
-	return shell.Join(append(words, what.Key)...)
+	return commandLine(r.session, "revert", append(words, what.Key)...)
 }
 
 func (r *revert) add(ctx context.Context, d changeset.Change) error {

@@ -3,7 +3,7 @@ package cli_test
 import (
 	"context"
 	"io"
-	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -100,32 +100,16 @@ func TestDeleteOfRootAsks(t *testing.T) {
 	}
 }
 
-// TestCompletion: every command and flag is in the scripts, and the shells take them.
-func TestCompletion(t *testing.T) {
-	for _, shell := range []string{"bash", "zsh", "fish"} {
-		code, script, stderr := run(t, "", "completion", shell)
-		if code != 0 || stderr != "" {
-			t.Fatalf("%s: exit code %d, %s", shell, code, stderr)
+func TestKeysAreNeverTruncated(t *testing.T) {
+	keys := []string{"/a", strings.Repeat("/long", 7) + "1", strings.Repeat("/long", 7) + "2", strings.Repeat("/long", 30) + "1", strings.Repeat("/long", 30) + "2"}
+	s := newStore(t, keys...)
+	s.values["/a"] = []byte(strings.Repeat("v", 200))
+	_, lines := shown(t, 80, "", s.url, "list")
+	for _, key := range keys {
+		if !slices.ContainsFunc(lines, func(l string) bool {
+			return l == key || strings.HasPrefix(l, key+" ") && utf8.RuneCountInString(l) <= 80
+		}) {
+			t.Errorf("%s is missing from\n%s", key, strings.Join(lines, "\n"))
 		}
-		for _, word := range []string{"move-leader", "ls", "if-revision", "keepalive", "serializable", "version"} {
-			if !strings.Contains(script, word) {
-				t.Errorf("%s: no %s", shell, word)
-			}
-		}
-		parses(t, shell, script)
-	}
-}
-
-// parses has a shell read a script, where there is that shell.
-func parses(t *testing.T, shell, script string) {
-	t.Helper()
-	if _, err := exec.LookPath(shell); err != nil {
-		t.Logf("there is no %s here", shell)
-		return
-	}
-	cmd := exec.Command(shell, "-n")
-	cmd.Stdin = strings.NewReader(script)
-	if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {
-		t.Errorf("%s: %v: %s", shell, err, out)
 	}
 }

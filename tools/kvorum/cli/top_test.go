@@ -37,7 +37,7 @@ func busy(t *testing.T, mayRead bool) string {
 		},
 		"kv.feed": func(m *nats.Msg) *nats.Msg {
 			var req kvpb.FeedRequest
-			if err := proto.Unmarshal(m.Data, &req); err != nil || req.GetAfter().GetRevision() < revision.Load()-1000 || req.GetMaxBytes() == 0 {
+			if err := proto.Unmarshal(m.Data, &req); err != nil || req.GetAfter().GetRevision()%1e6 < 1e6-1000 || req.GetMaxBytes() == 0 {
 				return refuse(api.Errorf(api.KindBadRequest, "too much: %v %v", &req, err))
 			}
 			if !mayRead {

@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 )
 
 func txnCommand() *command {
@@ -31,7 +32,7 @@ Prints the response as JSON. Exit code 3 if the conditions failed and the "else"
 				arg = args[0]
 			}
 			if info, err := os.Stat(arg); err == nil && info.Mode().IsRegular() {
-				return usagef("%s is a file: usage: kvorum txn <%s", arg, arg)
+				return usagef("%s is a file: usage: %s <%s", arg, commandLine(s, "txn"), shell.Join(arg))
 			}
 			body, err := s.argument(ctx, arg, int64(api.PayloadBytes(api.RequestBytesCeiling)))
 			if err != nil {

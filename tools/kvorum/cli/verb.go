@@ -43,6 +43,7 @@ func verbs(c *command, more string, list ...verb) *command {
 		summary := strings.ReplaceAll(v.summary, "\n", "\n"+strings.Repeat(" ", width+4))
 		lines = append(lines, fmt.Sprintf("  %-*s  %s", width, v.name+" "+v.args, summary))
 	}
+	c.verbs = list
 	c.args, c.least = strings.TrimSpace(strings.Join(names, "|")+" "+c.args), 1
 	c.details = strings.TrimRight(strings.Join(append(lines, more), "\n"), "\n")
 	c.run = func(ctx context.Context, s *session, args []string) error {

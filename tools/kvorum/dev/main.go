@@ -83,7 +83,9 @@ func parse(args []string, stdout io.Writer) (options, error) {
 	var o options
 	fs := o.flags()
 	fs.SetOutput(stdout)
-	fs.Usage = func() { fmt.Fprintf(stdout, "usage: kvorum dev [flags]\n%s\n%s", About, flaghelp.Format(fs)) }
+	fs.Usage = func() {
+		fmt.Fprint(stdout, flaghelp.Wrap("usage: kvorum dev [flags]\n\n"+About+"\n\n"+flaghelp.Format(fs), flaghelp.Width))
+	}
 	if err := flagvalue.Parse(fs, args); err != nil {
 		return o, err
 	}

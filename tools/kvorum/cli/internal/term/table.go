@@ -1,6 +1,7 @@
 package term
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -37,7 +38,35 @@ func Transpose(cells [][]string) [][]string {
 
 // Align formats a table as lines. Unless width is 0, the widest columns are truncated
 // to fit.
-func Align(cells [][]string, width int) []string {
+func Align(cells [][]string, width int) []string { return align(cells, width, 0) }
+
+// Table is Align that never truncates the first column, which identifies the row. A cell of it that would
+// leave too little room for the others gets a line of its own.
+func Table(cells [][]string, width int) (lines []string) {
+	if width == 0 {
+		return Align(cells, 0)
+	}
+	room := width
+	for _, column := range Transpose(cells)[1:] {
+		room -= columnGap + min(minWidth, TextWidth(slices.MaxFunc(column, func(a, b string) int { return TextWidth(a) - TextWidth(b) })))
+	}
+	fitting := slices.Clone(cells)
+	for i, row := range cells {
+		if TextWidth(row[0]) > max(room, 2*minWidth) {
+			fitting[i] = append([]string{""}, row[1:]...)
+		}
+	}
+	for i, line := range align(fitting, width, 1) {
+		if fitting[i][0] != cells[i][0] {
+			lines = append(lines, cells[i][0])
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// align does not narrow the first whole columns.
+func align(cells [][]string, width, whole int) []string {
 	measure, longest := TextWidth, width
 	if width == 0 {
 		measure, longest = utf8.RuneCountInString, maxAligned
@@ -51,7 +80,7 @@ func Align(cells [][]string, width int) []string {
 		}
 	}
 	if width > 0 {
-		shrink(widths, width)
+		shrink(widths, width, whole)
 	}
 	var lines []string
 	for _, row := range cells {
@@ -71,11 +100,11 @@ func Align(cells [][]string, width int) []string {
 }
 
 // shrink narrows the widest columns until the table fits, or none exceeds minWidth.
-func shrink(widths []int, width int) {
-	for total(widths) > width {
-		widest := 0
+func shrink(widths []int, width, whole int) {
+	for total(widths) > width && whole < len(widths) {
+		widest := whole
 		for i, w := range widths {
-			if w > widths[widest] {
+			if i > whole && w > widths[widest] {
 				widest = i
 			}
 		}

@@ -1,0 +1,65 @@
+package flaghelp
+
+import (
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+// Width is that of help which is not printed on a terminal.
+const Width = 80
+
+// row matches an indented term with its description, such as a flag.
+var row = regexp.MustCompile(`^( +\S.*?  +)(\S.*)$`)
+
+// Wrap breaks help into lines of at most width columns. It reflows paragraphs, and the descriptions of
+// indented rows. Other indented lines are examples, and stay as they are.
+func Wrap(text string, width int) string {
+	var out strings.Builder
+	var term, body string // of the paragraph or row that the next line may continue
+	flush := func() {
+		if body != "" {
+			fill(&out, term, body, width)
+		}
+		term, body = "", ""
+	}
+	for line := range strings.SplitSeq(strings.TrimSuffix(text, "\n"), "\n") {
+		words := strings.TrimLeft(line, " ")
+		indent := len(line) - len(words)
+		if words != "" && body != "" && indent == utf8.RuneCountInString(term) {
+			body += " " + words
+			continue
+		}
+		flush()
+		if m := row.FindStringSubmatch(line); m != nil {
+			term, body = m[1], m[2]
+		} else if indent == 0 && words != "" {
+			body = words
+		} else {
+			out.WriteString(line + "\n")
+		}
+	}
+	flush()
+	return out.String()
+}
+
+// fill writes body after term, with a hanging indent. A term that leaves too little room gets its own line.
+func fill(out *strings.Builder, term, body string, width int) {
+	if utf8.RuneCountInString(term) > width*2/5 {
+		out.WriteString(strings.TrimRight(term, " ") + "\n")
+		term = strings.Repeat(" ", 10)
+	}
+	indent := strings.Repeat(" ", utf8.RuneCountInString(term))
+	line, empty := term, true
+	for _, word := range strings.Fields(body) {
+		if !empty && utf8.RuneCountInString(line+" "+word) > width {
+			out.WriteString(line + "\n")
+			line, empty = indent[:max(0, min(len(indent), width-utf8.RuneCountInString(word)))], true // a long word starts further left
+		}
+		if !empty {
+			line += " "
+		}
+		line, empty = line+word, false
+	}
+	out.WriteString(line + "\n")
+}

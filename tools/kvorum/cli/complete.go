@@ -1,0 +1,199 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
+)
+
+const (
+	// completeCommand is what the completion scripts run. It is not in the help.
+	completeCommand = "__complete"
+	completeTimeout = 2 * time.Second
+)
+
+// complete prints the candidates for the last word of the command line args[0], one per line, with a
+// description after a tab. Bash adds the part of that word which it will replace, and gets escaped
+// replacements. ExitNo means that the shell should offer files.
+func complete(ctx context.Context, out io.Writer, args []string) error {
+	words, quote := shell.Split(args[0])
+	if len(words) < 2 {
+		return nil
+	}
+	typed := words[len(words)-1]
+	s := &session{Streams: Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}}
+	candidates, kind, flag := analyseLine(s, words[1:len(words)-1], typed)
+	if kind == fileArgument {
+		return errNo
+	}
+	ctx, cancel := context.WithTimeout(ctx, completeTimeout)
+	defer cancel()
+	for _, name := range namesOf(ctx, s, kind, typed[len(flag):]) {
+		if utf8.ValidString(name) && !strings.ContainsFunc(name, func(r rune) bool { return !strconv.IsPrint(r) }) {
+			candidates = append(candidates, name)
+		}
+	}
+	for _, c := range candidates {
+		if c = flag + c; !strings.HasPrefix(c, typed) {
+			continue
+		}
+		if len(args) > 1 {
+			c, _, _ = strings.Cut(c, "\t")
+			c = args[1] + shell.Continue(c[len(typed):], quote)
+		}
+		fmt.Fprintln(out, c)
+	}
+	return nil
+}
+
+// argumentKind is what an argument or the value of a flag names.
+type argumentKind int
+
+const (
+	otherArgument argumentKind = iota
+	fileArgument
+	keyArgument
+	nodeArgument
+	userArgument
+	roleArgument
+)
+
+// argumentKinds has the placeholders of usage lines and flags, also after the name of their command or flag.
+var argumentKinds = map[string]argumentKind{
+	"KEY": keyArgument, "PREFIX": keyArgument, "lock NAME": keyArgument, "elect NAME": keyArgument, "to key": keyArgument,
+	"NODE": nodeArgument, "member NAME": nodeArgument, "node NAME": nodeArgument, "user NAME": userArgument, "ROLE": roleArgument,
+	"FILE": fileArgument, "file": fileArgument, "DIR": fileArgument, "DIRECTORY": fileArgument, "directory": fileArgument,
+	"SOURCE": fileArgument, "COMMAND": fileArgument, "BACKUP": fileArgument, "path": fileArgument, "SRC:DEST": fileArgument,
+	"data-dir string": fileArgument, "restore string": fileArgument,
+}
+
+func kindOf(owner, placeholder string) argumentKind {
+	placeholder, _, _ = strings.Cut(strings.Trim(placeholder, "[]."), "|")
+	return max(argumentKinds[placeholder], argumentKinds[owner+" "+placeholder])
+}
+
+// analyseLine parses the words before the one that is being typed, and sets the session's connection flags.
+// It returns the candidates that need no cluster, and the kind of the others. flag is the "--name="
+// with which typed begins, if any.
+func analyseLine(s *session, before []string, typed string) (candidates []string, kind argumentKind, flag string) {
+	root := s.globalFlags("")
+	root.SetInterspersed(false)
+	root.Usage = func() {}
+	_ = root.Parse(before) // the line is unfinished
+	fs, c := s.globalFlags(""), commandNamed(root.Arg(0))
+	fs.Usage = root.Usage
+	if c != nil {
+		if c.local {
+			fs = flagSet()
+		}
+		fs.AddFlagSet(c.flags)
+		_ = fs.Parse(root.Args()[1:])
+	}
+	_ = applyVariables(s, root, fs)
+
+	var valueOf *pflag.Flag
+	if name, _, ok := strings.Cut(typed, "="); ok && strings.HasPrefix(name, "--") {
+		valueOf, flag = fs.Lookup(name[2:]), name+"="
+	} else if n := len(before) - 1; n >= 0 && strings.HasPrefix(before[n], "-") && takesNext(fs, before[n]) {
+		if valueOf = fs.Lookup(strings.TrimPrefix(before[n], "--")); valueOf == nil {
+			valueOf = fs.ShorthandLookup(before[n][1:])
+		}
+	}
+	switch {
+	case c != nil && fs.ArgsLenAtDash() >= 0 && strings.Contains(c.args, "COMMAND"):
+		return nil, fileArgument, ""
+	case valueOf != nil && valueOf.Name == "output":
+		return []string{"json", "table"}, otherArgument, flag
+	case valueOf != nil:
+		placeholder, _ := pflag.UnquoteUsage(valueOf)
+		return nil, kindOf(valueOf.Name, placeholder), flag
+	case strings.HasPrefix(typed, "-"):
+		fs.VisitAll(func(f *pflag.Flag) {
+			_, usage := pflag.UnquoteUsage(f)
+			candidates = append(candidates, "--"+f.Name+"\t"+usage)
+		})
+		if c == nil {
+			candidates = append(candidates, "--version\tprint the version")
+		}
+		return append(candidates, "--help\tshow help"), otherArgument, ""
+	case c != nil:
+		candidates, kind = nextArgument(c, fs.Args())
+		return candidates, kind, ""
+	case root.NArg() == 0 || root.NArg() == 1 && root.Arg(0) == "help":
+		for _, c := range commands() {
+			for name := range strings.SplitSeq(c.names(), "|") {
+				candidates = append(candidates, name+"\t"+c.summary)
+			}
+		}
+		candidates = append(candidates, "help\tshow the help of a command")
+	}
+	return candidates, otherArgument, ""
+}
+
+// nextArgument is analyseLine for the positional argument that follows args.
+func nextArgument(c *command, args []string) (candidates []string, kind argumentKind) {
+	usage := c.args
+	if i := slices.IndexFunc(c.verbs, func(v verb) bool { return len(args) > 0 && v.name == args[0] }); i >= 0 {
+		usage, args = c.verbs[i].args, args[1:]
+	} else if len(c.verbs) > 0 && len(args) == 0 {
+		for _, v := range c.verbs {
+			summary, _, _ := strings.Cut(v.summary, "\n")
+			candidates = append(candidates, v.name+"\t"+summary)
+		}
+		return candidates, otherArgument
+	}
+	for i, placeholder := range strings.Fields(usage) {
+		switch {
+		case i == len(args) && placeholder == "ACCESS":
+			return []string{"read", "write", "readwrite"}, otherArgument
+		case i == len(args) && strings.HasSuffix(placeholder, "--"):
+			return []string{"--"}, otherArgument
+		case i == len(args) || strings.Contains(placeholder, "..."):
+			return nil, kindOf(c.name, placeholder)
+		}
+	}
+	return nil, otherArgument
+}
+
+// namesOf asks the cluster for candidates. Errors leave none: a shell has nowhere to show them.
+func namesOf(ctx context.Context, s *session, kind argumentKind, typed string) (names []string) {
+	if kind == otherArgument {
+		return nil
+	}
+	c, err := s.connect(ctx)
+	if err != nil {
+		return nil
+	}
+	defer c.Close()
+	switch kind {
+	case keyArgument:
+		return suggest.Children(ctx, c, typed)
+	case nodeArgument:
+		members, _ := c.Members(ctx)
+		return mapNames(members.GetMembers(), (*client.Member).GetName)
+	}
+	all, _ := c.Users(ctx)
+	if kind == userArgument {
+		return mapNames(all.GetUsers(), (*kvpb.User).GetName)
+	}
+	return mapNames(all.GetRoles(), (*kvpb.Role).GetName)
+}
+
+func mapNames[T any](list []T, name func(T) string) (names []string) {
+	for _, x := range list {
+		names = append(names, name(x))
+	}
+	return names
+}

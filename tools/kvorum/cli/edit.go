@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/editor"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
+)
+
+func editCommand() *command {
+	fs := flagSet()
+	force := fs.Bool("force", false, "edit a binary value, and save one that has become empty or invalid JSON")
+	return &command{
+		name: "edit", args: "KEY", summary: "change a value in an editor", least: 1, most: 1, flags: fs, signals: true,
+		example: "kvorum edit /app/config --note tuning",
+		details: "Opens the value in $VISUAL, $EDITOR or vi, and saves it only if nobody has changed the key meanwhile; otherwise the exit\n" +
+			"code is 3. The key keeps its lease or TTL. A final newline that the editor adds is dropped. Text that cannot be\n" +
+			"saved stays in a temporary file.",
+		run: func(ctx context.Context, s *session, args []string) error {
+			terminal := s.Streams
+			s.detectTerminals()
+			kv, err := readForEdit(ctx, s, args[0], *force)
+			if err != nil {
+				return err
+			}
+			file, err := editor.NewFile(kv.Key, kv.Value)
+			if err != nil {
+				return err
+			}
+			value, err := file.Edit(terminal.In, terminal.Out, terminal.Err)
+			switch {
+			case bytes.Equal(value, kv.Value) && value != nil:
+				file.Remove()
+				s.logf("nothing was changed")
+				return err
+			case err == nil && !*force:
+				err = checkEdit(kv.Value, value)
+			}
+			if err == nil {
+				err = saveEdit(ctx, s, kv, value)
+			}
+			if err != nil {
+				return fmt.Errorf("%w; your text is in %s", err, shell.Join(file.Path))
+			}
+			file.Remove()
+			return nil
+		},
+	}
+}
+
+// readForEdit returns a key with ModRevision 0 if it does not exist.
+func readForEdit(ctx context.Context, s *session, key string, binary bool) (client.KeyValue, error) {
+	ctx, stop := interruptible(ctx)
+	defer stop()
+	c, err := s.connect(ctx)
+	if err != nil {
+		return client.KeyValue{}, err
+	}
+	kv, err := c.Get(ctx, key)
+	switch {
+	case errors.Is(err, client.ErrNotFound):
+		s.logf("%s does not exist yet%s", keyText(key), flagSelection(key, false).hint(ctx, localKeys(c)))
+		return client.KeyValue{Key: key}, nil
+	case err == nil && !binary && (!utf8.Valid(kv.Value) || bytes.Contains(kv.Value, []byte{0})):
+		err = fmt.Errorf("the value of %s is not text, and an editor may damage it: use --force", keyText(key))
+	}
+	return kv, err
+}
+
+func checkEdit(before, after []byte) error {
+	if len(after) == 0 {
+		return errors.New("not saved without --force, because the value is empty")
+	}
+	if err := json.Unmarshal(after, new(json.RawMessage)); err != nil && editor.IsJSON(before) {
+		return fmt.Errorf("not saved without --force, because the value is no longer JSON: %w", err)
+	}
+	return nil
+}
+
+func saveEdit(ctx context.Context, s *session, kv client.KeyValue, value []byte) error {
+	lifetime := client.WithTTL(kv.TTL)
+	if kv.Lease != 0 {
+		lifetime = client.WithLease(kv.Lease)
+	}
+	res, err := s.client.Put(ctx, kv.Key, value, client.IfRevision(kv.ModRevision), lifetime)
+	if errors.Is(err, client.ErrCompareFailed) {
+		s.logf("somebody has changed the key meanwhile: %s", commandLine(s, "log", "--patch", fmt.Sprint("--since=", kv.ModRevision+1), "--", kv.Key))
+	}
+	if err != nil {
+		return err
+	}
+	return s.printPut(res, false)
+}

@@ -1,0 +1,96 @@
+package cli_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/kvorumtest"
+	"github.com/kvorum/kvorum/tools/kvorum/cli"
+)
+
+// onWrite is a stdout that calls a function when the editor prints something.
+type onWrite func()
+
+func (f onWrite) Write(p []byte) (int, error) { f(); return len(p), nil }
+
+func TestEdit(t *testing.T) {
+	c, ctx := kvorumtest.Start(t), t.Context()
+	cl := c.Client()
+	lease := must.Get(cl.GrantLease(ctx, time.Hour)).ID
+	for i, tt := range []struct {
+		name, before, script, flag string
+		option                     client.WriteOption
+		code                       int
+		after, kept                string
+	}{
+		{name: "an added newline", before: "a", script: `echo b >"$1"`, after: "b"},
+		{name: "an existing newline", before: "a\n", script: `echo b >"$1"`, after: "b\n"},
+		{name: "a new key", script: `printf 'a\nb\n' >"$1"`, after: "a\nb\n"},
+		{name: "a lease", before: "a", option: client.WithLease(lease), script: `echo b >"$1"`, after: "b"},
+		{name: "a TTL", before: "a", option: client.WithTTL(time.Hour), script: `echo b >"$1"`, after: "b"},
+		{name: "no change", before: "a", script: `echo >>"$1"`, after: "a"},
+		{name: "a failed editor", before: "a", script: `echo b >"$1"; false`, code: 1, after: "a", kept: "b\n"},
+		{name: "emptied", before: "a", script: `echo >"$1"`, code: 1, after: "a", kept: "\n"},
+		{name: "broken JSON", before: "{}", script: `echo { >"$1"`, code: 1, after: "{}", kept: "{\n"},
+		{name: "forced", before: "{}", script: `echo { >"$1"`, flag: "--force", after: "{"},
+		{name: "binary", before: "\x00", script: `echo b >"$1"`, code: 1, after: "\x00"},
+		{name: "a conflict", before: "a", script: `echo b >"$1"; echo changed`, code: 3, after: "theirs", kept: "b\n"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Setenv("VISUAL", "sh "+must.TempFile(t, "editor", tt.script))
+			tmp, key := t.TempDir(), fmt.Sprintf("/%d/$(false) x", i)
+			t.Setenv("TMPDIR", tmp)
+			var before client.KeyValue
+			if tt.before != "" {
+				opts := []client.WriteOption{tt.option}
+				if tt.option == nil {
+					opts = nil
+				}
+				must.Get(cl.Put(ctx, key, []byte(tt.before), opts...))
+				before = must.Get(cl.Get(ctx, key))
+			}
+			var stderr strings.Builder
+			code := cli.Main(ctx, append(strings.Fields("edit --server "+c.URL()+" "+tt.flag), key), cli.Streams{Err: &stderr, Out: onWrite(func() {
+				if tt.code == 3 {
+					must.Get(cl.Put(ctx, key, []byte("theirs")))
+				}
+			})})
+			after := must.Get(cl.Get(ctx, key))
+			if code != tt.code || string(after.Value) != tt.after || after.Lease != before.Lease || after.TTL != before.TTL ||
+				(after.ModRevision == before.ModRevision) != (tt.after == tt.before) {
+				t.Errorf("exit code %d, %s\nbefore %+v\nafter  %+v", code, stderr.String(), before, after)
+			}
+			files := must.Get(filepath.Glob(tmp + "/*/*"))
+			if tt.kept == "" && len(must.Get(os.ReadDir(tmp))) > 0 ||
+				tt.kept != "" && (len(files) != 1 || string(must.ReadFile(t, files[0])) != tt.kept || !strings.Contains(stderr.String(), files[0])) {
+				t.Errorf("the files %q are left: %s", files, stderr.String())
+			}
+		})
+	}
+}
+
+func TestLogSince(t *testing.T) {
+	t.Parallel()
+	c := kvorumtest.Start(t)
+	var second client.KeyValue
+	for _, value := range []string{"first", "second", "third"} {
+		must.Get(c.Client().Put(t.Context(), "/a", []byte(value)))
+		if value == "second" {
+			second = must.Get(c.Client().Get(t.Context(), "/a"))
+		}
+	}
+	for since, want := range map[string]int{
+		fmt.Sprint(second.ModRevision): 2, second.Time.Format(time.RFC3339Nano): 2, "1h": 3, "2200-01-01": 0,
+	} {
+		code, stdout, stderr := run(t, "", "log", "--server", c.URL(), "-o", "json", "--since", since, "/a")
+		if code != 0 || strings.Count(stdout, "\n") != want {
+			t.Errorf("--since %s: exit code %d, want %d changes:\n%s%s", since, code, want, stdout, stderr)
+		}
+	}
+}

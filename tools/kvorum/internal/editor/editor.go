@@ -1,0 +1,79 @@
+// Package editor lets a user change a value in their text editor.
+package editor
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path"
+	"path/filepath"
+	"regexp"
+	"syscall"
+)
+
+// File is a value in a temporary directory that only the user can read.
+type File struct {
+	Path  string
+	value []byte
+}
+
+var unsafeInName = regexp.MustCompile(`^[.-]|[^\w.-]`)
+
+// NewFile names the file after the key, so that the editor can choose its syntax.
+func NewFile(key string, value []byte) (*File, error) {
+	dir, err := os.MkdirTemp("", "kvorum-edit-")
+	if err != nil {
+		return nil, err
+	}
+	name := unsafeInName.ReplaceAllString(path.Base(key[max(len(key)-100, 0):]), "_")
+	if path.Ext(name) == "" && IsJSON(value) {
+		name += ".json"
+	}
+	f := &File{filepath.Join(dir, name), value}
+	if err := os.WriteFile(f.Path, value, 0o600); err != nil {
+		f.Remove()
+		return nil, err
+	}
+	return f, nil
+}
+
+// IsJSON reports whether a value is a JSON object or array.
+func IsJSON(value []byte) bool {
+	return json.Valid(value) && bytes.IndexAny(bytes.TrimSpace(value), "{[") == 0
+}
+
+// Edit runs the editor, and returns the file's content even if the editor has failed. It drops a final
+// newline that the value did not have, unless the value is new and has several lines.
+func (f *File) Edit(in io.Reader, out, errOut io.Writer) ([]byte, error) {
+	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), "vi")
+	cmd := exec.Command("sh", "-c", "exec "+editor+` "$1"`, "sh", f.Path) // as in git, the variable may have arguments
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, out, errOut
+	keys := make(chan os.Signal, 1) // Ctrl-C is for the editor
+	signal.Notify(keys, os.Interrupt, syscall.SIGQUIT)
+	failed := cmd.Run()
+	signal.Stop(keys)
+	value, err := os.ReadFile(f.Path)
+	if err != nil {
+		return nil, err
+	}
+	if failed != nil {
+		err = fmt.Errorf("the editor %q failed, so nothing was saved: %w", editor, failed)
+	}
+	newline := []byte("\n")
+	if !bytes.HasSuffix(f.value, newline) && (len(f.value) > 0 || bytes.Count(value, newline) == 1) {
+		if line, ok := bytes.CutSuffix(value, newline); ok && !bytes.Equal(line, f.value) {
+			value = bytes.TrimSuffix(line, []byte("\r"))
+		} else {
+			value = line
+		}
+	}
+	return value, err
+}
+
+// Remove deletes the file, with the editor's backups beside it.
+func (f *File) Remove() { _ = os.RemoveAll(filepath.Dir(f.Path)) }
