@@ -1,5 +1,6 @@
 // Package console is a web page for people who run a Kvorum cluster or use it:
-// members and requests, keys and their history, changes as they come, leases and locks.
+// members and requests, keys and their history, changes as they come, leases and locks,
+// and the management of users, roles, buckets and retention rules.
 //
 // It is an ordinary client without state of its own: everything that it shows comes
 // from libs/client, so it can do nothing that other clients cannot. While users count,
@@ -9,7 +10,8 @@
 // A page is made on the server, from one of the templates in assets, within pageTimeout.
 // The script only renews parts of a page, by getting the same page again; without it
 // everything else works. What a page changes, it changes under the condition that the
-// key is as the person has seen it (edit.go, delete.go, history.go).
+// key is as the person has seen it (edit.go, delete.go, history.go). Every other action is a
+// form (form.go), and every list that leads to one is a table (table.go).
 //
 // Keys and values are bytes of others. They reach a page through html/template only, and
 // what is no text is shown as escapes (text.go). Keys travel in the queries of URLs, in

@@ -1,10 +1,12 @@
 package console
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/client"
@@ -23,6 +25,7 @@ type edit struct {
 	CRLF     bool   // lines end as on Windows
 	TTL      string
 	Lease    int64
+	Note     string
 	Reviewed string // sum of what was shown last
 	ID       string // under which that is saved once
 
@@ -32,8 +35,10 @@ type edit struct {
 	Gone     bool // somebody else has deleted it
 	Unsaved  bool // there is something to save
 	Wrong    string
-	Again    bool // what was reviewed could not be saved
-	JSON     bool // it can be formatted
+	Invalid  bool   // Wrong is a syntax error in the value, which can be saved anyway
+	Expiry   string // how saving changes what ends the key
+	Again    bool   // what was reviewed could not be saved
+	JSON     bool   // it can be formatted
 }
 
 func editPage(v *visit) error {
@@ -49,7 +54,11 @@ func editPage(v *visit) error {
 		return nil
 	}
 	if v.r.PostForm.Get("do") == "format" {
-		e.setValue([]byte(show(e.Key, e.Value).Text))
+		if e.JSON {
+			e.setValue([]byte(show(e.Key, e.Value).Text))
+		} else if !e.Hex {
+			e.Wrong = invalidJSON(e.Value)
+		}
 		return v.ok("edit", "Edit", e)
 	}
 	if v.r.PostForm.Get("do") == "save" && e.Reviewed == e.sum() {
@@ -61,16 +70,18 @@ func editPage(v *visit) error {
 	return e.review(v)
 }
 
+// Stem is what precedes Name in the key, while that does not exist. A key that was deleted
+// during the edit keeps its whole name.
+func (e *edit) Stem() string { return cmp.Or(strings.TrimSuffix(e.Key, e.Name), e.Prefix) }
+
 // keepEdit answers an edit that failed with what was typed, so that it is not lost.
 func keepEdit(v *visit, t *trouble) bool {
 	e := &edit{Prefix: v.query("prefix"), Key: v.query("key")}
-	if v.s.cfg.ReadOnly || v.r.ParseForm() != nil || e.read(v.r.PostForm) != "" {
+	if v.s.cfg.ReadOnly || v.r.ParseForm() != nil || !v.r.PostForm.Has("value") {
 		return false
 	}
-	e.Wrong, e.Again = t.Title+". "+t.Text, v.r.PostForm.Get("do") == "save" && (!t.Lasts || t.status == http.StatusUnauthorized)
-	if t.Cause != "" {
-		e.Wrong += " (" + t.Cause + ")"
-	}
+	valid := e.read(v.r.PostForm) == ""
+	e.Wrong, e.Again = t.sentence(), valid && v.r.PostForm.Get("do") == "save" && (!t.Lasts || t.status == http.StatusUnauthorized)
 	v.show(t.status, "edit", "Edit", e)
 	return true
 }
@@ -99,18 +110,28 @@ func (e *edit) review(v *visit) error {
 	case !errors.Is(err, client.ErrNotFound):
 		return err
 	}
-	status := http.StatusOK
+	status, leased := http.StatusOK, e.Lease
 	if kv.ModRevision != e.Revision {
 		status, e.Conflict, e.Gone = http.StatusConflict, true, before == nil
 		if e.Theirs, err = e.theirs(v, before); err != nil {
 			return err
 		}
-		e.take(kv)
+		e.Revision, e.Lease = kv.ModRevision, kv.Lease
+	}
+	if e.TTL != "" { // what was typed wins over a lease that somebody else attached
+		e.Lease = 0
 	}
 	diff := compare(e.Key, before, append([]byte{}, e.Value...))
 	ttl, _ := time.ParseDuration(e.TTL) // read has checked it
 	e.Diff, e.Unsaved = &diff, !diff.Same || ttl != kv.TTL
-	e.Wrong = show(e.Key, e.Value).Wrong
+	if was, will := expiry(kv.Lease, kv.TTL), expiry(e.Lease, ttl); was != will || e.Lease != leased {
+		e.Expiry = "The key will have " + will + "."
+		if before != nil {
+			e.Expiry += " It now has " + was + "."
+		}
+	}
+	e.Wrong = syntaxError(e.Key, before, e.Value)
+	e.Invalid = e.Wrong != ""
 	e.Reviewed, e.ID = e.sum(), rand.Text()
 	v.show(status, "edit", "Edit", e)
 	return nil
@@ -151,6 +172,6 @@ func (e *edit) write(v *visit) error {
 	} else {
 		opts = append(opts, client.WithTTL(ttl))
 	}
-	_, err := v.Put(v.ctx, e.Key, e.Value, opts...)
+	_, err := v.Put(client.WithNote(v.ctx, e.Note), e.Key, e.Value, opts...)
 	return err
 }

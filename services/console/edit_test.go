@@ -160,3 +160,28 @@ func TestEditIsKept(t *testing.T) {
 		t.Errorf("it is lost with the login:\n%s", kept)
 	}
 }
+
+// A conflict keeps the time to live, the note and the name, and broken JSON is pointed out.
+func TestConflictKeepsWhatWasTyped(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	lease, err := s.client.GrantLease(t.Context(), time.Hour)
+	must.OK(t, err)
+	for name, meanwhile := range map[string]func(){
+		"changed": func() { s.put("/k", "[2]") },
+		"leased":  func() { s.put("/k", "[2]", client.WithLease(lease.ID)) },
+		"deleted": func() { s.remove("/k") },
+	} {
+		s.put("/k", "[1]")
+		page := b.open(http.StatusOK, "/edit?key=%2Fk")
+		has(t, b.read(http.StatusOK, b.submit(page, "value", "[1,]")), "Invalid JSON", "Save anyway")
+		has(t, b.read(http.StatusOK, b.submit(page, "value", "[1,\x01", "do", "format")), "Invalid JSON", "[1,\x01")
+		meanwhile()
+		conflict := b.read(http.StatusConflict, b.submit(page, "value", "[3]", "ttl", "10m", "note", "why"))
+		has(t, conflict, "will have a time to live of 10m")
+		b.read(http.StatusSeeOther, b.submit(conflict, "do", "save"))
+		if kv, err := s.client.Get(t.Context(), "/k"); err != nil || string(kv.Value) != "[3]" || kv.TTL != 10*time.Minute || kv.Lease != 0 || kv.Note != "why" {
+			t.Errorf("%s: %+v, %v", name, kv, err)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -43,7 +44,7 @@ func (e *edit) read(form url.Values) (wrong string) {
 		e.Key = e.Prefix + e.Name
 	}
 	e.Field, e.Hex, e.CRLF, e.TTL = strings.ReplaceAll(form.Get("value"), "\r\n", "\n"), form.Has("hex"), form.Has("crlf"), strings.TrimSpace(form.Get("ttl"))
-	e.Reviewed, e.ID = form.Get("reviewed"), form.Get("id")
+	e.Reviewed, e.ID, e.Note = form.Get("reviewed"), form.Get("id"), form.Get("note")
 	if e.Revision, err = strconv.ParseInt(form.Get("revision"), 10, 64); err != nil {
 		return "The form is missing the key's revision: reload the page."
 	}
@@ -53,6 +54,9 @@ func (e *edit) read(form url.Values) (wrong string) {
 	}
 	if e.Key == "" {
 		return "The key needs a name."
+	}
+	if err := api.CheckNote(e.Note); err != nil {
+		return fmt.Sprintf("Invalid note: %v.", err)
 	}
 	if e.TTL != "" {
 		if _, err := time.ParseDuration(e.TTL); err != nil {

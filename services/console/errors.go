@@ -22,15 +22,30 @@ type trouble struct {
 
 func (t *trouble) Error() string { return t.Text }
 
+// sentence is the trouble as an alert above a form.
+func (t *trouble) sentence() string {
+	if t.Cause != "" {
+		return t.Title + ". " + t.Text + " (" + t.Cause + ")"
+	}
+	return t.Title + ". " + t.Text
+}
+
 var (
-	errNoPage     = &trouble{status: http.StatusNotFound, Title: "Page not found", Text: "Check the URL.", Lasts: true}
-	errEphemeral  = &trouble{status: http.StatusConflict, Title: "Nothing was restored", Text: "The key or this version has a lease or TTL. Go back and select \"Include ephemeral key\" to restore it.", Lasts: true}
-	errLeaseEnded = &trouble{status: http.StatusConflict, Title: "Nothing was restored", Text: "The lease of this version has ended.", Lasts: true}
-	errReadOnly   = &trouble{status: http.StatusForbidden, Title: "This console is read-only", Text: "It was started with --read-only.", Lasts: true}
+	errChanged      = &trouble{status: http.StatusConflict, Title: "Nothing was changed", Text: "The current state differs from what the page showed. Review it before you continue.", Lasts: true}
+	errPreviewAgain = &trouble{status: http.StatusConflict, Title: "Nothing was changed", Text: "One of these keys was just modified. Preview again.", Lasts: true}
+	errUndoTooLarge = &trouble{status: http.StatusRequestEntityTooLarge, Title: "The changes do not fit in one transaction", Text: "Undo one subfolder at a time, or use kvorum revert --parts.", Lasts: true}
+	errNoPage       = &trouble{status: http.StatusNotFound, Title: "Page not found", Text: "Check the URL.", Lasts: true}
+	errEphemeral    = &trouble{status: http.StatusConflict, Title: "Nothing was restored", Text: "The key or this version has a lease or TTL. Go back and select \"Include ephemeral key\" to restore it.", Lasts: true}
+	errLeaseEnded   = &trouble{status: http.StatusConflict, Title: "Nothing was restored", Text: "The lease of this version has ended.", Lasts: true}
+	errReadOnly     = &trouble{status: http.StatusForbidden, Title: "This console is read-only", Text: "It was started with --read-only.", Lasts: true}
 )
 
 func badRequest(text string) error {
 	return &trouble{status: http.StatusBadRequest, Title: "Invalid request", Text: text, Lasts: true}
+}
+
+func notFound(text string) error {
+	return &trouble{status: http.StatusNotFound, Title: "Not found", Text: text, Lasts: true}
 }
 
 // noQuorum is what there is to say while there is none.
@@ -42,8 +57,10 @@ func gone(err error) bool { return errors.Is(err, client.ErrUnauthenticated) }
 
 // explain answers a request that failed.
 func (v *visit) explain(err error) {
-	editing := v.r.Method == http.MethodPost && v.r.URL.Path == "/edit"
-	if gone(err) && !editing {
+	posted := v.r.Method == http.MethodPost
+	editing := posted && v.r.URL.Path == "/edit"
+	f, isForm := forms[v.r.URL.Path]
+	if gone(err) && !editing && (!posted || !isForm) {
 		v.sendToLogin()
 		return
 	}
@@ -57,8 +74,11 @@ func (v *visit) explain(err error) {
 		return
 	}
 	var known *api.Error
-	if v.r.Method == http.MethodPost && errors.As(err, &known) && known.Kind.Unknown() {
+	if posted && v.r.PostForm.Get("do") != "preview" && errors.As(err, &known) && known.Kind.Unknown() {
 		t.Text += " Your change may have taken effect: check before you retry."
+	}
+	if isForm && (posted || f.Previews && v.form != nil && v.form.Subject != "") && keepForm(v, f, &t) {
+		return
 	}
 	v.show(t.status, "trouble", t.Title, t)
 }
@@ -106,6 +126,12 @@ func troubleOf(err error) *trouble {
 		t.status, t.Title, t.Text = http.StatusForbidden, "Permission denied", "Your user does not have the required permission."
 	case api.KindNotFound:
 		t.status, t.Title, t.Text = http.StatusNotFound, "Key not found", "It was deleted, has expired, or never existed."
+	case api.KindUserNotFound, api.KindRoleNotFound:
+		t.status, t.Title, t.Text = http.StatusNotFound, "Not found", "It was deleted, or never existed."
+	case api.KindUserExists, api.KindRoleExists, api.KindBucketExists:
+		t.status, t.Title = http.StatusConflict, "This name is in use"
+	case api.KindBadRequest, api.KindBadKey, api.KindFutureRevision, api.KindRootIsNeeded:
+		t.status, t.Title = http.StatusBadRequest, "Invalid request"
 	case api.KindCompacted:
 		t.status, t.Title, t.Text = http.StatusGone, "Revision compacted", "This revision is no longer stored."
 	case api.KindInternal, "":

@@ -21,6 +21,7 @@ type historyView struct {
 	// Ephemeral: the key or the chosen version has a lease or TTL, so a restore needs confirmation.
 	Ephemeral bool
 	ID        string
+	Root      bool // the user may purge
 	Changed   bool // somebody has written the key since the person looked
 
 	Of      version     // that was chosen
@@ -42,7 +43,11 @@ func historyPage(v *visit) error {
 	if len(now.KVs) > 0 {
 		current = version{KeyValue: now.KVs[0], Revision: now.KVs[0].ModRevision}
 	}
-	view.Current = current.ModRevision
+	r, err := v.rights()
+	if err != nil {
+		return err
+	}
+	view.Current, view.Root = current.ModRevision, r.root
 	status := http.StatusOK
 	if v.r.Method == http.MethodPost {
 		done, err := putBack(v, current)

@@ -45,18 +45,29 @@ type keysView struct {
 	Crumbs []crumb
 	Typed  string // what the search field has
 	Paged  bool   // this is not the first page
+	Denied bool   // the user may read only Spans
 	Spans  []readable
-	User   string
+
+	Contains string
+	Values   bool // the search includes them
+	Found    *found
 }
 
 func keysPage(v *visit) error {
 	prefix, from := v.query("prefix"), v.query("from")
-	view := keysView{listing: &listing{Prefix: prefix}, Crumbs: crumbs(prefix), Paged: from != "", User: v.user}
+	view := keysView{listing: &listing{Prefix: prefix}, Crumbs: crumbs(prefix), Paged: from != "", Contains: v.query("contains"), Values: v.query("values") != ""}
 	if isText([]byte(prefix)) {
 		view.Typed = prefix
 	}
+	if view.Contains != "" {
+		var err error
+		if view.Found, err = search(v, newScan(view.Values), prefix, from, view.Contains); err != nil {
+			return err
+		}
+		return v.ok("keys", "Search", view)
+	}
 	l, err := list(v.ctx, v.Client, prefix, from)
-	if errors.Is(err, client.ErrPermissionDenied) {
+	if view.Denied = errors.Is(err, client.ErrPermissionDenied); view.Denied {
 		if view.Spans, err = readableBy(v); err == nil {
 			return v.ok("keys", "Keys", view)
 		}
@@ -81,15 +92,11 @@ type readable struct {
 
 // readableBy returns the ranges that a user with restricted rights can browse.
 func readableBy(v *visit) (spans []readable, err error) {
-	user, err := v.User(v.ctx, v.user)
+	r, err := v.rights()
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range user.GetRoles() {
-		role, err := v.Role(v.ctx, name)
-		if err != nil {
-			return nil, err
-		}
+	for _, role := range r.roles {
 		for _, p := range role.GetPermissions() {
 			if p.GetAccess() != client.MayWrite {
 				key, end := string(p.GetKey()), string(p.GetRangeEnd())

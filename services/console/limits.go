@@ -29,10 +29,15 @@ const (
 
 	// pastPatience bounds the search for earlier lives of a key.
 	pastPatience = 2 * time.Second
-	// eventsMax are shown of the changes since the last look; eventsBefore revisions are
-	// looked at for changes before the first one.
-	eventsMax    = 200
-	eventsBefore = 100
+	// eventsMax changes are shown at a time, from at most rangesMax ranges that a user may read.
+	eventsMax = 200
+	rangesMax = 100
+	// scanKeysMax and scanBytesMax bound what one search reads, in requests of scanPageBytes.
+	scanKeysMax   = 20_000
+	scanBytesMax  = 16 << 20
+	scanPageBytes = 512 << 10
+	// cellLinesMax are shown of a list in a table.
+	cellLinesMax = 6
 	// leasesMax are looked at, and locksMax shown with as many contenders as a list has.
 	leasesMax = 1000
 	locksMax  = 200

@@ -2,7 +2,9 @@ package console
 
 import (
 	"cmp"
+	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/keyspace"
@@ -14,79 +16,172 @@ import (
 
 // change is a change of a key, as the page of changes shows it.
 type change struct {
-	Key      string
-	Revision int64
-	What     string // created, changed, deleted or expired
-	Shown    preview
-	At       time.Time // zero for a revision without a time
-	Author   string
+	Key          string
+	Position     api.Position
+	What         string // created, changed, deleted or expired
+	Shown        preview
+	At           time.Time // zero for a revision without a time
+	Author, Note string
 }
+
+// Before is the revision that an undo of the change restores.
+func (c change) Before() int64 { return c.Position.Revision - 1 }
 
 type liveView struct {
 	Prefix   string
 	Typed    string
 	Crumbs   []crumb
-	Changes  []change // the newest first
-	After    string   // position to continue from
-	Store    string   // the UID of the store that it belongs to
-	Skipped  bool     // there were more
-	Replaced bool     // the store is another one than that of the last page
+	Folder   bool         // the prefix is one, so its changes can be undone
+	Changes  []change     // the newest first
+	After    api.Position // to continue from
+	Store    string       // the UID of the store that it belongs to
+	Skipped  bool         // there were more since the last page
+	Replaced bool         // the store is another one than that of the last page
+	Limited  bool         // the user may not read all keys of the prefix
+	Ranges   int          // that are followed, if the user may read more
 }
 
-// livePage shows the changes after a position. The script polls it with the position of the last page, so
-// nothing is missed and no connection is held open.
+// livePage shows the latest changes, or those after a position. The script polls it with the
+// position of the last page, so nothing is missed and no connection is held open.
 func livePage(v *visit) error {
-	view := liveView{Prefix: v.query("prefix"), Crumbs: crumbs(v.query("prefix"))}
+	view := liveView{Prefix: v.query("prefix"), Crumbs: crumbs(v.query("prefix")), Folder: strings.HasSuffix(v.query("prefix"), "/")}
 	if isText([]byte(view.Prefix)) {
 		view.Typed = view.Prefix
 	}
-	now, err := v.Sync(v.ctx, client.Prefix(view.Prefix))
+	r, err := v.rights()
 	if err != nil {
 		return err
 	}
-	view.Store = cmp.Or(now.ClusterUID, v.query("store"))
-	view.Replaced = v.query("store") != "" && v.query("store") != view.Store
-	after, err := api.ParsePosition(v.query("after"))
-	if err != nil || view.Replaced { // this is the first look
-		after = api.End(max(now.Published.Revision-eventsBefore, now.Compacted, 0))
+	var ranges []keyspace.Range
+	if ranges, view.Limited = r.below(view.Prefix); len(ranges) > rangesMax {
+		ranges, view.Ranges = ranges[:rangesMax], rangesMax
 	}
-	req := &kvpb.HistoryRequest{Key: []byte{0}, RangeEnd: []byte{0}, Since: position.Wire(after), Limit: eventsMax}
-	if view.Prefix != "" {
-		req.Key, req.RangeEnd = []byte(view.Prefix), keyspace.PrefixEnd([]byte(view.Prefix))
-	}
-	var page kvpb.HistoryResponse
-	if err := v.Call(v.ctx, api.SubjectHistory, req, &page); err != nil {
-		return err
-	}
-	after = position.From(page.GetThrough())
-	if page.GetMore() { // too many changes to show: skip to the present
-		now, err := v.Sync(v.ctx, client.Prefix(view.Prefix))
-		if err != nil {
+	if len(ranges) > 0 {
+		if err := view.read(v, ranges); err != nil {
 			return err
 		}
-		after, view.Skipped = now.Published, true
 	}
-	view.After = after.String()
-	for _, e := range page.GetEvents() {
-		view.Changes = append(view.Changes, changeOf(e))
-	}
-	slices.Reverse(view.Changes)
 	return v.ok("live", "Changes", view)
 }
 
-func changeOf(e *kvpb.Event) change {
-	kv := e.GetKv()
-	c := change{Key: string(kv.GetKey()), Revision: kv.GetModRevision(), What: "changed", Shown: previewOf(kv.GetValue())}
-	if c.Author = kv.GetAuthor(); kv.GetTimeNanos() != 0 {
-		c.At = time.Unix(0, kv.GetTimeNanos())
+func (view *liveView) read(v *visit, ranges []keyspace.Range) error {
+	var now kvpb.RangeResponse
+	from, err := v.Exchange(v.ctx, api.SubjectRange, &kvpb.RangeRequest{Key: ranges[0].Lower, CountOnly: true}, &now)
+	if err != nil {
+		return err
 	}
-	switch {
-	case e.GetExpired():
-		c.What = "expired"
-	case e.GetType() == kvpb.Event_DELETE:
-		c.What = "deleted"
-	case kv.GetCreateRevision() == kv.GetModRevision():
-		c.What = "created"
+	view.Store = cmp.Or(from.ClusterUID, v.query("store"))
+	view.Replaced = v.query("store") != "" && v.query("store") != view.Store
+	after, err := api.ParsePosition(v.query("after"))
+	following := err == nil && after.Revision > 0 && after.Revision <= now.Revision && !view.Replaced
+	if !following {
+		after = api.Position{}
+	} else if done, err := view.follow(v, ranges, after, api.End(now.Revision)); done || err != nil {
+		return err
 	}
-	return c
+	view.After = api.End(now.Revision)
+	complete, err := view.latest(v, ranges, after)
+	view.Skipped = following && !complete
+	return err
+}
+
+var errMore = errors.New("there are more changes")
+
+// follow reads the changes after a position from the fan-out, which costs little for a quiet
+// prefix. It gives up if they do not fit in a page.
+func (view *liveView) follow(v *visit, ranges []keyspace.Range, after, now api.Position) (done bool, err error) {
+	if view.After = after; !now.After(after) {
+		return true, nil
+	}
+	lists, through := make([][]change, len(ranges)), make([]api.Position, len(ranges))
+	err = each(len(ranges), func(i int) error {
+		req, page := &kvpb.HistoryRequest{Since: position.Wire(after), Limit: eventsMax}, new(kvpb.HistoryResponse)
+		req.Key, req.RangeEnd = bounds(ranges[i])
+		err := v.Call(v.ctx, api.SubjectHistory, req, page)
+		if err == nil && page.GetMore() {
+			return errMore
+		}
+		lists[i], through[i] = appendChanges(nil, page.GetEvents()), position.From(page.GetThrough())
+		return err
+	})
+	if errors.Is(err, errMore) || errors.Is(err, client.ErrCompacted) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	now = slices.MinFunc(slices.Concat(through, []api.Position{now}), api.Position.Compare)
+	if now.After(after) { // the fan-out may be behind the last page
+		view.After = now
+		view.Skipped = !view.keep(slices.Concat(lists...), after)
+	}
+	return true, nil
+}
+
+// latest reads the newest changes up to view.After, whatever was written to other keys. It
+// reports whether these are all since a position.
+func (view *liveView) latest(v *visit, ranges []keyspace.Range, after api.Position) (complete bool, err error) {
+	lists, more := make([][]change, len(ranges)), make([]bool, len(ranges))
+	compacted := make([]int64, len(ranges))
+	err = each(len(ranges), func(i int) error {
+		req := &kvpb.VersionsRequest{Before: &kvpb.Position{Revision: view.After.Revision + 1}, MaxBytes: int64(previewsBytes / len(ranges))}
+		req.Key, req.RangeEnd = bounds(ranges[i])
+		for _, keysOnly := range []bool{false, true} { // large values must not displace changes
+			var page kvpb.VersionsResponse
+			req.KeysOnly, req.Limit = keysOnly, int64(eventsMax-len(lists[i]))
+			if err := v.Call(v.ctx, api.SubjectVersions, req, &page); err != nil {
+				return err
+			}
+			lists[i], more[i], compacted[i] = appendChanges(lists[i], page.GetEvents()), page.GetMore() && len(page.GetEvents()) > 0, page.GetCompacted()
+			if !more[i] || len(lists[i]) >= eventsMax {
+				break
+			}
+			req.Before = position.Wire(lists[i][len(lists[i])-1].Position)
+		}
+		return nil
+	})
+	if api.KindOf(err) == api.KindUnknownOperation { // a node of an older release: follow from now on
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	complete = slices.Max(compacted) <= after.Revision
+	for i, list := range lists {
+		if !more[i] {
+			continue
+		}
+		// Older changes of other ranges would hide that some of this one are missing.
+		if last := list[len(list)-1].Position; last.After(after) {
+			after, complete = api.Position{Revision: last.Revision, Sub: last.Sub - 1}, false
+		}
+	}
+	return view.keep(slices.Concat(lists...), after) && complete, nil
+}
+
+// keep shows the newest of the changes after a position and up to view.After, and reports
+// whether these are all of them.
+func (view *liveView) keep(changes []change, after api.Position) (all bool) {
+	changes = slices.DeleteFunc(changes, func(c change) bool { return !c.Position.After(after) || c.Position.After(view.After) })
+	slices.SortFunc(changes, func(a, b change) int { return b.Position.Compare(a.Position) })
+	view.Changes = changes[:min(len(changes), eventsMax)]
+	return len(changes) <= eventsMax
+}
+
+func appendChanges(list []change, events []*kvpb.Event) []change {
+	for _, e := range events {
+		kv := e.GetKv()
+		c := change{Key: string(kv.GetKey()), Position: position.Of(e), What: "changed", Shown: previewOf(kv.GetValue()), Author: kv.GetAuthor(), Note: kv.GetNote()}
+		if kv.GetTimeNanos() != 0 {
+			c.At = time.Unix(0, kv.GetTimeNanos())
+		}
+		switch {
+		case e.GetExpired():
+			c.What = "expired"
+		case e.GetType() == kvpb.Event_DELETE:
+			c.What = "deleted"
+		case kv.GetCreateRevision() == kv.GetModRevision():
+			c.What = "created"
+		}
+		list = append(list, c)
+	}
+	return list
 }

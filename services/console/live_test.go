@@ -57,9 +57,14 @@ func TestChanges(t *testing.T) {
 			break
 		}
 	}
-	if page := b.open(http.StatusOK, next); !strings.Contains(page, "some were skipped") {
-		t.Errorf("it does not say that there was more:\n%s", page)
+	has(t, b.open(http.StatusOK, next), "some were skipped", fmt.Sprintf(">/a/many/%d<", eventsMax))
+	// Neither other keys nor large values displace the changes of a prefix.
+	s.put("/large/first", "")
+	for range 5 {
+		s.put("/large/k", strings.Repeat("x", previewsBytes/4))
 	}
+	has(t, b.open(http.StatusOK, "/live?prefix=%2Fb"), "elsewhere")
+	has(t, b.open(http.StatusOK, "/live?prefix=%2Flarge%2F"), ">/large/first<")
 }
 
 // TestLocks shows who holds a lock, and who waits for it.

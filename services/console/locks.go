@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/kvorum/kvorum/internal/keyspace"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -27,25 +29,29 @@ type contender struct {
 }
 
 type locksView struct {
-	Locks  []lockView
-	Leases []client.Lease
-	More   bool // there are more leases than were looked at
+	Locks     []lockView
+	MoreLocks bool
+	Leases    []client.Lease
+	More      bool // there are more leases than were looked at
+	// Limited: the user may not list leases, so these are the ones of readable keys.
+	Limited bool
+	Prefix  string // if set, only its keys are scanned
+	Scanned int64  // keys, if there are more
 }
 
 func locksPage(v *visit) error {
-	var view locksView
-	var ids []int64
-	for id, err := range v.Leases(v.ctx) {
-		if err != nil {
-			return err
-		}
-		if view.More = len(ids) == leasesMax; view.More {
-			break
-		}
-		ids = append(ids, id)
+	r, err := v.rights()
+	if err != nil {
+		return err
 	}
-	var err error
-	if view.Leases, err = infoOf(v.ctx, v.Client, ids); err != nil {
+	var view locksView
+	if ranges, limited := r.below(v.query("prefix")); limited || v.query("prefix") != "" {
+		view.Limited, view.Prefix = limited, v.query("prefix")
+		err = view.scanLeases(v, ranges)
+	} else {
+		err = view.listLeases(v)
+	}
+	if err != nil {
 		return err
 	}
 	leases, names := map[int64]client.Lease{}, map[string]bool{}
@@ -61,23 +67,63 @@ func locksPage(v *visit) error {
 		view.Locks = append(view.Locks, lockView{Name: name})
 	}
 	slices.SortFunc(view.Locks, func(a, b lockView) int { return strings.Compare(a.Name, b.Name) })
-	view.Locks = view.Locks[:min(len(view.Locks), locksMax)]
-	if err := each(len(view.Locks), func(i int) error { return view.Locks[i].read(v.ctx, v.Client, leases) }); err != nil {
+	view.Locks, view.MoreLocks = view.Locks[:min(len(view.Locks), locksMax)], len(view.Locks) > locksMax
+	if err := each(len(view.Locks), func(i int) error { return unlessDenied(view.Locks[i].read(v.ctx, v.Client, leases)) }); err != nil {
 		return err
 	}
 	view.Locks = slices.DeleteFunc(view.Locks, func(l lockView) bool { return len(l.Queue) == 0 }) // given up meanwhile
 	return v.ok("locks", "Locks and leases", view)
 }
 
+func (view *locksView) listLeases(v *visit) (err error) {
+	var ids []int64
+	for id, err := range v.Leases(v.ctx) {
+		if err != nil {
+			return err
+		}
+		if view.More = len(ids) == leasesMax; view.More {
+			break
+		}
+		ids = append(ids, id)
+	}
+	view.Leases, err = infoOf(v.ctx, v.Client, ids, true)
+	return err
+}
+
+// scanLeases finds leases through their keys. Each gets only the keys that the user may read.
+func (view *locksView) scanLeases(v *visit, ranges []keyspace.Range) error {
+	keys, s := map[int64][]string{}, newScan(false)
+	err := s.run(v, ranges, "", func(kv *kvpb.KeyValue) bool {
+		id := kv.GetLease()
+		if view.More = id != 0 && keys[id] == nil && len(keys) == leasesMax; id != 0 && !view.More {
+			keys[id] = append(keys[id], string(kv.GetKey()))
+		}
+		return !view.More
+	})
+	if err != nil {
+		return err
+	}
+	if s.Next != "" {
+		view.Scanned = s.Keys
+	}
+	view.Leases, err = infoOf(v.ctx, v.Client, slices.Sorted(maps.Keys(keys)), false)
+	for i, l := range view.Leases {
+		view.Leases[i].Keys = keys[l.ID]
+	}
+	return err
+}
+
+// parentOf is a key without its last segment: the name that it would contend for.
+func parentOf(key string) string { return key[:max(strings.LastIndexByte(key, '/'), 0)] }
+
 // contended is the name that a key contends for, if it does: it ends with its lease. etcd's
 // clients leave out leading zeros.
 func contended(key string, lease int64) (name string, ok bool) {
-	i := strings.LastIndexByte(key, '/')
-	if i < 1 || lease == 0 {
+	if name = parentOf(key); name == "" || lease == 0 {
 		return "", false
 	}
-	id := key[i+1:]
-	return key[:i], id == fmt.Sprintf("%016x", uint64(lease)) || id == fmt.Sprintf("%x", uint64(lease))
+	id := key[len(name)+1:]
+	return name, id == leaseName(lease) || id == fmt.Sprintf("%x", uint64(lease))
 }
 
 // read finds the holder of the name and its waiters.
@@ -96,10 +142,10 @@ func (l *lockView) read(ctx context.Context, c *client.Client, leases map[int64]
 }
 
 // infoOf asks for all leases at the same time, and leaves out those that have ended.
-func infoOf(ctx context.Context, c *client.Client, ids []int64) ([]client.Lease, error) {
+func infoOf(ctx context.Context, c *client.Client, ids []int64, keys bool) ([]client.Lease, error) {
 	leases := make([]client.Lease, len(ids))
 	err := each(len(ids), func(i int) (err error) {
-		if leases[i], err = c.LeaseInfo(ctx, ids[i], true); errors.Is(err, client.ErrLeaseNotFound) {
+		if leases[i], err = c.LeaseInfo(ctx, ids[i], keys); errors.Is(err, client.ErrLeaseNotFound) {
 			err = nil
 		}
 		return err

@@ -24,6 +24,23 @@ func newServer(cfg Config) (*server, error) {
 	return s, nil
 }
 
+// tabs and forms are the management pages.
+var (
+	tabs = []tab{
+		{"Users", "/users", usersTable, nil},
+		{"Roles", "/roles", rolesTable, nil},
+		{"Buckets", "/buckets", bucketsTable, nil},
+		{"Retention", "/retention", retentionTable, (*rights).readsAll},
+	}
+	forms = map[string]form{
+		"/undo": undoForm, "/release": releaseForm, "/revoke-lease": revokeLeaseForm,
+		"/add-user": addUserForm, "/set-roles": setRolesForm, "/set-login": setLoginForm, "/delete-user": deleteUserForm,
+		"/add-role": addRoleForm, "/grant": grantForm, "/revoke-access": revokeAccessForm, "/delete-role": deleteRoleForm,
+		"/set-bucket": setBucketForm, "/delete-bucket": deleteBucketForm,
+		"/set-rule": setRuleForm, "/remove-rule": removeRuleForm, "/purge": purgeForm,
+	}
+)
+
 func (s *server) handler() http.Handler {
 	mux := http.NewServeMux()
 	for pattern, p := range map[string]page{
@@ -36,6 +53,13 @@ func (s *server) handler() http.Handler {
 		"GET /locks":   locksPage,
 	} {
 		mux.Handle(pattern, s.page(p))
+	}
+	for _, t := range tabs {
+		mux.Handle("GET "+t.Path, s.page(t.serve))
+	}
+	for path, f := range forms {
+		mux.Handle("GET "+path, s.changing(f.serve))
+		mux.Handle("POST "+path, s.changing(f.serve))
 	}
 	for path, p := range map[string]page{
 		"/edit":   editPage,
@@ -63,6 +87,8 @@ type visit struct {
 	w   http.ResponseWriter
 	r   *http.Request
 	ctx context.Context // ends with pageTimeout
+
+	form *formView // once a form has read the request
 }
 
 // page authenticates a request, and renders a page within the timeout.

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -37,7 +38,7 @@ func newTemplates(readOnly bool) (*templates, error) {
 	}
 	l.stamp = hex.EncodeToString(sum.Sum(nil)[:8])
 	common, err := template.New("").Funcs(functions).
-		Funcs(template.FuncMap{"readOnly": func() bool { return readOnly }, "ago": ago, "since": since}).ParseFS(assets, "assets/layout.html", "assets/parts.html")
+		Funcs(template.FuncMap{"readOnly": func() bool { return readOnly }, "formBytesMax": func() int { return formBytesMax }, "ago": ago, "since": since}).ParseFS(assets, "assets/layout.html", "assets/parts.html")
 	if err != nil {
 		return nil, err
 	}
@@ -74,16 +75,30 @@ func (l *templates) files() http.Handler {
 // frame is what every page shows around its content.
 type frame struct {
 	Title, Page string
-	Path        string // the page's own, for the menu
+	Section     string // the menu entry that it belongs to
 	Stamp       string
 	User        string
 	Members     []memberView
 	Main        any
 }
 
+func sectionOf(path string) string {
+	switch path {
+	case "/key", "/edit", "/delete", "/history":
+		return "/keys"
+	}
+	if f, ok := forms[path]; ok {
+		path = f.Back
+	}
+	if slices.ContainsFunc(tabs, func(t tab) bool { return t.Path == path }) {
+		return tabs[0].Path
+	}
+	return path
+}
+
 // show answers with a page.
 func (v *visit) show(status int, page, title string, content any) {
-	f := frame{Title: title, Page: page, Path: v.r.URL.Path, Stamp: v.s.templates.stamp, Main: content}
+	f := frame{Title: title, Page: page, Section: sectionOf(v.r.URL.Path), Stamp: v.s.templates.stamp, Main: content}
 	if v.visitor != nil {
 		f.User, f.Members = v.user, v.sampler.last().Members
 	}

@@ -3,7 +3,6 @@ package console
 import (
 	"fmt"
 	"html/template"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,24 +12,47 @@ import (
 
 // functions are those of templates.
 var functions = template.FuncMap{
-	"parts": parts,
-	"size":  size[int],
-	"bytes": size[uint64],
-	"count": count,
-	"lease": func(id int64) string { return fmt.Sprintf("%016x", uint64(id)) },
-	"wide":  func(n int) int64 { return int64(n) },
-	"span":  span,
-	"ms":    time.Duration.Milliseconds,
-	"many": func(n any, one, more string) string {
-		s := fmt.Sprint(n)
-		if s == "1" {
-			return "1 " + one
-		}
-		return thousands(s) + " " + more
+	"parts":  parts,
+	"size":   size[int],
+	"bytes":  size[uint64],
+	"count":  count,
+	"lease":  leaseName,
+	"wide":   func(n int) int64 { return int64(n) },
+	"span":   span,
+	"ms":     time.Duration.Milliseconds,
+	"many":   many,
+	"crumbs": crumbs,
+	"scanLimits": func() string {
+		return fmt.Sprintf("It stops after %d matches, %s keys or %s.", entriesMax, count(scanKeysMax), size(scanBytesMax))
 	},
-	"crumbs":  crumbs,
-	"here":    func(path string, paths ...string) bool { return slices.Contains(paths, path) },
 	"serving": serving,
+}
+
+// none stands for a setting that is not made.
+const none = "none"
+
+func leaseName(id int64) string { return fmt.Sprintf("%016x", uint64(id)) }
+
+// expiry says what ends a key.
+func expiry(lease int64, ttl time.Duration) string {
+	switch {
+	case lease != 0:
+		return "the lease " + leaseName(lease)
+	case ttl != 0:
+		return "a time to live of " + ttl.String()
+	}
+	return "no expiry"
+}
+
+func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+
+// many is a number with its noun.
+func many(n any, one, more string) string {
+	s := fmt.Sprint(n)
+	if s == "1" {
+		return "1 " + one
+	}
+	return thousands(s) + " " + more
 }
 
 // part is some of a text: characters as they are, or one that would not be seen, or would

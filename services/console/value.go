@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -64,6 +66,38 @@ func show(key string, value []byte) shown {
 		}
 	}
 	return s
+}
+
+var (
+	// compoundJSON begins the JSON values that are worth a warning: a number may well become a word.
+	compoundJSON = regexp.MustCompile(`^\s*[{\["]`)
+	// likeJSON begins values that are hardly meant as anything else.
+	likeJSON = regexp.MustCompile(`^[\s\[]*[{\[]\s*"`)
+)
+
+// syntaxError says why a value that replaces another is not in the format that it is meant to have.
+func syntaxError(key string, before, value []byte) string {
+	if wrong := show(key, value).Wrong; wrong != "" {
+		return wrong
+	}
+	switch path.Ext(strings.ToLower(key)) {
+	case ".yaml", ".yml":
+		return ""
+	case ".json":
+		return invalidJSON(value)
+	}
+	if compoundJSON.Match(before) && json.Valid(before) || likeJSON.Match(value) {
+		return invalidJSON(value)
+	}
+	return ""
+}
+
+// invalidJSON says why a value is not JSON; "" if it is.
+func invalidJSON(value []byte) string {
+	if json.Valid(value) {
+		return ""
+	}
+	return "Invalid JSON: " + whereJSON(value, json.Unmarshal(bytes.TrimLeft(value, " \t\r\n"), new(json.RawMessage)))
 }
 
 // whereJSON says what is wrong, and in which line.

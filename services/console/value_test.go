@@ -5,6 +5,31 @@ import (
 	"testing"
 )
 
+func TestSyntaxError(t *testing.T) {
+	for _, tt := range []struct {
+		key, before, value string
+		wrong              bool
+	}{
+		{"/a", `{"a":1}`, `{"a":1,}`, true},
+		{"/a", `{"a":1}`, `{'a':1}`, true},
+		{"/a", `{"a":1}`, "{\"a\":1}\u00a0", true},
+		{"/a", `{"a":1}`, "", true},
+		{"/a", `[1]`, "\x00", true},
+		{"/a", `"text"`, `"text`, true},
+		{"/a", "", `[{"a":1},]`, true},
+		{"/a.json", "", "\x00", true},
+		{"/a", `{"a":1}`, `[2]`, false},
+		{"/a", "100", "off", false},
+		{"/a", "{a: 1}", "{a: 2}", false},
+		{"/a", "", "[section]\na=1", false},
+		{"/a.yaml", `{"a":1}`, "a: 1", false},
+	} {
+		if got := syntaxError(tt.key, []byte(tt.before), []byte(tt.value)); (got != "") != tt.wrong {
+			t.Errorf("%s from %q to %q: %q", tt.key, tt.before, tt.value, got)
+		}
+	}
+}
+
 func TestForms(t *testing.T) {
 	for _, tt := range []struct{ key, value, form, text, wrong string }{
 		{"/a", "10.0.0.6", formText, "10.0.0.6", ""},

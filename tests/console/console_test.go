@@ -20,6 +20,7 @@ func TestConsole(t *testing.T) {
 	t.Run("every byte", func(t *testing.T) { everyByte(t, b.of(t), c) })
 	t.Run("a faster one", func(t *testing.T) { faster(t, b.of(t), c) })
 	t.Run("search", func(t *testing.T) { search(t, b.of(t)) })
+	t.Run("forms", func(t *testing.T) { forms(t, b.of(t), c) })
 	t.Run("pages", func(t *testing.T) { pages(t, b.of(t)) })
 	t.Run("dead leader", func(t *testing.T) { deadLeader(t, b.of(t), c) })
 }
@@ -108,6 +109,25 @@ func search(t *testing.T, b *tab) {
 		t.Fatal(err)
 	}
 	b.until("the key", shows("level: theirs"))
+	b.goTo("/keys")
+	b.do(chromedp.Click("[name=values]"), chromedp.SendKeys("#contains", "THEIRS"))
+	b.until("a value that was searched", shows("1 match in"))
+}
+
+// forms keep what the console cannot send back: passwords, and a value above its limit.
+func forms(t *testing.T, b *tab, c *harness.Cluster) {
+	b.goTo("/add-user")
+	b.do(chromedp.SetValue("[name=password]", "wonder"), chromedp.SetValue("[name=repeated]", "wonder"), chromedp.Click("button[value=apply]"))
+	b.until("the error", shows("name is empty"))
+	b.do(chromedp.SetValue("[name=name]", "<b>carol"), chromedp.Click("button[value=apply]"))
+	b.until("the new user", `location.pathname === "/users" && `+shows("<b>carol"))
+	if u, err := c.Client().User(t.Context(), "<b>carol"); err != nil || u.GetNoPassword() {
+		t.Errorf("%v, %v", u, err)
+	}
+	b.goTo("/edit?key=%2Fshared")
+	if eval[bool](b, `document.querySelector("main form").dataset.maxBytes = 10, document.querySelector("button[value=review]").click(), lost.hidden`) {
+		t.Error("a form above the limit is sent")
+	}
 }
 
 // pages opens each page, and none is wider than a telephone.
@@ -118,6 +138,8 @@ func pages(t *testing.T, b *tab) {
 		"/": "All 3 members are healthy", "/keys": "/shared", "/key?key=%2Fshared": "level: theirs", "/history?key=%2Fshared": "Changes in revision",
 		"/edit?key=%2Fshared": "Review changes", "/edit?prefix=%2F": "New key", "/delete?key=%2Fshared": "Delete this key?",
 		"/live": "/shared", "/locks": "Locks and elections", "/nothing": "Page not found",
+		"/users": "carol", "/add-user": "New password", "/roles": "New role", "/buckets": "New bucket", "/retention": "New rule",
+		"/undo?prefix=%2F&revision=1": "level: theirs",
 	} {
 		b.goTo(path)
 		b.until(path, shows(part))

@@ -82,19 +82,53 @@ localTimes(document);
 // The search finds while one types.
 const find = document.querySelector("[data-find]");
 let searching;
-find?.addEventListener("input", async () => {
+find?.form.addEventListener("input", async () => {
   searching?.abort();
   searching = new AbortController();
   const { signal } = searching;
   await new Promise((done) => setTimeout(done, 120));
   if (signal.aborted) return;
-  const url = "/keys?prefix=" + encodeURIComponent(find.value);
+  const url = "/keys?" + new URLSearchParams([...new FormData(find.form)].filter(([, value]) => value));
   const page = await getPage(url, signal);
   if (!page || signal.aborted) return;
   const found = page.getElementById("found") ?? page.getElementById("main");
   found.id = "found";
   replace(document.getElementById("found"), found);
   history.replaceState(null, "", url);
+});
+
+// say shows a problem without leaving the page.
+function say(text) {
+  lost.textContent = text;
+  lost.hidden = false;
+  lost.scrollIntoView({ block: "nearest" });
+}
+
+// What the console cannot send back stays in the browser: passwords, and a form above its limit.
+document.addEventListener("submit", async (event) => {
+  const form = event.target;
+  const body = new URLSearchParams(new FormData(form, event.submitter));
+  if (body.toString().replaceAll("%0A", "%0D%0A").length > Number(form.dataset.maxBytes)) {
+    event.preventDefault();
+    return say("The value is too large for the console. Use kvorum put.");
+  }
+  if (!form.matches(".fields:has([type=password])")) return;
+  event.preventDefault();
+  if (form.ariaBusy) return;
+  form.ariaBusy = "true";
+  try {
+    const answer = await fetch(form.action, { method: "POST", body });
+    if (answer.redirected) return location.assign(answer.url);
+    const main = new DOMParser().parseFromString(await answer.text(), "text/html").getElementById("main");
+    for (const input of main.querySelectorAll("[type=password]")) input.value = body.get(input.name) ?? "";
+    document.getElementById("main").replaceWith(main);
+    lost.hidden = true;
+    main.focus();
+  } catch {
+    say("The console did not answer. Your change may have taken effect: check before you retry.");
+  } finally {
+    form.ariaBusy = null;
+  }
 });
 
 // "/" goes to the search; j and k go through lists.

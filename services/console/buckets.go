@@ -1,0 +1,121 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"math"
+
+	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+func bucketsTable(v *visit, _ *rights) (*table, error) {
+	t := &table{
+		Title: "Buckets", Text: "The bucket NAME of the NATS KeyValue API consists of the keys below /NAME/.", Empty: "There are no buckets.",
+		Actions: []action{{Name: "New bucket", Href: "/set-bucket"}},
+		Columns: []column{{Name: "Name"}, {"History", "num"}, {"TTL", "num"}, {"Entries", "num"}, {"Size", "num"}},
+	}
+	for {
+		var page kvpb.BucketListResponse
+		if err := v.Call(v.ctx, api.SubjectBucketList, &kvpb.BucketListRequest{Offset: int64(len(t.Rows))}, &page); err != nil {
+			return nil, err
+		}
+		for _, b := range page.GetBuckets() {
+			name, settings := b.GetName(), b.GetSettings()
+			row := tableRow{Link: href("/keys", "prefix", api.BucketPrefix(name)), Cells: []cell{{name}, {count(max(settings.GetHistory(), 1))}, {durationField(millis(settings.GetTtlMillis()))}, nil, nil}}
+			if state := b.GetState(); !state.GetHidden() {
+				row.Cells[3], row.Cells[4] = cell{count(state.GetEntries())}, cell{size(state.GetBytes())}
+				row.Actions = []action{{Name: "Edit", Href: href("/set-bucket", "name", name)}, {"Delete", href("/delete-bucket", "name", name), true}}
+			}
+			t.Rows = append(t.Rows, row)
+		}
+		if len(page.GetBuckets()) == 0 || int64(len(t.Rows)) >= page.GetTotal() {
+			return t, nil
+		}
+	}
+}
+
+// bucket reads and shows the bucket that the URL names.
+func (f *formView) bucket(v *visit) (*kvpb.Bucket, error) {
+	var resp kvpb.BucketResponse
+	err := v.Call(v.ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: f.Subject}, &resp)
+	if errors.Is(err, client.ErrNotFound) {
+		return nil, notFound("This bucket does not exist.")
+	} else if err != nil {
+		return nil, err
+	}
+	b := resp.GetBucket()
+	f.figure("History", count(max(b.GetSettings().GetHistory(), 1)))
+	f.figure("Time to live", durationField(millis(b.GetSettings().GetTtlMillis())))
+	f.figure("Largest value", sizeField(b.GetSettings().GetMaxValueBytes()))
+	f.figure("Entries", count(b.GetState().GetEntries()))
+	return b, nil
+}
+
+var setBucketForm = form{
+	Title: "Bucket", Button: "Save bucket", Back: "/buckets",
+	Fields: []field{
+		{Name: "name", Label: "Name", Hint: "Letters, digits, - and _."},
+		{Name: "history", Label: "History", Hint: "Entries per key, from 1 to 64."},
+		{Name: "ttl", Label: "Time to live", Hint: "Such as 90s, 12h or 30d. Empty means none."},
+		{Name: "max-value", Label: "Largest value", Hint: "Such as 64KiB. Empty means the store's limit."},
+	},
+	load: func(v *visit, f *formView) (err error) {
+		b, update := &kvpb.Bucket{Name: f.get("name")}, f.query.Has("name")
+		f.Title, f.Text = "New bucket", "It adopts the keys that exist below /NAME/."
+		if update {
+			f.Title, f.Text = "Edit bucket", "A shorter history or time to live removes entries and keys that exist."
+			if b, err = f.bucket(v); err != nil {
+				return err
+			}
+		}
+		old := b.GetSettings()
+		f.initial("history", numberField(max(old.GetHistory(), 1)))
+		f.initial("ttl", durationField(millis(old.GetTtlMillis())))
+		f.initial("max-value", sizeField(old.GetMaxValueBytes()))
+		// The settings take the KeyValue API's path, so that its clients find the same ones.
+		config := jsapi.InfoOf(b).Config
+		if ttl := f.duration("ttl"); ttl != config.MaxAge {
+			config.MaxAge, config.DuplicateWindow = ttl, 0
+		}
+		config.History, config.MaxMsgSize = f.number("history"), int32(min(f.size("max-value"), math.MaxInt32))
+		f.confirm(func() error {
+			body, err := json.Marshal(config)
+			if err = cmp.Or(err, api.CheckBucketName(b.GetName())); err != nil {
+				return err
+			}
+			settings, err := jsapi.ParseSettings(b.GetName(), body)
+			if err != nil {
+				return badRequest(err.Error())
+			}
+			if settings.MarkerMillis = old.GetMarkerMillis(); len(old.GetConfig()) > 0 && !json.Valid(old.GetConfig()) {
+				settings.Config = old.GetConfig()
+			}
+			return v.Call(v.ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: b.GetName(), Settings: settings, Update: update}, new(kvpb.BucketResponse))
+		}, b.GetId(), old.String())
+		return nil
+	},
+}
+
+var deleteBucketForm = form{
+	Title: "Delete this bucket?", Text: "Its keys are deleted with their history. Adopted keys, which were not created through the bucket, stay.",
+	Button: "Delete bucket", Danger: true, Back: "/buckets",
+	load: func(v *visit, f *formView) error {
+		b, err := f.bucket(v)
+		if err != nil {
+			return err
+		}
+		f.confirm(func() error {
+			var step kvpb.BucketPurgeResponse
+			err := v.Call(v.ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: b.GetName()}, &step)
+			if len(step.GetNext()) > 0 {
+				f.Done = "The bucket is deleted. The cluster is deleting its remaining keys."
+			}
+			return err
+		}, b.GetId(), b.GetState().GetLastRevision())
+		return nil
+	},
+}

@@ -1,0 +1,263 @@
+package console
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/kvorum/kvorum/internal/moment"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// form is an action that asks first. A GET shows the state that the action affects. A POST reads
+// that state again, and applies the action only if it is the one that was shown. After any failure
+// the form comes back with what was typed, so its fields must not depend on the cluster.
+type form struct {
+	Title, Text string
+	Button      string
+	Danger      bool
+	Previews    bool   // the fields select the state, so there is a button that only shows it
+	Back        string // the page to return to
+	Fields      []field
+	// load reads the state, and calls formView.confirm if there is something to apply.
+	load func(*visit, *formView) error
+}
+
+// The types of a field, besides text.
+const (
+	fieldPassword = "password" // never sent back: the script keeps it in the browser
+	fieldCheckbox = "checkbox"
+	fieldOneOf    = "radio"
+	fieldAnyOf    = "list"
+)
+
+// field is an input. If the URL's query has its name, that is its value and it is not shown.
+type field struct {
+	Name, Label, Hint string
+	Type              string
+	Options           []string
+}
+
+var noteField = field{Name: "note", Label: "Note", Hint: "Optional. Stored with the change."}
+
+// formView is a form during one request.
+type formView struct {
+	form
+	Action  string
+	Subject string // the key, prefix or name that it is about; by default, from the query
+	Facts   []fact
+	Notes   []string
+	Keys    []keyChange
+	Seen    string // fingerprint of the state that is shown
+	Alert   string
+	Done    string // set by apply to report something instead of returning to Back
+
+	query, Values url.Values
+	posted        bool
+	apply         func() error
+	invalid       error // the first field that could not be parsed
+}
+
+type fact struct {
+	Name   string
+	Lines  []string // text of users, or
+	Figure string
+}
+
+// keyChange is a key that an action affects.
+type keyChange struct {
+	Key, What string
+	Diff      *comparison
+}
+
+// serve is the form's page.
+func (d form) serve(v *visit) error {
+	f, err := d.read(v)
+	if err != nil {
+		return err
+	}
+	v.form = f
+	seen := f.Seen
+	if err := d.load(v, f); err != nil {
+		return err
+	}
+	switch {
+	case !f.posted || f.Values.Get("do") == "preview":
+		return v.ok("form", f.Title, f)
+	case f.apply == nil || f.Seen != seen:
+		return errChanged
+	case f.invalid != nil:
+		return f.invalid
+	}
+	note := f.get(noteField.Name)
+	if err := api.CheckNote(note); err != nil {
+		return badRequest(err.Error())
+	}
+	v.ctx = client.WithNote(v.ctx, note)
+	if err := f.apply(); err != nil {
+		return err
+	}
+	if f.Done != "" {
+		return v.ok("form", f.Title, f)
+	}
+	http.Redirect(v.w, v.r, f.Back, http.StatusSeeOther)
+	return nil
+}
+
+func (d form) read(v *visit) (*formView, error) {
+	err := v.r.ParseForm()
+	f := &formView{form: d, query: v.r.URL.Query(), Values: v.r.PostForm, posted: v.r.Method == http.MethodPost}
+	f.Action, f.Seen = v.r.URL.Path+"?"+f.query.Encode(), f.Values.Get("seen")
+	for _, name := range []string{"id", "user", "role", "name", "prefix", "key"} {
+		f.Subject = cmp.Or(f.Subject, f.query.Get(name))
+	}
+	f.Fields = slices.DeleteFunc(slices.Clone(d.Fields), func(x field) bool { return f.query.Has(x.Name) })
+	return f, err
+}
+
+// keepForm answers a form that failed with what was typed.
+func keepForm(v *visit, d form, t *trouble) bool {
+	f := v.form
+	if f == nil {
+		var err error
+		if f, err = d.read(v); err != nil || v.s.cfg.ReadOnly {
+			return false
+		}
+	}
+	f.Alert = t.sentence()
+	v.show(t.status, "form", f.Title, f)
+	return true
+}
+
+// confirm offers an action, to be applied only while the state prints the same.
+func (f *formView) confirm(apply func() error, state ...any) {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%#v", state))
+	f.apply, f.Seen = apply, hex.EncodeToString(sum[:16])
+}
+
+// Ready reports whether the page has the button that applies the action.
+func (f *formView) Ready() bool { return f.apply != nil || !f.Previews }
+
+// Choices are the options of a field, with those that were chosen but could not be loaded.
+func (f *formView) Choices(x field) []string {
+	options := slices.Clone(x.Options)
+	for _, chosen := range f.Values[x.Name] {
+		if !slices.Contains(options, chosen) {
+			options = append(options, chosen)
+		}
+	}
+	return options
+}
+
+// Chosen reports whether an option of a field is selected.
+func (f *formView) Chosen(name, option string) bool { return slices.Contains(f.Values[name], option) }
+
+func (f *formView) fact(name string, lines ...string) {
+	if len(lines) == 0 {
+		lines = []string{none}
+	}
+	f.Facts = append(f.Facts, fact{Name: name, Lines: lines})
+}
+
+func (f *formView) figure(name, text string) {
+	f.Facts = append(f.Facts, fact{Name: name, Figure: cmp.Or(text, none)})
+}
+
+// initial gives a field its value when the form is opened.
+func (f *formView) initial(name string, values ...string) {
+	if !f.posted {
+		f.Values[name] = values
+	}
+}
+
+func (f *formView) offer(name string, options []string) {
+	for i := range f.Fields {
+		if f.Fields[i].Name == name {
+			f.Fields[i].Options = options
+		}
+	}
+}
+
+func (f *formView) omit(names ...string) {
+	f.Fields = slices.DeleteFunc(f.Fields, func(x field) bool { return slices.Contains(names, x.Name) })
+}
+
+// has reports whether a field has a value yet, even an empty one.
+func (f *formView) has(name string) bool { return f.query.Has(name) || f.Values.Has(name) }
+
+func (f *formView) get(name string) string {
+	if f.query.Has(name) {
+		return f.query.Get(name)
+	}
+	return f.Values.Get(name)
+}
+
+// parsed converts a field; an empty one is 0. An invalid one keeps the action from being applied.
+func parsed[T ~int64](f *formView, name, want string, parse func(string) (T, error)) T {
+	text := strings.TrimSpace(f.get(name))
+	if text == "" {
+		return 0
+	}
+	n, err := parse(text)
+	if (err != nil || n < 0) && f.invalid == nil {
+		f.invalid = badRequest(fmt.Sprintf("%q is not %s.", text, want))
+	}
+	return n
+}
+
+func (f *formView) number(name string) int64 {
+	return parsed(f, name, "a whole number of 0 or more", func(s string) (int64, error) { return strconv.ParseInt(s, 10, 64) })
+}
+
+func (f *formView) duration(name string) time.Duration {
+	return parsed(f, name, "a duration in whole milliseconds, such as 90s, 12h or 30d", func(s string) (time.Duration, error) {
+		d, err := moment.ParseDuration(s)
+		if d%time.Millisecond != 0 {
+			err = strconv.ErrRange
+		}
+		return d, err
+	})
+}
+
+func (f *formView) size(name string) int64 {
+	return parsed(f, name, "a size such as 4096, 64KiB or 1GiB", func(s string) (int64, error) {
+		n, err := humanize.ParseBytes(s)
+		return int64(n), err
+	})
+}
+
+// numberField, durationField and sizeField are the exact inverses of number, duration and size.
+func numberField(n int64) string {
+	if n == 0 {
+		return ""
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+func durationField(d time.Duration) string {
+	if d == 0 {
+		return ""
+	}
+	return moment.FormatDuration(d)
+}
+
+func sizeField(n int64) string {
+	unit := ""
+	for _, next := range []string{"KiB", "MiB", "GiB", "TiB"} {
+		if n == 0 || n%1024 != 0 {
+			break
+		}
+		n, unit = n/1024, next
+	}
+	return numberField(n) + unit
+}

@@ -1,0 +1,326 @@
+package console
+
+import (
+	"errors"
+	"fmt"
+	"html"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// odd is a name with everything that means something in markup or in a URL.
+const odd = `<i a="b">&'%2F+?#/..`
+
+func has(t *testing.T, page string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(page, part) {
+			t.Fatalf("the page lacks %q:\n%.6000s", part, page)
+		}
+	}
+}
+
+func lacks(t *testing.T, page string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if strings.Contains(page, part) {
+			t.Fatalf("the page has %q:\n%.6000s", part, page)
+		}
+	}
+}
+
+// follow opens the first link of a page to a path.
+func (b *browser) follow(page, path string) string {
+	b.t.Helper()
+	m := regexp.MustCompile(`href="(` + path + `[?][^"]*)"`).FindStringSubmatch(page)
+	if m == nil {
+		b.t.Fatalf("there is no link to %s:\n%s", path, page)
+	}
+	page = b.open(http.StatusOK, html.UnescapeString(m[1]))
+	lacks(b.t, page, "<i a=")
+	return page
+}
+
+// done submits a form that must succeed, and opens the page that it leads to.
+func (b *browser) done(page string, changes ...string) string {
+	b.t.Helper()
+	resp := b.submit(page, changes...)
+	if b.read(http.StatusSeeOther, resp); resp.Header.Get("Set-Cookie") != "" {
+		b.cookie, _, _ = strings.Cut(resp.Header.Get("Set-Cookie"), ";")
+	}
+	page = b.open(http.StatusOK, resp.Header.Get("Location"))
+	lacks(b.t, page, "<i a=")
+	return page
+}
+
+func (s *stack) loggedIn(user, password string) *browser {
+	s.t.Helper()
+	b := s.browser()
+	b.done(b.open(http.StatusOK, "/login?next=%2Fusers"), "user", user, "password", password)
+	return b
+}
+
+func (s *stack) contend(name, who string) (key string, lease int64) {
+	s.t.Helper()
+	l, err := s.client.GrantLease(s.t.Context(), time.Hour)
+	must.OK(s.t, err)
+	key = name + "/" + leaseName(l.ID)
+	s.put(key, who, client.WithLease(l.ID))
+	return key, l.ID
+}
+
+// Every form is refused by a read-only console and from other sites, and keeps its fields without a login.
+func TestEveryForm(t *testing.T) {
+	t.Parallel()
+	open := func(cfg Config) *browser { // none of this reaches the cluster
+		return (&stack{t: t, cfg: cfg}).browser()
+	}
+	readOnly, crossSite := open(Config{Listen: "0.0.0.0:0", ReadOnly: true}), open(Config{Listen: "0.0.0.0:0"})
+	loggedOut := open(Config{Listen: "0.0.0.0:0"})
+	crossSite.header.Set("Sec-Fetch-Site", "cross-site")
+	for path, f := range forms {
+		typed := url.Values{"seen": {"state"}}
+		for _, x := range f.Fields {
+			typed.Set(x.Name, "typed-"+x.Name+odd)
+		}
+		crossSite.read(http.StatusForbidden, crossSite.do(http.MethodPost, path, typed))
+		lacks(t, readOnly.read(http.StatusUnauthorized, readOnly.do(http.MethodPost, path, typed)), `class="fields"`)
+		page := loggedOut.read(http.StatusUnauthorized, loggedOut.do(http.MethodPost, path, typed))
+		lacks(t, page, "<i a=")
+		has(t, page, `value="state"`)
+		for _, x := range f.Fields {
+			switch x.Type {
+			case fieldPassword:
+				lacks(t, page, "typed-"+x.Name)
+			case fieldCheckbox:
+				has(t, page, `name="`+x.Name+`" checked`)
+			default:
+				has(t, html.UnescapeString(page), typed.Get(x.Name))
+			}
+		}
+		if to := loggedOut.do(http.MethodGet, path, nil).Header.Get("Location"); nextOf(httptest.NewRequest(http.MethodGet, to, nil)) != path {
+			t.Errorf("a login does not return to %s: %s", path, to)
+		}
+	}
+}
+
+func TestUsersAndRoles(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	page := b.done(b.open(http.StatusOK, "/add-role"), "name", odd)
+	grant := b.follow(page, "/grant")
+	b.read(http.StatusBadRequest, b.submit(grant, "access", "write", "match", matchPrefix)) // not all keys by mistake
+	page = b.done(grant, "access", "write", "match", matchPrefix, "key", odd)
+	b.read(http.StatusConflict, b.submit(grant, "access", "read", "match", matchAll))
+	role, err := s.client.Role(t.Context(), odd)
+	if p := role.GetPermissions(); err != nil || len(p) != 1 || p[0].GetAccess() != client.MayWrite || string(p[0].GetRangeEnd()) != endOf(odd) {
+		t.Fatalf("%v, %v", role, err)
+	}
+	has(t, b.done(b.follow(page, "/revoke-access")), "no permissions")
+
+	add := b.open(http.StatusOK, "/add-user")
+	b.read(http.StatusBadRequest, b.submit(add, "name", odd))
+	b.read(http.StatusBadRequest, b.submit(add, "name", odd, "password", "a", "repeated", "b"))
+	deleteRole := b.follow(b.open(http.StatusOK, "/roles"), "/delete-role")
+	users := b.done(add, "name", odd, "no-password", "on", "roles", odd)
+	has(t, b.read(http.StatusConflict, b.submit(add, "name", odd, "no-password", "on")), "name is in use")
+	deleteRole = b.read(http.StatusConflict, b.submit(deleteRole)) // it has got a user
+	deleteUser := b.follow(users, "/delete-user")
+	b.done(b.follow(users, "/set-roles"), "roles", rootRole)
+	if u, err := s.client.User(t.Context(), odd); err != nil || !slices.Equal(u.GetRoles(), []string{rootRole}) {
+		t.Fatalf("%v, %v", u, err)
+	}
+	has(t, b.done(b.read(http.StatusConflict, b.submit(deleteUser))), "There are no users")
+	has(t, b.done(b.read(http.StatusConflict, b.submit(deleteRole))), "There are no roles")
+}
+
+func TestRestrictedUser(t *testing.T) {
+	s := start(t)
+	s.put("/db/a", "needle")
+	s.put("/one", "needle")
+	s.put("/secret", "needle")
+	key, lease := s.contend("/db/lock", "mine")
+	s.put("/secret/attached", "", client.WithLease(lease))
+	s.contend("/secret/lock", "theirs")
+	_, err := s.client.ChangeUsers(t.Context(), client.AddRole("one"), client.GrantSpan("one", client.MayRead, client.Key("/one")))
+	must.OK(t, err)
+	s.enableUsers()
+	root := s.loggedIn("root", "root")
+	root.read(http.StatusSeeOther, root.do(http.MethodPost, "/set-roles?user=alice", url.Values{
+		"roles": {"db", "one"}, "seen": {inputTag.FindStringSubmatch(root.open(http.StatusOK, "/set-roles?user=alice"))[2]},
+	}))
+	b := s.loggedIn("alice", "wonder")
+	for target, parts := range map[string][]string{
+		"/live": {">/db/a<", ">/one<"}, "/locks": {">/db/lock<", ">mine<"}, "/keys?contains=NEED&values=on": {"2 matches"},
+		"/live?prefix=%2Fs": {"No recent changes"}, "/users": {">alice<"}, "/roles": {"read the prefix /db/"}, "/buckets": {"no buckets"},
+	} {
+		page := b.open(http.StatusOK, target)
+		has(t, page, parts...)
+		lacks(t, page, "secret", ">root<", "/delete-", "/retention")
+	}
+	next := html.UnescapeString(followed.FindStringSubmatch(b.open(http.StatusOK, "/live"))[1])
+	root.save(root.submit(root.open(http.StatusOK, "/edit?key=%2Fone"), "value", "later"))
+	for deadline := time.Now().Add(patience); !strings.Contains(b.open(http.StatusOK, next), "later"); {
+		if time.Now().After(deadline) {
+			t.Fatal("a change of the second range does not appear")
+		}
+	}
+	has(t, b.read(http.StatusForbidden, b.submit(b.open(http.StatusOK, href("/release", "key", key)), "note", "typed")), "typed")
+
+	password := b.open(http.StatusOK, "/set-login?user=alice")
+	b.read(http.StatusForbidden, b.submit(password, "current", "wrong", "password", "new", "repeated", "new"))
+	has(t, b.done(password, "current", "wonder", "password", "new", "repeated", "new"), ">alice<") // still logged in
+}
+
+func TestBucketsAndRetention(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	settings := func() *kvpb.BucketSettings {
+		var resp kvpb.BucketResponse
+		if err := s.client.Call(t.Context(), api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: "b"}, &resp); !errors.Is(err, client.ErrNotFound) {
+			must.OK(t, err)
+		}
+		return resp.GetBucket().GetSettings()
+	}
+	add := b.open(http.StatusOK, "/set-bucket")
+	for _, bad := range [][]string{{"name", odd}, {"history", "65"}, {"history", "-1"}, {"ttl", "soon"}, {"ttl", "1.0005s"}, {"max-value", "much"}} {
+		if b.read(http.StatusBadRequest, b.submit(add, append([]string{"name", "b"}, bad...)...)); settings() != nil {
+			t.Fatalf("%q made a bucket", bad)
+		}
+	}
+	list := b.done(add, "name", "b", "history", "5", "ttl", "30d", "max-value", "1025")
+	edit, remove := b.follow(list, "/set-bucket"), b.follow(list, "/delete-bucket")
+	b.done(edit, "history", "7")
+	b.read(http.StatusConflict, b.submit(edit, "history", "1"))
+	if got := settings(); got.GetHistory() != 7 || millis(got.GetTtlMillis()) != 30*24*time.Hour || got.GetMaxValueBytes() != 1025 {
+		t.Fatal(got)
+	}
+	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketWrite, &kvpb.BucketWriteRequest{Key: []byte("/b/k")}, new(kvpb.BucketWriteResponse)))
+	if b.done(b.read(http.StatusConflict, b.submit(remove))); settings() != nil || s.value("/b/k") != "gone" {
+		t.Fatal("the bucket is still there")
+	}
+
+	add = b.open(http.StatusOK, "/set-rule")
+	list = b.done(add, "prefix", odd, "versions", "9", "for", "2d")
+	has(t, b.read(http.StatusConflict, b.submit(add, "prefix", odd, "versions", "1")), "9 versions, for 2d") // not replaced unseen
+	remove = b.follow(list, "/remove-rule")
+	b.done(b.follow(list, "/set-rule"), "versions", "3")
+	if rules, err := s.client.RetentionRules(t.Context()); err != nil || len(rules) != 1 || rules[0].Prefix != odd || rules[0].Versions != 3 || rules[0].For != 48*time.Hour {
+		t.Fatalf("%+v, %v", rules, err)
+	}
+	s.put(odd, "1")
+	purge := b.follow(list, "/purge")
+	s.put(odd, "2")
+	has(t, b.read(http.StatusOK, b.submit(b.read(http.StatusConflict, b.submit(purge)))), "Purged 1 version.", "kvorum compact")
+	has(t, b.done(b.read(http.StatusConflict, b.submit(remove))), "no retention rules")
+
+	s.cfg.ReadOnly = true
+	b = s.browser()
+	for path := range forms {
+		b.open(http.StatusForbidden, path)
+		b.read(http.StatusForbidden, b.do(http.MethodPost, path, url.Values{}))
+	}
+	lacks(t, b.open(http.StatusOK, "/retention"), "/set-rule")
+}
+
+func TestRevoke(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	first, lease := s.contend(odd, "first")
+	second, _ := s.contend(odd, "second")
+	holder, waiter := b.follow(b.open(http.StatusOK, "/locks"), "/release"), b.open(http.StatusOK, href("/release", "key", second))
+	has(t, waiter, "Remove this waiter?")
+	s.remove(first)
+	s.put(first, "again", client.WithLease(lease)) // the same key with another fence
+	b.read(http.StatusConflict, b.submit(holder))
+	has(t, b.read(http.StatusConflict, b.submit(waiter)), "Release this lock?")
+	if b.done(b.follow(b.open(http.StatusOK, "/locks"), "/release"), "note", "stuck"); s.value(second) != "gone" || s.value(first) != "again" {
+		t.Fatal("it released something else")
+	}
+	has(t, b.open(http.StatusOK, "/live"), "stuck")
+
+	revoke := b.open(http.StatusOK, href("/revoke-lease", "id", leaseName(lease)))
+	s.put("/unseen", "v", client.WithLease(lease))
+	has(t, b.read(http.StatusBadRequest, b.submit(b.read(http.StatusConflict, b.submit(revoke)), "note", strings.Repeat("n", api.MaxNoteBytes+1))), "nnn", "/unseen")
+	if b.done(b.read(http.StatusConflict, b.submit(revoke))); s.value("/unseen") != "gone" {
+		t.Fatal("the lease is still there")
+	}
+	b.read(http.StatusNotFound, b.submit(revoke))
+}
+
+func TestUndo(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	s.put("/a/changed", "old")
+	then := fmt.Sprint(s.put("/a/deleted", "was"))
+	s.put("/a/changed", "new")
+	s.remove("/a/deleted")
+	s.put("/a/added", "x")
+	s.put("/a/heartbeat", "1", client.WithTTL(time.Hour))
+	s.put("/ab", "outside")
+	page := b.open(http.StatusOK, "/undo?prefix=%2Fa%2F")
+	b.read(http.StatusBadRequest, b.submit(page, "to", "yesterday", "do", "preview"))
+	b.read(http.StatusConflict, b.submit(page, "to", then)) // not without a preview
+	page = b.read(http.StatusOK, b.submit(page, "to", then, "note", "why", "do", "preview"))
+	has(t, page, "changes 3 keys", "Skipped: 1 key", ">old<")
+	s.put("/a/changed", "newer")
+	page = b.read(http.StatusConflict, b.submit(page))
+	has(t, b.read(http.StatusConflict, b.submit(page, "include-ephemeral", "on")), "changes 4 keys")
+	s.put("/a/heartbeat", "2", client.WithTTL(time.Hour))
+	b.done(page)
+	for key, want := range map[string]string{"/a/changed": "old", "/a/deleted": "was", "/a/added": "gone", "/a/heartbeat": "2", "/ab": "outside"} {
+		if got := s.value(key); got != want {
+			t.Errorf("%s is %q, want %q", key, got, want)
+		}
+	}
+	has(t, b.follow(b.open(http.StatusOK, "/live?prefix=%2Fa%2F"), "/undo"), ">newer<")
+	has(t, b.open(http.StatusOK, "/key?key=%2Fa%2Fchanged"), "why")
+
+	must.OK(t, each(api.MaxTxnOps+1, func(i int) error {
+		_, err := s.client.Put(t.Context(), fmt.Sprint("/a/many/", i), nil)
+		return err
+	}))
+	lacks(t, b.open(http.StatusRequestEntityTooLarge, "/undo?prefix=%2Fa%2F&revision="+then), `value="apply"`)
+}
+
+// A search that reaches a limit continues without a gap or a repetition.
+func TestSearchContinues(t *testing.T) {
+	s := start(t)
+	for _, key := range []string{"/a/Hit", "/b", "/c\xffhit", "/d", "/e/hit", "x/hit"} {
+		s.put(key, "a hit")
+	}
+	v := &visit{visitor: &visitor{Client: s.client}, ctx: t.Context()}
+	for _, tt := range []struct {
+		limits scan
+		pages  int
+		want   string
+	}{
+		{scan{keysLeft: 2, bytesLeft: 100}, 3, "/a/Hit /c\xffhit /e/hit"},
+		{scan{keysLeft: 100, bytesLeft: 1, values: true}, 5, "/a/Hit /b /c\xffhit /d /e/hit"},
+	} {
+		var got []string
+		pages := 0
+		for from := "/"; from != ""; pages++ {
+			f, err := search(v, new(tt.limits), "/", from, "hIT")
+			must.OK(t, err)
+			for _, e := range f.Entries {
+				got = append(got, e.Key)
+			}
+			from = f.Next
+		}
+		if strings.Join(got, " ") != tt.want || pages != tt.pages {
+			t.Errorf("%+v: %q on %d pages", tt.limits, got, pages)
+		}
+	}
+}
