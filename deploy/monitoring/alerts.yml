@@ -137,9 +137,19 @@ groups:
           summary: Watch events are delayed or not being delivered.
           runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#watchers-wait
 
+      - alert: KvorumUserThrottled
+        expr: sum by (cluster, user, limit) (rate(kvorum_user_throttled_total[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The user {{ $labels.user }} keeps exceeding its limit ({{ $labels.limit }}).'
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#a-user-is-throttled
+
+      # Requests that are refused for a limit of their user are subtracted.
       - alert: KvorumRequestsFail
         expr: >
-          sum by (cluster, outcome) (rate(kvorum_requests_total{outcome=~"no_leader|timeout|internal|unavailable|overloaded"}[5m]))
+          sum by (cluster, outcome) (rate(kvorum_requests_total{outcome=~"no_leader|timeout|internal|unavailable|overloaded"}[5m])
+          or label_replace(-rate(kvorum_user_throttled_total{limit=~"leases|rate|write_rate"}[5m]), "outcome", "overloaded", "", ""))
           / on (cluster) group_left sum by (cluster) (rate(kvorum_requests_total[5m])) > 0.01
         for: 2m
         labels: {severity: critical}

@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"fmt"
+	"time"
 )
 
 // Kind names an error on the wire, in the header Kv-Error. Kinds are
@@ -27,7 +28,7 @@ const (
 	KindBadKey           Kind = "bad_key"           // empty, too long or not in canonical form
 	KindUnknownOperation Kind = "unknown_operation" // no such subject below kv.
 	KindNoSpace          Kind = "no_space"          // the disk is nearly full, or a quota exceeded: delete and compact still work
-	KindOverloaded       Kind = "overloaded"        // a queue is full: try again later
+	KindOverloaded       Kind = "overloaded"        // a queue is full, or the user is over a limit: try again later
 	KindNoLeader         Kind = "no_leader"         // no quorum right now; certainly not applied
 	KindTimeout          Kind = "timeout"           // no answer in time: outcome unknown
 	KindCorrupt          Kind = "corrupt"           // a checksum failed: this node answers nothing more
@@ -132,6 +133,8 @@ type Error struct {
 	ModRevision int64
 	// Compacted is the compacted revision, for KindCompacted.
 	Compacted int64
+	// RetryAfter is how long to wait before another attempt, for KindOverloaded; 0 where it is unknown.
+	RetryAfter time.Duration
 }
 
 // Errorf makes an Error of a kind.

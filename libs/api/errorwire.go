@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // maxHeaderMessage bounds a message in a header; the body has all of it.
@@ -16,6 +17,7 @@ type errorBody struct {
 	Revision    int64  `json:"revision,string,omitempty"`
 	ModRevision *int64 `json:"mod_revision,string,omitempty"`
 	Compacted   int64  `json:"compacted,string,omitempty"`
+	RetryAfter  string `json:"retry_after,omitempty"`
 }
 
 // Header is what the reply of a failed request carries: the kind, the message
@@ -36,7 +38,18 @@ func (e *Error) Header() map[string][]string {
 	if e.Compacted != 0 {
 		h[HeaderCompacted] = []string{strconv.FormatInt(e.Compacted, 10)}
 	}
+	if e.RetryAfter > 0 {
+		h[HeaderRetryAfter] = []string{e.retryAfter()}
+	}
 	return h
+}
+
+// retryAfter is RetryAfter, rounded up to milliseconds.
+func (e *Error) retryAfter() string {
+	if e.RetryAfter <= 0 {
+		return ""
+	}
+	return strconv.FormatInt(int64((e.RetryAfter-1)/time.Millisecond+1), 10) + "ms"
 }
 
 // hasModRevision: a failed compare tells the key's revision, also where it is 0.
@@ -65,7 +78,7 @@ func oneLine(s string) string {
 
 // Body is the JSON body of the reply, whatever form the request had.
 func (e *Error) Body() []byte {
-	b := errorBody{Kind: e.Kind, Message: e.Message, Revision: e.Revision, Compacted: e.Compacted}
+	b := errorBody{Kind: e.Kind, Message: e.Message, Revision: e.Revision, Compacted: e.Compacted, RetryAfter: e.retryAfter()}
 	if e.hasModRevision() {
 		b.ModRevision = &e.ModRevision
 	}
@@ -107,6 +120,9 @@ func ParseError(header map[string][]string, body []byte) *Error {
 	e.Revision = number(HeaderRevision)
 	e.ModRevision = number(HeaderModRevision)
 	e.Compacted = number(HeaderCompacted)
+	if d, err := time.ParseDuration(first(HeaderRetryAfter)); err == nil && d > 0 {
+		e.RetryAfter = d
+	}
 	var b errorBody
 	if json.Unmarshal(body, &b) == nil && b.Kind == e.Kind && b.Message != "" {
 		e.Message = b.Message

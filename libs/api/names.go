@@ -21,6 +21,11 @@ const (
 	// SubjectDefragment is followed by the name of a node.
 	SubjectDefragment = "kv.admin.defragment."
 
+	// The subjects of connected clients. Etcd gateways report theirs on SubjectGateway.
+	SubjectClients    = "kv.admin.clients"
+	SubjectDisconnect = "kv.admin.disconnect"
+	SubjectGateway    = "kv.admin.gateway"
+
 	// The subjects of earlier versions, and of the rules that retain them.
 	SubjectVersions       = "kv.versions"
 	SubjectRangeAt        = "kv.range-at"
@@ -115,6 +120,8 @@ const (
 	HeaderDuplicate      = "Kv-Duplicate"
 	HeaderCompacted      = "Kv-Compacted"
 	HeaderError          = "Kv-Error"
+	// HeaderRetryAfter is the duration after which a refused request may succeed.
+	HeaderRetryAfter = "Kv-Retry-After"
 	// HeaderClusterUID identifies the store that a message's revisions belong to.
 	HeaderClusterUID = "Kv-Cluster-Uid"
 	// The error headers of the NATS services convention.

@@ -26,11 +26,12 @@ func TokenOf(ctx context.Context) string {
 	return token
 }
 
-// act adds the token of a context to the headers of a request, or else a gateway's client connection.
+// act adds the token of a context to the headers of a request, and a gateway's client connection.
 func act(ctx context.Context, header nats.Header) {
 	if token := TokenOf(ctx); token != "" {
 		header[api.HeaderToken] = []string{api.HeaderText(token)}
-	} else if call := fair.CallOf(ctx); call != nil {
+	}
+	if call := fair.CallOf(ctx); call != nil {
 		header[api.HeaderSender] = call.Header()
 	}
 }

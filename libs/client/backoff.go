@@ -17,6 +17,9 @@ const (
 	busyPause     = time.Second
 
 	overloadedPause = 100 * time.Millisecond
+
+	// lastAttempt is the time that must be left after a pause that a node has asked for.
+	lastAttempt = 50 * time.Millisecond
 )
 
 // backoff is the pauses of one call. Each is random between its half and its
@@ -36,6 +39,18 @@ func (b *backoff) duration(limit time.Duration) time.Duration {
 
 // jittered is random between the half of d and d.
 func jittered(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
+
+// sleepAfter pauses after a failure, at least for as long as the node has asked. It returns false
+// if ctx ended meanwhile, and at once if such a pause would leave no time for the answer: a
+// refusal is certain, and a timeout is not.
+func (b *backoff) sleepAfter(ctx context.Context, f *failure) bool {
+	after := f.err.RetryAfter
+	d := max(b.duration(f.pause), after+rand.N(after/4+1))
+	if deadline, ok := ctx.Deadline(); ok && after > 0 && time.Until(deadline) <= d+lastAttempt {
+		return false
+	}
+	return wait.Sleep(ctx, d)
+}
 
 // sleep pauses; false if ctx ended meanwhile.
 func (b *backoff) sleep(ctx context.Context, limit time.Duration) bool {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client/internal/failover"
 )
@@ -19,6 +20,9 @@ const DefaultTimeout = 10 * time.Second
 
 // Client talks to one Kvorum cluster over one NATS connection.
 type Client struct {
+	sender     func() []string // see nameSender
+	watchLimit watchLimit
+
 	nc      *nats.Conn
 	owned   bool
 	timeout time.Duration
@@ -130,6 +134,12 @@ func Connect(ctx context.Context, urls string, opts ...Option) (*Client, error) 
 		if refusesLogin(err) {
 			return nil, errLogin(at, cfg.nats)
 		}
+		if e := errConnectionLimit(err, at.shown); e != nil {
+			if !pause.sleepAfter(trying, &failure{err: e}) {
+				return nil, withCause(e, trying)
+			}
+			continue
+		}
 		if errors.Is(err, nats.ErrNoServers) { // what nats.go makes of it
 			err = errRefused
 		}
@@ -185,6 +195,7 @@ func New(nc *nats.Conn, opts ...Option) *Client { return newClient(nc, configOf(
 
 func newClient(nc *nats.Conn, cfg *config, owned bool) *Client {
 	c := &Client{nc: nc, owned: owned, timeout: cfg.timeout, silence: cfg.silence, node: cfg.node, prefix: cfg.prefix, link: newLink(nc, owned && cfg.node == nil, &cfg.meter, cfg.failover)}
+	c.sender = sync.OnceValue(func() []string { return []string{fair.Inbox(nc.NewRespInbox())} })
 	c.reads, c.writes = newLane(c, api.SubjectBatch), newLane(c, api.SubjectBatchLeader)
 	return c
 }

@@ -41,10 +41,11 @@ type listener struct {
 	heard    atomic.Uint64                        // progress messages
 	given    [sharedEvents]atomic.Pointer[shared] // by revision
 
-	scheduler scheduler
-	unsteady  unsteady
-	began     time.Time
-	aliveAt   atomic.Int64 // since began: see alive
+	scheduler    scheduler
+	unsteady     unsteady
+	reconnecting func(link context.Context) // see Client.shedWatches
+	began        time.Time
+	aliveAt      atomic.Int64 // since began: see alive
 
 	mu       sync.Mutex // before that of a Watcher
 	progress *nats.Subscription
@@ -52,6 +53,7 @@ type listener struct {
 	last     watchstate.Progress           // the last progress message
 	lastUID  string                        // of its store
 	crowded  bool                          // since then, messages may have been dropped
+	added    int                           // topics so far
 	deaf     bool                          // a topic may be
 	topics   map[string]*topic             // by the subject of their events
 	subs     map[*nats.Subscription]*topic // by those of their events and tails
@@ -61,6 +63,7 @@ type listener struct {
 type topic struct {
 	subject      string // of the events
 	depth        int
+	number       int // newer topics have higher ones
 	events, tail *nats.Subscription
 	deaf         int        // NATS refuses them: see refused.go
 	dropped      int        // messages that did not fit, as last seen
@@ -82,6 +85,7 @@ func (c *Client) listen(w *Watcher) error {
 		l = &listener{link: c.link, nc: c.nc, prefix: c.prefix, messages: make(chan *nats.Msg, watchMessages),
 			topics: make(map[string]*topic), subs: make(map[*nats.Subscription]*topic), began: time.Now()}
 		l.scheduler.ask, l.scheduler.delayed = (&catchUp{c: c, l: l}).ask, map[time.Duration]*delayed{}
+		l.reconnecting = func(link context.Context) { c.shedWatches(l, link) }
 		c.hear.Do(c.hearRefusals)
 		link := l.link.current()
 		if err := l.subscribe(api.SubjectProgress, &l.progress); err != nil {
@@ -139,7 +143,8 @@ func (l *listener) add(w *Watcher) error {
 	defer l.mu.Unlock()
 	t := l.topics[w.scope.Events]
 	if t == nil {
-		t = &topic{subject: w.scope.Events, depth: w.scope.Depth}
+		l.added++
+		t = &topic{subject: w.scope.Events, depth: w.scope.Depth, number: l.added}
 		err := l.subscribe(w.scope.Events, &t.events)
 		if err == nil {
 			err = l.subscribe(w.scope.Tail, &t.tail)
@@ -201,6 +206,7 @@ func (l *listener) run(link context.Context) {
 			return
 		case <-link.Done():
 			link = l.link.current()
+			go l.reconnecting(link)
 			for _, w := range l.all() {
 				w.step((*watchstate.State).Interrupted)
 			}

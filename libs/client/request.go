@@ -118,7 +118,7 @@ func (c *Client) do(ctx context.Context, r request) (*nats.Msg, error) {
 		case f.err.Kind == api.KindOverloaded:
 			pause.atLeast(overloadedPause)
 		}
-		if ctx.Err() != nil || f.pause > 0 && !pause.sleep(ctx, f.pause) {
+		if ctx.Err() != nil || f.pause > 0 && !pause.sleepAfter(ctx, f) {
 			return nil, withCause(expired(r, cause, unknown), ctx)
 		}
 	}
@@ -220,6 +220,7 @@ func (c *Client) exchange(ctx context.Context, m *nats.Msg, patience time.Durati
 	defer cancel()
 	defer context.AfterFunc(c.link.current(), cancel)()
 	m.Header[api.HeaderTimeout] = waitHeader(left(ctx, patience))
+	c.nameSender(m)
 	return c.requestMsg(ctx, m)
 }
 

@@ -109,7 +109,7 @@ func (c *Client) Watch(ctx context.Context, s Span, opts ...WatchOption) (*Watch
 	w.state, w.fromNow = watchstate.New(config), config.Since == nil
 	w.ctx, w.cancel = context.WithCancelCause(OneStore(ctx))
 	w.pin = pinOf(w.ctx)
-	if err := c.listen(w); err != nil {
+	if err := c.listenWithinLimit(w); err != nil {
 		w.cancel(nil)
 		return nil, err
 	}

@@ -36,6 +36,8 @@ type logins struct {
 	accounts map[string]*server.Account // of principals, by name; there is no way to remove one
 	granted  map[string][]Client        // the grants of clients that may be connected, by principal
 	own      map[uint64]bool            // the ids of connections that internal users have had
+
+	admitConnection func(principal string, open int) bool // see ClientBus.LimitConnections
 }
 
 func newLogins(cfg *ClientConfig, password string) (*logins, error) {
@@ -174,6 +176,9 @@ func (l *logins) admit(c server.ClientAuthentication, client Client, revision ui
 	user, err := l.user(client, c.Kind() == server.LEAF)
 	if err != nil {
 		l.srv.Errorf("client of principal %q: %v", client.Principal, err)
+		return false, err
+	}
+	if err := l.checkConnectionLimit(c, client.Principal, user); err != nil {
 		return false, err
 	}
 	l.reloader.Register(c, user)

@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/etcd/internal/clients"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
 )
@@ -27,6 +28,7 @@ type interceptor struct {
 	logins  logins
 	streams streams
 	metrics *metrics
+	clients *clients.Registry
 }
 
 // options are the gRPC server's. How many streams a connection has is not
@@ -40,7 +42,7 @@ func (i *interceptor) options() []grpc.ServerOption {
 		grpc.WaitForHandlers(true), // they use connections that are closed next
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(connWindowBytes),
-		grpc.UnaryInterceptor(i.unary), grpc.StreamInterceptor(i.stream),
+		grpc.ChainUnaryInterceptor(i.unary, i.countUnary), grpc.ChainStreamInterceptor(i.stream, i.countStream),
 	}
 }
 

@@ -162,11 +162,12 @@ func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.A
 	st.id.watches.Store(s.watches)
 	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction
 	s.calls.leader.store, s.calls.logins.store, s.calls.metrics = st, st, m
+	s.calls.clients = newClients(st)
 	s.grpc = grpc.NewServer(s.calls.options()...)
 	s.mixed = httpgrpc.New(st.receiveBytes(), &m.bytes.Received, &m.bytes.Sent, s.calls.options()...)
 	pb.RegisterKVServer(s, &kvServer{store: st})
 	pb.RegisterLeaseServer(s, newLeaseServer(st))
-	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, interval: cfg.ProgressInterval})
+	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, interval: cfg.ProgressInterval})
 	pb.RegisterClusterServer(s, &clusterServer{store: st, advertise: cfg.Advertise, address: address.String(), tls: cfg.TLS != nil, inside: cfg.Node != nil})
 	pb.RegisterMaintenanceServer(s, &maintenanceServer{store: st, log: cfg.Logger, snapshots: make(chan struct{}, snapshotsMax)})
 	pb.RegisterAuthServer(s, &authServer{store: st, log: cfg.Logger, keyed: cfg.Key != ""})
@@ -190,12 +191,13 @@ func (s *servers) RegisterService(desc *grpc.ServiceDesc, impl any) {
 
 // serve answers clients of both listeners until ctx ends or a listener fails.
 func (s *servers) serve(ctx context.Context, l, self net.Listener) error {
-	port := mux.NewSplit(l, s.tls, &s.calls.metrics.bytes)
+	port := mux.NewSplit(s.calls.clients.Listen(l), s.tls, &s.calls.metrics.bytes)
 	ended := make(chan error, 3)
 	work, stop := context.WithCancel(context.Background()) // what calls need until they have ended
 	var wait sync.WaitGroup
 	wait.Go(port.Run)
 	wait.Go(func() { s.watches.Run(work) })
+	wait.Go(func() { s.calls.clients.Run(work) })
 	wait.Go(func() { s.calls.watchLeader(work) })
 	wait.Go(func() { ended <- s.grpc.Serve(port.GRPC) })
 	wait.Go(func() { ended <- s.grpc.Serve(self) })

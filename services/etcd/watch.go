@@ -18,6 +18,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/hub"
+	"github.com/kvorum/kvorum/services/etcd/internal/clients"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
@@ -25,6 +26,7 @@ import (
 type watchServer struct {
 	store    *store
 	hub      *hub.Hub
+	clients  *clients.Registry
 	interval time.Duration // see Config.ProgressInterval
 	pb.UnimplementedWatchServer
 }
@@ -32,9 +34,10 @@ type watchServer struct {
 // watchStream is one call of Watch.
 type watchStream struct {
 	*hub.Stream
-	hub   *hub.Hub
-	store *store
-	rpc   grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
+	hub     *hub.Hub
+	store   *store
+	rpc     grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
+	counted *clients.Stream
 
 	authorized bool // the nodes have accepted the stream's token before; hear owns it
 }
@@ -46,7 +49,8 @@ func (s *watchServer) Watch(rpc grpc.BidiStreamingServer[pb.WatchRequest, pb.Wat
 	defer cancel(nil)
 	// Clients that were started together should not all be told at once.
 	w := &watchStream{Stream: s.hub.Stream(s.interval + rand.N(s.interval/10)), hub: s.hub, store: s.store, rpc: rpc}
-	w.May = w.may
+	w.May, w.counted = w.mayStill, s.clients.Watching(connectionOf(ctx), client.TokenOf(ctx), w.Stream)
+	defer w.counted.Close()
 	defer w.Close()
 	go func() {
 		if err := w.hear(ctx); err != io.EOF {
@@ -118,7 +122,11 @@ func (w *watchStream) create(ctx context.Context, r *pb.WatchCreateRequest) erro
 			spec.Users, w.authorized = users, true
 		}
 	}
-	return w.Watch(ctx, r.WatchId, spec)
+	var err error
+	if refusal := w.counted.Create(ctx, func() { err = w.Watch(ctx, r.WatchId, spec) }); refusal != "" {
+		w.Refuse(refusal)
+	}
+	return err
 }
 
 // may tells, in etcd's words, why the caller may not read a range, if he may not.

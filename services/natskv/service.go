@@ -178,6 +178,14 @@ func (n consumerNode) Lost(revision int64) bool {
 	return ok && restored.Lost(revision)
 }
 
+// AdmitWatch is optional for a Node.
+func (n consumerNode) AdmitWatch(principal, connection string, end func(error)) (release func(), err error) {
+	if limits, ok := n.Node.(consumer.Limits); ok {
+		return limits.AdmitWatch(principal, connection, end)
+	}
+	return func() {}, nil
+}
+
 func (n consumerNode) Exceeded(account string, size int) int {
 	if _, leaf := natsbus.AccountPrincipal(account); leaf {
 		return n.bus.LeafLimitBelow(size)

@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/server"
 )
 
@@ -24,6 +25,7 @@ type sample struct {
 	state    *mvcc.Published
 	load     server.Load
 	busOf    map[string]natsbus.Load
+	users    []clients.Series
 }
 
 type progress struct {
@@ -40,6 +42,7 @@ func (m *metrics) scrape(read func(*sample)) {
 		return
 	}
 	s := &sample{Node: n, role: n.raft.Role(), state: n.raft.State(), load: n.server.Load(), busOf: map[string]natsbus.Load{"clients": n.clients.Load(), "peers": n.peers.Load()}}
+	s.users = n.usage.Series()
 	answer := make(chan progress, 1)
 	n.raft.Do(func(on *member.Member) { answer <- progress{on.Replica.Commit(), on.Leases.Len()} })
 	select {
@@ -105,7 +108,7 @@ var families = slices.Concat([]monitor.Family[*sample]{
 	monitor.Gauge("kvorum_writes_unanswered_bytes", "Size of the writes in progress.", func(s *sample) float64 { return float64(s.load.WriteBytes) }),
 	monitor.Gauge("kvorum_reads_waiting", "Reads waiting for this node's state to catch up.", func(s *sample) float64 { return float64(s.raft.ReadsWaiting()) }),
 	monitor.Gauge("kvorum_locks_waiting", "Requests waiting on this node to acquire or observe a lock or an election.", func(s *sample) float64 { return float64(s.load.LocksWaiting) }),
-}, buses, etcdFamilies)
+}, buses, userFamilies, etcdFamilies)
 
 // ofRaft is a gauge that is missing while the consensus goroutine does not answer.
 func ofRaft(name, help string, read func(*sample) float64) monitor.Family[*sample] {

@@ -43,6 +43,12 @@ func (h KeyValueHost) Submit(principal string, m *nats.Msg, done func(*nats.Msg)
 	return h.node.server.Submit(principal, m, done)
 }
 
+// AdmitWatch counts a consumer among the watches of a principal until release is called, or refuses
+// it for the user's limit. end is called if a lower limit leaves no room for it.
+func (h KeyValueHost) AdmitWatch(principal, connection string, end func(error)) (release func(), err error) {
+	return h.node.usage.AdmitConsumer(principal, connection, end)
+}
+
 // Revision is the newest one that the node has applied.
 func (h KeyValueHost) Revision() int64 { return h.node.raft.State().Revision }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/node/internal/authn"
+	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/gctune"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
@@ -35,6 +36,7 @@ type Node struct {
 	enforcer    *authn.Enforcer
 	maintenance *maintenance.Tasks
 	audit       *requestlog.Audit // nil: none
+	usage       clients.Members
 	server      *server.Server
 }
 
@@ -67,6 +69,8 @@ func (n *Node) connect(starting context.Context, m *metrics) (err error) {
 		return err
 	}
 	n.enforcer = authn.NewEnforcer(n.raft, data.View, n.peers, n.clients)
+	n.usage = clients.Members{Ledger: clients.New(data.Name, n.raft.State, n.clients), View: data.View, Peers: n.peers}
+	n.clients.LimitConnections(n.usage.AdmitConnection)
 	n.maintenance = maintenance.New(maintenance.Options{
 		RetainAge: cfg.Retention.Age, RetainRevisions: cfg.Retention.Revisions, ScrubInterval: cfg.ScrubInterval, MaxRequestBytes: cfg.MaxRequestBytes,
 		MinFreeBytes: cfg.MinFreeBytes, QuotaBytes: cfg.QuotaBytes, LogRetainBytes: cfg.LogRetainBytes, Log: cfg.Logger, Fail: n.fail,
@@ -76,7 +80,7 @@ func (n *Node) connect(starting context.Context, m *metrics) (err error) {
 		Limits: mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
 
 		Raft: n.raft, Data: data, Peers: n.peers, Clients: n.clients,
-		Auth: authenticator, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance,
+		Auth: authenticator, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,
 		Requests: m.requests, Audit: n.audit, Slow: requestlog.NewSlow(cfg.SlowRequest, users, cfg.Logger),
 	})
 	if err != nil {
@@ -101,9 +105,11 @@ func (n *Node) servePeer(m *nats.Msg) {
 		go n.enforcer.AnswerApplied(n.ctx, m)
 	case m.Subject == cluster.SubjectReady && started:
 		cluster.Respond(m, n.server.Readiness() == nil)
+	case m.Subject == clients.SubjectPeer && started:
+		go n.usage.Answer(n.ctx, m)
 	case started:
 		n.server.ServeForwarded(m)
-	case m.Subject != cluster.SubjectDigest && m.Subject != cluster.SubjectApplied:
+	case m.Subject != cluster.SubjectDigest && m.Subject != cluster.SubjectApplied && m.Subject != clients.SubjectPeer:
 		routing.RespondError(m, api.Errorf(api.KindUnavailable, "this node is starting: try again"))
 	}
 }
@@ -114,6 +120,7 @@ func (n *Node) startWorkers(wg *sync.WaitGroup) {
 	wg.Go(func() { n.peers.WarnIfUnreachable(n.ctx) })
 	wg.Go(func() { n.members.Run(n.ctx, n.clients, n.server.Refresh) })
 	wg.Go(func() { n.enforcer.Run(n.ctx, n.server.Revoked) })
+	wg.Go(func() { n.usage.Run(n.ctx) })
 	wg.Go(func() { n.maintenance.Run(n.ctx) })
 	if n.cfg.tuneGC {
 		wg.Go(func() {

@@ -100,6 +100,9 @@ var everyOperation = map[string]struct{ key, body, may string }{
 	api.SubjectMoveLeader:     {"", `{"to":"none"}`, "root"},
 	api.SubjectBackup:         {"", "", "root"},
 	api.SubjectDefragment:     {"node-1", "", "root"},
+	api.SubjectClients:        {"", "", "root"},
+	api.SubjectDisconnect:     {"", `{"id":"none:1"}`, "root"},
+	api.SubjectGateway:        {"", `{"id":"a.etcd"}`, "anybody"},
 	api.SubjectMemberAdd:      {"", `{"peer_address":"127.0.0.1:1","name":"n","incarnation":"0000000000000000"}`, ""}, // malformed for everybody
 	api.SubjectMemberRemove:   {"", `{"name":"none"}`, "root"},
 	api.SubjectMemberPromote:  {"", `{"name":"none"}`, "root"},

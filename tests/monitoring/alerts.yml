@@ -70,6 +70,10 @@ tests:
       - {series: 'kvorum_fanout_resting{cluster="no events", instance="w"}', values: 0x90}
       - {series: 'kvorum_requests_total{cluster="failing", instance="a", outcome="ok"}', values: 0+90x90}
       - {series: 'kvorum_requests_total{cluster="failing", instance="b", outcome="overloaded"}', values: 0+10x90}
+      - {series: 'kvorum_requests_total{cluster="throttling", instance="a", outcome="ok"}', values: 0+90x90}
+      - {series: 'kvorum_requests_total{cluster="throttling", instance="a", outcome="overloaded"}', values: 0+50x90}
+      - {series: 'kvorum_user_throttled_total{cluster="throttling", instance="a", user="app", limit="rate"}', values: 0+50x90}
+      - {series: 'kvorum_user_throttled_total{cluster="throttling", instance="a", user="once", limit="rate"}', values: 0x26 7x63}
       - {series: 'kvorum_certificate_expiry_timestamp_seconds{cluster="old", instance="a"}', values: 1000000x90}
       # Deleted pods: their series end.
       - {series: 'up{cluster="nodes gone", instance="a", job="kvorum-node"}', values: 1x5 stale}
@@ -107,6 +111,7 @@ tests:
           - {labels: '{cluster="late events", alertname="KvorumWatchersWait"}', value: 1}
           - {labels: '{cluster="no events", alertname="KvorumWatchersWait"}', value: 1}
           - {labels: '{cluster="failing", alertname="KvorumRequestsFail"}', value: 1}
+          - {labels: '{cluster="throttling", alertname="KvorumUserThrottled"}', value: 1}
           - {labels: '{cluster="old", alertname="KvorumCertificateEnds"}', value: 1}
           - {labels: '{cluster="nodes gone", alertname="KvorumNodesAbsent"}', value: 1}
           - {labels: '{cluster="never scheduled", alertname="KvorumNodesAbsent"}', value: 1}

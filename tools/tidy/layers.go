@@ -62,6 +62,7 @@ var layers = []layer{
 	{"internal/fair", []string{"libs/api"}, nil},
 	{"internal/keyspace", nil, nil},
 	{"internal/keypattern", nil, nil},
+	{"internal/usage", []string{"libs/api"}, []string{protobuf}},
 	{"internal/position", []string{"libs/api"}, nil},
 	{"internal/wait", []string{"internal/wait"}, nil},
 	{"internal/atomicfile", nil, nil},
@@ -122,7 +123,7 @@ func checkLayers(t *tree, report func(string, string, ...any)) {
 			dir, ours := strings.CutPrefix(p, module+"/")
 			switch {
 			case ours && withinAny(dir, inputPackages) && !withinAny(f.path, []string{"libs/api", "libs/client", "libs/core"}):
-			case ours && withinAny(dir, []string{"internal/fair", "internal/wait", "internal/process"}) && !withinAny(f.path, deterministic):
+			case ours && withinAny(dir, []string{"internal/fair", "internal/usage", "internal/wait", "internal/process"}) && !withinAny(f.path, deterministic):
 			case ours && withinAny(dir, []string{"internal/keypattern", "internal/keyspace", "internal/position"}) && !within(f.path, "libs/check"):
 			case ours && !withinAny(dir, layers[i].internal):
 				report(f.path, "%s must not import %s", layers[i].dir, dir)

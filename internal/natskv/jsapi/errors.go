@@ -38,6 +38,7 @@ var (
 	ConsumerExists    = Code{400, 10148}
 	TTLInvalid        = Code{400, 10165}
 	TTLDisabled       = Code{400, 10166}
+	TooManyRequests   = Code{429, 10167}
 )
 
 // Error is a JetStream error.
@@ -96,6 +97,9 @@ func ErrorOf(err error) *Error {
 		return Forbidden.Errorf("%v", e)
 	case api.KindNoSpace:
 		return NoSpace.Errorf("%v", e)
+	}
+	if e.RetryAfter > 0 {
+		return TooManyRequests.Errorf("too many requests: retry after %v: %s", e.RetryAfter, e.Message)
 	}
 	if e.Kind.Retryable() || e.Kind == api.KindUnknownOperation {
 		return Unavailable.Errorf("%v", e)

@@ -16,6 +16,8 @@ func (f fields) auth(m proto.Message) bool {
 		f.bool("enabled", &m.Enabled, always)
 		f.uint64("auth_revision", &m.AuthRevision, always)
 		f.string("user", &m.User, filled)
+		message(f, "limits", &m.Limits)
+		f.int64("watches", &m.Watches, filled)
 	case *kvpb.AuthListRequest:
 		f.string("user", &m.User, filled)
 		f.string("role", &m.Role, filled)
@@ -27,6 +29,7 @@ func (f fields) auth(m proto.Message) bool {
 		f.strings("roles", &m.Roles, always)
 		f.strings("nkeys", &m.Nkeys, filled)
 		f.bool("no_password", &m.NoPassword, filled)
+		message(f, "limits", &m.Limits)
 	case *kvpb.Role:
 		f.string("name", &m.Name, always)
 		messages(f, "permissions", &m.Permissions, always)
@@ -67,6 +70,7 @@ func (f fields) authChange(m proto.Message) bool {
 		one(f, "revoke", m.GetRevoke(), func(v *kvpb.RolePermission) { m.Change = &kvpb.AuthChange_Revoke{Revoke: v} })
 		one(f, "enable", m.GetEnable(), func(v *kvpb.Switch) { m.Change = &kvpb.AuthChange_Enable{Enable: v} })
 		one(f, "disable", m.GetDisable(), func(v *kvpb.Switch) { m.Change = &kvpb.AuthChange_Disable{Disable: v} })
+		one(f, "set_limits", m.GetSetLimits(), func(v *kvpb.UserLimits) { m.Change = &kvpb.AuthChange_SetLimits{SetLimits: v} })
 		f.hasOne("a change of users or roles")
 	case *kvpb.Login:
 		f.string("name", &m.Name, always)

@@ -29,6 +29,7 @@ var messages = []proto.Message{
 	&kvpb.LockResponse{}, &kvpb.UnlockResponse{}, &kvpb.ProclaimResponse{}, &kvpb.LeaderResponse{},
 	&kvpb.AuthChangeRequest{}, &kvpb.AuthListRequest{}, &kvpb.AuthStatusRequest{}, &kvpb.LoginRequest{},
 	&kvpb.AuthChangeResponse{}, &kvpb.AuthListResponse{}, &kvpb.AuthStatusResponse{}, &kvpb.LoginResponse{},
+	&kvpb.ClientsRequest{}, &kvpb.DisconnectRequest{}, &kvpb.GatewayRequest{}, &kvpb.ClientsResponse{}, &kvpb.DisconnectResponse{}, &kvpb.GatewayResponse{},
 	&kvpb.VersionsRequest{}, &kvpb.RangeAtRequest{}, &kvpb.RetainRequest{}, &kvpb.RetentionListRequest{}, &kvpb.PurgeRequest{},
 	&kvpb.VersionsResponse{}, &kvpb.RangeAtResponse{}, &kvpb.RetentionResponse{}, &kvpb.PurgeResponse{},
 	&kvpb.BucketSetRequest{}, &kvpb.BucketInfoRequest{}, &kvpb.BucketListRequest{}, &kvpb.BucketPurgeRequest{}, &kvpb.BucketDeleteRequest{},

@@ -56,7 +56,8 @@ func Marshal(m proto.Message) ([]byte, error) {
 func isPart(m proto.Message) bool {
 	switch m.(type) {
 	case *kvpb.Compare, *kvpb.RequestOp, *kvpb.ResponseOp, *kvpb.Member, *kvpb.User, *kvpb.Role, *kvpb.Permission,
-		*kvpb.AuthChange, *kvpb.Login, *kvpb.NameOnly, *kvpb.UserRole, *kvpb.RolePermission, *kvpb.Switch:
+		*kvpb.AuthChange, *kvpb.Login, *kvpb.NameOnly, *kvpb.UserRole, *kvpb.RolePermission, *kvpb.Switch,
+		*kvpb.Limits, *kvpb.UserLimits, *kvpb.Usage, *kvpb.UserUsage, *kvpb.ConnectionUsage, *kvpb.Throttled:
 		return true
 	}
 	return false
@@ -68,5 +69,5 @@ func noForm(m proto.Message) error {
 
 // message goes over the fields of m. It returns false for a message that it does not know.
 func (f fields) message(m proto.Message) bool {
-	return f.key(m) || f.txn(m) || f.watch(m) || f.lease(m) || f.lock(m) || f.status(m) || f.auth(m) || f.backup(m) || f.list(m) || f.versions(m) || f.bucket(m)
+	return f.key(m) || f.txn(m) || f.watch(m) || f.lease(m) || f.lock(m) || f.status(m) || f.auth(m) || f.clients(m) || f.backup(m) || f.list(m) || f.versions(m) || f.bucket(m)
 }

@@ -194,6 +194,7 @@ type User struct {
 	Roles         []string               `protobuf:"bytes,2,rep,name=roles,proto3" json:"roles,omitempty"`
 	Nkeys         []string               `protobuf:"bytes,3,rep,name=nkeys,proto3" json:"nkeys,omitempty"` // public keys that it can log in with
 	NoPassword    bool                   `protobuf:"varint,4,opt,name=no_password,json=noPassword,proto3" json:"no_password,omitempty"`
+	Limits        *Limits                `protobuf:"bytes,45,opt,name=limits,proto3" json:"limits,omitempty"` // absent: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -256,6 +257,13 @@ func (x *User) GetNoPassword() bool {
 	return false
 }
 
+func (x *User) GetLimits() *Limits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
 // AuthChangeRequest changes users, roles, or whether they count: all or nothing.
 type AuthChangeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -316,6 +324,7 @@ type AuthChange struct {
 	//	*AuthChange_Revoke
 	//	*AuthChange_Enable
 	//	*AuthChange_Disable
+	//	*AuthChange_SetLimits
 	Change        isAuthChange_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -457,6 +466,15 @@ func (x *AuthChange) GetDisable() *Switch {
 	return nil
 }
 
+func (x *AuthChange) GetSetLimits() *UserLimits {
+	if x != nil {
+		if x, ok := x.Change.(*AuthChange_SetLimits); ok {
+			return x.SetLimits
+		}
+	}
+	return nil
+}
+
 type isAuthChange_Change interface {
 	isAuthChange_Change()
 }
@@ -506,6 +524,10 @@ type AuthChange_Disable struct {
 	Disable *Switch `protobuf:"bytes,11,opt,name=disable,proto3,oneof"`
 }
 
+type AuthChange_SetLimits struct {
+	SetLimits *UserLimits `protobuf:"bytes,45,opt,name=set_limits,json=setLimits,proto3,oneof"` // from cluster version 6 on
+}
+
 func (*AuthChange_AddUser) isAuthChange_Change() {}
 
 func (*AuthChange_DeleteUser) isAuthChange_Change() {}
@@ -527,6 +549,8 @@ func (*AuthChange_Revoke) isAuthChange_Change() {}
 func (*AuthChange_Enable) isAuthChange_Change() {}
 
 func (*AuthChange_Disable) isAuthChange_Change() {}
+
+func (*AuthChange_SetLimits) isAuthChange_Change() {}
 
 // Login is a user and how it can log in. Its certificates need nothing here: their common
 // name is the user's.
@@ -901,7 +925,9 @@ type AuthStatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Enabled       bool                   `protobuf:"varint,1,opt,name=enabled,proto3" json:"enabled,omitempty"`
 	AuthRevision  uint64                 `protobuf:"varint,2,opt,name=auth_revision,json=authRevision,proto3" json:"auth_revision,omitempty"`
-	User          string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"` // who asks; empty while anybody may do everything
+	User          string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`         // who asks; empty while anybody may do everything
+	Limits        *Limits                `protobuf:"bytes,45,opt,name=limits,proto3" json:"limits,omitempty"`    // of that user
+	Watches       int64                  `protobuf:"varint,46,opt,name=watches,proto3" json:"watches,omitempty"` // that the user has on this node, if they are limited
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -955,6 +981,20 @@ func (x *AuthStatusResponse) GetUser() string {
 		return x.User
 	}
 	return ""
+}
+
+func (x *AuthStatusResponse) GetLimits() *Limits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+func (x *AuthStatusResponse) GetWatches() int64 {
+	if x != nil {
+		return x.Watches
+	}
+	return 0
 }
 
 // AuthListRequest asks for users and roles: for one user, for one role, or for all.
@@ -1180,7 +1220,7 @@ var File_libs_api_kvpb_auth_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_auth_proto_rawDesc = "" +
 	"\n" +
-	"\x18libs/api/kvpb/auth.proto\x12\tkvorum.v1\"\x9f\x01\n" +
+	"\x18libs/api/kvpb/auth.proto\x12\tkvorum.v1\x1a\x1alibs/api/kvpb/limits.proto\"\x9f\x01\n" +
 	"\n" +
 	"Permission\x124\n" +
 	"\x06access\x18\x01 \x01(\x0e2\x1c.kvorum.v1.Permission.AccessR\x06access\x12\x10\n" +
@@ -1192,15 +1232,16 @@ const file_libs_api_kvpb_auth_proto_rawDesc = "" +
 	"\tREADWRITE\x10\x02\"S\n" +
 	"\x04Role\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
-	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"g\n" +
+	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"\x92\x01\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x14\n" +
 	"\x05nkeys\x18\x03 \x03(\tR\x05nkeys\x12\x1f\n" +
 	"\vno_password\x18\x04 \x01(\bR\n" +
-	"noPassword\"D\n" +
+	"noPassword\x12)\n" +
+	"\x06limits\x18- \x01(\v2\x11.kvorum.v1.LimitsR\x06limits\"D\n" +
 	"\x11AuthChangeRequest\x12/\n" +
-	"\achanges\x18\x01 \x03(\v2\x15.kvorum.v1.AuthChangeR\achanges\"\xca\x04\n" +
+	"\achanges\x18\x01 \x03(\v2\x15.kvorum.v1.AuthChangeR\achanges\"\x82\x05\n" +
 	"\n" +
 	"AuthChange\x12-\n" +
 	"\badd_user\x18\x01 \x01(\v2\x10.kvorum.v1.LoginH\x00R\aaddUser\x126\n" +
@@ -1218,7 +1259,9 @@ const file_libs_api_kvpb_auth_proto_rawDesc = "" +
 	"\x06revoke\x18\t \x01(\v2\x19.kvorum.v1.RolePermissionH\x00R\x06revoke\x12+\n" +
 	"\x06enable\x18\n" +
 	" \x01(\v2\x11.kvorum.v1.SwitchH\x00R\x06enable\x12-\n" +
-	"\adisable\x18\v \x01(\v2\x11.kvorum.v1.SwitchH\x00R\adisableB\b\n" +
+	"\adisable\x18\v \x01(\v2\x11.kvorum.v1.SwitchH\x00R\adisable\x126\n" +
+	"\n" +
+	"set_limits\x18- \x01(\v2\x15.kvorum.v1.UserLimitsH\x00R\tsetLimitsB\b\n" +
 	"\x06change\"\x9d\x01\n" +
 	"\x05Login\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
@@ -1242,11 +1285,13 @@ const file_libs_api_kvpb_auth_proto_rawDesc = "" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12#\n" +
 	"\rauth_revision\x18\x02 \x01(\x04R\fauthRevision\x12\x16\n" +
 	"\x06behind\x18\x03 \x03(\tR\x06behind\"\x13\n" +
-	"\x11AuthStatusRequest\"g\n" +
+	"\x11AuthStatusRequest\"\xac\x01\n" +
 	"\x12AuthStatusResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12#\n" +
 	"\rauth_revision\x18\x02 \x01(\x04R\fauthRevision\x12\x12\n" +
-	"\x04user\x18\x03 \x01(\tR\x04user\"9\n" +
+	"\x04user\x18\x03 \x01(\tR\x04user\x12)\n" +
+	"\x06limits\x18- \x01(\v2\x11.kvorum.v1.LimitsR\x06limits\x12\x18\n" +
+	"\awatches\x18. \x01(\x03R\awatches\"9\n" +
 	"\x0fAuthListRequest\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"`\n" +
@@ -1295,30 +1340,35 @@ var file_libs_api_kvpb_auth_proto_goTypes = []any{
 	(*AuthListResponse)(nil),   // 15: kvorum.v1.AuthListResponse
 	(*LoginRequest)(nil),       // 16: kvorum.v1.LoginRequest
 	(*LoginResponse)(nil),      // 17: kvorum.v1.LoginResponse
+	(*Limits)(nil),             // 18: kvorum.v1.Limits
+	(*UserLimits)(nil),         // 19: kvorum.v1.UserLimits
 }
 var file_libs_api_kvpb_auth_proto_depIdxs = []int32{
 	0,  // 0: kvorum.v1.Permission.access:type_name -> kvorum.v1.Permission.Access
 	1,  // 1: kvorum.v1.Role.permissions:type_name -> kvorum.v1.Permission
-	5,  // 2: kvorum.v1.AuthChangeRequest.changes:type_name -> kvorum.v1.AuthChange
-	6,  // 3: kvorum.v1.AuthChange.add_user:type_name -> kvorum.v1.Login
-	7,  // 4: kvorum.v1.AuthChange.delete_user:type_name -> kvorum.v1.NameOnly
-	6,  // 5: kvorum.v1.AuthChange.set_login:type_name -> kvorum.v1.Login
-	8,  // 6: kvorum.v1.AuthChange.grant_role:type_name -> kvorum.v1.UserRole
-	8,  // 7: kvorum.v1.AuthChange.revoke_role:type_name -> kvorum.v1.UserRole
-	7,  // 8: kvorum.v1.AuthChange.add_role:type_name -> kvorum.v1.NameOnly
-	7,  // 9: kvorum.v1.AuthChange.delete_role:type_name -> kvorum.v1.NameOnly
-	9,  // 10: kvorum.v1.AuthChange.grant:type_name -> kvorum.v1.RolePermission
-	9,  // 11: kvorum.v1.AuthChange.revoke:type_name -> kvorum.v1.RolePermission
-	10, // 12: kvorum.v1.AuthChange.enable:type_name -> kvorum.v1.Switch
-	10, // 13: kvorum.v1.AuthChange.disable:type_name -> kvorum.v1.Switch
-	1,  // 14: kvorum.v1.RolePermission.permission:type_name -> kvorum.v1.Permission
-	3,  // 15: kvorum.v1.AuthListResponse.users:type_name -> kvorum.v1.User
-	2,  // 16: kvorum.v1.AuthListResponse.roles:type_name -> kvorum.v1.Role
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	18, // 2: kvorum.v1.User.limits:type_name -> kvorum.v1.Limits
+	5,  // 3: kvorum.v1.AuthChangeRequest.changes:type_name -> kvorum.v1.AuthChange
+	6,  // 4: kvorum.v1.AuthChange.add_user:type_name -> kvorum.v1.Login
+	7,  // 5: kvorum.v1.AuthChange.delete_user:type_name -> kvorum.v1.NameOnly
+	6,  // 6: kvorum.v1.AuthChange.set_login:type_name -> kvorum.v1.Login
+	8,  // 7: kvorum.v1.AuthChange.grant_role:type_name -> kvorum.v1.UserRole
+	8,  // 8: kvorum.v1.AuthChange.revoke_role:type_name -> kvorum.v1.UserRole
+	7,  // 9: kvorum.v1.AuthChange.add_role:type_name -> kvorum.v1.NameOnly
+	7,  // 10: kvorum.v1.AuthChange.delete_role:type_name -> kvorum.v1.NameOnly
+	9,  // 11: kvorum.v1.AuthChange.grant:type_name -> kvorum.v1.RolePermission
+	9,  // 12: kvorum.v1.AuthChange.revoke:type_name -> kvorum.v1.RolePermission
+	10, // 13: kvorum.v1.AuthChange.enable:type_name -> kvorum.v1.Switch
+	10, // 14: kvorum.v1.AuthChange.disable:type_name -> kvorum.v1.Switch
+	19, // 15: kvorum.v1.AuthChange.set_limits:type_name -> kvorum.v1.UserLimits
+	1,  // 16: kvorum.v1.RolePermission.permission:type_name -> kvorum.v1.Permission
+	18, // 17: kvorum.v1.AuthStatusResponse.limits:type_name -> kvorum.v1.Limits
+	3,  // 18: kvorum.v1.AuthListResponse.users:type_name -> kvorum.v1.User
+	2,  // 19: kvorum.v1.AuthListResponse.roles:type_name -> kvorum.v1.Role
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_auth_proto_init() }
@@ -1326,6 +1376,7 @@ func file_libs_api_kvpb_auth_proto_init() {
 	if File_libs_api_kvpb_auth_proto != nil {
 		return
 	}
+	file_libs_api_kvpb_limits_proto_init()
 	file_libs_api_kvpb_auth_proto_msgTypes[4].OneofWrappers = []any{
 		(*AuthChange_AddUser)(nil),
 		(*AuthChange_DeleteUser)(nil),
@@ -1338,6 +1389,7 @@ func file_libs_api_kvpb_auth_proto_init() {
 		(*AuthChange_Revoke)(nil),
 		(*AuthChange_Enable)(nil),
 		(*AuthChange_Disable)(nil),
+		(*AuthChange_SetLimits)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

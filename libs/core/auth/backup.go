@@ -22,6 +22,9 @@ func (s *State) Backup() []*kvpb.AuthChange {
 	users := slices.SortedFunc(maps.Values(s.Users), func(a, b *command.AuthUser) int { return cmp.Compare(a.Id, b.Id) })
 	for _, u := range users {
 		all = append(all, &kvpb.AuthChange{Change: &kvpb.AuthChange_AddUser{AddUser: &kvpb.Login{Name: u.Name, PasswordHash: u.Password, Nkeys: u.Nkeys}}})
+		if u.Limits != nil {
+			all = append(all, &kvpb.AuthChange{Change: &kvpb.AuthChange_SetLimits{SetLimits: &kvpb.UserLimits{User: u.Name, Limits: u.Limits}}})
+		}
 		for _, role := range u.Roles {
 			all = append(all, &kvpb.AuthChange{Change: &kvpb.AuthChange_GrantRole{GrantRole: &kvpb.UserRole{User: u.Name, Role: role}}})
 		}

@@ -45,6 +45,8 @@ func (s *changing) change(c *kvpb.AuthChange) error {
 		return s.deleteUser(c.DeleteUser.Name)
 	case *kvpb.AuthChange_SetLogin:
 		return s.setLogin(c.SetLogin)
+	case *kvpb.AuthChange_SetLimits:
+		return s.setLimits(c.SetLimits)
 	case *kvpb.AuthChange_GrantRole:
 		return s.grantRole(c.GrantRole)
 	case *kvpb.AuthChange_RevokeRole:

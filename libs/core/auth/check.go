@@ -33,6 +33,8 @@ func checkChange(c *kvpb.AuthChange) error {
 		return checkLogin(c.AddUser)
 	case *kvpb.AuthChange_SetLogin:
 		return checkLogin(c.SetLogin)
+	case *kvpb.AuthChange_SetLimits:
+		return checkLimits(c.SetLimits)
 	case *kvpb.AuthChange_AddRole:
 		return checkName("role", c.AddRole.GetName())
 	case *kvpb.AuthChange_Grant:

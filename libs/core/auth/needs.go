@@ -104,7 +104,7 @@ func Needs(ask proto.Message, conditional bool) []Need {
 		}
 		return nil
 	case *kvpb.Batch, *kvpb.StatusRequest, *kvpb.MemberListRequest, *kvpb.LeaseGrantRequest,
-		*kvpb.AuthStatusRequest, *kvpb.LoginRequest:
+		*kvpb.AuthStatusRequest, *kvpb.LoginRequest, *kvpb.GatewayRequest:
 		return nil
 	}
 	return ofBucket(ask)

@@ -54,7 +54,7 @@ func (s *State) List(ask *kvpb.AuthListRequest) (*kvpb.AuthListResponse, error) 
 }
 
 func shown(u *command.AuthUser) *kvpb.User {
-	return &kvpb.User{Name: u.Name, Roles: u.Roles, Nkeys: u.Nkeys, NoPassword: len(u.Password) == 0}
+	return &kvpb.User{Name: u.Name, Roles: u.Roles, Nkeys: u.Nkeys, NoPassword: len(u.Password) == 0, Limits: u.Limits}
 }
 
 // byRange is the order of a role's permissions.

@@ -780,7 +780,8 @@ type AuthUser struct {
 	Nkeys    []string               `protobuf:"bytes,4,rep,name=nkeys,proto3" json:"nkeys,omitempty"`
 	Roles    []string               `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"` // sorted
 	// The auth revision at which it last got its ways to log in: older tokens are void.
-	Since         uint64 `protobuf:"varint,6,opt,name=since,proto3" json:"since,omitempty"`
+	Since         uint64       `protobuf:"varint,6,opt,name=since,proto3" json:"since,omitempty"`
+	Limits        *kvpb.Limits `protobuf:"bytes,45,opt,name=limits,proto3" json:"limits,omitempty"` // from cluster version 6 on; absent: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -855,6 +856,13 @@ func (x *AuthUser) GetSince() uint64 {
 		return x.Since
 	}
 	return 0
+}
+
+func (x *AuthUser) GetLimits() *kvpb.Limits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
 }
 
 type AuthRole struct {
@@ -1294,7 +1302,7 @@ var File_libs_core_command_command_proto protoreflect.FileDescriptor
 
 const file_libs_core_command_command_proto_rawDesc = "" +
 	"\n" +
-	"\x1flibs/core/command/command.proto\x12\x11kvorum.command.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x1alibs/api/kvpb/bucket.proto\x1a\x16libs/api/kvpb/kv.proto\x1a\x1clibs/api/kvpb/versions.proto\"j\n" +
+	"\x1flibs/core/command/command.proto\x12\x11kvorum.command.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x1alibs/api/kvpb/bucket.proto\x1a\x16libs/api/kvpb/kv.proto\x1a\x1alibs/api/kvpb/limits.proto\x1a\x1clibs/api/kvpb/versions.proto\"j\n" +
 	"\x06Expire\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\x03R\x05lease\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\x04R\agranted\x120\n" +
@@ -1350,14 +1358,15 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1b\n" +
 	"\tlast_user\x18\x03 \x01(\x04R\blastUser\x12\x1b\n" +
-	"\ttoken_key\x18\x04 \x01(\fR\btokenKey\"\x8c\x01\n" +
+	"\ttoken_key\x18\x04 \x01(\fR\btokenKey\"\xb7\x01\n" +
 	"\bAuthUser\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
 	"\bpassword\x18\x03 \x01(\fR\bpassword\x12\x14\n" +
 	"\x05nkeys\x18\x04 \x03(\tR\x05nkeys\x12\x14\n" +
 	"\x05roles\x18\x05 \x03(\tR\x05roles\x12\x14\n" +
-	"\x05since\x18\x06 \x01(\x04R\x05since\"W\n" +
+	"\x05since\x18\x06 \x01(\x04R\x05since\x12)\n" +
+	"\x06limits\x18- \x01(\v2\x11.kvorum.v1.LimitsR\x06limits\"W\n" +
 	"\bAuthRole\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"\x9f\t\n" +
@@ -1418,20 +1427,21 @@ var file_libs_core_command_command_proto_goTypes = []any{
 	(*AuthUser)(nil),                 // 9: kvorum.command.v1.AuthUser
 	(*AuthRole)(nil),                 // 10: kvorum.command.v1.AuthRole
 	(*Command)(nil),                  // 11: kvorum.command.v1.Command
-	(*kvpb.Permission)(nil),          // 12: kvorum.v1.Permission
-	(*kvpb.PutRequest)(nil),          // 13: kvorum.v1.PutRequest
-	(*kvpb.DeleteRangeRequest)(nil),  // 14: kvorum.v1.DeleteRangeRequest
-	(*kvpb.TxnRequest)(nil),          // 15: kvorum.v1.TxnRequest
-	(*kvpb.CompactRequest)(nil),      // 16: kvorum.v1.CompactRequest
-	(*kvpb.LeaseGrantRequest)(nil),   // 17: kvorum.v1.LeaseGrantRequest
-	(*kvpb.LeaseRevokeRequest)(nil),  // 18: kvorum.v1.LeaseRevokeRequest
-	(*kvpb.AuthChangeRequest)(nil),   // 19: kvorum.v1.AuthChangeRequest
-	(*kvpb.RetainRequest)(nil),       // 20: kvorum.v1.RetainRequest
-	(*kvpb.PurgeRequest)(nil),        // 21: kvorum.v1.PurgeRequest
-	(*kvpb.BucketWriteRequest)(nil),  // 22: kvorum.v1.BucketWriteRequest
-	(*kvpb.BucketSetRequest)(nil),    // 23: kvorum.v1.BucketSetRequest
-	(*kvpb.BucketPurgeRequest)(nil),  // 24: kvorum.v1.BucketPurgeRequest
-	(*kvpb.BucketDeleteRequest)(nil), // 25: kvorum.v1.BucketDeleteRequest
+	(*kvpb.Limits)(nil),              // 12: kvorum.v1.Limits
+	(*kvpb.Permission)(nil),          // 13: kvorum.v1.Permission
+	(*kvpb.PutRequest)(nil),          // 14: kvorum.v1.PutRequest
+	(*kvpb.DeleteRangeRequest)(nil),  // 15: kvorum.v1.DeleteRangeRequest
+	(*kvpb.TxnRequest)(nil),          // 16: kvorum.v1.TxnRequest
+	(*kvpb.CompactRequest)(nil),      // 17: kvorum.v1.CompactRequest
+	(*kvpb.LeaseGrantRequest)(nil),   // 18: kvorum.v1.LeaseGrantRequest
+	(*kvpb.LeaseRevokeRequest)(nil),  // 19: kvorum.v1.LeaseRevokeRequest
+	(*kvpb.AuthChangeRequest)(nil),   // 20: kvorum.v1.AuthChangeRequest
+	(*kvpb.RetainRequest)(nil),       // 21: kvorum.v1.RetainRequest
+	(*kvpb.PurgeRequest)(nil),        // 22: kvorum.v1.PurgeRequest
+	(*kvpb.BucketWriteRequest)(nil),  // 23: kvorum.v1.BucketWriteRequest
+	(*kvpb.BucketSetRequest)(nil),    // 24: kvorum.v1.BucketSetRequest
+	(*kvpb.BucketPurgeRequest)(nil),  // 25: kvorum.v1.BucketPurgeRequest
+	(*kvpb.BucketDeleteRequest)(nil), // 26: kvorum.v1.BucketDeleteRequest
 }
 var file_libs_core_command_command_proto_depIdxs = []int32{
 	1,  // 0: kvorum.command.v1.Expire.keys:type_name -> kvorum.command.v1.ExpireKey
@@ -1440,29 +1450,30 @@ var file_libs_core_command_command_proto_depIdxs = []int32{
 	4,  // 3: kvorum.command.v1.Change.add:type_name -> kvorum.command.v1.Member
 	4,  // 4: kvorum.command.v1.Change.update:type_name -> kvorum.command.v1.Member
 	6,  // 5: kvorum.command.v1.Change.raise:type_name -> kvorum.command.v1.Raise
-	12, // 6: kvorum.command.v1.AuthRole.permissions:type_name -> kvorum.v1.Permission
-	13, // 7: kvorum.command.v1.Command.put:type_name -> kvorum.v1.PutRequest
-	14, // 8: kvorum.command.v1.Command.delete_range:type_name -> kvorum.v1.DeleteRangeRequest
-	15, // 9: kvorum.command.v1.Command.txn:type_name -> kvorum.v1.TxnRequest
-	16, // 10: kvorum.command.v1.Command.compact:type_name -> kvorum.v1.CompactRequest
-	17, // 11: kvorum.command.v1.Command.lease_grant:type_name -> kvorum.v1.LeaseGrantRequest
-	18, // 12: kvorum.command.v1.Command.lease_revoke:type_name -> kvorum.v1.LeaseRevokeRequest
-	0,  // 13: kvorum.command.v1.Command.expire:type_name -> kvorum.command.v1.Expire
-	7,  // 14: kvorum.command.v1.Command.change:type_name -> kvorum.command.v1.Change
-	19, // 15: kvorum.command.v1.Command.auth:type_name -> kvorum.v1.AuthChangeRequest
-	20, // 16: kvorum.command.v1.Command.retain:type_name -> kvorum.v1.RetainRequest
-	21, // 17: kvorum.command.v1.Command.purge:type_name -> kvorum.v1.PurgeRequest
-	2,  // 18: kvorum.command.v1.Command.sweep:type_name -> kvorum.command.v1.Sweep
-	22, // 19: kvorum.command.v1.Command.bucket_write:type_name -> kvorum.v1.BucketWriteRequest
-	23, // 20: kvorum.command.v1.Command.bucket_set:type_name -> kvorum.v1.BucketSetRequest
-	24, // 21: kvorum.command.v1.Command.bucket_purge:type_name -> kvorum.v1.BucketPurgeRequest
-	25, // 22: kvorum.command.v1.Command.bucket_delete:type_name -> kvorum.v1.BucketDeleteRequest
-	3,  // 23: kvorum.command.v1.Command.tick:type_name -> kvorum.command.v1.Tick
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	12, // 6: kvorum.command.v1.AuthUser.limits:type_name -> kvorum.v1.Limits
+	13, // 7: kvorum.command.v1.AuthRole.permissions:type_name -> kvorum.v1.Permission
+	14, // 8: kvorum.command.v1.Command.put:type_name -> kvorum.v1.PutRequest
+	15, // 9: kvorum.command.v1.Command.delete_range:type_name -> kvorum.v1.DeleteRangeRequest
+	16, // 10: kvorum.command.v1.Command.txn:type_name -> kvorum.v1.TxnRequest
+	17, // 11: kvorum.command.v1.Command.compact:type_name -> kvorum.v1.CompactRequest
+	18, // 12: kvorum.command.v1.Command.lease_grant:type_name -> kvorum.v1.LeaseGrantRequest
+	19, // 13: kvorum.command.v1.Command.lease_revoke:type_name -> kvorum.v1.LeaseRevokeRequest
+	0,  // 14: kvorum.command.v1.Command.expire:type_name -> kvorum.command.v1.Expire
+	7,  // 15: kvorum.command.v1.Command.change:type_name -> kvorum.command.v1.Change
+	20, // 16: kvorum.command.v1.Command.auth:type_name -> kvorum.v1.AuthChangeRequest
+	21, // 17: kvorum.command.v1.Command.retain:type_name -> kvorum.v1.RetainRequest
+	22, // 18: kvorum.command.v1.Command.purge:type_name -> kvorum.v1.PurgeRequest
+	2,  // 19: kvorum.command.v1.Command.sweep:type_name -> kvorum.command.v1.Sweep
+	23, // 20: kvorum.command.v1.Command.bucket_write:type_name -> kvorum.v1.BucketWriteRequest
+	24, // 21: kvorum.command.v1.Command.bucket_set:type_name -> kvorum.v1.BucketSetRequest
+	25, // 22: kvorum.command.v1.Command.bucket_purge:type_name -> kvorum.v1.BucketPurgeRequest
+	26, // 23: kvorum.command.v1.Command.bucket_delete:type_name -> kvorum.v1.BucketDeleteRequest
+	3,  // 24: kvorum.command.v1.Command.tick:type_name -> kvorum.command.v1.Tick
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_libs_core_command_command_proto_init() }

@@ -58,6 +58,9 @@ func (b *batch) changeAuth(r *kvpb.AuthChangeRequest) (*kvpb.AuthChangeResponse,
 	if b.roster.GetVersion() < roster.VersionAuth {
 		return nil, ErrNoUsersYet
 	}
+	if err := RequireLimits(b.roster, r); err != nil {
+		return nil, err
+	}
 	next, changed, err := changedAuth(b.auth, r)
 	if err != nil {
 		return nil, err

@@ -170,7 +170,7 @@ func (b *batch) command(c *command.Command, res *Result) error {
 		}
 		res.Revision = b.meta.revision
 	}
-	if c.MsgId != "" && err != buckets.ErrBeingDeleted {
+	if c.MsgId != "" && err != buckets.ErrBeingDeleted && !IsLeaseLimit(err) {
 		if err := b.remember(hash, c, res); err != nil {
 			return err
 		}
@@ -228,7 +228,7 @@ func (b *batch) run(c *command.Command) (proto.Message, error) {
 	case *command.Command_Compact:
 		return b.compact(op.Compact)
 	case *command.Command_LeaseGrant:
-		return b.grant(op.LeaseGrant)
+		return b.grant(op.LeaseGrant, c.Principal)
 	case *command.Command_LeaseRevoke:
 		return b.revoke(op.LeaseRevoke)
 	case *command.Command_Expire:

@@ -29,6 +29,7 @@ import (
 //	'W' | time 8 | timed since 8                   the state's time after the entry, if it has one
 //	'C' | compacted 8
 //	'L' | id 8 | ttl 8 | ts 8                      a lease granted
+//	'Y' | user 8                                   the owner of that lease
 //	'V' | id 8                                     a lease that ended, before the revision it makes
 //	'G' | length 4 | command.Roster                the roster
 //	'K' | mod 8 | as 'P' or 'T'                    a key of a backup, or one with a new time to live
@@ -157,6 +158,10 @@ func (d *digest) compacted(revision int64) {
 func (d *digest) granted(id int64, l *lease) {
 	d.buf = append(d.buf, 'L')
 	d.words(uint64(id), uint64(l.ttlMillis), uint64(l.granted))
+	if l.owner != 0 {
+		d.buf = append(d.buf, 'Y')
+		d.words(l.owner)
+	}
 }
 
 func (d *digest) revoked(id int64) {

@@ -21,10 +21,14 @@ type lease struct {
 	keys      int64    // attached
 	inline    []byte   // one of the keys; empty for none
 	since     int64    // see Timer.Since
+	owner     uint64   // the id of the user who granted it, from cluster version 6 on; 0 for none
 }
 
-// leaseHasSince is set in the number of keys of a lease's row if the tail begins with since.
-const leaseHasSince = 1 << 63
+// These flags in the number of keys of a lease's row say which words precede the inline key, in this order.
+const (
+	leaseHasSince = 1 << 63
+	leaseHasOwner = 1 << 62
+)
 
 func (l *lease) timer(id int64) Timer {
 	return Timer{Lease: id, TTLMillis: l.ttlMillis, Generation: uint64(l.granted), Since: l.since}
@@ -35,9 +39,12 @@ func errLeaseNotFound(id int64) *api.Error {
 }
 
 func leaseOf(words [3]uint64, inline []byte) lease {
-	l := lease{ttlMillis: int64(words[0]), granted: store.TS(words[1]), keys: int64(words[2] &^ leaseHasSince), inline: inline}
+	l := lease{ttlMillis: int64(words[0]), granted: store.TS(words[1]), keys: int64(words[2] &^ (leaseHasSince | leaseHasOwner)), inline: inline}
 	if words[2]&leaseHasSince != 0 && len(inline) >= 8 {
 		l.since, l.inline = int64(binary.BigEndian.Uint64(inline)), inline[8:]
+	}
+	if words[2]&leaseHasOwner != 0 && len(l.inline) >= 8 {
+		l.owner, l.inline = binary.BigEndian.Uint64(l.inline), l.inline[8:]
 	}
 	return l
 }
@@ -69,20 +76,26 @@ func (r *rows) attached(id int64, l *lease) ([][]byte, error) {
 }
 
 func (b *batch) putLease(id int64, l *lease) {
-	words, n := [...]uint64{uint64(l.ttlMillis), uint64(l.granted), uint64(l.keys), uint64(l.since)}, 3
+	words, n := [...]uint64{uint64(l.ttlMillis), uint64(l.granted), uint64(l.keys), uint64(l.since), 0}, 3
 	if l.since != 0 {
 		words[2], n = words[2]|leaseHasSince, 4
+	}
+	if l.owner != 0 {
+		words[2], words[n], n = words[2]|leaseHasOwner, l.owner, n+1
 	}
 	b.rows.put(b.row(appendLeaseKey(b.arena.alloc(leaseKeyBytes), id), l.inline, words[:n]...))
 }
 
-func (b *batch) grant(r *kvpb.LeaseGrantRequest) (*kvpb.LeaseGrantResponse, error) {
+func (b *batch) grant(r *kvpb.LeaseGrantRequest, principal string) (*kvpb.LeaseGrantResponse, error) {
 	if _, found, err := b.rows.lease(r.Id); err != nil {
 		return nil, err
 	} else if found {
 		return nil, api.Errorf(api.KindLeaseExists, "lease %016x exists: choose another id, or none", uint64(r.Id))
 	}
 	l := lease{ttlMillis: r.TtlMillis, granted: b.src.ts, since: b.m.elapsed}
+	if err := b.own(&l, principal); err != nil {
+		return nil, err
+	}
 	b.putLease(r.Id, &l)
 	b.m.digest.granted(r.Id, &l)
 	b.timers = append(b.timers, l.timer(r.Id))
@@ -125,6 +138,7 @@ func (b *batch) endLease(id int64, l *lease, expired bool) (*kvpb.LeaseRevokeRes
 	b.rows.detach(id)
 	b.rows.put(deletion(appendLeaseKey(b.arena.alloc(leaseKeyBytes), id), b.src.ts))
 	b.m.digest.revoked(id)
+	b.m.owners.add(l.owner, -1)
 	b.timers = append(b.timers, Timer{Lease: id, Generation: uint64(l.granted), Gone: true})
 	return &kvpb.LeaseRevokeResponse{Revision: b.currentRevision(), Deleted: int64(len(attached))}, nil
 }

@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/restore"
 )
 
@@ -51,7 +52,7 @@ func loadLease(b *batch, id, ttlMillis int64) error {
 	switch {
 	case err != nil, !found && ttlMillis == 0:
 	case !found:
-		_, err = b.grant(&kvpb.LeaseGrantRequest{Id: id, TtlMillis: ttlMillis})
+		_, err = b.grant(&kvpb.LeaseGrantRequest{Id: id, TtlMillis: ttlMillis}, auth.Anonymous)
 	case ttlMillis != 0:
 		l.ttlMillis = ttlMillis
 		b.putLease(id, &l)

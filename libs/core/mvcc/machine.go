@@ -29,6 +29,7 @@ type Machine struct {
 	judge     *auth.View // by auth
 	elapsed   int64      // see Published.ElapsedMillis; commands change it at once
 	renewals  uint64     // see Published.Renewals
+	owners    leaseOwners
 	features  features
 	digest    digest
 	hot       *hot
@@ -110,6 +111,9 @@ func open(st store.State, index uint64, l limits) (*Machine, error) {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	if m.auth, err = readAuth(view); err != nil {
+		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
+	}
+	if err = m.openOwners(view); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	if m.elapsed, err = readElapsed(view); err != nil {
@@ -261,7 +265,7 @@ func (m *Machine) publish() {
 		Time: m.meta.time, TimedSince: m.meta.timedSince, ElapsedMillis: m.elapsed, Renewals: m.renewals,
 		DiscardTS: discard, compactedTS: m.meta.compactedTS, rules: rules, buckets: m.features.buckets.Set(),
 		Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.show(), queues: m.queues.show(),
-		journaled: m.features.journal.Last,
+		journaled: m.features.journal.Last, owned: m.owners.publish(),
 	})
 }
 

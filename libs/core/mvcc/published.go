@@ -51,7 +51,8 @@ type Published struct {
 	queues   queue
 	budget   Budget
 
-	journaled uint64 // entries of the journal so far
+	journaled uint64           // entries of the journal so far
+	owned     map[uint64]int64 // leases by the id of their owner
 
 	rules       *retained.Rules
 	buckets     buckets.Set

@@ -10,7 +10,7 @@ import (
 
 // row is the mutation that writes a row with the TS of the current command. The words and tails of rows:
 //
-//	lease       ttl in milliseconds | TS of the grant | attached keys | [since] | lease.inline
+//	lease       ttl in milliseconds | TS of the grant | attached keys | [since] | [owner] | lease.inline
 //	attachment  none
 //	ttl         ttl in milliseconds | mod revision of the key | [since]
 //	segment     index of the entry | live keys at its end | appendSteps

@@ -83,6 +83,9 @@ func TestNeedsOfEveryOperation(t *testing.T) {
 		"move-leader":     {"", `{"to":"node-1"}`, `root`},
 		"backup":          {"", ``, `backup, read "\x00"-"\x00"`},
 		"defragment":      {"node-1", ``, `root`},
+		"clients":         {"", ``, `root`},
+		"disconnect":      {"", `{"id":"node-1:7"}`, `root`},
+		"gateway":         {"", `{"id":"a.etcd"}`, ``},
 		"member-list":     {"", ``, ``},
 		"member-add":      {"", `{"peer_address":"a:1"}`, `root`},
 		"member-remove":   {"", `{"name":"a"}`, `root`},
@@ -116,7 +119,7 @@ func TestNeedsOfEveryOperation(t *testing.T) {
 		}
 		// Clients repeat what is not marked, so an effect without a mark could happen twice.
 		_, users := r.Ask.(*kvpb.AuthChangeRequest) // its command is planned later
-		members := strings.HasPrefix(op.Name, "member-") && op.Name != "member-list"
+		members := strings.HasPrefix(op.Name, "member-") && op.Name != "member-list" || op.Name == "disconnect"
 		if traits := ops.Of(r.Ask); traits.Has(ops.Write) != (r.Command != nil || users) || traits.Has(ops.Once) != members {
 			t.Errorf("%s: Write and Once in its row of internal/ops do not match what it does", op.Name)
 		}

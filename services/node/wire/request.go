@@ -7,6 +7,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -131,6 +132,8 @@ func (r *Request) complete(m *nats.Msg, h headers) (err error) {
 			return e
 		}
 		return nil
+	case *kvpb.ClientsRequest, *kvpb.DisconnectRequest, *kvpb.GatewayRequest:
+		return usage.Check(ask)
 	case *kvpb.LoginRequest:
 		return checkLogin(ask)
 	case *kvpb.AuthChangeRequest:

@@ -27,13 +27,14 @@ var commandOf = map[string]string{
 	"auth-status":   "auth status", "auth-list": "user list", "auth-change": "role add r",
 	"lease-grant": "lease grant 5s", "lease-revoke": "lease revoke 0000000000000007", "lease-list": "lease list",
 	"lease-keepalive": "lease keepalive 0000000000000007", "lease-info": "lease info 0000000000000007",
+	"clients": "clients", "disconnect": "clients close node-1:7",
 	"campaign": "elect /l v", "observe": "elect --follow /l", "leader": "elect /l",
 }
 
 // withoutCommand lists the other operations, by the reason.
 var withoutCommand = map[string]string{
 	"the Go client uses another form":     "list lock unlock",
-	"for gateways and services":           "batch batch-leader feed feed-leader login proclaim",
+	"for gateways and services":           "batch batch-leader feed feed-leader login proclaim gateway",
 	"a node adds itself when it starts":   "member-add",
 	"it ends a command that holds a lock": "resign",
 	"nats kv is the command line":         "bucket-write bucket-get bucket-entries bucket-info bucket-list bucket-set bucket-purge bucket-delete",

@@ -43,6 +43,7 @@ func userCommand() *command {
 			func(ctx context.Context, s *session, args []string) error { return setPassword(ctx, s, args[0], how) }},
 		verb{"grant", "NAME ROLE", "", "grant a role to a user", authChange(func(args []string) *client.AuthChange { return client.GrantRole(args[0], args[1]) })},
 		verb{"revoke", "NAME ROLE", "", "revoke a role from a user", authChange(func(args []string) *client.AuthChange { return client.RevokeRole(args[0], args[1]) })},
+		limitVerb(flags),
 		verb{"delete", "NAME", "", "delete a user", authChange(func(args []string) *client.AuthChange { return client.DeleteUser(args[0]) })},
 		verb{"key", "FILE", "", "generate an nkey, write it to FILE, and print its public key", makeKey})
 }
@@ -161,6 +162,9 @@ func showUser(ctx context.Context, s *session, c *client.Client, args []string) 
 	lines := term.Align(term.Cells(userHeading, []string{userRow(u)}), s.width)
 	for _, k := range u.GetNkeys() {
 		lines = append(lines, "nkey "+k)
+	}
+	if u.GetLimits() != nil {
+		lines = append(lines, limitsText(u.Limits))
 	}
 	if slices.Contains(u.GetRoles(), rootName) {
 		lines = append(lines, "The role root may do everything.")

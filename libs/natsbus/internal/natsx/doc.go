@@ -9,6 +9,7 @@
 //
 //   - Server.mu, routes and accRoutes, and client.mu and nc: RouteConns.
 //   - client.mpay: SetMaxPayload.
+//   - Account.mu and Account.mconns: WhileFull.
 //   - client.flags with the value of infoReceived, and leaf.remoteCluster: FreezeLeafInfo and
 //     ClearInvalidCluster.
 //

@@ -30,6 +30,7 @@ var (
 )
 
 type consumer struct {
+	watchCount
 	set         *Set
 	id          ID
 	principal   string

@@ -136,6 +136,9 @@ func (c *consumer) read(limit int64) (p page, err error) {
 	}
 	var got kvpb.BucketEntriesResponse
 	err = c.set.Store.Call(c.ctx, backend.Request{Principal: c.principal, Subject: api.SubjectBucketEntries}, ask, &got)
+	if api.KindOf(err) == api.KindOverloaded { // clients retry a watch only after Unavailable
+		err = api.Errorf(api.KindUnavailable, "%v", err)
+	}
 	if api.KindOf(err) == api.KindTooLarge && strings.Contains(err.Error(), earlierFilterLimit) {
 		err = api.Errorf(api.KindUnavailable, "a node of an earlier release has answered: %v", err)
 	}

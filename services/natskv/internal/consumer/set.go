@@ -21,6 +21,7 @@ import (
 	"github.com/nats-io/nuid"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/natskv/keymap"
 	"github.com/kvorum/kvorum/internal/wait"
@@ -191,6 +192,7 @@ func (s *Set) Create(id ID, reply string, body []byte, created func(*jsapi.Consu
 		set: s, id: id, config: config, filters: filters, connection: connectionOf(id.Account, reply),
 		inbox: failover.Inbox{Account: id.Account, Subject: config.DeliverSubject}, created: time.Now(), woken: make(chan struct{}, 1),
 	}
+	c.sender = fair.Inbox(reply)
 	c.enclosing, c.incarnation, c.configBytes = keymap.Enclosing(filters), nuid.Next(), len(body)
 	c.identity = digestOf(c.connection, fmt.Sprint(filters, config.HeadersOnly))
 	c.unacked = unacked{config: &c.config, nodeBytes: &s.unackedBytes}
@@ -232,6 +234,11 @@ func (s *Set) add(c *consumer, created func(*jsapi.ConsumerInfo, error)) error {
 		return err
 	}
 	c.ctx, c.cancel = context.WithCancelCause(s.ctx)
+	if err := c.countAsWatch(); err != nil {
+		c.cancel(err)
+		s.usage.charge(c, -1)
+		return err
+	}
 	if s.byID[id] = c; config.Push() {
 		s.byInbox[c.inbox], c.bound = c, s.subscribed(c.inbox)
 	}
@@ -267,6 +274,7 @@ func (s *Set) remove(c *consumer, why error) {
 	delete(s.byID, c.id)
 	delete(s.byInbox, c.inbox)
 	s.usage.charge(c, -1)
+	c.uncount()
 	if s.byBucket[c.id.Bucket]--; s.byBucket[c.id.Bucket] == 0 {
 		delete(s.byBucket, c.id.Bucket)
 	}

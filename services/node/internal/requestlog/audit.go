@@ -91,7 +91,7 @@ func (a *Audit) wants(r *Request, err error) bool {
 	case *kvpb.FeedRequest:
 		poll := auditlog.Poll{Principal: cmp.Or(r.Parsed.Principal, r.From), Key: string(ask.Key), End: string(ask.RangeEnd)}
 		return err == nil && r.Parsed.Operation != wire.FeedFanout && a.polls.Due(poll, r.Began)
-	case *kvpb.Batch, *kvpb.StatusRequest, *kvpb.LeaseKeepAliveRequest:
+	case *kvpb.Batch, *kvpb.StatusRequest, *kvpb.LeaseKeepAliveRequest, *kvpb.GatewayRequest:
 		return false // the parts of a batch have their own records
 	}
 	return true

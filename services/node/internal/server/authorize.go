@@ -85,7 +85,7 @@ func (r *request) permit(users *auth.View, check func(principal string, needs []
 	switch ask := r.Parsed.Ask.(type) {
 	case *kvpb.AuthListRequest:
 		return users.MayList(r.Parsed.Principal, ask.User, ask.Role)
-	case *kvpb.FeedRequest, *kvpb.StatusRequest, *kvpb.AuthStatusRequest, *kvpb.LoginRequest:
+	case *kvpb.FeedRequest, *kvpb.StatusRequest, *kvpb.AuthStatusRequest, *kvpb.LoginRequest, *kvpb.GatewayRequest:
 		if r.From == auth.Gateway && r.Parsed.Principal == auth.Anonymous {
 			return nil // a gateway's own requests
 		}

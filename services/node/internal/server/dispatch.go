@@ -117,6 +117,9 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 	if err == nil {
 		err = s.checkReplyPrivate(r)
 	}
+	if err == nil {
+		err = s.throttle(r)
+	}
 	if err != nil {
 		r.Fail(err)
 		return

@@ -39,7 +39,10 @@ func (s *Server) LagChanged() {
 }
 
 // Revoked makes the requests that wait for locks ask again, since rights may have been lost.
-func (s *Server) Revoked() { s.locks.judgeAgain() }
+func (s *Server) Revoked() {
+	s.locks.judgeAgain()
+	s.Usage.Changed()
+}
 
 // Refresh updates the subscriptions. It must follow every change of Standing.
 func (s *Server) Refresh() { s.router.Refresh() }

@@ -50,6 +50,8 @@ func operations() map[string]handler {
 		"auth-change": (*Server).changeAuth,
 		"auth-list":   read(listAuth),
 
+		"clients": aboutClients(listClients), "disconnect": aboutClients(disconnect), "gateway": aboutClients(takeReport),
+
 		"member-add": members, "member-remove": members, "member-promote": members, "member-update": members,
 		"member-list": onLeader((*Server).listMembers),
 		"move-leader": onLeader((*Server).moveLeader),

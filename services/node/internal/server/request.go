@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/wire"
@@ -54,6 +55,7 @@ type responder struct {
 	release         func(r maintenance.Reservation, succeeded bool)
 	audit           *requestlog.Audit // nil: nobody wants one
 	requests        *monitor.Requests
+	usage           *clients.Ledger  // nil: nobody counts
 	slow            *requestlog.Slow // nil: nobody wants to know
 	// gathered is what is kept in memory for answers: gather.
 	gathered atomic.Int64
@@ -86,6 +88,7 @@ func (r *request) finish(a wire.Answer, err error) {
 	took := time.Since(r.Began)
 	r.out.stats.Observe(r.Endpoint, took, err)
 	r.out.requests.Observe(r.Endpoint, took, err)
+	r.count(a, err)
 	r.out.slow.Answered(&r.Request, took, err)
 	r.out.audit.Answered(&r.Request, a, err)
 	if r.done != nil { // a service in this process needs neither the node nor the term

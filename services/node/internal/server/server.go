@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/node/internal/authn"
+	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/membership"
@@ -41,6 +42,7 @@ type Options struct {
 	Enforcer    *authn.Enforcer
 	Members     *membership.Manager
 	Maintenance *maintenance.Tasks
+	Usage       clients.Members
 
 	Requests *monitor.Requests
 	Audit    *requestlog.Audit
@@ -77,6 +79,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 		damaged: func(err error) { o.Fail(cluster.Damaged(err)) }, release: o.Maintenance.Space.Release,
 		writes: fair.NewPool(writeBytesShare), audit: o.Audit, requests: o.Requests, slow: o.Slow,
 	}
+	s.out.usage = o.Usage.Ledger
 	s.router, err = routing.New(o.Data.Name, o.Clients, s)
 	return s, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
@@ -30,6 +31,10 @@ func (s *Server) login(r *request) {
 func (s *Server) changeAuth(r *request) {
 	if s.Raft.State().Roster.GetVersion() < roster.VersionAuth {
 		r.Fail(mvcc.ErrNoUsersYet) // from the log, this would be remembered for the request's id
+		return
+	}
+	if err := mvcc.RequireLimits(s.Raft.State().Roster, r.Parsed.Ask.(*kvpb.AuthChangeRequest)); err != nil {
+		r.Fail(err)
 		return
 	}
 	r.later = func(res mvcc.Result) {
@@ -61,6 +66,14 @@ func (s *Server) changeAuth(r *request) {
 func (s *Server) authStatus(r *request) {
 	s.authorize(r, func() {
 		p := s.Raft.State()
-		r.answer(&kvpb.AuthStatusResponse{Enabled: p.Judge != nil, AuthRevision: p.Auth.Settings.Revision, User: p.Judge.Name(r.Parsed.Principal)}, p.Revision, nil)
+		resp := &kvpb.AuthStatusResponse{Enabled: p.Judge != nil, AuthRevision: p.Auth.Settings.Revision, User: p.Judge.Name(r.Parsed.Principal)}
+		if resp.Limits = p.Judge.User(r.Parsed.Principal).GetLimits(); resp.Limits.GetWatches() == 0 || r.From == auth.Gateway {
+			r.answer(resp, p.Revision, nil)
+			return
+		}
+		go func() {
+			resp.Watches = s.Usage.Watches(r.Parsed.Principal)
+			r.answer(resp, p.Revision, nil)
+		}()
 	})
 }

@@ -1,0 +1,100 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/usage"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// watchLimit keeps a client within its user's limit of watches. A node cannot refuse a
+// subscription: it closes the connection of a client that has too many. So the client asks how many
+// the user has, before it subscribes and after a reconnect.
+type watchLimit struct {
+	mu        sync.Mutex
+	link      context.Context // the connection that the rest is about; nil for none
+	unlimited bool
+	room      int64     // for further subscriptions
+	until     time.Time // when room is asked for again
+}
+
+// watchLimitTimeout bounds the question. Without an answer, the node alone enforces the limit.
+const watchLimitTimeout = 2 * time.Second
+
+// watchStatus returns the user's limits and watches, or nil.
+func (c *Client) watchStatus(ctx context.Context) *kvpb.AuthStatusResponse {
+	ctx, cancel := context.WithTimeout(ctx, min(watchLimitTimeout, c.timeout))
+	defer cancel()
+	status, _ := c.AuthStatus(ctx)
+	return status
+}
+
+func errWatchLimit(status *kvpb.AuthStatusResponse) error {
+	return usage.Exceeded(status.User, status.Limits.Watches, "watches on each node", usage.Interval)
+}
+
+// listenWithinLimit is listen, unless the watch needs a subscription for which the user has no room.
+func (c *Client) listenWithinLimit(w *Watcher) error {
+	if !c.nc.AuthRequired() || w.acting || c.subscribed(w.scope.Events) {
+		return c.listen(w)
+	}
+	l := &c.watchLimit
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if link := c.link.current(); l.link != link || !l.unlimited && (l.room <= 0 || time.Now().After(l.until)) {
+		status := c.watchStatus(w.ctx)
+		limit := status.GetLimits().GetWatches()
+		l.link, l.unlimited, l.room, l.until = link, limit == 0, limit-status.GetWatches(), time.Now().Add(usage.Interval)
+		if limit > 0 && l.room <= 0 && !c.subscribed(w.scope.Events) {
+			return errWatchLimit(status)
+		}
+	}
+	l.room--
+	return c.listen(w)
+}
+
+func (c *Client) subscribed(subject string) bool {
+	c.listening.Lock()
+	defer c.listening.Unlock()
+	l := c.listener
+	if l == nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.topics[subject] != nil
+}
+
+// shedWatches ends the newest watches if the user has too many, as soon as a connection that is
+// being reestablished works.
+func (c *Client) shedWatches(l *listener, link context.Context) {
+	if !c.nc.AuthRequired() {
+		return
+	}
+	ctx, cancel := joined(l.running, link)
+	defer cancel()
+	for pause := newBackoff(); !c.nc.IsConnected(); {
+		if !pause.sleep(ctx, noLeaderPause) {
+			return
+		}
+	}
+	status := c.watchStatus(ctx)
+	if status.GetLimits().GetWatches() == 0 {
+		return
+	}
+	var ending []*Watcher
+	l.mu.Lock()
+	newest := slices.SortedFunc(maps.Values(l.topics), func(a, b *topic) int { return cmp.Compare(b.number, a.number) })
+	for _, t := range newest[:min(int64(len(newest)), max(0, status.Watches-status.Limits.Watches))] {
+		ending = append(ending, t.watches...)
+	}
+	l.mu.Unlock()
+	for _, w := range ending {
+		w.end(errWatchLimit(status))
+	}
+}

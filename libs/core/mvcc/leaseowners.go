@@ -1,0 +1,88 @@
+package mvcc
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// RequireLimits refuses changes of limits in a cluster of an older version.
+func RequireLimits(members *command.Roster, r *kvpb.AuthChangeRequest) error {
+	if !slices.ContainsFunc(r.Changes, func(c *kvpb.AuthChange) bool { return c.GetSetLimits() != nil }) {
+		return nil
+	}
+	return roster.Require(members, roster.Version6, "a limit of a user")
+}
+
+// leaseOwners counts the leases of each user. The counts follow from the rows of leases, and are not stored.
+type leaseOwners struct {
+	counts    map[uint64]int64 // by the user's id
+	published bool             // readers have counts, so it is copied before a change
+}
+
+func (o *leaseOwners) add(owner uint64, n int64) {
+	if owner == 0 {
+		return
+	}
+	if o.published {
+		o.counts, o.published = maps.Clone(o.counts), false
+	}
+	if o.counts[owner] += n; o.counts[owner] == 0 {
+		delete(o.counts, owner)
+	}
+}
+
+func (o *leaseOwners) publish() map[uint64]int64 {
+	o.published = true
+	return o.counts
+}
+
+func (m *Machine) openOwners(view store.View) error {
+	m.owners.counts = map[uint64]int64{}
+	if m.auth.Settings.LastUser == 0 || m.roster.GetVersion() < roster.Version6 {
+		return nil
+	}
+	return scanLeases(view, 0, func(_ int64, l *lease) (bool, error) {
+		m.owners.add(l.owner, 1)
+		return true, nil
+	})
+}
+
+// errLeaseLimit is not remembered with a message id: the same request succeeds once a lease has ended.
+var errLeaseLimit = &api.Error{
+	Kind: api.KindOverloaded, RetryAfter: time.Second,
+	Message: "the user has reached its limit of leases: revoke some, or have it raised with `kvorum user limit`",
+}
+
+// IsLeaseLimit reports whether a grant was refused for its user's limit.
+func IsLeaseLimit(err error) bool {
+	if err == nil {
+		return false // before e is allocated
+	}
+	var e *api.Error
+	return errors.As(err, &e) && e.Message == errLeaseLimit.Message
+}
+
+// own makes a new lease the principal's. The grant must not fail afterwards.
+func (b *batch) own(l *lease, principal string) error {
+	u := b.judge.User(principal)
+	if u == nil || b.roster.GetVersion() < roster.Version6 {
+		return nil
+	}
+	if limit := u.Limits.GetLeases(); limit > 0 && b.m.owners.counts[u.Id] >= limit {
+		return errLeaseLimit
+	}
+	l.owner = u.Id
+	b.m.owners.add(u.Id, 1)
+	return nil
+}
+
+// LeasesOf returns the number of leases that a user has granted and that still exist.
+func (p *Published) LeasesOf(u *command.AuthUser) int64 { return p.owned[u.GetId()] }

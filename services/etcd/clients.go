@@ -1,0 +1,94 @@
+package etcd
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/usage"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/etcd/internal/clients"
+	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+)
+
+// clientsTimeout bounds a request about clients. The next second brings another attempt.
+const clientsTimeout = 2 * time.Second
+
+// newClients returns the registry of a gateway. One with a process of its own gets a random id.
+func newClients(st *store) *clients.Registry {
+	return clients.New(cmp.Or(st.node, strings.ToLower(rand.Text()[:6]))+usage.GatewaySuffix, clientStore{st})
+}
+
+// clientStore implements clients.Store.
+type clientStore struct{ *store }
+
+func (s clientStore) Identify(ctx context.Context, token string) (*kvpb.AuthStatusResponse, error) {
+	if token == noToken || token == "" && !s.onHub {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(client.Acting(ctx, token), clientsTimeout)
+	defer cancel()
+	return s.AuthStatus(ctx)
+}
+
+func (s clientStore) Report(ctx context.Context, r *kvpb.GatewayRequest) (*kvpb.GatewayResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, clientsTimeout)
+	defer cancel()
+	r.Inbox = usage.Clip(s.Conn().NewRespInbox())
+	resp := new(kvpb.GatewayResponse)
+	return resp, s.Call(ctx, api.SubjectGateway, r, resp)
+}
+
+// connectionOf returns the address of the client that makes a call.
+func connectionOf(ctx context.Context) string {
+	if call := fair.CallOf(ctx); call != nil {
+		return call.Header()[0]
+	}
+	return ""
+}
+
+// countUnary follows interceptor.unary, which has found out who calls.
+func (i *interceptor) countUnary(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
+	c, err := i.clients.Call(ctx, connectionOf(ctx), client.TokenOf(ctx))
+	if err = convert.Error(ctx, err); err == nil {
+		resp, err = handler(ctx, req)
+	}
+	countRefusal(c, err)
+	return resp, err
+}
+
+// countStream follows interceptor.stream.
+func (i *interceptor) countStream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+	ctx := ss.Context()
+	c, err := i.clients.Call(ctx, connectionOf(ctx), client.TokenOf(ctx))
+	if err = convert.Error(ctx, err); err == nil {
+		err = handler(srv, ss)
+	}
+	countRefusal(c, err)
+	return err
+}
+
+func countRefusal(c *clients.Conn, err error) {
+	if code := status.Code(err); code == codes.ResourceExhausted || code == codes.PermissionDenied || code == codes.Unauthenticated || err == rpctypes.ErrGRPCUserEmpty {
+		c.Refused()
+	}
+}
+
+// mayStill is may for an existing watch after users have changed. Its client has not asked for
+// that, so it does not count for a rate limit.
+func (w *watchStream) mayStill(ctx context.Context, key, end string) (refusal string, err error) {
+	if client.TokenOf(ctx) != "" {
+		ctx = fair.NewCall(ctx, usage.Reauthorization)
+	}
+	return w.may(ctx, key, end)
+}

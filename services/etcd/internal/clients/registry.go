@@ -1,0 +1,139 @@
+// Package clients counts what the connections of a gateway cost, reports that to the nodes, and
+// enforces the limits of users on connections and watches. The nodes enforce the other limits.
+package clients
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// Store is the cluster.
+type Store interface {
+	// Identify returns the user of a token, or of calls without one, and its limits.
+	Identify(ctx context.Context, token string) (*kvpb.AuthStatusResponse, error)
+	Report(ctx context.Context, r *kvpb.GatewayRequest) (*kvpb.GatewayResponse, error)
+}
+
+// Registry has the clients of a gateway. Its methods may be called from any goroutine.
+type Registry struct {
+	id    string
+	store Store
+
+	byAddress sync.Map      // of *Conn
+	revision  atomic.Uint64 // of the users, as last reported
+	opened    wait.Signal
+
+	mu      sync.Mutex
+	last    uint64 // the number of the newest connection
+	conns   map[uint64]*Conn
+	streams map[*Stream]struct{}
+	users   map[string]*user // by name
+	tokens  map[string]*user
+}
+
+// New returns the registry of the gateway with an id.
+func New(id string, store Store) *Registry {
+	return &Registry{
+		id: id, store: store, opened: wait.NewSignal(),
+		conns: map[uint64]*Conn{}, streams: map[*Stream]struct{}{}, users: map[string]*user{}, tokens: map[string]*user{},
+	}
+}
+
+// Conn is the connection of a client.
+type Conn struct {
+	net.Conn
+	registry *Registry
+	number   uint64
+	address  string
+	opened   time.Time
+
+	requests, refusals, received, sent atomic.Int64
+	login                              atomic.Pointer[login] // of its last call
+
+	// Guarded by registry.mu.
+	user     *user  // nil before a call with a login, and for a proxy
+	name     string // its user agent
+	proxy    bool   // it has had several users, and counts for none
+	refused  bool   // its user had no room for it
+	reported *kvpb.Usage
+}
+
+// Listen returns a listener that registers the connections of l.
+func (r *Registry) Listen(l net.Listener) net.Listener { return listener{l, r} }
+
+type listener struct {
+	net.Listener
+	registry *Registry
+}
+
+func (l listener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return l.registry.add(c), nil
+}
+
+func (r *Registry) add(raw net.Conn) *Conn {
+	c := &Conn{Conn: raw, registry: r, address: raw.RemoteAddr().String(), opened: time.Now()}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.last++
+	c.number, r.conns[r.last] = r.last, c
+	r.byAddress.Store(c.address, c)
+	r.opened.Notify()
+	return c
+}
+
+// find returns the connection from an address, or nil.
+func (r *Registry) find(address string) *Conn {
+	found, _ := r.byAddress.Load(address)
+	c, _ := found.(*Conn)
+	return c
+}
+
+func (c *Conn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.received.Add(int64(n))
+	return n, err
+}
+
+func (c *Conn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	c.sent.Add(int64(n))
+	return n, err
+}
+
+// Close closes the connection and frees its place.
+func (c *Conn) Close() error {
+	r := c.registry
+	r.mu.Lock()
+	delete(r.conns, c.number)
+	r.byAddress.CompareAndDelete(c.address, c)
+	c.assign(nil)
+	r.mu.Unlock()
+	return c.Conn.Close()
+}
+
+// assign makes the connection count for a user, or for none. registry.mu is locked.
+func (c *Conn) assign(u *user) {
+	if c.user != nil {
+		c.user.connections--
+	}
+	if c.user = u; u != nil {
+		u.connections++
+	}
+}
+
+// Refused counts a call that failed for a limit, a quota or a missing right. c may be nil.
+func (c *Conn) Refused() {
+	if c != nil {
+		c.refusals.Add(1)
+	}
+}

@@ -1,0 +1,199 @@
+package clients
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/metadata"
+
+	"github.com/kvorum/kvorum/internal/usage"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// tokensMax bounds the tokens whose user is remembered.
+const tokensMax = 8192
+
+// user has connections or watches on this gateway.
+type user struct {
+	name     string
+	creating sync.Mutex // held while a limited user creates a watch; before Registry.mu
+
+	// Guarded by Registry.mu.
+	token       string // its newest
+	limits      *kvpb.Limits
+	revision    uint64 // of the users, for limits
+	connections int64
+	streams     map[*Stream]struct{}
+	throttled   kvpb.Throttled // since the last report
+}
+
+// login is what a connection's last call presented, and for how long that needs no further check.
+type login struct {
+	token    string
+	revision uint64
+	retry    time.Time // zero unless the nodes could not say whose token it is
+}
+
+// identify returns the user of a token; nil for nobody.
+func (r *Registry) identify(ctx context.Context, token string) (*user, error) {
+	r.mu.Lock()
+	u := r.tokens[token]
+	r.mu.Unlock()
+	if u != nil {
+		return u, nil
+	}
+	return r.ask(ctx, token)
+}
+
+// ask has the nodes identify a token, and takes the limits of its user.
+func (r *Registry) ask(ctx context.Context, token string) (*user, error) {
+	status, err := r.store.Identify(ctx, token)
+	if err != nil || status.GetUser() == "" {
+		return nil, err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	u := r.users[status.User]
+	if u == nil {
+		u = &user{name: status.User, streams: map[*Stream]struct{}{}}
+		r.users[u.name] = u
+	}
+	if len(r.tokens) >= tokensMax {
+		clear(r.tokens)
+	}
+	u.token, u.limits, u.revision, r.tokens[token] = token, status.Limits, status.AuthRevision, u
+	return u, nil
+}
+
+// Call counts a call with a token on the connection from an address, and returns that connection
+// if there is one. It fails if the user has no room for the connection.
+func (r *Registry) Call(ctx context.Context, address, token string) (*Conn, error) {
+	c := r.find(address)
+	if c == nil {
+		return nil, nil
+	}
+	c.requests.Add(1)
+	revision := r.revision.Load()
+	if l := c.login.Load(); l != nil && l.token == token && l.revision == revision && (l.retry.IsZero() || time.Now().Before(l.retry)) {
+		return c, nil
+	}
+	next := &login{token: token, revision: revision}
+	u, err := r.identify(ctx, token)
+	if err != nil { // the call itself will report it
+		next.retry = time.Now().Add(usage.Interval)
+	}
+	if err := r.enter(ctx, c, u); err != nil {
+		return c, err
+	}
+	c.login.Store(next)
+	return c, nil
+}
+
+// enter makes a connection count for the user of a call.
+func (r *Registry) enter(ctx context.Context, c *Conn, u *user) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if agent := metadata.ValueFromIncomingContext(ctx, "user-agent"); c.name == "" && len(agent) > 0 {
+		c.name = usage.Clip(agent[0])
+	}
+	switch {
+	case u == nil, u == c.user, c.proxy, r.conns[c.number] == nil:
+	case c.user != nil:
+		c.proxy = true
+		c.assign(nil)
+	default:
+		limit := u.limits.GetConnections()
+		if c.refused = limit > 0 && u.connections >= limit; c.refused {
+			u.throttled.Connections++
+			return usage.Exceeded(u.name, limit, "connections to each gateway", usage.Interval)
+		}
+		r.users[u.name] = u // it may have been dropped meanwhile
+		c.assign(u)
+	}
+	return nil
+}
+
+// Watches are those of one gRPC stream: see hub.Stream.
+type Watches interface {
+	Len() int
+	Shed(n int, reason string)
+}
+
+// Stream is a stream of watches.
+type Stream struct {
+	registry *Registry
+	watches  Watches
+	conn     *Conn // may be nil
+	token    string
+	user     *user // nil for nobody; guarded by registry.mu
+}
+
+// Watching registers a stream until its Close.
+func (r *Registry) Watching(address, token string, w Watches) *Stream {
+	s := &Stream{registry: r, watches: w, conn: r.find(address), token: token}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.streams[s] = struct{}{}
+	return s
+}
+
+// Close ends the registration.
+func (s *Stream) Close() {
+	r := s.registry
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if delete(r.streams, s); s.user != nil {
+		delete(s.user.streams, s)
+	}
+}
+
+// Create calls create, which adds one watch, unless the user has no room for it. Then it returns the reason.
+func (s *Stream) Create(ctx context.Context, create func()) (refusal string) {
+	if s.conn != nil {
+		s.conn.requests.Add(1)
+	}
+	r := s.registry
+	u, _ := r.identify(ctx, s.token) // the watch's own authorization reports an error
+	r.mu.Lock()
+	if _, open := r.streams[s]; open && s.user == nil && u != nil {
+		s.user, u.streams[s], r.users[u.name] = u, struct{}{}, u
+	}
+	limit := int64(0)
+	if u = s.user; u != nil {
+		limit = u.limits.GetWatches()
+	}
+	r.mu.Unlock()
+	if limit > 0 {
+		u.creating.Lock()
+		defer u.creating.Unlock()
+		if r.full(u, limit) {
+			s.conn.Refused()
+			return tooManyWatches(u.name, limit)
+		}
+	}
+	create()
+	return ""
+}
+
+func (r *Registry) full(u *user, limit int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if u.watches() < limit {
+		return false
+	}
+	u.throttled.Watches++
+	return true
+}
+
+// watches counts those of all streams. Registry.mu is locked.
+func (u *user) watches() (n int64) {
+	for s := range u.streams {
+		n += int64(s.watches.Len())
+	}
+	return n
+}
+
+func tooManyWatches(name string, limit int64) string {
+	return "kvorum: " + usage.Exceeded(name, limit, "watches on each gateway", 0).Message
+}

@@ -1,0 +1,191 @@
+package clients
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// The principals of the users.
+const app, admin = "1", "2"
+
+type fixture struct {
+	*Ledger
+	now         *mvcc.Published
+	connections []natsbus.Traffic
+}
+
+func newFixture(l *kvpb.Limits) *fixture {
+	f := new(fixture)
+	f.limit(l)
+	f.Ledger = New("n", func() *mvcc.Published { return f.now }, fakeBus{f})
+	return f
+}
+
+func (f *fixture) limit(l *kvpb.Limits) {
+	s := auth.NewState()
+	s.Settings.Enabled = true
+	s.Users["app"] = &command.AuthUser{Id: 1, Name: "app", Limits: l}
+	s.Users["admin"] = &command.AuthUser{Id: 2, Name: "admin", Limits: l, Roles: []string{auth.Root}}
+	f.now = &mvcc.Published{Auth: s, Judge: auth.NewView(s)}
+}
+
+type fakeBus struct{ *fixture }
+
+func (b fakeBus) Traffic(bool) []natsbus.Traffic { return slices.Clone(b.connections) }
+
+func (b fakeBus) TrafficOf(match func(string) bool, _ bool) map[string][]natsbus.Traffic {
+	all := map[string][]natsbus.Traffic{}
+	for _, c := range b.connections {
+		if match(c.Principal) {
+			all[c.Principal] = append(all[c.Principal], c)
+		}
+	}
+	return all
+}
+
+func (b fakeBus) Disconnect(id uint64) {
+	b.connections = slices.DeleteFunc(b.connections, func(c natsbus.Traffic) bool { return c.ID == id })
+}
+
+func retryAfter(err error) time.Duration {
+	var e *api.Error
+	if errors.As(err, &e) && e.Kind == api.KindOverloaded {
+		return e.RetryAfter
+	}
+	return 0
+}
+
+func TestRates(t *testing.T) {
+	f, start := newFixture(&kvpb.Limits{Rate: 2, WriteRate: 1000}), time.Now()
+	get, put := &kvpb.RangeRequest{}, &kvpb.PutRequest{}
+	unlock, del := &kvpb.DeleteRangeRequest{Key: []byte("/lock/694d7a")}, &kvpb.DeleteRangeRequest{Key: []byte("/lock/x")}
+	for i, step := range []struct {
+		millis     int
+		principal  string
+		ask        proto.Message
+		bytes      int
+		waitMillis int
+	}{
+		{0, app, put, 2999, 0}, // more than a second's worth
+		{0, app, put, 1, 2000},
+		{0, app, get, 0, 0},
+		{0, app, get, 0, 500},
+		{0, app, del, 9, 2000},
+		{0, app, unlock, 9, 0}, {0, app, unlock, 9, 0}, {0, app, unlock, 9, 500},
+		{0, app, &kvpb.LeaseKeepAliveRequest{}, 0, 0}, {0, app, &kvpb.LeaseRevokeRequest{}, 9, 0}, {0, app, &kvpb.UnlockRequest{}, 9, 0},
+		{0, app, &kvpb.AuthChangeRequest{}, 0, 500},
+		{0, admin, get, 0, 0}, {0, admin, get, 0, 0}, {0, admin, get, 0, 500}, {0, admin, &kvpb.AuthChangeRequest{}, 0, 0},
+		{500, app, get, 0, 0},
+		{2001, app, put, 1, 0},
+		{60_000, app, get, 0, 0}, {60_000, app, get, 0, 0}, {60_000, app, get, 0, 500},
+	} {
+		err := f.Admit(step.principal, step.ask, step.bytes, start.Add(time.Duration(step.millis)*time.Millisecond))
+		if got := retryAfter(err).Round(time.Millisecond); got != time.Duration(step.waitMillis)*time.Millisecond {
+			t.Errorf("step %d: %v, wait %v, want %d ms", i, err, got, step.waitMillis)
+		}
+	}
+	now := start.Add(time.Minute)
+	if f.limit(&kvpb.Limits{Rate: 2, WriteRate: 1000}); f.Admit(app, get, 0, now) == nil {
+		t.Error("another change of users has filled the bucket")
+	}
+	f.limit(nil)
+	must.OK(t, f.Admit(app, get, 0, now))
+}
+
+func TestCountingAllocatesNothing(t *testing.T) {
+	f, put, now := newFixture(nil), &kvpb.PutRequest{}, time.Now()
+	if n := testing.AllocsPerRun(100, func() {
+		_ = f.Admit(app, put, 10, now)
+		f.Count(Answered{Principal: app, Ask: put}, func() string { return fmt.Sprint("unused", now) })
+	}); n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
+func TestLoweredLimits(t *testing.T) {
+	f := newFixture(nil)
+	for id, watches := range []int64{1, 9, 1, 1} {
+		f.connections = append(f.connections, natsbus.Traffic{ID: uint64(id), Principal: app, Watches: watches})
+	}
+	var ended []int
+	for i := range 4 {
+		must.Get(f.AdmitConsumer(app, "c", func(error) { ended = append(ended, i) }))
+	}
+	if f.enforce() {
+		t.Error("it keeps looking although there are no limits")
+	}
+	f.limit(&kvpb.Limits{Connections: 3, Watches: 4})
+	f.enforce()
+	if len(f.connections) != 2 || f.connections[1].ID != 2 || !slices.Equal(ended, []int{3, 2}) {
+		t.Errorf("connections %v are left, and consumers %v have ended", f.connections, ended)
+	}
+	if _, err := f.AdmitConsumer(app, "c", nil); retryAfter(err) == 0 || f.Watches(app) != 4 {
+		t.Errorf("a consumer beside %d watches: %v", f.Watches(app), err)
+	}
+	if !f.AdmitConnection(app, 2) || f.AdmitConnection(app, 3) {
+		t.Error("the limit of connections is not 3")
+	}
+}
+
+// The leader answers a batch whose connection is on another node.
+func TestMerge(t *testing.T) {
+	leader, follower := newFixture(nil), newFixture(nil)
+	follower.connections = []natsbus.Traffic{
+		{ID: 1, Principal: admin, Inboxes: []string{"_INBOX.a.*"}}, {ID: 2, Principal: app, Inboxes: []string{"_INBOX.a.*"}}, {ID: 3, Principal: auth.Gateway},
+	}
+	samples := []Sample{
+		follower.measure(func() {
+			follower.connections[0].Messages, follower.connections[1].Messages, follower.connections[2].Messages = 0, 1, 1<<40
+		}),
+		leader.measure(func() {
+			leader.Count(Answered{Principal: app, Err: api.Errorf(api.KindPermissionDenied, "no")}, func() string { return "_INBOX.a" })
+		}),
+	}
+	resp := leader.Merge(&kvpb.ClientsRequest{}, samples)
+	var order []string
+	for _, c := range resp.Connections {
+		order = append(order, fmt.Sprintf("%s %s %v", c.Id, c.User, c.Usage.Refusals > 0))
+	}
+	if want := []string{"n:2 app true", "n:1 admin false", "n:3 (gateway) false"}; !slices.Equal(order, want) || resp.Users[0].Name != "app" {
+		t.Errorf("connections %q, want %q; users %v", order, want, resp.Users)
+	}
+}
+
+func TestGatewayReports(t *testing.T) {
+	f := newFixture(nil)
+	report := func(id string) *kvpb.GatewayRequest {
+		return &kvpb.GatewayRequest{Id: id, Connections: []*kvpb.ConnectionUsage{{Id: id + ":1", User: "admin"}}}
+	}
+	must.Get(f.Report(auth.Gateway, report("real.etcd")))
+	if _, err := f.Report(app, report("real.etcd")); err == nil {
+		t.Error("a user has replaced the report of a gateway")
+	}
+	for i := range perUserMax + 1 {
+		if _, err := f.Report(app, report(fmt.Sprint(i, ".etcd"))); (err == nil) != (i < perUserMax) {
+			t.Errorf("report %d of a user: %v", i, err)
+		}
+	}
+	if got := f.Merge(&kvpb.ClientsRequest{User: "admin"}, []Sample{f.measure(func() {})}).Connections; len(got) > 1 {
+		t.Errorf("a user has blamed another: %v", got)
+	}
+	if err := f.Disconnect(context.Background(), "none.etcd:1"); api.KindOf(err) != api.KindNotFound {
+		t.Errorf("a connection of an unknown gateway: %v", err)
+	}
+	if left := f.gateways.current(time.Now().Add(2 * reportKept)); len(left) > 0 {
+		t.Errorf("%d reports have not expired", len(left))
+	}
+}

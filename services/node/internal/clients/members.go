@@ -1,0 +1,120 @@
+package clients
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/usage"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
+)
+
+// SubjectPeer is where members ask each other about their clients, from cluster version 6 on.
+const SubjectPeer = "clients"
+
+// call asks a member for a sample or, with Close, to close a connection.
+type call struct {
+	User    string        `json:",omitempty"`
+	Close   string        `json:",omitempty"`
+	Timeout time.Duration `json:",omitempty"`
+}
+
+type reply struct {
+	Sample Sample
+	Err    *api.Error `json:",omitempty"`
+
+	member string
+	lost   bool
+}
+
+// Members asks all members about their clients. It needs neither a leader nor a quorum.
+type Members struct {
+	*Ledger
+	View  *cluster.View
+	Peers *cluster.Peers
+}
+
+// List returns what the clients of all members that answer before ctx ends cost.
+func (m Members) List(ctx context.Context, ask *kvpb.ClientsRequest) *kvpb.ClientsResponse {
+	var samples []Sample
+	var unanswered []string
+	replies, n := m.ask(ctx, call{User: ask.User}, m.View.Others())
+	for range n {
+		if r := <-replies; r.lost {
+			unanswered = append(unanswered, r.member)
+		} else {
+			samples = append(samples, r.Sample)
+		}
+	}
+	resp := m.Merge(ask, samples)
+	resp.Unanswered = slices.Sorted(slices.Values(unanswered))
+	return resp
+}
+
+// Close closes a connection of any member or gateway.
+func (m Members) Close(ctx context.Context, id string) error {
+	host, _, _ := usage.SplitID(id) // it has been checked
+	others := slices.DeleteFunc(m.View.Others(), func(o *command.Member) bool {
+		return o.Name != host && !strings.HasSuffix(host, usage.GatewaySuffix)
+	})
+	deadline, _ := ctx.Deadline()
+	replies, n := m.ask(ctx, call{Close: id, Timeout: time.Until(deadline)}, others)
+	err := ErrNoConnection(id)
+	for range n {
+		switch r := <-replies; {
+		case r.lost:
+			err = api.Errorf(api.KindTimeout, "%s did not answer, so the connection may still be open", r.member)
+		case r.Err == nil:
+			return nil
+		case r.Err.Kind != api.KindNotFound:
+			err = r.Err
+		}
+	}
+	return err
+}
+
+// ask calls this member and others. The channel gets n replies, and has room for them.
+func (m Members) ask(ctx context.Context, c call, others []*command.Member) (replies chan reply, n int) {
+	replies, n = make(chan reply, len(others)+1), 1
+	go func() { replies <- m.answer(ctx, c) }()
+	for _, other := range others {
+		if other.Name == "" { // a place that is kept for a node
+			continue
+		}
+		n++
+		go func() {
+			r, err := cluster.Call[reply](ctx, m.Peers, other.Id, SubjectPeer, c)
+			r.member, r.lost = other.Name, err != nil
+			replies <- r
+		}()
+	}
+	return replies, n
+}
+
+func (m Members) answer(ctx context.Context, c call) (r reply) {
+	if c.Close == "" {
+		r.Sample = m.Sample(c.User)
+	} else {
+		errors.As(m.Disconnect(ctx, c.Close), &r.Err)
+	}
+	return r
+}
+
+// Answer answers another member. It blocks.
+func (m Members) Answer(ctx context.Context, msg *nats.Msg) {
+	var c call
+	if json.Unmarshal(msg.Data, &c) != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	cluster.Respond(msg, m.answer(ctx, c))
+}

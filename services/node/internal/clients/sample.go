@@ -1,0 +1,147 @@
+package clients
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/usage"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// Sample is what the clients of one node cost. Nodes exchange it as JSON.
+type Sample struct {
+	// Served is what the node has answered, for each user. Connected is what the NATS server has
+	// counted for their connections.
+	Served, Connected []*kvpb.UserUsage
+	Connections       []connection
+	Senders           []senderUsage
+	Gateways          []report
+}
+
+type connection struct {
+	*kvpb.ConnectionUsage
+	Senders []string // the names that its requests may have
+}
+
+type senderUsage struct {
+	Sender sender
+	Usage  *kvpb.Usage
+}
+
+func (s senderUsage) GetUsage() *kvpb.Usage { return s.Usage }
+
+// sampling is a sample in progress, which all who ask meanwhile share.
+type sampling struct {
+	done   chan struct{}
+	sample Sample
+}
+
+// Sample measures for usage.Interval. Unless user is empty, the result has only that user. It must not be changed.
+func (l *Ledger) Sample(user string) Sample {
+	l.mu.Lock()
+	s, first := l.sampling, l.sampling == nil
+	if first {
+		s = &sampling{done: make(chan struct{})}
+		l.sampling = s
+	}
+	l.mu.Unlock()
+	if first {
+		s.sample = l.measure(func() { time.Sleep(usage.Interval) })
+		l.mu.Lock()
+		l.sampling = nil
+		l.mu.Unlock()
+		close(s.done)
+	}
+	<-s.done
+	name := func(u *kvpb.UserUsage) string { return u.Name }
+	return Sample{
+		Served: costliestOf(s.sample.Served, user, name), Connected: costliestOf(s.sample.Connected, user, name),
+		Connections: costliestOf(s.sample.Connections, user, func(c connection) string { return c.User }),
+		Senders:     costliestOf(s.sample.Senders, user, func(s senderUsage) string { return s.Sender.User }),
+		Gateways:    s.sample.Gateways,
+	}
+}
+
+func costliestOf[T interface{ GetUsage() *kvpb.Usage }](all []T, user string, userOf func(T) string) []T {
+	all = slices.DeleteFunc(slices.Clone(all), func(row T) bool { return user != "" && userOf(row) != user })
+	return usage.Costliest(all, usage.RowsMax)
+}
+
+// measure returns what happens while during runs.
+func (l *Ledger) measure(during func()) (s Sample) {
+	before, totals := map[uint64]natsbus.Traffic{}, map[*counters]*kvpb.Usage{}
+	for _, c := range l.bus.Traffic(false) {
+		before[c.ID] = c
+	}
+	for _, a := range l.current().accounts {
+		totals[a.counters] = a.total()
+	}
+	w, began := &window{counts: bySender{}}, time.Now()
+	l.window.Store(w)
+	during()
+	l.window.Store(nil)
+	senders, period, t := w.close(), time.Since(began), l.current()
+
+	for _, a := range t.accounts {
+		if u := usage.Rates(a.total(), totals[a.counters], period); u.Requests+u.Refusals > 0 {
+			s.Served = append(s.Served, &kvpb.UserUsage{Name: a.name, Usage: u})
+		}
+	}
+	s.Gateways = l.gateways.current(time.Now())
+	users := userTable{}
+	for _, now := range l.bus.Traffic(true) {
+		c := l.describe(t, now, before[now.ID], period, s.Gateways)
+		if s.Connections = append(s.Connections, c); c.Kind != usage.KindGateway {
+			users.add(&kvpb.UserUsage{Name: c.User, Connections: 1, Usage: c.Usage})
+		}
+	}
+	l.addHeld(t, users, senders)
+	s.Connected = users.rows()
+	for sender, u := range senders {
+		s.Senders = append(s.Senders, senderUsage{sender, usage.Rates(u, nil, period)})
+	}
+	return s
+}
+
+func usageOf(t natsbus.Traffic) *kvpb.Usage {
+	return &kvpb.Usage{Requests: t.Messages, ReceivedBytes: t.ReceivedBytes, SentBytes: t.SentBytes, Watches: t.Watches}
+}
+
+// describe returns a connection with what has happened on it during a period.
+func (l *Ledger) describe(t *table, now, before natsbus.Traffic, period time.Duration, gateways []report) connection {
+	c := connection{ConnectionUsage: &kvpb.ConnectionUsage{
+		Id: usage.ID(l.node, now.ID), User: t.of(now.Principal).name, Kind: usage.KindNATS,
+		Address: now.Address, Name: usage.Clip(now.Name), AgeMillis: time.Since(now.Start).Milliseconds(),
+		Usage: usage.Rates(usageOf(now), usageOf(before), period),
+	}}
+	for _, inbox := range now.Inboxes {
+		c.Senders = append(c.Senders, usage.Clip(fair.Inbox(inbox)))
+	}
+	own := func(r report) bool { return r.Trusted && slices.Contains(c.Senders, fair.Inbox(r.Report.Inbox)) }
+	switch {
+	case now.Leaf:
+		c.Kind = usage.KindLeaf
+	case now.Principal == auth.Gateway, now.Principal == auth.Anonymous && slices.ContainsFunc(gateways, own):
+		c.Kind = usage.KindGateway
+	}
+	return c
+}
+
+// addHeld adds the consumers and leases that this node knows of to their users and senders.
+func (l *Ledger) addHeld(t *table, users userTable, senders bySender) {
+	for _, a := range t.accounts {
+		a.watches.mu.Lock()
+		for e := a.watches.consumers.Front(); e != nil; e = e.Next() {
+			senders.of(sender{a.name, e.Value.(*consumer).connection}).Watches++
+			users.of(a.name).Usage.Watches++
+		}
+		a.watches.mu.Unlock()
+	}
+	for _, s := range l.leases.prune() {
+		senders.of(s).Leases++
+		users.of(s.User).Usage.Leases++
+	}
+}

@@ -1,0 +1,104 @@
+package clients
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/usage"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+)
+
+const (
+	// sendersMax bounds the connections that a window tells apart.
+	sendersMax = 8192
+	// leaseSendersMax bounds the leases whose connection is remembered. prunePause is the least time
+	// between two attempts to make room among them.
+	leaseSendersMax = 32_768
+	prunePause      = 10 * time.Second
+)
+
+// sender is a connection as its requests name it. A request may be answered on another node than
+// that of its connection. A client can only pose as a connection of its own user.
+type sender struct{ User, Connection string }
+
+func newSender(user, connection string) sender { return sender{user, usage.Clip(connection)} }
+
+// bySender is what senders cost.
+type bySender map[sender]*kvpb.Usage
+
+func (b bySender) of(s sender) *kvpb.Usage {
+	if b[s] == nil {
+		b[s] = new(kvpb.Usage)
+	}
+	return b[s]
+}
+
+// window counts requests by sender while a sample is taken.
+type window struct {
+	mu     sync.Mutex
+	counts bySender // nil once it is closed
+}
+
+func (w *window) count(s sender, refused bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	u := w.counts[s]
+	if u == nil {
+		if s.Connection == "" || w.counts == nil || len(w.counts) >= sendersMax {
+			return
+		}
+		u = w.counts.of(newSender(s.User, s.Connection))
+	}
+	if u.Requests++; refused {
+		u.Refusals++
+	}
+}
+
+func (w *window) close() (counts bySender) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	counts, w.counts = w.counts, nil
+	return counts
+}
+
+// leaseSenders remembers who asked for the leases that this node has granted. The state has only their users.
+type leaseSenders struct {
+	state func() *mvcc.Published
+
+	mu       sync.Mutex
+	by       map[int64]sender
+	prunedAt time.Time
+}
+
+func (l *leaseSenders) add(id int64, s sender) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.by) < leaseSendersMax {
+		l.by[id] = s
+	} else if time.Since(l.prunedAt) > prunePause {
+		l.prunedAt = time.Now()
+		go l.prune()
+	}
+}
+
+// prune forgets the leases that have ended, and returns the others.
+func (l *leaseSenders) prune() map[int64]sender {
+	l.mu.Lock()
+	ids := slices.Collect(maps.Keys(l.by))
+	l.mu.Unlock()
+	if len(ids) == 0 {
+		return nil
+	}
+	alive, _ := l.state().HasLeases(ids) // none after a storage error, which stops the node
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, exists := range alive {
+		if !exists {
+			delete(l.by, ids[i])
+		}
+	}
+	return maps.Clone(l.by)
+}

@@ -1,0 +1,55 @@
+package clients
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+)
+
+// seriesMax bounds the users that have metrics.
+const seriesMax = 100
+
+// Series are the metrics of one user on this node.
+type Series struct {
+	Name        string
+	Usage       *kvpb.Usage // totals since the node started, instead of rates
+	Connections int64
+	Throttled   map[string]int64 // by the name of the limit
+}
+
+// Series returns the metrics of up to seriesMax users: those that were throttled last, and then
+// those with the most requests.
+func (l *Ledger) Series() (all []Series) {
+	type ranked struct {
+		*account
+		principal             string
+		throttledAt, requests int64
+	}
+	var users []ranked
+	for principal, a := range l.current().accounts {
+		if r := (ranked{a, principal, a.throttledAt.Load(), a.requests.Load()}); a.user != nil || principal == auth.Anonymous {
+			users = append(users, r)
+		}
+	}
+	slices.SortFunc(users, func(a, b ranked) int {
+		return cmp.Or(cmp.Compare(b.throttledAt, a.throttledAt), cmp.Compare(b.requests, a.requests), cmp.Compare(a.name, b.name))
+	})
+	users = users[:min(len(users), seriesMax)]
+	connected := l.bus.TrafficOf(func(principal string) bool {
+		return slices.ContainsFunc(users, func(u ranked) bool { return u.principal == principal })
+	}, true)
+	if l.state().Judge == nil {
+		connected[auth.Anonymous] = l.bus.Traffic(true)
+	}
+	for _, u := range users {
+		s := Series{Name: u.name, Usage: u.total(), Connections: int64(len(connected[u.principal])), Throttled: map[string]int64{}}
+		s.Usage.Watches, s.Usage.Leases = subscriptions(connected[u.principal])+u.watches.consumerCount(), l.state().LeasesOf(u.user)
+		for i, name := range limitNames {
+			s.Throttled[name] = u.throttled[i].Load()
+		}
+		all = append(all, s)
+	}
+	return all
+}

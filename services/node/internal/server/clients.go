@@ -1,0 +1,100 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/usage"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/services/node/internal/clients"
+	"github.com/kvorum/kvorum/services/node/wire"
+)
+
+// clientsTimeoutMax bounds the wait for other members and gateways.
+const clientsTimeoutMax = 4 * time.Second
+
+// throttle refuses a parsed request that exceeds a rate limit of its user.
+func (s *Server) throttle(r *request) error {
+	q := r.Parsed
+	if r.From == auth.Gateway && r.connection() == usage.Reauthorization {
+		return nil
+	}
+	written := len(q.Entry)
+	if q.Claim != nil {
+		written = len(r.Msg.Data)
+	}
+	return s.Usage.Admit(q.Principal, q.Ask, written, r.Began)
+}
+
+// count adds an answered request to the figures of its user and connection. It leaves out a batch,
+// whose parts count, what the forwarding node counts, and the routine of Kvorum's own services.
+func (r *request) count(a wire.Answer, err error) {
+	if r.out.usage == nil || r.forwarded {
+		return
+	}
+	c := clients.Answered{Principal: r.From, Received: len(r.Msg.Subject) + len(r.Msg.Data), Sent: len(a.Body), Err: err}
+	if r.Parsed != nil {
+		c.Principal, c.Ask = r.Parsed.Principal, r.Parsed.Ask
+	} else if r.From == auth.Gateway {
+		c.Principal = r.sender.Name
+	}
+	switch c.Ask.(type) {
+	case *kvpb.Batch, *kvpb.GatewayRequest:
+		return
+	case *kvpb.FeedRequest, *kvpb.StatusRequest:
+		if c.Principal == auth.System || r.From == auth.Gateway {
+			return
+		}
+	}
+	r.out.usage.Count(c, r.connection)
+}
+
+// connection names the connection of a request, also that of a user, whose sender is the user.
+func (r *request) connection() string {
+	if name := r.Msg.Header[api.HeaderSender]; len(name) > 0 {
+		return name[0]
+	}
+	if r.part.in != nil {
+		return r.part.in.connection()
+	}
+	if r.done == nil && r.From != auth.Anonymous { // the NATS server has replaced the reply subject
+		return ""
+	}
+	return fair.Inbox(r.ReplyTo)
+}
+
+// aboutClients makes a handler that runs serve in a goroutine, with a context that ends when the
+// client stops waiting.
+func aboutClients(serve func(context.Context, *Server, *request)) handler {
+	return func(s *Server, r *request) {
+		if err := roster.Require(s.Raft.State().Roster, roster.Version6, "a request about clients"); err != nil {
+			r.Fail(err)
+			return
+		}
+		go func() {
+			ctx, cancel := context.WithTimeout(s.ctx, min(r.Left(), clientsTimeoutMax))
+			defer cancel()
+			serve(ctx, s, r)
+		}()
+	}
+}
+
+func listClients(ctx context.Context, s *Server, r *request) {
+	resp := s.Usage.List(ctx, r.Parsed.Ask.(*kvpb.ClientsRequest))
+	p := s.Raft.State()
+	r.answer(resp, p.Revision, r.permitted(p))
+}
+
+func disconnect(ctx context.Context, s *Server, r *request) {
+	err := s.Usage.Close(ctx, r.Parsed.Ask.(*kvpb.DisconnectRequest).Id)
+	r.answer(&kvpb.DisconnectResponse{}, s.Raft.State().Revision, err)
+}
+
+func takeReport(_ context.Context, s *Server, r *request) {
+	resp, err := s.Usage.Report(r.From, r.Parsed.Ask.(*kvpb.GatewayRequest))
+	r.answer(resp, s.Raft.State().Revision, err)
+}
