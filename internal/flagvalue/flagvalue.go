@@ -33,7 +33,7 @@ func Normalize(f *pflag.Flag, value string) (string, error) {
 	switch {
 	case f.Value.Type() == "duration", strings.HasSuffix(f.Name, "-retention"):
 		return withoutDays(value), nil
-	case strings.HasSuffix(f.Name, "-bytes"), f.Name == "write-rate":
+	case strings.HasSuffix(f.Name, "-bytes"), f.Name == "write-rate", f.Name == "bytes":
 		return size(value)
 	case strings.HasSuffix(f.Name, "-file"), strings.HasSuffix(f.Name, "-dir"), slices.Contains(otherPaths, f.Name):
 		return expandHome(value)

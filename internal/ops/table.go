@@ -23,6 +23,8 @@ var All = []Op{
 	{"retention-list", api.SubjectRetentionList, &kvpb.RetentionListRequest{}, EmptyBody},
 	{"retention-set", api.SubjectRetentionSet, &kvpb.RetainRequest{}, Leader | Write},
 	{"retention-purge", api.SubjectRetentionPurge, &kvpb.PurgeRequest{}, Leader | Write},
+	{"quota-list", api.SubjectQuotaList, &kvpb.QuotaListRequest{}, EmptyBody},
+	{"quota-set", api.SubjectQuotaSet, &kvpb.QuotaSetRequest{}, Leader | Write},
 	{"move-leader", api.SubjectMoveLeader, &kvpb.MoveLeaderRequest{}, Leader | Waits},
 	{"backup", api.SubjectBackup, &kvpb.BackupRequest{}, Waits | EmptyBody},
 	{"clients", api.SubjectClients, &kvpb.ClientsRequest{}, Waits | EmptyBody},

@@ -51,6 +51,8 @@ const (
 	KindRootIsNeeded     Kind = "root_is_needed"    // the change would leave nobody who may change users
 
 	KindBucketExists Kind = "bucket_exists" // a bucket with that name exists, with other settings
+
+	KindQuotaExceeded Kind = "quota_exceeded" // past the quota of a prefix, which the message names
 )
 
 // kinds maps every kind to its code in Nats-Service-Error-Code, chosen after
@@ -94,6 +96,7 @@ var kinds = map[Kind]struct {
 	KindRootWithoutRole:  {409, false},
 	KindRootIsNeeded:     {409, false},
 	KindBucketExists:     {409, false},
+	KindQuotaExceeded:    {507, false},
 }
 
 // Code is the kind's number in Nats-Service-Error-Code; 500 for a kind that

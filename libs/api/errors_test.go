@@ -56,6 +56,7 @@ var every = []struct {
 	{api.KindRootWithoutRole, "root_without_role", 409, false, false},
 	{api.KindRootIsNeeded, "root_is_needed", 409, false, false},
 	{api.KindBucketExists, "bucket_exists", 409, false, false},
+	{api.KindQuotaExceeded, "quota_exceeded", 507, false, false},
 	{"of_tomorrow", "of_tomorrow", 500, true, false},
 }
 

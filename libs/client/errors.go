@@ -39,6 +39,8 @@ var (
 	ErrBadKey error = &api.Error{Kind: api.KindBadKey}
 	// ErrNoSpace: the disks are nearly full; delete and compact still work.
 	ErrNoSpace error = &api.Error{Kind: api.KindNoSpace}
+	// ErrQuotaExceeded: past the quota of a prefix, which the message names; deletes still work.
+	ErrQuotaExceeded error = &api.Error{Kind: api.KindQuotaExceeded}
 	// ErrOverloaded: the cluster was too busy until the context ended; nothing
 	// was changed.
 	ErrOverloaded error = &api.Error{Kind: api.KindOverloaded}

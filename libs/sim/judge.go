@@ -34,6 +34,9 @@ type judge struct {
 	timed bool
 	// The revisions at which the rule of a prefix last changed, and a key was last purged.
 	retainedAfter, purgedAt map[string]int64
+	// The bytes of each live key, and the quotas as of the last entry.
+	sizes      map[string]int64
+	lastQuotas []*kvpb.Quota
 }
 
 // timer is what is known of one lease or key. Times are virtual.
@@ -48,7 +51,7 @@ type timer struct {
 func newJudge(w *world) *judge {
 	return &judge{w: w, index: 1, ref: newReference(), digests: map[uint64]state{}, leaders: map[uint64]uint64{}, timers: map[lease.ID]*timer{}, clients: map[int64]bool{},
 		queues: map[string]map[int64]int64{}, firsts: map[string]map[int64]bool{},
-		retainedAfter: map[string]int64{}, purgedAt: map[string]int64{}}
+		retainedAfter: map[string]int64{}, purgedAt: map[string]int64{}, sizes: map[string]int64{}}
 }
 
 func (j *judge) timer(id lease.ID) *timer {
@@ -88,6 +91,9 @@ func (j *judge) applied(n *node, e mvcc.Entry, a *mvcc.Applied, after state) {
 	j.events = append(j.events, a.Events...)
 	j.times(a.Events)
 	j.retentionChanged(e, a)
+	if j.w.o.Quotas != 0 {
+		j.quotas(e, a)
+	}
 	for _, ev := range a.Events {
 		j.event(ev)
 	}

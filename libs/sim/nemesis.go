@@ -67,6 +67,9 @@ func (w *world) startNemesis() {
 		if w.o.Retention != 0 {
 			w.after(0, w.retain)
 		}
+		if w.o.Quotas != 0 {
+			w.after(0, w.quotas)
+		}
 	}
 	w.after(w.between(200, 1000), w.inspect)
 	if w.o.KeepRevisions > 0 {

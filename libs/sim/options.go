@@ -51,6 +51,8 @@ type Options struct {
 	Upgrade int64
 	// Retention, if not 0, has retention rules set and changed after the upgrade.
 	Retention int64
+	// Quotas, if not 0, has quotas set and exceeded after the upgrade.
+	Quotas int64
 	// ThinkMillis is how long a client of the store rests between two requests,
 	// at most.
 	ThinkMillis int64
@@ -131,6 +133,7 @@ func Draw(seed uint64, millis int64) Options {
 	o.Members = pick(0, 0, 1)
 	o.Upgrade = pick(0, UpgradeAnyClock, UpgradeOneClock)
 	o.Retention = pick(0, 1)
+	o.Quotas = pick(0, 1)
 	return o
 }
 

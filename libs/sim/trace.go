@@ -31,6 +31,7 @@ type Report struct {
 	Leaders, Snapshots, Checkpoints int
 	Compactions                     int
 	Retained                        int // compacted versions that the judge has checked
+	OverQuota                       int // writes that a quota has refused
 	Steps, Messages, Entries        int
 	Checks                          int
 	SimulatedMillis                 int64

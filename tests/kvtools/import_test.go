@@ -161,7 +161,7 @@ func testSettings(m *migration) {
 	m.source = must.Get(m.from.UpdateKeyValue(m.ctx, config))
 	m.put("long", "1")
 	must.Get(m.source.Create(m.ctx, "short", []byte("1"), jetstream.KeyTTL(30*time.Minute)))
-	if _, warnings := m.imports(); !strings.Contains(warnings, "max_bytes") {
+	if _, warnings := m.imports(); strings.Contains(warnings, "max_bytes") {
 		m.Errorf("the warnings are %q", warnings)
 	}
 	for key, life := range map[string]time.Duration{"long": time.Hour, "short": 30 * time.Minute} {
@@ -170,7 +170,6 @@ func testSettings(m *migration) {
 		}
 	}
 	// A program that creates its bucket at every start finds the same settings.
-	config.MaxBytes = 0
 	must.Get(m.to.CreateKeyValue(m.ctx, config))
 }
 

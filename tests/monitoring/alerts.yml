@@ -21,6 +21,8 @@ tests:
       - {series: 'kvorum_state_bytes{cluster="well", instance="b"}', values: 800x90}
       - {series: 'kvorum_quota_bytes{cluster="well", instance="a"}', values: 0x90}
       - {series: 'kvorum_quota_bytes{cluster="well", instance="b"}', values: 1000x90}
+      - {series: 'kvorum_prefix_quota_used{cluster="well", instance="a", prefix="/a/", source="quota", resource="keys"}', values: 80x90}
+      - {series: 'kvorum_prefix_quota_limit{cluster="well", instance="a", prefix="/a/", source="quota", resource="keys"}', values: 100x90}
       - {series: 'kvorum_log_write_duration_seconds_bucket{cluster="well", instance="a", le="0.01"}', values: 0+100x90}
       - {series: 'kvorum_log_write_duration_seconds_bucket{cluster="well", instance="a", le="+Inf"}', values: 0+100x90}
       - {series: 'kvorum_raft_leader_changes_total{cluster="well", instance="a"}', values: 1x40 2x50}
@@ -56,6 +58,11 @@ tests:
       - {series: 'kvorum_disk_min_free_bytes{cluster="filling", instance="a"}', values: 1000x90}
       - {series: 'kvorum_state_bytes{cluster="near its quota", instance="a"}', values: 950x90}
       - {series: 'kvorum_quota_bytes{cluster="near its quota", instance="a"}', values: 1000x90}
+      # Two nodes report the same quota.
+      - {series: 'kvorum_prefix_quota_used{cluster="full prefix", instance="a", prefix="/a/", source="quota", resource="keys"}', values: 95x90}
+      - {series: 'kvorum_prefix_quota_limit{cluster="full prefix", instance="a", prefix="/a/", source="quota", resource="keys"}', values: 100x90}
+      - {series: 'kvorum_prefix_quota_used{cluster="full prefix", instance="b", prefix="/a/", source="quota", resource="keys"}', values: 95x90}
+      - {series: 'kvorum_prefix_quota_limit{cluster="full prefix", instance="b", prefix="/a/", source="quota", resource="keys"}', values: 100x90}
       # Of a hundred writes, two take more than 250 ms.
       - {series: 'kvorum_log_write_duration_seconds_bucket{cluster="slow", instance="a", le="0.01"}', values: 0+98x90}
       - {series: 'kvorum_log_write_duration_seconds_bucket{cluster="slow", instance="a", le="0.25"}', values: 0+98x90}
@@ -106,6 +113,7 @@ tests:
           - {labels: '{cluster="full", alertname="KvorumNoSpace"}', value: 1}
           - {labels: '{cluster="filling", alertname="KvorumDiskFills"}', value: 1}
           - {labels: '{cluster="near its quota", alertname="KvorumQuotaFills"}', value: 1}
+          - {labels: '{cluster="full prefix", alertname="KvorumPrefixQuotaFills"}', value: 1}
           - {labels: '{cluster="slow", alertname="KvorumLogSyncSlow"}', value: 1}
           - {labels: '{cluster="behind", alertname="KvorumApplyBehind"}', value: 1}
           - {labels: '{cluster="late events", alertname="KvorumWatchersWait"}', value: 1}

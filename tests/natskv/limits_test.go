@@ -52,7 +52,7 @@ func TestBadInput(t *testing.T) {
 		{message("$JS.API.STREAM.CREATE.ORDERS", `{"name":"ORDERS"}`), "10052", "streams and object stores"},
 		{message("$JS.API.STREAM.INFO.OBJ_files", ""), "10059", "not found"},
 		{stream(`,"sources":[{"name":"KV_b"}]`), "10052", "sources"},
-		{stream(`,"max_bytes":100`), "10052", "max_bytes"},
+		{stream(`,"max_bytes":100,"discard":"old"`), "10052", "max_bytes"},
 		{stream(`,"description":"` + strings.Repeat("x", 20_000) + `"`), "10052", "too_large"},
 		{stream(`,"` + strings.Repeat("x", 60_000) + `":1`), "10052", "..."},
 		{stream(strings.Repeat(" ", 1<<20)), "10003", "bytes"},

@@ -103,6 +103,14 @@ groups:
           summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its storage quota. Writes will soon be rejected.'
           runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#no-space
 
+      - alert: KvorumPrefixQuotaFills
+        expr: max by (cluster, prefix, source, resource) (kvorum_prefix_quota_used / kvorum_prefix_quota_limit) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The prefix {{ $labels.prefix }} uses {{ $value | humanizePercentage }} of its quota of {{ $labels.resource }}. Writes past it are rejected.'
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#a-prefix-is-at-its-quota
+
       - alert: KvorumLogSyncSlow
         expr: histogram_quantile(0.99, sum by (cluster, instance, le) (rate(kvorum_log_write_duration_seconds_bucket[5m]))) > 0.1
         for: 10m

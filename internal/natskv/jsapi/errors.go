@@ -35,6 +35,7 @@ var (
 	StreamNotFound    = Code{404, 10059}
 	StreamMismatch    = Code{400, 10060}
 	WrongLastSequence = Code{400, 10071}
+	StoreFailed       = Code{503, 10077}
 	ConsumerExists    = Code{400, 10148}
 	TTLInvalid        = Code{400, 10165}
 	TTLDisabled       = Code{400, 10166}
@@ -97,6 +98,8 @@ func ErrorOf(err error) *Error {
 		return Forbidden.Errorf("%v", e)
 	case api.KindNoSpace:
 		return NoSpace.Errorf("%v", e)
+	case api.KindQuotaExceeded:
+		return StoreFailed.Errorf("maximum bytes exceeded: %v", e)
 	}
 	if e.RetryAfter > 0 {
 		return TooManyRequests.Errorf("too many requests: retry after %v: %s", e.RetryAfter, e.Message)

@@ -54,11 +54,12 @@ func ParseSettings(bucket string, body []byte) (*kvpb.BucketSettings, error) {
 	c.Pedantic, c.AllowMsgTTL = false, c.AllowMsgTTL || c.MarkerTTL > 0
 	c.MaxAge, c.MarkerTTL = c.MaxAge.Truncate(time.Millisecond), c.MarkerTTL.Truncate(time.Millisecond) // as stored
 	maps.DeleteFunc(c.Metadata, func(name, _ string) bool { return strings.HasPrefix(name, "_nats.") })
+	maxBytes := max(0, c.MaxBytes)
 	c.complete(bucket)
 	config, err := json.Marshal(c)
 	return &kvpb.BucketSettings{
 		History: c.History, TtlMillis: c.MaxAge.Milliseconds(), ExpiryMarkerMillis: c.MarkerTTL.Milliseconds(),
-		MaxValueBytes: max(0, int64(c.MaxMsgSize)), AllowTtl: c.AllowMsgTTL, Config: config,
+		MaxValueBytes: max(0, int64(c.MaxMsgSize)), MaxBytes: maxBytes, AllowTtl: c.AllowMsgTTL, Config: config,
 	}, err
 }
 
@@ -70,8 +71,8 @@ func (c *StreamConfig) check(bucket string) error {
 		return StreamInvalid.Unsupported("subjects other than %s%s.>", keymap.SubjectPrefix, bucket)
 	case c.Retention != "" && c.Retention != "limits":
 		return StreamInvalid.Unsupported("the retention policy %q", c.Retention)
-	case c.MaxBytes > 0:
-		return StreamInvalid.Unsupported("max_bytes: --quota-bytes limits the whole store")
+	case c.MaxBytes > 0 && c.Discard != "new":
+		return StreamInvalid.Unsupported(`discarding old entries at max_bytes: set discard to "new"`)
 	case c.MaxMsgs > 0, c.MaxConsumers > 0:
 		return StreamInvalid.Unsupported("max_msgs and max_consumers")
 	case c.Sealed, c.DenyPurge, c.MirrorDirect:
@@ -153,6 +154,7 @@ func InfoOf(b *kvpb.Bucket) StreamInfo {
 	c.MarkerTTL = time.Duration(settings.GetExpiryMarkerMillis()) * time.Millisecond
 	c.AllowMsgTTL = settings.GetAllowTtl()
 	c.complete(b.GetName())
+	c.MaxBytes = cmp.Or(settings.GetMaxBytes(), -1)
 	return StreamInfo{Config: c, Created: timeOf(b.GetCreatedNanos()), Now: time.Now().UTC(), State: StreamState{
 		Messages: state.GetEntries(), Bytes: state.GetBytes(), Subjects: state.GetKeys(),
 		FirstSequence: state.GetFirstRevision(), FirstTime: timeOf(state.GetFirstNanos()),

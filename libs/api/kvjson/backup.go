@@ -33,6 +33,7 @@ func (f fields) backup(m proto.Message) bool {
 		list(f, "members", &m.Members, filled, (*reader).hex, (*writer).hex)
 		messages(f, "rules", &m.Rules, filled)
 		messages(f, "versions", &m.Versions, filled)
+		messages(f, "quotas", &m.Quotas, filled)
 		f.uint64("next_entry", &m.NextEntry, filled)
 		message(f, "entry", &m.Entry)
 		messages(f, "entries", &m.Entries, filled)

@@ -18,6 +18,7 @@ func (f fields) bucket(m proto.Message) bool {
 		f.millis("expiry_marker_ttl", &m.ExpiryMarkerMillis, filled)
 		f.millis("marker_ttl", &m.MarkerMillis, filled)
 		f.int64("max_value_bytes", &m.MaxValueBytes, filled)
+		f.int64("max_bytes", &m.MaxBytes, filled)
 		f.bytes("config", &m.Config, filled)
 	case *kvpb.Bucket:
 		f.string("name", &m.Name, always)

@@ -151,8 +151,11 @@ type BackupPage struct {
 	// From cluster version 4 on, and in a file if all its pages since the base have it: the journal
 	// has every grant and every end of a lease.
 	LeasesJournaled bool `protobuf:"varint,33,opt,name=leases_journaled,json=leasesJournaled,proto3" json:"leases_journaled,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Quotas by prefix, without their usage. They follow the retained versions. The last of rules
+	// is then one with 0 versions, so that releases without quotas refuse the page.
+	Quotas        []*Quota `protobuf:"bytes,40,rep,name=quotas,proto3" json:"quotas,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackupPage) Reset() {
@@ -323,6 +326,13 @@ func (x *BackupPage) GetLeasesJournaled() bool {
 		return x.LeasesJournaled
 	}
 	return false
+}
+
+func (x *BackupPage) GetQuotas() []*Quota {
+	if x != nil {
+		return x.Quotas
+	}
+	return nil
 }
 
 // BackupRevision describes the events of the revision as of which the keys are. Its puts are the
@@ -898,7 +908,7 @@ var File_libs_api_kvpb_backup_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1alibs/api/kvpb/backup.proto\x12\tkvorum.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x1alibs/api/kvpb/bucket.proto\x1a\x16libs/api/kvpb/kv.proto\"\xa4\x01\n" +
+	"\x1alibs/api/kvpb/backup.proto\x12\tkvorum.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x1alibs/api/kvpb/bucket.proto\x1a\x16libs/api/kvpb/kv.proto\x1a\x19libs/api/kvpb/quota.proto\"\xa4\x01\n" +
 	"\rBackupRequest\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\fR\x04next\x12!\n" +
@@ -906,7 +916,7 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"\x05saved\x18\x04 \x01(\bR\x05saved\x12\x14\n" +
 	"\x05entry\x18\n" +
 	" \x01(\x04R\x05entry\x12\x14\n" +
-	"\x05batch\x18\v \x01(\bR\x05batch\"\xec\x05\n" +
+	"\x05batch\x18\v \x01(\bR\x05batch\"\x96\x06\n" +
 	"\n" +
 	"BackupPage\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1f\n" +
@@ -934,7 +944,8 @@ const file_libs_api_kvpb_backup_proto_rawDesc = "" +
 	"next_entry\x18\x1e \x01(\x04R\tnextEntry\x12-\n" +
 	"\x05entry\x18\x1f \x01(\v2\x17.kvorum.v1.JournalEntryR\x05entry\x121\n" +
 	"\aentries\x18  \x03(\v2\x17.kvorum.v1.JournalEntryR\aentries\x12)\n" +
-	"\x10leases_journaled\x18! \x01(\bR\x0fleasesJournaled\"T\n" +
+	"\x10leases_journaled\x18! \x01(\bR\x0fleasesJournaled\x12(\n" +
+	"\x06quotas\x18( \x03(\v2\x10.kvorum.v1.QuotaR\x06quotas\"T\n" +
 	"\x0eBackupRevision\x12\x16\n" +
 	"\x06events\x18\x01 \x01(\x03R\x06events\x12*\n" +
 	"\adeletes\x18\x02 \x03(\v2\x10.kvorum.v1.EventR\adeletes\"\xa0\x03\n" +
@@ -1014,8 +1025,9 @@ var file_libs_api_kvpb_backup_proto_goTypes = []any{
 	(*BackupAuth)(nil),     // 8: kvorum.v1.BackupAuth
 	(*KeyValue)(nil),       // 9: kvorum.v1.KeyValue
 	(*Event)(nil),          // 10: kvorum.v1.Event
-	(*Bucket)(nil),         // 11: kvorum.v1.Bucket
-	(*AuthChange)(nil),     // 12: kvorum.v1.AuthChange
+	(*Quota)(nil),          // 11: kvorum.v1.Quota
+	(*Bucket)(nil),         // 12: kvorum.v1.Bucket
+	(*AuthChange)(nil),     // 13: kvorum.v1.AuthChange
 }
 var file_libs_api_kvpb_backup_proto_depIdxs = []int32{
 	9,  // 0: kvorum.v1.BackupPage.kvs:type_name -> kvorum.v1.KeyValue
@@ -1027,21 +1039,22 @@ var file_libs_api_kvpb_backup_proto_depIdxs = []int32{
 	5,  // 6: kvorum.v1.BackupPage.versions:type_name -> kvorum.v1.BackupVersion
 	3,  // 7: kvorum.v1.BackupPage.entry:type_name -> kvorum.v1.JournalEntry
 	3,  // 8: kvorum.v1.BackupPage.entries:type_name -> kvorum.v1.JournalEntry
-	10, // 9: kvorum.v1.BackupRevision.deletes:type_name -> kvorum.v1.Event
-	7,  // 10: kvorum.v1.JournalEntry.lease:type_name -> kvorum.v1.BackupLease
-	8,  // 11: kvorum.v1.JournalEntry.auth:type_name -> kvorum.v1.BackupAuth
-	6,  // 12: kvorum.v1.BackupRule.since:type_name -> kvorum.v1.BackupMoment
-	6,  // 13: kvorum.v1.BackupRule.forgotten:type_name -> kvorum.v1.BackupMoment
-	11, // 14: kvorum.v1.BackupRule.owner:type_name -> kvorum.v1.Bucket
-	10, // 15: kvorum.v1.BackupVersion.event:type_name -> kvorum.v1.Event
-	6,  // 16: kvorum.v1.BackupVersion.removed_delete:type_name -> kvorum.v1.BackupMoment
-	6,  // 17: kvorum.v1.BackupVersion.removed_creation:type_name -> kvorum.v1.BackupMoment
-	12, // 18: kvorum.v1.BackupAuth.changes:type_name -> kvorum.v1.AuthChange
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	11, // 9: kvorum.v1.BackupPage.quotas:type_name -> kvorum.v1.Quota
+	10, // 10: kvorum.v1.BackupRevision.deletes:type_name -> kvorum.v1.Event
+	7,  // 11: kvorum.v1.JournalEntry.lease:type_name -> kvorum.v1.BackupLease
+	8,  // 12: kvorum.v1.JournalEntry.auth:type_name -> kvorum.v1.BackupAuth
+	6,  // 13: kvorum.v1.BackupRule.since:type_name -> kvorum.v1.BackupMoment
+	6,  // 14: kvorum.v1.BackupRule.forgotten:type_name -> kvorum.v1.BackupMoment
+	12, // 15: kvorum.v1.BackupRule.owner:type_name -> kvorum.v1.Bucket
+	10, // 16: kvorum.v1.BackupVersion.event:type_name -> kvorum.v1.Event
+	6,  // 17: kvorum.v1.BackupVersion.removed_delete:type_name -> kvorum.v1.BackupMoment
+	6,  // 18: kvorum.v1.BackupVersion.removed_creation:type_name -> kvorum.v1.BackupMoment
+	13, // 19: kvorum.v1.BackupAuth.changes:type_name -> kvorum.v1.AuthChange
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_backup_proto_init() }
@@ -1052,6 +1065,7 @@ func file_libs_api_kvpb_backup_proto_init() {
 	file_libs_api_kvpb_auth_proto_init()
 	file_libs_api_kvpb_bucket_proto_init()
 	file_libs_api_kvpb_kv_proto_init()
+	file_libs_api_kvpb_quota_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -97,6 +97,7 @@ type BucketSettings struct {
 	MaxValueBytes int64  `protobuf:"varint,5,opt,name=max_value_bytes,json=maxValueBytes,proto3" json:"max_value_bytes,omitempty"` // of writes through the bucket; 0: the store's own limit
 	Config        []byte `protobuf:"bytes,6,opt,name=config,proto3" json:"config,omitempty"`                                       // stored and returned, never interpreted; up to 16 KiB
 	AllowTtl      bool   `protobuf:"varint,7,opt,name=allow_ttl,json=allowTtl,proto3" json:"allow_ttl,omitempty"`                  // writes may have a time to live of their own
+	MaxBytes      int64  `protobuf:"varint,40,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`                 // of the quota of the bucket's prefix; 0: none. From cluster version 6 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -178,6 +179,13 @@ func (x *BucketSettings) GetAllowTtl() bool {
 		return x.AllowTtl
 	}
 	return false
+}
+
+func (x *BucketSettings) GetMaxBytes() int64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
 }
 
 type Bucket struct {
@@ -1368,7 +1376,7 @@ var File_libs_api_kvpb_bucket_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\n" +
-	"\x1alibs/api/kvpb/bucket.proto\x12\tkvorum.v1\x1a\x16libs/api/kvpb/kv.proto\"\xfd\x01\n" +
+	"\x1alibs/api/kvpb/bucket.proto\x12\tkvorum.v1\x1a\x16libs/api/kvpb/kv.proto\"\x9a\x02\n" +
 	"\x0eBucketSettings\x12\x18\n" +
 	"\ahistory\x18\x01 \x01(\x03R\ahistory\x12\x1d\n" +
 	"\n" +
@@ -1377,7 +1385,8 @@ const file_libs_api_kvpb_bucket_proto_rawDesc = "" +
 	"\rmarker_millis\x18\x04 \x01(\x03R\fmarkerMillis\x12&\n" +
 	"\x0fmax_value_bytes\x18\x05 \x01(\x03R\rmaxValueBytes\x12\x16\n" +
 	"\x06config\x18\x06 \x01(\fR\x06config\x12\x1b\n" +
-	"\tallow_ttl\x18\a \x01(\bR\ballowTtl\"\xdb\x01\n" +
+	"\tallow_ttl\x18\a \x01(\bR\ballowTtl\x12\x1b\n" +
+	"\tmax_bytes\x18( \x01(\x03R\bmaxBytes\"\xdb\x01\n" +
 	"\x06Bucket\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\bsettings\x18\x02 \x01(\v2\x19.kvorum.v1.BucketSettingsR\bsettings\x12\x0e\n" +

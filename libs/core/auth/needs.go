@@ -76,7 +76,7 @@ func Needs(ask proto.Message, conditional bool) []Need {
 			return nil
 		}
 		return ofRange(ask.Key, ask.RangeEnd)
-	case *kvpb.RetentionListRequest: // prefixes are parts of keys
+	case *kvpb.RetentionListRequest, *kvpb.QuotaListRequest: // prefixes are parts of keys
 		return ofRange(nil, nil)
 	case *kvpb.LockRequest:
 		return ofContender(ask.Name, ask.Lease)

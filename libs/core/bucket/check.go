@@ -78,6 +78,7 @@ func checkSettings(s *kvpb.BucketSettings) *api.Error {
 		checkMillis("an expiry marker's time to live", s.GetExpiryMarkerMillis()),
 		checkMillis("a marker's time to live", s.GetMarkerMillis()),
 		notNegative("max_value_bytes", s.GetMaxValueBytes()),
+		notNegative("max_bytes", s.GetMaxBytes()),
 	)
 }
 

@@ -13,6 +13,10 @@ func (c *Command) BucketRequest() proto.Message {
 		return op.BucketPurge
 	case *Command_BucketDelete:
 		return op.BucketDelete
+	case *Command_QuotaStep:
+		if r := op.QuotaStep.GetBucket(); r != nil {
+			return r
+		}
 	}
 	return nil
 }

@@ -261,6 +261,53 @@ func (x *Tick) GetRenewed() []int64 {
 	return nil
 }
 
+// QuotaStep is proposed by a leader while a quota has existing keys left to count.
+type QuotaStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the journal only: the change of a bucket with max_bytes. As a bucket_set, an older release
+	// would restore it without its quota.
+	Bucket        *kvpb.BucketSetRequest `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QuotaStep) Reset() {
+	*x = QuotaStep{}
+	mi := &file_libs_core_command_command_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QuotaStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QuotaStep) ProtoMessage() {}
+
+func (x *QuotaStep) ProtoReflect() protoreflect.Message {
+	mi := &file_libs_core_command_command_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QuotaStep.ProtoReflect.Descriptor instead.
+func (*QuotaStep) Descriptor() ([]byte, []int) {
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *QuotaStep) GetBucket() *kvpb.BucketSetRequest {
+	if x != nil {
+		return x.Bucket
+	}
+	return nil
+}
+
 // Member is a node of the cluster.
 type Member struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -278,7 +325,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_libs_core_command_command_proto_msgTypes[4]
+	mi := &file_libs_core_command_command_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -290,7 +337,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[4]
+	mi := &file_libs_core_command_command_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -303,7 +350,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{4}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Member) GetId() uint64 {
@@ -379,7 +426,7 @@ type Roster struct {
 
 func (x *Roster) Reset() {
 	*x = Roster{}
-	mi := &file_libs_core_command_command_proto_msgTypes[5]
+	mi := &file_libs_core_command_command_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -391,7 +438,7 @@ func (x *Roster) String() string {
 func (*Roster) ProtoMessage() {}
 
 func (x *Roster) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[5]
+	mi := &file_libs_core_command_command_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -404,7 +451,7 @@ func (x *Roster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Roster.ProtoReflect.Descriptor instead.
 func (*Roster) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{5}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Roster) GetVersion() uint32 {
@@ -481,7 +528,7 @@ type Raise struct {
 
 func (x *Raise) Reset() {
 	*x = Raise{}
-	mi := &file_libs_core_command_command_proto_msgTypes[6]
+	mi := &file_libs_core_command_command_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -493,7 +540,7 @@ func (x *Raise) String() string {
 func (*Raise) ProtoMessage() {}
 
 func (x *Raise) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[6]
+	mi := &file_libs_core_command_command_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -506,7 +553,7 @@ func (x *Raise) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Raise.ProtoReflect.Descriptor instead.
 func (*Raise) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{6}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Raise) GetVersion() uint32 {
@@ -543,7 +590,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_libs_core_command_command_proto_msgTypes[7]
+	mi := &file_libs_core_command_command_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -555,7 +602,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[7]
+	mi := &file_libs_core_command_command_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -568,7 +615,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{7}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Change) GetChange() isChange_Change {
@@ -716,7 +763,7 @@ type AuthSettings struct {
 
 func (x *AuthSettings) Reset() {
 	*x = AuthSettings{}
-	mi := &file_libs_core_command_command_proto_msgTypes[8]
+	mi := &file_libs_core_command_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -728,7 +775,7 @@ func (x *AuthSettings) String() string {
 func (*AuthSettings) ProtoMessage() {}
 
 func (x *AuthSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[8]
+	mi := &file_libs_core_command_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -741,7 +788,7 @@ func (x *AuthSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthSettings.ProtoReflect.Descriptor instead.
 func (*AuthSettings) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{8}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AuthSettings) GetEnabled() bool {
@@ -788,7 +835,7 @@ type AuthUser struct {
 
 func (x *AuthUser) Reset() {
 	*x = AuthUser{}
-	mi := &file_libs_core_command_command_proto_msgTypes[9]
+	mi := &file_libs_core_command_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -800,7 +847,7 @@ func (x *AuthUser) String() string {
 func (*AuthUser) ProtoMessage() {}
 
 func (x *AuthUser) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[9]
+	mi := &file_libs_core_command_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -813,7 +860,7 @@ func (x *AuthUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthUser.ProtoReflect.Descriptor instead.
 func (*AuthUser) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{9}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AuthUser) GetId() uint64 {
@@ -875,7 +922,7 @@ type AuthRole struct {
 
 func (x *AuthRole) Reset() {
 	*x = AuthRole{}
-	mi := &file_libs_core_command_command_proto_msgTypes[10]
+	mi := &file_libs_core_command_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +934,7 @@ func (x *AuthRole) String() string {
 func (*AuthRole) ProtoMessage() {}
 
 func (x *AuthRole) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[10]
+	mi := &file_libs_core_command_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +947,7 @@ func (x *AuthRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthRole.ProtoReflect.Descriptor instead.
 func (*AuthRole) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{10}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AuthRole) GetName() string {
@@ -938,6 +985,8 @@ type Command struct {
 	//	*Command_BucketPurge
 	//	*Command_BucketDelete
 	//	*Command_Tick
+	//	*Command_QuotaSet
+	//	*Command_QuotaStep
 	Op isCommand_Op `protobuf_oneof:"op"`
 	// For put and for delete_range of one key: the key's mod revision must be
 	// this, 0 meaning that it must not exist.
@@ -960,7 +1009,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_libs_core_command_command_proto_msgTypes[11]
+	mi := &file_libs_core_command_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -972,7 +1021,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_libs_core_command_command_proto_msgTypes[11]
+	mi := &file_libs_core_command_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -985,7 +1034,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_libs_core_command_command_proto_rawDescGZIP(), []int{11}
+	return file_libs_core_command_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Command) GetOp() isCommand_Op {
@@ -1148,6 +1197,24 @@ func (x *Command) GetTick() *Tick {
 	return nil
 }
 
+func (x *Command) GetQuotaSet() *kvpb.QuotaSetRequest {
+	if x != nil {
+		if x, ok := x.Op.(*Command_QuotaSet); ok {
+			return x.QuotaSet
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetQuotaStep() *QuotaStep {
+	if x != nil {
+		if x, ok := x.Op.(*Command_QuotaStep); ok {
+			return x.QuotaStep
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetIfRevision() int64 {
 	if x != nil && x.IfRevision != nil {
 		return *x.IfRevision
@@ -1264,6 +1331,15 @@ type Command_Tick struct {
 	Tick *Tick `protobuf:"bytes,30,opt,name=tick,proto3,oneof"`
 }
 
+type Command_QuotaSet struct {
+	// From cluster version 6 on:
+	QuotaSet *kvpb.QuotaSetRequest `protobuf:"bytes,31,opt,name=quota_set,json=quotaSet,proto3,oneof"`
+}
+
+type Command_QuotaStep struct {
+	QuotaStep *QuotaStep `protobuf:"bytes,32,opt,name=quota_step,json=quotaStep,proto3,oneof"`
+}
+
 func (*Command_Put) isCommand_Op() {}
 
 func (*Command_DeleteRange) isCommand_Op() {}
@@ -1298,11 +1374,15 @@ func (*Command_BucketDelete) isCommand_Op() {}
 
 func (*Command_Tick) isCommand_Op() {}
 
+func (*Command_QuotaSet) isCommand_Op() {}
+
+func (*Command_QuotaStep) isCommand_Op() {}
+
 var File_libs_core_command_command_proto protoreflect.FileDescriptor
 
 const file_libs_core_command_command_proto_rawDesc = "" +
 	"\n" +
-	"\x1flibs/core/command/command.proto\x12\x11kvorum.command.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x1alibs/api/kvpb/bucket.proto\x1a\x16libs/api/kvpb/kv.proto\x1a\x1alibs/api/kvpb/limits.proto\x1a\x1clibs/api/kvpb/versions.proto\"j\n" +
+	"\x1flibs/core/command/command.proto\x12\x11kvorum.command.v1\x1a\x18libs/api/kvpb/auth.proto\x1a\x1alibs/api/kvpb/bucket.proto\x1a\x16libs/api/kvpb/kv.proto\x1a\x1alibs/api/kvpb/limits.proto\x1a\x19libs/api/kvpb/quota.proto\x1a\x1clibs/api/kvpb/versions.proto\"j\n" +
 	"\x06Expire\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\x03R\x05lease\x12\x18\n" +
 	"\agranted\x18\x02 \x01(\x04R\agranted\x120\n" +
@@ -1318,7 +1398,9 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"copy_bytes\x18\x02 \x01(\x03R\tcopyBytes\"G\n" +
 	"\x04Tick\x12%\n" +
 	"\x0eelapsed_millis\x18\x01 \x01(\x03R\relapsedMillis\x12\x18\n" +
-	"\arenewed\x18\x02 \x03(\x03R\arenewed\"\xe2\x01\n" +
+	"\arenewed\x18\x02 \x03(\x03R\arenewed\"@\n" +
+	"\tQuotaStep\x123\n" +
+	"\x06bucket\x18\x01 \x01(\v2\x1b.kvorum.v1.BucketSetRequestR\x06bucket\"\xe2\x01\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
@@ -1369,7 +1451,8 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\x06limits\x18- \x01(\v2\x11.kvorum.v1.LimitsR\x06limits\"W\n" +
 	"\bAuthRole\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
-	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"\x9f\t\n" +
+	"\vpermissions\x18\x02 \x03(\v2\x15.kvorum.v1.PermissionR\vpermissions\"\x99\n" +
+	"\n" +
 	"\aCommand\x12)\n" +
 	"\x03put\x18\x01 \x01(\v2\x15.kvorum.v1.PutRequestH\x00R\x03put\x12B\n" +
 	"\fdelete_range\x18\x02 \x01(\v2\x1d.kvorum.v1.DeleteRangeRequestH\x00R\vdeleteRange\x12)\n" +
@@ -1389,7 +1472,10 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"bucket_set\x18\x19 \x01(\v2\x1b.kvorum.v1.BucketSetRequestH\x00R\tbucketSet\x12B\n" +
 	"\fbucket_purge\x18\x1a \x01(\v2\x1d.kvorum.v1.BucketPurgeRequestH\x00R\vbucketPurge\x12E\n" +
 	"\rbucket_delete\x18\x1b \x01(\v2\x1e.kvorum.v1.BucketDeleteRequestH\x00R\fbucketDelete\x12-\n" +
-	"\x04tick\x18\x1e \x01(\v2\x17.kvorum.command.v1.TickH\x00R\x04tick\x12$\n" +
+	"\x04tick\x18\x1e \x01(\v2\x17.kvorum.command.v1.TickH\x00R\x04tick\x129\n" +
+	"\tquota_set\x18\x1f \x01(\v2\x1a.kvorum.v1.QuotaSetRequestH\x00R\bquotaSet\x12=\n" +
+	"\n" +
+	"quota_step\x18  \x01(\v2\x1c.kvorum.command.v1.QuotaStepH\x00R\tquotaStep\x12$\n" +
 	"\vif_revision\x18\n" +
 	" \x01(\x03H\x01R\n" +
 	"ifRevision\x88\x01\x01\x12\x15\n" +
@@ -1413,67 +1499,72 @@ func file_libs_core_command_command_proto_rawDescGZIP() []byte {
 	return file_libs_core_command_command_proto_rawDescData
 }
 
-var file_libs_core_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_libs_core_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_libs_core_command_command_proto_goTypes = []any{
 	(*Expire)(nil),                   // 0: kvorum.command.v1.Expire
 	(*ExpireKey)(nil),                // 1: kvorum.command.v1.ExpireKey
 	(*Sweep)(nil),                    // 2: kvorum.command.v1.Sweep
 	(*Tick)(nil),                     // 3: kvorum.command.v1.Tick
-	(*Member)(nil),                   // 4: kvorum.command.v1.Member
-	(*Roster)(nil),                   // 5: kvorum.command.v1.Roster
-	(*Raise)(nil),                    // 6: kvorum.command.v1.Raise
-	(*Change)(nil),                   // 7: kvorum.command.v1.Change
-	(*AuthSettings)(nil),             // 8: kvorum.command.v1.AuthSettings
-	(*AuthUser)(nil),                 // 9: kvorum.command.v1.AuthUser
-	(*AuthRole)(nil),                 // 10: kvorum.command.v1.AuthRole
-	(*Command)(nil),                  // 11: kvorum.command.v1.Command
-	(*kvpb.Limits)(nil),              // 12: kvorum.v1.Limits
-	(*kvpb.Permission)(nil),          // 13: kvorum.v1.Permission
-	(*kvpb.PutRequest)(nil),          // 14: kvorum.v1.PutRequest
-	(*kvpb.DeleteRangeRequest)(nil),  // 15: kvorum.v1.DeleteRangeRequest
-	(*kvpb.TxnRequest)(nil),          // 16: kvorum.v1.TxnRequest
-	(*kvpb.CompactRequest)(nil),      // 17: kvorum.v1.CompactRequest
-	(*kvpb.LeaseGrantRequest)(nil),   // 18: kvorum.v1.LeaseGrantRequest
-	(*kvpb.LeaseRevokeRequest)(nil),  // 19: kvorum.v1.LeaseRevokeRequest
-	(*kvpb.AuthChangeRequest)(nil),   // 20: kvorum.v1.AuthChangeRequest
-	(*kvpb.RetainRequest)(nil),       // 21: kvorum.v1.RetainRequest
-	(*kvpb.PurgeRequest)(nil),        // 22: kvorum.v1.PurgeRequest
-	(*kvpb.BucketWriteRequest)(nil),  // 23: kvorum.v1.BucketWriteRequest
-	(*kvpb.BucketSetRequest)(nil),    // 24: kvorum.v1.BucketSetRequest
-	(*kvpb.BucketPurgeRequest)(nil),  // 25: kvorum.v1.BucketPurgeRequest
-	(*kvpb.BucketDeleteRequest)(nil), // 26: kvorum.v1.BucketDeleteRequest
+	(*QuotaStep)(nil),                // 4: kvorum.command.v1.QuotaStep
+	(*Member)(nil),                   // 5: kvorum.command.v1.Member
+	(*Roster)(nil),                   // 6: kvorum.command.v1.Roster
+	(*Raise)(nil),                    // 7: kvorum.command.v1.Raise
+	(*Change)(nil),                   // 8: kvorum.command.v1.Change
+	(*AuthSettings)(nil),             // 9: kvorum.command.v1.AuthSettings
+	(*AuthUser)(nil),                 // 10: kvorum.command.v1.AuthUser
+	(*AuthRole)(nil),                 // 11: kvorum.command.v1.AuthRole
+	(*Command)(nil),                  // 12: kvorum.command.v1.Command
+	(*kvpb.BucketSetRequest)(nil),    // 13: kvorum.v1.BucketSetRequest
+	(*kvpb.Limits)(nil),              // 14: kvorum.v1.Limits
+	(*kvpb.Permission)(nil),          // 15: kvorum.v1.Permission
+	(*kvpb.PutRequest)(nil),          // 16: kvorum.v1.PutRequest
+	(*kvpb.DeleteRangeRequest)(nil),  // 17: kvorum.v1.DeleteRangeRequest
+	(*kvpb.TxnRequest)(nil),          // 18: kvorum.v1.TxnRequest
+	(*kvpb.CompactRequest)(nil),      // 19: kvorum.v1.CompactRequest
+	(*kvpb.LeaseGrantRequest)(nil),   // 20: kvorum.v1.LeaseGrantRequest
+	(*kvpb.LeaseRevokeRequest)(nil),  // 21: kvorum.v1.LeaseRevokeRequest
+	(*kvpb.AuthChangeRequest)(nil),   // 22: kvorum.v1.AuthChangeRequest
+	(*kvpb.RetainRequest)(nil),       // 23: kvorum.v1.RetainRequest
+	(*kvpb.PurgeRequest)(nil),        // 24: kvorum.v1.PurgeRequest
+	(*kvpb.BucketWriteRequest)(nil),  // 25: kvorum.v1.BucketWriteRequest
+	(*kvpb.BucketPurgeRequest)(nil),  // 26: kvorum.v1.BucketPurgeRequest
+	(*kvpb.BucketDeleteRequest)(nil), // 27: kvorum.v1.BucketDeleteRequest
+	(*kvpb.QuotaSetRequest)(nil),     // 28: kvorum.v1.QuotaSetRequest
 }
 var file_libs_core_command_command_proto_depIdxs = []int32{
 	1,  // 0: kvorum.command.v1.Expire.keys:type_name -> kvorum.command.v1.ExpireKey
-	4,  // 1: kvorum.command.v1.Roster.members:type_name -> kvorum.command.v1.Member
-	5,  // 2: kvorum.command.v1.Change.found:type_name -> kvorum.command.v1.Roster
-	4,  // 3: kvorum.command.v1.Change.add:type_name -> kvorum.command.v1.Member
-	4,  // 4: kvorum.command.v1.Change.update:type_name -> kvorum.command.v1.Member
-	6,  // 5: kvorum.command.v1.Change.raise:type_name -> kvorum.command.v1.Raise
-	12, // 6: kvorum.command.v1.AuthUser.limits:type_name -> kvorum.v1.Limits
-	13, // 7: kvorum.command.v1.AuthRole.permissions:type_name -> kvorum.v1.Permission
-	14, // 8: kvorum.command.v1.Command.put:type_name -> kvorum.v1.PutRequest
-	15, // 9: kvorum.command.v1.Command.delete_range:type_name -> kvorum.v1.DeleteRangeRequest
-	16, // 10: kvorum.command.v1.Command.txn:type_name -> kvorum.v1.TxnRequest
-	17, // 11: kvorum.command.v1.Command.compact:type_name -> kvorum.v1.CompactRequest
-	18, // 12: kvorum.command.v1.Command.lease_grant:type_name -> kvorum.v1.LeaseGrantRequest
-	19, // 13: kvorum.command.v1.Command.lease_revoke:type_name -> kvorum.v1.LeaseRevokeRequest
-	0,  // 14: kvorum.command.v1.Command.expire:type_name -> kvorum.command.v1.Expire
-	7,  // 15: kvorum.command.v1.Command.change:type_name -> kvorum.command.v1.Change
-	20, // 16: kvorum.command.v1.Command.auth:type_name -> kvorum.v1.AuthChangeRequest
-	21, // 17: kvorum.command.v1.Command.retain:type_name -> kvorum.v1.RetainRequest
-	22, // 18: kvorum.command.v1.Command.purge:type_name -> kvorum.v1.PurgeRequest
-	2,  // 19: kvorum.command.v1.Command.sweep:type_name -> kvorum.command.v1.Sweep
-	23, // 20: kvorum.command.v1.Command.bucket_write:type_name -> kvorum.v1.BucketWriteRequest
-	24, // 21: kvorum.command.v1.Command.bucket_set:type_name -> kvorum.v1.BucketSetRequest
-	25, // 22: kvorum.command.v1.Command.bucket_purge:type_name -> kvorum.v1.BucketPurgeRequest
-	26, // 23: kvorum.command.v1.Command.bucket_delete:type_name -> kvorum.v1.BucketDeleteRequest
-	3,  // 24: kvorum.command.v1.Command.tick:type_name -> kvorum.command.v1.Tick
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	13, // 1: kvorum.command.v1.QuotaStep.bucket:type_name -> kvorum.v1.BucketSetRequest
+	5,  // 2: kvorum.command.v1.Roster.members:type_name -> kvorum.command.v1.Member
+	6,  // 3: kvorum.command.v1.Change.found:type_name -> kvorum.command.v1.Roster
+	5,  // 4: kvorum.command.v1.Change.add:type_name -> kvorum.command.v1.Member
+	5,  // 5: kvorum.command.v1.Change.update:type_name -> kvorum.command.v1.Member
+	7,  // 6: kvorum.command.v1.Change.raise:type_name -> kvorum.command.v1.Raise
+	14, // 7: kvorum.command.v1.AuthUser.limits:type_name -> kvorum.v1.Limits
+	15, // 8: kvorum.command.v1.AuthRole.permissions:type_name -> kvorum.v1.Permission
+	16, // 9: kvorum.command.v1.Command.put:type_name -> kvorum.v1.PutRequest
+	17, // 10: kvorum.command.v1.Command.delete_range:type_name -> kvorum.v1.DeleteRangeRequest
+	18, // 11: kvorum.command.v1.Command.txn:type_name -> kvorum.v1.TxnRequest
+	19, // 12: kvorum.command.v1.Command.compact:type_name -> kvorum.v1.CompactRequest
+	20, // 13: kvorum.command.v1.Command.lease_grant:type_name -> kvorum.v1.LeaseGrantRequest
+	21, // 14: kvorum.command.v1.Command.lease_revoke:type_name -> kvorum.v1.LeaseRevokeRequest
+	0,  // 15: kvorum.command.v1.Command.expire:type_name -> kvorum.command.v1.Expire
+	8,  // 16: kvorum.command.v1.Command.change:type_name -> kvorum.command.v1.Change
+	22, // 17: kvorum.command.v1.Command.auth:type_name -> kvorum.v1.AuthChangeRequest
+	23, // 18: kvorum.command.v1.Command.retain:type_name -> kvorum.v1.RetainRequest
+	24, // 19: kvorum.command.v1.Command.purge:type_name -> kvorum.v1.PurgeRequest
+	2,  // 20: kvorum.command.v1.Command.sweep:type_name -> kvorum.command.v1.Sweep
+	25, // 21: kvorum.command.v1.Command.bucket_write:type_name -> kvorum.v1.BucketWriteRequest
+	13, // 22: kvorum.command.v1.Command.bucket_set:type_name -> kvorum.v1.BucketSetRequest
+	26, // 23: kvorum.command.v1.Command.bucket_purge:type_name -> kvorum.v1.BucketPurgeRequest
+	27, // 24: kvorum.command.v1.Command.bucket_delete:type_name -> kvorum.v1.BucketDeleteRequest
+	3,  // 25: kvorum.command.v1.Command.tick:type_name -> kvorum.command.v1.Tick
+	28, // 26: kvorum.command.v1.Command.quota_set:type_name -> kvorum.v1.QuotaSetRequest
+	4,  // 27: kvorum.command.v1.Command.quota_step:type_name -> kvorum.command.v1.QuotaStep
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_libs_core_command_command_proto_init() }
@@ -1481,7 +1572,7 @@ func file_libs_core_command_command_proto_init() {
 	if File_libs_core_command_command_proto != nil {
 		return
 	}
-	file_libs_core_command_command_proto_msgTypes[7].OneofWrappers = []any{
+	file_libs_core_command_command_proto_msgTypes[8].OneofWrappers = []any{
 		(*Change_Found)(nil),
 		(*Change_Add)(nil),
 		(*Change_Promote)(nil),
@@ -1491,7 +1582,7 @@ func file_libs_core_command_command_proto_init() {
 		(*Change_RaiseAlarm)(nil),
 		(*Change_ClearAlarm)(nil),
 	}
-	file_libs_core_command_command_proto_msgTypes[11].OneofWrappers = []any{
+	file_libs_core_command_command_proto_msgTypes[12].OneofWrappers = []any{
 		(*Command_Put)(nil),
 		(*Command_DeleteRange)(nil),
 		(*Command_Txn)(nil),
@@ -1509,6 +1600,8 @@ func file_libs_core_command_command_proto_init() {
 		(*Command_BucketPurge)(nil),
 		(*Command_BucketDelete)(nil),
 		(*Command_Tick)(nil),
+		(*Command_QuotaSet)(nil),
+		(*Command_QuotaStep)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1516,7 +1609,7 @@ func file_libs_core_command_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_libs_core_command_command_proto_rawDesc), len(file_libs_core_command_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

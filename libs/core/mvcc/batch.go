@@ -198,6 +198,9 @@ func (b *batch) fail(res *Result, e *api.Error) {
 
 func (b *batch) execute(c *command.Command, res *Result) error {
 	resp, err := b.run(c)
+	if err == nil && len(b.changes) > 0 {
+		err = b.m.features.admit()
+	}
 	if err != nil {
 		return err
 	}

@@ -39,10 +39,12 @@ func TestEveryCommandHasItsParts(t *testing.T) {
 		`bucket_write { key: "/b/x" }`,
 		`bucket_purge { bucket: "b" }`,
 		`bucket_delete { bucket: "b" }`,
+		`quota_set { prefix: "q" max_keys: 1 }`,
+		`quota_step {}`,
 	} {
 		c := parse(t, text, &command.Command{})
 		name := c.ProtoReflect().WhichOneof(op).Name()
-		if seen[name] = true; !slices.Contains([]protoreflect.Name{"expire", "sweep", "tick"}, name) { // only nodes propose these
+		if seen[name] = true; !slices.Contains([]protoreflect.Name{"expire", "sweep", "tick", "quota_step"}, name) { // only nodes propose these
 			c.MsgId, c.RequestHash = string(name), []byte("hash")
 		}
 		first := *f.applyTimed(proto.CloneOf(c))

@@ -37,8 +37,8 @@
 //
 // # Features
 //
-// This package has keys, revisions, transactions, leases, users and the roster. Retention rules and
-// buckets are features, each in an internal package; package feature has the contract, and features.go
+// This package has keys, revisions, transactions, leases, users and the roster. Retention rules,
+// buckets and quotas are features, each in an internal package; package feature has the contract, and features.go
 // the list. Package journal records commands for continuous backups, package save writes backups, and
 // package restore checks them.
 //

@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/buckets"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/journal"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/quotas"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -25,6 +26,11 @@ var allFeatures = []struct {
 	{buckets.Feature, func(m *Machine, view store.View) (_ feature.Applier, err error) {
 		m.features.buckets, err = buckets.Open(view, m.features.store, m.features.retention, m.limits.purgeKeys)
 		return m.features.buckets, err
+	}},
+	{quotas.Feature, func(m *Machine, view store.View) (_ feature.Applier, err error) {
+		m.features.quotas, err = quotas.Open(view, m.features.store, m.features.retention, m.limits.retention.StepRows)
+		m.features.buckets.SetQuota = m.features.quotas.SetBucket
+		return m.features.quotas, err
 	}},
 }
 
@@ -69,10 +75,12 @@ type features struct {
 	appliers  []feature.Applier // of allFeatures
 	loaders   []feature.Applier // of backupParts
 	observers []feature.Observer
+	guards    []feature.Guard
 
 	// Those that have snapshots for Published:
 	retention *retention.Applier
 	buckets   *buckets.Applier
+	quotas    *quotas.Applier
 }
 
 func (m *Machine) openFeatures(view store.View) (err error) {
@@ -89,6 +97,9 @@ func (m *Machine) openFeatures(view store.View) (err error) {
 		if o, ok := a.(feature.Observer); ok {
 			f.observers = append(f.observers, o)
 		}
+		if g, ok := a.(feature.Guard); ok {
+			f.guards = append(f.guards, g)
+		}
 	}
 	f.journal.Store = f.store
 	f.journal.Last, err = journal.Last(view)
@@ -100,6 +111,16 @@ func (f *features) apply(c *command.Command) (proto.Message, error) {
 		return f.appliers[i].Apply(c)
 	}
 	return nil, errNoCommand
+}
+
+// admit lets the guards refuse the current command.
+func (f *features) admit() error {
+	for _, g := range f.guards {
+		if err := g.Admit(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (f *features) endCommand(b *batch) (err error) {

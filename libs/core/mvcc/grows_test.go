@@ -19,6 +19,7 @@ func TestGrowthOfEveryCommand(t *testing.T) {
 		`delete_range {}`: false, `txn { success { delete_range {} } }`: false, `compact {}`: false, `lease_revoke {}`: false,
 		`expire {}`: false, `change {}`: false, `auth {}`: false, `retain {}`: false, `purge {}`: false, `sweep {}`: false,
 		`bucket_set { update: true }`: false, `bucket_purge {}`: false, `bucket_delete {}`: false,
+		`quota_set { max_keys: 1 }`: false, `quota_step {}`: false,
 	} {
 		c := &command.Command{}
 		if err := prototext.Unmarshal([]byte(text), c); err != nil {

@@ -27,6 +27,7 @@ import (
 //	'p', 'v'                                         retention rules and their rows: package retained
 //	'J' | number 8, or nothing                       package journal
 //	'b' | name                                       package buckets
+//	'q', 'Q'                                         package quotas
 //	'm'                                              meta
 //
 // Everything that a command writes has the command's TS, a record that several

@@ -31,7 +31,7 @@ func newLoader(st store.State, sorted Sorted, l limits) (*Loader, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.live = nil // loaded keys are not reported as changes
+	m.live, m.counts = nil, nil // loaded keys are not reported as changes
 	loader := &Loader{target: &loadTarget{st: s, m: m}}
 	loader.restore = restore.New(loader.target, restoreRules)
 	return loader, nil

@@ -34,8 +34,9 @@ type Machine struct {
 	digest    digest
 	hot       *hot
 	revisions revisionCache
-	trimmed   int64 // there are no change records below this revision
-	failed    error // why nothing can be applied any more
+	counts    *countCache // nil while a backup is loaded
+	trimmed   int64       // there are no change records below this revision
+	failed    error       // why nothing can be applied any more
 	published atomic.Pointer[Published]
 }
 
@@ -66,7 +67,7 @@ type Result struct {
 	// Response is a *kvpb.PutResponse, *kvpb.DeleteRangeResponse,
 	// *kvpb.TxnResponse, *kvpb.CompactResponse, *kvpb.LeaseGrantResponse, for a
 	// revocation and an expiry *kvpb.LeaseRevokeResponse, *kvpb.AuthChangeResponse, for a
-	// rule and a sweep *kvpb.RetentionResponse, *kvpb.PurgeResponse, a response of bucket.proto or, for
+	// rule and a sweep *kvpb.RetentionResponse, *kvpb.PurgeResponse, *kvpb.QuotaResponse, a response of bucket.proto or, for
 	// a change of members, *command.Roster.
 	Response proto.Message
 	// Err: the command changed nothing. Of its fields Revision is always set.
@@ -123,7 +124,7 @@ func open(st store.State, index uint64, l limits) (*Machine, error) {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	m.judge = auth.NewView(m.auth)
-	m.live = livekeys.New(store.EndOf(index), l.live)
+	m.live, m.counts = livekeys.New(store.EndOf(index), l.live), &countCache{}
 	m.publish()
 	return m, nil
 }
@@ -265,7 +266,7 @@ func (m *Machine) publish() {
 		Time: m.meta.time, TimedSince: m.meta.timedSince, ElapsedMillis: m.elapsed, Renewals: m.renewals,
 		DiscardTS: discard, compactedTS: m.meta.compactedTS, rules: rules, buckets: m.features.buckets.Set(),
 		Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.show(), queues: m.queues.show(),
-		journaled: m.features.journal.Last, owned: m.owners.publish(),
+		journaled: m.features.journal.Last, quotas: m.features.quotas.List(), owned: m.owners.publish(),
 	})
 }
 

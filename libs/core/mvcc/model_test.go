@@ -29,7 +29,9 @@ type model struct {
 	users      *auth.State
 	history    map[string][]modelVersion // of each key, oldest first
 	rules      map[ruleName]*modelRule
-	now        int64 // the time, since the first one that this cluster had
+	quotas     map[ruleName]modelQuota
+	entryOf    map[int64]uint64 // by revision
+	now        int64            // the time, since the first one that this cluster had
 	since      int64
 	restored   int64 // the revision with which a restored cluster began
 	elapsed    int64
@@ -55,6 +57,7 @@ func newModel(ids, leaseKeys int) *model {
 	return &model{
 		states: []state{{}, {}}, events: make([][]*kvpb.Event, 2), ids: ids, leases: map[int64]modelLease{}, leaseKeys: leaseKeys,
 		elapsedAt: map[int64]int64{}, roster: &command.Roster{}, users: auth.NewState(), history: map[string][]modelVersion{}, rules: map[ruleName]*modelRule{},
+		quotas: map[ruleName]modelQuota{}, entryOf: map[int64]uint64{},
 	}
 }
 
@@ -63,7 +66,7 @@ func (m *model) clone() *model {
 	c := *m
 	c.states, c.events, c.window = slices.Clip(m.states), slices.Clip(m.events), slices.Clip(m.window)
 	c.leases, c.history, c.rules = maps.Clone(m.leases), maps.Clone(m.history), maps.Clone(m.rules)
-	c.elapsedAt = maps.Clone(m.elapsedAt)
+	c.elapsedAt, c.quotas, c.entryOf = maps.Clone(m.elapsedAt), maps.Clone(m.quotas), maps.Clone(m.entryOf)
 	for name, r := range c.rules {
 		rule := *r
 		rule.lists, c.rules[name] = maps.Clone(r.lists), &rule
@@ -104,7 +107,8 @@ func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Resu
 	var res Result
 	if resp, err := t.command(c); err != nil {
 		res.Err = err
-	} else {
+	} else if res.Err = t.admit(); res.Err == nil {
+		t.account(c)
 		if res.Response = resp; len(t.events) > 0 {
 			t.events[len(t.events)-1].Last = true
 			m.states, m.events = append(m.states, t.now), append(m.events, t.events)
@@ -166,7 +170,9 @@ func (t *modelTxn) command(c *command.Command) (proto.Message, *api.Error) {
 		return &kvpb.AuthChangeResponse{Enabled: t.m.users.Settings.Enabled, AuthRevision: t.m.users.Settings.Revision}, refusal(err)
 	case *command.Command_Retain:
 		return nil, t.retain(op.Retain)
-	case *command.Command_Sweep:
+	case *command.Command_QuotaSet:
+		return nil, t.m.setQuota(ruleName{prefix: string(op.QuotaSet.Prefix)}, op.QuotaSet)
+	case *command.Command_Sweep, *command.Command_QuotaStep:
 		return nil, nil
 	case *command.Command_Purge:
 		t.purge(op.Purge)

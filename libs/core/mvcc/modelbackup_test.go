@@ -172,6 +172,10 @@ func (m *model) restore(to modelReader, bump int64) {
 		to.fatalf("the restored leases are %v, want %v", leases, m.leases)
 	}
 	m.leases, m.elapsed, m.elapsedAt = leases, 0, map[int64]int64{}
+	for name, q := range m.quotas {
+		q.history = nil
+		m.quotas[name] = q
+	}
 	for _, r := range m.rules {
 		for key, l := range r.lists { // sweeps that were under way may have got less far
 			r.lists[key] = modelList{gone: l.purged, purged: l.purged, expired: max(l.expired, l.gone)}

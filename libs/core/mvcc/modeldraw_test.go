@@ -45,6 +45,8 @@ var commandKinds = map[protoreflect.Name]commandKind{
 	"bucket_set":    {8, roster.Version4, (*generator).bucketSet},
 	"bucket_purge":  {3, roster.Version4, (*generator).bucketPurge},
 	"bucket_delete": {1, roster.Version4, (*generator).bucketDelete},
+	"quota_set":     {8, roster.Version6, (*generator).quotaSet},
+	"quota_step":    {3, roster.Version6, func(*generator) *command.Command { return quotaStep() }},
 }
 
 func commandOp() protoreflect.OneofDescriptor {
@@ -224,6 +226,9 @@ func (g *generator) bucketSet() *command.Command {
 		History: oneOf[int64](g, 1, 2, 5, 9), TtlMillis: g.someMillis(), AllowTtl: g.chance(80),
 		ExpiryMarkerMillis: g.someMillis(), MarkerMillis: g.someMillis(), MaxValueBytes: oneOf[int64](g, 0, 0, 0, 15),
 	}}
+	if g.model.roster.Version >= roster.Version6 && g.chance(30) {
+		r.Settings.MaxBytes = g.someMaxBytes()
+	}
 	b := g.model.rules[bucketRule(r.Name)]
 	if r.Update = g.chance(90) == (b != nil); b != nil && g.chance(60) {
 		r.Settings.TtlMillis = b.bucket.Settings.TtlMillis

@@ -42,6 +42,7 @@ func (r modelReader) observe() {
 		}
 		return nil
 	}))
+	r.observeQuotas()
 	if settled && r.p.DiscardTS != r.p.compactedTS {
 		r.fatalf("no sweep is due, but compaction to %d is held back at %d", r.p.compactedTS, r.p.DiscardTS)
 	}

@@ -194,6 +194,8 @@ func (r *modelRun) sweep() {
 	for range 5000 {
 		if c := r.nextSweep(); c != nil {
 			r.entry(c)
+		} else if c := r.leader.m.Published().QuotaStep(); c != nil {
+			r.entry(c)
 		} else if step := r.leader.m.Published().DeletionStep(); step != nil {
 			r.entry(&command.Command{Op: &command.Command_BucketDelete{BucketDelete: step}})
 		} else {
@@ -241,7 +243,7 @@ func (r *modelRun) apply(step *modelStep, n int, draw func() *command.Command) {
 		if c.GetSweep() != nil && r.space.Low {
 			c = r.nextSweep()
 		}
-		if c == nil || c.BucketRequest() != nil && sweeping || r.unpredictable(c) || !fits(r.t, before, c, r.space) {
+		if c == nil || c.BucketRequest() != nil && sweeping || r.unpredictable(c) || m.usageUnknown(c) || !fits(r.t, before, c, r.space) {
 			continue
 		}
 		sweeping = sweeping || c.GetSweep() != nil || c.GetBucketSet() != nil

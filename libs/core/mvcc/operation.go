@@ -75,7 +75,7 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, owned bool) (*kv
 	b.keepTTL(r.Key, &prev, &rec)
 	v := b.versions.one()
 	v.key, v.ts, v.rec, v.adds = r.Key, b.src.ts, b.records.one(), adds
-	*v.rec = rec
+	*v.rec, v.replaced = rec, prev.size
 	v.rec.stamp, v.rec.owned = b.stamp, prev.owned || owned && !exists
 	b.write(v, prev.chunks())
 	resp.Revision, resp.Kv = b.currentRevision(), &one.kv
@@ -167,6 +167,7 @@ func (b *batch) remove(key []byte, prev *record, expired bool) error {
 func (b *batch) delete(key []byte, prev *record, expired bool) *version {
 	v := b.versions.one()
 	v.key, v.ts, v.deleted, v.expired, v.ended, v.adds, v.rec = key, b.src.ts, true, expired, prev.create, -1, b.deletedRecord()
+	v.replaced = prev.size
 	b.write(v, prev.chunks())
 	return v
 }
@@ -250,5 +251,5 @@ func (b *batch) compact(r *kvpb.CompactRequest) (*kvpb.CompactResponse, error) {
 	}
 	b.meta.compacted, b.meta.compactedTS = r.Revision, ts
 	b.m.digest.compacted(r.Revision)
-	return &kvpb.CompactResponse{Revision: b.meta.revision, Compacted: r.Revision}, nil
+	return &kvpb.CompactResponse{Revision: b.meta.revision, Compacted: r.Revision}, b.m.features.quotas.Compact(ts.Index())
 }

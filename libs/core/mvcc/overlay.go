@@ -17,6 +17,7 @@ type version struct {
 	purged    bool     // deleted by a purge of the NATS KeyValue API
 	forgotten bool     // hot has forgotten the key, or gets a range tombstone
 	adds      int8     // by how many it changes the number of live keys
+	replaced  uint32   // the size of the value before it
 	ended     int64    // the create revision of what was deleted
 	rec       *record  // with its whole value, even a chunked one; of a deletion, only the stamp
 	older     *version // made by an earlier command of the batch

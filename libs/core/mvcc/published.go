@@ -56,6 +56,7 @@ type Published struct {
 
 	rules       *retained.Rules
 	buckets     buckets.Set
+	quotas      []*kvpb.Quota
 	compactedTS store.TS // of the compacted revision
 }
 
@@ -83,7 +84,9 @@ func (p *Published) open() (*Published, store.View, error) {
 // the end, if there was no error. view is p's own, for looking up the revision.
 func (p *Published) source(view store.View, revision int64) (src *source, done func(), err error) {
 	if revision == 0 || revision == p.Revision {
-		return p.current(view), func() {}, nil
+		src = p.current(view)
+		src.counts, src.revision = p.m.counts, p.Revision
+		return src, func() {}, nil
 	}
 	if err := readable(revision, p.Revision, p.Compacted); err != nil {
 		return nil, nil, err
@@ -96,7 +99,9 @@ func (p *Published) source(view store.View, revision int64) (src *source, done f
 	if err != nil {
 		return nil, nil, err
 	}
-	return p.earlier(old, ts), old.Close, nil
+	src = p.earlier(old, ts)
+	src.counts, src.revision = p.m.counts, revision
+	return src, old.Close, nil
 }
 
 // readAt opens the state as of a revision's TS, which a compaction newer than p

@@ -66,7 +66,7 @@ func (p *page) countRest(descend bool) error {
 	default:
 		key = append(p.last, 0)
 	}
-	n, err := p.src.count(key, end)
+	n, err := p.src.countRest(key, end)
 	p.resp.Count += n
 	return err
 }

@@ -73,6 +73,7 @@ const (
 	outcomeBucketWrite
 	outcomeBucket
 	outcomeBucketPurge
+	outcomeQuota
 )
 
 // responses has the type of response for each outcome but outcomeError.
@@ -81,6 +82,7 @@ var responses = [...]proto.Message{
 	outcomeCompact: &kvpb.CompactResponse{}, outcomeGrant: &kvpb.LeaseGrantResponse{}, outcomeRevoke: &kvpb.LeaseRevokeResponse{},
 	outcomeAuth: &kvpb.AuthChangeResponse{}, outcomeRetain: &kvpb.RetentionResponse{}, outcomePurge: &kvpb.PurgeResponse{},
 	outcomeBucketWrite: &kvpb.BucketWriteResponse{}, outcomeBucket: &kvpb.BucketResponse{}, outcomeBucketPurge: &kvpb.BucketPurgeResponse{},
+	outcomeQuota: &kvpb.QuotaResponse{},
 }
 
 const (

@@ -28,6 +28,9 @@ type source struct {
 	live   *livekeys.Index   // nil: ranges are scanned in the store
 	viewTS store.TS          // of view, for live
 	later  []livekeys.Change // where segments are newer than view: the changes in between
+
+	counts   *countCache // nil: the rest of a list is counted for each page
+	revision int64       // of view, for counts
 }
 
 // Budget is asked by a read now and then whether it may go on, and before it keeps

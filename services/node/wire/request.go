@@ -125,7 +125,7 @@ func (r *Request) complete(m *nats.Msg, h headers) (err error) {
 	case *kvpb.Batch:
 		return checkBatch(ask)
 	case *kvpb.LeaseInfoRequest, *kvpb.MoveLeaderRequest, *kvpb.DefragmentRequest, *kvpb.StatusRequest, *kvpb.MemberListRequest,
-		*kvpb.AuthStatusRequest, *kvpb.AuthListRequest, *kvpb.RetentionListRequest:
+		*kvpb.AuthStatusRequest, *kvpb.AuthListRequest, *kvpb.RetentionListRequest, *kvpb.QuotaListRequest:
 		return nil
 	case *kvpb.BucketGetRequest, *kvpb.BucketEntriesRequest, *kvpb.BucketInfoRequest, *kvpb.BucketListRequest:
 		if e := bucket.Check(ask); e != nil {

@@ -21,7 +21,7 @@ func groups() []group {
 		{"Watch and undo changes", []*command{watchCommand(), historyCommand(), logCommand(), diffCommand(), noted(revertCommand()), retainCommand()}},
 		{"Manage configuration", []*command{noted(applyCommand()), dumpCommand(), syncCommand(), execCommand()}},
 		{"Coordinate processes", []*command{noted(leaseCommand()), noted(lockCommand()), noted(electCommand()), noted(registerCommand())}},
-		{"Operate a cluster", []*command{statusCommand(), topCommand(), clientsCommand(), memberCommand(), moveLeaderCommand(), compactCommand(), defragCommand(), natsConfigCommand()}},
+		{"Operate a cluster", []*command{statusCommand(), topCommand(), clientsCommand(), memberCommand(), quotaCommand(), moveLeaderCommand(), compactCommand(), defragCommand(), natsConfigCommand()}},
 		{"Back up and migrate", []*command{snapshotCommand(), importCommand(), exportCommand()}},
 		{"Control access", []*command{authCommand(), userCommand(), roleCommand(), certCommand()}},
 		{"Develop locally", []*command{devCommand(), completionCommand(), versionCommand()}},

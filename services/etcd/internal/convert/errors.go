@@ -77,6 +77,9 @@ func Error(ctx context.Context, err error) error {
 	if known, ok := kindErrors[e.Kind]; ok {
 		return known
 	}
+	if e.Kind == api.KindQuotaExceeded { // not ErrGRPCNoSpace, which clients take for an alarm of the whole cluster
+		return status.Error(codes.ResourceExhausted, "kvorum: "+e.Error())
+	}
 	if code, ok := kindCodes[e.Kind]; ok {
 		return status.Error(code, "kvorum: "+e.Message)
 	}

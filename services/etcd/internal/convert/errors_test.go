@@ -54,6 +54,7 @@ var golden = map[api.Kind]string{
 	api.KindRootWithoutRole:  "FailedPrecondition etcdserver: root user does not have root role",
 	api.KindRootIsNeeded:     "InvalidArgument etcdserver: invalid auth management",
 	api.KindBucketExists:     "Unknown kvorum: bucket_exists: why",
+	api.KindQuotaExceeded:    "ResourceExhausted kvorum: quota_exceeded: why",
 }
 
 func text(err error) string {

@@ -23,6 +23,7 @@ type Record struct {
 	TargetRole string     `json:"target_role,omitempty"`
 	Member     *Member    `json:"member,omitempty"`
 	Retention  *Retention `json:"retention,omitempty"`
+	Quota      *Quota     `json:"quota,omitempty"`
 	Subject    string     `json:"subject,omitempty"`
 	AtRevision int64      `json:"at_revision,omitempty"`
 
@@ -53,6 +54,14 @@ type Retention struct {
 	Prefix   string `json:"prefix"`
 	Versions int64  `json:"versions"`
 	For      string `json:"for,omitempty"`
+}
+
+// Quota is the quota that a request sets, or without limits removes.
+type Quota struct {
+	Prefix          string `json:"prefix"`
+	MaxBytes        int64  `json:"max_bytes,omitempty"`
+	MaxKeys         int64  `json:"max_keys,omitempty"`
+	MaxHistoryBytes int64  `json:"max_history_bytes,omitempty"`
 }
 
 // Outcome says whether a request took effect.
@@ -91,6 +100,9 @@ func (r *Record) size() int {
 	n := len(r.User) + len(r.TargetUser) + len(r.TargetRole) + len(r.Subject)
 	if m := r.Member; m != nil {
 		n += len(m.Name) + len(m.PeerAddress) + len(m.RouteAddress) + len(m.ClientAddress)
+	}
+	if r.Quota != nil {
+		n += len(r.Quota.Prefix)
 	}
 	if r.Retention != nil {
 		n += len(r.Retention.Prefix)

@@ -96,6 +96,8 @@ func (r *Record) addTarget(ask proto.Message) {
 		if ask.ForMillis != 0 {
 			r.Retention.For = (time.Duration(ask.ForMillis) * time.Millisecond).String()
 		}
+	case *kvpb.QuotaSetRequest:
+		r.Quota = &Quota{keyText(ask.Prefix), ask.MaxBytes, ask.MaxKeys, ask.MaxHistoryBytes}
 	case *kvpb.PurgeRequest:
 		r.Writes = []string{keyRange(auth.Need{Key: ask.Key, End: ask.RangeEnd})}
 	case *kvpb.BucketWriteRequest:

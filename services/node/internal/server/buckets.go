@@ -15,6 +15,10 @@ func (s *Server) changeBucket(r *request) {
 		r.Fail(err)
 		return
 	}
+	if r.Parsed.Command.GetBucketSet().GetSettings().GetMaxBytes() != 0 {
+		s.changeQuota(r)
+		return
+	}
 	if ask, ok := r.Parsed.Ask.(*kvpb.BucketWriteRequest); ok && ask.Operation != kvpb.BucketWriteRequest_PUT {
 		if _, full := s.Maintenance.Space.Admit(anyPut, 0, nil); full != nil {
 			s.Raft.Read(deleteWhileFull{r, s, ask.Key, full}, r.deadline)

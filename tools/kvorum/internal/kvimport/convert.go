@@ -22,12 +22,16 @@ func (s *Source) settings(warn func(string)) (*kvpb.BucketSettings, error) {
 	if from.Mirror != nil {
 		return nil, fmt.Errorf("the bucket is a mirror: import it from its origin, the stream %q", from.Mirror.Name)
 	}
+	maxBytes := from.MaxBytes
+	if from.Discard != jetstream.DiscardNew { // a quota refuses writes, and never removes entries
+		maxBytes = -1
+	}
 	var dropped []string
 	for _, setting := range []struct {
 		name string
 		set  bool
 	}{
-		{"max_bytes", from.MaxBytes > 0}, {"max_msgs", from.MaxMsgs > 0}, {"sources", len(from.Sources) > 0},
+		{"max_bytes with discard old", from.MaxBytes > 0 && maxBytes < 0}, {"max_msgs", from.MaxMsgs > 0}, {"sources", len(from.Sources) > 0},
 		{"republish", from.RePublish != nil}, {"subject_transform", from.SubjectTransform != nil},
 		{"sealed", from.Sealed}, {"deny_purge", from.DenyPurge},
 	} {
@@ -40,7 +44,7 @@ func (s *Source) settings(warn func(string)) (*kvpb.BucketSettings, error) {
 	}
 	config, err := json.Marshal(jsapi.StreamConfig{
 		Name: from.Name, Subjects: jsapi.Subjects(s.bucket, from.Subjects), Description: from.Description, Metadata: from.Metadata,
-		History: from.MaxMsgsPerSubject, MaxAge: from.MaxAge, MaxMsgSize: from.MaxMsgSize, MarkerTTL: from.SubjectDeleteMarkerTTL,
+		History: from.MaxMsgsPerSubject, MaxAge: from.MaxAge, MaxBytes: maxBytes, MaxMsgSize: from.MaxMsgSize, MarkerTTL: from.SubjectDeleteMarkerTTL,
 		AllowMsgTTL: from.AllowMsgTTL, AllowDirect: from.AllowDirect, AllowRollup: from.AllowRollup, DenyDelete: from.DenyDelete,
 		// These have no effect, but a program that creates its bucket at every start expects them unchanged.
 		Replicas: from.Replicas, DuplicateWindow: from.Duplicates,

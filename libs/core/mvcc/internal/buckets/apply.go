@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/quotas"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/core/roster"
@@ -49,6 +50,9 @@ type Record struct {
 
 // Applier applies the feature's commands.
 type Applier struct {
+	// SetQuota is called when the max_bytes of a bucket changes.
+	SetQuota func(name string, maxBytes int64) error
+
 	store    Store
 	rules    *retention.Applier
 	stepKeys int // visited by one step of a purge or deletion
@@ -74,20 +78,26 @@ func (a *Applier) Apply(c *command.Command) (proto.Message, error) {
 	if err := roster.Require(a.store.Command().Roster, roster.Version3, "a bucket"); err != nil {
 		return nil, err
 	}
-	switch op := c.Op.(type) {
-	case *command.Command_BucketWrite:
-		return a.writeEntry(op.BucketWrite)
-	case *command.Command_BucketSet:
-		return a.setBucket(op.BucketSet, 0)
-	case *command.Command_BucketPurge:
-		return a.purgeBucket(op.BucketPurge)
+	switch r := c.BucketRequest().(type) {
+	case *kvpb.BucketWriteRequest:
+		return a.writeEntry(r)
+	case *kvpb.BucketSetRequest:
+		return a.setBucket(r, 0)
+	case *kvpb.BucketPurgeRequest:
+		return a.purgeBucket(r)
 	}
 	return a.deleteBucket(c.GetBucketDelete())
 }
 
 // setBucket creates or updates a bucket. If id is 0, a new bucket gets the command's TS as its id.
 func (a *Applier) setBucket(r *kvpb.BucketSetRequest, id uint64) (*kvpb.BucketResponse, error) {
-	now := a.store.Command()
+	now, journaled := a.store.Command(), &command.Command{Op: &command.Command_BucketSet{BucketSet: r}}
+	if r.Settings.GetMaxBytes() > 0 {
+		if err := quotas.Require(now.Roster); err != nil && !now.Replayed {
+			return nil, err
+		}
+		journaled.Op = &command.Command_QuotaStep{QuotaStep: &command.QuotaStep{Bucket: r}}
+	}
 	next := &kvpb.Bucket{Name: r.Name, Settings: &kvpb.BucketSettings{}, Id: cmp.Or(id, uint64(now.TS)), CreatedNanos: now.Time}
 	proto.Merge(next.Settings, r.Settings)
 	next.Settings.History = max(next.Settings.History, 1)
@@ -109,7 +119,7 @@ func (a *Applier) setBucket(r *kvpb.BucketSetRequest, id uint64) (*kvpb.BucketRe
 		}
 		next.Id, next.CreatedNanos = old.Id, old.CreatedNanos
 	}
-	a.store.Journal(&command.Command{Op: &command.Command_BucketSet{BucketSet: r}})
+	a.store.Journal(journaled)
 	if err := a.rules.SetRule(api.BucketPrefix(r.Name), true, policy(next.Settings)); err != nil {
 		return nil, err
 	}
@@ -124,9 +134,18 @@ func (a *Applier) storeBucket(next *kvpb.Bucket) error {
 	}
 	a.store.PutRow(rowKey(next.Name), encoded)
 	a.digest(next.Name, encoded)
+	old := a.buckets[next.Name]
 	a.buckets = maps.Clone(a.buckets)
 	a.buckets[next.Name] = newStored(next)
-	return nil
+	return a.changeQuota(next.Name, old, next.Settings.MaxBytes)
+}
+
+// changeQuota follows the max_bytes of a bucket. old is nil for a new one.
+func (a *Applier) changeQuota(name string, old *stored, maxBytes int64) error {
+	if old == nil && maxBytes == 0 || old != nil && old.Settings.MaxBytes == maxBytes {
+		return nil
+	}
+	return a.SetQuota(name, maxBytes)
 }
 
 // removeBucket deletes a bucket's row and rule. The command must not fail afterwards.
@@ -135,7 +154,7 @@ func (a *Applier) removeBucket(old *stored) error {
 	a.digest(old.Name, nil)
 	a.buckets = maps.Clone(a.buckets)
 	delete(a.buckets, old.Name)
-	return a.rules.SetRule(old.prefix, true, retained.Policy{})
+	return cmp.Or(a.changeQuota(old.Name, old, 0), a.rules.SetRule(old.prefix, true, retained.Policy{}))
 }
 
 // digest adds the row of a bucket, which is empty if it was deleted:

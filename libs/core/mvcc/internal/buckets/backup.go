@@ -47,7 +47,7 @@ func (*Applier) Load(*kvpb.BackupPage) error { return nil }
 func (a *Applier) Replay(c *command.Command, p *kvpb.BackupPage) (more bool, err error) {
 	first := a.replayed != c
 	a.replayed = c
-	if r := c.GetBucketSet(); r != nil {
+	if r, ok := c.BucketRequest().(*kvpb.BucketSetRequest); ok {
 		_, err = a.setBucket(r, p.Entry.BucketId)
 		return false, err
 	}

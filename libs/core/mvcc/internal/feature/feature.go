@@ -53,6 +53,13 @@ type Observer interface {
 	EndBatch()
 }
 
+// Guard is an Applier that can refuse the commands of others.
+type Guard interface {
+	// Admit is called for a command that has changed keys, before any Observer. An *api.Error rolls
+	// those changes back, so it must not refuse a command that changes anything else of a feature.
+	Admit() error
+}
+
 // Command describes the command that is being applied.
 type Command struct {
 	TS        store.TS

@@ -60,7 +60,7 @@ func (j *Reader) Entry(number uint64) (*kvpb.JournalEntry, store.TS, error) {
 	if !found || proto.Unmarshal(encoded, e) != nil || proto.Unmarshal(e.Command, c) != nil {
 		return nil, 0, fmt.Errorf("%w: entry %d of the journal", store.ErrCorrupt, number)
 	}
-	if c.GetBucketSet() != nil {
+	if _, sets := c.BucketRequest().(*kvpb.BucketSetRequest); sets {
 		e.BucketId = ts[0]
 	}
 	return e, store.TS(ts[0]), nil

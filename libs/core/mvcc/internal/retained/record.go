@@ -27,6 +27,7 @@ func (w *Writer) Record(change *Version, m Marking) error {
 	return nil
 }
 
+// record must agree with Growth.
 func (w *Writer) record(l *list, change Version, m Marking) error {
 	r, wasDeleted, first := l.rule, l.deleted, l.first
 	keep, drops := r.Policy.Versions-1, int64(dropsPerWrite) // of the versions before the change
@@ -124,8 +125,7 @@ func (w *Writer) append(l *list, v *Version) {
 	if r.Bucket {
 		w.writeEmpty(indexKey(r.id, v.Position(), v.Key))
 	}
-	r.Counts.Versions++
-	r.Bytes += v.bytes()
+	w.count(r, v, 1)
 	w.digest(effectKept, v.Key, int64(r.id), v.Mod, v.Sub, v.Replaced, v.TTL, bits(v.Deleted, v.Expired, v.Purged))
 }
 
@@ -166,8 +166,7 @@ func (w *Writer) dropOldest(l *list) error {
 	l.first++
 	r.churn++
 	l.copied = max(l.copied, l.first)
-	r.Counts.Versions--
-	r.Bytes -= v.bytes()
+	w.count(r, v, -1)
 	w.digest(effectDropped, l.key, int64(r.id), v.Mod)
 	if l.deleted && l.rows() == 0 {
 		if v.Mod > r.Forgotten.Revision {

@@ -27,6 +27,8 @@ type Applier struct {
 	Marking retained.Marking
 	// LoadOwner is called with the owner of each loaded rule that has one.
 	LoadOwner func(*kvpb.Bucket) error
+	// Account is retained.Writer.Account.
+	Account func(key []byte, bytes int64)
 
 	store  Store
 	limits *retained.Limits
@@ -50,7 +52,7 @@ func (a *Applier) Writer() *retained.Writer {
 	if a.writer == nil {
 		s := a.store.Read()
 		a.writer = retained.NewWriter(s.View(), a.rules, s, *a.limits, a.digest)
-		a.rules = a.writer.Rules
+		a.rules, a.writer.Account = a.writer.Rules, a.Account
 	}
 	c := a.store.Command()
 	a.writer.Begin(c.TS, c.Time)

@@ -22,7 +22,21 @@ type Owner interface {
 // backup is the part of a backup with the rules and their versions.
 type backup struct{ owner Owner }
 
-func (backup) In(p *kvpb.BackupPage) bool { return len(p.Rules)+len(p.Versions) > 0 }
+func (backup) In(p *kvpb.BackupPage) bool { return len(rulesOf(p))+len(p.Versions) > 0 }
+
+// Guard returns the rule that ends those of a page with quotas. Releases that would ignore the quotas
+// refuse it, and print its prefix.
+func Guard() []*kvpb.BackupRule {
+	return []*kvpb.BackupRule{{Prefix: []byte("(this backup has quotas: use a newer release)")}}
+}
+
+// rulesOf returns the rules of a page without the guard.
+func rulesOf(p *kvpb.BackupPage) []*kvpb.BackupRule {
+	if last := len(p.Rules) - 1; len(p.Quotas) > 0 && last >= 0 && p.Rules[last].Versions == 0 {
+		return p.Rules[:last]
+	}
+	return p.Rules
+}
 
 func (b backup) NewVerifier() feature.Verifier { return &verifier{owner: b.owner} }
 
@@ -72,7 +86,7 @@ func (b backup) Save(s feature.State, page feature.Page, from []byte) (next []by
 
 // Load is the inverse of Save.
 func (a *Applier) Load(p *kvpb.BackupPage) error {
-	for _, r := range p.Rules {
+	for _, r := range rulesOf(p) {
 		a.loaded = append(a.loaded, r)
 		err := a.Writer().LoadRule(LoadedRule(r))
 		if err == nil && r.Owner != nil {

@@ -22,7 +22,7 @@ type verifier struct {
 }
 
 func (o *verifier) Verify(p *kvpb.BackupPage, revision int64, keys feature.Keys) error {
-	for _, r := range p.Rules {
+	for _, r := range rulesOf(p) {
 		if err := o.rule(r, revision); err != nil {
 			return fmt.Errorf("the retention rule %q of the backup: %w", r.Prefix, err)
 		}

@@ -1,0 +1,78 @@
+package client
+
+import (
+	"context"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// QuotaAmounts are the limits of a quota, of which 0 means none, or its usage.
+type QuotaAmounts struct {
+	Bytes int64 // of keys and values, live and retained
+	Keys  int64 // live
+	// HistoryBytes are those of the keys and values that were replaced or deleted, until they are compacted.
+	HistoryBytes int64
+}
+
+// Quota limits what the keys under a prefix may take. Where quotas overlap, all apply.
+type Quota struct {
+	Prefix      string
+	Limit, Used QuotaAmounts
+	Bucket      bool // the max_bytes of a KeyValue bucket, which changes with the bucket only
+	Counting    bool // existing keys are still being counted: Used is a lower bound
+}
+
+// Exceeded reports whether the usage is above a limit.
+func (q Quota) Exceeded() bool {
+	above := func(used, limit int64) bool { return limit > 0 && used > limit }
+	return above(q.Used.Bytes, q.Limit.Bytes) || above(q.Used.Keys, q.Limit.Keys) || above(q.Used.HistoryBytes, q.Limit.HistoryBytes)
+}
+
+// Proto is q as a message.
+func (q Quota) Proto() *kvpb.Quota {
+	return &kvpb.Quota{
+		Prefix: []byte(q.Prefix), Bucket: q.Bucket, Counting: q.Counting,
+		MaxBytes: q.Limit.Bytes, MaxKeys: q.Limit.Keys, MaxHistoryBytes: q.Limit.HistoryBytes,
+		Bytes: q.Used.Bytes, Keys: q.Used.Keys, HistoryBytes: q.Used.HistoryBytes,
+	}
+}
+
+func quotaOf(q *kvpb.Quota) Quota {
+	return Quota{
+		Prefix: string(q.Prefix), Bucket: q.Bucket, Counting: q.Counting,
+		Limit: QuotaAmounts{q.MaxBytes, q.MaxKeys, q.MaxHistoryBytes}, Used: QuotaAmounts{q.Bytes, q.Keys, q.HistoryBytes},
+	}
+}
+
+// SetQuota replaces all limits of a prefix, and returns the quota with its usage. Limits below the usage
+// are accepted. It needs the role root.
+func (c *Client) SetQuota(ctx context.Context, prefix string, limit QuotaAmounts) (Quota, error) {
+	var resp kvpb.QuotaResponse
+	req := &kvpb.QuotaSetRequest{Prefix: []byte(prefix), MaxBytes: limit.Bytes, MaxKeys: limit.Keys, MaxHistoryBytes: limit.HistoryBytes}
+	if err := c.Call(ctx, api.SubjectQuotaSet, req, &resp); err != nil {
+		return Quota{}, err
+	}
+	if len(resp.Quotas) == 0 { // a remembered reply can lose its results
+		return Quota{Prefix: prefix, Limit: limit, Counting: true}, nil
+	}
+	return quotaOf(resp.Quotas[0]), nil
+}
+
+// RemoveQuota removes the quota of a prefix. The error is ErrNotFound if there is none. It needs the role root.
+func (c *Client) RemoveQuota(ctx context.Context, prefix string) error {
+	return c.Call(ctx, api.SubjectQuotaSet, &kvpb.QuotaSetRequest{Prefix: []byte(prefix), Remove: true}, new(kvpb.QuotaResponse))
+}
+
+// Quotas lists the quotas by prefix. It needs permission to read all keys.
+func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
+	var resp kvpb.QuotaResponse
+	if err := c.Call(ctx, api.SubjectQuotaList, &kvpb.QuotaListRequest{}, &resp); err != nil {
+		return nil, err
+	}
+	quotas := make([]Quota, len(resp.Quotas))
+	for i, q := range resp.Quotas {
+		quotas[i] = quotaOf(q)
+	}
+	return quotas, nil
+}

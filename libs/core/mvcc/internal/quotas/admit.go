@@ -1,0 +1,85 @@
+package quotas
+
+import (
+	"bytes"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// demand is what the current command adds to the usage of one quota.
+type demand struct {
+	amounts
+	listed, puts bool
+	// mostRetained is the most that retention rules can add to bytes.
+	mostRetained int64
+}
+
+// Admit refuses a command that puts a key under a quota, unless all its changes together fit.
+func (a *Applier) Admit() (err error) {
+	if len(a.all) == 0 {
+		return nil
+	}
+	a.demanded = a.demanded[:0]
+	for sub := range a.store.Command().Changes {
+		a.demand(a.store.Sizes(sub))
+	}
+	for _, q := range a.demanded {
+		if q.demand.puts && err == nil {
+			err = a.admit(q)
+		}
+		q.demand = demand{}
+	}
+	return err
+}
+
+func (a *Applier) demand(key []byte, before, after int64) {
+	g := growthOf(key, before, after)
+	for q := a.all.covering(key); q != nil; q = q.parent {
+		d := &q.demand
+		if !d.listed {
+			d.listed, a.demanded = true, append(a.demanded, q)
+		}
+		d.amounts = amounts{d.bytes + g.bytes, d.keys + g.keys, d.history + g.history}
+		d.mostRetained += (api.MaxNestedRules + 1) * (g.history + int64(len(key)))
+		d.puts = d.puts || after > 0 || after == 0 && string(key) != api.CompactionKey // compaction must always be possible
+	}
+}
+
+// admit checks one quota. Its messages are remembered with message ids, so they belong to a cluster version.
+func (a *Applier) admit(q *quota) error {
+	d, used := q.demand, q.used()
+	exceeds := func(used, growth, limit int64) bool { return limit > 0 && growth > 0 && used+growth > limit }
+	if a.rules.Rules().Len() > 0 && exceeds(used.bytes, d.bytes+d.mostRetained, q.limit.bytes) {
+		growth, err := a.retainedGrowth(q)
+		if err != nil {
+			return err
+		}
+		d.bytes += growth
+	}
+	switch {
+	case exceeds(used.keys, d.keys, q.limit.keys):
+		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would have %d keys, more than its quota of %d: delete keys, or raise the quota",
+			q.prefix, used.keys+d.keys, q.limit.keys)
+	case exceeds(used.bytes, d.bytes, q.limit.bytes):
+		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would take %d bytes, more than its quota of %d: delete keys, purge retained versions, or raise the quota",
+			q.prefix, used.bytes+d.bytes, q.limit.bytes)
+	case exceeds(0, used.history+d.history, q.limit.history): // a new key too, because deleting it is never refused
+		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would have %d bytes of uncompacted history, more than its quota of %d: wait for compaction, or raise the quota",
+			q.prefix, used.history+d.history, q.limit.history)
+	}
+	return nil
+}
+
+// retainedGrowth is what retention rules would add to a quota's bytes for the current command.
+func (a *Applier) retainedGrowth(q *quota) (total int64, err error) {
+	for sub := range a.store.Command().Changes {
+		if key, before, after := a.store.Sizes(sub); bytes.HasPrefix(key, q.prefix) {
+			growth, err := a.rules.Writer().Growth(key, before, after < 0)
+			if err != nil {
+				return 0, err
+			}
+			total += growth
+		}
+	}
+	return total, nil
+}

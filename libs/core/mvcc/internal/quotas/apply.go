@@ -1,0 +1,186 @@
+package quotas
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retention"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// Store is what an Applier needs of the state machine.
+type Store interface {
+	feature.Store
+	// Read reads records as of the current command.
+	Read() feature.State
+	// ReadEntry opens the state as of the end of an entry, or as of before the batch if that is earlier.
+	ReadEntry(index uint64) (store.View, error)
+	// Sizes returns a change of the current command: the sizes of the key's value before and after it,
+	// -1 where the key does not exist.
+	Sizes(sub int) (key []byte, before, after int64)
+}
+
+// Applier applies the feature's commands, keeps the usage up to date, and refuses commands that exceed a quota.
+type Applier struct {
+	store    Store
+	rules    *retention.Applier
+	stepKeys int // counted by one step
+	all      index
+	shown    []*kvpb.Quota // all, as of the last batch; replaced, never changed
+
+	demanded []*quota         // reused by Admit
+	muts     []store.Mutation // of the current command
+	dirty    []*quota         // in the current entry
+	ended    []ended          // in the current batch
+	reshaped bool             // the batch has created or removed a quota
+}
+
+// Open reads the quotas of a state, and has rules report the versions that they add and remove.
+func Open(view store.View, s Store, rules *retention.Applier, stepKeys int) (*Applier, error) {
+	all, err := readLimits(view)
+	if err != nil {
+		return nil, err
+	}
+	for _, q := range all {
+		if q.counters, err = q.readCounters(view); err != nil {
+			return nil, err
+		} else if q.id == 0 {
+			return nil, fmt.Errorf("%w: the quota of %q has no counters", store.ErrCorrupt, q.prefix)
+		}
+	}
+	all.link()
+	a := &Applier{store: s, rules: rules, stepKeys: stepKeys, all: all, reshaped: true}
+	rules.Account = a.addRetained
+	a.EndBatch()
+	return a, nil
+}
+
+// List returns the quotas as of the last batch. The caller must not change them.
+func (a *Applier) List() []*kvpb.Quota { return a.shown }
+
+// Apply implements feature.Applier.
+func (a *Applier) Apply(c *command.Command) (proto.Message, error) {
+	now := a.store.Command()
+	if err := Require(now.Roster); err != nil && !now.Replayed {
+		return nil, err
+	}
+	resp, r := &kvpb.QuotaResponse{Revision: now.Revision}, c.GetQuotaSet()
+	if r == nil {
+		return resp, a.step()
+	}
+	q, err := a.set(r.Prefix, false, amounts{r.MaxBytes, r.MaxKeys, r.MaxHistoryBytes})
+	if err != nil {
+		return nil, err
+	}
+	if a.store.Journal(&command.Command{Op: &command.Command_QuotaSet{QuotaSet: r}}); q != nil {
+		resp.Quotas = append(resp.Quotas, q.show())
+	}
+	return resp, nil
+}
+
+// Replay implements feature.Applier.
+func (a *Applier) Replay(c *command.Command, _ *kvpb.BackupPage) (more bool, err error) {
+	_, err = a.Apply(c)
+	return false, err
+}
+
+// SetBucket sets the quota of a bucket, or for 0 removes the one that it has.
+func (a *Applier) SetBucket(name string, maxBytes int64) error {
+	_, err := a.set([]byte(api.BucketPrefix(name)), true, amounts{bytes: maxBytes})
+	return err
+}
+
+// set creates or changes a quota. Without limits it removes it, and returns nil.
+func (a *Applier) set(prefix []byte, bucket bool, limit amounts) (*quota, error) {
+	ts, q := a.store.Command().TS, &quota{prefix: bytes.Clone(prefix), bucket: bucket}
+	place, found := slices.BinarySearchFunc(a.all, q, compare)
+	switch {
+	case limit == amounts{} && !found:
+		return nil, api.Errorf(api.KindNotFound, "the prefix %q has no quota of its own; that of a bucket changes with its max_bytes", prefix)
+	case limit == amounts{}:
+		a.remove(a.all[place], ts)
+		return nil, nil
+	case found:
+		q = a.all[place]
+	case !bucket && a.ofAdministrators() >= api.MaxQuotas:
+		return nil, api.Errorf(api.KindTooLarge, "there are %d quotas already: remove one first", api.MaxQuotas)
+	default:
+		q.id, q.cursor = uint64(ts), q.prefix
+		a.all, a.reshaped = slices.Insert(a.all, place, q), true
+		a.all.link()
+	}
+	q.limit = limit
+	a.muts = append(a.muts, q.limitsRow(ts))
+	a.touch(q)
+	return q, a.count(q)
+}
+
+func (a *Applier) ofAdministrators() (n int) {
+	for _, q := range a.all {
+		n += 1 - int(kindOf(q.bucket))
+	}
+	return n
+}
+
+func (a *Applier) remove(q *quota, ts store.TS) {
+	for _, first := range [...]byte{prefixLimits, prefixCounters} {
+		a.muts = append(a.muts, store.Mutation{Key: q.stateKey(first), TS: ts, Delete: true})
+	}
+	a.dirty = slices.DeleteFunc(a.dirty, func(other *quota) bool { return other == q })
+	a.all, a.reshaped = slices.Delete(a.all, q.place, q.place+1), true
+	a.all.link()
+}
+
+// step counts more keys of one quota. They take turns, so that a small one does not wait for a large one.
+func (a *Applier) step() error {
+	counting := slices.DeleteFunc(slices.Clone(a.all), func(q *quota) bool { return !q.counting() })
+	if len(counting) == 0 {
+		return nil
+	}
+	return a.count(counting[a.store.Command().TS.Index()%uint64(len(counting))])
+}
+
+// count moves a quota's cursor by one step. The command must not have changed any key.
+func (a *Applier) count(q *quota) error {
+	if !q.counting() {
+		return nil
+	}
+	keys := keyspace.Range{Lower: q.cursor, Upper: keyspace.Prefix(q.prefix).Upper}
+	var live []*retained.Version
+	var next []byte
+	left := int64(a.stepKeys)
+	err := a.store.Read().Scan(keys.Lower, keys.End(), func(v *retained.Version) (bool, error) {
+		if left <= 0 {
+			next, keys.Upper = v.Key, v.Key
+			return false, nil
+		}
+		live, left = append(live, v), left-1-v.Size/retained.InlineBytes // a record is read with its value
+		return true, nil
+	})
+	if err != nil {
+		return err
+	}
+	kept, stop, err := a.rules.Writer().Usage(keys)
+	if err != nil {
+		return err
+	}
+	if q.bytes, q.cursor = q.bytes+kept, next; stop != nil {
+		q.cursor = stop
+	}
+	for _, v := range live {
+		if q.counts(v.Key) {
+			q.bytes, q.keys = q.bytes+int64(len(v.Key))+v.Size, q.keys+1
+		}
+	}
+	a.touch(q)
+	return nil
+}

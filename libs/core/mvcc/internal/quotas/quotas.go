@@ -1,0 +1,126 @@
+// Package quotas is the feature of quotas, which libs/api/QUOTAS.md specifies.
+//
+// # Usage
+//
+// A quota has counters, and nothing per key. Every change of a live key or of a retained version adjusts them.
+// Keys that are older than the quota are counted in steps, in key order: only keys before the cursor adjust the
+// counters, so they are a lower bound until it has reached the end.
+//
+// History is the difference of two totals: the bytes that were replaced since the quota was created, and what that
+// total was at the compacted revision. A compaction reads the latter from the state as of that revision's log entry.
+//
+// # Rows
+//
+//	'q' | prefix | bucket 1   the limits, written with the command's TS
+//	'Q' | prefix | bucket 1   the counters, written at the end of each entry that changes them
+//
+// The digest has each row that is written or, with an empty value, deleted:
+//
+//	'q' | length 4 | state key | length 4 | value
+package quotas
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
+	"github.com/kvorum/kvorum/libs/core/roster"
+)
+
+// Feature is the definition of the feature.
+var Feature = feature.Definition{
+	Owns:       func(c *command.Command) bool { return c.GetQuotaSet() != nil || c.GetQuotaStep() != nil },
+	Check:      func(c *command.Command) *api.Error { return check(c.GetQuotaSet()) },
+	Replayable: func(c *command.Command) bool { return c.GetQuotaSet() != nil },
+	Backup:     backup{},
+}
+
+// Require returns the error for a quota in a cluster of an older version.
+func Require(r *command.Roster) error { return roster.Require(r, roster.Version6, "a quota") }
+
+func check(r *kvpb.QuotaSetRequest) *api.Error {
+	switch limited := max(r.GetMaxBytes(), r.GetMaxKeys(), r.GetMaxHistoryBytes()) > 0; {
+	case r == nil:
+	case len(r.Prefix) == 0:
+		return api.Errorf(api.KindBadKey, "the prefix is empty")
+	case len(r.Prefix) > api.MaxKeyBytes:
+		return api.Errorf(api.KindBadKey, "the prefix has %d bytes, more than %d", len(r.Prefix), api.MaxKeyBytes)
+	case min(r.MaxBytes, r.MaxKeys, r.MaxHistoryBytes) < 0:
+		return api.Errorf(api.KindBadRequest, "the limits of a quota must not be negative")
+	case limited == r.Remove:
+		return api.Errorf(api.KindBadRequest, "give either remove, or at least one of max_bytes, max_keys and max_history_bytes")
+	}
+	return nil
+}
+
+// amounts are limits, usage, or a change of usage.
+type amounts struct{ bytes, keys, history int64 }
+
+type quota struct {
+	prefix []byte
+	bucket bool
+	limit  amounts
+	counters
+
+	parent *quota // the nearest earlier quota that covers all its keys
+	place  int    // in Applier.all
+	dirty  bool   // its counters have changed in the current entry
+	demand demand // only during Admit
+}
+
+type counters struct {
+	id          uint64 // the TS of the quota's creation
+	bytes, keys int64
+	replaced    int64  // bytes, since its creation
+	compacted   int64  // replaced, as of the compacted revision
+	cursor      []byte // the keys from this one on are not counted yet; empty: all are
+}
+
+func (c *counters) counting() bool { return len(c.cursor) > 0 }
+
+func (c *counters) counts(key []byte) bool { return !c.counting() || bytes.Compare(key, c.cursor) < 0 }
+
+func (c *counters) used() amounts { return amounts{c.bytes, c.keys, c.replaced - c.compacted} }
+
+func (q *quota) show() *kvpb.Quota {
+	return &kvpb.Quota{
+		Prefix: q.prefix, Bucket: q.bucket, MaxBytes: q.limit.bytes, MaxKeys: q.limit.keys, MaxHistoryBytes: q.limit.history,
+		Bytes: q.bytes, Keys: q.keys, HistoryBytes: q.used().history, Counting: q.counting(),
+	}
+}
+
+// index has quotas by prefix, a bucket's after an administrator's.
+type index []*quota
+
+func compare(a, b *quota) int {
+	return cmp.Or(bytes.Compare(a.prefix, b.prefix), cmp.Compare(kindOf(a.bucket), kindOf(b.bucket)))
+}
+
+// link sets the place and the parent of each quota.
+func (x index) link() {
+	var last *quota
+	for i, q := range x {
+		q.place, q.parent, last = i, last.nearest(q.prefix), q
+	}
+}
+
+// nearest returns the first of a quota and its ancestors that covers a key, or nil.
+func (q *quota) nearest(key []byte) *quota {
+	for q != nil && !bytes.HasPrefix(key, q.prefix) {
+		q = q.parent
+	}
+	return q
+}
+
+// covering returns the innermost quota of a key, or nil. Its ancestors are the others.
+func (x index) covering(key []byte) *quota {
+	after, _ := slices.BinarySearchFunc(x, key, func(q *quota, key []byte) int { return cmp.Or(bytes.Compare(q.prefix, key), -1) })
+	if after == 0 {
+		return nil
+	}
+	return x[after-1].nearest(key)
+}

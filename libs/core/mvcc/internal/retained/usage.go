@@ -1,0 +1,71 @@
+package retained
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/keyspace"
+)
+
+// Growth returns by how much Record would change the bytes of rows for a put, or for a delete without a
+// marking. replaced is the size of the key's value before it, or negative if it had none.
+func (w *Writer) Growth(key []byte, replaced int64, deleted bool) (growth int64, err error) {
+	w.covering = w.Rules.Covering(w.covering[:0], key)
+	for _, r := range w.covering {
+		l, err := w.list(r, key)
+		if err != nil {
+			return 0, err
+		}
+		rows, keep := l.rows(), r.Policy.Versions-1
+		if replaced >= 0 && (keep > 0 || rows > dropsPerWrite) {
+			rows, growth = rows+1, growth+int64(len(key))+replaced
+		}
+		dropped, err := w.oldestBytes(l, min(rows-keep, dropsPerWrite))
+		if err != nil {
+			return 0, err
+		}
+		growth += bits(deleted)*int64(len(key)) - dropped
+	}
+	return growth, nil
+}
+
+// Usage adds up the bytes of the rows of a range in all rules, including removed ones. If that takes more
+// than one step, it ends before the key next.
+func (w *Writer) Usage(keys keyspace.Range) (total int64, next []byte, err error) {
+	lists, next, err := w.firstLists(slices.Concat(w.Rules.overlapping(keys), w.Rules.removed), keys)
+	if err != nil {
+		return 0, nil, err
+	}
+	left := int64(w.limits.StepRows)
+	for i, l := range lists {
+		if left <= 0 && !bytes.Equal(l.key, lists[i-1].key) {
+			return total, l.key, nil
+		}
+		n, err := w.oldestBytes(l, l.rows())
+		if err != nil {
+			return 0, nil, err
+		}
+		total, left = total+n, left-l.rows()
+	}
+	return total, next, nil
+}
+
+// oldestBytes adds up the bytes of the first rows of a list.
+func (w *Writer) oldestBytes(l *list, rows int64) (total int64, err error) {
+	for i := range rows {
+		v, err := w.at(l, i)
+		if err != nil {
+			return 0, err
+		}
+		total += v.bytes()
+	}
+	return total, nil
+}
+
+// count adds the bytes of a row to its rule, or for -1 subtracts them.
+func (w *Writer) count(r *Rule, v *Version, n int64) {
+	r.Counts.Versions += n
+	if r.Bytes += n * v.bytes(); w.Account != nil {
+		w.Account(v.Key, n*v.bytes())
+	}
+}

@@ -1,0 +1,42 @@
+package mvcc
+
+import (
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/quotas"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// RequireQuotas returns the error for a quota, also a bucket's, in a cluster of an older version.
+// A proposer must check it: older programs cannot decode these commands.
+func (p *Published) RequireQuotas() error { return quotas.Require(p.Roster) }
+
+// Quotas lists the quotas by prefix, without reading the store. The caller must not change them.
+func (p *Published) Quotas(*kvpb.QuotaListRequest) (*kvpb.QuotaResponse, error) {
+	return &kvpb.QuotaResponse{Revision: p.Revision, Quotas: p.quotas}, nil
+}
+
+// QuotaStep returns the command that a leader proposes while a quota has keys left to count, or nil.
+func (p *Published) QuotaStep() *command.Command {
+	if !slices.ContainsFunc(p.quotas, (*kvpb.Quota).GetCounting) {
+		return nil
+	}
+	return &command.Command{Op: &command.Command_QuotaStep{QuotaStep: &command.QuotaStep{}}}
+}
+
+func (s *featureStore) ReadEntry(index uint64) (store.View, error) {
+	return s.b.m.st.Read(store.EndOf(min(index, s.b.m.meta.index)))
+}
+
+func (s *featureStore) Sizes(sub int) (key []byte, before, after int64) {
+	v := s.b.changes[sub]
+	if before, after = int64(v.replaced), int64(v.rec.size); v.deleted {
+		after = -1
+	}
+	if v.adds > 0 || v.deleted && v.adds == 0 {
+		before = -1
+	}
+	return v.key, before, after
+}

@@ -1,0 +1,47 @@
+package natskv
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+func TestMaxBytesIsAQuota(t *testing.T) {
+	t.Parallel()
+	c := start(t, harness.Options{Nodes: 1, OwnUsers: true})
+	ctx, native := bounded(t), c.Client()
+	kv := bucketOf(t, connect(t, c.URLs[0]), jetstream.KeyValueConfig{Bucket: "b", MaxBytes: 100})
+	if got := must.Get(kv.Status(ctx)).Config().MaxBytes; got != 100 {
+		t.Errorf("max_bytes is %d", got)
+	}
+	must.Get(kv.Put(ctx, "a", make([]byte, 96)))
+
+	var refusal *jetstream.APIError
+	if _, err := kv.Put(ctx, "b", nil); !errors.As(err, &refusal) || refusal.ErrorCode != 10077 || !strings.Contains(refusal.Description, `"/b/"`) {
+		t.Errorf("a put through the bucket: %v", err)
+	}
+	if _, err := native.Put(ctx, "/b/b", nil); !errors.Is(err, client.ErrQuotaExceeded) {
+		t.Errorf("a put of the Go client: %v", err)
+	}
+	if err := errors.Join(kv.Delete(ctx, "none"), kv.Delete(ctx, "a")); err != nil {
+		t.Fatal(err)
+	}
+	must.Get(kv.Put(ctx, "b", nil))
+
+	got := must.Get(native.SetQuota(ctx, "/", client.QuotaAmounts{Bytes: 10}))
+	if want := (client.QuotaAmounts{Bytes: int64(len("/b/none/b/a/b/b")), Keys: 1}); got.Used != want || !got.Exceeded() {
+		t.Errorf("the quota is %+v, want the usage %+v", got, want)
+	}
+	if err := native.RemoveQuota(ctx, "/"); err != nil {
+		t.Fatal(err)
+	}
+	if all := must.Get(native.Quotas(ctx)); len(all) != 1 || !all[0].Bucket || all[0].Limit.Bytes != 100 {
+		t.Errorf("the quotas are %+v", all)
+	}
+}

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// quotaPollEvery is how often quota set asks whether the existing keys have been counted.
+const quotaPollEvery = 250 * time.Millisecond
+
+func quotaCommand() *command {
+	fs := flagSet()
+	var limit client.QuotaAmounts
+	fs.Int64Var(&limit.Bytes, "bytes", 0, "set: limit the keys and values, live and retained, to `SIZE`, such as 1GiB")
+	fs.Int64Var(&limit.Keys, "keys", 0, "set: limit the live keys to `N`")
+	fs.Int64Var(&limit.HistoryBytes, "history-bytes", 0, "set: limit the replaced and deleted values that await compaction to `SIZE`")
+	return verbs(&command{name: "quota", args: "[PREFIX]", summary: "limit what the keys under a prefix may take", flags: fs,
+		example: "kvorum quota set /team-a/ --bytes 1GiB --keys 100000 --history-bytes 4GiB"},
+		"PREFIX is matched byte by byte. Where quotas overlap, all apply. A write past one fails with quota_exceeded;\n"+
+			"deletes always work. Changing quotas needs the role root.",
+		verb{"set", "PREFIX", "bytes keys history-bytes", "replace all limits of a prefix, wait until its keys are counted, and print its usage",
+			func(ctx context.Context, s *session, args []string) error {
+				return setQuota(ctx, s, fs, args[0], limit)
+			}},
+		verb{"list", "", "", "print the quotas with their usage", connected(listQuotas)},
+		verb{"remove", "PREFIX", "", "remove the quota of a prefix", connected(removeQuota)})
+}
+
+func setQuota(ctx context.Context, s *session, fs *pflag.FlagSet, prefix string, limit client.QuotaAmounts) error {
+	for _, name := range []string{"bytes", "keys", "history-bytes"} {
+		if n, _ := fs.GetInt64(name); fs.Changed(name) && n < 1 {
+			return usagef("--%s %d: want at least 1; leave the flag out for no limit", name, n)
+		}
+	}
+	if limit == (client.QuotaAmounts{}) {
+		return usagef("no limit is given: usage: kvorum quota set PREFIX [--bytes SIZE] [--keys N] [--history-bytes SIZE]")
+	}
+	c, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	q, err := c.SetQuota(ctx, prefix, limit)
+	if err != nil {
+		return err
+	}
+	if q.Counting {
+		s.logf("the quota is set; counting the existing keys, which continues if you interrupt this command")
+		if q, err = awaitCount(ctx, c, q); err != nil {
+			return fmt.Errorf("the quota is set, but its usage is not known yet: %w", err)
+		}
+	}
+	if q.Exceeded() {
+		s.logf("warning: the prefix %s already exceeds this quota: writes that add to its usage are refused", keyText(prefix))
+	}
+	return printQuotas(s, q)
+}
+
+// awaitCount returns a quota once its keys are counted.
+func awaitCount(ctx context.Context, c *client.Client, q client.Quota) (client.Quota, error) {
+	for q.Counting {
+		wait.Sleep(ctx, quotaPollEvery)
+		all, err := c.Quotas(ctx)
+		if err != nil {
+			return q, err
+		}
+		i := slices.IndexFunc(all, func(other client.Quota) bool { return other.Prefix == q.Prefix && !other.Bucket })
+		if i < 0 {
+			return q, fmt.Errorf("the quota of %s has been removed", keyText(q.Prefix))
+		}
+		q = all[i]
+	}
+	return q, nil
+}
+
+func listQuotas(ctx context.Context, s *session, c *client.Client, _ []string) error {
+	all, err := c.Quotas(ctx)
+	if err != nil {
+		return err
+	}
+	return printQuotas(s, all...)
+}
+
+func removeQuota(ctx context.Context, _ *session, c *client.Client, args []string) error {
+	return c.RemoveQuota(ctx, args[0])
+}
+
+func printQuotas(s *session, quotas ...client.Quota) error {
+	bytes := func(n int64) string { return size(uint64(n)) }
+	count := func(n int64) string { return strconv.FormatInt(n, 10) }
+	var messages []*kvpb.Quota
+	var rows []string
+	for _, q := range quotas {
+		source, state := "quota", "ok"
+		if q.Bucket {
+			source = "bucket"
+		}
+		if q.Exceeded() {
+			state = "exceeded"
+		} else if q.Counting {
+			state = "counting"
+		}
+		messages = append(messages, q.Proto())
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s", keyText(q.Prefix), usedOf(q.Used.Bytes, q.Limit.Bytes, bytes),
+			usedOf(q.Used.Keys, q.Limit.Keys, count), usedOf(q.Used.HistoryBytes, q.Limit.HistoryBytes, bytes), source, state))
+	}
+	return printAll(s, messages, "PREFIX\tBYTES\tKEYS\tHISTORY\tSOURCE\tSTATE", rows)
+}
+
+func usedOf(used, limit int64, format func(int64) string) string {
+	if limit == 0 {
+		return format(used)
+	}
+	return fmt.Sprintf("%s of %s (%.0f%%)", format(used), format(limit), 100*float64(used)/float64(limit))
+}
