@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/keyspace"
 )
 
 func TestFilter(t *testing.T) {
@@ -59,6 +62,42 @@ func checkFilters(t *testing.T, patterns []string, key string) {
 	from, end := filters.Range()
 	if got := filters.Match(whole); got != want || got && (bytes.Compare(whole, from) < 0 || bytes.Compare(whole, end) >= 0) {
 		t.Fatalf("%q, with the range %q to %q, match %q: %v", patterns, from, end, key, got)
+	}
+}
+
+// Scans rely on the spans, and skip to what Seek returns.
+func TestSpansHaveAllSelectedKeys(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	path := func(choices ...string) []byte {
+		b := []byte("/b")
+		for range 1 + r.IntN(3) {
+			b = append(append(b, '/'), choices[r.IntN(len(choices))]...)
+		}
+		return b
+	}
+	var keys [][]byte
+	for range 150 {
+		keys = append(keys, path("", "a", "a.", "a0", "b"))
+	}
+	slices.SortFunc(keys, bytes.Compare)
+	for range 300 {
+		var patterns [][]byte
+		for range 1 + r.IntN(3) {
+			patterns = append(patterns, path("", "a", "a.", "b", "*", "*", ">"))
+		}
+		filters := NewFilters("b", patterns)
+		spans := filters.Spans()
+		for i, key := range keys {
+			in := slices.DeleteFunc(slices.Clone(spans), func(s Span) bool { return !keyspace.Contains(s.Key, s.End, key) })
+			if selected := filters.Match(key); len(in) > 1 || selected && len(in) == 0 || !selected && len(in) == 1 && in[0].Whole {
+				t.Fatalf("%q: %q is in the spans %v", patterns, key, in)
+			}
+			for j := i; len(in) == 1 && j < len(keys) && bytes.Compare(keys[j], in[0].Seek(key)) < 0; j++ {
+				if filters.Match(keys[j]) {
+					t.Fatalf("%q: a seek from %q skips %q", patterns, key, keys[j])
+				}
+			}
+		}
 	}
 }
 

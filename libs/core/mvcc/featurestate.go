@@ -85,7 +85,7 @@ func (s *featureState) Scan(key, end []byte, fn func(*retained.Version) (bool, e
 	})
 }
 
-func (s *featureState) About(key, end []byte) (int, error) { return s.src.about(key, end) }
+func (s *featureState) Count(key, end []byte) (int64, error) { return s.src.count(key, end) }
 
 func (s *featureState) Check() error { return s.src.spend(0) }
 

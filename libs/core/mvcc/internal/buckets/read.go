@@ -1,6 +1,7 @@
 package buckets
 
 import (
+	"bytes"
 	"cmp"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -112,8 +113,13 @@ func (s *Snapshot) Get(principal string, r *kvpb.BucketGetRequest) (*kvpb.Bucket
 
 func (b *reader) find(principal string, r *kvpb.BucketGetRequest) (*retained.Version, error) {
 	if r.Revision > 0 {
-		readable := func(key []byte) bool { return b.snapshot.Judge.Allows(principal, auth.Need{Key: key}) }
-		return b.first(retained.Query{Key: r.Key, After: api.End(r.Revision - 1), Through: r.Revision, Match: readable})
+		q := retained.Query{After: api.End(r.Revision - 1), Through: r.Revision, Match: func(key []byte) bool {
+			return (len(r.Key) == 0 || bytes.Equal(key, r.Key)) && b.snapshot.Judge.Allows(principal, auth.Need{Key: key})
+		}}
+		if len(r.Key) > 0 {
+			q.Spans = []retained.Span{{Key: r.Key}}
+		}
+		return b.first(q)
 	}
 	if v, err := b.snapshot.State.Record(r.Key); err != nil || v != nil {
 		return v, err
@@ -175,17 +181,41 @@ func (b *reader) pageBytes(r *kvpb.BucketEntriesRequest) int64 {
 
 func (b *reader) query(r *kvpb.BucketEntriesRequest) retained.Query {
 	filters := bucket.NewFilters(r.Bucket, r.Filters)
-	q := retained.Query{NewestOnly: r.LastOnly, Match: filters.Match, After: api.Position{Revision: r.After.GetRevision(), Sub: r.After.GetSub()}}
-	if q.Key, q.End = filters[0].Key, filters[0].End; len(filters) > 1 {
-		q.Key, q.End = filters.Range()
+	left := b.pageBytes(r)
+	q := retained.Query{
+		NewestOnly: r.LastOnly, KeysOnly: r.KeysOnly, Match: filters.Match, After: api.Position{Revision: r.After.GetRevision(), Sub: r.After.GetSub()},
+		Limit: int(min(cmp.Or(r.Limit, pageEntries), pageEntries)),
+		Full: func(v *retained.Version) bool {
+			left -= entryBytes(v, r)
+			return left <= 0
+		},
+	}
+	for _, s := range filters.Spans() {
+		span := retained.Span{Key: s.Key, End: s.End}
+		if !s.Whole {
+			span.Seek = s.Seek
+		}
+		q.Spans = append(q.Spans, span)
 	}
 	if oldest := b.beforeOldest(); b.newest && oldest.After(q.After) {
 		q.After = oldest
 	}
 	// Versions are read with their values: do not read many more than a page can hold.
-	average := b.rule.Bytes/max(b.rule.Counts.Versions, 1) + 1
-	q.Limit = int(min(cmp.Or(r.Limit, pageEntries), pageEntries, 1+2*b.pageBytes(r)/average))
+	average := int64(feature.KeyOverheadBytes)
+	if !r.KeysOnly {
+		average += b.rule.Bytes / max(b.rule.Counts.Versions, 1)
+	}
+	q.Limit = int(min(int64(q.Limit), 1+2*b.pageBytes(r)/average))
 	return q
+}
+
+// entryBytes is what a version takes of a page.
+func entryBytes(v *retained.Version, r *kvpb.BucketEntriesRequest) int64 {
+	size := int64(len(v.Key) + len(v.Author) + len(v.Note) + feature.KeyOverheadBytes)
+	if r.KeysOnly {
+		return size
+	}
+	return size + v.Size
 }
 
 // fill adds versions to a page until it is full. Restored keys of one revision have the same
@@ -193,10 +223,7 @@ func (b *reader) query(r *kvpb.BucketEntriesRequest) retained.Query {
 func (b *reader) fill(page *kvpb.BucketEntriesResponse, versions []*retained.Version, r *kvpb.BucketEntriesRequest) error {
 	left := b.pageBytes(r)
 	for i, v := range versions {
-		if left -= int64(len(v.Key) + len(v.Author) + len(v.Note) + feature.KeyOverheadBytes); !r.KeysOnly {
-			left -= v.Size
-		}
-		if left < 0 && i > 0 && v.Position() != versions[i-1].Position() {
+		if left -= entryBytes(v, r); left < 0 && i > 0 && v.Position() != versions[i-1].Position() {
 			break
 		}
 		e, err := b.entry(v, !r.KeysOnly)
@@ -210,8 +237,8 @@ func (b *reader) fill(page *kvpb.BucketEntriesResponse, versions []*retained.Ver
 
 // count counts the versions that a query selects, whatever its limit.
 func (b *reader) count(r *kvpb.BucketEntriesRequest, q retained.Query) (int64, error) {
-	if b.selectsAll(r) { // the rule's counts have the answer
-		q = retained.Query{NewestOnly: q.NewestOnly}
+	if r.After.GetRevision() == 0 { // not the oldest entry: without a bound, no version is read
+		q.After = api.Position{}
 	}
 	return b.Count(b.rule, q)
 }

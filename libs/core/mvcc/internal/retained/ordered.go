@@ -2,7 +2,6 @@ package retained
 
 import (
 	"bytes"
-	"encoding/binary"
 	"math"
 
 	"github.com/kvorum/kvorum/internal/keyspace"
@@ -11,183 +10,231 @@ import (
 
 // Query selects versions of a rule.
 type Query struct {
-	Key, End   []byte       // the range; both empty: all keys of the rule
+	// Match, if not nil, selects keys. Spans, if any, contain all that it selects; they are sorted and disjoint.
+	Match      func(key []byte) bool
+	Spans      []Span
 	After      api.Position // exclusive
 	Through    int64        // the last revision; 0: no bound
 	Limit      int          // at least 1
 	NewestOnly bool         // only the newest version of each key
-	// Match, if not nil, says which keys of the range are wanted.
-	Match func(key []byte) bool
+	KeysOnly   bool         // the caller needs no values
+	// Full, if not nil, may be called with the versions in order, and reports whether they are enough.
+	Full func(*Version) bool
 }
 
-// The index is scanned in windows of revisions, between which its cost is checked: its deleted
-// rows stay in the store until after the next compaction.
+// Span is a range of keys, given as in requests.
+type Span struct {
+	Key, End []byte
+	// Seek returns a lower bound for the selected keys from a key on. It is nil if all are selected.
+	Seek func(key []byte) []byte
+}
+
 const (
-	windowRevisions = 4096 // at least
-	windowsMax      = 64
-	// indexRowsPerVersion is about how many index rows cost as much as one version of a list.
-	indexRowsPerVersion = 4
+	// rowsPerList is about how many index rows cost as much as reading one list.
+	rowsPerList = 4
+	// A query starts with firstLists, or with that part of its limit.
+	firstLists = 16
+	// seekAfter is the number of unselected keys after which a scan considers a seek.
+	seekAfter = 32
 )
 
 // Ordered returns versions in the order of their positions, and whether there are more. It
 // exceeds the limit only by versions with the same position as the last one.
-//
-// It uses the rule's index unless reading the lists of the range is cheaper.
 func (r *Reader) Ordered(rule *Rule, q Query) (versions []*Version, more bool, err error) {
-	s := orderedScan{r: r, rule: rule, q: q, top: &Top{Limit: max(q.Limit, 1)}}
-	err = s.run()
+	s := r.newScan(rule, q)
+	s.top = &Top{Limit: s.q.Limit}
+	index, err := s.run()
+	if index != nil {
+		return index.versions, index.more, err
+	}
 	versions, more = s.top.Result()
 	return versions, more, err
 }
 
 // Count returns the number of versions that a query without a limit selects. For all keys and
-// revisions of a bucket it takes constant time; otherwise it costs at most what Ordered does.
-func (r *Reader) Count(rule *Rule, q Query) (int64, error) {
-	all := len(q.Key)+len(q.End) == 0 || keyspace.Of(q.Key, q.End).Covers(rule.keys())
-	if all && rule.Bucket && !rule.adopting && q.Match == nil && q.After.Revision < 1 && (q.Through == 0 || q.Through >= rule.Last) {
-		if q.NewestOnly {
-			return rule.Keys + rule.Deleted, nil
+// revisions of a bucket it takes constant time.
+func (r *Reader) Count(rule *Rule, q Query) (n int64, err error) {
+	s := r.newScan(rule, q)
+	if q.After.Revision > 0 || s.q.Through < rule.Last || !rule.Bucket || rule.adopting {
+		index, err := s.run()
+		if index != nil {
+			return index.found, err
 		}
-		return rule.Counts.Versions, nil
+		return s.found, err
 	}
-	s := orderedScan{r: r, rule: rule, q: q}
-	err := s.run()
-	return s.found, err
+	spans := s.spans
+	s.spans, s.unbounded = nil, true
+	for _, span := range spans {
+		if span.Seek != nil || len(span.End) == 0 {
+			s.spans = append(s.spans, span)
+			continue
+		}
+		found, err := r.countAll(rule, s.keys(span), q.NewestOnly)
+		if err != nil {
+			return 0, err
+		}
+		n += found
+	}
+	_, err = s.advance(math.MaxInt64)
+	return n + s.found, err
 }
 
-type orderedScan struct {
-	r    *Reader
-	rule *Rule
-	q    Query
-	keys keyspace.Range
-	top  *Top // nil: only count
-
-	found  int64
-	last   api.Position // of the last version that the index has found
-	budget int64        // index rows
+// countAll counts the versions in a range of a bucket without reading its live records.
+func (r *Reader) countAll(rule *Rule, keys keyspace.Range, newestOnly bool) (n int64, err error) {
+	all := rule.Counts.Versions
+	if newestOnly {
+		all = rule.Keys + rule.Deleted
+	}
+	if keys.Covers(rule.keys()) {
+		return all, nil
+	}
+	if n, err = r.live.Count(keys.Lower, keys.End()); err != nil || all == rule.Keys {
+		return n, err
+	}
+	err = r.lists(rule, keys, false, func(l *list) (bool, error) {
+		if newestOnly {
+			n += bits(l.deleted)
+		} else {
+			n += l.rows()
+		}
+		return true, nil
+	})
+	return n, err
 }
 
-func (s *orderedScan) run() error {
-	q := &s.q
-	if s.keys = s.rule.keys(); len(q.Key)+len(q.End) > 0 {
-		s.keys = s.keys.Intersect(keyspace.Of(q.Key, q.End))
-	}
+// listScan answers a query from the lists of its spans, in steps.
+type listScan struct {
+	r         *Reader
+	rule      *Rule
+	q         Query
+	top       *Top // nil: only count
+	unbounded bool // all revisions are counted
+	found     int64
+
+	spans  []Span // that are left
+	from   []byte // the first of them continues here
+	misses int
+	seekTo []byte
+}
+
+func (r *Reader) newScan(rule *Rule, q Query) *listScan {
 	if q.Through == 0 {
 		q.Through = math.MaxInt64
 	}
-	if q.After.Sub = min(q.After.Sub, math.MaxInt32); s.keys.Empty() || q.After.Revision > q.Through {
+	q.Limit, q.After.Sub = max(q.Limit, 1), min(q.After.Sub, math.MaxInt32)
+	s := &listScan{r: r, rule: rule, q: q, spans: q.Spans}
+	if all := rule.keys(); len(s.spans) == 0 {
+		s.spans = []Span{{Key: all.Lower, End: all.End()}}
+		if q.Match != nil {
+			s.spans[0].Seek = func(key []byte) []byte { return key }
+		}
+	}
+	return s
+}
+
+func (s *listScan) keys(span Span) keyspace.Range {
+	return s.rule.keys().Intersect(keyspace.Of(span.Key, span.End))
+}
+
+// run answers the query, and returns the index scan if that has the result.
+//
+// The lists cost what the spans contain. The index costs what lies between the selected versions,
+// which is not known in advance. So both get the same, doubling budget until one has finished: a
+// query costs at most a small multiple of the cheaper one.
+func (s *listScan) run() (*indexScan, error) {
+	if s.q.After.Revision > s.q.Through {
+		return nil, nil
+	}
+	if !s.rule.Bucket || s.rule.adopting {
+		_, err := s.advance(math.MaxInt64)
+		return nil, err
+	}
+	index := newIndexScan(s)
+	lists := int64(max(s.q.Limit/firstLists, firstLists))
+	if s.keys(s.spans[0]).Covers(s.rule.keys()) { // then the index is usually the cheaper one
+		if done, err := index.advance(lists * rowsPerList); err != nil || done {
+			return index, err
+		}
+	}
+	for ; ; lists *= 2 {
+		if done, err := s.advance(lists); err != nil || done {
+			return nil, err
+		}
+		if done, err := index.advance(lists * rowsPerList); err != nil || done {
+			return index, err
+		}
+	}
+}
+
+// advance reads up to so many lists.
+func (s *listScan) advance(budget int64) (done bool, err error) {
+	for len(s.spans) > 0 && budget > 0 && err == nil {
+		span := s.spans[0]
+		keys := s.keys(span).Intersect(keyspace.Range{Lower: s.from})
+		s.from = nil
+		budget--
+		err = s.r.lists(s.rule, keys, true, func(l *list) (bool, error) {
+			if s.q.Match != nil && !s.q.Match(l.key) {
+				s.from = s.miss(span, l.key)
+			} else if err := s.add(l); err != nil {
+				return false, err
+			}
+			if budget--; budget <= 0 && s.from == nil {
+				s.from = append(bytes.Clone(l.key), 0)
+			}
+			return s.from == nil, nil
+		})
+		if s.from == nil {
+			s.spans = s.spans[1:]
+		}
+		if err == nil && budget%checkEvery == 0 {
+			err = s.r.live.Check()
+		}
+	}
+	return len(s.spans) == 0, err
+}
+
+// miss notes a key that is not selected, and returns the key to seek to, or nil. A seek costs as
+// much as many keys, so it waits until the scan has spent that on keys that it would have skipped.
+func (s *listScan) miss(span Span, key []byte) []byte {
+	if s.misses++; span.Seek == nil || s.misses%seekAfter != 0 {
 		return nil
 	}
-	if s.rule.Bucket && !s.rule.adopting && !s.keys.Single() {
-		if done, err := s.index(); err != nil || done {
-			return err
-		}
-		s.found = 0
+	if bytes.Compare(key, s.seekTo) < 0 {
+		return s.seekTo
 	}
-	return s.r.lists(s.rule, s.keys, true, s.addList)
+	s.seekTo = span.Seek(key)
+	return nil
 }
 
-// add returns false if later versions are beyond the limit.
-func (s *orderedScan) add(v *Version) bool {
-	s.found++
-	return s.top == nil || s.top.Add(v)
-}
-
-func (s *orderedScan) wanted(key []byte) bool {
-	return s.keys.Contains(key) && (s.q.Match == nil || s.q.Match(key))
-}
-
-func (s *orderedScan) addList(l *list) (bool, error) {
-	if !s.wanted(l.key) {
-		return true, nil
-	}
+func (s *listScan) add(l *list) error {
 	from, err := l.len()-1, error(nil)
-	if !s.q.NewestOnly {
+	switch {
+	case s.unbounded && s.q.NewestOnly:
+		s.found += min(l.len(), 1)
+		return nil
+	case s.unbounded:
+		s.found += l.len()
+		return nil
+	case !s.q.NewestOnly:
 		from, err = s.r.search(l, func(v *Version) bool { return !v.Position().After(s.q.After) })
 	}
 	for i := max(from, 0); err == nil && i < l.len(); i++ {
 		var v *Version
-		if v, err = s.r.at(l, i); err == nil && (!v.Position().After(s.q.After) || v.Mod > s.q.Through || !s.add(v)) {
+		if v, err = s.r.at(l, i); err != nil || !v.Position().After(s.q.After) || v.Mod > s.q.Through {
+			break
+		}
+		if s.found++; s.top != nil && !s.top.Add(s.q.trim(v)) {
 			break
 		}
 	}
-	return true, err
+	return err
 }
 
-// index returns false if it gave up.
-func (s *orderedScan) index() (done bool, err error) {
-	versions := s.rule.Counts.Versions
-	if !s.keys.Covers(s.rule.keys()) {
-		keys, err := s.r.live.About(s.keys.Lower, s.keys.End())
-		if err != nil {
-			return false, err
-		}
-		versions = min(versions, int64(keys)*s.rule.Policy.Versions+s.rule.Deleted)
+// trim releases a value that is not needed.
+func (q *Query) trim(v *Version) *Version {
+	if q.KeysOnly {
+		v.Value = nil
 	}
-	s.budget = indexRowsPerVersion*versions + windowRevisions
-	last := min(s.q.Through, s.rule.Last)
-	window := max(windowRevisions, (last-s.q.After.Revision)/windowsMax)
-	for from := (api.Position{Revision: s.q.After.Revision, Sub: s.q.After.Sub + 1}); from.Revision <= last; {
-		to := api.Position{Revision: min(from.Revision+window, last+1)}
-		if full, err := s.window(from, to); err != nil || full || s.budget < 0 {
-			return full, err
-		}
-		from = to
-	}
-	return true, nil
-}
-
-// window scans the index in [from, to).
-func (s *orderedScan) window(from, to api.Position) (full bool, err error) {
-	c := s.r.rows.scan(indexKey(s.rule.id, from, nil), indexKey(s.rule.id, to, nil))
-	defer c.close()
-	for n := 1; s.budget >= 0 && c.next(); n++ {
-		if n%checkEvery == 0 {
-			if err := s.r.live.Check(); err != nil {
-				return false, err
-			}
-		}
-		if full, err := s.addEntry(c.key); err != nil || full {
-			return full, err
-		}
-	}
-	if counting, ok := c.it.(interface{ Visited() int }); ok {
-		s.budget -= int64(counting.Visited())
-	}
-	return false, c.err()
-}
-
-func (s *orderedScan) addEntry(stateKey []byte) (full bool, err error) {
-	if len(stateKey) <= indexKeyBytes {
-		return false, corrupt(stateKey, "has a malformed key")
-	}
-	if s.budget--; !s.wanted(stateKey[indexKeyBytes:]) {
-		return false, nil
-	}
-	if s.top == nil && !s.q.NewestOnly {
-		s.found++
-		return false, nil
-	}
-	revision := int64(binary.BigEndian.Uint64(stateKey[kindBytes:]))
-	l, err := s.r.fullList(s.rule, bytes.Clone(stateKey[indexKeyBytes:]))
-	if err != nil {
-		return false, err
-	}
-	n, err := s.r.search(l, func(v *Version) bool { return v.Mod <= revision })
-	if err != nil || s.q.NewestOnly && n < l.len() {
-		return false, err
-	}
-	var v *Version
-	if n > 0 {
-		if v, err = s.r.at(l, n-1); err != nil {
-			return false, err
-		}
-	}
-	if v == nil || v.Mod != revision {
-		return false, corrupt(stateKey, "names no version")
-	}
-	full = s.top != nil && s.found >= int64(s.top.Limit) && v.Position() != s.last // with one more than the page has
-	s.add(v)
-	s.last = v.Position()
-	return full, nil
+	return v
 }

@@ -16,8 +16,8 @@ type Live interface {
 	Replaced(key []byte, brief bool) (*Version, error)
 	// Scan calls fn with the records of a request's range in key order, until it returns false.
 	Scan(key, end []byte, fn func(*Version) (bool, error)) error
-	// About estimates the number of records in a request's range.
-	About(key, end []byte) (int, error)
+	// Count returns the number of records in a request's range, without reading them all.
+	Count(key, end []byte) (int64, error)
 	// Value reads a key's value as of a TS that Rules.Hold protects; for 0, its live value.
 	Value(key []byte, at store.TS) ([]byte, error)
 	// Check is called regularly during long reads. Its error ends the read.

@@ -110,7 +110,14 @@ func (s *Store) Read() feature.State              { return s }
 func (s *Store) View() store.View                 { return s.view }
 func (s *Store) Spend(int) error                  { return nil }
 func (s *Store) Check() error                     { return nil }
-func (s *Store) About(_, _ []byte) (int, error)   { return len(s.Keys), nil }
+
+func (s *Store) Count(key, end []byte) (n int64, err error) {
+	err = s.Scan(key, end, func(*retained.Version) (bool, error) {
+		n++
+		return true, nil
+	})
+	return n, err
+}
 
 func (s *Store) PutRow(key, tail []byte, words ...uint64) {
 	s.muts = append(s.muts, store.Mutation{Key: key, Value: row.Append(nil, key, tail, words...), TS: s.Current.TS})
