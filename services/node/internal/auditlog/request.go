@@ -32,6 +32,11 @@ func touched(req *wire.Request, response proto.Message) []auth.Need {
 	case *kvpb.TxnRequest:
 		resp, _ := response.(*kvpb.TxnResponse)
 		return auth.Needs(executed(ask, resp), false)
+	case *kvpb.BucketGetRequest: // by revision, the request names no key
+		resp, _ := response.(*kvpb.BucketGetResponse)
+		if key := resp.GetEntry().GetEvent().GetKv().GetKey(); key != nil {
+			return []auth.Need{{Key: key}}
+		}
 	case *kvpb.LockRequest:
 		resp, _ := response.(*kvpb.LockResponse)
 		return auth.Needs(&kvpb.LockRequest{Name: ask.Name, Lease: cmp.Or(resp.GetLease(), ask.Lease)}, false)

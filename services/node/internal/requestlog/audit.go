@@ -82,6 +82,8 @@ func (a *Audit) Answered(r *Request, answer wire.Answer, err error) {
 // wants excludes routine requests unless they were denied.
 func (a *Audit) wants(r *Request, err error) bool {
 	switch {
+	case r.Own:
+		return false
 	case auditlog.OutcomeOf(err) == auditlog.Denied:
 		return true
 	case r.Parsed == nil:

@@ -3,6 +3,7 @@ package requestlog
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -122,5 +123,17 @@ func testAudit(t *testing.T) (*Audit, func() string) {
 		text, err := os.ReadFile(path)
 		must.OK(t, errors.Join(err, os.Rename(path, path+".1")))
 		return string(text)
+	}
+}
+
+func TestAuditOmitsTheNodesOwnPolls(t *testing.T) {
+	a, written := testAudit(t)
+	for _, own := range []bool{true, false} {
+		r := auditRequest(t, api.SubjectFeed, fmt.Sprintf(`{"after":"1","key":"/%v"}`, own), auth.System)
+		r.Own = own
+		a.Answered(r, wire.Answer{}, nil)
+	}
+	if text := written(); strings.Contains(text, "/true") || !strings.Contains(text, "/false") {
+		t.Error(text)
 	}
 }

@@ -24,6 +24,7 @@ type Request struct {
 	Endpoint string // the name of the operation
 	Began    time.Time
 	Parsed   *wire.Request // nil until it has been parsed
+	Own      bool          // the node asks for itself, not for a client
 	Users    *auth.View    // on arrival; only set for the audit log
 }
 

@@ -4,6 +4,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
@@ -20,7 +21,7 @@ func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) boo
 		return false
 	}
 	r := s.newRequest(m, op.Name)
-	r.From, r.done = principal, done
+	r.From, r.done, r.Own = principal, done, feed && principal == auth.System
 	s.dispatch(op, r)
 	return true
 }
