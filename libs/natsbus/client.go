@@ -2,6 +2,7 @@ package natsbus
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
@@ -79,6 +80,7 @@ type ClientConfig struct {
 type ClientBus struct {
 	server *embedded
 	logins *logins
+	cancel context.CancelFunc // ends the background work
 
 	mu    sync.Mutex // held while the server's options change
 	cfg   ClientConfig
@@ -94,7 +96,8 @@ type ClientBus struct {
 // there yet are tried for ever. It fails within seconds when it cannot listen,
 // naming the address.
 func StartClient(cfg ClientConfig) (*ClientBus, error) {
-	b := &ClientBus{cfg: cfg, max: connectionsMax(&cfg)}
+	ctx, cancel := context.WithCancel(context.Background())
+	b := &ClientBus{cfg: cfg, max: connectionsMax(&cfg), cancel: cancel}
 	password := newPassword()
 	opts, err := b.options(password)
 	if err == nil && cfg.Listen != "" {
@@ -120,6 +123,11 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("start the client bus: %w", err)
+	}
+	if cfg.Listen != "" {
+		limit := cmp.Or(cfg.MaxSubscriptions, MaxSubscriptions)
+		l := &inboxLimiter{srv: b.server.srv, shares: &b.logins.shares, subscriptionsMax: limit, inboxesMax: max(limit, MaxSubscriptions) / inboxesPart}
+		go l.run(ctx)
 	}
 	if cfg.SecondarySecret != "" {
 		b.server.log.Warn("accepting two cluster secrets: remove the second line of --secret-file to complete the rotation")
@@ -164,7 +172,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 		return nil, err
 	}
 	if b.logins == nil {
-		if b.logins, err = newLogins(cfg, password); err != nil {
+		if b.logins, err = newLogins(cfg, password, b.max); err != nil {
 			return nil, err
 		}
 	}
@@ -200,13 +208,14 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 // connectionsMax keeps descriptors for the rest of the process: a client that is refused
 // tries another server, and a store that cannot open its files ends the node.
 func connectionsMax(cfg *ClientConfig) int {
+	const withReserve = MaxConnections + MaxConnections/(reservedPart-1)
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
-		return MaxConnections
+		return withReserve
 	}
 	left := files.Cur - min(files.Cur/2, keptDescriptors)
-	if left >= MaxConnections {
-		return MaxConnections
+	if left >= withReserve {
+		return withReserve
 	}
 	if cfg.Logger != nil && cfg.Listen != "" {
 		cfg.Logger.Info("the open file limit restricts the number of client connections: raise it (ulimit -n, LimitNOFILE=, or ulimits: in a container) to allow more",
@@ -382,6 +391,7 @@ func (b *ClientBus) LameDuck() {
 // Close closes all connections and stops the server. It returns within
 // stopWithin, whatever hangs.
 func (b *ClientBus) Close() {
+	b.cancel()
 	closed := within(stopWithin, func() {
 		b.mu.Lock()
 		conns := b.conns

@@ -26,6 +26,7 @@ type logins struct {
 	reloader natsx.Reloader
 	leafs    leafGuard
 	gateways openGateways
+	shares   shares
 	prepared chan struct{}              // closed when clients may enter: see ClientBus.prepareForClients
 	route    atomic.Pointer[LocalRoute] // stored under mu
 
@@ -40,7 +41,7 @@ type logins struct {
 	admitConnection func(principal string, open int) bool // see ClientBus.LimitConnections
 }
 
-func newLogins(cfg *ClientConfig, password string) (*logins, error) {
+func newLogins(cfg *ClientConfig, password string, connectionsMax int) (*logins, error) {
 	operator, err := nkeys.CreateOperator()
 	if err != nil {
 		return nil, fmt.Errorf("create an operator key: %w", err)
@@ -49,7 +50,8 @@ func newLogins(cfg *ClientConfig, password string) (*logins, error) {
 	return &logins{
 		cfg: cfg, password: password, operator: key, accounts: map[string]*server.Account{}, granted: map[string][]Client{},
 		own: map[uint64]bool{}, gateways: openGateways{addresses: map[uint64]string{}}, prepared: make(chan struct{}),
-		leafs: leafGuard{pending: map[uint64]server.ClientAuthentication{}},
+		leafs:  leafGuard{pending: map[uint64]server.ClientAuthentication{}},
+		shares: shares{connectionsMax: connectionsMax, owners: map[uint64]owner{}, counts: map[owner]int{}},
 	}, err
 }
 
@@ -84,6 +86,9 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 		if err == nil {
 			if c.Kind() == server.LEAF {
 				client = atLeaf(client)
+			}
+			if !l.shares.admit(l.srv, c, client, proof) {
+				break
 			}
 			in, err = l.admit(c, client, revision)
 		}

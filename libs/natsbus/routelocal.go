@@ -14,6 +14,9 @@ import (
 	"time"
 
 	"github.com/nats-io/nuid"
+
+	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
 // This file depends on the protocol between NATS servers, which nats-server does not promise to
@@ -22,10 +25,13 @@ import (
 const (
 	// routeBacklogMax bounds what waits to be written to a local route. Beyond it, Send drops all
 	// but messages of up to routeSmallBytes, such as errors, and those too at twice the size.
+	// It is also a lone sender's share of the queued replies, with half as much for small ones.
 	routeBacklogMax = 64 << 20
 	routeSmallBytes = 1 << 10
-	// routeBacklogBusy is the backlog from which AwaitRoom waits.
+	// routeBacklogBusy is the backlog from which AwaitRoom waits, and replies are queued by sender.
 	routeBacklogBusy = 1 << 20
+	// routeUnreadBytes is the server's backlog for the route at which it slows down publishers.
+	routeUnreadBytes = 4 << 20
 	// routeBufferBytes is the size of the read buffer, which also bounds a protocol line.
 	routeBufferBytes = 128 << 10
 	// routeQueue is the queue group of a local route's subscriptions.
@@ -38,9 +44,13 @@ type RouteMsg struct {
 	Account        string // empty for anonymous clients; see AccountPrincipal
 	Subject, Reply string
 	Header, Data   []byte
+	Sender         fair.Sender
+
+	owned bool // Header and Data are not parts of the read buffer
 }
 
-// RouteHandler gets what arrives on a local route, in order. Its methods must not block.
+// RouteHandler gets what arrives on a local route: the messages of each sender in order, and
+// changes of interest no later than the messages that followed them. Its methods must not block.
 type RouteHandler interface {
 	Message(*RouteMsg)
 	// Interest reports that a subject got its first subscriber on this server, or lost its last.
@@ -60,10 +70,13 @@ type LocalRoute struct {
 	done     chan struct{}
 	stopped  sync.WaitGroup
 
+	largeReplies, smallReplies *fair.Pool
+
 	mu      sync.Mutex
 	pending *sync.Cond // out is not empty
 	room    *sync.Cond // out was taken
 	out     []byte
+	replies fair.Queue[queuedReply]
 	pongs   []chan struct{}
 	err     error
 }
@@ -78,11 +91,13 @@ func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func
 		return nil, fmt.Errorf("open a route to the node's own server: %w", err)
 	}
 	r := &LocalRoute{conn: conn, subjects: subjects, done: make(chan struct{})}
+	r.largeReplies, r.smallReplies = fair.NewPool(routeBacklogMax), fair.NewPool(routeBacklogMax/2)
+	id := "local-" + nuid.Next()
 	r.pending, r.room = sync.NewCond(&r.mu), sync.NewCond(&r.mu)
 	// The gossip mode keeps the server from telling the others, which would dial this route.
 	r.out = fmt.Appendf(nil, `CONNECT {"verbose":false,"user":%q,"pass":%q,"name":%[3]q,"cluster":%[4]q,"headers":true}`+"\r\n"+
 		`INFO {"server_id":%[3]q,"server_name":%[3]q,"host":"127.0.0.1","headers":true,"proto":1,"gossip_mode":1}`+"\r\n",
-		routeUser, routePassword("client", b.cfg.Secret), "local-"+nuid.Next(), b.server.srv.ClusterName())
+		routeUser, routePassword("client", b.cfg.Secret), id, b.server.srv.ClusterName())
 	r.handler = start(r)
 	r.stopped.Go(func() { r.fail(r.read()) })
 	r.stopped.Go(func() { r.fail(r.write()) })
@@ -99,6 +114,7 @@ func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func
 		r.Close()
 		return nil, fmt.Errorf("open a route to the node's own server: %w", err)
 	}
+	natsx.ThrottleProducers(b.server.srv, id, routeUnreadBytes)
 	return r, nil
 }
 
@@ -166,25 +182,39 @@ type Outgoing struct {
 	// be a JetStream acknowledgement subject.
 	Subject      string
 	Header, Data []byte
+	// Sender, if set, is that of the request that this answers. Under load the reply then waits for
+	// that sender's turn, and messages without one may overtake it.
+	Sender fair.Sender
 }
 
 // Send never blocks. It reports false if it dropped the message, because the route has ended or
 // its backlog is full.
 func (r *LocalRoute) Send(m *Outgoing) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.err != nil:
+		return false
+	case m.Sender.ID != 0 && (r.replies.Len() > 0 || len(r.out) > routeBacklogBusy):
+		return r.queueReply(m)
+	case len(r.out) > routeBacklogMax && len(m.Data) > routeSmallBytes || len(r.out) > 2*routeBacklogMax:
+		return false
+	}
+	r.out = m.append(r.out)
+	r.pending.Signal()
+	return true
+}
+
+func (m *Outgoing) append(b []byte) []byte {
 	account := m.Account
 	if account == "" {
 		account = accountKV
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.err != nil || len(r.out) > routeBacklogMax && len(m.Data) > routeSmallBytes || len(r.out) > 2*routeBacklogMax {
-		return false
 	}
 	verb := "RMSG "
 	if len(m.Header) > 0 {
 		verb = "HMSG "
 	}
-	b := append(append(append(append(append(r.out, verb...), account...), ' '), m.Inbox...), ' ')
+	b = append(append(append(append(append(b, verb...), account...), ' '), m.Inbox...), ' ')
 	if len(m.Reply) > 0 {
 		if b = append(b, m.Reply...); m.Subject != "" {
 			b = append(append(b, '@'), m.Subject...)
@@ -195,9 +225,7 @@ func (r *LocalRoute) Send(m *Outgoing) bool {
 		b = append(strconv.AppendInt(b, int64(len(m.Header)), 10), ' ')
 	}
 	b = append(strconv.AppendInt(b, int64(len(m.Header)+len(m.Data)), 10), "\r\n"...)
-	r.out = append(append(append(b, m.Header...), m.Data...), "\r\n"...)
-	r.pending.Signal()
-	return true
+	return append(append(append(b, m.Header...), m.Data...), "\r\n"...)
 }
 
 // AwaitRoom returns when the backlog is small. The server takes messages from a route however slow
@@ -245,15 +273,18 @@ func (r *LocalRoute) write() error {
 	var spare []byte
 	for {
 		r.mu.Lock()
-		for r.err == nil && len(r.out) == 0 {
+		for r.err == nil && len(r.out) == 0 && r.replies.Len() == 0 {
 			r.pending.Wait()
 		}
-		out, err := r.out, r.err
+		out, large := r.takeReplies(r.out)
+		err := r.err
 		r.out = spare[:0]
 		r.room.Broadcast()
 		r.mu.Unlock()
-		if err == nil {
-			_, err = r.conn.Write(out)
+		for _, b := range [...][]byte{out, large} {
+			if err == nil && len(b) > 0 {
+				_, err = r.conn.Write(b)
+			}
 		}
 		if err != nil {
 			return err
@@ -265,7 +296,13 @@ func (r *LocalRoute) write() error {
 }
 
 func (r *LocalRoute) read() error {
-	p := routeParser{in: bufio.NewReaderSize(r.conn, routeBufferBytes), handler: r.handler}
+	buffer := bufio.NewReaderSize(r.conn, routeBufferBytes)
+	in := &routeInput{
+		RouteHandler: r.handler, behind: func() bool { return buffer.Buffered() > routeBehindBytes },
+		start: r.stopped.Go, shares: fair.NewPool(routeQueueShare),
+	}
+	defer in.close()
+	p := routeParser{in: buffer, handler: in}
 	for {
 		verb, err := p.next()
 		if err != nil {
@@ -359,7 +396,7 @@ func (p *routeParser) message(f [][]byte, sizes int) error {
 			_, err = p.in.Discard(size + 2) // the bytes stay until the next read
 		}
 	} else {
-		payload = make([]byte, size+2)
+		payload, m.owned = make([]byte, size+2), true
 		_, err = io.ReadFull(p.in, payload)
 	}
 	if err != nil {

@@ -31,6 +31,10 @@ type Client struct {
 	Allow, Deny []string
 	// InboxPrefixes are added to ClientConfig.InboxPrefixes for this client. Invalid ones are ignored.
 	InboxPrefixes []string
+	// Name is the user's, for the log.
+	Name string
+	// Administrator lets the client use connections that are reserved.
+	Administrator bool
 }
 
 // subjectAs is followed by a principal and the subject of its request.

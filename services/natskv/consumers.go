@@ -17,7 +17,7 @@ func (r *request) consumerID() consumer.ID {
 }
 
 func (r *request) createConsumer(body []byte) error {
-	return r.consumers.Create(r.consumerID(), r.reply, body, func(info *jsapi.ConsumerInfo, err error) {
+	return r.consumers.Create(r.consumerID(), r.sender, r.reply, body, func(info *jsapi.ConsumerInfo, err error) {
 		if err == nil {
 			info.Type = r.responseType()
 		}
@@ -41,7 +41,7 @@ func (r *request) deleteConsumer([]byte) error {
 }
 
 func (r *request) pull(body []byte) error {
-	if refusal := r.consumers.Pull(r.consumerID(), r.reply, body); refusal != nil {
+	if refusal := r.consumers.Pull(r.consumerID(), r.sender, r.reply, body); refusal != nil {
 		r.Metrics.answered(r.op, jsapi.BadRequest.Errorf("refused"))
 		r.send(refusal, nil)
 		return nil

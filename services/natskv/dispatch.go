@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/natskv/keymap"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -20,6 +21,8 @@ type operation struct {
 	subject string // followed by a stream if it ends in a dot
 	name    string // in metrics, and in the type of the response
 	status  bool   // it fails with a status message instead of JSON
+	// ordered says that the reply must keep its order with a consumer's entries.
+	ordered bool
 	// serve must not block, nor keep the body. If it returns an error, it has not answered.
 	serve func(r *request, body []byte) error
 }
@@ -35,11 +38,11 @@ var operations = []*operation{
 	{subject: "DIRECT.GET.", name: "direct_get", status: true, serve: (*request).get},
 	{subject: "CONSUMER.MSG.NEXT.", name: "consumer_next", status: true, serve: (*request).pull},
 	{subject: "STREAM.MSG.GET.", name: "stream_msg_get", serve: (*request).get},
-	{subject: "CONSUMER.CREATE.", name: "consumer_create", serve: (*request).createConsumer},
-	{subject: "CONSUMER.DURABLE.CREATE.", name: "consumer_create", serve: (*request).createConsumer},
+	{subject: "CONSUMER.CREATE.", name: "consumer_create", ordered: true, serve: (*request).createConsumer},
+	{subject: "CONSUMER.DURABLE.CREATE.", name: "consumer_create", ordered: true, serve: (*request).createConsumer},
 	{subject: "CONSUMER.NAMES.", name: "consumer_names", serve: slowly((*request).consumerNames)},
-	{subject: "CONSUMER.INFO.", name: "consumer_info", serve: (*request).consumerInfo},
-	{subject: "CONSUMER.DELETE.", name: "consumer_delete", serve: (*request).deleteConsumer},
+	{subject: "CONSUMER.INFO.", name: "consumer_info", ordered: true, serve: (*request).consumerInfo},
+	{subject: "CONSUMER.DELETE.", name: "consumer_delete", ordered: true, serve: (*request).deleteConsumer},
 	{subject: "INFO", name: "account_info", serve: slowly((*request).accountInfo)},
 	{subject: "STREAM.INFO.", name: "stream_info", serve: slowly((*request).bucketInfo)},
 	{subject: "STREAM.CREATE.", name: "stream_create", serve: slowly((*request).createBucket)},
@@ -55,6 +58,7 @@ type request struct {
 	*session
 	op             *operation
 	account, reply string
+	sender         fair.Sender
 	bucket         string
 	rest           string // of the subject, after the stream
 }
@@ -65,7 +69,13 @@ func (s *session) Interest(account, subject string, present bool) {
 }
 
 // Message implements natsbus.RouteHandler.
-func (s *session) Message(m *natsbus.RouteMsg) {
+func (s *session) Message(m *natsbus.RouteMsg) { s.receive(m, true) }
+
+// Refuse implements natsbus.RouteRefuser.
+func (s *session) Refuse(m *natsbus.RouteMsg) { s.receive(m, false) }
+
+// receive takes flow control and acknowledgements even beyond the sender's share: they only free resources.
+func (s *session) receive(m *natsbus.RouteMsg, withinShare bool) {
 	if strings.HasPrefix(m.Subject, s.flowPrefix) {
 		s.consumers.FlowControl(m.Account, m.Subject)
 		return
@@ -81,7 +91,7 @@ func (s *session) Message(m *natsbus.RouteMsg) {
 		s.Metrics.dropped.Inc()
 		return
 	}
-	r := &request{session: s, op: opWrite, account: m.Account, reply: m.Reply}
+	r := &request{session: s, op: opWrite, account: m.Account, reply: m.Reply, sender: m.Sender}
 	if ack {
 		r.acknowledge(delivery, m.Data)
 		return
@@ -89,6 +99,10 @@ func (s *session) Message(m *natsbus.RouteMsg) {
 	var err error
 	if !write {
 		err = r.find(subject)
+	}
+	if !withinShare {
+		r.refuse()
+		return
 	}
 	if err == nil {
 		err = s.Node.Supported()
@@ -135,14 +149,12 @@ func slowly(serve func(r *request, body []byte) (any, error)) func(*request, []b
 		if len(body) > jsapi.MaxRequestBytes {
 			return jsapi.BadRequest.Errorf("the request has %d bytes, more than %d", len(body), jsapi.MaxRequestBytes)
 		}
-		select {
-		case r.slow <- struct{}{}:
-		default:
-			return jsapi.Unavailable.Errorf("%d bucket requests are in progress on this node: try again later", slowRequestsMax)
+		if own, ok := r.slow.Take(r.sender, 1); !ok {
+			return jsapi.Unavailable.Errorf("this client has %d bucket requests in progress on this node, more than its share: try again later", own)
 		}
 		body = append([]byte(nil), body...)
 		go func() {
-			defer func() { <-r.slow }()
+			defer r.slow.Add(r.sender, -1)
 			r.respond(serve(r, body))
 		}()
 		return nil
@@ -152,7 +164,7 @@ func slowly(serve func(r *request, body []byte) (any, error)) func(*request, []b
 // to addresses a request to the store in the client's name.
 func (r *request) to(subject string, write bool) backend.Request {
 	principal, _ := natsbus.AccountPrincipal(r.account)
-	return backend.Request{Principal: principal, Sender: r.reply, Subject: subject, Write: write}
+	return backend.Request{Principal: principal, Sender: r.sender, Reply: r.reply, Subject: subject, Write: write}
 }
 
 // responseType is the type in the JSON of the response.
@@ -182,7 +194,7 @@ func (r *request) succeed(header, body []byte) {
 		r.fail(jsapi.TooLarge.Errorf("the response has %d bytes, more than the link's max_payload of %d", size, limit))
 		return
 	}
-	if r.reply != "" && !r.route.Send(&natsbus.Outgoing{Account: r.account, Inbox: r.reply, Header: header, Data: body}) {
+	if !r.trySend(header, body) {
 		r.fail(jsapi.Unavailable.Errorf("too many pending replies on this node: the request may have taken effect"))
 		return
 	}
@@ -198,8 +210,30 @@ func (r *request) fail(err error) {
 	r.send(nil, e.Body(r.responseType()))
 }
 
+var (
+	errExcess = jsapi.Unavailable.Errorf("this client has more requests waiting than its share: wait for their replies, then try again")
+	// A flood is refused without encoding an error for each request.
+	excessHeader, excessBody = errExcess.Header(), errExcess.Body("")
+)
+
+func (r *request) refuse() {
+	if r.Metrics.answered(r.op, errExcess); r.op.status {
+		r.send(excessHeader, nil)
+		return
+	}
+	r.send(nil, excessBody)
+}
+
 func (r *request) send(header, body []byte) {
-	if r.reply != "" && !r.route.Send(&natsbus.Outgoing{Account: r.account, Inbox: r.reply, Header: header, Data: body}) {
+	if !r.trySend(header, body) {
 		r.Metrics.dropped.Inc()
 	}
+}
+
+func (r *request) trySend(header, body []byte) bool {
+	m := natsbus.Outgoing{Account: r.account, Inbox: r.reply, Header: header, Data: body}
+	if !r.op.ordered {
+		m.Sender = r.sender
+	}
+	return r.reply == "" || r.route.Send(&m)
 }

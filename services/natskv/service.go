@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -21,7 +22,7 @@ import (
 const (
 	// windowBytes bounds the newest changes that are kept for watches.
 	windowBytes = 32 << 20
-	// slowRequestsMax bounds the requests in progress other than puts, gets and those of consumers.
+	// slowRequestsMax bounds a lone sender's requests in progress other than puts, gets and those of consumers.
 	slowRequestsMax = 1024
 	// reopenPause precedes an attempt to open the route again.
 	reopenPause = 250 * time.Millisecond
@@ -117,16 +118,16 @@ type session struct {
 	route     *natsbus.LocalRoute
 	window    *events.Window
 	consumers *consumer.Set
-	slow      chan struct{} // one for each slow request in progress
-	countings chan struct{} // and for each of them that counts subjects
+	slow      *fair.Pool      // of the slow requests in progress
+	countings *fair.Semaphore // for those of them that count subjects
 
 	domainPrefix, flowPrefix, ackPrefix string
 }
 
 func (s *service) open(ctx context.Context) (*session, error) {
 	// The flow control subjects differ from those of a JetStream at the other end of a link.
-	n := &session{service: s, window: events.New(windowBytes, s.Node.Revision), slow: make(chan struct{}, slowRequestsMax), flowPrefix: "$JS.FC._."}
-	n.countings, n.ackPrefix = make(chan struct{}, countingsMax), jsapi.AckPrefix(s.Domain)
+	n := &session{service: s, window: events.New(windowBytes, s.Node.Revision), slow: fair.NewPool(slowRequestsMax), flowPrefix: "$JS.FC._."}
+	n.countings, n.ackPrefix = fair.NewSemaphore(countingsMax), jsapi.AckPrefix(s.Domain)
 	subjects := []string{apiPrefix + ">", writePrefix + ">", n.ackPrefix + jsapi.AckWildcards}
 	if s.Domain != "" {
 		n.domainPrefix, n.flowPrefix = "$JS."+s.Domain+".API.", "$JS.FC."+s.Domain+"."

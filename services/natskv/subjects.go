@@ -30,12 +30,10 @@ func (r *request) addSubjects(info *jsapi.StreamInfo, ask jsapi.InfoRequest) err
 	if !ok {
 		return nil
 	}
-	select {
-	case r.countings <- struct{}{}:
-		defer func() { <-r.countings }()
-	case <-r.ctx.Done():
+	if !r.countings.Acquire(r.ctx, r.sender) {
 		return context.Cause(r.ctx)
 	}
+	defer r.countings.Release()
 	counts, err := r.countSubjects(filter)
 	if err != nil {
 		return err

@@ -13,6 +13,13 @@
 //   - client.flags with the value of infoReceived, and leaf.remoteCluster: FreezeLeafInfo and
 //     ClearInvalidCluster.
 //
+// # Unexported fields (limits.go)
+//
+//   - client.out.mp, at three quarters of which a route stalls its producers: ThrottleProducers.
+//   - Account.routePoolIdx, which a reload leaves alone: KeepInterestLocal.
+//   - client.subs and msubs, and subscription.subject: SampleSubscriptions and SetMaxSubscriptions.
+//   - client.out.nb and pb: QueueMaxConnections.
+//
 // # Log texts (log.go)
 //
 //   - RouteClosed, LeafConnected, ParseViolation and FailedHandshake report events for which there

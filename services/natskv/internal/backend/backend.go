@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -25,7 +26,8 @@ type Submit func(principal string, m *nats.Msg, done func(*nats.Msg)) bool
 // Request is one request to the store.
 type Request struct {
 	Principal string
-	Sender    string // the client's reply subject, by which the node gives senders their turns
+	Sender    fair.Sender
+	Reply     string // the client's reply subject, by which the node identifies an anonymous sender
 	Subject   string
 	Write     bool
 	// MsgID and Note are optional.
@@ -92,7 +94,11 @@ func (b *Backend) Go(r Request, ask proto.Message, done func(*nats.Msg, error)) 
 }
 
 func (b *Backend) local(c *call) bool {
-	return b.submit(c.Principal, &nats.Msg{Subject: c.Subject, Reply: c.Sender, Header: c.header(), Data: c.body}, func(reply *nats.Msg) {
+	m := &nats.Msg{Subject: c.Subject, Header: c.header(), Data: c.body}
+	if !c.Sender.New() { // the node would take it for known by now
+		m.Reply = c.Reply
+	}
+	return b.submit(c.Principal, m, func(reply *nats.Msg) {
 		b.forwarder.settle(c, reply)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -39,18 +40,26 @@ func start(t *testing.T, submit Submit) (*Backend, <-chan *nats.Msg) {
 
 func elsewhere(string, *nats.Msg, func(*nats.Msg)) bool { return false }
 
-func write(b *Backend, key string) <-chan error {
+// postpone extends the deadlines of the queued calls.
+func postpone(b *Backend) {
+	for _, c := range b.forwarder.expired(time.Now().Add(time.Hour)) {
+		c.deadline = time.Now().Add(time.Hour)
+		b.forwarder.queue.Push(c.Sender, c)
+	}
+}
+
+func write(b *Backend, key string) <-chan error { return writeAs(b, "writer", key) }
+
+func writeAs(b *Backend, sender, key string) <-chan error {
 	done := make(chan error, 1)
-	b.Go(Request{Principal: "7", Subject: api.SubjectBucketWrite, Write: true}, &kvpb.BucketWriteRequest{Key: []byte(key)}, func(_ *nats.Msg, err error) { done <- err })
+	b.Go(Request{Principal: "7", Sender: fair.Named(sender), Subject: api.SubjectBucketWrite, Write: true}, &kvpb.BucketWriteRequest{Key: []byte(key)}, func(_ *nats.Msg, err error) { done <- err })
 	return done
 }
 
 func TestLostBatchIsRepeatedWithItsIDs(t *testing.T) {
 	b, forwarded := start(t, elsewhere)
 	first, second := write(b, "/b/1"), write(b, "/b/2")
-	for _, c := range b.forwarder.queue {
-		c.deadline = time.Now().Add(time.Hour)
-	}
+	postpone(b)
 	go b.Run(t.Context())
 	lost := <-forwarded
 	var batch kvpb.Batch
@@ -79,10 +88,8 @@ func TestLostBatchIsRepeatedWithItsIDs(t *testing.T) {
 	if err1, err2 := <-first, <-second; err1 != nil || api.KindOf(err2) != api.KindCompareFailed {
 		t.Fatalf("the writes end with %v and %v", err1, err2)
 	}
-	b.forwarder.mu.Lock()
-	defer b.forwarder.mu.Unlock()
-	if b.forwarder.bytes != 0 {
-		t.Fatalf("%d bytes are still counted", b.forwarder.bytes)
+	if n := b.forwarder.bytes.Used(); n != 0 {
+		t.Fatalf("%d bytes are still counted", n)
 	}
 }
 
@@ -92,9 +99,7 @@ func TestLateAnswerCountsAndTheRestWaits(t *testing.T) {
 	for range inFlightMax + 1 {
 		done = append(done, write(b, "/b/1"))
 	}
-	for _, c := range b.forwarder.queue {
-		c.deadline = time.Now().Add(time.Hour)
-	}
+	postpone(b)
 	go b.Run(t.Context())
 	first := <-forwarded
 	for m := <-forwarded; m.Reply != first.Reply; m = <-forwarded { // until it is repeated
@@ -136,7 +141,7 @@ func TestRefusalOfARepeatLeavesTheOutcomeUnknown(t *testing.T) {
 	}
 }
 
-func TestBacklogIsBounded(t *testing.T) {
+func TestBacklogIsBoundedAndShared(t *testing.T) {
 	b, _ := start(t, elsewhere)
 	key := strings.Repeat("k", 1<<20)
 	for range forwardedBytesMax >> 20 {
@@ -144,5 +149,9 @@ func TestBacklogIsBounded(t *testing.T) {
 	}
 	if err := <-write(b, key); api.KindOf(err) != api.KindOverloaded {
 		t.Fatal(err)
+	}
+	writeAs(b, "neighbour", key)
+	if next, _ := b.forwarder.admit(); next[1].Sender.Name != "neighbour" {
+		t.Error("the neighbour's write was refused, or waits behind the backlog")
 	}
 }

@@ -12,19 +12,20 @@ import (
 	"github.com/nats-io/nuid"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 const (
-	// forwardedBytesMax bounds the requests that wait for another node, each with callBytes of overhead.
+	// forwardedBytesMax bounds the requests of a lone sender that wait for another node, each with callBytes of overhead.
 	forwardedBytesMax = 64 << 20
 	callBytes         = 1 << 10
 	// batchPartBytes bounds a write that shares a message.
 	batchPartBytes = 16 << 10
 	// inFlightMax and inFlightBytesMax bound what has been sent and not answered. The rest waits here,
-	// where it is neither refused nor repeated.
+	// where senders take turns, and it is neither refused nor repeated.
 	inFlightMax      = 1024
 	inFlightBytesMax = 8 << 20
 	// An unanswered message is sent again as soon as there is another leader. Otherwise it waits for
@@ -39,7 +40,7 @@ const (
 )
 
 var (
-	errBacklog = api.Errorf(api.KindOverloaded, "too many requests are waiting for the leader: try again later")
+	errBacklog = api.Errorf(api.KindOverloaded, "this client has more requests waiting for the leader than its share: try again later")
 	errNobody  = api.Errorf(api.KindNoLeader, "no node accepted the request: check that a majority of the nodes is running")
 	errSilent  = api.Errorf(api.KindTimeout, "no node responded")
 )
@@ -51,13 +52,13 @@ type forwarder struct {
 	term  func() uint64
 	inbox string
 	wake  chan struct{}
+	bytes *fair.Pool // of the calls in queue, paused and sent
 
 	mu     sync.Mutex
-	queue  []*call
+	queue  fair.Queue[*call]
 	paused []*call // until the next tick
 	sent   map[uint64]*message
 	lastID uint64
-	bytes  int // of the calls in queue, paused and sent
 	// inFlight and inFlightBytes count the calls in sent.
 	inFlight, inFlightBytes int
 	answered                time.Time     // when a message was last answered
@@ -75,23 +76,25 @@ type message struct {
 
 func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64) (*forwarder, error) {
 	f := &forwarder{conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: make(chan struct{}, 1), sent: map[uint64]*message{}}
+	f.bytes = fair.NewPool(forwardedBytesMax)
 	_, err := conn.Subscribe(f.inbox+"*", f.receive)
 	return f, err
 }
 
-func (f *forwarder) enqueue(c *call) { f.add(&f.queue, c) }
+func (f *forwarder) enqueue(c *call) { f.add(c, false) }
 
-func (f *forwarder) add(to *[]*call, c *call) {
-	f.mu.Lock()
-	full := f.bytes > forwardedBytesMax
-	if !full {
-		*to, f.bytes = append(*to, c), f.bytes+c.size()
-	}
-	f.mu.Unlock()
-	if full {
+func (f *forwarder) add(c *call, pause bool) {
+	if _, ok := f.bytes.Take(c.Sender, int64(c.size())); !ok {
 		c.fail(errBacklog)
 		return
 	}
+	f.mu.Lock()
+	if pause {
+		f.paused = append(f.paused, c)
+	} else {
+		f.queue.Push(c.Sender, c)
+	}
+	f.mu.Unlock()
 	f.notify()
 }
 
@@ -104,10 +107,10 @@ func (f *forwarder) notify() {
 	}
 }
 
-// release must be called, with mu locked, for calls that leave the forwarder.
+// release must be called for calls that leave the forwarder.
 func (f *forwarder) release(calls []*call) {
 	for _, c := range calls {
-		f.bytes -= c.size()
+		f.bytes.Add(c.Sender, -int64(c.size()))
 	}
 }
 
@@ -136,17 +139,24 @@ func (f *forwarder) run(ctx context.Context) {
 func (f *forwarder) admit() (calls []*call, busy bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	n := 0
-	for ; n < len(f.queue) && f.inFlight < inFlightMax && f.inFlightBytes < inFlightBytesMax; n++ {
-		f.inFlight, f.inFlightBytes = f.inFlight+1, f.inFlightBytes+f.queue[n].size()
+	for f.queue.Len() > 0 && f.inFlight < inFlightMax && f.inFlightBytes < inFlightBytesMax {
+		c := f.queue.Pop()
+		calls, f.inFlight, f.inFlightBytes = append(calls, c), f.inFlight+1, f.inFlightBytes+c.size()
 	}
-	return f.dequeue(n), f.bytes > 0
+	return calls, f.bytes.Used() > 0
 }
 
-func (f *forwarder) dequeue(n int) []*call {
-	calls := slices.Clone(f.queue[:n])
-	clear(f.queue[:n])
-	f.queue = f.queue[n:]
+// expired removes the queued calls whose time is up. mu is locked.
+func (f *forwarder) expired(now time.Time) (calls []*call) {
+	var rest fair.Queue[*call]
+	for f.queue.Len() > 0 {
+		if c := f.queue.Pop(); now.After(c.deadline) {
+			calls = append(calls, c)
+		} else {
+			rest.Push(c.Sender, c)
+		}
+	}
+	f.queue = rest
 	return calls
 }
 
@@ -226,7 +236,7 @@ func (f *forwarder) take(id uint64, answered bool) []*call {
 		f.answered = time.Now()
 		f.latency += (f.answered.Sub(m.sent) - f.latency) / 8
 	}
-	if len(f.queue) > 0 {
+	if f.queue.Len() > 0 {
 		f.notify()
 	}
 	return m.calls
@@ -276,7 +286,7 @@ func (f *forwarder) retry(c *call, e *api.Error) {
 		return
 	}
 	c.retried, c.unknown = true, c.unknown || e.Kind.Unknown()
-	f.add(&f.paused, c)
+	f.add(c, true)
 }
 
 // repeat starts the attempts that are due, and fails the calls whose time is up.
@@ -293,11 +303,11 @@ func (f *forwarder) repeat(now time.Time) {
 			m.repeats, m.last, m.term, again = m.repeats+1, now, term, append(again, m.msg)
 		}
 	}
-	stuck := 0
-	for stalled && stuck < len(f.queue) && now.After(f.queue[stuck].deadline) {
-		stuck++
+	var unsent []*call
+	if stalled {
+		unsent = f.expired(now)
 	}
-	unsent, paused := f.dequeue(stuck), f.paused
+	paused := f.paused
 	f.paused = nil
 	f.release(unsent)
 	f.release(paused)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/natskv/keymap"
 	"github.com/kvorum/kvorum/libs/api"
@@ -37,7 +38,9 @@ type consumer struct {
 	config      jsapi.ConsumerConfig
 	filters     []keymap.Filter
 	enclosing   keymap.Filter
-	connection  string
+	sender      fair.Sender
+	reply       string // of the request that created it
+	connection  string // empty if it is unknown
 	identity    digest // what it has in common with its replacement
 	incarnation string
 	configBytes int
@@ -94,7 +97,7 @@ func (c *consumer) run(created func(*jsapi.ConsumerInfo, error)) {
 		err = c.serve()
 	}
 	if c.started.Load() && c.config.Ordered() && jsapi.ErrorOf(err).Has(jsapi.TooLarge) {
-		c.set.recordFailure(failureKey{identity: c.identity}, err)
+		c.set.recordFailure(c.sender, failureKey{identity: c.identity}, err)
 	}
 	c.set.mu.Lock()
 	c.set.remove(c, err)

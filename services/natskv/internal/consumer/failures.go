@@ -1,6 +1,10 @@
 package consumer
 
-import "time"
+import (
+	"time"
+
+	"github.com/kvorum/kvorum/internal/fair"
+)
 
 // failureKept is how long a client has to ask for the replacement of a failed consumer.
 const failureKept = 30 * time.Second
@@ -19,15 +23,25 @@ type failureKey struct {
 }
 
 type failure struct {
-	err error
-	at  time.Time
+	err    error
+	at     time.Time
+	sender fair.Sender
 }
 
-func (s *Set) recordFailure(key failureKey, err error) {
+func (s *Set) recordFailure(sender fair.Sender, key failureKey, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.failed) < MaxPerNode {
-		s.failed[key] = failure{err, time.Now()}
+	s.forgetFailure(key)
+	if _, ok := s.failures.Take(sender, 1); ok {
+		s.failed[key] = failure{err, time.Now(), sender}
+	}
+}
+
+// forgetFailure needs s.mu locked.
+func (s *Set) forgetFailure(key failureKey) {
+	if f, ok := s.failed[key]; ok {
+		s.failures.Add(f.sender, -1)
+		delete(s.failed, key)
 	}
 }
 
@@ -38,10 +52,10 @@ func (s *Set) earlierFailure(c *consumer) error {
 	}
 	key := failureKey{c.identity, c.config.StartSequence}
 	if f, ok := s.failed[key]; ok {
-		s.failed[key] = failure{f.err, time.Now()}
+		s.failed[key] = failure{f.err, time.Now(), f.sender}
 		return f.err
 	}
 	key.start = 0
-	defer delete(s.failed, key)
+	defer s.forgetFailure(key)
 	return s.failed[key].err
 }

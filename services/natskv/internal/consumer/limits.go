@@ -1,6 +1,9 @@
 package consumer
 
-import "github.com/kvorum/kvorum/internal/natskv/jsapi"
+import (
+	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+)
 
 // Limits is implemented by a Node that limits the watches of users.
 type Limits interface {
@@ -11,7 +14,6 @@ type Limits interface {
 
 // watchCount is a consumer's place among the watches of its user.
 type watchCount struct {
-	sender  string // names its connection
 	uncount func()
 }
 
@@ -21,7 +23,7 @@ func (c *consumer) countAsWatch() (err error) {
 		c.uncount = func() {}
 		return nil
 	}
-	c.uncount, err = limits.AdmitWatch(c.principal, c.sender, func(why error) { c.cancel(tooMany(why)) })
+	c.uncount, err = limits.AdmitWatch(c.principal, fair.Inbox(c.reply), func(why error) { c.cancel(tooMany(why)) })
 	if err != nil {
 		return tooMany(err)
 	}

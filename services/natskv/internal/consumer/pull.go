@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
@@ -23,14 +24,14 @@ type pull struct {
 var statusDeleted = jsapi.Status(409, "Consumer Deleted")
 
 // Pull takes a request for entries. It returns the status with which to refuse it, or nil.
-func (s *Set) Pull(id ID, reply string, body []byte) (refusal []byte) {
+func (s *Set) Pull(id ID, sender fair.Sender, reply string, body []byte) (refusal []byte) {
 	request, err := jsapi.ParsePull(body)
 	if err != nil {
 		return jsapi.ErrorOf(err).Header()
 	}
 	c := s.find(id)
 	if c == nil || !c.started.Load() { // as after a change of node: the client makes another one
-		s.recordFailure(id.failureKey(), errNotFound)
+		s.recordFailure(sender, id.failureKey(), errNotFound)
 		return statusDeleted
 	}
 	c.mu.Lock()

@@ -76,7 +76,7 @@ func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
 	defer c.release()
 	if seen := c.config.StartSequence - 1; seen > c.replay.revision || c.set.Node.Lost(seen) {
 		err := jsapi.ConsumerInvalid.Errorf("this store never had revision %d, so it was set up anew or restored: start a new watch", seen)
-		c.set.recordFailure(failureKey{c.identity, c.config.StartSequence}, err)
+		c.set.recordFailure(c.sender, failureKey{c.identity, c.config.StartSequence}, err)
 		return err
 	}
 	if c.skipTied(&p); c.tied == 0 {
@@ -103,15 +103,17 @@ func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
 
 // acquire waits for one of the set's places for pages.
 func (c *consumer) acquire() error {
-	select {
-	case c.set.pages <- struct{}{}:
-		return nil
-	case <-c.ctx.Done():
+	if !c.set.pages.Acquire(c.ctx, c.sender) {
 		return context.Cause(c.ctx)
 	}
+	return nil
 }
 
-func (c *consumer) release() { <-c.set.pages }
+func (c *consumer) release() { c.set.pages.Release() }
+
+func (c *consumer) entriesRequest() backend.Request {
+	return backend.Request{Principal: c.principal, Sender: c.sender, Reply: c.reply, Subject: api.SubjectBucketEntries}
+}
 
 // patterns returns the filters as the store takes them.
 func (c *consumer) patterns() (all [][]byte) {
@@ -135,7 +137,7 @@ func (c *consumer) read(limit int64) (p page, err error) {
 		Limit: limit, MaxBytes: pageBytes, KeysOnly: c.config.HeadersOnly, Filters: c.patterns(),
 	}
 	var got kvpb.BucketEntriesResponse
-	err = c.set.Store.Call(c.ctx, backend.Request{Principal: c.principal, Subject: api.SubjectBucketEntries}, ask, &got)
+	err = c.set.Store.Call(c.ctx, c.entriesRequest(), ask, &got)
 	if api.KindOf(err) == api.KindOverloaded { // clients retry a watch only after Unavailable
 		err = api.Errorf(api.KindUnavailable, "%v", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/services/natskv/internal/failover"
@@ -43,6 +44,7 @@ type cursor struct {
 	inbox  failover.Inbox
 	prompt time.Time // a client that is back before this has received all up to to
 	used   time.Time
+	sender fair.Sender
 }
 
 type cursorKey struct {
@@ -50,8 +52,9 @@ type cursorKey struct {
 	start  int64
 }
 
-// cursors may be used from any goroutine. There are at most MaxPerNode.
+// cursors may be used from any goroutine. A lone sender can have MaxPerNode.
 type cursors struct {
+	shares  *fair.Pool
 	mu      sync.Mutex
 	byKey   map[cursorKey]*cursor
 	byInbox map[failover.Inbox]cursorKey
@@ -83,7 +86,8 @@ func (cs *cursors) resume(key cursorKey, now time.Time) (next cursor, found bool
 func (cs *cursors) save(key cursorKey, c cursor) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if cs.delete(key); len(cs.byKey) < MaxPerNode {
+	cs.delete(key)
+	if _, ok := cs.shares.Take(c.sender, 1); ok {
 		cs.byKey[key], cs.byInbox[c.inbox] = &c, key
 	}
 }
@@ -91,6 +95,7 @@ func (cs *cursors) save(key cursorKey, c cursor) {
 // delete forgets a cursor. cs.mu is locked.
 func (cs *cursors) delete(key cursorKey) {
 	if c := cs.byKey[key]; c != nil {
+		cs.shares.Add(c.sender, -1)
 		delete(cs.byInbox, c.inbox)
 		delete(cs.byKey, key)
 	}
@@ -139,7 +144,7 @@ func (c *consumer) saveCursor(e *jsapi.Entry, tied bool) {
 	if c.cursor.from != c.cursor.to && !here.after.After(c.cursor.to.after) { // it is sent for the second time
 		c.cursor.from = here
 	}
-	next := cursor{from: c.cursor.from, to: here, inbox: failover.Inbox{Account: c.id.Account, Subject: p.inbox}, used: time.Now()}
+	next := cursor{from: c.cursor.from, to: here, inbox: failover.Inbox{Account: c.id.Account, Subject: p.inbox}, used: time.Now(), sender: c.sender}
 	if p.subscribed && p.Batch == 1 { // the entry completes the pull
 		next.prompt = p.received.Add(p.timeout() / 2)
 	}

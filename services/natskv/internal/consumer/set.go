@@ -25,7 +25,6 @@ import (
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/natskv/keymap"
 	"github.com/kvorum/kvorum/internal/wait"
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
@@ -39,8 +38,8 @@ const (
 	pageBytes = 256 << 10
 	// auditEvery is how often idle consumers are checked against permissions and buckets.
 	auditEvery = time.Second
-	// inboxProcessChars is the length of the prefix that all inboxes of a process share.
-	inboxProcessChars = 12
+	// importedReply starts the reply subject of a request that has passed an import of a NATS server.
+	importedReply = "_R_."
 )
 
 // Node is the state of the node in this process. Its methods do not block.
@@ -102,10 +101,10 @@ type Set struct {
 	Options
 	ctx          context.Context
 	directory    *failover.Directory
-	pages        chan struct{} // one for each page in memory
+	pages        *fair.Semaphore // for the pages in memory
 	running      sync.WaitGroup
 	cursors      cursors
-	unackedBytes atomic.Int64
+	unackedBytes *fair.Pool
 	interest     sync.Map // has each failover.Inbox with a subscription on this server; changed under mu
 
 	mu       sync.Mutex // before that of a consumer
@@ -114,14 +113,15 @@ type Set struct {
 	usage    usages
 	byBucket map[string]int
 	failed   map[failureKey]failure
+	failures *fair.Pool // of failed
 }
 
 // NewSet returns a set whose consumers end with ctx.
 func NewSet(ctx context.Context, o Options) *Set {
 	s := &Set{
-		Options: o, ctx: ctx, pages: make(chan struct{}, pagesMax), byID: map[ID]*consumer{}, byInbox: map[failover.Inbox]*consumer{},
-		usage: usages{}, byBucket: map[string]int{}, failed: map[failureKey]failure{},
-		cursors: cursors{byKey: map[cursorKey]*cursor{}, byInbox: map[failover.Inbox]cursorKey{}},
+		Options: o, ctx: ctx, pages: fair.NewSemaphore(pagesMax), byID: map[ID]*consumer{}, byInbox: map[failover.Inbox]*consumer{},
+		usage: newUsages(), byBucket: map[string]int{}, failed: map[failureKey]failure{}, failures: fair.NewPool(MaxPerNode), unackedBytes: fair.NewPool(unackedBytesPerNode),
+		cursors: cursors{byKey: map[cursorKey]*cursor{}, byInbox: map[failover.Inbox]cursorKey{}, shares: fair.NewPool(MaxPerNode)},
 	}
 	s.directory = failover.New(o.Internal, o.NodeName, func(w failover.Watch) {
 		s.mu.Lock()
@@ -153,7 +153,11 @@ func (s *Set) audit() {
 		s.Stats.Resumable.Store(int64(s.directory.Known()))
 		s.cursors.expire(time.Now())
 		s.mu.Lock()
-		maps.DeleteFunc(s.failed, func(_ failureKey, f failure) bool { return time.Since(f.at) > failureKept })
+		for key, f := range s.failed {
+			if time.Since(f.at) > failureKept {
+				s.forgetFailure(key)
+			}
+		}
 		all := slices.Collect(maps.Values(s.byID))
 		s.mu.Unlock()
 		for _, c := range all {
@@ -164,19 +168,22 @@ func (s *Set) audit() {
 	}
 }
 
-// connectionOf identifies a connection by a reply subject, since a route tells no more. Clients
-// append a token to one inbox, or make inboxes that start with the same characters.
-func connectionOf(account, reply string) string {
-	last := strings.LastIndexByte(reply, '.')
-	if strings.IndexByte(reply, '.') == last {
-		last = min(len(reply), last+1+inboxProcessChars)
+// connectionOf identifies a consumer's connection by an inbox, since a route tells no more. A hub that
+// imports the API gives all reply subjects one prefix. Then only a push consumer has an inbox of its
+// client, and the connection of any other is unknown: "".
+func connectionOf(account, reply, deliver string) string {
+	if strings.HasPrefix(reply, importedReply) {
+		reply = deliver
 	}
-	return account + " " + reply[:last]
+	if reply == "" {
+		return ""
+	}
+	return account + " " + fair.Inbox(reply)
 }
 
 // Create starts a consumer for a request with a reply subject. Unless it fails at once, it calls
 // created when the store has answered, before any entry is sent.
-func (s *Set) Create(id ID, reply string, body []byte, created func(*jsapi.ConsumerInfo, error)) error {
+func (s *Set) Create(id ID, sender fair.Sender, reply string, body []byte, created func(*jsapi.ConsumerInfo, error)) error {
 	config, filters, err := jsapi.ParseConsumer(id.Bucket, id.Name, body)
 	if err != nil {
 		return err
@@ -189,13 +196,12 @@ func (s *Set) Create(id ID, reply string, body []byte, created func(*jsapi.Consu
 	}
 	id.Name = config.Name
 	c := &consumer{
-		set: s, id: id, config: config, filters: filters, connection: connectionOf(id.Account, reply),
+		set: s, id: id, config: config, filters: filters, sender: sender, reply: reply, connection: connectionOf(id.Account, reply, config.DeliverSubject),
 		inbox: failover.Inbox{Account: id.Account, Subject: config.DeliverSubject}, created: time.Now(), woken: make(chan struct{}, 1),
 	}
-	c.sender = fair.Inbox(reply)
 	c.enclosing, c.incarnation, c.configBytes = keymap.Enclosing(filters), nuid.Next(), len(body)
-	c.identity = digestOf(c.connection, fmt.Sprint(filters, config.HeadersOnly))
-	c.unacked = unacked{config: &c.config, nodeBytes: &s.unackedBytes}
+	c.identity = digestOf(id.Account, fair.Inbox(reply), fmt.Sprint(filters, config.HeadersOnly))
+	c.unacked = unacked{config: &c.config, sender: sender, nodeBytes: s.unackedBytes}
 	c.principal, _ = natsbus.AccountPrincipal(id.Account)
 	if c.permitted() == nil {
 		return s.add(c, created)
@@ -203,7 +209,7 @@ func (s *Set) Create(id ID, reply string, body []byte, created func(*jsapi.Consu
 	// The consumer takes no slot before it is authorized. This node may not know the right yet, so
 	// a linearizable read decides.
 	ask := &kvpb.BucketEntriesRequest{Bucket: id.Bucket, Filters: c.patterns(), Limit: 1, KeysOnly: true}
-	s.Store.Go(backend.Request{Principal: c.principal, Subject: api.SubjectBucketEntries}, ask, func(_ *nats.Msg, err error) {
+	s.Store.Go(c.entriesRequest(), ask, func(_ *nats.Msg, err error) {
 		if err == nil {
 			err = s.add(c, created)
 		}

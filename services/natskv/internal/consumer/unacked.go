@@ -3,15 +3,15 @@ package consumer
 import (
 	"cmp"
 	"slices"
-	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 )
 
 const (
 	// unackedBytesMax bounds a consumer's unacknowledged entries, and unackedBytesPerNode those of
-	// all. Each counts as its subject and unackedOverhead. A consumer can always have one.
+	// a lone sender. Each counts as its subject and unackedOverhead. A consumer can always have one.
 	unackedBytesMax     = 8 << 20
 	unackedBytesPerNode = 128 << 20
 	unackedOverhead     = 192
@@ -34,7 +34,8 @@ func (d *delivery) size() int64 { return int64(len(d.Subject) + unackedOverhead)
 // unacked has a consumer's unacknowledged entries, and is guarded by its mutex.
 type unacked struct {
 	config    *jsapi.ConsumerConfig
-	nodeBytes *atomic.Int64
+	sender    fair.Sender
+	nodeBytes *fair.Pool
 
 	all      []*delivery // ordered by first
 	overdue  []*delivery // may have removed ones
@@ -47,7 +48,7 @@ func (u *unacked) room() int64 {
 	switch {
 	case !u.config.Acknowledged():
 		return -1
-	case len(u.all) > 0 && (u.bytes >= unackedBytesMax || u.nodeBytes.Load() >= unackedBytesPerNode):
+	case len(u.all) > 0 && (u.bytes >= unackedBytesMax || !u.nodeBytes.Add(u.sender, 0)):
 		return 0
 	}
 	return u.config.MaxAckPending - int64(len(u.all))
@@ -58,7 +59,7 @@ func (u *unacked) add(e *jsapi.Entry, sequence int64, now time.Time) {
 	d := &delivery{Entry: *e, first: sequence, count: 1}
 	d.Value = nil
 	u.all, u.bytes = append(u.all, d), u.bytes+d.size()
-	u.nodeBytes.Add(d.size())
+	u.nodeBytes.Add(u.sender, d.size())
 	u.schedule(d, now.Add(u.config.AckWait))
 }
 
@@ -72,7 +73,7 @@ func (u *unacked) schedule(d *delivery, deadline time.Time) {
 func (u *unacked) remove(from, to int) {
 	for _, d := range u.all[from:to] {
 		d.removed, u.bytes = true, u.bytes-d.size()
-		u.nodeBytes.Add(-d.size())
+		u.nodeBytes.Add(u.sender, -d.size())
 	}
 	u.all = slices.Delete(u.all, from, to)
 }

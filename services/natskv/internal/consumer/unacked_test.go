@@ -2,23 +2,23 @@ package consumer
 
 import (
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 )
 
-func newUnacked(nodeBytes *atomic.Int64) *unacked {
+func newUnacked(nodeBytes *fair.Pool) *unacked {
 	return &unacked{config: &jsapi.ConsumerConfig{AckPolicy: jsapi.AckExplicit, AckWait: time.Minute, MaxAckPending: 20_000}, nodeBytes: nodeBytes}
 }
 
 func TestUnackedBytesAreBounded(t *testing.T) {
-	var nodeBytes atomic.Int64
+	nodeBytes := fair.NewPool(unackedBytesPerNode)
 	e := &jsapi.Entry{Subject: strings.Repeat("k", 4096-unackedOverhead), Value: []byte("v")}
 	var all []*unacked
 	for i := range unackedBytesPerNode/unackedBytesMax + 1 {
-		u, want := newUnacked(&nodeBytes), unackedBytesMax/4096
+		u, want := newUnacked(nodeBytes), unackedBytesMax/4096
 		if i == unackedBytesPerNode/unackedBytesMax {
 			want = 1
 		}
@@ -29,16 +29,21 @@ func TestUnackedBytesAreBounded(t *testing.T) {
 			t.Fatalf("consumer %d has %d entries, want %d without values", i+1, len(u.all), want)
 		}
 	}
-	for _, u := range all {
+	other := newUnacked(nodeBytes)
+	other.sender = fair.Named("other")
+	if other.add(e, 1, time.Now()); other.room() == 0 {
+		t.Error("another sender's consumer has no room")
+	}
+	for _, u := range append(all, other) {
 		u.remove(0, len(u.all))
 	}
-	if n := nodeBytes.Load(); n != 0 {
+	if n := nodeBytes.Used(); n != 0 {
 		t.Errorf("%d bytes are left", n)
 	}
 }
 
 func TestProgressAndDelay(t *testing.T) {
-	u, start := newUnacked(new(atomic.Int64)), time.Now()
+	u, start := newUnacked(fair.NewPool(unackedBytesPerNode)), time.Now()
 	u.add(&jsapi.Entry{}, 1, start)
 	for _, step := range []struct {
 		at  time.Duration

@@ -1,9 +1,12 @@
 package consumer
 
-import "github.com/kvorum/kvorum/internal/natskv/jsapi"
+import (
+	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+)
 
 const (
-	// MaxPerConnection and MaxPerNode bound the consumers.
+	// MaxPerConnection bounds the consumers of a connection, and MaxPerNode those of a lone sender on a node.
 	MaxPerConnection = 4096
 	MaxPerNode       = 65_536
 	// configBytesPerConnection and configBytesPerNode bound the JSON of their settings.
@@ -24,7 +27,6 @@ type scope struct {
 // take the places of watches, nor one user's those of all others.
 var (
 	ofConnection  = &scope{"consumers of a connection", usage{MaxPerConnection, configBytesPerConnection}}
-	ofNode        = &scope{"consumers of a node", usage{MaxPerNode, configBytesPerNode}}
 	durableOfUser = &scope{"durable consumers of a user", usage{MaxPerNode / 4, configBytesPerNode / 4}}
 	durableOfNode = &scope{"durable consumers of a node", usage{MaxPerNode / 2, configBytesPerNode / 2}}
 )
@@ -34,36 +36,52 @@ type group struct {
 	owner string // "" for the node
 }
 
-func (c *consumer) groups() []group {
-	if c.config.Durable == "" {
-		return []group{{ofConnection, c.connection}, {scope: ofNode}}
+func (c *consumer) groups() (all []group) {
+	if c.connection != "" {
+		all = append(all, group{ofConnection, c.connection})
 	}
-	return []group{{ofConnection, c.connection}, {durableOfUser, c.id.Account}, {scope: durableOfNode}, {scope: ofNode}}
+	if c.config.Durable != "" {
+		all = append(all, group{durableOfUser, c.id.Account}, group{scope: durableOfNode})
+	}
+	return all
 }
 
 // usages are guarded by the set's mutex.
-type usages map[group]usage
+type usages struct {
+	byGroup                map[group]usage
+	consumers, configBytes *fair.Pool
+}
+
+func newUsages() usages {
+	return usages{map[group]usage{}, fair.NewPool(MaxPerNode), fair.NewPool(configBytesPerNode)}
+}
 
 // admit charges a new consumer, unless that exceeds a limit.
 func (u usages) admit(c *consumer) error {
 	for _, g := range c.groups() {
-		switch used := u[g]; {
+		switch used := u.byGroup[g]; {
 		case used.consumers < g.limit.consumers && used.configBytes+c.configBytes <= g.limit.configBytes:
-		case g.scope == ofNode || g.scope == durableOfNode:
+		case g.scope == durableOfNode:
 			return jsapi.Unavailable.Errorf("the %s are limited to %d, with %d bytes of settings: try another node, or try again later", g.name, g.limit.consumers, g.limit.configBytes)
 		default:
 			return jsapi.TooManyConsumers.Errorf("maximum consumers limit reached: the %s are limited to %d, with %d bytes of settings", g.name, g.limit.consumers, g.limit.configBytes)
 		}
 	}
-	u.charge(c, 1)
+	if !u.charge(c, 1) {
+		u.charge(c, -1)
+		return jsapi.Unavailable.Errorf("this client has its share of the consumers of a node, at most %d with %d bytes of settings: try another node, or try again later", MaxPerNode, configBytesPerNode)
+	}
 	return nil
 }
 
-// charge adds a consumer, or with a sign of -1 subtracts it.
-func (u usages) charge(c *consumer, sign int) {
+// charge adds a consumer, or with a sign of -1 subtracts it. It reports whether its sender is within its share.
+func (u usages) charge(c *consumer, sign int) bool {
 	for _, g := range c.groups() {
-		if u[g] = (usage{u[g].consumers + sign, u[g].configBytes + sign*c.configBytes}); u[g].consumers == 0 {
-			delete(u, g)
+		used := u.byGroup[g]
+		if u.byGroup[g] = (usage{used.consumers + sign, used.configBytes + sign*c.configBytes}); used.consumers+sign == 0 {
+			delete(u.byGroup, g)
 		}
 	}
+	consumers, configBytes := u.consumers.Add(c.sender, int64(sign)), u.configBytes.Add(c.sender, int64(sign*c.configBytes))
+	return consumers && configBytes
 }

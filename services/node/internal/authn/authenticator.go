@@ -116,6 +116,7 @@ func clientOf(p *mvcc.Published, principal string) natsbus.Client {
 	s := p.Judge.Subjects(principal)
 	user := p.Judge.User(principal)
 	client := natsbus.Client{Principal: principal, Since: user.GetSince(), Allow: s.Allow, Deny: s.Deny}
+	client.Name, client.Administrator = user.GetName(), slices.Contains(user.GetRoles(), auth.Root)
 	// With NATS, a custom inbox prefix is usually named after its user.
 	for _, name := range append([]string{user.GetName()}, user.GetRoles()...) {
 		client.InboxPrefixes = append(client.InboxPrefixes, "_INBOX_"+name)

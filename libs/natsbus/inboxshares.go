@@ -1,0 +1,95 @@
+package natsbus
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+const (
+	// The server has no hook for subscriptions, so their number is polled every inboxPoll. The
+	// connections are inspected when it has grown by inboxGrowth and by their own number, and every
+	// inboxRecheck while one is restricted.
+	inboxPoll    = 100 * time.Millisecond
+	inboxRecheck = time.Second
+	inboxGrowth  = 1024
+	// inboxSamples bounds the subscriptions of a connection that are inspected.
+	inboxSamples = 256
+)
+
+// inboxLimiter bounds an owner's subscriptions that are not for events. A connection with too many
+// keeps them, but can add no subscription until it has ended some. Leaf nodes are exempt: they
+// would drop the subscriptions of all their clients without telling them.
+type inboxLimiter struct {
+	srv              *server.Server
+	shares           *shares
+	subscriptionsMax int // of a connection
+	inboxesMax       int // of an owner
+	restricted       []server.ClientAuthentication
+}
+
+func (l *inboxLimiter) run(ctx context.Context) {
+	lowest, inspected := 0, time.Now()
+	for range wait.Every(ctx, inboxPoll) {
+		now := int(l.srv.NumSubscriptions())
+		lowest = min(lowest, now)
+		if now > lowest+inboxGrowth+l.srv.NumClients() || len(l.restricted) > 0 && time.Since(inspected) > inboxRecheck {
+			l.inspect()
+			lowest, inspected = now, time.Now()
+		}
+	}
+}
+
+// subscriber is a connection with more than freeInboxes.
+type subscriber struct {
+	conn                  server.ClientAuthentication
+	subscriptions, excess int
+}
+
+func (l *inboxLimiter) inspect() {
+	subscribers, sums := map[owner][]subscriber{}, map[owner]int{}
+	for id, o := range l.shares.all() {
+		if c := l.srv.GetClient(id); c != nil {
+			if s := measure(c); s.excess > 0 {
+				subscribers[o], sums[o] = append(subscribers[o], s), sums[o]+s.excess
+			}
+		}
+	}
+	limits := map[server.ClientAuthentication]int{}
+	for _, c := range l.restricted {
+		limits[c] = l.subscriptionsMax
+	}
+	l.restricted = nil
+	for o, all := range subscribers {
+		if sums[o] <= l.inboxesMax {
+			continue
+		}
+		l.srv.Warnf("refusing subscriptions of %s, which has more than %d inboxes: it probably does not unsubscribe", o, l.inboxesMax)
+		for _, s := range all {
+			if s.excess > l.inboxesMax/len(all) {
+				limits[s.conn], l.restricted = s.subscriptions, append(l.restricted, s.conn)
+			}
+		}
+	}
+	for c, limit := range limits {
+		natsx.SetMaxSubscriptions(c, limit)
+	}
+}
+
+func measure(c server.ClientAuthentication) subscriber {
+	n, subjects := natsx.SampleSubscriptions(c, inboxSamples)
+	weight := 0
+	for _, subject := range subjects {
+		if !bytes.HasPrefix(subject, []byte(api.SubjectWatch)) && !bytes.HasPrefix(subject, []byte("kvtail.")) {
+			// The server keeps a node for each token. An ordinary inbox has up to three.
+			weight += max(1, bytes.Count(subject, []byte{'.'})-1) + len(subject)/inboxBytes
+		}
+	}
+	return subscriber{c, n, weight*n/max(1, len(subjects)) - freeInboxes}
+}

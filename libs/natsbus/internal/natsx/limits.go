@@ -1,0 +1,75 @@
+package natsx
+
+import (
+	"net"
+	"reflect"
+	"sync"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// ThrottleProducers makes the server slow down the clients that publish to the route of another
+// server, from three quarters of a backlog on. It has a single option for routes and clients, and
+// closes only clients at that backlog.
+func ThrottleProducers(srv *server.Server, remoteID string, backlog int64) {
+	s := reflect.ValueOf(srv).Elem()
+	mu := field[sync.RWMutex](s, "mu")
+	mu.RLock()
+	defer mu.RUnlock()
+	routes := writable(s, "routes").MapIndex(reflect.ValueOf(remoteID))
+	if !routes.IsValid() {
+		return
+	}
+	for _, route := range routes.Seq2() {
+		if !route.IsNil() {
+			locked(route.Interface().(server.ClientAuthentication), func(client reflect.Value) {
+				*field[int64](client.FieldByName("out"), "mp") = backlog
+			})
+		}
+	}
+}
+
+// outsideOfPool is the server's route index of an account that is moving to a route of its own.
+const outsideOfPool = -2
+
+// KeepInterestLocal stops the exchange of an account's subscriptions over pooled routes. A route
+// without a pool still gets them, and so do all routes those in the accounts that it imports from.
+func KeepInterestLocal(srv *server.Server, acc *server.Account) {
+	a := reflect.ValueOf(acc).Elem()
+	for _, of := range []reflect.Value{reflect.ValueOf(srv).Elem(), a} {
+		mu := field[sync.RWMutex](of, "mu")
+		mu.Lock()
+		defer mu.Unlock()
+	}
+	*field[int](a, "routePoolIdx") = outsideOfPool
+}
+
+// SampleSubscriptions returns the number of a connection's subscriptions, and the subjects of up
+// to so many random ones.
+func SampleSubscriptions(c server.ClientAuthentication, samples int) (n int, subjects [][]byte) {
+	locked(c, func(client reflect.Value) {
+		subs := client.FieldByName("subs")
+		n = subs.Len()
+		for it := subs.MapRange(); len(subjects) < samples && it.Next(); {
+			subjects = append(subjects, it.Value().Elem().FieldByName("subject").Bytes())
+		}
+	})
+	return n, subjects
+}
+
+// SetMaxSubscriptions sets the limit of one connection. Those that it has stay.
+func SetMaxSubscriptions(c server.ClientAuthentication, n int) {
+	locked(c, func(client reflect.Value) { *field[int32](client, "msubs") = int32(n) })
+}
+
+// QueueMaxConnections queues the error with which the server refuses a connection at its limit.
+// Closing the connection sends it.
+func QueueMaxConnections(c server.ClientAuthentication) {
+	line := []byte("-ERR '" + server.ErrTooManyConnections.Error() + "'\r\n")
+	locked(c, func(client reflect.Value) {
+		out := client.FieldByName("out")
+		pending := field[net.Buffers](out, "nb")
+		*pending = append(*pending, line)
+		*field[int64](out, "pb") += int64(len(line))
+	})
+}

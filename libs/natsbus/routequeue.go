@@ -1,0 +1,149 @@
+package natsbus
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/fair"
+)
+
+const (
+	// routeBehindBytes is how much unread input shows that the handler does not keep up.
+	routeBehindBytes = 32 << 10
+	// routeQueueShare bounds the waiting requests of a lone sender, each with routeMessageBytes of overhead.
+	routeQueueShare   = 64 << 20
+	routeMessageBytes = 256
+	// newSendersPerSecond bounds the connections whose first request keeps its order with their later
+	// ones. Further first requests count for one sender: see fair.Sender.New.
+	newSendersPerSecond = 1000
+)
+
+// RouteRefuser is a RouteHandler that answers the requests beyond their sender's share. Refuse must
+// be much cheaper than Message, and may run at the same time.
+type RouteRefuser interface{ Refuse(*RouteMsg) }
+
+// routeInput passes messages to the handler on the reading goroutine, as long as that keeps up.
+// Otherwise it queues them by sender, so that the route is drained at once: the server has one
+// queue for all clients, and closes a route that answers its pings late.
+type routeInput struct {
+	RouteHandler
+	behind func() bool
+	start  func(func()) // runs a goroutine
+	shares *fair.Pool
+
+	// Owned by the reading goroutine.
+	newSenders int
+	newSince   time.Time
+
+	mu              sync.Mutex
+	waiting         fair.Queue[*RouteMsg]
+	serving, closed bool
+}
+
+func (m *RouteMsg) size() int64 {
+	return int64(routeMessageBytes + len(m.Subject) + len(m.Reply) + len(m.Header) + len(m.Data))
+}
+
+// Message implements RouteHandler.
+func (in *routeInput) Message(m *RouteMsg) {
+	in.identify(m)
+	in.mu.Lock()
+	serving := in.serving
+	in.mu.Unlock()
+	if !serving && !in.behind() {
+		in.RouteHandler.Message(m)
+		return
+	}
+	if _, ok := in.shares.Take(m.Sender, m.size()); !ok {
+		if h, ok := in.RouteHandler.(RouteRefuser); ok {
+			h.Refuse(m)
+		}
+		return
+	}
+	kept := *m
+	if !m.owned {
+		kept.Header, kept.Data = slices.Clone(m.Header), slices.Clone(m.Data)
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.waiting.Push(m.Sender, &kept); !in.serving {
+		in.serving = true
+		in.start(in.serve)
+	}
+}
+
+func (in *routeInput) identify(m *RouteMsg) {
+	user, _ := AccountPrincipal(m.Account)
+	if Anonymous(user) {
+		user = ""
+	}
+	if m.Sender = fair.Identify(user, nil, m.Reply); !m.Sender.New() {
+		return
+	}
+	if now := time.Now(); now.Sub(in.newSince) > time.Second {
+		in.newSenders, in.newSince = 0, now
+	}
+	if in.newSenders++; in.newSenders <= newSendersPerSecond {
+		m.Sender = fair.Named(m.Sender.Name)
+	}
+}
+
+func (in *routeInput) serve() {
+	for m := in.next(); m != nil; m = in.next() {
+		in.RouteHandler.Message(m)
+		in.shares.Add(m.Sender, -m.size())
+	}
+}
+
+func (in *routeInput) next() *RouteMsg {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.serving = in.waiting.Len() > 0 && !in.closed; !in.serving {
+		return nil
+	}
+	return in.waiting.Pop()
+}
+
+// close drops what waits.
+func (in *routeInput) close() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.closed = true
+}
+
+// queuedReply is an encoded reply that waits for its sender's turn.
+type queuedReply struct {
+	encoded []byte
+	sender  fair.Sender
+	shares  *fair.Pool
+}
+
+func (q queuedReply) size() int64 { return int64(len(q.encoded) + routeMessageBytes/4) }
+
+// queueReply reports false if the sender has its share of the backlog. r.mu is locked.
+func (r *LocalRoute) queueReply(m *Outgoing) bool {
+	q := queuedReply{sender: m.Sender, shares: r.largeReplies}
+	if len(m.Data) <= routeSmallBytes {
+		q.shares = r.smallReplies
+	}
+	q.encoded = m.append(make([]byte, 0, 64+len(m.Account)+len(m.Inbox)+len(m.Header)+len(m.Data)))
+	_, ok := q.shares.Take(q.sender, q.size())
+	if ok {
+		r.replies.Push(q.sender, q)
+	}
+	return ok
+}
+
+// takeReplies appends the next queued replies to a buffer. It returns a large one by itself, to
+// save the copy. r.mu is locked.
+func (r *LocalRoute) takeReplies(out []byte) (small, large []byte) {
+	for end := len(out) + routeBufferBytes; r.replies.Len() > 0 && len(out) < end; {
+		q := r.replies.Pop()
+		if q.shares.Add(q.sender, -q.size()); len(q.encoded) > routeBufferBytes {
+			return out, q.encoded
+		}
+		out = append(out, q.encoded...)
+	}
+	return out, nil
+}

@@ -1,0 +1,72 @@
+package natsbus
+
+import (
+	"bytes"
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/fair"
+)
+
+// tally lists the data of the messages that were served and refused.
+type tally struct {
+	RouteHandler
+	served, refused []string
+}
+
+func (h *tally) Message(m *RouteMsg) { h.served = append(h.served, string(m.Data)) }
+func (h *tally) Refuse(m *RouteMsg)  { h.refused = append(h.refused, string(m.Data)) }
+
+func TestSendersTakeTurnsOnABusyRoute(t *testing.T) {
+	var h tally
+	var serve func()
+	behind, buffer := false, []byte{0}
+	in := &routeInput{RouteHandler: &h, behind: func() bool { return behind }, start: func(f func()) { serve = f }, shares: fair.NewPool(4 * routeMessageBytes)}
+	send := func(account, inbox, messages string) {
+		for _, buffer[0] = range []byte(messages) {
+			in.Message(&RouteMsg{Account: account, Reply: inbox + ".x." + string(buffer), Data: buffer})
+		}
+	}
+	send("", "flood", "a")
+	behind = true
+	send("", "flood", "bcde")
+	behind = false
+	send("7", "flood", "N")
+	serve()
+	send("", "flood", "f")
+	if got := fmt.Sprint(h.served, h.refused); got != "[a b N c d f] [e]" || in.shares.Used() != 0 {
+		t.Errorf("served and refused: %s; %d bytes are still counted", got, in.shares.Used())
+	}
+}
+
+func TestUnrelatedInboxesAreOneSender(t *testing.T) {
+	var in routeInput
+	var m RouteMsg
+	for i := 0; !m.Sender.New(); i++ {
+		m = RouteMsg{Reply: fmt.Sprintf("unrelated.%d.x", i)}
+		if in.identify(&m); m.Sender.New() && i < newSendersPerSecond || i > 100*newSendersPerSecond {
+			t.Fatalf("inbox %d has the sender %v", i, m.Sender)
+		}
+	}
+}
+
+func TestRepliesTakeTurnsOnABusyRoute(t *testing.T) {
+	const size = 2 * routeBufferBytes
+	r := &LocalRoute{largeReplies: fair.NewPool(4 * size), smallReplies: fair.NewPool(size), out: make([]byte, routeBacklogBusy+1)}
+	r.pending = sync.NewCond(&r.mu)
+	send := func(sender string, size int) bool {
+		return r.Send(&Outgoing{Inbox: sender, Data: make([]byte, size), Sender: fair.Named(sender)})
+	}
+	sent := 0
+	for sent < 10 && send("flood", size) {
+		sent++
+	}
+	if sent != 3 || !send("flood", 100) || !send("neighbour", size) {
+		t.Fatalf("the flood gets %d replies, or its error or the neighbour's reply is dropped", sent)
+	}
+	r.takeReplies(nil)
+	if _, next := r.takeReplies(nil); !bytes.HasPrefix(next, []byte("RMSG KV neighbour ")) {
+		t.Errorf("the second reply is %.30q", next)
+	}
+}

@@ -1,0 +1,113 @@
+package natsbus
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+func TestLeakedConnectionsLeaveRoom(t *testing.T) {
+	var log logBuffer
+	d := users("8", "system")
+	d.set("", Client{})
+	d.set("7", Client{Principal: "7", Name: "leaky"})
+	d.set("1", Client{Principal: "1", Administrator: true})
+	cfg := d.config("a")
+	cfg.Logger = log.logger()
+	b := startClient(t, cfg)
+	b.logins.shares.mu.Lock()
+	b.logins.shares.connectionsMax = 12 * reservedPart
+	b.logins.shares.mu.Unlock()
+	leak := func(opts ...nats.Option) (all []*nats.Conn) {
+		for {
+			nc, err := nats.Connect(b.URL(), append(opts, nats.Timeout(patience), nats.NoReconnect())...)
+			if err != nil {
+				if !strings.Contains(err.Error(), "maximum connections exceeded") {
+					t.Fatal(err)
+				}
+				mustEventually(t, "the refused connection closes", func() bool { return b.server.srv.NumClients() <= len(b.logins.shares.all()) })
+				return all
+			}
+			t.Cleanup(nc.Close)
+			all = append(all, nc)
+		}
+	}
+	mustEventually(t, "no connections", func() bool { return b.server.srv.NumClients() == 0 })
+	first := leak(as("7"))
+	got := []int{len(first)}
+	for _, o := range []nats.Option{as("8"), nats.Name("leaky"), nats.Name("other"), nats.Name("late"), as("1"), nats.Token(SecretToken("system", cfg.Secret))} {
+		got = append(got, len(leak(o)))
+	}
+	if fmt.Sprint(got) != "[96 3 2 1 0 2 2]" || !log.contains(`user \"leaky\"`) {
+		t.Errorf("the owners get %v connections; the log names the first: %v", got, log.contains("leaky"))
+	}
+	for _, nc := range first {
+		nc.Close()
+	}
+	mustEventually(t, "the connections close", func() bool { return b.server.srv.NumClients() == 10 })
+	dial(t, b, as("7"))
+}
+
+func TestLeakedInboxesAreRefused(t *testing.T) {
+	d := users("7", "8")
+	b := startClient(t, d.config("a"))
+	l := &inboxLimiter{srv: b.server.srv, shares: &b.logins.shares, subscriptionsMax: MaxSubscriptions, inboxesMax: 1000}
+	quiet := nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})
+	add := func(nc *nats.Conn, prefix string, n int) (subs []*nats.Subscription, accepted bool) {
+		before := b.server.srv.NumSubscriptions()
+		for i := range n {
+			sub, err := nc.ChanSubscribe(fmt.Sprint(prefix, i), make(chan *nats.Msg))
+			must.OK(t, err)
+			subs = append(subs, sub)
+		}
+		must.OK(t, nc.FlushTimeout(patience))
+		return subs, b.server.srv.NumSubscriptions() > before
+	}
+	leaky, sibling, watcher := dial(t, b, as("7"), quiet), dial(t, b, as("7")), dial(t, b, as("8"))
+	leaked, _ := add(leaky, "_INBOX.", 1000)
+	add(sibling, "_INBOX.", 200)
+	add(watcher, api.SubjectWatch, 1500)
+	l.inspect()
+	for nc, want := range map[*nats.Conn]bool{leaky: false, sibling: true, watcher: true} {
+		if _, accepted := add(nc, "_INBOX.more", 1); accepted != want {
+			t.Errorf("a further subscription of %s is accepted: %v", nc.Opts.User, accepted)
+		}
+	}
+	if !errors.Is(leaky.LastError(), nats.ErrMaxSubscriptionsExceeded) {
+		t.Errorf("the client is told %v", leaky.LastError())
+	}
+	for _, sub := range leaked[:200] {
+		must.OK(t, sub.Unsubscribe())
+	}
+	must.OK(t, leaky.FlushTimeout(patience))
+	l.inspect()
+	if add(leaky, api.SubjectWatch+"new", 300); !b.Interest(api.SubjectWatch + "new299") {
+		t.Error("the connection stays restricted")
+	}
+}
+
+func TestInboxesOfUsersStayOnTheirServer(t *testing.T) {
+	d := users("7")
+	a := startClient(t, d.config("a"))
+	cfg := d.config("b")
+	cfg.Routes = []string{a.RouteAddress()}
+	b := startClient(t, cfg)
+	dial(t, b, as("7"))
+	nc := dial(t, a, as("7"))
+	must.OK(t, a.SetRoutes(nil)) // reloads the server's options
+	for _, subject := range []string{"_INBOX.x", api.SubjectWatch + "k"} {
+		subscribe(t, nc, subject, "", func(*nats.Msg) {})
+	}
+	mustEventually(t, "interest in events", func() bool { return b.Interest(api.SubjectWatch + "k") })
+	acc, err := b.server.srv.LookupAccount("7")
+	must.OK(t, err)
+	if acc.SubscriptionInterest("_INBOX.x") {
+		t.Error("the other server knows the inbox")
+	}
+}
