@@ -105,6 +105,8 @@ func (s *session) connectionOptions(ctx context.Context) ([]client.Option, error
 	if l.credentialCount() > 0 {
 		s.server = credentials.ReplaceAllString(s.server, "$1") // they would take precedence
 	}
+	// With a name of its own, it does not count for a program that has leaked connections from this host.
+	opts = append([]nats.Option{nats.Name("kvorum cli " + api.SelfFailover)}, opts...)
 	return append([]client.Option{client.NATS(opts...)}, l.hub.Client()...), nil
 }
 
