@@ -56,6 +56,7 @@ type buckets struct {
 	slots   []atomic.Uint64 // in each bucket, the free (zero) slots come last
 	keys    int64           // the estimate that determined the size
 	evicted atomic.Int64    // keys that have lost their slot
+	omitted atomic.Int64    // keys for which a rebuild found no slot
 	// complete means that Badger does not have a key if it has no slot and its bucket is not full.
 	complete bool
 }

@@ -81,13 +81,19 @@ func (x *Index) BeginRebuild(keys int64) Rebuild {
 
 // Add indexes a table that Badger has.
 func (r Rebuild) Add(t *table.Table) error {
-	return r.index.each(t, func(hash uint64, key []byte, at slot) {
-		if _, _, free := r.next.find(hash); free != nil {
-			r.next.set(hash, at)
-		} else {
-			r.index.offer(r.next, hash, key, at)
-		}
-	})
+	return r.index.each(t, func(hash uint64, key []byte, at slot) { r.index.insert(r.next, hash, key, at) })
+}
+
+// insert is offer, but also takes a free slot.
+func (x *Index) insert(b *buckets, hash uint64, key []byte, at slot) {
+	switch _, occupied, free := b.find(hash); {
+	case free != nil:
+		b.set(hash, at)
+	case occupied != nil:
+		x.offer(b, hash, key, at)
+	default:
+		b.omitted.Add(1)
+	}
 }
 
 // Finish activates the new slots after all tables were added, unless the index was reset meanwhile.
@@ -99,6 +105,13 @@ func (r Rebuild) Finish() {
 		r.index.current.Store(r.next)
 		r.index.next = nil
 	}
+}
+
+// Saturated reports whether a rebuild for about that many keys is useless: the last one had too few
+// slots within the memory limit, and the keys have not halved since.
+func (x *Index) Saturated(keys int64) bool {
+	b := x.current.Load()
+	return int64(len(b.slots)) < 2*b.keys && b.omitted.Load() >= int64(len(b.slots)/32) && keys > b.keys/2
 }
 
 // ResetMisses withdraws a request for a rebuild, and restarts the count.
@@ -203,9 +216,15 @@ func (x *Index) set(hash uint64, at slot) {
 	}
 }
 
-// Relocate indexes an output table of a merge, while the input tables still exist.
+// Relocate indexes an output table of a merge, also in a running rebuild, while the input tables
+// still exist.
 func (x *Index) Relocate(t *table.Table) error {
-	return x.each(t, func(hash uint64, key []byte, at slot) { x.offer(x.current.Load(), hash, key, at) })
+	return x.each(t, func(hash uint64, key []byte, at slot) {
+		x.offer(x.current.Load(), hash, key, at)
+		if x.next != nil {
+			x.insert(x.next, hash, key, at)
+		}
+	})
 }
 
 // offer updates a key's slot if it has one that does not describe a newer version.

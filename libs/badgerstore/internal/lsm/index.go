@@ -3,12 +3,15 @@ package lsm
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/keyindex"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -53,6 +56,10 @@ func (s *State) maintainIndex() {
 		case <-p.compactor.stop:
 			return
 		}
+		if p.index.Saturated(keysIn(s.db)) {
+			p.index.ResetMisses()
+			continue
+		}
 		switch err := s.RebuildIndex(); {
 		case errors.Is(err, store.ErrCorrupt):
 			p.compactor.damaged(err)
@@ -77,23 +84,51 @@ func (s *State) RebuildIndex() (err error) {
 	if err := s.pending.rotateMemtable(); err != nil { // all earlier writes are now in tables
 		return err
 	}
-	// No table is removed meanwhile, and flushes index their own keys.
+	// Flushes index their own keys, and so do the merges that begin from now on.
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	for level := range s.db.Levels() {
-		for _, t := range badgerx.Tables(s.db, level) {
-			select {
-			case <-c.stop:
-				return nil
-			default:
-			}
-			if err := rebuild.Add(t); err != nil {
-				return err
-			}
+	tables := allTables(s.db)
+	c.mu.Unlock()
+	for batch := range slices.Chunk(tables, rebuildTables) {
+		if err := c.indexTables(rebuild, batch); errors.Is(err, errStopped) {
+			return nil
+		} else if err != nil {
+			return err
 		}
 	}
 	rebuild.Finish()
 	return nil
+}
+
+// rebuildTables is how many tables a rebuild reads before merges have their turn. Writes stall if
+// those wait for too long.
+const rebuildTables = 32
+
+// indexTables adds the tables that have not been merged yet to a rebuild.
+func (c *compactor) indexTables(rebuild keyindex.Rebuild, tables []*table.Table) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	current := allTables(c.db)
+	for _, t := range tables {
+		select {
+		case <-c.stop:
+			return errStopped
+		default:
+		}
+		if !slices.Contains(current, t) {
+			continue
+		}
+		if err := rebuild.Add(t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func allTables(db *badger.DB) (tables []*table.Table) {
+	for level := range db.Opts().MaxLevels {
+		tables = append(tables, badgerx.Tables(db, level)...)
+	}
+	return tables
 }
 
 // keysIn is an upper bound of the number of keys in a database. It counts versions, except in
