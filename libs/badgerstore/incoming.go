@@ -2,8 +2,6 @@ package badgerstore
 
 import (
 	"errors"
-	"fmt"
-	"math"
 	"sync"
 
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
@@ -14,13 +12,12 @@ import (
 // incoming implements store.Incoming: a state in a directory of its own.
 type incoming struct {
 	number uint64
-	dir    string
 
-	mu      sync.Mutex
-	state   *lsm.State
-	space   *datadir.Space
-	written uint64 // mutations given to Write
-	phase   phase
+	mu     sync.Mutex
+	state  *lsm.State
+	space  *datadir.Space
+	loader *lsm.SnapshotLoader
+	phase  phase
 }
 
 type phase int
@@ -48,7 +45,7 @@ func (s *Store) Receive() (store.Incoming, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.recv = &incoming{number: s.next, dir: s.stateDir(s.next), state: state, space: s.opts.Space}
+	s.recv = &incoming{number: s.next, state: state, loader: state.LoadSnapshot(), space: s.opts.Space}
 	s.next++
 	return s.recv, datadir.SyncDir(s.dir)
 }
@@ -64,43 +61,21 @@ func (in *incoming) Write(muts []store.Mutation) error {
 	if err := in.space.Check(datadir.WorkBytes); err != nil {
 		return err
 	}
-	in.written += uint64(len(muts))
-	return in.state.Write(muts)
+	return in.loader.Write(muts)
 }
 
-// Finish implements store.Incoming: it reads back every version, whose
-// checksums tell whether it is what was written.
+// Finish implements store.Incoming.
 func (in *incoming) Finish() error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.phase != receiving {
 		return store.ErrClosed
 	}
-	if err := in.state.Sync(); err != nil {
-		return err
-	}
-	if err := in.verify(); err != nil {
+	if err := in.loader.Finish(); err != nil {
 		return err
 	}
 	in.phase = finished
 	return nil
-}
-
-func (in *incoming) verify() error {
-	view, err := in.state.Read(math.MaxUint64)
-	if err != nil {
-		return err
-	}
-	defer view.Close()
-	var read uint64
-	err = view.Versions(func(store.Mutation) error {
-		read++
-		return nil
-	})
-	if err == nil && read != in.written {
-		err = fmt.Errorf("badgerstore: %s: %d versions were received, %d can be read: %w", in.dir, in.written, read, store.ErrCorrupt)
-	}
-	return err
 }
 
 // Abort implements store.Incoming.

@@ -310,6 +310,10 @@ func (s *Store) Reclaim(pause Pause) error { return s.current().Reclaim(pause) }
 // Reclaimed returns up to which timestamp Reclaim has freed space, and up to which it can now.
 func (s *Store) Reclaimed() (done, possible store.TS) { return s.current().Reclaimed() }
 
+// ReclaimProgress returns how many bytes of tables a running Reclaim has rewritten, and how many it
+// began with.
+func (s *Store) ReclaimProgress() (done, total uint64) { return s.current().ReclaimProgress() }
+
 // Filler bulk-loads sorted keys into an empty state.
 type Filler = lsm.BulkLoader
 

@@ -55,7 +55,6 @@ type frameReader struct {
 	r     io.Reader
 	sum   hash.Hash
 	frame []byte // not yet consumed
-	buf   []byte
 }
 
 // full reads exactly len(p) bytes of the stream.
@@ -116,10 +115,7 @@ func (f *frameReader) next() error {
 	if err := f.full(head[4:]); err != nil {
 		return err
 	}
-	if f.buf == nil {
-		f.buf = make([]byte, MaxFrameBytes)
-	}
-	f.frame = f.buf[:length]
+	f.frame = make([]byte, length) // keys and values point into it
 	if err := f.full(f.frame); err != nil {
 		return err
 	}
@@ -181,6 +177,11 @@ func (f *frameReader) bytes(most uint32) ([]byte, error) {
 	n := binary.BigEndian.Uint32(length[:])
 	if n > most {
 		return nil, fmt.Errorf("%w: field of %d bytes", ErrDamaged, n)
+	}
+	if int(n) <= len(f.frame) && n > 0 {
+		b := f.frame[:n:n]
+		f.frame = f.frame[n:]
+		return b, nil
 	}
 	b := make([]byte, n)
 	return b, f.take(b)

@@ -22,16 +22,21 @@ const bulkBufferBytes = 16 << 20
 // The state must not be synced or scanned before Close returns. The loader and State.Write must be
 // called from the same goroutine.
 type BulkLoader struct {
-	s    *State
-	next *sstable.Builder // nil after Close
-	buf  []byte
-	last []byte // the last key written
-	out  *sstable.Writer
+	s          *State
+	tableBytes int64
+	verify     func(*table.Table) error // of each table, once it is written; may be nil
+	next       *sstable.Builder         // nil after Close
+	buf        []byte
+	last       []byte // the last key written
+	out        *sstable.Writer
 }
 
 // BulkLoad starts loading a state that is empty.
-func (s *State) BulkLoad() *BulkLoader {
-	s.loader = &BulkLoader{s: s, next: sstable.NewBuilder(s.db.Opts(), s.db.Opts().BaseTableSize)}
+func (s *State) BulkLoad() *BulkLoader { return s.bulkLoad(nil) }
+
+func (s *State) bulkLoad(verify func(*table.Table) error) *BulkLoader {
+	opts := s.db.Opts()
+	s.loader = &BulkLoader{s: s, tableBytes: opts.BaseTableSize, verify: verify, next: sstable.NewBuilder(opts, opts.BaseTableSize)}
 	s.loader.out = sstable.NewWriter(s.loader.write)
 	return s.loader
 }
@@ -52,12 +57,19 @@ func (l *BulkLoader) Write(muts []store.Mutation) error {
 			return fmt.Errorf("badgerstore: bulk load: key %q is a delete, or is out of order after %q", m.Key, l.last)
 		}
 		l.last = append(l.last[:0], m.Key...)
-		if l.buf = addTo(l.next, m, l.buf); l.next.Full() {
-			l.out.Add(l.next)
-			l.next = sstable.NewBuilder(l.s.db.Opts(), l.s.db.Opts().BaseTableSize)
+		if l.add(m); l.next.Full() {
+			l.cut()
 		}
 	}
 	return nil
+}
+
+func (l *BulkLoader) add(m *store.Mutation) { l.buf = addTo(l.next, m, l.buf) }
+
+// cut ends the current table.
+func (l *BulkLoader) cut() {
+	l.out.Add(l.next)
+	l.next = sstable.NewBuilder(l.s.db.Opts(), l.tableBytes)
 }
 
 // write writes a table. An error is final for the state.
@@ -66,6 +78,9 @@ func (l *BulkLoader) write(builder *sstable.Builder) (*table.Table, error) {
 		return nil, l.s.fail(err)
 	}
 	made, err := sstable.Create(l.s.db, builder.Finish)
+	if err == nil && l.verify != nil {
+		err = l.verify(made)
+	}
 	return made, l.s.fail(err)
 }
 

@@ -40,6 +40,12 @@ func (s *State) Reclaim(pause func(took time.Duration) error) error {
 	if floor <= done {
 		return nil
 	}
+	tables, err := s.Tables()
+	if err != nil {
+		return err
+	}
+	s.reclaimWork.Store(newReclaimWork(tables))
+	defer s.reclaimWork.Store(nil)
 	step := func(do func() error) error {
 		began := time.Now()
 		if err := s.inBackground(do); err != nil || pause == nil {
@@ -72,6 +78,34 @@ func (s *State) Reclaim(pause func(took time.Duration) error) error {
 	defer s.viewMu.Unlock()
 	s.reclaimed = floor
 	return nil
+}
+
+// reclaimWork is the tables that a Reclaim began with. It rewrites them all.
+type reclaimWork struct{ lastID, bytes uint64 }
+
+func newReclaimWork(tables []badger.TableInfo) *reclaimWork {
+	w := &reclaimWork{}
+	for _, t := range tables {
+		w.lastID, w.bytes = max(w.lastID, t.ID), w.bytes+uint64(t.OnDiskSize)
+	}
+	return w
+}
+
+// ReclaimProgress returns the bytes of the tables that a running Reclaim has rewritten, and of all
+// that it began with. Both are 0 if none runs.
+func (s *State) ReclaimProgress() (done, total uint64) {
+	w := s.reclaimWork.Load()
+	tables, err := s.Tables()
+	if w == nil || err != nil {
+		return 0, 0
+	}
+	done = w.bytes
+	for _, t := range tables {
+		if t.ID <= w.lastID {
+			done -= min(done, uint64(t.OnDiskSize))
+		}
+	}
+	return done, w.bytes
 }
 
 // inBackground runs a long operation and returns its result. Close waits for it, up to a timeout.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -58,11 +59,17 @@ func TestReclaim(t *testing.T) {
 	}))
 	view.Close()
 	most, last := int64(0), tableBytes(s)
+	var progress []uint64 // in percent, after each step
 	ok(t, s.Reclaim(func(time.Duration) error {
+		done, total := s.ReclaimProgress()
+		progress = append(progress, 100*done/total)
 		now := tableBytes(s)
 		most, last = max(most, last-now), now
 		return nil
 	}))
+	if !slices.IsSorted(progress) || progress[0] > 50 || progress[len(progress)-1] != 100 {
+		t.Errorf("the progress was %v", progress)
+	}
 	if last > before/every*2 {
 		t.Errorf("%d kB are left of %d with a %dth of the keys", last>>10, before>>10, every)
 	}

@@ -71,7 +71,8 @@ type State struct {
 	discarded store.TS // what Discard asked for
 	reclaimed store.TS // the floor of the last Reclaim
 
-	reclaiming sync.Mutex // held by Reclaim
+	reclaiming  sync.Mutex                  // held by Reclaim
+	reclaimWork atomic.Pointer[reclaimWork] // while Reclaim runs
 
 	loader *BulkLoader // while there is one, Badger takes nothing else; of Write's caller
 }
