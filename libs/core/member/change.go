@@ -113,23 +113,6 @@ func (m *Member) proposeChange(p replica.Proposal, c *command.Change) (ok bool) 
 	return true
 }
 
-// caughtUp: a follower has all that was committed when the leader looked at it first.
-func (m *Member) caughtUp(id uint64) bool {
-	for _, f := range m.Replica.Followers() {
-		if f.ID == id {
-			return f.Has > 0 && f.Has >= m.learner.goal && m.learner.id == id
-		}
-	}
-	return false
-}
-
-// learner is the one that a leader watches: at most one joins at a time.
-type learner struct {
-	id   uint64
-	goal uint64 // what was committed when it was seen first
-	term uint64
-}
-
 // promotion is the tag of a change that the member proposes itself.
 type promotion struct{}
 
@@ -151,10 +134,7 @@ func (m *Member) promote() {
 		if slices.Contains(m.roster.Voters, n.Id) {
 			continue
 		}
-		if m.learner.id != n.Id || m.learner.term != m.role.Term {
-			m.learner = learner{id: n.Id, goal: m.Replica.Commit(), term: m.role.Term}
-		}
-		if !n.StaysLearner && len(m.asked) == 0 && m.caughtUp(n.Id) {
+		if m.caughtUp(n.Id) && !n.StaysLearner && len(m.asked) == 0 { // the rounds go on in any case
 			c := &command.Change{Change: &command.Change_Promote{Promote: n.Id}}
 			m.Change(Request{Proposal: replica.Proposal{Deadline: m.now + holdFor, Tag: promotion{}}}, c)
 		}

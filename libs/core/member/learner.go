@@ -1,0 +1,55 @@
+package member
+
+// A new voter holds up every write whose quorum needs it until it has the log before that write. So
+// the leader measures a learner's lag in rounds, as in section 4.2.1 of the Raft dissertation. A round
+// ends when the learner has what was committed at its start. What it lacks then was written during
+// the round.
+const (
+	// quickRound is the longest round after which a learner has caught up.
+	quickRound = 250 * millisecond
+	// A slow network or disk makes every round longer. slowRounds in a row, each within slowRound,
+	// show that the learner keeps up all the same.
+	slowRound  = 1000 * millisecond
+	slowRounds = 8
+)
+
+// learner is the one that a leader watches: at most one joins at a time.
+type learner struct {
+	id, term uint64
+	goal     uint64 // of the current round
+	began    int64
+	steady   int   // rounds in a row within slowRound
+	until    int64 // it counts as caught up before this time
+}
+
+// observe takes the learner's last index and the commit index.
+func (l *learner) observe(now int64, has, commit uint64) {
+	if has == 0 || has < l.goal {
+		return
+	}
+	took := now - l.began
+	if l.steady++; took > slowRound {
+		l.steady = 0
+	}
+	switch {
+	case l.steady >= slowRounds:
+		l.until = now + slowRound
+	case has >= commit || took <= quickRound:
+		l.until = now + quickRound
+	}
+	l.goal, l.began = commit, now
+}
+
+// caughtUp measures a learner's lag, and reports whether it is small enough for a promotion.
+func (m *Member) caughtUp(id uint64) bool {
+	commit := m.Replica.Commit()
+	if m.learner.id != id || m.learner.term != m.role.Term {
+		m.learner = learner{id: id, term: m.role.Term, goal: commit, began: m.now}
+	}
+	for _, f := range m.Replica.Followers() {
+		if f.ID == id {
+			m.learner.observe(m.now, f.Has, commit)
+		}
+	}
+	return m.now < m.learner.until
+}
