@@ -36,6 +36,7 @@ type cluster struct {
 	highest                            uint64            // highest acknowledged index
 	leaders                            map[uint64]uint64 // term -> leader
 	refused, unknown, reads, snapshots int
+	offers                             int // snapshots that a leader began to send
 	beats                              int // heartbeats that confirm reads
 	// lazy: nodes step only when something came or when they want to.
 	lazy bool
@@ -207,6 +208,7 @@ func (n *node) perform(e replica.Effects) {
 	}
 	for _, m := range e.Snapshots {
 		n.sending, n.arrives = m, c.now+100*ms
+		c.offers++
 	}
 	for _, rel := range e.Reads {
 		for _, rd := range rel.Reads {
@@ -316,6 +318,9 @@ func (n *node) stream() {
 	n.sending = nil
 	to := n.c.nodes[m.GetTo()]
 	ok := to.replica != nil
+	for _, other := range n.c.nodes { // a node receives one at a time
+		ok = ok && (other.replica == nil || other.sending.GetTo() != to.id || other.arrives < n.arrives+1000*ms)
+	}
 	if ok {
 		to.replica.SnapshotReceived(m)
 	}

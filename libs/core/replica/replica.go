@@ -74,6 +74,7 @@ type Replica struct {
 	campaign   campaign
 	settling   settling
 	invitation invitation
+	holds      logHolds
 	sending    *raftpb.Message // the snapshot under way to a follower
 	offered    bool            // raft has asked for one since the last Ready
 
@@ -180,6 +181,7 @@ func (r *Replica) tick() {
 	}
 	r.beat = (r.beat + 1) % r.cfg.Tuning.HeartbeatTicks
 	r.hedge.slower = 0 // latencies and members change
+	r.announceHold()
 	r.rn.Tick()
 }
 
@@ -244,6 +246,7 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 			continue
 		}
 		r.readClock(m)
+		r.readHold(m)
 		r.noteResponse(m)
 		if (t == raftpb.MsgHeartbeat || t == raftpb.MsgApp) && m.GetTerm() >= r.role.Term {
 			r.silence = 0
@@ -277,27 +280,6 @@ func (r *Replica) behind() bool { return r.cfg.Replaced && r.lastTerm < r.cfg.Mi
 // confirmed in its earlier life, because it has applied what a leader elected
 // without it had committed after it came back.
 func (r *Replica) Vouch() { r.cfg.Replaced, r.cfg.MinTerm = false, r.role.Term }
-
-// SnapshotReceived takes the message of a snapshot whose state the owner has
-// received and verified. If raft wants it, an Append with that snapshot
-// follows; if it is outdated, nothing does.
-func (r *Replica) SnapshotReceived(m *raftpb.Message) {
-	if !r.deaf(m) {
-		r.step(m)
-	}
-}
-
-// SnapshotSent tells how the transfer of a snapshot to a follower ended.
-func (r *Replica) SnapshotSent(to uint64, ok bool) {
-	if r.sending.GetTo() == to {
-		r.sending = nil
-	}
-	status := raft.SnapshotFinish
-	if !ok {
-		status = raft.SnapshotFailure
-	}
-	r.rn.ReportSnapshot(to, status)
-}
 
 // Unreachable tells that messages to a peer were dropped.
 func (r *Replica) Unreachable(id uint64) { r.rn.ReportUnreachable(id) }
@@ -413,6 +395,7 @@ func (r *Replica) take(rd raft.Ready) {
 		case !r.disk.silent:
 			m.Commit = r.settling.discreet(m.Commit)
 			r.addClock(m)
+			r.addHold(m)
 			r.post(m)
 		}
 	}

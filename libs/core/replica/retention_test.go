@@ -67,3 +67,63 @@ func TestLogKeptForFollowerIsBounded(t *testing.T) {
 	follower.hung = false
 	c.until("the follower has caught up", func() bool { return follower.applied >= c.highest })
 }
+
+// A snapshot that takes long is installed although the leader has changed meanwhile, and the new leader
+// has kept the log after it.
+func TestSnapshotOutlastsItsLeader(t *testing.T) {
+	c, follower, _ := withStalledFollower(t)
+	follower.crash()
+	write := func(millis int) {
+		for i := range millis {
+			if leader := c.leader(); leader != nil && i%20 == 0 {
+				leader.propose(fmt.Sprint("write ", c.now))
+			}
+			c.run(ms)
+			for _, n := range c.nodes {
+				if n.retain = (replica.Retention{Entries: 30, EntryBytes: 1 << 20}); n.replica != nil && i%100 == 15 {
+					n.checkpoint()
+				}
+			}
+		}
+	}
+	write(6000)
+	sender := c.leader()
+	follower.start()
+	c.until("a snapshot is sent", func() bool { return sender.sending != nil })
+	sender.arrives = c.now + 15_000*ms
+	follower.replica.ReceivingSnapshot(sender.sending.GetSnapshot().GetMetadata().GetIndex())
+	write(5000)
+	sender.replica.HandOver(0)
+	write(5000)
+	if c.leader() == sender {
+		t.Fatal("the leader has not changed")
+	}
+	write(5001)
+	follower.replica.ReceivingSnapshot(0)
+	c.until("the follower has caught up", func() bool { return follower.applied >= c.highest })
+	// The new leader tries once before it hears of the transfer.
+	if c.snapshots != 1 || c.offers > 2 {
+		t.Errorf("%d snapshots were offered, and %d installed", c.offers, c.snapshots)
+	}
+	held := follower.applied
+	write(8000)
+	for _, n := range c.nodes {
+		if first, err := n.store.Log().FirstIndex(); err != nil || first <= held {
+			t.Errorf("node %d still has the log from %d: %v", n.id, first, err)
+		}
+	}
+}
+
+// Appends wait while the files of a log are removed, so a long one goes in steps.
+func TestLogIsTruncatedInSteps(t *testing.T) {
+	c := healthy(t, 3)
+	leader := c.leader()
+	c.writeAndTruncate(4000)
+	before := leader.store.Log().Bytes()
+	leader.retain = replica.Retention{StepBytes: before / 4}
+	c.run(100 * ms)
+	leader.checkpoint()
+	if left := leader.store.Log().Bytes(); left < before*6/10 || left > before*9/10 {
+		t.Errorf("%d of %d bytes are left after one step of a quarter", left, before)
+	}
+}

@@ -32,7 +32,7 @@ func (s snapshotOffer) InitialState() (*raftpb.HardState, *raftpb.ConfState, err
 // Snapshot describes the state at the last applied index. One transfer is under
 // way at a time; meanwhile none is offered.
 func (s snapshotOffer) Snapshot() (*raftpb.Snapshot, error) {
-	if s.r.sending != nil || s.r.offered {
+	if s.r.sending != nil || s.r.offered || s.r.followerReceives() {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	conf := s.r.conf
@@ -42,6 +42,34 @@ func (s snapshotOffer) Snapshot() (*raftpb.Snapshot, error) {
 	s.r.offered = true
 	index, term := s.r.applied.index, s.r.applied.term
 	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{ConfState: conf, Index: &index, Term: &term}}, nil
+}
+
+// SnapshotReceived takes the message of a snapshot whose state the owner has
+// received and verified. If raft wants it, an Append with that snapshot
+// follows; if it is outdated, nothing does.
+//
+// A snapshot is committed state, which every later leader has. So one whose sender has lost the
+// leadership meanwhile counts as the current leader's, if that is known.
+func (r *Replica) SnapshotReceived(m *raftpb.Message) {
+	if r.deaf(m) {
+		return
+	}
+	if st := r.rn.BasicStatus(); m.GetTerm() < st.GetTerm() && st.RaftState == raft.StateFollower && st.Lead != raft.None {
+		m = &raftpb.Message{Type: m.Type, From: &st.Lead, To: m.To, Term: new(st.GetTerm()), Snapshot: m.Snapshot}
+	}
+	r.step(m)
+}
+
+// SnapshotSent tells how the transfer of a snapshot to a follower ended.
+func (r *Replica) SnapshotSent(to uint64, ok bool) {
+	if r.sending.GetTo() == to {
+		r.sending = nil
+	}
+	status := raft.SnapshotFinish
+	if !ok {
+		status = raft.SnapshotFailure
+	}
+	r.rn.ReportSnapshot(to, status)
 }
 
 // Retention says how much of the log is kept for followers.
@@ -54,6 +82,9 @@ type Retention struct {
 	// LagBytes is how far a follower that answers may fall behind before it needs a
 	// snapshot, estimated from the average size of an entry. 0 means no limit.
 	LagBytes uint64
+	// StepBytes is about how much is forgotten at once: appends wait while its files are
+	// removed. 0 means no limit.
+	StepBytes uint64
 }
 
 // PlanTruncate is the index up to which the log may be forgotten now: nothing
@@ -81,18 +112,24 @@ func (r *Replica) PlanTruncate(keep Retention) (index uint64) {
 	if r.sending != nil {
 		index = min(index, r.sending.GetSnapshot().GetMetadata().GetIndex())
 	}
+	if keep.StepBytes > 0 && perEntry > 0 {
+		index = min(index, first+keep.StepBytes/perEntry)
+	}
+	timeout := absentTimeouts * r.electionTimeout()
+	withinLag := func(has uint64) bool { return keep.LagBytes == 0 || (last-min(has, last))*perEntry <= keep.LagBytes }
+	for _, h := range []logHold{r.holds.leader, r.holds.follower} {
+		if has := h.since(r.now - timeout); has != 0 && has+1 >= first && withinLag(has) {
+			index = min(index, has)
+		}
+	}
 	if r.rn.BasicStatus().RaftState != raft.StateLeader {
 		return index
 	}
 	pinnable := log.Bytes() <= keep.Bytes
-	timeout := absentTimeouts * int64(r.cfg.Tuning.ElectionTicks) * TickNanos
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		has := pr.Match
-		if pr.State == tracker.StateProbe {
-			has = max(has, pr.Next-1) // a snapshot has just brought it here
-		}
+		has := logEnd(pr)
 		servable := has+1 >= first // if not, it needs a snapshot anyway
-		catchingUp := r.heardWithin(id, timeout) && (keep.LagBytes == 0 || (last-min(has, last))*perEntry <= keep.LagBytes)
+		catchingUp := r.heardWithin(id, timeout) && withinLag(has)
 		if id != r.cfg.ID && servable && (catchingUp || pinnable) {
 			index = min(index, has)
 		}

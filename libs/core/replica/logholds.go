@@ -1,0 +1,101 @@
+package replica
+
+import (
+	"math"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+)
+
+// logHolds keep the log that a lagging follower needs on every node, so that it can catch up from
+// whoever leads next, also after a snapshot that an earlier leader began to send.
+//
+// A heartbeat response carries the index of the snapshot that its sender is receiving. A heartbeat
+// carries the lowest index after which a follower needs the log. Both use the field Index, which
+// raft does not read in these messages, and earlier releases ignore.
+type logHolds struct {
+	receiving uint64 // the index of the snapshot that this node is receiving, or 0
+	announced uint64 // in this leader's heartbeats, or 0
+	leader    logHold
+	follower  logHold // one snapshot is under way at a time
+}
+
+// logHold is an index, and when a peer last reported it.
+type logHold struct {
+	index uint64
+	at    int64
+}
+
+// since returns the index if it was reported at that time or later, otherwise 0.
+func (h logHold) since(time int64) uint64 {
+	if h.at < time {
+		return 0
+	}
+	return h.index
+}
+
+// ReceivingSnapshot tells that the owner is receiving the snapshot at an index. It calls it with 0
+// once that has failed, or has been installed or dropped.
+func (r *Replica) ReceivingSnapshot(index uint64) { r.holds.receiving = index }
+
+// addHold adds this node's hold to an outgoing message.
+func (r *Replica) addHold(m *raftpb.Message) {
+	switch h := &r.holds; {
+	case m.GetType() == raftpb.MsgHeartbeat && h.announced != 0:
+		m.Index = new(h.announced)
+	case m.GetType() == raftpb.MsgHeartbeatResp && h.receiving != 0:
+		m.Index = new(h.receiving)
+	}
+}
+
+// readHold records the hold in a peer's message.
+func (r *Replica) readHold(m *raftpb.Message) {
+	switch hold := (logHold{m.GetIndex(), r.now}); {
+	case hold.index == 0:
+	case m.GetType() == raftpb.MsgHeartbeat:
+		r.holds.leader = hold
+	case m.GetType() == raftpb.MsgHeartbeatResp:
+		r.holds.follower = hold
+	}
+}
+
+// followerReceives reports whether a follower is still receiving a snapshot, and would refuse another.
+func (r *Replica) followerReceives() bool {
+	return r.holds.follower.since(r.now-r.electionTimeout()) != 0
+}
+
+// announceHold works out what a leader's next heartbeats carry.
+func (r *Replica) announceHold() {
+	r.holds.announced = 0
+	first, err := r.cfg.Log.FirstIndex()
+	if err != nil || !r.role.Leading {
+		return
+	}
+	lowest, absent := uint64(math.MaxUint64), absentTimeouts*r.electionTimeout()
+	hold := func(index uint64) {
+		if index != 0 && index+1 >= first {
+			lowest = min(lowest, index)
+		}
+	}
+	hold(r.sending.GetSnapshot().GetMetadata().GetIndex())
+	hold(r.holds.follower.since(r.now - absent))
+	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if id != r.cfg.ID && r.heardWithin(id, absent) {
+			hold(logEnd(pr))
+		}
+	})
+	if lowest < r.applied.index {
+		r.holds.announced = lowest
+	}
+}
+
+// logEnd is the index after which a follower needs the log.
+func logEnd(pr tracker.Progress) uint64 {
+	if pr.State == tracker.StateProbe {
+		return max(pr.Match, pr.Next-1) // a snapshot has just brought it here
+	}
+	return pr.Match
+}
+
+func (r *Replica) electionTimeout() int64 { return int64(r.cfg.Tuning.ElectionTicks) * TickNanos }
