@@ -201,6 +201,10 @@ func TestPackedChanges(t *testing.T) {
 			}
 			p.revisions = append(p.revisions, p.meta.revision)
 			p.node.State().Discard(p.Published().DiscardTS)
+			if compacted%2 == 0 {
+				p.trimmed = 0
+				must(t, p.PrepareTrim())
+			}
 			for more := true; more; {
 				var err error
 				if more, err = p.Trim(1 + p.IntN(4)); err != nil {
@@ -210,6 +214,12 @@ func TestPackedChanges(t *testing.T) {
 			}
 			p.trimmedTo(t, compacted-1)
 			p.check(t, p.copied(t))
+			if compacted%3 == 0 { // as after a restart
+				p.trimmed = 0
+				if err := p.PrepareTrim(); err != nil || p.trimmed != compacted-1 {
+					t.Fatalf("trimming would resume at %d, with %d compacted: %v", p.trimmed, compacted, err)
+				}
+			}
 		}
 	}
 }

@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	"github.com/kvorum/kvorum/libs/core/mutant"
@@ -32,6 +33,30 @@ func (m *Machine) Trim(max int) (more bool, err error) {
 		return false, fmt.Errorf("mvcc: trim change records: %w", err)
 	}
 	return more, nil
+}
+
+// PrepareTrim finds the oldest change record of a machine that has not trimmed yet. That search passes
+// the tombstones of all earlier trims, so it runs beside Apply, though not beside Trim.
+func (m *Machine) PrepareTrim() error {
+	p := m.Published()
+	if m.trimmed > 0 || p.Compacted <= 1 {
+		return nil
+	}
+	view, err := m.st.Read(p.TS)
+	if err != nil {
+		return err
+	}
+	defer view.Close()
+	oldest := p.Compacted - 1
+	it := view.Scan(appendChangeKey(nil, 0, 0), appendChangeKey(nil, oldest, 0), false)
+	defer it.Close()
+	if it.Next() {
+		oldest, _, err = decodeChangeKey(it.Key())
+	}
+	if err = errors.Join(err, it.Err()); err == nil {
+		m.trimmed = oldest
+	}
+	return err
 }
 
 func (m *Machine) trim(max int, bound int64) (more bool, err error) {
