@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate docs fuzz sim mutants torture soak race bench bench-gateway bench-nats-kv bench-backup bench-curves bench-quick
+.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate docs fuzz sim mutants torture soak race bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -137,6 +137,13 @@ bench-backup: ## backup, restore and disk space beside etcd, for a million keys 
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows 'backup/*' --systems kvorum,etcd --keys $(KEYS) --aging 0 --time 10s --quiet 10s \
 		--row-timeout 1h --repeat $(REPEAT) --json $(RESULTS)/backup.json --markdown $(RESULTS)/backup.md $(FLAGS)
+
+GB ?= 20
+
+bench-large: build ## a store of 20 GB under load: joins, maintenance, a backup, a restart; needs 70 GB of disk (make bench-large GB=2)
+	mkdir -p bin/bench
+	cd tools/bench && GOWORK=off go run ./large --bin ../../bin --dir $(RESULTS) --gigabytes $(GB) --keys $(or $(LARGE_KEYS),0) \
+		--markdown $(RESULTS)/large.md $(FLAGS)
 
 SYSTEMS ?= kvorum,etcd
 

@@ -1,0 +1,169 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/process"
+	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/svc"
+)
+
+const (
+	nodes = 3
+	// memoryBytes is what a node may use. Its soft limit is three quarters of that, as in a container.
+	memoryBytes = 512 << 20
+	// patience bounds a request, and the first start.
+	patience  = 10 * time.Minute
+	pollEvery = 100 * time.Millisecond
+)
+
+type node struct {
+	process.Process
+	name, url string
+}
+
+// cluster begins with one node. The others are started by join.
+type cluster struct {
+	options
+	home    string
+	nodes   [nodes]*node
+	version string
+	value   []byte
+	// admin carries out the steps, and writer the steady load.
+	admin, writer *client.Client
+	// abort ends the run when a node exits by itself.
+	abort context.CancelCauseFunc
+}
+
+func startCluster(ctx context.Context, o options, abort context.CancelCauseFunc) (_ *cluster, err error) {
+	c := &cluster{options: o, value: make([]byte, o.valueBytes()), abort: abort}
+	_, _ = rand.Read(c.value) // never fails
+	if c.home, err = os.MkdirTemp(o.dir, "kvorum-large-"); err != nil {
+		return nil, err
+	}
+	if err := c.start(ctx); err != nil {
+		c.stop()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *cluster) start(ctx context.Context) error {
+	if err := errors.Join(c.configure(), os.Setenv("GOMEMLIMIT", fmt.Sprint(memoryBytes/4*3))); err != nil {
+		return err
+	}
+	if err := c.nodes[0].Start(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for _, to := range []**client.Client{&c.admin, &c.writer} {
+		err := wait.Retry(ctx, pollEvery, func() (err error) {
+			*to, err = client.Connect(ctx, c.urls(), client.Timeout(patience))
+			return err
+		})
+		if err != nil {
+			return errors.Join(context.Cause(ctx), err)
+		}
+	}
+	return c.awaitVoter(ctx, c.nodes[0])
+}
+
+func (c *cluster) configure() error {
+	secret := filepath.Join(c.home, "secret")
+	var addresses []string
+	for range 3 * nodes {
+		l, err := svc.ListenFree()
+		if err != nil {
+			return err
+		}
+		defer l.Close()
+		addresses = append(addresses, l.Addr().String())
+	}
+	for i := range c.nodes {
+		name, at := fmt.Sprintf("node-%d", i+1), addresses[3*i:]
+		settings := process.Node{Name: name, DataDir: filepath.Join(c.home, name), SecretFile: secret, Listen: at[0], PeerListen: at[1], RouteListen: at[2]}
+		n := &node{name: name, url: "nats://" + settings.Listen}
+		n.Path, n.LogFile = filepath.Join(c.bin, "kvorum-node"), filepath.Join(c.home, name+".log")
+		if n.Args = settings.Args([]process.Node{settings}, nil); i > 0 {
+			n.Args = settings.JoinArgs([]string{c.nodes[0].url})
+		}
+		n.Exited = func(state *os.ProcessState) {
+			if state.Exited() { // not by a signal
+				c.abort(fmt.Errorf("%s: %v\n%s", name, state, process.Tail(n.Log(), 20)))
+			}
+		}
+		c.nodes[i] = n
+	}
+	return os.WriteFile(secret, []byte(rand.Text()), 0o600)
+}
+
+func (c *cluster) stop() {
+	for _, cl := range []*client.Client{c.admin, c.writer} {
+		if cl != nil {
+			cl.Close()
+		}
+	}
+	for _, n := range c.nodes {
+		if n != nil {
+			n.Kill()
+		}
+	}
+	if err := os.RemoveAll(c.home); err != nil {
+		fmt.Fprintln(os.Stderr, "large:", err)
+	}
+}
+
+func (c *cluster) urls() string {
+	var urls []string
+	for _, n := range c.nodes {
+		urls = append(urls, n.url)
+	}
+	return strings.Join(urls, ",")
+}
+
+// command is the command line, connected to the cluster.
+func (c *cluster) command(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, filepath.Join(c.bin, "kvorum"), append([]string{"--server", c.urls(), "--timeout", patience.String()}, args...)...)
+	cmd.Stderr = os.Stderr
+	return cmd
+}
+
+// awaitVoter returns when a node votes, and serves linearizable reads.
+func (c *cluster) awaitVoter(ctx context.Context, n *node) error {
+	wait.Poll(ctx, pollEvery, func() bool {
+		once, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		status, err := c.admin.StatusOf(once, n.name)
+		for _, m := range status.GetMembers() {
+			if err == nil && m.Name == n.name && !m.Learner && status.Ready {
+				c.version = status.Version
+				return true
+			}
+		}
+		if !n.Running() {
+			c.abort(fmt.Errorf("%s has stopped:\n%s", n.name, process.Tail(n.Log(), 20)))
+		}
+		return false
+	})
+	return context.Cause(ctx)
+}
+
+func (c *cluster) leader(ctx context.Context) (*node, error) {
+	status, err := c.admin.Status(ctx)
+	for _, n := range c.nodes {
+		if n.name == status.GetLeader() {
+			return n, nil
+		}
+	}
+	return nil, errors.Join(errors.New("no leader is known"), err)
+}
