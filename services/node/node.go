@@ -124,7 +124,7 @@ func (n *Node) startWorkers(wg *sync.WaitGroup) {
 	wg.Go(func() { n.maintenance.Run(n.ctx) })
 	if n.cfg.tuneGC {
 		wg.Go(func() {
-			gctune.Run(n.ctx, func() uint64 { return n.raft.State().Index + uint64(n.server.Load().Taken) })
+			gctune.Run(n.ctx, func() uint64 { return n.raft.State().Index + uint64(n.server.Load().Taken) + n.raft.TransferredBytes() })
 		})
 	}
 	if n.audit != nil {

@@ -43,6 +43,12 @@ func (f fields) status(m proto.Message) bool {
 		f.uint64("locks_waiting", &m.LocksWaiting, filled)
 		list(f, "etcd_urls", &m.EtcdUrls, filled, (*reader).string, (*writer).string)
 		list(f, "open_listeners", &m.OpenListeners, filled, (*reader).string, (*writer).string)
+		messages(f, "tasks", &m.Tasks, filled)
+	case *kvpb.Task:
+		f.string("kind", &m.Kind, always)
+		f.string("peer", &m.Peer, filled)
+		f.uint64("done_bytes", &m.DoneBytes, always)
+		f.uint64("total_bytes", &m.TotalBytes, always)
 	case *kvpb.DefragmentRequest:
 		f.uint64("up_to", &m.UpTo, filled)
 	case *kvpb.DefragmentResponse:

@@ -3530,6 +3530,7 @@ type StatusResponse struct {
 	ClusterVersion uint64   `protobuf:"varint,29,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`  // as of applied_index
 	MinFreeBytes   uint64   `protobuf:"varint,30,opt,name=min_free_bytes,json=minFreeBytes,proto3" json:"min_free_bytes,omitempty"`      // the part of free_bytes that is kept in reserve
 	RaisedAlarms   []uint64 `protobuf:"varint,31,rep,packed,name=raised_alarms,json=raisedAlarms,proto3" json:"raised_alarms,omitempty"` // the ids whose no_space alarm was raised by hand
+	Tasks          []*Task  `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"`                                           // in progress
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3777,6 +3778,13 @@ func (x *StatusResponse) GetMinFreeBytes() uint64 {
 func (x *StatusResponse) GetRaisedAlarms() []uint64 {
 	if x != nil {
 		return x.RaisedAlarms
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetTasks() []*Task {
+	if x != nil {
+		return x.Tasks
 	}
 	return nil
 }
@@ -4361,7 +4369,7 @@ var File_libs_api_kvpb_kv_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\"\xbb\x02\n" +
+	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\x1a\x18libs/api/kvpb/task.proto\"\xbb\x02\n" +
 	"\bKeyValue\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12'\n" +
@@ -4644,7 +4652,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\atrouble\x18\a \x01(\tR\atrouble\x12%\n" +
 	"\x0eclient_address\x18\b \x01(\tR\rclientAddress\x12#\n" +
 	"\rroute_address\x18\t \x01(\tR\frouteAddress\"\x0f\n" +
-	"\rStatusRequest\"\xda\a\n" +
+	"\rStatusRequest\"\x81\b\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x1d\n" +
@@ -4684,7 +4692,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"clusterUid\x12'\n" +
 	"\x0fcluster_version\x18\x1d \x01(\x04R\x0eclusterVersion\x12$\n" +
 	"\x0emin_free_bytes\x18\x1e \x01(\x04R\fminFreeBytes\x12#\n" +
-	"\rraised_alarms\x18\x1f \x03(\x04R\fraisedAlarms\"\x13\n" +
+	"\rraised_alarms\x18\x1f \x03(\x04R\fraisedAlarms\x12%\n" +
+	"\x05tasks\x18< \x03(\v2\x0f.kvorum.v1.TaskR\x05tasks\"\x13\n" +
 	"\x11MemberListRequest\"\xdc\x01\n" +
 	"\x10MemberAddRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
@@ -4802,6 +4811,7 @@ var file_libs_api_kvpb_kv_proto_goTypes = []any{
 	(*Error)(nil),                  // 57: kvorum.v1.Error
 	(*Batch)(nil),                  // 58: kvorum.v1.Batch
 	(*BatchPart)(nil),              // 59: kvorum.v1.BatchPart
+	(*Task)(nil),                   // 60: kvorum.v1.Task
 }
 var file_libs_api_kvpb_kv_proto_depIdxs = []int32{
 	0,  // 0: kvorum.v1.Event.type:type_name -> kvorum.v1.Event.Type
@@ -4843,13 +4853,14 @@ var file_libs_api_kvpb_kv_proto_depIdxs = []int32{
 	34, // 36: kvorum.v1.LeaseKeepAliveResponse.leases:type_name -> kvorum.v1.LeaseState
 	5,  // 37: kvorum.v1.LeaderResponse.leader:type_name -> kvorum.v1.KeyValue
 	48, // 38: kvorum.v1.StatusResponse.members:type_name -> kvorum.v1.Member
-	48, // 39: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
-	59, // 40: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
-	41, // [41:41] is the sub-list for method output_type
-	41, // [41:41] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	60, // 39: kvorum.v1.StatusResponse.tasks:type_name -> kvorum.v1.Task
+	48, // 40: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
+	59, // 41: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_kv_proto_init() }
@@ -4857,6 +4868,7 @@ func file_libs_api_kvpb_kv_proto_init() {
 	if File_libs_api_kvpb_kv_proto != nil {
 		return
 	}
+	file_libs_api_kvpb_task_proto_init()
 	file_libs_api_kvpb_kv_proto_msgTypes[11].OneofWrappers = []any{
 		(*RequestOp_Range)(nil),
 		(*RequestOp_Put)(nil),

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/top"
@@ -26,7 +27,7 @@ func statusCommand() *command {
 			"APPLIED and different digests have diverged.\n\n" +
 			"ROLE is leader, follower, learner (catching up, without a vote), damaged (serves no requests until it is\n" +
 			"rebuilt) or rebuilding (copying its data from other members). The cause of the last two is printed below the\n" +
-			"table.",
+			"table, and so is the progress of snapshot transfers and of defragmentation.",
 		run: connected(func(ctx context.Context, s *session, c *client.Client, _ []string) error {
 			switch {
 			case *check:
@@ -109,6 +110,9 @@ func (s *session) statusTable(all []client.NodeStatus) error {
 		if why := n.Status.GetStateReason(); why != "" {
 			reasons = append(reasons, fmt.Sprintf("%s is %s: %s", n.Status.GetNode(), n.Status.GetState(), why))
 		}
+		for _, t := range n.Status.GetTasks() {
+			reasons = append(reasons, taskLine(n.Status.GetNode(), t))
+		}
 	}
 	// Numbers cannot be cut: what is too wide for a terminal gets a column for each node.
 	lines := term.Align(term.Cells(statusHeading, rows), 0)
@@ -120,6 +124,20 @@ func (s *session) statusTable(all []client.NodeStatus) error {
 	}
 	s.warnOpen(all)
 	return nil
+}
+
+// taskLine describes the progress of a node's task.
+func taskLine(node string, t *kvpb.Task) string {
+	doing := map[string]string{
+		"send_snapshot":    "sending a snapshot to " + t.GetPeer(),
+		"receive_snapshot": "receiving a snapshot from " + t.GetPeer(),
+		"defragment":       "defragmenting",
+	}
+	line := fmt.Sprintf("%s is %s: %s", node, cmp.Or(doing[t.GetKind()], "running "+t.GetKind()), size(t.GetDoneBytes()))
+	if total := t.GetTotalBytes(); total > 0 {
+		line += fmt.Sprintf(" of about %s (%d%%)", size(total), min(99, t.GetDoneBytes()*100/total))
+	}
+	return line
 }
 
 // warnOpen names the listeners beyond loopback that accept anonymous writes.

@@ -21,6 +21,8 @@ const (
 	// the checkpoint: a start reads them all.
 	keepEntries    = 10_000
 	keepEntryBytes = 32 << 20
+	// truncateBytes of the log are removed with one checkpoint at most.
+	truncateBytes = 256 << 20
 	// logShare is which part of a disk the log takes at most that every node keeps.
 	logShare = 32
 )
@@ -85,7 +87,7 @@ func (k *keeper) run(ctx context.Context) {
 // retention is how much log is kept. A follower that is away gets a snapshot rather than
 // the last of the disk, and so does one that lags by more than a snapshot takes.
 func (k *keeper) retention() replica.Retention {
-	keep := replica.Retention{Entries: keepEntries, EntryBytes: min(keepEntryBytes, k.LogRetainBytes), Bytes: k.LogRetainBytes}
+	keep := replica.Retention{Entries: keepEntries, EntryBytes: min(keepEntryBytes, k.LogRetainBytes), Bytes: k.LogRetainBytes, StepBytes: truncateBytes}
 	if size, err := badgerstore.DiskBytes(k.view.Options.DataDir); err == nil {
 		keep.EntryBytes = min(keep.EntryBytes, size/logShare)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/services/node/internal/progress"
 )
 
 const (
@@ -34,6 +35,7 @@ type reclaimer struct {
 	retryAt atomic.Pointer[time.Time] // when makeRoom may start it again
 
 	retries reclaimRetries
+	tasks   progress.Tracker
 }
 
 // reclaimRetries counts the failures for lack of space that clients were told to retry.
@@ -64,6 +66,7 @@ func (r *reclaimer) run(ctx context.Context) {
 		case <-r.due:
 		}
 		began, before := time.Now(), r.store.State().Bytes()
+		end := r.tasks.Begin(r.Log, progress.Task{Kind: progress.Defragment, Bytes: r.store.ReclaimProgress})
 		err := r.store.Reclaim(func(took time.Duration) error {
 			if !r.asked.Load() {
 				took *= reclaimRests
@@ -71,6 +74,7 @@ func (r *reclaimer) run(ctx context.Context) {
 			wait.Sleep(ctx, took)
 			return ctx.Err()
 		})
+		end()
 		if r.asked.Store(false); err == nil {
 			r.retries.Store(0)
 		}
@@ -86,6 +90,9 @@ func (r *reclaimer) run(ctx context.Context) {
 		r.retryAt.Store(new(time.Now().Add(time.Since(began))))
 	}
 }
+
+// Running returns the progress of a defragmentation, if one runs.
+func (t *Tasks) Running() []*kvpb.Task { return t.reclaimer.tasks.Status() }
 
 // Defragment reports whether the space of what was compacted up to upTo has been freed, and
 // starts that work if not. 0 stands for everything up to the last checkpoint.

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -41,6 +42,9 @@ func (n *Node) Checkpoint(ctx context.Context, released func(), keep func() repl
 	}
 	c.Release()
 	released()
+	if err := n.machine.Load().PrepareTrim(); err != nil && !errors.Is(err, store.ErrClosed) { // closed: replaced by a snapshot
+		return fmt.Errorf("trimming the history: %w", err)
+	}
 	for more := true; more; {
 		var err error
 		if !n.applier.do(ctx, func() { more, err = c.Trim(n.machine.Load()) }) {

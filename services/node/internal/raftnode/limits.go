@@ -24,6 +24,9 @@ const (
 	readBatchMax      = 16
 	expensiveQueueMax = 1024
 
+	// leaderPoll is how often a received snapshot looks for the end of an election.
+	leaderPoll = 50 * time.Millisecond
+
 	// checkpointBytes of applied entries make a checkpoint due.
 	checkpointBytes = 16 << 20
 )

@@ -10,18 +10,26 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/services/node/internal/progress"
 )
 
 // snapshots moves whole states between nodes. Raft's message is only told to
 // the receiving replica once the state has arrived, verified and synced.
+//
+// A transfer goes on when its sender loses the leadership: see Replica.SnapshotReceived.
+// Its header is Raft's message, with the size of the state in the otherwise unused field Index.
 type snapshots struct {
 	node    *Node
 	network Network
 	// busy while a state is received, until raft has taken or refused it.
 	busy atomic.Bool
+
+	tasks       progress.Tracker
+	transferred atomic.Uint64 // bytes
 }
 
 // send streams the state that m describes, in a goroutine of its own.
@@ -43,11 +51,12 @@ func (s *snapshots) send(m *raftpb.Message) {
 }
 
 func (s *snapshots) stream(m *raftpb.Message) error {
-	header, err := proto.Marshal(m)
+	n, sized := s.node, proto.CloneOf(m)
+	sized.Index = new(n.opts.Store.State().Bytes())
+	header, err := proto.Marshal(sized)
 	if err != nil {
 		return err
 	}
-	n := s.node
 	pr, pw := io.Pipe()
 	written := make(chan error, 1)
 	go func() {
@@ -55,7 +64,9 @@ func (s *snapshots) stream(m *raftpb.Message) error {
 		pw.CloseWithError(err)
 		written <- err
 	}()
-	err = s.network.SendSnapshot(n.ctx, m.GetTo(), header, transfer{pr, m.GetTerm(), n.Role, true})
+	t := &transfer{Reader: pr, total: sized.GetIndex()}
+	defer s.track(progress.SendSnapshot, m.GetTo(), t)()
+	err = s.network.SendSnapshot(n.ctx, m.GetTo(), header, t)
 	pr.CloseWithError(errors.New("the transfer ended"))
 	if cause := <-written; errors.Is(cause, store.ErrCorrupt) {
 		return cause
@@ -70,17 +81,21 @@ func (n *Node) ReceiveSnapshot(_ context.Context, from uint64, header []byte, r 
 		return fmt.Errorf("the snapshot's header is malformed: %w", err)
 	}
 	s := n.snapshots
-	t := transfer{r, m.GetTerm(), n.Role, false}
-	if err := t.over(); err != nil {
-		return err
+	if n.Role().Term > m.GetTerm() {
+		return fmt.Errorf("its sender was the leader in term %d, but no longer is", m.GetTerm())
 	}
 	if !s.busy.CompareAndSwap(false, true) {
 		return errors.New("another snapshot is being received or installed")
 	}
+	index, t := m.GetSnapshot().GetMetadata().GetIndex(), &transfer{Reader: r, total: m.GetIndex()}
+	m.Index = nil
+	n.Do(func(on *member.Member) { on.Replica.ReceivingSnapshot(index) })
+	n.opts.Log.Info("receiving a snapshot", "from", n.opts.Cluster.NameOf(from), "index", index, "totalBytes", t.total)
+	defer s.track(progress.ReceiveSnapshot, from, t)()
 	received, err := member.Import(t, n.opts.Store, m, from, n.opts.ID)
 	n.opts.Metrics.snapshot("received", err)
 	if err != nil {
-		s.busy.Store(false)
+		s.release()
 		return err
 	}
 	if err := n.opts.Cluster.Persist(received.Roster); err != nil {
@@ -88,8 +103,16 @@ func (n *Node) ReceiveSnapshot(_ context.Context, from uint64, header []byte, r 
 		return err
 	}
 	n.opts.Log.Info("received a snapshot", "from", n.opts.Cluster.NameOf(from), "index", received.Index())
+	// Raft drops a snapshot of an earlier term during an election.
+	wait.Poll(n.ctx, leaderPoll, func() bool { role := n.Role(); return role.Term <= m.GetTerm() || role.Leader != 0 })
 	n.Do(func(on *member.Member) { on.SnapshotReceived(received) })
 	return nil
+}
+
+// release allows the next snapshot to be received.
+func (s *snapshots) release() {
+	s.node.Do(func(on *member.Member) { on.Replica.ReceivingSnapshot(0) })
+	s.busy.Store(false)
 }
 
 // drop throws a received state away that raft had no use for.
@@ -97,14 +120,14 @@ func (s *snapshots) drop(state store.Incoming) {
 	if err := state.Abort(); err != nil {
 		s.node.opts.Fail(fmt.Errorf("removing an outdated snapshot: %w", err))
 	}
-	s.busy.Store(false)
+	s.release()
 }
 
 // install exchanges log and state for the received snapshot. It runs on the
 // appender's goroutine with the applier standing still.
 func (s *snapshots) install(b store.Batch) (err error) {
 	n := s.node
-	defer s.busy.Store(false)
+	defer s.release()
 	if !n.applier.do(n.ctx, func() {
 		var m *mvcc.Machine
 		var opened member.Applied

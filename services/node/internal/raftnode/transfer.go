@@ -1,33 +1,38 @@
 package raftnode
 
 import (
-	"fmt"
 	"io"
+	"sync/atomic"
 
-	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/node/internal/progress"
 )
 
-// transfer reads a snapshot until its sender is known to have lost the leadership. A follower
-// receives one snapshot at a time, so a useless one would block that of the next leader.
+// transfer counts the bytes of a snapshot as they are read.
 type transfer struct {
 	io.Reader
-	term uint64 // of the sender's leadership
-	role func() replica.Role
-	// sends: this node is the sender.
-	sends bool
+	done  atomic.Uint64
+	total uint64
+	all   *atomic.Uint64 // of all transfers
 }
 
 // Read implements io.Reader.
-func (t transfer) Read(p []byte) (int, error) {
-	if err := t.over(); err != nil {
-		return 0, err
-	}
-	return t.Reader.Read(p)
+func (t *transfer) Read(p []byte) (int, error) {
+	n, err := t.Reader.Read(p)
+	t.done.Add(uint64(n))
+	t.all.Add(uint64(n))
+	return n, err
 }
 
-func (t transfer) over() error {
-	if role := t.role(); role.Term > t.term || t.sends && !role.Leading {
-		return fmt.Errorf("its sender was the leader in term %d, but no longer is", t.term)
-	}
-	return nil
+// track reports the progress of a transfer until end is called.
+func (s *snapshots) track(kind string, peer uint64, t *transfer) (end func()) {
+	o := &s.node.opts
+	t.all = &s.transferred
+	return s.tasks.Begin(o.Log, progress.Task{Kind: kind, Peer: o.Cluster.NameOf(peer), Bytes: func() (uint64, uint64) { return t.done.Load(), t.total }})
 }
+
+// TransferredBytes returns the bytes of all snapshots that the node has sent or received.
+func (n *Node) TransferredBytes() uint64 { return n.snapshots.transferred.Load() }
+
+// Transfers returns the progress of the snapshots that the node is sending or receiving.
+func (n *Node) Transfers() []*kvpb.Task { return n.snapshots.tasks.Status() }

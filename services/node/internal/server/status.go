@@ -26,6 +26,7 @@ func (s *Server) ServeStatus(m *nats.Msg) {
 		resp := s.status(on.Replica)
 		go func() {
 			resp.OpenListeners = s.openListeners() // takes the NATS server's lock
+			resp.Tasks = append(s.Raft.Transfers(), s.Maintenance.Running()...)
 			r.answer(resp, resp.Revision, nil)
 		}()
 	})

@@ -1,0 +1,79 @@
+// Package progress tracks a node's long tasks, for its status and its log.
+package progress
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// The kinds of tasks, as in kvpb.Task.
+const (
+	SendSnapshot    = "send_snapshot"
+	ReceiveSnapshot = "receive_snapshot"
+	Defragment      = "defragment"
+)
+
+// logEvery is how often a running task logs its progress.
+const logEvery = 10 * time.Second
+
+// Task is work of some length.
+type Task struct {
+	Kind string
+	Peer string // the other node of a transfer
+	// Bytes may be called by any goroutine. total is an estimate, or 0 if unknown.
+	Bytes func() (done, total uint64)
+}
+
+func (t *Task) status() *kvpb.Task {
+	done, total := t.Bytes()
+	if total > 0 {
+		total = max(total, done)
+	}
+	return &kvpb.Task{Kind: t.Kind, Peer: t.Peer, DoneBytes: done, TotalBytes: total}
+}
+
+// Tracker lists the running tasks. The zero value is ready for use.
+type Tracker struct {
+	mu    sync.Mutex
+	tasks []*Task
+}
+
+// Begin lists a task, and logs its progress, until end is called.
+func (tr *Tracker) Begin(log *slog.Logger, t Task) (end func()) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.tasks = append(tr.tasks, &t)
+	if log = log.With("task", t.Kind); t.Peer != "" {
+		log = log.With("peer", t.Peer)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		for wait.Sleep(ctx, logEvery) {
+			s := t.status()
+			log.Info("a task is in progress", "doneBytes", s.DoneBytes, "totalBytes", s.TotalBytes)
+		}
+	}()
+	return func() {
+		cancel()
+		tr.mu.Lock()
+		defer tr.mu.Unlock()
+		tr.tasks = slices.DeleteFunc(tr.tasks, func(other *Task) bool { return other == &t })
+	}
+}
+
+// Status returns the running tasks, oldest first.
+func (tr *Tracker) Status() (list []*kvpb.Task) {
+	tr.mu.Lock()
+	tasks := slices.Clone(tr.tasks)
+	tr.mu.Unlock()
+	for _, t := range tasks {
+		list = append(list, t.status())
+	}
+	return list
+}
