@@ -19,6 +19,7 @@ var seeds = []struct {
 	found  string
 }{
 	{1, 30_000, ""}, {2, 30_000, ""}, {3, 30_000, ""}, {4, 30_000, ""}, {5, 30_000, ""}, {6, 30_000, ""}, {12, 30_000, ""}, {34, 30_000, ""},
+	{14, 30_000, ""}, {16, 30_000, ""}, {20, 30_000, ""},
 	{3005529, 40_000, "the simulated client bus lost a subscription where a node was started again within 10 ms"},
 	{69, 60_000, "a leader removed a node when another had just lost its disk, and none of the rest was a quorum"},
 	{219, 60_000, "a leader that had forgotten a removal needed the vote of the removed node"},
