@@ -64,7 +64,7 @@ func TestUsage(t *testing.T) {
 		"revert /a --to 0":                {2, "", "at least 1"},
 		"log --patch -o table":            {2, "", "cannot be printed as a table"},
 		"quota set /a":                    {2, "", "no limit is given"},
-		"quota set /a --keys 0":           {2, "", "want at least 1"},
+		"quota set /a --keys -1":          {2, "", "must not be negative"},
 		"quota set /a --bytes 1,5GB":      {2, "", "such as 512MB"},
 		"quota remove /a --keys 3":        {2, "", "does not apply"},
 		"retain --versions 3":             {2, "", "PREFIX is missing"},

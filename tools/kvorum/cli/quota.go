@@ -27,7 +27,7 @@ func quotaCommand() *command {
 		example: "kvorum quota set /team-a/ --bytes 1GiB --keys 100000 --history-bytes 4GiB"},
 		"PREFIX is matched byte by byte. Where quotas overlap, all apply. A write past one fails with quota_exceeded;\n"+
 			"deletes always work. Changing quotas needs the role root.",
-		verb{"set", "PREFIX", "bytes keys history-bytes", "replace all limits of a prefix, wait until its keys are counted, and print its usage",
+		verb{"set", "PREFIX", "bytes keys history-bytes", "set the given limits, or with 0 remove them, and print the usage",
 			func(ctx context.Context, s *session, args []string) error {
 				return setQuota(ctx, s, fs, args[0], limit)
 			}},
@@ -36,17 +36,31 @@ func quotaCommand() *command {
 }
 
 func setQuota(ctx context.Context, s *session, fs *pflag.FlagSet, prefix string, limit client.QuotaAmounts) error {
-	for _, name := range []string{"bytes", "keys", "history-bytes"} {
-		if n, _ := fs.GetInt64(name); fs.Changed(name) && n < 1 {
-			return usagef("--%s %d: want at least 1; leave the flag out for no limit", name, n)
-		}
-	}
-	if limit == (client.QuotaAmounts{}) {
+	if !fs.Changed("bytes") && !fs.Changed("keys") && !fs.Changed("history-bytes") {
 		return usagef("no limit is given: usage: kvorum quota set PREFIX [--bytes SIZE] [--keys N] [--history-bytes SIZE]")
+	} else if min(limit.Bytes, limit.Keys, limit.HistoryBytes) < 0 {
+		return usagef("a limit must not be negative; 0 removes it")
 	}
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err
+	}
+	old, _, err := findQuota(ctx, c, prefix)
+	if err != nil {
+		return err
+	}
+	given := func(flag string, value, old int64) int64 {
+		if fs.Changed(flag) {
+			return value
+		}
+		return old
+	}
+	limit = client.QuotaAmounts{
+		Bytes: given("bytes", limit.Bytes, old.Limit.Bytes), Keys: given("keys", limit.Keys, old.Limit.Keys),
+		HistoryBytes: given("history-bytes", limit.HistoryBytes, old.Limit.HistoryBytes),
+	}
+	if limit == (client.QuotaAmounts{}) {
+		return usagef("the quota would have no limit: 0 means none, and kvorum quota remove removes a quota")
 	}
 	q, err := c.SetQuota(ctx, prefix, limit)
 	if err != nil {
@@ -68,17 +82,24 @@ func setQuota(ctx context.Context, s *session, fs *pflag.FlagSet, prefix string,
 func awaitCount(ctx context.Context, c *client.Client, q client.Quota) (client.Quota, error) {
 	for q.Counting {
 		wait.Sleep(ctx, quotaPollEvery)
-		all, err := c.Quotas(ctx)
+		now, found, err := findQuota(ctx, c, q.Prefix)
 		if err != nil {
 			return q, err
-		}
-		i := slices.IndexFunc(all, func(other client.Quota) bool { return other.Prefix == q.Prefix && !other.Bucket })
-		if i < 0 {
+		} else if !found {
 			return q, fmt.Errorf("the quota of %s has been removed", keyText(q.Prefix))
 		}
-		q = all[i]
+		q = now
 	}
 	return q, nil
+}
+
+// findQuota returns the quota of a prefix, but not a bucket's.
+func findQuota(ctx context.Context, c *client.Client, prefix string) (q client.Quota, found bool, err error) {
+	all, err := c.Quotas(ctx)
+	if i := slices.IndexFunc(all, func(q client.Quota) bool { return q.Prefix == prefix && !q.Bucket }); i >= 0 {
+		return all[i], true, nil
+	}
+	return q, false, err
 }
 
 func listQuotas(ctx context.Context, s *session, c *client.Client, _ []string) error {
