@@ -34,11 +34,11 @@ func TestMaxBytesIsAQuota(t *testing.T) {
 	}
 	must.Get(kv.Put(ctx, "b", nil))
 
-	got := must.Get(native.SetQuota(ctx, "/", client.QuotaAmounts{Bytes: 10}))
+	got := must.Get(native.SetQuota(ctx, "/b", client.QuotaAmounts{Bytes: 10}))
 	if want := (client.QuotaAmounts{Bytes: int64(len("/b/none/b/a/b/b")), Keys: 1}); got.Used != want || !got.Exceeded() {
 		t.Errorf("the quota is %+v, want the usage %+v", got, want)
 	}
-	if err := native.RemoveQuota(ctx, "/"); err != nil {
+	if err := native.RemoveQuota(ctx, "/b"); err != nil {
 		t.Fatal(err)
 	}
 	if all := must.Get(native.Quotas(ctx)); len(all) != 1 || !all[0].Bucket || all[0].Limit.Bytes != 100 {
