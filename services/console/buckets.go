@@ -51,20 +51,22 @@ func (f *formView) bucket(v *visit) (*kvpb.Bucket, error) {
 	f.figure("History", count(max(b.GetSettings().GetHistory(), 1)))
 	f.figure("Time to live", durationField(millis(b.GetSettings().GetTtlMillis())))
 	f.figure("Largest value", sizeField(b.GetSettings().GetMaxValueBytes()))
+	f.figure("Quota", sizeField(b.GetSettings().GetMaxBytes()))
 	f.figure("Entries", count(b.GetState().GetEntries()))
 	return b, nil
 }
 
 var setBucketForm = form{
-	Title: "Bucket", Button: "Save bucket", Back: "/buckets",
+	Title: "Bucket", Button: "Save bucket", Back: "/buckets", About: "name",
 	Fields: []field{
 		{Name: "name", Label: "Name", Hint: "Letters, digits, - and _."},
 		{Name: "history", Label: "History", Hint: "Entries per key, from 1 to 64."},
 		{Name: "ttl", Label: "Time to live", Hint: "Such as 90s, 12h or 30d. Empty means none."},
 		{Name: "max-value", Label: "Largest value", Hint: "Such as 64KiB. Empty means the store's limit."},
+		{Name: "max-bytes", Label: "Quota", Hint: "Size of all entries, such as 1GiB. Empty means none."},
 	},
 	load: func(v *visit, f *formView) (err error) {
-		b, update := &kvpb.Bucket{Name: f.get("name")}, f.query.Has("name")
+		b, update := &kvpb.Bucket{Name: f.get("name")}, f.Subject != ""
 		f.Title, f.Text = "New bucket", "It adopts the keys that exist below /NAME/."
 		if update {
 			f.Title, f.Text = "Edit bucket", "A shorter history or time to live removes entries and keys that exist."
@@ -76,10 +78,14 @@ var setBucketForm = form{
 		f.initial("history", numberField(max(old.GetHistory(), 1)))
 		f.initial("ttl", durationField(millis(old.GetTtlMillis())))
 		f.initial("max-value", sizeField(old.GetMaxValueBytes()))
+		f.initial("max-bytes", sizeField(old.GetMaxBytes()))
 		// The settings take the KeyValue API's path, so that its clients find the same ones.
 		config := jsapi.InfoOf(b).Config
 		if ttl := f.duration("ttl"); ttl != config.MaxAge {
 			config.MaxAge, config.DuplicateWindow = ttl, 0
+		}
+		if config.MaxBytes = f.size("max-bytes"); config.MaxBytes > 0 {
+			config.Discard = "new" // a quota refuses writes
 		}
 		config.History, config.MaxMsgSize = f.number("history"), int32(min(f.size("max-value"), math.MaxInt32))
 		f.confirm(func() error {
@@ -102,7 +108,7 @@ var setBucketForm = form{
 
 var deleteBucketForm = form{
 	Title: "Delete this bucket?", Text: "Its keys are deleted with their history. Adopted keys, which were not created through the bucket, stay.",
-	Button: "Delete bucket", Danger: true, Back: "/buckets",
+	Button: "Delete bucket", Danger: true, Back: "/buckets", About: "name",
 	load: func(v *visit, f *formView) error {
 		b, err := f.bucket(v)
 		if err != nil {

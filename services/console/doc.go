@@ -1,6 +1,6 @@
 // Package console is a web page for people who run a Kvorum cluster or use it:
 // members and requests, keys and their history, changes as they come, leases and locks,
-// and the management of users, roles, buckets and retention rules.
+// and the management of users, roles, buckets, retention rules and quotas.
 //
 // It is an ordinary client without state of its own: everything that it shows comes
 // from libs/client, so it can do nothing that other clients cannot. While users count,

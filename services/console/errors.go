@@ -132,6 +132,8 @@ func troubleOf(err error) *trouble {
 		t.status, t.Title = http.StatusConflict, "This name is in use"
 	case api.KindBadRequest, api.KindBadKey, api.KindFutureRevision, api.KindRootIsNeeded:
 		t.status, t.Title = http.StatusBadRequest, "Invalid request"
+	case api.KindQuotaExceeded:
+		t.status, t.Title = http.StatusInsufficientStorage, "Quota exceeded"
 	case api.KindCompacted:
 		t.status, t.Title, t.Text = http.StatusGone, "Revision compacted", "This revision is no longer stored."
 	case api.KindInternal, "":

@@ -28,7 +28,10 @@ type form struct {
 	Danger      bool
 	Previews    bool   // the fields select the state, so there is a button that only shows it
 	Back        string // the page to return to
-	Fields      []field
+	// About is the name in the URL's query of the Subject, which replaces a field of that name.
+	// No other field comes from the URL: a link must not supply what the page does not show.
+	About  string
+	Fields []field
 	// load reads the state, and calls formView.confirm if there is something to apply.
 	load func(*visit, *formView) error
 }
@@ -41,7 +44,7 @@ const (
 	fieldAnyOf    = "list"
 )
 
-// field is an input. If the URL's query has its name, that is its value and it is not shown.
+// field is an input.
 type field struct {
 	Name, Label, Hint string
 	Type              string
@@ -54,7 +57,7 @@ var noteField = field{Name: "note", Label: "Note", Hint: "Optional. Stored with 
 type formView struct {
 	form
 	Action  string
-	Subject string // the key, prefix or name that it is about; by default, from the query
+	Subject string // the key, prefix or name that it is about
 	Facts   []fact
 	Notes   []string
 	Keys    []keyChange
@@ -62,10 +65,10 @@ type formView struct {
 	Alert   string
 	Done    string // set by apply to report something instead of returning to Back
 
-	query, Values url.Values
-	posted        bool
-	apply         func() error
-	invalid       error // the first field that could not be parsed
+	Values  url.Values
+	posted  bool
+	apply   func() error
+	invalid error // the first field that could not be parsed
 }
 
 type fact struct {
@@ -116,12 +119,12 @@ func (d form) serve(v *visit) error {
 
 func (d form) read(v *visit) (*formView, error) {
 	err := v.r.ParseForm()
-	f := &formView{form: d, query: v.r.URL.Query(), Values: v.r.PostForm, posted: v.r.Method == http.MethodPost}
-	f.Action, f.Seen = v.r.URL.Path+"?"+f.query.Encode(), f.Values.Get("seen")
-	for _, name := range []string{"id", "user", "role", "name", "prefix", "key"} {
-		f.Subject = cmp.Or(f.Subject, f.query.Get(name))
+	f := &formView{form: d, Subject: v.query(d.About), Values: v.r.PostForm, posted: v.r.Method == http.MethodPost}
+	f.Action, f.Seen = v.r.URL.Path+"?"+v.r.URL.Query().Encode(), f.Values.Get("seen")
+	if f.Fields = slices.Clone(d.Fields); f.Subject != "" {
+		f.omit(d.About)
+		f.Values.Set(d.About, f.Subject)
 	}
-	f.Fields = slices.DeleteFunc(slices.Clone(d.Fields), func(x field) bool { return f.query.Has(x.Name) })
 	return f, err
 }
 
@@ -192,15 +195,9 @@ func (f *formView) omit(names ...string) {
 	f.Fields = slices.DeleteFunc(f.Fields, func(x field) bool { return slices.Contains(names, x.Name) })
 }
 
-// has reports whether a field has a value yet, even an empty one.
-func (f *formView) has(name string) bool { return f.query.Has(name) || f.Values.Has(name) }
+func (f *formView) has(name string) bool { return f.Values.Has(name) }
 
-func (f *formView) get(name string) string {
-	if f.query.Has(name) {
-		return f.query.Get(name)
-	}
-	return f.Values.Get(name)
-}
+func (f *formView) get(name string) string { return f.Values.Get(name) }
 
 // parsed converts a field; an empty one is 0. An invalid one keeps the action from being applied.
 func parsed[T ~int64](f *formView, name, want string, parse func(string) (T, error)) T {

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -120,7 +122,8 @@ func TestUsersAndRoles(t *testing.T) {
 	b := s.browser()
 	page := b.done(b.open(http.StatusOK, "/add-role"), "name", odd)
 	grant := b.follow(page, "/grant")
-	b.read(http.StatusBadRequest, b.submit(grant, "access", "write", "match", matchPrefix)) // not all keys by mistake
+	b.read(http.StatusBadRequest, b.submit(grant, "access", "write", "match", matchPrefix))                                           // not all keys by mistake
+	b.read(http.StatusBadRequest, b.submit(b.open(http.StatusOK, href("/grant", "role", odd, "access", "write", "match", matchAll)))) // nor by a link
 	page = b.done(grant, "access", "write", "match", matchPrefix, "key", odd)
 	b.read(http.StatusConflict, b.submit(grant, "access", "read", "match", matchAll))
 	role, err := s.client.Role(t.Context(), odd)
@@ -136,6 +139,12 @@ func TestUsersAndRoles(t *testing.T) {
 	users := b.done(add, "name", odd, "no-password", "on", "roles", odd)
 	has(t, b.read(http.StatusConflict, b.submit(add, "name", odd, "no-password", "on")), "name is in use")
 	deleteRole = b.read(http.StatusConflict, b.submit(deleteRole)) // it has got a user
+	limits := b.follow(users, "/set-limits")
+	b.done(b.follow(b.done(limits, "rate", "500", "write-rate", "1MiB"), "/set-limits"), "leases", "3")
+	b.read(http.StatusConflict, b.submit(limits, "rate", "1"))
+	if u, err := s.client.User(t.Context(), odd); err != nil || u.GetLimits().GetRate() != 500 || u.GetLimits().GetWriteRate() != 1<<20 || u.GetLimits().GetLeases() != 3 {
+		t.Fatalf("%v, %v", u, err)
+	}
 	deleteUser := b.follow(users, "/delete-user")
 	b.done(b.follow(users, "/set-roles"), "roles", rootRole)
 	if u, err := s.client.User(t.Context(), odd); err != nil || !slices.Equal(u.GetRoles(), []string{rootRole}) {
@@ -167,7 +176,7 @@ func TestRestrictedUser(t *testing.T) {
 	} {
 		page := b.open(http.StatusOK, target)
 		has(t, page, parts...)
-		lacks(t, page, "secret", ">root<", "/delete-", "/retention")
+		lacks(t, page, "secret", ">root<", "/delete-", "/retention", "/clients")
 	}
 	next := html.UnescapeString(followed.FindStringSubmatch(b.open(http.StatusOK, "/live"))[1])
 	root.save(root.submit(root.open(http.StatusOK, "/edit?key=%2Fone"), "value", "later"))
@@ -199,11 +208,11 @@ func TestBucketsAndRetention(t *testing.T) {
 			t.Fatalf("%q made a bucket", bad)
 		}
 	}
-	list := b.done(add, "name", "b", "history", "5", "ttl", "30d", "max-value", "1025")
+	list := b.done(add, "name", "b", "history", "5", "ttl", "30d", "max-value", "1025", "max-bytes", "1MiB")
 	edit, remove := b.follow(list, "/set-bucket"), b.follow(list, "/delete-bucket")
 	b.done(edit, "history", "7")
 	b.read(http.StatusConflict, b.submit(edit, "history", "1"))
-	if got := settings(); got.GetHistory() != 7 || millis(got.GetTtlMillis()) != 30*24*time.Hour || got.GetMaxValueBytes() != 1025 {
+	if got := settings(); got.GetHistory() != 7 || millis(got.GetTtlMillis()) != 30*24*time.Hour || got.GetMaxValueBytes() != 1025 || got.GetMaxBytes() != 1<<20 {
 		t.Fatal(got)
 	}
 	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketWrite, &kvpb.BucketWriteRequest{Key: []byte("/b/k")}, new(kvpb.BucketWriteResponse)))
@@ -232,6 +241,44 @@ func TestBucketsAndRetention(t *testing.T) {
 		b.read(http.StatusForbidden, b.do(http.MethodPost, path, url.Values{}))
 	}
 	lacks(t, b.open(http.StatusOK, "/retention"), "/set-rule")
+}
+
+func TestQuotas(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	s.put(odd+"1", "")
+	s.put(odd+"2", "")
+	add := b.open(http.StatusOK, "/set-quota")
+	b.read(http.StatusBadRequest, b.submit(add, "prefix", odd))
+	b.read(http.StatusBadRequest, b.submit(add, "prefix", odd, "keys", "1", "bytes", "9EiB"))
+	list := b.done(add, "prefix", odd, "keys", "5", "bytes", "1GiB")
+	b.read(http.StatusConflict, b.submit(add, "prefix", odd, "keys", "1")) // not replaced unseen
+	remove := b.follow(list, "/remove-quota")
+	has(t, b.done(b.follow(list, "/set-quota"), "keys", "1"), "2 of 1 (200%)", "Above the quota")
+	if all, err := s.client.Quotas(t.Context()); err != nil || len(all) != 1 || all[0].Prefix != odd || all[0].Limit != (client.QuotaAmounts{Bytes: 1 << 30, Keys: 1}) {
+		t.Fatalf("%+v, %v", all, err)
+	}
+	has(t, b.done(b.read(http.StatusConflict, b.submit(remove))), "no quotas")
+}
+
+func TestCloseClient(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	closed := make(chan struct{})
+	nc, err := nats.Connect(s.cfg.NATS, nats.Name("<i a=culprit"), nats.NoReconnect(), nats.Timeout(patience), nats.ClosedHandler(func(*nats.Conn) { close(closed) }))
+	must.OK(t, err)
+	defer nc.Close()
+	_, row, _ := strings.Cut(b.follow(b.open(http.StatusOK, "/usage"), "/clients"), "culprit")
+	page := b.follow(row, "/close")
+	has(t, page, "culprit")
+	b.read(http.StatusConflict, b.submit(page, "seen", "another connection with this id"))
+	must.OK(t, nc.FlushTimeout(patience))
+	b.read(http.StatusSeeOther, b.submit(page))
+	select {
+	case <-closed:
+	case <-time.After(patience):
+		t.Fatal("it is still connected")
+	}
 }
 
 func TestRevoke(t *testing.T) {

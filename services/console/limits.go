@@ -36,6 +36,8 @@ const (
 	scanKeysMax   = 20_000
 	scanBytesMax  = 16 << 20
 	scanPageBytes = 512 << 10
+	// clientsMax users or connections are listed.
+	clientsMax = 1000
 	// cellLinesMax are shown of a list in a table.
 	cellLinesMax = 6
 	// leasesMax are looked at, and locksMax shown with as many contenders as a list has.

@@ -8,9 +8,6 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// prefixName is a prefix as a title or a cell shows it.
-func prefixName(prefix string) string { return cmp.Or(prefix, "(all keys)") }
-
 func retentionTable(v *visit, r *rights) (*table, error) {
 	rules, err := v.RetentionRules(v.ctx)
 	t := &table{
@@ -22,7 +19,7 @@ func retentionTable(v *visit, r *rights) (*table, error) {
 	}
 	for _, rule := range rules {
 		row := tableRow{Link: href("/keys", "prefix", rule.Prefix), Cells: []cell{
-			{prefixName(rule.Prefix)}, {count(rule.Versions)}, {durationField(rule.For)}, {count(rule.Retained)}, {size(rule.RetainedBytes)}, {"rule"},
+			{rule.Prefix}, {count(rule.Versions)}, {durationField(rule.For)}, {count(rule.Retained)}, {size(rule.RetainedBytes)}, {"rule"},
 		}}
 		if rule.Bucket {
 			row.Cells[5] = cell{"bucket"}
@@ -39,12 +36,9 @@ func retentionTable(v *visit, r *rights) (*table, error) {
 
 // rule reads and shows the rule of the form's prefix; it is zero if there is none.
 func (f *formView) rule(v *visit) (client.RetentionRule, error) {
-	if f.query.Has("prefix") {
-		f.Subject = prefixName(f.get("prefix"))
-	}
 	rules, err := v.RetentionRules(v.ctx)
 	for _, r := range rules {
-		if f.has("prefix") && r.Prefix == f.get("prefix") && !r.Bucket {
+		if r.Prefix == f.get("prefix") && !r.Bucket {
 			f.figure("Current rule", many(r.Versions, "version", "versions")+", for "+cmp.Or(durationField(r.For), "unlimited time"))
 			f.figure("Retained", many(r.Retained, "version", "versions")+", "+size(r.RetainedBytes))
 			return r, nil
@@ -54,9 +48,9 @@ func (f *formView) rule(v *visit) (client.RetentionRule, error) {
 }
 
 var setRuleForm = form{
-	Title: "Retention rule", Text: "Lowering a rule removes the versions that no other rule keeps.", Button: "Save rule", Back: "/retention",
+	Title: "Retention rule", Text: "Lowering a rule removes the versions that no other rule keeps.", Button: "Save rule", Back: "/retention", About: "prefix",
 	Fields: []field{
-		{Name: "prefix", Label: "Prefix", Hint: "For example, /app/. Empty means all keys."},
+		{Name: "prefix", Label: "Prefix", Hint: "Matched byte by byte, such as /app/."},
 		{Name: "versions", Label: "Versions", Hint: "Per key, including the current one and deletes."},
 		{Name: "for", Label: "For at most", Hint: "After a version was replaced, such as 12h or 30d. Empty means no limit."},
 	},
@@ -74,7 +68,7 @@ var setRuleForm = form{
 }
 
 var removeRuleForm = form{
-	Title: "Remove this rule?", Text: "The versions that only this rule keeps are removed for good.", Button: "Remove rule", Danger: true, Back: "/retention",
+	Title: "Remove this rule?", Text: "The versions that only this rule keeps are removed for good.", Button: "Remove rule", Danger: true, Back: "/retention", About: "prefix",
 	load: func(v *visit, f *formView) error {
 		old, err := f.rule(v)
 		if err != nil || old.Versions == 0 {
@@ -87,12 +81,12 @@ var removeRuleForm = form{
 
 var purgeForm = form{
 	Title: "Purge retained versions?", Text: "They are removed for good, whichever rule keeps them. Current values and the rules stay.",
-	Button: "Purge versions", Danger: true, Back: "/retention",
+	Button: "Purge versions", Danger: true, Back: "/retention", About: "prefix",
 	load: func(v *visit, f *formView) error {
 		keys := client.Prefix(v.query("prefix"))
 		if key := v.query("key"); key != "" {
-			keys, f.Back = client.Key(key), href("/history", "key", key)
-		} else if !f.query.Has("prefix") {
+			keys, f.Subject, f.Back = client.Key(key), key, href("/history", "key", key)
+		} else if f.Subject == "" {
 			return badRequest("The URL is missing a key or prefix.")
 		} else if _, err := f.rule(v); err != nil {
 			return err

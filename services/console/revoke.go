@@ -11,7 +11,7 @@ import (
 
 var revokeLeaseForm = form{
 	Title: "Revoke this lease?", Text: "Its keys are deleted and its locks are released. The program that holds it loses its session.",
-	Button: "Revoke lease", Danger: true, Back: "/locks", Fields: []field{noteField},
+	Button: "Revoke lease", Danger: true, Back: "/locks", About: "id", Fields: []field{noteField},
 	load: func(v *visit, f *formView) error {
 		id, err := strconv.ParseUint(v.query("id"), 16, 64)
 		if err != nil {
@@ -41,7 +41,7 @@ var revokeLeaseForm = form{
 
 var releaseForm = form{
 	Title: "Release this lock?", Text: "The next waiter gets it. The holder may still be working: only writes that check its fence are refused.",
-	Button: "Release lock", Danger: true, Back: "/locks", Fields: []field{noteField},
+	Button: "Release lock", Danger: true, Back: "/locks", About: "key", Fields: []field{noteField},
 	load: func(v *visit, f *formView) error {
 		lock := lockView{Name: parentOf(v.query("key"))}
 		if err := lock.read(v.ctx, v.Client, nil); err != nil {

@@ -58,6 +58,8 @@ func (v *visit) rights() (*rights, error) {
 	return r, nil
 }
 
+func (r *rights) isRoot() bool { return r.root }
+
 func (r *rights) readsAll() bool { return r.readable.Covers(everything) }
 
 // below returns the readable ranges of a prefix, in order, and whether they leave out any of it.

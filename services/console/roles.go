@@ -105,7 +105,7 @@ var addRoleForm = form{
 }
 
 var deleteRoleForm = form{
-	Title: "Delete this role?", Text: "Its users lose its permissions.", Button: "Delete role", Danger: true, Back: "/roles",
+	Title: "Delete this role?", Text: "Its users lose its permissions.", Button: "Delete role", Danger: true, Back: "/roles", About: "role",
 	load: func(v *visit, f *formView) error {
 		role, err := f.role(v)
 		if err != nil {
@@ -132,7 +132,7 @@ const (
 )
 
 var grantForm = form{
-	Title: "Grant access", Text: "This replaces the role's permission for exactly the same keys.", Button: "Grant access", Back: "/roles",
+	Title: "Grant access", Text: "This replaces the role's permission for exactly the same keys.", Button: "Grant access", Back: "/roles", About: "role",
 	Fields: []field{
 		{Name: "access", Label: "Access", Type: fieldOneOf, Options: accessNames},
 		{Name: "match", Label: "To", Type: fieldOneOf, Options: []string{matchPrefix, matchKey, matchRange, matchAll}},
@@ -167,7 +167,7 @@ var grantForm = form{
 }
 
 var revokeAccessForm = form{
-	Title: "Revoke this permission?", Text: "This ends the connections, watches and waiting locks that depend on it.", Button: "Revoke permission", Danger: true, Back: "/roles",
+	Title: "Revoke this permission?", Text: "This ends the connections, watches and waiting locks that depend on it.", Button: "Revoke permission", Danger: true, Back: "/roles", About: "role",
 	load: func(v *visit, f *formView) error {
 		role, err := f.role(v)
 		if err != nil {

@@ -31,13 +31,18 @@ var (
 		{"Roles", "/roles", rolesTable, nil},
 		{"Buckets", "/buckets", bucketsTable, nil},
 		{"Retention", "/retention", retentionTable, (*rights).readsAll},
+		{"Quotas", "/quotas", quotasTable, (*rights).readsAll},
+		{"Usage", "/usage", usageTable, (*rights).isRoot},
+		{"Clients", "/clients", clientsTable, (*rights).isRoot},
 	}
 	forms = map[string]form{
 		"/undo": undoForm, "/release": releaseForm, "/revoke-lease": revokeLeaseForm,
 		"/add-user": addUserForm, "/set-roles": setRolesForm, "/set-login": setLoginForm, "/delete-user": deleteUserForm,
+		"/set-limits": setLimitsForm, "/close": closeForm,
 		"/add-role": addRoleForm, "/grant": grantForm, "/revoke-access": revokeAccessForm, "/delete-role": deleteRoleForm,
 		"/set-bucket": setBucketForm, "/delete-bucket": deleteBucketForm,
 		"/set-rule": setRuleForm, "/remove-rule": removeRuleForm, "/purge": purgeForm,
+		"/set-quota": setQuotaForm, "/remove-quota": removeQuotaForm,
 	}
 )
 

@@ -17,7 +17,7 @@ import (
 
 var undoForm = form{
 	Title: "Undo changes", Text: "Restores the keys of this folder to an earlier revision or time, in one transaction.",
-	Button: "Undo", Danger: true, Previews: true, Back: "/keys", load: loadUndo,
+	Button: "Undo", Danger: true, Previews: true, Back: "/keys", About: "prefix", load: loadUndo,
 	Fields: []field{
 		{Name: "to", Label: "Restore to", Hint: `A revision, "10m ago", or a time such as 2026-12-25 14:00 (UTC unless it has an offset).`},
 		{Name: "include-ephemeral", Label: "Include keys with a lease or TTL", Type: fieldCheckbox},

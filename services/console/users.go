@@ -38,11 +38,14 @@ func accountsTable(r *rights, title string, add action, columns ...column) *tabl
 
 func usersTable(v *visit, r *rights) (*table, error) {
 	all, err := accounts(v, r)
-	t := accountsTable(r, "Users", action{Name: "New user", Href: "/add-user"}, column{Name: "Name"}, column{Name: "Roles"}, column{Name: "Logs in with"})
+	t := accountsTable(r, "Users", action{Name: "New user", Href: "/add-user"}, column{Name: "Name"}, column{Name: "Roles"}, column{Name: "Logs in with"}, column{"Limits", "short"})
 	for _, u := range all.GetUsers() {
-		row := tableRow{Cells: []cell{{u.GetName()}, few(u.GetRoles()), {loginOf(u)}}, Actions: []action{{Name: "Password", Href: href("/set-login", "user", u.GetName())}}}
+		row := tableRow{Cells: []cell{{u.GetName()}, few(u.GetRoles()), {loginOf(u)}, limitsOf(u.GetLimits())}, Actions: []action{{Name: "Password", Href: href("/set-login", "user", u.GetName())}}}
 		if r.root {
 			row.Actions = append(row.Actions, action{Name: "Roles", Href: href("/set-roles", "user", u.GetName())})
+		}
+		if r.root && u.GetName() != rootRole {
+			row.Actions = append(row.Actions, action{Name: "Limits", Href: href("/set-limits", "user", u.GetName())})
 		}
 		if r.root && u.GetName() != r.user.GetName() && (!r.enabled || u.GetName() != rootRole) {
 			row.Actions = append(row.Actions, action{"Delete", href("/delete-user", "user", u.GetName()), true})
@@ -146,7 +149,7 @@ var addUserForm = form{
 
 var setRolesForm = form{
 	Title: "Change roles", Text: "Removing a role ends the user's connections, watches and waiting locks that depend on it.",
-	Button: "Save roles", Back: "/users", Fields: []field{rolesField},
+	Button: "Save roles", Back: "/users", About: "user", Fields: []field{rolesField},
 	load: func(v *visit, f *formView) error {
 		u, err := f.user(v)
 		if err != nil {
@@ -172,7 +175,7 @@ var setRolesForm = form{
 }
 
 var setLoginForm = form{
-	Title: "Change the password", Text: "This closes the user's connections.", Button: "Change password", Back: "/users",
+	Title: "Change the password", Text: "This closes the user's connections.", Button: "Change password", Back: "/users", About: "user",
 	Fields: append([]field{{Name: "current", Label: "Current password", Type: fieldPassword}}, loginFields...),
 	load: func(v *visit, f *formView) error {
 		r, err := v.rights()
@@ -240,7 +243,7 @@ func (f *formView) setOwnLogin(v *visit, l *client.Login) error {
 }
 
 var deleteUserForm = form{
-	Title: "Delete this user?", Text: "Its connections are closed. The keys that it wrote stay.", Button: "Delete user", Danger: true, Back: "/users",
+	Title: "Delete this user?", Text: "Its connections are closed. The keys that it wrote stay.", Button: "Delete user", Danger: true, Back: "/users", About: "user",
 	load: func(v *visit, f *formView) error {
 		u, err := f.user(v)
 		if err != nil {

@@ -138,8 +138,8 @@ func pages(t *testing.T, b *tab) {
 		"/": "All 3 members are healthy", "/keys": "/shared", "/key?key=%2Fshared": "level: theirs", "/history?key=%2Fshared": "Changes in revision",
 		"/edit?key=%2Fshared": "Review changes", "/edit?prefix=%2F": "New key", "/delete?key=%2Fshared": "Delete this key?",
 		"/live": "/shared", "/locks": "Locks and elections", "/nothing": "Page not found",
-		"/users": "carol", "/add-user": "New password", "/roles": "New role", "/buckets": "New bucket", "/retention": "New rule",
-		"/undo?prefix=%2F&revision=1": "level: theirs",
+		"/users": "carol", "/add-user": "New password", "/roles": "New role", "/buckets": "New bucket", "/retention": "New rule", "/quotas": "New quota",
+		"/usage": "Usage by user", "/clients": "kvorum-console", "/undo?prefix=%2F&revision=1": "level: theirs",
 	} {
 		b.goTo(path)
 		b.until(path, shows(part))
