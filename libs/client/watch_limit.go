@@ -8,7 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/internal/usage"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -26,11 +30,13 @@ type watchLimit struct {
 // watchLimitTimeout bounds the question. Without an answer, the node alone enforces the limit.
 const watchLimitTimeout = 2 * time.Second
 
-// watchStatus returns the user's limits and watches, or nil.
+// watchStatus asks once for the user's limits and watches. It returns nil without an answer.
 func (c *Client) watchStatus(ctx context.Context) *kvpb.AuthStatusResponse {
-	ctx, cancel := context.WithTimeout(ctx, min(watchLimitTimeout, c.timeout))
-	defer cancel()
-	status, _ := c.AuthStatus(ctx)
+	ask := request{subject: api.SubjectAuthStatus, header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}}
+	status := new(kvpb.AuthStatusResponse)
+	if reply, failed := c.attempt(ctx, ask, min(watchLimitTimeout, c.timeout)); failed != nil || proto.Unmarshal(reply.Data, status) != nil {
+		return nil
+	}
 	return status
 }
 

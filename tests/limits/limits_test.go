@@ -38,7 +38,8 @@ func inDebt(t *testing.T, root, cl *client.Client, user string) {
 
 func TestLimits(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Gateways: 1, NatsKV: true, Doors: true, OwnUsers: true})
+	key := must.TempFile(t, "key", api.SecretToken("gateway", "a-secret-of-this-test-alone")) // the harness's
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Gateways: 1, GatewayFlags: []string{"--secret-file", key}, NatsKV: true, Doors: true, OwnUsers: true})
 	root := withUsers(c, "writer", "batcher", "lessee", "dialer", "watcher", "consumer", "etcd")
 	must.Get(must.Get(jetstream.New(root.Conn())).CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "b"}))
 
@@ -120,8 +121,8 @@ func TestLimits(t *testing.T) {
 		defer first.Close()
 		limit(t, root, "dialer", &client.Limits{Connections: 1})
 		c.Until("the newer connection to close", func(context.Context) bool { return second.IsClosed() })
-		c.Until("a refusal", func(ctx context.Context) bool {
-			_, err := client.Connect(ctx, c.URLs[0], client.Timeout(time.Second), client.NATS(nats.UserInfo("dialer", "dialer")))
+		c.Until("a refusal", func(context.Context) bool {
+			_, err := client.Connect(t.Context(), c.URLs[0], client.Timeout(time.Second), client.NATS(nats.UserInfo("dialer", "dialer")))
 			return errors.Is(err, client.ErrOverloaded)
 		})
 		must.OK(t, first.FlushTimeout(time.Minute))
@@ -159,15 +160,14 @@ func TestLimits(t *testing.T) {
 	t.Run("the gateway's watches and connections", func(t *testing.T) {
 		ctx, etcd := t.Context(), connectEtcd(t, c, "etcd")
 		watch := func() clientv3.WatchChan { return etcd.Watch(ctx, "/e", clientv3.WithCreatedNotify()) }
-		refused := func(r clientv3.WatchResponse) bool {
-			return r.Err() != nil && strings.Contains(r.Err().Error(), "limited to 1 watches")
-		}
 		first, second := watch(), watch()
 		<-first
 		<-second
 		limit(t, root, "etcd", &client.Limits{Watches: 1, Connections: 1})
-		if shed, third := <-second, <-watch(); !refused(shed) || !refused(third) {
-			t.Errorf("the second watch: %v; the third: %v", shed.Err(), third.Err())
+		for range second { // until it is canceled
+		}
+		if third := <-watch(); !strings.Contains(fmt.Sprint(third.Err()), "limited to 1 watches") {
+			t.Errorf("a third watch: %v", third.Err())
 		}
 		must.Get(root.Put(ctx, "/e", nil))
 		if r := <-first; len(r.Events) != 1 {

@@ -136,6 +136,10 @@ func TestLoweredLimits(t *testing.T) {
 	if _, err := f.AdmitConsumer(app, "c", nil); retryAfter(err) == 0 || f.Watches(app) != 4 {
 		t.Errorf("a consumer beside %d watches: %v", f.Watches(app), err)
 	}
+	f.connections = append(f.connections, natsbus.Traffic{ID: 9, Principal: app, Leaf: true, Watches: 100})
+	if f.enforce(); len(f.connections) != 3 || len(ended) != 2 {
+		t.Errorf("with a leaf link, connections %v are left, and consumers %v have ended", f.connections, ended)
+	}
 	if !f.AdmitConnection(app, 2) || f.AdmitConnection(app, 3) {
 		t.Error("the limit of connections is not 3")
 	}

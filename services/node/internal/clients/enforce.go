@@ -167,10 +167,14 @@ func (l *Ledger) enforceConnections(a *account, all []natsbus.Traffic) (kept []n
 }
 
 // enforceWatches takes the excess from whoever has the most watches: a connection, which is closed,
-// or the consumers.
+// or the consumers. The watches of leaf links keep new ones from starting, but a link is never closed:
+// that would cut off all clients of a hub, and the watches would return with the link.
 func (l *Ledger) enforceWatches(a *account, all []natsbus.Traffic) {
+	total := subscriptions(all)
+	all = slices.DeleteFunc(all, func(c natsbus.Traffic) bool { return c.Leaf })
 	slices.SortStableFunc(all, func(a, b natsbus.Traffic) int { return cmp.Compare(a.Watches, b.Watches) })
 	subscribed := subscriptions(all)
+	behindLinks := total - subscribed
 	for limit := a.limits().GetWatches(); limit > 0; {
 		consumers := a.watches.consumerCount()
 		excess := subscribed + consumers - limit
@@ -185,5 +189,5 @@ func (l *Ledger) enforceWatches(a *account, all []natsbus.Traffic) {
 			a.watches.endNewest(excess, a.errWatches())
 		}
 	}
-	a.watches.subscriptions.Store(subscribed)
+	a.watches.subscriptions.Store(subscribed + behindLinks)
 }

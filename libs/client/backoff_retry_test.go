@@ -1,0 +1,25 @@
+package client
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+func TestPauseHonoursRetryAfter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		refusal := &api.Error{Kind: api.KindOverloaded, RetryAfter: 6*time.Second + time.Microsecond}
+		f, began := &failure{err: api.ParseError(refusal.Header(), refusal.Body()), pause: busyPause}, time.Now()
+		if !newBackoff().sleepAfter(ctx, f) || time.Since(began) < refusal.RetryAfter {
+			t.Errorf("it paused for %v", time.Since(began))
+		}
+		if began = time.Now(); newBackoff().sleepAfter(ctx, f) || time.Since(began) > 0 {
+			t.Errorf("it paused for %v, although no time is left for another attempt", time.Since(began))
+		}
+	})
+}
