@@ -35,7 +35,7 @@ func TestRowsAreConsistent(t *testing.T) {
 	for _, op := range All {
 		for problem, found := range map[string]bool{
 			"has the name of another":                  names[op.Name],
-			"has an effect, but not on the leader":     op.Has(Write|Once) && !op.Has(Leader),
+			"has an effect, but not on the leader":     op.Has(Write|Once) && !op.Has(Leader) && op.Name != "disconnect", // which changes no state
 			"is both Write and Once":                   op.Has(Write) && op.Has(Once),
 			"is batched, but nodes refuse it in one":   op.Has(Batched) && op.Has(Waits|Separate|Fanout),
 			"differs from another row of its request":  (op.Traits^Of(op.Request))&(Write|Once|Quick|EmptyBody) != 0,
