@@ -55,8 +55,12 @@ const (
 	MaxRolePermissions = 1_000
 	MaxUserNameBytes   = 256
 	MaxPasswordBytes   = 72
-	// MaxDeleteKeys bounds the keys of one delete-range: too_large.
+	// MaxDeleteKeys bounds the keys of one delete-range below cluster version 6: too_large.
 	MaxDeleteKeys = 100_000
+	// MaxLargeDeleteKeys and MaxLargeDeleteBytes bound the keys that one request deletes from
+	// then on. Values do not count: too_large.
+	MaxLargeDeleteKeys  = 10_000_000
+	MaxLargeDeleteBytes = 512 << 20
 )
 
 // The window of Nats-Msg-Id: the most recent so many ids, within so many bytes,

@@ -20,7 +20,7 @@ func TestProtocolLimits(t *testing.T) {
 		fmt.Sprintf("| %d bytes, %d tokens |", api.MaxSubjectKeyBytes, api.MaxSubjectTokens),
 		fmt.Sprintf("| %.1f MiB | `too_large` |", float64(api.MaxRequestBytes)/(1<<20)),
 		fmt.Sprintf("| %d; up to %s with the nodes' `--max-txn-ops`, nested at most %[1]d deep | `too_many_ops` |", api.MaxTxnOps, thousands(api.TxnOpsCeiling)),
-		fmt.Sprintf("| keys deleted by one range | %s |", thousands(api.MaxDeleteKeys)),
+		fmt.Sprintf("| keys deleted by one request | %s, of %d MiB without values; below cluster version 6, %s |", thousands(api.MaxLargeDeleteKeys), api.MaxLargeDeleteBytes>>20, thousands(api.MaxDeleteKeys)),
 		fmt.Sprintf("| a lease's time to live | %d ms to %s s |", api.MinLeaseMillis, thousands(api.MaxLeaseMillis/1000)),
 		fmt.Sprintf("| a key's own time to live | %d ms to %s s |", api.MinTTLMillis, thousands(api.MaxLeaseMillis/1000)),
 		fmt.Sprintf("| keys of one lease | %s | `too_large` |", thousands(api.MaxLeaseKeys)),

@@ -43,7 +43,7 @@ const (
 	// in their length.
 	maxFrameBytes  = 64 << 20
 	frameContinues = 1 << 31
-	// maxPageBytes is four times the events of the largest revision.
+	// maxPageBytes is about four times the events of the largest revision.
 	maxPageBytes = 1<<31 - 1
 )
 

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/deleterun"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -135,7 +136,7 @@ func (s *Summary) add(p *kvpb.BackupPage, keys int) {
 	s.ClusterUID, s.NextEntry = cmp.Or(s.ClusterUID, p.ClusterUid), p.NextEntry
 	s.Keys += int64(keys)
 	s.Leases += int64(len(p.Leases))
-	s.Events += int64(len(p.Events))
+	s.Events += deleterun.Count(p.Events)
 	if p.Auth != nil && !p.Auth.Continues {
 		s.Users = 0
 	}

@@ -289,7 +289,7 @@ func (l *listener) revision(r watchstate.Revision) Revision {
 		s = &shared{e, revisionOf(r).Events}
 		at.Store(s)
 	}
-	return Revision{Revision: r.Revision, Events: s.events}
+	return Revision{Revision: r.Revision, Events: s.events, More: r.More}
 }
 
 func revisionOf(r watchstate.Revision) Revision {
@@ -297,5 +297,5 @@ func revisionOf(r watchstate.Revision) Revision {
 	for i, e := range r.Events {
 		list[i] = eventOf(e)
 	}
-	return Revision{Revision: r.Revision, Events: list}
+	return Revision{Revision: r.Revision, Events: list, More: r.More}
 }

@@ -31,11 +31,18 @@ func Since(p api.Position) WatchOption {
 	return func(c *watchstate.Config) { c.Since = &p }
 }
 
+// InParts delivers a revision of more than about a megabyte in parts, all but the last with More. That
+// bounds the watch's memory: a whole revision of a million deletes takes about 600 MB.
+func InParts() WatchOption {
+	return func(c *watchstate.Config) { c.PartBytes = 1 << 20 }
+}
+
 // Revision is all that one revision changed in the span of a watch. Watches of a
 // client share the events: do not change them, nor their values.
 type Revision struct {
 	Revision int64
 	Events   []Event // in order, at least one
+	More     bool    // only with InParts: another part of the revision follows
 }
 
 // What ends a watch besides its context and its state: its user closed it, or

@@ -114,7 +114,7 @@ func (c *Client) Delete(ctx context.Context, key string, opts ...WriteOption) (*
 	return res, r.err
 }
 
-// DeleteRange removes the keys of a span, up to api.MaxDeleteKeys, in one
+// DeleteRange removes the keys of a span, up to api.MaxLargeDeleteKeys, in one
 // revision.
 func (c *Client) DeleteRange(ctx context.Context, s Span, opts ...WriteOption) (*DeleteResult, error) {
 	o := writeOptionsOf(opts)

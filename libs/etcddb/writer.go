@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/deleterun"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -70,10 +71,8 @@ func (w *writer) Add(p *kvpb.BackupPage) error {
 			return err
 		}
 	}
-	for _, e := range slices.Concat(p.LastChange.GetDeletes(), p.Events) {
-		if err := w.change(e); err != nil {
-			return err
-		}
+	if err := deleterun.Each(slices.Concat(p.LastChange.GetDeletes(), p.Events), w.change); err != nil {
+		return err
 	}
 	for _, e := range append(slices.Clip(p.Entries), p.Entry) {
 		if l := e.GetLease(); l != nil {

@@ -50,6 +50,7 @@ func (s *watchServer) Watch(rpc grpc.BidiStreamingServer[pb.WatchRequest, pb.Wat
 	// Clients that were started together should not all be told at once.
 	w := &watchStream{Stream: s.hub.Stream(s.interval + rand.N(s.interval/10)), hub: s.hub, store: s.store, rpc: rpc}
 	w.May, w.counted = w.mayStill, s.clients.Watching(connectionOf(ctx), client.TokenOf(ctx), w.Stream)
+	w.Fragments = true
 	defer w.counted.Close()
 	defer w.Close()
 	go func() {
@@ -167,7 +168,7 @@ func (w *watchStream) tell(ctx context.Context) error {
 		r := &pb.WatchResponse{Header: header, WatchId: m.Watch, CancelReason: m.Refused, CompactRevision: m.Compacted,
 			Created: m.Kind == hub.Created, Canceled: m.Kind == hub.Canceled || m.Refused != ""}
 		if m.Kind == hub.Events {
-			err = w.events(r, m)
+			err = w.events(ctx, r, m)
 		} else {
 			err = w.rpc.Send(r)
 		}
@@ -178,22 +179,22 @@ func (w *watchStream) tell(ctx context.Context) error {
 }
 
 // events sends a batch, in fragments if it is large and the client takes them.
-func (w *watchStream) events(r *pb.WatchResponse, m hub.Message) error {
-	wire, ends := m.Batch.Wire()
-	for from := 0; from < len(wire); {
-		n := len(ends)
-		for m.Fragment && n > 1 && ends[n-1]-from >= w.store.receiveBytes() {
-			n--
-		}
-		r.Fragment = n < len(ends)
-		head, err := proto.Marshal(r)
-		if err != nil {
-			return err
-		}
-		if err := w.rpc.SendMsg(&convert.Encoded{head, wire[from:ends[n-1]]}); err != nil {
-			return err
-		}
-		from, ends = ends[n-1], ends[n:]
+func (w *watchStream) events(ctx context.Context, r *pb.WatchResponse, m hub.Message) error {
+	fragmentBytes := 0
+	if m.Fragment {
+		fragmentBytes = w.store.receiveBytes()
 	}
-	return nil
+	var unsent error
+	err := m.Batch.Send(ctx, fragmentBytes, func(wire [][]byte, fragment bool) error {
+		r.Fragment = fragment
+		head, err := proto.Marshal(r)
+		if unsent = err; err == nil {
+			unsent = w.rpc.SendMsg(new(append(convert.Encoded{head}, wire...)))
+		}
+		return unsent
+	})
+	if err != nil && unsent == nil { // the client drops the fragments, and resumes before their revision
+		return status.Errorf(codes.Unavailable, "kvorum: cannot read the rest of revision %d: %v", m.Revision, err)
+	}
+	return err
 }

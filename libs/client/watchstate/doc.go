@@ -33,7 +33,7 @@
 // and one revision at a time, whatever messages are lost, repeated or cut off.
 // This requires that history answers are correct, and that the caller
 // regularly confirms what is Unconfirmed. Memory is bounded by Limits
-// plus one answer plus one revision: what does not fit is dropped, and comes
+// plus one answer plus one revision, or one part: what does not fit is dropped, and comes
 // back as history.
 //
 // The package does not decide when to ask; Question says how urgent it is.

@@ -60,6 +60,7 @@ type Answer struct {
 type Revision struct {
 	Revision int64
 	Events   []*kvpb.Event // in order, at least one
+	More     bool          // only with Config.PartBytes: another part follows
 }
 
 // eventBytes is about what an event takes in memory.

@@ -122,21 +122,24 @@ func (s *State) take(e *kvpb.Event) {
 	}
 	s.have = p
 	if s.config.Match == nil || s.config.Match(e.GetKv().GetKey()) {
-		s.partial = append(s.partial, e)
+		if s.config.PartBytes > 0 && s.partialBytes >= s.config.PartBytes {
+			s.deliver(true)
+		}
+		s.partial, s.partialBytes = append(s.partial, e), s.partialBytes+eventBytes(e)
 	}
 }
 
 // complete makes the revision in partial ready.
-func (s *State) complete() {
+func (s *State) complete() { s.deliver(false) }
+
+// deliver makes partial ready. more says that its revision goes on.
+func (s *State) deliver(more bool) {
 	if len(s.partial) == 0 {
 		return
 	}
-	r := Revision{Revision: position.Of(s.partial[0]).Revision, Events: s.partial}
-	s.partial = nil
-	s.ready = append(s.ready, r)
-	for _, e := range r.Events {
-		s.readyBytes += eventBytes(e)
-	}
+	s.ready = append(s.ready, Revision{Revision: position.Of(s.partial[0]).Revision, Events: s.partial, More: more})
+	s.readyBytes += s.partialBytes
+	s.partial, s.partialBytes = nil, 0
 	if s.readyBytes > s.config.Limits.ReadyBytes {
 		s.full = true
 	}

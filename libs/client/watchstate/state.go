@@ -28,6 +28,8 @@ type Config struct {
 	// Match tells which keys of the scope are delivered; nil: all.
 	Match  func(key []byte) bool
 	Limits Limits // zero: DefaultLimits
+	// PartBytes, if not 0, is about the size of the parts in which larger revisions are delivered.
+	PartBytes int
 }
 
 // State is one watch. It is not safe for concurrent use.
@@ -44,7 +46,8 @@ type State struct {
 	// target: the scope may have events up to here.
 	target api.Position
 	// partial holds the events of one revision that is not complete.
-	partial []*kvpb.Event
+	partial      []*kvpb.Event
+	partialBytes int
 
 	ready      []Revision // from taken on
 	taken      int

@@ -12,6 +12,8 @@ const (
 	MaxPrefixes = 1 << 18
 	// MaxTails bounds the prefixes and keys that get a tail in one beat.
 	MaxTails = 1 << 17
+	// tailsBytes bounds their subjects.
+	tailsBytes = 16 << 20
 	// BatchMessages and BatchBytes bound a batch, and so what is published on
 	// one check of the grant. A batch goes beyond BatchBytes by one message.
 	BatchMessages = 64

@@ -13,6 +13,7 @@ type tails struct {
 	max   int
 	index map[changed]int // into dirty
 	dirty []tail
+	bytes int // of the tokens in dirty
 	// full: some change has no tail.
 	full bool
 
@@ -53,12 +54,12 @@ func (t *tails) set(c changed, p api.Position) {
 		t.dirty[i].last = p
 		return
 	}
-	if len(t.dirty) >= t.max {
+	if len(t.dirty) >= t.max || t.bytes >= tailsBytes {
 		t.full = !mutant.Is(mutant.TailsLeftOut)
 		return
 	}
 	t.index[c] = len(t.dirty)
-	t.dirty = append(t.dirty, tail{c, p})
+	t.dirty, t.bytes = append(t.dirty, tail{c, p}), t.bytes+len(c.tokens)
 }
 
 // beat starts a beat unless one is under way. broken tells that some change
@@ -69,7 +70,7 @@ func (t *tails) beat(through api.Position) (broken bool) {
 	}
 	broken = t.full
 	t.beating, t.through, t.full = true, through, false
-	t.draining, t.dirty = t.dirty, nil
+	t.draining, t.dirty, t.bytes = t.dirty, nil, 0
 	t.index = make(map[changed]int, len(t.draining))
 	return broken
 }

@@ -24,6 +24,8 @@ const (
 	expirySlow     = 40 * millisecond
 	expiryOfLease  = 16
 	expireBytesMax = 128 << 10
+	// keyTimersMax is how many timers of keys change in one step. A large delete ends a million.
+	keyTimersMax = 8192
 	// expiryTimeout is how long an expiry waits for an outcome.
 	expiryTimeout = 4000 * millisecond
 )
@@ -44,6 +46,9 @@ type Leases struct {
 	// nextTick keeps a tick from being repeated while it is under way.
 	nextTick    int64
 	uncompacted uncompacted
+	// backlog has the applied timers of keys that later steps set, in order. A timer that is set late
+	// expires late, and the expiry of one that has ended does nothing.
+	backlog [][]mvcc.Timer
 }
 
 func newLeases(clock *lease.Clock) *Leases {
@@ -72,18 +77,36 @@ func (l *Leases) onRole(role replica.Role) {
 func (l *Leases) advance(now int64) {
 	l.now = now
 	l.clock.Advance(now)
+	for left := keyTimersMax; left > 0 && len(l.backlog) > 0; {
+		timers := l.backlog[0]
+		n := min(left, len(timers))
+		for _, t := range timers[:n] {
+			if t.Lease == 0 {
+				setTimer(l.clock, t)
+			}
+		}
+		if left, l.backlog[0] = left-n, timers[n:]; n == len(timers) {
+			l.backlog[0], l.backlog = nil, l.backlog[1:]
+		}
+	}
 }
 
 func (l *Leases) applied(a Applied) {
 	if a.Clock != nil {
 		// A node that has received a state does not lead.
 		a.Clock.SetTiming(l.clock.Timing())
-		l.clock = a.Clock
+		l.clock, l.backlog = a.Clock, nil
 	}
 	l.clock.Recorded(a.elapsed)
 	l.uncompacted.applied(&a)
+	later := len(l.backlog) > 0 || len(a.Timers) > keyTimersMax
 	for _, t := range a.Timers {
-		setTimer(l.clock, t)
+		if t.Lease != 0 || !later {
+			setTimer(l.clock, t)
+		}
+	}
+	if later && len(a.Timers) > 0 {
+		l.backlog = append(l.backlog, a.Timers)
 	}
 	for _, t := range a.renewed {
 		l.clock.RenewalRecorded(t.Lease, t.Since)
@@ -108,6 +131,9 @@ func (l *Leases) pace(took int64) {
 
 // wake is when the next step is due, at the latest when the replica wants one.
 func (l *Leases) wake(replica int64) int64 {
+	if len(l.backlog) > 0 {
+		return min(replica, l.now+millisecond)
+	}
 	if next := l.clock.Next(); next != 0 && l.outstanding < l.portion {
 		return min(replica, next)
 	}

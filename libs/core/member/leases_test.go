@@ -220,3 +220,21 @@ func TestExpiryWaitsForSpace(t *testing.T) {
 type fitsFunc func(*command.Command) bool
 
 func (f fitsFunc) Fits(c *command.Command) bool { return f(c) }
+
+// Very many timers of keys take several steps, in their order. Those of leases do not wait.
+func TestManyTimersTakeSeveralSteps(t *testing.T) {
+	l := newLeases(lease.New())
+	var timers []mvcc.Timer
+	for i := range 2 * keyTimersMax {
+		timers = append(timers, mvcc.Timer{Key: []byte{byte(i >> 8), byte(i)}, TTLMillis: 1000})
+	}
+	last := timers[len(timers)-1].Key
+	l.applied(Applied{Timers: timers})
+	l.applied(Applied{Timers: []mvcc.Timer{{Key: last, Gone: true}, {Lease: 7, TTLMillis: 1000}}})
+	for step, want := range []int{1, 1 + keyTimersMax, 1 + 2*keyTimersMax, 2 * keyTimersMax} {
+		if waits := l.wake(1e18) < 1e18; l.Len() != want || waits != (step < 3) {
+			t.Fatalf("step %d: %d timers, want %d; another step is due: %v", step, l.Len(), want, waits)
+		}
+		l.advance(int64(step))
+	}
+}

@@ -39,6 +39,10 @@ type batch struct {
 	open        openChanges       // the current entry's revisions that are not in muts yet
 	liveChanges []livekeys.Change // creations and deletions of keys, in the order of their TS
 	tombstones  []rangeTombstone  // in the order of their revisions
+	unlisted    Unlisted
+	spilled     store.View // of the rows that the store already has; nil for none
+
+	entryChanges int // of the current entry
 
 	// Memory that is never used again, so that events and results can refer to it.
 	arena    arena
@@ -52,8 +56,10 @@ type batch struct {
 	replaying bool // the batch is one step of a restore's command from the journal
 
 	// Of the current command; begin and entry set them:
-	stamp         stamp            // of its revision; zero before cluster version 3
-	changes       []*version       // in the order of their subs; at most one per key
+	stamp         stamp      // of its revision; zero before cluster version 3
+	changes       []*version // in the order of their subs; at most one per key
+	firstSub      int        // of changes; 0 unless they are a part
+	deferred      deferred
 	mark          int              // len(muts) before it
 	timed         int              // len(timers) before it
 	newTombstones []rangeTombstone // commit adds them to tombstones
@@ -85,6 +91,7 @@ func newBatch(m *Machine, view store.View, commands int) *batch {
 		auth:     m.auth,
 		judge:    m.judge,
 		deleted:  noRecord,
+		unlisted: m.unlisted,
 		firstRev: m.meta.revision + 1,
 	}
 	return m.features.store.b
@@ -92,6 +99,7 @@ func newBatch(m *Machine, view store.View, commands int) *batch {
 
 func (b *batch) entry(e *Entry) ([]Result, error) {
 	b.m.digest.begin(b.meta.digest, e.Index)
+	b.entryChanges = 0
 	var results []Result
 	if len(e.Commands) > 0 {
 		results = make([]Result, len(e.Commands))
@@ -124,6 +132,7 @@ func (b *batch) end(index, term uint64) error {
 func (b *batch) begin(ts store.TS) {
 	b.src.ts, b.mark, b.changes = ts, len(b.muts), b.changes[:0]
 	b.timed, b.newTombstones, b.replay = len(b.timers), nil, nil
+	b.firstSub, b.deferred = 0, deferred{}
 	b.answer = answer{limits: &b.m.limits, left: b.m.limits.answerBytes}
 }
 
@@ -186,7 +195,7 @@ func (b *batch) command(c *command.Command, res *Result) error {
 func (b *batch) expect(keys, rows int) {
 	b.muts = slices.Grow(b.muts, keys+rows+keys/8)
 	b.changes, b.events = slices.Grow(b.changes, keys), slices.Grow(b.events, keys)
-	b.src.over.undo = slices.Grow(b.src.over.undo, keys)
+	b.src.over.all = slices.Grow(b.src.over.all, keys)
 }
 
 // fail makes e the result, a copy: some errors are shared.
@@ -249,40 +258,61 @@ func (b *batch) run(c *command.Command) (proto.Message, error) {
 // commit gives the command's changes, if there are any, a revision.
 func (b *batch) commit() error {
 	b.src.over.keep()
+	if b.deferred.keys > 0 {
+		return b.commitInParts()
+	}
 	b.muts = b.rows.keep(b.muts)
 	if err := b.m.features.endCommand(b); err != nil || len(b.changes) == 0 {
 		return err
 	}
-	if err := b.m.queues.follow(b.changes); err != nil {
+	b.m.digest.revision(b.meta.revision+1, uint64(b.src.ts), len(b.changes))
+	if err := b.record(len(b.changes), true); err != nil {
 		return err
 	}
+	for sub, v := range b.changes {
+		b.listEvent(v, sub, len(b.changes))
+	}
+	b.endRevision()
+	return nil
+}
+
+// record accounts for b.changes, which belong to the next revision. That has total changes.
+func (b *batch) record(total int, listed bool) error {
 	b.m.segments.count(b.changes)
-	b.liveChanges = appendLiveChanges(b.liveChanges, b.changes)
+	if listed {
+		b.liveChanges = appendLiveChanges(b.liveChanges, b.changes)
+	}
+	b.m.digest.changes(b.changes)
+	b.keepChanges(b.meta.revision+1, total)
+	b.entryChanges += len(b.changes)
+	return b.m.queues.follow(b.changes)
+}
+
+// listEvent adds the event of a change of the next revision.
+func (b *batch) listEvent(v *version, sub, total int) {
+	e := b.told.one()
+	e.event.Sub, e.event.Last, e.event.Kv = int64(sub), sub == total-1, &e.kv
+	if v.deleted {
+		e.event.Type, e.event.Expired, e.event.Purged = kvpb.Event_DELETE, v.expired, v.purged
+		e.kv.Key, e.kv.ModRevision = v.key, b.meta.revision+1
+		b.stamp.show(&e.kv)
+	} else {
+		v.rec.show(&e.kv, v.key, v.rec.value)
+	}
+	b.events = append(b.events, &e.event)
+}
+
+func (b *batch) endRevision() {
 	b.meta.revision++
 	b.revisions, b.tombstones = append(b.revisions, b.src.ts), append(b.tombstones, b.newTombstones...)
-	b.m.digest.revision(&b.meta, uint64(b.src.ts), b.changes)
 	if b.stamp.textBytes() > 0 || b.stamp.time != b.meta.time { // the state's time is added once per entry
 		b.m.digest.stamp(&b.stamp)
 	}
-	b.keepChanges()
-	for sub, v := range b.changes {
-		e := b.told.one()
-		e.event.Sub, e.event.Last, e.event.Kv = int64(sub), sub == len(b.changes)-1, &e.kv
-		if v.deleted {
-			e.event.Type, e.event.Expired, e.event.Purged = kvpb.Event_DELETE, v.expired, v.purged
-			e.kv.Key, e.kv.ModRevision = v.key, b.meta.revision
-			b.stamp.show(&e.kv)
-		} else {
-			v.rec.show(&e.kv, v.key, v.rec.value)
-		}
-		b.events = append(b.events, &e.event)
-	}
-	return nil
 }
 
 // rollback undoes what the command wrote.
 func (b *batch) rollback() {
-	b.src.over.rollback()
+	b.src.over.rollback(b.src.ts)
 	b.rows.rollback()
-	b.muts, b.changes, b.timers = b.muts[:b.mark], b.changes[:0], b.timers[:b.timed]
+	b.muts, b.changes, b.timers, b.deferred = b.muts[:b.mark], b.changes[:0], b.timers[:b.timed], deferred{}
 }

@@ -113,29 +113,31 @@ func (o *openChanges) appendTo(b, recordKey []byte, last bool) []byte {
 	return b
 }
 
-// keepChanges gives the command's changes to the change records of its entry.
-func (b *batch) keepChanges() {
-	// A release that replays this entry after a rollback must split it at the same revisions. 0.2.0
-	// has no stamps, and 0.3.0 counts one for every revision.
-	size, all := 4, b.changes
-	if b.stamp.time != 0 {
-		size += stampFixedBytes + b.stamp.textBytes()
-	}
-	for _, v := range all {
-		size += 3 + len(v.key)
-	}
+// keepChanges gives b.changes to the change records of their entry. Their revision has total changes.
+func (b *batch) keepChanges(revision int64, total int) {
 	o := &b.open
-	if len(all) > blockChanges || len(o.data)+size > b.m.limits.changeBytes {
-		b.closeChanges(0, true)
-	}
-	for from := 0; from < len(all); from += blockChanges {
-		block := all[from:min(from+blockChanges, len(all))]
-		o.begin(b.meta.revision, b.src.ts, len(block), &b.stamp)
-		for _, v := range block {
-			o.add(change{deleted: v.deleted, expired: v.expired, purged: v.purged, key: v.key})
+	if b.firstSub == 0 {
+		// A release that replays this entry after a rollback must split it at the same revisions. 0.2.0
+		// has no stamps, and 0.3.0 counts one for every revision.
+		size := 4
+		if b.stamp.time != 0 {
+			size += stampFixedBytes + b.stamp.textBytes()
 		}
-		if len(all) > blockChanges {
-			b.closeChanges(from/blockChanges, from+len(block) == len(all))
+		for _, v := range b.changes {
+			size += 3 + len(v.key)
+		}
+		if total > blockChanges || len(o.data)+size > b.m.limits.changeBytes {
+			b.closeChanges(0, true)
+		}
+	}
+	for i, v := range b.changes {
+		sub := b.firstSub + i
+		if sub%blockChanges == 0 {
+			o.begin(revision, b.src.ts, min(blockChanges, total-sub), &b.stamp)
+		}
+		o.add(change{deleted: v.deleted, expired: v.expired, purged: v.purged, key: v.key})
+		if last := sub == total-1; total > blockChanges && (last || (sub+1)%blockChanges == 0) {
+			b.closeChanges(sub/blockChanges, last)
 		}
 	}
 }

@@ -310,6 +310,13 @@ func (b *batch) split(g *segment) error {
 // the segments that the range begins and ends in, and at the rows of those
 // between.
 func (s *source) count(key, end []byte) (n int64, err error) {
+	if s.over != nil {
+		i := intervalOf(key, end)
+		if i.lower >= i.upper {
+			return 0, nil
+		}
+		return s.countWithOverlay(i, s.over.deferred)
+	}
 	m, err := s.wholeSegments(key, end)
 	if err != nil {
 		return 0, err
@@ -365,14 +372,7 @@ func (s *source) wholeSegments(key, end []byte) (m middle, err error) {
 	if !m.found {
 		return m, nil
 	}
-	if m.keys -= netCreated(s.later, m.from, m.to); s.over == nil {
-		return m, nil
-	}
-	for _, v := range s.over.between(m.from, m.to, s.ts) {
-		for ; v != nil; v = v.older {
-			m.keys += int64(v.adds)
-		}
-	}
+	m.keys -= netCreated(s.later, m.from, m.to)
 	return m, nil
 }
 

@@ -19,15 +19,19 @@ func (s *slot) mayHaveValues() bool {
 // It runs after the purge's own id has been remembered, which may delete records.
 func (b *batch) purgeReplies(r *kvpb.PurgeRequest) error {
 	d := b.m.dedup
-	for number, done := d.tail, uint64(0); number < d.head; number++ {
-		e := d.at(number)
-		first := number - uint64(e.place)
-		// The oldest record can also have slots that are no longer in the window.
-		if number == d.tail || e.values && first != done {
-			if err := b.purgeRecord(first, r); err != nil {
-				return err
-			}
-			done = first
+	if d.len() == 0 {
+		return nil
+	}
+	records, err := b.m.replies.find(d, b.src.view, r)
+	if err != nil {
+		return err
+	}
+	// The oldest record can also have slots that are no longer in the window.
+	records = append(records, d.tail-uint64(d.at(d.tail).place))
+	slices.Sort(records)
+	for _, first := range slices.Compact(records) {
+		if err := b.purgeRecord(first, r); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -73,10 +77,13 @@ func (s *slot) purge(r *kvpb.PurgeRequest) error {
 }
 
 func hasValues(resp proto.Message, r *kvpb.PurgeRequest) bool {
+	return anyValue(resp, func(key []byte) bool { return contains(r.Key, r.RangeEnd, key) })
+}
+
+// anyValue reports whether fn is true for a key whose value is in a reply.
+func anyValue(resp proto.Message, fn func(key []byte) bool) bool {
 	some := func(kvs ...*kvpb.KeyValue) bool {
-		return slices.ContainsFunc(kvs, func(kv *kvpb.KeyValue) bool {
-			return len(kv.GetValue()) > 0 && contains(r.Key, r.RangeEnd, kv.Key)
-		})
+		return slices.ContainsFunc(kvs, func(kv *kvpb.KeyValue) bool { return len(kv.GetValue()) > 0 && fn(kv.Key) })
 	}
 	switch resp := resp.(type) {
 	case *kvpb.PutResponse:
@@ -85,7 +92,7 @@ func hasValues(resp proto.Message, r *kvpb.PurgeRequest) bool {
 		return some(resp.GetPrevKvs()...)
 	case *kvpb.TxnResponse:
 		return slices.ContainsFunc(resp.GetResponses(), func(op *kvpb.ResponseOp) bool {
-			return some(op.GetRange().GetKvs()...) || hasValues(op.GetPut(), r) || hasValues(op.GetDeleteRange(), r) || hasValues(op.GetTxn(), r)
+			return some(op.GetRange().GetKvs()...) || anyValue(op.GetPut(), fn) || anyValue(op.GetDeleteRange(), fn) || anyValue(op.GetTxn(), fn)
 		})
 	}
 	return false

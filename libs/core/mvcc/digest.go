@@ -35,6 +35,8 @@ import (
 //	'K' | mod 8 | as 'P' or 'T'                    a key of a backup, or one with a new time to live
 //	'I' | number 8 | oldest 8 | revision 8 | outcome 1 | 3 x (length 4 | bytes)
 //
+// With deferred deletes, the effects of features precede each part of the changes, and not 'R'.
+//
 // Results and the bytes that package store sees are not hashed. But the size of a
 // remembered result decides which id is the oldest in 'I' (see slot.counted). So, like
 // effects, the replies and error texts of batch.permit and batch.execute must be the
@@ -89,10 +91,13 @@ func (d *digest) text(s string) {
 	d.buf = append(d.buf, s...)
 }
 
-func (d *digest) revision(m *meta, ts uint64, changes []*version) {
+func (d *digest) revision(revision int64, ts uint64, changes int) {
 	d.buf = append(d.buf, 'R')
-	d.words(uint64(m.revision), ts)
-	d.buf = binary.BigEndian.AppendUint32(d.buf, uint32(len(changes)))
+	d.words(uint64(revision), ts)
+	d.buf = binary.BigEndian.AppendUint32(d.buf, uint32(changes))
+}
+
+func (d *digest) changes(changes []*version) {
 	for _, v := range changes {
 		switch {
 		case v.expired:

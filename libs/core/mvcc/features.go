@@ -68,6 +68,8 @@ func replayable(c *command.Command) bool {
 	return i >= 0 && allFeatures[i].Replayable(c)
 }
 
+var _, _ feature.Observer = (*retention.Applier)(nil), (*quotas.Applier)(nil)
+
 // features are the open features of a Machine.
 type features struct {
 	store     *featureStore
@@ -126,6 +128,15 @@ func (f *features) admit() error {
 func (f *features) endCommand(b *batch) (err error) {
 	for _, o := range f.observers {
 		if b.muts, err = o.EndCommand(b.muts); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *features) endPart(b *batch) (err error) {
+	for _, o := range f.observers {
+		if b.muts, err = o.EndPart(b.muts); err != nil {
 			return err
 		}
 	}

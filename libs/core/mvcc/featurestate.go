@@ -64,6 +64,9 @@ func (s *featureState) Get(key []byte) (*retained.Version, error) {
 }
 
 func (s *featureState) Replaced(key []byte, brief bool) (*retained.Version, error) {
+	if v := s.src.change; v != nil && v.was != nil && v.ts == s.src.ts && bytes.Equal(v.key, key) {
+		return versionOf(key, v.was), nil
+	}
 	s.src.ts-- // hides the current command's writes
 	rec, found, err := s.src.headOr(key, !brief)
 	s.src.ts++

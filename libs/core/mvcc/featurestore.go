@@ -50,8 +50,9 @@ func (s *featureStore) ChangedKey(sub int) []byte { return s.b.changes[sub].key 
 func (s *featureStore) Change(sub int) *retained.Version {
 	v := s.b.changes[sub]
 	change := versionOf(v.key, v.rec)
+	s.b.src.change = v
 	if v.deleted {
-		change.Mod, change.Sub, change.Create = s.b.meta.revision+1, int64(sub), v.ended
+		change.Mod, change.Sub, change.Create = s.b.meta.revision+1, int64(s.b.firstSub+sub), v.ended
 		change.Deleted, change.Expired, change.Purged = true, v.expired, v.purged
 	}
 	return change

@@ -80,7 +80,7 @@ func (r *headReader) read(key []byte) (rec record, found bool, err error) {
 		return record{}, false, r.it.Err()
 	}
 	i := item{key: key, it: r.it}
-	is, err := i.record()
+	is, err := i.head()
 	if err != nil {
 		return record{}, false, err
 	}

@@ -31,6 +31,18 @@ const (
 	liveLogBytesMax = 1 << 20
 	// tombstoneKeysMin is how many keys a range deletes at least to get a range tombstone.
 	tombstoneKeysMin = 4096
+	// entryChangesMax is how many changes a log entry makes before its deletes of ranges are deferred,
+	// partChanges how many changes of such a command are in memory at once.
+	entryChangesMax = 10_000
+	partChanges     = 1024
+	// batchChangesMax is how many changes end a write to the store after their entry.
+	batchChangesMax = 32_768
+	// replyIndexBytes bounds the index of remembered replies. A purge reads those beyond it one by one.
+	replyIndexBytes = 32 << 20
+	// spillBytes is how many bytes of rows it gives to the store at once.
+	spillBytes = 4 << 20
+	// listedEventsMax is up to how many events of one Apply include those of deferred deletes.
+	listedEventsMax = 20_000
 	// prefetchKeysMin is how many keys a transaction deletes one by one at least for a walk
 	// over them to be worth it. The first walk of a batch also has the store sort
 	// what was written before, so prefetchAfterKeys are looked up before it.
@@ -58,7 +70,8 @@ type limits struct {
 	dedupIDs      int // remembered ids, at least 2
 	dedupBytes    int // slot.counted of all of them together
 	dedupResult   int // largest remembered answer
-	deleteKeys    int // keys deleted by one command
+	deleteKeys    int // keys deleted by one command below cluster version 6
+	large         largeLimits
 	leaseKeys     int // keys attached to one lease; not more than deleteKeys
 	answerBytes   int // results of one command, or page of one range
 	retention     retained.Limits
@@ -73,14 +86,22 @@ type limits struct {
 
 	retainedBatchBytes int // after which the next entry begins another write
 
+	spillBytes      int
+	listedEvents    int
+	replyIndexBytes int
+
 	live livekeys.Limits
 }
+
+// largeLimits are those of deletes from cluster version 6 on.
+type largeLimits struct{ keys, keyBytes, entryChanges, partChanges int }
 
 var defaultLimits = limits{
 	dedupIDs:      api.DedupWindowIDs,
 	dedupBytes:    api.DedupWindowBytes,
 	dedupResult:   api.DedupResultBytes,
 	deleteKeys:    api.MaxDeleteKeys,
+	large:         largeLimits{api.MaxLargeDeleteKeys, api.MaxLargeDeleteBytes, entryChangesMax, partChanges},
 	leaseKeys:     api.MaxLeaseKeys,
 	answerBytes:   api.MaxAnswerBytes,
 	retention:     retained.Limits{StepRows: retentionStepRows, CopyBytes: retentionCopyBytes, ScanRows: 16 * retentionStepRows},
@@ -95,4 +116,7 @@ var defaultLimits = limits{
 	live:          livekeys.Limits{SpanKeys: segmentKeysMax, Bytes: liveBytesMax, LogBytes: liveLogBytesMax},
 
 	retainedBatchBytes: retainedBatchBytesMax,
+	spillBytes:         spillBytes,
+	listedEvents:       listedEventsMax,
+	replyIndexBytes:    replyIndexBytes,
 }

@@ -1,6 +1,9 @@
 package mvcc
 
 import (
+	"bytes"
+
+	"github.com/kvorum/kvorum/internal/deleterun"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/restore"
@@ -90,7 +93,33 @@ func loadRevision(b *batch, r restore.Revision) error {
 	return b.commit()
 }
 
+// loadRun deletes the keys of a run, as ranges of adjacent keys.
+func loadRun(b *batch, run *kvpb.Event) error {
+	keys, err := deleterun.Keys(run)
+	for err == nil && len(keys) > 0 {
+		n := 0
+		err = b.src.scan(keys[0], []byte{0}, false, func(i *item) (bool, error) {
+			if !bytes.Equal(i.key, keys[n]) {
+				return false, nil
+			}
+			n++
+			return n < len(keys), nil
+		})
+		if err != nil {
+			return err
+		} else if n == 0 {
+			return restore.MismatchError(&kvpb.KeyValue{Key: keys[0], ModRevision: run.Kv.ModRevision})
+		}
+		b.deferRange(interval{string(keys[0]), keyInterval(keys[n-1]).upper}, n)
+		keys = keys[n:]
+	}
+	return err
+}
+
 func loadEvent(b *batch, e *kvpb.Event) error {
+	if deleterun.Is(e) {
+		return loadRun(b, e)
+	}
 	kv := e.Kv
 	prev, found, err := b.src.head(kv.Key)
 	switch {

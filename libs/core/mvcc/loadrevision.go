@@ -75,6 +75,6 @@ func recordRevision(b *batch, revision int64, changes []change, s stamp) {
 	}
 	b.meta.revision, b.meta.time, b.stamp = revision, max(b.meta.time, s.time), s
 	b.firstRev, b.revisions = revision, []store.TS{b.src.ts}
-	b.keepChanges()
+	b.keepChanges(revision, len(b.changes))
 	b.changes = nil
 }

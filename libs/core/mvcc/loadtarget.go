@@ -32,6 +32,7 @@ func (t *loadTarget) entry(index, term uint64, fill func(b *batch) error) error 
 	}
 	defer view.Close()
 	b := newBatch(m, view, 0)
+	defer b.close()
 	m.digest.begin(b.meta.digest, index)
 	b.begin(store.At(index, 0))
 	if err := fill(b); err != nil {

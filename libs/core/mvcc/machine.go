@@ -21,6 +21,7 @@ type Machine struct {
 	limits    limits
 	meta      meta // as of the last applied entry
 	dedup     *dedup
+	replies   replyIndex
 	segments  segments
 	live      *livekeys.Index // nil while a backup is loaded
 	queues    *queues
@@ -30,6 +31,7 @@ type Machine struct {
 	elapsed   int64      // see Published.ElapsedMillis; commands change it at once
 	renewals  uint64     // see Published.Renewals
 	owners    leaseOwners
+	unlisted  Unlisted
 	features  features
 	digest    digest
 	hot       *hot
@@ -53,7 +55,7 @@ type Applied struct {
 	// Results[i][n] is the result of command n of entry i of the call.
 	Results [][]Result
 	// Events are those of all new revisions in the order of their positions:
-	// puts with their value, last set, without prev_kv.
+	// puts with their value, last set, without prev_kv. Large deletes are left out: see Unlisted.
 	Events []*kvpb.Event
 	// Timers are of every lease and every key with a time to live that began,
 	// began anew or ended, in the order in which that happened.
@@ -163,7 +165,7 @@ func readMeta(view store.View, index uint64) (meta, error) {
 // Apply applies consecutive entries, the first of which follows the last one
 // applied: anything else is an error and changes nothing. All they write goes
 // down in one State.Write; they are published together after it returned. Only
-// entries that retain many megabytes of versions are written and published in parts.
+// entries that retain many megabytes of versions or change many keys are written and published in parts.
 //
 // An error of the store leaves the machine unusable: whether the entries were
 // written is open, and they must be applied again after opening it anew.
@@ -212,6 +214,7 @@ func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
 		commands += len(e.Commands)
 	}
 	b := newBatch(m, view, commands)
+	defer b.close()
 	if applied.Events != nil {
 		b.events, b.timers = applied.Events, applied.Timers
 	}
@@ -224,7 +227,7 @@ func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
 			return err
 		}
 		applied.Results = append(applied.Results, results)
-		if m.features.retention.Written() > m.limits.retainedBatchBytes {
+		if m.features.retention.Written() > m.limits.retainedBatchBytes || len(b.src.over.deferred) > 0 || len(b.src.over.all) > batchChangesMax {
 			break
 		}
 	}
@@ -241,7 +244,12 @@ func (m *Machine) write(b *batch) error {
 	clear(m.dedup.fresh)
 	b.src.over.newest(m.hot.set)
 	m.hot.addTombstones(b.tombstones)
-	m.live.Advance(store.EndOf(b.meta.index), b.liveChanges)
+	if b.unlisted == m.unlisted {
+		m.live.Advance(store.EndOf(b.meta.index), b.liveChanges)
+	} else {
+		m.live.Reset(store.EndOf(b.meta.index))
+	}
+	m.unlisted = b.unlisted
 	m.features.endBatch()
 	if m.renewals += uint64(len(b.renewed)); b.meta.revision != m.meta.revision {
 		m.renewals = 0
@@ -266,7 +274,7 @@ func (m *Machine) publish() {
 		Time: m.meta.time, TimedSince: m.meta.timedSince, ElapsedMillis: m.elapsed, Renewals: m.renewals,
 		DiscardTS: discard, compactedTS: m.meta.compactedTS, rules: rules, buckets: m.features.buckets.Set(),
 		Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.show(), queues: m.queues.show(),
-		journaled: m.features.journal.Last, quotas: m.features.quotas.List(), owned: m.owners.publish(),
+		Unlisted: m.unlisted, journaled: m.features.journal.Last, quotas: m.features.quotas.List(), owned: m.owners.publish(),
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/deleterun"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -65,9 +66,14 @@ func (r *modelRun) follow(events []*kvpb.Event, restorable bool) {
 	if b == nil {
 		return
 	}
+	var packer deleterun.Packer
 	add := func(page *kvpb.BackupPage) {
 		for ; len(events) > 0 && events[0].Kv.ModRevision <= page.Revision; events = events[1:] {
-			page.Events = append(page.Events, events[0])
+			if e := events[0]; e.Sub > 0 && e.Kv.ModRevision%2 == 0 {
+				page.Events = packer.Append(page.Events, e)
+			} else {
+				page.Events = append(page.Events, e)
+			}
 		}
 		page.ClusterId, page.LeasesJournaled = b.last.ClusterId, true
 		b.following, b.last = append(b.following, page), page

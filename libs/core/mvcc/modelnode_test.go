@@ -73,6 +73,7 @@ func (r *modelRun) someLimits() limits {
 	l.events, l.queueBytes, l.retainedBatchBytes = oneOf(g, 7, 200), oneOf(g, 0, placeBytes, queueBytesMax), oneOf(g, 100, retainedBatchBytesMax)
 	l.segmentKeys, l.tombstoneKeys, l.prefetchKeys, l.prefetchAfter = 4+g.IntN(20), 4+g.IntN(20), 2, g.IntN(3)
 	l.changeBytes = oneOf(g, 1, 30+g.IntN(300), recordBytes)
+	l.spillBytes, l.replyIndexBytes = oneOf(g, 0, 0, 500, spillBytes), oneOf(g, 0, 200, replyIndexBytes)
 	l.live = randomLiveLimits(g.Rand)
 	return l
 }

@@ -133,6 +133,7 @@ func newModelRun(t *testing.T, seed uint64, succeeded map[protoreflect.Name]bool
 	r.limits.dedupIDs, r.limits.leaseKeys = modelWindow, modelLeaseKeys
 	r.limits.purgeKeys = oneOf(g, 1, 2, 3, 4, bucketPurgeKeysMax)
 	r.limits.retention = retained.Limits{StepRows: oneOf(g, 1, 2, 3, 5, 50), CopyBytes: oneOf(g, 1, 20, 5000, retentionCopyBytes), ScanRows: 1 + g.Int64N(200)}
+	r.limits.large.entryChanges, r.limits.large.partChanges = oneOf(g, 0, 0, 3, entryChangesMax), oneOf(g, 1, 2, 5, partChanges)
 	t.Cleanup(func() {
 		if testing.Verbose() && *modelSeed != 0 {
 			t.Log(strings.Join(r.story, "\n"))

@@ -1,17 +1,16 @@
 package mvcc
 
 import (
-	"bytes"
-
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mutant"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // currentRevision counts the command's own revision once it has one.
 func (b *batch) currentRevision() int64 {
-	if len(b.changes) > 0 {
+	if b.changed() > 0 {
 		return b.meta.revision + 1
 	}
 	return b.meta.revision
@@ -45,7 +44,7 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, owned bool) (*kv
 	}
 	rec := record{
 		mod: b.meta.revision + 1, create: prev.create, version: prev.version + 1,
-		lease: r.Lease, ttl: r.TtlMillis, sub: uint32(len(b.changes)), value: r.Value,
+		lease: r.Lease, ttl: r.TtlMillis, sub: uint32(b.changed()), value: r.Value,
 	}
 	var adds int8
 	if !exists {
@@ -60,6 +59,7 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, owned bool) (*kv
 		}
 	}
 	rec.size = uint32(len(rec.value))
+	rec.headSum = rec.size > recordHeadBytes && rec.chunks() == 0 && b.roster.GetVersion() >= roster.Version6
 	one := b.puts.one()
 	resp := &one.resp
 	if r.PrevKv && exists {
@@ -101,59 +101,6 @@ func (b *batch) holds(key []byte, ifRevision *int64) error {
 	return err
 }
 
-func (b *batch) deleteRange(r *kvpb.DeleteRangeRequest) (*kvpb.DeleteRangeResponse, error) {
-	resp := &kvpb.DeleteRangeResponse{}
-	if len(r.RangeEnd) > 0 {
-		room, err := b.src.about(r.Key, r.RangeEnd)
-		if err != nil {
-			return nil, err
-		}
-		b.expect(min(room, b.m.limits.deleteKeys), 0)
-		tombstone := room >= b.m.limits.tombstoneKeys
-		err = b.src.scan(r.Key, r.RangeEnd, false, func(i *item) (bool, error) {
-			rec, err := i.record()
-			if err == nil {
-				err = b.deleteOne(r, resp, b.arena.clone(i.key), rec)
-			}
-			if err == nil {
-				b.changes[len(b.changes)-1].forgotten = tombstone
-			}
-			return true, err
-		})
-		if err != nil {
-			return nil, err
-		}
-		if tombstone {
-			b.newTombstones = append(b.newTombstones, rangeTombstone{bytes.Clone(r.Key), bytes.Clone(r.RangeEnd), b.meta.revision + 1})
-		}
-	} else if rec, exists, err := b.src.headOr(r.Key, r.PrevKv); err != nil {
-		return nil, err
-	} else if exists {
-		if err := b.deleteOne(r, resp, r.Key, &rec); err != nil {
-			return nil, err
-		}
-	}
-	resp.Revision = b.currentRevision()
-	return resp, nil
-}
-
-func (b *batch) deleteOne(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResponse, key []byte, rec *record) error {
-	if len(b.changes) == b.m.limits.deleteKeys {
-		return api.Errorf(api.KindTooLarge, "the range has more than %d keys to delete: delete it in parts", b.m.limits.deleteKeys)
-	}
-	if r.PrevKv {
-		if b.answer.take(len(key) + int(rec.size) + rec.stamp.textBytes() + kvOverheadBytes); !b.answer.over {
-			kv, err := b.src.keyValue(key, rec, true)
-			if err != nil {
-				return err
-			}
-			resp.PrevKvs = append(resp.PrevKvs, kv)
-		}
-	}
-	resp.Deleted++
-	return b.remove(key, rec, false)
-}
-
 // remove deletes a key that exists.
 func (b *batch) remove(key []byte, prev *record, expired bool) error {
 	if err := b.attach(key, prev.lease, 0); err != nil {
@@ -165,10 +112,15 @@ func (b *batch) remove(key []byte, prev *record, expired bool) error {
 }
 
 func (b *batch) delete(key []byte, prev *record, expired bool) *version {
+	v := b.deletion(key, prev, expired)
+	b.write(v, prev.chunks())
+	return v
+}
+
+func (b *batch) deletion(key []byte, prev *record, expired bool) *version {
 	v := b.versions.one()
 	v.key, v.ts, v.deleted, v.expired, v.ended, v.adds, v.rec = key, b.src.ts, true, expired, prev.create, -1, b.deletedRecord()
 	v.replaced = prev.size
-	b.write(v, prev.chunks())
 	return v
 }
 

@@ -76,7 +76,7 @@ func TestChangesAreSplitAsByTheReleases(t *testing.T) {
 		b := &batch{m: &Machine{limits: defaultLimits}, stamp: c.stamp, changes: []*version{{key: []byte(strings.Repeat("k", c.keyBytes))}}}
 		for len(b.muts) == 0 {
 			b.meta.revision++
-			b.keepChanges()
+			b.keepChanges(b.meta.revision, len(b.changes))
 		}
 		if got := b.meta.revision - 1; got != c.want {
 			t.Errorf("%d revisions in a record, %s has %d", got, c.release, c.want)

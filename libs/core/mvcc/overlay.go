@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/tidwall/btree"
@@ -20,6 +21,7 @@ type version struct {
 	replaced  uint32   // the size of the value before it
 	ended     int64    // the create revision of what was deleted
 	rec       *record  // with its whole value, even a chunked one; of a deletion, only the stamp
+	was       *record  // of a key that a range has deleted: the record before, without its value
 	older     *version // made by an earlier command of the batch
 }
 
@@ -32,8 +34,25 @@ var noRecord = new(record)
 type overlay struct {
 	tree  *btree.BTreeG[*version] // newest version of each key
 	pivot version
-	undo  []*version // what the current command has written
+	all   []*version // in the order in which they were written
+	kept  int        // so many of all precede the current command
+	ts    store.TS   // of the last write: from there on, a read sees the newest state
+
+	deferred []*deferredKeys // in the order of their commands
+
+	// Caches of the newest state, which keep ranges from visiting all of the batch's writes:
+	empty intervals // where scans have found only deleted keys
+	ranks ranks
 }
+
+// deferredKeys are the ranges that one command has deleted without a version for each key.
+type deferredKeys struct {
+	intervals
+	ts store.TS
+}
+
+// deletedVersion stands for any key among deferredKeys. It is never changed.
+var deletedVersion = &version{deleted: true, rec: noRecord}
 
 func newOverlay() *overlay {
 	less := func(a, b *version) bool { return bytes.Compare(a.key, b.key) < 0 }
@@ -43,28 +62,73 @@ func newOverlay() *overlay {
 // put makes v the newest version of its key.
 func (o *overlay) put(v *version) {
 	v.older, _ = o.tree.Load(v) // which is quick where keys come in their order
-	o.undo = append(o.undo, v)
+	o.all, o.ts = append(o.all, v), v.ts
+	if !v.deleted {
+		o.empty.remove(v.key)
+	}
+}
+
+// hide deletes the keys of an interval, and returns the parts that the command had not yet hidden.
+func (o *overlay) hide(i interval, ts store.TS) []interval {
+	if n := len(o.deferred); n == 0 || o.deferred[n-1].ts != ts {
+		o.deferred = append(o.deferred, &deferredKeys{ts: ts})
+	}
+	d := o.deferred[len(o.deferred)-1]
+	_, added := d.split(i)
+	d.add(i)
+	o.ts = ts
+	return added
+}
+
+// hidden returns the interval in which a key, as it was written at since, has been deleted by ts.
+func (o *overlay) hidden(key []byte, since, ts store.TS) (interval, bool) {
+	for _, d := range o.deferred {
+		if since < d.ts && d.ts <= ts {
+			if i, ok := d.find(key); ok {
+				return i, true
+			}
+		}
+	}
+	return interval{}, false
 }
 
 // keep ends a command whose writes stay, rollback one whose writes go.
-func (o *overlay) keep() { o.undo = o.undo[:0] }
+func (o *overlay) keep() { o.kept = len(o.all) }
 
-func (o *overlay) rollback() {
-	for i := len(o.undo) - 1; i >= 0; i-- {
-		if v := o.undo[i]; v.older != nil {
+func (o *overlay) rollback(ts store.TS) {
+	o.ranks.forget(o.all, o.kept)
+	for _, v := range slices.Backward(o.all[o.kept:]) {
+		if v.older != nil {
 			o.tree.Set(v.older)
 		} else {
 			o.tree.Delete(v)
 		}
 	}
-	o.undo = o.undo[:0]
+	if n := len(o.deferred); n > 0 && o.deferred[n-1].ts == ts {
+		o.deferred = o.deferred[:n-1]
+	}
+	if o.all = o.all[:o.kept]; o.ts == ts {
+		o.empty = intervals{}
+	}
 }
 
-// find is the newest version of key at or before ts, nil if there is none.
-func (o *overlay) find(key []byte, ts store.TS) *version {
+// own is the newest version of key at or before ts, even a hidden one; nil if there is none.
+func (o *overlay) own(key []byte, ts store.TS) *version {
 	o.pivot.key = key
 	v, _ := o.tree.Get(&o.pivot)
 	return v.asOf(ts)
+}
+
+// find is the state of key at ts, nil if the batch has not changed it by then.
+func (o *overlay) find(key []byte, ts store.TS) *version {
+	v, since := o.own(key, ts), store.TS(0)
+	if v != nil {
+		since = v.ts
+	}
+	if _, hidden := o.hidden(key, since, ts); hidden {
+		return deletedVersion
+	}
+	return v
 }
 
 // newest calls fn with the newest version of each key.
@@ -76,7 +140,7 @@ func (o *overlay) newest(fn func(*version)) {
 }
 
 // between lists, for each key of [lower, upper), its newest version at or
-// before ts, deletions included, in order. A nil upper means no bound.
+// before ts, deletions and hidden ones included, in order. A nil upper means no bound.
 func (o *overlay) between(lower, upper []byte, ts store.TS) []*version {
 	var found []*version
 	o.pivot.key = lower

@@ -39,6 +39,8 @@ type Published struct {
 	// which may read revisions that it took. It is earlier while retention rules have yet
 	// to copy the values of a large delete.
 	DiscardTS store.TS
+	// Unlisted says which revisions Applied.Events has lacked.
+	Unlisted Unlisted
 	// Roster is who belongs to the cluster. It is not to be changed.
 	Roster *command.Roster
 	// Auth is the users and roles, Judge who may do what by them: nil while they do not

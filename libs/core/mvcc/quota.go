@@ -40,3 +40,19 @@ func (s *featureStore) Sizes(sub int) (key []byte, before, after int64) {
 	}
 	return v.key, before, after
 }
+
+func (s *featureStore) Deferred(fn func(key []byte, before int64) error) error {
+	for _, r := range s.b.deferred.ranges {
+		err := s.b.scanDeferred(r, true, func(i *item) error {
+			rec, err := i.head()
+			if err != nil {
+				return err
+			}
+			return fn(i.key, int64(rec.size))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -11,11 +12,12 @@ import (
 // record is the state of one key.
 //
 //	crc32c 4 | format 1 | mod 8 | create 8 | version 8 | lease 8 | sub 4 | size 4 |
-//	[flags 1] | [ttl 8] | [stamp] | value
+//	[flags 1] | [ttl 8] | [stamp] | [crc32c 4] | value
 //
 // Format 1 has none of the optional fields, and format 2 the time to live. Format 3 has
 // flags, which say what follows; it is used only if the others do not suffice.
-// The checksum covers the user key and everything after itself. A value of more
+// The first checksum covers the user key and everything after itself. The second, from cluster
+// version 6 on, leaves out the value, so that a delete need not read it. A value of more
 // than chunkBytes is left out and stored in ceil(size/chunkBytes) chunks:
 //
 //	crc32c 4 | mod 8 | data
@@ -29,6 +31,7 @@ type record struct {
 	ttl                         int64  // the key's own, in milliseconds; 0 for none
 	value                       []byte // nil where it is in chunks that were not read
 	owned                       bool   // the key was created through a bucket
+	headSum                     bool   // it has the second checksum; source.head may leave that out
 	lent                        bool   // value is in memory that an iterator uses again
 	stamp                       stamp  // of the revision mod; source.head may leave it out
 }
@@ -41,6 +44,8 @@ const (
 	recordTTLBytes    = 8
 	chunkHeaderBytes  = 4 + 8
 	chunkBytes        = 512 << 10
+	// recordHeadBytes bounds what precedes the value. Longer inline values get the second checksum.
+	recordHeadBytes = recordHeaderBytes + 1 + recordTTLBytes + stampFixedBytes + api.MaxUserNameBytes + api.MaxNoteBytes + 4
 )
 
 // The flags of a record.
@@ -48,12 +53,13 @@ const (
 	recordHasTTL = 1 << iota
 	recordHasStamp
 	recordOwned
+	recordHasHeadSum
 
 	recordKnownFlags = 1<<iota - 1
 )
 
 func (r *record) flags() byte {
-	return flag(r.ttl > 0)*recordHasTTL | flag(r.stamp.time != 0)*recordHasStamp | flag(r.owned)*recordOwned
+	return flag(r.ttl > 0)*recordHasTTL | flag(r.stamp.time != 0)*recordHasStamp | flag(r.owned)*recordOwned | flag(r.headSum)*recordHasHeadSum
 }
 
 // chunks is how many chunks the value takes; 0 where it is inline.
@@ -66,7 +72,7 @@ func (r *record) chunks() int {
 
 // encodedBytes bounds the size of what appendRecord appends.
 func (r *record) encodedBytes() int {
-	n := recordHeaderBytes + 1 + stampFixedBytes + r.stamp.textBytes()
+	n := recordHeaderBytes + 1 + stampFixedBytes + r.stamp.textBytes() + 4*int(flag(r.headSum))
 	if r.ttl > 0 {
 		n += recordTTLBytes
 	}
@@ -98,6 +104,9 @@ func appendRecord(b, key []byte, r *record) []byte {
 	if flags&recordHasStamp != 0 {
 		b = appendStamp(b, &r.stamp)
 	}
+	if r.headSum {
+		b = binary.BigEndian.AppendUint32(b, checksum(key, b[start+4:]))
+	}
 	if r.chunks() == 0 {
 		b = append(b, r.value...)
 	}
@@ -110,8 +119,37 @@ func decodeRecord(key, b []byte) (record, error) {
 	if len(b) < recordHeaderBytes || binary.BigEndian.Uint32(b) != checksum(key, b[4:]) {
 		return record{}, fmt.Errorf("%w: record of key %q", store.ErrCorrupt, key)
 	}
+	r, inline, err := cutRecord(key, b)
+	if err != nil {
+		return record{}, err
+	}
+	if r.chunks() == 0 {
+		r.value = inline
+	}
+	if len(inline) != len(r.value) || r.chunks() == 0 && len(inline) != int(r.size) {
+		return record{}, fmt.Errorf("%w: record of key %q has %d bytes of value, not %d", store.ErrCorrupt, key, len(inline), r.size)
+	}
+	return r, nil
+}
+
+// decodeHead reads a record without its value from its first recordHeadBytes. It fails unless the
+// record has the second checksum, and that matches.
+func decodeHead(key, b []byte) (r record, ok bool) {
+	if len(b) < recordHeadBytes {
+		return record{}, false
+	}
+	r, rest, err := cutRecord(key, b)
+	if err != nil || !r.headSum {
+		return record{}, false
+	}
+	sum := len(b) - len(rest) - 4
+	return r, binary.BigEndian.Uint32(b[sum:]) == checksum(key, b[4:sum])
+}
+
+// cutRecord decodes what precedes the value, and verifies no checksum. b has at least recordHeaderBytes.
+func cutRecord(key, b []byte) (_ record, inline []byte, _ error) {
 	if b[4] < recordFormat || b[4] > recordFormatFlags {
-		return record{}, fmt.Errorf("mvcc: record of key %q has format %d, this program supports up to %d: upgrade it", key, b[4], recordFormatFlags)
+		return record{}, nil, fmt.Errorf("mvcc: record of key %q has format %d, this program supports up to %d: upgrade it", key, b[4], recordFormatFlags)
 	}
 	r := record{
 		mod:     int64(binary.BigEndian.Uint64(b[5:])),
@@ -124,30 +162,30 @@ func decodeRecord(key, b []byte) (record, error) {
 	inline, flags := b[recordHeaderBytes:], flag(b[4] == recordFormatTTL)*recordHasTTL
 	if b[4] == recordFormatFlags {
 		if len(inline) == 0 || inline[0] <= recordHasTTL || inline[0] > recordKnownFlags {
-			return record{}, fmt.Errorf("%w: record of key %q has invalid flags", store.ErrCorrupt, key)
+			return record{}, nil, fmt.Errorf("%w: record of key %q has invalid flags", store.ErrCorrupt, key)
 		}
 		flags, inline = inline[0], inline[1:]
 	}
 	r.owned = flags&recordOwned != 0
 	if flags&recordHasTTL != 0 {
 		if len(inline) < recordTTLBytes || int64(binary.BigEndian.Uint64(inline)) <= 0 {
-			return record{}, fmt.Errorf("%w: record of key %q has no time to live", store.ErrCorrupt, key)
+			return record{}, nil, fmt.Errorf("%w: record of key %q has no time to live", store.ErrCorrupt, key)
 		}
 		r.ttl, inline = int64(binary.BigEndian.Uint64(inline)), inline[recordTTLBytes:]
 	}
 	if flags&recordHasStamp != 0 {
 		var ok bool
 		if r.stamp, inline, ok = cutStamp(inline); !ok || r.stamp.time <= 0 {
-			return record{}, fmt.Errorf("%w: record of key %q has an invalid stamp", store.ErrCorrupt, key)
+			return record{}, nil, fmt.Errorf("%w: record of key %q has an invalid stamp", store.ErrCorrupt, key)
 		}
 	}
-	if r.chunks() == 0 {
-		r.value = inline
+	if r.headSum = flags&recordHasHeadSum != 0; r.headSum {
+		if len(inline) < 4 {
+			return record{}, nil, fmt.Errorf("%w: record of key %q is truncated", store.ErrCorrupt, key)
+		}
+		inline = inline[4:]
 	}
-	if len(inline) != len(r.value) || r.chunks() == 0 && len(inline) != int(r.size) {
-		return record{}, fmt.Errorf("%w: record of key %q has %d bytes of value, not %d", store.ErrCorrupt, key, len(inline), r.size)
-	}
-	return r, nil
+	return r, inline, nil
 }
 
 func appendChunk(b, chunkKey []byte, mod int64, data []byte) []byte {

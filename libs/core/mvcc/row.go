@@ -30,6 +30,8 @@ type rows struct {
 	view store.View
 	tree *btree.BTreeG[*rowVersion] // nil before the first write
 	undo []*rowVersion              // one for each row that the current command has written
+	// leases is how many of undo keepAttachments has left.
+	leases int
 	// detached are leases whose attachments in view are gone.
 	detached map[int64]bool
 }
@@ -82,7 +84,23 @@ func (r *rows) keep(muts []store.Mutation) []store.Mutation {
 		muts = append(muts, v.Mutation)
 		v.older = nil
 	}
-	r.undo = r.undo[:0]
+	r.undo, r.leases = r.undo[:0], 0
+	return muts
+}
+
+// keepAttachments is keep for a command that stays but has not ended, before the store gets muts and
+// view is replaced. Rows of leases remain, because a command writes one version of each.
+func (r *rows) keepAttachments(muts []store.Mutation) []store.Mutation {
+	for _, v := range r.undo[r.leases:] {
+		if v.Key[0] == prefixAttachment {
+			muts = append(muts, v.Mutation)
+			r.tree.Delete(v)
+		} else {
+			r.undo[r.leases] = v
+			r.leases++
+		}
+	}
+	r.undo, r.detached = r.undo[:r.leases], nil
 	return muts
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/livekeys"
@@ -27,6 +26,7 @@ type source struct {
 
 	live   *livekeys.Index   // nil: ranges are scanned in the store
 	viewTS store.TS          // of view, for live
+	change *version          // that a feature has asked for last
 	later  []livekeys.Change // where segments are newer than view: the changes in between
 
 	counts   *countCache // nil: the rest of a list is counted for each page
@@ -151,59 +151,13 @@ func (i *item) record() (*record, error) {
 	return &i.rec, err
 }
 
-// scan calls fn for the live keys of a request's range in their order, or in
-// the opposite order, until fn returns false or fails. What fn writes is not among them.
-func (s *source) scan(key, end []byte, reverse bool, fn func(*item) (bool, error)) error {
-	lower, upper := userBounds(key, end)
-	if bytes.Compare(lower, upper) >= 0 {
-		return nil
-	}
-	var own []*version
-	if s.over != nil {
-		if isOpenEnd(end) {
-			end = nil
-		}
-		own = s.over.between(key, end, s.ts)
-		if reverse {
-			slices.Reverse(own)
+// head is record, but it may leave out the value.
+func (i *item) head() (*record, error) {
+	if it, ok := i.it.(store.HeadIterator); ok {
+		if rec, ok := decodeHead(i.key, it.Head(recordHeadBytes)); ok {
+			i.rec = rec
+			return &i.rec, nil
 		}
 	}
-	it := s.iterator(lower, upper, reverse)
-	defer it.Close()
-	var current item
-	for ok, n := it.Next(), 1; ok || len(own) > 0; n++ {
-		if n%budgetEvery == 0 {
-			if err := s.spend(0); err != nil {
-				return err
-			}
-		}
-		// Of the same key in both places, the batch's own version counts.
-		order := 1
-		if !ok {
-			order = -1
-		} else if len(own) > 0 {
-			order = bytes.Compare(own[0].key, it.Key()[1:])
-			if reverse {
-				order = -order
-			}
-		}
-		goOn, err := true, it.Err()
-		if err == nil && order > 0 {
-			current = item{key: it.Key()[1:], it: it}
-			goOn, err = fn(&current)
-		} else if err == nil && !own[0].deleted {
-			current = item{key: own[0].key, rec: *own[0].rec}
-			goOn, err = fn(&current)
-		}
-		if err != nil || !goOn {
-			return err
-		}
-		if order <= 0 {
-			own = own[1:]
-		}
-		if order >= 0 {
-			ok = it.Next()
-		}
-	}
-	return it.Err()
+	return i.record()
 }

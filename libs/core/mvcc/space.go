@@ -26,7 +26,7 @@ type Space struct {
 // DeleteAllowanceBytes is how much deletes may write after each compaction, however full the disk is.
 const DeleteAllowanceBytes = 4 << 20
 
-// scarceBytes is about what the rows of the largest delete take, without those of rules.
+// scarceBytes is more than the rows of a delete take, without those of rules, unless Cost estimates them.
 const scarceBytes = 1 << 30
 
 // Scarce reports whether it is worth reading the keys of a command to know its cost.

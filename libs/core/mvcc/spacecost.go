@@ -7,6 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/buckets"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // A delete writes rowsPerDelete rows for a key: the tombstone and the change; the end of a lease or
@@ -49,9 +50,12 @@ type costing struct {
 }
 
 // Cost reads the keys of ranges and leases if scan is set. Otherwise it needs only what is in memory,
-// and leaves out their rows.
+// and leaves out their rows, except for an estimate of large ranges.
 func (p *Published) Cost(c *command.Command, scan bool) (Cost, error) {
 	k := costing{p: p, scan: scan, left: p.m.limits.deleteKeys}
+	if p.Roster.GetVersion() >= roster.Version6 {
+		k.left = p.m.limits.large.keys
+	}
 	switch op := c.Op.(type) {
 	case *command.Command_DeleteRange:
 		k.deleteRange(op.DeleteRange)
@@ -113,6 +117,19 @@ func (k *costing) deleteRange(r *kvpb.DeleteRangeRequest) {
 		return
 	}
 	k.keys(r.Key, r.RangeEnd, plainDelete, func([]byte) int { return 1 })
+	if src := k.p.current(nil); !k.scan && k.p.Roster.GetVersion() >= roster.Version6 {
+		if about, _ := src.about(r.Key, r.RangeEnd); about > k.p.m.limits.large.entryChanges {
+			k.err = src.segmentsFrom(r.Key, r.RangeEnd, k.segment)
+		}
+	}
+}
+
+// segment adds the keys of a segment, as if all were like its first.
+func (k *costing) segment(first string, keys int64) {
+	one := costing{p: k.p}
+	one.key([]byte(first), plainDelete)
+	keys = min(keys, int64(k.left))
+	k.DeleteBytes, k.RuleBytes, k.left = k.DeleteBytes+keys*one.DeleteBytes, k.RuleBytes+keys*one.RuleBytes, k.left-int(keys)
 }
 
 // bucketStep adds one step of a bucket's purge or deletion.

@@ -21,6 +21,7 @@ type Events struct {
 	events   []*kvpb.Event // consecutive, in position order
 	bytes    int
 	floor    int64 // every event of a revision above it is in events
+	skipped  int64 // see Skip
 	revision int64
 	compact  int64
 	before   before
@@ -41,12 +42,23 @@ func (r *Events) Add(events []*kvpb.Event, revision, compacted int64) (changed b
 		return false
 	}
 	r.revision, r.compact = revision, compacted
+	for len(events) > 0 && events[0].Kv.ModRevision <= r.skipped {
+		events = events[1:]
+	}
 	r.events = append(r.events, events...)
 	for _, e := range events {
 		r.bytes += eventBytes(e)
 	}
 	r.shrink()
 	return true
+}
+
+// Skip says that the next Add lacks events of a revision, unless that is an earlier one. Polls then
+// get the events up to there from the store.
+func (r *Events) Skip(revision int64) {
+	if revision > r.revision {
+		r.events, r.bytes, r.before, r.floor, r.skipped = nil, 0, before{}, revision, revision
+	}
 }
 
 // shrink drops the oldest revisions when there is too much: a quarter at once,

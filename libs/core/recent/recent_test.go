@@ -170,3 +170,20 @@ func TestPollIsBounded(t *testing.T) {
 		t.Errorf("pages of %d bytes", p.query.MaxBytes)
 	}
 }
+
+func TestSkip(t *testing.T) {
+	r := New(10, 0, bytesMax)
+	r.Add([]*kvpb.Event{event(11, 0)}, 11, 0)
+	for revision := int64(14); revision < 16; revision++ { // 13 lacks events
+		r.Skip(13)
+		r.Add([]*kvpb.Event{event(12, 0), event(13, 0), event(revision, 0)}, revision, 0)
+	}
+	for _, after := range []api.Position{api.End(10), api.End(12), {Revision: 13}} {
+		if resp, ok := r.page(query(after, 1<<20)); ok {
+			t.Errorf("after %v: %v", after, resp)
+		}
+	}
+	if resp, ok := r.page(query(api.End(13), 1<<20)); !ok || len(resp.Events) != 2 {
+		t.Errorf("after it: %v", resp)
+	}
+}

@@ -1,6 +1,9 @@
 package hub
 
 import (
+	"bytes"
+	"context"
+	"sort"
 	"sync"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -11,8 +14,13 @@ import (
 // Batch is some events of whole revisions, as one or many watches get them.
 type Batch struct {
 	events []*kvpb.Event
-	prev   bool // with the states before
-	bytes  int  // about what they take
+	prev   bool  // with the states before
+	bytes  int   // about what they take
+	last   int64 // the revision of the last one
+
+	// A large revision has no events, but one of these:
+	parts  [][]byte  // its encoding
+	unread *revision // Send reads it
 
 	encode sync.Once
 	wire   []byte
@@ -20,11 +28,14 @@ type Batch struct {
 }
 
 func newBatch(events []*kvpb.Event, prev bool) *Batch {
-	b := &Batch{events: events, prev: prev, bytes: messageBytes}
+	return &Batch{events: events, prev: prev, bytes: messageBytes + eventsBytes(events), last: events[len(events)-1].Kv.ModRevision}
+}
+
+func eventsBytes(events []*kvpb.Event) (n int) {
 	for _, e := range events {
-		b.bytes += eventBytes(e)
+		n += eventBytes(e)
 	}
-	return b
+	return n
 }
 
 // eventBytes is about what an event takes in memory.
@@ -51,6 +62,14 @@ const eventsField = 11
 // get the batch: ends[i] is where event i ends in it.
 func (b *Batch) Wire() (wire []byte, ends []int) {
 	b.encode.Do(func() {
+		if b.parts != nil {
+			b.wire = bytes.Join(b.parts, nil)
+			for end := 0; end < len(b.wire); b.ends = append(b.ends, end) {
+				_, _, n := protowire.ConsumeField(b.wire[end:])
+				end += n
+			}
+			return
+		}
 		b.ends = make([]int, len(b.events))
 		b.wire = make([]byte, 0, b.bytes) // enough, but for states before that are not wanted
 		for i, e := range b.events {
@@ -59,6 +78,35 @@ func (b *Batch) Wire() (wire []byte, ends []int) {
 		}
 	})
 	return b.wire, b.ends
+}
+
+// Send calls send with the field `events` of each WatchResponse, in pieces that must not be changed. If
+// fragmentBytes is not 0, it makes fragments of less than that, or of one event. After an error, the
+// stream must end.
+func (b *Batch) Send(ctx context.Context, fragmentBytes int, send func(wire [][]byte, fragment bool) error) error {
+	switch {
+	case b.unread != nil:
+		return b.unread.each(ctx, func(part *Batch, more bool) error { return part.fragments(fragmentBytes, more, send) })
+	case b.parts != nil && fragmentBytes == 0:
+		return send(b.parts, false)
+	}
+	return b.fragments(fragmentBytes, false, send)
+}
+
+// fragments is Send for events in memory. more says that their revision goes on.
+func (b *Batch) fragments(size int, more bool, send func([][]byte, bool) error) error {
+	wire, ends := b.Wire()
+	for from := 0; len(ends) > 0; {
+		n := len(ends)
+		if size > 0 {
+			n = max(1, sort.SearchInts(ends, from+size))
+		}
+		if err := send([][]byte{wire[from:ends[n-1]]}, more || n < len(ends)); err != nil {
+			return err
+		}
+		from, ends = ends[n-1], ends[n:]
+	}
+	return nil
 }
 
 // appendEvent writes an mvccpb.Event: type 1, kv 2, prev_kv 3.

@@ -14,7 +14,8 @@
 // order, and a revision is never split between two batches. Progress means that
 // everything up to a revision was delivered before it, and is reported for live
 // watches only. A watch ends only by its client, by the compaction of what
-// it needs next, or when the store is replaced.
+// it needs next, when the store is replaced, or at a revision that is too large
+// for one response.
 //
 // # Concurrency
 //

@@ -40,6 +40,7 @@ type Hub struct {
 	needed chan struct{} // holds one when the first stream comes
 	reads  chan struct{} // one for each question that is under way
 	share  atomic.Int64  // of each stream in queuesBytes
+	large  large
 
 	generation atomic.Uint64 // written with mu held
 
@@ -68,7 +69,7 @@ var errUnused = errors.New("nobody watches")
 func New(source Source, log *slog.Logger) *Hub {
 	return &Hub{source: source, log: log, needed: make(chan struct{}, 1), reads: make(chan struct{}, readsMax),
 		index: newIndex(), begun: make(chan struct{}), asking: make(map[*Stream]struct{}),
-		open: make(map[*Stream]struct{}), unfollow: func(error) {}}
+		open: make(map[*Stream]struct{}), unfollow: func(error) {}, large: newLarge()}
 }
 
 // Run follows the store whenever there are streams, until ctx ends.
@@ -101,6 +102,11 @@ func (h *Hub) follow(ctx context.Context) error {
 	}
 	h.begin(at, users)
 	err = h.source.Follow(ctx, api.End(at), h.take)
+	for errors.Is(err, errLarge) {
+		if at, err = h.pass(ctx); err == nil {
+			err = h.source.Follow(ctx, api.End(at), h.take)
+		}
+	}
 	if ctx.Err() == nil && !errors.Is(err, errUnused) {
 		h.log.Warn("cannot resume the event feed: all watches catch up from the history", "error", err)
 		wait.Sleep(ctx, pauseMin) // whatever it is, it is not to be had a thousand times a second
@@ -156,6 +162,9 @@ func (h *Hub) take(p *kvpb.FeedResponse) error {
 		h.begun = make(chan struct{})
 		h.window, h.handouts = window{}, handouts{}
 		return errUnused
+	}
+	if eventsBytes(partial) > h.large.revisionBytes {
+		return errLarge
 	}
 	return nil
 }

@@ -21,6 +21,14 @@ const (
 	requestsMax = 1024
 	// pageBytes is about how much a late watch is given at once.
 	pageBytes = 1 << 20
+	// revisionBytes is about the largest revision that is kept as events, and gathersMax how many
+	// watches gather one from several pages at once. See large.go for larger ones.
+	revisionBytes = 2 << 20
+	gathersMax    = 16
+	// largeBytes bounds the encodings of all larger revisions in memory. A watch waits largeWaits
+	// times, about ten seconds, for the clients of others to take theirs.
+	largeBytes = 128 << 20
+	largeWaits = 16
 	// handoutsMax is how many of them are kept for others.
 	handoutsMax = 32
 	// messageBytes is what a message takes besides its events.

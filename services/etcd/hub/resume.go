@@ -38,7 +38,7 @@ func (w *watch) overtaken(ctx context.Context, compacted int64) Message {
 func (w *watch) resumable(ctx context.Context, compacted int64) (bool, error) {
 	h := w.stream.hub
 	source, ok := h.source.(Resumer)
-	if !ok || len(w.partial) > 0 || w.next >= compacted {
+	if !ok || w.next >= compacted {
 		return false, nil
 	}
 	select {

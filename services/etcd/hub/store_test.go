@@ -102,7 +102,7 @@ func (m *memory) page(after api.Position, s *scope) (*kvpb.FeedResponse, error) 
 		if through = (api.Position{Revision: e.Kv.ModRevision, Sub: e.Sub}); e.Last {
 			through = api.End(through.Revision)
 		}
-		if s.contains(e.Kv.Key) {
+		if s.key+s.end == "" || s.contains(e.Kv.Key) {
 			p.Events = append(p.Events, e)
 		}
 	}

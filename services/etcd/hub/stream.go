@@ -71,6 +71,9 @@ type Stream struct {
 	// May tells why the client may not read a range, if it may not. It is asked again when
 	// the users of the store change. Set it before the first Watch; nil lets it read all.
 	May func(ctx context.Context, key, end string) (refusal string, err error)
+	// Fragments says that the reader uses Batch.Send and not Batch.Wire. Then a watch with Spec.Fragment
+	// gets revisions of any size. Set it before the first Watch.
+	Fragments bool
 
 	hub   *Hub
 	quiet *time.Ticker
@@ -164,7 +167,7 @@ func (s *Stream) Watch(ctx context.Context, id int64, spec Spec) error {
 	}
 	s.watches[id] = w
 	created := Message{Kind: Created, Watch: id, Revision: now}
-	if w.next > h.at && w.authorized(h.users) {
+	if w.next > max(h.at, h.window.floor) && w.authorized(h.users) {
 		h.index.add(w)
 	} else {
 		s.late++

@@ -3,6 +3,7 @@ package hub
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/position"
@@ -12,7 +13,7 @@ import (
 )
 
 // watch is one watch. While it is late its stream's reader has next, resume, users,
-// after, partial and pause; everything else is guarded by the hub's lock.
+// after and pause; everything else is guarded by the hub's lock.
 type watch struct {
 	scope
 	id     int64
@@ -27,9 +28,8 @@ type watch struct {
 
 	fragment bool // see Spec
 
-	after   api.Position  // as far as it has read the history
-	partial []*kvpb.Event // of a revision whose rest is to come
-	pause   time.Duration // after the last failure
+	after api.Position  // as far as it has read the history
+	pause time.Duration // after the last failure
 }
 
 // give gives a live watch some events of the revisions up to at. If its stream
@@ -48,7 +48,7 @@ func (w *watch) give(b *Batch, at int64) {
 
 // events tells of a batch of the revisions up to at.
 func (w *watch) events(b *Batch, at int64) Message {
-	w.resume = b.events[len(b.events)-1].Kv.ModRevision + 1
+	w.resume = b.last + 1
 	return Message{Kind: Events, Watch: w.id, Revision: at, Batch: b, Fragment: w.fragment}
 }
 
@@ -71,7 +71,7 @@ func (w *watch) fallBehind(next int64) {
 	s := w.stream
 	s.hub.index.remove(w)
 	s.late++
-	w.next, w.after, w.partial = next, api.End(next-1), nil
+	w.next, w.after = next, api.End(next-1)
 	s.put(Message{begins: w})
 }
 
@@ -127,10 +127,10 @@ func (w *watch) join() (m Message, done bool) {
 	// What others were given may have states that are compacted now.
 	cut := w.prev && w.next == compacted
 	if o := h.handouts.find(&w.scope, w.next); o != nil && !cut {
-		w.next, w.after, w.partial = o.upTo+1, api.End(o.upTo), nil
+		w.next, w.after = o.upTo+1, api.End(o.upTo)
 		return w.events(o.batch, o.upTo), false
 	}
-	if w.next <= h.window.floor || len(w.partial) > 0 {
+	if w.next <= h.window.floor {
 		return m, false
 	}
 	from := w.next
@@ -156,37 +156,39 @@ func (w *watch) join() (m Message, done bool) {
 
 // read asks the store for the next page of a late watch.
 func (w *watch) read(ctx context.Context) Message {
-	page, err := w.page(ctx)
-	if err == nil && w.next < page.Compacted { // a node still has it in memory, for those who follow closely
-		err = &api.Error{Kind: api.KindCompacted, Compacted: page.Compacted}
+	generation := w.stream.hub.Generation()
+	page, err := w.page(ctx, w.after, w.next)
+	if err != nil {
+		return w.failed(ctx, err)
 	}
-	var e *api.Error
-	switch {
-	case err == nil:
-		w.pause = 0
-	case errors.As(err, &e) && e.Kind == api.KindCompacted:
-		return Message{Kind: Canceled, Compacted: e.Compacted}
-	case errors.As(err, &e) && e.Kind == api.KindTooLarge: // the next event does not fit through a leaf link
-		return w.cancel("kvorum: " + e.Message)
-	default:
-		w.wait(ctx)
-		return Message{}
-	}
+	w.pause = 0
 	if m := w.authorize(ctx, page.AuthRevision); m.Kind != None || !w.authorized(page.AuthRevision) {
 		return m
 	}
-	events := w.partial
-	for _, e := range forget(page.Events, page.Compacted) {
-		if w.wants(e) {
-			events = append(events, e)
-		}
+	events, partial, after := divide(page.Events, page.Through)
+	if len(partial) > 0 && len(events) == 0 {
+		return w.readRevision(ctx, &revision{watch: w, number: partial[0].Kv.ModRevision, generation: generation, events: partial, after: after})
 	}
-	events, w.partial, w.after = divide(events, page.Through)
+	if w.after = after; len(partial) > 0 { // the next page begins with that revision
+		w.after = api.End(partial[0].Kv.ModRevision - 1)
+	}
 	w.next = max(w.next, wholeUpTo(w.after)+1)
 	if len(events) == 0 {
 		return Message{}
 	}
 	return w.events(newBatch(events, w.prev), w.next-1)
+}
+
+// failed handles an error of the store. The watch stays where it is.
+func (w *watch) failed(ctx context.Context, err error) Message {
+	switch e, _ := errors.AsType[*api.Error](err); api.KindOf(err) {
+	case api.KindCompacted:
+		return Message{Kind: Canceled, Compacted: e.Compacted}
+	case api.KindTooLarge: // the next event does not fit through a leaf link
+		return w.cancel("kvorum: " + e.Message)
+	}
+	w.wait(ctx)
+	return Message{}
 }
 
 // wait waits after a failure, longer each time.
@@ -207,7 +209,8 @@ func forget(events []*kvpb.Event, compacted int64) []*kvpb.Event {
 	return events
 }
 
-func (w *watch) page(ctx context.Context) (*kvpb.FeedResponse, error) {
+// page reads the events that the watch wants after a position, for a client that needs the revision next.
+func (w *watch) page(ctx context.Context, after api.Position, next int64) (*kvpb.FeedResponse, error) {
 	h := w.stream.hub
 	select {
 	case h.reads <- struct{}{}:
@@ -215,10 +218,18 @@ func (w *watch) page(ctx context.Context) (*kvpb.FeedResponse, error) {
 		return nil, ctx.Err()
 	}
 	defer func() { <-h.reads }()
-	return h.source.Page(ctx, &kvpb.FeedRequest{
-		After: position.Wire(w.after),
+	page, err := h.source.Page(ctx, &kvpb.FeedRequest{
+		After: position.Wire(after),
 		Key:   []byte(w.key), RangeEnd: []byte(w.end), PrevKv: w.prev, MaxBytes: int64(h.page()), WaitMillis: readWaitMillis,
 	})
+	if err != nil {
+		return nil, err
+	}
+	if next < page.Compacted { // a node still has it in memory, for those who follow closely
+		return nil, &api.Error{Kind: api.KindCompacted, Compacted: page.Compacted}
+	}
+	page.Events = slices.DeleteFunc(forget(page.Events, page.Compacted), func(e *kvpb.Event) bool { return !w.wants(e) })
+	return page, nil
 }
 
 // divide parts events that are all up to a position into those of whole

@@ -5,14 +5,16 @@ import (
 
 	"github.com/kvorum/kvorum/internal/changeset"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
 // previewDelete prints and counts the keys that del would delete. It fails if the cluster would
 // refuse that for their number or for a missing permission.
 func previewDelete(ctx context.Context, s *session, what selection, parts bool) (*client.DeleteResult, error) {
-	res, first := &client.DeleteResult{}, ""
+	res, first, keyBytes := &client.DeleteResult{}, "", 0
 	err := each(s.client.List(ctx, what.Span(), client.KeysOnly()), 0, func(kv client.KeyValue) error {
+		keyBytes += len(kv.Key)
 		if res.Deleted++; first == "" {
 			first = kv.Key
 		}
@@ -20,10 +22,19 @@ func previewDelete(ctx context.Context, s *session, what selection, parts bool) 
 	})
 	switch {
 	case err != nil || res.Deleted == 0:
-	case res.Deleted > api.MaxDeleteKeys && !parts:
+	case !parts && res.Deleted > api.MaxDeleteKeys && (res.Deleted > api.MaxLargeDeleteKeys || keyBytes > api.MaxLargeDeleteBytes || hasOldLimit(ctx, s.client)):
 		err = api.Errorf(api.KindTooLarge, "%d keys are more than one revision can delete: use --parts", res.Deleted)
 	default:
 		_, err = s.client.Txn().If(client.ModRevision(first).Equal(changeset.Never)).Then(client.DeleteRange(what.Span())).Commit(ctx)
 	}
 	return res, err
+}
+
+// largeDeleteVersion is the cluster version that raised the limit.
+const largeDeleteVersion = 6
+
+// hasOldLimit reports whether the cluster is known to refuse more than api.MaxDeleteKeys.
+func hasOldLimit(ctx context.Context, c *client.Client) bool {
+	status := new(kvpb.StatusResponse)
+	return c.Call(ctx, api.SubjectStatus, &kvpb.StatusRequest{}, status) == nil && status.ClusterVersion < largeDeleteVersion
 }

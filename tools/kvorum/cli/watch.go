@@ -54,7 +54,7 @@ func watchCommand() *command {
 				}
 				*from = current.Revision() + 1
 			}
-			w, err := c.Watch(ctx, span, client.From(*from))
+			w, err := c.Watch(ctx, span, client.From(*from), client.InParts())
 			switch {
 			case err != nil && ctx.Err() != nil:
 				return errInterrupted // before it was in place

@@ -16,6 +16,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
 )
 
 // Tombstone is the bit of y.ValueStruct.Meta that marks a deletion.
@@ -85,6 +86,17 @@ func AwaitFlushes(ctx context.Context, db *badger.DB, unflushed int) error {
 	}
 	return context.Cause(ctx)
 }
+
+// Entries returns the merge of memtables and tables that an iterator wraps, or nil if there are none.
+// Unlike the iterator, it copies no value. Without compression, values stay valid until it is closed.
+func Entries(it *badger.Iterator) y.Iterator {
+	return *(*y.Iterator)(unsafe.Add(unsafe.Pointer(it), entriesOffset))
+}
+
+var entriesOffset = func() uintptr {
+	f, _ := reflect.TypeFor[badger.Iterator]().FieldByName("iitr")
+	return f.Offset
+}()
 
 // handler returns Badger's *levelHandler.
 func handler(db *badger.DB, level int) reflect.Value {

@@ -10,6 +10,7 @@ import (
 // countingIterator is an iterator that reports its cost: see stateIterator.Visited.
 type countingIterator interface {
 	store.Iterator
+	store.HeadIterator
 	Visited() int
 }
 
@@ -103,4 +104,12 @@ func (it *pendingIterator) Value() []byte {
 		return it.older.Value()
 	}
 	return slices.Clip(it.at.Value)
+}
+
+// Head implements store.HeadIterator. A buffered value costs nothing to read whole.
+func (it *pendingIterator) Head(n int) []byte {
+	if it.at == nil {
+		return it.older.Head(n)
+	}
+	return nil
 }

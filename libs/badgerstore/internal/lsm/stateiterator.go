@@ -3,15 +3,18 @@ package lsm
 import (
 	"bytes"
 	"errors"
+	"math"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/y"
 
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // A key that is overwritten all the time has thousands of versions until Badger
-// compacts them. An iterator passes passBytesMax of them, each counted with
-// passBytes more than it has, before it seeks the next key: that costs as much.
+// compacts them. An iterator passes passBytesMax of them, each counted as
+// passBytes, before it seeks the next key: that costs as much.
 const (
 	passBytesMax = 16 << 10
 	passBytes    = 1 << 10
@@ -22,11 +25,13 @@ const (
 type stateIterator struct {
 	view         *stateView
 	badger       *badger.Iterator
-	lower, upper []byte // with prefix
+	entries      y.Iterator // of badger
+	lower, upper []byte     // with prefix
 	reverse      bool
 	started      bool
 	key          []byte // with prefix
-	stored       []byte // its value
+	stored       []byte // its value, in Badger's memory
+	copied       []byte // of stored
 	version      uint64
 	visited      int
 	err          error
@@ -44,10 +49,12 @@ func (it *stateIterator) Next() (ok bool) {
 	defer it.view.state.guardRead(&it.err)
 	if !it.started {
 		it.started = true
-		it.seek(it.lower, it.upper)
+		if it.entries = badgerx.Entries(it.badger); it.entries != nil {
+			it.seek(it.lower, it.upper)
+		}
 	}
-	for !ok && it.err == nil && it.badger.Valid() {
-		it.key = append(it.key[:0], it.badger.Item().Key()...)
+	for !ok && it.err == nil && it.entries != nil && it.entries.Valid() {
+		it.key = append(it.key[:0], y.ParseKey(it.entries.Key())...)
 		if bytes.Compare(it.key, it.lower) < 0 || bytes.Compare(it.key, it.upper) >= 0 {
 			return false
 		}
@@ -59,7 +66,7 @@ func (it *stateIterator) Next() (ok bool) {
 // seek goes to the first key from lower on, or to the last one before upper.
 func (it *stateIterator) seek(lower, upper []byte) {
 	if !it.reverse {
-		it.badger.Seek(lower)
+		it.entries.Seek(y.KeyWithTs(lower, math.MaxUint64))
 		return
 	}
 	// Badger seeks the last key up to one: the greatest that is less than upper.
@@ -69,19 +76,19 @@ func (it *stateIterator) seek(lower, upper []byte) {
 		before = append(before, upper[last]-1)
 		before = append(before, bytes.Repeat([]byte{0xff}, 1+store.MaxStateKeyBytes-last)...)
 	}
-	it.badger.Seek(before)
+	it.entries.Seek(y.KeyWithTs(before, 0))
 }
 
 // read takes the view's version of key, if it is live, and goes on to the next key.
 func (it *stateIterator) read() (live bool, err error) {
 	found := false
-	for passed := int64(0); it.badger.Valid(); it.badger.Next() {
-		item := it.badger.Item()
-		if !bytes.Equal(item.Key(), it.key) {
+	for passed := 0; it.entries.Valid(); it.entries.Next() {
+		key := it.entries.Key()
+		if !bytes.Equal(y.ParseKey(key), it.key) {
 			break
 		}
 		it.visited++
-		if passed += passBytes + item.EstimatedSize(); passed > passBytesMax {
+		if passed += passBytes; passed > passBytesMax {
 			if it.reverse || !found { // what counts may be still to come
 				live, err = it.get()
 			}
@@ -89,15 +96,13 @@ func (it *stateIterator) read() (live bool, err error) {
 			it.visited += passBytesMax / passBytes
 			return live, err
 		}
-		if store.TS(item.Version()) > it.view.ts || found && !it.reverse {
+		version := y.ParseTs(key)
+		if store.TS(version) > it.view.ts || found && !it.reverse {
 			continue // The newest comes first, in reverse last.
 		}
-		found, live = true, !item.IsDeletedOrExpired()
-		if live {
-			if err := it.take(item); err != nil {
-				return false, err
-			}
-		}
+		value := it.entries.Value()
+		found, live = true, value.Meta&badgerx.Tombstone == 0
+		it.version, it.stored = version, value.Value
 	}
 	return live, nil
 }
@@ -107,14 +112,8 @@ func (it *stateIterator) get() (live bool, err error) {
 	if errors.Is(err, store.ErrNotFound) {
 		return false, nil
 	}
-	it.version, it.stored = version, append(it.stored[:0], stored...)
+	it.version, it.stored = version, stored
 	return err == nil, err
-}
-
-func (it *stateIterator) take(item *badger.Item) (err error) {
-	it.version = item.Version()
-	it.stored, err = item.ValueCopy(it.stored)
-	return err
 }
 
 // Visited returns the number of versions and tombstones visited so far, with seeks at their
@@ -124,10 +123,34 @@ func (it *stateIterator) Visited() int { return it.visited }
 func (it *stateIterator) Key() []byte { return it.key[1:] }
 
 func (it *stateIterator) Value() (value []byte) {
-	if it.err == nil {
-		value, it.err = it.view.state.unseal(it.version, it.Key(), it.stored)
+	if it.copy(len(it.stored)); it.err == nil {
+		value, it.err = it.view.state.unseal(it.version, it.Key(), it.copied)
 	}
 	return value
+}
+
+// Head implements store.HeadIterator.
+func (it *stateIterator) Head(n int) []byte {
+	if len(it.stored) <= sumBytes+n {
+		return nil
+	}
+	if it.copy(sumBytes + n); it.err != nil {
+		return nil
+	}
+	return it.copied[sumBytes:]
+}
+
+// copy copies the first n stored bytes, because closing the state unmaps them.
+func (it *stateIterator) copy(n int) {
+	if it.err != nil {
+		return
+	}
+	if it.err = it.view.enter(); it.err != nil {
+		return
+	}
+	defer it.view.leave()
+	defer it.view.state.guardRead(&it.err)
+	it.copied = append(it.copied[:0], it.stored[:n]...)
 }
 
 func (it *stateIterator) Err() error { return it.err }
@@ -135,6 +158,6 @@ func (it *stateIterator) Err() error { return it.err }
 func (it *stateIterator) Close() {
 	if it.badger != nil {
 		it.view.closeIterator(it.badger)
-		it.badger = nil
+		it.badger, it.entries, it.stored = nil, nil, nil
 	}
 }

@@ -13,12 +13,16 @@ type codec struct{ encoding.CodecV2 }
 // NewCodec returns the codec of the gRPC servers.
 func NewCodec() encoding.CodecV2 { return codec{encoding.GetCodecV2(proto.Name)} }
 
-// Encoded is a message in two parts. The second may be shared.
-type Encoded [2][]byte
+// Encoded is a message in parts, which may be shared.
+type Encoded [][]byte
 
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	if m, ok := v.(*Encoded); ok {
-		return mem.BufferSlice{mem.SliceBuffer(m[0]), mem.SliceBuffer(m[1])}, nil
+		parts := make(mem.BufferSlice, len(*m))
+		for i, part := range *m {
+			parts[i] = mem.SliceBuffer(part)
+		}
+		return parts, nil
 	}
 	return c.CodecV2.Marshal(v)
 }

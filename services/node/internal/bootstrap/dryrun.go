@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/kvorum/kvorum/internal/deleterun"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
@@ -65,13 +66,14 @@ func (s *keySet) apply(p *kvpb.BackupPage) {
 		key, version := s.hash(kv)
 		s.keys[key] = version
 	}
-	for _, e := range p.Events {
+	_ = deleterun.Each(p.Events, func(e *kvpb.Event) error { // the loader refuses a malformed run
 		if key, version := s.hash(e.Kv); e.Type == kvpb.Event_PUT {
 			s.keys[key] = version
 		} else {
 			delete(s.keys, key)
 		}
-	}
+		return nil
+	})
 }
 
 // compare fails unless a store has exactly these keys. It does not name them: they may be secret.

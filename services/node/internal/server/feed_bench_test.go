@@ -37,7 +37,7 @@ func BenchmarkFeed(b *testing.B) {
 					if err != nil {
 						b.Fatal(err)
 					}
-					r.add(done.Events, m.Published().Revision, 0)
+					r.add(done.Events, m.Published().Revision, 0, 0)
 				}
 				for range keys {
 					put()

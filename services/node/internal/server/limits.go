@@ -10,8 +10,10 @@ const (
 	// readTimeoutMax is the most that a read may take, whatever its client says.
 	readTimeoutMax = api.MaxWaitMillis * time.Millisecond
 
-	// lockEventsMax bounds the changes of contenders that wait to be looked at.
-	lockEventsMax = 100_000
+	// lockEventsBytesMax bounds the changes of contenders that wait to be looked at. Each counts
+	// lockEventBytes besides its key and value.
+	lockEventsBytesMax = 32 << 20
+	lockEventBytes     = 256
 
 	// recentBytesMax bounds the events kept in memory for the feed.
 	recentBytesMax = 8 << 20

@@ -22,8 +22,9 @@ type locks struct {
 	raft  *raftnode.Node
 	queue *wait.Queue[func()]
 	waits *lock.Waits
-	// count is the number of current and queued waits, events that of queued events.
+	// count is the number of current and queued waits, events the bytes of queued events.
 	count, events atomic.Int64
+	missed        int64 // see unlisted; the applier's
 }
 
 func newLocks(raft *raftnode.Node, log *slog.Logger) *locks {
@@ -96,26 +97,40 @@ func (l *locks) changed(events []*kvpb.Event) {
 		return
 	}
 	var of []*kvpb.Event
+	var bytes int64
 	for _, e := range events {
 		if _, _, ok := lock.Contender(e.Kv.Key); ok {
-			of = append(of, e)
+			of, bytes = append(of, e), bytes+int64(lockEventBytes+e.Kv.DataBytes())
 		}
 	}
 	if len(of) == 0 {
 		return
 	}
-	if n := int64(len(of)); l.events.Add(n) > lockEventsMax {
-		l.events.Add(-n)
-		l.queue.Put(func() {
-			l.waits.Clear(api.Errorf(api.KindOverloaded, "this node has fallen behind with lock notifications: retry with the same %s", api.HeaderMsgID))
-		})
+	if l.events.Add(bytes) > lockEventsBytesMax {
+		l.events.Add(-bytes)
+		l.fellBehind()
 		return
 	}
 	l.queue.Put(func() {
-		l.events.Add(-int64(len(of)))
+		l.events.Add(-bytes)
 		for _, e := range of {
 			l.waits.Event(e)
 		}
+	})
+}
+
+// unlisted takes the last revision that has deleted contenders without events.
+func (l *locks) unlisted(revision int64) {
+	if revision > l.missed {
+		l.missed = revision
+		l.fellBehind()
+	}
+}
+
+// fellBehind makes all waiters retry, since events are missing.
+func (l *locks) fellBehind() {
+	l.queue.Put(func() {
+		l.waits.Clear(api.Errorf(api.KindOverloaded, "this node has fallen behind with lock notifications: retry with the same %s", api.HeaderMsgID))
 	})
 }
 

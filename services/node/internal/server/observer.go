@@ -12,7 +12,8 @@ func (s *Server) Applied(p *mvcc.Published, events []*kvpb.Event) {
 	if s.Enforcer.Check() {
 		s.recent.again() // polling clients pass events on to users
 	}
-	s.recent.add(events, p.Revision, p.Compacted)
+	s.recent.add(events, p.Revision, p.Compacted, p.Unlisted.Revision)
+	s.locks.unlisted(p.Unlisted.Contenders)
 	s.locks.changed(events)
 	s.Refresh()
 }

@@ -19,10 +19,12 @@ func newRecent(revision, compacted int64) *recent {
 	return &recent{events: events.New(revision, compacted, recentBytesMax), changed: make(chan struct{})}
 }
 
-// add takes the events of an apply, which brought the store to a revision.
-func (r *recent) add(events []*kvpb.Event, revision, compacted int64) {
+// add takes the events of an apply, which brought the store to a revision. They may lack some of
+// the revision unlisted.
+func (r *recent) add(events []*kvpb.Event, revision, compacted, unlisted int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.events.Skip(unlisted)
 	if r.events.Add(events, revision, compacted) {
 		r.wake()
 	}

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/deleterun"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -30,6 +32,10 @@ const (
 	pendingMax = 4 << 20
 	// eventBytes is about what an event takes beside its key and value.
 	eventBytes = 64
+	// packFrom is the place in a revision from which its deletes are packed.
+	packFrom = 10_000
+	// packVersion is the cluster version whose releases all read packed deletes.
+	packVersion = 6
 )
 
 // following writes what happens to a directory.
@@ -55,6 +61,9 @@ type following struct {
 	bytes  int       // of all of them
 	heard  time.Time // when the cluster last told that there was no more
 	term   uint64
+
+	packer deleterun.Packer
+	packs  bool // the cluster has packVersion
 
 	journal
 	timed       bool  // the last event that was written has a time
@@ -219,8 +228,19 @@ func (f *following) take(ctx context.Context, p *kvpb.FeedResponse) error {
 	if len(p.Events) > 0 {
 		f.working() // one revision can take many pages
 	}
+	if !f.packs && slices.ContainsFunc(p.Events, func(e *kvpb.Event) bool { return e.Sub >= packFrom }) {
+		status := new(kvpb.StatusResponse)
+		if err := f.client.Call(ctx, api.SubjectStatus, &kvpb.StatusRequest{}, status); err != nil {
+			return err
+		}
+		f.packs = status.ClusterVersion >= packVersion
+	}
 	for _, e := range p.Events {
-		f.events = append(f.events, e)
+		if f.packs && e.Sub >= packFrom {
+			f.events = f.packer.Append(f.events, e)
+		} else {
+			f.events = append(f.events, e)
+		}
 		f.bytes += e.Kv.DataBytes() + eventBytes
 		if e.Last {
 			f.whole = len(f.events)

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/backups"
+	"github.com/kvorum/kvorum/internal/deleterun"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -115,11 +116,11 @@ func recentKeys(ctx context.Context, path string) (map[string]*kvpb.KeyValue, er
 		for _, kv := range p.Kvs {
 			add(kv)
 		}
-		for _, e := range p.Events {
+		return deleterun.Each(p.Events, func(e *kvpb.Event) error {
 			if delete(sample, string(e.Kv.GetKey())); e.Type == kvpb.Event_PUT && e.Kv != nil {
 				add(e.Kv)
 			}
-		}
-		return nil
+			return nil
+		})
 	})
 }

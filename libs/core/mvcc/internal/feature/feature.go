@@ -47,6 +47,11 @@ type Applier interface {
 type Observer interface {
 	// EndCommand is called after every command; one that has failed has no changes.
 	EndCommand(muts []store.Mutation) ([]store.Mutation, error)
+	// EndPart precedes EndCommand for a large delete, which can no longer fail. Each of these calls
+	// sees only the next part of its changes. A row is still written at most once per command.
+	EndPart(muts []store.Mutation) ([]store.Mutation, error)
+	// Spilled may follow EndPart: view has all of muts, which the Observer need no longer keep.
+	Spilled(view store.View)
 	// EndEntry is called after the last command of a log entry.
 	EndEntry(index uint64, muts []store.Mutation) []store.Mutation
 	// EndBatch is called when the store has all writes so far.

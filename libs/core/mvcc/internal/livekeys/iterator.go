@@ -183,6 +183,14 @@ func (it *iterator) Value() (value []byte) {
 	return value
 }
 
+// Head implements store.HeadIterator.
+func (it *iterator) Head(n int) []byte {
+	if scan, ok := it.scan.(store.HeadIterator); ok {
+		return scan.Head(n)
+	}
+	return nil
+}
+
 // Stable reports whether the current value of an iterator stays valid after Next, like one of Get.
 func Stable(it store.Iterator) bool {
 	own, ok := it.(*iterator)

@@ -2,6 +2,7 @@ package quotas
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/kvorum/kvorum/libs/api"
 )
@@ -22,6 +23,12 @@ func (a *Applier) Admit() (err error) {
 	a.demanded = a.demanded[:0]
 	for sub := range a.store.Command().Changes {
 		a.demand(a.store.Sizes(sub))
+	}
+	if slices.ContainsFunc(a.demanded, func(q *quota) bool { return q.demand.puts }) {
+		err = a.store.Deferred(func(key []byte, before int64) error {
+			a.demand(key, before, -1)
+			return nil
+		})
 	}
 	for _, q := range a.demanded {
 		if q.demand.puts && err == nil {
@@ -72,14 +79,19 @@ func (a *Applier) admit(q *quota) error {
 
 // retainedGrowth is what retention rules would add to a quota's bytes for the current command.
 func (a *Applier) retainedGrowth(q *quota) (total int64, err error) {
+	add := func(key []byte, before, after int64) error {
+		if !bytes.HasPrefix(key, q.prefix) {
+			return nil
+		}
+		growth, err := a.rules.Writer().Growth(key, before, after < 0)
+		total += growth
+		return err
+	}
 	for sub := range a.store.Command().Changes {
-		if key, before, after := a.store.Sizes(sub); bytes.HasPrefix(key, q.prefix) {
-			growth, err := a.rules.Writer().Growth(key, before, after < 0)
-			if err != nil {
-				return 0, err
-			}
-			total += growth
+		if err := add(a.store.Sizes(sub)); err != nil {
+			return 0, err
 		}
 	}
-	return total, nil
+	err = a.store.Deferred(func(key []byte, before int64) error { return add(key, before, -1) })
+	return total, err
 }

@@ -44,6 +44,12 @@ func (a *Applier) add(key []byte, g amounts) {
 
 func (a *Applier) addRetained(key []byte, bytes int64) { a.add(key, amounts{bytes: bytes}) }
 
+// EndPart implements feature.Observer.
+func (a *Applier) EndPart(muts []store.Mutation) ([]store.Mutation, error) { return a.EndCommand(muts) }
+
+// Spilled implements feature.Observer. The counters are in memory.
+func (*Applier) Spilled(store.View) {}
+
 // EndCommand adds the command's changes to the usage.
 func (a *Applier) EndCommand(muts []store.Mutation) ([]store.Mutation, error) {
 	if len(a.all) > 0 {

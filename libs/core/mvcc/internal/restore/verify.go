@@ -6,6 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/kvorum/kvorum/internal/deleterun"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -83,8 +84,19 @@ func (f *Fingerprints) Leases(leases []*kvpb.BackupLease) error {
 // Replay implements Target.
 func (*Fingerprints) Replay(*command.Command, *kvpb.BackupPage) error { return nil }
 
+// unpacked applies a delete of a run, which is never a marker.
+func (f *Fingerprints) unpacked(e *kvpb.Event) error {
+	if f.find(xxhash.Sum64(e.Kv.Key)) == absentKey {
+		return MismatchError(e.Kv)
+	}
+	return f.event(e)
+}
+
 // event applies an event if it fits the key's previous version.
 func (f *Fingerprints) event(e *kvpb.Event) error {
+	if deleterun.Is(e) {
+		return deleterun.Each([]*kvpb.Event{e}, f.unpacked)
+	}
 	kv, hash := e.Kv, xxhash.Sum64(e.Kv.Key)
 	prev := f.find(hash)
 	created := prev == absentKey && kv.CreateRevision == kv.ModRevision && kv.Version == 1

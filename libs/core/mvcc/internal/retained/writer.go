@@ -87,6 +87,14 @@ func (w *Writer) EndCommand(muts []store.Mutation) []store.Mutation {
 		w.Rules.updateHold()
 		w.reshaped = false
 	}
+	return w.EndPart(muts)
+}
+
+// Spilled replaces the view by one that has all writes so far.
+func (w *Writer) Spilled(view store.View) { w.rows = rows{view: view, written: newWritten()} }
+
+// EndPart appends the writes so far of a command that goes on with other keys.
+func (w *Writer) EndPart(muts []store.Mutation) []store.Mutation {
 	muts = slices.Grow(muts, len(w.muts))
 	for _, m := range w.muts {
 		muts = append(muts, *m)

@@ -79,18 +79,42 @@ func (a *Applier) digest(tag byte, key []byte, numbers ...int64) {
 	a.store.Digest(a.effect)
 }
 
-// EndCommand gives the command's changes to the rules that cover them.
-func (a *Applier) EndCommand(muts []store.Mutation) ([]store.Mutation, error) {
-	if a.rules.Len() > 0 {
-		var buf [api.MaxNestedRules + 1]*retained.Rule
-		for sub := range a.store.Command().Changes {
-			if len(a.rules.Covering(buf[:0], a.store.ChangedKey(sub))) == 0 {
-				continue
-			}
-			if err := a.Writer().Record(a.store.Change(sub), a.Marking); err != nil {
-				return nil, err
-			}
+// record gives the command's changes to the rules that cover them.
+func (a *Applier) record() error {
+	if a.rules.Len() == 0 {
+		return nil
+	}
+	var buf [api.MaxNestedRules + 1]*retained.Rule
+	for sub := range a.store.Command().Changes {
+		if len(a.rules.Covering(buf[:0], a.store.ChangedKey(sub))) == 0 {
+			continue
 		}
+		if err := a.Writer().Record(a.store.Change(sub), a.Marking); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// EndPart implements feature.Observer.
+func (a *Applier) EndPart(muts []store.Mutation) ([]store.Mutation, error) {
+	if err := a.record(); err != nil || a.writer == nil {
+		return muts, err
+	}
+	return a.writer.EndPart(muts), nil
+}
+
+// Spilled implements feature.Observer.
+func (a *Applier) Spilled(view store.View) {
+	if a.writer != nil {
+		a.writer.Spilled(view)
+	}
+}
+
+// EndCommand implements feature.Observer.
+func (a *Applier) EndCommand(muts []store.Mutation) ([]store.Mutation, error) {
+	if err := a.record(); err != nil {
+		return nil, err
 	}
 	if a.Marking = (retained.Marking{}); a.writer != nil {
 		muts = a.writer.EndCommand(muts)

@@ -1,0 +1,111 @@
+// Package deleterun packs consecutive deletes of one revision into a single event of a backup. A page
+// has whole revisions, so without that, a million deletes would take hundreds of megabytes of memory in
+// whoever writes or reads it.
+//
+// A run is a delete without a key, which earlier releases refuse. Its sub is that of its first delete, its
+// version the number of deletes, and its value has their keys, each as
+//
+//	bytes shared with the key before (uvarint) | length of the rest (uvarint) | rest
+package deleterun
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// keysMax bounds the deletes of a run.
+const keysMax = 1024
+
+// Is reports whether an event is a run.
+func Is(e *kvpb.Event) bool {
+	return e.GetType() == kvpb.Event_DELETE && len(e.GetKv().GetKey()) == 0 && len(e.GetKv().GetValue()) > 0
+}
+
+// Count returns how many events there are once the runs are unpacked.
+func Count(events []*kvpb.Event) (n int64) {
+	for _, e := range events {
+		if n++; Is(e) {
+			n += e.Kv.Version - 1
+		}
+	}
+	return n
+}
+
+// Packer makes runs. The zero value is ready to use.
+type Packer struct {
+	run  *kvpb.Event // the last one
+	last []byte      // its last key
+}
+
+// Append appends the event that follows the last one of events. It packs a delete that is neither an
+// expiry nor a purge.
+func (p *Packer) Append(events []*kvpb.Event, e *kvpb.Event) []*kvpb.Event {
+	if e.Type != kvpb.Event_DELETE || e.Expired || e.Purged {
+		return append(events, e)
+	}
+	if n := len(events); n == 0 || events[n-1] != p.run || p.run.Last || p.run.Kv.Version == keysMax {
+		p.run, p.last = deletion(e, nil, e.Sub), nil
+		events = append(events, p.run)
+	}
+	key, shared, kv := e.Kv.Key, 0, p.run.Kv
+	for shared < min(len(key), len(p.last)) && key[shared] == p.last[shared] {
+		shared++
+	}
+	kv.Value = binary.AppendUvarint(binary.AppendUvarint(kv.Value, uint64(shared)), uint64(len(key)-shared))
+	kv.Value, kv.Version = append(kv.Value, key[shared:]...), kv.Version+1
+	p.run.Last, p.last = e.Last, key
+	return events
+}
+
+// deletion returns a delete in the revision of another event.
+func deletion(like *kvpb.Event, key []byte, sub int64) *kvpb.Event {
+	kv := like.Kv
+	return &kvpb.Event{Type: kvpb.Event_DELETE, Sub: sub, Kv: &kvpb.KeyValue{
+		Key: key, ModRevision: kv.ModRevision, TimeNanos: kv.TimeNanos, Author: kv.Author, Note: kv.Note,
+	}}
+}
+
+// Keys returns the keys of a run, or an error if it is malformed.
+func Keys(run *kvpb.Event) (keys [][]byte, err error) {
+	var last []byte
+	b := run.Kv.Value
+	for len(b) > 0 && len(keys) < keysMax {
+		shared, n := binary.Uvarint(b)
+		rest, m := binary.Uvarint(b[max(n, 0):])
+		if n <= 0 || m <= 0 || shared > uint64(len(last)) || rest > uint64(len(b)-n-m) || shared+rest == 0 || shared+rest > api.MaxKeyBytes {
+			break
+		}
+		b = b[n+m:]
+		last, b = append(append(make([]byte, 0, shared+rest), last[:shared]...), b[:rest]...), b[rest:]
+		keys = append(keys, last)
+	}
+	if len(b) > 0 || int64(len(keys)) != run.Kv.Version || run.Expired || run.Purged {
+		return nil, fmt.Errorf("the backup has a malformed run of deletes in revision %d", run.Kv.ModRevision)
+	}
+	return keys, nil
+}
+
+// Each calls fn with each event, and with each delete of a run, until it fails.
+func Each(events []*kvpb.Event, fn func(*kvpb.Event) error) error {
+	for _, e := range events {
+		if !Is(e) {
+			if err := fn(e); err != nil {
+				return err
+			}
+			continue
+		}
+		keys, err := Keys(e)
+		for i := 0; i < len(keys) && err == nil; i++ {
+			one := deletion(e, keys[i], e.Sub+int64(i))
+			one.Last = e.Last && i == len(keys)-1
+			err = fn(one)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,218 @@
+package mvcc
+
+import (
+	"fmt"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// deferred are the deletes of ranges that the current command carries out when it commits.
+//
+// A delete takes about a kilobyte per key until its batch is written. So from cluster version 6 on, a
+// large one at first only hides its range in the overlay, which is easy to roll back. Once the command
+// cannot fail, its changes are made in parts, whose rows go to the store right away. Nobody reads at
+// their TS before the entry is published, and recovery removes them like any others.
+type deferred struct {
+	ranges         []deferredRange
+	keys, keyBytes int
+}
+
+type deferredRange struct {
+	intervals []interval // without what the command had hidden before
+	keys      int
+	after     int // so many of batch.changes precede it
+}
+
+// changed is the number of keys that the current command has changed.
+func (b *batch) changed() int { return len(b.changes) + b.deferred.keys }
+
+// deleteLater defers the delete of a range with so many keys. It reads values only for the results.
+func (b *batch) deleteLater(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResponse, keys int) error {
+	l := b.m.limits.large
+	if b.changed()+keys > l.keys {
+		return errTooManyKeys(l.keys)
+	}
+	err := b.src.scan(r.Key, r.RangeEnd, false, func(i *item) (bool, error) {
+		if b.deferred.keyBytes += len(i.key); b.deferred.keyBytes > l.keyBytes {
+			return false, api.Errorf(api.KindTooLarge, "the keys to delete have more than %d bytes: delete the range in parts", l.keyBytes)
+		}
+		if !r.PrevKv || b.answer.over {
+			return true, nil
+		}
+		rec, err := i.record()
+		if err != nil {
+			return false, err
+		}
+		return true, b.addPrevious(resp, i.key, rec)
+	})
+	if err == nil {
+		resp.Deleted = int64(keys)
+		b.deferRange(intervalOf(r.Key, r.RangeEnd), keys)
+	}
+	return err
+}
+
+func (b *batch) deferRange(i interval, keys int) {
+	d := &b.deferred
+	d.ranges, d.keys = append(d.ranges, deferredRange{b.src.over.hide(i, b.src.ts), keys, len(b.changes)}), d.keys+keys
+	key, end := i.request()
+	b.newTombstones = append(b.newTombstones, rangeTombstone{key, end, b.meta.revision + 1})
+}
+
+// commitInParts is commit for a command with deferred deletes. b.changes has one part at a time.
+func (b *batch) commitInParts() error {
+	p := parts{b: b, total: b.changed()}
+	p.listed = len(b.events)+p.total <= b.m.limits.listedEvents
+	ranges, made, next := b.deferred.ranges, b.changes, 0
+	b.changes, b.deferred = nil, deferred{}
+	b.m.digest.revision(b.meta.revision+1, uint64(b.src.ts), p.total)
+	for _, r := range append(ranges, deferredRange{after: len(made)}) {
+		for ; next < r.after; next++ {
+			if err := p.add(made[next], true); err != nil {
+				return err
+			}
+		}
+		if err := b.scanDeferred(r, len(made) > 0, p.deleteKey); err != nil {
+			return err
+		}
+	}
+	if !p.listed {
+		b.unlisted.Revision = b.meta.revision + 1
+	}
+	b.endRevision()
+	return nil
+}
+
+// parts makes the changes of a command part by part.
+type parts struct {
+	b      *batch
+	total  int
+	listed bool // the deferred deletes get events too
+
+	measured, bytes int // so many of b.muts have so many bytes
+}
+
+// scanDeferred calls fn for the keys that a range deletes. others says that the command has other changes.
+func (b *batch) scanDeferred(r deferredRange, others bool, fn func(*item) error) error {
+	before, met := &source{view: b.src.view, over: b.src.over, ts: b.src.ts - 1, viewTS: b.src.viewTS}, 0
+	if r.keys <= b.m.limits.listedEvents { // more are read faster without the cache, which reads their values
+		before.live = b.src.live
+	}
+	for _, keys := range r.intervals {
+		key, end := keys.request()
+		err := before.scan(key, end, false, func(i *item) (bool, error) {
+			if others {
+				if v := b.src.over.own(i.key, b.src.ts); v != nil && v.ts == b.src.ts {
+					return true, nil // an earlier operation has deleted it
+				}
+			}
+			if met++; met > r.keys {
+				return false, nil
+			}
+			return true, fn(i)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if met != r.keys {
+		return fmt.Errorf("%w: a range that is counted as %d keys has %d, or more", store.ErrCorrupt, r.keys, met)
+	}
+	return nil
+}
+
+func (p *parts) deleteKey(i *item) error {
+	b := p.b
+	rec, err := i.head()
+	if err != nil {
+		return err
+	}
+	key := b.arena.clone(i.key)
+	if err := b.attach(key, rec.lease, 0); err != nil {
+		return err
+	}
+	if rec.ttl > 0 { // the timer outlives the part, and must not keep its memory
+		b.keepTTL(append([]byte(nil), key...), rec, noRecord)
+	}
+	v := b.deletion(key, rec, false)
+	v.was = b.withoutValue(rec)
+	b.writeRecord(v, rec.chunks())
+	if _, contender := placeOf(key, 0); contender && !p.listed {
+		b.unlisted.Contenders = b.meta.revision + 1
+	}
+	return p.add(v, p.listed)
+}
+
+// add adds the next change, and ends the part if that is full.
+func (p *parts) add(v *version, listed bool) error {
+	b := p.b
+	if len(b.changes) == b.m.limits.large.partChanges {
+		b.firstSub, b.changes = b.firstSub+len(b.changes), b.changes[:0]
+	}
+	b.changes = append(b.changes, v)
+	done := b.firstSub + len(b.changes)
+	if listed {
+		b.listEvent(v, done-1, p.total)
+	}
+	switch {
+	case done == p.total:
+		b.muts = b.rows.keep(b.muts)
+		if err := b.m.features.endCommand(b); err != nil {
+			return err
+		}
+		return b.record(p.total, p.listed)
+	case len(b.changes) < b.m.limits.large.partChanges:
+		return nil
+	}
+	if err := b.m.features.endPart(b); err != nil {
+		return err
+	}
+	if err := b.record(p.total, p.listed); err != nil {
+		return err
+	}
+	return p.spill()
+}
+
+// spill writes the batch's rows so far, if they are many. Those of leases and features are then read
+// from the store. User keys still come from the batch's first view and its overlay.
+func (p *parts) spill() error {
+	b := p.b
+	for _, m := range b.muts[p.measured:] {
+		p.bytes += len(m.Key) + len(m.Value)
+	}
+	if p.measured = len(b.muts); p.bytes < b.m.limits.spillBytes {
+		return nil
+	}
+	b.muts = b.rows.keepAttachments(b.muts)
+	if err := b.m.st.Write(b.muts); err != nil {
+		return err
+	}
+	clear(b.muts)
+	b.muts, p.measured, p.bytes = b.muts[:0], 0, 0
+	view, err := b.m.st.Read(b.src.ts)
+	if err != nil {
+		return err
+	}
+	b.close()
+	b.spilled, b.rows.view = view, view
+	for _, o := range b.m.features.observers {
+		o.Spilled(view)
+	}
+	return nil
+}
+
+// close releases what the batch has opened.
+func (b *batch) close() {
+	if b.spilled != nil {
+		b.spilled.Close()
+	}
+}
+
+// Unlisted has the last revisions, since the machine was opened, whose deletes were too many for
+// Applied.Events. Published.Events has them.
+type Unlisted struct {
+	Revision   int64
+	Contenders int64 // the last one that deleted contenders for a lock
+}

@@ -1,0 +1,189 @@
+package hub
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"weak"
+
+	"github.com/kvorum/kvorum/internal/position"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// large bounds the memory of revisions that take more than one page of a late watch.
+//
+// A client resumes after the last revision of which it has an event, so a revision must be one response.
+// A client that accepts fragments gets it page by page. For others it is encoded whole, for one watch at
+// a time. gRPC keeps such a response until its client has read it, and does not tell when that is. So
+// its memory counts until it has been garbage collected.
+type large struct {
+	revisionBytes, bytesMax, waits int
+
+	gathers  chan struct{} // one for each watch that gathers events
+	encoding chan struct{} // holds one while a watch encodes; guards the rest
+
+	held []heldPart
+	last struct { // for other watches of the same scope
+		of      largeKey
+		batch   weak.Pointer[Batch]
+		tooMany bool
+	}
+}
+
+type heldPart struct {
+	memory weak.Pointer[byte]
+	bytes  int
+}
+
+type largeKey struct {
+	scope
+	revision   int64
+	generation uint64
+}
+
+func newLarge() large {
+	return large{revisionBytes: revisionBytes, bytesMax: largeBytes, waits: largeWaits, gathers: make(chan struct{}, gathersMax), encoding: make(chan struct{}, 1)}
+}
+
+var errNoMemory = errors.New("the revision does not fit into memory")
+
+// revision reads one revision for a watch.
+type revision struct {
+	watch      *watch
+	number     int64
+	generation uint64
+	events     []*kvpb.Event // read and not passed on; never empty
+	after      api.Position
+}
+
+func (r *revision) whole() bool { return wholeUpTo(r.after) >= r.number }
+
+// next returns the events of the next page, which may be none.
+func (r *revision) next(ctx context.Context) ([]*kvpb.Event, error) {
+	page, err := r.watch.page(ctx, r.after, r.number)
+	if err != nil {
+		return nil, err
+	} else if r.generation != r.watch.stream.hub.Generation() {
+		return nil, errReset
+	}
+	r.after = position.From(page.Through)
+	return slices.DeleteFunc(page.Events, func(e *kvpb.Event) bool { return e.Kv.ModRevision > r.number }), nil
+}
+
+// gather reads until the revision is whole or large.
+func (r *revision) gather(ctx context.Context) error {
+	l := &r.watch.stream.hub.large
+	select {
+	case l.gathers <- struct{}{}:
+		defer func() { <-l.gathers }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for size := eventsBytes(r.events); !r.whole() && size <= l.revisionBytes; {
+		events, err := r.next(ctx)
+		if err != nil {
+			return err
+		}
+		r.events, size = append(r.events, events...), size+eventsBytes(events)
+	}
+	return nil
+}
+
+// each calls fn with the events part by part.
+func (r *revision) each(ctx context.Context, fn func(part *Batch, more bool) error) error {
+	for !r.whole() {
+		events, err := r.next(ctx)
+		if err == nil && len(events) > 0 {
+			err = fn(newBatch(r.events, r.watch.prev), true)
+			r.events = events
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return fn(newBatch(r.events, r.watch.prev), false)
+}
+
+// readRevision gives a late watch a revision of which it has read the first page.
+func (w *watch) readRevision(ctx context.Context, r *revision) Message {
+	var b *Batch
+	first := *r // all that it keeps while it waits for others
+	err := r.gather(ctx)
+	switch {
+	case err != nil:
+	case r.whole():
+		b = newBatch(r.events, w.prev)
+	case w.fragment && w.stream.Fragments:
+		b = &Batch{unread: r, last: r.number}
+	default:
+		*r = first
+		r.events = slices.Clone(r.events)
+		b, err = w.stream.hub.large.encode(ctx, r)
+	}
+	switch {
+	case errors.Is(err, errNoMemory): // as if it were compacted, so the client lists the range again
+		m := w.cancel(fmt.Sprintf("kvorum: the events of revision %d do not fit into the %d MiB for large responses: list the range again, or watch with fragment", r.number, largeBytes>>20))
+		m.Compacted = r.number + 1
+		return m
+	case err != nil:
+		return w.failed(ctx, err)
+	}
+	w.next, w.after = r.number+1, api.End(r.number)
+	return w.events(b, r.number)
+}
+
+// encode reads and encodes a whole revision, unless another watch has just done that.
+func (l *large) encode(ctx context.Context, r *revision) (*Batch, error) {
+	select {
+	case l.encoding <- struct{}{}:
+		defer func() { <-l.encoding }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	key := largeKey{r.watch.scope, r.number, r.generation}
+	if b := l.last.batch.Value(); l.last.of == key && b != nil {
+		return b, nil
+	} else if l.last.of == key && l.last.tooMany {
+		return nil, errNoMemory
+	}
+	b, size := &Batch{last: r.number}, 0
+	err := r.each(ctx, func(part *Batch, _ bool) error {
+		wire, _ := part.Wire()
+		if size += len(wire); size > l.bytesMax || !l.await(ctx, r.watch, len(wire)) {
+			return errNoMemory
+		}
+		wire = bytes.Clone(wire) // without its spare capacity
+		b.parts, l.held = append(b.parts, wire), append(l.held, heldPart{weak.Make(&wire[0]), len(wire)})
+		return nil
+	})
+	if l.last.of, l.last.batch, l.last.tooMany = key, (weak.Pointer[Batch]{}), size > l.bytesMax; err != nil {
+		return nil, err
+	}
+	l.last.batch = weak.Make(b)
+	return b, nil
+}
+
+// await waits until so many more bytes fit, and reports whether they do.
+func (l *large) await(ctx context.Context, w *watch, size int) bool {
+	for waits := 0; !l.fits(size); waits++ {
+		if waits > l.waits || ctx.Err() != nil {
+			return false
+		} else if waits > 0 {
+			w.wait(ctx)
+		}
+		runtime.GC()
+	}
+	return true
+}
+
+func (l *large) fits(size int) bool {
+	l.held = slices.DeleteFunc(l.held, func(p heldPart) bool { return p.memory.Value() == nil })
+	for _, p := range l.held {
+		size += p.bytes
+	}
+	return size <= l.bytesMax
+}
