@@ -3,7 +3,6 @@ package mvcc
 import (
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -28,7 +27,9 @@ func TestLimitOfLeases(t *testing.T) {
 	want(api.KindUnavailable, limit("alice", 2))
 	want("", by("2", grantCommand(1))) // it has no owner
 	for r := f.Published().Roster; r.Version < roster.Version6; r = f.Published().Roster {
-		want("", by("system", &command.Command{Op: &command.Command_Change{Change: must.Get(roster.NextVersion(r, r))}}))
+		next, err := roster.NextVersion(r, r)
+		must(t, err)
+		want("", by("system", &command.Command{Op: &command.Command_Change{Change: next}}))
 	}
 	want(api.KindBadRequest, limit("root", 2))
 	want(api.KindBadRequest, limit("alice", -1))
@@ -44,7 +45,9 @@ func TestLimitOfLeases(t *testing.T) {
 	}
 	want("", by("1", grantCommand(5)))
 	want("", by("2", &command.Command{Op: &command.Command_Put{Put: &kvpb.PutRequest{Key: []byte("/a"), Lease: 3}}}))
-	reopened := must.Get(Open(f.node.State(), f.Published().Index)).Published()
+	m, err := Open(f.node.State(), f.Published().Index)
+	must(t, err)
+	reopened := m.Published()
 	if leases(before) != 1 || leases(f.Published()) != 2 || leases(reopened) != 2 {
 		t.Errorf("alice has %d leases before, %d now and %d after a restart, want 1, 2 and 2", leases(before), leases(f.Published()), leases(reopened))
 	}
