@@ -58,7 +58,7 @@ const (
 	opFirst   = `success { range { key: "/b/" range_end: "/b0" limit: 1 } }`
 	deleteAll = `delete_range { key: "/b/" range_end: "/b0" }`
 	grant     = `lease_grant { id: 1 ttl_millis: 9000 }`
-	setRule    = `retain { prefix: "/b/" versions: 3 }`
+	setRule   = `retain { prefix: "/b/" versions: 3 }`
 	setBucket = `bucket_set { name: "b" settings { history: 3 } }`
 )
 
