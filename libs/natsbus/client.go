@@ -126,7 +126,7 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 	}
 	if cfg.Listen != "" {
 		limit := cmp.Or(cfg.MaxSubscriptions, MaxSubscriptions)
-		l := &inboxLimiter{srv: b.server.srv, shares: &b.logins.shares, subscriptionsMax: limit, inboxesMax: max(limit, MaxSubscriptions) / inboxesPart}
+		l := &inboxLimiter{srv: b.server.srv, shares: &b.logins.shares, subscriptionsMax: limit, share: max(limit, MaxSubscriptions) / inboxesPart}
 		go l.run(ctx)
 	}
 	if cfg.SecondarySecret != "" {

@@ -30,7 +30,7 @@ type inboxLimiter struct {
 	srv              *server.Server
 	shares           *shares
 	subscriptionsMax int // of a connection
-	inboxesMax       int // of an owner
+	share            int // of an owner
 	restricted       []server.ClientAuthentication
 }
 
@@ -67,12 +67,12 @@ func (l *inboxLimiter) inspect() {
 	}
 	l.restricted = nil
 	for o, all := range subscribers {
-		if sums[o] <= l.inboxesMax {
+		if sums[o] <= l.share {
 			continue
 		}
-		l.srv.Warnf("refusing subscriptions of %s, which has more than %d inboxes: it probably does not unsubscribe", o, l.inboxesMax)
+		l.srv.Warnf("refusing subscriptions of %s, which has more than %d inboxes: it probably does not unsubscribe", o, l.share)
 		for _, s := range all {
-			if s.excess > l.inboxesMax/len(all) {
+			if s.excess > l.share/len(all) {
 				limits[s.conn], l.restricted = s.subscriptions, append(l.restricted, s.conn)
 			}
 		}

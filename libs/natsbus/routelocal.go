@@ -11,6 +11,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/nats-io/nuid"
@@ -31,7 +32,7 @@ const (
 	// routeBacklogBusy is the backlog from which AwaitRoom waits, and replies are queued by sender.
 	routeBacklogBusy = 1 << 20
 	// routeUnreadBytes is the server's backlog for the route at which it slows down publishers.
-	routeUnreadBytes = 4 << 20
+	routeUnreadBytes = 2 << 20
 	// routeBufferBytes is the size of the read buffer, which also bounds a protocol line.
 	routeBufferBytes = 128 << 10
 	// routeQueue is the queue group of a local route's subscriptions.
@@ -123,11 +124,20 @@ func (b *ClientBus) dialSelf(ctx context.Context) (net.Conn, error) {
 	if address == nil {
 		return nil, net.ErrClosed
 	}
-	var dialer net.Dialer // it takes the unspecified address for this machine
+	dialer := net.Dialer{Control: limitSocketBuffers} // it takes the unspecified address for this machine
 	if b.cfg.RouteTLS == nil {
 		return dialer.DialContext(ctx, "tcp", address.String())
 	}
 	return (&tls.Dialer{NetDialer: &dialer, Config: b.cfg.RouteTLS}).DialContext(ctx, "tcp", address.String())
+}
+
+// limitSocketBuffers keeps the backlog out of the kernel, where senders cannot take turns.
+func limitSocketBuffers(_, _ string, c syscall.RawConn) error {
+	return c.Control(func(fd uintptr) {
+		for _, option := range []int{syscall.SO_RCVBUF, syscall.SO_SNDBUF} {
+			_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, option, 2*routeBufferBytes) // the default only delays more
+		}
+	})
 }
 
 // localRoutes is 1 while the server has a local route, which it counts as another server.

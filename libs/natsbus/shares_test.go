@@ -57,7 +57,7 @@ func TestLeakedConnectionsLeaveRoom(t *testing.T) {
 func TestLeakedInboxesAreRefused(t *testing.T) {
 	d := users("7", "8")
 	b := startClient(t, d.config("a"))
-	l := &inboxLimiter{srv: b.server.srv, shares: &b.logins.shares, subscriptionsMax: MaxSubscriptions, inboxesMax: 1000}
+	l := &inboxLimiter{srv: b.server.srv, shares: &b.logins.shares, subscriptionsMax: MaxSubscriptions, share: 1000}
 	quiet := nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})
 	add := func(nc *nats.Conn, prefix string, n int) (subs []*nats.Subscription, accepted bool) {
 		before := b.server.srv.NumSubscriptions()
