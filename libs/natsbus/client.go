@@ -2,7 +2,6 @@ package natsbus
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
@@ -80,7 +79,6 @@ type ClientConfig struct {
 type ClientBus struct {
 	server *embedded
 	logins *logins
-	cancel context.CancelFunc // ends the background work
 
 	mu    sync.Mutex // held while the server's options change
 	cfg   ClientConfig
@@ -96,8 +94,7 @@ type ClientBus struct {
 // there yet are tried for ever. It fails within seconds when it cannot listen,
 // naming the address.
 func StartClient(cfg ClientConfig) (*ClientBus, error) {
-	ctx, cancel := context.WithCancel(context.Background())
-	b := &ClientBus{cfg: cfg, max: connectionsMax(&cfg), cancel: cancel}
+	b := &ClientBus{cfg: cfg, max: connectionsMax(&cfg)}
 	password := newPassword()
 	opts, err := b.options(password)
 	if err == nil && cfg.Listen != "" {
@@ -127,7 +124,7 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 	if cfg.Listen != "" {
 		limit := cmp.Or(cfg.MaxSubscriptions, MaxSubscriptions)
 		l := &inboxLimiter{srv: b.server.srv, shares: &b.logins.shares, subscriptionsMax: limit, share: max(limit, MaxSubscriptions) / inboxesPart}
-		go l.run(ctx)
+		go l.run()
 	}
 	if cfg.SecondarySecret != "" {
 		b.server.log.Warn("accepting two cluster secrets: remove the second line of --secret-file to complete the rotation")
@@ -172,7 +169,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 		return nil, err
 	}
 	if b.logins == nil {
-		if b.logins, err = newLogins(cfg, password, b.max); err != nil {
+		if b.logins, err = newLogins(cfg, password, cmp.Or(b.max, MaxConnections)); err != nil {
 			return nil, err
 		}
 	}
@@ -391,7 +388,6 @@ func (b *ClientBus) LameDuck() {
 // Close closes all connections and stops the server. It returns within
 // stopWithin, whatever hangs.
 func (b *ClientBus) Close() {
-	b.cancel()
 	closed := within(stopWithin, func() {
 		b.mu.Lock()
 		conns := b.conns

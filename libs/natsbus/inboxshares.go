@@ -2,12 +2,10 @@ package natsbus
 
 import (
 	"bytes"
-	"context"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
@@ -34,9 +32,10 @@ type inboxLimiter struct {
 	restricted       []server.ClientAuthentication
 }
 
-func (l *inboxLimiter) run(ctx context.Context) {
+// run returns when the server has stopped.
+func (l *inboxLimiter) run() {
 	lowest, inspected := 0, time.Now()
-	for range wait.Every(ctx, inboxPoll) {
+	for ; l.srv.Running(); time.Sleep(inboxPoll) {
 		now := int(l.srv.NumSubscriptions())
 		lowest = min(lowest, now)
 		if now > lowest+inboxGrowth+l.srv.NumClients() || len(l.restricted) > 0 && time.Since(inspected) > inboxRecheck {
