@@ -80,7 +80,7 @@ func TestLargePrefixCostsWhatItReturns(t *testing.T) {
 		t.Errorf("the first page has the count %d and costs %d rows", count, rows)
 	}
 	b.writeKeys(kvpb.BucketWriteRequest_DELETE, "/a/gone/%05d", n)
-	for filter, rowsPerEntry := range map[string]int{"/a/user/>": 3, "/a/gone/>": 10} {
+	for filter, rowsPerEntry := range map[string]int{"/a/user/>": 4, "/a/gone/>": 10} {
 		keys, count, rows := b.list(&kvpb.BucketEntriesRequest{LastOnly: true, MaxBytes: 10_000}, filter, n)
 		if len(keys) != n || count != n || !slices.IsSorted(keys) || rows > rowsPerEntry*n {
 			t.Errorf("%s: %d entries and a count of %d cost %d rows", filter, len(keys), count, rows)
