@@ -146,7 +146,7 @@ func checkHomes(t *tree, report func(string, string, ...any)) {
 				report(f.path, "imports Badger outside libs/badgerstore")
 			case within(p, natsServer) && !withinAny(f.path, []string{"libs/natsbus", "tests/hub/hubtest", "internal/must/natstest"}) && !f.test:
 				report(f.path, "imports nats-server outside libs/natsbus")
-			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "libs/kvorumtest", "tests/etcd", "tests/smoke", "tests/hub/clients", "tools/bench", "tools/torture"}):
+			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "libs/kvorumtest", "tests/etcd", "tests/limits", "tests/smoke", "tests/hub/clients", "tools/bench", "tools/torture"}):
 				report(f.path, "imports %s: etcd's API stays in its gateway, in libs/etcddb, and in what tests and measures those", p)
 			}
 		}
