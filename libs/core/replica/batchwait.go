@@ -24,6 +24,9 @@ type batchWait struct {
 // begin starts the wait after a batch has completed. expected counts its requests and those that are
 // queued. The wait lasts for least, longer for many requests, and never longer than most.
 func (w *batchWait) begin(expected int, now, least, most int64) {
+	if w.until = 0; most <= 0 {
+		return
+	}
 	if w.skip > 0 {
 		w.skip--
 		return
@@ -31,7 +34,7 @@ func (w *batchWait) begin(expected int, now, least, most int64) {
 	if expected >= manyRequests {
 		least += int64(expected) * waitPerRequest
 	}
-	if w.until = 0; least > 0 {
+	if least > 0 {
 		w.want, w.until = expected-expected/8, now+min(least, most)
 	}
 }

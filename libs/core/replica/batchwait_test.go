@@ -30,10 +30,11 @@ func readTime(c *cluster, add func(int), reads int) int64 {
 
 func TestReturningReadersShareRounds(t *testing.T) {
 	c, _, add := readRounds(t)
-	readTime(c, add, 32)
-	beats, want := c.beats, c.reads+32
+	readTime(c, add, 2000) // load
+	readTime(c, add, 2000)
+	beats, want := c.beats, c.reads+2000
 	for range 4 { // the replies are followed by the next requests over 4 ms
-		add(8)
+		add(500)
 		c.run(ms)
 	}
 	c.until("the reads", func() bool { return c.reads == want })

@@ -38,8 +38,13 @@ type cluster struct {
 	refused, unknown, reads, snapshots int
 	offers                             int // snapshots that a leader began to send
 	beats                              int // heartbeats that confirm reads
+	acks                               int // responses to appends
 	// lazy: nodes step only when something came or when they want to.
 	lazy bool
+	// stepTime is the resolution of time. A sync takes from syncMin to four times that.
+	stepTime, syncMin int64
+	// cpu, if not nil, is shared by all nodes and delays their messages and syncs.
+	cpu *machine
 }
 
 // node is one member; replica is nil while it is down.
@@ -79,7 +84,7 @@ type waitingRead struct {
 
 func newCluster(t *testing.T, seed uint64, size int) *cluster {
 	cryptotest.SetGlobalRandom(t, seed)
-	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 1)), net: membus.New(seed), now: 1,
+	c := &cluster{t: t, rng: rand.New(rand.NewPCG(seed, 1)), net: membus.New(seed), now: 1, stepTime: ms, syncMin: ms,
 		nodes: map[uint64]*node{}, log: map[uint64]string{}, acked: map[string]uint64{}, leaders: map[uint64]uint64{}}
 	one := uint64(1)
 	conf := &raftpb.ConfState{}
@@ -131,10 +136,10 @@ func (n *node) PeerLost(id uint64) {
 	}
 }
 
-// run lets time pass, in steps of a millisecond.
+// run lets time pass.
 func (c *cluster) run(d int64) {
 	for end := c.now + d; c.now < end; {
-		c.now += ms
+		c.now += c.stepTime
 		c.net.Deliver(c.now)
 		for _, id := range c.ids {
 			n := c.nodes[id]
@@ -151,7 +156,7 @@ func (c *cluster) run(d int64) {
 // until lets time pass until ok holds, for a minute at most.
 func (c *cluster) until(what string, ok func() bool) {
 	c.t.Helper()
-	for end := c.now + 60_000*ms; !ok(); c.run(ms) {
+	for end := c.now + 60_000*ms; !ok(); c.run(c.stepTime) {
 		if c.now > end {
 			c.t.Fatalf("%s: not after a minute", what)
 		}
@@ -199,7 +204,7 @@ func (n *node) perform(e replica.Effects) {
 	if e.Append != nil {
 		delay := int64(0)
 		if e.Append.Sync {
-			delay = ms + c.rng.Int64N(3*ms)
+			delay = c.syncMin + c.rng.Int64N(3*c.syncMin) + c.cpu.spend(c.now, syncCost)
 		}
 		n.disk = append(n.disk, pendingAppend{c.now + delay, e.Append})
 	}
@@ -224,6 +229,13 @@ func (n *node) send(msgs []*raftpb.Message) {
 	for _, m := range msgs {
 		if m.GetType() == raftpb.MsgHeartbeat && len(m.GetContext()) > 0 {
 			n.c.beats++
+		}
+		if m.GetType() == raftpb.MsgAppResp {
+			n.c.acks++
+		}
+		if cpu := n.c.cpu; cpu != nil {
+			delay := cpu.oneWay + cpu.spend(n.c.now, messageCost)
+			n.c.net.SetFaults(membus.Faults{DelayMin: delay, DelayMax: delay})
 		}
 		if !n.net.Send(m.GetTo(), []*raftpb.Message{m}) {
 			n.replica.Unreachable(m.GetTo())

@@ -11,7 +11,7 @@
 // The package adds what every user of raft needs, and what has to be simulated
 // together with it:
 //
-//   - gathering commands into one entry while a sync is in progress
+//   - pipelining entries, and batching commands under load
 //   - finding the proposals behind an applied entry
 //   - linearizable reads that share a quorum round
 //   - noticing a dead leader at once

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -14,24 +15,39 @@ import (
 type hedge struct {
 	// slower is the follower that did not respond first, or 0 if the next round is to find out.
 	slower uint64
-	armed  bool            // the next heartbeat to it belongs to a round
-	held   *raftpb.Message // that heartbeat
-	due    int64
+	probe  []byte          // the context of that round's heartbeats
+	armed  bool            // the next heartbeat belongs to a round
+	held   *raftpb.Message // the newest round's heartbeat, which confirms the earlier ones too
+	due    int64           // by the oldest open round
 }
+
+// forget has the next round find out which follower is slower.
+func (h *hedge) forget() { h.slower, h.probe = 0, nil }
 
 // hold reports whether it has kept a message until the time due.
 func (h *hedge) hold(m *raftpb.Message, due int64) bool {
-	if !h.armed || m.GetType() != raftpb.MsgHeartbeat || m.GetTo() != h.slower {
+	if !h.armed || m.GetType() != raftpb.MsgHeartbeat {
 		return false
 	}
-	h.armed, h.held, h.due = false, m, due
+	if h.slower == 0 {
+		if h.armed = false; h.probe == nil {
+			h.probe = m.GetContext()
+		}
+	}
+	if m.GetTo() != h.slower {
+		return false
+	}
+	if h.held == nil {
+		h.due = due
+	}
+	h.armed, h.held = false, m
 	return true
 }
 
-// noteResponse learns from the first response to a round which follower is the slower one.
+// noteResponse learns from the first response to the probe which follower is the slower one.
 func (r *Replica) noteResponse(m *raftpb.Message) {
 	if r.hedge.slower != 0 || m.GetType() != raftpb.MsgHeartbeatResp || len(m.GetContext()) == 0 ||
-		len(r.reads.rounds) == 0 || len(r.voters) != 3 || !slices.Contains(r.voters, m.GetFrom()) {
+		!bytes.Equal(m.GetContext(), r.hedge.probe) || len(r.voters) != 3 || !slices.Contains(r.voters, m.GetFrom()) {
 		return
 	}
 	for _, id := range r.voters {

@@ -23,10 +23,8 @@ const (
 	// proposeBytesMax is where a step stops proposing entries: what waits goes
 	// into the next write.
 	proposeBytesMax = 1 << 20
-	// gatherDelay is how long proposals wait at most for the entry before theirs to
-	// be committed: longer than that takes in one data center, and little
-	// between two.
-	gatherDelay = Patience
+	// gatherDelay is the longest gap between two entries or read rounds: see pacer.
+	gatherDelay = 2 * Patience
 	// Patience is how long an owner may keep what Busy tells of to itself.
 	Patience = 4 * millisecond
 	// noticeDelay is how long followers may go without word of a new commit index.
@@ -58,7 +56,7 @@ const (
 	readRetryNanos = 200 * millisecond
 	// roundsMax is how many read rounds a node keeps under way. What comes
 	// meanwhile shares the next one.
-	roundsMax = 1
+	roundsMax = 128
 
 	// quorumSilence is how long a leader serves without hearing from a quorum.
 	quorumSilence = 500 * millisecond
@@ -85,8 +83,8 @@ type Tuning struct {
 	// EntryBytes is where an entry stops taking in commands, EntryCommands how
 	// many it takes at most, ProposeBytes where a step stops proposing entries.
 	EntryBytes, EntryCommands, ProposeBytes int
-	// GatherDelay is how long proposals wait at most for the entry before theirs, and proposals
-	// or reads for more of their kind. NoticeDelay is how long a follower may go without word
+	// GatherDelay is how long proposals or reads wait at most for others to share their entry
+	// or round. NoticeDelay is how long a follower may go without word
 	// of a new commit index or of a read round. Both are in nanoseconds.
 	GatherDelay, NoticeDelay int64
 	// MessageBytes bounds an append message, InflightMessages and InflightBytes

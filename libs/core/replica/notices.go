@@ -8,6 +8,10 @@ import "go.etcd.io/raft/v3/raftpb"
 type notices struct {
 	held []*raftpb.Message // at most one to each peer
 	due  int64             // when they go out
+
+	// Of a follower: see redundant.
+	received     bool
+	acknowledged entryID
 }
 
 // post sends a message, or keeps it as a notice or a hedge.
@@ -17,24 +21,45 @@ func (r *Replica) post(m *raftpb.Message) {
 	}
 	if m.GetType() == raftpb.MsgApp {
 		r.notices.take(m.GetTo()) // a newer one
-		if len(m.GetEntries()) == 0 {
-			if len(r.notices.held) == 0 {
-				r.notices.due = r.now + r.noticeDelay()
-			}
-			r.notices.held = append(r.notices.held, m)
+		if delay := r.noticeDelay(); len(m.GetEntries()) == 0 && delay > 0 {
+			r.notices.hold(m, r.now+delay)
 			return
 		}
 	}
 	r.effects.Send = append(r.effects.Send, m)
 }
 
-// noticeDelay is how long a notice waits for an append. A writer who is alone may
-// not write again soon, and whoever watches at a follower waits for the notice.
+// noticeDelay is how long a notice waits for an append. Whoever watches at a follower waits
+// for the notice, so it waits only as far as an append is likely to follow.
 func (r *Replica) noticeDelay() int64 {
-	if r.proposals.batch.want > 1 {
+	switch p := &r.proposals.pacer; {
+	case p.gap() > 0:
 		return r.cfg.Tuning.NoticeDelay
+	case p.load > lowLoad:
+		return r.cfg.Tuning.NoticeDelay / 5
 	}
-	return r.cfg.Tuning.NoticeDelay / 5
+	return 0
+}
+
+func (n *notices) hold(m *raftpb.Message, due int64) {
+	if len(n.held) == 0 {
+		n.due = due
+	}
+	n.held = append(n.held, m)
+}
+
+// redundant reports whether a follower's response to a notice only repeats its last acknowledgement.
+// If that was lost, the leader asks again after a heartbeat, without a new commit index.
+func (n *notices) redundant(resp *raftpb.Message) bool {
+	if resp.GetType() != raftpb.MsgAppResp {
+		return false
+	}
+	notice, previous := n.received, n.acknowledged
+	if n.received, n.acknowledged = false, (entryID{}); resp.GetReject() {
+		return false
+	}
+	n.acknowledged = entryID{resp.GetIndex(), resp.GetTerm()}
+	return notice && n.acknowledged == previous
 }
 
 // take is the notice to a peer, which then waits no more; nil if there is none.

@@ -13,10 +13,9 @@ type proposals struct {
 	sequence uint64
 
 	line
-	since    int64 // the first one waits
 	proposed []group
 	lost     []Proposal
-	batch    batchWait
+	pacer    pacer
 }
 
 // group is what one proposed entry carries.
@@ -31,26 +30,22 @@ type group struct {
 // The sequence starts at a random place, so that an entry which an earlier
 // life of this node proposed is not taken for one of this life.
 func newProposals(cfg Config) proposals {
-	return proposals{origin: cfg.ID, sequence: cfg.Nonce, line: newLine()}
+	return proposals{origin: cfg.ID, sequence: cfg.Nonce, line: newLine(), pacer: newPacer(&cfg.Tuning)}
 }
 
 // Propose queues a command for the log. If there are too many, the next Effects
 // refuses one, and all if this node turns out not to lead.
 func (r *Replica) Propose(p Proposal) {
 	q, t := &r.proposals, &r.cfg.Tuning
-	if len(q.waiting) == 0 {
-		q.since = r.now
-	}
+	q.pacer.arrived(r.now)
 	q.add(p)
 	for len(q.waiting) > t.Queue || q.bytes > t.QueueBytes {
 		r.effects.Refused = append(r.effects.Refused, Refusal{q.drop(), CauseOverloaded})
 	}
 }
 
-// propose turns waiting proposals into entries: at once while no other entry is
-// under way, otherwise when those are committed, or have been waited for long
-// enough and the disk is idle, so that all that came meanwhile shares an entry and
-// a sync, also with those who were just answered: see batchWait. One write takes
+// propose turns waiting proposals into entries: as soon as the disk is idle and the
+// pacer allows, or when they fill an entry. One write takes
 // ProposeBytes or little more: a disk that is only busy must answer within
 // diskSilence.
 func (r *Replica) propose() {
@@ -62,8 +57,8 @@ func (r *Replica) propose() {
 		r.refuseWaiting(CauseNoLeader)
 		return
 	}
-	for size := 0; len(q.waiting) > 0 && size < t.ProposeBytes && r.room() && (r.disk.outstanding == 0 && r.now >= q.due(t) || len(q.waiting) >= t.EntryCommands); {
-		q.batch.end(len(q.waiting))
+	for size := 0; len(q.waiting) > 0 && size < t.ProposeBytes && r.room() && (r.disk.outstanding == 0 && r.now >= q.due() || len(q.waiting) >= t.EntryCommands); {
+		q.pacer.started(len(q.waiting), r.now)
 		g, data := q.gather(t, r.Time())
 		g.began, g.term = r.now, r.role.Term
 		size += len(data)
@@ -95,17 +90,7 @@ func (r *Replica) room() bool {
 }
 
 // due is when what waits may be proposed while the disk is idle: 0 for at once.
-func (q *proposals) due(t *Tuning) int64 {
-	switch {
-	case len(q.waiting) == 0:
-		return 0
-	case len(q.proposed) > 0:
-		return q.since + t.GatherDelay
-	case len(q.waiting) < q.batch.want:
-		return q.batch.until
-	}
-	return 0
-}
+func (q *proposals) due() int64 { return q.pacer.due(len(q.proposed), len(q.waiting)) }
 
 func (r *Replica) refuseWaiting(cause Cause) {
 	for _, p := range r.proposals.take(len(r.proposals.waiting)) {
@@ -135,7 +120,7 @@ func (q *proposals) gather(t *Tuning, time int64) (group, []byte) {
 // committed pairs a committed entry with its proposals, where they are this
 // node's. Own entries commit in the order they were proposed, so older groups
 // that were passed over have lost their place in the log.
-func (q *proposals) committed(e *raftpb.Entry, now int64, t *Tuning) Committed {
+func (q *proposals) committed(e *raftpb.Entry, now int64) Committed {
 	c := Committed{Entry: e}
 	data, _, err := Payload(e)
 	if err != nil || len(data) == 0 {
@@ -156,7 +141,9 @@ func (q *proposals) committed(e *raftpb.Entry, now int64, t *Tuning) Committed {
 			}
 			c.Proposals = g.proposals
 			q.proposed = q.proposed[i+1:]
-			q.batch.begin(len(g.proposals)+len(q.waiting), now, now-g.began, t.GatherDelay)
+			if q.pacer.completed(now-g.began, now); len(q.proposed) == 0 {
+				q.pacer.drained(len(g.proposals), len(q.waiting), now, now-g.began)
+			}
 			break
 		}
 	}

@@ -16,7 +16,7 @@ type reads struct {
 	next    uint64 // number of the next round; starts at the nonce
 	waiting []Read
 	rounds  []round
-	batch   batchWait
+	pacer   pacer
 }
 
 type round struct {
@@ -25,7 +25,12 @@ type round struct {
 	reads  []Read
 }
 
-func newReads(nonce uint64) reads { return reads{next: nonce} }
+func newReads(cfg Config) reads {
+	return reads{next: cfg.Nonce, pacer: newPacer(&cfg.Tuning)}
+}
+
+// due is when the next round may start.
+func (q *reads) due() int64 { return q.pacer.due(len(q.rounds), len(q.waiting)) }
 
 // Read asks for a quorum round. The read comes back in Effects.Reads, or in
 // Effects.RefusedReads when its deadline passes or too many wait.
@@ -38,6 +43,7 @@ func (r *Replica) Read(rd Read) {
 		r.effects.RefusedReads = append(r.effects.RefusedReads, rd)
 		return
 	}
+	r.reads.pacer.arrived(r.now)
 	r.reads.waiting = append(r.reads.waiting, rd)
 }
 
@@ -49,7 +55,7 @@ func (r *Replica) askReads() {
 		q.waiting = append(q.rounds[0].reads, q.waiting...)
 		q.rounds = q.rounds[1:]
 	}
-	if len(q.waiting) == 0 || len(q.rounds) >= roundsMax || r.MissingReads() > 0 {
+	if len(q.waiting) == 0 || len(q.rounds) >= roundsMax || r.now < q.due() {
 		return
 	}
 	if mutant.Is(mutant.ReadWithoutQuorum) && r.role.Leading ||
@@ -61,7 +67,7 @@ func (r *Replica) askReads() {
 	if r.role.Leader == 0 || r.role.Leading && r.applied.term != r.role.Term {
 		return
 	}
-	q.batch.end(len(q.waiting))
+	q.pacer.started(len(q.waiting), r.now)
 	rd := round{number: q.next, began: r.now, reads: q.waiting}
 	q.next++
 	q.waiting = nil
@@ -70,13 +76,18 @@ func (r *Replica) askReads() {
 	if r.cfg.Replaced {
 		question = append(question, 0)
 	}
-	r.hedge.armed = r.role.Leading && r.hedge.slower != 0
+	r.hedge.armed = r.role.Leading
 	r.rn.ReadIndex(question)
 }
 
 // MissingReads is the number of further reads that would start the next quorum round before Wake.
 // It is 0 unless that round waits for the clients of the previous one.
-func (r *Replica) MissingReads() int { return r.reads.batch.missing(len(r.reads.waiting), r.now) }
+func (r *Replica) MissingReads() int {
+	if len(r.reads.rounds) > 0 {
+		return 0
+	}
+	return r.reads.pacer.returning.missing(len(r.reads.waiting), r.now)
+}
 
 // questionBytes is the length of the question as of which index a node may read. One
 // that was replaced adds a byte: it may have voted for somebody and not know it.
@@ -111,22 +122,29 @@ func (r *Replica) confirm(m *raftpb.Message) bool {
 	return true
 }
 
-// releaseReads answers the round that a read state belongs to. One that is not
-// known was given up or belongs to an earlier life.
+// releaseReads answers the round that a read state belongs to, and the rounds before it, whose
+// reads had arrived when it began. One that is not known was given up or belongs to an earlier life.
 func (r *Replica) releaseReads(rs raft.ReadState) {
 	if len(rs.RequestCtx) < questionBytes {
 		return
 	}
 	number := binary.BigEndian.Uint64(rs.RequestCtx)
-	for i, rd := range r.reads.rounds {
-		if rd.number == number {
-			r.reads.rounds = append(r.reads.rounds[:i:i], r.reads.rounds[i+1:]...)
-			r.hedge.held = nil
-			r.reads.batch.begin(len(rd.reads)+len(r.reads.waiting), r.now, 0, r.cfg.Tuning.GatherDelay)
-			r.effects.Reads = append(r.effects.Reads, ReleasedReads{rs.Index, rd.reads})
-			return
-		}
+	q := &r.reads
+	i := slices.IndexFunc(q.rounds, func(rd round) bool { return rd.number == number })
+	if i < 0 {
+		return
 	}
+	for _, rd := range q.rounds[:i+1] {
+		r.effects.Reads = append(r.effects.Reads, ReleasedReads{rs.Index, rd.reads})
+	}
+	last := q.rounds[i]
+	q.pacer.completed(r.now-last.began, r.now)
+	if q.rounds = slices.Delete(q.rounds, 0, i+1); len(q.rounds) > 0 {
+		r.hedge.due = q.rounds[0].began + r.cfg.Tuning.NoticeDelay
+		return
+	}
+	r.hedge.held = nil
+	q.pacer.drained(len(last.reads), len(q.waiting), r.now, 0)
 }
 
 // refuseBound takes the reads of a leadership that is over out of what was just

@@ -97,7 +97,7 @@ func New(cfg Config, now int64) (*Replica, error) {
 	}
 	r := &Replica{cfg: cfg, now: now, nextTick: now + TickNanos}
 	r.proposals = newProposals(cfg)
-	r.reads = newReads(cfg.Nonce)
+	r.reads = newReads(cfg)
 	r.configure(conf)
 	term, err := cfg.Log.Term(cfg.Applied)
 	if err != nil {
@@ -180,7 +180,7 @@ func (r *Replica) tick() {
 		return
 	}
 	r.beat = (r.beat + 1) % r.cfg.Tuning.HeartbeatTicks
-	r.hedge.slower = 0 // latencies and members change
+	r.hedge.forget() // latencies and members change
 	r.announceHold()
 	r.rn.Tick()
 }
@@ -210,14 +210,13 @@ func (r *Replica) Wake() int64 {
 	if r.hedge.held != nil {
 		at = min(at, r.hedge.due)
 	}
-	if due := r.proposals.due(&r.cfg.Tuning); due != 0 && r.disk.outstanding == 0 && r.room() {
+	// Even if nothing waits here: the owner may have some that it keeps to itself.
+	proposals, _ := r.Busy()
+	if due := r.proposals.due(); due != 0 && (proposals > 0 || len(r.proposals.waiting) > 0) && r.disk.outstanding == 0 && r.room() {
 		at = min(at, due)
 	}
-	if q := &r.proposals; q.batch.missing(1, r.now) > 0 && len(q.proposed) == 0 {
-		at = min(at, q.batch.until) // the owner may have some that it keeps to itself
-	}
-	if r.MissingReads() > 0 {
-		at = min(at, r.reads.batch.until)
+	if due := r.reads.due(); due > r.now {
+		at = min(at, due)
 	}
 	return at
 }
@@ -228,11 +227,11 @@ func (r *Replica) Wake() int64 {
 // more than Patience.
 func (r *Replica) Busy() (proposals int, reads bool) {
 	q := &r.proposals
-	proposals = q.batch.missing(len(q.waiting)+1, r.now)
-	if len(q.proposed) > 0 {
+	proposals = q.pacer.returning.missing(len(q.waiting)+1, r.now)
+	if len(q.proposed) > 0 && (r.disk.outstanding > 0 || r.now < q.due()) {
 		proposals = math.MaxInt
 	}
-	return proposals, len(r.reads.rounds) >= roundsMax
+	return proposals, len(r.reads.rounds) > 0 && r.now < r.reads.due()
 }
 
 // Receive takes messages from a peer. Messages that claim another sender or
@@ -250,6 +249,9 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 		r.noteResponse(m)
 		if (t == raftpb.MsgHeartbeat || t == raftpb.MsgApp) && m.GetTerm() >= r.role.Term {
 			r.silence = 0
+		}
+		if t == raftpb.MsgApp {
+			r.notices.received = len(m.GetEntries()) == 0 && m.GetCommit() > r.Commit()
 		}
 		switch {
 		case t == raftpb.MsgTimeoutNow:
@@ -421,7 +423,7 @@ func (r *Replica) takeAppend(m *raftpb.Message) {
 	for _, resp := range m.GetResponses() {
 		if resp.GetTo() == r.cfg.ID {
 			t.local = append(t.local, resp)
-		} else {
+		} else if !r.notices.redundant(resp) {
 			r.addClock(resp)
 			t.Remote = append(t.Remote, resp)
 			r.campaign.granted(resp, r.now)
@@ -439,7 +441,7 @@ func (r *Replica) takeAppend(m *raftpb.Message) {
 func (r *Replica) takeApply(m *raftpb.Message) {
 	t := &ApplyTask{Entries: make([]Committed, len(m.GetEntries())), response: m.GetResponses()}
 	for i, e := range m.GetEntries() {
-		t.Entries[i] = r.proposals.committed(e, r.now, &r.cfg.Tuning)
+		t.Entries[i] = r.proposals.committed(e, r.now)
 	}
 	r.effects.Expired = append(r.effects.Expired, r.proposals.takeLost()...)
 	r.effects.Apply = r.settling.take(t)

@@ -1,0 +1,46 @@
+package replica
+
+const (
+	// A trial ends when this many more batches have spoken against a closed loop than for it.
+	trialBatches = 3
+	// After provenBatches for it, the backoff starts anew.
+	provenBatches   = 32
+	trialBackoffMin = 50 * millisecond
+	trialBackoffMax = 3200 * millisecond
+)
+
+// closedLoop detects clients that send their next request only after a reply. They are served fastest
+// by one batch for all of them, at any rate. The test is to stop pipelining for a few batches: once such
+// clients share a batch, hardly any request arrives while it is in flight. Random arrivals fail that test,
+// which is then repeated with exponential backoff.
+type closedLoop struct {
+	credit, passed   int
+	backoff, retryAt int64
+}
+
+// assumed reports whether batches run one at a time.
+func (c *closedLoop) assumed() bool { return c.credit > 0 }
+
+// suspect starts a trial, if one is due.
+func (c *closedLoop) suspect(now int64) {
+	if !c.assumed() && now >= c.retryAt {
+		c.credit, c.passed = trialBatches, 0
+	}
+}
+
+// observe judges a batch by its size, and by the requests that arrived while it was in flight.
+func (c *closedLoop) observe(completed, queued int, now int64) {
+	switch {
+	case !c.assumed():
+	case completed > 1 && queued <= completed/4:
+		c.credit = min(c.credit+1, trialBatches)
+		if c.passed++; c.passed >= provenBatches {
+			c.backoff = 0
+		}
+	default:
+		if c.credit--; c.credit == 0 {
+			c.retryAt = now + c.backoff
+			c.backoff = min(max(2*c.backoff, trialBackoffMin), trialBackoffMax)
+		}
+	}
+}

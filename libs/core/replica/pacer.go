@@ -1,0 +1,108 @@
+package replica
+
+import "math"
+
+const (
+	// gapPerRequest is added to the gap for each request in the last rateWindow or so:
+	// 0.25 ms at 1,000 requests per second.
+	rateWindow    = 32 * millisecond
+	gapPerRequest = rateWindow / 4096
+	// lowLoad and highLoad are those of 250 and 2,000 requests per second.
+	lowLoad  = 8 * gapPerRequest
+	highLoad = 64 * gapPerRequest
+	// gapMin is the shortest gap: timers are not precise enough for less.
+	gapMin = millisecond * 3 / 4
+	// The shortest duration of a batch is remembered for one to two windows. Under load they are long,
+	// or lasting saturation would pass for a greater distance.
+	baseWindow     = 500 * millisecond
+	busyBaseWindow = 30_000 * millisecond
+)
+
+// pacer decides when a log entry or a read round may start while earlier ones are in flight. Without
+// load that is at once. Under load, batches are a gap apart, so that requests share their cost.
+//
+// The gap grows with the request rate, and with the queueing delay: the time that recent batches took
+// beyond the shortest one. That is how a saturated CPU or disk shows, on any node of the quorum and at
+// any distance.
+type pacer struct {
+	gapMax            int64
+	last, completedAt int64 // the newest start and completion of a batch
+
+	load, loadAt int64 // the rate's part of the gap, as of a time
+	queueing     int64 // moving average
+	// base is the shortest duration since baseAt, and oldBase that in the window before.
+	base, oldBase, baseAt int64
+
+	loop      closedLoop
+	returning batchWait
+}
+
+func newPacer(t *Tuning) pacer { return pacer{gapMax: t.GatherDelay, completedAt: math.MinInt64 / 2} }
+
+// arrived counts a request.
+func (p *pacer) arrived(now int64) {
+	decayed := p.load * rateWindow / (rateWindow + now - p.loadAt)
+	p.load, p.loadAt = min(decayed+gapPerRequest, rateWindow), now
+}
+
+// gap is 0 while there is spare capacity. At a low rate, queueing counts only in part: it has
+// other causes then, and batching would not reduce it.
+func (p *pacer) gap() int64 {
+	if p.loop.assumed() {
+		return p.gapMax
+	}
+	gap := p.load + p.queueing*min(p.load, highLoad)/highLoad
+	if gap < gapMin {
+		return 0
+	}
+	return min(gap, p.gapMax)
+}
+
+// next is when a batch may start although another is in flight.
+func (p *pacer) next() int64 { return p.last + p.gap() }
+
+// due is when the queued requests may start a batch: 0 for at once.
+func (p *pacer) due(inFlight, queued int) int64 {
+	switch {
+	case inFlight > 0:
+		return p.next()
+	case queued < p.returning.want:
+		return p.returning.until
+	}
+	return 0
+}
+
+// started is called when a batch starts with n requests.
+func (p *pacer) started(n int, now int64) {
+	p.last = now
+	p.returning.end(n)
+}
+
+// completed is called with the duration of a batch.
+func (p *pacer) completed(took, now int64) {
+	switch age := now - p.baseAt; {
+	case now-p.completedAt >= baseWindow:
+		p.base, p.oldBase, p.baseAt, p.queueing = took, took, now, 0
+	case age >= busyBaseWindow, age >= baseWindow && p.load <= lowLoad:
+		p.base, p.oldBase, p.baseAt = took, p.base, now
+	}
+	p.base, p.completedAt = min(p.base, took), now
+	base := min(p.base, p.oldBase)
+	p.queueing += (min(took-base, p.gapMax) - p.queueing) / 16
+	if base >= p.gapMax/2 {
+		p.loop = closedLoop{} // a trial would cost too much, and the distance limits a loop anyway
+	} else if p.load > lowLoad && p.queueing > base/8 {
+		p.loop.suspect(now)
+	}
+}
+
+// drained is called when the last batch in flight has completed. For the rest of the gap, the next one
+// may wait for its clients: see batchWait.
+func (p *pacer) drained(completed, queued int, now, least int64) {
+	p.loop.observe(completed, queued, now)
+	most := p.gapMax / 2
+	if !p.loop.assumed() {
+		most = min(most, p.next()-now)
+	}
+	p.returning.begin(completed+queued, now, least, most)
+}
