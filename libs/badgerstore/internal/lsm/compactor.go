@@ -1,8 +1,10 @@
 package lsm
 
 import (
+	"context"
 	"errors"
 	"log/slog"
+	"runtime/trace"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -139,6 +141,7 @@ func (c *compactor) merge(level int, keep uint64) (err error) {
 
 // runJob replaces the input of a job by its output.
 func (c *compactor) runJob(job *mergeJob, keep uint64) error {
+	defer trace.StartRegion(context.Background(), "merge").End()
 	c.space.Merges.RLock()
 	defer c.space.Merges.RUnlock()
 	if keep > 0 {

@@ -1,8 +1,9 @@
 package lsm
 
 import (
+	"context"
 	"errors"
-	"slices"
+	"runtime/trace"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
@@ -13,14 +14,16 @@ import (
 
 // Flush returns when Badger has all buffered writes. It does not make them durable.
 func (s *State) Flush() error {
+	s.pending.flushes.Add(1)
+	defer s.pending.flushes.Add(-1)
 	s.pending.handing.Lock()
 	defer s.pending.handing.Unlock()
-	return s.fail(s.pending.flushLocked(s.db))
+	return s.fail(s.pending.flushLocked(s.db, noPause))
 }
 
 // flushLocked passes the buffered writes to Badger. The caller holds p.handing. After an error, the
-// writes stay readable in the buffer.
-func (p *pending) flushLocked(db *badger.DB) error {
+// writes stay readable in the buffer. It calls pause between slices of the work.
+func (p *pending) flushLocked(db *badger.DB, pause func()) error {
 	if p.failed != nil {
 		return p.failed
 	}
@@ -39,7 +42,7 @@ func (p *pending) flushLocked(db *badger.DB) error {
 	if p.failed = p.space.Require(datadir.WorkBytes + bytes); p.failed != nil {
 		return p.failed
 	}
-	if p.failed = p.ingest(db); p.failed != nil {
+	if p.failed = p.ingest(db, pause); p.failed != nil {
 		return p.failed
 	}
 	// A late write may have replaced a version. Old entries would also keep the heap fragmented.
@@ -53,7 +56,8 @@ func (p *pending) flushLocked(db *badger.DB) error {
 // ingest passes p.old to Badger. A large batch becomes a table directly, which avoids the cost of
 // the write-ahead file and the memtable. Merges drop tombstones on the assumption that no older
 // version is in a higher level, so the memtable is flushed first.
-func (p *pending) ingest(db *badger.DB) (err error) {
+func (p *pending) ingest(db *badger.DB, pause func()) (err error) {
+	defer trace.StartRegion(context.Background(), "flush").End()
 	defer p.compactor.notify()
 	// Under sustained load, a checkpoint flushes a small remainder. That becomes a table too: a new
 	// memtable would only be flushed again right away.
@@ -62,7 +66,12 @@ func (p *pending) ingest(db *badger.DB) (err error) {
 		p.loaded = true
 		p.compactor.awaitRoom(memtableSlack)
 		err = p.committer.write(func() (err error) {
-			p.room, err = p.old.load(db, p.room[:0])
+			for from := 0; from < len(p.old.list) && err == nil; from += memtableSlice {
+				if from > 0 {
+					pause()
+				}
+				p.room, err = load(db, p.old.list[from:min(from+memtableSlice, len(p.old.list))], p.room[:0])
+			}
 			return err
 		})
 		p.index.AddWrites(p.old.versions)
@@ -75,7 +84,7 @@ func (p *pending) ingest(db *badger.DB) (err error) {
 		p.loaded = false
 	}
 	p.compactor.awaitRoom(0)
-	made, err := newTable(db, p.old)
+	made, err := newTable(db, p.old, pause)
 	if err != nil {
 		return err
 	}
@@ -116,13 +125,12 @@ func (ws *writes) reset() {
 }
 
 // load writes to the memtable. It encodes keys and values in room, which it returns for reuse.
-func (ws *writes) load(db *badger.DB, room []byte) ([]byte, error) {
+func load(db *badger.DB, list []write, room []byte) ([]byte, error) {
 	batch := db.NewManagedWriteBatch()
 	defer batch.Cancel()
-	entries := make([]badger.Entry, len(ws.list))
-	room = slices.Grow(room, ws.bytes)
-	for i := range ws.list {
-		m := &ws.list[i].Mutation
+	entries := make([]badger.Entry, len(list))
+	for i := range list {
+		m := &list[i].Mutation
 		start := len(room)
 		room = append(append(room, statePrefix), m.Key...)
 		key, value := room[start:], len(room)

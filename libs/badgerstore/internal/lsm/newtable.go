@@ -14,12 +14,15 @@ import (
 )
 
 // newTable writes a level-0 table of buffered writes.
-func newTable(db *badger.DB, ws *writes) (*table.Table, error) {
+func newTable(db *badger.DB, ws *writes, pause func()) (*table.Table, error) {
 	builder := sstable.NewBuilder(db.Opts(), sstable.SpillBytes)
 	defer builder.Release()
 	return sstable.Create(db, func(to io.Writer) error {
 		var buf []byte
-		for _, i := range ws.sorted() {
+		for n, i := range ws.sorted() {
+			if (n+1)%tableSlice == 0 {
+				pause()
+			}
 			buf = addTo(builder, &ws.list[i].Mutation, buf)
 			if err := builder.Spill(to); err != nil {
 				return err

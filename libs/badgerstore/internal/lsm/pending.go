@@ -29,8 +29,9 @@ const (
 //
 // Get and Scan look here first.
 type pending struct {
-	handing sync.Mutex // held while writes are handed over
-	failed  error      // of a hand-over; there is none after it
+	handing sync.Mutex   // held while writes are handed over
+	flushes atomic.Int32 // calls of Flush in progress
+	failed  error        // of a hand-over; there is none after it
 	space   *datadir.Space
 
 	committer *committer

@@ -48,7 +48,7 @@ func TestScanOfPendingWrites(t *testing.T) {
 			}
 			scan(func() {
 				if len(p.old.list) > 0 {
-					ok(t, p.ingest(s.db))
+					ok(t, p.ingest(s.db, noPause))
 					p.old.reset()
 				}
 				ok(t, s.Flush())

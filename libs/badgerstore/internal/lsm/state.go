@@ -161,7 +161,7 @@ func (s *State) Write(muts []store.Mutation) error {
 	}
 	s.background.Go(func() {
 		defer s.pending.handing.Unlock()
-		_ = s.fail(s.pending.flushLocked(s.db)) // the next write tells of it
+		_ = s.fail(s.pending.flushLocked(s.db, noPause)) // the next write tells of it
 	})
 	return nil
 }
@@ -214,7 +214,7 @@ func (s *State) Sync() error {
 	}
 	s.syncMu.Lock()
 	defer s.syncMu.Unlock()
-	if err := s.Flush(); err != nil {
+	if err := s.flushThrottled(); err != nil {
 		return err
 	}
 	if err := s.pending.space.Require(datadir.WorkBytes); err != nil {

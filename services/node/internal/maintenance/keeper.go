@@ -2,6 +2,7 @@ package maintenance
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -51,7 +52,8 @@ func (t *Tasks) AfterCheckpoint(fn func()) {
 
 // run works until ctx ends or the disk fails.
 func (k *keeper) run(ctx context.Context) {
-	ticker := time.NewTicker(checkpointEvery)
+	// A random phase keeps members that start together from flushing together, so a quorum rarely waits for it.
+	ticker := time.NewTicker(1 + rand.N(checkpointEvery))
 	defer ticker.Stop()
 	for {
 		select {
@@ -59,6 +61,7 @@ func (k *keeper) run(ctx context.Context) {
 			return
 		case <-k.raft.CheckpointDue():
 		case <-ticker.C:
+			ticker.Reset(checkpointEvery)
 			k.compact(ctx)
 			k.recordTime(ctx)
 		}

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"runtime"
+	"runtime/trace"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -40,7 +41,9 @@ func (a *appender) run(ctx context.Context) {
 			w := member.Join(items, member.LogBytesMax)
 			began := a.clock()
 			a.began.begin(began)
+			region := trace.StartRegion(ctx, "log write")
 			err := w.Do(a.log, a)
+			region.End()
 			a.began.end()
 			if err != nil {
 				a.node.opts.Fail(err)

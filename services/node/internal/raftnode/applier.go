@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"context"
+	"runtime/trace"
 
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -48,7 +49,9 @@ func (a *applier) run(ctx context.Context) {
 				continue
 			}
 			items = items[len(tasks):]
+			region := trace.StartRegion(ctx, "apply")
 			bytes, err := member.Apply(a.node.machine.Load(), tasks, a)
+			region.End()
 			if err != nil {
 				a.node.opts.Fail(err)
 				return

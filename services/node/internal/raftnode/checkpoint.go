@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/trace"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -21,6 +22,7 @@ func (n *Node) CheckpointDue() wait.Signal { return n.applier.checkpointDue }
 // lets go of what the record makes unnecessary. It calls released before it trims the
 // history, which takes long after a compaction of many revisions. keep says how much log stays.
 func (n *Node) Checkpoint(ctx context.Context, released func(), keep func() replica.Retention) error {
+	defer trace.StartRegion(ctx, "checkpoint").End()
 	c := member.NewCheckpoint(n.State(), n.opts.Store)
 	if err := n.opts.Cluster.Persist(n.State().Roster); err != nil {
 		return err
