@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate docs fuzz sim mutants torture soak race bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-quick
+.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate docs fuzz sim mutants torture soak race bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -112,7 +112,7 @@ FLAGS  ?=
 PROFILED := put/1,put/64,put/256,compare-and-put/64,get/64,get/256,sustained-*,watch-latency/1,watch-create/10000,kubernetes,idle,idle-nodes
 RESULTS  := ../../bin/bench
 
-bench: ## beside etcd and JetStream, in 35 minutes with REPEAT=1 (make bench ROWS='put/*,get/*' REPEAT=1)
+bench: ## beside etcd and JetStream, in 47 minutes with REPEAT=1 (make bench ROWS='put/*,get/*' REPEAT=1)
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . $(if $(ROWS),--rows '$(ROWS)',--profiles $(RESULTS)/profiles --profile-rows $(PROFILED)) \
 		--repeat $(REPEAT) --json $(RESULTS)/report.json --markdown $(RESULTS)/performance.md $(FLAGS)
@@ -152,6 +152,12 @@ bench-curves: ## charts beside etcd, in docs/benchmarks/curves.md, in 12 minutes
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),curve-*)' --systems $(SYSTEMS) --keys 10000 --time 4s --quiet 2s \
 		--repeat $(REPEAT) --json $(RESULTS)/curves.json --charts ../../docs/benchmarks --markdown ../../docs/benchmarks/curves.md $(FLAGS)
+
+bench-latency: REPEAT = 1
+bench-latency: ## random arrivals at simulated distances beside etcd, in docs/benchmarks/latency.md, in 17 minutes (FLAGS='--traces DIR')
+	mkdir -p bin/bench
+	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),latency-*)' --systems $(SYSTEMS) --keys 10000 --quiet 2s \
+		--repeat $(REPEAT) --json $(RESULTS)/latency.json --charts ../../docs/benchmarks --markdown ../../docs/benchmarks/latency.md $(FLAGS)
 
 bench-quick: ## a few rows beside etcd, and their ratios beside the recorded ones
 	cd tools/bench && GOWORK=off go run . --rows put/64,put/256,get/64,range-100/64,watch-max/100 --systems kvorum,etcd \

@@ -1,6 +1,6 @@
 // Command bench compares Kvorum with etcd and NATS JetStream in one run on one
 // machine. Each system runs three servers as separate processes with durable
-// writes, and gets the same closed-loop load through its official Go client.
+// writes, and gets the same load through its official Go client.
 // The output is a table for each group of rows, with ratios, and the goals with
 // how close they are.
 //
@@ -17,7 +17,8 @@
 // The command is a module of its own because of its dependencies: etcd's server
 // (go.etcd.io/etcd/server/v3) and nats-server, which it builds and starts
 // unchanged, their clients, github.com/HdrHistogram/hdrhistogram-go for
-// latencies, and github.com/google/pprof/profile for reading CPU profiles.
+// latencies, and github.com/google/pprof/profile and golang.org/x/exp/trace for
+// reading CPU profiles and execution traces.
 //
 // # How it measures
 //
@@ -78,6 +79,15 @@
 //   - watch-create/N: the time until N watchers are in place, created one after
 //     the other on each connection, and on 100 connections at a time. Then one
 //     put must reach all of them.
+//   - latency-put, -get, -watch, each /ROUND-TRIP/PLACE/RATE: an open loop with Poisson
+//     arrivals on six connections, to all servers or to the leader. A request is timed
+//     from when it was due, and counts if that was in the measured time. watch ends when
+//     the event of a put reaches the watcher of its key, on any of the connections. The
+//     rate lone has one request at a time, and /sustained runs for ten times --time.
+//     A TCP relay in this program delays all traffic between servers, fan-outs
+//     included, by half the round trip; clients have no delay. With --traces, our nodes
+//     record execution traces, and a table shows which of their activities coincide
+//     with the slowest 1% of the requests.
 //   - scale-direct/N, scale-distinct/N, scale-shared/N: N watches of Kvorum's Go
 //     client in a new cluster. In direct and distinct, each has its own key, 100 on
 //     a connection. In shared, every connection watches the same 1,000 keys.

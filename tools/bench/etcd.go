@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,6 +28,7 @@ type etcd struct {
 	urls  []string
 	user  string // whom sessions log in as; see users.go
 	nodes int    // 0 for three
+	relay *relay
 }
 
 func (e *etcd) name() string    { return "etcd" }
@@ -41,14 +43,20 @@ func (e *etcd) start(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
+	peers, err := e.relay.front(ports[:n])
+	if err != nil {
+		return err
+	}
 	var members []string
 	for i := range n {
-		members = append(members, fmt.Sprintf("m%d=http://%s", i, ports[i]))
+		members = append(members, fmt.Sprintf("m%d=http://%s", i, peers[i]))
 	}
 	for i := range n {
 		name := fmt.Sprintf("m%d", i)
-		peer, url := "http://"+ports[i], "http://"+ports[n+i]
-		e.group.add(dir, name, e.command(dir, name, peer, url, members, "new")...)
+		peer, url := "http://"+peers[i], "http://"+ports[n+i]
+		args := e.command(dir, name, peer, url, members, "new")
+		args[slices.Index(args, "--listen-peer-urls")+1] = "http://" + ports[i]
+		e.group.add(dir, name, args...)
 		e.urls = append(e.urls, url)
 	}
 	if err := e.group.start(); err != nil {

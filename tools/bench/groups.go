@@ -146,6 +146,7 @@ func tables() (all []table) {
 	for _, t := range groups() {
 		all = append(all, table{title: t.title, grid: t.grid})
 	}
+	all = append(all, latencyTables()...)
 	for _, c := range curves {
 		all = append(all, table{c.title, c.grid, c.file()})
 	}

@@ -32,6 +32,7 @@ type kvorum struct {
 	flags    []string // more of the nodes
 	// leafPorts is where the nodes accept leaf nodes.
 	leafPorts []string
+	relay     *relay
 }
 
 func (k *kvorum) name() string    { return "kvorum" }
@@ -52,14 +53,23 @@ func (k *kvorum) start(ctx context.Context, dir string) error {
 	}
 	clients, profiles := ports[2*n:3*n], ports[5*n:]
 	k.etcd, k.leafPorts = ports[3*n:4*n], ports[4*n:5*n]
-	var nodes []process.Node
+	fronts, err := k.relay.front(ports[:2*n])
+	if err != nil {
+		return err
+	}
+	var nodes []process.Node // as the others reach them
 	for i := range n {
 		name := fmt.Sprintf("node-%d", i+1)
-		nodes = append(nodes, process.Node{Name: name, DataDir: filepath.Join(dir, name), SecretFile: secret, PeerListen: ports[i], RouteListen: ports[n+i], Listen: clients[i]})
+		nodes = append(nodes, process.Node{Name: name, DataDir: filepath.Join(dir, name), SecretFile: secret, PeerListen: fronts[i], RouteListen: fronts[n+i], Listen: clients[i]})
 	}
 	for i, node := range nodes {
 		name := node.Name
+		node.PeerListen, node.RouteListen = ports[i], ports[n+i]
 		args := slices.Concat([]string{filepath.Join(k.bin, "kvorum-node")}, node.Args(nodes, nodes), []string{"--leaf-listen", k.leafPorts[i], "--pprof-listen", profiles[i]})
+		if k.relay != nil {
+			// With a host that is not loopback, a node advertises none of its loopback listeners, which would bypass the relay.
+			args = append(args, "--advertise", "relayed.invalid")
+		}
 		if k.inside {
 			args = append(args, "--etcd-listen", k.etcd[i])
 		}

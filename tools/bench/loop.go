@@ -19,6 +19,8 @@ type bench struct {
 	keys    int           // how many keys the load writes and reads
 	objects int           // of the kubernetes row
 	value   []byte
+	relay   *relay // between the servers, if the rows need one
+	traces  string // see --traces
 	// profile is called when a measurement begins and gives what waits for it to
 	// be saved.
 	profile func(ctx context.Context, d time.Duration) (wait func())
@@ -26,7 +28,7 @@ type bench struct {
 
 func newBench(o options) *bench {
 	return &bench{
-		time: o.time, quiet: o.quiet, keys: o.keys, objects: o.objects, value: []byte(strings.Repeat("x", o.valueBytes)),
+		time: o.time, quiet: o.quiet, keys: o.keys, objects: o.objects, traces: o.traces, value: []byte(strings.Repeat("x", o.valueBytes)),
 		profile: func(context.Context, time.Duration) func() { return func() {} },
 	}
 }

@@ -14,6 +14,9 @@ import (
 type options struct {
 	rows, systems           []string
 	clients, watchers       []int
+	rates                   []int
+	roundTrips              []time.Duration
+	traces                  string
 	time                    time.Duration
 	repeat, aging           int
 	keys, loadKeys          int
@@ -42,6 +45,7 @@ var usual = []usualRows{
 	{rows: "watch-latency/1", systems: []string{"kvorum", "gateway", "gateway-inside", "etcd", "js-always"}},
 	{rows: "kubernetes", systems: []string{"gateway", "gateway-inside", "etcd"}},
 	{rows: "sustained-put/64 sustained-get/64", systems: []string{"kvorum", "stock", "gateway-inside", "etcd"}, once: true},
+	{rows: "latency-*/all/lone latency-*/all/*00 latency-*/2ms/leader/* latency-*/sustained", systems: []string{"kvorum", "etcd"}, once: true},
 	{rows: "aged-*", systems: []string{"gateway-inside", "etcd"}, once: true},
 	{rows: "idle idle-nodes lease-* sustained-put-4k/64 keys-*", systems: []string{"kvorum", "etcd"}, once: true},
 	// JetStream stops at 1000 watchers by default.
@@ -63,6 +67,9 @@ func flags(args []string) (o options, err error) {
 	f.StringSliceVar(&o.systems, "systems", systemNames, "systems to compare; stock is Kvorum with plain nats.go, gateway and gateway-inside with etcd's client")
 	f.IntSliceVar(&o.clients, "clients", []int{1, 16, 64, 256}, "clients of the closed loops")
 	f.IntSliceVar(&o.watchers, "watchers", []int{1, 100, 1000, 10_000, 100_000}, "watchers of the watch rows")
+	f.IntSliceVar(&o.rates, "rates", []int{100, 300, 1000, 3000, 10_000}, "requests per second of the latency rows")
+	f.DurationSliceVar(&o.roundTrips, "round-trips", []time.Duration{500 * time.Microsecond, 2 * time.Millisecond, 30 * time.Millisecond}, "round trips between servers in the latency rows")
+	f.StringVar(&o.traces, "traces", "", "folder for execution traces of our nodes in the latency rows; tracing slows them down")
 	f.DurationVar(&o.time, "time", 3*time.Second, "time of each measurement")
 	f.IntVar(&o.repeat, "repeat", 3, "repeats of everything, systems in turn")
 	f.DurationVar(&o.limit, "limit", 0, "begin no repeat that would not end in this time; 0: no limit")
@@ -79,7 +86,7 @@ func flags(args []string) (o options, err error) {
 	f.StringVar(&o.json, "json", "", "file for all measurements as JSON")
 	f.StringVar(&o.markdown, "markdown", "", "page to write the report into; what is written above it by hand stays")
 	f.StringVar(&o.goals, "goals", "", "with --markdown: a separate page for the goals and the CPU profiles")
-	f.StringVar(&o.charts, "charts", "", "folder for the charts of the curve rows, as curves-NAME.svg")
+	f.StringVar(&o.charts, "charts", "", "folder for the charts of the curve and latency rows, as curves-NAME.svg and latency-NAME.svg")
 	o.curves = map[string]*[]int{}
 	for _, c := range curves {
 		o.curves[c.name] = f.IntSlice("curve-"+c.name, c.values, "values of the rows curve-"+c.name)
@@ -110,6 +117,12 @@ func (o options) check() error {
 		if n >= clientsMax {
 			return fmt.Errorf("%d clients: must be fewer than %d", n, clientsMax)
 		}
+	}
+	if slices.ContainsFunc(o.rates, func(n int) bool { return n < 1 || n > 1_000_000 }) {
+		return fmt.Errorf("--rates %v: must be from 1 to 1,000,000", o.rates)
+	}
+	if slices.ContainsFunc(o.roundTrips, func(d time.Duration) bool { return d < 0 || d > 100*time.Millisecond }) {
+		return fmt.Errorf("--round-trips %v: must be from 0 to 100ms", o.roundTrips)
 	}
 	for _, c := range curves {
 		for _, n := range *o.curves[c.name] {

@@ -77,7 +77,10 @@ func (k *kvorum) roles(ctx context.Context) ([]string, error) {
 }
 
 func saveProfile(ctx context.Context, address string, d time.Duration, path string) error {
-	url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", address, int(d.Seconds()))
+	return download(ctx, fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", address, int(d.Seconds())), path)
+}
+
+func download(ctx context.Context, url, path string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return err

@@ -24,6 +24,7 @@ type result struct {
 	Load       *loaded          `json:"load,omitempty"`
 	Scale      *scaled          `json:"scale,omitempty"`
 	Command    *spent           `json:"command,omitempty"`
+	Tail       []suspect        `json:"tail,omitempty"`
 	// parts are shown as rows of their own, below this one.
 	parts []part
 }

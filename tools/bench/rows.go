@@ -16,6 +16,8 @@ type row struct {
 	needs kind
 	// fresh: it has an empty cluster of its own.
 	fresh bool
+	// relayed: it shares a cluster whose servers reach each other through a relay.
+	relayed bool
 	// nodes are how many storage nodes that cluster has, 0 for three.
 	nodes int
 	// breaks: it ends servers, and a profile of it would say nothing.
@@ -39,6 +41,7 @@ func rowsOf(o options) (rows []row) {
 	rows = append(rows, kubernetesRow())
 	rows = append(rows, holdRows()...)
 	rows = append(rows, agedRows(o.keys)...)
+	rows = append(rows, latencyRows(o.roundTrips, o.rates)...)
 	rows = append(rows, curveRows(o.curves)...)
 	rows = append(rows, backupRows()...) // after these, most keys are gone
 	return append(rows, keysRow(o.loadKeys))

@@ -39,7 +39,7 @@ func run(ctx context.Context, o options) error {
 		err = errors.Join(err, rep.save(o.json))
 	}
 	if o.charts != "" {
-		err = errors.Join(err, rep.saveCurves(o.charts))
+		err = errors.Join(err, rep.saveCurves(o.charts), rep.saveLatencyCharts(o.charts))
 	}
 	if o.markdown != "" {
 		err = errors.Join(err, rep.saveMarkdown(o.markdown, o.goals))
@@ -106,13 +106,16 @@ func measureAll(ctx context.Context, o options) (*report, error) {
 }
 
 // turns are the rows that a system runs until it is another one's turn: those that
-// share a cluster, then each of the others.
+// share a cluster, those that share a relayed one, then each of the others.
 func turns(rows []row) [][]row {
-	all := [][]row{nil}
+	all := [][]row{nil, nil}
 	for _, x := range rows {
-		if x.fresh {
+		switch {
+		case x.fresh:
 			all = append(all, []row{x})
-		} else {
+		case x.relayed:
+			all[1] = append(all[1], x)
+		default:
 			all[0] = append(all[0], x)
 		}
 	}

@@ -28,7 +28,8 @@ type runner struct {
 // all runs those of the rows that are wanted on this system.
 func (r *runner) all(ctx context.Context, rows []row) {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(x row) bool {
-		return !r.wanted(x.name, r.system.name(), r.turn) || !r.system.has(x.needs)
+		_, relays := r.system.(distant)
+		return !r.wanted(x.name, r.system.name(), r.turn) || !r.system.has(x.needs) || x.relayed && !relays
 	})
 	defer r.end()
 	for _, x := range rows {
@@ -60,8 +61,8 @@ func (r *runner) all(ctx context.Context, rows []row) {
 }
 
 // prepare has a cluster run that the row can use.
-func (r *runner) prepare(ctx context.Context, x row) error {
-	if r.running && !x.fresh {
+func (r *runner) prepare(ctx context.Context, x row) (err error) {
+	if r.running && !x.fresh && x.relayed == (r.relay != nil) {
 		return nil
 	}
 	r.end()
@@ -74,6 +75,14 @@ func (r *runner) prepare(ctx context.Context, x row) error {
 	r.running = true
 	if s, ok := r.system.(resizable); ok {
 		s.resize(x.nodes)
+	}
+	if x.relayed {
+		if r.relay, err = newRelay(); err != nil {
+			return err
+		}
+	}
+	if s, ok := r.system.(distant); ok {
+		s.through(r.relay)
 	}
 	if err := r.system.start(ctx, r.home); err != nil || x.fresh {
 		return err
@@ -92,6 +101,7 @@ func (r *runner) prepare(ctx context.Context, x row) error {
 func (r *runner) end() {
 	if r.running {
 		r.system.stop()
+		r.relay.close()
 		os.RemoveAll(r.home)
 		r.running = false
 	}

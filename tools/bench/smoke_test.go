@@ -27,7 +27,7 @@ func TestRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, rows := range map[string]string{
-		"kvorum":         "put/8,compare-and-put/8,get*/8,range-100/8,txn-4/8,lease-keepalive/64,users-*,watch-*,scale-direct/20,backup/*,keys-1000,curve-clients/8,curve-keys/500,curve-nodes/5",
+		"kvorum":         "put/8,compare-and-put/8,get*/8,range-100/8,txn-4/8,lease-keepalive/64,users-*,watch-*,scale-direct/20,backup/*,keys-1000,curve-clients/8,curve-keys/500,curve-nodes/5,latency-*/2ms/all/300",
 		"gateway":        "put/8,users-get/8,lease-keepalive/64,watch-latency/20,kubernetes",
 		"stock":          "put/8,compare-and-put/8,get*/8,sustained-get/64",
 		"gateway-inside": "put/8,get/8,aged-versions/recent,aged-deleted/lock",
@@ -40,7 +40,7 @@ func TestRows(t *testing.T) {
 
 func testRows(ctx context.Context, t *testing.T, bin, system, rows string) {
 	o, err := flags([]string{"--time", "200ms", "--quiet", "200ms", "--repeat", "1", "--keys", "500", "--load-keys", "1000", "--clients", "8", "--watchers", "20",
-		"--objects", "500", "--curve-clients", "8", "--curve-keys", "500", "--curve-nodes", "5", "--rows", rows})
+		"--objects", "500", "--curve-clients", "8", "--curve-keys", "500", "--curve-nodes", "5", "--traces", t.TempDir(), "--rows", rows})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,6 +69,9 @@ func testRows(ctx context.Context, t *testing.T, bin, system, rows string) {
 			continue
 		}
 		if r.Ops == 0 || r.CPUSeconds <= 0 || r.DriverCPU <= 0 || r.NodeAnonymous == 0 {
+			t.Errorf("%s: %+v", name, r)
+		}
+		if strings.HasPrefix(name, "latency-") && (r.P50 < 2 || r.Errors > 0) { // a quorum takes a round trip
 			t.Errorf("%s: %+v", name, r)
 		}
 		if w := r.Watch; w != nil && (w.Puts == 0 || w.Lost > 0 || w.Repeated > 0) {

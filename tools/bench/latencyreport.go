@@ -1,0 +1,151 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+var (
+	latencyTitles = map[string]string{"put": "Latency of puts", "get": "Latency of linearizable gets", "watch": "Latency from put to watcher"}
+	latencyPanels = []panel{{head: "p50 ms", of: result.p50}, {head: "p99 ms", of: p99}}
+)
+
+// latencyRow is a measured row, by the parts of its name.
+type latencyRow struct {
+	name, roundTrip, place, load string
+	millis                       float64
+	rate                         int // 0 unless the row is a point of a chart
+}
+
+// measuredLatencies are the rows of an operation, by round trip, place and rate.
+func measuredLatencies(r *report, op string) (rows []latencyRow) {
+	for _, name := range r.withRow("latency-" + op + "/") {
+		if parts := strings.SplitN(name, "/", 4); len(r.Results[name]) > 0 {
+			x := latencyRow{name: name, roundTrip: strings.Replace(parts[1], "ms", " ms", 1), place: parts[2], load: parts[3]}
+			x.millis, _ = strconv.ParseFloat(strings.TrimSuffix(parts[1], "ms"), 64)
+			x.rate, _ = strconv.Atoi(x.load)
+			rows = append(rows, x)
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b latencyRow) int {
+		return cmp.Or(cmp.Compare(a.millis, b.millis), cmp.Compare(a.place, b.place), cmp.Compare(a.rate, b.rate))
+	})
+	return rows
+}
+
+func latencyTables() (all []table) {
+	for _, op := range latencyOps {
+		all = append(all, table{latencyTitles[op], func(r *report) [][]string { return latencyGrid(r, op) }, latencyFile(op)})
+	}
+	return append(all, table{title: "What the slowest requests coincide with", grid: tailGrid})
+}
+
+func latencyFile(op string) string { return "latency-" + op + ".svg" }
+
+// latencyGrid has a line for each row, and columns for each system.
+func latencyGrid(r *report, op string) [][]string {
+	rows := measuredLatencies(r, op)
+	if rows == nil {
+		return nil
+	}
+	systems := slices.DeleteFunc(slices.Clone(systemNames), func(s string) bool {
+		return !slices.ContainsFunc(rows, func(x latencyRow) bool { return r.Results[x.name][s] != nil })
+	})
+	panels := append(slices.Clone(latencyPanels), panel{head: "CPU % of a core", of: result.cpuPercent})
+	lines := [][]string{{"round trip", "clients at", "per second"}}
+	for _, p := range panels {
+		for _, s := range systems {
+			lines[0] = append(lines[0], p.head+", "+s)
+		}
+	}
+	for _, x := range rows {
+		line := []string{x.roundTrip, x.place, x.load}
+		for _, p := range panels {
+			for _, s := range systems {
+				line = append(line, latencyCell(r.Results[x.name][s], p))
+			}
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+func latencyCell(list []result, p panel) string {
+	switch {
+	case list == nil:
+		return ""
+	case figureIn(list, errorsOf).High > 0:
+		return figureIn(list, p.of).String() + " (errors)"
+	}
+	return figureIn(list, p.of).String()
+}
+
+// latencyCharts are p50 and p99 against the rate, for each round trip and place.
+func latencyCharts(r *report, op string) (charts []chart) {
+	rows := slices.DeleteFunc(measuredLatencies(r, op), func(x latencyRow) bool { return x.rate == 0 })
+	for len(rows) > 0 {
+		first, n := rows[0], 1
+		for n < len(rows) && rows[n].roundTrip == first.roundTrip && rows[n].place == first.place {
+			n++
+		}
+		where := map[string]string{"all": "all nodes", "leader": "the leader"}[first.place]
+		for _, p := range latencyPanels {
+			c := chart{title: fmt.Sprintf("%s: %s apart, at %s", p.head, first.roundTrip, where), axis: "requests per second", show: thousands, log: true}
+			for _, s := range drawn {
+				l := line{name: s.name}
+				for _, x := range rows[:n] {
+					if list := r.Results[x.name][s.system]; list != nil && figureIn(list, p.of).Low > 0 {
+						l.points = append(l.points, point{float64(x.rate), figureIn(list, p.of)})
+					}
+				}
+				c.lines = append(c.lines, l)
+			}
+			charts = append(charts, c)
+		}
+		rows = rows[n:]
+	}
+	return charts
+}
+
+func (r *report) saveLatencyCharts(dir string) error {
+	for _, op := range latencyOps {
+		if charts := latencyCharts(r, op); charts != nil {
+			if err := os.WriteFile(filepath.Join(dir, latencyFile(op)), drawSVG(latencyTitles[op], charts), 0o644); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// latencyGoals judge the worst row of each operation.
+func latencyGoals() (all []goal) {
+	for _, op := range latencyOps {
+		worstOf := func(of func(r *report, x latencyRow) (figure, bool)) gauge {
+			return gauge{system: "kvorum", figure: func(r *report) (most float64, found bool) {
+				for _, x := range measuredLatencies(r, op) {
+					if f, ok := of(r, x); ok && x.rate > 0 {
+						most, found = max(most, f.Median), true
+					}
+				}
+				return most, found
+			}}
+		}
+		name := "random arrivals, " + op + ": "
+		for _, p := range latencyPanels {
+			all = append(all, goal{name + "worst " + strings.TrimSuffix(p.head, " ms"), "x etcd", false, 1, worstOf(func(r *report, x latencyRow) (figure, bool) {
+				return ratio(r.Results[x.name]["kvorum"], r.Results[x.name]["etcd"], p.of)
+			})})
+		}
+		all = append(all, goal{name + "worst p50 up to 1,000/s", "x a lone request", false, 1.2, worstOf(func(r *report, x latencyRow) (figure, bool) {
+			f, ok := ratio(r.Results[x.name]["kvorum"], r.Results[strings.TrimSuffix(x.name, x.load)+"lone"]["kvorum"], result.p50)
+			return f, ok && x.rate <= 1000
+		})})
+	}
+	return all
+}
