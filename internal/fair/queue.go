@@ -16,8 +16,11 @@ type Queue[T any] struct {
 // Len returns the number of items.
 func (q *Queue[T]) Len() int { return q.len }
 
+// Of returns the number of a sender's items.
+func (q *Queue[T]) Of(s Sender) int { return len(q.items[s.ID]) }
+
 // Ahead estimates how many items would be served before a sender's next one.
-func (q *Queue[T]) Ahead(s Sender) int { return min(q.len, (len(q.items[s.ID])+1)*len(q.order)) }
+func (q *Queue[T]) Ahead(s Sender) int { return min(q.len, (q.Of(s)+1)*len(q.order)) }
 
 // Push appends an item to those of its sender.
 func (q *Queue[T]) Push(s Sender, item T) {

@@ -32,6 +32,7 @@ const (
 	Quick                        // its reply is small and prompt, so clients repeat it early
 	Batched                      // clients send concurrent ones in one message
 	EmptyBody                    // an empty body is an empty request in JSON
+	Reserved                     // nodes keep capacity for it that bulk traffic cannot take
 )
 
 // Has reports whether t contains any of the given traits.

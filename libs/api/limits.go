@@ -40,6 +40,10 @@ const (
 	MaxKeepAliveIDs = 1000
 	// MaxBatchParts bounds the requests of one batch: too_large.
 	MaxBatchParts = 256
+	// MaxListElements bounds the elements in the lists of one message, and MaxRequestElements those
+	// of a whole request, before it is decoded: too_large, or too_many_ops for a transaction.
+	MaxListElements    = 32_768
+	MaxRequestElements = 262_144
 	// MaxSyncRanges bounds the ranges of one kv.sync: too_large.
 	MaxSyncRanges = 1024
 	// MaxWaitMillis bounds how long a lock, a campaign, an observer or a feed
@@ -66,6 +70,9 @@ const (
 // The window of Nats-Msg-Id: the most recent so many ids, within so many bytes,
 // are remembered.
 const (
+	// DedupMinMillis is how long an id is remembered at least, from cluster version 6 on.
+	DedupMinMillis = 15_000
+
 	DedupWindowIDs   = 262_144
 	DedupWindowBytes = 64 << 20
 	// DedupResultBytes is the largest answer kept to be given again; a larger

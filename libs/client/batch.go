@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/ops"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -45,6 +46,7 @@ type lane struct {
 
 	mu      sync.Mutex
 	waiting []*parcel
+	busy    []*parcel // of a gateway's busy clients: the answer to a batch waits for its slowest part
 }
 
 func newLane(c *Client, subject string) *lane {
@@ -99,15 +101,19 @@ func (l *lane) share(ctx context.Context, m *nats.Msg, patience time.Duration, r
 	}
 	// The caller may have the body back before it is sent, when its context ends.
 	p := &parcel{kvpb.NewBatchPart(m.Subject, m.Header, bytes.Clone(m.Data)), make(chan outcome, 1), results}
+	queue := &l.waiting
+	if call := fair.CallOf(ctx); call != nil && call.Busy {
+		queue = &l.busy
+	}
 	l.mu.Lock()
-	l.waiting = append(l.waiting, p)
-	first := len(l.waiting) == 1
+	*queue = append(*queue, p)
+	first := len(*queue) == 1
 	l.mu.Unlock()
 	if first {
 		runtime.Gosched() // those who can run now may have one as well
 		l.mu.Lock()
-		all := l.waiting
-		l.waiting = nil
+		all := *queue
+		*queue = nil
 		l.mu.Unlock()
 		if len(all) == 1 {
 			return l.alone(ctx, m, patience)

@@ -170,6 +170,12 @@ func (c *Client) attempt(ctx context.Context, r request, patience time.Duration)
 	if c.link.over() {
 		return nil, c.transportFailure(r, nats.ErrConnectionClosed)
 	}
+	if len(r.body) > largeRequestBytes && r.wait == 0 {
+		if f := c.awaitTurn(ctx); f != nil {
+			return nil, f
+		}
+		defer c.large.Release()
+	}
 	if r.wait == 0 && patience > slowAttempt {
 		defer time.AfterFunc(slowAttempt, c.link.doubt).Stop() // a server that hangs is left meanwhile
 	}

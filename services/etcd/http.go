@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
 // newHandler answers what is not gRPC. The JSON form of the API goes through
@@ -61,7 +62,10 @@ func jsonAPI(conn *grpc.ClientConn) (http.Handler, error) {
 			return nil, err
 		}
 	}
-	return mux, nil
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Body = convert.LimitJSON(r.Body)
+		mux.ServeHTTP(w, r)
+	}), nil
 }
 
 func serveVersion(w http.ResponseWriter, _ *http.Request) {

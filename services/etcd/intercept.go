@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
@@ -24,11 +25,12 @@ import (
 // its client speaks a version that can be read, and where it wants a leader there
 // is one. It also finds out who calls.
 type interceptor struct {
-	leader  leadership
-	logins  logins
-	streams streams
-	metrics *metrics
-	clients *clients.Registry
+	leader    leadership
+	logins    logins
+	streams   streams
+	metrics   *metrics
+	clients   *clients.Registry
+	admission admission
 }
 
 // options are the gRPC server's. How many streams a connection has is not
@@ -53,7 +55,10 @@ func (i *interceptor) unary(ctx context.Context, req any, info *grpc.UnaryServer
 		if proposes {
 			i.metrics.pending.Inc()
 		}
-		resp, err = i.logins.callUnary(newCall(traced(ctx)), req, info, handler)
+		call := newCall(traced(ctx))
+		resp, err = i.logins.callUnary(call, req, info, func(ctx context.Context, req any) (any, error) {
+			return i.admission.serve(ctx, call, req, handler)
+		})
 		if proposes {
 			i.metrics.proposed(err)
 		}
@@ -71,6 +76,7 @@ func (i *interceptor) stream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 		ctx, err = i.logins.streamContext(newCall(traced(ctx)))
 	}
 	if err == nil {
+		identify(ctx, fair.CallOf(ctx))
 		err = i.streams.serve(ctx, srv, i.logins.extending(ss), needsLeader, m, handler)
 	}
 	c.end(err)

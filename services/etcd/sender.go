@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/libs/client"
 )
 
 // metadataSender carries the name of the client's connection when the gateway calls itself. Its
@@ -28,6 +29,19 @@ func newCall(ctx context.Context) *fair.Call {
 		name = v[0]
 	}
 	return fair.NewCall(ctx, name)
+}
+
+// identify makes a call count for the user of its session token, if it has one. The nodes' own
+// tokens start with the user's id; a JWT stands for itself.
+func identify(ctx context.Context, call *fair.Call) {
+	token := client.TokenOf(ctx)
+	if token == "" || token == noToken {
+		return
+	}
+	if !strings.HasPrefix(token, "ey") {
+		token, _, _ = strings.Cut(token, ".")
+	}
+	call.Sender = fair.Named(token)
 }
 
 // jsonSender names the connection of a request to the JSON API.

@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/core/fanout"
@@ -16,11 +17,12 @@ import (
 
 // answer makes the answer to a request, from the state at this moment: what was
 // published before the request arrived is in it.
-func (q *requests) answer(op operation, m *nats.Msg) (nats.Header, []byte, error) {
+func (q *requests) answer(op operation, m *nats.Msg, sender fair.Sender) (nats.Header, []byte, error) {
 	req, err := parseRequest(op, m)
 	if err != nil {
 		return nil, nil, err
 	}
+	req.sender = sender
 	if err := q.awake(); err != nil {
 		return nil, nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/feed"
@@ -37,7 +38,7 @@ func (q *requests) backfill(s *fanout.Snapshot, ranges []*kvpb.SyncRange) {
 		for _, subject := range []string{feed.SubjectAny, feed.SubjectLeader} {
 			var page *kvpb.FeedResponse
 			if page, err = feed.Ask(ctx, &q.r.inner, subject, b.Request()); err == nil {
-				q.scan(func() { done, err = b.Add(page) })
+				q.scan(fair.Sender{}, func() { done, err = b.Add(page) })
 			}
 			if err == nil {
 				break

@@ -28,7 +28,7 @@ func (q *requests) confirm(s *fanout.Snapshot, req *request, m *kvpb.SyncRequest
 	}
 	q.backfill(s, without(m.Ranges, denied))
 	if m.Events {
-		q.scan(func() { answer = s.CatchUp(m.Ranges, denied, req.bytes) })
+		q.scan(req.sender, func() { answer = s.CatchUp(m.Ranges, denied, req.bytes) })
 		return answer, nil
 	}
 	answer = s.Confirm(m.Ranges)

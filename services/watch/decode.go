@@ -8,6 +8,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/elements"
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -18,7 +20,8 @@ import (
 
 // request is one request, its options checked.
 type request struct {
-	body []byte
+	body   []byte
+	sender fair.Sender
 	// principal and token are who asks: see permits.
 	principal, token string
 	permitted        bool   // to read what it asks for
@@ -64,6 +67,9 @@ type ranged interface {
 func (req *request) decode(m ranged) (fanout.Range, error) {
 	var r fanout.Range
 	if req.protobuf {
+		if err := elements.Check(req.body, m); err != nil {
+			return r, err
+		}
 		if err := proto.Unmarshal(req.body, m); err != nil {
 			return r, api.Errorf(api.KindBadRequest, "the body is not a valid %s: %v", m.ProtoReflect().Descriptor().Name(), err)
 		}

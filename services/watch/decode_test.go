@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/fanout"
@@ -101,15 +102,17 @@ func refusal(t *testing.T, nc *nats.Conn, contentType string) *api.Error {
 	return api.ParseError(answer.Header, answer.Data)
 }
 
+// A sender that has used its share is refused, and another is answered.
 func TestOverloaded(t *testing.T) {
 	q, nc := holder(t)
-	for range RequestsMax {
-		q.slots <- struct{}{}
-	}
+	refusal(t, nc, api.ContentJSON) // its first request counts among those of all new connections
+	own := fair.Named(fair.Inbox(nc.NewRespInbox()))
+	q.pending.Add(own, pendingBytes)
 	if e := refusal(t, nc, api.ContentJSON); e == nil || e.Kind != api.KindOverloaded {
 		t.Errorf("answers %v", e)
 	}
-	<-q.slots
+	q.pending.Add(own, -pendingBytes)
+	q.pending.Add(fair.Named("other"), pendingBytes)
 	if e := refusal(t, nc, api.ContentJSON); e != nil {
 		t.Errorf("answers %v", e)
 	}

@@ -12,9 +12,18 @@ import (
 	"github.com/kvorum/kvorum/libs/feed"
 )
 
+// decode decodes a request. A large one counts as a scan, which also bounds the memory of those that are refused.
+func (q *requests) decode(req *request, m ranged) (keys fanout.Range, err error) {
+	if len(req.body) <= pendingBytes/pendingRequests {
+		return req.decode(m)
+	}
+	q.scan(req.sender, func() { keys, err = req.decode(m) })
+	return keys, err
+}
+
 // readable is decode for a range that the sender may read.
 func (q *requests) readable(req *request, m ranged) (fanout.Range, error) {
-	keys, err := req.decode(m)
+	keys, err := q.decode(req, m)
 	if err == nil && !req.permitted {
 		err = q.r.permits.read(q.ctx, req.principal, req.token, keys)
 		req.permitted = err == nil
@@ -31,7 +40,7 @@ func (q *requests) history(s *fanout.Snapshot, req *request) (proto.Message, err
 	}
 	var answer *kvpb.HistoryResponse
 	var question *fanout.StoreQuestion
-	q.scan(func() { answer, question, err = s.History(m, keys, req.bytes) })
+	q.scan(req.sender, func() { answer, question, err = s.History(m, keys, req.bytes) })
 	if err != nil || question == nil {
 		return answer, err
 	}
@@ -52,7 +61,7 @@ func (q *requests) history(s *fanout.Snapshot, req *request) (proto.Message, err
 
 func (q *requests) sync(s *fanout.Snapshot, req *request) (proto.Message, error) {
 	m := new(kvpb.SyncRequest)
-	keys, err := req.decode(m)
+	keys, err := q.decode(req, m)
 	switch {
 	case err != nil:
 		return nil, err
@@ -67,6 +76,6 @@ func (q *requests) sync(s *fanout.Snapshot, req *request) (proto.Message, error)
 		return nil, err
 	}
 	var answer *kvpb.SyncResponse
-	q.scan(func() { answer = s.Sync(keys) })
+	q.scan(req.sender, func() { answer = s.Sync(keys) })
 	return answer, nil
 }

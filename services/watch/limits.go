@@ -17,9 +17,9 @@ const (
 	standbyPause = 100 * time.Millisecond
 
 	// RequestsMax bounds the requests that are answered at the same time. Further ones
-	// wait, and are refused as overloaded once none has been admitted for admitWait.
+	// wait, and are refused as overloaded after admitWait.
 	RequestsMax = 256
-	admitWait   = 100 * time.Millisecond
+	admitWait   = 2 * time.Second
 	// backfillPause is how long no backfill is tried after one has failed.
 	backfillPause = 2 * time.Second
 	// permitsBytes bounds the answers of nodes that permits remembers; past it, it begins anew.
@@ -32,7 +32,7 @@ const (
 	slotPerRange   = 20 * time.Microsecond
 	pauseMax       = time.Minute
 	// pendingRequests and pendingBytes bound what nats.go holds for a
-	// subscription before requests are lost.
+	// subscription before requests are lost, and again a lone sender's unanswered requests.
 	pendingRequests = 4096
 	pendingBytes    = 16 << 20
 	// answerBytesMax leaves room for headers in a message of the bus.

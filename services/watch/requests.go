@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/fanout"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -103,28 +104,32 @@ func (q *requests) close() {
 
 // wait waits until the requests that were taken are answered.
 func (q *requests) wait(limit time.Duration) {
-	timeout := time.After(limit)
-	for range RequestsMax {
-		select {
-		case q.slots <- struct{}{}:
-		case <-timeout:
-			return
-		}
-	}
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	wait.Until(ctx, func() bool { return q.pending.Used() == 0 })
 }
+
+var errOverloaded = api.Errorf(api.KindOverloaded, "the fan-out is serving too many requests, or this user or connection has used its share: try again later")
 
 // take answers a request in a goroutine of its own.
 func (q *requests) take(op operation, endpoint string, m *nats.Msg) {
-	began := time.Now()
-	if !q.admit(m.Sub) {
-		err := api.Errorf(api.KindOverloaded, "the fan-out is already serving %d requests: try again later", RequestsMax)
-		q.respond(m, nats.Header(err.Header()), err.Body())
-		q.observe(op, endpoint, time.Since(began), err)
+	began, sender, size := time.Now(), senderOf(m), int64(max(len(m.Data), pendingBytes/pendingRequests))
+	refuse := func() {
+		q.respond(m, nats.Header(errOverloaded.Header()), errOverloaded.Body())
+		q.observe(op, endpoint, time.Since(began), errOverloaded)
+	}
+	if _, ok := q.pending.Take(sender, size); !ok {
+		refuse()
 		return
 	}
 	go func() {
-		defer func() { <-q.slots }()
-		header, body, err := q.answer(op, m)
+		defer q.pending.Add(sender, -size)
+		if !q.await(q.ctx, sender) {
+			refuse()
+			return
+		}
+		defer q.slots.Release()
+		header, body, err := q.answer(op, m, sender)
 		if err == errElsewhere {
 			return
 		}

@@ -59,6 +59,7 @@ var layers = []layer{
 	{"internal/changeset", []string{"libs/api", "libs/client"}, nil},
 	{"internal/process", nil, nil},
 	{"internal/must", []string{"internal/must", "libs/client"}, []string{natsClient, natsServer}},
+	{"internal/elements", []string{"libs/api"}, []string{protobuf}},
 	{"internal/fair", []string{"libs/api"}, nil},
 	{"internal/keyspace", nil, nil},
 	{"internal/keypattern", nil, nil},
@@ -125,7 +126,7 @@ func checkLayers(t *tree, report func(string, string, ...any)) {
 			switch {
 			case ours && withinAny(dir, inputPackages) && !withinAny(f.path, []string{"libs/api", "libs/client", "libs/core"}):
 			case ours && withinAny(dir, []string{"internal/fair", "internal/usage", "internal/wait", "internal/process"}) && !withinAny(f.path, deterministic):
-			case ours && withinAny(dir, []string{"internal/deleterun", "internal/keypattern", "internal/keyspace", "internal/position"}) && !within(f.path, "libs/check"):
+			case ours && withinAny(dir, []string{"internal/deleterun", "internal/elements", "internal/keypattern", "internal/keyspace", "internal/position"}) && !within(f.path, "libs/check"):
 			case ours && !withinAny(dir, layers[i].internal):
 				report(f.path, "%s must not import %s", layers[i].dir, dir)
 			case !ours && strings.Contains(p, ".") && !withinAny(p, layers[i].external):

@@ -11,7 +11,7 @@
 // rounded silently. Reading an answer is as strict, except that unknown fields
 // are skipped, so that a client understands newer servers.
 //
-// Only the form is checked. What a revision, key or limit may be is for the
+// Only the form and the length of a request's lists are checked. What a revision, key or limit may be is for the
 // server to say, whatever form the request had.
 package kvjson
 
@@ -20,6 +20,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/elements"
 	"github.com/kvorum/kvorum/internal/ops"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -38,6 +39,10 @@ func Unmarshal(data []byte, m proto.Message) error {
 	r.lenient = !strings.HasSuffix(string(m.ProtoReflect().Descriptor().Name()), "Request")
 	if !r.object(m) || isPart(m) {
 		return noForm(m)
+	}
+	if r.tooMany {
+		_ = r.finish()
+		return elements.TooMany(m)
 	}
 	return r.finish()
 }

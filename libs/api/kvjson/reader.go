@@ -22,6 +22,8 @@ type reader struct {
 	data    []byte
 	pos     int
 	depth   int
+	items   int  // of all arrays so far
+	tooMany bool // err is about their number
 	in      object
 	seen    []string // names of the known fields so far, of all objects around pos
 	lenient bool     // unknown fields are skipped
@@ -139,6 +141,11 @@ func (r *reader) given(name string) bool { return slices.Contains(r.seen[r.in.se
 func (r *reader) array(item func()) {
 	r.enter('[')
 	for i := 0; r.more(i == 0, ']'); i++ {
+		if r.items++; !r.lenient && (i == api.MaxListElements || r.items > api.MaxRequestElements) {
+			r.fail("too many elements")
+			r.tooMany = true
+			return
+		}
 		if item(); r.err != nil {
 			r.path = "[" + strconv.Itoa(i) + "]" + r.path
 		}

@@ -213,8 +213,10 @@ type Tick struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ElapsedMillis int64                  `protobuf:"varint,1,opt,name=elapsed_millis,json=elapsedMillis,proto3" json:"elapsed_millis,omitempty"` // the state keeps the greatest
 	Renewed       []int64                `protobuf:"varint,2,rep,packed,name=renewed,proto3" json:"renewed,omitempty"`                           // leases whose time to live starts again
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// From cluster version 6 on: the message ids with lower numbers are old enough to be evicted.
+	ForgetIdsBefore uint64 `protobuf:"varint,50,opt,name=forget_ids_before,json=forgetIdsBefore,proto3" json:"forget_ids_before,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Tick) Reset() {
@@ -259,6 +261,13 @@ func (x *Tick) GetRenewed() []int64 {
 		return x.Renewed
 	}
 	return nil
+}
+
+func (x *Tick) GetForgetIdsBefore() uint64 {
+	if x != nil {
+		return x.ForgetIdsBefore
+	}
+	return 0
 }
 
 // QuotaStep is proposed by a leader while a quota has existing keys left to count.
@@ -1395,10 +1404,11 @@ const file_libs_core_command_command_proto_rawDesc = "" +
 	"\x05Sweep\x12\x1b\n" +
 	"\tlow_space\x18\x01 \x01(\bR\blowSpace\x12\x1d\n" +
 	"\n" +
-	"copy_bytes\x18\x02 \x01(\x03R\tcopyBytes\"G\n" +
+	"copy_bytes\x18\x02 \x01(\x03R\tcopyBytes\"s\n" +
 	"\x04Tick\x12%\n" +
 	"\x0eelapsed_millis\x18\x01 \x01(\x03R\relapsedMillis\x12\x18\n" +
-	"\arenewed\x18\x02 \x03(\x03R\arenewed\"@\n" +
+	"\arenewed\x18\x02 \x03(\x03R\arenewed\x12*\n" +
+	"\x11forget_ids_before\x182 \x01(\x04R\x0fforgetIdsBefore\"@\n" +
 	"\tQuotaStep\x123\n" +
 	"\x06bucket\x18\x01 \x01(\v2\x1b.kvorum.v1.BucketSetRequestR\x06bucket\"\xe2\x01\n" +
 	"\x06Member\x12\x0e\n" +

@@ -33,6 +33,9 @@ type Request struct {
 	until int64 // it is held so long
 }
 
+// limit returns a bound as it applies to the request: half as much again for each priority above bulk.
+func (r *Request) limit(bulk int) int { return bulk + bulk/2*int(r.Priority) }
+
 // Pass is a request on its way to the leader.
 type Pass struct {
 	Request
@@ -109,7 +112,7 @@ func (m *Member) hold(r Request) {
 	switch {
 	case h.elsewhere(m.role):
 		m.pass(r)
-	case len(h.held) >= heldMax || h.bytes+r.Bytes > heldBytesMax:
+	case len(h.held) >= r.limit(heldMax) || h.bytes+r.Bytes > r.limit(heldBytesMax):
 		m.refused(r.Tag, api.Errorf(api.KindOverloaded, "too many requests are waiting for a leader: try again later"))
 	default:
 		r.until = min(r.Deadline, m.now+holdFor)
@@ -153,7 +156,7 @@ func (m *Member) pass(r Request) {
 	}
 	p := Pass{Request: r, To: m.role.Leader, Waits: r.Deadline-m.now > shortWait}
 	count, most := m.holder.slots(p)
-	if *count >= most {
+	if *count >= r.limit(most) {
 		m.refused(r.Tag, api.Errorf(api.KindOverloaded, "too many requests were forwarded to the leader: try again later"))
 		return
 	}

@@ -47,7 +47,7 @@ func (m *Member) proposeTick(t *command.Tick, deadline int64, tag any) {
 	if err != nil {
 		panic("member: encode a tick: " + err.Error()) // it has no text fields
 	}
-	m.Replica.Propose(replica.Proposal{Command: data, Deadline: deadline, Tag: tag})
+	m.Replica.Propose(replica.Proposal{Command: data, Deadline: deadline, Priority: replica.Urgent, Tag: tag})
 }
 
 // tick ends a step: it records the elapsed time if that is due. While ticks pause, as they also do when

@@ -158,6 +158,10 @@ func (b *batch) command(c *command.Command, res *Result) error {
 			}
 			return nil
 		}
+		if b.idsFull() {
+			b.fail(res, errIDsFull)
+			return nil
+		}
 	}
 	err := b.permit(c)
 	if err == nil {

@@ -67,8 +67,8 @@ func fromSame(before, now string, users bool) bool {
 // openDedup reads the window from a view of the state that m describes.
 func openDedup(view store.View, m *meta, l limits) (*dedup, error) {
 	d := &dedup{limits: l, seed: maphash.MakeSeed(), tail: m.dedupTail, head: m.dedupTail, fresh: map[uint64][]byte{}}
-	if n := m.dedupHead - m.dedupTail; n > uint64(l.dedupIDs) {
-		return nil, fmt.Errorf("%w: meta record with %d remembered ids, more than %d", store.ErrCorrupt, n, l.dedupIDs)
+	if n := m.dedupHead - m.dedupTail; n > uint64(l.idsMax()) {
+		return nil, fmt.Errorf("%w: meta record with %d remembered ids, more than %d", store.ErrCorrupt, n, l.idsMax())
 	} else if n == 0 {
 		return d, nil
 	}
@@ -117,16 +117,21 @@ func (d *dedup) load(recordKey, b []byte) error {
 
 func (d *dedup) add(hash uint64, size, place uint32) {
 	if d.len() == len(d.ring) {
-		was := *d
-		d.ring = make([]dedupEntry, min(max(64, 2*len(d.ring)), d.limits.dedupIDs))
-		for d.head = d.tail; d.head < was.head; {
-			e := was.at(d.head)
-			d.link(e.hash, e.size, uint32(e.place))
-			d.at(d.head - 1).values = e.values
-		}
+		d.resize(min(max(64, 2*len(d.ring)), d.limits.idsMax()))
 	}
 	d.link(hash, size, place)
 	d.bytes += int(size)
+}
+
+// resize moves the ids into a ring of n entries.
+func (d *dedup) resize(n int) {
+	was := *d
+	d.ring = make([]dedupEntry, n)
+	for d.head = d.tail; d.head < was.head; {
+		e := was.at(d.head)
+		d.link(e.hash, e.size, uint32(e.place))
+		d.at(d.head - 1).values = e.values
+	}
 }
 
 func (d *dedup) link(hash uint64, size, place uint32) {
@@ -226,13 +231,14 @@ func (b *batch) remember(hash uint64, c *command.Command, res *Result) error {
 	if o.count == 0 {
 		o.first = s.number
 	}
-	if d.len() == d.limits.dedupIDs {
+	evicts := !d.limits.retainsIDs(b.roster)
+	if evicts && d.len() == d.limits.dedupIDs {
 		b.evict()
 	}
 	d.add(hash, uint32(s.counted()), uint32(o.count))
 	d.at(s.number).values = s.mayHaveValues()
 	o.data, o.count, o.ts = appendSlot(o.data, &s), o.count+1, b.src.ts
-	for d.bytes > d.limits.dedupBytes && d.len() > 1 {
+	for evicts && d.bytes > d.limits.dedupBytes && d.len() > 1 {
 		b.evict()
 	}
 	b.meta.dedupTail, b.meta.dedupHead = d.tail, d.head

@@ -21,6 +21,7 @@ import (
 //	'T' | ttl 8 | as 'P'                           the put of a key with a time to live
 //	'O' | as 'P' or 'T'                            the put of a key that was created through a bucket
 //	'E', 'N'                                       see elapsed.go
+//	'F'                                            see dedupretention.go
 //	'B', 'H', 'U'                                  see packages buckets, retention and journal
 //	'D' | length 4 | key
 //	'X' | length 4 | key                           its time had run out

@@ -69,6 +69,7 @@ const (
 type limits struct {
 	dedupIDs      int // remembered ids, at least 2
 	dedupBytes    int // slot.counted of all of them together
+	dedupGrowth   int // factor by which recent ids may exceed both; 0: they are evicted at any cluster version
 	dedupResult   int // largest remembered answer
 	deleteKeys    int // keys deleted by one command below cluster version 6
 	large         largeLimits
@@ -99,6 +100,7 @@ type largeLimits struct{ keys, keyBytes, entryChanges, partChanges int }
 var defaultLimits = limits{
 	dedupIDs:      api.DedupWindowIDs,
 	dedupBytes:    api.DedupWindowBytes,
+	dedupGrowth:   dedupGrowth,
 	dedupResult:   api.DedupResultBytes,
 	deleteKeys:    api.MaxDeleteKeys,
 	large:         largeLimits{api.MaxLargeDeleteKeys, api.MaxLargeDeleteBytes, entryChangesMax, partChanges},

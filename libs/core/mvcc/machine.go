@@ -274,7 +274,7 @@ func (m *Machine) publish() {
 		Time: m.meta.time, TimedSince: m.meta.timedSince, ElapsedMillis: m.elapsed, Renewals: m.renewals,
 		DiscardTS: discard, compactedTS: m.meta.compactedTS, rules: rules, buckets: m.features.buckets.Set(),
 		Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.show(), queues: m.queues.show(),
-		Unlisted: m.unlisted, journaled: m.features.journal.Last, quotas: m.features.quotas.List(), owned: m.owners.publish(),
+		Unlisted: m.unlisted, journaled: m.features.journal.Last, quotas: m.features.quotas.List(), owned: m.owners.publish(), ids: m.dedup.window(),
 	})
 }
 

@@ -55,6 +55,7 @@ type Published struct {
 
 	journaled uint64           // entries of the journal so far
 	owned     map[uint64]int64 // leases by the id of their owner
+	ids       idWindow
 
 	rules       *retained.Rules
 	buckets     buckets.Set

@@ -12,12 +12,25 @@ type Proposal struct {
 	Deadline int64  // past it the proposal is given up
 	// Sender is who waits for it, as far as that is known: senders share what
 	// there is.
-	Sender string
+	Sender   string
+	Priority Priority
 	// Client: a client waits for it, so that it may wait for a leader, or be passed
 	// on to one. Passed: another node has passed it on. Both are for the owner.
 	Client, Passed bool
 	Tag            any // the owner's, handed back untouched
 }
+
+// Priority is a request's class of service.
+type Priority uint8
+
+const (
+	// Bulk is a request of a sender that has many in progress.
+	Bulk Priority = iota
+	// Light is one of a sender that has few. Queues that refuse bulk requests still have room for it.
+	Light
+	// Urgent precedes all others, including its sender's. The owner must bound how many there are.
+	Urgent
+)
 
 // Read is a request for a linearizable read.
 type Read struct {

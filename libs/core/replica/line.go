@@ -7,11 +7,11 @@ import (
 
 // line queues the proposals that wait for an entry, fairly among senders by bytes. The write of an idle sender
 // precedes all but the first of a busy one, and a full queue refuses the busy sender's. Each sender's writes
-// stay in order.
+// stay in order, except that urgent ones precede all others. This is weighted fair queueing: turn is the virtual time.
 type line struct {
 	waiting []queued // by turn
 	bytes   int
-	turn    int64            // of the last one that left
+	turn    int64            // what a sender that always waits has been served
 	newest  map[string]int64 // the turns of the senders' newest that wait
 }
 
@@ -26,13 +26,16 @@ func newLine() line { return line{newest: map[string]int64{}} }
 func (p *Proposal) cost() int64 { return int64(len(p.Command) + proposalBytes) }
 
 func (l *line) add(p Proposal) {
-	turn := max(l.newest[p.Sender], l.turn) + p.cost()
+	var turn int64
+	if p.Priority != Urgent {
+		turn = max(l.newest[p.Sender], l.turn) + p.cost()
+		l.newest[p.Sender] = turn
+	}
 	at := len(l.waiting)
 	if at > 0 && l.waiting[at-1].turn > turn {
 		at = sort.Search(at, func(i int) bool { return l.waiting[i].turn > turn })
 	}
 	l.waiting = slices.Insert(l.waiting, at, queued{p, turn})
-	l.newest[p.Sender] = turn
 	l.bytes += len(p.Command)
 }
 
@@ -40,7 +43,9 @@ func (l *line) add(p Proposal) {
 func (l *line) drop() Proposal {
 	last := l.waiting[len(l.waiting)-1]
 	l.waiting = l.waiting[:len(l.waiting)-1]
-	l.newest[last.Sender] = last.turn - last.cost()
+	if last.Priority != Urgent {
+		l.newest[last.Sender] = last.turn - last.cost()
+	}
 	l.bytes -= len(last.Command)
 	return last.Proposal
 }
@@ -49,8 +54,13 @@ func (l *line) drop() Proposal {
 func (l *line) take(n int) []Proposal {
 	first := make([]Proposal, n)
 	for i, w := range l.waiting[:n] {
-		first[i], l.turn = w.Proposal, w.turn
+		first[i] = w.Proposal
 		l.bytes -= len(w.Command)
+		if w.Priority == Urgent {
+			continue
+		}
+		// Advancing to w.turn would put a small write behind the large ones of all other senders.
+		l.turn = min(w.turn, max(l.turn+w.cost()/int64(max(len(l.newest), 1)), w.turn-w.cost()))
 		if l.newest[w.Sender] <= w.turn {
 			delete(l.newest, w.Sender)
 		}

@@ -1,6 +1,10 @@
 package hub
 
-import "context"
+import (
+	"context"
+
+	"github.com/kvorum/kvorum/internal/fair"
+)
 
 // Users is the newest revision of the store's users that the hub has heard of, 0 while
 // everybody may read everything.
@@ -36,13 +40,11 @@ func (w *watch) authorize(ctx context.Context, users uint64) Message {
 		return Message{}
 	}
 	h := w.stream.hub
-	select {
-	case h.reads <- struct{}{}:
-	case <-ctx.Done():
+	if !h.reads.Acquire(ctx, fair.SenderOf(ctx)) {
 		return Message{}
 	}
 	refusal, err := w.stream.May(ctx, w.key, w.end)
-	<-h.reads
+	h.reads.Release()
 	if err != nil {
 		w.wait(ctx)
 		return Message{}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -37,9 +38,9 @@ type Hub struct {
 
 	source Source
 	log    *slog.Logger
-	needed chan struct{} // holds one when the first stream comes
-	reads  chan struct{} // one for each question that is under way
-	share  atomic.Int64  // of each stream in queuesBytes
+	needed chan struct{}   // holds one when the first stream comes
+	reads  *fair.Semaphore // one for each question that is under way
+	share  atomic.Int64    // of each stream in queuesBytes
 	large  large
 
 	generation atomic.Uint64 // written with mu held
@@ -67,7 +68,7 @@ var errUnused = errors.New("nobody watches")
 
 // New makes a hub; Run has to be called for it to do anything.
 func New(source Source, log *slog.Logger) *Hub {
-	return &Hub{source: source, log: log, needed: make(chan struct{}, 1), reads: make(chan struct{}, readsMax),
+	return &Hub{source: source, log: log, needed: make(chan struct{}, 1), reads: fair.NewSemaphore(readsMax),
 		index: newIndex(), begun: make(chan struct{}), asking: make(map[*Stream]struct{}),
 		open: make(map[*Stream]struct{}), unfollow: func(error) {}, large: newLarge()}
 }

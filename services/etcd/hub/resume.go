@@ -3,6 +3,7 @@ package hub
 import (
 	"context"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -41,11 +42,9 @@ func (w *watch) resumable(ctx context.Context, compacted int64) (bool, error) {
 	if !ok || w.next >= compacted {
 		return false, nil
 	}
-	select {
-	case h.reads <- struct{}{}:
-	case <-ctx.Done():
+	if !h.reads.Acquire(ctx, fair.SenderOf(ctx)) {
 		return false, ctx.Err()
 	}
-	defer func() { <-h.reads }()
+	defer h.reads.Release()
 	return source.Resumable(ctx, w.key, w.end, w.next, compacted)
 }

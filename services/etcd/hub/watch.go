@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/position"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
@@ -212,12 +213,10 @@ func forget(events []*kvpb.Event, compacted int64) []*kvpb.Event {
 // page reads the events that the watch wants after a position, for a client that needs the revision next.
 func (w *watch) page(ctx context.Context, after api.Position, next int64) (*kvpb.FeedResponse, error) {
 	h := w.stream.hub
-	select {
-	case h.reads <- struct{}{}:
-	case <-ctx.Done():
+	if !h.reads.Acquire(ctx, fair.SenderOf(ctx)) {
 		return nil, ctx.Err()
 	}
-	defer func() { <-h.reads }()
+	defer h.reads.Release()
 	page, err := h.source.Page(ctx, &kvpb.FeedRequest{
 		After: position.Wire(after),
 		Key:   []byte(w.key), RangeEnd: []byte(w.end), PrevKv: w.prev, MaxBytes: int64(h.page()), WaitMillis: readWaitMillis,

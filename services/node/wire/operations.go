@@ -20,6 +20,8 @@ type Operation struct {
 	// Waits: it may take as long as the client wants to wait, so no others are to
 	// wait for it in a batch.
 	Waits bool
+	// Reserved: it has capacity that bulk traffic cannot take.
+	Reserved bool
 	// read reads a message: it sets the request's Ask and form.
 	read reader
 }
@@ -48,7 +50,7 @@ func newOperation(op ops.Op) *Operation {
 	if op.Has(ops.Separate) { // a node subscribes to its own name below the subject
 		subjects = subjects[:1]
 	}
-	return &Operation{Name: op.Name, Subjects: subjects, Leader: op.Has(ops.Leader), Waits: op.Has(ops.Waits), read: read}
+	return &Operation{Name: op.Name, Subjects: subjects, Leader: op.Has(ops.Leader), Waits: op.Has(ops.Waits), Reserved: op.Has(ops.Reserved), read: read}
 }
 
 // Operations with subscriptions of their own, which Operations and Find leave out.

@@ -5,6 +5,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/kvorum/kvorum/internal/elements"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -145,6 +146,9 @@ func readList(r *Request, m *nats.Msg) (headers, error) {
 func (f form) unmarshal(body []byte, m proto.Message) error {
 	if f == formJSON {
 		return kvjson.Unmarshal(body, m)
+	}
+	if err := elements.Check(body, m); err != nil {
+		return err
 	}
 	if err := kvpb.Unmarshal(body, m); err != nil {
 		return api.Errorf(api.KindBadRequest, "the body is not a valid %s: %v", m.ProtoReflect().Descriptor().Name(), err)

@@ -15,14 +15,17 @@ const (
 	// leadsMax bounds the requests that wait for the leader to take them.
 	leadsMax = 16_384
 
-	// readersCount is how many reads are served side by side, expensiveReaders how many
-	// among them look at many keys. readersQueueMax batches of readBatchMax reads may
-	// wait to begin, and expensiveQueueMax expensive ones to go on.
-	readersCount      = 12
-	expensiveReaders  = 4
-	readersQueueMax   = 4096
-	readBatchMax      = 16
-	expensiveQueueMax = 1024
+	// The workers that serve reads: of each priority, and of reads that look at many keys.
+	bulkReaders      = 8
+	lightReaders     = 8
+	urgentReaders    = 2
+	expensiveReaders = 4
+	readersCount     = bulkReaders + lightReaders + urgentReaders + expensiveReaders
+	// readersQueueMax batches of readBatchMax reads of each priority may wait to begin, and
+	// expensiveQueueShare expensive reads of a lone sender to go on.
+	readersQueueMax     = 4096
+	readBatchMax        = 16
+	expensiveQueueShare = 1024
 
 	// leaderPoll is how often a received snapshot looks for the end of an election.
 	leaderPoll = 50 * time.Millisecond

@@ -38,13 +38,18 @@ func (n *Node) OnLeader(p replica.Proposal, bytes int, fn func(*member.Member, m
 	r := member.Request{Proposal: p, Bytes: bytes, Lead: func(r member.Request) { fn(n.consensus.member, r) }}
 	full := false
 	n.box.put(func(in *inputs) {
-		if full = len(in.Leads) >= leadsMax; !full {
+		if full = p.Priority != replica.Urgent && len(in.Leads) >= leadsMax; !full {
 			in.Leads = append(in.Leads, r)
 		}
 	})
 	if full {
 		p.Tag.(Proposer).Fail(api.Errorf(api.KindOverloaded, "too many pending requests on this node: try again later"))
 	}
+}
+
+// Recall calls done on the applier with the result that the state has for a command's message id.
+func (n *Node) Recall(c *command.Command, done func(res mvcc.Result, found bool, err error)) {
+	n.applier.put(member.ApplyItem{Call: func() { done(n.machine.Load().Recall(c)) }})
 }
 
 // Do runs fn on the consensus goroutine, without waiting for it.

@@ -21,6 +21,7 @@ type Reader interface {
 // expensive, it is run again by the workers for expensive reads.
 type BudgetedReader interface {
 	Reader
+	Scheduled
 	Spend(bytes int) error // an mvcc.Budget
 	Expensive() bool
 	Left() time.Duration // until its client stops waiting

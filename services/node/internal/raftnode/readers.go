@@ -2,7 +2,6 @@ package raftnode
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,13 +14,14 @@ import (
 
 // readers serve reads from published states, several at a time. Expensive ones, which
 // look at many keys, have workers of their own, so that no other waits for them.
-// Which they are shows only when they have begun.
+// Which they are shows only when they have begun. So have those of each priority.
 type readers struct {
-	cheap, expensive chan readBatch
-	lanes            chan chan readBatch // one for each worker
-	current          func() *mvcc.Published
-	clock            func() int64
-	pace             atomic.Int64 // nanoseconds that expensive reads take of late
+	cheap     [replica.Urgent + 1]chan readBatch // by priority
+	expensive *scans
+	lanes     chan chan readBatch // one for each worker of cheap reads
+	current   func() *mvcc.Published
+	clock     func() int64
+	pace      atomic.Int64 // nanoseconds that expensive reads take of late
 
 	mu      sync.Mutex
 	waiting member.Waiting // until the applier has come so far
@@ -30,23 +30,28 @@ type readers struct {
 type readBatch []Reader
 
 func newReaders(current func() *mvcc.Published, clock func() int64) *readers {
-	r := &readers{
-		cheap: make(chan readBatch, readersQueueMax), expensive: make(chan readBatch, expensiveQueueMax),
-		lanes: make(chan chan readBatch, readersCount), current: current, clock: clock,
-	}
-	for n := range readersCount {
-		if n < expensiveReaders {
-			r.lanes <- r.expensive
-		} else {
-			r.lanes <- r.cheap
+	r := &readers{expensive: newScans(), lanes: make(chan chan readBatch, readersCount), current: current, clock: clock}
+	for priority, workers := range [...]int{replica.Bulk: bulkReaders, replica.Light: lightReaders, replica.Urgent: urgentReaders} {
+		r.cheap[priority] = make(chan readBatch, readersQueueMax)
+		for range workers {
+			r.lanes <- r.cheap[priority]
 		}
 	}
+	close(r.lanes)
 	return r
 }
 
 // run is one worker. It serves until ctx ends.
 func (r *readers) run(ctx context.Context) {
-	lane := <-r.lanes
+	lane, cheap := <-r.lanes
+	for !cheap {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.expensive.ready:
+			r.read(r.expensive.pop(), r.current())
+		}
+	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -132,23 +137,30 @@ var errReadsWait = api.Errorf(api.KindOverloaded, "too many pending reads on thi
 
 // serve gives reads to the workers in batches.
 func (r *readers) serve(reads []replica.Read) {
-	for some := range slices.Chunk(reads, readBatchMax) {
-		batch := make(readBatch, len(some))
-		for i, rd := range some {
-			batch[i] = rd.Tag.(Reader)
+	var batches [len(r.cheap)]readBatch
+	for i, rd := range reads {
+		p := priorityOf(rd.Tag)
+		if batches[p] == nil {
+			batches[p] = make(readBatch, 0, min(len(reads)-i, readBatchMax))
 		}
-		r.put(r.cheap, batch)
+		if batches[p] = append(batches[p], rd.Tag.(Reader)); len(batches[p]) == readBatchMax {
+			r.put(r.cheap[p], batches[p])
+			batches[p] = nil
+		}
+	}
+	for p, batch := range batches {
+		if batch != nil {
+			r.put(r.cheap[p], batch)
+		}
 	}
 }
 
 // serveExpensive refuses a read that would hardly be done in time: begun all the same, it
 // would take the time of one that could be.
 func (r *readers) serveExpensive(req BudgetedReader) {
-	if before := int64(len(r.expensive)); before*r.pace.Load()/expensiveReaders > int64(req.Left()) {
+	if !r.expensive.push(req, r.pace.Load()) {
 		req.Fail(errReadsWait)
-		return
 	}
-	r.put(r.expensive, readBatch{req})
 }
 
 func (r *readers) put(lane chan readBatch, batch readBatch) {

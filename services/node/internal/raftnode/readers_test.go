@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
@@ -13,6 +14,8 @@ import (
 // scan is a read that becomes expensive in its first run, unless it is cheap.
 type scan struct {
 	cheap, expensive bool
+	sender           fair.Sender
+	priority         replica.Priority
 	left             time.Duration
 	serve            func()
 	err              error
@@ -25,10 +28,12 @@ func (s *scan) Run(*mvcc.Published) {
 	}
 	s.expensive = true
 }
-func (s *scan) Fail(err error)      { s.err = err }
-func (s *scan) Spend(int) error     { return nil }
-func (s *scan) Expensive() bool     { return s.expensive }
-func (s *scan) Left() time.Duration { return s.left }
+func (s *scan) Sender() fair.Sender        { return s.sender }
+func (s *scan) Priority() replica.Priority { return s.priority }
+func (s *scan) Fail(err error)             { s.err = err }
+func (s *scan) Spend(int) error            { return nil }
+func (s *scan) Expensive() bool            { return s.expensive }
+func (s *scan) Left() time.Duration        { return s.left }
 
 // A cheap read is served while all workers for expensive reads are busy.
 func TestCheapReadsPassExpensiveOnes(t *testing.T) {
@@ -65,5 +70,43 @@ func TestLateReadsAreRefused(t *testing.T) {
 		if r.serveExpensive(s); s.err != c.want {
 			t.Errorf("read %d: %v, want %v", n, s.err, c.want)
 		}
+	}
+}
+
+// Light and urgent reads are served while bulk reads occupy their workers and fill their queue.
+func TestReadsPassBulkReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReaders(func() *mvcc.Published { return &mvcc.Published{} }, func() int64 { return 1 })
+		for range readersCount {
+			go r.run(t.Context())
+		}
+		hold := make(chan struct{})
+		defer close(hold)
+		for bulk := (&scan{}); bulk.err == nil; {
+			bulk = &scan{cheap: true, serve: func() { <-hold }}
+			r.serve([]replica.Read{{Tag: bulk}})
+		}
+		var served atomic.Int32
+		r.serve([]replica.Read{
+			{Tag: &scan{cheap: true, priority: replica.Light, serve: func() { served.Add(1) }}},
+			{Tag: probe(func(err error) { served.Add(1) })},
+		})
+		if synctest.Wait(); served.Load() != 2 {
+			t.Errorf("%d of 2 reads were served", served.Load())
+		}
+	})
+}
+
+func TestExpensiveReadsAreShared(t *testing.T) {
+	s, flooded := newScans(), 0
+	for s.push(&scan{sender: fair.Named("flood"), left: time.Second}, 0) {
+		flooded++
+	}
+	other := &scan{sender: fair.Named("other"), left: time.Second}
+	if !s.push(other, int64(time.Second)) || flooded != expensiveQueueShare {
+		t.Fatalf("a read is refused after %d of another sender", flooded)
+	}
+	if s.pop(); s.pop() != BudgetedReader(other) {
+		t.Error("it is not the second to be served")
 	}
 }

@@ -57,6 +57,8 @@ type Router struct {
 	changed wait.Signal
 	conn    *nats.Conn // account of the clients
 	inner   *nats.Conn // internal account
+	// reserved is like conn, for the operations that must not wait behind its messages.
+	reserved *nats.Conn
 
 	mu      sync.Mutex
 	follows *Standing            // what the subscriptions below are for; nil before the first
@@ -74,6 +76,9 @@ type Router struct {
 func New(name string, clients *natsbus.ClientBus, h Handler) (s *Router, err error) {
 	s = &Router{name: name, clients: clients, handler: h, changed: wait.NewSignal()}
 	if s.conn, err = clients.Service(); err == nil {
+		s.reserved, err = clients.Service()
+	}
+	if err == nil {
 		s.inner, err = clients.Internal()
 	}
 	return s, err
@@ -114,14 +119,14 @@ func (s *Router) Start() error {
 	if err := s.listenHere(); err != nil {
 		return err
 	}
-	if _, err := s.take("", api.SubjectStatus, queueNodes, s.handler.ServeStatus); err != nil {
+	if _, err := s.take(wire.Status, "", api.SubjectStatus, queueNodes, s.handler.ServeStatus); err != nil {
 		return err
 	}
-	if _, err := s.take("", api.SubjectStatus+"."+s.name, "", s.handler.ServeStatus); err != nil {
+	if _, err := s.take(wire.Status, "", api.SubjectStatus+"."+s.name, "", s.handler.ServeStatus); err != nil {
 		return err
 	}
 	defragment := func(m *nats.Msg) { s.handler.ServeRequest(wire.Defragment, m) }
-	if _, err := s.take("", api.SubjectDefragment+s.name, "", defragment); err != nil {
+	if _, err := s.take(wire.Defragment, "", api.SubjectDefragment+s.name, "", defragment); err != nil {
 		return err
 	}
 	if _, err := s.listen(s.conn, natsbus.SubjectUnknown+">", queueNodes, s.unknown); err != nil {
@@ -144,9 +149,13 @@ func (s *Router) listen(nc *nats.Conn, subject, queue string, h nats.MsgHandler)
 
 // take subscribes a handler to a request, from clients that have not logged in and from
 // principals. at is what stands before the subject of those that are sent to this node.
-func (s *Router) take(at, subject, queue string, h nats.MsgHandler) (subs []*nats.Subscription, err error) {
+func (s *Router) take(op *wire.Operation, at, subject, queue string, h nats.MsgHandler) (subs []*nats.Subscription, err error) {
+	conn := s.conn
+	if op.Reserved {
+		conn = s.reserved
+	}
 	for _, from := range []string{"", natsbus.As("*")} {
-		sub, err := s.listen(s.conn, at+from+subject, queue, h)
+		sub, err := s.listen(conn, at+from+subject, queue, h)
 		if err != nil {
 			return subs, err
 		}
@@ -157,7 +166,7 @@ func (s *Router) take(at, subject, queue string, h nats.MsgHandler) (subs []*nat
 
 func (s *Router) subscribe(op *wire.Operation) (subs []*nats.Subscription, err error) {
 	for _, subject := range op.Subjects {
-		both, err := s.take("", subject, queueNodes, func(m *nats.Msg) { s.handler.ServeRequest(op, m) })
+		both, err := s.take(op, "", subject, queueNodes, func(m *nats.Msg) { s.handler.ServeRequest(op, m) })
 		if err != nil {
 			return subs, err
 		}
@@ -172,7 +181,7 @@ func (s *Router) listenHere() error {
 	here := natsbus.At(s.name)
 	for _, op := range wire.Operations() {
 		for _, subject := range op.Subjects {
-			_, err := s.take(here, subject, "", func(m *nats.Msg) {
+			_, err := s.take(op, here, subject, "", func(m *nats.Msg) {
 				m.Subject = m.Subject[len(here):]
 				s.handler.ServeRequest(op, m)
 			})
@@ -181,7 +190,7 @@ func (s *Router) listenHere() error {
 			}
 		}
 	}
-	return s.conn.Flush() // the server knows of them before it sends anything there
+	return errors.Join(s.conn.Flush(), s.reserved.Flush()) // the server knows of them before it sends anything there
 }
 
 // answerAt has this server's own clients answered by one node, or by any: their
@@ -300,7 +309,7 @@ func (s *Router) subscribeLeader() (subs []*nats.Subscription, err error) {
 		}
 		subs = append(subs, sub)
 	}
-	feeds, err := s.take("", api.SubjectFeedLeader, "", func(m *nats.Msg) { s.handler.ServeRequest(wire.FeedLeader, m) })
+	feeds, err := s.take(wire.FeedLeader, "", api.SubjectFeedLeader, "", func(m *nats.Msg) { s.handler.ServeRequest(wire.FeedLeader, m) })
 	return append(subs, feeds...), err
 }
 
@@ -315,15 +324,20 @@ func (s *Router) Leave() error {
 
 // Drain unsubscribes and waits until the requests that had arrived are handled.
 func (s *Router) Drain(ctx context.Context) error {
-	done := make(chan struct{})
-	s.conn.SetClosedHandler(func(*nats.Conn) { close(done) })
-	if err := s.conn.Drain(); err != nil {
-		return err
+	conns := []*nats.Conn{s.conn, s.reserved}
+	done := make(chan struct{}, len(conns))
+	for _, conn := range conns {
+		conn.SetClosedHandler(func(*nats.Conn) { done <- struct{}{} })
+		if err := conn.Drain(); err != nil {
+			return err
+		}
 	}
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	for range conns {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
+	return nil
 }

@@ -1,18 +1,56 @@
 package server
 
 import (
+	"slices"
+
 	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/lock"
+	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/node/wire"
 )
 
 const (
-	// writeBytesShare bounds the writes in flight of a lone sender.
-	writeBytesShare = 24 << 20
 	// requestBytes is the overhead charged for each request.
 	requestBytes = 2 << 10
+	// busyBytes is what a sender holds of a pool before its further requests count as bulk traffic.
+	busyBytes = 128 * requestBytes
+
+	// What a lone sender can take of each pool.
+	writeBytesShare    = 24 << 20
+	readBytesShare     = 48 << 20
+	batchBytesShare    = 32 << 20
+	waitBytesShare     = lock.WaitersMax / 4 * 3 * requestBytes
+	reservedBytesShare = 4 << 20
+	adminBytesShare    = 2 << 20
 )
+
+// pools bound the unanswered requests of a node, in bytes. A request is in one of them.
+type pools struct {
+	writes   *fair.Pool // whatever the leader answers
+	reads    *fair.Pool
+	batches  *fair.Pool // their parts are requests of their own
+	waits    *fair.Pool // for a lock or for a change of its holder
+	reserved *fair.Pool // renewals, releases, status and administration
+	admin    *fair.Pool // root and Kvorum's services, once another pool has refused them
+}
+
+func newPools() pools {
+	return pools{
+		writes: fair.NewPool(writeBytesShare), reads: fair.NewPool(readBytesShare), batches: fair.NewPool(batchBytesShare),
+		waits: fair.NewPool(waitBytesShare), reserved: fair.NewPool(reservedBytesShare), admin: fair.NewPool(adminBytesShare),
+	}
+}
+
+// admission is what a request holds of a pool.
+type admission struct {
+	pool     *fair.Pool // nil: nothing
+	bytes    int64
+	own      int64 // what its sender held, including bytes
+	priority replica.Priority
+}
 
 // identify sets the sender of a request from a principal. A part of a batch that names no sender
 // has that of the batch.
@@ -27,20 +65,89 @@ func (r *request) identify(principal string) {
 	r.sender = fair.Identify(principal, r.Msg.Header, r.ReplyTo)
 }
 
-// admit fails if the request's sender has too many writes in flight.
-func (r *request) admit() error {
-	size := int64(len(r.Msg.Data) + requestBytes)
-	if own, ok := r.out.writes.Take(r.sender, size); !ok {
-		return api.Errorf(api.KindOverloaded, "this sender has %d KiB of writes in progress, more than its share: wait for their replies, then try again", own>>10)
+// admit identifies the sender of a request that has not been parsed yet, and fails if it has more
+// than its share in progress.
+func (r *request) admit(op *wire.Operation, principal string, users *auth.View) error {
+	r.identify(principal)
+	p, size := &r.out.pools, int64(len(r.Msg.Data)+requestBytes)
+	if r.reserved(op) && r.take(p.reserved, size) {
+		// The rest of a sender's share is for its renewals.
+		if r.admitted.own <= busyBytes || op.Name == "lease-keepalive" {
+			r.admitted.priority = replica.Urgent
+			return nil
+		}
+		r.leave()
 	}
-	r.admitted = size
-	return nil
+	pool, what := p.reads, "reads"
+	switch {
+	case op.Name == "batch" || op.Name == "batch-leader":
+		pool, what = p.batches, "batches"
+	case op.Leader:
+		pool, what = p.writes, "writes"
+	}
+	if r.take(pool, size) {
+		return nil
+	}
+	if size <= busyBytes && r.privileged(principal, users) && r.take(p.admin, size) {
+		return nil
+	}
+	return errShare(what)
 }
 
-// leave is called when the request is answered, or waits for something other than the log.
-func (r *request) leave() {
-	if r.admitted != 0 {
-		r.out.writes.Add(r.sender, -r.admitted)
-		r.admitted = 0
+func errShare(what string) error {
+	return api.Errorf(api.KindOverloaded, "this user or connection has used its share of the %s in progress on this node: wait for their replies, then try again", what)
+}
+
+// reserved reports whether a request may use the reserved pool, and so overtake its sender's
+// writes. The parts of a batch keep their order.
+func (r *request) reserved(op *wire.Operation) bool {
+	if op.Name == "delete-range" { // etcd's clients release a lock by deleting its key, which then ends the body
+		_, _, releases := lock.Contender(r.Msg.Data)
+		return releases && r.part.in == nil
 	}
+	return op.Reserved && r.part.in == nil
+}
+
+// privileged reports whether root or one of Kvorum's services makes the request.
+func (r *request) privileged(principal string, users *auth.View) bool {
+	return r.service(principal) || slices.Contains(users.User(principal).GetRoles(), auth.Root)
+}
+
+// service reports whether one of Kvorum's services makes the request for itself.
+func (r *request) service(principal string) bool {
+	own := r.From == auth.Gateway || r.local != nil
+	return principal == auth.System || own && principal == auth.Anonymous && r.Msg.Header[api.HeaderSender] == nil
+}
+
+// take moves the request into a pool, unless its sender's share there is used up.
+func (r *request) take(pool *fair.Pool, bytes int64) bool {
+	own, ok := pool.Take(r.sender, bytes)
+	if !ok {
+		return false
+	}
+	r.leave()
+	r.admitted = admission{pool: pool, bytes: bytes, own: own}
+	if own <= max(busyBytes, bytes) {
+		r.admitted.priority = replica.Light
+	}
+	return true
+}
+
+// leave releases what the request holds.
+func (r *request) leave() {
+	if a := &r.admitted; a.pool != nil {
+		a.pool.Add(r.sender, -a.bytes)
+		a.pool = nil
+	}
+}
+
+// Sender implements raftnode.Scheduled.
+func (r *request) Sender() fair.Sender { return r.sender }
+
+// Priority implements raftnode.Scheduled.
+func (r *request) Priority() replica.Priority { return r.admitted.priority }
+
+// proposal returns a proposal that is scheduled as the request was admitted.
+func (r *request) proposal(entry []byte, deadline int64, tag any) replica.Proposal {
+	return replica.Proposal{Command: entry, Deadline: deadline, Sender: r.sender.Name, Priority: r.Priority(), Passed: r.forwarded, Tag: tag}
 }

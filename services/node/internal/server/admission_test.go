@@ -1,6 +1,8 @@
 package server
 
 import (
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -8,7 +10,10 @@ import (
 	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
+	"github.com/kvorum/kvorum/services/node/wire"
 )
 
 func TestSender(t *testing.T) {
@@ -30,6 +35,81 @@ func TestSender(t *testing.T) {
 		r := &request{Request: requestlog.Request{Msg: &nats.Msg{Header: c.header}, ReplyTo: "_INBOX.a.1"}, part: c.part}
 		if r.identify(c.principal); r.sender.Name != c.want {
 			t.Errorf("%+v: the sender is %q", c, r.sender.Name)
+		}
+	}
+}
+
+// admitter admits requests to the pools of one node.
+type admitter struct {
+	out   *responder
+	users *auth.View
+}
+
+func (a admitter) admit(principal, subject, body string) (*request, error) {
+	r := &request{Request: requestlog.Request{Msg: &nats.Msg{Data: []byte(body)}}, out: a.out}
+	return r, r.admit(wire.Find(subject), principal, a.users)
+}
+
+// flood admits requests until one is refused.
+func (a admitter) flood(t *testing.T, principal, subject, body string) (all []*request) {
+	t.Helper()
+	for {
+		r, err := a.admit(principal, subject, body)
+		if err != nil {
+			if api.KindOf(err) != api.KindOverloaded {
+				t.Fatal(err)
+			}
+			return all
+		}
+		all = append(all, r)
+	}
+}
+
+func newAdmitter() admitter {
+	state := auth.NewState()
+	state.Settings.Enabled, state.Users[auth.Root] = true, &command.AuthUser{Id: 1, Roles: []string{auth.Root}}
+	return admitter{&responder{pools: newPools()}, auth.NewView(state)}
+}
+
+func TestFloodLeavesRoomForOthers(t *testing.T) {
+	for _, subject := range []string{api.SubjectPut + "k", api.SubjectGet + "k", api.SubjectBatchLeader} {
+		a := newAdmitter()
+		flood := a.flood(t, "2", subject, strings.Repeat("x", 10_000))
+		pool, last := flood[0].admitted.pool, flood[len(flood)-1]
+		if pool.Used() < writeBytesShare-last.admitted.bytes || last.Priority() != replica.Bulk {
+			t.Errorf("%s: a lone sender gets %d bytes, and priority %d", subject, pool.Used(), last.Priority())
+		}
+		other, err := a.admit("3", subject, "")
+		if err != nil || other.Priority() != replica.Light {
+			t.Fatalf("%s: another sender gets %v, and priority %d", subject, err, other.Priority())
+		}
+		for _, r := range append(flood, other, other) {
+			r.leave()
+		}
+		if pool.Used() != 0 {
+			t.Errorf("%s: %d bytes were not released", subject, pool.Used())
+		}
+	}
+}
+
+// Whatever bulk traffic takes, even that of the same user, some requests are still admitted.
+func TestReservedCapacity(t *testing.T) {
+	a, put := newAdmitter(), api.SubjectPut+"k"
+	for user := range 50 {
+		a.flood(t, strconv.Itoa(2+user), put, "")
+	}
+	for _, c := range [][2]string{{api.SubjectUnlock + "l", ""}, {api.SubjectLeaseRevoke, ""}, {api.SubjectMemberList, ""}, {api.SubjectDeleteRange, "\n\x12l/00000000000000ab"}} {
+		if r, err := a.admit("2", c[0], c[1]); err != nil || r.Priority() != replica.Urgent {
+			t.Errorf("%s: %v, priority %d", c[0], err, r.Priority())
+		}
+	}
+	a.flood(t, "2", api.SubjectLeaseRevoke, "")
+	if r, err := a.admit("2", api.SubjectLeaseKeepAlive, ""); err != nil || r.Priority() != replica.Urgent {
+		t.Errorf("a renewal: %v, priority %d", err, r.Priority())
+	}
+	for principal, admitted := range map[string]bool{"1": true, auth.System: true, "99": false} {
+		if _, err := a.admit(principal, put, ""); (err == nil) != admitted {
+			t.Errorf("a put of %s: %v", principal, err)
 		}
 	}
 }

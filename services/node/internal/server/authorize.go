@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -23,6 +24,12 @@ func (s *Server) screen(r *request) {
 	if err != nil {
 		s.refuse(r, err, func() { s.screen(r) })
 		return
+	}
+	if r.Parsed.MsgID != "" && r.Parsed.Command != nil {
+		if err := r.admitID(s.Raft.State().IDRoom()); err != nil {
+			r.Fail(err)
+			return
+		}
 	}
 	permitted := func() bool {
 		return users == nil || users.PermitKeys(r.Parsed.Principal, auth.OfCommand(r.Parsed.Command)) == nil
@@ -67,10 +74,36 @@ func (r *request) precheck(users *auth.View) error {
 		return r.permit(users, users.PermitKeys)
 	case q.MsgID != "":
 		// It may repeat a write that took effect before the right was lost, and must then get the
-		// original reply. Only the applier knows, and it looks at nothing else before it authorizes.
+		// original reply: see deny.
 		return nil
 	}
 	return users.PermitKeys(q.Principal, auth.OfCommand(q.Command))
+}
+
+// denied completes precheck for a write with a message id.
+func (r *request) denied(users *auth.View) error {
+	q := r.Parsed
+	if users == nil || q.MsgID == "" || users.OwnLogin(q.Principal, q.Command.GetAuth()) != nil {
+		return nil
+	}
+	return users.PermitKeys(q.Principal, auth.OfCommand(q.Command))
+}
+
+// deny answers a write that is denied, without a log entry. If it repeats one that was applied, it
+// gets the original reply. An attempt that took effect precedes the loss of the right in the log, so
+// a state that denies the write has its id.
+func (s *Server) deny(r *request, denial error) {
+	if !r.current {
+		s.refuse(r, denial, func() { s.write(r) })
+		return
+	}
+	s.Raft.Recall(r.Parsed.Command, func(res mvcc.Result, found bool, err error) {
+		if found {
+			r.Done(res)
+			return
+		}
+		r.Fail(cmp.Or(elsewhere(err), denial))
+	})
 }
 
 // permitted returns an *api.Error if the principal may not make the request as of p.

@@ -6,6 +6,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/node/wire"
@@ -16,9 +17,15 @@ import (
 type batch struct {
 	*request
 	answers []*kvpb.BatchPart
-	room    int64 // for the answers
+	held    []held // of responder.gathered, by each answer
+	room    int64  // for the answers
 	left    atomic.Int64
-	bytes   atomic.Int64 // of the answers, also among those that the node has gathered
+	bytes   atomic.Int64 // of the answers
+}
+
+type held struct {
+	sender fair.Sender
+	bytes  int64
 }
 
 // part is a request's place in a batch; in is nil for one that came by itself.
@@ -37,7 +44,7 @@ func (s *Server) batch(r *request) {
 		return
 	}
 	ask := r.Parsed.Ask.(*kvpb.Batch)
-	b := &batch{request: r, answers: make([]*kvpb.BatchPart, len(ask.Parts))}
+	b := &batch{request: r, answers: make([]*kvpb.BatchPart, len(ask.Parts)), held: make([]held, len(ask.Parts))}
 	b.room = int64(r.Parsed.BodyBytesMax(nil) - noRoomBytes*len(ask.Parts))
 	b.left.Store(int64(len(ask.Parts)))
 	s.Raft.Together(func() {
@@ -70,10 +77,11 @@ func (s *Server) servePart(p *kvpb.BatchPart, at part) {
 }
 
 // collect takes the answer to one request, and sends all with the last one.
-func (p part) collect(a wire.Answer) {
+func (p part) collect(a wire.Answer, sender fair.Sender) {
 	b, part := p.in, kvpb.NewBatchPart("", a.Header, a.Body)
 	size := int64(proto.Size(part))
-	b.out.gathered.Add(size)
+	b.held[p.at] = held{sender, size}
+	b.out.gathered.Add(sender, size)
 	if b.bytes.Add(size) > b.room {
 		e := api.Errorf(api.KindTimeout, "the reply does not fit into the batch's reply: repeat the request by itself")
 		part = kvpb.NewBatchPart("", e.Header(), e.Body())
@@ -82,7 +90,11 @@ func (p part) collect(a wire.Answer) {
 	if b.left.Add(-1) > 0 {
 		return
 	}
-	defer func() { b.out.gathered.Add(-b.bytes.Load()) }()
+	defer func() {
+		for _, h := range b.held {
+			b.out.gathered.Add(h.sender, -h.bytes)
+		}
+	}()
 	all, err := proto.Marshal(&kvpb.Batch{Parts: b.answers})
 	if err != nil {
 		b.Fail(err)

@@ -95,12 +95,9 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 	}
 	principal, err := s.Auth.Principal(r.From, r.Msg.Header)
 	r.leave() // if this is the second call, the sender may have changed
-	r.identify(principal)
-	if op.Leader && op.Name != "batch-leader" { // the parts of a batch count for their own senders
-		if err := r.admit(); err != nil {
-			r.Fail(err)
-			return
-		}
+	if err := r.admit(op, principal, s.Raft.State().Judge); err != nil {
+		r.Fail(err)
+		return
 	}
 	if err != nil && !r.current {
 		// The token may be newer than this node's state.

@@ -6,6 +6,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/api/subject"
@@ -22,27 +24,27 @@ type feed struct {
 	end     context.CancelFunc
 	recent  *recent
 	current func() *mvcc.Published
-	// However many clients ask, the fan-out is heard.
-	fanouts, clients lane
+	// However many clients ask, the fan-out, the gateways and the KeyValue API are heard.
+	fanouts, services, clients lane
 }
 
 // lane bounds the polls of some.
 type lane struct {
-	polls   chan struct{} // one for each that was taken
-	answers chan struct{} // one for each whose answer is being made, a page of events in memory
+	polls   *fair.Pool      // one for each that was taken
+	answers *fair.Semaphore // one for each whose answer is being made, a page of events in memory
 	// barrier is nil for clients, whose polls are authorized one by one.
 	barrier func(context.Context, *mvcc.Published) bool
 }
 
 func newLane() lane {
-	return lane{polls: make(chan struct{}, pollsMax), answers: make(chan struct{}, pollAnswersMax)}
+	return lane{polls: fair.NewPool(pollsShare), answers: fair.NewSemaphore(pollAnswersMax)}
 }
 
 // pollAnswersMax bounds the answers to polls that are made at the same time.
 const pollAnswersMax = 16
 
 func newFeed(ctx context.Context, recent *recent, current func() *mvcc.Published) *feed {
-	f := &feed{recent: recent, current: current, fanouts: newLane(), clients: newLane()}
+	f := &feed{recent: recent, current: current, fanouts: newLane(), services: newLane(), clients: newLane()}
 	f.ctx, f.end = context.WithCancel(ctx)
 	return f
 }
@@ -50,11 +52,18 @@ func newFeed(ctx context.Context, recent *recent, current func() *mvcc.Published
 var errFeedStops = api.Errorf(api.KindUnavailable, "this node is stopping: try another node")
 
 // poll answers a client's poll.
-func (s *Server) poll(r *request) { s.feed.serve(r, nil, s.feed.clients) }
+func (s *Server) poll(r *request) {
+	l := s.feed.clients
+	if r.service(r.Parsed.Principal) {
+		l = s.feed.services
+	}
+	s.feed.serve(r, nil, l)
+}
 
 // ServeFanout answers a poll on the internal account.
 func (s *Server) ServeFanout(m *nats.Msg) {
 	r := s.newRequest(m, wire.FeedFanout.Name)
+	r.sender = fair.Named(m.Subject) // following the leader does not wait behind reads of history
 	var err error
 	if r.Parsed, err = wire.FeedFanout.Parse(m, auth.System); err != nil {
 		r.Fail(err)
@@ -84,26 +93,25 @@ func (f *feed) serve(r *request, subscribed func(key []byte) bool, l lane) {
 	if subscribed != nil {
 		p.Heed(subscribed)
 	}
-	select {
-	case l.polls <- struct{}{}:
-	default:
-		if f.ctx.Err() != nil {
-			r.Fail(errFeedStops)
-			return
-		}
-		r.Fail(api.Errorf(api.KindOverloaded, "this node already serves %d feeds: try another node, or try again later", pollsMax))
+	if _, ok := l.polls.Take(r.sender, 1); !ok {
+		r.Fail(errShare("feeds"))
+		return
+	}
+	if f.ctx.Err() != nil { // after Take, so that stop waits for every poll that is served
+		l.polls.Add(r.sender, -1)
+		r.Fail(errFeedStops)
 		return
 	}
 	go func() {
-		defer func() { <-l.polls }()
+		defer l.polls.Add(r.sender, -1)
 		before := f.current()
 		var resp *kvpb.FeedResponse
 		err := r.permitted(before)
 		if err == nil {
 			resp, err = f.wait(p, before.Auth)
 		}
-		l.answers <- struct{}{}
-		defer func() { <-l.answers }()
+		l.answers.Acquire(context.Background(), r.sender)
+		defer l.answers.Release()
 		now := f.current()
 		if err == nil {
 			err = r.permitted(now) // it may have waited for long
@@ -130,15 +138,7 @@ func (f *feed) serve(r *request, subscribed func(key []byte) bool, l lane) {
 // stop answers all that wait, and has done so when it returns or ctx ends.
 func (f *feed) stop(ctx context.Context) {
 	f.end()
-	for _, l := range [...]lane{f.fanouts, f.clients} {
-		for range cap(l.polls) {
-			select {
-			case l.polls <- struct{}{}:
-			case <-ctx.Done():
-				return
-			}
-		}
-	}
+	wait.Until(ctx, func() bool { return f.fanouts.polls.Used()+f.services.polls.Used()+f.clients.polls.Used() == 0 })
 }
 
 // wait waits until there is an answer; nil is one that the store has. The wait ends when users

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
@@ -29,14 +30,14 @@ func TestAnswersToPolls(t *testing.T) {
 		return r.answered.Load
 	}
 	for range pollAnswersMax {
-		f.clients.answers <- struct{}{}
+		f.clients.answers.Acquire(t.Context(), fair.Sender{})
 	}
 	client := poll(f.clients)
 	wait.Until(t.Context(), poll(f.fanouts))
 	if client() {
 		t.Error("a poll is answered beyond the bound")
 	}
-	<-f.clients.answers
+	f.clients.answers.Release()
 	wait.Until(t.Context(), client)
 }
 

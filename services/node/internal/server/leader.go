@@ -24,8 +24,11 @@ type leading struct {
 // and which members answer.
 func onLeader(serve func(*Server, leading)) handler {
 	return func(s *Server, r *request) {
+		if r.Parsed.Wait() > 0 && !r.take(s.out.pools.waits, int64(max(len(r.Msg.Data), requestBytes))) {
+			r.Fail(errShare("waits for locks and elections"))
+			return
+		}
 		s.Audit.Submitted(&r.Request)
-		r.leave() // it may wait for a long time
 		s.lead(r, serve, false)
 	}
 }
@@ -33,7 +36,7 @@ func onLeader(serve func(*Server, leading)) handler {
 // lead queues a request for the leader, which has it authorized and then queues it again.
 func (s *Server) lead(r *request, serve func(*Server, leading), allowed bool) {
 	r.deadline = s.Raft.Now() + int64(cluster.RequestTimeout+r.Parsed.Wait())
-	s.Raft.OnLeader(replica.Proposal{Deadline: r.deadline, Passed: r.forwarded, Tag: r}, len(r.Msg.Data), func(m *member.Member, q member.Request) {
+	s.Raft.OnLeader(r.proposal(nil, r.deadline, r), len(r.Msg.Data), func(m *member.Member, q member.Request) {
 		if allowed || s.Raft.State().Judge == nil {
 			serve(s, leading{r, m, q})
 			return

@@ -20,8 +20,8 @@ const (
 	// subscribedPause is between two looks of a poll for events that have a subscriber:
 	// under load most of them have none.
 	subscribedPause = 5 * time.Millisecond
-	// pollsMax bounds the polls of clients that wait, and again those of fan-outs.
-	pollsMax = 1024
+	// pollsShare bounds the waiting polls of a lone sender.
+	pollsShare = 1024
 
 	// A node that stops goes on answering until nothing has come for quietFor, for lingerMax at most.
 	quietFor  = 50 * time.Millisecond

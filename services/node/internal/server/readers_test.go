@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
@@ -27,7 +28,7 @@ type testReads struct {
 
 func newTestReads() *testReads {
 	stats := natsbus.NewStats(routing.Endpoints())
-	return &testReads{stats, &responder{stats: stats, term: func() uint64 { return 1 }, damaged: func(error) {}}}
+	return &testReads{stats, &responder{stats: stats, pools: newPools(), gathered: fair.NewPool(gatheredShare), term: func() uint64 { return 1 }, damaged: func(error) {}}}
 }
 
 // read is a read that looks at so many times what it asks to go on for.
@@ -62,7 +63,7 @@ func TestAbandonedReadIsNotBegun(t *testing.T) {
 	}
 }
 
-// All reads share one bound, and give back what they had of it.
+// A sender's reads share one bound, and give back what they had of it.
 func TestReadsShareTheirMemory(t *testing.T) {
 	all := newTestReads()
 	var second error
@@ -73,14 +74,14 @@ func TestReadsShareTheirMemory(t *testing.T) {
 			second = other.Spend(2)
 			return wire.Answer{}, second
 		}
-		err := first.Spend(gatheredMax - 1)
+		err := first.Spend(gatheredShare - 1)
 		other.Run(nil)
 		return wire.Answer{}, err
 	}
 	if first.Run(nil); api.KindOf(second) != api.KindOverloaded || all.errors() != 1 {
 		t.Errorf("past the bound: %v, %d errors", second, all.errors())
 	}
-	if n := all.out.gathered.Load(); n != 0 {
+	if n := all.out.gathered.Used(); n != 0 {
 		t.Errorf("%d bytes were not given back", n)
 	}
 }
@@ -124,7 +125,7 @@ func TestDamagedDataStopsTheNode(t *testing.T) {
 		{nil, false},
 	} {
 		stopped := false
-		out := &responder{stats: natsbus.NewStats(routing.Endpoints()), term: func() uint64 { return 1 }, damaged: func(error) { stopped = true }}
+		out := &responder{gathered: fair.NewPool(gatheredShare), stats: natsbus.NewStats(routing.Endpoints()), term: func() uint64 { return 1 }, damaged: func(error) { stopped = true }}
 		r := &readRequest{request: &request{Request: requestlog.Request{Msg: &nats.Msg{}, Endpoint: "get", Began: time.Now()}, timeout: time.Hour, out: out},
 			serve: func(*request, *mvcc.Published) (wire.Answer, error) { return wire.Answer{}, c.err }}
 		r.Run(nil)

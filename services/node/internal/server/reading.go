@@ -15,9 +15,9 @@ const (
 	// cheapSteps is how often a read may check its budget before it restarts as an expensive read:
 	// after about a thousand keys.
 	cheapSteps = 16
-	// gatheredMax bounds the memory of all reads in progress, and of the replies that wait for the
-	// rest of their batch. The largest single read, keys sorted by value, fits into it.
-	gatheredMax = 96 << 20
+	// gatheredShare bounds the memory of a lone sender's reads in progress, and of the replies that wait
+	// for the rest of their batch. The largest single read, keys sorted by value, fits into it.
+	gatheredShare = 96 << 20
 )
 
 // readRequest is a request that is served from a published state. It is a raftnode.BudgetedReader.
@@ -35,12 +35,12 @@ var errExpensive = errors.New("the read looks at many keys")
 // Run answers, unless the read turns out to be expensive.
 func (r *readRequest) Run(p *mvcc.Published) {
 	defer func() {
-		r.out.gathered.Add(-r.gathered)
+		r.out.gathered.Add(r.sender, -r.gathered)
 		r.gathered = 0
 	}()
 	err := r.Spend(0)
 	if err == nil && r.part.in != nil {
-		err = r.out.gather(0) // its reply waits for the rest of the batch
+		err = r.gather(0) // its reply waits for the rest of the batch
 	}
 	if err == nil {
 		err = r.permitted(p)
@@ -74,7 +74,7 @@ func (r *readRequest) Expensive() bool { return r.expensive }
 // Left returns the time until the client stops waiting.
 func (r *request) Left() time.Duration { return r.timeout - time.Since(r.Began) }
 
-// Spend fails when the client has stopped waiting, or all reads together use too much memory.
+// Spend fails when the client has stopped waiting, or its reads use more than their share of memory.
 func (r *readRequest) Spend(bytes int) error {
 	if r.Left() <= 0 {
 		return api.Errorf(api.KindTimeout, "the read did not finish within %v: request less data, or set a longer timeout with %s", r.timeout, api.HeaderTimeout)
@@ -86,13 +86,13 @@ func (r *readRequest) Spend(bytes int) error {
 		return nil
 	}
 	r.gathered += int64(bytes)
-	return r.out.gather(int64(bytes))
+	return r.gather(int64(bytes))
 }
 
 // gather reserves memory for a reply. The caller releases it, even after an error.
-func (r *responder) gather(bytes int64) error {
-	if r.gathered.Add(bytes) > gatheredMax {
-		return api.Errorf(api.KindOverloaded, "the reads in progress use more than %d bytes on this node: try again later, or request less data", gatheredMax)
+func (r *request) gather(bytes int64) error {
+	if !r.out.gathered.Add(r.sender, bytes) {
+		return api.Errorf(api.KindOverloaded, "the reads of this user or connection use more than their share of this node's memory: try again later, or request less data")
 	}
 	return nil
 }

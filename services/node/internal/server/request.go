@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -25,12 +26,13 @@ import (
 // request is one client's request, to be answered once.
 type request struct {
 	requestlog.Request
-	timeout     time.Duration           // how long it may take, from Began on
-	deadline    int64                   // of the node's clock: no later than that
-	forwarded   bool                    // by another node, so it is not forwarded again
-	current     bool                    // the node has caught up since it arrived, so a refusal is final
-	sender      fair.Sender             // set once it is authenticated
-	admitted    int64                   // bytes that it counts for: admission
+	timeout     time.Duration // how long it may take, from Began on
+	deadline    int64         // of the node's clock: no later than that
+	forwarded   bool          // by another node, so it is not forwarded again
+	current     bool          // the node has caught up since it arrived, so a refusal is final
+	sender      fair.Sender   // set once it is authenticated
+	admitted    admission
+	chargesID   bool                    // its reply counts toward its sender's share of message ids
 	reservation maintenance.Reservation // what it may add to the store
 	replyLimit  int                     // bytes that the reply's path carries, headers included; 0: those of the bus
 	largeLimit  int                     // replaces it for a reply with values above api.MaxRequestBytes
@@ -51,14 +53,15 @@ type responder struct {
 	uid   func() string // of the cluster; empty if the state has none
 	// taken and answered count requests.
 	taken, answered atomic.Int64
-	writes          *fair.Pool
+	pools           pools
+	ids             fair.Usage // of the window of message ids, while that is short of room
 	release         func(r maintenance.Reservation, succeeded bool)
 	audit           *requestlog.Audit // nil: nobody wants one
 	requests        *monitor.Requests
 	usage           *clients.Ledger  // nil: nobody counts
 	slow            *requestlog.Slow // nil: nobody wants to know
 	// gathered is what is kept in memory for answers: gather.
-	gathered atomic.Int64
+	gathered *fair.Pool
 	// damaged is called for every reply that found the node's data damaged.
 	damaged func(error)
 }
@@ -106,7 +109,7 @@ func (r *request) finish(a wire.Answer, err error) {
 		a.Header[api.HeaderTerm] = []string{strconv.FormatUint(r.out.term(), 10)}
 	}
 	if r.part.in != nil {
-		r.part.collect(a)
+		r.part.collect(a, r.sender)
 		return
 	}
 	if r.out.uid != nil { // once for a batch
@@ -127,6 +130,7 @@ func (r *request) Done(res mvcc.Result) {
 		later(res)
 		return
 	}
+	r.chargeID(res)
 	r.settle(r.Parsed.Result(res))
 }
 
@@ -149,7 +153,9 @@ func (r *request) settle(a wire.Answer, err error) {
 
 // Message implements raftnode.Forwardable.
 func (r *request) Message() *nats.Msg {
-	return &nats.Msg{Subject: natsbus.As(r.From) + r.Msg.Subject, Header: r.Msg.Header, Data: r.Msg.Data}
+	header := nats.Header{api.HeaderSender: {api.HeaderText(r.sender.Name)}}
+	maps.Copy(header, r.Msg.Header)
+	return &nats.Msg{Subject: natsbus.As(r.From) + r.Msg.Subject, Header: header, Data: r.Msg.Data}
 }
 
 // Relay answers with another node's answer, errors included.

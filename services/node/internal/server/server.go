@@ -77,7 +77,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 		node: o.Data.Name, stats: natsbus.NewStats(routing.Endpoints()), term: func() uint64 { return o.Raft.Role().Term },
 		uid:     func() string { return o.Raft.State().Roster.GetUid() },
 		damaged: func(err error) { o.Fail(cluster.Damaged(err)) }, release: o.Maintenance.Space.Release,
-		writes: fair.NewPool(writeBytesShare), audit: o.Audit, requests: o.Requests, slow: o.Slow,
+		pools: newPools(), gathered: fair.NewPool(gatheredShare), audit: o.Audit, requests: o.Requests, slow: o.Slow,
 	}
 	s.out.usage = o.Usage.Ledger
 	s.router, err = routing.New(o.Data.Name, o.Clients, s)
@@ -98,6 +98,7 @@ func (s *Server) Start(wg *sync.WaitGroup) (withdraw func(), err error) {
 	})
 	wg.Go(func() { partition.Watch(s.ctx, s.partitionView, s.Clients, s.Log) })
 	wg.Go(s.warnIfOpen)
+	wg.Go(func() { s.forgetIDs(s.ctx) })
 	return s.router.Announce(s.Version, s.out.stats)
 }
 

@@ -17,8 +17,11 @@ import (
 // ServeStatus answers at once, with or without a quorum.
 func (s *Server) ServeStatus(m *nats.Msg) {
 	r := s.fromBus(wire.Status, m)
-	var err error
-	if r.Parsed, err = wire.Status.Parse(m, r.From); err != nil {
+	err := r.admit(wire.Status, r.From, s.Raft.State().Judge)
+	if err == nil {
+		r.Parsed, err = wire.Status.Parse(m, r.From)
+	}
+	if err != nil {
 		r.Fail(err)
 		return
 	}
@@ -114,5 +117,5 @@ type Load struct{ Taken, Unanswered, WriteBytes, LocksWaiting int64 }
 func (s *Server) Load() Load {
 	answered := s.out.answered.Load() // first, since it follows the other
 	taken := s.out.taken.Load()
-	return Load{taken, taken - answered, s.out.writes.Used(), s.locks.count.Load()}
+	return Load{taken, taken - answered, s.out.pools.writes.Used(), s.locks.count.Load()}
 }

@@ -10,12 +10,16 @@ import (
 )
 
 // hashing runs fn in a goroutine, with a context that ends when the client stops waiting. source is
-// the request's share of password hashing: a user, or one connection of a gateway.
+// the request's share of password hashing: its sender.
 func (s *Server) hashing(r *request, fn func(ctx context.Context, source string)) {
+	source := r.sender.Name
+	if r.sender.New() {
+		source = ""
+	}
 	go func() {
 		ctx, cancel := context.WithTimeout(s.ctx, r.Left())
 		defer cancel()
-		fn(ctx, r.sender.Name)
+		fn(ctx, source)
 	}()
 }
 

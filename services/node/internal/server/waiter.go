@@ -7,7 +7,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/lock"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
@@ -36,7 +35,7 @@ func (s *Server) contend(r leading) {
 func (w *waiter) next() {
 	if data := w.claim.Command(); data != nil {
 		deadline := w.deadline - int64(w.Parsed.Wait())
-		w.locks.raft.Propose(replica.Proposal{Command: data, Deadline: deadline, Tag: w})
+		w.locks.raft.Propose(w.proposal(data, deadline, w))
 		return
 	}
 	w.wait = w.claim.Wait(w.term, w.until(), w)

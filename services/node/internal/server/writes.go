@@ -6,7 +6,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
 // write proposes the request's command. request.Done answers with the result.
@@ -16,8 +15,14 @@ func (s *Server) write(r *request) {
 		r.Fail(api.Errorf(api.KindTooLarge, "the request takes %d bytes in the log, more than %d: split it", len(entry), limit))
 		return
 	}
+	if err := r.denied(s.Raft.State().Judge); err != nil {
+		s.deny(r, err)
+		return
+	}
 	s.Audit.Submitted(&r.Request)
-	s.Raft.Propose(replica.Proposal{Command: entry, Deadline: r.deadline, Sender: r.sender.Name, Client: true, Passed: r.forwarded, Tag: r})
+	p := r.proposal(entry, r.deadline, r)
+	p.Client = true
+	s.Raft.Propose(p)
 }
 
 // txn serves a transaction that writes nothing as a read.

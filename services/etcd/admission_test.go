@@ -1,0 +1,75 @@
+package etcd
+
+import (
+	"context"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/test/bufconn"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+)
+
+// Only the gateway itself can name another connection than the one that a call arrives on.
+func TestConnectionOfACall(t *testing.T) {
+	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(metadataSender, "named"))
+	for want, addr := range map[string]net.Addr{"10.0.0.1:7": &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 7}, "named": bufconn.Listen(1).Addr()} {
+		if got := newCall(peer.NewContext(ctx, &peer.Peer{Addr: addr})).Header()[0]; got != want {
+			t.Errorf("the connection is %q, want %q", got, want)
+		}
+	}
+}
+
+// A user whose puts fill its share is refused on any connection, but can release a lock.
+func TestCallsAreShared(t *testing.T) {
+	a := newAdmission()
+	a.keys.Add(fair.Named("7"), keyBytesShare)
+	for _, c := range []struct {
+		token   string
+		request any
+		want    error
+	}{
+		{"7.1.1.signature", &pb.PutRequest{}, rpctypes.ErrGRPCRequestTooManyRequests},
+		{"7.1.1.signature", &pb.DeleteRangeRequest{Key: []byte("lock/1")}, nil},
+		{"8.1.1.signature", &pb.PutRequest{}, nil},
+	} {
+		call := fair.NewCall(t.Context(), "connection")
+		_, err := a.serve(client.Acting(call, c.token), call, c.request, func(context.Context, any) (any, error) { return nil, nil })
+		if err != c.want {
+			t.Errorf("%T of %s: %v", c.request, c.token, err)
+		}
+	}
+	if a.keys.Used() != keyBytesShare || a.other.Used() != 0 {
+		t.Errorf("%d and %d bytes are in use", a.keys.Used(), a.other.Used())
+	}
+}
+
+func TestLongTxnIsNotDecoded(t *testing.T) {
+	body, err := proto.Marshal(&pb.TxnRequest{Success: slices.Repeat([]*pb.RequestOp{{}}, api.MaxListElements+1)})
+	must.OK(t, err)
+	for _, m := range convert.WithTxnLimit(&pb.KV_ServiceDesc).Methods {
+		if m.MethodName == "Txn" { // without a server, it must not get as far as calling one
+			_, err = m.Handler(nil, t.Context(), func(v any) error { return convert.NewCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(body)}, v) }, nil)
+		}
+	}
+	if err != rpctypes.ErrGRPCTooManyOps {
+		t.Errorf("protobuf: %v", err)
+	}
+	text := strings.NewReader(`{"success":[` + strings.Repeat("{},", 2*api.MaxRequestElements))
+	if _, err := io.Copy(io.Discard, convert.LimitJSON(io.NopCloser(text))); err != rpctypes.ErrTooManyOps || text.Len() == 0 {
+		t.Errorf("JSON: %v, with %d bytes left", err, text.Len())
+	}
+}

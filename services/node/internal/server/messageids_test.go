@@ -1,0 +1,57 @@
+package server
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/services/node/wire"
+)
+
+func TestIDAges(t *testing.T) {
+	var ages idAges
+	const retained = uint64(idRetention / time.Second)
+	for second := range 3 * retained { // the ids that the node started with count as new
+		want := uint64(0)
+		if second >= retained {
+			want = 1000 + second - retained
+		}
+		if got := ages.sample(int64(second)*int64(time.Second), 1000+second); got != want {
+			t.Fatalf("after %d s, the ids below %d are old, want %d", second, got, want)
+		}
+	}
+	if len(ages.samples) > int(retained)+1 {
+		t.Errorf("%d samples are kept", len(ages.samples))
+	}
+}
+
+// A flood of large replies is refused while the window still has room for others.
+func TestIDsAreShared(t *testing.T) {
+	out, room := &responder{}, int64(mvcc.IDRoomMax)
+	write := func(sender string, priority replica.Priority) error {
+		r := &request{out: out, sender: fair.Named(sender), admitted: admission{priority: priority}}
+		r.Parsed = &wire.Request{MsgID: "id"}
+		err := r.admitID(room)
+		if err == nil {
+			r.chargeID(mvcc.Result{Response: &kvpb.PutResponse{PrevKv: &kvpb.KeyValue{Value: make([]byte, 3800)}}})
+			room -= 3900
+		}
+		return err
+	}
+	for room > 0 && write("flood", replica.Bulk) == nil {
+	}
+	if room < mvcc.IDRoomMax/8 || room > mvcc.IDRoomMax/4 {
+		t.Errorf("the flood has left %d bytes", room)
+	}
+	if err := write("other", replica.Light); err != nil {
+		t.Errorf("another sender: %v", err)
+	}
+	room = idReserveBytes / 2
+	if plain, urgent := write("new", replica.Light), write("flood", replica.Urgent); api.KindOf(plain) != api.KindOverloaded || urgent != nil {
+		t.Errorf("in a nearly full window, a write gets %v and a release %v", plain, urgent)
+	}
+}
