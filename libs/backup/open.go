@@ -40,7 +40,7 @@ func (u Until) passed(p *kvpb.BackupPage) bool {
 // that has events goes on where the one before ended; its leases come before them, and its
 // journal entry after them.
 type Pages struct {
-	until cutter
+	until truncator
 	files []string // that are not read yet
 	parts []Part   // all files, if they are from OpenParts
 	file  io.ReadCloser
@@ -64,7 +64,7 @@ func Open(path string, until Until) (*Pages, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Pages{until: cutter{Until: until}, files: []string{path}}
+	b := &Pages{until: truncator{Until: until}, files: []string{path}}
 	if info.IsDir() {
 		if b.files, b.passed, err = chain(path, until); err != nil {
 			return nil, err
@@ -217,7 +217,7 @@ func (b *Pages) take(p *kvpb.BackupPage) (_ *kvpb.BackupPage, err error) {
 		return nil, fmt.Errorf("the backup begins after that point, with %s", moment(p))
 	} else if !inBase {
 		if p, err = b.until.cut(p, b.last); err != nil {
-			b.files, b.until = nil, cutter{}
+			b.files, b.until = nil, truncator{}
 			return nil, err
 		}
 	}

@@ -16,7 +16,7 @@ type Part struct {
 // part, and each must be complete. They are opened one at a time, in their order. The caller
 // guarantees that none is missing.
 func OpenParts(parts []Part, until Until) *Pages {
-	b := &Pages{until: cutter{Until: until}, parts: parts}
+	b := &Pages{until: truncator{Until: until}, parts: parts}
 	for _, p := range parts {
 		b.files = append(b.files, p.Name)
 	}

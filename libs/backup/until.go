@@ -17,13 +17,13 @@ var ErrInexact = errors.New("the backup cannot restore that moment exactly")
 // events that are older than the users and roles that it wrote before them.
 const catchUpMillis = 60_000
 
-// cutter ends the pages that follow a base at a moment.
+// truncator ends the pages that follow a base at a moment.
 //
 // Pages with a journal (NextEntry) give every change its exact place and time. Others, from
 // older programs or clusters, have users and roles as of when the page was written, which can
 // be long after its revision, and may have events without times. Then the cutter refuses any
 // moment whose state it cannot tell.
-type cutter struct {
+type truncator struct {
 	Until
 	auth    uint64 // revision of the users and roles so far
 	reached bool   // no later page is needed
@@ -34,7 +34,7 @@ type cutter struct {
 }
 
 // cut returns what a page has up to the moment, or io.EOF. last is the page before.
-func (c *cutter) cut(p, last *kvpb.BackupPage) (*kvpb.BackupPage, error) {
+func (c *truncator) cut(p, last *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 	switch {
 	case c.final != nil && c.changesAuth(p) && p.TimeMillis == c.final.TimeMillis:
 		return nil, c.errUsers(p)
@@ -49,16 +49,16 @@ func (c *cutter) cut(p, last *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 }
 
 // guesses reports whether a page is too imprecise to be trusted without further checks.
-func (c *cutter) guesses(p *kvpb.BackupPage) bool { return p.NextEntry == 0 && !c.Approximate }
+func (c *truncator) guesses(p *kvpb.BackupPage) bool { return p.NextEntry == 0 && !c.Approximate }
 
-func (c *cutter) changesAuth(p *kvpb.BackupPage) bool {
+func (c *truncator) changesAuth(p *kvpb.BackupPage) bool {
 	return c.guesses(p) && p.Auth != nil && p.Auth.Revision != c.auth
 }
 
 // isMark reports whether a page only says that nothing had happened up to its time.
 func isMark(p *kvpb.BackupPage) bool { return len(p.Events) == 0 && p.Auth == nil }
 
-func (c *cutter) atRevision(p *kvpb.BackupPage) (*kvpb.BackupPage, error) {
+func (c *truncator) atRevision(p *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 	switch {
 	case c.changesAuth(p):
 		c.doubtMillis = p.TimeMillis + catchUpMillis
@@ -83,7 +83,7 @@ func (c *cutter) atRevision(p *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 	return p, nil
 }
 
-func (c *cutter) atTime(p, last *kvpb.BackupPage) (*kvpb.BackupPage, error) {
+func (c *truncator) atTime(p, last *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 	later := p.TimeMillis > c.Time.UnixMilli()
 	if p.NextEntry == 0 && later {
 		untimed := slices.ContainsFunc(p.Events, func(e *kvpb.Event) bool { return e.GetKv().GetTimeNanos() == 0 })
@@ -137,7 +137,7 @@ func dropEntries(p *kvpb.BackupPage, late func(*kvpb.JournalEntry) bool) bool {
 }
 
 // end refuses a moment that the backup, whose last page this is, does not cover.
-func (c *cutter) end(last *kvpb.BackupPage) error {
+func (c *truncator) end(last *kvpb.BackupPage) error {
 	switch millis := c.Time.UnixMilli(); {
 	case c.reached || last == nil:
 	case c.Revision > last.Revision, !c.Time.IsZero() && millis > last.TimeMillis:
@@ -148,7 +148,7 @@ func (c *cutter) end(last *kvpb.BackupPage) error {
 	return io.EOF
 }
 
-func (c *cutter) errUsers(p *kvpb.BackupPage) error {
+func (c *truncator) errUsers(p *kvpb.BackupPage) error {
 	return fmt.Errorf("%w: users or roles changed before %s, and it does not record whether before or after revision %d", ErrInexact, timeText(p.TimeMillis), c.Revision)
 }
 

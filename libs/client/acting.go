@@ -9,20 +9,20 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// acting is the key of the token in a context.
-type acting struct{}
+// actingTokenKey is the key of the token in a context.
+type actingTokenKey struct{}
 
 // Acting gives a context whose requests are made for the user with a token, as Token gives
 // it; with an empty one, they are the client's own again. That is for gateways alone: the
 // cluster looks at the token only if the client has logged in as one. Everybody else logs
 // in as the user.
 func Acting(ctx context.Context, token string) context.Context {
-	return context.WithValue(ctx, acting{}, token)
+	return context.WithValue(ctx, actingTokenKey{}, token)
 }
 
 // TokenOf is the token of a context that Acting gave, or that was made of it.
 func TokenOf(ctx context.Context) string {
-	token, _ := ctx.Value(acting{}).(string)
+	token, _ := ctx.Value(actingTokenKey{}).(string)
 	return token
 }
 

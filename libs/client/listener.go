@@ -41,22 +41,22 @@ type listener struct {
 	heard    atomic.Uint64                        // progress messages
 	given    [sharedEvents]atomic.Pointer[shared] // by revision
 
-	scheduler    scheduler
-	unsteady     unsteady
-	reconnecting func(link context.Context) // see Client.shedWatches
-	began        time.Time
-	aliveAt      atomic.Int64 // since began: see alive
+	scheduler       scheduler
+	progressWaiters progressWaiters
+	reconnecting    func(link context.Context) // see Client.shedWatches
+	began           time.Time
+	aliveAt         atomic.Int64 // since began: see alive
 
-	mu       sync.Mutex // before that of a Watcher
-	progress *nats.Subscription
-	dropped  int                           // progress messages that did not fit, as last seen
-	last     watchstate.Progress           // the last progress message
-	lastUID  string                        // of its store
-	crowded  bool                          // since then, messages may have been dropped
-	added    int                           // topics so far
-	deaf     bool                          // a topic may be
-	topics   map[string]*topic             // by the subject of their events
-	subs     map[*nats.Subscription]*topic // by those of their events and tails
+	mu         sync.Mutex // before that of a Watcher
+	progress   *nats.Subscription
+	dropped    int                           // progress messages that did not fit, as last seen
+	last       watchstate.Progress           // the last progress message
+	lastUID    string                        // of its store
+	crowded    bool                          // since then, messages may have been dropped
+	added      int                           // topics so far
+	anyRefused bool                          // a topic may be
+	topics     map[string]*topic             // by the subject of their events
+	subs       map[*nats.Subscription]*topic // by those of their events and tails
 }
 
 // topic is what is heard of a scope.
@@ -65,7 +65,7 @@ type topic struct {
 	depth        int
 	number       int // newer topics have higher ones
 	events, tail *nats.Subscription
-	deaf         int        // NATS refuses them: see refused.go
+	refusedPolls int        // NATS refuses them: see refused.go
 	dropped      int        // messages that did not fit, as last seen
 	watches      []*Watcher // each knows its place
 }

@@ -44,12 +44,12 @@ type pool struct {
 	c       *Client
 	options []nats.Option // of the connection
 	given   []*url.URL    // in the order in which this client tries them; all have credentials, or none
-	found   map[string]*found
+	found   map[string]*discoveredServer
 	extends bool // it has, or had, more than the given ones
 }
 
-// found is what is known of a member's server.
-type found struct {
+// discoveredServer is what is known of a member's server.
+type discoveredServer struct {
 	asked   int // how often it was among the members
 	reached bool
 }
@@ -101,15 +101,15 @@ func (p *pool) learn(members []*Member) {
 	if node == nil {
 		return // the credentials are for a hub or leaf node, and not for the members
 	}
-	before, tries, reached := p.found, 0, make(chan *found)
-	p.found = map[string]*found{}
+	before, tries, reached := p.found, 0, make(chan *discoveredServer)
+	p.found = map[string]*discoveredServer{}
 	for _, m := range members {
 		u := url.URL{Scheme: node.Scheme, User: node.User, Host: m.GetClientAddress()}
 		if u.Host == "" || slices.ContainsFunc(p.given, func(g *url.URL) bool { return g.Host == u.Host }) {
 			continue
 		}
 		at := u.String()
-		f := cmp.Or(before[at], &found{})
+		f := cmp.Or(before[at], &discoveredServer{})
 		p.found[at] = f
 		f.asked++
 		if again := f.asked&(f.asked-1) == 0 || f.asked%rarest == 0; f.reached || !again {

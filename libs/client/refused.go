@@ -11,7 +11,7 @@ import (
 
 // A user who may read a range may not always subscribe to the smallest subject that covers
 // it: that of all keys below a prefix of which he may read some. NATS refuses that beside
-// the subscription, by an error for the whole connection. The topic is deaf then: instead of
+// the subscription, by an error for the whole connection. The topic then has no events: instead of
 // events and tails, each progress message that tells of anything in the store since has its
 // watches ask for the history, every 250 ms at most. A range that may not be read is refused
 // there, and because a right can be lost while nothing happens, each refusedPollEvery-th progress
@@ -43,7 +43,7 @@ func (l *listener) refused(text string) {
 	defer l.mu.Unlock()
 	for _, t := range l.topics {
 		if strings.Contains(text, `"`+t.events.Subject+`"`) || strings.Contains(text, `"`+t.tail.Subject+`"`) {
-			t.deaf, l.deaf = 1, true
+			t.refusedPolls, l.anyRefused = 1, true
 			t.give((*watchstate.State).Interrupted)
 		}
 	}
@@ -52,7 +52,7 @@ func (l *listener) refused(text string) {
 // refusedProgress returns the effect of a progress message on the watches of a topic whose subscription was
 // refused.
 func (t *topic) refusedProgress(p watchstate.Progress) func(*watchstate.State) {
-	if t.deaf++; t.deaf%refusedPollEvery == 0 {
+	if t.refusedPolls++; t.refusedPolls%refusedPollEvery == 0 {
 		return (*watchstate.State).Interrupted
 	}
 	return func(s *watchstate.State) { s.Tail(watchstate.Tail{Epoch: p.Epoch, Through: p.Through}) }
@@ -60,8 +60,8 @@ func (t *topic) refusedProgress(p watchstate.Progress) func(*watchstate.State) {
 
 // hears: after a new connection, a subscription may be allowed that was refused before.
 func (t *topic) hears() {
-	if t.deaf > 0 {
-		t.deaf = 0
+	if t.refusedPolls > 0 {
+		t.refusedPolls = 0
 		t.give((*watchstate.State).Interrupted)
 	}
 }

@@ -32,7 +32,7 @@ const silenceChecks = 10
 func (s *silence) watch(l *listener) {
 	check := time.NewTicker(max(s.after/silenceChecks, time.Millisecond))
 	defer check.Stop()
-	var q quiet
+	var q silenceDetector
 	for {
 		select {
 		case <-l.running.Done():
@@ -56,15 +56,15 @@ func (s *silence) watch(l *listener) {
 	}
 }
 
-// quiet tracks whether progress messages arrive.
-type quiet struct {
+// silenceDetector tracks whether progress messages arrive.
+type silenceDetector struct {
 	heard    uint64 // at the last look
 	checks   int    // since that changed
 	reported bool   // the silence has been reported
 }
 
 // check reports whether silence has begun or ended.
-func (q *quiet) check(heard uint64) bool {
+func (q *silenceDetector) check(heard uint64) bool {
 	if heard != q.heard {
 		q.heard, q.checks = heard, 0
 	} else {

@@ -4,7 +4,7 @@ import "testing"
 
 // Silence is told once, and its end once, however long either lasts.
 func TestQuiet(t *testing.T) {
-	var q quiet
+	var q silenceDetector
 	var heard uint64
 	reported := ""
 	for _, step := range []struct {

@@ -83,14 +83,14 @@ type Watcher struct {
 	done     chan struct{} // closed when it is gone
 	wakeup   chan struct{} // holds one, for one of the waiting readers
 
-	mu       sync.Mutex
-	state    *watchstate.State
-	asker    asker
-	inPlace  bool  // joined is closed
-	unsteady bool  // it is in the listener's list
-	waiting  int   // readers
-	trouble  error // why the history could not be read last
-	err      error // what ended it
+	mu             sync.Mutex
+	state          *watchstate.State
+	asker          scheduleSlot
+	inPlace        bool  // joined is closed
+	awaitsProgress bool  // it is in the listener's list
+	waiting        int   // readers
+	trouble        error // why the history could not be read last
+	err            error // what ended it
 }
 
 // Watch watches a span: from now on, unless an option says otherwise. When it

@@ -38,7 +38,7 @@ type catchUp struct {
 	l *listener
 
 	mu           sync.Mutex
-	queue        []*question // for kv.history
+	queue        []*catchUpQuery // for kv.history
 	workers      int
 	syncFailures int  // in a row
 	historyWorks bool // it has been answered since the last of them
@@ -48,8 +48,8 @@ type catchUp struct {
 	refusedSince time.Time // of the login; zero after a reply
 }
 
-// question is a range and a position, with the watches that ask about them.
-type question struct {
+// catchUpQuery is a range and a position, with the watches that ask about them.
+type catchUpQuery struct {
 	span  Span
 	since api.Position
 	asked []asked
@@ -64,8 +64,8 @@ type watchPosition struct {
 // ask takes the watches that are due. It returns once each has its answer, or waits for
 // kv.history.
 func (u *catchUp) ask(due []entry) {
-	var list []*question
-	index := map[watchPosition]*question{}
+	var list []*catchUpQuery
+	index := map[watchPosition]*catchUpQuery{}
 	for _, e := range due {
 		a, ok := e.w.begin(e.ticket)
 		if !ok {
@@ -73,12 +73,12 @@ func (u *catchUp) ask(due []entry) {
 		}
 		span, since := e.w.span, *a.question.Since
 		if e.w.acting { // the request must carry its token
-			u.separately(&question{span, since, []asked{a}})
+			u.separately(&catchUpQuery{span, since, []asked{a}})
 			continue
 		}
 		id := watchPosition{string(span.key), string(span.end), since}
 		if index[id] == nil {
-			index[id] = &question{span: span, since: since}
+			index[id] = &catchUpQuery{span: span, since: since}
 			list = append(list, index[id])
 		}
 		index[id].asked = append(index[id].asked, a)
@@ -95,7 +95,7 @@ func (u *catchUp) ask(due []entry) {
 }
 
 // together asks the first questions with one request, and returns those that are left.
-func (u *catchUp) together(list []*question) (rest []*question) {
+func (u *catchUp) together(list []*catchUpQuery) (rest []*catchUpQuery) {
 	req := &kvpb.SyncRequest{Events: true}
 	req.Ranges = u.c.syncRanges(len(list), func(i int) (Span, api.Position) { return list[i].span, list[i].since })
 	var reply kvpb.SyncResponse
@@ -169,7 +169,7 @@ func (u *catchUp) synced(err error) (suspect bool) {
 }
 
 // separately queues questions for kv.history.
-func (u *catchUp) separately(list ...*question) {
+func (u *catchUp) separately(list ...*catchUpQuery) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.queue = append(u.queue, list...)
@@ -184,7 +184,7 @@ func (u *catchUp) separately(list ...*question) {
 func (u *catchUp) work() {
 	for q := u.next(); q != nil; q = u.next() {
 		err := u.history(q)
-		var unsent []*question
+		var unsent []*catchUpQuery
 		u.mu.Lock()
 		if api.KindOf(err).Retryable() {
 			unsent, u.queue = u.queue, nil
@@ -196,7 +196,7 @@ func (u *catchUp) work() {
 	}
 }
 
-func (u *catchUp) next() (q *question) {
+func (u *catchUp) next() (q *catchUpQuery) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if len(u.queue) == 0 {
@@ -209,7 +209,7 @@ func (u *catchUp) next() (q *question) {
 }
 
 // history asks one question and passes on the outcome.
-func (u *catchUp) history(q *question) error {
+func (u *catchUp) history(q *catchUpQuery) error {
 	ctx := u.l.running
 	if w := q.asked[0].w; len(q.asked) == 1 {
 		ctx = Traced(Acting(ctx, TokenOf(w.ctx)), TraceOf(w.ctx))
@@ -225,7 +225,7 @@ func (u *catchUp) history(q *question) error {
 
 // passCompaction moves watches past a compaction if the fan-out remembers that their span
 // has not changed. Otherwise they stay, and end with ErrCompacted.
-func (u *catchUp) passCompaction(ctx context.Context, q *question) {
+func (u *catchUp) passCompaction(ctx context.Context, q *catchUpQuery) {
 	if len(q.asked) == 1 && q.unchecked() {
 		return
 	}
@@ -243,7 +243,7 @@ func (u *catchUp) passCompaction(ctx context.Context, q *question) {
 }
 
 // request makes one attempt for a question: the watches back off and repeat it.
-func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.Message, q *question) (uid string, err error) {
+func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.Message, q *catchUpQuery) (uid string, err error) {
 	patience := slowAttempt
 	if q.asked[0].failed {
 		patience = askPatience
@@ -291,7 +291,7 @@ func (c *Client) attemptCall(ctx context.Context, subject string, req, resp prot
 
 // unchecked reports whether a watch begins at a position that its user gave, and is still to
 // learn whether that is compacted.
-func (q *question) unchecked() bool {
+func (q *catchUpQuery) unchecked() bool {
 	for _, a := range q.asked {
 		if a.unchecked {
 			return true
@@ -300,7 +300,7 @@ func (q *question) unchecked() bool {
 	return false
 }
 
-func (q *question) finish(uid string, answer *watchstate.Answer, err error) {
+func (q *catchUpQuery) finish(uid string, answer *watchstate.Answer, err error) {
 	for _, a := range q.asked {
 		if e := a.w.pin.check(uid); e == errNoUID {
 			a.w.finish(a.question, nil, e)
@@ -312,7 +312,7 @@ func (q *question) finish(uid string, answer *watchstate.Answer, err error) {
 	}
 }
 
-func fail(list []*question, err error) {
+func fail(list []*catchUpQuery, err error) {
 	for _, q := range list {
 		q.finish("", nil, err)
 	}

@@ -60,7 +60,7 @@ func (f *confirmer) run() {
 func (f *confirmer) round(silent bool) {
 	f.missed = false
 	if silent { // nothing else lets go of the watches that have ended
-		relist(f.l.unsteady.take())
+		relist(f.l.progressWaiters.take())
 	}
 	list := f.l.unconfirmed(silent)
 	for len(list) > 0 {

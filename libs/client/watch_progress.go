@@ -13,13 +13,13 @@ import (
 // aliveFor is how long the fan-out counts as running after progress or a reply.
 const aliveFor = time.Second
 
-// unsteady lists the watches that need the next progress message: see watchstate.State.Steady.
-type unsteady struct {
+// progressWaiters lists the watches that need the next progress message: see watchstate.State.Steady.
+type progressWaiters struct {
 	mu      sync.Mutex // after that of a Watcher
 	watches []*Watcher
 }
 
-func (u *unsteady) add(w *Watcher) {
+func (u *progressWaiters) add(w *Watcher) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if len(u.watches) == cap(u.watches) { // without progress messages, nothing else removes ended watches
@@ -29,7 +29,7 @@ func (u *unsteady) add(w *Watcher) {
 	u.watches = append(u.watches, w)
 }
 
-func (u *unsteady) take() (watches []*Watcher) {
+func (u *progressWaiters) take() (watches []*Watcher) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	watches, u.watches = u.watches, nil
@@ -56,11 +56,11 @@ func (l *listener) receiveProgress(m *nats.Msg) {
 		s.Skipped(last)
 		s.Progress(p)
 	}
-	waiting := l.unsteady.take()
-	if follows && !l.crowded && !l.deaf {
+	waiting := l.progressWaiters.take()
+	if follows && !l.crowded && !l.anyRefused {
 		for _, w := range waiting {
 			w.step(func(s *watchstate.State) {
-				if w.unsteady = false; w.accepts(uid) {
+				if w.awaitsProgress = false; w.accepts(uid) {
 					progress(s)
 				}
 			})
@@ -71,13 +71,13 @@ func (l *listener) receiveProgress(m *nats.Msg) {
 		l.scheduler.expedite()
 	}
 	lost := increased(&l.dropped, l.progress)
-	l.crowded, l.deaf = false, false
+	l.crowded, l.anyRefused = false, false
 	for _, t := range l.topics {
 		if missed := increased(&t.dropped, t.events, t.tail); missed || lost {
 			t.give((*watchstate.State).Interrupted)
 		}
-		if t.deaf > 0 {
-			l.deaf = true
+		if t.refusedPolls > 0 {
+			l.anyRefused = true
 			give(t, uid, err, t.refusedProgress(p))
 		} else {
 			give(t, uid, err, progress)
@@ -86,11 +86,11 @@ func (l *listener) receiveProgress(m *nats.Msg) {
 	relist(waiting)
 }
 
-// relist has watches that were taken from the unsteady list enter it again, unless they are
+// relist has watches that were taken from progressWaiters enter that list again, unless they are
 // steady by now or have ended.
 func relist(watches []*Watcher) {
 	for _, w := range watches {
-		w.step(func(*watchstate.State) { w.unsteady = false })
+		w.step(func(*watchstate.State) { w.awaitsProgress = false })
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 func TestUnsteadyDropsEndedWatches(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	var u unsteady
+	var u progressWaiters
 	running := &Watcher{ctx: t.Context()}
 	u.add(running)
 	for range 1000 {

@@ -50,9 +50,9 @@ func (w *Watcher) end(err error) {
 
 // plan has the state's question asked, if it has one, and progress passed on, if it needs that.
 func (w *Watcher) plan() {
-	if !w.unsteady && !w.state.Steady() {
-		w.unsteady = true
-		w.listener.unsteady.add(w)
+	if !w.awaitsProgress && !w.state.Steady() {
+		w.awaitsProgress = true
+		w.listener.progressWaiters.add(w)
 	}
 	a := &w.asker
 	q, ok := w.state.Question()

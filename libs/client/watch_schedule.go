@@ -20,8 +20,8 @@ const (
 	longestOverloadedPause = 1024 * firstPause
 )
 
-// asker is a watch's place in the scheduler. The watch's lock guards it.
-type asker struct {
+// scheduleSlot is a watch's place in the scheduler. The watch's lock guards it.
+type scheduleSlot struct {
 	ticket  int           // of its valid entry in the scheduler
 	waiting bool          // there is one
 	herd    bool          // it waits only because others ask too
@@ -31,7 +31,7 @@ type asker struct {
 }
 
 // backOff lengthens the pause. err is nil after an answer that did not help.
-func (a *asker) backOff(err error) {
+func (a *scheduleSlot) backOff(err error) {
 	least, most := firstPause, longestPause
 	if err != nil {
 		least = failedPause

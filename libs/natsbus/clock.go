@@ -36,16 +36,16 @@ func (b *PeerBus) compareClocks(p *peer, answered string, sent time.Time, took t
 	}
 	now := ahead(time.Unix(0, theirs), sent, took)
 	before := time.Duration(p.clock.Swap(int64(now)))
-	switch trouble := clockTrouble(now); {
-	case trouble != "" && clockTrouble(before) == "":
+	switch trouble := clockProblem(now); {
+	case trouble != "" && clockProblem(before) == "":
 		b.server.log.Warn(p.name() + ": " + trouble)
-	case trouble == "" && clockTrouble(before) != "":
+	case trouble == "" && clockProblem(before) != "":
 		b.server.log.Info(p.name() + ": its clock is in sync with this node's again")
 	}
 }
 
-// clockTrouble says that a clock is too far ahead, or behind; empty: it is not.
-func clockTrouble(ahead time.Duration) string {
+// clockProblem says that a clock is too far ahead, or behind; empty: it is not.
+func clockProblem(ahead time.Duration) string {
 	side := "ahead of"
 	if ahead < 0 {
 		ahead, side = -ahead, "behind"

@@ -152,7 +152,7 @@ func (b *PeerBus) examinePeer(p *peer) {
 	}
 	r := route{address: at.Address, server: at.Name, cluster: peerClusterName(b.cfg.ClusterID), secret: routePassword("peer", b.cfg.Secret), from: b.server.srv.ID(), tls: b.cfg.RouteTLS}
 	trouble := r.examine(p.ctx)
-	if before := p.trouble.Swap(&trouble); trouble != "" && (before == nil || *before != trouble) && p.ctx.Err() == nil {
+	if before := p.diagnosis.Swap(&trouble); trouble != "" && (before == nil || *before != trouble) && p.ctx.Err() == nil {
 		b.server.explain("no connection to "+at.Name, trouble, at.Address)
 	}
 }
@@ -164,10 +164,10 @@ func (b *PeerBus) Trouble(id uint64) string {
 	if p == nil {
 		return ""
 	}
-	if trouble := p.trouble.Load(); trouble != nil && !b.Reachable(id) {
+	if trouble := p.diagnosis.Load(); trouble != nil && !b.Reachable(id) {
 		return *trouble
 	}
-	return clockTrouble(time.Duration(p.clock.Load()))
+	return clockProblem(time.Duration(p.clock.Load()))
 }
 
 // ExplainRoutes logs why this server has a route to no other, each reason once, until

@@ -23,8 +23,8 @@ type peer struct {
 	trigger chan struct{} // something closed: look whether it lives
 	link    linkCounters
 	// What is wrong with it, for people: see Trouble.
-	trouble atomic.Pointer[string] // as last examined
-	clock   atomic.Int64           // by how many nanoseconds its clock is certainly ahead
+	diagnosis atomic.Pointer[string] // as last examined
+	clock     atomic.Int64           // by how many nanoseconds its clock is certainly ahead
 
 	ctx    context.Context // ends when the node is no longer a peer, or with the bus
 	cancel context.CancelFunc
@@ -110,7 +110,7 @@ func (b *PeerBus) place(id uint64, at Peer) *peer {
 	p := b.peers[id]
 	if p != nil {
 		if before := p.at.Swap(&at); *before != at {
-			p.trouble.Store(nil)
+			p.diagnosis.Store(nil)
 		}
 		return p
 	}

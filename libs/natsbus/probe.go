@@ -106,7 +106,7 @@ func (b *PeerBus) watch(p *peer) {
 			}
 			if now := b.Reachable(p.id); now != reachable {
 				reachable, examined = now, 0
-				p.trouble.Store(nil)
+				p.diagnosis.Store(nil)
 				b.server.log.Info("peer", "peer", p.name(), "reachable", now)
 			}
 		}

@@ -15,8 +15,8 @@ func (n *node) belongs() bool {
 	return r.GetVersion() == 0 || roster.Find(r, n.id) != nil
 }
 
-// electorate are the ids of the nodes that vote.
-func (w *world) electorate() []uint64 { return w.voting(w.roster()) }
+// voterIDs are the ids of the nodes that vote.
+func (w *world) voterIDs() []uint64 { return w.voting(w.roster()) }
 
 // voting are the voters of a roster; that of version 0 leaves them to the founding.
 func (w *world) voting(r *command.Roster) []uint64 {

@@ -33,7 +33,7 @@ type node struct {
 	role    replica.Role
 	waiting member.Waiting
 	locks   *lock.Waits
-	passed  []*passing // that may wait for long at the leader
+	passed  []*forwardedRequest // that may wait for long at the leader
 	time    clockwork
 	disk    disk
 

@@ -53,7 +53,7 @@ func (w *world) startMembers(kind int64) {
 // endMembers waits for an operator that has a plan.
 func (w *world) endMembers() error {
 	if o := w.operator; w.o.Members != MembersVary && len(o.want) > 0 {
-		return fmt.Errorf("%d voters, still to come are %v", len(w.electorate()), o.want)
+		return fmt.Errorf("%d voters, still to come are %v", len(w.voterIDs()), o.want)
 	}
 	return nil
 }
@@ -131,11 +131,11 @@ func (o *operator) change(c *command.Change) {
 			return
 		}
 		var fail func()
-		p := &pending{change: c}
+		p := &pendingChange{change: c}
 		fail = o.attempt(1500*ms, func(n *node, reply func(func())) {
 			n.ask(0, &request{
 				lead: func(at *node, r *request) {
-					if !w.foreseeable(c) {
+					if !w.safeChange(c) {
 						r.refuse()
 						return
 					}

@@ -7,16 +7,16 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// passing is a request that a node has passed on to the leader, past the peers' queues
+// forwardedRequest is a request that a node has passed on to the leader, past the peers' queues
 // but not over links that are cut.
-type passing struct {
+type forwardedRequest struct {
 	n, to *node
 	member.Pass
 	over bool
 }
 
 func (n *node) pass(p member.Pass) {
-	s := &passing{n: n, to: n.w.nodes[p.To-1], Pass: p}
+	s := &forwardedRequest{n: n, to: n.w.nodes[p.To-1], Pass: p}
 	n.w.report.Passed++
 	if p.Waits {
 		n.passed = append(n.passed, s)
@@ -32,12 +32,12 @@ func (n *node) pass(p member.Pass) {
 	})
 }
 
-func (s *passing) cut() bool {
+func (s *forwardedRequest) cut() bool {
 	return s.n.w.net.IsCut(cluster, s.n.id, s.to.id) || s.n.w.net.IsCut(cluster, s.to.id, s.n.id)
 }
 
 // arrive has the other node serve the request.
-func (s *passing) arrive() {
+func (s *forwardedRequest) arrive() {
 	from, here := s.Tag.(*request), s.to
 	back := func(do func()) { s.travel(func() { s.end(member.PassAnswered, do) }) }
 	r := &request{
@@ -59,7 +59,7 @@ func (s *passing) arrive() {
 }
 
 // travel takes an answer back.
-func (s *passing) travel(do func()) {
+func (s *forwardedRequest) travel(do func()) {
 	life := s.n.life
 	s.n.w.after(s.n.w.between(0, 3), func() {
 		if s.n.life == life && !s.cut() {
@@ -69,7 +69,7 @@ func (s *passing) travel(do func()) {
 }
 
 // end tells the node, once, what became of the request.
-func (s *passing) end(outcome member.PassOutcome, tell func()) {
+func (s *forwardedRequest) end(outcome member.PassOutcome, tell func()) {
 	if s.over {
 		return
 	}

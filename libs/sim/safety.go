@@ -55,7 +55,7 @@ func (j *judge) durable(n *node, e mvcc.Entry) {
 		}
 		return has, has > len(voters)/2
 	}
-	now := j.w.withIDs(j.w.electorate())
+	now := j.w.withIDs(j.w.voterIDs())
 	count, ok := majority(now)
 	if !ok && j.before != nil { // a leader counts by the members that it has applied
 		_, ok = majority(j.w.withIDs(j.before))

@@ -32,7 +32,7 @@ type world struct {
 	watching *watching // nil: nobody watches
 	kv       *kv       // nil: nobody puts and reads
 	operator *operator // nil: the members stay
-	pending  []*pending
+	pending  []*pendingChange
 	report   Report
 	ids      int64 // the last id given to anything
 	ending   bool  // clients renew nothing and begin nothing any more

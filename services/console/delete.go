@@ -45,7 +45,7 @@ func deletePage(v *visit) error {
 		return err
 	}
 	if d.Count == 0 {
-		return &trouble{status: http.StatusNotFound, Title: "Nothing to delete", Text: "It was already deleted, or has expired.", Lasts: true}
+		return &pageError{status: http.StatusNotFound, Title: "Nothing to delete", Text: "It was already deleted, or has expired.", Lasts: true}
 	}
 	status := http.StatusOK
 	if d.Changed {
@@ -84,7 +84,7 @@ func (d *deletion) delete(v *visit, store string, revision int64) (done bool, er
 	}
 	r, err := v.Txn().If(newest.Less(revision + 1)).Then(client.DeleteRange(d.span())).Commit(v.ctx)
 	if errors.Is(err, client.ErrTooLarge) {
-		return false, &trouble{status: http.StatusRequestEntityTooLarge, Title: "Too many keys to delete at once", Lasts: true, Cause: err.Error(),
+		return false, &pageError{status: http.StatusRequestEntityTooLarge, Title: "Too many keys to delete at once", Lasts: true, Cause: err.Error(),
 			Text: "Delete one subfolder at a time, or use kvorum del --prefix --parts."}
 	}
 	return err == nil && r.Succeeded, err

@@ -75,7 +75,7 @@ func editPage(v *visit) error {
 func (e *edit) Stem() string { return cmp.Or(strings.TrimSuffix(e.Key, e.Name), e.Prefix) }
 
 // keepEdit answers an edit that failed with what was typed, so that it is not lost.
-func keepEdit(v *visit, t *trouble) bool {
+func keepEdit(v *visit, t *pageError) bool {
 	e := &edit{Prefix: v.query("prefix"), Key: v.query("key")}
 	if v.s.cfg.ReadOnly || v.r.ParseForm() != nil || !v.r.PostForm.Has("value") {
 		return false

@@ -10,8 +10,8 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// trouble is an error with the content of its error page.
-type trouble struct {
+// pageError is an error with the content of its error page.
+type pageError struct {
 	status      int
 	Title, Text string
 	// Cause is what the cluster said.
@@ -20,10 +20,10 @@ type trouble struct {
 	Lasts bool
 }
 
-func (t *trouble) Error() string { return t.Text }
+func (t *pageError) Error() string { return t.Text }
 
 // sentence is the trouble as an alert above a form.
-func (t *trouble) sentence() string {
+func (t *pageError) sentence() string {
 	if t.Cause != "" {
 		return t.Title + ". " + t.Text + " (" + t.Cause + ")"
 	}
@@ -31,25 +31,25 @@ func (t *trouble) sentence() string {
 }
 
 var (
-	errChanged      = &trouble{status: http.StatusConflict, Title: "Nothing was changed", Text: "The current state differs from what the page showed. Review it before you continue.", Lasts: true}
-	errPreviewAgain = &trouble{status: http.StatusConflict, Title: "Nothing was changed", Text: "One of these keys was just modified. Preview again.", Lasts: true}
-	errUndoTooLarge = &trouble{status: http.StatusRequestEntityTooLarge, Title: "The changes do not fit in one transaction", Text: "Undo one subfolder at a time, or use kvorum revert --parts.", Lasts: true}
-	errNoPage       = &trouble{status: http.StatusNotFound, Title: "Page not found", Text: "Check the URL.", Lasts: true}
-	errEphemeral    = &trouble{status: http.StatusConflict, Title: "Nothing was restored", Text: "The key or this version has a lease or TTL. Go back and select \"Include ephemeral key\" to restore it.", Lasts: true}
-	errLeaseEnded   = &trouble{status: http.StatusConflict, Title: "Nothing was restored", Text: "The lease of this version has ended.", Lasts: true}
-	errReadOnly     = &trouble{status: http.StatusForbidden, Title: "This console is read-only", Text: "It was started with --read-only.", Lasts: true}
+	errChanged      = &pageError{status: http.StatusConflict, Title: "Nothing was changed", Text: "The current state differs from what the page showed. Review it before you continue.", Lasts: true}
+	errPreviewAgain = &pageError{status: http.StatusConflict, Title: "Nothing was changed", Text: "One of these keys was just modified. Preview again.", Lasts: true}
+	errUndoTooLarge = &pageError{status: http.StatusRequestEntityTooLarge, Title: "The changes do not fit in one transaction", Text: "Undo one subfolder at a time, or use kvorum revert --parts.", Lasts: true}
+	errNoPage       = &pageError{status: http.StatusNotFound, Title: "Page not found", Text: "Check the URL.", Lasts: true}
+	errEphemeral    = &pageError{status: http.StatusConflict, Title: "Nothing was restored", Text: "The key or this version has a lease or TTL. Go back and select \"Include ephemeral key\" to restore it.", Lasts: true}
+	errLeaseEnded   = &pageError{status: http.StatusConflict, Title: "Nothing was restored", Text: "The lease of this version has ended.", Lasts: true}
+	errReadOnly     = &pageError{status: http.StatusForbidden, Title: "This console is read-only", Text: "It was started with --read-only.", Lasts: true}
 )
 
 func badRequest(text string) error {
-	return &trouble{status: http.StatusBadRequest, Title: "Invalid request", Text: text, Lasts: true}
+	return &pageError{status: http.StatusBadRequest, Title: "Invalid request", Text: text, Lasts: true}
 }
 
 func notFound(text string) error {
-	return &trouble{status: http.StatusNotFound, Title: "Not found", Text: text, Lasts: true}
+	return &pageError{status: http.StatusNotFound, Title: "Not found", Text: text, Lasts: true}
 }
 
 // noQuorum is what there is to say while there is none.
-var noQuorum = trouble{Title: "The cluster has no quorum",
+var noQuorum = pageError{Title: "The cluster has no quorum",
 	Text: "Too few members can reach each other, so reads and writes fail. No data is lost: the cluster resumes as soon as a majority is available."}
 
 // gone reports whether an error means that the visitor has to log in.
@@ -101,16 +101,16 @@ func (v *visit) sendToLogin() {
 	http.Redirect(v.w, v.r, target, http.StatusSeeOther)
 }
 
-func troubleOf(err error) *trouble {
-	var known *trouble
+func troubleOf(err error) *pageError {
+	var known *pageError
 	if errors.As(err, &known) {
 		return known
 	}
 	var tooLong *http.MaxBytesError
 	if errors.As(err, &tooLong) {
-		return &trouble{status: http.StatusRequestEntityTooLarge, Title: "Request too large", Text: "The value exceeds the size limit.", Lasts: true}
+		return &pageError{status: http.StatusRequestEntityTooLarge, Title: "Request too large", Text: "The value exceeds the size limit.", Lasts: true}
 	}
-	t := &trouble{status: http.StatusBadGateway, Title: "The cluster rejected the request", Text: "Nothing was changed.", Cause: err.Error(), Lasts: true}
+	t := &pageError{status: http.StatusBadGateway, Title: "The cluster rejected the request", Text: "Nothing was changed.", Cause: err.Error(), Lasts: true}
 	switch kind := api.KindOf(err); kind {
 	case api.KindNoLeader:
 		t.status, t.Title, t.Text, t.Lasts = http.StatusServiceUnavailable, noQuorum.Title, noQuorum.Text, false

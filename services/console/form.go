@@ -129,7 +129,7 @@ func (d form) read(v *visit) (*formView, error) {
 }
 
 // keepForm answers a form that failed with what was typed.
-func keepForm(v *visit, d form, t *trouble) bool {
+func keepForm(v *visit, d form, t *pageError) bool {
 	f := v.form
 	if f == nil {
 		var err error

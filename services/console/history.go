@@ -12,7 +12,7 @@ import (
 )
 
 type historyView struct {
-	*past
+	*keyHistory
 	Key     string
 	Name    string
 	Crumbs  []crumb
@@ -60,7 +60,7 @@ func historyPage(v *visit) error {
 	if n, err := strconv.ParseInt(v.query("from"), 10, 64); err == nil && n > 0 && n < from {
 		from, view.Paged = n, true
 	}
-	if view.past, err = storedPast(v.ctx, v.Client, view.Key, from); err != nil {
+	if view.keyHistory, err = storedPast(v.ctx, v.Client, view.Key, from); err != nil {
 		return err
 	}
 	if len(view.Versions) == 0 {

@@ -111,7 +111,7 @@ type keyView struct {
 	client.KeyValue
 	Crumbs []crumb
 	Name   string
-	Shown  shown
+	Shown  displayValue
 	Left   time.Duration // of the lease, or at most of the time to live
 	Gone   bool          // the key does not exist
 }

@@ -13,7 +13,7 @@ type overview struct {
 	Members       []memberView
 	Revision      int64
 	Curves        []curve
-	Trouble       *trouble // why the status is unavailable
+	Trouble       *pageError // why the status is unavailable
 }
 
 // Open returns the members that report listeners open to anonymous writes.
@@ -54,7 +54,7 @@ const (
 func curves(samples []sample) []curve {
 	var reads, writes, times []float64
 	for i := 1; i < len(samples); i++ {
-		var d served
+		var d requestTotals
 		for node, now := range samples[i].served {
 			before, known := samples[i-1].served[node]
 			if !known || now.reads < before.reads || now.tries < before.tries { // the node was down, or has restarted

@@ -101,7 +101,7 @@ var purgeForm = form{
 			if errors.Is(err, client.ErrPermissionDenied) {
 				return err
 			} else if err != nil {
-				return &trouble{status: troubleOf(err).status, Title: "The purge did not finish", Text: "Some versions may be gone. Repeat it.", Cause: err.Error(), Lasts: true}
+				return &pageError{status: troubleOf(err).status, Title: "The purge did not finish", Text: "Some versions may be gone. Repeat it.", Cause: err.Error(), Lasts: true}
 			}
 			if f.Done = "Purged " + many(r.Purged, "version", "versions") + "."; r.CompactTo != 0 {
 				f.Done += fmt.Sprintf(" Earlier values stay readable until the history is compacted. To do that now, for all keys, run: kvorum compact %d", r.CompactTo)

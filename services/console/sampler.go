@@ -26,11 +26,11 @@ type sample struct {
 	Members  []memberView
 	Revision int64
 	Err      error // why the member list is unavailable
-	served   map[string]served
+	served   map[string]requestTotals
 }
 
-// served is what a node has done since it started.
-type served struct {
+// requestTotals is what a node has done since it started.
+type requestTotals struct {
 	reads, writes   int64
 	tries, tryTimes int64 // of writes, with those that failed
 }
@@ -108,10 +108,10 @@ func (p *sampler) all(ctx context.Context) ([]sample, error) {
 const statsPatience = 500 * time.Millisecond
 
 // served asks so many nodes for the statistics that every NATS service has.
-func (p *sampler) served(ctx context.Context, nodes int) map[string]served {
+func (p *sampler) served(ctx context.Context, nodes int) map[string]requestTotals {
 	ctx, cancel := context.WithTimeout(ctx, statsPatience)
 	defer cancel()
-	nc, all := p.c.Conn(), map[string]served{}
+	nc, all := p.c.Conn(), map[string]requestTotals{}
 	inbox := nc.NewInbox()
 	sub, err := nc.SubscribeSync(inbox)
 	if err != nil {
@@ -138,7 +138,7 @@ func (p *sampler) served(ctx context.Context, nodes int) map[string]served {
 		if json.Unmarshal(m.Data, &stats) != nil {
 			continue
 		}
-		var s served
+		var s requestTotals
 		for _, e := range stats.Endpoints {
 			switch e.Name {
 			case "get", "list", "range":

@@ -8,14 +8,14 @@ import (
 )
 
 // storedPast lists the stored versions of a key up to a revision, retained ones included.
-func storedPast(ctx context.Context, c *client.Client, key string, at int64) (*past, error) {
+func storedPast(ctx context.Context, c *client.Client, key string, at int64) (*keyHistory, error) {
 	page, err := c.Versions(ctx, client.Key(key), client.VersionsQuery{Before: api.Position{Revision: at + 1}, Limit: entriesMax})
 	if api.KindOf(err) == api.KindUnknownOperation { // a node of an older release
 		return pastOf(ctx, c, key, at)
 	} else if err != nil {
 		return nil, err
 	}
-	p := &past{Compacted: page.Truncated}
+	p := &keyHistory{Compacted: page.Truncated}
 	for _, e := range page.Events {
 		p.Versions = append(p.Versions, versionOf(e))
 	}

@@ -72,7 +72,7 @@ func (p tab) serve(v *visit) error {
 		return err
 	}
 	if p.denies(r) {
-		return &trouble{status: http.StatusForbidden, Title: "Permission denied", Text: "Your roles do not permit this page.", Lasts: true}
+		return &pageError{status: http.StatusForbidden, Title: "Permission denied", Text: "Your roles do not permit this page.", Lasts: true}
 	}
 	t, err := p.fill(v, r)
 	if err != nil {

@@ -23,8 +23,8 @@ const (
 	formHex  = "hex"
 )
 
-// shown is a value as a page shows it.
-type shown struct {
+// displayValue is a value as a page shows it.
+type displayValue struct {
 	Form  string // what it is
 	Text  string
 	Wrong string // why it is not what it seems to be meant as
@@ -32,11 +32,11 @@ type shown struct {
 }
 
 // show detects a value's format. The key may hint at it.
-func show(key string, value []byte) shown {
+func show(key string, value []byte) displayValue {
 	if !isText(value) {
-		return shown{Form: formHex, Text: hex.Dump(value[:min(len(value), hexBytesMax)]), Cut: len(value) > hexBytesMax}
+		return displayValue{Form: formHex, Text: hex.Dump(value[:min(len(value), hexBytesMax)]), Cut: len(value) > hexBytesMax}
 	}
-	s := shown{Form: formText, Text: string(value)}
+	s := displayValue{Form: formText, Text: string(value)}
 	name := strings.ToLower(key)
 	trimmed := bytes.TrimSpace(value)
 	switch {
@@ -44,7 +44,7 @@ func show(key string, value []byte) shown {
 		var b bytes.Buffer
 		err := json.Indent(&b, trimmed, "", "  ")
 		if err == nil {
-			return shown{Form: formJSON, Text: b.String()}
+			return displayValue{Form: formJSON, Text: b.String()}
 		}
 		s.Wrong = "Invalid JSON: " + whereJSON(value, err)
 		if yaml.Unmarshal(value, new(yaml.Node)) == nil { // [section] begins other formats, and {a: b} is YAML

@@ -28,8 +28,8 @@ func (v version) content() []byte {
 // Whole is the value as its page shows it.
 func (v version) Whole() string { return show(v.Key, v.Value).Text }
 
-// past is what a key was, the newest first.
-type past struct {
+// keyHistory is what a key was, the newest first.
+type keyHistory struct {
 	Versions []version
 	Next     int64 // revision to continue from, 0 at the end
 	// Compacted: older versions may have been compacted. Unknown: it would take too long to find out.
@@ -38,8 +38,8 @@ type past struct {
 
 // pastOf goes from version to version, each by a read as of the revision before. Only where
 // the key did not exist, it looks through the changes of the store.
-func pastOf(ctx context.Context, c *client.Client, key string, at int64) (*past, error) {
-	p := &past{}
+func pastOf(ctx context.Context, c *client.Client, key string, at int64) (*keyHistory, error) {
+	p := &keyHistory{}
 	for bytes := 0; at > 0; {
 		if len(p.Versions) == entriesMax || bytes > previewsBytes {
 			p.Next = at
@@ -69,7 +69,7 @@ func pastOf(ctx context.Context, c *client.Client, key string, at int64) (*past,
 
 // endBefore finds when a key was deleted last, if it does not exist at a revision. It looks
 // through longer and longer times before that.
-func (p *past) endBefore(ctx context.Context, c *client.Client, key string, at int64) (*version, error) {
+func (p *keyHistory) endBefore(ctx context.Context, c *client.Client, key string, at int64) (*version, error) {
 	ctx, cancel := context.WithTimeout(ctx, pastPatience)
 	defer cancel()
 	oldest := int64(1)

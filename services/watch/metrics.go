@@ -38,16 +38,16 @@ func (m *metrics) ready(context.Context) error {
 	return nil
 }
 
-// seen is a replica as one scrape sees it.
-type seen struct {
+// replicaSample is a replica as one scrape sees it.
+type replicaSample struct {
 	publishes, rests     bool
 	committed, published int64 // revisions
 	events               int64
 	load                 natsbus.Load
 }
 
-func (m *metrics) look(read func(seen)) {
-	s := seen{load: m.bus.Load()}
+func (m *metrics) look(read func(replicaSample)) {
+	s := replicaSample{load: m.bus.Load()}
 	if r := m.replica.Load(); r != nil {
 		s.publishes, s.rests, s.events = r.holding.Load(), r.resting.Load() != nil, r.events.Load()
 		if now := r.current.Load(); now != nil {
@@ -58,23 +58,23 @@ func (m *metrics) look(read func(seen)) {
 	read(s)
 }
 
-var families = []monitor.Family[seen]{
-	monitor.Gauge("kvorum_fanout_publishing", "1 if this replica is the one that publishes.", func(s seen) float64 { return monitor.Bool(s.publishes) }),
-	monitor.Gauge("kvorum_fanout_resting", "1 while the fan-out is idle because there are no watchers.", func(s seen) float64 { return monitor.Bool(s.rests) }),
-	monitor.Gauge("kvorum_fanout_committed_revision", "Newest revision of the store known to this replica.", func(s seen) float64 { return float64(s.committed) }),
-	monitor.Gauge("kvorum_fanout_published_revision", "Revision up to which all events are published.", func(s seen) float64 { return float64(s.published) }),
-	monitor.Gauge("kvorum_fanout_lag_revisions", "Revisions that are committed but not yet published; 0 while there are no watchers.", func(s seen) float64 {
+var families = []monitor.Family[replicaSample]{
+	monitor.Gauge("kvorum_fanout_publishing", "1 if this replica is the one that publishes.", func(s replicaSample) float64 { return monitor.Bool(s.publishes) }),
+	monitor.Gauge("kvorum_fanout_resting", "1 while the fan-out is idle because there are no watchers.", func(s replicaSample) float64 { return monitor.Bool(s.rests) }),
+	monitor.Gauge("kvorum_fanout_committed_revision", "Newest revision of the store known to this replica.", func(s replicaSample) float64 { return float64(s.committed) }),
+	monitor.Gauge("kvorum_fanout_published_revision", "Revision up to which all events are published.", func(s replicaSample) float64 { return float64(s.published) }),
+	monitor.Gauge("kvorum_fanout_lag_revisions", "Revisions that are committed but not yet published; 0 while there are no watchers.", func(s replicaSample) float64 {
 		if s.rests {
 			return 0
 		}
 		return float64(max(s.committed-s.published, 0))
 	}),
-	monitor.Counter("kvorum_fanout_events_total", "Events published by this replica; only events with a subscriber are published.", func(s seen) float64 { return float64(s.events) }),
+	monitor.Counter("kvorum_fanout_events_total", "Events published by this replica; only events with a subscriber are published.", func(s replicaSample) float64 { return float64(s.events) }),
 	monitor.Gauges("kvorum_bus_routes", "Routes to other servers.", []string{"bus"}, ofBus(func(l natsbus.Load) float64 { return float64(l.Routes) })),
 	monitor.Gauges("kvorum_bus_pending_bytes", "Bytes waiting to be sent to other servers.", []string{"bus"}, ofBus(func(l natsbus.Load) float64 { return float64(l.PendingBytes) })),
 	monitor.Counters("kvorum_bus_sent_messages_total", "Messages sent, counted once per connection.", []string{"bus"}, ofBus(func(l natsbus.Load) float64 { return float64(l.Sent) })),
 }
 
-func ofBus(read func(natsbus.Load) float64) func(seen, func(float64, ...string)) {
-	return func(s seen, add func(float64, ...string)) { add(read(s.load), "clients") }
+func ofBus(read func(natsbus.Load) float64) func(replicaSample, func(float64, ...string)) {
+	return func(s replicaSample, add func(float64, ...string)) { add(read(s.load), "clients") }
 }

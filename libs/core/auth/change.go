@@ -19,7 +19,7 @@ type Changed struct {
 // Change gives the state after changes, which take effect one after the other and all or
 // not at all. What is wrong with them is an *api.Error.
 func Change(s *State, r *kvpb.AuthChangeRequest) (*State, Changed, error) {
-	c := changing{
+	c := draft{
 		State: State{proto.CloneOf(s.Settings), maps.Clone(s.Users), maps.Clone(s.Roles)},
 		users: map[string]bool{}, roles: map[string]bool{},
 	}
@@ -31,13 +31,13 @@ func Change(s *State, r *kvpb.AuthChangeRequest) (*State, Changed, error) {
 	return &c.State, Changed{slices.Sorted(maps.Keys(c.users)), slices.Sorted(maps.Keys(c.roles))}, nil
 }
 
-// changing is a state of its own, whose users and roles still are those of the last one.
-type changing struct {
+// draft is a state of its own, whose users and roles still are those of the last one.
+type draft struct {
 	State
 	users, roles map[string]bool // changed ones
 }
 
-func (s *changing) change(c *kvpb.AuthChange) error {
+func (s *draft) change(c *kvpb.AuthChange) error {
 	switch c := c.Change.(type) {
 	case *kvpb.AuthChange_AddUser:
 		return s.addUser(c.AddUser)
@@ -73,17 +73,17 @@ func (s *changing) change(c *kvpb.AuthChange) error {
 
 var errEmptyChange = api.Errorf(api.KindBadRequest, "a change of users and roles is empty")
 
-func (s *changing) putUser(u *command.AuthUser) {
+func (s *draft) putUser(u *command.AuthUser) {
 	s.Settings.Revision++
 	s.Users[u.Name], s.users[u.Name] = u, true
 }
 
-func (s *changing) putRole(r *command.AuthRole) {
+func (s *draft) putRole(r *command.AuthRole) {
 	s.Settings.Revision++
 	s.Roles[r.Name], s.roles[r.Name] = r, true
 }
 
-func (s *changing) addUser(l *kvpb.Login) error {
+func (s *draft) addUser(l *kvpb.Login) error {
 	switch {
 	case s.Users[l.Name] != nil:
 		return api.Errorf(api.KindUserExists, "there is a user %q already", l.Name)
@@ -101,7 +101,7 @@ func (s *changing) addUser(l *kvpb.Login) error {
 }
 
 // checkNkeys: a key tells whose it is.
-func (s *changing) checkNkeys(l *kvpb.Login) error {
+func (s *draft) checkNkeys(l *kvpb.Login) error {
 	if len(l.Nkeys) == 0 {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (s *changing) checkNkeys(l *kvpb.Login) error {
 	return nil
 }
 
-func (s *changing) deleteUser(name string) error {
+func (s *draft) deleteUser(name string) error {
 	switch {
 	case s.Settings.Enabled && name == Root:
 		return errRootIsNeeded
@@ -126,7 +126,7 @@ func (s *changing) deleteUser(name string) error {
 	return nil
 }
 
-func (s *changing) setLogin(l *kvpb.Login) error {
+func (s *draft) setLogin(l *kvpb.Login) error {
 	u := s.Users[l.Name]
 	if u == nil {
 		return errNoUser(l.Name)
@@ -140,7 +140,7 @@ func (s *changing) setLogin(l *kvpb.Login) error {
 	return nil
 }
 
-func (s *changing) grantRole(c *kvpb.UserRole) error {
+func (s *draft) grantRole(c *kvpb.UserRole) error {
 	u := s.Users[c.User]
 	switch {
 	case u == nil:
@@ -157,7 +157,7 @@ func (s *changing) grantRole(c *kvpb.UserRole) error {
 	return nil
 }
 
-func (s *changing) revokeRole(c *kvpb.UserRole) error {
+func (s *draft) revokeRole(c *kvpb.UserRole) error {
 	u := s.Users[c.User]
 	switch {
 	case s.Settings.Enabled && c.User == Root && c.Role == Root:
@@ -177,7 +177,7 @@ func without(u *command.AuthUser, role string) *command.AuthUser {
 	return u
 }
 
-func (s *changing) addRole(name string) error {
+func (s *draft) addRole(name string) error {
 	switch {
 	case s.Roles[name] != nil:
 		return api.Errorf(api.KindRoleExists, "there is a role %q already", name)
@@ -188,7 +188,7 @@ func (s *changing) addRole(name string) error {
 	return nil
 }
 
-func (s *changing) deleteRole(name string) error {
+func (s *draft) deleteRole(name string) error {
 	switch {
 	case s.Settings.Enabled && name == Root:
 		return errRootIsNeeded
@@ -207,7 +207,7 @@ func (s *changing) deleteRole(name string) error {
 }
 
 // grant gives a role a permission, or another access to a range that it has.
-func (s *changing) grant(c *kvpb.RolePermission) error {
+func (s *draft) grant(c *kvpb.RolePermission) error {
 	r := s.Roles[c.Role]
 	if r == nil {
 		return errNoRole(c.Role)
@@ -226,7 +226,7 @@ func (s *changing) grant(c *kvpb.RolePermission) error {
 	return nil
 }
 
-func (s *changing) revoke(c *kvpb.RolePermission) error {
+func (s *draft) revoke(c *kvpb.RolePermission) error {
 	r := s.Roles[c.Role]
 	if r == nil {
 		return errNoRole(c.Role)
@@ -242,7 +242,7 @@ func (s *changing) revoke(c *kvpb.RolePermission) error {
 }
 
 // enable does not raise the revision, as in etcd.
-func (s *changing) enable(c *kvpb.Switch) error {
+func (s *draft) enable(c *kvpb.Switch) error {
 	root := s.Users[Root]
 	switch {
 	case s.Settings.Enabled:

@@ -18,7 +18,7 @@ func checkLimits(c *kvpb.UserLimits) error {
 	return nil
 }
 
-func (s *changing) setLimits(c *kvpb.UserLimits) error {
+func (s *draft) setLimits(c *kvpb.UserLimits) error {
 	u := s.Users[c.User]
 	if u == nil {
 		return errNoUser(c.User)

@@ -13,8 +13,8 @@ import (
 // Roster is as of the last applied entry that was passed to a step.
 func (m *Member) Roster() *command.Roster { return m.roster }
 
-// asked is a membership change that waits to hear from the future voters.
-type asked struct {
+// pendingChange is a membership change that waits to hear from the future voters.
+type pendingChange struct {
 	Request
 	change *command.Change
 	at     int64
@@ -46,7 +46,7 @@ func (m *Member) Change(r Request, c *command.Change) {
 		m.refused(r.Tag, api.Errorf(api.KindUnavailable, "%s has not caught up yet: it is promoted to voter automatically when it has", roster.Find(m.roster, id).Name))
 		return
 	}
-	m.asked = append(m.asked, asked{r, c, m.now})
+	m.asked = append(m.asked, pendingChange{r, c, m.now})
 }
 
 // change ends a step: it proposes what was asked for, or says why not.
@@ -88,7 +88,7 @@ func (m *Member) silent(r *command.Roster, since int64) (voters int, silent []st
 	return len(r.Voters), silent
 }
 
-func (m *Member) propose(a asked) {
+func (m *Member) propose(a pendingChange) {
 	if a.change.GetRemove() != m.holder.self {
 		if !m.proposeChange(a.Proposal, a.change) {
 			m.refused(a.Tag, api.Errorf(api.KindUnavailable, "another membership change is in progress: retry when it is done"))

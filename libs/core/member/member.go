@@ -38,7 +38,7 @@ type Member struct {
 	received  *Received // waits for raft's word
 	roster    *command.Roster
 	learner   learner
-	asked     []asked
+	asked     []pendingChange
 	log       raft.Logger
 
 	now    int64 // of the last step

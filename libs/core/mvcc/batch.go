@@ -50,15 +50,15 @@ type batch struct {
 	records  slab[record]
 	told     slab[toldEvent]
 	puts     slab[putAnswer]
-	deleted  *record // has only a stamp, and is shared by the deletions with that stamp
+	deleted  *record // has only metadata, and is shared by the deletions with that metadata
 
 	lookups   int  // keys that prefetch has left to be read one by one
 	replaying bool // the batch is one step of a restore's command from the journal
 
 	// Of the current command; begin and entry set them:
-	stamp         stamp      // of its revision; zero before cluster version 3
-	changes       []*version // in the order of their subs; at most one per key
-	firstSub      int        // of changes; 0 unless they are a part
+	revMeta       revisionMeta // of its revision; zero before cluster version 3
+	changes       []*version   // in the order of their subs; at most one per key
+	firstSub      int          // of changes; 0 unless they are a part
 	deferred      deferred
 	mark          int              // len(muts) before it
 	timed         int              // len(timers) before it
@@ -107,7 +107,7 @@ func (b *batch) entry(e *Entry) ([]Result, error) {
 	for n, c := range e.Commands {
 		b.begin(store.At(e.Index, n))
 		b.advanceTime(e.Time)
-		b.stamp = b.stampFor(c)
+		b.revMeta = b.revisionMetaFor(c)
 		if err := b.command(c, &results[n]); err != nil {
 			return nil, err
 		}
@@ -299,7 +299,7 @@ func (b *batch) listEvent(v *version, sub, total int) {
 	if v.deleted {
 		e.event.Type, e.event.Expired, e.event.Purged = kvpb.Event_DELETE, v.expired, v.purged
 		e.kv.Key, e.kv.ModRevision = v.key, b.meta.revision+1
-		b.stamp.show(&e.kv)
+		b.revMeta.show(&e.kv)
 	} else {
 		v.rec.show(&e.kv, v.key, v.rec.value)
 	}
@@ -309,8 +309,8 @@ func (b *batch) listEvent(v *version, sub, total int) {
 func (b *batch) endRevision() {
 	b.meta.revision++
 	b.revisions, b.tombstones = append(b.revisions, b.src.ts), append(b.tombstones, b.newTombstones...)
-	if b.stamp.textBytes() > 0 || b.stamp.time != b.meta.time { // the state's time is added once per entry
-		b.m.digest.stamp(&b.stamp)
+	if b.revMeta.textBytes() > 0 || b.revMeta.time != b.meta.time { // the state's time is added once per entry
+		b.m.digest.revMeta(&b.revMeta)
 	}
 }
 

@@ -17,12 +17,12 @@ import (
 // all: a command that is repeated has the same request, or its hash would differ.
 //
 //	of a put:          state
-//	of a transaction:  succeeded 1 | results of the branch that ran | [stamp]
+//	of a transaction:  succeeded 1 | results of the branch that ran | [metadata]
 //	  result of a put:                                   state
 //	  result of the range of a key put before:      place of that put in the branch
 //	state:             create | version | lease | time to live in milliseconds
 //
-// The stamp is that of the ranges' results, if they have one.
+// The metadata is that of the ranges' results, if they have one.
 // Everything else has no brief slot: previous values, and what was there before.
 
 // versionBriefSlots is the cluster version that began brief slots.
@@ -38,7 +38,7 @@ func appendBrief(b []byte, c *command.Command, msg proto.Message) (body []byte, 
 	case *kvpb.TxnResponse:
 		b = append(b, flag(r.Succeeded))
 		ops := branch(c.GetTxn(), r.Succeeded)
-		var made stamp
+		var made revisionMeta
 		for i, one := range r.Responses {
 			if put := one.GetPut(); put != nil && put.PrevKv == nil {
 				b = appendPutState(b, put.Kv)
@@ -48,10 +48,10 @@ func appendBrief(b []byte, c *command.Command, msg proto.Message) (body []byte, 
 			if at < 0 {
 				return nil, false
 			}
-			b, made = binary.AppendUvarint(b, uint64(at)), stampOf(one.GetRange().Kvs[0])
+			b, made = binary.AppendUvarint(b, uint64(at)), revisionMetaOf(one.GetRange().Kvs[0])
 		}
 		if made.time != 0 {
-			b = appendStamp(b, &made)
+			b = appendRevisionMeta(b, &made)
 		}
 		return b, true
 	}
@@ -104,7 +104,7 @@ func (s *slot) briefTxn(cut *cutter, r *kvpb.TxnRequest) *kvpb.TxnResponse {
 		found := &kvpb.RangeResponse{Revision: s.revision, Kvs: []*kvpb.KeyValue{kv}, Count: 1}
 		resp.Responses[i] = &kvpb.ResponseOp{Response: &kvpb.ResponseOp_Range{Range: found}}
 	}
-	if made, rest, ok := cutStamp(cut.rest); ok {
+	if made, rest, ok := cutRevisionMeta(cut.rest); ok {
 		cut.rest = rest
 		for _, one := range resp.Responses {
 			for _, kv := range one.GetRange().GetKvs() {

@@ -11,10 +11,10 @@ import (
 // A change record says what consecutive revisions of one entry changed:
 //
 //	crc32c 4 | format 1 | last 1 | first revision 8 | index 8 | revisions
-//	revision: command 2 | count 2 | [stamp] | count x (kind 1 | length of key 2 | key)
+//	revision: command 2 | count 2 | [metadata] | count x (kind 1 | length of key 2 | key)
 //
-// A revision has the stamp of the one before it in the record, the first one the zero
-// stamp, unless changeHasStamp is set in its command. Records of format 2 have no stamps.
+// A revision has the metadata of the one before it in the record, the first one the zero
+// value, unless changeHasRevisionMeta is set in its command. Records of format 2 have no metadata.
 //
 // Its key names the last of its revisions, so that a seek from a revision finds
 // the record that holds it. A revision of more than blockChanges changes has
@@ -28,17 +28,17 @@ import (
 // change.kind. The TS of a revision is that of its command in the entry at
 // index. The checksum covers the state key and everything after itself.
 const (
-	changeFormat       = 2
-	changeFormatStamps = 3
-	changeHasStamp     = 1 << 15
-	changeHeaderBytes  = 4 + 1 + 1 + 8 + 8
+	changeFormat             = 2
+	changeFormatRevisionMeta = 3
+	changeHasRevisionMeta    = 1 << 15
+	changeHeaderBytes        = 4 + 1 + 1 + 8 + 8
 	// blockChanges keeps a block of the longest keys within the size of a state
 	// value, and finds the block of a sub by division.
 	blockChanges = 128
 )
 
 // A block of the longest keys fits into a state value.
-const _ = uint(store.MaxStateValueBytes - changeHeaderBytes - 4 - stampFixedBytes - api.MaxUserNameBytes - api.MaxNoteBytes - blockChanges*(3+api.MaxKeyBytes))
+const _ = uint(store.MaxStateValueBytes - changeHeaderBytes - 4 - revisionMetaFixedBytes - api.MaxUserNameBytes - api.MaxNoteBytes - blockChanges*(3+api.MaxKeyBytes))
 
 type change struct {
 	deleted bool
@@ -71,22 +71,22 @@ type openChanges struct {
 	data        []byte // the revisions
 	first, last int64
 	changes     int
-	ts          store.TS // of the last revision
-	stamp       stamp    // of the last revision
-	stamped     bool     // data has a stamp
+	ts          store.TS     // of the last revision
+	revMeta     revisionMeta // of the last revision
+	withMeta    bool         // data has metadata
 }
 
 // begin adds a revision of so many changes, which add then adds.
-func (o *openChanges) begin(revision int64, ts store.TS, count int, s *stamp) {
+func (o *openChanges) begin(revision int64, ts store.TS, count int, s *revisionMeta) {
 	if o.changes == 0 {
 		o.first = revision
 	}
 	o.last, o.ts = revision, ts
-	differs := *s != o.stamp
-	o.data = binary.BigEndian.AppendUint16(o.data, uint16(ts%store.MaxCommands)|uint16(flag(differs))*changeHasStamp)
+	differs := *s != o.revMeta
+	o.data = binary.BigEndian.AppendUint16(o.data, uint16(ts%store.MaxCommands)|uint16(flag(differs))*changeHasRevisionMeta)
 	o.data = binary.BigEndian.AppendUint16(o.data, uint16(count))
 	if differs {
-		o.data, o.stamp, o.stamped = appendStamp(o.data, s), *s, true
+		o.data, o.revMeta, o.withMeta = appendRevisionMeta(o.data, s), *s, true
 	}
 }
 
@@ -103,8 +103,8 @@ func (o *openChanges) reset() { *o = openChanges{data: o.data[:0]} }
 func (o *openChanges) appendTo(b, recordKey []byte, last bool) []byte {
 	start := len(b)
 	b = append(b, 0, 0, 0, 0, changeFormat, flag(last))
-	if o.stamped {
-		b[start+4] = changeFormatStamps
+	if o.withMeta {
+		b[start+4] = changeFormatRevisionMeta
 	}
 	b = binary.BigEndian.AppendUint64(b, uint64(o.first))
 	b = binary.BigEndian.AppendUint64(b, o.ts.Index())
@@ -118,10 +118,10 @@ func (b *batch) keepChanges(revision int64, total int) {
 	o := &b.open
 	if b.firstSub == 0 {
 		// A release that replays this entry after a rollback must split it at the same revisions. 0.2.0
-		// has no stamps, and 0.3.0 counts one for every revision.
+		// has no metadata, and 0.3.0 counts one for every revision.
 		size := 4
-		if b.stamp.time != 0 {
-			size += stampFixedBytes + b.stamp.textBytes()
+		if b.revMeta.time != 0 {
+			size += revisionMetaFixedBytes + b.revMeta.textBytes()
 		}
 		for _, v := range b.changes {
 			size += 3 + len(v.key)
@@ -133,7 +133,7 @@ func (b *batch) keepChanges(revision int64, total int) {
 	for i, v := range b.changes {
 		sub := b.firstSub + i
 		if sub%blockChanges == 0 {
-			o.begin(revision, b.src.ts, min(blockChanges, total-sub), &b.stamp)
+			o.begin(revision, b.src.ts, min(blockChanges, total-sub), &b.revMeta)
 		}
 		o.add(change{deleted: v.deleted, expired: v.expired, purged: v.purged, key: v.key})
 		if last := sub == total-1; total > blockChanges && (last || (sub+1)%blockChanges == 0) {
@@ -164,10 +164,10 @@ type changeRecord struct {
 
 	// The current change, after next has returned true:
 	change
-	at    api.Position
-	ts    store.TS // of its revision
-	stamp stamp    // of its revision
-	end   bool     // it is the last one of its revision
+	at      api.Position
+	ts      store.TS     // of its revision
+	revMeta revisionMeta // of its revision
+	end     bool         // it is the last one of its revision
 
 	rest []byte
 	left int // changes of the current revision in rest
@@ -180,8 +180,8 @@ func decodeChangeRecord(recordKey, b []byte) (r changeRecord, err error) {
 	if len(b) < changeHeaderBytes || binary.BigEndian.Uint32(b) != checksum(recordKey, b[4:]) {
 		return r, fmt.Errorf("%w: change record %x", store.ErrCorrupt, recordKey)
 	}
-	if b[4] != changeFormat && b[4] != changeFormatStamps {
-		return r, fmt.Errorf("mvcc: change record %x has format %d, this program supports up to %d: upgrade it", recordKey, b[4], changeFormatStamps)
+	if b[4] != changeFormat && b[4] != changeFormatRevisionMeta {
+		return r, fmt.Errorf("mvcc: change record %x has format %d, this program supports up to %d: upgrade it", recordKey, b[4], changeFormatRevisionMeta)
 	}
 	r.complete, r.first = b[5] == 1, int64(binary.BigEndian.Uint64(b[6:]))
 	r.index, r.rest = binary.BigEndian.Uint64(b[14:]), b[changeHeaderBytes:]
@@ -206,16 +206,16 @@ func (r *changeRecord) next() (ok bool, err error) {
 			return false, r.malformed()
 		}
 		word := int(binary.BigEndian.Uint16(r.rest))
-		command := word &^ changeHasStamp
+		command := word &^ changeHasRevisionMeta
 		r.left = int(binary.BigEndian.Uint16(r.rest[2:]))
 		if command >= store.MaxCommands || r.left == 0 || r.left > blockChanges {
 			return false, r.malformed()
 		}
 		r.at = api.Position{Revision: r.at.Revision + 1, Sub: int64(r.block*blockChanges) - 1}
 		r.ts, r.rest = store.At(r.index, command), r.rest[4:]
-		if word&changeHasStamp != 0 {
-			before := r.stamp
-			if r.stamp, r.rest, ok = cutStamp(r.rest); !ok || r.stamp == before {
+		if word&changeHasRevisionMeta != 0 {
+			before := r.revMeta
+			if r.revMeta, r.rest, ok = cutRevisionMeta(r.rest); !ok || r.revMeta == before {
 				return false, r.malformed()
 			}
 		}

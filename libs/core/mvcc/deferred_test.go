@@ -261,9 +261,9 @@ func shownResults(resp proto.Message) (results []string) {
 
 func TestHeadOfRecord(t *testing.T) {
 	key, value := []byte("key"), make([]byte, 2*recordHeadBytes)
-	want := record{mod: 9, create: 8, version: 2, lease: 7, ttl: 100, size: uint32(len(value)), value: value, headSum: true, stamp: stamp{1, "author", "note"}}
+	want := record{mod: 9, create: 8, version: 2, lease: 7, ttl: 100, size: uint32(len(value)), value: value, headSum: true, revMeta: revisionMeta{1, "author", "note"}}
 	b := appendRecord(nil, key, &want)
-	if got, ok := decodeHead(key, b[:recordHeadBytes]); !ok || got.value != nil || got.lease != 7 || got.size != want.size || got.stamp != want.stamp {
+	if got, ok := decodeHead(key, b[:recordHeadBytes]); !ok || got.value != nil || got.lease != 7 || got.size != want.size || got.revMeta != want.revMeta {
 		t.Fatalf("got %+v, %v", got, ok)
 	}
 	for i := 4; i < len(b)-len(value); i++ {

@@ -114,7 +114,7 @@ func (b *batch) deleteOne(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResp
 
 // addPrevious adds a deleted key to the results, if they still fit.
 func (b *batch) addPrevious(resp *kvpb.DeleteRangeResponse, key []byte, rec *record) error {
-	if b.answer.take(len(key) + int(rec.size) + rec.stamp.textBytes() + kvOverheadBytes); b.answer.over {
+	if b.answer.take(len(key) + int(rec.size) + rec.revMeta.textBytes() + kvOverheadBytes); b.answer.over {
 		return nil
 	}
 	kv, err := b.src.keyValue(key, rec, true)

@@ -26,7 +26,7 @@ import (
 //	'D' | length 4 | key
 //	'X' | length 4 | key                           its time had run out
 //	'Z' | length 4 | key                           purged
-//	'S' | time 8 | 2 x (length 4 | text)           the stamp of the revision or key before, unless 'W' implies it
+//	'S' | time 8 | 2 x (length 4 | text)           the metadata of the revision or key before, unless 'W' implies it
 //	'W' | time 8 | timed since 8                   the state's time after the entry, if it has one
 //	'C' | compacted 8
 //	'L' | id 8 | ttl 8 | ts 8                      a lease granted
@@ -137,10 +137,10 @@ func (d *digest) loaded(v *version) {
 	d.buf = append(d.buf, 'K')
 	d.words(uint64(v.rec.mod))
 	d.put(v)
-	d.stamp(&v.rec.stamp)
+	d.revMeta(&v.rec.revMeta)
 }
 
-func (d *digest) stamp(s *stamp) {
+func (d *digest) revMeta(s *revisionMeta) {
 	if s.time != 0 {
 		d.buf = append(d.buf, 'S')
 		d.words(uint64(s.time))

@@ -170,7 +170,7 @@ func (s *eventScan) record(r *changeRecord) error {
 		if len(r.key) > 0 && s.q.Matches(r.key) { // see noChanges
 			if values.revision != r.at.Revision {
 				values.close()
-				values = valueReader{p: s.p, revision: r.at.Revision, ts: r.ts, stamp: r.stamp}
+				values = valueReader{p: s.p, revision: r.at.Revision, ts: r.ts, revMeta: r.revMeta}
 			}
 			e, err := values.event(&r.change, s.q.PrevKV)
 			if err != nil {
@@ -207,7 +207,7 @@ type valueReader struct {
 	p             *Published
 	revision      int64
 	ts            store.TS
-	stamp         stamp
+	revMeta       revisionMeta
 	before, after *source // opened when needed
 }
 
@@ -221,7 +221,7 @@ func (v *valueReader) close() {
 
 func (v *valueReader) event(c *change, prevKV bool) (*kvpb.Event, error) {
 	e := &kvpb.Event{Type: kvpb.Event_DELETE, Expired: c.expired, Purged: c.purged, Kv: &kvpb.KeyValue{Key: append([]byte(nil), c.key...), ModRevision: v.revision}}
-	v.stamp.show(e.Kv)
+	v.revMeta.show(e.Kv)
 	var err error
 	if !c.deleted {
 		e.Type = kvpb.Event_PUT

@@ -16,7 +16,7 @@ type featureStore struct {
 func (s *featureStore) Command() feature.Command {
 	b := s.b
 	return feature.Command{
-		TS: b.src.ts, Time: b.stamp.time, Revision: b.meta.revision, Compacted: b.meta.compacted,
+		TS: b.src.ts, Time: b.revMeta.time, Revision: b.meta.revision, Compacted: b.meta.compacted,
 		Changes: len(b.changes), Roster: b.roster, Replayed: b.replaying,
 	}
 }
@@ -32,7 +32,7 @@ func (s *featureStore) Digest(effect []byte) {
 func (s *featureStore) Journal(c *command.Command) { s.b.replay = c }
 
 func (s *featureStore) SweepDue() bool {
-	return s.b.m.features.retention.Rules().Due(s.b.stamp.time, false)
+	return s.b.m.features.retention.Rules().Due(s.b.revMeta.time, false)
 }
 
 func (s *featureStore) PutRow(stateKey, tail []byte, words ...uint64) {

@@ -47,10 +47,10 @@ func FuzzRecord(f *testing.F) {
 // someChanges are two revisions of the entry at index 5.
 func someChanges() *openChanges {
 	o := &openChanges{}
-	o.begin(6, store.At(5, 0), 2, &stamp{})
+	o.begin(6, store.At(5, 0), 2, &revisionMeta{})
 	o.add(change{key: []byte("a")})
 	o.add(change{deleted: true, key: []byte("bc")})
-	o.begin(7, store.At(5, 3), 1, &stamp{time: 9, author: "ann", note: "why"})
+	o.begin(7, store.At(5, 3), 1, &revisionMeta{time: 9, author: "ann", note: "why"})
 	o.add(change{deleted: true, expired: true, key: []byte("d")})
 	return o
 }
@@ -67,7 +67,7 @@ func readAgain(recordKey, b []byte) (o openChanges, complete bool, err error) {
 			return o, r.complete, err
 		}
 		if r.at.Sub == int64(r.block*blockChanges) {
-			o.begin(r.at.Revision, r.ts, r.left+1, &r.stamp)
+			o.begin(r.at.Revision, r.ts, r.left+1, &r.revMeta)
 		}
 		o.add(r.change)
 	}
@@ -76,7 +76,7 @@ func readAgain(recordKey, b []byte) (o openChanges, complete bool, err error) {
 func FuzzChangeRecord(f *testing.F) {
 	f.Add(someChanges().appendTo(nil, appendChangeKey(nil, 7, 0), true), int64(7), 0)
 	one := &openChanges{}
-	one.begin(7, store.At(5, 1), 1, &stamp{})
+	one.begin(7, store.At(5, 1), 1, &revisionMeta{})
 	one.add(change{key: []byte("a")})
 	f.Add(one.appendTo(nil, appendChangeKey(nil, 7, 2), false), int64(7), 2)
 	f.Fuzz(func(t *testing.T, b []byte, last int64, block int) {

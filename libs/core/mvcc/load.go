@@ -26,7 +26,7 @@ func NewLoader(st store.State, sorted Sorted) (*Loader, error) {
 }
 
 func newLoader(st store.State, sorted Sorted, l limits) (*Loader, error) {
-	s := &loading{st, sorted}
+	s := &loadState{st, sorted}
 	m, err := open(s, 0, l)
 	if err != nil {
 		return nil, err

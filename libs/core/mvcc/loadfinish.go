@@ -43,7 +43,7 @@ func (l *Loader) Finish(to Begin) error {
 	recorded := to.Revision == revision && (l.restore.Followed || revision == 1)
 	changes, s := t.base.changes()
 	if to.Revision > revision {
-		changes, s = noChanges, stamp{}
+		changes, s = noChanges, revisionMeta{}
 	}
 	return t.entry(to.Index, to.Term, func(b *batch) error {
 		if !recorded {

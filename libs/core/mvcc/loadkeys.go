@@ -26,7 +26,7 @@ func loadKey(b *batch, kv *kvpb.KeyValue, sub int64) error {
 	v.key, v.ts = kv.Key, b.src.ts
 	v.rec = &record{
 		mod: kv.ModRevision, create: kv.CreateRevision, version: kv.Version, lease: kv.Lease, ttl: kv.TtlMillis,
-		sub: uint32(sub), size: uint32(len(kv.Value)), value: kv.Value, stamp: stampOf(kv), owned: kv.BucketOwned,
+		sub: uint32(sub), size: uint32(len(kv.Value)), value: kv.Value, revMeta: revisionMetaOf(kv), owned: kv.BucketOwned,
 	}
 	b.meta.time = max(b.meta.time, kv.TimeNanos)
 	if err := b.attach(kv.Key, 0, kv.Lease); err != nil {
@@ -83,8 +83,8 @@ func (s *segments) fill(kvs []*kvpb.KeyValue, first bool, full int) {
 
 // loadRevision makes a revision from its events.
 func loadRevision(b *batch, r restore.Revision) error {
-	b.stamp, b.m.features.retention.Marking = stampOf(r.Events[0].Kv), r.Marking
-	b.meta.time = max(b.meta.time, b.stamp.time)
+	b.revMeta, b.m.features.retention.Marking = revisionMetaOf(r.Events[0].Kv), r.Marking
+	b.meta.time = max(b.meta.time, b.revMeta.time)
 	for _, e := range r.Events {
 		if err := loadEvent(b, e); err != nil {
 			return err

@@ -31,7 +31,7 @@ func eventsKnown(view store.View, revision int64) (bool, error) {
 	if err == nil {
 		_, err = r.next()
 	}
-	placeholder := r.first == revision && r.end && r.deleted && r.stamp.time == 0 && len(r.key) > 0 && len(bytes.Trim(r.key, "\x00")) == 0
+	placeholder := r.first == revision && r.end && r.deleted && r.revMeta.time == 0 && len(r.key) > 0 && len(bytes.Trim(r.key, "\x00")) == 0
 	return !placeholder, err
 }
 
@@ -46,34 +46,34 @@ func (r *baseRevision) addPut(kv *kvpb.KeyValue, sub int64) {
 }
 
 // changes returns the events in their order, or unknownChanges unless the backup has them all.
-func (r *baseRevision) changes() (all []change, s stamp) {
+func (r *baseRevision) changes() (all []change, s revisionMeta) {
 	events := slices.Concat(r.puts, r.described.GetDeletes())
 	if r.described == nil || int64(len(events)) != r.described.Events {
-		return unknownChanges, stamp{}
+		return unknownChanges, revisionMeta{}
 	} else if len(events) == 0 {
-		return noChanges, stamp{}
+		return noChanges, revisionMeta{}
 	}
 	for _, e := range r.described.Deletes {
 		if e.Type != kvpb.Event_DELETE || checkKeys(e.Kv.GetKey(), nil, new(int)) != nil || restore.CheckMetadata(e.Kv) != nil {
-			return unknownChanges, stamp{}
+			return unknownChanges, revisionMeta{}
 		}
 	}
 	slices.SortFunc(events, func(a, b *kvpb.Event) int { return cmp.Compare(a.Sub, b.Sub) })
 	for sub, e := range events {
 		if e.Sub != int64(sub) {
-			return unknownChanges, stamp{}
+			return unknownChanges, revisionMeta{}
 		}
 		all = append(all, change{key: e.Kv.Key, deleted: e.Type == kvpb.Event_DELETE, expired: e.Expired, purged: e.Purged})
 	}
-	return all, stampOf(events[0].Kv)
+	return all, revisionMetaOf(events[0].Kv)
 }
 
 // recordRevision moves the store to a revision and writes its change record. It changes no key.
-func recordRevision(b *batch, revision int64, changes []change, s stamp) {
+func recordRevision(b *batch, revision int64, changes []change, s revisionMeta) {
 	for _, c := range changes {
 		b.changes = append(b.changes, &version{key: c.key, deleted: c.deleted, expired: c.expired, purged: c.purged})
 	}
-	b.meta.revision, b.meta.time, b.stamp = revision, max(b.meta.time, s.time), s
+	b.meta.revision, b.meta.time, b.revMeta = revision, max(b.meta.time, s.time), s
 	b.firstRev, b.revisions = revision, []store.TS{b.src.ts}
 	b.keepChanges(revision, len(b.changes))
 	b.changes = nil

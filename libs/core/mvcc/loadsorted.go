@@ -13,13 +13,13 @@ type Sorted interface {
 	Close() error
 }
 
-// loading is the state while it gets the keys of a backup.
-type loading struct {
+// loadState is the state while it gets the keys of a backup.
+type loadState struct {
 	store.State
 	sorted Sorted // for the records of keys, which are most of it; nil: they go the usual way
 }
 
-func (s *loading) Write(muts []store.Mutation) error {
+func (s *loadState) Write(muts []store.Mutation) error {
 	if s.sorted == nil {
 		return s.State.Write(muts)
 	}
@@ -41,7 +41,7 @@ func (s *loading) Write(muts []store.Mutation) error {
 }
 
 // end has all later writes go the usual way.
-func (s *loading) end() error {
+func (s *loadState) end() error {
 	if s.sorted == nil {
 		return nil
 	}

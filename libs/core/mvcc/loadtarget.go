@@ -17,7 +17,7 @@ const LoadedLeaseMillis = 60 * 60 * 1000
 
 // loadTarget implements restore.Target. It writes log entries of its own, with indexes from 1 on.
 type loadTarget struct {
-	st      *loading
+	st      *loadState
 	m       *Machine
 	base    baseRevision
 	hasKeys bool
@@ -128,7 +128,7 @@ func (t *loadTarget) Replay(c *command.Command, p *kvpb.BackupPage) (err error) 
 			defer func(loading *command.Roster) { b.roster = loading }(b.roster)
 			b.roster = &command.Roster{Version: roster.Version3}
 			b.meta.time = max(b.meta.time, p.Entry.TimeNanos) // not timedSince: the restored cluster has no history before its own
-			b.stamp, b.replaying = stamp{time: b.meta.time}, true
+			b.revMeta, b.replaying = revisionMeta{time: b.meta.time}, true
 			more, err := t.m.features.appliers[featureOf(c)].Replay(c, p)
 			if err != nil {
 				return err

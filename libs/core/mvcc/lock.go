@@ -89,10 +89,10 @@ func (p *Published) Ahead(key []byte, create int64) (n int64, found bool, err er
 }
 
 // first gives the first contenders of a name, up to limit of them.
-func (s *source) first(name []byte, limit int) ([]place, error) {
-	if s.queues.has(place{name: string(name)}) {
-		var found []place
-		s.queues.tree.Ascend(place{name: string(name), create: 1}, func(p place) bool {
+func (s *source) first(name []byte, limit int) ([]contender, error) {
+	if s.queues.has(contender{name: string(name)}) {
+		var found []contender
+		s.queues.tree.Ascend(contender{name: string(name), create: 1}, func(p contender) bool {
 			if p.name != string(name) || len(found) == limit {
 				return false
 			}
@@ -106,8 +106,8 @@ func (s *source) first(name []byte, limit int) ([]place, error) {
 }
 
 // ahead counts the contenders before one; found is false where it is not in the queue.
-func (s *source) ahead(p place) (n int, found bool, err error) {
-	head := place{name: p.name}
+func (s *source) ahead(p contender) (n int, found bool, err error) {
+	head := contender{name: p.name}
 	if s.queues.has(head) {
 		return s.queues.rank(p) - s.queues.rank(head) - 1, s.queues.has(p), nil
 	}
@@ -115,12 +115,12 @@ func (s *source) ahead(p place) (n int, found bool, err error) {
 	if err != nil {
 		return 0, false, err
 	}
-	n, found = slices.BinarySearchFunc(all, p, place.compare)
+	n, found = slices.BinarySearchFunc(all, p, contender.compare)
 	return n, found, nil
 }
 
 // readQueue reads all contenders of a name from the state.
-func (s *source) readQueue(name []byte) (all []place, err error) {
+func (s *source) readQueue(name []byte) (all []contender, err error) {
 	prefix := append(bytes.Clone(name), '/')
 	// All that begins with a digit, and a little more.
 	lower, upper := append(bytes.Clone(prefix), '0'), append(bytes.Clone(prefix), 'f'+1)
@@ -141,7 +141,7 @@ func (s *source) readQueue(name []byte) (all []place, err error) {
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(all, place.compare)
+	slices.SortFunc(all, contender.compare)
 	if s.queues.missed != nil {
 		s.queues.missed(name, all)
 	}

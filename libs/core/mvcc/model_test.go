@@ -102,7 +102,7 @@ func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Resu
 	}
 	t := &modelTxn{m: m, ts: ts, now: maps.Clone(m.current()), step: step}
 	if m.now != 0 {
-		t.stamp = stamp{time: m.now, author: auth.NewView(m.users).User(c.Principal).GetName(), note: c.Note}
+		t.revMeta = revisionMeta{time: m.now, author: auth.NewView(m.users).User(c.Principal).GetName(), note: c.Note}
 	}
 	var res Result
 	if resp, err := t.command(c); err != nil {
@@ -130,12 +130,12 @@ func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Resu
 
 // modelTxn is one command.
 type modelTxn struct {
-	m      *model
-	ts     store.TS
-	now    state
-	events []*kvpb.Event
-	stamp  stamp
-	step   *modelStep
+	m       *model
+	ts      store.TS
+	now     state
+	events  []*kvpb.Event
+	revMeta revisionMeta
+	step    *modelStep
 	// Of a command about a bucket:
 	owned     bool
 	markerTTL int64
@@ -262,7 +262,7 @@ func (t *modelTxn) put(r *kvpb.PutRequest) (*kvpb.PutResponse, *api.Error) {
 	t.events = append(t.events, &kvpb.Event{Kv: kv, PrevKv: old, Sub: int64(len(t.events))})
 	after := proto.Clone(kv).(*kvpb.KeyValue)
 	after.Value, after.BucketOwned = nil, false
-	t.stamp.show(kv)
+	t.revMeta.show(kv)
 	resp := &kvpb.PutResponse{Revision: rev, Kv: after}
 	if r.PrevKv {
 		resp.PrevKv = old
@@ -298,7 +298,7 @@ func (t *modelTxn) remove(k string, expired bool) (old *kvpb.KeyValue) {
 	old = t.now[k]
 	delete(t.now, k)
 	kv := &kvpb.KeyValue{Key: []byte(k), ModRevision: t.m.revision() + 1}
-	t.stamp.show(kv)
+	t.revMeta.show(kv)
 	t.events = append(t.events, &kvpb.Event{Type: kvpb.Event_DELETE, Kv: kv, PrevKv: old, Sub: int64(len(t.events)), Expired: expired})
 	return old
 }

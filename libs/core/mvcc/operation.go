@@ -63,7 +63,7 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, owned bool) (*kv
 	one := b.puts.one()
 	resp := &one.resp
 	if r.PrevKv && exists {
-		if b.answer.take(len(r.Key) + int(prev.size) + prev.stamp.textBytes() + kvOverheadBytes); !b.answer.over {
+		if b.answer.take(len(r.Key) + int(prev.size) + prev.revMeta.textBytes() + kvOverheadBytes); !b.answer.over {
 			if resp.PrevKv, err = b.src.keyValue(r.Key, &prev, true); err != nil {
 				return nil, err
 			}
@@ -76,10 +76,10 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, owned bool) (*kv
 	v := b.versions.one()
 	v.key, v.ts, v.rec, v.adds = r.Key, b.src.ts, b.records.one(), adds
 	*v.rec, v.replaced = rec, prev.size
-	v.rec.stamp, v.rec.owned = b.stamp, prev.owned || owned && !exists
+	v.rec.revMeta, v.rec.owned = b.revMeta, prev.owned || owned && !exists
 	b.write(v, prev.chunks())
 	resp.Revision, resp.Kv = b.currentRevision(), &one.kv
-	rec.show(&one.kv, r.Key, nil) // without the stamp and the owner, which remembered results would have to keep
+	rec.show(&one.kv, r.Key, nil) // without the metadata and the owner, which remembered results would have to keep
 	return resp, nil
 }
 

@@ -66,14 +66,14 @@ func TestOverlappingChanges(t *testing.T) {
 func TestChangesAreSplitAsByTheReleases(t *testing.T) {
 	for _, c := range []struct {
 		release  string
-		stamp    stamp
+		revMeta  revisionMeta
 		keyBytes int
 		want     int64 // revisions in the first record
 	}{
-		{"2669586", stamp{}, 1017, 32},
-		{"152edad", stamp{time: 1}, 3268, 9},
+		{"2669586", revisionMeta{}, 1017, 32},
+		{"152edad", revisionMeta{time: 1}, 3268, 9},
 	} {
-		b := &batch{m: &Machine{limits: defaultLimits}, stamp: c.stamp, changes: []*version{{key: []byte(strings.Repeat("k", c.keyBytes))}}}
+		b := &batch{m: &Machine{limits: defaultLimits}, revMeta: c.revMeta, changes: []*version{{key: []byte(strings.Repeat("k", c.keyBytes))}}}
 		for len(b.muts) == 0 {
 			b.meta.revision++
 			b.keepChanges(b.meta.revision, len(b.changes))

@@ -20,7 +20,7 @@ type version struct {
 	adds      int8     // by how many it changes the number of live keys
 	replaced  uint32   // the size of the value before it
 	ended     int64    // the create revision of what was deleted
-	rec       *record  // with its whole value, even a chunked one; of a deletion, only the stamp
+	rec       *record  // with its whole value, even a chunked one; of a deletion, only the metadata
 	was       *record  // of a key that a range has deleted: the record before, without its value
 	older     *version // made by an earlier command of the batch
 }

@@ -20,16 +20,16 @@ import (
 // Past limits.queueBytes all queues are forgotten, to be read again when they are asked
 // for; one that is larger by itself is always read.
 type queues struct {
-	tree  *btree.BTreeG[place]
-	shown *btree.BTreeG[place] // a copy of tree to publish; nil: another has to be made
+	tree  *btree.BTreeG[contender]
+	shown *btree.BTreeG[contender] // a copy of tree to publish; nil: another has to be made
 	bytes int
 	max   int
 	asked atomic.Pointer[string] // a name that readers have missed: the next apply reads its queue
 }
 
-// place is that of a contender in the queue for a name. One with a create revision of 0
+// contender is that of a contender in the queue for a name. One with a create revision of 0
 // is nobody's: it stands before the others and says that the queue is here.
-type place struct {
+type contender struct {
 	name   string
 	create int64
 	lease  uint64 // what the digits of its key say
@@ -38,14 +38,14 @@ type place struct {
 // placeBytes is about what a place takes, beside the name, which a queue has once.
 const placeBytes = 64
 
-func (p place) compare(o place) int {
+func (p contender) compare(o contender) int {
 	if c := strings.Compare(p.name, o.name); c != 0 {
 		return c
 	}
 	return cmp.Or(cmp.Compare(p.create, o.create), cmp.Compare(p.lease, o.lease))
 }
 
-func (p place) key() []byte {
+func (p contender) key() []byte {
 	key := append([]byte(p.name), '/')
 	var id [contenderDigits / 2]byte
 	for i := range id {
@@ -55,12 +55,12 @@ func (p place) key() []byte {
 }
 
 // placeOf is that of a key with its create revision; ok is false where it is no contender's.
-func placeOf(key []byte, create int64) (p place, ok bool) {
+func placeOf(key []byte, create int64) (p contender, ok bool) {
 	n := len(key) - contenderDigits - 1
 	if n < 0 || key[n] != '/' || !isContender(key[n+1:]) {
-		return place{}, false
+		return contender{}, false
 	}
-	p = place{name: string(key[:n]), create: create}
+	p = contender{name: string(key[:n]), create: create}
 	for _, c := range key[n+1:] {
 		digit := c - '0'
 		if c >= 'a' {
@@ -72,7 +72,7 @@ func placeOf(key []byte, create int64) (p place, ok bool) {
 }
 
 func newQueues(bytesMax int) *queues {
-	less := func(a, b place) bool { return a.compare(b) < 0 }
+	less := func(a, b contender) bool { return a.compare(b) < 0 }
 	return &queues{tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}), max: bytesMax}
 }
 
@@ -86,22 +86,24 @@ func (q *queues) show() queue {
 	return queue{q.shown, q.ask}
 }
 
-func (q *queues) ask(name []byte, queue []place) {
+func (q *queues) ask(name []byte, queue []contender) {
 	if q.size(name, queue) <= q.max {
 		q.asked.Store(new(string(name)))
 	}
 }
 
-func (q *queues) size(name []byte, queue []place) int { return len(name) + (1+len(queue))*placeBytes }
+func (q *queues) size(name []byte, queue []contender) int {
+	return len(name) + (1+len(queue))*placeBytes
+}
 
 // keep takes a queue that was read.
-func (q *queues) keep(name []byte, queue []place) {
+func (q *queues) keep(name []byte, queue []contender) {
 	size := q.size(name, queue)
 	if size > q.max {
 		return
 	}
 	q.grow(size)
-	q.tree.Set(place{name: string(name)})
+	q.tree.Set(contender{name: string(name)})
 	for _, p := range queue {
 		q.tree.Set(p)
 	}
@@ -131,7 +133,7 @@ func (q *queues) follow(changes []*version) error {
 		if !ok {
 			continue
 		}
-		head, here := q.tree.Get(place{name: p.name})
+		head, here := q.tree.Get(contender{name: p.name})
 		if !here {
 			continue
 		}
@@ -152,12 +154,12 @@ func (q *queues) follow(changes []*version) error {
 
 // queue is how a source finds the contenders of a name.
 type queue struct {
-	tree *btree.BTreeG[place]
+	tree *btree.BTreeG[contender]
 	// missed is told of a queue that is not in the tree, and was read.
-	missed func(name []byte, queue []place)
+	missed func(name []byte, queue []contender)
 }
 
-func (q *queue) has(p place) bool {
+func (q *queue) has(p contender) bool {
 	if q.tree == nil {
 		return false
 	}
@@ -166,7 +168,7 @@ func (q *queue) has(p place) bool {
 }
 
 // rank is how many places of the tree are before one.
-func (q *queue) rank(p place) int {
+func (q *queue) rank(p contender) int {
 	return sort.Search(q.tree.Len(), func(i int) bool {
 		at, _ := q.tree.GetAt(i)
 		return at.compare(p) >= 0

@@ -98,7 +98,7 @@ func (p *page) add(i *item) (bool, error) {
 		p.resp.More = true
 		return true, nil
 	}
-	size := len(i.key) + rec.stamp.textBytes() + kvOverheadBytes
+	size := len(i.key) + rec.revMeta.textBytes() + kvOverheadBytes
 	if p.values {
 		size += int(rec.size)
 	}

@@ -12,7 +12,7 @@ import (
 // record is the state of one key.
 //
 //	crc32c 4 | format 1 | mod 8 | create 8 | version 8 | lease 8 | sub 4 | size 4 |
-//	[flags 1] | [ttl 8] | [stamp] | [crc32c 4] | value
+//	[flags 1] | [ttl 8] | [metadata] | [crc32c 4] | value
 //
 // Format 1 has none of the optional fields, and format 2 the time to live. Format 3 has
 // flags, which say what follows; it is used only if the others do not suffice.
@@ -26,14 +26,14 @@ import (
 // ties it to its record.
 type record struct {
 	mod, create, version, lease int64
-	sub                         uint32 // place of the put inside its revision
-	size                        uint32 // bytes of the value
-	ttl                         int64  // the key's own, in milliseconds; 0 for none
-	value                       []byte // nil where it is in chunks that were not read
-	owned                       bool   // the key was created through a bucket
-	headSum                     bool   // it has the second checksum; source.head may leave that out
-	lent                        bool   // value is in memory that an iterator uses again
-	stamp                       stamp  // of the revision mod; source.head may leave it out
+	sub                         uint32       // place of the put inside its revision
+	size                        uint32       // bytes of the value
+	ttl                         int64        // the key's own, in milliseconds; 0 for none
+	value                       []byte       // nil where it is in chunks that were not read
+	owned                       bool         // the key was created through a bucket
+	headSum                     bool         // it has the second checksum; source.head may leave that out
+	lent                        bool         // value is in memory that an iterator uses again
+	revMeta                     revisionMeta // of the revision mod; source.head may leave it out
 }
 
 const (
@@ -45,13 +45,13 @@ const (
 	chunkHeaderBytes  = 4 + 8
 	chunkBytes        = 512 << 10
 	// recordHeadBytes bounds what precedes the value. Longer inline values get the second checksum.
-	recordHeadBytes = recordHeaderBytes + 1 + recordTTLBytes + stampFixedBytes + api.MaxUserNameBytes + api.MaxNoteBytes + 4
+	recordHeadBytes = recordHeaderBytes + 1 + recordTTLBytes + revisionMetaFixedBytes + api.MaxUserNameBytes + api.MaxNoteBytes + 4
 )
 
 // The flags of a record.
 const (
 	recordHasTTL = 1 << iota
-	recordHasStamp
+	recordHasRevisionMeta
 	recordOwned
 	recordHasHeadSum
 
@@ -59,7 +59,7 @@ const (
 )
 
 func (r *record) flags() byte {
-	return flag(r.ttl > 0)*recordHasTTL | flag(r.stamp.time != 0)*recordHasStamp | flag(r.owned)*recordOwned | flag(r.headSum)*recordHasHeadSum
+	return flag(r.ttl > 0)*recordHasTTL | flag(r.revMeta.time != 0)*recordHasRevisionMeta | flag(r.owned)*recordOwned | flag(r.headSum)*recordHasHeadSum
 }
 
 // chunks is how many chunks the value takes; 0 where it is inline.
@@ -72,7 +72,7 @@ func (r *record) chunks() int {
 
 // encodedBytes bounds the size of what appendRecord appends.
 func (r *record) encodedBytes() int {
-	n := recordHeaderBytes + 1 + stampFixedBytes + r.stamp.textBytes() + 4*int(flag(r.headSum))
+	n := recordHeaderBytes + 1 + revisionMetaFixedBytes + r.revMeta.textBytes() + 4*int(flag(r.headSum))
 	if r.ttl > 0 {
 		n += recordTTLBytes
 	}
@@ -101,8 +101,8 @@ func appendRecord(b, key []byte, r *record) []byte {
 	if flags&recordHasTTL != 0 {
 		b = binary.BigEndian.AppendUint64(b, uint64(r.ttl))
 	}
-	if flags&recordHasStamp != 0 {
-		b = appendStamp(b, &r.stamp)
+	if flags&recordHasRevisionMeta != 0 {
+		b = appendRevisionMeta(b, &r.revMeta)
 	}
 	if r.headSum {
 		b = binary.BigEndian.AppendUint32(b, checksum(key, b[start+4:]))
@@ -173,10 +173,10 @@ func cutRecord(key, b []byte) (_ record, inline []byte, _ error) {
 		}
 		r.ttl, inline = int64(binary.BigEndian.Uint64(inline)), inline[recordTTLBytes:]
 	}
-	if flags&recordHasStamp != 0 {
+	if flags&recordHasRevisionMeta != 0 {
 		var ok bool
-		if r.stamp, inline, ok = cutStamp(inline); !ok || r.stamp.time <= 0 {
-			return record{}, nil, fmt.Errorf("%w: record of key %q has an invalid stamp", store.ErrCorrupt, key)
+		if r.revMeta, inline, ok = cutRevisionMeta(inline); !ok || r.revMeta.time <= 0 {
+			return record{}, nil, fmt.Errorf("%w: record of key %q has invalid metadata", store.ErrCorrupt, key)
 		}
 	}
 	if r.headSum = flags&recordHasHeadSum != 0; r.headSum {
@@ -217,5 +217,5 @@ func (r *record) show(kv *kvpb.KeyValue, key, value []byte) {
 	kv.Key, kv.Value = key, value
 	kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease, kv.TtlMillis = r.create, r.mod, r.version, r.lease, r.ttl
 	kv.BucketOwned = r.owned
-	r.stamp.show(kv)
+	r.revMeta.show(kv)
 }

@@ -34,7 +34,7 @@ func newRetentionFixture(t *testing.T) *retentionFixture {
 // custom applies an entry that does what no single command does.
 func (f *fixture) custom(fill func(*batch) error) {
 	must(f.t, (&loadTarget{m: f.Machine}).entry(f.Published().Index+1, 1, func(b *batch) error {
-		b.stamp = b.stampFor(&command.Command{})
+		b.revMeta = b.revisionMetaFor(&command.Command{})
 		if err := fill(b); err != nil {
 			return err
 		}

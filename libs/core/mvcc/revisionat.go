@@ -72,5 +72,5 @@ func revisionTime(view store.View, revision int64) (int64, error) {
 	if r == nil {
 		return 0, fmt.Errorf("%w: revision %d has no change record", store.ErrCorrupt, revision)
 	}
-	return r.stamp.time, nil
+	return r.revMeta.time, nil
 }

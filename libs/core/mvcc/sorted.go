@@ -27,7 +27,7 @@ func (p *page) sorted(logged bool) error {
 			return err == nil, err
 		}
 		if logged {
-			size := len(i.key) + rec.stamp.textBytes() + kvOverheadBytes
+			size := len(i.key) + rec.revMeta.textBytes() + kvOverheadBytes
 			if p.values || first.byValue {
 				size += int(rec.size)
 			}
@@ -92,9 +92,9 @@ type candidate struct {
 	kept  int    // in memory
 }
 
-// first holds those that sort first of the keys offered: a page, and the one after
+// topKeys holds those that sort first of the keys offered: a page, and the one after
 // it, which tells that there are more and why the page ends.
-type first struct {
+type topKeys struct {
 	page    *page
 	byValue bool
 	tree    *btree.BTreeG[*candidate]
@@ -104,8 +104,8 @@ type first struct {
 	probe   candidate
 }
 
-func newFirst(p *page) *first {
-	f := &first{page: p, byValue: p.r.SortTarget == kvpb.RangeRequest_VALUE}
+func newFirst(p *page) *topKeys {
+	f := &topKeys{page: p, byValue: p.r.SortTarget == kvpb.RangeRequest_VALUE}
 	sign := 1
 	if p.r.SortOrder == kvpb.RangeRequest_DESCEND {
 		sign = -1
@@ -132,14 +132,14 @@ func compareBy(t kvpb.RangeRequest_SortTarget, a, b *record) int {
 
 // beyond tells whether the page ends before a key that so many others, with so many
 // bytes, come before.
-func (f *first) beyond(others, bytes int) bool {
+func (f *topKeys) beyond(others, bytes int) bool {
 	return f.page.limit > 0 && int64(others) > f.page.limit || others > 1 && bytes > f.page.bytesMax
 }
 
 // offer keeps a key if it may come on the page. key and rec are the caller's.
-func (f *first) offer(key []byte, rec *record) (err error) {
+func (f *topKeys) offer(key []byte, rec *record) (err error) {
 	c := &f.probe // most are not kept
-	*c = candidate{key: key, rec: *rec, bytes: len(key) + rec.stamp.textBytes() + kvOverheadBytes}
+	*c = candidate{key: key, rec: *rec, bytes: len(key) + rec.revMeta.textBytes() + kvOverheadBytes}
 	c.kept = c.bytes
 	if f.page.values {
 		c.bytes += int(rec.size)
@@ -170,7 +170,7 @@ func (f *first) offer(key []byte, rec *record) (err error) {
 }
 
 // pay asks for memory where more is kept than ever before.
-func (f *first) pay() error {
+func (f *topKeys) pay() error {
 	if f.kept > sortBytesMax && f.tree.Len() > 1 {
 		return errSortTooLarge
 	}

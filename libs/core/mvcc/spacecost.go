@@ -40,8 +40,8 @@ var (
 	bucketPurge = deletionKind{rows: rowsPerDelete}
 )
 
-// costing adds up the cost of one command.
-type costing struct {
+// costEstimate adds up the cost of one command.
+type costEstimate struct {
 	Cost
 	p    *Published
 	scan bool
@@ -52,7 +52,7 @@ type costing struct {
 // Cost reads the keys of ranges and leases if scan is set. Otherwise it needs only what is in memory,
 // and leaves out their rows, except for an estimate of large ranges.
 func (p *Published) Cost(c *command.Command, scan bool) (Cost, error) {
-	k := costing{p: p, scan: scan, left: p.m.limits.deleteKeys}
+	k := costEstimate{p: p, scan: scan, left: p.m.limits.deleteKeys}
 	if p.Roster.GetVersion() >= roster.Version6 {
 		k.left = p.m.limits.large.keys
 	}
@@ -94,7 +94,7 @@ func (p *Published) Cost(c *command.Command, scan bool) (Cost, error) {
 	return k.Cost, k.err
 }
 
-func (k *costing) key(key []byte, kind deletionKind) {
+func (k *costEstimate) key(key []byte, kind deletionKind) {
 	if string(key) == api.CompactionKey { // compaction must always be possible
 		return
 	}
@@ -111,7 +111,7 @@ func (k *costing) key(key []byte, kind deletionKind) {
 	}
 }
 
-func (k *costing) deleteRange(r *kvpb.DeleteRangeRequest) {
+func (k *costEstimate) deleteRange(r *kvpb.DeleteRangeRequest) {
 	if len(r.RangeEnd) == 0 {
 		k.key(r.Key, plainDelete)
 		return
@@ -125,22 +125,22 @@ func (k *costing) deleteRange(r *kvpb.DeleteRangeRequest) {
 }
 
 // segment adds the keys of a segment, as if all were like its first.
-func (k *costing) segment(first string, keys int64) {
-	one := costing{p: k.p}
+func (k *costEstimate) segment(first string, keys int64) {
+	one := costEstimate{p: k.p}
 	one.key([]byte(first), plainDelete)
 	keys = min(keys, int64(k.left))
 	k.DeleteBytes, k.RuleBytes, k.left = k.DeleteBytes+keys*one.DeleteBytes, k.RuleBytes+keys*one.RuleBytes, k.left-int(keys)
 }
 
 // bucketStep adds one step of a bucket's purge or deletion.
-func (k *costing) bucketStep(name string) {
+func (k *costEstimate) bucketStep(name string) {
 	key, end := bucket.Range(name)
 	k.left = k.p.m.limits.purgeKeys
 	k.keys(key, end, bucketPurge, func(key []byte) int { return buckets.StepWeight(k.p.Roster, key) })
 }
 
 // keys adds the first keys of a range, until their weights reach k.left.
-func (k *costing) keys(key, end []byte, kind deletionKind, weight func(key []byte) int) {
+func (k *costEstimate) keys(key, end []byte, kind deletionKind, weight func(key []byte) int) {
 	if !k.scan && k.p.rules.Overlaps(key, end) {
 		k.CopyBytes += int64(k.p.m.limits.retention.CopyBytes)
 	}
@@ -153,7 +153,7 @@ func (k *costing) keys(key, end []byte, kind deletionKind, weight func(key []byt
 	})
 }
 
-func (k *costing) lease(id int64, kind deletionKind) {
+func (k *costEstimate) lease(id int64, kind deletionKind) {
 	k.read(func(src *source) error {
 		r := rows{view: src.view}
 		l, found, err := r.lease(id)
@@ -169,7 +169,7 @@ func (k *costing) lease(id int64, kind deletionKind) {
 }
 
 // read calls fn with the newest state, if it may scan.
-func (k *costing) read(fn func(*source) error) {
+func (k *costEstimate) read(fn func(*source) error) {
 	if !k.scan || k.left <= 0 || k.err != nil {
 		return
 	}
@@ -181,7 +181,7 @@ func (k *costing) read(fn func(*source) error) {
 }
 
 // pass adds the step of a rule's pass that a change of the rule does.
-func (k *costing) pass(r *retained.Rule) {
+func (k *costEstimate) pass(r *retained.Rule) {
 	if r != nil && r.Holding() {
 		k.CopyBytes += int64(k.p.m.limits.retention.CopyBytes)
 	}

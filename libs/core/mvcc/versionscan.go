@@ -197,7 +197,7 @@ func (v *versionsPage) addChanges(changes []changeRecord) error {
 		}
 		if values.revision != r.at.Revision {
 			values.close()
-			values = valueReader{p: v.p, revision: r.at.Revision, ts: r.ts, stamp: r.stamp}
+			values = valueReader{p: v.p, revision: r.at.Revision, ts: r.ts, revMeta: r.revMeta}
 		}
 		e, err := values.event(&r.change, v.r.PrevKv)
 		if err != nil {

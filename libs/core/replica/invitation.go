@@ -5,18 +5,18 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// invitation is a leader's request to take its place, which raft has ignored because a
+// pendingTransfer is a leader's request to take its place, which raft has ignored because a
 // change of the members is not applied yet: the promotion of this very node, for example.
 // The leader would wait for an election timeout. So raft gets the request again after each
 // apply, as if the network had been slower, for as long as the leader waits.
-type invitation struct {
+type pendingTransfer struct {
 	message *raftpb.Message // nil: none
 	until   int64
 }
 
 // invited takes an invitation that arrives.
 func (r *Replica) invited(m *raftpb.Message) {
-	r.invitation = invitation{m, r.now + int64(r.cfg.Tuning.ElectionTicks)*TickNanos}
+	r.invitation = pendingTransfer{m, r.now + int64(r.cfg.Tuning.ElectionTicks)*TickNanos}
 	r.follow()
 }
 
@@ -30,6 +30,6 @@ func (r *Replica) follow() {
 		r.step(m)
 	}
 	if s := r.rn.BasicStatus(); r.now >= r.invitation.until || s.RaftState != raft.StateFollower || s.GetTerm() != m.GetTerm() {
-		r.invitation = invitation{}
+		r.invitation = pendingTransfer{}
 	}
 }

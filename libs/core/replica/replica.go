@@ -72,8 +72,8 @@ type Replica struct {
 	disk       disk
 	quorum     quorum
 	campaign   campaign
-	settling   settling
-	invitation invitation
+	settling   confChangeBarrier
+	invitation pendingTransfer
 	holds      logHolds
 	sending    *raftpb.Message // the snapshot under way to a follower
 	offered    bool            // raft has asked for one since the last Ready
@@ -141,7 +141,7 @@ func New(cfg Config, now int64) (*Replica, error) {
 	if err != nil {
 		return nil, fmt.Errorf("replica: reading the log: %w", err)
 	}
-	r.settling = settling{known: hard.GetCommit(), first: hard.GetCommit() + 1, last: last}
+	r.settling = confChangeBarrier{known: hard.GetCommit(), first: hard.GetCommit() + 1, last: last}
 	if !r.behind() {
 		r.campaign = campaign{next: now + startDelay + r.rank(0)*campaignStep, until: now + startDelay + campaignFor}
 	}

@@ -6,10 +6,10 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// settling keeps a change of the members from taking effect, here or elsewhere, before
+// confChangeBarrier keeps a change of the members from taking effect, here or elsewhere, before
 // it is on this disk that the change is committed. Otherwise a leader could start again
 // with the members of before, and wait for the vote of one that was removed and is gone.
-type settling struct {
+type confChangeBarrier struct {
 	known uint64 // the commit index on the disk
 	// first and last are where the log may have changes that are not known to be
 	// committed; there are none if last is known.
@@ -18,7 +18,7 @@ type settling struct {
 }
 
 // append takes an entry that is about to be written, in the place of all behind it.
-func (s *settling) append(e *raftpb.Entry) {
+func (s *confChangeBarrier) append(e *raftpb.Entry) {
 	s.last = min(s.last, e.GetIndex()-1)
 	if e.GetType() != raftpb.EntryConfChangeV2 {
 		return
@@ -30,10 +30,10 @@ func (s *settling) append(e *raftpb.Entry) {
 }
 
 // covers reports whether a commit index includes a membership change that is not committed on the disk.
-func (s *settling) covers(commit uint64) bool { return s.known < s.last && commit >= s.first }
+func (s *confChangeBarrier) covers(commit uint64) bool { return s.known < s.last && commit >= s.first }
 
 // discreet is a commit index as others may hear of it.
-func (s *settling) discreet(commit *uint64) *uint64 {
+func (s *confChangeBarrier) discreet(commit *uint64) *uint64 {
 	if commit == nil || !s.covers(*commit) {
 		return commit
 	}
@@ -42,7 +42,7 @@ func (s *settling) discreet(commit *uint64) *uint64 {
 }
 
 // take gives a task back unless it has to wait.
-func (s *settling) take(t *ApplyTask) *ApplyTask {
+func (s *confChangeBarrier) take(t *ApplyTask) *ApplyTask {
 	if s.held != nil {
 		s.held.Entries = append(s.held.Entries, t.Entries...)
 		s.held.response = append(s.held.response, t.response...)
@@ -53,7 +53,7 @@ func (s *settling) take(t *ApplyTask) *ApplyTask {
 }
 
 // release gives what was held once all changes in it are known.
-func (s *settling) release() *ApplyTask {
+func (s *confChangeBarrier) release() *ApplyTask {
 	if s.held != nil {
 		for _, c := range s.held.Entries {
 			if c.Entry.GetType() == raftpb.EntryConfChangeV2 && c.Entry.GetIndex() > s.known {
@@ -65,7 +65,7 @@ func (s *settling) release() *ApplyTask {
 }
 
 // drop gives what was held.
-func (s *settling) drop() (t *ApplyTask) {
+func (s *confChangeBarrier) drop() (t *ApplyTask) {
 	t, s.held = s.held, nil
 	return t
 }

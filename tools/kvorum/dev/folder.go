@@ -14,8 +14,8 @@ import (
 	"github.com/kvorum/kvorum/internal/atomicfile"
 )
 
-// saved is dev.json: see layout.
-type saved struct {
+// savedLayout is dev.json: see layout.
+type savedLayout struct {
 	Nodes  []nodePorts `json:"nodes"`
 	Former int         `json:"former,omitempty"`
 	Joined int         `json:"joined,omitempty"`
@@ -98,7 +98,7 @@ func (l *layout) load(nodes int) error {
 	if err != nil {
 		return err
 	}
-	var s saved
+	var s savedLayout
 	err = json.Unmarshal(raw, &s)
 	if err == nil && (len(s.Nodes) <= max(s.Former, s.Joined) || min(s.Former, s.Joined) < 0) {
 		err = errors.New("inconsistent node counts")
@@ -115,7 +115,7 @@ func (l *layout) load(nodes int) error {
 
 // save writes dev.json, and makes the nodes' folders and the secret where there are none.
 func (l *layout) save() error {
-	if err := write(filepath.Join(l.dir, savedFile), saved{l.ports, l.former, l.joined, l.secure}); err != nil {
+	if err := write(filepath.Join(l.dir, savedFile), savedLayout{l.ports, l.former, l.joined, l.secure}); err != nil {
 		return err
 	}
 	for i := range l.nodes() {

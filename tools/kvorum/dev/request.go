@@ -81,13 +81,13 @@ func ask(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 	}
 }
 
-// answering is a request that is carried out. What is written to it is told at once.
-type answering struct {
+// activeRequest is a request that is carried out. What is written to it is told at once.
+type activeRequest struct {
 	request
 	dir string
 }
 
-func (a *answering) Write(text []byte) (int, error) {
+func (a *activeRequest) Write(text []byte) (int, error) {
 	a.Stderr += string(text)
 	return len(text), a.write(a.dir)
 }
@@ -98,7 +98,7 @@ func (l *layout) answer(ctx context.Context, stdout, stderr io.Writer, change fu
 	if err != nil || r.Done {
 		return
 	}
-	a := &answering{r, l.dir}
+	a := &activeRequest{r, l.dir}
 	err = change(r.Nodes, io.MultiWriter(stderr, a))
 	if ctx.Err() != nil {
 		return // whoever asks sees that this dev ends

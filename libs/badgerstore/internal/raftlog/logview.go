@@ -17,15 +17,15 @@ type view struct {
 	terms     []termSpan // of the entries base+1..last, ascending
 	tail      []*raftpb.Entry
 	tailBytes uint64
-	places    []place // ascending; the first one is of base+1 or earlier
-	written   uint64  // bytes of all records so far
+	places    []recordSpan // ascending; the first one is of base+1 or earlier
+	written   uint64       // bytes of all records so far
 }
 
 // termSpan says that the entries from first on have a term.
 type termSpan struct{ first, term uint64 }
 
-// place is a record from which on the entries first to end, end excluded, follow one another.
-type place struct {
+// recordSpan is a record from which on the entries first to end, end excluded, follow one another.
+type recordSpan struct {
 	first, end uint64
 	at         wal.Position
 	written    uint64 // before it
@@ -46,7 +46,7 @@ func (v *view) apply(m *meta, entries []*raftpb.Entry, at wal.Position, size int
 			v.cut(first)
 		}
 		if n := len(v.places); n == 0 || replaces || v.written-v.places[n-1].written >= placeBytes {
-			v.places = append(v.places, place{first: first, end: ^uint64(0), at: at, written: v.written})
+			v.places = append(v.places, recordSpan{first: first, end: ^uint64(0), at: at, written: v.written})
 		}
 	}
 	v.written += uint64(size)
@@ -83,7 +83,7 @@ func (v *view) cut(first uint64) {
 		v.terms = v.terms[:len(v.terms)-1]
 	}
 	v.terms = slices.Clip(v.terms)
-	var places []place
+	var places []recordSpan
 	for _, p := range v.places {
 		if p.first < first {
 			p.end = min(p.end, first)
@@ -123,8 +123,8 @@ func (v *view) bytes() uint64 {
 	return v.written - v.places[0].written
 }
 
-// place is the nearest one before the entry at i, which is there.
-func (v *view) place(i uint64) place {
+// recordSpan is the nearest one before the entry at i, which is there.
+func (v *view) place(i uint64) recordSpan {
 	return v.places[sort.Search(len(v.places), func(k int) bool { return v.places[k].first > i })-1]
 }
 

@@ -44,9 +44,9 @@ func StopThenNote(stop func(error), note func(reason string) error, log *slog.Lo
 	}
 }
 
-// damaged is a node whose data is not to be trusted: it takes part in nothing,
+// damagedNode is a node whose data is not to be trusted: it takes part in nothing,
 // tells its status, and looks for a majority of others to copy its data from.
-type damaged struct {
+type damagedNode struct {
 	view    *cluster.View
 	version string
 	reason  error
@@ -65,7 +65,7 @@ func Rebuild(ctx context.Context, s *cluster.View, version string, reason error)
 	if cluster.IsForgotten(reason.Error()) {
 		s.Forget(was.Founders)
 	}
-	d := &damaged{view: s, version: version, reason: reason, known: was.Founders,
+	d := &damagedNode{view: s, version: version, reason: reason, known: was.Founders,
 		self: rules.Self{ID: s.NodeID, Incarnation: cluster.NewIncarnation(), Damaged: true, Roster: s.Roster()}}
 	if s.Alone() {
 		return d.noSource("a single-node cluster has no other member to copy it from")
@@ -99,7 +99,7 @@ func Rebuild(ctx context.Context, s *cluster.View, version string, reason error)
 }
 
 // noSource says what is damaged, where it is, and what to do.
-func (d *damaged) noSource(why string) error {
+func (d *damagedNode) noSource(why string) error {
 	dir := d.view.Options.DataDir
 	do, when := "start the other members, then this one; if a majority has corrupt data, repair their disks first", "once its files are repaired"
 	if d.view.Alone() {
@@ -121,8 +121,8 @@ func exists(path string) bool {
 
 // listen starts the buses, with answers to hellos and to questions for this
 // node's status and nothing else.
-func (d *damaged) listen(ctx context.Context) (err error) {
-	if d.peers, err = d.view.StartPeers(ctx, nobody{}); err != nil {
+func (d *damagedNode) listen(ctx context.Context) (err error) {
+	if d.peers, err = d.view.StartPeers(ctx, discardInbox{}); err != nil {
 		return err
 	}
 	d.peers.HandleForward(func(m *nats.Msg) {
@@ -150,7 +150,7 @@ func (d *damaged) listen(ctx context.Context) (err error) {
 }
 
 // login admits clients to what the other nodes answer. Who they are, this one cannot tell.
-func (d *damaged) login(c natsbus.Credentials) (natsbus.Client, error) {
+func (d *damagedNode) login(c natsbus.Credentials) (natsbus.Client, error) {
 	if !d.view.AuthEnabled.Load() {
 		return natsbus.Client{}, nil
 	}
@@ -160,7 +160,7 @@ func (d *damaged) login(c natsbus.Credentials) (natsbus.Client, error) {
 	return natsbus.Client{Principal: c.Proven}, nil
 }
 
-func (d *damaged) close() {
+func (d *damagedNode) close() {
 	if d.clients != nil {
 		d.clients.Close()
 	}
@@ -169,7 +169,7 @@ func (d *damaged) close() {
 	}
 }
 
-func (d *damaged) serveStatus(m *nats.Msg) {
+func (d *damagedNode) serveStatus(m *nats.Msg) {
 	r, err := wire.Status.Parse(m, auth.System)
 	var a wire.Answer
 	if err == nil {
@@ -183,7 +183,7 @@ func (d *damaged) serveStatus(m *nats.Msg) {
 	_ = m.RespondMsg(&nats.Msg{Header: a.Header, Data: a.Body}) // fails only while stopping
 }
 
-func (d *damaged) status() *kvpb.StatusResponse {
+func (d *damagedNode) status() *kvpb.StatusResponse {
 	return &kvpb.StatusResponse{
 		Node: d.view.Name, NodeId: d.self.ID, ClusterId: d.view.ClusterID, Version: d.version,
 		Alarms: []string{string(api.KindCorrupt)}, State: api.StateDamaged, StateReason: oneLine(d.reason),
@@ -191,10 +191,10 @@ func (d *damaged) status() *kvpb.StatusResponse {
 	}
 }
 
-// nobody hears what other nodes send to a node that takes part in nothing.
-type nobody struct{}
+// discardInbox hears what other nodes send to a node that takes part in nothing.
+type discardInbox struct{}
 
-func (nobody) Receive(uint64, []*raftpb.Message) {}
-func (nobody) PeerLost(uint64)                   {}
+func (discardInbox) Receive(uint64, []*raftpb.Message) {}
+func (discardInbox) PeerLost(uint64)                   {}
 
 func oneLine(err error) string { return strings.Join(strings.Split(err.Error(), "\n"), "; ") }

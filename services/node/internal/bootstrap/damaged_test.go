@@ -36,7 +36,7 @@ func TestStopsBeforeItNotes(t *testing.T) {
 // A node with nobody to copy its data from says where it is and what to do.
 func TestNoSource(t *testing.T) {
 	dir := t.TempDir()
-	d := &damaged{view: cluster.NewView(cluster.Options{DataDir: dir, Name: "a", Peers: []cluster.Peer{{Name: "a", Address: "h:1"}, {Name: "b", Address: "h:2"}, {Name: "c", Address: "h:3"}}}), reason: store.ErrCorrupt}
+	d := &damagedNode{view: cluster.NewView(cluster.Options{DataDir: dir, Name: "a", Peers: []cluster.Peer{{Name: "a", Address: "h:1"}, {Name: "b", Address: "h:2"}, {Name: "c", Address: "h:3"}}}), reason: store.ErrCorrupt}
 	err := d.noSource("nobody answers")
 	for _, says := range []string{dir, "nobody answers", "start the other members", "its files were not changed", "checksum"} {
 		if !errors.Is(err, store.ErrCorrupt) || !strings.Contains(err.Error(), says) {

@@ -59,7 +59,7 @@ func join(ctx context.Context, v *cluster.View, o Options) (err error) {
 	}
 	j := &joiner{view: v, replaces: o.Replaces, incarnation: cluster.NewIncarnation()}
 	v.NodeID = cluster.JoinerID(v.Name, j.incarnation)
-	if j.peers, err = v.StartPeers(ctx, nobody{}); err != nil {
+	if j.peers, err = v.StartPeers(ctx, discardInbox{}); err != nil {
 		return err
 	}
 	defer j.peers.Close()

@@ -28,9 +28,9 @@ const (
 	logShare = 32
 )
 
-// keeper does what a node needs in the background: it makes the state durable,
+// housekeeping does what a node needs in the background: it makes the state durable,
 // forgets the log behind it, lets old versions go and compacts by the retention.
-type keeper struct {
+type housekeeping struct {
 	*env
 	space     *Space
 	reclaimer *reclaimer
@@ -51,7 +51,7 @@ func (t *Tasks) AfterCheckpoint(fn func()) {
 }
 
 // run works until ctx ends or the disk fails.
-func (k *keeper) run(ctx context.Context) {
+func (k *housekeeping) run(ctx context.Context) {
 	// A random phase keeps members that start together from flushing together, so a quorum rarely waits for it.
 	ticker := time.NewTicker(1 + rand.N(checkpointEvery))
 	defer ticker.Stop()
@@ -89,7 +89,7 @@ func (k *keeper) run(ctx context.Context) {
 
 // retention is how much log is kept. A follower that is away gets a snapshot rather than
 // the last of the disk, and so does one that lags by more than a snapshot takes.
-func (k *keeper) retention() replica.Retention {
+func (k *housekeeping) retention() replica.Retention {
 	keep := replica.Retention{Entries: keepEntries, EntryBytes: min(keepEntryBytes, k.LogRetainBytes), Bytes: k.LogRetainBytes, StepBytes: truncateBytes}
 	if size, err := badgerstore.DiskBytes(k.view.Options.DataDir); err == nil {
 		keep.EntryBytes = min(keep.EntryBytes, size/logShare)
@@ -102,7 +102,7 @@ func (k *keeper) retention() replica.Retention {
 }
 
 // compact proposes a compaction where this node leads and the retention allows.
-func (k *keeper) compact(ctx context.Context) {
+func (k *housekeeping) compact(ctx context.Context) {
 	p := k.raft.State()
 	var target int64
 	switch {
@@ -137,7 +137,7 @@ func needsRevision(p *mvcc.Published) bool {
 	return p.Revision == max(p.Compacted, 1) && p.Index+p.Renewals > p.DiscardTS.Index()+idleEntriesMax
 }
 
-func (k *keeper) submit(c *command.Command) {
+func (k *housekeeping) submit(c *command.Command) {
 	if entry, err := command.Encode(c, "", auth.System); err != nil {
 		k.Fail(err)
 	} else {

@@ -53,7 +53,7 @@ type env struct {
 // Tasks are those of one node.
 type Tasks struct {
 	Space     *Space
-	keeper    *keeper
+	keeper    *housekeeping
 	reclaimer *reclaimer
 	scrubber  *scrubber
 	digests   *digests
@@ -68,7 +68,7 @@ func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers) *Ta
 	}
 	space.check()
 	r := &reclaimer{env: e, due: wait.NewSignal()}
-	return &Tasks{space, &keeper{env: e, space: space, reclaimer: r, byAge: ageRetention{age: o.RetainAge}}, r, &scrubber{e, r}, &digests{e, space}}
+	return &Tasks{space, &housekeeping{env: e, space: space, reclaimer: r, byAge: ageRetention{age: o.RetainAge}}, r, &scrubber{e, r}, &digests{e, space}}
 }
 
 // Run returns when ctx has ended and all tasks have stopped.

@@ -15,7 +15,7 @@ import (
 const recordTimeEvery = 24 * time.Hour
 
 // revisionAgo returns the revision that was current so long ago, or 0 if it is not known.
-func (k *keeper) revisionAgo(ctx context.Context, p *mvcc.Published, ago time.Duration) int64 {
+func (k *housekeeping) revisionAgo(ctx context.Context, p *mvcc.Published, ago time.Duration) int64 {
 	now, ok := k.raft.Time(ctx)
 	if !ok {
 		return 0
@@ -29,7 +29,7 @@ func (k *keeper) revisionAgo(ctx context.Context, p *mvcc.Published, ago time.Du
 
 // recordTime proposes an empty transaction if a single voter has been idle for long.
 // Otherwise, after a restart, months without writes would look like a jump of its clock.
-func (k *keeper) recordTime(ctx context.Context) {
+func (k *housekeeping) recordTime(ctx context.Context) {
 	p := k.raft.State()
 	if p.TimedSince == 0 || len(p.Roster.GetVoters()) != 1 || !k.raft.Role().Serving || time.Since(time.Unix(0, p.Time)) < recordTimeEvery {
 		return

@@ -30,15 +30,15 @@ type Server interface {
 // Evictor makes clients try other nodes during one partition. The zero value is ready for use.
 type Evictor struct {
 	now     int
-	stays   map[uint64]stay // by connection
-	evicted map[origin]stay // the last one that ended, remembered for maxGrace
+	stays   map[uint64]gracePeriod // by connection
+	evicted map[origin]gracePeriod // the last one that ended, remembered for maxGrace
 }
 
 // origin identifies a client across connections, as well as a server can.
 type origin struct{ host, name string }
 
-// stay is the time that a connection is given, and the tick at which it ends.
-type stay struct{ grace, end int }
+// gracePeriod is the time that a connection is given, and the tick at which it ends.
+type gracePeriod struct{ grace, end int }
 
 // Evict disconnects all clients when it is first called, and later those whose grace period is
 // over. Clients that choose their node themselves are only notified.
@@ -50,7 +50,7 @@ func (e *Evictor) Evict(s Server) {
 }
 
 func (e *Evictor) scan(s Server) {
-	stays, evicted := map[uint64]stay{}, map[origin]stay{}
+	stays, evicted := map[uint64]gracePeriod{}, map[origin]gracePeriod{}
 	for from, last := range e.evicted {
 		if e.now-last.end < maxGrace {
 			evicted[from] = last

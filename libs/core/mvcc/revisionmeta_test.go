@@ -50,18 +50,18 @@ func TestAuthorsAndRefusedNotes(t *testing.T) {
 	put := noted("why", putCommand("k", nil))
 	put.GetPut().TtlMillis = 1000
 	kv := f.at(10, by("1", put)).Events[0].Kv
-	if got := stampOf(kv); got != (stamp{10, "root", "why"}) {
+	if got := revisionMetaOf(kv); got != (revisionMeta{10, "root", "why"}) {
 		t.Errorf("a put by root: %+v", got)
 	}
 	expire := &command.Expire{Keys: []*command.ExpireKey{{Key: kv.Key, ModRevision: kv.ModRevision}}}
 	e := f.at(20, &command.Command{Op: &command.Command_Expire{Expire: expire}}).Events[0]
-	if !e.Expired || stampOf(e.Kv) != (stamp{time: 20}) {
+	if !e.Expired || revisionMetaOf(e.Kv) != (revisionMeta{time: 20}) {
 		t.Errorf("an expiry: %v", e)
 	}
 }
 
 // A repeated transaction that read its own put, as a lock does, gets the same answer.
-func TestRepeatedTxnKeepsItsStamp(t *testing.T) {
+func TestRepeatedTxnKeepsItsMetadata(t *testing.T) {
 	f := newFixture(t)
 	f.at(1, foundCommand)
 	for version := uint32(2); version <= roster.Version3; version++ {
@@ -74,7 +74,7 @@ func TestRepeatedTxnKeepsItsStamp(t *testing.T) {
 	}}}}), "id")
 	first, again := f.at(10, c).Results[0][0], f.at(20, c).Results[0][0]
 	kv := first.Response.(*kvpb.TxnResponse).Responses[1].GetRange().Kvs[0]
-	if stampOf(kv) != (stamp{time: 10, note: "why"}) || !again.Duplicate || !proto.Equal(first.Response, again.Response) {
+	if revisionMetaOf(kv) != (revisionMeta{time: 10, note: "why"}) || !again.Duplicate || !proto.Equal(first.Response, again.Response) {
 		t.Errorf("%v, then %v", first.Response, again.Response)
 	}
 }

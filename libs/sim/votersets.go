@@ -11,8 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// pending is a change of the members that may take effect.
-type pending struct {
+// pendingChange is a change of the members that may take effect.
+type pendingChange struct {
 	change *command.Change
 	entry  [2]uint64 // index and term in somebody's log; 0: a leader was asked for it
 	until  int64     // and proposes it until then
@@ -23,21 +23,21 @@ func (w *world) propose(it member.LogItem) {
 	write := member.Join([]member.LogItem{it}, member.LogBytesMax)
 	for _, e := range write.Batch.Entries {
 		entry := [2]uint64{e.GetIndex(), e.GetTerm()}
-		if e.GetType() != raftpb.EntryConfChangeV2 || slices.ContainsFunc(w.pending, func(p *pending) bool { return p.entry == entry }) {
+		if e.GetType() != raftpb.EntryConfChangeV2 || slices.ContainsFunc(w.pending, func(p *pendingChange) bool { return p.entry == entry }) {
 			continue
 		}
 		decoded, err := member.Decode(e)
 		if err != nil {
 			w.fail("entry %d: %v", e.GetIndex(), err)
 		}
-		w.pending = append(w.pending, &pending{decoded.Commands[0].GetChange(), entry, math.MaxInt64})
+		w.pending = append(w.pending, &pendingChange{decoded.Commands[0].GetChange(), entry, math.MaxInt64})
 	}
 }
 
-// electorates are the sets of voters that may have to elect a leader: those of the last entry that any node
+// voterSets are the sets of voters that may have to elect a leader: those of the last entry that any node
 // has applied, with a learner that may be promoted at any time; those after a pending change; and those before
 // the last change, while a voter may not know that it is committed.
-func (w *world) electorates() [][]uint64 {
+func (w *world) voterSets() [][]uint64 {
 	r := w.roster()
 	all := [][]uint64{w.voting(r)}
 	for _, m := range r.Members {
@@ -45,7 +45,7 @@ func (w *world) electorates() [][]uint64 {
 			all = append(all, append(slices.Clone(r.Voters), m.Id))
 		}
 	}
-	w.pending = slices.DeleteFunc(w.pending, func(p *pending) bool {
+	w.pending = slices.DeleteFunc(w.pending, func(p *pendingChange) bool {
 		return p.until <= w.now || p.entry[0] > 0 && p.entry[0] <= w.judge.index
 	})
 	for _, p := range w.pending {
@@ -75,7 +75,7 @@ const noticed = 15_000 * ms
 
 // foreseeable: what a change of the members leaves of the cluster does not depend on a
 // loss that no leader can know of yet, or on damage that nobody has found.
-func (w *world) foreseeable(c *command.Change) bool {
+func (w *world) safeChange(c *command.Change) bool {
 	next, err := roster.Change(w.roster(), c)
 	if err != nil || w.sound(next.Voters, nil) {
 		return true
