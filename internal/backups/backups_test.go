@@ -55,9 +55,7 @@ func lastRevision(t *testing.T, location string) (revision int64, err error) {
 
 func TestObjectAndPrefixWithOneName(t *testing.T) {
 	server := startS3(t)
-	if err := errors.Join(saveFile(t, "s3://backups/a", 1), saveSegments(t, "s3://backups/a", 2), saveSegments(t, "s3://backups/b", 3)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, errors.Join(saveFile(t, "s3://backups/a", 1), saveSegments(t, "s3://backups/a", 2), saveSegments(t, "s3://backups/b", 3)))
 	if revision, err := lastRevision(t, "s3://backups/a"); err == nil || !strings.Contains(err.Error(), "add a slash") {
 		t.Errorf("both: revision %d, %v", revision, err)
 	}

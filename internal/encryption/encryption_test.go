@@ -11,6 +11,8 @@ import (
 	"testing/iotest"
 
 	"filippo.io/age"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 func write(t *testing.T, text string) []string {
@@ -24,16 +26,12 @@ func TestDecrypt(t *testing.T) {
 	b, _ := age.GenerateX25519Identity()
 	other, _ := age.GenerateX25519Identity()
 	to, err := ParseRecipients([]string{a.Recipient().String()}, write(t, "# comment\r\n"+b.Recipient().String()+"\r\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	if same := (Recipients{b.Recipient(), a.Recipient(), a.Recipient()}); to.Fingerprint() != same.Fingerprint() || to.Fingerprint() == to[:1].Fingerprint() {
 		t.Error("the fingerprint is not that of the set of keys")
 	}
 	ids, err := ReadIdentities(write(t, b.String()+"\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	plain, stored := bytes.Repeat([]byte("plaintext"), 20_000), &bytes.Buffer{}
 	w, _ := to.Encrypt(stored)
 	w.Write(plain)

@@ -43,3 +43,6 @@ func TempFile[T string | []byte](t testing.TB, name string, content T) string {
 	t.Helper()
 	return WriteFile(t, filepath.Join(t.TempDir(), name), content)
 }
+
+// Err returns the error of a call whose value does not matter.
+func Err[T any](_ T, err error) error { return err }

@@ -12,37 +12,28 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 func openDir(t *testing.T, path string) *Dir {
 	t.Helper()
 	d, err := OpenDir(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	return d
 }
 
 func begin(t *testing.T, d *Dir, revision int64) {
 	t.Helper()
 	f, err := d.NewBase()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := f.Add(page(revision)); err != nil {
-		t.Fatal(err)
-	}
-	if err := d.Begin(f, &Summary{Revision: revision}); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
+	must.OK(t, f.Add(page(revision)))
+	must.OK(t, d.Begin(f, &Summary{Revision: revision}))
 }
 
 func closeDir(t *testing.T, d *Dir) {
 	t.Helper()
-	if err := d.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, d.Close())
 }
 
 // Wherever the last write was cut off, the backup goes on from what was whole.
@@ -57,29 +48,21 @@ func TestDirGoesOnAfterACrash(t *testing.T) {
 	}
 	begin(t, d, 5)
 	for r := int64(6); r < 9; r++ {
-		if err := d.Add(page(r, r)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, d.Add(page(r, r)))
 	}
 	closeDir(t, d)
 	file := filepath.Join(path, fileName(5, eventsFile))
 	whole, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	for n := range len(whole) + 1 {
-		if err := os.WriteFile(file, whole[:n], 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, os.WriteFile(file, whole[:n], 0o600))
 		d := openDir(t, path)
 		last := d.Last().Revision
 		// The first write has the header, too.
 		if written := (n - len(magic) - 4) * 3 / (len(whole) - len(magic) - 4); last != int64(5+max(0, written)) {
 			t.Fatalf("after %d of %d bytes it ends with %d", n, len(whole), last)
 		}
-		if err := d.Add(page(last+1, last+1)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, d.Add(page(last+1, last+1)))
 		closeDir(t, d)
 		want := "5+0"
 		for r := int64(6); r <= last+1; r++ {
@@ -95,26 +78,18 @@ func TestDirGoesOnAfterACrash(t *testing.T) {
 // interrupted base has left goes.
 func TestDirFiles(t *testing.T) {
 	path := t.TempDir()
-	if err := os.WriteFile(filepath.Join(path, ".new-base-1"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(filepath.Join(path, ".new-base-1"), nil, 0o600))
 	d := openDir(t, path)
 	begin(t, d, 5)
 	for r := int64(6); r < 9; r++ {
-		if err := d.Add(page(r, r)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, d.Add(page(r, r)))
 		d.size = fileBytesMax + 1
 	}
 	begin(t, d, 20)
-	if err := d.Add(page(21, 21)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, d.Add(page(21, 21)))
 	closeDir(t, d)
 	entries, err := os.ReadDir(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	var names []string
 	for _, e := range entries {
 		names = append(names, strings.TrimLeft(e.Name(), "0"))
@@ -131,9 +106,7 @@ func TestDirFiles(t *testing.T) {
 // A folder with something else is left alone.
 func TestDirOfOthers(t *testing.T) {
 	path := t.TempDir()
-	if err := os.WriteFile(filepath.Join(path, "letter.txt"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(filepath.Join(path, "letter.txt"), nil, 0o600))
 	if _, err := OpenDir(path); err == nil {
 		t.Error("it is taken for a backup")
 	}
@@ -146,13 +119,9 @@ func TestPageOfSeveralFrames(t *testing.T) {
 	begin(t, d, 1)
 	large := page(2, 2)
 	large.Events[0].Kv.Value = bytes.Repeat([]byte("0123456"), maxFrameBytes/7+1)
-	if err := errors.Join(d.Append(large), d.Close()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, errors.Join(d.Append(large), d.Close()))
 	pages, err := Open(path, Until{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer pages.Close()
 	for _, want := range []*kvpb.BackupPage{page(1), large} {
 		if got, err := pages.Next(); err != nil || !proto.Equal(got, want) {
@@ -160,9 +129,7 @@ func TestPageOfSeveralFrames(t *testing.T) {
 		}
 	}
 	// A crash between the frames leaves nothing of the page.
-	if err := os.Truncate(filepath.Join(path, fileName(1, eventsFile)), int64(len(magic)+4+8+maxFrameBytes)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.Truncate(filepath.Join(path, fileName(1, eventsFile)), int64(len(magic)+4+8+maxFrameBytes)))
 	d = openDir(t, path)
 	defer closeDir(t, d)
 	if got := d.Last().Revision; got != 1 {

@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // Errors name the file that was asked for, and not the temporary one.
@@ -18,9 +20,7 @@ func TestFileErrors(t *testing.T) {
 	}
 	path := filepath.Join(dir, "a")
 	f, err := Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	f.Abandon() // as a full disk, it takes nothing
 	if err := f.Finish(); err == nil || !strings.Contains(err.Error(), "write "+path+": ") {
 		t.Errorf("what cannot be written: %v", err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -29,9 +30,7 @@ func page(revision int64, events ...int64) *kvpb.BackupPage {
 func writeFile(t *testing.T, path string, pages ...*kvpb.BackupPage) {
 	t.Helper()
 	f, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	w, err := NewWriter(f)
 	for i, p := range pages {
 		err = errors.Join(err, w.Add(p))
@@ -39,9 +38,7 @@ func writeFile(t *testing.T, path string, pages ...*kvpb.BackupPage) {
 			err = errors.Join(err, w.Close())
 		}
 	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, errors.Join(err, f.Close()))
 }
 
 func fileName(revision int64, kind string) string { return fmt.Sprintf("%020d%s", revision, kind) }
@@ -125,9 +122,7 @@ func TestOpenRefuses(t *testing.T) {
 		"the base is cut":                 {func(dir string) error { return os.Truncate(filepath.Join(dir, fileName(5, baseFile)), 50) }, "truncated"},
 	} {
 		dir := followed(t)
-		if err := c.spoil(dir); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, c.spoil(dir))
 		if _, err := read(dir, Until{Revision: 9}); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

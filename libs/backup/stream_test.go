@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // Every flipped byte and every truncation is found.
@@ -26,30 +28,20 @@ func TestDamageOfAFollowedBackup(t *testing.T) {
 func everyDamage(t *testing.T, backup, path string, cuts int) {
 	t.Helper()
 	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	want, err := read(backup, Until{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer func() {
-		if err := os.WriteFile(path, whole, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, os.WriteFile(path, whole, 0o600))
 	}()
 	for i := range whole {
 		damaged := append([]byte(nil), whole...)
 		damaged[i] ^= 1 << (i % 8)
-		if err := os.WriteFile(path, damaged, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, os.WriteFile(path, damaged, 0o600))
 		if _, err := read(backup, Until{}); err == nil {
 			t.Errorf("byte %d of %d is flipped", i, len(whole))
 		}
-		if err := os.WriteFile(path, whole[:i], 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, os.WriteFile(path, whole[:i], 0o600))
 		got, err := read(backup, Until{})
 		if cuts == 0 && err == nil || cuts > 0 && (err != nil || !strings.HasPrefix(want, got)) {
 			t.Errorf("%s is cut after %d of %d bytes: %q, %v", filepath.Base(path), i, len(whole), got, err)

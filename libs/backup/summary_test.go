@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // The size is that of all files, and also known of a backup that comes through a pipe.
@@ -17,9 +19,7 @@ func TestSummarySize(t *testing.T) {
 	var want int64
 	for _, name := range []string{fileName(20, baseFile), fileName(20, eventsFile)} {
 		info, err := os.Stat(filepath.Join(dir, name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		want += info.Size()
 	}
 	if all[1].Bytes != want {
@@ -27,13 +27,9 @@ func TestSummarySize(t *testing.T) {
 	}
 
 	whole, err := os.ReadFile(filepath.Join(dir, fileName(20, baseFile)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	pipe := filepath.Join(t.TempDir(), "pipe")
-	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, syscall.Mkfifo(pipe, 0o600))
 	written := make(chan error, 1)
 	go func() { written <- os.WriteFile(pipe, whole, 0) }()
 	all, err = Summaries(pipe)

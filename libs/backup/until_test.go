@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -47,9 +48,7 @@ func second(n int64) Until { return Until{Time: time.Unix(n, 0)} }
 func restored(t *testing.T, dir string, until Until) string {
 	t.Helper()
 	b, err := Open(dir, until)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer b.Close()
 	var revision, events int64
 	var auth uint64
@@ -163,9 +162,7 @@ func TestFormatFollowsThePages(t *testing.T) {
 	for nextEntry, want := range map[uint64]uint32{0: 1, 1: 2} {
 		var file bytes.Buffer
 		w, err := NewWriter(&file)
-		if err := errors.Join(err, w.Add(timed(page(5), nextEntry)), w.Close()); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, errors.Join(err, w.Add(timed(page(5), nextEntry)), w.Close()))
 		if got := binary.BigEndian.Uint32(file.Bytes()[len(magic):]); got != want {
 			t.Errorf("next entry %d: format %d, want %d", nextEntry, got, want)
 		}
@@ -176,19 +173,13 @@ func TestFormatFollowsThePages(t *testing.T) {
 func TestBaseReplacesItsRevision(t *testing.T) {
 	path := t.TempDir()
 	d, err := OpenDir(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer d.Close()
 	for _, auth := range []uint64{1, 9} {
 		f, err := d.NewBase()
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		err = errors.Join(f.Add(timed(withUsers(written(10, 1), auth), auth)), d.Begin(f, &Summary{Revision: 1}), d.Add(withEntry(timed(written(20, 1), auth+1), 20, false)))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 	}
 	if got := restored(t, path, Until{}); got != "1 with users 10" {
 		t.Error(got)
@@ -217,9 +208,7 @@ func TestUntilAmongEntries(t *testing.T) {
 		{}: "3 4 3", {Revision: 2}: "2 2 1", {Revision: 3}: "3 3 2", second(16): "1 1 1", second(26): "2 3 2", second(34): "3 3 2",
 	} {
 		pages, err := Open(dir, until)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		pages.Next()
 		p, err := pages.Next()
 		if got := fmt.Sprint(p.GetRevision(), len(p.GetEntries()), len(p.GetLeases())); err != nil || got != want {

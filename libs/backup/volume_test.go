@@ -4,13 +4,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 func TestDirAtTheRootOfAVolume(t *testing.T) {
 	path := t.TempDir()
-	if err := os.Mkdir(filepath.Join(path, "lost+found"), 0); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.Mkdir(filepath.Join(path, "lost+found"), 0))
 	for _, revision := range []int64{5, 9} {
 		d := openDir(t, path)
 		begin(t, d, revision)

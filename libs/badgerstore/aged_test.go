@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
@@ -124,9 +125,7 @@ func BenchmarkAged(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			c.r.Key, c.r.RangeEnd = []byte(c.prefix+"/"), []byte(c.prefix+"0")
 			read := func() {
-				if _, err := m.m.Published().Range(c.r); err != nil {
-					b.Fatal(err)
-				}
+				must.OK(b, must.Err(m.m.Published().Range(c.r)))
 			}
 			read()
 			begin := threadTime(b)

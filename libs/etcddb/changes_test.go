@@ -21,9 +21,7 @@ func parsePage(t *testing.T, text string) *kvpb.BackupPage {
 // exported writes pages to a database, and reads it.
 func exported(t *testing.T, pages ...*kvpb.BackupPage) *kvpb.BackupPage {
 	path := filepath.Join(t.TempDir(), "x.db")
-	if _, err := write(path, pages...); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(write(path, pages...)))
 	got, err := read(t, path)
 	must.OK(t, err)
 	return got

@@ -154,9 +154,7 @@ func TestOwnTimeToLive(t *testing.T) {
 func TestBadFiles(t *testing.T) {
 	dir := t.TempDir()
 	good := filepath.Join(dir, "good")
-	if _, err := write(good, newStory(3).pages...); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(write(good, newStory(3).pages...)))
 	whole := must.ReadFile(t, good)
 	check := func(what string, content []byte, want error) {
 		t.Helper()

@@ -14,9 +14,7 @@ import (
 // Etcd has more in its file than keys: what says which revisions there were.
 func TestRevisionsWithoutKeys(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.db")
-	if _, err := write(path, &kvpb.BackupPage{Revision: 5}, &kvpb.BackupPage{Revision: 6, Events: []*kvpb.Event{{Kv: &kvpb.KeyValue{Key: []byte("a"), CreateRevision: 6, ModRevision: 6, Version: 1}}}}, &kvpb.BackupPage{Revision: 9}); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(write(path, &kvpb.BackupPage{Revision: 5}, &kvpb.BackupPage{Revision: 6, Events: []*kvpb.Event{{Kv: &kvpb.KeyValue{Key: []byte("a"), CreateRevision: 6, ModRevision: 6, Version: 1}}}}, &kvpb.BackupPage{Revision: 9})))
 	err := view(path, func(tx *bbolt.Tx) error {
 		// Whoever asks for what is not in the backup must be told that it is compacted.
 		if got := tx.Bucket(bucketMeta).Get(metaCompactEnded); string(got) != string(revisionKey(5, 0)) {

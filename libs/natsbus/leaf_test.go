@@ -130,9 +130,7 @@ func TestLeafNodesCannotLie(t *testing.T) {
 			must.OK(t, err)
 			defer c.Close()
 			say := func(format string, args ...any) {
-				if _, err := fmt.Fprintf(c, format+"\r\n", args...); err != nil {
-					t.Fatal(err)
-				}
+				must.OK(t, must.Err(fmt.Fprintf(c, format+"\r\n", args...)))
 			}
 			say(`CONNECT {"user":"7","pass":"secret of 7","headers":true,"name":"x","version":"2.15.2","compression":"not supported",%s}`, claim)
 			for _, s := range []string{">", "kvwatch.>", "*.other.*", "_R_.>", "kvas.>"} {

@@ -46,9 +46,8 @@ func TestDoorsWithTLS(t *testing.T) {
 	cfg := clientConfig("a", "127.0.0.1:0")
 	cfg.Doors, cfg.AllowPlain = Doors{Websocket: "127.0.0.1:0", Leaf: harness.FreePorts(t, 1)[0]}, true
 	var err error
-	if cfg.TLS, err = w.source(certs.Node, "a").ServerConfig(); err != nil {
-		t.Fatal(err)
-	}
+	cfg.TLS, err = w.source(certs.Node, "a").ServerConfig()
+	must.OK(t, err)
 	b, trusting := startClient(t, cfg), w.source(certs.User, "alice").ClientConfig()
 	mirror(t, b)
 	nc := connect.NATS(t, b.WebsocketURL(), nats.Secure(trusting))

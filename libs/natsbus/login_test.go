@@ -233,9 +233,7 @@ func TestConnectTwice(t *testing.T) {
 	var heard []string
 	for _, user := range []string{"7", "8"} {
 		ask := `CONNECT {"verbose":false,"user":"` + user + `","pass":"secret of ` + user + "\"}\r\nSUB _INBOX.a 1\r\nPUB kv.get.x _INBOX.a 0\r\n\r\n"
-		if _, err := conn.Write([]byte(ask)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(conn.Write([]byte(ask))))
 		for lines.Scan() && !strings.HasPrefix(lines.Text(), "kvas.") {
 		}
 		heard = append(heard, lines.Text())

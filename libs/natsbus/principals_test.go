@@ -155,9 +155,7 @@ func TestAnonymousStaysOutOfPrincipals(t *testing.T) {
 // listen subscribes so that all that came before a Flush is in the channel after it.
 func listen(t *testing.T, nc *nats.Conn, subject, queue string, to chan *nats.Msg) {
 	t.Helper()
-	if _, err := nc.ChanQueueSubscribe(subject, queue, to); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(nc.ChanQueueSubscribe(subject, queue, to)))
 	must.OK(t, nc.Flush())
 }
 
@@ -294,9 +292,7 @@ func TestEventsOfAPrincipal(t *testing.T) {
 func TestDiscoveryForPrincipals(t *testing.T) {
 	buses := onRoutes(t, users("7"), "a", "b")
 	for _, b := range buses {
-		if _, err := Announce(service(t, b), ServiceInfo{Name: "kvorum", ID: b.cfg.Name}, func() []EndpointStats { return nil }); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(Announce(service(t, b), ServiceInfo{Name: "kvorum", ID: b.cfg.Name}, func() []EndpointStats { return nil })))
 	}
 	nc := dial(t, buses[0], as("7"))
 	kv, err := buses[0].server.srv.LookupAccount(accountKV)

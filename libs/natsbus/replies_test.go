@@ -204,9 +204,7 @@ func TestRepliesAreNoWrites(t *testing.T) {
 	b := startClient(t, users("7").config("a"))
 	_, got := openRoute(t, b)
 	inside := service(t, b)
-	if _, err := Announce(inside, ServiceInfo{Name: "kvorum"}, nil); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(Announce(inside, ServiceInfo{Name: "kvorum"}, nil)))
 	nc := dial(t, b, as("7"))
 	must.OK(t, errors.Join(inside.Flush(), nc.Publish("$KV.b.own", nil), nc.PublishRequest("$SRV.PING", "$KV.b.k", nil)))
 	for _, want := range []bool{false, true} {

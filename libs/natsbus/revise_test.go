@@ -174,9 +174,7 @@ func BenchmarkRevise(b *testing.B) {
 		for range 1000 {
 			nc, err := nats.Connect(bus.URL(), as("7"), nats.NoReconnect())
 			must.OK(b, err)
-			if _, err := nc.Subscribe(fmt.Sprint("kvwatch.", i), func(*nats.Msg) {}); err != nil {
-				b.Fatal(err)
-			}
+			must.OK(b, must.Err(nc.Subscribe(fmt.Sprint("kvwatch.", i), func(*nats.Msg) {})))
 		}
 		b.StartTimer()
 		d.set("7", Client{Principal: "7", Since: i + 2, Allow: events})

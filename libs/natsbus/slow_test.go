@@ -18,9 +18,8 @@ func startImpatient(t *testing.T, d time.Duration) *ClientBus {
 	opts, err := b.options("password")
 	must.OK(t, err)
 	opts.WriteDeadline = d
-	if b.server, err = startServer(opts, nil, newServerLog(nil, nil), "password"); err != nil {
-		t.Fatal(err)
-	}
+	b.server, err = startServer(opts, nil, newServerLog(nil, nil), "password")
+	must.OK(t, err)
 	close(b.logins.prepared)
 	t.Cleanup(b.Close)
 	return b
@@ -78,9 +77,7 @@ func TestStuckClientIsCutOff(t *testing.T) {
 	for range 6 {
 		asks += "PUB kv.list answers 0\r\n\r\n"
 	}
-	if _, err := stuck.Write([]byte(asks)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(stuck.Write([]byte(asks))))
 	mustEventually(t, "the stuck client is cut off", func() bool {
 		if _, err := other.Request("kv.get.a", nil, patience); err != nil {
 			t.Fatalf("another client: %v", err)

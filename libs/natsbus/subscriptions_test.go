@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -20,9 +21,7 @@ func TestSubscriptionLimitOfALeafLinkIsLogged(t *testing.T) {
 	nc, events := far(t, b, "", nil), make(chan *nats.Msg, 1)
 	watch := func(from, to int) {
 		for i := from; i < to; i++ {
-			if _, err := nc.ChanSubscribe(fmt.Sprint(api.SubjectWatch, i), events); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, must.Err(nc.ChanSubscribe(fmt.Sprint(api.SubjectWatch, i), events)))
 		}
 	}
 	const below = FewestSubscriptions - 100

@@ -68,9 +68,8 @@ func TestClientsWithTLS(t *testing.T) {
 	d := users("alice", "7", "a")
 	cfg := d.config("a")
 	var err error
-	if cfg.TLS, err = server.ServerConfig(); err != nil {
-		t.Fatal(err)
-	}
+	cfg.TLS, err = server.ServerConfig()
+	must.OK(t, err)
 	b := startClient(t, cfg)
 	mirror(t, b)
 	secure := func(s *certs.Source) nats.Option { return nats.Secure(s.ClientConfig()) }
@@ -111,9 +110,7 @@ func TestClientsWithTLS(t *testing.T) {
 // plain is what a server answers to a CONNECT without TLS, after its INFO.
 func plain(t *testing.T, conn net.Conn, connect string) string {
 	t.Helper()
-	if _, err := conn.Write([]byte("CONNECT " + connect + "\r\nPING\r\n")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(conn.Write([]byte("CONNECT "+connect+"\r\nPING\r\n"))))
 	var all []byte
 	for buf := make([]byte, 4096); ; {
 		n, err := conn.Read(buf)

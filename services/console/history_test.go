@@ -24,9 +24,7 @@ func (s *stack) lives() {
 
 func (s *stack) remove(key string) {
 	s.t.Helper()
-	if _, err := s.client.Delete(s.t.Context(), key); err != nil {
-		s.t.Fatal(err)
-	}
+	must.OK(s.t, must.Err(s.client.Delete(s.t.Context(), key)))
 }
 
 func TestPast(t *testing.T) {
@@ -51,9 +49,7 @@ func TestPast(t *testing.T) {
 	if got, want := described(), "9 true, 7 threefalse, 5 true, 4 twofalse, 2 onefalse, 0 false false"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	if _, err := s.client.Compact(t.Context(), 6, false); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(s.client.Compact(t.Context(), 6, false)))
 	if got, want := described(), "9 true, 7 threefalse, 0 true false"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -111,9 +107,7 @@ func TestRestoreEphemeral(t *testing.T) {
 	restore(permanent, client.KeyValue{Value: []byte("permanent"), Lease: lease.ID})
 	s.remove("/k")
 	restore(leased, client.KeyValue{Value: []byte("leased"), Lease: lease.ID})
-	if _, err := s.client.RevokeLease(t.Context(), lease.ID); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(s.client.RevokeLease(t.Context(), lease.ID)))
 	if page := b.read(http.StatusConflict, b.submit(form(leased), "include-ephemeral", "on")); !strings.Contains(page, "has ended") {
 		t.Error(page)
 	}
@@ -125,12 +119,8 @@ func TestRetainedHistory(t *testing.T) {
 	s := start(t)
 	must.OK(t, s.client.Retain(t.Context(), "/k", 10, 0))
 	s.lives()
-	if _, err := s.client.Put(client.WithNote(t.Context(), "<b>why</b>"), "/k", []byte("four")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.client.Compact(t.Context(), s.put("/other", ""), false); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(s.client.Put(client.WithNote(t.Context(), "<b>why</b>"), "/k", []byte("four"))))
+	must.OK(t, must.Err(s.client.Compact(t.Context(), s.put("/other", ""), false)))
 	kv, err := s.client.Get(t.Context(), "/k")
 	must.OK(t, err)
 	b := s.browser() // a console that has not seen the changes happen

@@ -67,13 +67,10 @@ func start(t *testing.T) *stack {
 	starting, cancelStart := context.WithTimeout(ctx, patience)
 	defer cancelStart()
 	var err error
-	if s.client, err = client.Connect(starting, s.cfg.NATS); err != nil {
-		t.Fatal(err)
-	}
+	s.client, err = client.Connect(starting, s.cfg.NATS)
+	must.OK(t, err)
 	t.Cleanup(s.client.Close)
-	if _, err := s.client.Range(starting, client.All(), client.CountOnly()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(s.client.Range(starting, client.All(), client.CountOnly())))
 	return s
 }
 

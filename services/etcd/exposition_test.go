@@ -14,9 +14,7 @@ import (
 // change or go away.
 func TestMetricsKeepTheirNames(t *testing.T) {
 	g := startGateway(t, newFakeNodes(t).url)
-	if _, err := g.client.Defragment(testContext(t), g.address); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(g.client.Defragment(testContext(t), g.address)))
 	got := samplesOf(metricsOf(t, g))
 	want := must.ReadFile(t, "testdata/metrics")
 	for line := range strings.Lines(string(want)) {

@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -29,9 +30,7 @@ func TestSerializableRanges(t *testing.T) {
 		fake := &pagingStore{t: t, late: c.late}
 		kv := &kvServer{store: fake.start()}
 		var asked []string
-		if _, err := kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("10")}); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("10")})))
 		fake.asked()
 		resp, err := kv.Range(t.Context(), &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Limit: 5, Revision: c.revision, Serializable: true})
 		if err != nil || len(resp.Kvs) != 5 {

@@ -207,9 +207,7 @@ func TestHeadersOfNewNodes(t *testing.T) {
 	must.OK(t, err)
 	t.Cleanup(c.Close)
 	s := &store{Client: c}
-	if _, err := s.status(t.Context(), ""); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(s.status(t.Context(), "")))
 	nodes.change(func(all []*kvpb.StatusResponse) {
 		all[0].Members = append(all[0].Members[1:], &kvpb.Member{Name: "node-4", Id: 14})
 	})

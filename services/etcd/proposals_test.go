@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/wait/waittest"
 )
 
@@ -56,9 +57,7 @@ func TestClientVersions(t *testing.T) {
 	g := startGateway(t, newFakeNodes(t).url)
 	for _, version := range []string{"3.4", "3.4", "nonsense", "3.4.1"} {
 		ctx := metadata.AppendToOutgoingContext(testContext(t), rpctypes.MetadataClientAPIVersionKey, version)
-		if _, err := pb.NewClusterClient(g.conn).MemberList(ctx, &pb.MemberListRequest{}); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(pb.NewClusterClient(g.conn).MemberList(ctx, &pb.MemberListRequest{})))
 	}
 	text := metricsOf(t, g)
 	for _, line := range []string{`"3.4",type="unary"} 2`, `"unknown",type="unary"} 2`} {

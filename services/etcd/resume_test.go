@@ -54,8 +54,6 @@ func TestResumeAcrossCompaction(t *testing.T) {
 		do(clientv3.OpPut(fmt.Sprint("filler", i), strings.Repeat("v", 1<<20)))
 	}
 	check("without them", map[string]int64{"quiet/1": next})
-	if _, err := s.etcd.Compact(ctx, next-1); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(s.etcd.Compact(ctx, next-1)))
 	check("after a client's compaction", nil)
 }

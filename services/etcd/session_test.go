@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/core/auth"
 )
@@ -29,8 +30,6 @@ func TestCertificateSessions(t *testing.T) {
 		if expiry := time.Unix(auth.Expiry(client.TokenOf(acting)), 0); expiry.Before(time.Now().AddDate(100, 0, 0)) {
 			t.Errorf("the stream's token expires at %v", expiry)
 		}
-		if _, err := root.UserChangePassword(ctx, "ann", "new"); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(root.UserChangePassword(ctx, "ann", "new")))
 	}
 }

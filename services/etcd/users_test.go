@@ -31,17 +31,13 @@ func addUsers(t *testing.T, c *clientv3.Client) {
 		}
 		must.OK(t, err)
 	}
-	if _, err := c.RoleGrantPermission(ctx, "ann", "a", "b", clientv3.PermissionType(clientv3.PermReadWrite)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(c.RoleGrantPermission(ctx, "ann", "a", "b", clientv3.PermissionType(clientv3.PermReadWrite))))
 }
 
 // enable has everybody log in.
 func enable(t *testing.T, c *clientv3.Client) {
 	t.Helper()
-	if _, err := c.AuthEnable(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(c.AuthEnable(testContext(t))))
 }
 
 func logIn(t *testing.T, address, name string) *clientv3.Client {
@@ -96,12 +92,8 @@ func TestUsers(t *testing.T) {
 		his := ann.Watch(ctx, "a", clientv3.WithCreatedNotify())
 		<-all
 		<-his
-		if _, err := root.RoleRevokePermission(ctx, "ann", "a", "b"); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := root.Put(ctx, "a", "secret"); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(root.RoleRevokePermission(ctx, "ann", "a", "b")))
+		must.OK(t, must.Err(root.Put(ctx, "a", "secret")))
 		events(t, all, 1)
 		for r := range his {
 			if len(r.Events) > 0 {
@@ -124,13 +116,9 @@ func TestRefusalsComeFirst(t *testing.T) {
 	addUsers(t, s.etcd)
 	ctx := testContext(t)
 	for range 5 {
-		if _, err := s.etcd.Put(ctx, "c", "secret"); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(s.etcd.Put(ctx, "c", "secret")))
 	}
-	if _, err := s.etcd.Compact(ctx, 4); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(s.etcd.Compact(ctx, 4)))
 	enable(t, s.etcd)
 	if _, err := logIn(t, s.address, "root").Get(ctx, "c", clientv3.WithRev(2)); !errors.Is(err, rpctypes.ErrCompacted) {
 		t.Fatal(err) // the gateway now knows of the compaction

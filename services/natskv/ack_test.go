@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -34,9 +35,7 @@ func TestAcknowledgementIsForOneEntry(t *testing.T) {
 	expectUnacknowledged(t, nc, "c", "1")
 	ask(t, nc, "$JS.API.CONSUMER.DELETE.KV_b.c", "")
 	pullBoth()
-	if err := earlier.Ack(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, earlier.Ack())
 	expectUnacknowledged(t, nc, "c", "2")
 }
 
@@ -48,9 +47,7 @@ func TestListingWaitsForAcknowledgements(t *testing.T) {
 	nc := serve(t, node)
 	createPull(t, nc, "c", explicit+`,"max_ack_pending":1`)
 	inbox := (&series{T: t, nc: nc}).subscribe(nc.NewInbox())
-	if err := nc.PublishRequest("$JS.API.CONSUMER.MSG.NEXT.KV_b.c", inbox.Subject, []byte(`{"batch":5,"no_wait":true}`)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, nc.PublishRequest("$JS.API.CONSUMER.MSG.NEXT.KV_b.c", inbox.Subject, []byte(`{"batch":5,"no_wait":true}`)))
 	for _, want := range []string{"$KV.b.a", "$KV.b.b"} {
 		m, err := inbox.NextMsg(patience)
 		if err != nil || m.Subject != want {
@@ -68,9 +65,7 @@ func TestSlowReadIsNoTimeout(t *testing.T) {
 	nc := serve(t, node)
 	createPull(t, nc, "c", explicit)
 	inbox := (&series{T: t, nc: nc}).subscribe(nc.NewInbox())
-	if err := nc.PublishRequest("$JS.API.CONSUMER.MSG.NEXT.KV_b.c", inbox.Subject, []byte(`{"expires":1}`)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, nc.PublishRequest("$JS.API.CONSUMER.MSG.NEXT.KV_b.c", inbox.Subject, []byte(`{"expires":1}`)))
 	if m, err := inbox.NextMsg(patience); err != nil || m.Subject != "$KV.b.a" {
 		t.Fatalf("got %v, %v", m, err)
 	}

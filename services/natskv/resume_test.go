@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // series resumes inside revision 2 as an ordered consumer's Next and Fetch do: with a new consumer for each pull.
@@ -60,9 +62,7 @@ func TestResumeInsideARevision(t *testing.T) {
 	t.Run("a reconnect starts again", func(t *testing.T) {
 		s := &series{T: t, nc: nc, name: "reconnect"}
 		inbox := s.pull("1 2")
-		if err := inbox.Unsubscribe(); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, inbox.Unsubscribe())
 		ask(t, nc, "$JS.API.CONSUMER.INFO.KV_b.none", "") // the service has seen the inbox go
 		s.subscribe(inbox.Subject)
 		s.pull("1")

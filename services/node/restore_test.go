@@ -107,9 +107,7 @@ func TestRestoreKnowsAllMembers(t *testing.T) {
 	}
 	must.OK(t, errors.Join(w.Close(), f.Close()))
 	data := filepath.Join(dir, "data")
-	if _, err := restorationOf(t, file, "--name=a", "--data-dir="+data).Run(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(restorationOf(t, file, "--name=a", "--data-dir="+data).Run(t.Context())))
 	_, m := badgerstore.Inspect(data)
 	if want := []uint64{7, 8, 9}; !slices.Equal(m.Roster.Removed, want) {
 		t.Errorf("removed: %v, want %v", m.Roster.Removed, want)
@@ -137,8 +135,6 @@ func BenchmarkRestore(b *testing.B) {
 	file := filepath.Join(dir, "backup")
 	writeBackup(b, file, 1_000_000, 256)
 	for n := 0; b.Loop(); n++ {
-		if _, err := restorationOf(b, file, "--name=a", fmt.Sprintf("--data-dir=%s/%d", dir, n)).Run(b.Context()); err != nil {
-			b.Fatal(err)
-		}
+		must.OK(b, must.Err(restorationOf(b, file, "--name=a", fmt.Sprintf("--data-dir=%s/%d", dir, n)).Run(b.Context())))
 	}
 }

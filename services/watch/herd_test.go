@@ -82,9 +82,7 @@ func TestWatchesCatchUpTogether(t *testing.T) {
 	})
 	h.fewRequests(t, "a reconnect in which all keys changed", few, func() {
 		published := make(chan *nats.Msg, 1000)
-		if _, err := dial(t, n).ChanSubscribe(api.SubjectTailKey+"last", published); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(dial(t, n).ChanSubscribe(api.SubjectTailKey+"last", published)))
 		offline.Lock()
 		must.OK(t, nc.ForceReconnect())
 		changed := n.commit(h.keys...)
@@ -109,9 +107,7 @@ func TestLateRenewalKeepsTheEpoch(t *testing.T) {
 	t.Parallel()
 	n := startWatching(t)
 	progress := make(chan *nats.Msg, 1000)
-	if _, err := n.nc.ChanSubscribe(api.SubjectProgress, progress); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(n.nc.ChanSubscribe(api.SubjectProgress, progress)))
 	epoch := (<-progress).Header.Get(api.HeaderEpoch)
 	n.late.Store(4)
 	waittest.Until(t, "the late answers were given", func() bool { return n.late.Load() < -4 })

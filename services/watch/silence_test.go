@@ -22,9 +22,7 @@ func TestSilenceIsTold(t *testing.T) {
 		return c
 	}
 	idle := connect(func(err error) { t.Errorf("a client without watches says %v", err) })
-	if _, err := idle.Sync(t.Context(), client.All()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(idle.Sync(t.Context(), client.All())))
 	w, err := connect(func(err error) { reports <- err }).Watch(t.Context(), client.All())
 	must.OK(t, err)
 	defer w.Close()

@@ -34,9 +34,8 @@ func TestWatchesCatchUpWithoutSync(t *testing.T) {
 	for i := range keys {
 		var err error
 		keys[i] = fmt.Sprint("/k/", i)
-		if watches[i], err = c.Watch(t.Context(), client.Key(keys[i]), client.From(2)); err != nil {
-			t.Fatal(err)
-		}
+		watches[i], err = c.Watch(t.Context(), client.Key(keys[i]), client.From(2))
+		must.OK(t, err)
 	}
 	f.commit(true, keys...)
 	f.set(func() { f.epoch.N++ })

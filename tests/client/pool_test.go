@@ -87,9 +87,7 @@ func TestFollowsTheMembers(t *testing.T) {
 		members.set("", n.at, next.at) // those before are removed
 		waittest.Until(t, "the client knows the next node", knows(c, next))
 		n.Shutdown()
-		if _, err := c.Put(deadline(t), "/a", nil); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(c.Put(deadline(t), "/a", nil)))
 		if at := c.Conn().ConnectedAddr(); at != next.at {
 			t.Fatalf("connected to %s, want %s", at, next.at)
 		}

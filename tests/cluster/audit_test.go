@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -25,22 +26,16 @@ func TestAuditLogNamesWhoActed(t *testing.T) {
 		})
 	}
 
-	if _, err := clientAs(t, c, 0, "reader").Conn().SubscribeSync("kvwatch.b.>"); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(clientAs(t, c, 0, "reader").Conn().SubscribeSync("kvwatch.b.>")))
 	logged(`"user":"reader","operation":"subscribe","address":"127[^"]+","subject":"kvwatch.b.>".*"outcome":"denied"`)
 
 	c.Operator(0)
 	logged(`"secret":true,"operation":"connect"`)
 
 	root := clientAs(t, c, 0, "root")
-	if _, err := root.Conn().RequestWithContext(ctx, api.SubjectTxn, []byte("{")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(root.Conn().RequestWithContext(ctx, api.SubjectTxn, []byte("{"))))
 	logged(`"user":"root","operation":"txn","error":"bad_request","outcome":"failed"`)
 
-	if _, err := root.ChangeUsers(ctx, client.DisableUsers()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(root.ChangeUsers(ctx, client.DisableUsers())))
 	logged(`"user":"root","operation":"auth-change".*disable.*"outcome":"ok","revision":\d+,"auth_revision":\d+`)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/internal/must/natstest"
 	"github.com/kvorum/kvorum/libs/api"
@@ -30,9 +31,7 @@ func TestNothingForAnonymousAfterEnable(t *testing.T) {
 	for _, at := range append([]string{leaf.ClientURL()}, c.URLs...) {
 		nc := connect.NATS(t, at, nats.NoReconnect())
 		events := make(chan *nats.Msg, 10_000)
-		if _, err := nc.ChanSubscribe(api.SubjectWatch+">", events); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(nc.ChanSubscribe(api.SubjectWatch+">", events)))
 		c.Until("an event at "+at, func(ctx context.Context) bool {
 			_, err := admin.Put(ctx, "/before", nil)
 			return err == nil && len(events) > 0
@@ -40,13 +39,9 @@ func TestNothingForAnonymousAfterEnable(t *testing.T) {
 		conns, received = append(conns, nc), append(received, events)
 	}
 
-	if _, err := admin.ChangeUsers(ctx, client.EnableUsers()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(admin.ChangeUsers(ctx, client.EnableUsers())))
 	admin = c.Operator(2)
-	if _, err := admin.Put(ctx, "/after", nil); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(admin.Put(ctx, "/after", nil)))
 	// This kind of login hashes no password, so it is usually answered before the connection closes.
 	if reply, err := conns[1].RequestWithContext(ctx, api.SubjectLogin, []byte(`{"name":"root","certificate":true}`)); err == nil {
 		if e := api.ParseError(reply.Header, reply.Data); e == nil || e.Kind == api.KindPermissionDenied {

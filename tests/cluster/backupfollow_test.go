@@ -227,9 +227,7 @@ func TestBackupRoleAndMetric(t *testing.T) {
 	ctx, operator := bounded(t), c.Operator(0)
 	clusterUID(c, operator)
 	change := func(changes ...*client.AuthChange) {
-		if _, err := operator.ChangeUsers(ctx, changes...); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(operator.ChangeUsers(ctx, changes...)))
 	}
 	reported := func() bool {
 		resp, err := http.Get(monitorOf(c.Nodes[0]) + "/metrics")

@@ -126,9 +126,7 @@ func TestFollowContinuesJournalOfRelease(t *testing.T) {
 	})
 	work := func(name string) int64 {
 		lockOften(ctx, t, cl, 1, 2)
-		if _, err := cl.ChangeUsers(ctx, client.AddRole(name)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(cl.ChangeUsers(ctx, client.AddRole(name))))
 		return putAll(ctx, t, cl, 2, name)
 	}
 	old := startBackup(ctx, t, released, dir, c.URLs[0])

@@ -19,6 +19,7 @@ import (
 	"github.com/johannesboyne/gofakes3"
 
 	"github.com/kvorum/kvorum/internal/backups"
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/objstore/s3test"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
@@ -45,9 +46,7 @@ func newBucketTest(t *testing.T) *bucketTest {
 	c := harness.Start(t, harness.Options{Nodes: 1, OwnUsers: true, NodeFlags: []string{"--metrics-listen", "127.0.0.1:0"}})
 	b := &bucketTest{T: t, cluster: c, client: c.Client(), s3: server, temp: t.TempDir()}
 	c.AwaitVersion(1, roster.Version) // an upgrade would start a new base
-	if _, err := b.client.DeleteRange(bounded(t), client.All()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(b.client.DeleteRange(bounded(t), client.All())))
 	b.newKey()
 	return b
 }
@@ -144,9 +143,7 @@ func TestEncryptedFileInS3(t *testing.T) {
 	if err == nil {
 		_, err = backup.NewReader(plain)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	b.ends(b.start("kvorum", "snapshot", "status", location), 1, "--identity")
 	b.ends(b.start("kvorum", "snapshot", "status", "s3://backups/daily"), 1, "monday.backup")
 	b.ends(b.start("kvorum", "snapshot", "status", location, "--identity", b.keyFile), 0, "REVISION")
@@ -245,9 +242,7 @@ func TestFollowToEncryptedDirectory(t *testing.T) {
 	b.stop(writer)
 
 	last := putAll(ctx, t, b.client, 12, strings.Repeat("x", 1<<20)) // more than a node keeps in memory
-	if _, err := b.client.Compact(ctx, last, false); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(b.client.Compact(ctx, last, false)))
 	writer = b.follow(dir)
 	if all := b.listed(dir, last); len(all) != 2 || all[1].Gap == nil || *all[1].Gap != (backups.Gap{Revision: first + 1, LastRevision: last - 1}) {
 		t.Fatalf("want a gap between the revisions %d and %d: %+v", first, last, all)

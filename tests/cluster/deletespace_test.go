@@ -106,9 +106,7 @@ func TestEndLargeLeaseWithoutSpace(t *testing.T) {
 		t.Fatalf("the revocation: %v", refusal)
 	}
 	f.deleteAll()
-	if _, err := f.cl.RevokeLease(f.ctx, lease.ID); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(f.cl.RevokeLease(f.ctx, lease.ID)))
 	f.follow(refusal, "defrag --compact")
 	f.wantRoom()
 }

@@ -46,9 +46,7 @@ func addCrowd(t *testing.T, c *harness.Cluster, n int) *crowd {
 		must.OK(t, err)
 		changes = append(changes, client.AddUser(&client.Login{Name: name, PasswordHash: hash}))
 		if len(changes) == api.MaxAuthChanges || i == n-1 {
-			if _, err := root.ChangeUsers(bounded(t), changes...); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, must.Err(root.ChangeUsers(bounded(t), changes...)))
 			changes = nil
 		}
 	}

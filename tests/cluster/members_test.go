@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -26,9 +27,7 @@ func TestReplaceEveryMember(t *testing.T) {
 		c.Nodes[3+i].Start()
 		awaitVoters(t, c, cl, 4)
 		gone := c.Nodes[i]
-		if _, err := cl.RemoveMember(ctx, &client.Member{Name: gone.Name}); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(cl.RemoveMember(ctx, &client.Member{Name: gone.Name})))
 		if code := gone.Wait(); code != svc.ExitUsage || !strings.Contains(gone.Log(), "was removed from the cluster") {
 			t.Errorf("%s ended with code %d", gone.Name, code)
 		}
@@ -132,9 +131,7 @@ func TestShrinkToOne(t *testing.T) {
 	ctx, cl := bounded(t), c.ClientOf(0)
 	c.Nodes[1].Start()
 	awaitVoters(t, c, cl, 2)
-	if _, err := cl.RemoveMember(ctx, &client.Member{Name: "node-2"}); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(cl.RemoveMember(ctx, &client.Member{Name: "node-2"})))
 	c.Nodes[0].Kill()
 	c.Nodes[1].Kill()
 	c.Nodes[0].Start()
@@ -151,9 +148,7 @@ func TestMovedMembers(t *testing.T) {
 	ctx, cl := bounded(t), c.ClientOf(0)
 	c.Nodes[3].Start()
 	awaitVoters(t, c, cl, 4)
-	if _, err := cl.RemoveMember(ctx, &client.Member{Name: "node-3"}); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(cl.RemoveMember(ctx, &client.Member{Name: "node-3"})))
 	for _, i := range []int{1, 3} {
 		p, to := c.Nodes[i], harness.FreePorts(t, 3)
 		p.Signal(syscall.SIGTERM)

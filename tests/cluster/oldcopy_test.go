@@ -37,9 +37,7 @@ func copyData(t *testing.T, p *harness.Process) (restore func()) {
 func putLater(t *testing.T, ctx context.Context, cl *client.Client, prefix string) {
 	t.Helper()
 	for i := range 50 {
-		if _, err := cl.Put(ctx, fmt.Sprintf("%s/%d", prefix, i), []byte("v")); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(cl.Put(ctx, fmt.Sprintf("%s/%d", prefix, i), []byte("v"))))
 	}
 }
 
@@ -127,9 +125,7 @@ func TestForgottenWrites(t *testing.T) {
 	restore := copyData(t, old)
 	away.Kill()
 	putLater(t, ctx, c.ClientOf(knows), "/forgotten")
-	if _, err := c.ClientOf(knows).AddMember(ctx, &client.Member{PeerAddress: "127.0.0.1:1"}); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(c.ClientOf(knows).AddMember(ctx, &client.Member{PeerAddress: "127.0.0.1:1"})))
 	c.Until("the data directory to know the new member", func(context.Context) bool {
 		_, m := badgerstore.Inspect(c.Nodes[knows].Flag("--data-dir"))
 		return len(m.Roster.GetMembers()) == 4

@@ -59,9 +59,7 @@ func TestReadsWithoutAnyMajority(t *testing.T) {
 	c := harness.Start(t, harness.Options{})
 	ctx := bounded(t)
 	ours, stock := c.ClientOf(0), stockClient(t, c.URLs[0])
-	if _, err := ours.Put(ctx, "/a", []byte("1")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(ours.Put(ctx, "/a", []byte("1"))))
 	sameDigests(t, c)
 	before := ours.Conn().Stats().Reconnects
 	c.Nodes[1].Signal(syscall.SIGSTOP)

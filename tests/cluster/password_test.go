@@ -38,9 +38,7 @@ func TestWhoMayChangeAPassword(t *testing.T) {
 	key, _ := pair.PublicKey()
 	seed, _ := pair.Seed()
 	hash, _ := bcrypt.GenerateFromPassword([]byte("new"), bcrypt.MinCost)
-	if _, err := root.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "robot", Nkeys: []string{key}})); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(root.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "robot", Nkeys: []string{key}}))))
 	own := func() *client.AuthChange {
 		return client.SetLogin(&client.Login{Name: "reader", Password: "new", CurrentPassword: "reader"})
 	}
@@ -114,9 +112,7 @@ func TestPasswordCharactersAndFiles(t *testing.T) {
 	logsIn("alice", strings.Replace(server, "nats://", "root:p@ss@", 1), "--user", "alice:"+password)
 
 	// Earlier releases made the byte-order mark part of the password.
-	if _, err := clientAs(t, c, 0, "root").ChangeUsers(bounded(t), client.AddUser(&client.Login{Name: "bob", Password: "\ufeffwonder"})); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(clientAs(t, c, 0, "root").ChangeUsers(bounded(t), client.AddUser(&client.Login{Name: "bob", Password: "\ufeffwonder"}))))
 	if out := logsIn("bob", server, "--user", "bob", "--password-file", tempFile(t, "\ufeffwonder\r\n")); !strings.Contains(out, "byte-order mark") {
 		t.Errorf("no hint: %s", out)
 	}

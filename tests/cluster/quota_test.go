@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -56,9 +57,7 @@ func TestQuotaOfLargePuts(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: []string{"--quota-bytes", "2000000"}})
 	cl := c.Client()
 	s, large := shellOf(t, cl), strings.Repeat("v", 1_200_000) // a client would repeat what takes long
-	if _, err := s.ask("kv.put.first", large); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(s.ask("kv.put.first", large)))
 	if _, err := s.ask("kv.put.second", large); err == nil || err.Kind != api.KindNoSpace {
 		t.Errorf("the second put: %v", err)
 	}
@@ -89,9 +88,7 @@ func TestQuotaAfterDefragment(t *testing.T) {
 					return err != nil && err.Kind == api.KindNoSpace
 				})
 				empty(t, ctx, cl)
-				if _, err := cl.Defragment(ctx, full.Name); err != nil {
-					t.Fatal(err)
-				}
+				must.OK(t, must.Err(cl.Defragment(ctx, full.Name)))
 				if _, err := s.ask("kv.put.new", ""); err != nil {
 					t.Errorf("after the space is free: %v", err)
 				}

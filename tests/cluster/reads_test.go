@@ -29,9 +29,7 @@ func putMany(t *testing.T, ctx context.Context, cl *client.Client, count int, va
 			txn.Then(client.Put(fmt.Sprintf("/many/%06d", i), value))
 			i++
 		}
-		if _, err := txn.Commit(ctx); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(txn.Commit(ctx)))
 	}
 }
 
@@ -68,9 +66,7 @@ func TestRequestTimeout(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	cl := c.Client()
-	if _, err := cl.Put(bounded(t), "/a", []byte("1")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(cl.Put(bounded(t), "/a", []byte("1"))))
 	part := &kvpb.BatchPart{Subject: "kv.get.a"}
 	for wait, want := range map[string]api.Kind{"1ns": api.KindTimeout, "30s": "", "5000": ""} {
 		m, err := cl.Conn().RequestMsg(&nats.Msg{Subject: "kv.get.a", Header: nats.Header{"Request-Timeout": {wait}, "Kv-Consistency": {"serializable"}}}, time.Minute)
@@ -116,9 +112,7 @@ func TestPagesOfAnyValues(t *testing.T) {
 		values = append(values, bytes.Repeat([]byte(`"`), 418_000))
 	}
 	for i, v := range values {
-		if _, err := cl.Put(ctx, fmt.Sprintf("/any/%02d", i), v); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(cl.Put(ctx, fmt.Sprintf("/any/%02d", i), v)))
 	}
 	ask := func(subject, body string, into proto.Message) string {
 		t.Helper()

@@ -99,9 +99,7 @@ func TestRefusalsRevealNothing(t *testing.T) {
 		probe{api.SubjectPut + "a.x", "v", api.HeaderLease, "0000000000000007"},
 		probe{subject: api.SubjectLock + "a.job", body: `{"ttl":"1h"}`},
 		probe{subject: api.SubjectCompact, body: `{"revision":4}`})
-	if _, err := root.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "later"})); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(root.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "later"}))))
 	for i, text := range refusals("after") {
 		if text != before[i] {
 			t.Errorf("%v: the refusal depends on the data: %q, then %q", all[i/2], before[i], text)
@@ -145,13 +143,9 @@ func TestRefusalsAreCurrent(t *testing.T) {
 	}
 	c.Nodes[follower].Signal(syscall.SIGSTOP)
 	for range 20 { // entries to apply before the grant
-		if _, err := root.Put(ctx, "/a/x", make([]byte, 100_000)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(root.Put(ctx, "/a/x", make([]byte, 100_000))))
 	}
-	if _, err := root.ChangeUsers(ctx, client.GrantRole("nobody", "reader")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(root.ChangeUsers(ctx, client.GrantRole("nobody", "reader"))))
 	reads := []string{api.SubjectRange, api.SubjectVersions, api.SubjectRangeAt, api.SubjectLeader, api.SubjectFeed}
 	for _, subject := range reads {
 		must.OK(t, nc.PublishRequest(subject, replies.Subject, []byte(everyOperation[subject].body)))
@@ -169,9 +163,7 @@ func TestRefusalsAreCurrent(t *testing.T) {
 
 	writer, put := clientAs(t, c, 2, "writer").Conn(), probe{subject: api.SubjectPut + "a.once"}
 	put.outcome(t, writer, "once")
-	if _, err := root.ChangeUsers(ctx, client.RevokeRole("writer", "writer")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(root.ChangeUsers(ctx, client.RevokeRole("writer", "writer"))))
 	for msgID, want := range map[string]api.Kind{"once": "", "another": api.KindPermissionDenied} {
 		if kind, text := put.outcome(t, writer, msgID); kind != want {
 			t.Errorf("message id %q after the revocation: %q %s", msgID, kind, text)

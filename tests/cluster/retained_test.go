@@ -196,9 +196,7 @@ func TestHistoryCommands(t *testing.T) {
 	for i := range 200 {
 		txn.Then(client.Put(fmt.Sprint("/many/", i), nil))
 	}
-	if _, err := txn.Commit(ctx); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(txn.Commit(ctx)))
 	k.ok("revert", "/many/", "--to", rev(8))
 	k.want(0, `.*\n(`+rev(10)+` .* delete .*\n){200}(`+rev(9)+` .* put .*\n){200}`, "", "log", "/many/")
 }

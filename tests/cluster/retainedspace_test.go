@@ -39,9 +39,7 @@ func newRetainedFill(t *testing.T, c *harness.Cluster) *retainedFill {
 func (f *retainedFill) put(n int) (keys []string) {
 	for i := range n {
 		keys = append(keys, fmt.Sprint("/app/", i))
-		if _, err := f.cl.Put(f.ctx, keys[i], f.value); err != nil {
-			f.t.Fatal(err)
-		}
+		must.OK(f.t, must.Err(f.cl.Put(f.ctx, keys[i], f.value)))
 	}
 	return keys
 }
@@ -135,13 +133,9 @@ func TestDeleteRetainedWithoutSpace(t *testing.T) {
 				t.Errorf("the error does not name the node: %v", refusal)
 			}
 			for i := 0; tc.oneByOne && i < n; i++ {
-				if _, err := f.cl.Delete(f.ctx, fmt.Sprint("/app/", i)); err != nil {
-					t.Fatal(err)
-				}
+				must.OK(t, must.Err(f.cl.Delete(f.ctx, fmt.Sprint("/app/", i))))
 			}
-			if _, err := f.cl.DeleteRange(f.ctx, client.Prefix("/app/")); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, must.Err(f.cl.DeleteRange(f.ctx, client.Prefix("/app/"))))
 			// Two checkpoints give the sweeps time. The compaction must not discard what they have left.
 			f.follow(refusal, "defrag --compact")
 			f.follow(refusal, "defrag --compact")
@@ -196,9 +190,7 @@ func TestDeleteRetainedWithoutSpaceDuringUpgrade(t *testing.T) {
 	})
 	f.follow(refusal, "retain PREFIX --remove")
 	f.deleteBucket()
-	if _, err := f.cl.DeleteRange(f.ctx, client.Prefix("/app/")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(f.cl.DeleteRange(f.ctx, client.Prefix("/app/"))))
 	f.follow(refusal, "defrag --compact")
 	f.wantRoom()
 	if version := c.Status(f.ctx, f.cl, old).GetClusterVersion(); version != roster.Version3 {
@@ -212,9 +204,7 @@ func TestStartAfterCopiesFilledTheDisk(t *testing.T) {
 	f, p := newRetainedFill(t, c), c.Nodes[0]
 	must.OK(t, f.cl.Retain(f.ctx, "/app", 5, 0)) // two copies can just fit
 	_, _ = f.fill()
-	if _, err := f.cl.DeleteRange(f.ctx, client.Prefix("/app/")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(f.cl.DeleteRange(f.ctx, client.Prefix("/app/"))))
 	c.Until("the release to stop", func(context.Context) bool { return !p.Running() })
 	if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "not enough free disk space") {
 		t.Fatalf("the release has exited with code %d", code)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -16,17 +17,13 @@ func TestRangeOverSlowLine(t *testing.T) {
 	const keys = 5
 	value := strings.Repeat("x", 1<<20)
 	for i := range keys {
-		if _, err := c.Client().Put(ctx, fmt.Sprint("/large/", i), []byte(value)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(c.Client().Put(ctx, fmt.Sprint("/large/", i), []byte(value))))
 	}
 	node := c.Nodes[0].Flag("--listen")
 	c.URLs[0] = strings.Replace(c.URLs[0], node, harness.SlowLine(t, node, 10_000_000/8), 1)
 	cl := c.ClientOf(0)
 	// As a watch has: while it hears nothing, the client doubts its server.
-	if _, err := cl.Conn().SubscribeSync("kvwatch.quiet"); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(cl.Conn().SubscribeSync("kvwatch.quiet")))
 	got := 0
 	for kv, err := range cl.List(ctx, client.Prefix("/large/")) {
 		if err != nil {

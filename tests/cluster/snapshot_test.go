@@ -226,9 +226,7 @@ func TestFollowedBackup(t *testing.T) {
 	for range 12 { // more than nodes keep in memory
 		f.put(ctx, "/large", strings.Repeat("x", 1<<20))
 	}
-	if _, err := f.cl.Compact(ctx, f.last, false); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(f.cl.Compact(ctx, f.last, false)))
 	again := f.last
 	startBackup(ctx, t, harness.Bin(), f.dir, f.url)
 	f.caughtUp(c)

@@ -15,9 +15,7 @@ import (
 func fill(t *testing.T, ctx context.Context, cl *client.Client, count int) {
 	t.Helper()
 	for n := range count {
-		if _, err := cl.Put(ctx, fmt.Sprintf("/large/%d", n), bytes.Repeat([]byte{byte(n)}, 100_000)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(cl.Put(ctx, fmt.Sprintf("/large/%d", n), bytes.Repeat([]byte{byte(n)}, 100_000))))
 	}
 }
 

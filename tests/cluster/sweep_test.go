@@ -32,9 +32,7 @@ func TestRetainedVersionsExpire(t *testing.T) {
 		puts.Success = append(puts.Success, &kvpb.RequestOp{Request: &kvpb.RequestOp_Put{Put: put}})
 	}
 	for range rounds {
-		if _, err := cl.Exchange(ctx, api.SubjectTxn, puts, &kvpb.TxnResponse{}); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(cl.Exchange(ctx, api.SubjectTxn, puts, &kvpb.TxnResponse{})))
 	}
 	if got := retained(ctx); got != keys*(rounds-1) {
 		t.Fatalf("%d versions are retained", got)

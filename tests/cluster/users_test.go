@@ -39,12 +39,8 @@ func startWithUsers(t *testing.T, o harness.Options) *harness.Cluster {
 	c := harness.Start(t, o)
 	ctx := bounded(t)
 	cl := clientAs(t, c, 0, "root") // before there are users, everybody gets in, and this one after that
-	if _, err := cl.Put(ctx, "/a/x", []byte("a")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := cl.Put(ctx, "/b/x", []byte("b")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(cl.Put(ctx, "/a/x", []byte("a"))))
+	must.OK(t, must.Err(cl.Put(ctx, "/b/x", []byte("b"))))
 	c.EnableUsers(slices.Concat(harness.User("nobody", "nobody"),
 		[]*client.AuthChange{client.AddRole("reader"), client.GrantSpan("reader", client.MayRead, client.Prefix("/a/"))}, harness.User("reader", "reader", "reader"),
 		[]*client.AuthChange{client.AddRole("writer"), client.GrantSpan("writer", client.MayWrite, client.Prefix("/a/"))}, harness.User("writer", "writer", "writer"))...).Close()
@@ -120,9 +116,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 	c := startWithUsers(t, harness.Options{Fanouts: 1})
 	ctx := bounded(t)
 	root := clientAs(t, c, 0, "root")
-	if _, err := root.GrantLease(ctx, time.Hour, client.LeaseID(7)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(root.GrantLease(ctx, time.Hour, client.LeaseID(7))))
 	status, err := root.Status(ctx)
 	must.OK(t, err)
 	leader := slices.IndexFunc(c.Nodes, func(p *harness.Process) bool { return p.Name == status.Leader })
@@ -210,9 +204,7 @@ func TestRevoked(t *testing.T) {
 	root, reader := clientAs(t, c, 0, "root"), clientAs(t, c, 1, "reader")
 	watch, err := reader.Watch(ctx, client.Prefix("/a/"))
 	must.OK(t, err)
-	if _, err := root.Put(ctx, "/a/x", []byte("seen")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(root.Put(ctx, "/a/x", []byte("seen"))))
 	if r, err := watch.Next(ctx); err != nil || string(r.Events[0].KV.Value) != "seen" {
 		t.Fatalf("the watch: %v, %v", r, err)
 	}
@@ -223,9 +215,7 @@ func TestRevoked(t *testing.T) {
 	if err != nil || len(resp.Behind) > 0 {
 		t.Fatalf("%v, %v", resp, err)
 	}
-	if _, err := root.Put(ctx, "/a/x", []byte("hidden")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(root.Put(ctx, "/a/x", []byte("hidden"))))
 	if r, err := watch.Next(ctx); api.KindOf(err) != api.KindPermissionDenied {
 		t.Errorf("the watch goes on after the right to read was taken away: %v, %v", r, err)
 	}
@@ -244,15 +234,11 @@ func TestRevokedWhileWaiting(t *testing.T) {
 	ctx := bounded(t)
 	root := clientAs(t, c, 0, "root")
 	both := []*client.AuthChange{client.GrantRole("reader", "writer"), client.GrantRole("nobody", "reader"), client.GrantRole("nobody", "writer")}
-	if _, err := root.ChangeUsers(ctx, both...); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(root.ChangeUsers(ctx, both...)))
 	holder, err := root.NewSession(ctx)
 	must.OK(t, err)
 	held := client.NewMutex(holder, "/a/job")
-	if _, err := held.Lock(ctx); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(held.Lock(ctx)))
 	outcome := map[string]chan error{"reader": make(chan error, 1), "nobody": make(chan error, 1)}
 	for user, done := range outcome {
 		s, err := clientAs(t, c, 1, user).NewSession(ctx)
@@ -266,9 +252,7 @@ func TestRevokedWhileWaiting(t *testing.T) {
 		r, err := root.Range(ctx, client.Prefix("/a/job/"))
 		return err == nil && len(r.KVs) == 3
 	})
-	if _, err := root.ChangeUsers(ctx, client.RevokeRole("reader", "writer")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(root.ChangeUsers(ctx, client.RevokeRole("reader", "writer"))))
 	if err := <-outcome["reader"]; api.KindOf(err) != api.KindPermissionDenied {
 		t.Errorf("who may not wait any more: %v", err)
 	}

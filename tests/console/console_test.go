@@ -10,6 +10,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -31,9 +32,7 @@ func everyByte(t *testing.T, b *tab, c *harness.Cluster) {
 	evil := `<script>document.title = "hacked"</script><img src=x onerror='document.title = "hacked"'>`
 	keys := []string{"/odd/" + evil, "/odd/\xff\x00\r\n\xfe%41+ &?#é\u202e"}
 	for _, key := range keys {
-		if _, err := cl.Put(t.Context(), key, []byte(evil)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(cl.Put(t.Context(), key, []byte(evil))))
 	}
 	for range keys {
 		b.goTo("/keys?prefix=%2Fodd%2F")
@@ -67,9 +66,7 @@ func faster(t *testing.T, b *tab, c *harness.Cluster) {
 	cl := c.Client()
 	put := func(value string) {
 		t.Helper()
-		if _, err := cl.Put(t.Context(), "/shared", []byte(value)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(cl.Put(t.Context(), "/shared", []byte(value))))
 	}
 	put("level: low")
 	b.goTo("/edit?key=%2Fshared")
@@ -105,9 +102,7 @@ func search(t *testing.T, b *tab) {
 	b.do(chromedp.SetValue("#prefix", ""), chromedp.KeyEvent("/sha"))
 	b.until("the key that was searched", `document.querySelectorAll(".list .name").length === 1 && location.search === "?prefix=%2Fsha"`)
 	b.do(chromedp.Blur("#prefix"), chromedp.KeyEvent("j"))
-	if _, err := chromedp.RunResponse(b.ctx, chromedp.KeyEvent("\r")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(chromedp.RunResponse(b.ctx, chromedp.KeyEvent("\r"))))
 	b.until("the key", shows("level: theirs"))
 	b.goTo("/keys")
 	b.do(chromedp.Click("[name=values]"), chromedp.SendKeys("#contains", "THEIRS"))
@@ -165,8 +160,6 @@ func deadLeader(t *testing.T, b *tab, c *harness.Cluster) {
 		return c.Status(ctx, cl, slices.Index(c.Nodes, leader)).GetReady()
 	})
 	next.Kill()
-	if _, err := cl.Put(t.Context(), "/news/1", []byte("it goes on")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(cl.Put(t.Context(), "/news/1", []byte("it goes on"))))
 	b.until("a change after another leader has died", shows("it goes on"))
 }

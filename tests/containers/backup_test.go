@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // restore runs the commands with which docs/operate/backup.md saves a stack, removes it with its
@@ -12,9 +14,7 @@ import (
 func (s *stack) restore(t *testing.T) {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join(s.repo, "docs/operate/backup.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	_, section, _ := strings.Cut(string(page), "### With the compose file\n")
 	_, script, _ := strings.Cut(section, "\n\n    ")
 	script, _, found := strings.Cut(script, "\n\nWith ")

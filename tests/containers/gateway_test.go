@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // gateway is asked in the JSON form of etcd's API.
@@ -64,21 +66,15 @@ func (g *gateway) logIn(t *testing.T, user, password string) {
 func (g *gateway) post(t *testing.T, path string, question, answer any) {
 	t.Helper()
 	body, err := json.Marshal(question)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	req, err := http.NewRequest(http.MethodPost, g.url+path, bytes.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	req.Header.Set("Content-Type", "application/json")
 	if g.token != "" {
 		req.Header.Set("Authorization", g.token)
 	}
 	resp, err := g.client.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer resp.Body.Close()
 	if err := json.NewDecoder(resp.Body).Decode(answer); err != nil || resp.StatusCode != http.StatusOK {
 		t.Fatalf("%s: %s, %v", path, resp.Status, err)

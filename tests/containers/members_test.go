@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -26,9 +27,7 @@ func (s *stack) grow(t *testing.T, ctx context.Context, c *client.Client, more i
 
 // renew removes a member, and has a new node take its name and service.
 func (s *stack) renew(t *testing.T, ctx context.Context, c *client.Client, service string) {
-	if _, err := c.RemoveMember(ctx, &client.Member{Name: service}); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(c.RemoveMember(ctx, &client.Member{Name: service})))
 	s.voters(t, ctx, c, 2)
 	s.run("rm", "--stop", "--force", service)
 	output(t, s.repo, nil, "docker", "volume", "rm", s.project+"_"+service)

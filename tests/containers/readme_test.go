@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // runREADME runs those commands of the README in a container that exit by themselves.
 func (s *stack) runREADME() {
 	text, err := os.ReadFile(filepath.Join(s.repo, "README.md"))
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	must.OK(s.t, err)
 	printed := map[string]string{}
 	for _, m := range regexp.MustCompile(`(?m)^    (kvorum [^#\n]*)(.*)`).FindAllStringSubmatch(string(text), -1) {
 		if command := strings.Fields(m[1]); !strings.Contains(m[2], "until interrupted") {
@@ -31,9 +31,7 @@ func (s *stack) runREADME() {
 func TestImageIsBuiltOnceAndNeverPulled(t *testing.T) {
 	for _, file := range []string{plainFile, secureFile} {
 		text, err := os.ReadFile(filepath.Join("../..", file))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		var project struct {
 			Services map[string]struct {
 				Image      string
@@ -42,9 +40,7 @@ func TestImageIsBuiltOnceAndNeverPulled(t *testing.T) {
 				DependsOn  map[string]struct{} `yaml:"depends_on"`
 			}
 		}
-		if err := yaml.Unmarshal(text, &project); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, yaml.Unmarshal(text, &project))
 		for name, s := range project.Services {
 			builder := name == "image"
 			if (s.Build != nil) != builder {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -30,24 +31,18 @@ func testSecure(t *testing.T, s *stack) {
 	output(t, s.repo, nil, "docker", "cp", s.container("node-1")+":/certs/.", dir)
 	ca := filepath.Join(dir, "ca.crt")
 	secret, err := os.ReadFile(filepath.Join(dir, "root.secret"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	password := strings.TrimSpace(string(secret))
 
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	defer cancel()
 	root, err := s.logIn(ctx, ca, nats.UserInfo("root", password))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer root.Close()
 	seen, keys := startWatch(t, root), map[string]bool{}
 	for _, key := range []string{prefix + "first", prefix + "restarted"} {
 		s.refuses(ctx, ca, password)
-		if _, err := root.Put(ctx, key, nil); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(root.Put(ctx, key, nil)))
 		keys[key] = true
 		s.eventually("the watch has seen every key", func() error { return seen.has(keys) })
 		s.waitHealthy("etcd")
@@ -114,8 +109,6 @@ func (s *stack) waitUsers() {
 func trusting(t *testing.T, ca string) *http.Client {
 	t.Helper()
 	source, err := certs.Files{CA: ca}.Load(slog.Default())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: source.ClientConfig()}}
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -29,30 +30,20 @@ func TestFlood(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()
 	good, err := clientv3.New(clientv3.Config{Endpoints: c.Etcd, DialTimeout: 3 * time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer good.Close()
 	first, err := good.Put(ctx, "/flood/ready", "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	everything := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{
 		Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: first.Header.Revision, PrevKv: true}}}
 	for range connections {
 		conn, err := grpc.NewClient(c.Etcd[0], grpc.WithTransportCredentials(insecure.NewCredentials()))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		defer conn.Close()
 		for i := range streams {
 			s, err := pb.NewWatchClient(conn).Watch(ctx)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := s.Send(everything); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, err)
+			must.OK(t, s.Send(everything))
 			if i == 0 { // one that goes on asking, for as long as it is heard
 				go func() {
 					for s.Send(everything) == nil {

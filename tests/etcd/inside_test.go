@@ -151,9 +151,7 @@ func TestEtcdctlAtNodes(t *testing.T) {
 		t.Fatalf("snapshot save: %v\n%s", err, c.Nodes[0].Log())
 	}
 	saved := &kvpb.BackupPage{}
-	if err := etcddb.Read(file, t.TempDir(), func(p *kvpb.BackupPage) error { proto.Merge(saved, p); return nil }); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, etcddb.Read(file, t.TempDir(), func(p *kvpb.BackupPage) error { proto.Merge(saved, p); return nil }))
 	if !slices.ContainsFunc(saved.Kvs, func(kv *kvpb.KeyValue) bool { return string(kv.Value) == "survives" }) {
 		t.Errorf("the snapshot has %v", saved.Kvs)
 	}

@@ -64,9 +64,7 @@ func TestUsersChangeWhileMoving(t *testing.T) {
 	})
 	must.OK(t, err)
 	defer source.Close()
-	if _, err := source.Snapshot(t.Context(), t.TempDir()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(source.Snapshot(t.Context(), t.TempDir())))
 	addUsers(t, from.client)
 	if _, err := source.Follow(t.Context(), time.Millisecond, nil); err != nil || !strings.Contains(users.String(), "alice") {
 		t.Errorf("the copy ends with %v, and has the users %v", err, users)
@@ -104,9 +102,7 @@ func TestMoveThereAndBack(t *testing.T) {
 		t.Errorf("the last etcd has\n%s\nwant\n%s", got, want)
 	}
 	for _, s := range []*server{ours, to} {
-		if _, err := s.client.AuthEnable(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(s.client.AuthEnable(t.Context())))
 		if _, err := s.client.Authenticate(t.Context(), "alice", "secret of alice"); err != nil {
 			t.Errorf("%s: %v", s.name, err)
 		}
@@ -131,9 +127,7 @@ func save(t *testing.T, c *clientv3.Client, path string) {
 	r, err := c.Snapshot(t.Context())
 	must.OK(t, err)
 	defer r.Close()
-	if _, err := io.Copy(f, r); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(io.Copy(f, r)))
 }
 
 // follow copies an etcd, to which somebody writes before and after its snapshot, to a file.
@@ -148,16 +142,10 @@ func follow(t *testing.T, from *server, w *writer, file string) {
 	must.OK(t, err)
 	defer source.Close()
 	w.write(30)
-	if _, err := source.Snapshot(t.Context(), t.TempDir()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(source.Snapshot(t.Context(), t.TempDir())))
 	w.write(30)
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
-	if _, err := source.Follow(stopped, 0, nil); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.Finish(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(source.Follow(stopped, 0, nil)))
+	must.OK(t, must.Err(f.Finish()))
 }

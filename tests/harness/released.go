@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // The commits whose data and programs every later version works with.
@@ -40,13 +42,9 @@ func release(t testing.TB, commit string) string {
 	programs := filepath.Join(bin, "released-"+commit)
 	// The tests of other packages wait for the one that builds.
 	lock, err := os.Create(programs + ".lock")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
 	if _, err := os.Stat(programs); err == nil {
 		return programs
 	}
@@ -57,9 +55,8 @@ func release(t testing.TB, commit string) string {
 	source := t.TempDir()
 	archive := exec.Command("git", "-C", strings.TrimSpace(string(root)), "archive", commit)
 	unpack := exec.Command("tar", "-x", "-C", source)
-	if unpack.Stdin, err = archive.StdoutPipe(); err != nil {
-		t.Fatal(err)
-	}
+	unpack.Stdin, err = archive.StdoutPipe()
+	must.OK(t, err)
 	if err := errors.Join(archive.Start(), unpack.Run(), archive.Wait()); err != nil {
 		t.Fatalf("unpacking %s: %v", commit, err)
 	}
@@ -71,9 +68,7 @@ func release(t testing.TB, commit string) string {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building %s: %v\n%s", commit, err, out)
 	}
-	if err := os.Rename(building, programs); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.Rename(building, programs))
 	return programs
 }
 

@@ -4,6 +4,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // SlowLine is the address of a line to a server, host:port, by which so many bytes reach
@@ -11,9 +13,7 @@ import (
 func SlowLine(t testing.TB, server string, bytesPerSecond int) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { l.Close() })
 	go func() {
 		for {

@@ -99,9 +99,7 @@ func TestNATSCommandLine(t *testing.T) {
 		if kv, err := c.Client().Get(ctx, "/db/primary"); err != nil || string(kv.Value) != "10.0.0.4" {
 			t.Errorf("/db/primary is %q, %v", kv.Value, err)
 		}
-		if _, err := c.Client().Put(ctx, "/db/replicas/b", []byte("native")); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(c.Client().Put(ctx, "/db/replicas/b", []byte("native"))))
 		await("PUT db > replicas.b: native")
 		for _, line := range []string{"stream add orders --subjects orders.> --defaults", "object add files"} {
 			if out, err := nats(line).CombinedOutput(); err == nil || !strings.Contains(string(out), "Kvorum") {

@@ -50,9 +50,7 @@ func TestRecipes(t *testing.T) {
 			c := harness.Start(t, harness.Options{Nodes: 1, NatsKV: true})
 			await := harness.Background(t, exec.CommandContext(ctx, program, c.URLs[0])).AwaitLog
 			await("primary 10.0.0.2")
-			if _, err := c.Client().Put(ctx, "/db/replicas/a", []byte("native")); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, must.Err(c.Client().Put(ctx, "/db/replicas/a", []byte("native"))))
 			await("replicas.a native")
 		})
 	}

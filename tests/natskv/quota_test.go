@@ -29,18 +29,14 @@ func TestMaxBytesIsAQuota(t *testing.T) {
 	if _, err := native.Put(ctx, "/b/b", nil); !errors.Is(err, client.ErrQuotaExceeded) {
 		t.Errorf("a put of the Go client: %v", err)
 	}
-	if err := errors.Join(kv.Delete(ctx, "none"), kv.Delete(ctx, "a")); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, errors.Join(kv.Delete(ctx, "none"), kv.Delete(ctx, "a")))
 	must.Get(kv.Put(ctx, "b", nil))
 
 	got := must.Get(native.SetQuota(ctx, "/b", client.QuotaAmounts{Bytes: 10}))
 	if want := (client.QuotaAmounts{Bytes: int64(len("/b/none/b/a/b/b")), Keys: 1}); got.Used != want || !got.Exceeded() {
 		t.Errorf("the quota is %+v, want the usage %+v", got, want)
 	}
-	if err := native.RemoveQuota(ctx, "/b"); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, native.RemoveQuota(ctx, "/b"))
 	if all := must.Get(native.Quotas(ctx)); len(all) != 1 || !all[0].Bucket || all[0].Limit.Bytes != 100 {
 		t.Errorf("the quotas are %+v", all)
 	}

@@ -12,6 +12,8 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // patience bounds what would never finish.
@@ -21,9 +23,7 @@ const patience = 10 * time.Minute
 func host(t *testing.T, env []string, name string, args ...string) string {
 	t.Helper()
 	out, err := try(env, "", name, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	return out
 }
 

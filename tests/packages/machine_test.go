@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -68,21 +69,15 @@ func (l *lab) boot(t *testing.T, name, address string) *machine {
 
 	upper, work := m.root+".upper", m.root+".work"
 	for _, dir := range []string{m.root, upper, work} {
-		if err := os.Mkdir(dir, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, os.Mkdir(dir, 0o755))
 	}
 	host(t, nil, "mount", "-t", "overlay", "overlay", "-o", "lowerdir="+l.root+",upperdir="+upper+",workdir="+work, m.root)
 	t.Cleanup(func() { host(t, nil, "umount", m.root) })
 
-	if err := os.WriteFile(filepath.Join(m.root, "etc/hostname"), []byte(name+"\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(filepath.Join(m.root, "etc/hostname"), []byte(name+"\n"), 0o644))
 
 	told, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(l.dir, name+".notify"), Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer told.Close()
 	cmd := exec.Command("systemd-nspawn", "--quiet", "--boot", "--directory="+m.root, "--machine="+space,
 		"--network-namespace-path=/run/netns/"+space, "--notify-ready=yes", "--register=no", "--keep-unit",
@@ -91,9 +86,7 @@ func (l *lab) boot(t *testing.T, name, address string) *machine {
 	harness.KillWithParent(cmd)
 	var console bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &console, &console
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, cmd.Start())
 	ended := make(chan struct{})
 	go func() { cmd.Wait(); close(ended); told.Close() }()
 	t.Cleanup(func() {

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // manual is docs/install/machines.md: the commands below each heading.
@@ -12,9 +14,7 @@ type manual map[string][]string
 // readManual takes each indented block as one script.
 func readManual(t *testing.T) manual {
 	text, err := os.ReadFile("../../docs/install/machines.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	m := manual{}
 	var heading string
 	block := false

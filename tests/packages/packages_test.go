@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 func TestPackages(t *testing.T) {
@@ -26,9 +28,7 @@ func TestPackages(t *testing.T) {
 			t.Skip("needs root, mmdebstrap, systemd-nspawn and ip: set KVORUM_TEST_PACKAGES=1, as make test-system does where they are")
 		}
 		old := build(t, "_"+runtime.GOARCH+".deb", "--version", "v0.0.0-0")
-		if err := <-installed; err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, <-installed)
 		machines(t, newLab(t, root), old, dir)
 	})
 }
@@ -180,11 +180,7 @@ func (m *machine) give(t *testing.T, dir string) {
 		t.Fatalf("packages: %v, %v", found, err)
 	}
 	content, err := os.ReadFile(found[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	m.run(t, "rm -f kvorum_*")
-	if err := os.WriteFile(filepath.Join(m.root, "root", filepath.Base(found[0])), content, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(filepath.Join(m.root, "root", filepath.Base(found[0])), content, 0o644))
 }

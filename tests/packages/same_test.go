@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // sameBytes has another clone make the files again that are in dir: who builds a commit gets
@@ -27,8 +29,6 @@ func sameBytes(t *testing.T, dir string) {
 func sums(t *testing.T, dir string) string {
 	host(t, nil, "sh", "-c", "cd "+dir+" && sha256sum --check SHA256SUMS")
 	list, err := os.ReadFile(filepath.Join(dir, "SHA256SUMS"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	return string(list)
 }

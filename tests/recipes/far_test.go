@@ -84,9 +84,7 @@ func TestFarSite(t *testing.T) {
 		if i%200 == 100 { // the leaf node is connected to one of the three
 			c.Nodes[i/200].Kill()
 		}
-		if _, err := here.Put(ctx, "/far/x", fmt.Append(nil, i)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(here.Put(ctx, "/far/x", fmt.Append(nil, i))))
 		if i%200 == 199 {
 			c.Nodes[i/200].Start()
 			c.Until("it is back", func(ctx context.Context) bool {

@@ -45,16 +45,12 @@ func testKeys(ctx context.Context, t *testing.T, c *harness.Cluster, language st
 		if language == "c" { // it follows one key
 			key = prefix
 		}
-		if _, err := cl.Put(ctx, key, []byte("first")); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(cl.Put(ctx, key, []byte("first"))))
 		lines := start("follow", prefix, "0")
 		if got := <-lines; got != key+" first" {
 			t.Fatalf("watch of %q: %q", prefix, got)
 		}
-		if _, err := cl.Put(ctx, key, []byte("end")); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(cl.Put(ctx, key, []byte("end"))))
 		if got := <-lines; got != key+" end" {
 			t.Errorf("watch of %q: %q", prefix, got)
 		}

@@ -191,9 +191,7 @@ func testWatch(ctx context.Context, t *testing.T, c *harness.Cluster, prefix str
 	cl := c.Client()
 	put := func(key, value string) {
 		t.Helper()
-		if _, err := cl.Put(ctx, prefix+key, []byte(value)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(cl.Put(ctx, prefix+key, []byte(value))))
 	}
 	put("/first", "there")
 	put("x", "outside")
@@ -217,9 +215,7 @@ func testWatch(ctx context.Context, t *testing.T, c *harness.Cluster, prefix str
 	for i := range 200 {
 		expect(fmt.Sprintf("/a.b %d", i))
 	}
-	if _, err := cl.Delete(ctx, prefix+"/first"); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(cl.Delete(ctx, prefix+"/first")))
 	put("/ü */end", "end")
 	expect("/first deleted")
 	expect("/ü */end end")
@@ -234,9 +230,7 @@ func testFollow(ctx context.Context, t *testing.T, c *harness.Cluster, key strin
 	cl := c.Client()
 	put := func(value string) {
 		t.Helper()
-		if _, err := cl.Put(ctx, key, []byte(value)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(cl.Put(ctx, key, []byte(value))))
 	}
 	lines := start("follow", key, "0")
 	if got := <-lines; got != key+" deleted" {
@@ -266,9 +260,7 @@ func testLock(ctx context.Context, t *testing.T, c *harness.Cluster, name string
 	var fences [2]int64
 	var held [2]bool
 	one := start("lock", name, "100")
-	if _, err := fmt.Sscanf(<-one, "held %d %t", &fences[0], &held[0]); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(fmt.Sscanf(<-one, "held %d %t", &fences[0], &held[0])))
 	two := start("lock", name, "1")
 	c.Until("the second waits", func(ctx context.Context) bool {
 		r, err := cl.Range(ctx, client.Prefix(name+"/"))
@@ -278,17 +270,13 @@ func testLock(ctx context.Context, t *testing.T, c *harness.Cluster, name string
 	must.OK(t, err)
 	for _, kv := range r.KVs {
 		if kv.CreateRevision == fences[0] {
-			if _, err := cl.RevokeLease(ctx, kv.Lease); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, must.Err(cl.RevokeLease(ctx, kv.Lease)))
 		}
 	}
 	if got := <-one; got != "lost not_held false" {
 		t.Errorf("who loses the lock says %q", got)
 	}
-	if _, err := fmt.Sscanf(<-two, "held %d %t", &fences[1], &held[1]); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(fmt.Sscanf(<-two, "held %d %t", &fences[1], &held[1])))
 	if fences[1] <= fences[0] || held != [2]bool{true, true} {
 		t.Errorf("fences %v, could write %v", fences, held)
 	}

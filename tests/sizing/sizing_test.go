@@ -128,9 +128,7 @@ func BenchmarkConnections(b *testing.B) {
 	connected := memoryOf()
 	for i, nc := range all {
 		for j := range watches {
-			if _, err := nc.Subscribe(fmt.Sprintf("kvwatch.sizing.%d.%d.>", i, j), func(*nats.Msg) {}); err != nil {
-				b.Fatal(err)
-			}
+			must.OK(b, must.Err(nc.Subscribe(fmt.Sprintf("kvwatch.sizing.%d.%d.>", i, j), func(*nats.Msg) {})))
 		}
 		must.OK(b, nc.Flush())
 	}

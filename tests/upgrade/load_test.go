@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -62,9 +63,7 @@ func TestOverlappingRecords(t *testing.T) {
 	node := l.c.Nodes[0]
 	node.Wait()
 	marker := filepath.Join(node.Flag("--data-dir"), "DAMAGED")
-	if _, err := os.Stat(marker); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(os.Stat(marker)))
 	node.From(harness.Bin())
 	node.Start()
 	l.check(0)

@@ -26,9 +26,7 @@ func testWatches(t *testing.T, released string) {
 		for _, key := range keys {
 			txn.Then(client.Put(key, []byte("unseen")))
 		}
-		if _, err := txn.Commit(ctx); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, must.Err(txn.Commit(ctx)))
 		c.Fanouts[0].Start()
 	}
 	t.Run("today's client", func(t *testing.T) {
@@ -37,9 +35,8 @@ func testWatches(t *testing.T, released string) {
 		for i := range keys {
 			var err error
 			keys[i] = fmt.Sprint("/w/", i)
-			if watches[i], err = cl.Watch(ctx, client.Key(keys[i])); err != nil {
-				t.Fatal(err)
-			}
+			watches[i], err = cl.Watch(ctx, client.Key(keys[i]))
+			must.OK(t, err)
 		}
 		unseen(t, c, keys...)
 		for i, w := range watches {

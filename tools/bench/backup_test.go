@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // stalling is a system that answers nothing until a moment.
@@ -32,9 +34,7 @@ func TestBeside(t *testing.T) {
 	for stall, wantP50 := range map[time.Duration]float64{0: 1, 800 * time.Millisecond: 300} {
 		synctest.Test(t, func(t *testing.T) {
 			o, err := flags(nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, err)
 			s := &stallingSystem{}
 			r, err := newBench(o).beside(t.Context(), s, func() (result, error) {
 				s.session.until.Store(time.Now().Add(stall).UnixNano())

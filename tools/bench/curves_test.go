@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // TestCurves: from the rows to the table and the pictures.
@@ -26,20 +28,14 @@ func TestCurves(t *testing.T) {
 			t.Errorf("restarts: %+v", l)
 		}
 		dir := t.TempDir()
-		if err := rep.saveCurves(dir); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, rep.saveCurves(dir))
 		for _, c := range curves {
 			b, err := os.ReadFile(filepath.Join(dir, "curves-"+c.name+".svg"))
-			if err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, err)
 			testXML(t, string(b))
 		}
 		page := filepath.Join(dir, "page.md")
-		if err := rep.saveMarkdown(page, ""); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, rep.saveMarkdown(page, ""))
 		if b, _ := os.ReadFile(page); !strings.Contains(string(b), "](curves-keys.svg)\n\n| keys | puts/s, Kvorum |") {
 			t.Errorf("no picture above its table:\n%s", b)
 		}

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -13,9 +14,7 @@ import (
 func TestMarshalSharedMessage(t *testing.T) {
 	event := &kvpb.Event{Kv: leased, PrevKv: leased}
 	want, err := kvjson.Marshal(event)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	text := string(want)
 	var watchers sync.WaitGroup
 	for range 4 {

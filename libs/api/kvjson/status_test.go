@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -11,9 +12,7 @@ import (
 func TestTrouble(t *testing.T) {
 	for _, trouble := range []string{"", "its clock is 7s ahead", `"quoted"`} {
 		text, err := Marshal(&kvpb.StatusResponse{Members: []*kvpb.Member{{Name: "node-1", Trouble: trouble}}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		if strings.Contains(string(text), `"trouble"`) != (trouble != "") {
 			t.Errorf("%q: %s", trouble, text)
 		}

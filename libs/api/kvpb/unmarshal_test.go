@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -54,14 +55,10 @@ func TestUnmarshalIsCheap(t *testing.T) {
 		pieces float64
 	}{{aTxn, &kvpb.TxnRequest{}, 9}, {aBatch, &kvpb.Batch{}, 12}} {
 		b, err := proto.Marshal(c.m)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		n := testing.AllocsPerRun(100, func() {
 			proto.Reset(c.to)
-			if err := kvpb.Unmarshal(b, c.to); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, kvpb.Unmarshal(b, c.to))
 		})
 		if n > c.pieces {
 			t.Errorf("%T takes %v pieces of memory", c.m, n)
@@ -72,13 +69,9 @@ func TestUnmarshalIsCheap(t *testing.T) {
 // TestPutsKeepNoRequest: what a transaction puts stays in memory for longer than the rest.
 func TestPutsKeepNoRequest(t *testing.T) {
 	b, err := proto.Marshal(aTxn)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	var txn kvpb.TxnRequest
-	if err := kvpb.Unmarshal(b, &txn); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, kvpb.Unmarshal(b, &txn))
 	clear(b)
 	if put := txn.Success[0]; !proto.Equal(put, aTxn.Success[0]) {
 		t.Errorf("the put is a part of the request: %v", put)
@@ -87,13 +80,9 @@ func TestPutsKeepNoRequest(t *testing.T) {
 
 func BenchmarkUnmarshal(b *testing.B) {
 	data, err := proto.Marshal(aTxn)
-	if err != nil {
-		b.Fatal(err)
-	}
+	must.OK(b, err)
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := kvpb.Unmarshal(data, &kvpb.TxnRequest{}); err != nil {
-			b.Fatal(err)
-		}
+		must.OK(b, kvpb.Unmarshal(data, &kvpb.TxnRequest{}))
 	}
 }

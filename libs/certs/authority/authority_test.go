@@ -174,9 +174,8 @@ func TestRenewCA(t *testing.T) {
 	cert, err := sign(&soon, &soon, a.key.Public(), a.key)
 	must.OK(t, err)
 	must.OK(t, write(a.Files().Cert, encode([]*x509.Certificate{other.cert, cert}), 0o644, true))
-	if a, err = Open(a.dir); err != nil {
-		t.Fatal(err)
-	}
+	a, err = Open(a.dir)
+	must.OK(t, err)
 	alice, err := a.Issue(Request{Kind: certs.User, Name: "alice"}, false)
 	must.OK(t, err)
 	old := read(t, alice.Cert)

@@ -14,9 +14,8 @@ func apply(t *testing.T, r *command.Roster, changes ...*command.Change) *command
 	t.Helper()
 	for _, c := range changes {
 		var err error
-		if r, err = roster.Change(r, c); err != nil {
-			t.Fatal(err)
-		}
+		r, err = roster.Change(r, c)
+		must.OK(t, err)
 	}
 	return r
 }

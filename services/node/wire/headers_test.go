@@ -6,15 +6,14 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
 func TestTTLHeader(t *testing.T) {
 	for in, want := range map[string]int64{"1500ms": 1500, "2m": 120_000, "1.5s": 1500, "1ms": 1} {
 		h, err := parseHeaders(nats.Header{"Kv-Ttl": {in}}, api.HeaderTTL)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		if got, err := h.ttl(); err != nil || got != want {
 			t.Errorf("%q: %d %v", in, got, err)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
@@ -29,16 +30,10 @@ func etcdSnapshot(t *testing.T, p *kvpb.BackupPage) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "snapshot.db")
 	f, err := etcddb.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer f.Abandon()
-	if err := f.Add(p); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.Finish(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, f.Add(p))
+	must.OK(t, must.Err(f.Finish()))
 	return path
 }
 
@@ -49,9 +44,7 @@ func gzipFile(t *testing.T, path string) string {
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
 	_, writeErr := w.Write(plain)
-	if err := errors.Join(err, writeErr, w.Close(), os.WriteFile(path+".gz", b.Bytes(), 0o600), os.Remove(path)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, errors.Join(err, writeErr, w.Close(), os.WriteFile(path+".gz", b.Bytes(), 0o600), os.Remove(path)))
 	return path + ".gz"
 }
 
@@ -77,12 +70,8 @@ func TestUnrestorableDataIsRefused(t *testing.T) {
 	}
 	only(t, dir)
 	f, err := backup.Create(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(f.Add(bad), f.Finish()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
+	must.OK(t, errors.Join(f.Add(bad), f.Finish()))
 	if code, _, errs := run(t, "", "snapshot", "status", file); code != 1 || !strings.Contains(errs, "cannot be restored") {
 		t.Errorf("status: exit %d, %q", code, errs)
 	}
@@ -98,9 +87,7 @@ func TestGzippedFiles(t *testing.T) {
 	if code, out, errs := run(t, "", "snapshot", "status", gzipFile(t, file), "-o", "json"); code != 0 || !strings.Contains(out, `"keys":"1"`) {
 		t.Errorf("status: exit %d, %q, %q", code, out, errs)
 	}
-	if err := os.WriteFile(source, []byte("\x28\xb5\x2f\xfd\x04\x58"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(source, []byte("\x28\xb5\x2f\xfd\x04\x58"), 0o600))
 	for _, args := range [][]string{{"import", "etcd", source, file}, {"snapshot", "status", source}} {
 		if code, _, errs := run(t, "", args...); code != 1 || !strings.Contains(errs, "unzstd") {
 			t.Errorf("%q: exit %d, %q", args, code, errs)
@@ -112,17 +99,11 @@ func TestGzippedFiles(t *testing.T) {
 func TestStatusOfAFollowedBackup(t *testing.T) {
 	path := t.TempDir()
 	d, err := backup.OpenDir(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	f, err := d.NewBase()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	again := &kvpb.BackupPage{Revision: 7, Leases: somePage().Leases}
-	if err := errors.Join(f.Add(somePage()), d.Begin(f, &backup.Summary{Revision: 7}), d.Add(again), d.Add(again), d.Close()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, errors.Join(f.Add(somePage()), d.Begin(f, &backup.Summary{Revision: 7}), d.Add(again), d.Add(again), d.Close()))
 	if code, out, errs := run(t, "", "snapshot", "status", path, "-o", "json"); code != 0 || !strings.Contains(out, `"leases":"1"`) {
 		t.Errorf("exit %d, %q, %q", code, out, errs)
 	}
@@ -134,13 +115,9 @@ func TestStatusOfAFollowedBackup(t *testing.T) {
 
 func TestRedirectedBackupIsPrivate(t *testing.T) {
 	out, err := os.Create(filepath.Join(t.TempDir(), "backup"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer out.Close()
-	if err := out.Chmod(0o644); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, out.Chmod(0o644))
 	var errs bytes.Buffer
 	url := backedUp(t, 2, func() *api.Error { return nil })
 	code := cli.Main(t.Context(), []string{"snapshot", "save", "-", "--server", url}, cli.Streams{In: strings.NewReader(""), Out: out, Err: &errs})

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/etcddb"
@@ -28,16 +29,10 @@ func TestImportAndExport(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
 	f, err := etcddb.Create(file("a.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer f.Abandon()
-	if err := f.Add(somePage()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.Finish(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, f.Add(somePage()))
+	must.OK(t, must.Err(f.Finish()))
 	for _, args := range [][]string{{"import", "etcd", file("a.db"), file("b")}, {"export", "etcd", "--from", file("b"), file("c.db")}, {"import", "etcd", file("c.db"), file("d")}} {
 		if code, out, errs := run(t, "", args...); code != 0 || !strings.Contains(out, "revision 7") || errs != "" {
 			t.Fatalf("%q: exit %d, %q, %q", args, code, out, errs)
@@ -65,9 +60,7 @@ func TestImportAndExport(t *testing.T) {
 func readBackup(t *testing.T, path string) *kvpb.BackupPage {
 	t.Helper()
 	pages, err := backup.Open(path, backup.Until{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer pages.Close()
 	all := &kvpb.BackupPage{}
 	for {

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
 )
 
@@ -17,12 +18,8 @@ import (
 func shown(t *testing.T, width uint16, answer, url string, args ...string) (code int, lines []string) {
 	t.Helper()
 	keys, screen := terminal(t)
-	if err := unix.IoctlSetWinsize(int(screen.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 99, Col: width}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := keys.WriteString(answer); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, unix.IoctlSetWinsize(int(screen.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 99, Col: width}))
+	must.OK(t, must.Err(keys.WriteString(answer)))
 	text := make(chan string)
 	go func() {
 		all, _ := io.ReadAll(keys) // its end is an error here

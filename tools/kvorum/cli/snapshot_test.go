@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
@@ -44,9 +45,7 @@ func backedUp(t *testing.T, count int64, meanwhile func() *api.Error) string {
 func only(t *testing.T, dir string, want ...string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	var names []string
 	for _, e := range entries {
 		names = append(names, e.Name())
@@ -75,9 +74,7 @@ func TestSnapshotSave(t *testing.T) {
 		t.Errorf("%v", b)
 	}
 	was, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	if code, _, errs := run(t, "", "snapshot", "save", file, "--server", url); code != 1 || !strings.Contains(errs, "already exists") {
 		t.Errorf("over a file: exit %d, %q", code, errs)
 	}
@@ -90,9 +87,7 @@ func TestSnapshotSave(t *testing.T) {
 	if code, out, errs := run(t, "", "snapshot", "status", file, "-o", "json"); code != 0 || !strings.Contains(out, `"revision":"7"`) || !strings.Contains(out, `"keys":"2"`) {
 		t.Errorf("status: exit %d, %q, %q", code, out, errs)
 	}
-	if err := os.Truncate(file, int64(len(was)-1)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.Truncate(file, int64(len(was)-1)))
 	if code, out, errs := run(t, "", "snapshot", "status", file); code != 1 || out != "" || !strings.Contains(errs, "truncated") {
 		t.Errorf("status of a part: exit %d, %q, %q", code, out, errs)
 	}

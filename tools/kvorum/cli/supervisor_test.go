@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
 )
 
@@ -62,9 +63,7 @@ func TestNothingOutlivesTheLock(t *testing.T) {
 				}
 				pids <- pid
 			}
-			if err := cmd.Process.Signal(sig); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, cmd.Process.Signal(sig))
 			for range 3 {
 				if <-outlived {
 					t.Error("the lock was given back while a process ran")
@@ -82,9 +81,7 @@ func start(t *testing.T, cmd *exec.Cmd) *bufio.Reader {
 	if err == nil {
 		err = cmd.Start()
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	return bufio.NewReader(out)
 }
 
@@ -127,9 +124,7 @@ func TestHangup(t *testing.T) {
 		t.Fatalf("%q: %v", line, err)
 	}
 	l.onEnd.Store(new(func() { _ = cmd.Process.Signal(syscall.SIGHUP) }))
-	if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, cmd.Process.Signal(syscall.SIGHUP))
 	if err := cmd.Wait(); err != nil || l.freed.Load() != 1 || l.ended.Load() != 1 {
 		t.Errorf("%v, given back %d times, lease ended %d times", err, l.freed.Load(), l.ended.Load())
 	}
@@ -162,9 +157,7 @@ func newTyping(t *testing.T, script string) *typing {
 	cmd := program("--server", newLocked(t).url, "lock", "/l", "--", "sh", "-c", script)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = screen, screen, screen
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, cmd.Start())
 	screen.Close()
 	return &typing{t: t, cmd: cmd, keys: keys, lines: bufio.NewReader(keys)}
 }
@@ -202,9 +195,7 @@ func TestTerminal(t *testing.T) {
 	// One that comes before kvorum has taken the one that was typed is the same signal to it.
 	again := time.AfterFunc(3*time.Second, func() { _ = y.cmd.Process.Signal(syscall.SIGINT) })
 	defer again.Stop()
-	if err := y.cmd.Process.Signal(syscall.SIGINT); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, y.cmd.Process.Signal(syscall.SIGINT))
 	if status := y.ended(); status.ExitStatus() != 7 {
 		t.Errorf("%v", y.cmd.ProcessState)
 	}

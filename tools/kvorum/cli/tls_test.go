@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/certs/authority"
 )
@@ -27,29 +28,19 @@ func (name named) Check(c server.ClientAuthentication) bool {
 // TestTLS: a user logs in with a certificate, to a server whose certificate the CA made.
 func TestTLS(t *testing.T) {
 	a, err := authority.Create(t.TempDir(), false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	issue := func(r authority.Request) certs.Files {
 		files, err := a.Issue(r, false)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		files.CA = a.Files().Cert
 		return files
 	}
 	source, err := issue(authority.Request{Kind: certs.Node, Name: "node-1", Hosts: []string{"127.0.0.1"}}).Load(slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	config, err := source.ServerConfig()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoLog: true, NoSigs: true, TLSConfig: config, TLSTimeout: 60, CustomClientAuthentication: named("alice")})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	s.Start()
 	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
 	if !s.ReadyForConnections(patience) {
@@ -59,9 +50,7 @@ func TestTLS(t *testing.T) {
 	alice, eve := issue(authority.Request{Kind: certs.User, Name: "alice"}), issue(authority.Request{Kind: certs.User, Name: "eve"})
 	secret := file(t, "a-secret-of-this-test-alone")
 	other, err := authority.Create(t.TempDir(), false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	for line, want := range map[string]string{
 		// Nothing answers there, which only who is let in hears.
 		"--cert-file " + alice.Cert + " --key-file " + alice.Key: "nothing answers kv.auth.status",

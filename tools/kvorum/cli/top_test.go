@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
@@ -81,9 +82,7 @@ func TestTopLeavesTheTerminal(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			keys, screen := terminal(t)
-			if err := unix.IoctlSetWinsize(int(screen.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: 80}); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, unix.IoctlSetWinsize(int(screen.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: 80}))
 			ctx, cancel := context.WithTimeout(context.Background(), patience)
 			defer cancel()
 			code := make(chan int, 1)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
@@ -89,13 +90,9 @@ func (s *store) run(in io.Reader, args ...string) (code int, stdout, stderr stri
 func opened(t *testing.T, content string) *os.File {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(path, []byte(content), 0o600))
 	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { f.Close() })
 	return f
 }
@@ -103,9 +100,7 @@ func opened(t *testing.T, content string) *os.File {
 func piped(t *testing.T, content string) *os.File {
 	t.Helper()
 	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { r.Close() })
 	go func() { fmt.Fprint(w, content); w.Close() }()
 	return r
@@ -145,9 +140,7 @@ func TestNoValue(t *testing.T) {
 		t.Fatal(err)
 	}
 	null, err := os.Open(os.DevNull)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	defer null.Close()
 	for name, in := range map[string]io.Reader{"read in part": read, "null": null, "empty pipe": piped(t, ""), "none": strings.NewReader("x")} {
 		if code, _, stderr := s.run(in, "put", "/k"); code != cli.ExitUsage || len(s.values) != 0 {
@@ -249,9 +242,7 @@ func TestEndsWhileItReads(t *testing.T) {
 	interrupt()
 	for _, args := range [][]string{{"put", "/k"}, {"put", "/k", "-"}, {"txn"}} {
 		r, w, err := os.Pipe()
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		var out, errs strings.Builder
 		code := cli.Main(ctx, append([]string{"--server", s.url}, args...), cli.Streams{In: r, Out: &out, Err: &errs})
 		w.Close()

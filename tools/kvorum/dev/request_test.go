@@ -10,14 +10,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 func TestAsk(t *testing.T) {
 	dir := t.TempDir()
 	l, unlock, err := openLayout(options{dataDir: dir})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	// ask has a dev ask for nodes while the running one does what it does.
 	ask := func(nodes int, running func()) string {
 		var stdout, stderr strings.Builder
@@ -48,9 +48,7 @@ func TestAsk(t *testing.T) {
 	if got, want := ask(1, answer(errors.New("no quorum"))), asking+"1\n1 of them|no quorum"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if err := (request{Nodes: 5}).write(dir); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, (request{Nodes: 5}).write(dir))
 	if got, want := ask(3, func() {}), "||another kvorum dev is resizing the cluster to 5 nodes"; !strings.HasPrefix(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -62,9 +60,7 @@ func TestAsk(t *testing.T) {
 	if l := open(t, options{dataDir: dir}); len(l.nodes()) != 5 {
 		t.Errorf("%d nodes", len(l.nodes()))
 	}
-	if err := os.Remove(filepath.Join(dir, requestFile)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.Remove(filepath.Join(dir, requestFile)))
 	if got, want := ask(5, func() {}), "is an older version"; !strings.Contains(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -40,9 +41,7 @@ func describeNodes(l *layout) string {
 // The folder of a dev that knew one number of nodes only, and what becomes of it.
 func TestResize(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, savedFile), []byte(`{"nodes":[{"peer":1,"route":2},{"peer":3,"route":4},{"peer":5,"route":6}]}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(filepath.Join(dir, savedFile), []byte(`{"nodes":[{"peer":1,"route":2},{"peer":3,"route":4},{"peer":5,"route":6}]}`), 0o600))
 	for i, tt := range []struct {
 		nodes int
 		left  []int // whose folders are gone before
@@ -57,9 +56,7 @@ func TestResize(t *testing.T) {
 		{4, []int{3, 4}, "1 2 3 4 of 1 2 3"},
 	} {
 		for _, n := range tt.left {
-			if err := os.Remove(filepath.Join(dir, name(n-1))); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, os.Remove(filepath.Join(dir, name(n-1))))
 		}
 		l, unlock, err := openLayout(options{dataDir: dir, nodes: tt.nodes})
 		var got string
@@ -79,18 +76,14 @@ func TestResize(t *testing.T) {
 // Of node-4, it does not say so.
 func fakeMembers(t *testing.T, keeps string) (port int, asked chan string) {
 	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoLog: true, NoSigs: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	s.Start()
 	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
 	if !s.ReadyForConnections(2 * time.Minute) {
 		t.Fatal("the NATS server does not start")
 	}
 	nc, err := nats.Connect(s.ClientURL())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(nc.Close)
 	asked = make(chan string, 10)
 	_, err = nc.Subscribe("kv.cluster.*", func(m *nats.Msg) {
@@ -125,9 +118,7 @@ func TestSettle(t *testing.T) {
 		l := open(t, options{dataDir: dir, nodes: 3})
 		l.ports = append(l.ports, nodePorts{})
 		for _, l.former = range []int{0, 2} {
-			if err := l.save(); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, l.save())
 		}
 		l.ports[0].client, l.ports[1].client = port, port
 		var stderr strings.Builder

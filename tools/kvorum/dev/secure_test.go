@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/certs"
 )
 
@@ -25,9 +26,7 @@ func TestSecure(t *testing.T) {
 		opts.dataDir, opts.fanouts, opts.etcdPort, opts.clientHost = dir, 1, unusedPort, "0.0.0.0"
 		l := open(t, opts)
 		if i == 1 {
-			if err := l.change(opts, 2); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, l.change(opts, 2))
 		}
 		children := slices.Concat(l.nodeChildren("kvorum-node", "info"), l.fanoutChildren("kvorum-watch", "info"), l.gatewayChildren("kvorum-etcd", "info"))
 		if len(children) != i+3 {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -21,9 +22,7 @@ func BenchmarkVersions(b *testing.B) {
 		for k := v * keys / versions; k < (v+1)*keys/versions; k++ {
 			muts = append(muts, store.Mutation{Key: key(k), Value: make([]byte, 256), TS: store.At(uint64(v+1), 100+k%100)})
 		}
-		if err := s.Write(muts); err != nil {
-			b.Fatal(err)
-		}
+		must.OK(b, s.Write(muts))
 	}
 	for _, c := range []struct {
 		name     string
@@ -39,9 +38,7 @@ func BenchmarkVersions(b *testing.B) {
 			b.Run(fmt.Sprintf("%s/reverse=%v", c.name, reverse), func(b *testing.B) {
 				b.ReportAllocs()
 				view, err := s.Read(store.EndOf(c.index))
-				if err != nil {
-					b.Fatal(err)
-				}
+				must.OK(b, err)
 				defer view.Close()
 				for b.Loop() {
 					it, n := view.Scan(key(c.from), key(c.to), reverse), 0

@@ -59,9 +59,7 @@ func FuzzDecodeRecord(f *testing.F) {
 			return
 		}
 		again, err := appendRecord(nil, m, entries)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		m2, entries2, err := decodeRecord(again)
 		if err != nil || m2.last != m.last || m2.hard.GetCommit() != m.hard.GetCommit() || len(entries2) != len(entries) {
 			t.Fatalf("%+v with %d entries is read back as %+v with %d, %v", m, len(entries), m2, len(entries2), err)

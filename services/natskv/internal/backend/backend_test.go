@@ -29,9 +29,7 @@ func start(t *testing.T, submit Submit) (*Backend, <-chan *nats.Msg) {
 	conn, err := bus.Delegate()
 	must.OK(t, err)
 	forwarded := make(chan *nats.Msg, 4096)
-	if _, err := conn.ChanSubscribe(natsbus.As("7")+">", forwarded); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(conn.ChanSubscribe(natsbus.As("7")+">", forwarded)))
 	var term uint64 // there is always another leader
 	b, err := New(submit, func() uint64 { term++; return term }, conn)
 	must.OK(t, err)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 )
 
@@ -50,9 +51,7 @@ func TestClientsOfAHubHaveTheirOwnLimits(t *testing.T) {
 	const imported, inbox = "_R_.HUBHUB.", "_INBOX.processprefix"
 	for i := range MaxPerConnection {
 		n := strconv.Itoa(i)
-		if err := errors.Join(admit(imported+n, ""), admit(imported+n, inbox+n), admit("_INBOX.direct."+n, "")); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, errors.Join(admit(imported+n, ""), admit(imported+n, inbox+n), admit("_INBOX.direct."+n, "")))
 	}
 	if err := errors.Join(admit(imported+"x", ""), admit(imported+"x", "_INBOX.anotherprocess")); err != nil {
 		t.Errorf("another client of the hub: %v", err)

@@ -67,9 +67,8 @@ func TestAudit(t *testing.T) {
 		answer := wire.Answer{Header: nats.Header{api.HeaderNode: {c.leader}}}
 		if c.response != nil {
 			var err error
-			if answer, err = r.Parsed.Result(mvcc.Result{Response: c.response, Revision: 7, Duplicate: c.duplicate}); err != nil {
-				t.Fatal(err)
-			}
+			answer, err = r.Parsed.Result(mvcc.Result{Response: c.response, Revision: 7, Duplicate: c.duplicate})
+			must.OK(t, err)
 		}
 		a.Answered(r, answer, c.err)
 		if text := written(); !strings.Contains(text, c.want) || strings.Contains(text, "precious") || strings.Count(text, "\n") != 1 {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/badgerstore"
@@ -20,23 +21,17 @@ func BenchmarkFeed(b *testing.B) {
 		for _, prev := range []bool{false, true} {
 			b.Run(fmt.Sprintf("keys=%d/prev=%v", keys, prev), func(b *testing.B) {
 				st, err := badgerstore.Open(badgerstore.Config{Dir: b.TempDir()})
-				if err != nil {
-					b.Fatal(err)
-				}
+				must.OK(b, err)
 				defer st.Close()
 				m, err := mvcc.Open(st.State(), 0)
-				if err != nil {
-					b.Fatal(err)
-				}
+				must.OK(b, err)
 				r := newRecent(1, 0)
 				n := uint64(0)
 				put := func() {
 					n++
 					put := &kvpb.PutRequest{Key: fmt.Appendf(nil, "/registry/pods/%06d", n*7919%keys), Value: make([]byte, 1024)}
 					done, err := m.Apply([]mvcc.Entry{{Index: n, Commands: []*command.Command{{Op: &command.Command_Put{Put: put}}}}})
-					if err != nil {
-						b.Fatal(err)
-					}
+					must.OK(b, err)
 					r.add(done.Events, m.Published().Revision, 0, 0)
 				}
 				for range keys {
@@ -49,9 +44,7 @@ func BenchmarkFeed(b *testing.B) {
 					put()
 					b.StartTimer()
 					p, err := events.NewPoll(&kvpb.FeedRequest{After: &kvpb.Position{Revision: after, Sub: api.End(after).Sub}, PrevKv: prev})
-					if err != nil {
-						b.Fatal(err)
-					}
+					must.OK(b, err)
 					answer, next, _ := r.look(p, true)
 					if next == events.Read {
 						answer, err = p.Stored(m.Published())

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // load makes a new working directory with the files, and loads it.
@@ -15,9 +17,7 @@ func load(t *testing.T, c Config, files tree) (*Resources, *strings.Builder, err
 	t.Helper()
 	t.Chdir(t.TempDir())
 	for name, content := range files {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(content), 0o644)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(content), 0o644)))
 	}
 	log := new(strings.Builder)
 	c.Dir, c.HookTimeout, c.Logf = ".", time.Hour, func(format string, args ...any) { fmt.Fprintf(log, format+"\n", args...) }
@@ -63,9 +63,7 @@ func TestSettings(t *testing.T) {
 		{Config{Prefix: "flag/", Interval: new(time.Second)}, "prefix = '/x'\nwatch = true", "[/flag/a /flag/b] 1s r"},
 	} {
 		rs, log, err := load(t, c.Config, tree{"confd.toml": c.settings, "conf.d/a.toml": minimal + "prefix = 'own'\nowner = 'x'\nKeys = ['/a/', 'b']\nreload_cmd = 'r'"})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		r := rs.valid[0]
 		if got := fmt.Sprint(r.prefixes, " ", *rs.config.Interval, " ", r.file.Reload.Line); got != c.want || log.String() != "a.toml: ignoring template.owner\n" {
 			t.Errorf("%q: got %q, want %q; %s", c.settings, got, c.want, log)
@@ -78,9 +76,7 @@ func TestUpdate(t *testing.T) {
 		"conf.d/a.toml": minimal + "keys = ['/a']\nmode = '0604'\ncheck_cmd = '! grep -q bad {{ .src }}'\nreload_cmd = 'cat out >>reloads'",
 		"templates/t":   `{{getv "/a" "default"}};`,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	const hostile = "$(touch x) {{.src}}"
 	for _, step := range []struct {
 		revision  int64

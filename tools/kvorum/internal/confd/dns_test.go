@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/render"
 )
 
@@ -38,9 +39,7 @@ func respond(m *dnsmessage.Message) {
 // loopbackResolver sends all queries to a server of the test.
 func loopbackResolver(t *testing.T) *net.Resolver {
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() { conn.Close() })
 	go func() {
 		for packet := make([]byte, 1500); ; {

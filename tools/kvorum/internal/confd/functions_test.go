@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
@@ -23,9 +24,7 @@ func keysOf(revision int64, keys tree) keyset.Set {
 func run(t *testing.T, text string) (string, error) {
 	t.Helper()
 	r := &resource{source: filepath.Join(t.TempDir(), "t"), root: "/p"}
-	if err := os.WriteFile(r.source, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(r.source, []byte(text), 0o600))
 	out, err := r.render(t.Context(), keysOf(2, tree{
 		"/p/app/a": "z", "/p/app/bb": "y", "/p/app/d": "w", "/p/app/d/x": "3", "/p/app/d/y/z": "2", "/p/app/d-e/q": "1",
 		"/p/empty": "", "/p/json": `{"n": 1000000, "l": [{"k": "v"}]}`, "/p/folder/": "", "/p/folder/a": "1", "/p/x/../secret": "forged", "/pp": "outside",

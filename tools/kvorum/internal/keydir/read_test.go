@@ -5,14 +5,14 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/fstest"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // Only root can read the lost+found of a volume, and its files are not configuration.
 func TestReadSkipsLostAndFound(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, fstest.MapFS{"lost+found/#12": {}, "app/lost+found/kept": {}}); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.CopyFS(dir, fstest.MapFS{"lost+found/#12": {}, "app/lost+found/kept": {}}))
 	if entries, err := Read(dir); err != nil || len(entries) != 1 || entries[0].Key != "app/lost+found/kept" {
 		t.Errorf("%v, %v", entries, err)
 	}
@@ -23,13 +23,9 @@ func TestReadMountedVolume(t *testing.T) {
 	dir := t.TempDir()
 	files := fstest.MapFS{"..plain": {Data: []byte("kept")}, "mount/extra": {Data: []byte("own")}, "mount/..v1/port": {Data: []byte("old")},
 		"mount/..v2/port": {Data: []byte("80")}, "mount/..v2/added": {}, "mount/..v2/tls/key": {Data: []byte("k")}}
-	if err := os.CopyFS(dir, files); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.CopyFS(dir, files))
 	for name, target := range map[string]string{"..data": "..v2", "port": "..data/port", "tls": "..data/tls", "removed": "..data/removed"} {
-		if err := os.Symlink(target, filepath.Join(dir, "mount", name)); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, os.Symlink(target, filepath.Join(dir, "mount", name)))
 	}
 	for below, want := range map[string]string{
 		"mount": "added= extra=own port=80 tls/key=k ",

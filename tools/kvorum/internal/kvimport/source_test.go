@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -19,29 +20,21 @@ const keys = 3 * fetchEntries
 func filledSource(t *testing.T) (*server.Server, *Source, jetstream.KeyValue) {
 	t.Helper()
 	s, err := server.NewServer(&server.Options{DontListen: true, JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	s.Start()
 	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
 	s.ReadyForConnections(time.Minute)
 	nc, err := nats.Connect("", nats.InProcessServer(s), nats.NoReconnect())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(nc.Close)
 	js, _ := jetstream.New(nc)
 	kv, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "b"})
 	for i := 0; i < keys && err == nil; i++ {
 		_, err = kv.Put(t.Context(), fmt.Sprint(i), nil)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	src, err := Open(t.Context(), nc, "", "b", time.Minute)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	return s, src, kv
 }
 
@@ -59,9 +52,7 @@ func TestScanOfChangingBucket(t *testing.T) {
 		stream, _ := src.js.Stream(t.Context(), "KV_b")
 		return stream.DeleteConsumer(t.Context(), <-stream.ConsumerNames(t.Context()).Name())
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	for i := range keys {
 		if n := seen[fmt.Sprint("$KV.b.", i)]; n != 1 {
 			t.Fatalf("key %d was read %d times", i, n)

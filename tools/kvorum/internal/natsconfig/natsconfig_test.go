@@ -6,6 +6,8 @@ import (
 
 	"github.com/nats-io/nats-server/v2/conf"
 	"github.com/nats-io/nkeys"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 func valid() Config {
@@ -70,9 +72,7 @@ func FuzzText(f *testing.F) {
 // Without --all, nsc pushes only its current account, but the commands change several.
 func TestOperatorModePushesAllAccounts(t *testing.T) {
 	key, err := nkeys.CreateAccount()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	c := valid()
 	c.LinkKey, _ = key.PublicKey()
 	if text, err := c.Text(); err != nil || !strings.Contains(text, "nsc push --all") {

@@ -30,9 +30,7 @@ func TestEveryLargeConstantIsListed(t *testing.T) {
 }
 
 func TestEveryListedConstantExists(t *testing.T) {
-	if _, err := Overlay(repository, t.TempDir()); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(Overlay(repository, t.TempDir())))
 	if _, err := overlay(repository, t.TempDir(), thresholds("libs/api Missing")); err == nil || !strings.Contains(err.Error(), "Missing") {
 		t.Errorf("a constant that does not exist: %v", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
@@ -42,16 +43,12 @@ func (f *fixture) toggle(keys ...string) {
 }
 
 func (f *fixture) write(m store.Mutation) {
-	if err := f.state.Write([]store.Mutation{m}); err != nil {
-		f.t.Fatal(err)
-	}
+	must.OK(f.t, f.state.Write([]store.Mutation{m}))
 }
 
 func (f *fixture) view(ts store.TS) *spyView {
 	v, err := f.state.Read(ts)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	must.OK(f.t, err)
 	f.t.Cleanup(v.Close)
 	return &spyView{View: v, failAfter: -1}
 }
@@ -238,9 +235,7 @@ func numbered(n int) (keys []string) {
 // The spans of deleted keys are merged, so that a scan does not visit them either.
 func TestEmptySpansAreMerged(t *testing.T) {
 	f := newFixture(t, Limits{SpanKeys: 8, Bytes: 1 << 20, LogBytes: 1 << 10})
-	if _, err := f.list(f.view(f.now)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(f.list(f.view(f.now))))
 	keys := numbered(1000)
 	f.toggle(keys...)
 	rand.New(rand.NewPCG(1, 1)).Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
@@ -282,9 +277,7 @@ func TestEvictsLeastRecentlyUsed(t *testing.T) {
 func TestMissingKeyIsCorruption(t *testing.T) {
 	f := newFixture(t, Limits{SpanKeys: 8, Bytes: 1 << 20, LogBytes: 1 << 10})
 	f.toggle("a")
-	if _, err := f.list(f.view(f.now)); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, must.Err(f.list(f.view(f.now))))
 	f.now++
 	f.write(store.Mutation{Key: []byte("a"), TS: f.now, Delete: true})
 	f.Advance(f.now, nil)

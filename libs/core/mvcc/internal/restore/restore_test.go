@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/prototext"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 )
@@ -33,9 +34,7 @@ func TestOrderOfPages(t *testing.T) {
 		var err error
 		for text := range strings.SplitSeq(strings.TrimSuffix(pages, ";"), ";") {
 			page := &kvpb.BackupPage{}
-			if err := prototext.Unmarshal([]byte(text), page); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, prototext.Unmarshal([]byte(text), page))
 			err = cmp.Or(err, r.Add(page))
 		}
 		if err = cmp.Or(err, r.Complete()); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // TestCountsRequests: rates cover all members since the previous sample, also across restarts.
@@ -15,9 +17,7 @@ func TestCountsRequests(t *testing.T) {
 		text := fmt.Sprintf(`{"started":%q,"endpoints":[{"name":"put","num_requests":%d,"num_errors":%d,"processing_time":%d},
 			{"name":"lock","num_requests":%d,"processing_time":1},{"name":"batch","num_requests":%[3]d}]}`,
 			start.Add(time.Duration(started)*time.Second).Format(time.RFC3339), puts, errors, puts*2e6, puts)
-		if err := json.Unmarshal([]byte(text), s); err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, json.Unmarshal([]byte(text), s))
 		return s
 	}
 	r := requestCounters{}
