@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"html"
 	"log/slog"
 	"net/http"
@@ -14,15 +13,10 @@ import (
 
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/services/node"
-	"github.com/kvorum/kvorum/services/watch"
-	"github.com/kvorum/kvorum/tests/harness"
+	"github.com/kvorum/kvorum/libs/kvorumtest"
 )
 
-const (
-	patience = 3 * time.Minute
-	secret   = "a-secret-of-this-test"
-)
+const patience = 3 * time.Minute
 
 // stack is a storage node in this process, with a console of it.
 type stack struct {
@@ -35,43 +29,8 @@ type stack struct {
 func start(t *testing.T) *stack {
 	t.Helper()
 	t.Parallel()
-	ports := harness.FreePorts(t, 3)
-	quiet := slog.New(slog.DiscardHandler)
-	dir := t.TempDir() // before the end of the node, so that it goes after it
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() {
-		done <- node.Run(ctx, node.Config{
-			Name: "node-1", Token: "test", Peers: []node.Peer{{Name: "node-1", Address: ports[0]}}, DataDir: dir,
-			PeerListen: ports[0], Listen: ports[1], RouteListen: ports[2], Secret: secret, Logger: quiet,
-		})
-	}()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	})
-	watching := make(chan error, 1)
-	go func() {
-		watching <- watch.Run(ctx, watch.Config{Name: "watch-1", Routes: ports[2:], RouteListen: "127.0.0.1:0", ClusterName: "test",
-			Secret: secret, WindowBytes: 1 << 20, Logger: quiet})
-	}()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-watching; err != nil {
-			t.Error(err)
-		}
-	})
-	s := &stack{t: t, cfg: Config{NATS: "nats://" + ports[1], Listen: "127.0.0.1:0", Logger: quiet}}
-	starting, cancelStart := context.WithTimeout(ctx, patience)
-	defer cancelStart()
-	var err error
-	s.client, err = client.Connect(starting, s.cfg.NATS)
-	must.OK(t, err)
-	t.Cleanup(s.client.Close)
-	must.OK(t, must.Err(s.client.Range(starting, client.All(), client.CountOnly())))
-	return s
+	c := kvorumtest.Start(t)
+	return &stack{t: t, client: c.Connect(), cfg: Config{NATS: c.URL(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}}
 }
 
 func (s *stack) put(key, value string, opts ...client.WriteOption) int64 {

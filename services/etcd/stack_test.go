@@ -78,7 +78,7 @@ func startNode(t testing.TB, ports []string) {
 }
 
 func nodeConfig(t testing.TB, name string, ports []string) node.Config {
-	return node.Config{Name: name, Token: "test", DataDir: t.TempDir(), Listen: ports[1], PeerListen: ports[0], RouteListen: ports[2],
+	return node.Config{Name: name, NewCluster: name == "node-1", Token: "test", DataDir: t.TempDir(), Listen: ports[1], PeerListen: ports[0], RouteListen: ports[2],
 		Secret: testSecret, Logger: slog.New(slog.DiscardHandler)}
 }
 

@@ -47,7 +47,7 @@ func TestRecentWakes(t *testing.T) {
 	poll, err := events.NewPoll(&kvpb.FeedRequest{After: &kvpb.Position{Revision: 11}, WaitMillis: 1})
 	must.OK(t, err)
 	for name, change := range map[string]func(){
-		"added": func() { r.add(nil, 12, 4) },
+		"added": func() { r.add(nil, 12, 4, 0) },
 		"reset": func() { r.reset(13, 4) },
 	} {
 		_, _, changed := r.look(poll, false)
