@@ -65,6 +65,8 @@ type node struct {
 	waiting []waitingRead
 	sending *raftpb.Message // the snapshot under way from here
 	arrives int64
+	// applyLater, if set, takes what is to be applied.
+	applyLater func(*replica.ApplyTask)
 
 	replaced bool
 	minTerm  uint64
@@ -208,7 +210,9 @@ func (n *node) perform(e replica.Effects) {
 		}
 		n.disk = append(n.disk, pendingAppend{c.now + delay, e.Append})
 	}
-	if e.Apply != nil {
+	if e.Apply != nil && n.applyLater != nil {
+		n.applyLater(e.Apply)
+	} else if e.Apply != nil {
 		n.apply(e.Apply)
 	}
 	for _, m := range e.Snapshots {

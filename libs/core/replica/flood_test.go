@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
 // Who has much waiting does not make others wait for it: their writes come next, also
@@ -34,6 +36,37 @@ func TestSendersTakeTurns(t *testing.T) {
 		if floodAt(i) > floodAt(i+1) {
 			t.Fatalf("writes %d and %d of one sender changed places", i, i+1)
 		}
+	}
+}
+
+// While the state machine lags, a flood waits in the queue, where others overtake it, and not in the log.
+func TestFloodWaitsForTheStateMachine(t *testing.T) {
+	for name, flood := range map[string]struct{ writes, bytes, committedMax int }{
+		"small": {10_000, 0, 3 * 1024},
+		"large": {100, 100_000, 50},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := healthy(t, 3)
+			l := c.leader()
+			var held []*replica.ApplyTask
+			l.applyLater = func(task *replica.ApplyTask) { held = append(held, task) }
+			for i := range flood.writes {
+				l.proposeFor("flood", fmt.Sprint("flood", i, strings.Repeat("x", flood.bytes)))
+			}
+			c.run(500 * ms)
+			committed := 0
+			l.applyLater, l.told = nil, true
+			for _, task := range held {
+				for _, e := range task.Entries {
+					committed += len(e.Proposals)
+				}
+				l.apply(task)
+			}
+			if committed == 0 || committed > flood.committedMax {
+				t.Errorf("%d writes were committed ahead of the state machine, want 1 to %d", committed, flood.committedMax)
+			}
+			c.until("all", func() bool { return len(c.acked) == 1+flood.writes })
+		})
 	}
 }
 

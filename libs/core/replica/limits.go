@@ -35,8 +35,10 @@ const (
 	inflightMessages = 256
 	inflightBytes    = 8 << 20
 	// proposedBytesMax is where a leader waits for entries to be committed before it
-	// proposes more.
-	proposedBytesMax = 2 << 20
+	// proposes more, and as much again for them to be applied. unappliedCommandsMax
+	// bounds both together: small commands cost by their number.
+	proposedBytesMax     = 2 << 20
+	unappliedCommandsMax = 2 * store.MaxCommands
 	// uncommittedBytesMax bounds what a leader has proposed and not committed.
 	uncommittedBytesMax = 64 << 20
 	// applyBytesMax bounds what was handed out to be applied and was not yet.

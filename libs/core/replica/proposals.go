@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -14,6 +16,7 @@ type proposals struct {
 
 	line
 	proposed []group
+	applying []applying // committed, oldest first
 	lost     []Proposal
 	pacer    pacer
 }
@@ -25,6 +28,12 @@ type group struct {
 	began     int64
 	bytes     int
 	proposals []Proposal
+}
+
+// applying is the size of a committed entry of this node that is not applied yet.
+type applying struct {
+	index           uint64
+	bytes, commands int
 }
 
 // The sequence starts at a random place, so that an entry which an earlier
@@ -78,15 +87,24 @@ func (r *Replica) propose() {
 }
 
 // room reports whether more may be proposed: what waits in the log waits in the order
-// in which it came, and no share of a sender holds there.
+// in which it came, and no share of a sender holds there. Every read and renewal
+// also waits until what is committed is applied, so that counts too.
 func (r *Replica) room() bool {
-	bytes := 0
+	bytes, committedBytes, commands := 0, 0, 0
 	for _, g := range r.proposals.proposed {
 		if g.term == r.role.Term {
-			bytes += g.bytes
+			bytes, commands = bytes+g.bytes, commands+len(g.proposals)
 		}
 	}
-	return bytes < r.cfg.Tuning.ProposedBytes
+	for _, a := range r.proposals.applying {
+		committedBytes, commands = committedBytes+a.bytes, commands+a.commands
+	}
+	return bytes < r.cfg.Tuning.ProposedBytes && committedBytes < proposedBytesMax && commands < unappliedCommandsMax
+}
+
+// applied forgets the entries up to an index.
+func (q *proposals) applied(index uint64) {
+	q.applying = slices.DeleteFunc(q.applying, func(a applying) bool { return a.index <= index })
 }
 
 // due is when what waits may be proposed while the disk is idle: 0 for at once.
@@ -140,6 +158,7 @@ func (q *proposals) committed(e *raftpb.Entry, now int64) Committed {
 				q.lost = append(q.lost, passed.proposals...)
 			}
 			c.Proposals = g.proposals
+			q.applying = append(q.applying, applying{e.GetIndex(), g.bytes, len(g.proposals)})
 			q.proposed = q.proposed[i+1:]
 			if q.pacer.completed(now-g.began, now); len(q.proposed) == 0 {
 				q.pacer.drained(len(g.proposals), len(q.waiting), now, now-g.began)

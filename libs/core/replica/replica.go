@@ -294,6 +294,7 @@ func (r *Replica) Appended(t *AppendTask) {
 	}
 	if t.Snapshot != nil {
 		r.applied = entryID{t.Snapshot.GetIndex(), t.Snapshot.GetTerm()}
+		r.proposals.applied(r.applied.index)
 	}
 	for _, m := range t.local {
 		r.step(m)
@@ -306,6 +307,7 @@ func (r *Replica) Applied(t *ApplyTask) {
 	if last.GetIndex() > r.applied.index {
 		r.applied = entryID{last.GetIndex(), last.GetTerm()}
 	}
+	r.proposals.applied(r.applied.index)
 	r.change(t) // before raft hears that it is applied: a node may campaign from then on
 	for _, m := range t.response {
 		r.step(m)
