@@ -89,6 +89,11 @@ var kinds = []kind{
 	{name: "replace-follower", needs: needsFiles, alone: true, strike: func(f *fault) error { return f.replace(f.follower()) }},
 	{name: "replace-leader", needs: needsFiles, alone: true, strike: func(f *fault) error { return f.replace(f.leader()) }},
 	{name: "replace-all", needs: needsFiles, alone: true, strike: (*fault).replaceAll},
+	{name: "noisy-flood", needs: needsFiles, alone: true, strike: misbehave((*noisy).flood)},
+	{name: "noisy-large", needs: needsFiles, alone: true, strike: misbehave((*noisy).putLarge)},
+	{name: "noisy-polls", needs: needsFiles, alone: true, strike: misbehave((*noisy).abandonPolls)},
+	{name: "noisy-leak", needs: needsFiles, alone: true, strike: misbehave((*noisy).leak)},
+	{name: "noisy-quota", needs: needsFiles, alone: true, strike: misbehave((*noisy).exceedQuota)},
 	{name: "combined", alone: true, strike: (*fault).combined},
 }
 

@@ -16,11 +16,12 @@ import (
 )
 
 // The clients' users, whose passwords are their names. The guest has a role of the same name, which may read
-// and write guestKeys.
+// and write guestKeys. The noisy client has the same for noisyKeys.
 const (
 	rootName  = "root"
 	guestName = "guest"
 	guestKeys = "/guest/"
+	noisyName = "noisy"
 )
 
 var rootLogin = []nats.Option{nats.UserInfo(rootName, rootName)}
@@ -32,6 +33,8 @@ func (c *cluster) enableUsers(ctx context.Context) error {
 			client.AddUser(&client.Login{Name: rootName, Password: rootName}), client.GrantRole(rootName, rootName),
 			client.AddUser(&client.Login{Name: guestName, Password: guestName}),
 			client.AddRole(guestName), client.GrantSpan(guestName, client.MayReadWrite, client.Prefix(guestKeys)),
+			client.AddUser(&client.Login{Name: noisyName, Password: noisyName}), client.AddRole(noisyName),
+			client.GrantSpan(noisyName, client.MayReadWrite, client.Prefix(noisyKeys)), client.GrantRole(noisyName, noisyName),
 			client.EnableUsers())
 		if api.KindOf(err) == api.KindUserExists {
 			return nil // an answer was lost
