@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate docs fuzz sim mutants torture soak race bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-quick
+.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate docs fuzz sim mutants torture soak race bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-neighbours bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -158,6 +158,10 @@ bench-latency: ## random arrivals at simulated distances beside etcd, in docs/be
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),latency-*)' --systems $(SYSTEMS) --keys 10000 --quiet 2s \
 		--repeat $(REPEAT) --json $(RESULTS)/latency.json --charts ../../docs/benchmarks --markdown ../../docs/benchmarks/latency.md $(FLAGS)
+
+bench-neighbours: ## a quiet client beside misbehaving ones, also on etcd, in docs/benchmarks/neighbours.md, in 4 minutes (ROWS='large*')
+	cd tools/bench && GOWORK=off go run . neighbours --systems $(SYSTEMS) \
+		$(if $(ROWS),--rows '$(ROWS)',--markdown ../../docs/benchmarks/neighbours.md) $(FLAGS)
 
 bench-quick: ## a few rows beside etcd, and their ratios beside the recorded ones
 	cd tools/bench && GOWORK=off go run . --rows put/64,put/256,get/64,range-100/64,watch-max/100 --systems kvorum,etcd \

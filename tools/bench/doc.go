@@ -6,6 +6,9 @@
 //
 //	go run . --rows 'put/*,get/64' --time 5s --repeat 3
 //
+// "go run . neighbours" measures a quiet client beside misbehaving ones instead; see
+// docs/benchmarks/neighbours.md.
+//
 // The system stock is Kvorum driven by nats.go alone, without the Go client's batches.
 //
 // The system gateway is Kvorum behind three gateways for etcd's API, driven by

@@ -1,0 +1,295 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	jet "github.com/nats-io/nats.go/jetstream"
+	"github.com/spf13/pflag"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/grpclog"
+
+	"github.com/kvorum/kvorum/internal/process"
+	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+const (
+	// memoryGoal is what a server may use. Its soft limit is three quarters of that, as in a container.
+	memoryGoal = 512 << 20
+	// storeBytes is the size of the store in the row that fills it, and noisyQuotaBytes the quota there.
+	storeBytes      = 64 << 20
+	noisyQuotaBytes = 16 << 20
+	// noisyGrace is how long a burst may go on after --time.
+	noisyGrace = 3 * time.Second
+	// quietIdleTime is how long the neighbour is measured alone.
+	quietIdleTime = 1500 * time.Millisecond
+)
+
+type neighbourOptions struct {
+	rows, systems      []string
+	time               time.Duration
+	openFiles          uint64
+	bin, dir, markdown string
+	noisyAt            string
+}
+
+func neighbourFlags(args []string) (o neighbourOptions, err error) {
+	f := pflag.NewFlagSet("bench neighbours", pflag.ContinueOnError)
+	var names []string
+	for _, m := range misbehaviours {
+		names = append(names, m.name)
+	}
+	f.StringSliceVar(&o.rows, "rows", []string{"*"}, "rows to measure, as patterns: "+strings.Join(names, ", "))
+	f.StringSliceVar(&o.systems, "systems", []string{"kvorum", "etcd"}, "systems to measure")
+	f.DurationVar(&o.time, "time", quietTTL+time.Second, "time of each row; no lease can expire in less than "+quietTTL.String())
+	f.Uint64Var(&o.openFiles, "open-files", 4096, "limit of open files of every process, which the leak of connections reaches")
+	f.StringVar(&o.bin, "bin", "", "folder with the servers' programs; built if empty")
+	f.StringVar(&o.dir, "dir", "", "folder for the data; a temporary one if empty")
+	f.StringVar(&o.markdown, "markdown", "", "page to write the table into; what is written above it by hand stays")
+	f.StringVar(&o.noisyAt, "noisy-at", "", "be the noisy client of one row, at this server")
+	f.Lookup("noisy-at").Hidden = true
+	if err := f.Parse(args); err != nil {
+		return o, err
+	}
+	for _, p := range o.rows {
+		if !slices.ContainsFunc(names, func(name string) bool { return matches(p, name) }) {
+			return o, fmt.Errorf("--rows %s matches none of %s", p, strings.Join(names, ", "))
+		}
+	}
+	switch {
+	case len(o.systems) == 0 || slices.ContainsFunc(o.systems, func(s string) bool { return s != "kvorum" && s != "etcd" }):
+		return o, errors.New("--systems must be kvorum, etcd or both")
+	case o.time <= 0 || o.openFiles < 1024 || f.NArg() > 0:
+		return o, errors.New("--time must be positive and --open-files at least 1024, and there are no arguments")
+	}
+	return o, nil
+}
+
+// runNeighbours is the command "bench neighbours". It fails if Kvorum misses a goal.
+func runNeighbours(ctx context.Context, args []string) error {
+	o, err := neighbourFlags(args)
+	if err != nil {
+		return err
+	}
+	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
+	if o.noisyAt != "" {
+		return runNoisy(ctx, o)
+	}
+	if o.dir, err = os.MkdirTemp(o.dir, "kvorum-bench"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(o.dir)
+	if o.bin == "" {
+		if o.bin, err = build(ctx, o.dir); err != nil {
+			return err
+		}
+	}
+	rep := &report{Date: time.Now(), Command: "bench " + strings.Join(os.Args[1:], " "), Machine: machine()}
+	rep.Versions, err = versions(ctx, o.bin)
+	// Child processes inherit both limits.
+	err = errors.Join(err, os.Setenv("GOMEMLIMIT", strconv.Itoa(memoryGoal/4*3)),
+		syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: o.openFiles, Max: o.openFiles}))
+	if err != nil {
+		return err
+	}
+	results := impacts{}
+	for _, m := range misbehaviours {
+		for _, system := range o.systems {
+			if !matchesAny(o.rows, m.name) || system == "etcd" && m.etcd == nil || ctx.Err() != nil {
+				continue
+			}
+			res, err := o.measure(ctx, m, system)
+			if err != nil {
+				rep.fail(m.name, system, err)
+				continue
+			}
+			fmt.Fprintf(os.Stderr, "%s %s: %+v\n", system, m.name, *res)
+			results[[2]string{m.name, system}] = res
+		}
+	}
+	rep.Took = time.Since(rep.Date)
+	if err := errors.Join(ctx.Err(), results.save(rep, o.markdown)); err != nil {
+		return err
+	}
+	if failed := append(results.missedGoals(), rep.Failed...); len(failed) > 0 {
+		return errors.New(strings.Join(failed, "; "))
+	}
+	return nil
+}
+
+// measure runs one row on a new cluster. Both clients are at the same follower, so they also share its way to the leader.
+func (o neighbourOptions) measure(ctx context.Context, m misbehaviour, name string) (*impact, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute+o.time)
+	defer cancel()
+	dir, err := os.MkdirTemp(o.dir, name)
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	var s tenanted = &natsKV{kvorum{bin: o.bin, fanOuts: 2, flags: []string{"--nats-kv"}}}
+	if name == "etcd" {
+		s = &etcd{bin: o.bin}
+	}
+	defer s.stop()
+	url, err := s.startShared(ctx, dir, m.fills)
+	if err != nil {
+		return nil, fmt.Errorf("starting: %w", err)
+	}
+	q, err := s.neighbour(ctx, url)
+	if err != nil {
+		return nil, fmt.Errorf("the neighbour: %w", err)
+	}
+	defer q.session.close()
+	res := &impact{}
+	q.load(ctx, time.After(quietIdleTime/5))
+	res.idle = q.load(ctx, time.After(quietIdleTime)).P99
+	if q.errs.first != nil {
+		return nil, fmt.Errorf("the neighbour alone: %w", q.errs.first)
+	}
+	peaks := peakMemory(ctx, s.servers())
+	outcome, stop, err := o.startNoisy(ctx, m, name, url)
+	if err != nil {
+		return nil, err
+	}
+	defer stop()
+	over := make(chan time.Time)
+	go func() {
+		defer close(over)
+		wait.Sleep(ctx, o.time)
+		res.noisy = <-outcome
+	}()
+	res.p99 = q.load(ctx, over).P99
+	if res.noisy == "" {
+		return nil, errors.New("the noisy client failed")
+	}
+	res.lost, res.memory = q.losses(ctx), peaks() // while the noisy client still holds what it has leaked
+	for _, p := range s.servers().procs {
+		if !p.Running() {
+			res.lost = append(res.lost, "the server "+p.name)
+		}
+	}
+	return res, nil
+}
+
+// startNoisy runs the noisy client as a process, so that its garbage and goroutines do not delay the neighbour.
+// The outcome is empty if it fails.
+func (o neighbourOptions) startNoisy(ctx context.Context, m misbehaviour, system, url string) (outcome <-chan string, stop func(), err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, nil, err
+	}
+	cmd := exec.CommandContext(ctx, self, "neighbours", "--noisy-at", url, "--rows", m.name, "--systems", system,
+		"--time", o.time.String(), "--open-files", fmt.Sprint(o.openFiles))
+	cmd.Stderr, cmd.SysProcAttr = os.Stderr, process.Attributes(syscall.SIGKILL)
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, nil, err
+	}
+	line := make(chan string, 1)
+	go func() {
+		text, _ := bufio.NewReader(out).ReadString('\n')
+		line <- strings.TrimSpace(text)
+	}()
+	return line, func() { _, _ = cmd.Process.Kill(), cmd.Wait() }, nil
+}
+
+// peakMemory samples the anonymous memory of each server until the result is asked for.
+func peakMemory(ctx context.Context, g *group) func() []int64 {
+	ctx, cancel := context.WithCancel(ctx)
+	result := make(chan []int64, 1)
+	go func() {
+		peaks := make([]int64, len(g.procs))
+		for wait.Sleep(ctx, 20*time.Millisecond) {
+			for i, p := range g.procs {
+				peaks[i] = max(peaks[i], field(fmt.Sprintf("/proc/%d/status", p.Pid()), "RssAnon:", 1024))
+			}
+		}
+		result <- peaks
+	}()
+	return func() []int64 { cancel(); return <-result }
+}
+
+// tenanted is a system that a noisy client and its neighbour share.
+type tenanted interface {
+	system
+	// startShared starts it with both users and the guest, and returns the address of a follower.
+	startShared(ctx context.Context, dir string, small bool) (url string, err error)
+	neighbour(ctx context.Context, url string) (*neighbour, error)
+}
+
+func (n *natsKV) startShared(ctx context.Context, dir string, small bool) (string, error) {
+	if small {
+		n.flags = append(n.flags, "--quota-bytes", strconv.Itoa(storeBytes))
+	}
+	if err := n.start(ctx, dir); err != nil {
+		return "", err
+	}
+	if err := n.count(ctx, true); err != nil {
+		return "", err
+	}
+	root, err := client.Connect(ctx, n.urls[0], client.NATS(nats.UserInfo(rootUser, rootUser)))
+	if err != nil {
+		return "", err
+	}
+	defer root.Close()
+	js, err := jet.New(root.Conn())
+	if err != nil {
+		return "", err
+	}
+	var errs []error
+	must := func(_ any, err error) { errs = append(errs, err) }
+	must(root.ChangeUsers(ctx, client.AddUser(&client.Login{Name: guestUser, Password: guestUser}),
+		client.AddUser(&client.Login{Name: noisyUser, Password: noisyUser}), client.AddRole(noisyUser),
+		client.GrantSpan(noisyUser, client.MayReadWrite, client.Prefix(noisyPrefix)), client.GrantRole(noisyUser, noisyUser)))
+	if small {
+		must(root.SetQuota(ctx, noisyPrefix, client.QuotaAmounts{Bytes: noisyQuotaBytes}))
+	} else {
+		must(js.CreateKeyValue(ctx, jet.KeyValueConfig{Bucket: noisyUser}))
+	}
+	urls, err := atFollower.of(ctx, n, n.urls)
+	if err := errors.Join(append(errs, err)...); err != nil {
+		return "", err
+	}
+	return urls[0], nil
+}
+
+func (e *etcd) startShared(ctx context.Context, dir string, small bool) (string, error) {
+	if small {
+		e.quota = storeBytes
+	}
+	if err := e.start(ctx, dir); err != nil {
+		return "", err
+	}
+	urls, err := atFollower.of(ctx, e, e.urls)
+	if err != nil {
+		return "", err
+	}
+	c, err := dialEtcd(urls)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	var errs []error
+	must := func(_ any, err error) { errs = append(errs, err) }
+	must(c.UserAdd(ctx, guestUser, guestUser))
+	must(c.UserAdd(ctx, noisyUser, noisyUser))
+	must(c.RoleAdd(ctx, noisyUser))
+	must(c.RoleGrantPermission(ctx, noisyUser, noisyPrefix, clientv3.GetPrefixRangeEnd(noisyPrefix), clientv3.PermissionType(clientv3.PermReadWrite)))
+	must(c.UserGrantRole(ctx, noisyUser, noisyUser))
+	return urls[0], errors.Join(append(errs, e.count(ctx, true))...)
+}
