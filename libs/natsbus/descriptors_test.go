@@ -2,10 +2,15 @@ package natsbus
 
 import (
 	"net"
+	"os"
+	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/certs"
 )
 
 // Where few files may be open, clients get half of them. What is more is refused, and
@@ -37,5 +42,42 @@ func TestConnectionsLeaveDescriptors(t *testing.T) {
 	}
 	if err := first.FlushTimeout(patience); err != nil {
 		t.Errorf("a client that was there before: %v", err)
+	}
+}
+
+// A store that has more files than were kept for it leaves fewer for clients.
+func TestConnectionsLeaveDescriptorsToALargeStore(t *testing.T) {
+	w, cfg := newWorld(t), clientConfig("a", "127.0.0.1:0")
+	var err error
+	cfg.TLS, err = w.source(certs.Node, "a").ServerConfig()
+	must.OK(t, err)
+	cfg.AllowPlain = true // then the server wraps each socket twice
+	b, secure := startClient(t, cfg), nats.Secure(w.source(certs.User, "alice").ClientConfig())
+	open := func() *os.File {
+		f, err := os.Open(os.DevNull)
+		must.OK(t, err)
+		t.Cleanup(func() { f.Close() })
+		return f
+	}
+	var limit syscall.Rlimit
+	must.OK(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	must.OK(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 1000, Max: limit.Max}))
+	defer func() { must.OK(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)) }()
+	for fd := uintptr(0); fd < 800; {
+		fd = open().Fd()
+	}
+	for {
+		nc, err := nats.Connect(b.URL(), secure, nats.Name("leaky"), nats.Timeout(patience), nats.NoReconnect())
+		if err != nil {
+			if !strings.Contains(err.Error(), "maximum connections exceeded") {
+				t.Fatal(err)
+			}
+			break
+		}
+		defer nc.Close()
+	}
+	dial(t, b, secure, nats.Name("other"))
+	for range 1000 / 16 {
+		open()
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/kvorum/kvorum/internal/descriptors"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -57,7 +58,10 @@ func (s *shares) admit(srv *server.Server, c server.ClientAuthentication, client
 	}
 	o, used := ownerOf(c, client, proof), srv.NumClients()+srv.NumLeafNodes()
 	free, reserve := s.connectionsMax-used, s.connectionsMax/reservedPart
-	scarce := free < reserve
+	if files, kept := descriptors.Free(natsx.Socket(c)); files-kept < free-reserve { // the store or the gateway has many
+		free, reserve = files, kept
+	}
+	limit, scarce := used+free, free < reserve
 	switch {
 	case proof.Proven != "":
 	case client.Administrator:
@@ -72,7 +76,7 @@ func (s *shares) admit(srv *server.Server, c server.ClientAuthentication, client
 	}
 	s.forget(c.GetID()) // it may log in again
 	if scarce && s.counts[o] > free {
-		srv.Warnf("refusing connections of %s, which has more than its share: this node is near its limit of %d", o, s.connectionsMax)
+		srv.Warnf("refusing connections of %s, which has more than its share: this node is near its limit of %d", o, max(limit, used))
 		natsx.QueueMaxConnections(c)
 		return false
 	}

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/kvorum/kvorum/internal/descriptors"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
@@ -105,6 +106,7 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 		go tellReady(ctx, st, cfg.Logger)
 	} else {
 		cfg.Logger.Info("serving the etcd API", "address", l.Addr().String())
+		l = descriptors.Limit(l, cfg.Logger)
 	}
 	return s.serve(ctx, l, self.Listener)
 }

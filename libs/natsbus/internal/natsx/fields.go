@@ -39,6 +39,19 @@ func RouteConns(srv *server.Server) (conns []*tls.Conn) {
 	return conns
 }
 
+// Socket returns the network connection of a client or leaf node without its wrappers, or nil if it is closed.
+func Socket(c server.ClientAuthentication) (conn net.Conn) {
+	locked(c, func(client reflect.Value) { conn = *field[net.Conn](client, "nc") })
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	// The server wraps a connection whose first bytes it has read to detect TLS.
+	for v := reflect.ValueOf(conn); v.Kind() == reflect.Pointer && v.Elem().Type().Name() == "tlsMixConn"; v = reflect.ValueOf(conn) {
+		conn = *field[net.Conn](v.Elem(), "Conn")
+	}
+	return conn
+}
+
 // SetMaxPayload sets the size of the largest message that one connection may send. The server has
 // a single option for clients and leaf nodes.
 func SetMaxPayload(c server.ClientAuthentication, bytes int32) {

@@ -1,0 +1,75 @@
+// Package descriptors keeps client connections from taking the file descriptors that a node's store needs.
+//
+// The store has an open file for each table, so no fixed number is enough for it, and a node has
+// several listeners. But a new file always gets the lowest free descriptor. So the number of a
+// connection's descriptor says how many can still be free, and if high ones are refused, the highest
+// remain for the store.
+package descriptors
+
+import (
+	"log/slog"
+	"math"
+	"net"
+	"syscall"
+	"time"
+)
+
+// A sixteenth of the limit, at most keptMax, is kept for the store.
+const (
+	keptPart = 16
+	keptMax  = 4096
+)
+
+// Free returns at most how many descriptors were left for clients once a connection had been accepted,
+// which is negative if it took one of the store's. The last of them, reserve, are for clients that have
+// few connections. A connection without a descriptor leaves math.MaxInt32.
+func Free(conn net.Conn) (free, reserve int) {
+	var limit syscall.Rlimit
+	fd, ok := number(conn)
+	if !ok || syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
+		return math.MaxInt32, 0
+	}
+	files := int(min(limit.Cur, math.MaxInt32))
+	kept := min(files/keptPart, keptMax)
+	return files - kept - fd - 1, kept
+}
+
+func number(conn net.Conn) (fd int, ok bool) {
+	socket, ok := conn.(syscall.Conn)
+	if !ok {
+		return 0, false
+	}
+	raw, err := socket.SyscallConn()
+	if err == nil {
+		err = raw.Control(func(n uintptr) { fd = int(n) })
+	}
+	return fd, err == nil
+}
+
+// Limit returns a listener that closes the connections that would take from the reserve, and logs
+// that once a minute. Only one goroutine may call its Accept.
+func Limit(l net.Listener, log *slog.Logger) net.Listener { return &listener{Listener: l, log: log} }
+
+type listener struct {
+	net.Listener
+	log    *slog.Logger
+	logged time.Time
+}
+
+func (l *listener) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		if free, reserve := Free(conn); free >= reserve {
+			return conn, nil
+		}
+		if time.Since(l.logged) >= time.Minute {
+			l.logged = time.Now()
+			l.log.Warn("refusing connections near the open file limit: find leaked ones with kvorum clients, or raise the limit",
+				"address", l.Addr().String(), "remote", conn.RemoteAddr().String())
+		}
+		conn.Close()
+	}
+}
