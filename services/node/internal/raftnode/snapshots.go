@@ -95,6 +95,7 @@ func (n *Node) ReceiveSnapshot(_ context.Context, from uint64, header []byte, r 
 	received, err := member.Import(t, n.opts.Store, m, from, n.opts.ID)
 	n.opts.Metrics.snapshot("received", err)
 	if err != nil {
+		n.opts.Log.Warn("receiving a snapshot failed", "from", n.opts.Cluster.NameOf(from), "error", err)
 		s.release()
 		return err
 	}
