@@ -43,6 +43,7 @@ func TestLastRevision(t *testing.T) {
 func TestExportOfJournal(t *testing.T) {
 	got := exported(t, &kvpb.BackupPage{Revision: 5, Auth: someUsers(8), Leases: []*kvpb.BackupLease{{Id: 1, TtlMillis: 1000}}},
 		parsePage(t, `revision: 5 entries {lease {id: 1}} entries {lease {id: 2 ttl_millis: 2000}} auth {revision: 20 continues: true
+			changes {set_limits {user: "alice" limits {rate: 1}}}
 			changes {disable {}} changes {add_role {name: "gone"}} changes {grant_role {user: "alice" role: "gone"}} changes {delete_role {name: "gone"}}
 			changes {grant {role: "reader" permission {key: "a" range_end: "b"}}} changes {grant {role: "reader" permission {key: "c"}}}
 			changes {revoke {role: "reader" permission {key: "c"}}} changes {set_login {name: "alice" password_hash: "new"}}
@@ -52,5 +53,14 @@ func TestExportOfJournal(t *testing.T) {
 		changes {add_user {name: "alice" password_hash: "new"}} changes {grant_role {user: "alice" role: "reader"}}}`)
 	if !proto.Equal(&kvpb.BackupPage{Leases: got.Leases, Auth: got.Auth}, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// A new kind of change must not make exports fail.
+func TestExportKnowsEveryChangeOfUsers(t *testing.T) {
+	fields := new(kvpb.AuthChange).ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		var u users
+		must.OK(t, u.add(parsePage(t, `auth {changes {add_user {}} changes {add_role {}} changes {`+string(fields.Get(i).Name())+` {}}}`).Auth))
 	}
 }

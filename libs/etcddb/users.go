@@ -154,6 +154,8 @@ func (u *users) change(c *kvpb.AuthChange) error {
 	case *kvpb.AuthChange_Disable:
 		u.enabled = false
 		return nil
+	case *kvpb.AuthChange_SetLimits: // etcd has none
+		return nil
 	}
 	return fmt.Errorf("the backup has an unexpected change of users and roles: %T", c.Change)
 }
