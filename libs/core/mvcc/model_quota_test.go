@@ -82,11 +82,14 @@ func (t *modelTxn) demand(prefix string) (bytes, keys, history, retained int64, 
 		if !isDelete(e) {
 			bytes, keys, puts = bytes+bytesOf(e.Kv), keys+1, true
 		}
+		entries := e.PrevKv != nil
 		for name, r := range t.m.rules {
 			if strings.HasPrefix(string(e.Kv.Key), name.prefix) {
 				retained += t.m.retainedGrowth(r, e)
+				entries = entries || len(t.m.kept(r, string(e.Kv.Key))) > 0
 			}
 		}
+		puts = puts || !entries
 	}
 	return bytes, keys, history, retained, puts
 }

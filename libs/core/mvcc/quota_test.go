@@ -41,8 +41,9 @@ func TestQuotaBelowUsageRefusesOnlyGrowth(t *testing.T) {
 		`put {key: "/b/1" value: "54321"}`, `put {key: "/b0"}`,
 		`txn {success {delete_range {key: "/b/3"}} success {put {key: "/b/4" value: "1"}}}`, // the marker of /b/3 takes 4 bytes
 		`txn {success {delete_range {key: "/b/4"}} success {put {key: "/b/5"}}} => quota_exceeded`,
-		`bucket_write {key: "/b/none" operation: DELETE}`, `lease_revoke {id: 7}`)
-	f.wantQuota(`prefix: "/b/" max_bytes: 1 max_keys: 1 bytes: 29 keys: 2 history_bytes: 27`)
+		`bucket_write {key: "/b/none" operation: DELETE} => quota_exceeded`, `bucket_write {key: "/b/none" operation: PURGE} => quota_exceeded`,
+		`bucket_write {key: "/b/3" operation: DELETE}`, `bucket_write {key: "/b/3" operation: PURGE}`, `lease_revoke {id: 7}`)
+	f.wantQuota(`prefix: "/b/" max_bytes: 1 max_keys: 1 bytes: 22 keys: 2 history_bytes: 27`)
 	f.script(`quota_set {prefix: "kv" max_keys: 1}`, `put {key: "kv1"}`, `put {key: "`+api.CompactionKey+`"}`)
 }
 

@@ -22,11 +22,17 @@ func (a *Applier) Admit() (err error) {
 	}
 	a.demanded = a.demanded[:0]
 	for sub := range a.store.Command().Changes {
-		a.demand(a.store.Sizes(sub))
+		key, before, after := a.store.Sizes(sub)
+		puts := after > 0 || after == 0 && string(key) != api.CompactionKey // compaction must always be possible
+		if before < 0 && after < 0 && err == nil {
+			// A bucket's marker for a key without entries frees nothing.
+			puts, err = a.rules.Writer().Empty(key)
+		}
+		a.demand(key, before, after, puts)
 	}
-	if slices.ContainsFunc(a.demanded, func(q *quota) bool { return q.demand.puts }) {
+	if err == nil && slices.ContainsFunc(a.demanded, func(q *quota) bool { return q.demand.puts }) {
 		err = a.store.Deferred(func(key []byte, before int64) error {
-			a.demand(key, before, -1)
+			a.demand(key, before, -1, false)
 			return nil
 		})
 	}
@@ -39,7 +45,7 @@ func (a *Applier) Admit() (err error) {
 	return err
 }
 
-func (a *Applier) demand(key []byte, before, after int64) {
+func (a *Applier) demand(key []byte, before, after int64, puts bool) {
 	g := growthOf(key, before, after)
 	for q := a.all.covering(key); q != nil; q = q.parent {
 		d := &q.demand
@@ -48,11 +54,12 @@ func (a *Applier) demand(key []byte, before, after int64) {
 		}
 		d.amounts = amounts{d.bytes + g.bytes, d.keys + g.keys, d.history + g.history}
 		d.mostRetained += (api.MaxNestedRules + 1) * (g.history + int64(len(key)))
-		d.puts = d.puts || after > 0 || after == 0 && string(key) != api.CompactionKey // compaction must always be possible
+		d.puts = d.puts || puts
 	}
 }
 
 // admit checks one quota. Its messages are remembered with message ids, so they belong to a cluster version.
+// They omit the usage, which includes keys that the writer may not read.
 func (a *Applier) admit(q *quota) error {
 	d, used := q.demand, q.used()
 	exceeds := func(used, growth, limit int64) bool { return limit > 0 && growth > 0 && used+growth > limit }
@@ -65,14 +72,14 @@ func (a *Applier) admit(q *quota) error {
 	}
 	switch {
 	case exceeds(used.keys, d.keys, q.limit.keys):
-		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would have %d keys, more than its quota of %d: delete keys, or raise the quota",
-			q.prefix, used.keys+d.keys, q.limit.keys)
+		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would exceed its quota of %d keys: delete keys, or raise the quota",
+			q.prefix, q.limit.keys)
 	case exceeds(used.bytes, d.bytes, q.limit.bytes):
-		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would take %d bytes, more than its quota of %d: delete keys, purge retained versions, or raise the quota",
-			q.prefix, used.bytes+d.bytes, q.limit.bytes)
+		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would exceed its quota of %d bytes: delete keys, purge retained versions, or raise the quota",
+			q.prefix, q.limit.bytes)
 	case exceeds(0, used.history+d.history, q.limit.history): // a new key too, because deleting it is never refused
-		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would have %d bytes of uncompacted history, more than its quota of %d: wait for compaction, or raise the quota",
-			q.prefix, used.history+d.history, q.limit.history)
+		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would exceed its quota of %d bytes of uncompacted history: wait for compaction, or raise the quota",
+			q.prefix, q.limit.history)
 	}
 	return nil
 }

@@ -29,6 +29,17 @@ func (w *Writer) Growth(key []byte, replaced int64, deleted bool) (growth int64,
 	return growth, nil
 }
 
+// Empty reports whether no rule has a row for a key.
+func (w *Writer) Empty(key []byte) (bool, error) {
+	w.covering = w.Rules.Covering(w.covering[:0], key)
+	for _, r := range w.covering {
+		if l, err := w.list(r, key); err != nil || l.rows() > 0 {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
 // Usage adds up the bytes of the rows of a range in all rules, including removed ones. If that takes more
 // than one step, it ends before the key next.
 func (w *Writer) Usage(keys keyspace.Range) (total int64, next []byte, err error) {
