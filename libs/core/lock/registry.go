@@ -7,8 +7,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// WaitersMax bounds who waits on one node, contenders and observers together.
-const WaitersMax = 16_384
+// WaitersMax bounds who waits on one node, contenders and observers together. Three quarters of it,
+// the share of a lone sender, are 16,384.
+const WaitersMax = 21_846
 
 // Waiter is a contender that waits for its turn.
 type Waiter struct {

@@ -22,7 +22,7 @@ const (
 	writeBytesShare    = 24 << 20
 	readBytesShare     = 48 << 20
 	batchBytesShare    = 32 << 20
-	waitBytesShare     = lock.WaitersMax / 4 * 3 * requestBytes
+	waitBytesShare     = lock.WaitersMax * 3 / 4 * requestBytes
 	reservedBytesShare = 4 << 20
 	adminBytesShare    = 2 << 20
 )

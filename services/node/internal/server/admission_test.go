@@ -113,3 +113,13 @@ func TestReservedCapacity(t *testing.T) {
 		}
 	}
 }
+
+// Earlier releases let one client wait for so many locks.
+func TestLoneSenderKeepsItsWaits(t *testing.T) {
+	waits := newPools().waits
+	for i := range 16_384 {
+		if _, ok := waits.Take(fair.Named("app"), requestBytes); !ok {
+			t.Fatalf("refused after %d", i)
+		}
+	}
+}
