@@ -43,7 +43,7 @@ func errConnectionLimit(cause error, at string) *api.Error {
 func (c *Client) Clients(ctx context.Context, req *kvpb.ClientsRequest) (*kvpb.ClientsResponse, error) {
 	var resp kvpb.ClientsResponse
 	if err := c.Call(ctx, api.SubjectClients, req, &resp); err != nil {
-		return nil, err
+		return nil, c.orTooOld(ctx, err, "a request about clients")
 	}
 	return &resp, nil
 }
@@ -51,5 +51,6 @@ func (c *Client) Clients(ctx context.Context, req *kvpb.ClientsRequest) (*kvpb.C
 // Disconnect closes the connection with an id from Clients; the error is ErrNotFound if there is
 // none. Most programs reconnect at once. It needs the role root.
 func (c *Client) Disconnect(ctx context.Context, id string) error {
-	return c.Call(ctx, api.SubjectDisconnect, &kvpb.DisconnectRequest{Id: id}, new(kvpb.DisconnectResponse))
+	err := c.Call(ctx, api.SubjectDisconnect, &kvpb.DisconnectRequest{Id: id}, new(kvpb.DisconnectResponse))
+	return c.orTooOld(ctx, err, "a request about clients")
 }

@@ -51,7 +51,7 @@ func (c *Client) SetQuota(ctx context.Context, prefix string, limit QuotaAmounts
 	var resp kvpb.QuotaResponse
 	req := &kvpb.QuotaSetRequest{Prefix: []byte(prefix), MaxBytes: limit.Bytes, MaxKeys: limit.Keys, MaxHistoryBytes: limit.HistoryBytes}
 	if err := c.Call(ctx, api.SubjectQuotaSet, req, &resp); err != nil {
-		return Quota{}, err
+		return Quota{}, c.orTooOld(ctx, err, "a quota")
 	}
 	if len(resp.Quotas) == 0 { // a remembered reply can lose its results
 		return Quota{Prefix: prefix, Limit: limit, Counting: true}, nil
@@ -61,14 +61,15 @@ func (c *Client) SetQuota(ctx context.Context, prefix string, limit QuotaAmounts
 
 // RemoveQuota removes the quota of a prefix. The error is ErrNotFound if there is none. It needs the role root.
 func (c *Client) RemoveQuota(ctx context.Context, prefix string) error {
-	return c.Call(ctx, api.SubjectQuotaSet, &kvpb.QuotaSetRequest{Prefix: []byte(prefix), Remove: true}, new(kvpb.QuotaResponse))
+	err := c.Call(ctx, api.SubjectQuotaSet, &kvpb.QuotaSetRequest{Prefix: []byte(prefix), Remove: true}, new(kvpb.QuotaResponse))
+	return c.orTooOld(ctx, err, "a quota")
 }
 
 // Quotas lists the quotas by prefix. It needs permission to read all keys.
 func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
 	var resp kvpb.QuotaResponse
 	if err := c.Call(ctx, api.SubjectQuotaList, &kvpb.QuotaListRequest{}, &resp); err != nil {
-		return nil, err
+		return nil, c.orTooOld(ctx, err, "a quota")
 	}
 	quotas := make([]Quota, len(resp.Quotas))
 	for i, q := range resp.Quotas {

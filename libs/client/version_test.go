@@ -1,0 +1,46 @@
+package client
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// refusing is a node that answers only for its status.
+type refusing struct {
+	here
+	status *kvpb.StatusResponse
+}
+
+func (n *refusing) Answer(_ context.Context, m *nats.Msg, _ <-chan time.Time) (*nats.Msg, error) {
+	if m.Subject != api.SubjectStatus {
+		e := api.Errorf(api.KindBadRequest, "unknown fields")
+		return &nats.Msg{Header: e.Header(), Data: e.Body()}, nil
+	}
+	body, err := proto.Marshal(n.status)
+	return &nats.Msg{Data: body}, err
+}
+
+func TestRefusalsOfOlderNodesAreUnavailable(t *testing.T) {
+	for version, want := range map[uint64]api.Kind{sharingVersion - 1: api.KindUnavailable, sharingVersion: api.KindBadRequest} {
+		c := &Client{
+			node: &refusing{status: &kvpb.StatusResponse{Leader: "a", ClusterVersion: version}}, timeout: time.Minute,
+			link: &link{ctx: t.Context(), closed: t.Context()}, reads: new(lane), writes: new(lane),
+		}
+		_, limit := c.ChangeUsers(t.Context(), SetLimits("app", nil))
+		_, set := c.SetQuota(t.Context(), "a", QuotaAmounts{Keys: 1})
+		_, list := c.Quotas(t.Context())
+		_, clients := c.Clients(t.Context(), nil)
+		for i, err := range []error{limit, set, list, clients, c.RemoveQuota(t.Context(), "a"), c.Disconnect(t.Context(), "a:1")} {
+			if api.KindOf(err) != want {
+				t.Errorf("version %d, request %d: %v, want %s", version, i, err, want)
+			}
+		}
+	}
+}
