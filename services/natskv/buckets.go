@@ -1,10 +1,16 @@
 package natskv
 
 import (
+	"errors"
 	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/natskv/internal/consumer"
@@ -16,6 +22,10 @@ const (
 	// listPage is how many buckets a page of STREAM.LIST has. With the largest settings, it fits in
 	// the default max_payload of a hub.
 	listPage = 48
+	// earlierSettings is in the error of a leader whose release lacks a setting.
+	earlierSettings = "fields that this version of BucketSetRequest does not know"
+	// throttledMax bounds how long a step of a deletion or purge waits for its user's rate limit.
+	throttledMax = time.Minute
 )
 
 func (r *request) accountInfo([]byte) (any, error) {
@@ -65,6 +75,9 @@ func (r *request) setBucket(body []byte, update bool) (any, error) {
 	}
 	var set kvpb.BucketResponse
 	err = r.store.Call(r.ctx, r.to(api.SubjectBucketSet, true), &kvpb.BucketSetRequest{Name: r.bucket, Settings: settings, Update: update}, &set)
+	if settings.MaxBytes > 0 && api.KindOf(err) == api.KindBadRequest && strings.Contains(err.Error(), earlierSettings) {
+		return nil, api.Errorf(api.KindUnavailable, "the leader does not support max_bytes: upgrade all nodes")
+	}
 	if kind := api.KindOf(err); kind == api.KindBadRequest || kind == api.KindTooLarge {
 		return nil, jsapi.StreamInvalid.Errorf("%v", err)
 	}
@@ -83,13 +96,24 @@ func (r *request) setBucket(body []byte, update bool) (any, error) {
 func (r *request) deleteBucket([]byte) (any, error) {
 	for ask := (&kvpb.BucketDeleteRequest{Bucket: r.bucket}); ; {
 		var step kvpb.BucketPurgeResponse
-		err := r.store.Call(r.ctx, r.to(api.SubjectBucketDelete, true), ask, &step)
+		err := r.step(api.SubjectBucketDelete, len(ask.From) > 0, ask, &step)
 		// Once the first step has taken effect, the leader finishes the deletion.
 		if err != nil && (len(ask.From) == 0 || !r.bucketIsGone()) {
 			return nil, err
 		}
 		if ask.From = step.Next; len(step.Next) == 0 {
 			return jsapi.Success{Type: r.responseType(), Success: true}, nil
+		}
+	}
+}
+
+// step makes one request of a deletion or purge. Once that has begun, a rate limit only delays it.
+func (r *request) step(subject string, begun bool, ask, response proto.Message) error {
+	for deadline := time.Now().Add(throttledMax); ; {
+		var e *api.Error
+		err := r.store.Call(r.ctx, r.to(subject, true), ask, response)
+		if !begun || !errors.As(err, &e) || e.RetryAfter == 0 || e.RetryAfter > time.Until(deadline) || !wait.Sleep(r.ctx, e.RetryAfter) {
+			return err
 		}
 	}
 }
@@ -118,7 +142,7 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 	ask := &kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(filter.Pattern), Keep: purge.Keep, Before: purge.Before}
 	for {
 		var step kvpb.BucketPurgeResponse
-		if err := r.store.Call(r.ctx, r.to(api.SubjectBucketPurge, true), ask, &step); err != nil {
+		if err := r.step(api.SubjectBucketPurge, len(ask.From) > 0, ask, &step); err != nil {
 			return nil, err
 		}
 		if purged, ask.From = purged+step.Purged, step.Next; len(step.Next) == 0 {

@@ -3,6 +3,7 @@ package natskv
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
@@ -41,6 +42,51 @@ func TestDeletionReportsWhetherTheBucketIsGone(t *testing.T) {
 		nc := serveNode(t, fullNode{&fakeNode{feeds: make(chan func(*nats.Msg), 1000)}, atOnce}, NewMetrics())
 		if reply := string(ask(t, nc, "$JS.API.STREAM.DELETE.KV_b", "").Data); !strings.Contains(reply, want) {
 			t.Errorf("the reply is %s, want %s", reply, want)
+		}
+	}
+}
+
+// scriptedNode answers with the errors of its script, and then succeeds. nil is a step that is not the last.
+type scriptedNode struct {
+	*fakeNode
+	script chan *api.Error
+}
+
+func (n scriptedNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
+	if m.Subject == api.SubjectFeed {
+		return n.fakeNode.Submit(principal, m, done)
+	}
+	reply := new(nats.Msg)
+	if len(n.script) > 0 {
+		if e := <-n.script; e != nil {
+			reply.Header, reply.Data = e.Header(), e.Body()
+		} else {
+			reply.Data, _ = proto.Marshal(&kvpb.BucketPurgeResponse{Next: []byte("/b/next")})
+		}
+	}
+	done(reply)
+	return true
+}
+
+func TestRefusalsOfBucketRequests(t *testing.T) {
+	node := scriptedNode{&fakeNode{feeds: make(chan func(*nats.Msg), 1000)}, make(chan *api.Error, 2)}
+	nc, throttled := serveNode(t, node, NewMetrics()), &api.Error{Kind: api.KindOverloaded, RetryAfter: time.Millisecond}
+	for _, c := range []struct {
+		operation, body string
+		script          []*api.Error
+		want            string
+	}{
+		{"PURGE", "", []*api.Error{throttled}, `"code":429`},
+		{"PURGE", "", []*api.Error{nil, throttled}, `"success":true`},
+		{"DELETE", "", []*api.Error{nil, throttled}, `"success":true`},
+		{"CREATE", `{"name":"KV_b","subjects":["$KV.b.>"],"max_msgs_per_subject":1,"max_bytes":9,"discard":"new"}`,
+			[]*api.Error{api.Errorf(api.KindBadRequest, "the body has fields that this version of BucketSetRequest does not know")}, "unavailable"},
+	} {
+		for _, e := range c.script {
+			node.script <- e
+		}
+		if reply := string(ask(t, nc, "$JS.API.STREAM."+c.operation+".KV_b", c.body).Data); !strings.Contains(reply, c.want) {
+			t.Fatalf("%s: the reply is %s, want %s", c.operation, reply, c.want)
 		}
 	}
 }
