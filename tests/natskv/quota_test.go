@@ -29,7 +29,10 @@ func TestMaxBytesIsAQuota(t *testing.T) {
 	if _, err := native.Put(ctx, "/b/b", nil); !errors.Is(err, client.ErrQuotaExceeded) {
 		t.Errorf("a put of the Go client: %v", err)
 	}
-	must.OK(t, errors.Join(kv.Delete(ctx, "none"), kv.Delete(ctx, "a")))
+	if err := kv.Delete(ctx, "none"); !errors.As(err, &refusal) || refusal.ErrorCode != 10077 {
+		t.Errorf("the marker of a key without entries: %v", err)
+	}
+	must.OK(t, errors.Join(kv.Delete(ctx, "a"), kv.Delete(ctx, "none")))
 	must.Get(kv.Put(ctx, "b", nil))
 
 	got := must.Get(native.SetQuota(ctx, "/b", client.QuotaAmounts{Bytes: 10}))
