@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -20,7 +21,9 @@ func (c *Client) orTooOld(ctx context.Context, err error, what string) error {
 	if err == nil {
 		return nil
 	}
-	if k := api.KindOf(err); k != api.KindNoLeader && k != api.KindBadRequest && k != api.KindUnknownOperation {
+	// The deadline can end an attempt, and no_leader is then only the cause of a timeout.
+	noLeader := strings.Contains(err.Error(), string(api.KindNoLeader))
+	if k := api.KindOf(err); !noLeader && k != api.KindBadRequest && k != api.KindUnknownOperation {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), versionTimeout) // retries may have used up ctx

@@ -37,6 +37,10 @@ func TestRefusalsOfOlderNodesAreUnavailable(t *testing.T) {
 		_, set := c.SetQuota(t.Context(), "a", QuotaAmounts{Keys: 1})
 		_, list := c.Quotas(t.Context())
 		_, clients := c.Clients(t.Context(), nil)
+		silent := expired(request{write: true}, api.Errorf(api.KindNoLeader, "no leader"), true)
+		if err := c.orTooOld(t.Context(), silent, "a quota"); (api.KindOf(err) == api.KindUnavailable) != (version < sharingVersion) {
+			t.Errorf("version %d: %v", version, err)
+		}
 		for i, err := range []error{limit, set, list, clients, c.RemoveQuota(t.Context(), "a"), c.Disconnect(t.Context(), "a:1")} {
 			if api.KindOf(err) != want {
 				t.Errorf("version %d, request %d: %v, want %s", version, i, err, want)
