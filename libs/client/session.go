@@ -44,7 +44,7 @@ var errSessionClosed = api.Errorf(api.KindUnavailable, "the session was closed")
 // its whole machine perhaps, between looking at the clock and writing: for that
 // compare the fence, with LockHeld.
 //
-// A lost session stays lost: make a new one. It has two goroutines, and one for
+// A lost session stays lost: make a new one. It has two goroutines, and one for each late renewal and
 // each name that it holds or leaves, which all end with it; a session ends with
 // Close, with its Client, or when it is lost.
 type Session struct {
@@ -182,7 +182,7 @@ func (s *Session) Left() time.Duration {
 func (s *Session) renewed(sent time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.until = sent + s.ttl
+	s.until = max(s.until, sent+s.ttl) // answers may come out of order
 }
 
 // task runs f beside the session, which waits for it when it is closed; false if
@@ -215,9 +215,21 @@ func (s *Session) run() {
 		case api.KindOf(err) == api.KindLeaseNotFound:
 			s.cancel(err)
 		default:
+			if api.KindOf(err) == api.KindTimeout {
+				s.task(s.renewPatiently)
+			}
 			next = s.clock() + pause.duration(min(busyPause, s.ttl/10))
 			patience = min(2*patience, longest)
 		}
+	}
+}
+
+// renewPatiently is one renewal beside those of run, which give up early to find another server.
+// On a congested cluster none of them is answered in time, and a late answer still saves the session.
+func (s *Session) renewPatiently() {
+	sent := s.clock()
+	if s.Err() == nil && s.renew(s.ctx, min(s.ttl, DefaultSessionTTL)) == nil {
+		s.renewed(sent)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -148,19 +149,40 @@ func TestSessionIsToldThatItIsOver(t *testing.T) {
 // form that this takes.
 func TestSessionRidesOutAnElection(t *testing.T) {
 	failures := []error{errSilence, api.Errorf(api.KindNoLeader, ""), api.Errorf(api.KindUnavailable, ""), api.Errorf(api.KindOverloaded, "")}
-	n := 0
+	var n atomic.Int64
 	renew := func(at time.Duration) error {
 		if at%ttl < ttl/2 {
-			n++
-			return failures[n%len(failures)]
+			return failures[int(n.Add(1))%len(failures)]
 		}
 		return nil
 	}
 	inSession(t, renew, func(s *Session, _ time.Time) {
 		time.Sleep(20 * ttl)
-		if s.Err() != nil || n < 20 {
-			t.Fatalf("%v, %d failures", s.Err(), n)
+		if s.Err() != nil || n.Load() < 20 {
+			t.Fatalf("%v, %d failures", s.Err(), n.Load())
 		}
+	})
+}
+
+// TestSessionSurvivesSlowAnswers: every answer takes longer than an ordinary attempt waits.
+func TestSessionSurvivesSlowAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const answerTime = ttl / 2
+		began := time.Now()
+		s := newSession(&Client{link: &link{closed: t.Context()}}, Lease{ID: 1, TTL: ttl}, func() time.Duration { return time.Since(began) }, 0)
+		s.renew = func(ctx context.Context, patience time.Duration) error {
+			if !wait.Sleep(ctx, min(patience, answerTime)) || patience < answerTime {
+				return errSilence
+			}
+			return nil
+		}
+		s.tasks.Go(s.run)
+		time.Sleep(10 * ttl)
+		if err := s.Err(); err != nil {
+			t.Error(err)
+		}
+		s.cancel(errSessionClosed)
+		s.tasks.Wait()
 	})
 }
 
