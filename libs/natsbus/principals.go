@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 	"github.com/nats-io/nats-server/v2/server"
 )
 
@@ -54,10 +53,6 @@ func (l *logins) account(client Client, leaf bool) (*server.Account, error) {
 		return nil, api.Errorf(api.KindInternal, "the clients' account: %v", err)
 	}
 	acc, err := l.srv.RegisterAccount(name) // fails for the accounts that are no principals'
-	if err == nil && !leaf {
-		// Replies and events enter the account on this server, so no other needs to know its inboxes.
-		natsx.KeepInterestLocal(l.srv, acc)
-	}
 	if err == nil {
 		err = divertReplies(acc)
 	}

@@ -91,23 +91,3 @@ func TestLeakedInboxesAreRefused(t *testing.T) {
 		t.Error("the connection stays restricted")
 	}
 }
-
-func TestInboxesOfUsersStayOnTheirServer(t *testing.T) {
-	d := users("7")
-	a := startClient(t, d.config("a"))
-	cfg := d.config("b")
-	cfg.Routes = []string{a.RouteAddress()}
-	b := startClient(t, cfg)
-	dial(t, b, as("7"))
-	nc := dial(t, a, as("7"))
-	must.OK(t, a.SetRoutes(nil)) // reloads the server's options
-	for _, subject := range []string{"_INBOX.x", api.SubjectWatch + "k"} {
-		subscribe(t, nc, subject, "", func(*nats.Msg) {})
-	}
-	mustEventually(t, "interest in events", func() bool { return b.Interest(api.SubjectWatch + "k") })
-	acc, err := b.server.srv.LookupAccount("7")
-	must.OK(t, err)
-	if acc.SubscriptionInterest("_INBOX.x") {
-		t.Error("the other server knows the inbox")
-	}
-}

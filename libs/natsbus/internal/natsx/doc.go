@@ -16,7 +16,6 @@
 // # Unexported fields (limits.go)
 //
 //   - client.out.mp, at three quarters of which a route stalls its producers: ThrottleProducers.
-//   - Account.routePoolIdx, which a reload leaves alone: KeepInterestLocal.
 //   - client.subs and msubs, and subscription.subject: SampleSubscriptions and SetMaxSubscriptions.
 //   - client.out.nb and pb: QueueMaxConnections.
 //

@@ -29,21 +29,6 @@ func ThrottleProducers(srv *server.Server, remoteID string, backlog int64) {
 	}
 }
 
-// outsideOfPool is the server's route index of an account that is moving to a route of its own.
-const outsideOfPool = -2
-
-// KeepInterestLocal stops the exchange of an account's subscriptions over pooled routes. A route
-// without a pool still gets them, and so do all routes those in the accounts that it imports from.
-func KeepInterestLocal(srv *server.Server, acc *server.Account) {
-	a := reflect.ValueOf(acc).Elem()
-	for _, of := range []reflect.Value{reflect.ValueOf(srv).Elem(), a} {
-		mu := field[sync.RWMutex](of, "mu")
-		mu.Lock()
-		defer mu.Unlock()
-	}
-	*field[int](a, "routePoolIdx") = outsideOfPool
-}
-
 // SampleSubscriptions returns the number of a connection's subscriptions, and the subjects of up
 // to so many random ones.
 func SampleSubscriptions(c server.ClientAuthentication, samples int) (n int, subjects [][]byte) {
