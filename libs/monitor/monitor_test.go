@@ -13,6 +13,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/svc"
 )
 
 // state is what the service of these tests knows.
@@ -54,7 +55,7 @@ func TestMonitor(t *testing.T) {
 	}
 	_, text := get("/metrics")
 	for _, line := range []string{
-		"# TYPE test_queue gauge", "test_queue 3", "# TYPE test_seen_total counter", `test_seen_total{side="right"} 2`, `kvorum_build_info{version="dev"} 1`,
+		"# TYPE test_queue gauge", "test_queue 3", "# TYPE test_seen_total counter", `test_seen_total{side="right"} 2`, `kvorum_build_info{version="` + svc.ProgramVersion() + `"} 1`,
 		`kvorum_requests_total{operation="get",outcome="ok"} 1`, `kvorum_requests_total{operation="get",outcome="no_leader"} 1`,
 		`kvorum_requests_total{operation="get",outcome="internal"} 1`, `kvorum_request_duration_seconds_bucket{operation="get",le="0.025"} 2`,
 	} {

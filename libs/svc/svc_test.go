@@ -59,7 +59,7 @@ func TestParse(t *testing.T) {
 		stdout string // that it contains
 	}{
 		{"--name n --log-level DEBUG", ExitOK, ""},
-		{"--version", ExitOK, "test dev"},
+		{"--version", ExitOK, "test " + release},
 		{"--help", ExitOK, "--name"},
 		{"--nmae n", ExitUsage, ""},
 		{"--log-level loud", ExitUsage, ""},

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/flagvalue"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
 )
 
@@ -20,7 +21,7 @@ func TestExamples(t *testing.T) {
 			shown := commandNamed(words[1]) // with unset flags
 			fs := new(session).globalFlags("")
 			fs.AddFlagSet(shown.flags)
-			err := fs.Parse(words[2:])
+			err := flagvalue.Parse(fs, words[2:])
 			if err != nil || fs.NArg() < shown.least || fs.NArg() > shown.most {
 				t.Errorf("%s: %d arguments, %v", line, fs.NArg(), err)
 			}
