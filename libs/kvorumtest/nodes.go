@@ -122,7 +122,7 @@ func (c *Cluster) stopAll() {
 		wg.Go(func() { errs[i] = m.stop() })
 	}
 	wg.Wait()
-	if err := errors.Join(append(errs, err)...); err != nil {
+	if err := errors.Join(err, errors.Join(errs...)); err != nil {
 		c.t.Errorf("kvorumtest: %v", err)
 	}
 }
