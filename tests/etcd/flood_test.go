@@ -57,7 +57,9 @@ func TestFlood(t *testing.T) {
 		}
 	}
 	watch := good.Watch(ctx, "/flood/", clientv3.WithPrefix(), clientv3.WithRev(first.Header.Revision+1))
+	written := make(chan struct{})
 	go func() {
+		defer close(written)
 		value := strings.Repeat("v", valueBytes)
 		for i := range events {
 			if _, err := good.Put(ctx, fmt.Sprintf("/flood/%d", i%10), value); err != nil {
@@ -74,6 +76,7 @@ func TestFlood(t *testing.T) {
 		}
 		seen += len(r.Events)
 	}
+	<-written // the last event can precede the reply
 	resident := c.Gateways[0].ResidentBytes()
 	t.Logf("the gateway takes %d MiB", resident>>20)
 	if resident > residentMax {

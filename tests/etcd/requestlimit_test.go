@@ -23,7 +23,7 @@ import (
 // Only the first node admits large values. All nodes store and serve them.
 func TestLargeValues(t *testing.T) {
 	c := harness.Start(t, harness.Options{Fanouts: 1, Gateways: 3, Inside: true, OwnUsers: true})
-	c.AwaitVersion(3, roster.Version5)
+	c.AwaitVersion(3, roster.Version)
 	c.Nodes[0].Kill()
 	c.Nodes[0].With("--max-request-bytes", "11MiB")
 	c.Nodes[0].Start()
