@@ -20,7 +20,8 @@ const DefaultTimeout = 10 * time.Second
 
 // Client talks to one Kvorum cluster over one NATS connection.
 type Client struct {
-	sender     func() []string // see nameSender
+	sender     [1]string // see nameSender
+	senderOnce sync.Once
 	watchLimit watchLimit
 
 	nc      *nats.Conn
@@ -196,7 +197,6 @@ func New(nc *nats.Conn, opts ...Option) *Client { return newClient(nc, configOf(
 
 func newClient(nc *nats.Conn, cfg *config, owned bool) *Client {
 	c := &Client{nc: nc, owned: owned, timeout: cfg.timeout, silence: cfg.silence, node: cfg.node, prefix: cfg.prefix, link: newLink(nc, owned && cfg.node == nil, &cfg.meter, cfg.failover)}
-	c.sender = sync.OnceValue(func() []string { return []string{fair.Inbox(nc.NewRespInbox())} })
 	c.large = fair.NewSemaphore(largeRequestsMax)
 	c.reads, c.writes = newLane(c, api.SubjectBatch), newLane(c, api.SubjectBatchLeader)
 	return c

@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -24,7 +25,8 @@ func SetLimits(user string, l *Limits) *AuthChange {
 // server replaces the reply subject, which says that for anonymous clients.
 func (c *Client) nameSender(m *nats.Msg) {
 	if m.Header[api.HeaderSender] == nil && c.nc.AuthRequired() && len(m.Data) < c.maxPayload()/2 {
-		m.Header[api.HeaderSender] = c.sender()
+		c.senderOnce.Do(func() { c.sender[0] = fair.Inbox(c.nc.NewRespInbox()) })
+		m.Header[api.HeaderSender] = c.sender[:]
 	}
 }
 

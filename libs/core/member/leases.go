@@ -48,11 +48,14 @@ type Leases struct {
 	uncompacted uncompacted
 	// backlog has the applied timers of keys that later steps set, in order. A timer that is set late
 	// expires late, and the expiry of one that has ended does nothing.
-	backlog [][]mvcc.Timer
+	backlog *timerBacklog
 }
 
+// timerBacklog is behind a pointer so that Leases stays comparable.
+type timerBacklog struct{ timers [][]mvcc.Timer }
+
 func newLeases(clock *lease.Clock) *Leases {
-	return &Leases{clock: clock, portion: expiriesMin}
+	return &Leases{backlog: new(timerBacklog), clock: clock, portion: expiriesMin}
 }
 
 func setTimer(c *lease.Clock, t mvcc.Timer) {
@@ -77,16 +80,16 @@ func (l *Leases) onRole(role replica.Role) {
 func (l *Leases) advance(now int64) {
 	l.now = now
 	l.clock.Advance(now)
-	for left := keyTimersMax; left > 0 && len(l.backlog) > 0; {
-		timers := l.backlog[0]
+	for left := keyTimersMax; left > 0 && len(l.backlog.timers) > 0; {
+		timers := l.backlog.timers[0]
 		n := min(left, len(timers))
 		for _, t := range timers[:n] {
 			if t.Lease == 0 {
 				setTimer(l.clock, t)
 			}
 		}
-		if left, l.backlog[0] = left-n, timers[n:]; n == len(timers) {
-			l.backlog[0], l.backlog = nil, l.backlog[1:]
+		if left, l.backlog.timers[0] = left-n, timers[n:]; n == len(timers) {
+			l.backlog.timers[0], l.backlog.timers = nil, l.backlog.timers[1:]
 		}
 	}
 }
@@ -95,18 +98,18 @@ func (l *Leases) applied(a Applied) {
 	if a.Clock != nil {
 		// A node that has received a state does not lead.
 		a.Clock.SetTiming(l.clock.Timing())
-		l.clock, l.backlog = a.Clock, nil
+		l.clock, l.backlog.timers = a.Clock, nil
 	}
 	l.clock.Recorded(a.elapsed)
 	l.uncompacted.applied(&a)
-	later := len(l.backlog) > 0 || len(a.Timers) > keyTimersMax
+	later := len(l.backlog.timers) > 0 || len(a.Timers) > keyTimersMax
 	for _, t := range a.Timers {
 		if t.Lease != 0 || !later {
 			setTimer(l.clock, t)
 		}
 	}
 	if later && len(a.Timers) > 0 {
-		l.backlog = append(l.backlog, a.Timers)
+		l.backlog.timers = append(l.backlog.timers, a.Timers)
 	}
 	for _, t := range a.renewed {
 		l.clock.RenewalRecorded(t.Lease, t.Since)
@@ -131,7 +134,7 @@ func (l *Leases) pace(took int64) {
 
 // wake is when the next step is due, at the latest when the replica wants one.
 func (l *Leases) wake(replica int64) int64 {
-	if len(l.backlog) > 0 {
+	if len(l.backlog.timers) > 0 {
 		return min(replica, l.now+millisecond)
 	}
 	if next := l.clock.Next(); next != 0 && l.outstanding < l.portion {
