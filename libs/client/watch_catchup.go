@@ -83,8 +83,9 @@ func (u *catchUp) ask(due []entry) {
 		}
 		index[id].asked = append(index[id].asked, a)
 	}
-	// For a single range that is new or known to be behind, kv.sync may be a detour.
-	if len(list) == 1 && !list[0].asked[0].herd {
+	// For a single range that is new or known to be behind, kv.sync may be a detour. It is still
+	// better than a queue: the ranges that become due meanwhile share the next request.
+	if len(list) == 1 && !list[0].asked[0].herd && !u.saturated() {
 		u.separately(list...)
 		return
 	}
@@ -139,6 +140,13 @@ func (c *Client) syncRanges(n int, at func(i int) (Span, api.Position)) (ranges 
 		ranges = append(ranges, &kvpb.SyncRange{Key: span.key, RangeEnd: span.end, Since: position.Wire(since)})
 	}
 	return ranges
+}
+
+// saturated reports whether another kv.history would have to wait.
+func (u *catchUp) saturated() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.workers == historyRequestsMax
 }
 
 func (u *catchUp) syncs() bool {

@@ -3,6 +3,7 @@ package watch_test
 import (
 	"fmt"
 	"net"
+	"runtime"
 	"sync"
 	"testing"
 
@@ -52,25 +53,31 @@ func TestWatchesCatchUpTogether(t *testing.T) {
 	n.serveRevision()
 	n.commit("/other")
 	stop := start(t, n, "watch-1", 0)
-	// The connection stays down while the test holds the lock.
-	var offline sync.Mutex
+	var offline sync.Mutex // while the test holds it, the client neither connects nor receives
 	nc := connect.NATS(t, n.bus.URL(), nats.ReconnectBufSize(-1), nats.SetCustomDialer(gatedDialer{&offline}))
 	h := &herd{watching: &watching{n, nc, client.New(nc, client.Timeout(patience))}, watches: make([]*client.Watcher, herdSize)}
 	t.Cleanup(h.c.Close)
+	must.OK(t, nc.Flush())           // the server's second INFO makes the client ask for its limits
 	h.watch(t, client.Key("/other")) // the fan-out answers
 
-	h.fewRequests(t, "creating them", herdSize/2, func() {
+	h.fewRequests(t, "creating them faster than the fan-out answers", few, func() {
 		var wg sync.WaitGroup
+		offline.Lock()
 		for i := range herdSize {
 			key := fmt.Sprint("/herd/", i)
 			h.keys = append(h.keys, key)
+			subscriptions := nc.NumSubscriptions()
 			wg.Go(func() {
 				var err error
 				if h.watches[i], err = h.c.Watch(t.Context(), client.Key(key), client.From(2)); err != nil {
 					t.Error(err)
 				}
 			})
+			for nc.NumSubscriptions() == subscriptions && !t.Failed() { // one at a time
+				runtime.Gosched()
+			}
 		}
+		offline.Unlock()
 		if wg.Wait(); t.Failed() {
 			t.FailNow()
 		}
@@ -118,11 +125,27 @@ func TestLateRenewalKeepsTheEpoch(t *testing.T) {
 	}
 }
 
-// gatedDialer connects once it gets the lock.
+// gatedDialer waits for the lock before it connects, and before a read of its connections returns.
 type gatedDialer struct{ gate *sync.Mutex }
 
 func (d gatedDialer) Dial(network, address string) (net.Conn, error) {
 	d.gate.Lock()
 	defer d.gate.Unlock()
-	return net.Dial(network, address)
+	conn, err := net.Dial(network, address)
+	if err != nil {
+		return nil, err
+	}
+	return gatedConn{conn, d.gate}, nil
+}
+
+type gatedConn struct {
+	net.Conn
+	gate *sync.Mutex
+}
+
+func (c gatedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.gate.Lock()
+	defer c.gate.Unlock()
+	return n, err
 }
