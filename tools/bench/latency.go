@@ -58,14 +58,14 @@ func (c latencyCase) rateName() string {
 
 // latencyRows share a cluster behind a relay.
 func latencyRows(roundTrips []time.Duration, rates []int) (rows []row) {
-	add := func(name string, c latencyCase, factor time.Duration) {
+	add := func(name string, c latencyCase, factor int) {
 		needs := put
 		if c.op == "watch" {
 			needs = watching
 		}
 		rows = append(rows, row{name: name, needs: needs, relayed: true, long: factor > 1,
 			run: func(ctx context.Context, b *bench, s system) (result, error) {
-				return b.latency(ctx, s, c, name, factor*b.time)
+				return b.latency(ctx, s, c, name, time.Duration(factor)*b.time)
 			}})
 	}
 	for _, op := range latencyOps[:2] {

@@ -74,7 +74,7 @@ func (q *neighbour) load(ctx context.Context, until <-chan time.Time) latency {
 			return all.summary()
 		case <-time.After(time.Until(due)):
 		}
-		n, due := q.sent, due
+		n := q.sent
 		q.sent++
 		requests.Go(func() {
 			q.request(ctx, n)
