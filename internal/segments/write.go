@@ -14,6 +14,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/encryption"
 	"github.com/kvorum/kvorum/internal/objstore"
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 )
@@ -273,9 +274,7 @@ func (w *Writer) send(ctx context.Context) error {
 		}
 		w.failure = err
 		w.Log.Warn("retrying the upload of a segment", "error", err, "savedRevision", w.saved.end().GetRevision())
-		select {
-		case <-time.After(retryEvery):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, retryEvery) {
 			return ctx.Err()
 		}
 	}

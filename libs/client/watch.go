@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
 )
@@ -81,7 +82,7 @@ type Watcher struct {
 	pin      *pin          // of ctx
 	joined   chan struct{} // closed when it is in place
 	done     chan struct{} // closed when it is gone
-	wakeup   chan struct{} // holds one, for one of the waiting readers
+	wakeup   wait.Signal   // holds one, for one of the waiting readers
 
 	mu             sync.Mutex
 	state          *watchstate.State
@@ -107,7 +108,7 @@ func (c *Client) Watch(ctx context.Context, s Span, opts ...WatchOption) (*Watch
 		acting: TokenOf(ctx) != "",
 		joined: make(chan struct{}),
 		done:   make(chan struct{}),
-		wakeup: make(chan struct{}, 1),
+		wakeup: wait.NewSignal(),
 	}
 	config := watchstate.Config{Match: w.scope.Match}
 	for _, o := range opts {

@@ -26,10 +26,7 @@ func (w *Watcher) unlock() {
 	}
 	w.mu.Unlock()
 	if wake {
-		select {
-		case w.wakeup <- struct{}{}:
-		default:
-		}
+		w.wakeup.Notify()
 	}
 }
 

@@ -52,10 +52,7 @@ var errElsewhere = errors.New("another replica is publishing")
 
 // awake tells that the replica is wanted, and waits until it does not rest.
 func (q *requests) awake() error {
-	select {
-	case q.r.wanted <- struct{}{}:
-	default:
-	}
+	q.r.wanted.Notify()
 	s := q.r.resting.Load()
 	if s == nil {
 		return nil

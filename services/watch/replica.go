@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/fanout"
@@ -41,7 +42,7 @@ type replica struct {
 	current  atomic.Pointer[fanout.Snapshot]
 	holding  atomic.Bool
 	resting  atomic.Pointer[rest]
-	wanted   chan struct{} // holds one when a client has asked
+	wanted   wait.Signal // holds one when a client has asked
 	// For operators: the store's revision as the feed told it last, what was published, and
 	// who counts requests.
 	committed, events atomic.Int64
@@ -56,7 +57,7 @@ type replica struct {
 	feed    *feed.Follower
 	pages   chan page
 	answers chan grantAnswer
-	granted chan struct{} // holds one when holding has become true
+	granted wait.Signal // holds one when holding has become true
 }
 
 const (
@@ -81,7 +82,7 @@ func runReplica(ctx context.Context, cfg Config, bus *natsbus.ClientBus, m *metr
 	r := &replica{
 		cfg: cfg, log: cfg.Logger, now: clock, interest: bus.Interest, routes: bus.RouteSet,
 		leafLimitBelow: bus.LeafLimitBelow, replyLimit: bus.LargeReplyLimit,
-		wanted:   make(chan struct{}, 1),
+		wanted:   wait.NewSignal(),
 		progress: make(chan *nats.Msg, progressMax),
 		released: make(chan *nats.Msg, 1),
 		lost:     make(chan error, 3),
@@ -120,7 +121,7 @@ func (r *replica) live(ctx context.Context) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	r.rules.Wake(r.cfg.Name+"."+rand.Text(), fanout.Limits{WindowBytes: r.cfg.WindowBytes}, r.interest)
-	r.pages, r.answers, r.granted = make(chan page, pagesMax), make(chan grantAnswer, 1), make(chan struct{}, 1)
+	r.pages, r.answers, r.granted = make(chan page, pagesMax), make(chan grantAnswer, 1), wait.NewSignal()
 	if err := r.begin(ctx); err != nil {
 		return err
 	}
@@ -228,10 +229,7 @@ func (r *replica) settle() {
 	s := r.current.Load()
 	r.holding.Store(holding)
 	if holding {
-		select {
-		case r.granted <- struct{}{}:
-		default:
-		}
+		r.granted.Notify()
 		r.requests.open()
 		r.log.Info("publishing", "epoch", s.Epoch(), "after", s.Through())
 	} else {

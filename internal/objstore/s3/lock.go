@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/objstore"
+	"github.com/kvorum/kvorum/internal/wait"
 )
 
 const (
@@ -63,9 +64,7 @@ func (s *Store) awaitExpiry(ctx context.Context) (exists bool, err error) {
 	ttl := time.Duration(min(max(first.TTLMillis, 0), (lockPeriods*RenewEveryMax).Milliseconds())) * time.Millisecond
 	s.Log.Info("the backup is locked: waiting to see whether its writer is still running", "for", ttl)
 	for deadline := time.Now().Add(ttl); time.Now().Before(deadline); {
-		select {
-		case <-time.After(max(ttl/30, lockPollMin)):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, max(ttl/30, lockPollMin)) {
 			return false, ctx.Err()
 		}
 		if now, err := s.readLease(ctx); err != nil || now == nil {
@@ -115,14 +114,7 @@ func (l *lock) write(ctx context.Context, replace bool) (err error) {
 
 func (l *lock) renew(ctx context.Context) {
 	defer close(l.done)
-	ticker := time.NewTicker(l.store.RenewEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
+	for range wait.Every(ctx, l.store.RenewEvery) {
 		now, err := l.store.readLease(ctx)
 		if err == nil && now != nil && now.Owner != l.lease.Owner {
 			l.lost.Store(true)

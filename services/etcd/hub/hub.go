@@ -38,7 +38,7 @@ type Hub struct {
 
 	source Source
 	log    *slog.Logger
-	needed chan struct{}   // holds one when the first stream comes
+	needed wait.Signal     // holds one when the first stream comes
 	reads  *fair.Semaphore // one for each question that is under way
 	share  atomic.Int64    // of each stream in queuesBytes
 	large  large
@@ -68,7 +68,7 @@ var errUnused = errors.New("nobody watches")
 
 // New makes a hub; Run has to be called for it to do anything.
 func New(source Source, log *slog.Logger) *Hub {
-	return &Hub{source: source, log: log, needed: make(chan struct{}, 1), reads: fair.NewSemaphore(readsMax),
+	return &Hub{source: source, log: log, needed: wait.NewSignal(), reads: fair.NewSemaphore(readsMax),
 		index: newIndex(), begun: make(chan struct{}), asking: make(map[*Stream]struct{}),
 		open: make(map[*Stream]struct{}), unfollow: func(error) {}, large: newLarge()}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -86,8 +87,8 @@ type Stream struct {
 	closed  bool
 
 	mu      sync.Mutex
-	wake    chan struct{} // holds one when there is something for Next
-	room    chan struct{} // holds one when there is room for the client's requests
+	wake    wait.Signal // holds one when there is something for Next
+	room    wait.Signal // holds one when there is room for the client's requests
 	queue   []Message
 	bytes   int
 	line    []*watch // late ones that are to be brought forward, the next one first
@@ -99,9 +100,9 @@ func (h *Hub) Stream(interval time.Duration) *Stream {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.count(1)
-	signal(h.needed)
+	h.needed.Notify()
 	s := &Stream{hub: h, quiet: time.NewTicker(interval), watches: make(map[int64]*watch),
-		wake: make(chan struct{}, 1), room: make(chan struct{}, 1)}
+		wake: wait.NewSignal(), room: wait.NewSignal()}
 	h.open[s] = struct{}{}
 	return s
 }
@@ -297,7 +298,7 @@ func (s *Stream) pop() (m Message, late *watch) {
 			s.line = append(s.line, m.begins)
 		}
 		if len(s.queue) < requestsMax {
-			signal(s.room)
+			s.room.Notify()
 		}
 	}
 	return m, nil
@@ -333,7 +334,7 @@ func (s *Stream) append(m Message) {
 	m.Generation = s.hub.Generation()
 	s.queue = append(s.queue, m)
 	s.bytes += m.bytes
-	signal(s.wake)
+	s.wake.Notify()
 }
 
 // weigh finds what a message would take in the queue: watches of one range have
@@ -342,14 +343,6 @@ func (s *Stream) weigh(m *Message) {
 	m.bytes = messageBytes
 	if n := len(s.queue); m.Batch != nil && (n == 0 || s.queue[n-1].Batch != m.Batch) {
 		m.bytes = m.Batch.bytes
-	}
-}
-
-// signal puts one into a channel that holds one.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

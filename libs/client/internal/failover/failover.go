@@ -33,12 +33,12 @@ type Dial func(url string) (*nats.Conn, error)
 
 // Monitor looks after one connection.
 type Monitor struct {
-	suspected chan struct{}
+	suspected wait.Signal
 	target    atomic.Pointer[nats.Server] // of the next attempt to reconnect
 }
 
 // New returns a Monitor. Connect with its Option, then call Run.
-func New() *Monitor { return &Monitor{suspected: make(chan struct{}, 1)} }
+func New() *Monitor { return &Monitor{suspected: wait.NewSignal()} }
 
 // Option is a nats.Option that must follow the user's. Their handlers keep working.
 func (m *Monitor) Option(o *nats.Options) error {
@@ -60,12 +60,8 @@ func (m *Monitor) Option(o *nats.Options) error {
 
 // Suspect has the connected node checked. It returns at once, and does nothing if m is nil.
 func (m *Monitor) Suspect() {
-	if m == nil {
-		return
-	}
-	select {
-	case m.suspected <- struct{}{}:
-	default:
+	if m != nil {
+		m.suspected.Notify()
 	}
 }
 

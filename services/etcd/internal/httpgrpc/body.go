@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+
+	"github.com/kvorum/kvorum/internal/wait"
 )
 
 // body is a request body that can be read only a window ahead of the messages that the call has
@@ -12,13 +14,13 @@ import (
 type body struct {
 	io.ReadCloser
 	credit   atomic.Int64
-	consumed chan struct{}
+	consumed wait.Signal
 	closed   chan struct{}
 	once     sync.Once
 }
 
 func newBody(r io.ReadCloser, window int64) *body {
-	b := &body{ReadCloser: r, consumed: make(chan struct{}, 1), closed: make(chan struct{})}
+	b := &body{ReadCloser: r, consumed: wait.NewSignal(), closed: make(chan struct{})}
 	b.credit.Store(window)
 	return b
 }
@@ -38,10 +40,7 @@ func (b *body) Read(p []byte) (int, error) {
 
 func (b *body) consume(n int) {
 	b.credit.Add(int64(n))
-	select {
-	case b.consumed <- struct{}{}:
-	default:
-	}
+	b.consumed.Notify()
 }
 
 func (b *body) Close() error {

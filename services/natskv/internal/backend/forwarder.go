@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -51,7 +52,7 @@ type forwarder struct {
 	local func(*call) bool
 	term  func() uint64
 	inbox string
-	wake  chan struct{}
+	wake  wait.Signal
 	bytes *fair.Pool // of the calls in queue, paused and sent
 
 	mu     sync.Mutex
@@ -75,7 +76,7 @@ type message struct {
 }
 
 func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64) (*forwarder, error) {
-	f := &forwarder{conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: make(chan struct{}, 1), sent: map[uint64]*message{}}
+	f := &forwarder{conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), sent: map[uint64]*message{}}
 	f.bytes = fair.NewPool(forwardedBytesMax)
 	_, err := conn.Subscribe(f.inbox+"*", f.receive)
 	return f, err
@@ -95,17 +96,10 @@ func (f *forwarder) add(c *call, pause bool) {
 		f.queue.Push(c.Sender, c)
 	}
 	f.mu.Unlock()
-	f.notify()
+	f.wake.Notify()
 }
 
 func (c *call) size() int { return len(c.body) + callBytes }
-
-func (f *forwarder) notify() {
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
-}
 
 // release must be called for calls that leave the forwarder.
 func (f *forwarder) release(calls []*call) {
@@ -237,7 +231,7 @@ func (f *forwarder) take(id uint64, answered bool) []*call {
 		f.latency += (f.answered.Sub(m.sent) - f.latency) / 8
 	}
 	if f.queue.Len() > 0 {
-		f.notify()
+		f.wake.Notify()
 	}
 	return m.calls
 }

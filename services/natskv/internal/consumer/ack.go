@@ -21,7 +21,7 @@ func (s *Set) Ack(account string, a jsapi.Ack) bool {
 	defer c.mu.Unlock()
 	c.active = time.Now()
 	c.unacked.apply(a, c.active)
-	c.wake()
+	c.woken.Notify()
 	return true
 }
 

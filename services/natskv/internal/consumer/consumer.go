@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/natskv/internal/events"
@@ -48,7 +49,7 @@ type consumer struct {
 	created     time.Time
 	ctx         context.Context
 	cancel      context.CancelCauseFunc
-	woken       chan struct{}
+	woken       wait.Signal
 
 	// started is set after these, which then stay: the bucket had this id at this revision.
 	started  atomic.Bool
@@ -77,20 +78,13 @@ type consumer struct {
 	cursor   cursor
 }
 
-func (c *consumer) wake() {
-	select {
-	case c.woken <- struct{}{}:
-	default:
-	}
-}
-
 func (c *consumer) watch() failover.Watch {
 	return failover.Watch{Inbox: c.inbox, Bucket: c.id.Bucket, Consumer: c.id.Name}
 }
 
 func (c *consumer) run(created func(*jsapi.ConsumerInfo, error)) {
 	// First, so that the window has all that follows the revision of the replay.
-	c.window = c.set.Window.Subscribe(c.id.Bucket, c.filters, c.wake)
+	c.window = c.set.Window.Subscribe(c.id.Bucket, c.filters, c.woken.Notify)
 	defer c.window.Close()
 	err := c.start(created)
 	if err == nil {

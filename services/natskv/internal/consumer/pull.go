@@ -51,7 +51,7 @@ func (s *Set) Pull(id ID, sender fair.Sender, reply string, body []byte) (refusa
 		c.inSeries = false
 		s.cursors.forget(c.series)
 	}
-	c.wake()
+	c.woken.Notify()
 	return nil
 }
 

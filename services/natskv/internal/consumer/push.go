@@ -27,7 +27,7 @@ func (c *consumer) bind(present bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.bound, c.active = present, time.Now()
-	c.wake()
+	c.woken.Notify()
 }
 
 func (c *consumer) pushed(bytes int) {
@@ -56,7 +56,7 @@ func (s *Set) FlowControl(account, subject string) {
 	if c.awaited == subject {
 		c.awaited = ""
 		c.controlFlow()
-		c.wake()
+		c.woken.Notify()
 	}
 }
 

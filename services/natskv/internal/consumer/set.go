@@ -197,7 +197,7 @@ func (s *Set) Create(id ID, sender fair.Sender, reply string, body []byte, creat
 	id.Name = config.Name
 	c := &consumer{
 		set: s, id: id, config: config, filters: filters, sender: sender, reply: reply, connection: connectionOf(id.Account, reply, config.DeliverSubject),
-		inbox: failover.Inbox{Account: id.Account, Subject: config.DeliverSubject}, created: time.Now(), woken: make(chan struct{}, 1),
+		inbox: failover.Inbox{Account: id.Account, Subject: config.DeliverSubject}, created: time.Now(), woken: wait.NewSignal(),
 	}
 	c.enclosing, c.incarnation, c.configBytes = keymap.Enclosing(filters), nuid.Next(), len(body)
 	c.identity = digestOf(id.Account, fair.Inbox(reply), fmt.Sprint(filters, config.HeadersOnly))

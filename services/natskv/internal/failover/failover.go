@@ -16,6 +16,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nuid"
+
+	"github.com/kvorum/kvorum/internal/wait"
 )
 
 const (
@@ -63,7 +65,7 @@ type Directory struct {
 	conn     *nats.Conn
 	node, id string
 	orphaned func(Watch)
-	wake     chan struct{}
+	wake     wait.Signal
 
 	mu      sync.Mutex
 	own     map[Inbox]Watch  // of this node's consumers
@@ -77,7 +79,7 @@ type Directory struct {
 // consumers that this node had before it restarted, whose clients may be back already.
 func New(conn *nats.Conn, node string, orphaned func(Watch)) *Directory {
 	return &Directory{
-		conn: conn, node: node, id: nuid.Next(), orphaned: orphaned, wake: make(chan struct{}, 1),
+		conn: conn, node: node, id: nuid.Next(), orphaned: orphaned, wake: wait.NewSignal(),
 		own: map[Inbox]Watch{}, known: map[Inbox]record{}, changed: map[Inbox]bool{}, asked: map[string]bool{},
 	}
 }
@@ -88,7 +90,7 @@ func (d *Directory) Add(w Watch) {
 	defer d.mu.Unlock()
 	w.Node = d.node
 	d.own[w.Inbox], d.changed[w.Inbox] = w, true
-	d.notify()
+	d.wake.Notify()
 }
 
 // Remove ends the announcements of a consumer. If it is lost, its client may come back and must
@@ -100,7 +102,7 @@ func (d *Directory) Remove(inbox Inbox, lost bool) {
 		d.remember(w)
 	} else if ok {
 		d.changed[inbox] = false
-		d.notify()
+		d.wake.Notify()
 	}
 	delete(d.own, inbox)
 }
@@ -124,13 +126,6 @@ func (d *Directory) Known() int {
 func (d *Directory) remember(w Watch) {
 	if _, ok := d.known[w.Inbox]; ok || len(d.known) < knownMax {
 		d.known[w.Inbox] = record{w, time.Now().Add(keptFor)}
-	}
-}
-
-func (d *Directory) notify() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
 	}
 }
 
@@ -226,7 +221,7 @@ func (d *Directory) receive(msg *nats.Msg) {
 	d.mu.Lock()
 	if d.heard = d.heard || slices.Contains(m.Answered, d.node); m.Hello {
 		d.asked[m.Node] = true
-		d.notify()
+		d.wake.Notify()
 	}
 	for _, w := range m.Add {
 		d.remember(w)

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/wait"
 )
 
 const (
@@ -21,7 +23,7 @@ const (
 type Log struct {
 	write  func([]byte) (int, error)
 	logger *slog.Logger
-	wake   chan struct{}
+	wake   wait.Signal
 
 	mu      sync.Mutex
 	queue   []Record
@@ -36,7 +38,7 @@ type Log struct {
 // New returns a log that appends to path and reports its own failures to logger.
 func New(path string, logger *slog.Logger) *Log {
 	write := func(lines []byte) (int, error) { return appendLines(path, lines) }
-	return &Log{write: write, logger: logger, wake: make(chan struct{}, 1)}
+	return &Log{write: write, logger: logger, wake: wait.NewSignal()}
 }
 
 // Add timestamps a record and queues it. Any goroutine may call it.
@@ -49,10 +51,7 @@ func (l *Log) Add(r Record) {
 		l.dropped++
 	}
 	l.mu.Unlock()
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	l.wake.Notify()
 }
 
 // Run writes records until ctx ends, and then those that are still queued.

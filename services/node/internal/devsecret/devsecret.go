@@ -5,12 +5,12 @@
 package devsecret
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/libs/svc"
 )
 
@@ -41,9 +41,5 @@ func Record(dataDir string, secrets ...string) error {
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		return err
 	}
-	dir, err := os.Open(dataDir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return atomicfile.SyncDir(dataDir)
 }
