@@ -90,7 +90,7 @@ type Watcher struct {
 	inPlace        bool  // joined is closed
 	awaitsProgress bool  // it is in the listener's list
 	waiting        int   // readers
-	trouble        error // why the history could not be read last
+	historyErr     error // why the history could not be read last
 	err            error // what ended it
 }
 
@@ -180,10 +180,10 @@ func (w *Watcher) awaitJoin(timeout time.Duration) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case w.trouble != nil && w.err != error(errClosed) && api.KindOf(w.trouble).Retryable():
-		return fmt.Errorf("%w (%w)", w.trouble, w.err)
-	case w.trouble != nil:
-		return w.trouble
+	case w.historyErr != nil && w.err != error(errClosed) && api.KindOf(w.historyErr).Retryable():
+		return fmt.Errorf("%w (%w)", w.historyErr, w.err)
+	case w.historyErr != nil:
+		return w.historyErr
 	case w.err == error(errClosed):
 		return api.Errorf(api.KindUnavailable, "no watch fan-out answers: check that one is running")
 	}

@@ -91,7 +91,7 @@ func (w *Watcher) begin(ticket int) (a asked, ok bool) {
 // finish gives the state what its question has led to.
 func (w *Watcher) finish(q watchstate.Question, answer *watchstate.Answer, err error) {
 	w.mu.Lock()
-	w.asker.busy, w.asker.failed, w.trouble = false, err != nil, err
+	w.asker.busy, w.asker.failed, w.historyErr = false, err != nil, err
 	switch {
 	case w.err != nil:
 	case err == nil:
