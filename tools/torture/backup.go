@@ -15,7 +15,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/backups"
 	"github.com/kvorum/kvorum/internal/process"
-	"github.com/kvorum/kvorum/libs/backup"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/torture/internal/features"
 )
@@ -59,30 +59,20 @@ func (c *cluster) startFeatures(ctx context.Context) error {
 // awaitBackup waits until the backup has a revision, and describes its last base and what follows.
 func (c *cluster) awaitBackup(ctx context.Context, revision int64) (description string, err error) {
 	err = c.until(ctx, fmt.Sprint("the backup of revision ", revision), func() error {
-		source, err := backups.Open(ctx, c.backupLocation(), c.identities)
-		if err != nil {
-			return err
-		}
-		defer source.Close()
-		pages, err := source.Pages(backup.Until{})
-		if err != nil {
-			return err
-		}
-		defer pages.Close()
 		var reached int64
-		for events, entries := 0, 0; ; {
-			page, err := pages.Next()
-			switch {
-			case errors.Is(err, io.EOF) && reached >= revision:
-				description = fmt.Sprintf("a base, %d events and %d journal entries", events, entries)
-				return nil
-			case err != nil:
-				return fmt.Errorf("after revision %d: %w", reached, err)
-			case page.Entry != nil:
+		var events, entries int
+		err := backups.EachPage(ctx, c.backupLocation(), c.identities, func(page *kvpb.BackupPage) error {
+			if page.Entry != nil {
 				entries++
 			}
 			reached, events = page.Revision, events+len(page.Events)
+			return nil
+		})
+		if err != nil || reached < revision {
+			return fmt.Errorf("after revision %d: %w", reached, cmp.Or(err, io.EOF))
 		}
+		description = fmt.Sprintf("a base, %d events and %d journal entries", events, entries)
+		return nil
 	})
 	return description, err
 }

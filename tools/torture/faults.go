@@ -55,15 +55,15 @@ var kinds = []kind{
 	{name: "pause-leader", strike: func(f *fault) error { return f.pause(f.leader()) }},
 	{name: "pause-follower", strike: func(f *fault) error { return f.pause(f.follower()) }},
 	{name: "kill-fanout", strike: (*fault).killFanout},
-	{name: "pause-fanout", strike: func(f *fault) error { return f.pause(f.fanout()) }},
-	{name: "kill-gateway", needs: needsFiles, strike: func(f *fault) error { return f.kill(f.gateway()) }},
+	{name: "pause-fanout", strike: func(f *fault) error { return f.pause(pick(f, f.c.fanouts)) }},
+	{name: "kill-gateway", needs: needsFiles, strike: func(f *fault) error { return f.kill(pick(f, f.c.gateways)) }},
 	{name: "kill-gateways", needs: needsFiles, strike: func(f *fault) error { return f.kill(f.c.gateways...) }},
-	{name: "stop-gateway", needs: needsFiles, strike: func(f *fault) error { return f.restart(f.gateway()) }},
-	{name: "pause-gateway", needs: needsFiles, strike: func(f *fault) error { return f.pause(f.gateway()) }},
+	{name: "stop-gateway", needs: needsFiles, strike: func(f *fault) error { return f.restart(pick(f, f.c.gateways)) }},
+	{name: "pause-gateway", needs: needsFiles, strike: func(f *fault) error { return f.pause(pick(f, f.c.gateways)) }},
 	{name: "kill-backup", alone: true, strike: func(f *fault) error { return f.kill(f.c.backup) }},
-	{name: "kill-hub", needs: needsHub, strike: func(f *fault) error { return f.kill(f.hubServer()) }},
+	{name: "kill-hub", needs: needsHub, strike: func(f *fault) error { return f.kill(pick(f, f.c.hub.servers)) }},
 	{name: "kill-all-hubs", needs: needsHub, strike: func(f *fault) error { return f.kill(f.c.hub.servers...) }},
-	{name: "pause-hub", needs: needsHub, strike: func(f *fault) error { return f.pause(f.hubServer()) }},
+	{name: "pause-hub", needs: needsHub, strike: func(f *fault) error { return f.pause(pick(f, f.c.hub.servers)) }},
 	{name: "isolate-leader", needs: needsNetwork, strike: func(f *fault) error { return f.isolate(f.leader()) }},
 	{name: "isolate-follower", needs: needsNetwork, strike: func(f *fault) error { return f.isolate(f.follower()) }},
 	{name: "deaf-leader", needs: needsNetwork, strike: (*fault).deaf},
@@ -131,8 +131,9 @@ func (f *fault) anyNode() *node {
 	return nodes[f.rng.IntN(len(nodes))]
 }
 
-func (f *fault) fanout() member {
-	p := f.c.fanouts[f.rng.IntN(len(f.c.fanouts))]
+// pick draws a member, and notes its name.
+func pick[M member](f *fault, members []M) M {
+	p := members[f.rng.IntN(len(members))]
 	f.note("%s", p.Name())
 	return p
 }
@@ -187,7 +188,7 @@ func (f *fault) pause(p member) error {
 }
 
 func (f *fault) killFanout() error {
-	p := f.fanout()
+	p := pick(f, f.c.fanouts)
 	p.Kill()
 	f.hold(500*time.Millisecond, 4*time.Second)
 	return p.Start()

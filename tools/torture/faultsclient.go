@@ -41,8 +41,7 @@ type noisy struct {
 // misbehave makes a fault of what a noisy client does at one node. Its keys are deleted afterwards.
 func misbehave(act func(n *noisy, ctx context.Context, nc *nats.Conn) error) func(*fault) error {
 	return func(f *fault) error {
-		at := f.anyNode()
-		f.note("%s", at.Name())
+		at := pick(f, f.c.present())
 		n := &noisy{fault: f, url: at.url()}
 		ctx, cancel := context.WithTimeout(f.ctx, noisyTime)
 		defer cancel()

@@ -12,8 +12,7 @@ import (
 )
 
 func (f *fault) slowDisk() error {
-	n := f.anyNode()
-	f.note("%s", n.Name())
+	n := pick(f, f.c.present())
 	n.disk.slow(time.Duration(f.rng.IntN(5))*time.Millisecond, time.Duration(20+f.rng.IntN(400))*time.Millisecond)
 	f.hold(2*time.Second, 8*time.Second)
 	n.disk.slow(0, 0)
@@ -51,8 +50,7 @@ func (f *fault) fullDisk() error {
 // failingDisk fails every write: the node must stop, and may go on with what is
 // on its disk when it is started again.
 func (f *fault) failingDisk() error {
-	n := f.anyNode()
-	f.note("%s", n.Name())
+	n := pick(f, f.c.present())
 	defer f.c.excuse(n)()
 	n.disk.breakdown(true)
 	f.hold(2*time.Second, 5*time.Second)
@@ -109,8 +107,7 @@ func (f *fault) replaceDisk(n *node) error {
 }
 
 func (f *fault) loseDisk() error {
-	n := f.anyNode()
-	f.note("%s", n.Name())
+	n := pick(f, f.c.present())
 	if err := f.replaceDisk(n); err != nil {
 		return err
 	}

@@ -4,62 +4,53 @@ package main
 
 import "time"
 
-// others are the addresses of all members but one.
-func (f *fault) others(n *node) (addresses []string) {
-	for _, h := range f.c.net.hosts {
-		if h != n.host {
-			addresses = append(addresses, h.address)
-		}
-	}
-	return addresses
-}
-
 // holdCut lets a partition last: shorter or longer than what notices it.
 func (f *fault) holdCut() { f.hold(time.Second, 9*time.Second) }
 
-// isolate cuts a node off all other members, in both directions. Clients still
-// reach it, so that those that know no other node are on its side.
-func (f *fault) isolate(n *node) error {
-	for _, h := range f.c.net.hosts {
-		if h == n.host {
-			continue
-		}
-		if err := f.c.net.drop(n.host, h.address, ""); err != nil {
-			return err
-		}
-		if err := f.c.net.drop(h, n.host.address, ""); err != nil {
+// dropRule has the arguments of network.drop.
+type dropRule struct {
+	at         *host
+	from, port string
+}
+
+// partition applies rules for a while.
+func (f *fault) partition(rules ...dropRule) error {
+	for _, r := range rules {
+		if err := f.c.net.drop(r.at, r.from, r.port); err != nil {
 			return err
 		}
 	}
 	f.holdCut()
 	return f.c.net.heal()
+}
+
+// partitionOthers applies rules for every host but that of a node.
+func (f *fault) partitionOthers(n *node, rules func(other *host) []dropRule) error {
+	var all []dropRule
+	for _, h := range f.c.net.hosts {
+		if h != n.host {
+			all = append(all, rules(h)...)
+		}
+	}
+	return f.partition(all...)
+}
+
+// isolate cuts a node off all other members, in both directions. Clients still
+// reach it, so that those that know no other node are on its side.
+func (f *fault) isolate(n *node) error {
+	return f.partitionOthers(n, func(h *host) []dropRule { return []dropRule{{n.host, h.address, ""}, {h, n.host.address, ""}} })
 }
 
 // deaf makes the leader hear nothing of the other members, which hear it.
 func (f *fault) deaf() error {
 	n := f.leader()
-	for _, address := range f.others(n) {
-		if err := f.c.net.drop(n.host, address, ""); err != nil {
-			return err
-		}
-	}
-	f.holdCut()
-	return f.c.net.heal()
+	return f.partitionOthers(n, func(h *host) []dropRule { return []dropRule{{n.host, h.address, ""}} })
 }
 
 // mute makes the other members hear nothing of the leader, which hears them.
 func (f *fault) mute() error {
 	n := f.leader()
-	for _, h := range f.c.net.hosts {
-		if h == n.host {
-			continue
-		}
-		if err := f.c.net.drop(h, n.host.address, ""); err != nil {
-			return err
-		}
-	}
-	f.holdCut()
-	return f.c.net.heal()
+	return f.partitionOthers(n, func(h *host) []dropRule { return []dropRule{{h, n.host.address, ""}} })
 }
 
 // cutBus takes one bus of a node away: that of the peers, or the routes between
@@ -70,13 +61,7 @@ func (f *fault) cutBus(port string) error {
 		n = f.leader()
 	}
 	f.note("%s", n.Name())
-	for _, address := range f.others(n) {
-		if err := f.c.net.drop(n.host, address, port); err != nil {
-			return err
-		}
-	}
-	f.holdCut()
-	return f.c.net.heal()
+	return f.partitionOthers(n, func(h *host) []dropRule { return []dropRule{{n.host, h.address, port}} })
 }
 
 // cutLink cuts two nodes off each other; both still reach the third.
@@ -85,24 +70,12 @@ func (f *fault) cutLink() error {
 	i := f.rng.IntN(len(nodes))
 	a, b := nodes[i], nodes[(i+1)%len(nodes)]
 	f.note("%s %s", a.Name(), b.Name())
-	if err := f.c.net.drop(a.host, b.host.address, ""); err != nil {
-		return err
-	}
-	if err := f.c.net.drop(b.host, a.host.address, ""); err != nil {
-		return err
-	}
-	f.holdCut()
-	return f.c.net.heal()
+	return f.partition(dropRule{a.host, b.host.address, ""}, dropRule{b.host, a.host.address, ""})
 }
 
 // cutClients cuts a node off all clients.
 func (f *fault) cutClients() error {
-	n := f.leader()
-	if err := f.c.net.drop(n.host, clientsAddress, ""); err != nil {
-		return err
-	}
-	f.holdCut()
-	return f.c.net.heal()
+	return f.partition(dropRule{f.leader().host, clientsAddress, ""})
 }
 
 // cutFanouts cuts a fan-out off all nodes, so that it may still believe that it
@@ -110,11 +83,9 @@ func (f *fault) cutClients() error {
 func (f *fault) cutFanouts() error {
 	h := f.c.net.hosts[placesCount+f.rng.IntN(fanoutsCount)]
 	f.note("%s", h.name)
+	var rules []dropRule
 	for _, n := range f.c.present() {
-		if err := f.c.net.drop(h, n.host.address, ""); err != nil {
-			return err
-		}
+		rules = append(rules, dropRule{h, n.host.address, ""})
 	}
-	f.holdCut()
-	return f.c.net.heal()
+	return f.partition(rules...)
 }

@@ -24,8 +24,7 @@ const rebuildPatience = 45 * time.Second
 // from the disk, so that no damage is left that could come to light together with
 // the next.
 func (f *fault) flip(part string, running bool) error {
-	n := f.anyNode()
-	f.note("%s", n.Name())
+	n := pick(f, f.c.present())
 	defer f.c.excuse(n)()
 	before := noticed(n)
 	if !running {

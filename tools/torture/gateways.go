@@ -78,9 +78,3 @@ func (l *load) readThroughGateways(ctx context.Context) error {
 	}
 	return nil
 }
-
-func (f *fault) gateway() member {
-	p := f.c.gateways[f.rng.IntN(len(f.c.gateways))]
-	f.note("%s", p.Name())
-	return p
-}

@@ -125,9 +125,3 @@ func (h *hub) linked() error {
 	}
 	return nil
 }
-
-func (f *fault) hubServer() member {
-	p := f.c.hub.servers[f.rng.IntN(len(f.c.hub.servers))]
-	f.note("%s", p.Name())
-	return p
-}

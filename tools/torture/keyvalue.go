@@ -15,7 +15,6 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/check"
 	"github.com/kvorum/kvorum/libs/check/workload"
 )
@@ -137,10 +136,7 @@ type keyValueClient struct {
 
 func (c *keyValueClient) run() {
 	defer c.bucket.js.Conn().Close()
-	for l := c.work.l; ; {
-		if !wait.Sleep(l.ctx, l.pace/2+rand.N(l.pace)) {
-			return
-		}
+	for l := c.work.l; l.wait(l.pace/2 + rand.N(l.pace)); {
 		if c.bucket.open() {
 			c.one()
 		}

@@ -4,14 +4,11 @@ package main
 
 import (
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/kvorum/kvorum/tools/torture/powerfs"
 )
@@ -57,7 +54,8 @@ func (d *powerDisk) breakdown(on bool) {
 
 func (d *powerDisk) fill(freeBytes uint64) {
 	if freeBytes > 0 {
-		freeBytes += used(d.fs.Files())
+		used, _ := diskUsage(d.fs.Files())
+		freeBytes += uint64(used)
 	}
 	d.fs.Quota(freeBytes)
 }
@@ -70,15 +68,3 @@ func (d *powerDisk) release() {
 }
 
 func (d *powerDisk) close() { _ = d.fs.Close() } // the mount goes with the torture
-
-// used is how many bytes the files of a folder take.
-func used(dir string) (bytes uint64) {
-	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-		var st unix.Stat_t
-		if err == nil && unix.Lstat(path, &st) == nil {
-			bytes += uint64(st.Blocks) * 512
-		}
-		return nil // what has just been removed does not count
-	})
-	return bytes
-}

@@ -15,9 +15,9 @@ func soakKinds() []kind {
 		return k.needs != needsNetwork && !strings.HasPrefix(k.name, "pause-")
 	})
 	return append(all,
-		kind{name: "kill-node", strike: func(f *fault) error { return f.kill(f.restartable()) }},
-		kind{name: "stop-node", strike: func(f *fault) error { return f.restart(f.restartable()) }},
-		kind{name: "lost-disk", strike: func(f *fault) error { return f.replaceDisk(f.restartable()) }},
+		kind{name: "kill-node", strike: func(f *fault) error { return f.kill(pick(f, f.c.present()[1:])) }},
+		kind{name: "stop-node", strike: func(f *fault) error { return f.restart(pick(f, f.c.present()[1:])) }},
+		kind{name: "lost-disk", strike: func(f *fault) error { return f.replaceDisk(pick(f, f.c.present()[1:])) }},
 		kind{name: "kill-majority", strike: func(f *fault) error {
 			nodes := f.c.present()
 			nodes[1].Kill()
@@ -29,11 +29,4 @@ func soakKinds() []kind {
 			return nil
 		}},
 	)
-}
-
-// restartable is any node but the first.
-func (f *fault) restartable() *node {
-	n := f.c.present()[1+f.rng.IntN(nodesCount-1)]
-	f.note("%s", n.Name())
-	return n
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/libs/certs/authority"
 )
 
@@ -65,18 +66,11 @@ func (p *PKI) AddCA() (err error) {
 	if p.newest, err = os.ReadFile(p.issuer.Files().Cert); err != nil {
 		return err
 	}
-	return p.trust(slices.Concat(p.newest, previous))
+	return atomicfile.Replace(p.Bundle(), slices.Concat(p.newest, previous))
 }
 
 // RemoveOldCA trusts only the newest CA.
-func (p *PKI) RemoveOldCA() error { return p.trust(p.newest) }
-
-func (p *PKI) trust(bundle []byte) error {
-	if err := os.WriteFile(p.Bundle()+".new", bundle, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(p.Bundle()+".new", p.Bundle())
-}
+func (p *PKI) RemoveOldCA() error { return atomicfile.Replace(p.Bundle(), p.newest) }
 
 // ClientConfig reads the current files at each handshake. With an empty name, the client has no
 // certificate.
