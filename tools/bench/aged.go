@@ -75,30 +75,17 @@ func agedGoals() (all []goal) {
 // age writes a history, compacts it, and waits for the quiet time.
 func (b *bench) age(ctx context.Context, session *etcdSession, a aging) error {
 	const writers, deletedPerGroup = 8, 50_000 // a group is within the limit of one deletion
-	write := func(puts int, key func(i int) string) error {
-		return inParallel(writers, func(n int) error {
-			for from := n * fillBatch; from < puts; from += writers * fillBatch {
-				var batch []string
-				for i := from; i < min(from+fillBatch, puts); i++ {
-					batch = append(batch, agedPrefix+key(i))
-				}
-				if err := session.putAll(ctx, n, batch, b.value); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
+	putAll := func(n int, batch []string) error { return session.putAll(ctx, n, batch, b.value) }
 	client := session.of(0)
 	for done := 0; done < a.deleted; done += deletedPerGroup {
-		if err := write(min(deletedPerGroup, a.deleted-done), func(i int) string { return fmt.Sprintf("%08d", done+i) }); err != nil {
+		if err := shareKeys(writers, min(deletedPerGroup, a.deleted-done), func(i int) string { return fmt.Sprintf(agedPrefix+"%08d", done+i) }, putAll); err != nil {
 			return err
 		}
 		if _, err := client.Delete(ctx, agedPrefix, clientv3.WithPrefix()); err != nil {
 			return err
 		}
 	}
-	if err := write(a.live*a.versions, func(i int) string { return fmt.Sprintf("live/%08d", i%a.live) }); err != nil {
+	if err := shareKeys(writers, a.live*a.versions, func(i int) string { return fmt.Sprintf(agedPrefix+"live/%08d", i%a.live) }, putAll); err != nil {
 		return err
 	}
 	err := session.compact(ctx)

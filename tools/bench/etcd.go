@@ -16,8 +16,6 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
-
-	"github.com/kvorum/kvorum/internal/wait"
 )
 
 // etcd is three members, or as many as a row says, of stock etcd with its default settings, but for the
@@ -85,15 +83,10 @@ func etcdReady(ctx context.Context, urls []string) error {
 			return err
 		}
 		defer c.Close()
-		for {
-			once, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		return answers(ctx, func(once context.Context) bool {
 			_, err := c.Get(once, "/ready")
-			cancel()
-			if err == nil || ctx.Err() != nil {
-				return ctx.Err()
-			}
-			wait.Sleep(ctx, 5*time.Millisecond)
-		}
+			return err == nil
+		})
 	})
 }
 

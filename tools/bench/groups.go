@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -162,21 +163,21 @@ func groups() []tableOf {
 	operations := []column{median("switches/op", switchesPerOp), median("bytes written/op", writtenPerOp), median("MB anonymous, node", nodeMemory), median("errors", errorsOf)}
 	return []tableOf{
 		{"The machine's limits", []string{"limit-"}, throughput},
-		{"Sustained load", []string{"sustained-"}, join(throughput, operations, ratios)},
-		{"Writes", []string{"put/", "compare-and-put/", "txn-4/"}, join(throughput, operations, ratios)},
-		{"Reads", []string{"get/", "get-serializable/", "range-100/"}, join(throughput, operations, ratios, []column{ofLimit})},
-		{"Reads and locks in an aged store", []string{"aged-"}, join(throughput, operations, ratios)},
+		{"Sustained load", []string{"sustained-"}, slices.Concat(throughput, operations, ratios)},
+		{"Writes", []string{"put/", "compare-and-put/", "txn-4/"}, slices.Concat(throughput, operations, ratios)},
+		{"Reads", []string{"get/", "get-serializable/", "range-100/"}, slices.Concat(throughput, operations, ratios, []column{ofLimit})},
+		{"Reads and locks in an aged store", []string{"aged-"}, slices.Concat(throughput, operations, ratios)},
 		{"Several stores behind one hub", []string{"stores/"}, throughput},
-		{"Leases", []string{"lease-"}, join(throughput, operations, ratios)},
+		{"Leases", []string{"lease-"}, slices.Concat(throughput, operations, ratios)},
 		{"Users", []string{"users-"}, []column{
 			spread("ops/s", result.perSecond), spread("CPU/10k s", result.cpuPer10k), median("driver CPU/10k s", result.driverPer10k),
 			withoutUsers("ops/s : off", result.perSecond), withoutUsers("CPU : off", result.cpuPer10k),
 		}},
-		{"Watches: deliveries", []string{"watch-max/"}, join([]column{
+		{"Watches: deliveries", []string{"watch-max/"}, slices.Concat([]column{
 			spread("events/s", result.perSecond), median("puts/s", putsPerSecond), spread("CPU/10k s", result.cpuPer10k),
 			median("driver CPU/10k s", result.driverPer10k),
 		}, watchCounts, ratios, []column{ofLimit})},
-		{"Watches: put to delivery", []string{"watch-latency/"}, join([]column{
+		{"Watches: put to delivery", []string{"watch-latency/"}, slices.Concat([]column{
 			spread("p50 ms", result.p50), median("p99 ms", p99), median("p99.9 ms", p999), times("p50 : etcd", result.p50),
 		}, watchCounts)},
 		{"Watches: creation", []string{"watch-create/"}, []column{
@@ -206,13 +207,6 @@ func groups() []tableOf {
 			spread("CPU % of a core", result.cpuPercent), median("MB anonymous, node", nodeMemory), median("MB resident, node", nodeResident),
 		}},
 	}
-}
-
-func join(lists ...[]column) (all []column) {
-	for _, l := range lists {
-		all = append(all, l...)
-	}
-	return all
 }
 
 // grid is a table as text: the head and a line for each row and system.

@@ -62,16 +62,12 @@ func (b *bench) hold(ctx context.Context, s system, leased bool) (r result, err 
 }
 
 func (b *bench) fillHold(ctx context.Context, session *etcdSession, lease clientv3.LeaseID) error {
-	return inParallel(holdClients, func(n int) error {
-		for from := n * fillBatch; from < holdKeys; from += holdClients * fillBatch {
-			var puts []clientv3.Op
-			for i := from; i < from+fillBatch; i++ {
-				puts = append(puts, clientv3.OpPut(fmt.Sprintf("%s%08d", holdPrefix, i), string(b.value), clientv3.WithLease(lease)))
-			}
-			if _, err := session.of(n).Txn(ctx).Then(puts...).Commit(); err != nil {
-				return err
-			}
+	return shareKeys(holdClients, holdKeys, func(i int) string { return fmt.Sprintf("%s%08d", holdPrefix, i) }, func(n int, batch []string) error {
+		var puts []clientv3.Op
+		for _, key := range batch {
+			puts = append(puts, clientv3.OpPut(key, string(b.value), clientv3.WithLease(lease)))
 		}
-		return nil
+		_, err := session.of(n).Txn(ctx).Then(puts...).Commit()
+		return err
 	})
 }

@@ -11,8 +11,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 	jet "github.com/nats-io/nats.go/jetstream"
-
-	"github.com/kvorum/kvorum/internal/wait"
 )
 
 // jetstream is JetStream's KV with three replicas. With synced it syncs before
@@ -112,15 +110,10 @@ func (j *jetstream) ready(ctx context.Context) error {
 			return errors.Join(err, ctx.Err())
 		}
 		defer nc.Close()
-		for {
-			once, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		return answers(ctx, func(once context.Context) bool {
 			m, err := nc.RequestWithContext(once, "$JS.API.STREAM.MSG.GET.KV_"+bucket, []byte(`{"last_by_subj":"$KV.`+bucket+`.ready"}`))
-			cancel()
-			if err == nil && strings.Contains(string(m.Data), `"message"`) || ctx.Err() != nil {
-				return ctx.Err()
-			}
-			wait.Sleep(ctx, 5*time.Millisecond)
-		}
+			return err == nil && strings.Contains(string(m.Data), `"message"`)
+		})
 	})
 }
 

@@ -91,12 +91,17 @@ func (k *kvorum) start(ctx context.Context, dir string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	c, err := client.Connect(ctx, strings.Join(k.urls, ","))
+	return reachFanOut(ctx, strings.Join(k.urls, ","))
+}
+
+// reachFanOut waits until the fan-out answers.
+func reachFanOut(ctx context.Context, urls string, opts ...client.Option) error {
+	c, err := client.Connect(ctx, urls, opts...)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	_, err = c.Sync(ctx, client.All()) // the fan-out answers
+	_, err = c.Sync(ctx, client.All())
 	return err
 }
 
@@ -112,15 +117,10 @@ func (k *kvorum) ready(ctx context.Context) error {
 		if _, err := c.Get(ctx, "/ready"); err != nil && !errors.Is(err, client.ErrNotFound) {
 			return err
 		}
-		for {
-			once, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		return answers(ctx, func(once context.Context) bool {
 			status, err := c.StatusOf(once, k.group.procs[i].name)
-			cancel()
-			if err == nil && status.Ready || ctx.Err() != nil {
-				return ctx.Err()
-			}
-			wait.Sleep(ctx, 5*time.Millisecond)
-		}
+			return err == nil && status.Ready
+		})
 	})
 }
 

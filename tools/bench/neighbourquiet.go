@@ -63,26 +63,11 @@ func (q *neighbour) begin(ctx context.Context) error {
 	return errors.Join(err, q.session.do(ctx, put, 0, quietKey, nil))
 }
 
-// load sends requests without waiting for earlier ones, and times each from when it was due.
-func (q *neighbour) load(ctx context.Context, until <-chan time.Time) latency {
-	all := newLatencies()
-	var requests sync.WaitGroup
-	for due := time.Now(); ; due = due.Add(quietInterval) {
-		select {
-		case <-until:
-			requests.Wait()
-			return all.summary()
-		case <-time.After(time.Until(due)):
-		}
-		n := q.sent
-		q.sent++
-		requests.Go(func() {
-			q.request(ctx, n)
-			q.mu.Lock()
-			defer q.mu.Unlock()
-			all.record(time.Since(due))
-		})
-	}
+// load sends requests while during runs, without waiting for earlier ones, and times each from when it was due.
+func (q *neighbour) load(ctx context.Context, during func()) latency {
+	all := steadily(quietInterval, func(n int) { q.request(ctx, q.sent+n) }, during)
+	q.sent += int(all.TotalCount())
+	return all.summary()
 }
 
 // request is a put or a get in turn. Every other pair goes through the KeyValue API.

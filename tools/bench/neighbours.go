@@ -153,24 +153,25 @@ func (o neighbourOptions) measure(ctx context.Context, m misbehaviour, name stri
 	}
 	defer q.session.close()
 	res := &impact{}
-	q.load(ctx, time.After(quietIdleTime/5))
-	res.idle = q.load(ctx, time.After(quietIdleTime)).P99
+	q.load(ctx, func() { time.Sleep(quietIdleTime / 5) })
+	res.idle = q.load(ctx, func() { time.Sleep(quietIdleTime) }).P99
 	if q.errs.first != nil {
 		return nil, fmt.Errorf("the neighbour alone: %w", q.errs.first)
 	}
-	peaks := peakMemory(ctx, s.servers())
+	var pids []int
+	for _, p := range s.servers().procs {
+		pids = append(pids, p.Pid())
+	}
+	peaks := peakMemory(ctx, 20*time.Millisecond, pids...)
 	outcome, stop, err := o.startNoisy(ctx, m, name, url)
 	if err != nil {
 		return nil, err
 	}
 	defer stop()
-	over := make(chan time.Time)
-	go func() {
-		defer close(over)
+	res.p99 = q.load(ctx, func() {
 		wait.Sleep(ctx, o.time)
 		res.noisy = <-outcome
-	}()
-	res.p99 = q.load(ctx, over).P99
+	}).P99
 	if res.noisy == "" {
 		return nil, errors.New("the noisy client failed")
 	}
@@ -206,22 +207,6 @@ func (o neighbourOptions) startNoisy(ctx context.Context, m misbehaviour, system
 		line <- strings.TrimSpace(text)
 	}()
 	return line, func() { _, _ = cmd.Process.Kill(), cmd.Wait() }, nil
-}
-
-// peakMemory samples the anonymous memory of each server until the result is asked for.
-func peakMemory(ctx context.Context, g *group) func() []int64 {
-	ctx, cancel := context.WithCancel(ctx)
-	result := make(chan []int64, 1)
-	go func() {
-		peaks := make([]int64, len(g.procs))
-		for wait.Sleep(ctx, 20*time.Millisecond) {
-			for i, p := range g.procs {
-				peaks[i] = max(peaks[i], field(fmt.Sprintf("/proc/%d/status", p.Pid()), "RssAnon:", 1024))
-			}
-		}
-		result <- peaks
-	}()
-	return func() []int64 { cancel(); return <-result }
 }
 
 // tenanted is a system that a noisy client and its neighbour share.

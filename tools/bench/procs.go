@@ -28,10 +28,14 @@ func (g *group) add(dir, name string, argv ...string) *proc {
 	return p
 }
 
-// swap puts the server that was added last in the place of another one, which has ended.
-func (g *group) swap(i int) {
+// swap waits for the end of a removed server, and puts the one that was added last in its place.
+func (g *group) swap(i int) error {
+	if !g.procs[i].Wait(endTimeout) {
+		return fmt.Errorf("%s was removed and runs", g.procs[i].name)
+	}
 	last := len(g.procs) - 1
 	g.procs[i], g.procs = g.procs[last], g.procs[:last]
+	return nil
 }
 
 func (g *group) all() *group { return g }

@@ -18,18 +18,13 @@ type profiler struct{ dir string }
 
 // oursIn is the part of a system that has profiles, nil where there is none.
 func oursIn(s system) *kvorum {
-	switch s := s.(type) {
-	case *kvorum:
-		return s
-	case *gateway:
-		return &s.kvorum
-	case *stock:
-		return &s.kvorum
-	case *natsKV:
-		return &s.kvorum
+	if s, ok := s.(interface{ ours() *kvorum }); ok {
+		return s.ours()
 	}
 	return nil
 }
+
+func (k *kvorum) ours() *kvorum { return k }
 
 // begin starts profiles of all processes; the caller calls wait afterwards.
 func (p profiler) begin(ctx context.Context, k *kvorum, row string, d time.Duration) (wait func()) {

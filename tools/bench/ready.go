@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/wait"
 )
 
 // startTimeout bounds a cluster's start.
@@ -31,4 +33,14 @@ func inParallel(n int, do func(i int) error) (err error) {
 		}
 	}
 	return err
+}
+
+// answers repeats a question, each time with a short timeout, until it is confirmed or ctx ends.
+func answers(ctx context.Context, ask func(context.Context) bool) error {
+	wait.Poll(ctx, 5*time.Millisecond, func() bool {
+		once, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		defer cancel()
+		return ask(once)
+	})
+	return ctx.Err()
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -91,13 +90,9 @@ func (k *kvorum) replace(ctx context.Context, dir string, i int) error {
 	if _, err := c.RemoveMember(ctx, &client.Member{Name: old.name}); err != nil {
 		return err
 	}
-	if !old.Wait(endTimeout) {
-		return fmt.Errorf("%s was removed and runs", old.name)
-	}
-	k.group.swap(i)
 	delete(k.profiled, old.name)
 	k.urls[i], k.profiled[name] = "nats://"+ports[2], ports[3]
-	return nil
+	return k.group.swap(i)
 }
 
 // replace takes the steps that etcd's documentation recommends: the new member is a learner
@@ -149,12 +144,8 @@ func (e *etcd) replace(ctx context.Context, dir string, i int) error {
 	if err != nil {
 		return err
 	}
-	if !old.Wait(endTimeout) {
-		return fmt.Errorf("%s was removed and runs", old.name)
-	}
-	e.group.swap(i)
 	e.urls[i] = url
-	return nil
+	return e.group.swap(i)
 }
 
 // retryMemberChange repeats a call until it succeeds or fails with done. etcd refuses changes until a

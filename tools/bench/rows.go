@@ -128,20 +128,27 @@ func (b *bench) inBatches(ctx context.Context, s system, keys int, do func(ctx c
 		return err
 	}
 	defer session.close()
-	return inParallel(fillClients, func(client int) error {
-		for at := client * fillBatch; at < keys; at += fillClients * fillBatch {
-			var batch []string
-			for i := at; i < min(at+fillBatch, keys); i++ {
-				batch = append(batch, b.key(i))
-			}
-			once, cancel := context.WithTimeout(ctx, time.Minute)
-			err := do(once, session, client, batch)
-			cancel()
-			if err != nil {
-				return fmt.Errorf("writing %d keys: %w", keys, err)
-			}
+	return shareKeys(fillClients, keys, b.key, func(client int, batch []string) error {
+		once, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		if err := do(once, session, client, batch); err != nil {
+			return fmt.Errorf("writing %d keys: %w", keys, err)
 		}
 		return nil
+	})
+}
+
+// shareKeys shares the first keys among parallel clients, in batches of up to fillBatch.
+func shareKeys(clients, keys int, key func(i int) string, do func(client int, batch []string) error) error {
+	return inParallel(clients, func(client int) (err error) {
+		for at := client * fillBatch; at < keys && err == nil; at += clients * fillBatch {
+			var batch []string
+			for i := at; i < min(at+fillBatch, keys); i++ {
+				batch = append(batch, key(i))
+			}
+			err = do(client, batch)
+		}
+		return err
 	})
 }
 

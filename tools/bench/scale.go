@@ -134,15 +134,7 @@ func (k *kvorum) startLeaves(ctx context.Context, dir string, g *group, n int) (
 	if err := g.start(); err != nil {
 		return nil, err
 	}
-	return urls, inParallel(n, func(i int) error {
-		c, err := client.Connect(ctx, urls[i], client.Timeout(startTimeout))
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		_, err = c.Sync(ctx, client.All())
-		return err
-	})
+	return urls, inParallel(n, func(i int) error { return reachFanOut(ctx, urls[i], client.Timeout(startTimeout)) })
 }
 
 func memoryOf(groups ...*group) map[*proc]int64 {

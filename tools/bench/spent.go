@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"os/exec"
 	"strings"
+	"sync"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/wait"
 )
 
 // spent is what a command needed, besides its time.
@@ -31,27 +34,28 @@ func spend(ctx context.Context, servers *group, argv []string) (r result, err er
 	if err := cmd.Start(); err != nil {
 		return r, err
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	status := fmt.Sprintf("/proc/%d/status", cmd.Process.Pid)
-	look := time.NewTicker(memoryEvery)
-	defer look.Stop()
-	r.Command = &spent{}
-	for {
-		select {
-		case err := <-ended:
-			command := r.Command
-			r = m.result()
-			r.Command = command
-			command.CPUSeconds = (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
-			if err != nil {
-				err = fmt.Errorf("%s: %w: %s", strings.Join(argv, " "), err, out.String())
-			}
-			return r, err
-		case <-look.C:
-			r.Command.Anonymous = max(r.Command.Anonymous, field(status, "RssAnon:", 1024))
-		}
+	peak := peakMemory(ctx, memoryEvery, cmd.Process.Pid)
+	if err = cmd.Wait(); err != nil {
+		err = fmt.Errorf("%s: %w: %s", strings.Join(argv, " "), err, out.String())
 	}
+	r = m.result()
+	r.Command = &spent{CPUSeconds: (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(), Anonymous: peak()[0]}
+	return r, err
+}
+
+// peakMemory samples the anonymous memory of each process until the result is asked for.
+func peakMemory(ctx context.Context, every time.Duration, pids ...int) func() []int64 {
+	ctx, cancel := context.WithCancel(ctx)
+	peaks := make([]int64, len(pids))
+	var sampling sync.WaitGroup
+	sampling.Go(func() {
+		for range wait.Every(ctx, every) {
+			for i, pid := range pids {
+				peaks[i] = max(peaks[i], field(fmt.Sprintf("/proc/%d/status", pid), "RssAnon:", 1024))
+			}
+		}
+	})
+	return func() []int64 { cancel(); sampling.Wait(); return peaks }
 }
 
 // spentColumns show what commands needed, and how long puts took beside them.

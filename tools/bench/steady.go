@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/wait"
 )
 
 const (
@@ -38,32 +40,35 @@ func (b *bench) beside(ctx context.Context, s system, work func() (result, error
 			return r, err
 		}
 	}
-	all := lockedLatencies{latencies: newLatencies()}
 	var errs tally
-	var wg sync.WaitGroup
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		r, err = work()
-	}()
-	for n, due := 0, time.Now(); ; n++ {
-		due = due.Add(time.Second / steadyRate)
-		select {
-		case <-ended:
-			wg.Wait()
-			r.Ops, r.latency = all.TotalCount(), all.summary()
-			errs.into(&r)
-			return r, err
-		case <-time.After(time.Until(due)):
+	all := steadily(time.Second/steadyRate, func(n int) {
+		if err := one(n); err != nil {
+			errs.add(err)
 		}
-		wg.Go(func() {
-			err := one(n)
+	}, func() { r, err = work() })
+	r.Ops, r.latency = all.TotalCount(), all.summary()
+	errs.into(&r)
+	return r, err
+}
+
+// steadily starts a request at every interval while during runs, without waiting for earlier ones.
+// It returns when all are complete, with their times from when they were due.
+func steadily(interval time.Duration, do func(n int), during func()) latencies {
+	ctx, end := context.WithCancel(context.Background())
+	go func() {
+		defer end()
+		during()
+	}()
+	all := lockedLatencies{latencies: newLatencies()}
+	var requests sync.WaitGroup
+	for n, due := 0, time.Now().Add(interval); wait.Sleep(ctx, time.Until(due)); n, due = n+1, due.Add(interval) {
+		requests.Go(func() {
+			do(n)
 			all.mu.Lock()
 			defer all.mu.Unlock()
 			all.record(time.Since(due))
-			if err != nil {
-				errs.add(err)
-			}
 		})
 	}
+	requests.Wait()
+	return all.latencies
 }
