@@ -4,7 +4,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -25,26 +24,13 @@ func TestClientInC(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	dir := t.TempDir()
-	client := compile(t, dir)
+	client := harness.CompileC(t, filepath.Join("testdata", "client.c"))
 	harness.Output(t, exec.Command("go", "build", "-o", dir+string(filepath.Separator), "../../tools/kvorum",
 		"../../services/node/cmd/kvorum-node", "../../services/watch/cmd/kvorum-watch"))
 	got := harness.Output(t, exec.Command(client, startCluster(t, dir)))
 	if got != want {
 		t.Errorf("the client prints\n%s\nwant\n%s", got, want)
 	}
-}
-
-// compile builds client.c, or skips the test where that is impossible here.
-func compile(t *testing.T, dir string) string {
-	t.Helper()
-	probe := exec.Command("gcc", "-x", "c", "-o", filepath.Join(dir, "probe"), "-", "-lnats")
-	probe.Stdin = strings.NewReader("#include <nats/nats.h>\nint main(void) { nats_Close(); return 0; }\n")
-	if out, err := probe.CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED: no C client test without gcc and libnats-dev: %v\n%s", err, out)
-	}
-	client := filepath.Join(dir, "client")
-	harness.Output(t, exec.Command("gcc", "-std=c11", "-O1", "-Wall", "-Wextra", "-Werror", "-o", client, filepath.Join("testdata", "client.c"), "-lnats"))
-	return client
 }
 
 var nodeURL = regexp.MustCompile(`(?m)^node-1\s+(nats://\S+)`)

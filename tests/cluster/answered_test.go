@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -33,10 +32,6 @@ func answered(t testing.TB, nc *nats.Conn, m *nats.Msg) *nats.Msg {
 }
 
 // statusOf waits for the status of a node that runs.
-func statusOf(c *harness.Cluster, cl *client.Client, i int) (s *kvpb.StatusResponse) {
-	c.Until("the status of "+c.Nodes[i].Name, func(ctx context.Context) bool {
-		s = c.Status(ctx, cl, i)
-		return s != nil
-	})
-	return s
+func statusOf(c *harness.Cluster, cl *client.Client, i int) *kvpb.StatusResponse {
+	return c.AwaitStatus("the status of "+c.Nodes[i].Name, cl, i, func(*kvpb.StatusResponse) bool { return true })
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -64,12 +65,8 @@ func backedUp(c *harness.Cluster, dir string, revision int64) (all []backup.Summ
 	return all
 }
 
-func clusterUID(c *harness.Cluster, cl *client.Client) (uid string) {
-	c.Until("the cluster's UID", func(ctx context.Context) bool {
-		uid = c.Status(ctx, cl, 0).GetClusterUid()
-		return uid != ""
-	})
-	return uid
+func clusterUID(c *harness.Cluster, cl *client.Client) string {
+	return c.AwaitStatus("the cluster's UID", cl, 0, func(s *kvpb.StatusResponse) bool { return s.ClusterUid != "" }).ClusterUid
 }
 
 // A cluster with the same names takes the address. Neither the running backup nor a
@@ -83,8 +80,7 @@ func TestFollowRefusesAnotherCluster(t *testing.T) {
 	last := putAll(ctx, t, cl, 2, "production")
 	backedUp(c, dir, last)
 
-	c.Nodes[0].Kill()
-	c.Nodes[0].LoseDisk()
+	harness.Wipe(c.Nodes[0])
 	c.Nodes[0].Start()
 	if clusterUID(c, cl) == uid {
 		t.Fatalf("both clusters have the UID %s", uid)
@@ -187,20 +183,12 @@ func TestDataOfAnotherCluster(t *testing.T) {
 	}
 	clusterUID(c, cl)
 	putAll(ctx, t, cl, 20, "staging")
-	c.Until("a checkpoint", func(ctx context.Context) bool {
-		s := c.Status(ctx, cl, 0)
-		return s != nil && s.CheckpointIndex == s.AppliedIndex
-	})
+	c.AwaitStatus("a checkpoint", cl, 0, func(s *kvpb.StatusResponse) bool { return s.CheckpointIndex == s.AppliedIndex })
 	node.Signal(os.Interrupt)
 	node.Wait()
 	move(dir, foreign)
-	for _, p := range c.Nodes[1:] {
-		p.Kill()
-		p.LoseDisk()
-	}
-	for _, p := range c.Nodes {
-		p.Start()
-	}
+	harness.Wipe(c.Nodes[1:]...)
+	harness.StartAll(c.Nodes)
 	clusterUID(c, cl)
 	putAll(ctx, t, cl, 1, "production")
 

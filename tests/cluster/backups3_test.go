@@ -108,11 +108,6 @@ func (b *bucketTest) listed(location string, revision int64) (all []backups.Rang
 	return all
 }
 
-func (b *bucketTest) logs(p *harness.Process, text string) {
-	b.Helper()
-	b.cluster.Until(text, func(context.Context) bool { return strings.Contains(p.Log(), text) })
-}
-
 func (b *bucketTest) verifies(location string, keys int, revision int64, flags ...string) {
 	b.Helper()
 	b.ends(b.start("kvorum", append([]string{"snapshot", "verify", location, "--identity", b.keyFile}, flags...)...), 0, fmt.Sprintf("verified: %d keys as of revision %d ", keys, revision))
@@ -180,7 +175,7 @@ func TestFollowToS3(t *testing.T) {
 
 	b.s3.Inject(s3test.When(func(r *http.Request) bool { return r.Method == http.MethodPut }, s3test.Refuse(http.StatusForbidden, "AccessDenied")))
 	last := putAll(ctx, t, b.client, 3, confidential)
-	b.logs(writer, "retrying the upload")
+	writer.AwaitLog("retrying the upload")
 	b.s3.Inject(nil)
 	b.listed(location, last)
 
@@ -225,8 +220,7 @@ func TestFollowToS3(t *testing.T) {
 	b.newKey()
 	refused("not encrypted to any key")
 
-	b.cluster.Nodes[0].Kill()
-	b.cluster.Nodes[0].LoseDisk()
+	harness.Wipe(b.cluster.Nodes[0])
 	b.cluster.Nodes[0].Start()
 	clusterUID(b.cluster, b.client)
 	b.ends(b.follow(location), 1, "another cluster")

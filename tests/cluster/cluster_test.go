@@ -36,7 +36,7 @@ type load struct {
 	unknown atomic.Int64
 	longest atomic.Int64 // longest time between two acknowledgements, nanoseconds
 	last    atomic.Int64
-	stop    context.CancelFunc
+	stop    func() // returns when all writers have ended
 	wg      sync.WaitGroup
 }
 
@@ -52,7 +52,8 @@ func startLoad(t *testing.T, c *harness.Cluster, writers int) *load {
 
 func startLoadWith(t *testing.T, clients []*client.Client) *load {
 	ctx, cancel := context.WithCancel(bounded(t))
-	l := &load{acked: make([]atomic.Int64, len(clients)), stop: cancel}
+	l := &load{acked: make([]atomic.Int64, len(clients))}
+	l.stop = func() { cancel(); l.wg.Wait() }
 	l.last.Store(time.Now().UnixNano())
 	for w, cl := range clients {
 		l.wg.Go(func() {
@@ -216,7 +217,6 @@ func TestStory(t *testing.T) {
 	c.Nodes[leader].Start()
 	l.await(c, 1000)
 	l.stop()
-	l.wg.Wait()
 	l.verify(t, ctx, cl)
 
 	end, err := cl.Put(ctx, "/load/end", nil)
@@ -295,10 +295,7 @@ func TestLostQuorum(t *testing.T) {
 		t.Errorf("a transaction of serializable reads without a quorum: %v", err)
 	}
 	c.Nodes[1].Start()
-	c.Until("writes again", func(ctx context.Context) bool {
-		_, err := cl.Put(ctx, "/a", []byte("3"))
-		return err == nil
-	})
+	c.AwaitPut("writes again", cl, "/a", []byte("3"))
 	if kv, err := cl.Get(ctx, "/a"); err != nil || string(kv.Value) != "3" {
 		t.Errorf("after the quorum is back: %q %v", kv.Value, err)
 	}
@@ -349,7 +346,6 @@ func TestAllKilledAtOnce(t *testing.T) {
 	}
 	l.await(c, 500)
 	l.stop()
-	l.wg.Wait()
 	l.verify(t, ctx, c.Client())
 	sameDigests(t, c)
 	t.Logf("%d writes acknowledged, %d unknown", l.total(), l.unknown.Load())
@@ -374,7 +370,6 @@ func TestSnapshotToFollower(t *testing.T) {
 		return s != nil && lead != nil && s.AppliedIndex+100 >= lead.AppliedIndex
 	})
 	l.stop()
-	l.wg.Wait()
 	l.verify(t, ctx, cl)
 	sameDigests(t, c)
 	c.Until("it to answer reads again", func(context.Context) bool {
@@ -421,10 +416,7 @@ func outgrowLog(t *testing.T, ctx context.Context, c *harness.Cluster) {
 	if err := failed.Load(); err != nil {
 		t.Fatal(*err)
 	}
-	c.Until("the log to be truncated", func(ctx context.Context) bool {
-		s := c.Status(ctx, cl, leader)
-		return s != nil && s.FirstIndex > before.RaftIndex+1 // the entry that the absent node needs next is gone
-	})
+	c.AwaitStatus("the log to be truncated", cl, leader, func(s *kvpb.StatusResponse) bool { return s.FirstIndex > before.RaftIndex+1 }) // the entry that the absent node needs next is gone
 }
 
 // A write with an id takes effect once, however often it is sent.

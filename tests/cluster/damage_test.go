@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -48,7 +49,7 @@ func TestDamagedAtStart(t *testing.T) {
 		victim := (c.Leader() + 1) % 3
 		p := c.Nodes[victim]
 		l.await(c, 100)
-		stop(t, p)
+		p.Terminate()
 		damage(p)
 		before := vouched(p)
 		p.Start()
@@ -60,7 +61,6 @@ func TestDamagedAtStart(t *testing.T) {
 		}
 	}
 	l.stop()
-	l.wg.Wait()
 	l.verify(t, ctx, cl)
 	sameDigests(t, c)
 	readPrecious(t, ctx, cl)
@@ -83,7 +83,7 @@ func TestDamagedBehindStart(t *testing.T) {
 	victim := (c.Leader() + 1) % 3
 	p := c.Nodes[victim]
 	awaitCheckpoint(t, c, victim)
-	stop(t, p)
+	p.Terminate()
 	flipAt(t, files(t, p, "state-*/*.sst"), preciousValue(7))
 	before := vouched(p)
 	p.Start()
@@ -110,14 +110,11 @@ func TestDamagedWhileRunning(t *testing.T) {
 			victim := (c.Leader() + 1) % 3
 			p := c.Nodes[victim]
 			awaitCheckpoint(t, c, victim) // or it would write all again
-			stop(t, p)
+			p.Terminate()
 			p.Start()
 			c.Leader()
 			through := c.ClientOf(victim)
-			c.Until("the node to serve", func(ctx context.Context) bool {
-				s := c.Status(ctx, through, victim)
-				return s != nil && s.Ready
-			})
+			c.AwaitStatus("the node to serve", through, victim, (*kvpb.StatusResponse).GetReady)
 			flipAt(t, files(t, p, "state-*/*.sst"), preciousValue(70))
 			if name == "met by a read" {
 				c.Until("the damage to be met", func(ctx context.Context) bool {
@@ -141,7 +138,7 @@ func TestDigestDiffers(t *testing.T) {
 	victim := c.Leader()
 	p := c.Nodes[victim]
 	awaitCheckpoint(t, c, victim)
-	stop(t, p)
+	p.Terminate()
 	divert(t, p)
 	p.Start()
 	if _, err := c.Client().Put(ctx, "/after", nil); err != nil {
@@ -166,12 +163,10 @@ func TestAllDamaged(t *testing.T) {
 	founded := 0
 	for i, p := range c.Nodes {
 		founded += strings.Count(p.Log(), "bootstrapping the cluster")
-		stop(t, p)
+		p.Terminate()
 		undo[i] = flipAt(t, files(t, p, "state-*/*.sst"), preciousValue(i))
 	}
-	for _, p := range c.Nodes {
-		p.Start()
-	}
+	harness.StartAll(c.Nodes)
 	c.Until("all to look for a healthy majority", func(context.Context) bool {
 		for _, p := range c.Nodes {
 			if strings.Count(p.Log(), "(also corrupt), ") == 0 {
@@ -216,7 +211,7 @@ func TestDamagedSingleNode(t *testing.T) {
 	ctx := bounded(t)
 	p := c.Nodes[0]
 	putPrecious(t, ctx, c.Client())
-	stop(t, p)
+	p.Terminate()
 	p.Start()
 	c.Leader()
 	undo := flipAt(t, files(t, p, "state-*/*.sst"), preciousValue(3))

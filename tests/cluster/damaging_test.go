@@ -12,11 +12,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -60,23 +60,11 @@ func readPrecious(t *testing.T, ctx context.Context, cl *client.Client, opts ...
 	return all
 }
 
-// stop ends a node in order, after which all its data is in tables.
-func stop(t *testing.T, p *harness.Process) {
-	t.Helper()
-	p.Signal(syscall.SIGTERM)
-	if code := p.Wait(); code != 0 {
-		t.Fatalf("%s: exit code %d", p.Name, code)
-	}
-}
-
 // awaitCheckpoint waits until a node needs nothing of its log after a restart.
 func awaitCheckpoint(t *testing.T, c *harness.Cluster, i int) {
 	t.Helper()
 	cl := c.Client()
-	c.Until("a checkpoint", func(ctx context.Context) bool {
-		s := c.Status(ctx, cl, i)
-		return s != nil && s.CheckpointIndex == s.AppliedIndex
-	})
+	c.AwaitStatus("a checkpoint", cl, i, func(s *kvpb.StatusResponse) bool { return s.CheckpointIndex == s.AppliedIndex })
 }
 
 // files are those of a node's data that match a pattern.

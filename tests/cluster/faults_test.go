@@ -48,10 +48,7 @@ func TestPausedLeaderServesNothingStale(t *testing.T) {
 		c.Nodes[leader].Signal(syscall.SIGSTOP)
 		others := c.ClientOf((leader + 1) % 3)
 		want := fmt.Sprint("new ", round)
-		c.Until("a write to the others", func(ctx context.Context) bool {
-			_, err := others.Put(ctx, "/paused", []byte(want))
-			return err == nil
-		})
+		c.AwaitPut("a write to the others", others, "/paused", []byte(want))
 		const reads = 50
 		for range reads {
 			if err := own.PublishRequest("kv.get.paused", inbox, nil); err != nil {
@@ -146,7 +143,6 @@ func TestHungLeader(t *testing.T) {
 	c.Nodes[leader].Signal(syscall.SIGCONT)
 	l.await(c, 300)
 	l.stop()
-	l.wg.Wait()
 	l.verify(t, ctx, c.Client())
 	end, err := c.Client().Put(ctx, "/load/end", nil)
 	if err != nil {
@@ -193,15 +189,11 @@ func TestGracefulStop(t *testing.T) {
 		})
 	}
 	l.longest.Store(0)
-	c.Nodes[leader].Signal(syscall.SIGTERM)
-	if code := c.Nodes[leader].Wait(); code != 0 {
-		t.Errorf("it exits with %d", code)
-	}
+	c.Nodes[leader].Terminate()
 	l.await(c, 500)
 	stop()
 	wg.Wait()
 	l.stop()
-	l.wg.Wait()
 	if n := l.unknown.Load(); n > 0 {
 		t.Errorf("%d unknown outcomes", n)
 	}
@@ -238,7 +230,6 @@ func TestFanoutTakeover(t *testing.T) {
 		c.Fanouts[victim].Start()
 	}
 	l.stop()
-	l.wg.Wait()
 	end, err := cl.Put(ctx, "/load/end", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -370,8 +361,5 @@ func TestNearlyFullDisk(t *testing.T) {
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
 	}
-	c.Until("writes again", func(ctx context.Context) bool {
-		_, err := cl.Put(ctx, "/b", []byte("2"))
-		return err == nil
-	})
+	c.AwaitPut("writes again", cl, "/b", []byte("2"))
 }

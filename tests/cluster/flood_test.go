@@ -42,7 +42,6 @@ func TestFloodOfOneConnection(t *testing.T) {
 	l.await(c, 50)
 	c.Until("an answer to each write of the flood", func(context.Context) bool { return done.Load() == flood })
 	l.stop()
-	l.wg.Wait()
 	l.verify(t, ctx, cl)
 	if n := overloaded.Load(); n == 0 || n == flood {
 		t.Errorf("%d of %d writes were refused as overloaded, want some", n, flood)

@@ -56,10 +56,7 @@ func TestFullDisk(t *testing.T) {
 	if _, err := cl.Compact(ctx, deleted.Revision, true); err != nil {
 		t.Fatal(err)
 	}
-	c.Until("room for new data", func(ctx context.Context) bool {
-		_, err := cl.Put(ctx, "/large/new", large)
-		return err == nil
-	})
+	c.AwaitPut("room for new data", cl, "/large/new", large)
 	if !p.Running() || !readPrecious(t, ctx, cl) {
 		t.Error("the node does not go on")
 	}

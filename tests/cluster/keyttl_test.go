@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -123,17 +124,10 @@ func TestLeasesAfterRestart(t *testing.T) {
 	s.must("kv.put.r.ttl", "x", api.HeaderTTL, "10s")
 	written := statusOf(c, cl, c.Leader()).AppliedIndex
 	for i := range c.Nodes {
-		c.Until("the state on disk", func(ctx context.Context) bool {
-			s := c.Status(ctx, cl, i)
-			return s != nil && s.CheckpointIndex >= written // so that no log entry tells of them again
-		})
+		c.AwaitStatus("the state on disk", cl, i, func(s *kvpb.StatusResponse) bool { return s.CheckpointIndex >= written }) // so that no log entry tells of them again
 	}
-	for _, n := range c.Nodes {
-		n.Kill()
-	}
-	for _, n := range c.Nodes {
-		n.Start()
-	}
+	harness.KillAll(c.Nodes)
+	harness.StartAll(c.Nodes)
 	c.Until("the short ones' end", func(ctx context.Context) bool {
 		_, err := cl.Get(ctx, "/r/ttl")
 		return api.KindOf(err) == api.KindNotFound && !s.exists(short)

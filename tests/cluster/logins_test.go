@@ -18,6 +18,7 @@ import (
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -168,10 +169,7 @@ func TestEverybodyLogsInAgain(t *testing.T) {
 		p.Kill()
 		p.Start()
 		all.areIn(t, began)
-		c.Until(p.Name+" to be back", func(ctx context.Context) bool {
-			s := c.Status(ctx, cl, i)
-			return s != nil && s.Ready
-		})
+		c.AwaitStatus(p.Name+" to be back", cl, i, (*kvpb.StatusResponse).GetReady)
 	}
 	stop()
 	connections := len(all.conns)

@@ -22,8 +22,7 @@ func TestLostDisk(t *testing.T) {
 		if !leads {
 			victim = (victim + 1) % 3
 		}
-		c.Nodes[victim].Kill()
-		c.Nodes[victim].LoseDisk()
+		harness.Wipe(c.Nodes[victim])
 		l.await(c, 300)
 		before := vouched(c.Nodes[victim])
 		c.Nodes[victim].Start()
@@ -38,7 +37,6 @@ func TestLostDisk(t *testing.T) {
 		c.Nodes[other].Start()
 	}
 	l.stop()
-	l.wg.Wait()
 	l.verify(t, ctx, c.Client())
 	sameDigests(t, c)
 }
@@ -61,8 +59,7 @@ func TestLostDiskDoesNotElectAStaleLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Nodes[leader].Kill()
-	c.Nodes[lost].Kill()
-	c.Nodes[lost].LoseDisk()
+	harness.Wipe(c.Nodes[lost])
 	c.Nodes[lost].Start()
 	c.Nodes[stale].Start()
 	short, cancel := context.WithTimeout(ctx, 8*time.Second)
@@ -74,10 +71,7 @@ func TestLostDiskDoesNotElectAStaleLeader(t *testing.T) {
 		t.Errorf("it was refused with %v", err)
 	}
 	c.Nodes[leader].Start()
-	c.Until("writes again", func(ctx context.Context) bool {
-		_, err := cl.Put(ctx, "/again", nil)
-		return err == nil
-	})
+	c.AwaitPut("writes again", cl, "/again", nil)
 	if kv, err := cl.Get(ctx, "/precious"); err != nil || string(kv.Value) != "acknowledged" {
 		t.Errorf("the acknowledged write is %q now (%v)", kv.Value, err)
 	}

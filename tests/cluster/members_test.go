@@ -38,7 +38,6 @@ func TestReplaceEveryMember(t *testing.T) {
 		t.Error("a removed node starts again")
 	}
 	l.stop()
-	l.wg.Wait()
 	l.verify(t, ctx, c.Client())
 	sameDigests(t, c)
 }
@@ -60,9 +59,7 @@ func TestGrowFromOne(t *testing.T) {
 	ctx, cl := bounded(t), c.Client()
 	l := startLoad(t, c, 4)
 	c.Nodes[3].With("--name", "node-1")
-	for _, p := range c.Nodes[1:] {
-		p.Start()
-	}
+	harness.StartAll(c.Nodes[1:])
 	if code := c.Nodes[3].Wait(); code == 0 || !strings.Contains(c.Nodes[3].Log(), "choose another --name") {
 		t.Errorf("a node with the name of another one ended with code %d", code)
 	}
@@ -83,7 +80,6 @@ func TestGrowFromOne(t *testing.T) {
 	l.await(c, 200) // it counts
 	c.Nodes[1].Start()
 	l.stop()
-	l.wg.Wait()
 	l.verify(t, ctx, c.Client())
 	sameDigests(t, c)
 }
@@ -112,10 +108,7 @@ func TestReplaceAndLeave(t *testing.T) {
 	})
 	awaitVoters(t, c, cl, 3)
 	for range 2 {
-		c.Nodes[3].Signal(syscall.SIGTERM)
-		if code := c.Nodes[3].Wait(); code != 0 {
-			t.Errorf("it ends with code %d", code)
-		}
+		c.Nodes[3].Terminate()
 		awaitVoters(t, c, cl, 2)
 		c.Nodes[3].Start()
 		awaitVoters(t, c, cl, 3)
@@ -176,17 +169,13 @@ func TestLoneFounderLosesDisk(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, Joiners: 2})
 	ctx, cl := bounded(t), c.Client()
 	l := startLoad(t, c, 4)
-	for _, p := range c.Nodes[1:] {
-		p.Start()
-	}
+	harness.StartAll(c.Nodes[1:])
 	awaitVoters(t, c, cl, 3)
 	l.await(c, 200)
-	c.Nodes[0].Kill()
-	c.Nodes[0].LoseDisk()
+	harness.Wipe(c.Nodes[0])
 	c.Nodes[0].Start()
 	l.await(c, 2000)
 	l.stop()
-	l.wg.Wait()
 	l.verify(t, ctx, c.Client())
 	sameDigests(t, c)
 	if strings.Count(c.Nodes[0].Log(), "bootstrapping the cluster") > 1 {

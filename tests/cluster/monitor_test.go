@@ -34,9 +34,7 @@ func TestMonitoring(t *testing.T) {
 		GatewayFlags: append(certificate(t), monitored...),
 	})
 	fanout := c.Fanouts[0]
-	fanout.Kill()
-	fanout.With(monitored...)
-	fanout.Start()
+	fanout.Restart(monitored...)
 	cl := c.Client()
 	for _, p := range slices.Concat(c.Nodes, c.Fanouts, c.Gateways) {
 		c.Until(p.Name+" to be ready", func(ctx context.Context) bool { return answers(ctx, p, "/readyz") == http.StatusOK })

@@ -80,21 +80,17 @@ func TestAllPutBack(t *testing.T) {
 	putPrecious(t, ctx, c.Client())
 	var restore [3]func()
 	for i, p := range c.Nodes {
-		stop(t, p)
+		p.Terminate()
 		restore[i] = copyData(t, p)
 	}
-	for _, p := range c.Nodes {
-		p.Start()
-	}
+	harness.StartAll(c.Nodes)
 	c.Leader()
 	putLater(t, ctx, c.Client(), "/later")
 	for i, p := range c.Nodes {
 		p.Kill()
 		restore[i]()
 	}
-	for _, p := range c.Nodes {
-		p.Start()
-	}
+	harness.StartAll(c.Nodes)
 	c.Leader()
 	if !readPrecious(t, ctx, c.Client()) {
 		t.Error("not all is answered")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -20,16 +21,13 @@ func TestQuota(t *testing.T) {
 	fill(t, ctx, cl, 250)
 	follower := (c.Leader() + 1) % 3
 	p := c.Nodes[follower]
-	p.Kill()
-	p.With("--quota-bytes", "20000000")
-	p.Start()
+	p.Restart("--quota-bytes", "20000000")
 	alarmed := func(ctx context.Context) bool {
 		s := c.Status(ctx, cl, follower)
 		return s != nil && slices.Contains(s.Alarms, string(api.KindNoSpace))
 	}
 	c.Until("the alarm", alarmed)
-	c.Until("the node to be ready despite its alarm", func(ctx context.Context) bool {
-		s := c.Status(ctx, cl, follower)
+	c.AwaitStatus("the node to be ready despite its alarm", cl, follower, func(s *kvpb.StatusResponse) bool {
 		return s.GetReady() && slices.Contains(s.Alarms, string(api.KindNoSpace))
 	})
 	c.Until("the leader to refuse a put", func(ctx context.Context) bool {
@@ -44,10 +42,7 @@ func TestQuota(t *testing.T) {
 	}
 	empty(t, ctx, cl)
 	c.Until("the alarm to end", func(ctx context.Context) bool { return !alarmed(ctx) })
-	c.Until("a put to be taken", func(ctx context.Context) bool {
-		_, err := cl.Put(ctx, "/new", nil)
-		return err == nil
-	})
+	c.AwaitPut("a put to be taken", cl, "/new", nil)
 }
 
 // A put that does not fit is refused at once, however much was put just before, and what
@@ -63,10 +58,7 @@ func TestQuotaOfLargePuts(t *testing.T) {
 	if _, err := s.ask("kv.put.second", large); err == nil || err.Kind != api.KindNoSpace {
 		t.Errorf("the second put: %v", err)
 	}
-	c.Until("a small put to be taken", func(ctx context.Context) bool {
-		_, err := cl.Put(ctx, "/small", nil)
-		return err == nil
-	})
+	c.AwaitPut("a small put to be taken", cl, "/small", nil)
 }
 
 // Who is told that a node has given space back can use it at once, also where the leader
@@ -80,9 +72,7 @@ func TestQuotaAfterDefragment(t *testing.T) {
 			ctx, cl := bounded(t), c.Client()
 			s, large := shellOf(t, cl), strings.Repeat("v", 1_000_000)
 			full := c.Nodes[(c.Leader()+1)%nodes]
-			full.Kill()
-			full.With("--quota-bytes", "20000000")
-			full.Start()
+			full.Restart("--quota-bytes", "20000000")
 			c.Leader()
 			for range 3 {
 				c.Until("a put to be refused", func(context.Context) bool {

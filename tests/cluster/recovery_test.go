@@ -24,13 +24,8 @@ func awaitAdvice(c *harness.Cluster, p *harness.Process, prefix string) (command
 func TestAdviceAfterTwoEmptyDisks(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{})
-	for _, p := range c.Nodes[1:] {
-		p.Kill()
-		p.LoseDisk()
-	}
-	for _, p := range c.Nodes[1:] {
-		p.Start()
-	}
+	harness.Wipe(c.Nodes[1:]...)
+	harness.StartAll(c.Nodes[1:])
 	command := awaitAdvice(c, c.Nodes[1], "kvorum snapshot save")
 	args := strings.Fields(command)
 	for i, arg := range args {
@@ -49,7 +44,7 @@ func TestAdviceAfterAllAddressesChanged(t *testing.T) {
 	awaitVoters(t, c, c.Client(), 2)
 	sameDigests(t, c)
 	for _, p := range c.Nodes {
-		stop(t, p)
+		p.Terminate()
 	}
 	for _, p := range c.Nodes {
 		to := harness.FreePorts(t, 2)
@@ -61,9 +56,7 @@ func TestAdviceAfterAllAddressesChanged(t *testing.T) {
 		peers = strings.Replace(peers, p.Name+"=HOST:PORT", p.Name+"="+p.Flag("--peer-listen"), 1)
 	}
 	for _, p := range c.Nodes {
-		p.Kill()
-		p.With("--peers", peers)
-		p.Start()
+		p.Restart("--peers", peers)
 	}
 	c.Until("a write", func(ctx context.Context) bool {
 		_, err := c.Client().Put(ctx, "/moved", nil)

@@ -46,15 +46,11 @@ func TestRestore(t *testing.T) {
 		t.Fatalf("%+v, %v", r, err)
 	}
 
-	for _, p := range c.Nodes {
-		p.Kill()
-	}
+	harness.KillAll(c.Nodes)
 	c.Nodes[0].LoseDisk()
 	c.Nodes[1].LoseDisk()
 	c.Nodes[0].Restore(file)
-	for _, p := range c.Nodes {
-		p.Start()
-	}
+	harness.StartAll(c.Nodes)
 	for _, p := range c.Nodes[2:] {
 		if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "was removed from the cluster") {
 			t.Errorf("%s, with the lost cluster's data, ended with code %d", p.Name, code)

@@ -126,10 +126,7 @@ func TestRetainedVersionsSurvive(t *testing.T) {
 
 	file := filepath.Join(t.TempDir(), "backup")
 	k.ok("snapshot", "save", file)
-	for _, p := range c.Nodes {
-		p.Kill()
-		p.LoseDisk()
-	}
+	harness.Wipe(c.Nodes...)
 	first := c.Nodes[0]
 	first.Restore(file)
 	first.Start()

@@ -81,10 +81,7 @@ func (f *retainedFill) deleteBucket() {
 // wantRoom waits until a large value is accepted, and checks that nothing else was lost.
 func (f *retainedFill) wantRoom() {
 	f.t.Helper()
-	f.c.Until("room for new data", func(ctx context.Context) bool {
-		_, err := f.cl.Put(ctx, "/new", f.value)
-		return err == nil
-	})
+	f.c.AwaitPut("room for new data", f.cl, "/new", f.value)
 	for _, p := range f.c.Nodes {
 		if !p.Running() {
 			f.t.Fatalf("%s has stopped", p.Name)
@@ -122,9 +119,7 @@ func TestDeleteRetainedWithoutSpace(t *testing.T) {
 			c := harness.Start(t, o)
 			full := (c.Leader() + 1) % tc.nodes
 			if tc.nodes > 1 {
-				c.Nodes[full].Kill()
-				c.Nodes[full].With(flags...)
-				c.Nodes[full].Start()
+				c.Nodes[full].Restart(flags...)
 			}
 			f := newRetainedFill(t, c)
 			c.Until("the node to be ready", func(ctx context.Context) bool { return c.Status(ctx, f.cl, full).GetReady() })

@@ -49,7 +49,7 @@ func TestSecretRotation(t *testing.T) {
 		must.WriteFile(t, file, content)
 		load := startLoadWith(t, []*client.Client{writer, root})
 		for i, p := range slices.Concat(c.Nodes, c.Fanouts) {
-			stop(t, p)
+			p.Terminate()
 			p.Start()
 			if i < len(c.Nodes) {
 				c.Until(p.Name+" to rejoin", func(ctx context.Context) bool {
@@ -65,7 +65,6 @@ func TestSecretRotation(t *testing.T) {
 			})
 		}
 		load.stop()
-		load.wg.Wait()
 		load.verify(t, bounded(t), root)
 	}
 	events := seen.snapshot()
@@ -86,7 +85,7 @@ func TestSecretRotation(t *testing.T) {
 		}
 	}
 	for _, p := range []*harness.Process{c.Fanouts[0], c.Nodes[2]} {
-		stop(t, p)
+		p.Terminate()
 		p.With("--secret-file", tempFile(t, old))
 		p.Start()
 		c.Until(p.Name+" to be refused", func(context.Context) bool { return strings.Contains(p.Log(), "different cluster secret") })

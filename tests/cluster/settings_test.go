@@ -78,17 +78,14 @@ func TestDataDirWithLostAndFound(t *testing.T) {
 	harness.Run(t, "kvorum", "snapshot", "save", backup, "--server", c.URLs[0])
 	lostAndFound := func(p *harness.Process) string { return filepath.Join(p.Flag("--data-dir"), "lost+found") }
 	for _, p := range c.Nodes {
-		p.Kill()
-		p.LoseDisk()
+		harness.Wipe(p)
 		must.OK(t, os.MkdirAll(lostAndFound(p), 0o700))
 	}
 	first := c.Nodes[0]
 	harness.Run(t, "kvorum-node", "restore", "--name", first.Name, "--data-dir", first.Flag("--data-dir"), "--peers", first.Flag("--peers"), backup)
-	for _, p := range c.Nodes {
-		p.Start()
-	}
+	harness.StartAll(c.Nodes)
 	awaitVoters(t, c, c.Client(), 3)
-	stop(t, c.Nodes[1])
+	c.Nodes[1].Terminate()
 	note(t, c.Nodes[1])
 	c.Nodes[1].Start()
 	awaitRebuilt(t, c, 1, 0)

@@ -213,12 +213,8 @@ func TestFollowedBackup(t *testing.T) {
 	f.write(ctx, 20)
 	cmd = startBackup(ctx, t, harness.Bin(), f.dir, f.url)
 	f.write(ctx, 50)
-	for _, p := range c.Nodes {
-		p.Kill()
-	}
-	for _, p := range c.Nodes {
-		p.Start()
-	}
+	harness.KillAll(c.Nodes)
+	harness.StartAll(c.Nodes)
 	f.write(ctx, 20)
 	f.caughtUp(c)
 	cmd.interrupt(t)

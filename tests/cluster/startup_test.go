@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -54,10 +53,7 @@ func TestRefusesToStart(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1})
 	running := c.Nodes[0].Args()
 	n := harness.Start(t, harness.Options{Nodes: 1})
-	n.Nodes[0].Signal(syscall.SIGTERM)
-	if code := n.Nodes[0].Wait(); code != 0 {
-		t.Fatalf("a node that was stopped in order exits with %d", code)
-	}
+	n.Nodes[0].Terminate()
 	args := n.Nodes[0].Args()
 	value := func(args []string, flag string) string {
 		for i := range args {
@@ -153,9 +149,7 @@ func TestRestartDoesNotGoBack(t *testing.T) {
 		}
 		sameDigests(t, c)
 	}
-	for _, n := range c.Nodes {
-		n.Kill()
-	}
+	harness.KillAll(c.Nodes)
 	c.Nodes[0].Start()
 	alone := c.Operator(0)
 	for {

@@ -17,16 +17,11 @@ func TestSurvivorsData(t *testing.T) {
 	put, err := cl.Put(ctx, "/a", []byte("kept"))
 	must.OK(t, err)
 	sameDigests(t, c) // the survivor knows that it is committed
-	for _, p := range c.Nodes[1:] {
-		p.Kill()
-		p.LoseDisk()
-	}
+	harness.Wipe(c.Nodes[1:]...)
 	file := filepath.Join(t.TempDir(), "backup")
 	harness.Run(t, "kvorum", "snapshot", "save", "--serializable", file, "--server", c.URLs[0])
 	c.Nodes[0].Restore(file)
-	for _, p := range c.Nodes {
-		p.Start()
-	}
+	harness.StartAll(c.Nodes)
 	awaitVoters(t, c, cl, 3)
 	if got, err := cl.Get(ctx, "/a"); err != nil || string(got.Value) != "kept" || got.ModRevision != put.Revision {
 		t.Errorf("%+v, %v", got, err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 	"github.com/kvorum/kvorum/tests/testseed"
@@ -52,10 +53,7 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 			untimed = before.Revision
 		}
 		restartFrom(t, c.Nodes[step.node], step.programs)
-		c.Until("the node to answer reads", func(ctx context.Context) bool {
-			s := c.Status(ctx, cl, step.node)
-			return s != nil && s.Ready
-		})
+		c.AwaitStatus("the node to answer reads", cl, step.node, (*kvpb.StatusResponse).GetReady)
 		l.await(c, 200)
 		for _, url := range c.URLs {
 			for _, programs := range []string{released, harness.Bin()} {
@@ -71,7 +69,6 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 		l.await(c, 200)
 	}
 	l.stop()
-	l.wg.Wait()
 	l.verify(t, ctx, cl)
 	if kv, err := cl.Get(ctx, "/kept/leased"); err != nil || string(kv.Value) != "since the first release" || kv.TTL == 0 {
 		t.Errorf("a key that the first release wrote is %+v now: %v", kv, err)
@@ -111,10 +108,7 @@ func refuses(t *testing.T, c *harness.Cluster, released string) {
 // restartFrom stops a process in order and starts it with other programs.
 func restartFrom(t *testing.T, p *harness.Process, programs string) {
 	t.Helper()
-	p.Signal(syscall.SIGTERM)
-	if code := p.Wait(); code != 0 {
-		t.Fatalf("%s ended with exit code %d", p.Name, code)
-	}
+	p.Terminate()
 	p.From(programs)
 	p.Start()
 }

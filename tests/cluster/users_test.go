@@ -268,7 +268,7 @@ func TestUsersOnNewNodes(t *testing.T) {
 	t.Parallel()
 	c := startWithUsers(t, harness.Options{Joiners: 1})
 	c.Nodes[3].Start()
-	stop(t, c.Nodes[1])
+	c.Nodes[1].Terminate()
 	remove(t, c.Nodes[1], "")
 	c.Nodes[1].Start()
 	for _, i := range []int{3, 1} {

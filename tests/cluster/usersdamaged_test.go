@@ -24,7 +24,7 @@ func TestDamagedNodeKnowsOfUsers(t *testing.T) {
 		return err == nil && strings.Contains(string(identity), `"users":true`)
 	})
 	for _, p := range c.Nodes { // there is nobody to tell
-		stop(t, p)
+		p.Terminate()
 	}
 	note(t, p)
 	p.Start()

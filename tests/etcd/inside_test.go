@@ -74,10 +74,7 @@ func TestNodesSpeak(t *testing.T) {
 	}
 	for range c.Nodes {
 		p := c.Nodes[c.Leader()]
-		p.Signal(syscall.SIGTERM)
-		if code := p.Wait(); code != 0 {
-			t.Errorf("%s ends with %d", p.Name, code)
-		}
+		p.Terminate()
 		before := done.Load()
 		c.Until("requests through the others", func(context.Context) bool { return done.Load() > before+100 || t.Failed() })
 		p.Start()

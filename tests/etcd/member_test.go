@@ -17,9 +17,7 @@ import (
 func TestNodeIsMonitoredLikeAMember(t *testing.T) {
 	c := harness.Start(t, harness.Options{Gateways: 3, Inside: true, OwnUsers: true})
 	node, address := c.Nodes[0], harness.FreePorts(t, 1)[0]
-	node.Kill()
-	node.With("--metrics-listen", address)
-	node.Start()
+	node.Restart("--metrics-listen", address)
 	get := func(ctx context.Context, address, path string) string {
 		resp, err := http.DefaultClient.Do(try(http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)).must(t))
 		if err != nil {

@@ -83,8 +83,7 @@ func TestMoveThereAndBack(t *testing.T) {
 
 	c := harness.Start(t, harness.Options{Nodes: 1, Gateways: 1, Inside: true})
 	node := c.Nodes[0]
-	node.Kill()
-	node.LoseDisk()
+	harness.Wipe(node)
 	harness.Run(t, "kvorum", "import", "etcd", "--until-idle", "1ms", "http://"+from.endpoint, saved)
 	node.Restore(saved, "--bump-revision", "0")
 	node.Start()

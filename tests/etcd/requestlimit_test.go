@@ -24,9 +24,7 @@ import (
 func TestLargeValues(t *testing.T) {
 	c := harness.Start(t, harness.Options{Fanouts: 1, Gateways: 3, Inside: true, OwnUsers: true})
 	c.AwaitVersion(3, roster.Version)
-	c.Nodes[0].Kill()
-	c.Nodes[0].With("--max-request-bytes", "11MiB")
-	c.Nodes[0].Start()
+	c.Nodes[0].Restart("--max-request-bytes", "11MiB")
 	ctx, cancel := context.WithTimeout(t.Context(), caseMax)
 	defer cancel()
 	var gateways []*clientv3.Client

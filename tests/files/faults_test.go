@@ -99,9 +99,7 @@ func TestSyncUnderFaults(t *testing.T) {
 		syncs = startSyncs()
 		catchUp("kill -9 beside a partitioned node")
 	}
-	leader.Kill()
-	leader.With("--secret-file", secret)
-	leader.Start()
+	leader.Restart("--secret-file", secret)
 
 	leader = f.Nodes[f.Leader()]
 	leader.Signal(syscall.SIGSTOP)

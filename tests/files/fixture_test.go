@@ -170,9 +170,8 @@ func (f *fixture) background(cmd *exec.Cmd) *harness.Process {
 
 // replaceCluster puts an empty cluster at the address of a single node.
 func (f *fixture) replaceCluster() {
-	f.Nodes[0].Kill()
+	harness.Wipe(f.Nodes[0])
 	f.Fanouts[0].Kill()
-	f.Nodes[0].LoseDisk()
 	f.Nodes[0].Start()
 	f.Fanouts[0].Start()
 }

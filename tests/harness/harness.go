@@ -19,6 +19,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/internal/process"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/internal/wait/waittest"
@@ -126,9 +127,7 @@ func Start(t testing.TB, o Options) *Cluster {
 		args := []string{"--nats", strings.Join(c.URLs, ","), "--listen", address}
 		c.Gateways = append(c.Gateways, newProcess(t, name, filepath.Join(o.programs, "kvorum-etcd"), append(args, o.GatewayFlags...), dir))
 	}
-	for _, p := range slices.Concat(c.Nodes[:o.Nodes], c.Fanouts, c.Gateways) {
-		p.Start()
-	}
+	StartAll(slices.Concat(c.Nodes[:o.Nodes], c.Fanouts, c.Gateways))
 	if o.Inside {
 		c.Gateways = c.Nodes[:o.Gateways]
 	}
@@ -175,9 +174,7 @@ func (c *Cluster) AwaitVersion(nodes int, version uint64) {
 	cl := c.Client()
 	defer cl.Close()
 	for i := range nodes {
-		c.Until("the cluster version", func(ctx context.Context) bool {
-			return c.Status(ctx, cl, i).GetClusterVersion() == version
-		})
+		c.AwaitStatus("the cluster version", cl, i, func(s *kvpb.StatusResponse) bool { return s.ClusterVersion == version })
 	}
 }
 
@@ -202,13 +199,7 @@ func (c *Cluster) Operator(i int) *client.Client {
 
 func (c *Cluster) connect(urls string, opts ...client.Option) *client.Client {
 	c.t.Helper()
-	ctx := waittest.Context(c.t)
-	cl, err := client.Connect(ctx, urls, opts...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(cl.Close)
-	return cl
+	return connect.Client(c.t, urls, opts...)
 }
 
 // Status asks a node for its status; nil where it does not answer.
@@ -220,6 +211,22 @@ func (c *Cluster) Status(ctx context.Context, cl *client.Client, i int) *kvpb.St
 		return nil
 	}
 	return s
+}
+
+// AwaitStatus waits until a node tells a status that satisfies ok, and returns it.
+func (c *Cluster) AwaitStatus(what string, cl *client.Client, i int, ok func(*kvpb.StatusResponse) bool) (s *kvpb.StatusResponse) {
+	c.t.Helper()
+	c.Until(what, func(ctx context.Context) bool {
+		s = c.Status(ctx, cl, i)
+		return s != nil && ok(s)
+	})
+	return s
+}
+
+// AwaitPut repeats a put until it is acknowledged.
+func (c *Cluster) AwaitPut(what string, cl *client.Client, key string, value []byte) {
+	c.t.Helper()
+	c.Until(what, func(ctx context.Context) bool { return must.Err(cl.Put(ctx, key, value)) == nil })
 }
 
 // Leader is the place of the leader in Nodes, waiting for there to be one.

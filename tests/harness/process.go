@@ -127,6 +127,44 @@ func (p *Process) Args() []string { return slices.Clone(p.child.Args) }
 // With adds flags to the command line of the next start; the last of several counts.
 func (p *Process) With(flags ...string) { p.child.Args = append(p.Args(), flags...) }
 
+// Restart kills the process and starts it with more flags.
+func (p *Process) Restart(flags ...string) {
+	p.t.Helper()
+	p.Kill()
+	p.With(flags...)
+	p.Start()
+}
+
+// Terminate sends SIGTERM. The test fails unless the process then exits with success.
+func (p *Process) Terminate() {
+	p.t.Helper()
+	if p.Signal(syscall.SIGTERM); p.Wait() != 0 {
+		p.t.Fatalf("%s ended with exit code %d", p.Name, p.Wait())
+	}
+}
+
+// StartAll starts the processes that are down.
+func StartAll(all []*Process) {
+	for _, p := range all {
+		p.Start()
+	}
+}
+
+// KillAll kills the processes one after the other.
+func KillAll(all []*Process) {
+	for _, p := range all {
+		p.Kill()
+	}
+}
+
+// Wipe kills nodes and removes their data.
+func Wipe(nodes ...*Process) {
+	for _, p := range nodes {
+		p.Kill()
+		p.LoseDisk()
+	}
+}
+
 // Flag is the value of a flag on the process's command line, the last one, "" without it.
 func (p *Process) Flag(name string) (value string) {
 	for i, a := range p.child.Args[1:] {
@@ -160,7 +198,6 @@ func (p *Process) LoseDisk() {
 // Restore kills a node and replaces its data by `kvorum-node restore` with the given backup and flags.
 func (p *Process) Restore(args ...string) {
 	p.t.Helper()
-	p.Kill()
-	p.LoseDisk()
+	Wipe(p)
 	Run(p.t, "kvorum-node", append([]string{"restore", "--name", p.Name, "--data-dir", p.Flag("--data-dir"), "--peers", p.Flag("--peers")}, args...)...)
 }

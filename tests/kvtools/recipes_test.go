@@ -11,7 +11,7 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-func buildGo(t *testing.T, source string) string {
+func buildGo(t testing.TB, source string) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "program")
 	harness.Output(t, exec.Command("go", "build", "-o", program, source))
@@ -37,8 +37,8 @@ func TestRecipes(t *testing.T) {
 	t.Parallel()
 	for language, r := range map[string]struct {
 		program string
-		build   func(*testing.T, string) string
-	}{"c": {cProgram, buildC}, "go": {goProgram, buildGo}} {
+		build   func(testing.TB, string) string
+	}{"c": {cProgram, harness.CompileC}, "go": {goProgram, buildGo}} {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
 			page := must.ReadFile(t, "../../docs/use/recipes/"+language+".md")

@@ -20,9 +20,7 @@ func TestClusterBreaks(t *testing.T) {
 	monitored := []string{"--metrics-listen", "127.0.0.1:0"}
 	c := harness.Start(t, harness.Options{Fanouts: 1, Gateways: 1, NodeFlags: monitored, GatewayFlags: monitored})
 	fanout := c.Fanouts[0]
-	fanout.Kill()
-	fanout.With(monitored...)
-	fanout.Start()
+	fanout.Restart(monitored...)
 	p := watch(t, program, c)
 	first, second := []string{"KvorumMemberDown", "KvorumNoFailureLeft", "KvorumVoterUnreachable"}, []string{"KvorumNoLeader", "KvorumRequestsFail", "KvorumNodeNotServing"}
 

@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/internal/wait/waittest"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -87,10 +88,7 @@ func TestFarSite(t *testing.T) {
 		must.OK(t, must.Err(here.Put(ctx, "/far/x", fmt.Append(nil, i))))
 		if i%200 == 199 {
 			c.Nodes[i/200].Start()
-			c.Until("it is back", func(ctx context.Context) bool {
-				s := c.Status(ctx, here, i/200)
-				return s != nil && s.Ready
-			})
+			c.AwaitStatus("it is back", here, i/200, (*kvpb.StatusResponse).GetReady)
 		}
 	}
 	for i := 0; i < 600; {

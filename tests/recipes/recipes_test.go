@@ -44,15 +44,8 @@ func buildGo(t *testing.T, dir string) []string {
 }
 
 func buildC(t *testing.T, dir string) []string {
-	t.Helper()
-	probe := exec.Command("gcc", "-fsyntax-only", "-x", "c", "-")
-	probe.Stdin = strings.NewReader("#include <nats/nats.h>\n")
-	if probe.Run() != nil {
-		t.Skip("SKIPPED: no test of the recipe in C without gcc and libnats-dev")
-	}
 	write(t, dir, "c", "recipe.h")
-	harness.Output(t, exec.Command("gcc", "-std=c11", "-O1", "-Wall", "-Wextra", "-Werror", "-o", filepath.Join(dir, "driver"), filepath.Join(dir, "driver.c"), "-lnats"))
-	return []string{filepath.Join(dir, "driver")}
+	return []string{harness.CompileC(t, filepath.Join(dir, "driver.c"))}
 }
 
 func buildJava(t *testing.T, dir string) []string {

@@ -37,9 +37,7 @@ func start(b *testing.B) *cluster {
 	b.Helper()
 	c := &cluster{harness.Start(b, harness.Options{Fanouts: 1, OwnUsers: true}), harness.FreePorts(b, 3)}
 	for i, p := range c.Nodes {
-		p.Kill()
-		p.With("--metrics-listen", c.metrics[i])
-		p.Start()
+		p.Restart("--metrics-listen", c.metrics[i])
 		c.Until("it is back", func(ctx context.Context) bool {
 			s := c.Status(ctx, c.Client(), i)
 			return s != nil && s.Ready

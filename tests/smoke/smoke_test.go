@@ -78,12 +78,8 @@ func TestBothProtocols(t *testing.T) {
 	c.Nodes[c.Leader()].Kill()
 	c.Leader()
 	writeAndRead("failover")
-	for _, node := range c.Nodes {
-		node.Kill()
-	}
-	for _, node := range c.Nodes {
-		node.Start()
-	}
+	harness.KillAll(c.Nodes)
+	harness.StartAll(c.Nodes)
 	c.Leader()
 	writeAndRead("restart")
 

@@ -71,8 +71,8 @@ type stack struct {
 func startTLS(t *testing.T, flag string) *stack {
 	s := &stack{Cluster: harness.Start(t, harness.Options{Nodes: 1, Gateways: 1, Doors: true, OwnUsers: true}), pki: newPKI(t)}
 	node, gateway, etcd := s.Nodes[0], s.Gateways[0], harness.FreePorts(t, 1)[0]
-	restart(node, append(s.flags("--", "node"), flag, "--etcd-listen", etcd)...)
-	restart(gateway, append(s.serviceFlags(), flag)...)
+	node.Restart(append(s.flags("--", "node"), flag, "--etcd-listen", etcd)...)
+	gateway.Restart(append(s.serviceFlags(), flag)...)
 	s.listeners = []listener{
 		{"nats", node.Flag("--listen"), node}, {"leaf", s.Leafs[0], node}, {"websocket", s.Websockets[0], node},
 		{"etcd", etcd, node}, {"etcd", s.Etcd[0], gateway},
@@ -82,12 +82,6 @@ func startTLS(t *testing.T, flag string) *stack {
 
 func (s *stack) serviceFlags() []string {
 	return append(s.flags("--", "gateway"), s.flags("--nats-", "gateway")...)
-}
-
-func restart(p *harness.Process, flags ...string) {
-	p.Kill()
-	p.With(flags...)
-	p.Start()
 }
 
 // startConsole runs a console in this process, and returns its address.

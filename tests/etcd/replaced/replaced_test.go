@@ -70,16 +70,12 @@ func testReplacedStore(t *testing.T, restore []string) {
 	pinned := client.OneStore(ctx)
 	check(cl.Get(pinned, "/b/lost"))
 
-	node.Kill()
-	node.LoseDisk()
+	harness.Wipe(node)
 	if restore != nil {
 		node.Restore(append(restore, file)...)
 	}
 	node.Start()
-	c.Until("a write to the new store", func(ctx context.Context) bool {
-		_, err := cl.Put(ctx, "/b/new", nil)
-		return err == nil
-	})
+	c.AwaitPut("a write to the new store", cl, "/b/new", nil)
 
 	if r, err := native.Next(ctx); !errors.Is(err, client.ErrCompacted) {
 		t.Errorf("the Go client's watch: %+v, %v", r, err)

@@ -40,10 +40,7 @@ func TestDiskError(t *testing.T) {
 	n := 0
 	write := func() {
 		n++
-		c.Until("a write", func(ctx context.Context) bool {
-			_, err := cl.Put(ctx, fmt.Sprintf("/n/%04d", n), []byte(fmt.Sprint(n)))
-			return err == nil
-		})
+		c.AwaitPut("a write", cl, fmt.Sprintf("/n/%04d", n), []byte(fmt.Sprint(n)))
 	}
 	for _, lasting := range []bool{true, false} {
 		for range 20 {
