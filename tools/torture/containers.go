@@ -84,10 +84,7 @@ func (s *stack) makeImage(bin string) error {
 	}
 	cmd := exec.Command("docker", "import", "-", s.image)
 	cmd.Stdin = &archive
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w: %s", cmd, err, out)
-	}
-	return nil
+	return runCommand(cmd)
 }
 
 // run runs a compose command on the project.

@@ -43,10 +43,7 @@ func provideHub(ctx context.Context, dir string, o options) error {
 	}
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", path, hubProgram)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("building nats-server: %w\n%s", err, out)
-	}
-	return nil
+	return runCommand(cmd)
 }
 
 // addHub configures the hub's servers with the output of kvorum nats-config, without starting them.

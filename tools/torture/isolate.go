@@ -108,8 +108,9 @@ func settleIn() error {
 }
 
 // command runs a program whose output matters only where it fails.
-func command(name string, args ...string) error {
-	cmd := exec.Command(name, args...)
+func command(name string, args ...string) error { return runCommand(exec.Command(name, args...)) }
+
+func runCommand(cmd *exec.Cmd) error {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w: %s", cmd, err, out)
 	}

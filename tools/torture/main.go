@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -149,10 +148,7 @@ func build(ctx context.Context, dir string, o options) error {
 	}
 	cmd := exec.CommandContext(ctx, "go", append(args, nodeProgram, watchProgram, etcdProgram, commandLine)...)
 	cmd.Env = append(os.Environ(), cgo)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("building the services: %w\n%s", err, out)
-	}
-	return nil
+	return runCommand(cmd)
 }
 
 // runningFile is in a run's folder while it runs, with the number of its process.
