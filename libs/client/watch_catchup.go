@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -300,12 +301,7 @@ func (c *Client) attemptCall(ctx context.Context, subject string, req, resp prot
 // unchecked reports whether a watch begins at a position that its user gave, and is still to
 // learn whether that is compacted.
 func (q *catchUpQuery) unchecked() bool {
-	for _, a := range q.asked {
-		if a.unchecked {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(q.asked, func(a asked) bool { return a.unchecked })
 }
 
 func (q *catchUpQuery) finish(uid string, answer *watchstate.Answer, err error) {

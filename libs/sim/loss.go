@@ -16,12 +16,7 @@ func (m *nemesis) mayLose(n *node) bool {
 	if n.unsound() || n.ended || !n.belongs() && !slices.Contains(m.w.roster().Removed, n.id) {
 		return false
 	}
-	for _, voters := range m.w.voterSets() {
-		if slices.Contains(voters, n.id) && !m.w.sound(voters, n) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(m.w.voterSets(), func(voters []uint64) bool { return slices.Contains(voters, n.id) && !m.w.sound(voters, n) })
 }
 
 // lostDisk leaves a node with an empty disk.
