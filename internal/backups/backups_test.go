@@ -19,16 +19,6 @@ import (
 
 var options = segments.Options{Every: time.Second, Log: slog.New(slog.DiscardHandler)}
 
-func startS3(t *testing.T) *s3test.Server {
-	server := s3test.Start()
-	t.Cleanup(server.Close)
-	for _, variable := range server.Env() {
-		name, value, _ := strings.Cut(variable, "=")
-		t.Setenv(name, value)
-	}
-	return server
-}
-
 func saveFile(t *testing.T, location string, revision int64) error {
 	f, err := Create(t.Context(), location, nil)
 	if err != nil {
@@ -54,7 +44,7 @@ func lastRevision(t *testing.T, location string) (revision int64, err error) {
 }
 
 func TestObjectAndPrefixWithOneName(t *testing.T) {
-	server := startS3(t)
+	server := s3test.Use(t)
 	must.OK(t, errors.Join(saveFile(t, "s3://backups/a", 1), saveSegments(t, "s3://backups/a", 2), saveSegments(t, "s3://backups/b", 3)))
 	if revision, err := lastRevision(t, "s3://backups/a"); err == nil || !strings.Contains(err.Error(), "add a slash") {
 		t.Errorf("both: revision %d, %v", revision, err)

@@ -2,13 +2,14 @@ package changeset
 
 import (
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/must/connect"
+	"github.com/kvorum/kvorum/internal/must/natstest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -16,16 +17,7 @@ import (
 
 // A revert restores a value above the default limit, if the cluster admits it.
 func TestClusterDecidesOnOneLargeChange(t *testing.T) {
-	bus, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, MaxPayload: api.MaxPayloadBytes, NoSigs: true})
-	must.OK(t, err)
-	bus.Start()
-	defer bus.Shutdown()
-	if !bus.ReadyForConnections(time.Minute) {
-		t.Fatal("the NATS server does not start")
-	}
-	c, err := client.Connect(t.Context(), bus.ClientURL())
-	must.OK(t, err)
-	defer c.Close()
+	c := connect.Client(t, natstest.Start(t, &server.Options{MaxPayload: api.MaxPayloadBytes}).ClientURL())
 	put := &kvpb.ResponseOp{Response: &kvpb.ResponseOp_Put{Put: &kvpb.PutResponse{Revision: 7}}}
 	reply, err := proto.Marshal(&kvpb.TxnResponse{Revision: 7, Succeeded: true, Responses: []*kvpb.ResponseOp{put}})
 	must.OK(t, err)

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -16,9 +14,7 @@ import (
 )
 
 func write(t *testing.T, text string) []string {
-	path := filepath.Join(t.TempDir(), "key")
-	os.WriteFile(path, []byte(text), 0o600)
-	return []string{path}
+	return []string{must.TempFile(t, "key", text)}
 }
 
 func TestDecrypt(t *testing.T) {

@@ -2,8 +2,11 @@
 package must
 
 import (
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -46,3 +49,33 @@ func TempFile[T string | []byte](t testing.TB, name string, content T) string {
 
 // Err returns the error of a call whose value does not matter.
 func Err[T any](_ T, err error) error { return err }
+
+// HTTPGet returns the status code and the body of a response.
+func HTTPGet(t testing.TB, url string) (code int, body string) {
+	t.Helper()
+	resp, err := http.Get(url)
+	OK(t, err)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	OK(t, err)
+	return resp.StatusCode, string(text)
+}
+
+// CodeBlocks returns the indented blocks of a Markdown file, by heading.
+func CodeBlocks(t testing.TB, path string) map[string][]string {
+	t.Helper()
+	blocks, heading, inBlock := map[string][]string{}, "", false
+	for line := range strings.Lines(string(ReadFile(t, path))) {
+		code, isCode := strings.CutPrefix(line, "    ")
+		switch {
+		case isCode && inBlock:
+			blocks[heading][len(blocks[heading])-1] += code
+		case isCode:
+			blocks[heading] = append(blocks[heading], code)
+		case strings.HasPrefix(line, "#"):
+			heading = strings.TrimSpace(strings.TrimLeft(line, "#"))
+		}
+		inBlock = isCode
+	}
+	return blocks
+}

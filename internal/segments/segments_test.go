@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/encryption"
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/objstore"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
@@ -29,20 +30,11 @@ var update = flag.Bool("update", false, "write testdata/vN for the current forma
 
 // The key of the tests and of testdata.
 var (
-	identity   = must(encryption.ReadIdentities([]string{"testdata/test.key"}))
+	identity   = must.Get(encryption.ReadIdentities([]string{"testdata/test.key"}))
 	recipients = encryption.Recipients{identity[0].(*age.X25519Identity).Recipient()}
 )
 
-func must[T any](v T, err error) T {
-	check(err)
-	return v
-}
-
-func check(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
+func check(err error) { must.Get(0, err) }
 
 func options(to encryption.Recipients) Options {
 	return Options{Recipients: to, Every: 10 * time.Second, Log: slog.New(slog.DiscardHandler)}
@@ -66,7 +58,7 @@ func addChain(w *Writer, base, last int64) error {
 		return err
 	}
 	defer b.Abandon()
-	check(b.AddEncoded(must(proto.Marshal(mark(base)))))
+	check(b.AddEncoded(must.Get(proto.Marshal(mark(base)))))
 	err = b.Finish()
 	for revision := base + 1; revision <= last && err == nil; revision++ {
 		check(w.Append(put(revision)))
@@ -78,13 +70,13 @@ func addChain(w *Writer, base, last int64) error {
 // twoChains writes the revisions 10 to 13 as segments 1 to 4, and 20 to 23 as segments 5 to 8.
 func twoChains(t *testing.T, to encryption.Recipients) objstore.Dir {
 	dir := objstore.Dir(t.TempDir())
-	w := must(OpenWriter(t.Context(), dir, options(to)))
+	w := must.Get(OpenWriter(t.Context(), dir, options(to)))
 	check(errors.Join(addChain(w, 10, 13), addChain(w, 20, 23), w.Close()))
 	return dir
 }
 
 func scan(s objstore.Store) (*Catalog, error) {
-	return Scan(context.Background(), s, must(s.List(context.Background())))
+	return Scan(context.Background(), s, must.Get(s.List(context.Background())))
 }
 
 // restore returns the revisions of the pages, or the error.
@@ -111,7 +103,7 @@ func restore(s objstore.Store, until backup.Until) string {
 
 func ranges(s objstore.Store) string {
 	var all []string
-	for _, chain := range must(scan(s)).Chains {
+	for _, chain := range must.Get(scan(s)).Chains {
 		from, to := chain.Range()
 		all = append(all, fmt.Sprintf("%d-%d", from.Revision, to.Revision))
 		if chain.Damage != nil {
@@ -128,7 +120,7 @@ func prune(w *Writer, keep int) int {
 }
 
 func baseOf(dir objstore.Dir, number int64) string {
-	return must(filepath.Glob(dir.Path(fmt.Sprintf("%020d-*", number))))[0]
+	return must.Get(filepath.Glob(dir.Path(fmt.Sprintf("%020d-*", number))))[0]
 }
 
 func TestEveryFormatStaysReadable(t *testing.T) {
@@ -138,7 +130,7 @@ func TestEveryFormatStaysReadable(t *testing.T) {
 	for version := 1; version <= formatVersion; version++ {
 		dir := objstore.Dir(t.TempDir())
 		check(os.CopyFS(string(dir), os.DirFS(fmt.Sprint("testdata/v", version))))
-		w := must(OpenWriter(t.Context(), dir, options(recipients)))
+		w := must.Get(OpenWriter(t.Context(), dir, options(recipients)))
 		if !proto.Equal(w.Last(), mark(23)) || w.NeedsBase() {
 			t.Errorf("version %d resumes at %v", version, w.Last())
 		}
@@ -155,8 +147,8 @@ func TestEveryFormatStaysReadable(t *testing.T) {
 				t.Errorf("version %d until %v: %s, want %s", version, until, got, want)
 			}
 		}
-		for _, o := range must(dir.List(t.Context())) {
-			if bytes.Contains(must(os.ReadFile(dir.Path(o.Name))), []byte("plaintext")) {
+		for _, o := range must.Get(dir.List(t.Context())) {
+			if bytes.Contains(must.Get(os.ReadFile(dir.Path(o.Name))), []byte("plaintext")) {
 				t.Errorf("%s contains plaintext", o.Name)
 			}
 		}
@@ -166,8 +158,8 @@ func TestEveryFormatStaysReadable(t *testing.T) {
 func TestDamage(t *testing.T) {
 	other := twoChains(t, recipients)
 	segment := func(dir objstore.Dir, number int64) string { return dir.Path(segmentName(number)) }
-	replace := func(path, with string) { check(os.WriteFile(path, must(os.ReadFile(with)), 0o600)) }
-	shorten := func(path string) { check(os.Truncate(path, must(os.Stat(path)).Size()-1)) }
+	replace := func(path, with string) { check(os.WriteFile(path, must.Get(os.ReadFile(with)), 0o600)) }
+	shorten := func(path string) { check(os.Truncate(path, must.Get(os.Stat(path)).Size()-1)) }
 	for name, c := range map[string]struct {
 		damage       func(objstore.Dir)
 		want, listed string
@@ -195,7 +187,7 @@ func TestDamage(t *testing.T) {
 		if got := restore(dir, backup.Until{Revision: 23}); got[0] == '[' {
 			t.Errorf("%s, until after it: %s", name, got)
 		}
-		w := must(OpenWriter(t.Context(), dir, options(recipients)))
+		w := must.Get(OpenWriter(t.Context(), dir, options(recipients)))
 		if w.NeedsBase() != strings.HasSuffix(c.listed, "damaged") {
 			t.Errorf("%s: NeedsBase is %v", name, w.NeedsBase())
 		}
@@ -220,7 +212,7 @@ func TestEndOfOlderChainIsMissing(t *testing.T) {
 func TestBaseIsDeletedWhileWriting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := twoChains(t, nil)
-		w := must(OpenWriter(t.Context(), dir, options(nil)))
+		w := must.Get(OpenWriter(t.Context(), dir, options(nil)))
 		needsBaseAfter := func(revision int64) bool {
 			time.Sleep(checkEvery)
 			check(errors.Join(w.Append(put(revision)), w.Sync()))
@@ -270,7 +262,7 @@ func (f faulty) Lock(ctx context.Context) (objstore.Lock, error) {
 func TestCrashAtEveryStep(t *testing.T) {
 	for steps, crashed := 0, true; crashed; steps++ {
 		dir, left := twoChains(t, nil), make(chan struct{}, steps)
-		w := must(OpenWriter(t.Context(), faulty{dir, func(_ string, do func() error) error {
+		w := must.Get(OpenWriter(t.Context(), faulty{dir, func(_ string, do func() error) error {
 			select {
 			case left <- struct{}{}:
 				return do()
@@ -286,12 +278,12 @@ func TestCrashAtEveryStep(t *testing.T) {
 		if got := restore(dir, backup.Until{}); !strings.HasSuffix(got, fmt.Sprint(saved, "]")) || strings.Contains(ranges(dir), "damaged") {
 			t.Fatalf("after %d steps, revision %d was saved: %s, listed as %s", steps, saved, got, ranges(dir))
 		}
-		must(dir.Create(t.Context(), newBaseName(99))) // a temporary file
-		w = must(OpenWriter(t.Context(), dir, options(nil)))
+		must.Get(dir.Create(t.Context(), newBaseName(99))) // a temporary file
+		w = must.Get(OpenWriter(t.Context(), dir, options(nil)))
 		check(addChain(w, 40, 41))
 		prune(w, 1)
 		check(w.Close())
-		if objects := must(dir.List(t.Context())); len(objects) != 3 || restore(dir, backup.Until{}) != "[40 41]" {
+		if objects := must.Get(dir.List(t.Context())); len(objects) != 3 || restore(dir, backup.Until{}) != "[40 41]" {
 			t.Fatalf("after %d steps and a restart: %v", steps, objects)
 		}
 	}
@@ -301,7 +293,7 @@ func TestPrune(t *testing.T) {
 	dir, log, denied := twoChains(t, nil), &bytes.Buffer{}, false
 	o := options(nil)
 	o.Log = slog.New(slog.NewTextHandler(log, nil))
-	w := must(OpenWriter(t.Context(), faulty{dir, func(_ string, do func() error) error {
+	w := must.Get(OpenWriter(t.Context(), faulty{dir, func(_ string, do func() error) error {
 		if denied {
 			return fs.ErrPermission
 		}
@@ -312,14 +304,14 @@ func TestPrune(t *testing.T) {
 	}
 	denied = false
 	check(errors.Join(os.Remove(dir.Path(segmentName(7))), os.WriteFile(dir.Path(newBaseName(3)), nil, 0o600), addChain(w, 30, 31)))
-	if prune(w, 2) != 0 || ranges(dir) != "10-13 20-21 damaged 30-31" || len(must(scan(dir)).bases) != 3 {
-		t.Errorf("a damaged chain must not count, and an orphan must go: %s, %v", ranges(dir), must(scan(dir)).bases)
+	if prune(w, 2) != 0 || ranges(dir) != "10-13 20-21 damaged 30-31" || len(must.Get(scan(dir)).bases) != 3 {
+		t.Errorf("a damaged chain must not count, and an orphan must go: %s, %v", ranges(dir), must.Get(scan(dir)).bases)
 	}
 	if check(addChain(w, 40, 41)); prune(w, 2) != 2 || ranges(dir) != "30-31 40-41" {
 		t.Errorf("keeping 2: %s", ranges(dir))
 	}
 	check(errors.Join(os.Remove(baseOf(dir, 9)), addChain(w, 50, 50)))
-	if prune(w, 0); must(scan(dir)).segments[0] != 9 {
+	if prune(w, 0); must.Get(scan(dir)).segments[0] != 9 {
 		t.Error("keeping all has deleted the segments of a lost base")
 	}
 }
@@ -327,7 +319,7 @@ func TestPrune(t *testing.T) {
 func TestSegmentsAreSavedDuringPruning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir, slow := twoChains(t, nil), make(chan struct{})
-		w := must(OpenWriter(t.Context(), faulty{dir, func(name string, do func() error) error {
+		w := must.Get(OpenWriter(t.Context(), faulty{dir, func(name string, do func() error) error {
 			if name == segmentName(2) {
 				<-slow
 			}
@@ -339,8 +331,8 @@ func TestSegmentsAreSavedDuringPruning(t *testing.T) {
 			t.Errorf("meanwhile: %s", ranges(dir))
 		}
 		close(slow)
-		if check(w.Close()); must(scan(dir)).segments[0] != 5 {
-			t.Errorf("left: %v", must(scan(dir)).segments)
+		if check(w.Close()); must.Get(scan(dir)).segments[0] != 5 {
+			t.Errorf("left: %v", must.Get(scan(dir)).segments)
 		}
 	})
 }
@@ -348,7 +340,7 @@ func TestSegmentsAreSavedDuringPruning(t *testing.T) {
 func TestSecondWriter(t *testing.T) {
 	dir := twoChains(t, recipients)
 	unlocked := faulty{dir, func(_ string, do func() error) error { return do() }}
-	paused, second := must(OpenWriter(t.Context(), unlocked, options(recipients))), must(OpenWriter(t.Context(), dir, options(recipients)))
+	paused, second := must.Get(OpenWriter(t.Context(), unlocked, options(recipients))), must.Get(OpenWriter(t.Context(), dir, options(recipients)))
 	if _, err := OpenWriter(t.Context(), dir, options(recipients)); !errors.Is(err, objstore.ErrLocked) {
 		t.Errorf("while it is locked: %v", err)
 	}
@@ -363,7 +355,7 @@ func TestOpenWriterChecks(t *testing.T) {
 	if _, err := OpenWriter(t.Context(), dir, options(nil)); err == nil || !strings.Contains(err.Error(), "is encrypted") {
 		t.Errorf("without recipients: %v", err)
 	}
-	w := must(OpenWriter(t.Context(), dir, options(encryption.Recipients{must(age.GenerateX25519Identity()).Recipient()})))
+	w := must.Get(OpenWriter(t.Context(), dir, options(encryption.Recipients{must.Get(age.GenerateX25519Identity()).Recipient()})))
 	if !w.NeedsBase() || w.Append(put(24)) == nil {
 		t.Error("other recipients continue the chain")
 	}
@@ -382,7 +374,7 @@ func TestScheduleAndRetries(t *testing.T) {
 		dir, outage := twoChains(t, recipients), time.Time{}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		w := must(OpenWriter(ctx, faulty{dir, func(name string, do func() error) error {
+		w := must.Get(OpenWriter(ctx, faulty{dir, func(name string, do func() error) error {
 			if time.Now().Before(outage) {
 				return objstore.ErrRemote
 			} else if name == segmentName(10) {
@@ -418,7 +410,7 @@ func TestScheduleAndRetries(t *testing.T) {
 func TestFailureOfUnfinishedUpload(t *testing.T) {
 	for _, hangs := range []string{".snapshot", ".segment", "nothing"} {
 		ctx, cancel := context.WithCancel(t.Context())
-		w := must(OpenWriter(ctx, faulty{twoChains(t, nil), func(name string, do func() error) error {
+		w := must.Get(OpenWriter(ctx, faulty{twoChains(t, nil), func(name string, do func() error) error {
 			if strings.HasSuffix(name, hangs) {
 				cancel()
 			}
@@ -440,7 +432,7 @@ func TestFailureOfUnfinishedUpload(t *testing.T) {
 
 func FuzzParseHeader(f *testing.F) {
 	for number := int64(1); number <= 2; number++ {
-		f.Add(must(os.ReadFile(filepath.Join("testdata/v1", segmentName(number)))), number)
+		f.Add(must.Get(os.ReadFile(filepath.Join("testdata/v1", segmentName(number)))), number)
 	}
 	f.Fuzz(func(t *testing.T, data []byte, number int64) {
 		h, rest, err := parseHeader(bytes.NewReader(data), number)
@@ -448,7 +440,7 @@ func FuzzParseHeader(f *testing.F) {
 			if !errors.Is(err, backup.ErrDamaged) && !errors.Is(err, backup.ErrNewer) {
 				t.Fatal(err)
 			}
-		} else if !IsName(h.Base) || h.Number != number || !bytes.Equal(append(h.line, must(io.ReadAll(rest))...), data) {
+		} else if !IsName(h.Base) || h.Number != number || !bytes.Equal(append(h.line, must.Get(io.ReadAll(rest))...), data) {
 			t.Fatalf("%+v", h)
 		}
 	})

@@ -31,11 +31,6 @@ func begin(t *testing.T, d *Dir, revision int64) {
 	must.OK(t, d.Begin(f, &Summary{Revision: revision}))
 }
 
-func closeDir(t *testing.T, d *Dir) {
-	t.Helper()
-	must.OK(t, d.Close())
-}
-
 // Wherever the last write was cut off, the backup goes on from what was whole.
 func TestDirGoesOnAfterACrash(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "d")
@@ -50,7 +45,7 @@ func TestDirGoesOnAfterACrash(t *testing.T) {
 	for r := int64(6); r < 9; r++ {
 		must.OK(t, d.Add(page(r, r)))
 	}
-	closeDir(t, d)
+	must.OK(t, d.Close())
 	file := filepath.Join(path, fileName(5, eventsFile))
 	whole, err := os.ReadFile(file)
 	must.OK(t, err)
@@ -63,7 +58,7 @@ func TestDirGoesOnAfterACrash(t *testing.T) {
 			t.Fatalf("after %d of %d bytes it ends with %d", n, len(whole), last)
 		}
 		must.OK(t, d.Add(page(last+1, last+1)))
-		closeDir(t, d)
+		must.OK(t, d.Close())
 		want := "5+0"
 		for r := int64(6); r <= last+1; r++ {
 			want += fmt.Sprintf(" %d+1", r)
@@ -87,7 +82,7 @@ func TestDirFiles(t *testing.T) {
 	}
 	begin(t, d, 20)
 	must.OK(t, d.Add(page(21, 21)))
-	closeDir(t, d)
+	must.OK(t, d.Close())
 	entries, err := os.ReadDir(path)
 	must.OK(t, err)
 	var names []string
@@ -131,7 +126,7 @@ func TestPageOfSeveralFrames(t *testing.T) {
 	// A crash between the frames leaves nothing of the page.
 	must.OK(t, os.Truncate(filepath.Join(path, fileName(1, eventsFile)), int64(len(magic)+4+8+maxFrameBytes)))
 	d = openDir(t, path)
-	defer closeDir(t, d)
+	defer must.OK(t, d.Close())
 	if got := d.Last().Revision; got != 1 {
 		t.Errorf("after a crash it goes on from revision %d", got)
 	}

@@ -14,7 +14,7 @@ func TestDirAtTheRootOfAVolume(t *testing.T) {
 	for _, revision := range []int64{5, 9} {
 		d := openDir(t, path)
 		begin(t, d, revision)
-		closeDir(t, d)
+		must.OK(t, d.Close())
 	}
 	if all, err := chains(path); err != nil || len(all) != 2 {
 		t.Errorf("%v, %v", all, err)

@@ -46,7 +46,7 @@ func wide(raw []byte, order binary.AppendByteOrder) (out []byte) {
 func TestFilesAsPeopleSaveThem(t *testing.T) {
 	ca := newCA(t)
 	f := issue(t, ca, certs.Node, "node-1", "127.0.0.1")
-	cert, key, root := content(t, f.Cert), content(t, f.Key), content(t, f.CA)
+	cert, key, root := must.ReadFile(t, f.Cert), must.ReadFile(t, f.Key), must.ReadFile(t, f.CA)
 	join := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 	bom := []byte("\ufeff")
 	comment := []byte("Bag Attributes\n    friendlyName: node-1\nsubject=CN = node-1\n")
@@ -110,7 +110,7 @@ func TestCheck(t *testing.T) {
 	saveForged(t, early, forge(t, ca, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) }))
 	sealed := temp(t, block("ENCRYPTED PRIVATE KEY", []byte("sealed")))
 	oldSealed := temp(t, []byte("-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\nAAAA\n-----END RSA PRIVATE KEY-----\n"))
-	der, _ := pem.Decode(content(t, f.Cert))
+	der, _ := pem.Decode(must.ReadFile(t, f.Cert))
 	binaryFile, large := temp(t, der.Bytes), temp(t, make([]byte, 1<<20+1))
 	dir := t.TempDir()
 	for _, tt := range []struct {

@@ -19,9 +19,9 @@ import (
 var exchanges = map[string]func(t *testing.T, files certs.Files) (certs.Files, func(certs.Files)){
 	"written in place": func(t *testing.T, files certs.Files) (certs.Files, func(certs.Files)) {
 		return files, func(next certs.Files) {
-			must.WriteFile(t, files.Cert, content(t, next.Cert))
-			must.WriteFile(t, files.Key, content(t, next.Key))
-			must.WriteFile(t, files.CA, content(t, next.CA))
+			must.WriteFile(t, files.Cert, must.ReadFile(t, next.Cert))
+			must.WriteFile(t, files.Key, must.ReadFile(t, next.Key))
+			must.WriteFile(t, files.CA, must.ReadFile(t, next.CA))
 		}
 	},
 	"renamed": func(t *testing.T, files certs.Files) (certs.Files, func(certs.Files)) {
@@ -111,20 +111,20 @@ func TestBrokenNewFiles(t *testing.T) {
 	}{
 		{"gone", func(f certs.Files) { os.Remove(f.Cert) }, "no such file"},
 		{"empty", func(f certs.Files) { must.WriteFile(t, f.Key, "") }, "is empty"},
-		{"half", func(f certs.Files) { must.WriteFile(t, f.Cert, content(t, f.Cert)[:300]) }, "corrupt or missing"},
-		{"another key", func(f certs.Files) { must.WriteFile(t, f.Key, content(t, user.Key)) }, "does not match the certificate"},
+		{"half", func(f certs.Files) { must.WriteFile(t, f.Cert, must.ReadFile(t, f.Cert)[:300]) }, "corrupt or missing"},
+		{"another key", func(f certs.Files) { must.WriteFile(t, f.Key, must.ReadFile(t, user.Key)) }, "does not match the certificate"},
 		{"a user's", func(f certs.Files) {
-			must.WriteFile(t, f.Key, content(t, user.Key))
-			must.WriteFile(t, f.Cert, content(t, user.Cert))
+			must.WriteFile(t, f.Key, must.ReadFile(t, user.Key))
+			must.WriteFile(t, f.Cert, must.ReadFile(t, user.Cert))
 		}, "is not a node certificate"},
 		{"of another CA", func(f certs.Files) {
-			must.WriteFile(t, f.Key, content(t, stranger.Key))
-			must.WriteFile(t, f.Cert, content(t, stranger.Cert))
+			must.WriteFile(t, f.Key, must.ReadFile(t, stranger.Key))
+			must.WriteFile(t, f.Cert, must.ReadFile(t, stranger.Cert))
 		}, "unknown authority"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			files := issue(t, ca, certs.Node, "node-1")
-			good := content(t, files.Cert)
+			good := must.ReadFile(t, files.Cert)
 			s, log := load(t, files)
 			routes := configOrFatal(t)(s.NodeConfig())
 			tt.change(files)
@@ -138,7 +138,7 @@ func TestBrokenNewFiles(t *testing.T) {
 			}
 			files = issue(t, ca, certs.Node, "node-1")
 			e := connect(t, routes, configOrFatal(t)(peer.NodeConfig()))
-			if e.clientErr != nil || string(good) == string(content(t, files.Cert)) || log.count("reloaded the TLS files") != 1 {
+			if e.clientErr != nil || string(good) == string(must.ReadFile(t, files.Cert)) || log.count("reloaded the TLS files") != 1 {
 				t.Error("good files are not used:", e.clientErr, log.text.String())
 			}
 		})
@@ -175,7 +175,7 @@ func TestSecondCA(t *testing.T) {
 	if e := connect(t, server, client); e.serverErr == nil {
 		t.Error("a user of an unknown CA")
 	}
-	must.WriteFile(t, files.CA, append(content(t, files.CA), content(t, other.Files().CA)...))
+	must.WriteFile(t, files.CA, append(must.ReadFile(t, files.CA), must.ReadFile(t, other.Files().CA)...))
 	if e := connect(t, server, client); e.serverErr != nil {
 		t.Error(e.serverErr)
 	}
@@ -184,7 +184,7 @@ func TestSecondCA(t *testing.T) {
 // A pipe can be read once. Nobody waits for it again.
 func TestPipe(t *testing.T) {
 	files := issue(t, newCA(t), certs.Node, "node-1")
-	all := append(content(t, files.Cert), content(t, files.Key)...)
+	all := append(must.ReadFile(t, files.Cert), must.ReadFile(t, files.Key)...)
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Skip("no pipes here:", err)

@@ -25,7 +25,7 @@ func presenting(c tls.Certificate) *tls.Config {
 func TestRemovedCAClosesConnections(t *testing.T) {
 	kept, removed := newCA(t), newCA(t)
 	files := issue(t, kept, certs.Node, "node-1")
-	files.CA = temp(t, append(content(t, kept.Files().CA), content(t, removed.Files().CA)...))
+	files.CA = temp(t, append(must.ReadFile(t, kept.Files().CA), must.ReadFile(t, removed.Files().CA)...))
 	s, _ := load(t, files)
 	optional, required, websocket := configOrFatal(t)(s.ServerConfig()), configOrFatal(t)(s.MutualConfig()), configOrFatal(t)(s.MutualConfig())
 	websocket.GetConfigForClient = nil
@@ -44,7 +44,7 @@ func TestRemovedCAClosesConnections(t *testing.T) {
 		e.talk(t)
 	}
 	runtime.GC()
-	must.WriteFile(t, files.CA, content(t, kept.Files().CA))
+	must.WriteFile(t, files.CA, must.ReadFile(t, kept.Files().CA))
 	s.CloseUntrusted()
 	for _, e := range stay {
 		e.talk(t)
@@ -86,7 +86,7 @@ func (c *fakeClient) IsClosed() bool        { return c.closed.Load() }
 func TestClientReconnectsWhenCAIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := newCA(t).Files().CA
-		old, next := content(t, path), content(t, newCA(t).Files().CA)
+		old, next := must.ReadFile(t, path), must.ReadFile(t, newCA(t).Files().CA)
 		s, _ := load(t, certs.Files{CA: path})
 		var c fakeClient
 		go s.WatchClient(&c)
@@ -114,8 +114,8 @@ func TestServiceRefusesUserCertificate(t *testing.T) {
 	s, err := files.LoadNATS(quiet)
 	must.OK(t, err)
 	s.ReloadEvery(0)
-	must.WriteFile(t, files.Cert, content(t, user.Cert))
-	must.WriteFile(t, files.Key, content(t, user.Key))
+	must.WriteFile(t, files.Cert, must.ReadFile(t, user.Cert))
+	must.WriteFile(t, files.Key, must.ReadFile(t, user.Key))
 	if c, _ := s.ClientConfig().GetClientCertificate(nil); certs.KindOf(c.Leaf) != certs.Gateway {
 		t.Error("a reload accepted the user's certificate")
 	}

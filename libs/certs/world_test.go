@@ -158,12 +158,6 @@ func text(err error) string {
 	return err.Error()
 }
 
-func content(t *testing.T, path string) []byte {
-	t.Helper()
-	raw := must.ReadFile(t, path)
-	return raw
-}
-
 func temp(t *testing.T, raw []byte) string {
 	return must.WriteFile(t, filepath.Join(t.TempDir(), "file.pem"), raw)
 }

@@ -92,10 +92,8 @@ func (g *guarded) serve(t *testing.T, subject string, answer func(*nats.Msg) (pr
 		}
 		_ = m.Respond(data)
 	})
-	if err == nil {
-		err = g.nc.Flush()
-	}
 	must.OK(t, err)
+	must.OK(t, g.nc.Flush())
 }
 
 func within(t *testing.T, d time.Duration) context.Context {

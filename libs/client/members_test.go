@@ -42,10 +42,8 @@ func TestUserFollowsTheMembers(t *testing.T) {
 	must.OK(t, err)
 	for _, n := range nodes {
 		nc, err := n.Service()
-		if err == nil {
-			_, err = nc.QueueSubscribe(natsbus.As("7")+api.SubjectStatus, "nodes", func(m *nats.Msg) { _ = m.Respond(body) })
-		}
 		must.OK(t, err)
+		must.OK(t, must.Err(nc.QueueSubscribe(natsbus.As("7")+api.SubjectStatus, "nodes", func(m *nats.Msg) { _ = m.Respond(body) })))
 	}
 	c, err := Connect(within(t, patience), "nats://alice:wonder@"+status.Members[0].ClientAddress)
 	must.OK(t, err)

@@ -191,20 +191,10 @@ func TestBadFiles(t *testing.T) {
 func edit(t testing.TB, fn func(tx *bbolt.Tx) error) (path string, db *bbolt.DB) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "db")
-	_, err := write(path, &kvpb.BackupPage{Revision: 5})
-	if err == nil {
-		var info os.FileInfo
-		if info, err = os.Stat(path); err == nil {
-			err = os.Truncate(path, info.Size()-32)
-		}
-	}
-	if err == nil {
-		db, err = bbolt.Open(path, 0o600, nil)
-	}
-	if err == nil {
-		err = db.Update(fn)
-	}
-	must.OK(t, err)
+	must.OK(t, must.Err(write(path, &kvpb.BackupPage{Revision: 5})))
+	must.OK(t, os.Truncate(path, must.Get(os.Stat(path)).Size()-32))
+	db = must.Get(bbolt.Open(path, 0o600, nil))
+	must.OK(t, db.Update(fn))
 	return path, db
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -44,16 +43,7 @@ func TestMonitor(t *testing.T) {
 	requests.Observe("unknown", 0, nil)
 	server := httptest.NewServer(m.handler())
 	defer server.Close()
-	get := func(path string) (int, string) {
-		t.Helper()
-		resp, err := http.Get(server.URL + path)
-		must.OK(t, err)
-		defer resp.Body.Close()
-		body, err := io.ReadAll(resp.Body)
-		must.OK(t, err)
-		return resp.StatusCode, string(body)
-	}
-	_, text := get("/metrics")
+	_, text := must.HTTPGet(t, server.URL+"/metrics")
 	for _, line := range []string{
 		"# TYPE test_queue gauge", "test_queue 3", "# TYPE test_seen_total counter", `test_seen_total{side="right"} 2`, `kvorum_build_info{version="` + svc.ProgramVersion() + `"} 1`,
 		`kvorum_requests_total{operation="get",outcome="ok"} 1`, `kvorum_requests_total{operation="get",outcome="no_leader"} 1`,
@@ -67,17 +57,17 @@ func TestMonitor(t *testing.T) {
 		t.Error("there are metrics of requests that nobody made")
 	}
 	known = nil
-	if code, text := get("/metrics"); code != http.StatusOK || strings.Contains(text, "test_queue") {
+	if code, text := must.HTTPGet(t, server.URL+"/metrics"); code != http.StatusOK || strings.Contains(text, "test_queue") {
 		t.Errorf("%d: a state that is not there any more is told", code)
 	}
 	down = errors.New("no quorum")
 	for path, want := range map[string]string{"/livez": "200 ok\n", "/healthz": "200 ok\n", "/readyz": "503 not ready: no quorum\n"} {
-		if code, body := get(path); fmt.Sprint(code, " ", body) != want {
+		if code, body := must.HTTPGet(t, server.URL+path); fmt.Sprint(code, " ", body) != want {
 			t.Errorf("%s: %d %q, want %q", path, code, body, want)
 		}
 	}
 	down = nil
-	if code, _ := get("/readyz"); code != http.StatusOK {
+	if code, _ := must.HTTPGet(t, server.URL+"/readyz"); code != http.StatusOK {
 		t.Errorf("ready: %d", code)
 	}
 }

@@ -1,12 +1,12 @@
 package etcd
 
 import (
-	"context"
 	"testing"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	mustconnect "github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -65,12 +65,7 @@ func fakeStore(t testing.TB, told answers) *store {
 	if err := nc.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	c, err := client.Connect(context.Background(), url, client.Timeout(requestTimeout))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	s := &store{Client: c}
+	s := &store{Client: mustconnect.Client(t, url, client.Timeout(requestTimeout))}
 	if _, err := s.status(t.Context(), ""); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -49,14 +50,8 @@ func TestHTTP(t *testing.T) {
 		{quorum, "/version", 200, `{"etcdserver":"3.7.3","etcdcluster":"3.7.0","storage":"3.7.0"}`},
 	} {
 		c.before()
-		resp, err := http.Get("http://" + g.address + c.path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		body, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		if err != nil || resp.StatusCode != c.code || string(body) != c.body {
-			t.Errorf("%s: %d %q %v, want %d %q", c.path, resp.StatusCode, body, err, c.code, c.body)
+		if code, body := must.HTTPGet(t, "http://"+g.address+c.path); code != c.code || body != c.body {
+			t.Errorf("%s: %d %q, want %d %q", c.path, code, body, c.code, c.body)
 		}
 	}
 }
@@ -120,16 +115,8 @@ func TestMetrics(t *testing.T) {
 
 func metricsOf(t *testing.T, g *testGateway) string {
 	t.Helper()
-	resp, err := http.Get("http://" + g.address + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(body)
+	_, text := must.HTTPGet(t, "http://"+g.address+"/metrics")
+	return text
 }
 
 // Who connects and says nothing holds up nobody.

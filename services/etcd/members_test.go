@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/kvorum/kvorum/internal/must"
+	mustconnect "github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -203,9 +204,7 @@ func TestMembersOfAnOldLeader(t *testing.T) {
 // that was removed until it does not answer any more.
 func TestHeadersOfNewNodes(t *testing.T) {
 	nodes := newFakeNodes(t)
-	c, err := client.Connect(t.Context(), nodes.url)
-	must.OK(t, err)
-	t.Cleanup(c.Close)
+	c := mustconnect.Client(t, nodes.url)
 	s := &store{Client: c}
 	must.OK(t, must.Err(s.status(t.Context(), "")))
 	nodes.change(func(all []*kvpb.StatusResponse) {

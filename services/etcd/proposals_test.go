@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,12 +22,7 @@ func TestProposals(t *testing.T) {
 		t.Helper()
 		waittest.Until(t, strings.Join(lines, ", "), func() bool {
 			text := metricsOf(t, g)
-			for _, l := range lines {
-				if !strings.Contains(text, "\netcd_server_proposals_"+l+"\n") {
-					return false
-				}
-			}
-			return true
+			return !slices.ContainsFunc(lines, func(l string) bool { return !strings.Contains(text, "\netcd_server_proposals_"+l+"\n") })
 		})
 	}
 	tells("pending 0", "failed_total 0")

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
+	mustconnect "github.com/kvorum/kvorum/internal/must/connect"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/node"
@@ -44,17 +46,12 @@ func startStackWith(t testing.TB, cfg Config, creds credentials.TransportCredent
 	quiet := slog.New(slog.DiscardHandler)
 	startNode(t, ports)
 	s := &stack{nats: "nats://" + ports[1], address: ports[3]}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	var err error
-	if s.kvorum, err = client.Connect(ctx, s.nats); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.kvorum.Close)
-	run(t, func(ctx context.Context) error {
+	s.kvorum = mustconnect.Client(t, s.nats)
+	waittest.Run(t, func(ctx context.Context) error {
 		cfg.NATS, cfg.Key, cfg.Listen, cfg.ProgressInterval, cfg.Logger = s.nats, testKey, s.address, time.Minute, quiet
 		return Run(ctx, cfg)
 	})
+	var err error
 	if s.etcd, err = clientv3.New(clientv3.Config{Endpoints: []string{s.address}, DialOptions: []grpc.DialOption{grpc.WithTransportCredentials(creds)}}); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +61,7 @@ func startStackWith(t testing.TB, cfg Config, creds credentials.TransportCredent
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.conn.Close() })
-	if _, err := s.etcd.Get(ctx, "ready"); err != nil {
+	if _, err := s.etcd.Get(waittest.Context(t), "ready"); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -74,23 +71,10 @@ func startStackWith(t testing.TB, cfg Config, creds credentials.TransportCredent
 func startNode(t testing.TB, ports []string) {
 	cfg := nodeConfig(t, "node-1", ports)
 	cfg.Peers = []node.Peer{{Name: "node-1", Address: ports[0]}}
-	run(t, func(ctx context.Context) error { return node.Run(ctx, cfg) })
+	waittest.Run(t, func(ctx context.Context) error { return node.Run(ctx, cfg) })
 }
 
 func nodeConfig(t testing.TB, name string, ports []string) node.Config {
 	return node.Config{Name: name, NewCluster: name == "node-1", Token: "test", DataDir: t.TempDir(), Listen: ports[1], PeerListen: ports[0], RouteListen: ports[2],
 		Secret: testSecret, Logger: slog.New(slog.DiscardHandler)}
-}
-
-// run runs something until the test ends.
-func run(t testing.TB, f func(context.Context) error) {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- f(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	})
 }

@@ -8,17 +8,15 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/must"
+	mustconnect "github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/client"
 )
 
 // A health check asks the gateway's node and the leader, and never another node, which may hang.
 func TestHealthAsksNoOtherFollower(t *testing.T) {
 	ctx, nodes := testContext(t), newFakeNodes(t)
-	c, err := client.Connect(ctx, nodes.url)
-	must.OK(t, err)
-	defer c.Close()
+	c := mustconnect.Client(t, nodes.url)
 	st := &store{Client: c, node: "node-3"}
 	if reason := st.unhealthy(ctx, nil, false); reason != "" {
 		t.Fatal(reason)
@@ -43,9 +41,7 @@ func TestStatusBehindHubNamesNodes(t *testing.T) {
 	}
 	must.OK(t, nc.Flush())
 	ctx := testContext(t)
-	c, err := client.Connect(ctx, url)
-	must.OK(t, err)
-	defer c.Close()
+	c := mustconnect.Client(t, url)
 	st := &store{Client: c}
 	st.learn(1, []*kvpb.Member{{Name: "hung", Id: 1}, {Name: "healthy", Id: 2}})
 	for { // a busy machine can make the healthy node late

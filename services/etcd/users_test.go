@@ -22,14 +22,9 @@ func addUsers(t *testing.T, c *clientv3.Client) {
 	t.Helper()
 	ctx := testContext(t)
 	for _, name := range []string{"root", "ann"} {
-		_, err := c.UserAdd(ctx, name, name)
-		if err == nil {
-			_, err = c.RoleAdd(ctx, name)
-		}
-		if err == nil {
-			_, err = c.UserGrantRole(ctx, name, name)
-		}
-		must.OK(t, err)
+		must.OK(t, must.Err(c.UserAdd(ctx, name, name)))
+		must.OK(t, must.Err(c.RoleAdd(ctx, name)))
+		must.OK(t, must.Err(c.UserGrantRole(ctx, name, name)))
 	}
 	must.OK(t, must.Err(c.RoleGrantPermission(ctx, "ann", "a", "b", clientv3.PermissionType(clientv3.PermReadWrite))))
 }

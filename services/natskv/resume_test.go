@@ -25,9 +25,7 @@ func (s *series) pull(keys string) *nats.Subscription {
 	name, want := fmt.Sprint(s.name, "_", s.serial), strings.Fields(keys)
 	createPull(s.T, s.nc, name, `,"deliver_policy":"by_start_sequence","opt_start_seq":3`)
 	inbox := s.subscribe(s.nc.NewInbox())
-	if err := s.nc.PublishRequest("$JS.API.CONSUMER.MSG.NEXT.KV_b."+name, inbox.Subject, fmt.Append(nil, len(want))); err != nil {
-		s.Fatal(err)
-	}
+	must.OK(s, s.nc.PublishRequest("$JS.API.CONSUMER.MSG.NEXT.KV_b."+name, inbox.Subject, fmt.Append(nil, len(want))))
 	for _, key := range want {
 		if m, err := inbox.NextMsg(patience); err != nil || m.Subject != "$KV.b."+key {
 			s.Fatalf("pull %d got %v, %v, want %s", s.serial, m, err, key)
@@ -38,9 +36,7 @@ func (s *series) pull(keys string) *nats.Subscription {
 
 func (s *series) subscribe(inbox string) *nats.Subscription {
 	sub, err := s.nc.SubscribeSync(inbox)
-	if err != nil {
-		s.Fatal(err)
-	}
+	must.OK(s, err)
 	return sub
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/feed"
@@ -20,26 +21,12 @@ import (
 // start runs a replica in this process; stop ends it and waits.
 func start(t testing.TB, n *node, name string, windowBytes int) (stop func()) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error, 1)
 	cfg := watch.Config{Name: name, Routes: []string{n.bus.RouteAddress()}, RouteListen: "127.0.0.1:0",
 		ClusterName: "kvorum", Secret: secret, WindowBytes: windowBytes}
 	if testing.Verbose() {
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("replica", name)
 	}
-	go func() { done <- watch.Run(ctx, cfg) }()
-	stopped := false
-	stop = func() {
-		cancel()
-		if !stopped {
-			stopped = true
-			if err := <-done; err != nil {
-				t.Error(err)
-			}
-		}
-	}
-	t.Cleanup(stop)
-	return stop
+	return waittest.Run(t, func(ctx context.Context) error { return watch.Run(ctx, cfg) })
 }
 
 func TestPublishes(t *testing.T) {

@@ -3,8 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -208,6 +206,12 @@ func TestDataOfAnotherCluster(t *testing.T) {
 	sameDigests(t, c)
 }
 
+// backupReported reports whether a node has the time of a backup in its metrics.
+func backupReported(t *testing.T, node *harness.Process) bool {
+	_, text := must.HTTPGet(t, monitorOf(node)+"/metrics")
+	return regexp.MustCompile(`(?m)^kvorum_backup_last_success_timestamp_seconds [1-9]`).MatchString(text)
+}
+
 // Only a user who may take backups can update the metric of the last one.
 func TestBackupRoleAndMetric(t *testing.T) {
 	t.Parallel()
@@ -217,25 +221,18 @@ func TestBackupRoleAndMetric(t *testing.T) {
 	change := func(changes ...*client.AuthChange) {
 		must.OK(t, must.Err(operator.ChangeUsers(ctx, changes...)))
 	}
-	reported := func() bool {
-		resp, err := http.Get(monitorOf(c.Nodes[0]) + "/metrics")
-		must.OK(t, err)
-		defer resp.Body.Close()
-		text, err := io.ReadAll(resp.Body)
-		return err == nil && regexp.MustCompile(`(?m)^kvorum_backup_last_success_timestamp_seconds [1-9]`).Match(text)
-	}
 	c.EnableUsers(client.AddUser(&client.Login{Name: "u", Password: "pw"}), client.AddRole("reader"), client.AddRole("kvorum:backup"),
 		client.GrantSpan("reader", client.MayRead, client.All()), client.GrantRole("u", "reader"))
 	url := strings.Replace(c.URLs[0], "://", "://u:pw@", 1)
 	reader := connect.Client(t, url)
 	for _, err := range []error{reader.BackupSaved(ctx), reader.Backup(ctx, nil, func([]byte) error { return nil })} {
-		if api.KindOf(err) != api.KindPermissionDenied || reported() {
+		if api.KindOf(err) != api.KindPermissionDenied || backupReported(t, c.Nodes[0]) {
 			t.Fatalf("without the role: %v", err)
 		}
 	}
 	change(client.GrantRole("u", "kvorum:backup"))
 	c.Until("a backup to be reported", func(context.Context) bool { // the report may time out
 		command(t, harness.Bin(), url, "snapshot", "save", filepath.Join(t.TempDir(), "backup"))
-		return reported()
+		return backupReported(t, c.Nodes[0])
 	})
 }

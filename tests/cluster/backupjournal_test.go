@@ -64,23 +64,19 @@ func TestFollowRecordsJournal(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, OwnUsers: true})
 	ctx, cl, dir := bounded(t), c.Client(), filepath.Join(t.TempDir(), "backup")
-	must := func(_ any, err error) {
-		t.Helper()
-		must.OK(t, err)
-	}
 	c.Until("a journal with leases", func(ctx context.Context) bool {
 		var page kvpb.BackupPage
 		return cl.Backup(ctx, nil, func(b []byte) error { return proto.Unmarshal(b, &page) }) == nil && page.LeasesJournaled
 	})
-	must(cl.GrantLease(ctx, time.Hour))
-	must(cl.ChangeUsers(ctx, client.AddRole("kept"), client.AddRole("deleted")))
+	must.OK(t, must.Err(cl.GrantLease(ctx, time.Hour)))
+	must.OK(t, must.Err(cl.ChangeUsers(ctx, client.AddRole("kept"), client.AddRole("deleted"))))
 	p := startBackup(ctx, t, harness.Bin(), dir, c.URLs[0])
 	backedUp(c, dir, putAll(ctx, t, cl, 1, "v"))
 	p.interrupt(t)
 
-	must(cl.ChangeUsers(ctx, client.DeleteRole("deleted")))
-	must(cl.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "u"})))
-	must(cl.GrantLease(ctx, 2*time.Hour)) // no event names it
+	must.OK(t, must.Err(cl.ChangeUsers(ctx, client.DeleteRole("deleted"))))
+	must.OK(t, must.Err(cl.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "u"}))))
+	must.OK(t, must.Err(cl.GrantLease(ctx, 2*time.Hour))) // no event names it
 	const locks = 2100
 	lockOften(ctx, t, cl, 100, locks/100)
 	p = startBackup(ctx, t, harness.Bin(), dir, c.URLs[0])
@@ -91,7 +87,7 @@ func TestFollowRecordsJournal(t *testing.T) {
 		t.Fatalf("the backup is %+v, want one base and one user", all)
 	}
 	pages, err := backup.Open(dir, backup.Until{})
-	must(nil, err)
+	must.OK(t, err)
 	defer pages.Close()
 	var leases, changes int
 	for page, err := pages.Next(); err == nil; page, err = pages.Next() {
@@ -107,7 +103,7 @@ func TestFollowRecordsJournal(t *testing.T) {
 	}
 	restored := putAll(ctx, t, cl, 1, "restored") - 1
 	watcher, err := cl.Watch(ctx, client.All(), client.From(restored))
-	must(nil, err)
+	must.OK(t, err)
 	r, err := watcher.Next(ctx)
 	if err != nil || r.Revision != restored+1 || !slices.ContainsFunc(r.Events, func(e client.Event) bool { return string(e.KV.Value) == "restored" }) {
 		t.Errorf("a watch from the restored revision %d gets %+v, %v", restored, r, err)

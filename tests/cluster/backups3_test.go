@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -41,8 +40,7 @@ type bucketTest struct {
 }
 
 func newBucketTest(t *testing.T) *bucketTest {
-	server := s3test.Start()
-	t.Cleanup(server.Close)
+	server := s3test.Start(t)
 	c := harness.Start(t, harness.Options{Nodes: 1, OwnUsers: true, NodeFlags: []string{"--metrics-listen", "127.0.0.1:0"}})
 	b := &bucketTest{T: t, cluster: c, client: c.Client(), s3: server, temp: t.TempDir()}
 	c.AwaitVersion(1, roster.Version) // an upgrade would start a new base
@@ -53,8 +51,7 @@ func newBucketTest(t *testing.T) *bucketTest {
 
 func (b *bucketTest) newKey() {
 	b.key, _ = age.GenerateX25519Identity()
-	b.keyFile = filepath.Join(b.TempDir(), "key")
-	os.WriteFile(b.keyFile, []byte(b.key.String()), 0o600)
+	b.keyFile = must.TempFile(b.T, "key", b.key.String())
 }
 
 func (b *bucketTest) start(program string, args ...string) *harness.Process {
@@ -135,10 +132,8 @@ func TestEncryptedFileInS3(t *testing.T) {
 	// It is an ordinary age file with an ordinary backup.
 	stored := b.objects()["daily/monday.backup"]
 	plain, err := age.Decrypt(bytes.NewReader(stored), b.key)
-	if err == nil {
-		_, err = backup.NewReader(plain)
-	}
 	must.OK(t, err)
+	must.OK(t, must.Err(backup.NewReader(plain)))
 	b.ends(b.start("kvorum", "snapshot", "status", location), 1, "--identity")
 	b.ends(b.start("kvorum", "snapshot", "status", "s3://backups/daily"), 1, "monday.backup")
 	b.ends(b.start("kvorum", "snapshot", "status", location, "--identity", b.keyFile), 0, "REVISION")
@@ -163,15 +158,7 @@ func TestFollowToS3(t *testing.T) {
 	b.listed(location, first)
 	early := putAll(ctx, t, b.client, 2, confidential)
 	b.listed(location, early)
-	b.cluster.Until("the metric of the last backup", func(context.Context) bool {
-		resp, err := http.Get(monitorOf(b.cluster.Nodes[0]) + "/metrics")
-		if err != nil {
-			return false
-		}
-		defer resp.Body.Close()
-		text, _ := io.ReadAll(resp.Body)
-		return regexp.MustCompile(`(?m)^kvorum_backup_last_success_timestamp_seconds [1-9]`).Match(text)
-	})
+	b.cluster.Until("the metric of the last backup", func(context.Context) bool { return backupReported(t, b.cluster.Nodes[0]) })
 
 	b.s3.Inject(s3test.When(func(r *http.Request) bool { return r.Method == http.MethodPut }, s3test.Refuse(http.StatusForbidden, "AccessDenied")))
 	last := putAll(ctx, t, b.client, 3, confidential)

@@ -37,10 +37,8 @@ func TestBucketsAfterSnapshot(t *testing.T) {
 	})
 	outgrowLog(t, ctx, c)
 	last, err := c.Client().Put(ctx, "/last", nil)
-	if err == nil {
-		_, err = c.Client().Compact(ctx, last.Revision, true)
-	}
 	must.OK(t, err)
+	must.OK(t, must.Err(c.Client().Compact(ctx, last.Revision, true)))
 
 	c.Nodes[away].Start()
 	sameDigests(t, c)

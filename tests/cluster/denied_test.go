@@ -5,7 +5,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -16,9 +16,7 @@ func TestDeniedWritesAreNotLogged(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, OwnUsers: true})
 	ctx := bounded(t)
 	root := c.EnableUsers(harness.User("guest", "guest")...)
-	guest, err := client.Connect(ctx, c.URLs[0], client.NATS(nats.UserInfo("guest", "guest")))
-	must.OK(t, err)
-	defer guest.Close()
+	guest := connect.Client(t, c.URLs[0], client.NATS(nats.UserInfo("guest", "guest")))
 	const writes = 50
 	before := statusOf(c, root, 0).RaftIndex
 	for range writes {

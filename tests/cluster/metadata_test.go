@@ -30,36 +30,32 @@ func TestRevisionMetadata(t *testing.T) {
 	ctx, span := client.WithNote(plain, note), client.Prefix("/a/m/")
 	watched := watchWith(t, plain, root, span)
 	began := time.Now()
-	must := func(_ any, err error) {
-		t.Helper()
-		must.OK(t, err)
-	}
 
-	must(root.ChangeUsers(ctx, client.GrantRole("writer", "reader"))) // for the lock
-	must(writer.Put(ctx, "/a/m/kept", []byte("v")))
-	must(writer.Txn().Then(client.Put("/a/m/txn", nil)).Commit(ctx))
-	must(writer.Delete(ctx, "/a/m/txn"))
+	must.OK(t, must.Err(root.ChangeUsers(ctx, client.GrantRole("writer", "reader")))) // for the lock
+	must.OK(t, must.Err(writer.Put(ctx, "/a/m/kept", []byte("v"))))
+	must.OK(t, must.Err(writer.Txn().Then(client.Put("/a/m/txn", nil)).Commit(ctx)))
+	must.OK(t, must.Err(writer.Delete(ctx, "/a/m/txn")))
 	lease, err := writer.GrantLease(ctx, time.Hour)
-	must(nil, err)
-	must(nil, writer.Call(ctx, api.SubjectCampaign, &kvpb.LockRequest{Name: []byte("/a/m/lock"), Lease: lease.ID}, &kvpb.LockResponse{}))
-	must(writer.RevokeLease(ctx, lease.ID))
+	must.OK(t, err)
+	must.OK(t, writer.Call(ctx, api.SubjectCampaign, &kvpb.LockRequest{Name: []byte("/a/m/lock"), Lease: lease.ID}, &kvpb.LockResponse{}))
+	must.OK(t, must.Err(writer.RevokeLease(ctx, lease.ID)))
 	batch, err := proto.Marshal(&kvpb.Batch{Parts: []*kvpb.BatchPart{
 		{Subject: "kv.put.a.m.batch", Headers: []string{api.HeaderNote, api.EscapeText(note)}},
 		{Subject: "kv.put.a.m.claimed", Headers: []string{api.HeaderAuthor, "root"}},
 		{Subject: "kv.put.a.m.long", Headers: []string{api.HeaderNote, strings.Repeat("n", api.MaxNoteBytes+1)}},
 		{Subject: "kv.put.a.m.binary", Headers: []string{api.HeaderNote, "%FF"}},
 	}})
-	must(nil, err)
+	must.OK(t, err)
 	reply, err := writer.Conn().RequestMsgWithContext(ctx, &nats.Msg{Subject: api.SubjectBatchLeader, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, Data: batch})
-	must(nil, err)
+	must.OK(t, err)
 	answers := &kvpb.Batch{}
-	must(nil, proto.Unmarshal(reply.Data, answers))
+	must.OK(t, proto.Unmarshal(reply.Data, answers))
 	for i, want := range []api.Kind{"", api.KindBadRequest, api.KindTooLarge, api.KindBadRequest} {
 		if got := nats.Header(answers.Parts[i].Header()).Get(api.HeaderError); got != string(want) {
 			t.Errorf("part %d of the batch: error %q, want %q", i, got, want)
 		}
 	}
-	must(writer.Put(ctx, "/a/m/expires", nil, client.WithTTL(100*time.Millisecond)))
+	must.OK(t, must.Err(writer.Put(ctx, "/a/m/expires", nil, client.WithTTL(100*time.Millisecond))))
 	const events = 8
 	c.Until("the expiry", func(context.Context) bool { return len(watched.snapshot()) >= events })
 
@@ -76,7 +72,7 @@ func TestRevisionMetadata(t *testing.T) {
 	}
 	i := 0
 	for e, err := range root.History(ctx, span, seen[0].Position.Revision) {
-		if must(nil, err); !proto.Equal(e.Proto(), seen[i].Proto()) {
+		if must.OK(t, err); !proto.Equal(e.Proto(), seen[i].Proto()) {
 			t.Errorf("the history has %+v, the watch %+v", e, seen[i])
 		}
 		i++
@@ -87,7 +83,7 @@ func TestRevisionMetadata(t *testing.T) {
 			t.Errorf("%s: %+v, %v; want %+v", when, kv, err, seen[0].KV)
 		}
 	}
-	must(nil, root.Call(ctx, api.SubjectCompact, &kvpb.CompactRequest{Revision: seen[events-1].Position.Revision, Physical: true}, &kvpb.CompactResponse{}))
+	must.OK(t, root.Call(ctx, api.SubjectCompact, &kvpb.CompactRequest{Revision: seen[events-1].Position.Revision, Physical: true}, &kvpb.CompactResponse{}))
 	kept("after compaction")
 
 	file, node := filepath.Join(t.TempDir(), "backup"), c.Nodes[0]

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -159,13 +158,11 @@ func documentedMetrics(t *testing.T) (all []string) {
 // metricsOf are those that a process has beside what every process has.
 func metricsOf(t *testing.T, p *harness.Process) (all []string) {
 	t.Helper()
-	resp, err := http.Get(monitorOf(p) + "/metrics")
-	must.OK(t, err)
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode != http.StatusOK {
-		t.Fatal(resp.Status, err)
+	code, page := must.HTTPGet(t, monitorOf(p)+"/metrics")
+	if code != http.StatusOK {
+		t.Fatal(code, page)
 	}
+	text := []byte(page)
 	for _, m := range metricType.FindAllSubmatch(text, -1) { // a histogram's parts are no metrics
 		text = regexp.MustCompile(`(?m)^`+string(m[1])+`_(bucket|sum)\b.*\n`).ReplaceAll(text, nil)
 		text = bytes.ReplaceAll(text, append(m[1], "_count"...), m[1])

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,12 +16,6 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
-
-func tempFile(t *testing.T, content string) string {
-	t.Helper()
-	path := must.TempFile(t, "file", content)
-	return path
-}
 
 // kvorumAt runs the command line with a timeout that a busy machine does not reach.
 func kvorumAt(t *testing.T, server string, args ...string) (string, error) {
@@ -60,13 +55,13 @@ func TestWhoMayChangeAPassword(t *testing.T) {
 			}
 		}
 	}
-	robot := []string{"--nkey-file", tempFile(t, "\ufeff"+string(seed)+"\r\n"), "user", "passwd", "robot", "--new-password-file", tempFile(t, "new")}
+	robot := []string{"--nkey-file", must.TempFile(t, "file", "\ufeff"+string(seed)+"\r\n"), "user", "passwd", "robot", "--new-password-file", must.TempFile(t, "file", "new")}
 	if out, err := kvorumAt(t, c.URLs[0], robot...); err == nil || !strings.Contains(out, "has no password") {
 		t.Errorf("a user without a password: %v: %s", err, out)
 	}
 
 	follower := c.URLs[(leaderAs(t, c, root)+1)%3]
-	if out, err := kvorumAt(t, follower, "--user", "reader:reader", "user", "passwd", "reader", "--new-password-file", tempFile(t, "new")); err != nil {
+	if out, err := kvorumAt(t, follower, "--user", "reader:reader", "user", "passwd", "reader", "--new-password-file", must.TempFile(t, "file", "new")); err != nil {
 		t.Fatalf("the own password: %v: %s", err, out)
 	}
 	for password, want := range map[string]api.Kind{"reader": api.KindLoginFailed, "new": ""} {
@@ -80,12 +75,7 @@ func TestWhoMayChangeAPassword(t *testing.T) {
 func leaderAs(t *testing.T, c *harness.Cluster, cl *client.Client) int {
 	status, err := cl.Status(bounded(t))
 	must.OK(t, err)
-	for i, p := range c.Nodes {
-		if p.Name == status.Leader {
-			return i
-		}
-	}
-	return 0
+	return max(0, slices.IndexFunc(c.Nodes, func(p *harness.Process) bool { return p.Name == status.Leader }))
 }
 
 // A password means the same in a file of any encoding, in --user and in a URL.
@@ -102,18 +92,18 @@ func TestPasswordCharactersAndFiles(t *testing.T) {
 		return out
 	}
 	const password = " !\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~\t%2C ä€🔑 "
-	if out, err := kvorumAt(t, server, "--user", "root:root", "user", "add", "alice", "--new-password-file", tempFile(t, "\ufeff"+password+"\r\n")); err != nil {
+	if out, err := kvorumAt(t, server, "--user", "root:root", "user", "add", "alice", "--new-password-file", must.TempFile(t, "file", "\ufeff"+password+"\r\n")); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	logsIn("alice", server, "--user", "alice:"+password)
-	logsIn("alice", server, "--user", "alice", "--password-file", tempFile(t, password))
+	logsIn("alice", server, "--user", "alice", "--password-file", must.TempFile(t, "file", password))
 	encoded := strings.ReplaceAll(url.QueryEscape(password), "+", "%20")
 	logsIn("alice", strings.Replace(server, "//", "//alice:"+encoded+"@", 1))
 	logsIn("alice", strings.Replace(server, "nats://", "root:p@ss@", 1), "--user", "alice:"+password)
 
 	// Earlier releases made the byte-order mark part of the password.
 	must.OK(t, must.Err(clientAs(t, c, 0, "root").ChangeUsers(bounded(t), client.AddUser(&client.Login{Name: "bob", Password: "\ufeffwonder"}))))
-	if out := logsIn("bob", server, "--user", "bob", "--password-file", tempFile(t, "\ufeffwonder\r\n")); !strings.Contains(out, "byte-order mark") {
+	if out := logsIn("bob", server, "--user", "bob", "--password-file", must.TempFile(t, "file", "\ufeffwonder\r\n")); !strings.Contains(out, "byte-order mark") {
 		t.Errorf("no hint: %s", out)
 	}
 	if _, err := client.Connect(bounded(t), server, client.NATS(nats.UserInfo("bob", "wonder"))); api.KindOf(err) != api.KindLoginFailed {

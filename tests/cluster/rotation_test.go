@@ -86,7 +86,7 @@ func TestSecretRotation(t *testing.T) {
 	}
 	for _, p := range []*harness.Process{c.Fanouts[0], c.Nodes[2]} {
 		p.Terminate()
-		p.With("--secret-file", tempFile(t, old))
+		p.With("--secret-file", must.TempFile(t, "file", old))
 		p.Start()
 		c.Until(p.Name+" to be refused", func(context.Context) bool { return strings.Contains(p.Log(), "different cluster secret") })
 	}

@@ -42,7 +42,7 @@ func TestInvalidSettings(t *testing.T) {
 func TestPrintConfigWithUnits(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
-	conf := tempFile(t, "quota-bytes = 8GiB\nauto-compaction-retention = 30d\ndata-dir = ~/data\naudit-log = ~/data/audit\n")
+	conf := must.TempFile(t, "file", "quota-bytes = 8GiB\nauto-compaction-retention = 30d\ndata-dir = ~/data\naudit-log = ~/data/audit\n")
 	cmd := harness.Command(t, "kvorum-node", "--config", conf, "--print-config")
 	cmd.Env = []string{"HOME=" + home, "KVORUM_NODE_AUTH_TOKEN_TTL=7d"}
 	out, err := cmd.CombinedOutput()

@@ -23,10 +23,8 @@ func fill(t *testing.T, ctx context.Context, cl *client.Client, count int) {
 func empty(t *testing.T, ctx context.Context, cl *client.Client) {
 	t.Helper()
 	deleted, err := cl.DeleteRange(ctx, client.Prefix("/large/"))
-	if err == nil {
-		_, err = cl.Compact(ctx, deleted.Revision, true)
-	}
 	must.OK(t, err)
+	must.OK(t, must.Err(cl.Compact(ctx, deleted.Revision, true)))
 }
 
 // What was deleted and compacted leaves the disk while the nodes serve: after a scrub, or

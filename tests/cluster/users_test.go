@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -23,12 +24,7 @@ import (
 // clientAs connects a user to one node; every password is the name.
 func clientAs(t *testing.T, c *harness.Cluster, node int, user string) *client.Client {
 	t.Helper()
-	cl, err := client.Connect(bounded(t), c.URLs[node], client.GivenServersOnly(), client.NATS(nats.UserInfo(user, user)))
-	if err != nil {
-		t.Fatalf("%s at %s: %v", user, c.Nodes[node].Name, err)
-	}
-	t.Cleanup(cl.Close)
-	return cl
+	return connect.Client(t, c.URLs[node], client.GivenServersOnly(), client.NATS(nats.UserInfo(user, user)))
 }
 
 // startWithUsers starts a cluster in which users count. A reader and a writer may do that

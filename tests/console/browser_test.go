@@ -86,15 +86,7 @@ func serve(t *testing.T, c *harness.Cluster) string {
 		nodes = append(nodes, u.String())
 	}
 	cfg.NATS = strings.Join(nodes, ",")
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- console.Run(ctx, cfg) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	})
+	waittest.Run(t, func(ctx context.Context) error { return console.Run(ctx, cfg) })
 	return "http://" + cfg.Listen
 }
 

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -20,8 +21,7 @@ func TestAuthorIsTheGatewaysUser(t *testing.T) {
 		t.Run(fmt.Sprint("inside=", inside), func(t *testing.T) {
 			key := must.TempFile(t, "key", []byte(api.SecretToken("gateway", "a-secret-of-this-test-alone"))) // the harness's
 			c := harness.Start(t, harness.Options{Nodes: 1, Gateways: 1, Inside: inside, OwnUsers: true, GatewayFlags: []string{"--secret-file", key}})
-			ctx, cancel := context.WithTimeout(t.Context(), caseMax)
-			defer cancel()
+			ctx := waittest.Context(t)
 			root := c.EnableUsers(harness.User("zoë", "secret", "root")...)
 			c.Until("writes through the gateway", func(ctx context.Context) bool {
 				ctx, cancel := context.WithTimeout(ctx, 15*time.Second)

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
@@ -63,9 +64,7 @@ func addUsers(t *testing.T, c *clientv3.Client) {
 	_, err6 := c.UserAdd(ctx, "root", "secret of root")
 	_, err7 := c.RoleAdd(ctx, "root")
 	_, err8 := c.UserGrantRole(ctx, "root", "root")
-	for _, err := range []error{err1, err2, err3, err4, err5, err6, err7, err8} {
-		must.OK(t, err)
-	}
+	must.OK(t, errors.Join(err1, err2, err3, err4, err5, err6, err7, err8))
 }
 
 // contents is all that a client can tell of an etcd, but for what is left of its leases.
@@ -114,9 +113,7 @@ func startOne(t *testing.T, name, snapshot string) *server {
 	initial := []string{"--name", name, "--initial-cluster", name + "=http://" + addresses[0]}
 	if snapshot != "" {
 		args := append([]string{"snapshot", "restore", snapshot, "--data-dir", dir, "--initial-advertise-peer-urls", "http://" + addresses[0]}, initial...)
-		if out, err := exec.Command(etcdutlPath, args...).CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
+		harness.Output(t, exec.Command(etcdutlPath, args...))
 	}
 	startMember(t, name, dir, addresses[0], addresses[1], initial...)
 	s := &server{name: name, real: true, endpoint: addresses[1], dir: dir}

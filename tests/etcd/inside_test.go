@@ -24,6 +24,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/etcddb"
 	"github.com/kvorum/kvorum/libs/svc"
@@ -34,8 +35,7 @@ import (
 // after the other stops in order, the leader included.
 func TestNodesSpeak(t *testing.T) {
 	c := harness.Start(t, harness.Options{Gateways: 3, Inside: true, OwnUsers: true})
-	ctx, cancel := context.WithTimeout(t.Context(), caseMax)
-	defer cancel()
+	ctx := waittest.Context(t)
 	client, err := clientv3.New(clientv3.Config{Endpoints: c.Etcd[:1], Logger: zap.NewNop()})
 	must.OK(t, err)
 	defer client.Close()
@@ -112,8 +112,7 @@ func TestAuthEnableAtFollower(t *testing.T) {
 // etcdctl shows each node as itself, and saves what the last node has after the others are lost.
 func TestEtcdctlAtNodes(t *testing.T) {
 	c := harness.Start(t, harness.Options{Gateways: 3, Inside: true, OwnUsers: true})
-	ctx, cancel := context.WithTimeout(t.Context(), caseMax)
-	defer cancel()
+	ctx := waittest.Context(t)
 	etcdctl := func(ctx context.Context, args ...string) ([]byte, error) {
 		return exec.CommandContext(ctx, etcdctlPath, append([]string{"--endpoints", c.Etcd[0]}, args...)...).Output()
 	}

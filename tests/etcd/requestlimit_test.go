@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -25,8 +26,7 @@ func TestLargeValues(t *testing.T) {
 	c := harness.Start(t, harness.Options{Fanouts: 1, Gateways: 3, Inside: true, OwnUsers: true})
 	c.AwaitVersion(3, roster.Version)
 	c.Nodes[0].Restart("--max-request-bytes", "11MiB")
-	ctx, cancel := context.WithTimeout(t.Context(), caseMax)
-	defer cancel()
+	ctx := waittest.Context(t)
 	var gateways []*clientv3.Client
 	for _, address := range c.Etcd {
 		cl := try(clientv3.New(clientv3.Config{Endpoints: []string{address}, Logger: zap.NewNop(), MaxCallSendMsgSize: 32 << 20})).must(t)

@@ -156,10 +156,8 @@ func TestUseExtendsTokens(t *testing.T) {
 			req := try(http.NewRequestWithContext(s.ctx, http.MethodPost, "http://"+s.endpoint+"/v3/kv/range", strings.NewReader(`{"key":"YQ=="}`))).must(t)
 			req.Header.Set("Authorization", overHTTP)
 			resp, err := http.DefaultClient.Do(req)
-			if err == nil {
-				err = errors.Join(resp.Body.Close(), createWatch(stream))
-			}
 			must.OK(t, err)
+			must.OK(t, errors.Join(resp.Body.Close(), createWatch(stream)))
 		})
 		got := [3]bool{s.accepts(t, idle), s.accepts(t, overHTTP), s.accepts(t, onStream)}
 		if want := [3]bool{false, s.name != "jwt", s.name != "jwt"}; got != want {

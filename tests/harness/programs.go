@@ -52,9 +52,7 @@ func NATSServer(t testing.TB) string {
 	if os.Getenv("KVORUM_BIN") != "" { // that folder is not the test's
 		path = filepath.Join(t.TempDir(), "nats-server")
 	}
-	if out, err := exec.Command("go", "build", "-o", path, "github.com/nats-io/nats-server/v2").CombinedOutput(); err != nil {
-		t.Fatalf("building nats-server: %v\n%s", err, out)
-	}
+	Output(t, exec.Command("go", "build", "-o", path, "github.com/nats-io/nats-server/v2"))
 	return path
 }
 

@@ -65,9 +65,7 @@ func release(t testing.TB, commit string) string {
 		"./services/node/cmd/kvorum-node", "./services/watch/cmd/kvorum-watch", "./services/etcd/cmd/kvorum-etcd", "./tools/kvorum")
 	build.Dir = source
 	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as "make build" does, which has compiled the dependencies
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building %s: %v\n%s", commit, err, out)
-	}
+	Output(t, build)
 	must.OK(t, os.Rename(building, programs))
 	return programs
 }

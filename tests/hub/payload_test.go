@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -186,9 +185,7 @@ func (n *narrow) parts(t *testing.T, url string) {
 		must.OK(t, os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), valueOf(0), 0o600))
 	}
 	run := func(args ...string) {
-		if out, err := exec.CommandContext(n.ctx, filepath.Join(harness.Bin(), "kvorum"), append(args, "--parts", "--timeout", "1m", "--server", url)...).CombinedOutput(); err != nil {
-			t.Fatalf("kvorum %s: %v\n%.1000s", args[0], err, out)
-		}
+		harness.Run(t, "kvorum", append(args, "--parts", "--timeout", "1m", "--server", url)...)
 	}
 	run("apply", dir, "/parts/")
 	deleted, err := n.direct.DeleteRange(n.ctx, client.Prefix("/parts/"))

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 const (
@@ -30,16 +32,11 @@ var (
 func TestManifests(t *testing.T) {
 	plain := func(values map[string]any, only string) string {
 		text, err := renderChart(load(t), values, only)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.OK(t, err)
 		return emptyLine.ReplaceAllString(strings.ReplaceAll(text, "managed-by: Helm", "managed-by: kubectl"), "")
 	}
 	// The chart has a copy of the rules, because a link would break when the chart is copied.
-	alerts, err := os.ReadFile("../../deploy/monitoring/alerts.yml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	alerts := must.ReadFile(t, "../../deploy/monitoring/alerts.yml")
 	for name, want := range map[string]string{
 		"kvorum.yaml":      manifestsHeader + generated + plain(map[string]any{"secret": "kvorum"}, ""),
 		"restore.yaml":     restoreHeader + generated + plain(parse(t, "{backup: {claim: backups}, restore: {file: monday.backup}}"), "restore.yaml"),
@@ -47,9 +44,7 @@ func TestManifests(t *testing.T) {
 	} {
 		path := "../../deploy/kubernetes/" + name
 		if *update {
-			if err := os.WriteFile(path, []byte(want), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			must.OK(t, os.WriteFile(path, []byte(want), 0o600))
 		}
 		if got, err := os.ReadFile(path); err != nil || string(got) != want {
 			t.Errorf("%s is stale (%v): %s", path, err, regenerate)

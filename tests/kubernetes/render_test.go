@@ -22,6 +22,8 @@ import (
 	rbac "k8s.io/api/rbac/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 const chart = "../../deploy/kubernetes/chart"
@@ -29,18 +31,14 @@ const chart = "../../deploy/kubernetes/chart"
 func load(t *testing.T) *helmchart.Chart {
 	t.Helper()
 	c, err := loader.Load(chart)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	return c
 }
 
 func parse(t *testing.T, values string) map[string]any {
 	t.Helper()
 	parsed, err := chartutil.ReadValues([]byte(values))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	return parsed
 }
 
@@ -92,9 +90,7 @@ func objects(t *testing.T, values map[string]any) []meta.Object {
 func decode(t *testing.T, c *helmchart.Chart, values map[string]any) []meta.Object {
 	t.Helper()
 	text, err := renderChart(c, values, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	return decodeText(t, text)
 }
 

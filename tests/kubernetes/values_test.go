@@ -3,7 +3,6 @@ package kubernetes
 import (
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -15,6 +14,8 @@ import (
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // A copy of the chart works as the dependency of a chart with its own templates.
@@ -45,10 +46,7 @@ func TestDependency(t *testing.T) {
 // "helm upgrade --reuse-values" replaces the chart's defaults with those of the installed chart.
 // The result must be the same, and what Kubernetes cannot change must be as it was.
 func TestValuesOfFirstRelease(t *testing.T) {
-	text, err := os.ReadFile("testdata/values-0.1.0.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := must.ReadFile(t, "testdata/values-0.1.0.yaml")
 	c := load(t)
 	c.Values = parse(t, string(text))
 	values := parse(t, "{secret: own, root: root, monitoring: true, networkPolicy: true, tls: {nodes: a, gateways: b}, backup: {claim: c, schedule: '@daily'}}")
@@ -56,9 +54,7 @@ func TestValuesOfFirstRelease(t *testing.T) {
 	if !reflect.DeepEqual(reused, objects(t, values)) {
 		t.Error("the defaults of chart 0.1.0 give other objects than the current defaults")
 	}
-	if text, err = os.ReadFile("testdata/immutable-0.1.0.yaml"); err != nil {
-		t.Fatal(err)
-	}
+	text = must.ReadFile(t, "testdata/immutable-0.1.0.yaml")
 	want := find[*apps.StatefulSet](t, decodeText(t, string(text)), "kvorum").Spec
 	s := find[*apps.StatefulSet](t, reused, "kvorum").Spec
 	got := apps.StatefulSetSpec{Selector: s.Selector, ServiceName: s.ServiceName, PodManagementPolicy: s.PodManagementPolicy, VolumeClaimTemplates: s.VolumeClaimTemplates}
@@ -150,10 +146,7 @@ func TestBackupUser(t *testing.T) {
 // The guide deletes the nodes' claims by all labels of the StatefulSet's selector: fewer could
 // match the claim with the backups.
 func TestGuideDeletesOnlyClaimsOfNodes(t *testing.T) {
-	guide, err := os.ReadFile("../../docs/install/kubernetes.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	guide := must.ReadFile(t, "../../docs/install/kubernetes.md")
 	commands := strings.Split(string(guide), "kubectl delete pvc --selector ")[1:]
 	if len(commands) == 0 {
 		t.Fatal("the guide deletes no claims")

@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 	"github.com/kvorum/kvorum/tests/hub/hubtest"
@@ -35,9 +36,7 @@ type migration struct {
 }
 
 func dial(t *testing.T, url string, opts ...nats.Option) jetstream.JetStream {
-	nc := must.Get(nats.Connect(url, opts...))
-	t.Cleanup(nc.Close)
-	return must.Get(jetstream.New(nc, jetstream.WithDefaultTimeout(patience)))
+	return must.Get(jetstream.New(connect.NATS(t, url, opts...), jetstream.WithDefaultTimeout(patience)))
 }
 
 func (m *migration) command(flags ...string) *exec.Cmd {

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kvorum/kvorum/internal/must"
+	mustconnect "github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -26,10 +27,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 func connect(t *testing.T, c *harness.Cluster, node int, user string, opts ...nats.Option) *client.Client {
 	t.Helper()
 	opts = append(opts, nats.UserInfo(user, user))
-	cl, err := client.Connect(t.Context(), c.URLs[node], client.GivenServersOnly(), client.Timeout(time.Minute), client.NATS(opts...))
-	must.OK(t, err)
-	t.Cleanup(cl.Close)
-	return cl
+	return mustconnect.Client(t, c.URLs[node], client.GivenServersOnly(), client.Timeout(time.Minute), client.NATS(opts...))
 }
 
 // connectEtcd connects to the first gateway; without a user, anonymously.

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -20,7 +21,7 @@ import (
 func TestOneDataset(t *testing.T) {
 	t.Parallel()
 	c := start(t, harness.Options{Nodes: 1, Gateways: 1, Inside: true, OwnUsers: true})
-	ctx, native, nc := bounded(t), c.Client(), connect(t, c.URLs[0])
+	ctx, native, nc := waittest.Context(t), c.Client(), connect(t, c.URLs[0])
 	js := must.Get(jetstream.New(nc))
 
 	t.Run("all APIs see the same keys", func(t *testing.T) {

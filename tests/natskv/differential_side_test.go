@@ -16,6 +16,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/must/natstest"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 )
 
 // startJetStream starts a real JetStream server, and returns its URL.
@@ -48,7 +49,7 @@ type openWatch struct {
 func newSide(t *testing.T, url, bucket string) *side {
 	nc := connect(t, url)
 	return &side{
-		t: t, ctx: bounded(t), name: bucket,
+		t: t, ctx: waittest.Context(t), name: bucket,
 		js: must.Get(jetstream.New(nc, jetstream.WithDefaultTimeout(patience))), legacy: must.Get(nc.JetStream(nats.MaxWait(patience))),
 	}
 }

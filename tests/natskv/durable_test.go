@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -18,7 +19,7 @@ import (
 func TestConsumersOfUsers(t *testing.T) {
 	t.Parallel()
 	c := start(t, harness.Options{Nodes: 1, OwnUsers: true})
-	ctx, root := bounded(t), enableUsers(t, c)
+	ctx, root := waittest.Context(t), enableUsers(t, c)
 	as := func(user string) *nats.Conn { return connect(t, c.URLs[0], nats.UserInfo(user, user)) }
 	bucketOf(t, as("root"), jetstream.KeyValueConfig{Bucket: "b"})
 	must.Get(root.Txn().Then(client.Put("/b/app/1", nil), client.Put("/b/app/2", nil), client.Put("/b/app/3", nil), client.Put("/b/secret", nil)).Commit(ctx))

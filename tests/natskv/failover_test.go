@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -74,7 +75,7 @@ func TestForwardedWritesTakeEffectOnce(t *testing.T) {
 	c := start(t, harness.Options{})
 	leader := c.Leader()
 	settings := jetstream.KeyValueConfig{Bucket: "b"}
-	ctx, stop := context.WithCancel(bounded(t))
+	ctx, stop := context.WithCancel(waittest.Context(t))
 	var wg sync.WaitGroup
 	var total atomic.Int64
 	acknowledged, unknown := make([]int64, 16), make([]int64, 16)
@@ -82,7 +83,7 @@ func TestForwardedWritesTakeEffectOnce(t *testing.T) {
 		kv := bucketOf(t, connect(t, c.URLs[(leader+1+i%2)%3]), settings)
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				switch _, err := kv.PutString(bounded(t), strconv.Itoa(i), "v"); {
+				switch _, err := kv.PutString(waittest.Context(t), strconv.Itoa(i), "v"); {
 				case err == nil:
 					acknowledged[i]++
 					total.Add(1)
@@ -106,7 +107,7 @@ func TestForwardedWritesTakeEffectOnce(t *testing.T) {
 	wg.Wait()
 	native := c.ClientOf((leader + 1) % 3)
 	for i, n := range acknowledged {
-		if got := must.Get(native.Get(bounded(t), "/b/"+strconv.Itoa(i))).Version; got < n || got > n+unknown[i] {
+		if got := must.Get(native.Get(waittest.Context(t), "/b/"+strconv.Itoa(i))).Version; got < n || got > n+unknown[i] {
 			t.Errorf("client %d: %d puts took effect, %d were acknowledged and %d had an unknown outcome", i, got, n, unknown[i])
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/tests/harness"
 	"github.com/kvorum/kvorum/tests/hub/hubtest"
 )
@@ -27,7 +28,7 @@ func TestBehindHub(t *testing.T) {
 				native = enableUsers(t, c)
 			}
 			hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: c, Login: login, Prefix: "a", Flags: []string{"--nats-kv-domain", "store"}}}, Config: "max_payload: 1MB"})
-			ctx, nc := bounded(t), hub.Conn(account, 0, nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
+			ctx, nc := waittest.Context(t), hub.Conn(account, 0, nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 			settings := jetstream.KeyValueConfig{Bucket: "b"}
 			js := must.Get(jetstream.NewWithDomain(nc, "store"))
 			kv := retried(t, func(ctx context.Context) (jetstream.KeyValue, error) { return js.CreateKeyValue(ctx, settings) })

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -22,9 +21,8 @@ import (
 
 func metric(t *testing.T, address, name string) float64 {
 	t.Helper()
-	resp := must.Get(http.Get("http://" + address + "/metrics"))
-	defer resp.Body.Close()
-	for line := range strings.Lines(string(must.Get(io.ReadAll(resp.Body)))) {
+	_, text := must.HTTPGet(t, "http://"+address+"/metrics")
+	for line := range strings.Lines(text) {
 		if value, ok := strings.CutPrefix(line, name+" "); ok {
 			return must.Get(strconv.ParseFloat(strings.TrimSpace(value), 64))
 		}
@@ -37,7 +35,7 @@ func TestBadInput(t *testing.T) {
 	t.Parallel()
 	metrics := harness.FreePorts(t, 1)[0]
 	c := start(t, harness.Options{Nodes: 1, OwnUsers: true, NodeFlags: []string{"--metrics-listen", metrics}})
-	ctx, nc := bounded(t), connect(t, c.URLs[0])
+	ctx, nc := waittest.Context(t), connect(t, c.URLs[0])
 	kv := bucketOf(t, nc, jetstream.KeyValueConfig{Bucket: "b"})
 	bucketOf(t, nc, jetstream.KeyValueConfig{Bucket: "small", MaxValueSize: 50})
 	stream := func(extra string) *nats.Msg {
@@ -131,7 +129,7 @@ func TestWatcherThatStopsReading(t *testing.T) {
 	t.Parallel()
 	metrics := harness.FreePorts(t, 1)[0]
 	c := start(t, harness.Options{Nodes: 1, NodeFlags: []string{"--metrics-listen", metrics}})
-	ctx, native, nc := bounded(t), c.Client(), connect(t, c.URLs[0])
+	ctx, native, nc := waittest.Context(t), c.Client(), connect(t, c.URLs[0])
 	kv := bucketOf(t, nc, jetstream.KeyValueConfig{Bucket: "b"})
 	put(t, kv, "gone", "1")
 	stuck := must.Get(nc.SubscribeSync(nc.NewInbox()))

@@ -14,18 +14,14 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/kvorum/kvorum/internal/must"
+	mustconnect "github.com/kvorum/kvorum/internal/must/connect"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
 const patience = 3 * time.Minute
-
-func bounded(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	t.Cleanup(cancel)
-	return ctx
-}
 
 func start(t *testing.T, o harness.Options) *harness.Cluster {
 	t.Helper()
@@ -36,13 +32,10 @@ func start(t *testing.T, o harness.Options) *harness.Cluster {
 // connect uses the servers in their order, and reconnects quickly.
 func connect(t *testing.T, urls string, opts ...nats.Option) *nats.Conn {
 	t.Helper()
-	nc, err := nats.Connect(urls, append([]nats.Option{
-		nats.DontRandomize(), nats.MaxReconnects(-1), nats.ReconnectWait(20 * time.Millisecond), nats.Timeout(patience),
+	return mustconnect.NATS(t, urls, append([]nats.Option{
+		nats.DontRandomize(), nats.MaxReconnects(-1), nats.ReconnectWait(20 * time.Millisecond),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
 	}, opts...)...)
-	must.OK(t, err)
-	t.Cleanup(nc.Close)
-	return nc
 }
 
 // unavailable reports whether a request may succeed later, as after an election on a busy machine.
@@ -55,7 +48,7 @@ func unavailable(err error) bool {
 // retried repeats a call that may take effect twice for as long as the cluster is unavailable.
 func retried[T any](t *testing.T, call func(context.Context) (T, error)) T {
 	t.Helper()
-	for all := bounded(t); ; time.Sleep(20 * time.Millisecond) {
+	for all := waittest.Context(t); ; time.Sleep(20 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(all, 5*time.Second)
 		v, err := call(ctx)
 		if cancel(); !unavailable(err) || all.Err() != nil {
@@ -92,7 +85,9 @@ func put(t *testing.T, kv jetstream.KeyValue, key, value string) uint64 {
 
 func watch(t *testing.T, kv jetstream.KeyValue, keys string, opts ...jetstream.WatchOpt) jetstream.KeyWatcher {
 	t.Helper()
-	return retried(t, func(context.Context) (jetstream.KeyWatcher, error) { return kv.Watch(bounded(t), keys, opts...) })
+	return retried(t, func(context.Context) (jetstream.KeyWatcher, error) {
+		return kv.Watch(waittest.Context(t), keys, opts...)
+	})
 }
 
 // next describes a watch's next update: KEY=VALUE, KEY deleted, KEY purged, "current" after the

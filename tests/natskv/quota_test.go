@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -15,7 +16,7 @@ import (
 func TestMaxBytesIsAQuota(t *testing.T) {
 	t.Parallel()
 	c := start(t, harness.Options{Nodes: 1, OwnUsers: true})
-	ctx, native := bounded(t), c.Client()
+	ctx, native := waittest.Context(t), c.Client()
 	kv := bucketOf(t, connect(t, c.URLs[0]), jetstream.KeyValueConfig{Bucket: "b", MaxBytes: 100})
 	if got := must.Get(kv.Status(ctx)).Config().MaxBytes; got != 100 {
 		t.Errorf("max_bytes is %d", got)

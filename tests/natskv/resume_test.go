@@ -5,6 +5,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -19,7 +20,7 @@ func TestResumeFromAnotherStoreStaysRefused(t *testing.T) {
 	resume := jetstream.ResumeFromRevision(last + 3)
 	wantRefused := func() {
 		t.Helper()
-		if _, err := kv.WatchAll(bounded(t), resume); errorCode(err) != 10012 {
+		if _, err := kv.WatchAll(waittest.Context(t), resume); errorCode(err) != 10012 {
 			t.Fatalf("the resumed watch: %v", err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -20,7 +21,7 @@ import (
 func TestBucketsOfSeveralSteps(t *testing.T) {
 	t.Parallel()
 	c := start(t, harness.Options{Nodes: 1, OwnUsers: true})
-	ctx, native, nc := bounded(t), c.Client(), connect(t, c.URLs[0])
+	ctx, native, nc := waittest.Context(t), c.Client(), connect(t, c.URLs[0])
 	js := must.Get(jetstream.New(nc, jetstream.WithPublishAsyncMaxPending(200)))
 	fill := func(t *testing.T, name string) jetstream.KeyValue {
 		kv := bucketOf(t, nc, jetstream.KeyValueConfig{Bucket: name})

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/certs/authority"
@@ -44,7 +45,7 @@ func enableUsers(t *testing.T, c *harness.Cluster) *client.Client {
 func TestWhoMayDoWhat(t *testing.T) {
 	t.Parallel()
 	c := start(t, harness.Options{OwnUsers: true})
-	ctx, root := bounded(t), enableUsers(t, c)
+	ctx, root := waittest.Context(t), enableUsers(t, c)
 	as := func(user string, node int) *nats.Conn { return connect(t, c.URLs[node], nats.UserInfo(user, user)) }
 	leader := slices.IndexFunc(c.Nodes, func(p *harness.Process) bool { return p.Name == must.Get(root.Status(ctx)).Leader })
 	leader = max(0, leader)

@@ -82,10 +82,8 @@ func program(t *testing.T, c *harness.Cluster, command []string) starter {
 		cmd := exec.CommandContext(bounded, command[0], args...)
 		cmd.Stderr, cmd.Env = os.Stderr, append(os.Environ(), "LC_ALL=C.UTF-8") // Java decodes its arguments
 		out, err := cmd.StdoutPipe()
-		if err == nil {
-			err = cmd.Start()
-		}
 		must.OK(t, err)
+		must.OK(t, cmd.Start())
 		lines := make(chan string, 10_000)
 		go func() {
 			defer close(lines)

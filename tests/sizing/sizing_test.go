@@ -1,10 +1,8 @@
 package sizing
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"net/http"
 	"strconv"
 	"strings"
 	"sync"
@@ -52,14 +50,11 @@ func start(b *testing.B) *cluster {
 // read gives the metrics of a node.
 func (c *cluster) read(b *testing.B, node int) map[string]float64 {
 	b.Helper()
-	r, err := http.Get("http://" + c.metrics[node] + "/metrics")
-	must.OK(b, err)
-	defer r.Body.Close()
+	_, text := must.HTTPGet(b, "http://"+c.metrics[node]+"/metrics")
 	all := map[string]float64{}
-	for in := bufio.NewScanner(r.Body); in.Scan(); {
-		if name, value, ok := strings.Cut(in.Text(), " "); ok && !strings.HasPrefix(name, "#") {
-			all[name], err = strconv.ParseFloat(value, 64)
-			must.OK(b, err)
+	for line := range strings.SplitSeq(text, "\n") {
+		if name, value, ok := strings.Cut(line, " "); ok && !strings.HasPrefix(name, "#") {
+			all[name] = must.Get(strconv.ParseFloat(value, 64))
 		}
 	}
 	for _, name := range []string{cpu, memory, toNodes, toOthers} {

@@ -29,13 +29,9 @@ func TestBothProtocols(t *testing.T) {
 	c := harness.Start(t, harness.Options{Fanouts: 1, Gateways: 1})
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	check := func(err error) {
-		t.Helper()
-		must.OK(t, err)
-	}
 	native := c.Client()
 	etcd, err := clientv3.New(clientv3.Config{Endpoints: c.Etcd, Logger: zap.NewNop()})
-	check(err)
+	must.OK(t, err)
 	defer etcd.Close()
 	awaitGateway := func() (revision int64) {
 		c.Until("the gateway", func(ctx context.Context) bool {
@@ -49,7 +45,7 @@ func TestBothProtocols(t *testing.T) {
 	}
 	from := awaitGateway() + 1
 	nativeWatch, err := native.Watch(ctx, client.Prefix("/smoke/"), client.From(from))
-	check(err)
+	must.OK(t, err)
 	etcdWatch := etcd.Watch(ctx, "/smoke/", clientv3.WithPrefix(), clientv3.WithRev(from))
 
 	var writes []write
@@ -57,18 +53,18 @@ func TestBothProtocols(t *testing.T) {
 		t.Helper()
 		awaitGateway()
 		a, err := native.Put(ctx, "/smoke/native/"+stage, []byte(stage))
-		check(err)
+		must.OK(t, err)
 		b, err := etcd.Put(ctx, "/smoke/etcd/"+stage, stage)
-		check(err)
+		must.OK(t, err)
 		writes = append(writes, write{"/smoke/native/" + stage, stage, a.Revision}, write{"/smoke/etcd/" + stage, stage, b.Header.Revision})
 		for _, want := range writes {
 			kv, err := native.Get(ctx, want.key)
-			check(err)
+			must.OK(t, err)
 			if got := (write{kv.Key, string(kv.Value), kv.ModRevision}); got != want {
 				t.Errorf("%s: the Go client read %v, want %v", stage, got, want)
 			}
 			r, err := etcd.Get(ctx, want.key)
-			check(err)
+			must.OK(t, err)
 			if len(r.Kvs) != 1 || (write{string(r.Kvs[0].Key), string(r.Kvs[0].Value), r.Kvs[0].ModRevision}) != want {
 				t.Errorf("%s: etcd's client read %v, want %v", stage, r.Kvs, want)
 			}
@@ -86,7 +82,7 @@ func TestBothProtocols(t *testing.T) {
 	var nativeEvents, etcdEvents []write
 	for len(nativeEvents) < len(writes) {
 		r, err := nativeWatch.Next(ctx)
-		check(err)
+		must.OK(t, err)
 		for _, e := range r.Events {
 			nativeEvents = append(nativeEvents, write{e.KV.Key, string(e.KV.Value), e.KV.ModRevision})
 		}
@@ -96,7 +92,7 @@ func TestBothProtocols(t *testing.T) {
 		if !open {
 			t.Fatalf("etcd's watch ended after %v", etcdEvents)
 		}
-		check(r.Err())
+		must.OK(t, r.Err())
 		for _, e := range r.Events {
 			etcdEvents = append(etcdEvents, write{string(e.Kv.Key), string(e.Kv.Value), e.Kv.ModRevision})
 		}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/certs/authority"
 	"github.com/kvorum/kvorum/services/console"
@@ -86,12 +87,9 @@ func (s *stack) serviceFlags() []string {
 
 // startConsole runs a console in this process, and returns its address.
 func startConsole(t *testing.T, c *harness.Cluster, flags ...string) string {
-	address, done := harness.FreePorts(t, 1)[0], make(chan error)
-	go func() { done <- console.Main(t.Context(), append(flags, "--nats", c.URLs[0], "--listen", address)) }()
-	t.Cleanup(func() {
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
+	address := harness.FreePorts(t, 1)[0]
+	waittest.Run(t, func(ctx context.Context) error {
+		return console.Main(ctx, append(flags, "--nats", c.URLs[0], "--listen", address))
 	})
 	return address
 }

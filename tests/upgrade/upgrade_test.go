@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -124,15 +125,10 @@ var added = regexp.MustCompile(`,"(cluster_uid|cluster_version|time|author|next_
 // render writes an answer down without what varies.
 func render(m *nats.Msg) string {
 	var out bytes.Buffer
-	names := make([]string, 0, len(m.Header))
-	for name := range m.Header {
+	for _, name := range slices.Sorted(maps.Keys(m.Header)) {
 		if !slices.Contains(varying, name) {
-			names = append(names, name)
+			fmt.Fprintf(&out, "%s: %s\n", name, m.Header[name])
 		}
-	}
-	slices.Sort(names)
-	for _, name := range names {
-		fmt.Fprintf(&out, "%s: %s\n", name, m.Header[name])
 	}
 	if m.Header.Get(api.HeaderError) == "" {
 		out.Write(epoch.ReplaceAll(added.ReplaceAll(m.Data, nil), nil))

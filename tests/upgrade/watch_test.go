@@ -51,10 +51,8 @@ func testWatches(t *testing.T, released string) {
 		must.OK(t, err)
 		cmd := exec.CommandContext(ctx, filepath.Join(released, "kvorum"), "watch", "--server", c.URLs[0], "--timeout", "3m", "--from", fmt.Sprint(put.Revision), "/w/")
 		out, err := cmd.StdoutPipe()
-		if err == nil {
-			err = cmd.Start()
-		}
 		must.OK(t, err)
+		must.OK(t, cmd.Start())
 		defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }() // it ends by the signal
 		lines := bufio.NewScanner(out)
 		expect := func(key string) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -145,11 +146,7 @@ func testAging(ctx context.Context, t *testing.T, bin string) {
 	if err := r.prepare(ctx, row{}); err != nil {
 		t.Fatal(err)
 	}
-	c, err := client.Connect(ctx, s.urls[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := connect.Client(t, s.urls[0])
 	all, err := c.Range(ctx, client.Prefix(prefix))
 	if err != nil || len(all.KVs) != o.keys || all.KVs[0].Version != 3 {
 		t.Fatalf("%.300v, %v", all, err)

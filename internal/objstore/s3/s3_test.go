@@ -18,29 +18,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/objstore"
 	"github.com/kvorum/kvorum/internal/objstore/s3test"
 )
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
-func serve(t *testing.T) *s3test.Server {
-	server := s3test.Start()
-	t.Cleanup(server.Close)
-	for _, variable := range server.Env() {
-		name, value, _ := strings.Cut(variable, "=")
-		t.Setenv(name, value)
-	}
-	return server
-}
-
 func open() *Store {
-	s := must(New(URL{s3test.Bucket, "a b+c/d%"}))
+	s := must.Get(New(URL{s3test.Bucket, "a b+c/d%"}))
 	s.Log = slog.New(slog.DiscardHandler)
 	return s
 }
@@ -63,20 +47,18 @@ func random(n int) []byte {
 // unfinished counts the uploads that are neither committed nor aborted.
 func unfinished(t *testing.T, s objstore.Store) (n int) {
 	t.Helper()
-	if err := s.AbortUploads(t.Context(), func(string, time.Time) bool { n++; return false }); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, s.AbortUploads(t.Context(), func(string, time.Time) bool { n++; return false }))
 	return n
 }
 
 func TestStoreContract(t *testing.T) {
-	serve(t)
+	s3test.Use(t)
 	ctx, large := t.Context(), random(partBytes+1)
 	for _, s := range []objstore.Store{open(), objstore.Dir(t.TempDir())} {
 		for name, data := range map[string][]byte{"small": large[:100], "large": large} {
-			winner, loser := must(s.Create(ctx, name)), must(s.Create(ctx, name))
-			must(winner.Write(data))
-			must(loser.Write(append([]byte("other"), data...)))
+			winner, loser := must.Get(s.Create(ctx, name)), must.Get(s.Create(ctx, name))
+			must.Get(winner.Write(data))
+			must.Get(loser.Write(append([]byte("other"), data...)))
 			if _, err := get(ctx, s, name); !errors.Is(err, fs.ErrNotExist) {
 				t.Fatalf("%s before the commit: %v", s.Path(name), err)
 			}
@@ -85,12 +67,12 @@ func TestStoreContract(t *testing.T) {
 			}
 			winner.Abandon()
 			loser.Abandon()
-			if _, err := s.Create(ctx, name); !errors.Is(err, fs.ErrExist) || !bytes.Equal(must(get(ctx, s, name)), data) || unfinished(t, s) != 0 {
+			if _, err := s.Create(ctx, name); !errors.Is(err, fs.ErrExist) || !bytes.Equal(must.Get(get(ctx, s, name)), data) || unfinished(t, s) != 0 {
 				t.Fatalf("%s is not the winner's alone: %v", s.Path(name), err)
 			}
 		}
-		killed := must(s.Create(ctx, "killed"))
-		must(killed.Write(large))
+		killed := must.Get(s.Create(ctx, "killed"))
+		must.Get(killed.Write(large))
 		if n := unfinished(t, s); n != 1 {
 			t.Fatalf("%d unfinished uploads, want 1", n)
 		}
@@ -98,25 +80,23 @@ func TestStoreContract(t *testing.T) {
 			t.Fatalf("%s was not aborted: %v", s.Path("killed"), err)
 		}
 		killed.Abandon()
-		if err := errors.Join(s.Remove(ctx, "large"), s.Remove(ctx, "large")); err != nil {
-			t.Fatal(err)
-		}
-		if got := fmt.Sprint(must(s.List(ctx))); got != "[{small 100}]" {
+		must.OK(t, errors.Join(s.Remove(ctx, "large"), s.Remove(ctx, "large")))
+		if got := fmt.Sprint(must.Get(s.List(ctx))); got != "[{small 100}]" {
 			t.Errorf("%s has %s", s.Path(""), got)
 		}
 	}
 }
 
 func TestListHasAllPages(t *testing.T) {
-	server, s := serve(t), open()
+	server, s := s3test.Use(t), open()
 	const objects = 2100
 	for i := range objects {
-		must(server.Backend.PutObject(s3test.Bucket, fmt.Sprintf("%s%04d", s.prefix, i), nil, strings.NewReader("x"), 1, nil))
+		must.Get(server.Backend.PutObject(s3test.Bucket, fmt.Sprintf("%s%04d", s.prefix, i), nil, strings.NewReader("x"), 1, nil))
 	}
 	for _, other := range []string{s.prefix + "below/x", strings.TrimSuffix(s.prefix, "/") + "2/x"} {
-		must(server.Backend.PutObject(s3test.Bucket, other, nil, strings.NewReader("x"), 1, nil))
+		must.Get(server.Backend.PutObject(s3test.Bucket, other, nil, strings.NewReader("x"), 1, nil))
 	}
-	if all := must(s.List(t.Context())); len(all) != objects || all[objects-1].Name != "2099" {
+	if all := must.Get(s.List(t.Context())); len(all) != objects || all[objects-1].Name != "2099" {
 		t.Fatalf("%d objects, want %d", len(all), objects)
 	}
 	server.Inject(s3test.When(func(r *http.Request) bool { return r.URL.Query().Has("continuation-token") }, s3test.Refuse(403, "AccessDenied")))
@@ -137,7 +117,7 @@ func once(match func(*http.Request) bool) func(*http.Request) bool {
 }
 
 func TestUploadUnderFaults(t *testing.T) {
-	server, s, data := serve(t), open(), random(partBytes+1)
+	server, s, data := s3test.Use(t), open(), random(partBytes+1)
 	conditional := func(r *http.Request) bool { return r.Header.Get("If-None-Match") == "*" }
 	for _, size := range []int{100, len(data)} {
 		for name, fault := range map[string]s3test.Fault{
@@ -147,23 +127,21 @@ func TestUploadUnderFaults(t *testing.T) {
 			"write only":    s3test.When(func(r *http.Request) bool { return r.Method == http.MethodHead }, s3test.Refuse(403, "AccessDenied")),
 		} {
 			server.Inject(fault)
-			if err := objstore.Put(t.Context(), s, name, data[:size]); err != nil || !bytes.Equal(must(get(t.Context(), s, name)), data[:size]) {
+			if err := objstore.Put(t.Context(), s, name, data[:size]); err != nil || !bytes.Equal(must.Get(get(t.Context(), s, name)), data[:size]) {
 				t.Errorf("%s, %d bytes: %v", name, size, err)
 			}
 			s.Remove(t.Context(), name)
 		}
 	}
 	server.Inject(s3test.When(func(r *http.Request) bool { return r.URL.Query().Get("partNumber") == "1" }, s3test.Refuse(403, "AccessDenied")))
-	if err := objstore.Put(t.Context(), s, "partial", data); !errors.Is(err, objstore.ErrRemote) || len(must(s.List(t.Context()))) != 0 || unfinished(t, s) != 0 {
+	if err := objstore.Put(t.Context(), s, "partial", data); !errors.Is(err, objstore.ErrRemote) || len(must.Get(s.List(t.Context()))) != 0 || unfinished(t, s) != 0 {
 		t.Errorf("a part is refused: %v", err)
 	}
 }
 
 func TestDownloadResumes(t *testing.T) {
-	server, s, data := serve(t), open(), random(100_000)
-	if err := objstore.Put(t.Context(), s, "x", data); err != nil {
-		t.Fatal(err)
-	}
+	server, s, data := s3test.Use(t), open(), random(100_000)
+	must.OK(t, objstore.Put(t.Context(), s, "x", data))
 	breakAfter := func(n int) s3test.Fault {
 		return func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 			whole := httptest.NewRecorder()
@@ -186,8 +164,8 @@ func TestDownloadResumes(t *testing.T) {
 }
 
 func TestLock(t *testing.T) {
-	server, s, ctx := serve(t), open(), t.Context()
-	first := must(s.Lock(ctx)).(*lock)
+	server, s, ctx := s3test.Use(t), open(), t.Context()
+	first := must.Get(s.Lock(ctx)).(*lock)
 	first.stop()
 	<-first.done
 	// The holder renews the lock right after the second writer has first read it.
@@ -200,22 +178,22 @@ func TestLock(t *testing.T) {
 	}
 	first.lease.TTLMillis = 30
 	first.write(ctx, true)
-	second := must(s.Lock(ctx))
+	second := must.Get(s.Lock(ctx))
 	first.store, first.done = open(), make(chan struct{})
 	first.store.RenewEvery = time.Millisecond
 	if first.renew(ctx); !errors.Is(first.Err(), objstore.ErrLocked) || second.Err() != nil {
 		t.Fatalf("after a takeover: %v, %v", first.Err(), second.Err())
 	}
-	if first.Release(); must(s.readLease(ctx)) == nil {
+	if first.Release(); must.Get(s.readLease(ctx)) == nil {
 		t.Error("the former holder has removed the lock")
 	}
-	if second.Release(); must(s.readLease(ctx)) != nil {
+	if second.Release(); must.Get(s.readLease(ctx)) != nil {
 		t.Error("the lock is not removed")
 	}
 }
 
 func TestCredentials(t *testing.T) {
-	server, dir := serve(t), t.TempDir()
+	server, dir := s3test.Use(t), t.TempDir()
 	file := func(variable, text string) {
 		t.Setenv(variable, filepath.Join(dir, variable))
 		os.WriteFile(os.Getenv(variable), []byte(text), 0o600)
@@ -238,7 +216,7 @@ func TestCredentials(t *testing.T) {
 
 	endpoint := os.Getenv("AWS_ENDPOINT_URL_S3")
 	file("AWS_CONFIG_FILE", "[default]\nendpoint_url = http://127.0.0.1:1\nservices = own\n[services own]\ns3 =\n  endpoint_url = "+endpoint+"\n")
-	if p := must(readProfile()); p.endpoint != endpoint {
+	if p := must.Get(readProfile()); p.endpoint != endpoint {
 		t.Errorf("the profile has the endpoint %q", p.endpoint)
 	}
 	file("AWS_SHARED_CREDENTIALS_FILE", "[default]\naws_access_key_id = old\naws_secret_access_key = x\n")
@@ -276,7 +254,7 @@ func TestInvalidLocations(t *testing.T) {
 			t.Errorf("%q: %v", location, err)
 		}
 	}
-	serve(t)
+	s3test.Use(t)
 	for _, endpoint := range []string{"127.0.0.1:1", "ftp://127.0.0.1:1", "http://key:hunter2@127.0.0.1:1", "http://127.0.0.1:1/path"} {
 		t.Setenv("AWS_ENDPOINT_URL_S3", endpoint)
 		if _, err := New(URL{Bucket: "bucket"}); err == nil || strings.Contains(err.Error(), "hunter2") {

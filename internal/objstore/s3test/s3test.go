@@ -10,7 +10,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strings"
 	"sync/atomic"
+	"testing"
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
@@ -33,11 +35,23 @@ type Server struct {
 	fault atomic.Pointer[Fault]
 }
 
-// Start serves from memory, on the loopback interface.
-func Start() *Server {
+// Start serves from memory, on the loopback interface, until the test ends.
+func Start(t testing.TB) *Server {
 	backend := s3mem.New()
 	_ = backend.CreateBucket(Bucket) // it fails only if the bucket exists
-	return Serve(backend)
+	s := Serve(backend)
+	t.Cleanup(s.Close)
+	return s
+}
+
+// Use is Start, and points the clients of this process at the server.
+func Use(t testing.TB) *Server {
+	s := Start(t)
+	for _, variable := range s.Env() {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
+	return s
 }
 
 // Serve is Start for another backend, which has Bucket.

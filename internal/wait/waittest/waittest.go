@@ -1,8 +1,9 @@
-// Package waittest bounds the waits of tests.
+// Package waittest bounds the waits of tests, and what they run in the background.
 package waittest
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,4 +26,20 @@ func Until(t testing.TB, what string, ok func() bool) {
 	if !wait.Poll(Context(t), 5*time.Millisecond, ok) {
 		t.Fatalf("waited %v for: %s", Timeout, what)
 	}
+}
+
+// Run runs f until stop is called, at the latest in the test's cleanup. stop waits for f and
+// reports its error.
+func Run(t testing.TB, f func(context.Context) error) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- f(ctx) }()
+	stop = sync.OnceFunc(func() {
+		cancel()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+	t.Cleanup(stop)
+	return stop
 }

@@ -27,9 +27,7 @@ var (
 func FuzzUnmarshal(f *testing.F) {
 	for _, m := range []proto.Message{aTxn, aBatch, &kvpb.TxnRequest{Failure: []*kvpb.RequestOp{{}, {Request: &kvpb.RequestOp_Txn{Txn: aTxn}}}}} {
 		b, err := proto.Marshal(m)
-		if err != nil {
-			f.Fatal(err)
-		}
+		must.OK(f, err)
 		f.Add(b)
 		f.Add(append(b, b...))
 		f.Add(append(b, 0x78, 1))

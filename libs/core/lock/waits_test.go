@@ -38,14 +38,10 @@ func newLeader(t *testing.T) *leader {
 func (l *leader) apply(data []byte) mvcc.Result {
 	l.Helper()
 	c := &command.Command{}
-	if err := proto.Unmarshal(data, c); err != nil {
-		l.Fatal(err)
-	}
+	must.OK(l, proto.Unmarshal(data, c))
 	l.index++
 	applied, err := l.machine.Apply([]mvcc.Entry{{Index: l.index, Term: 1, Commands: []*command.Command{c}}})
-	if err != nil {
-		l.Fatal(err)
-	}
+	must.OK(l, err)
 	for _, e := range applied.Events {
 		l.Event(e)
 	}
@@ -56,9 +52,7 @@ func (l *leader) apply(data []byte) mvcc.Result {
 func (l *leader) revoke(id int64) {
 	l.Helper()
 	data, err := command.Encode(&command.Command{Op: &command.Command_LeaseRevoke{LeaseRevoke: &kvpb.LeaseRevokeRequest{Id: id}}}, "", "")
-	if err != nil {
-		l.Fatal(err)
-	}
+	must.OK(l, err)
 	if res := l.apply(data); res.Err != nil {
 		l.Fatal(res.Err)
 	}
@@ -69,13 +63,9 @@ func (l *leader) contend(msgID string, lease, wait int64) *lock.Wait {
 	l.Helper()
 	ask := &kvpb.LockRequest{Name: []byte("job"), Lease: lease, TtlMillis: 5000, WaitMillis: wait}
 	c, err := lock.NewClaim(ask, msgID, "")
-	if err != nil {
-		l.Fatal(err)
-	}
+	must.OK(l, err)
 	for data := c.Command(); data != nil; data = c.Command() {
-		if err := c.Applied(l.apply(data)); err != nil {
-			l.Fatal(err)
-		}
+		must.OK(l, c.Applied(l.apply(data)))
 	}
 	w := c.Wait(1, wait, c)
 	l.Add(w, 0)
@@ -85,9 +75,7 @@ func (l *leader) contend(msgID string, lease, wait int64) *lock.Wait {
 // settle tells how waits ended, each with its lease.
 func (l *leader) settle() (answered []string) {
 	l.Helper()
-	if err := l.Settle(l.machine.Published()); err != nil {
-		l.Fatal(err)
-	}
+	must.OK(l, l.Settle(l.machine.Published()))
 	l.last = l.Effects()
 	for _, w := range l.last.Ended {
 		resp, again, err := w.Tag.(*lock.Claim).Answer(l.machine.Published(), w.First)

@@ -35,11 +35,6 @@ func flags(program string) (*pflag.FlagSet, *values) {
 	return fs, v
 }
 
-func write(t *testing.T, content string) string {
-	path := must.TempFile(t, "kvorum.conf", content)
-	return path
-}
-
 // read reads the settings of a program that is started so.
 func read(t *testing.T, args ...string) (*Settings, *values, error) {
 	fs, v := flags("kvorum-test")
@@ -51,7 +46,7 @@ func read(t *testing.T, args ...string) (*Settings, *values, error) {
 // The command line counts before the environment, that before the file, and the file
 // before the default; a list is replaced as a whole.
 func TestOrder(t *testing.T) {
-	path := write(t, "name = file\nroutes = file:1, file:2\n")
+	path := must.TempFile(t, "kvorum.conf", "name = file\nroutes = file:1, file:2\n")
 	t.Setenv("KVORUM_TEST_CONFIG", path)
 	for _, c := range []struct{ env, args, name, routes string }{
 		{"", "", "file", "file:1, file:2"},
@@ -81,7 +76,7 @@ func TestFile(t *testing.T) {
 		"CRLF": text, "LF": strings.ReplaceAll(text, "\r", ""), "CR": strings.ReplaceAll(text, "\n", ""),
 		"UTF-8 with a mark": "\ufeff" + text, "UTF-16LE": string(little), "UTF-16BE": string(big),
 	} {
-		_, v, err := read(t, "--config", write(t, content))
+		_, v, err := read(t, "--config", must.TempFile(t, "kvorum.conf", content))
 		if want := (values{name: "standard", dir: "/var/lib/a b=c", window: 7, interval: 2 * time.Hour, plain: true}); err != nil ||
 			v.dir != want.dir || v.interval != want.interval || !v.plain || v.join != "" || v.window != want.window {
 			t.Errorf("%s: %+v, %v", form, v, err)
@@ -108,7 +103,7 @@ func TestFaults(t *testing.T) {
 		"name\x00":                         "save it as UTF-8",
 		strings.Repeat("#", 1<<20+1):       "larger than 1048576 bytes",
 	} {
-		_, _, err := read(t, "--config", write(t, content))
+		_, _, err := read(t, "--config", must.TempFile(t, "kvorum.conf", content))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "c2V") || strings.Contains(err.Error(), "s3c") {
 			t.Errorf("%.40q: %v; want %q", content, err, want)
 		}
@@ -136,7 +131,7 @@ func TestForeignVariables(t *testing.T) {
 // What is printed can be read, and gives the same settings.
 func TestPrint(t *testing.T) {
 	t.Setenv("KVORUM_TEST_DATA_DIR", "/var/lib/kvorum@1")
-	s, _, err := read(t, "--config", write(t, "window-bytes = 9\njoin = nats://root:pass@a:1,root:pass@b:2,c:3"), "--routes", "x:1", "--routes", "y:2")
+	s, _, err := read(t, "--config", must.TempFile(t, "kvorum.conf", "window-bytes = 9\njoin = nats://root:pass@a:1,root:pass@b:2,c:3"), "--routes", "x:1", "--routes", "y:2")
 	must.OK(t, err)
 	first := printed(t, s)
 	for _, part := range []string{
@@ -147,7 +142,7 @@ func TestPrint(t *testing.T) {
 			t.Errorf("want %q, and no password, in\n%s", part, first)
 		}
 	}
-	path := write(t, first)
+	path := must.TempFile(t, "kvorum.conf", first)
 	t.Setenv("KVORUM_TEST_DATA_DIR", "")
 	s, v, err := read(t, "--config", path)
 	if err != nil || strings.Join(v.routes, ",") != "x:1,y:2" || v.window != 9 || v.interval != time.Hour {
@@ -165,7 +160,7 @@ func TestPrintedValues(t *testing.T) {
 	for _, name := range []string{"#1", "a\nwindow-bytes = 1", " a", `"a"`} {
 		s, _, err := read(t, "--name", name)
 		must.OK(t, err)
-		if _, v, err := read(t, "--config", write(t, printed(t, s))); err != nil || v.name != "standard" || v.window != 7 {
+		if _, v, err := read(t, "--config", must.TempFile(t, "kvorum.conf", printed(t, s))); err != nil || v.name != "standard" || v.window != 7 {
 			t.Errorf("%q: %+v, %v", name, v, err)
 		}
 	}
@@ -181,7 +176,7 @@ func printed(t *testing.T, s *Settings) string {
 func TestCommand(t *testing.T) {
 	program, _ := flags("kvorum-test")
 	command := pflag.NewFlagSet("kvorum-test restore", pflag.ContinueOnError)
-	command.String("config", write(t, "name = file\nwindow-bytes = 9\n"), "")
+	command.String("config", must.TempFile(t, "kvorum.conf", "name = file\nwindow-bytes = 9\n"), "")
 	name, until := command.String("name", "", ""), command.String("until", "", "")
 	t.Setenv("KVORUM_TEST_CONFIG", command.Lookup("config").DefValue)
 	t.Setenv("KVORUM_TEST_UNTIL", "5")
@@ -191,7 +186,7 @@ func TestCommand(t *testing.T) {
 }
 
 func TestExplain(t *testing.T) {
-	path := write(t, "\nname = x\n")
+	path := must.TempFile(t, "kvorum.conf", "\nname = x\n")
 	t.Setenv("KVORUM_TEST_JOIN", "x")
 	s, _, err := read(t, "--config", path, "--data-dir", "/x")
 	must.OK(t, err)

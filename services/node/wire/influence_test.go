@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -46,7 +47,7 @@ func TestOnlyNeededKeysMatter(t *testing.T) {
 		answer, events := run(t, r, state)
 		for _, e := range events {
 			changed++
-			if _, writes := touches(r, string(e.Kv.Key), state[indexOf(e.Kv.Key)].lease); !writes {
+			if _, writes := touches(r, string(e.Kv.Key), state[slices.Index(someKeys, string(e.Kv.Key))].lease); !writes {
 				t.Errorf("seed %d: %v changes %q, beyond %v", seed, r.Ask, e.Kv.Key, r.Needs())
 			}
 		}
@@ -67,15 +68,6 @@ type entry struct {
 }
 
 var someKeys = []string{"q", "q/", "q/0000000000000001", "q/0000000000000002", "q0", "r", "s", "\x00", "\xff"}
-
-func indexOf(key []byte) int {
-	for i, k := range someKeys {
-		if k == string(key) {
-			return i
-		}
-	}
-	panic(fmt.Sprintf("unknown key %q", key))
-}
 
 // touches reports whether a request needs a key that is attached to a lease.
 func touches(r *Request, key string, lease int64) (reads, writes bool) {

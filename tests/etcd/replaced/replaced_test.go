@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -33,42 +34,36 @@ func TestReplacedStore(t *testing.T) {
 }
 
 func testReplacedStore(t *testing.T, restore []string) {
-	check := func(_ any, err error) {
-		t.Helper()
-		must.OK(t, err)
-	}
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Gateways: 1, NatsKV: true, OwnUsers: true})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	cl, node := c.Client(), c.Nodes[0]
 	etcd, err := clientv3.New(clientv3.Config{Endpoints: c.Etcd})
-	check(nil, err)
+	must.OK(t, err)
 	defer etcd.Close()
-	nc, err := nats.Connect(c.URLs[0], nats.MaxReconnects(-1), nats.ReconnectWait(20*time.Millisecond))
-	check(nil, err)
-	defer nc.Close()
+	nc := connect.NATS(t, c.URLs[0], nats.MaxReconnects(-1), nats.ReconnectWait(20*time.Millisecond))
 	js, err := jetstream.New(nc)
-	check(nil, err)
+	must.OK(t, err)
 	bucket, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "b"})
-	check(nil, err)
+	must.OK(t, err)
 	file := filepath.Join(t.TempDir(), "backup")
 	harness.Run(t, "kvorum", "snapshot", "save", file, "--server", c.URLs[0])
 
 	for range 20 {
-		check(etcd.Put(ctx, "/b/lost", ""))
+		must.OK(t, must.Err(etcd.Put(ctx, "/b/lost", "")))
 	}
 	native, err := cl.Watch(ctx, client.Prefix("/b/"))
-	check(nil, err)
+	must.OK(t, err)
 	view, err := cl.View(ctx, client.Prefix("/b/"))
-	check(nil, err)
+	must.OK(t, err)
 	gateway := etcd.Watch(ctx, "/b/", clientv3.WithPrefix(), clientv3.WithCreatedNotify())
-	check(nil, new(<-gateway).Err())
+	must.OK(t, new(<-gateway).Err())
 	keyValue, err := bucket.WatchAll(ctx)
-	check(nil, err)
+	must.OK(t, err)
 	for <-keyValue.Updates() != nil {
 	}
 	pinned := client.OneStore(ctx)
-	check(cl.Get(pinned, "/b/lost"))
+	must.OK(t, must.Err(cl.Get(pinned, "/b/lost")))
 
 	harness.Wipe(node)
 	if restore != nil {
@@ -96,11 +91,11 @@ func testReplacedStore(t *testing.T, restore []string) {
 	}
 
 	native, err = cl.Watch(ctx, client.Prefix("/b/"))
-	check(nil, err)
+	must.OK(t, err)
 	gateway = etcd.Watch(ctx, "/b/", clientv3.WithPrefix(), clientv3.WithCreatedNotify())
-	check(nil, new(<-gateway).Err())
+	must.OK(t, new(<-gateway).Err())
 	put, err := etcd.Put(ctx, "/b/last", "")
-	check(nil, err)
+	must.OK(t, err)
 	now := put.Header.Revision
 	if r, err := native.Next(ctx); err != nil || r.Revision != now {
 		t.Errorf("a new watch of the Go client: %+v, %v; want revision %d", r, err, now)
@@ -114,7 +109,7 @@ func testReplacedStore(t *testing.T, restore []string) {
 	seen := view.Snapshot()
 	for seen.Revision() != now {
 		seen, err = view.Next(ctx, seen)
-		check(nil, err)
+		must.OK(t, err)
 	}
 	if _, lost := seen.Get("/b/lost"); lost || seen.Len() != 2 {
 		t.Errorf("the view has %d keys; the lost one: %v", seen.Len(), lost)

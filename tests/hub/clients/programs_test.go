@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/tests/harness"
 	"github.com/kvorum/kvorum/tests/hub/hubtest"
 )
@@ -32,7 +33,7 @@ func startWithUsers(t *testing.T, o hubtest.Options) (*harness.Cluster, *hubtest
 	store.EnableUsers(harness.User("link", "link", "root")...)
 	o.Servers, o.Stores = 1, []hubtest.Store{{Cluster: store, Prefix: "eu", Login: "link:link"}}
 	hub := hubtest.Start(t, o)
-	_, err := connect(t, hub, "eu").Put(testContext(t), "/greeting", []byte("hello"))
+	_, err := connect(t, hub, "eu").Put(waittest.Context(t), "/greeting", []byte("hello"))
 	must.OK(t, err)
 	return store, hub
 }
@@ -106,7 +107,7 @@ func testGateway(t *testing.T, store *harness.Cluster, hub *hubtest.Hub) {
 	wantUsageError(t, "every etcd client acts as", "kvorum-etcd", append(flags, "--listen", "0.0.0.0:0")...)
 	wantUsageError(t, "must not be sent to a NATS hub", "kvorum-etcd", append(flags, "--secret-file", store.Nodes[0].Flag("--secret-file"))...)
 
-	ctx, address := testContext(t), harness.FreePorts(t, 1)[0]
+	ctx, address := waittest.Context(t), harness.FreePorts(t, 1)[0]
 	harness.NewProcess(t, "gateway", filepath.Join(harness.Bin(), "kvorum-etcd"), append(flags, "--listen", address)...).Start()
 	config := clientv3.Config{Endpoints: []string{address}, Context: ctx, Logger: zap.NewNop()}
 	etcd, err := clientv3.New(config)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/must"
+	mustconnect "github.com/kvorum/kvorum/internal/must/connect"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 	"github.com/kvorum/kvorum/tests/hub/hubtest"
@@ -19,18 +21,9 @@ func TestMain(m *testing.M) { harness.Main(m) }
 // timeout ends what would never finish.
 const timeout = 3 * time.Minute
 
-func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), timeout)
-	t.Cleanup(cancel)
-	return ctx
-}
-
 func connect(t *testing.T, hub *hubtest.Hub, prefix string) *client.Client {
 	t.Helper()
-	c, err := client.Connect(testContext(t), hub.URL(hubtest.App), client.SubjectPrefix(prefix), client.NATS(hub.Login(hubtest.App)))
-	must.OK(t, err)
-	t.Cleanup(c.Close)
-	return c
+	return mustconnect.Client(t, hub.URL(hubtest.App), client.SubjectPrefix(prefix), client.NATS(hub.Login(hubtest.App)))
 }
 
 // run runs one of the programs with further environment variables, and returns all its output.
@@ -45,7 +38,7 @@ func run(t *testing.T, env []string, program string, args ...string) (string, er
 // next returns the key and value of a watch's next event.
 func next(t *testing.T, w *client.Watcher) string {
 	t.Helper()
-	r, err := w.Next(testContext(t))
+	r, err := w.Next(waittest.Context(t))
 	must.OK(t, err)
 	return r.Events[0].KV.Key + "=" + string(r.Events[0].KV.Value)
 }
@@ -56,7 +49,7 @@ func TestStoresShareNothing(t *testing.T) {
 	storeA := harness.Start(t, harness.Options{Nodes: 3, Fanouts: 1, Doors: true})
 	storeB := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Doors: true})
 	hub := hubtest.Start(t, hubtest.Options{Servers: 1, Stores: []hubtest.Store{{Cluster: storeA, Prefix: "a"}, {Cluster: storeB, Prefix: "eu.b"}}})
-	ctx := testContext(t)
+	ctx := waittest.Context(t)
 	a := connect(t, hub, "a")
 	b := client.New(a.Conn(), client.SubjectPrefix("eu.b.")) // one connection serves both
 	defer b.Close()
@@ -126,7 +119,7 @@ func TestStoresShareNothing(t *testing.T) {
 func TestInvalidPrefixSendsNothing(t *testing.T) {
 	t.Parallel()
 	direct := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1}).Client()
-	ctx := testContext(t)
+	ctx := waittest.Context(t)
 	before, err := direct.Range(ctx, client.All())
 	must.OK(t, err)
 	// With this prefix, a get would be a valid put.

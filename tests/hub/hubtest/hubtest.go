@@ -19,6 +19,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/must/connect"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -213,8 +214,5 @@ func (h *Hub) Login(account string) nats.Option {
 // Conn connects to one server as the account's user, until the test ends.
 func (h *Hub) Conn(account string, server int, opts ...nats.Option) *nats.Conn {
 	h.t.Helper()
-	nc, err := nats.Connect(h.Addresses[server], append(opts, h.Login(account), nats.Timeout(time.Minute))...)
-	must.OK(h.t, err)
-	h.t.Cleanup(nc.Close)
-	return nc
+	return connect.NATS(h.t, h.Addresses[server], append(opts, h.Login(account))...)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/wait"
 )
 
@@ -61,7 +62,7 @@ func (c *cluster) shell(t *testing.T, namespace string) *shell {
 	s.env = []string{
 		"PATH=" + c.programs + ":" + c.bin + ":" + os.Getenv("PATH"), "HOME=" + s.dir, "DOCKER_HOST=" + os.Getenv("DOCKER_HOST"),
 		"KUBECONFIG=" + c.kubeconfig(t, namespace), "NAMESPACE=" + namespace, "CONTAINERS=" + c.name + "-" + namespace,
-		"REPOSITORY=" + must(filepath.Abs(repository)),
+		"REPOSITORY=" + must.Get(filepath.Abs(repository)),
 	}
 	s.run(`mkdir deploy && cp -r "$REPOSITORY/deploy/kubernetes" deploy/
 		kubectl apply --server-side -f - <<-END
@@ -96,9 +97,7 @@ func (s *shell) run(script string) string {
 	s.t.Helper()
 	s.t.Log(time.Now().Format(time.TimeOnly), strings.SplitN(script, "\n", 2)[0])
 	out, err := s.try(script)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	must.OK(s.t, err)
 	return out
 }
 
@@ -126,20 +125,10 @@ func eventually(t *testing.T, what string, check func(context.Context) error) {
 	}
 }
 
-// must is for setup steps that fail only if the machine is broken.
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // write returns the path of a new file.
 func write(t *testing.T, content string) string {
 	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, os.WriteFile(path, []byte(content), 0o600))
 	return path
 }
 

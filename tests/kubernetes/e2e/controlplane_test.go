@@ -18,6 +18,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/certs/authority"
 )
@@ -44,13 +45,13 @@ func startControlPlane(t *testing.T, e *engine, programs, image string) *control
 		return err
 	})
 
-	cert := must(must(authority.Create(t.TempDir(), false)).Issue(authority.Request{Kind: certs.Gateway, Name: "api", Hosts: []string{e.host()}}, false))
-	c := &controlPlane{programs: programs, server: "https://" + e.host() + ":" + apiPort, token: rand.Text(), caFile: cert.CA, ca: must(os.ReadFile(cert.CA))}
+	cert := must.Get(must.Get(authority.Create(t.TempDir(), false)).Issue(authority.Request{Kind: certs.Gateway, Name: "api", Hosts: []string{e.host()}}, false))
+	c := &controlPlane{programs: programs, server: "https://" + e.host() + ":" + apiPort, token: rand.Text(), caFile: cert.CA, ca: must.Get(os.ReadFile(cert.CA))}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(c.ca)
 	c.http = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true}}
 
-	key := must(x509.MarshalECPrivateKey(must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))))
+	key := must.Get(x509.MarshalECPrivateKey(must.Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))))
 	keyFile := write(t, string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: key})))
 	c.start(t, "kube-apiserver", "--etcd-servers=http://"+storage+":2379",
 		"--bind-address="+e.host(), "--advertise-address="+e.host(), "--secure-port="+apiPort,
@@ -72,9 +73,7 @@ func (c *controlPlane) start(t *testing.T, program string, args ...string) {
 	cmd := exec.Command(filepath.Join(c.programs, program), args...)
 	cmd.Env = []string{} // no proxy, and no other cluster's configuration
 	cmd.Stdout, cmd.Stderr = &log, &log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill() // it may have exited
 		_ = cmd.Wait()
@@ -97,9 +96,9 @@ func (c *controlPlane) kubeconfig(t *testing.T, namespace string) string {
 func (c *controlPlane) open(ctx context.Context, method, path string, body any) (io.ReadCloser, error) {
 	var content io.Reader
 	if body != nil {
-		content = bytes.NewReader(must(json.Marshal(body)))
+		content = bytes.NewReader(must.Get(json.Marshal(body)))
 	}
-	req := must(http.NewRequestWithContext(ctx, method, c.server+path, content))
+	req := must.Get(http.NewRequestWithContext(ctx, method, c.server+path, content))
 	req.Header.Set("Authorization", "Bearer "+c.token)
 	req.Header.Set("Content-Type", "application/json")
 	if method == http.MethodPatch {

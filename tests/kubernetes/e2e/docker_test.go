@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
 )
 
 // engine is a Docker engine with a network for one test run.
@@ -29,9 +31,7 @@ func startEngine(t *testing.T) *engine {
 			break
 		}
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.OK(t, err)
 	t.Cleanup(func() {
 		for volume := range strings.FieldsSeq(e.docker("volume", "ls", "--quiet", "--filter", "name="+e.name+"-")) {
 			e.docker("volume", "rm", volume)

@@ -1,36 +1,14 @@
 package e2e
 
 import (
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/client"
 )
-
-// guide has the indented command blocks of docs/install/kubernetes.md by heading.
-type guide map[string][]string
-
-func readGuide() guide {
-	g := guide{}
-	var heading string
-	inBlock := false
-	for line := range strings.Lines(string(must(os.ReadFile(repository + "/docs/install/kubernetes.md")))) {
-		code, isCode := strings.CutPrefix(line, "    ")
-		switch {
-		case isCode && inBlock:
-			g[heading][len(g[heading])-1] += code
-		case isCode:
-			g[heading] = append(g[heading], code)
-		case strings.HasPrefix(line, "#"):
-			heading = strings.TrimSpace(strings.TrimLeft(line, "#"))
-		}
-		inBlock = isCode
-	}
-	return g
-}
 
 // prerequisites are what the guide expects to exist. The claim has a label of the release, as it
 // does if a parent chart creates it.
@@ -44,7 +22,7 @@ END`
 
 // The commands of docs/install/kubernetes.md work as written, except that no image is built or pushed.
 func testGuide(t *testing.T, c *cluster) {
-	sh, k, g := c.shell(t, "default"), startKubelet(t, c, "default"), readGuide()
+	sh, k, g := c.shell(t, "default"), startKubelet(t, c, "default"), must.CodeBlocks(t, repository+"/docs/install/kubernetes.md")
 	follow := func(heading string) {
 		t.Helper()
 		if len(g[heading]) == 0 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -22,9 +23,7 @@ func (k *kubelet) connect(opts ...nats.Option) *client.Client {
 	k.t.Helper()
 	opts = append(opts, nats.SetCustomDialer(k), nats.SkipHostLookup())
 	cl, err := client.Connect(k.t.Context(), "nats://kvorum."+k.namespace+".svc:4222", client.NATS(opts...), client.Timeout(time.Minute))
-	if err != nil {
-		k.t.Fatal(err)
-	}
+	must.OK(k.t, err)
 	k.t.Cleanup(cl.Close)
 	return cl
 }
@@ -108,9 +107,7 @@ func (w *writes) check() {
 	w.wait.Wait()
 	stored := map[string]string{}
 	for kv, err := range w.cl.List(w.t.Context(), client.Prefix("/writes/")) {
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		must.OK(w.t, err)
 		stored[kv.Key] = string(kv.Value)
 	}
 	for i := range w.acked {

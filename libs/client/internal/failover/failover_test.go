@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -36,12 +37,10 @@ func dial(url string) (*nats.Conn, error) { return nats.Connect(url, nats.Timeou
 
 // connect connects to the first URL.
 func connect(t *testing.T, urls ...string) (context.Context, *Monitor, *nats.Conn) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	t.Cleanup(cancel)
 	m := New()
 	nc := must.Get(nats.Connect(strings.Join(urls, ","), nats.DontRandomize(), nats.Timeout(patience), m.Option))
 	t.Cleanup(nc.Close)
-	return ctx, m, nc
+	return waittest.Context(t), m, nc
 }
 
 func TestMovesStraightToAServingNode(t *testing.T) {

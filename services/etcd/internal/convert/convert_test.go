@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -97,9 +98,7 @@ func FuzzTxn(f *testing.F) {
 		}},
 	} {
 		b, err := proto.Marshal(r)
-		if err != nil {
-			f.Fatal(err)
-		}
+		must.OK(f, err)
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -116,12 +115,9 @@ func FuzzTxn(f *testing.F) {
 }
 
 func hasPuts(ops []*kvpb.RequestOp) bool {
-	for _, op := range ops {
-		if op.GetPut() != nil || op.GetDeleteRange() != nil || hasPuts(op.GetTxn().GetSuccess()) || hasPuts(op.GetTxn().GetFailure()) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(ops, func(op *kvpb.RequestOp) bool {
+		return op.GetPut() != nil || op.GetDeleteRange() != nil || hasPuts(op.GetTxn().GetSuccess()) || hasPuts(op.GetTxn().GetFailure())
+	})
 }
 
 // answerTo is an answer of the store to a transaction whose compares fail.

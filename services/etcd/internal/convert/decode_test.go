@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -13,9 +14,7 @@ import (
 func FuzzPage(f *testing.F) {
 	seed, err := proto.Marshal(&kvpb.RangeResponse{Revision: 9, More: true, Count: 300, Kvs: []*kvpb.KeyValue{
 		{Key: []byte("a"), Value: []byte("1"), CreateRevision: 3, ModRevision: 300, Version: 5, Lease: -6, TtlMillis: 7}, {Key: []byte("b")}, {}}})
-	if err != nil {
-		f.Fatal(err)
-	}
+	must.OK(f, err)
 	f.Add(seed)
 	f.Add(seed[:len(seed)-1])
 	f.Add([]byte{0x2d, 1, 2, 3, 4}) // a field that is yet to come

@@ -66,10 +66,8 @@ func TestSingleNode(t *testing.T) {
 			ID: 1, Store: st, Cluster: s, Metrics: NewMetrics(func(...prometheus.Collector) {}),
 			Log: slog.New(slog.DiscardHandler), Fail: func(err error) { t.Error(err) },
 		})
-		if err == nil {
-			err = n.Start(rules.Membership{}, s, nil, s)
-		}
 		must.OK(t, err)
+		must.OK(t, n.Start(rules.Membership{}, s, nil, s))
 		go n.Run()
 		if !wait.Until(ctx, func() bool { return s.seen("serving true") && s.seen("caught up") }) || n.Behind() {
 			t.Fatalf("it does not serve: %q", s.events)
