@@ -58,6 +58,7 @@ type node struct {
 	applied uint64
 	disk    []pendingAppend
 	hung    bool // its disk
+	full    bool // its disk has no space for a snapshot
 	asleep  bool // its process; what is sent to it is lost
 	told    bool // something came since its last step
 	steps   int
@@ -333,7 +334,7 @@ func (n *node) stream() {
 	m := n.sending
 	n.sending = nil
 	to := n.c.nodes[m.GetTo()]
-	ok := to.replica != nil
+	ok := to.replica != nil && !to.full
 	for _, other := range n.c.nodes { // a node receives one at a time
 		ok = ok && (other.replica == nil || other.sending.GetTo() != to.id || other.arrives < n.arrives+1000*ms)
 	}

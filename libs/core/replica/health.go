@@ -126,6 +126,7 @@ func (c *campaign) granted(m *raftpb.Message, now int64) {
 // campaign together split the vote. A wrong hint does no harm: the leader's
 // next heartbeat ends it.
 func (r *Replica) PeerLost(id uint64) {
+	r.resetBackoff(id) // it may return with a larger disk
 	if id == r.cfg.ID || r.rn.BasicStatus().Lead != id {
 		return
 	}

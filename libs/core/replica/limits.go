@@ -69,6 +69,13 @@ const (
 	// hands over, and again before it falls silent.
 	diskSilence = 1000 * millisecond
 
+	// A snapshot that fails repeatedly is retried after up to snapshotBackoffFactorMax times the
+	// duration of its transfer, which counts as at least snapshotBackoffMin, and after snapshotBackoffMax
+	// at the latest.
+	snapshotBackoffFactorMax = 10
+	snapshotBackoffMin       = 1000 * millisecond
+	snapshotBackoffMax       = 300_000 * millisecond
+
 	// campaignStep spaces the survivors' first campaigns after a leader's
 	// death by their rank; later ones come after campaignStep to twice that,
 	// for campaignFor altogether.

@@ -78,6 +78,9 @@ type Replica struct {
 	sending    *raftpb.Message // the snapshot under way to a follower
 	offered    bool            // raft has asked for one since the last Ready
 
+	sendingSince int64
+	backoffs     []snapshotBackoff
+
 	role    Role
 	effects Effects
 }
@@ -182,6 +185,7 @@ func (r *Replica) tick() {
 	r.beat = (r.beat + 1) % r.cfg.Tuning.HeartbeatTicks
 	r.hedge.forget() // latencies and members change
 	r.announceHold()
+	r.retrySnapshots()
 	r.rn.Tick()
 }
 
@@ -394,7 +398,8 @@ func (r *Replica) take(rd raft.Ready) {
 		case m.GetTo() == raft.LocalApplyThread:
 			r.takeApply(m)
 		case m.GetType() == raftpb.MsgSnap:
-			r.sending = m
+			r.sending, r.sendingSince = m, r.now
+			r.backoffOf(m.GetTo()).due = 0 // raft forgets a failure with its term
 			r.effects.Snapshots = append(r.effects.Snapshots, m)
 		case !r.disk.silent:
 			m.Commit = r.settling.discreet(m.Commit)

@@ -65,11 +65,12 @@ func (r *Replica) SnapshotSent(to uint64, ok bool) {
 	if r.sending.GetTo() == to {
 		r.sending = nil
 	}
-	status := raft.SnapshotFinish
 	if !ok {
-		status = raft.SnapshotFailure
+		r.snapshotFailed(to)
+		return
 	}
-	r.rn.ReportSnapshot(to, status)
+	r.rn.ReportSnapshot(to, raft.SnapshotFinish)
+	r.resetBackoff(to)
 }
 
 // Retention says how much of the log is kept for followers.
