@@ -15,7 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// scaleCase is a command in prototext whose size, or that of the state, is n. setUp prepares the state.
+// scaleCase is an entry in prototext, one command per line, whose size, or that of the state, is n. setUp prepares the state.
 type scaleCase struct {
 	name    string
 	n       int
@@ -64,6 +64,18 @@ const (
 
 var plainKeys = keysAfter("")
 
+// deleteLarge is so large after withLargePrefix that all later deletes of ranges in its entry are deferred.
+const deleteLarge = `delete_range { key: "/a/" range_end: "/a0" }`
+
+func withLargePrefix(s *scaled, n int) {
+	s.each(10_001, `put { key: "/a/#" }`)
+	plainKeys(s, n)
+}
+
+func afterLargeDelete(ops ...string) func(int) string {
+	return func(n int) string { return deleteLarge + "\n" + txnOf(ops...)(n) }
+}
+
 // commandSizes should take ten times as long at ten times the size.
 var commandSizes = []scaleCase{
 	{"put", 100_000, nil, func(n int) string { return `put { key: "k" value: "` + strings.Repeat("v", n) + `" }` }},
@@ -74,6 +86,17 @@ var commandSizes = []scaleCase{
 	{"txn/puts-between-ranges", 500, nil, txnOf(opPut + opFirst)},
 	{"txn/deletes-between-ranges", 500, plainKeys, txnOf(opDelete + opFirst)},
 	{"txn/overlapping-deletes", 500, plainKeys, txnOf(`success { ` + deleteAll + ` }`)},
+	{"txn/ranges-in-a-large-state", 500, func(s *scaled, n int) { plainKeys(s, 100*n) }, txnOf(opFirst)},
+	{"txn/ranges-after-deferred-deletes", 500, withLargePrefix, afterLargeDelete(`success { delete_range { key: "/b/#" range_end: "/b/#x" } }`, opFirst)},
+	{"entry/deferred-deletes", 100, withLargePrefix, func(n int) string {
+		return deleteLarge + times(n, "\n"+`delete_range { key: "/b/#" range_end: "/b/#x" }`)
+	}},
+	{"entry/ranges-in-a-deleted-range", 500, withLargePrefix, func(n int) string {
+		return deleteLarge + "\n" + strings.ReplaceAll(txnOf(opPut+opFirst)(n), "/b", "/a")
+	}},
+	{"entry/ranges-at-its-own-revision", 1000, nil, func(n int) string {
+		return `put { key: "k" }` + "\n" + txnOf(opPut, `success { range { key: "/b/" range_end: "/b0" limit: 1 revision: 2 } }`)(n)
+	}},
 	{"delete_range/small", 900, plainKeys, always(deleteAll)},
 	{"delete_range/large", 20_000, plainKeys, always(deleteAll)},
 	{"delete_range/ttl", 11_000, keysAfter("ttl_millis: 9000"), always(deleteAll)},
@@ -142,13 +165,16 @@ func (c scaleCase) measure(b *testing.B, n int) time.Duration {
 		if c.setUp != nil {
 			c.setUp(s, n)
 		}
-		e := s.parse(c.command(n))
+		e := s.parse(strings.Split(c.command(n), "\n")...)
 		runtime.GC()
 		before := threadTime(b)
 		applied, err := s.m.Apply(e)
 		times = append(times, threadTime(b)-before)
-		if ok(b, err); applied.Results[0][0].Err != nil && c.name != "change" { // that one is refused
-			b.Fatal(applied.Results[0][0].Err)
+		ok(b, err)
+		for _, res := range applied.Results[0] {
+			if res.Err != nil && c.name != "change" { // that one is refused
+				b.Fatal(res.Err)
+			}
 		}
 		ok(b, s.node.Close())
 	}

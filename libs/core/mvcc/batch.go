@@ -84,7 +84,7 @@ func newBatch(m *Machine, view store.View, commands int) *batch {
 		muts:     make([]store.Mutation, 0, commands+4),
 		events:   make([]*kvpb.Event, 0, commands),
 		m:        m,
-		src:      source{view: view, over: newOverlay(), hot: m.hot, segments: m.segments.show(), queues: m.queues.live(), live: m.live, viewTS: store.EndOf(m.meta.index)},
+		src:      source{view: view, over: newOverlay(), hot: m.hot, segments: m.segments.show(), sums: new(segmentSums), queues: m.queues.live(), live: m.live, viewTS: store.EndOf(m.meta.index)},
 		rows:     rows{view: view},
 		meta:     m.meta,
 		roster:   m.roster,

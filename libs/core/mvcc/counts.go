@@ -315,7 +315,7 @@ func (s *source) count(key, end []byte) (n int64, err error) {
 		if i.lower >= i.upper {
 			return 0, nil
 		}
-		return s.countWithOverlay(i, s.over.deferred)
+		return s.countWithOverlay(i)
 	}
 	m, err := s.wholeSegments(key, end)
 	if err != nil {
@@ -377,15 +377,21 @@ func (s *source) wholeSegments(key, end []byte) (m middle, err error) {
 }
 
 // segmentsFrom calls fn for the segments that begin in a request's range or
-// right behind it, as the view has them.
+// right behind it, as the view has them. In a batch, it may merge all but the last one.
 func (s *source) segmentsFrom(key, end []byte, fn func(first string, keys int64)) error {
 	open := isOpenEnd(end)
+	if s.sums.merged(s.segments, key, end, fn) {
+		return nil
+	}
 	if s.segments != nil {
 		behind := string(end)
 		s.segments.Ascend(&segment{first: string(key)}, func(g *segment) bool {
 			in := open || g.first <= behind
 			if in {
 				fn(g.first, g.keys)
+			}
+			if s.sums != nil {
+				s.sums.visits++
 			}
 			return in
 		})

@@ -56,7 +56,7 @@ func (b *batch) deleteLater(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeRe
 
 func (b *batch) deferRange(i interval, keys int) {
 	d := &b.deferred
-	d.ranges, d.keys = append(d.ranges, deferredRange{b.src.over.hide(i, b.src.ts), keys, len(b.changes)}), d.keys+keys
+	d.ranges, d.keys = append(d.ranges, deferredRange{b.src.over.hide(i, keys, b.src.ts), keys, len(b.changes)}), d.keys+keys
 	key, end := i.request()
 	b.newTombstones = append(b.newTombstones, rangeTombstone{key, end, b.meta.revision + 1})
 }

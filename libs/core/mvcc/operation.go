@@ -160,7 +160,7 @@ func (b *batch) getRange(r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
 		if err != nil {
 			return nil, err
 		}
-		src = &source{view: b.src.view, over: b.src.over, ts: ts, segments: b.src.segments, live: b.src.live, viewTS: b.src.viewTS}
+		src = &source{view: b.src.view, over: b.src.over, ts: ts, segments: b.src.segments, sums: b.src.sums, live: b.src.live, viewTS: b.src.viewTS}
 		if before := store.EndOf(b.m.meta.index); ts < before {
 			view, err := b.m.st.Read(ts)
 			if err != nil {
@@ -168,6 +168,9 @@ func (b *batch) getRange(r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
 			}
 			defer view.Close()
 			src = b.m.Published().earlier(view, ts)
+			if src.segments == b.src.segments {
+				src.sums = b.src.sums
+			}
 		}
 	}
 	resp, err := b.answer.page(src, r)

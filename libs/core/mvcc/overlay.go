@@ -35,24 +35,20 @@ type overlay struct {
 	tree  *btree.BTreeG[*version] // newest version of each key
 	pivot version
 	all   []*version // in the order in which they were written
-	kept  int        // so many of all precede the current command
+	kept  logSize    // before the current command
 	ts    store.TS   // of the last write: from there on, a read sees the newest state
 
+	hides    []*hiddenRange  // in the order in which they were deleted
 	deferred []*deferredKeys // in the order of their commands
 
-	// Caches of the newest state, which keep ranges from visiting all of the batch's writes:
-	empty intervals // where scans have found only deleted keys
-	ranks ranks
-}
+	// Caches that keep ranges from visiting all of the batch's writes:
+	empty       intervals               // where scans have found no live key in the newest state
+	emptyBefore map[store.TS]*intervals // likewise in earlier states
+	versionSums logSums[*version]
+	hideSums    logSums[*hiddenRange]
 
-// deferredKeys are the ranges that one command has deleted without a version for each key.
-type deferredKeys struct {
-	intervals
-	ts store.TS
+	visits int // of versions and hidden ranges by reads, for tests
 }
-
-// deletedVersion stands for any key among deferredKeys. It is never changed.
-var deletedVersion = &version{deleted: true, rec: noRecord}
 
 func newOverlay() *overlay {
 	less := func(a, b *version) bool { return bytes.Compare(a.key, b.key) < 0 }
@@ -68,36 +64,25 @@ func (o *overlay) put(v *version) {
 	}
 }
 
-// hide deletes the keys of an interval, and returns the parts that the command had not yet hidden.
-func (o *overlay) hide(i interval, ts store.TS) []interval {
-	if n := len(o.deferred); n == 0 || o.deferred[n-1].ts != ts {
-		o.deferred = append(o.deferred, &deferredKeys{ts: ts})
+// emptyAt returns the intervals that are known to have no live key at ts.
+func (o *overlay) emptyAt(ts store.TS) *intervals {
+	if ts >= o.ts {
+		return &o.empty
 	}
-	d := o.deferred[len(o.deferred)-1]
-	_, added := d.split(i)
-	d.add(i)
-	o.ts = ts
-	return added
-}
-
-// hidden returns the interval in which a key, as it was written at since, has been deleted by ts.
-func (o *overlay) hidden(key []byte, since, ts store.TS) (interval, bool) {
-	for _, d := range o.deferred {
-		if since < d.ts && d.ts <= ts {
-			if i, ok := d.find(key); ok {
-				return i, true
-			}
-		}
+	if o.emptyBefore == nil {
+		o.emptyBefore = map[store.TS]*intervals{}
 	}
-	return interval{}, false
+	if o.emptyBefore[ts] == nil {
+		o.emptyBefore[ts] = &intervals{}
+	}
+	return o.emptyBefore[ts]
 }
 
 // keep ends a command whose writes stay, rollback one whose writes go.
-func (o *overlay) keep() { o.kept = len(o.all) }
+func (o *overlay) keep() { o.kept = o.size() }
 
 func (o *overlay) rollback(ts store.TS) {
-	o.ranks.forget(o.all, o.kept)
-	for _, v := range slices.Backward(o.all[o.kept:]) {
+	for _, v := range slices.Backward(o.all[o.kept.versions:]) {
 		if v.older != nil {
 			o.tree.Set(v.older)
 		} else {
@@ -107,7 +92,7 @@ func (o *overlay) rollback(ts store.TS) {
 	if n := len(o.deferred); n > 0 && o.deferred[n-1].ts == ts {
 		o.deferred = o.deferred[:n-1]
 	}
-	if o.all = o.all[:o.kept]; o.ts == ts {
+	if o.all, o.hides = o.all[:o.kept.versions], o.hides[:o.kept.hides]; o.ts == ts {
 		o.empty = intervals{}
 	}
 }

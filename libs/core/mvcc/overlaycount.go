@@ -1,96 +1,47 @@
 package mvcc
 
 import (
-	"bytes"
-	"cmp"
 	"sort"
-
-	"github.com/tidwall/btree"
 
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// countWithOverlay is count for a source with an overlay, of which deferred are left to consider.
-func (s *source) countWithOverlay(i interval, deferred []*deferredKeys) (n int64, err error) {
-	if len(deferred) == 0 || deferred[0].ts > s.ts {
+// rank is the number of live keys before some key: those that the store has before anchor, plus offset.
+// The anchor is the key itself unless that is hidden. Anchors are in the order of their keys.
+type rank struct {
+	anchor string
+	offset int64
+}
+
+// logSize is a point in the batch, as the lengths of the overlay's logs.
+type logSize struct{ versions, hides int }
+
+func (o *overlay) size() logSize { return logSize{len(o.all), len(o.hides)} }
+
+// countWithOverlay is count for a source with an overlay.
+func (s *source) countWithOverlay(i interval) (n int64, err error) {
+	lower, upper := s.over.rank(i.lower, s.ts), s.over.rank(i.upper, s.ts)
+	if max(lower.anchor, "\x00") < upper.anchor { // as an end, the first key would mean no end
 		stored := *s
 		stored.over = nil
-		n, err = stored.count(i.request())
-		return n + s.over.added(i, s.ts), err
+		n, err = stored.count(interval{lower.anchor, upper.anchor}.request())
 	}
-	inside, outside := deferred[0].split(i)
-	for _, part := range inside { // it has only what the batch has put since
-		keys, err := s.countKeys(part.request())
-		if n += keys; err != nil {
-			return 0, err
-		}
-	}
-	for _, part := range outside {
-		keys, err := s.countWithOverlay(part, deferred[1:])
-		if n += keys; err != nil {
-			return 0, err
-		}
-	}
-	return n, nil
+	return n + upper.offset - lower.offset, err
 }
 
-// added is the number of creations minus deletions in an interval, up to ts.
-func (o *overlay) added(i interval, ts store.TS) (n int64) {
-	lower, upper := []byte(i.lower), []byte(i.upper)
-	if ts >= o.ts {
-		o.ranks.learn(o.all)
-		return o.ranks.before(upper) - o.ranks.before(lower)
+// rank returns that of a key at ts. It begins at the last hidden range that covers the key, so each later
+// one is on one side of the key, and counts as a whole or not at all.
+func (o *overlay) rank(key string, ts store.TS) rank {
+	r, from, k := rank{anchor: key}, logSize{}, []byte(key)
+	if p, hidden := o.hidden(k, 0, ts); hidden {
+		r, from = p.of.rank, p.of.after
 	}
-	for _, v := range o.between(lower, upper, ts) {
-		for ; v != nil; v = v.older {
-			n += int64(v.adds)
-		}
-	}
-	return n
+	versions := sort.Search(len(o.all), func(i int) bool { return o.all[i].ts > ts })
+	hides := sort.Search(len(o.hides), func(i int) bool { return o.hides[i].ts > ts })
+	r.offset += o.versionSums.before(k, o.all[:versions], from.versions, o.kept.versions)
+	r.offset += o.hideSums.before(k, o.hides[:hides], from.hides, o.kept.hides)
+	return r
 }
 
-// ranks sorts the creations and deletions of a batch, once a range is counted.
-type ranks struct {
-	created, deleted *btree.BTreeG[*version]
-	learned          int // so many of the overlay's versions
-}
-
-func (r *ranks) of(v *version) *btree.BTreeG[*version] {
-	if v.adds > 0 {
-		return r.created
-	}
-	return r.deleted
-}
-
-func (r *ranks) learn(all []*version) {
-	if r.created == nil {
-		less := func(a, b *version) bool { return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(a.ts, b.ts)) < 0 }
-		r.created = btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
-		r.deleted = btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
-	}
-	for _, v := range all[r.learned:] {
-		if v.adds != 0 {
-			r.of(v).Set(v)
-		}
-	}
-	r.learned = len(all)
-}
-
-// forget removes all but the first kept versions.
-func (r *ranks) forget(all []*version, kept int) {
-	for ; r.learned > kept; r.learned-- {
-		v := all[r.learned-1]
-		r.of(v).Delete(v)
-	}
-}
-
-// before is the number of creations minus deletions of keys before one.
-func (r *ranks) before(key []byte) int64 {
-	rank := func(tree *btree.BTreeG[*version]) int {
-		return sort.Search(tree.Len(), func(i int) bool {
-			v, _ := tree.GetAt(i)
-			return bytes.Compare(v.key, key) >= 0
-		})
-	}
-	return int64(rank(r.created) - rank(r.deleted))
-}
+func (v *version) weight() (key []byte, n int64)     { return v.key, int64(v.adds) }
+func (h *hiddenRange) weight() (key []byte, n int64) { return h.lower, -h.keys }

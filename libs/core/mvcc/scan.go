@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -10,7 +11,7 @@ import (
 const (
 	// ownAhead bounds the versions that a scan takes from the overlay at once.
 	ownAhead = 256
-	// emptyRunMin is how many deleted versions in a row a scan passes before it remembers them.
+	// emptyRunMin is how many absent keys in a row a scan passes before it remembers them.
 	emptyRunMin = 4
 )
 
@@ -63,26 +64,32 @@ type scanner struct {
 
 	// Only with an overlay:
 	whole, unread interval   // the range, and its part after own
-	own           []*version // the next ones
+	own           []*version // the next ones; one after the source's TS stands for a key without a version by then
 	ahead         int        // how many own had when it was filled
 
-	// The deleted versions since the last live key:
+	// The absent keys since the last live one:
 	run         int
 	first, last []byte
 }
 
 // order compares the overlay's next key with the store's, in the direction of the scan. Of the same
-// key in both places, the overlay's version counts.
-func (c *scanner) order() int {
+// key in both places, the overlay's version counts, unless it is too new.
+func (c *scanner) order() (order int) {
 	switch c.fill(); {
 	case len(c.own) == 0:
 		return 1
 	case !c.stored:
 		return -1
 	case c.reverse:
-		return bytes.Compare(c.it.Key()[1:], c.own[0].key)
+		order = bytes.Compare(c.it.Key()[1:], c.own[0].key)
+	default:
+		order = bytes.Compare(c.own[0].key, c.it.Key()[1:])
 	}
-	return bytes.Compare(c.own[0].key, c.it.Key()[1:])
+	if order == 0 && c.own[0].ts > c.src.ts {
+		c.own = c.own[1:]
+		return 1
+	}
+	return order
 }
 
 // fill takes more versions each time, because most scans end early.
@@ -102,9 +109,8 @@ func (c *scanner) fill() {
 			c.unread = c.after(rest, keyInterval(c.own[c.ahead-1].key))
 			return false
 		}
-		if v = v.asOf(c.src.ts); v != nil {
-			c.own = append(c.own, v)
-		}
+		o.visits++
+		c.own = append(c.own, cmp.Or(v.asOf(c.src.ts), v))
 		return true
 	}
 	if c.reverse {
@@ -142,29 +148,34 @@ func (c *scanner) live(order int) bool {
 		return true
 	}
 	if order > 0 {
-		deleted, hidden := o.hidden(c.it.Key()[1:], 0, ts)
+		part, hidden := o.hidden(c.it.Key()[1:], 0, ts)
 		if hidden {
-			c.skipStored(deleted)
+			key := bytes.Clone(c.it.Key()[1:])
+			c.skipStored(part.interval)
+			c.passAbsent(key)
 		}
 		return !hidden
 	}
 	v := c.own[0]
-	if _, hidden := o.hidden(v.key, v.ts, ts); !hidden && !v.deleted {
+	if _, hidden := o.hidden(v.key, v.ts, ts); !hidden && !v.deleted && v.ts <= ts {
 		return true
 	}
-	if c.advance(order); ts < o.ts {
-		return false
-	}
+	c.advance(order)
+	c.passAbsent(v.key)
+	return false
+}
+
+// passAbsent adds a key to the run, and skips what is known to be empty around it.
+func (c *scanner) passAbsent(key []byte) {
 	if c.run++; c.run == 1 {
-		c.first = v.key
+		c.first = key
 	}
-	c.last = v.key
-	if empty, ok := o.empty.find(v.key); ok {
+	c.last = key
+	if empty, ok := c.src.over.emptyAt(c.src.ts).find(key); ok {
 		c.own = slices.DeleteFunc(c.own, func(v *version) bool { return empty.contains(v.key) })
 		c.unread = c.after(c.unread, empty)
 		c.skipStored(empty)
 	}
-	return false
 }
 
 // skipStored moves the store's iterator beyond an interval, if it is inside.
@@ -181,13 +192,13 @@ func (c *scanner) skipStored(i interval) {
 	}
 }
 
-// endRun lets later scans skip the deleted versions that this one has just passed.
+// endRun lets later scans skip the absent keys that this one has just passed.
 func (c *scanner) endRun() {
 	if c.run >= emptyRunMin && c.it.Err() == nil {
 		if c.reverse {
 			c.first, c.last = c.last, c.first
 		}
-		c.src.over.empty.add(interval{string(c.first), keyInterval(c.last).upper})
+		c.src.over.emptyAt(c.src.ts).add(interval{string(c.first), keyInterval(c.last).upper})
 	}
 	c.run = 0
 }

@@ -21,8 +21,9 @@ type source struct {
 	buf  []byte   // for state keys
 	// segments are those of view, nil where its rows have to tell.
 	segments *btree.BTreeG[*segment]
-	queues   queue  // empty: contenders are read
-	budget   Budget // nil: none
+	sums     *segmentSums // of segments; nil outside a batch
+	queues   queue        // empty: contenders are read
+	budget   Budget       // nil: none
 
 	live   *livekeys.Index   // nil: ranges are scanned in the store
 	viewTS store.TS          // of view, for live
