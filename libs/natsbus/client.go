@@ -125,6 +125,7 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 		limit := cmp.Or(cfg.MaxSubscriptions, MaxSubscriptions)
 		l := &inboxLimiter{srv: b.server.srv, shares: &b.logins.shares, subscriptionsMax: limit, share: max(limit, MaxSubscriptions) / inboxesPart}
 		go l.run()
+		go (&flowControl{srv: b.server.srv, shares: &b.logins.shares}).run()
 	}
 	if cfg.SecondarySecret != "" {
 		b.server.log.Warn("accepting two cluster secrets: remove the second line of --secret-file to complete the rotation")

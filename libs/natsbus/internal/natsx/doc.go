@@ -19,6 +19,11 @@
 //   - client.subs and msubs, and subscription.subject: SampleSubscriptions and SetMaxSubscriptions.
 //   - client.out.nb and pb: QueueMaxConnections.
 //
+// # Unexported fields (flow.go)
+//
+//   - stats.inClientMsgs of the server, and stats.inMsgs and outMsgs of a client: ClientMessages and Messages.
+//   - A client's goroutine holds no lock while it reads from client.nc: PauseReading.
+//
 // # Log texts (log.go)
 //
 //   - RouteClosed, LeafConnected, ParseViolation and FailedHandshake report events for which there

@@ -1,0 +1,51 @@
+package natsx
+
+import (
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// ClientMessages returns a function that counts the messages that the server has received from clients.
+func ClientMessages(srv *server.Server) func() int64 {
+	in := field[int64](reflect.ValueOf(srv).Elem().FieldByName("stats"), "inClientMsgs")
+	return func() int64 { return atomic.LoadInt64(in) }
+}
+
+// Messages returns a function that counts the messages from and to a connection. Unlike the
+// server's reports, it is cheap enough to be called for every connection many times a second.
+func Messages(c server.ClientAuthentication) func() (received, delivered int64) {
+	client := reflect.ValueOf(c).Elem()
+	mu, stats := field[sync.RWMutex](client, "mu"), client.FieldByName("stats")
+	in, out := field[int64](stats, "inMsgs"), field[int64](stats, "outMsgs")
+	return func() (int64, int64) {
+		mu.RLock()
+		defer mu.RUnlock()
+		return atomic.LoadInt64(in), *out
+	}
+}
+
+// PauseReading keeps the server from reading a connection, for as long as wait returns true and the
+// connection is open. A read that is in progress ends first. Closing the connection waits for wait.
+//
+// The server has no such function. This takes the lock with which Go serializes the reads of a socket.
+func PauseReading(c server.ClientAuthentication, wait func() bool) {
+	socket, ok := Socket(c).(syscall.Conn)
+	if !ok {
+		return
+	}
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return
+	}
+	_ = raw.Read(func(uintptr) bool { // both calls fail only if the connection is closed
+		for {
+			if raw.Control(func(uintptr) {}) != nil || !wait() {
+				return true
+			}
+		}
+	})
+}
