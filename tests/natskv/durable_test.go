@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -65,6 +66,8 @@ func TestConsumersOfUsers(t *testing.T) {
 	c.Nodes[0].Kill()
 	c.Nodes[0].Start()
 	c.Until("the consumer to be missed", func(ctx context.Context) bool {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // a request can be lost with the connection
+		defer cancel()
 		_, err := durable.Info(ctx)
 		return errors.Is(err, jetstream.ErrConsumerNotFound)
 	})
