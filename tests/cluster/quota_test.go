@@ -52,7 +52,9 @@ func TestQuotaOfLargePuts(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: []string{"--quota-bytes", "2000000"}})
 	cl := c.Client()
 	s, large := shellOf(t, cl), strings.Repeat("v", 1_200_000) // a client would repeat what takes long
-	must.OK(t, must.Err(s.ask("kv.put.first", large)))
+	if _, err := s.ask("kv.put.first", large); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := s.ask("kv.put.second", large); err == nil || err.Kind != api.KindNoSpace {
 		t.Errorf("the second put: %v", err)
 	}
