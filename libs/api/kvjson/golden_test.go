@@ -202,6 +202,8 @@ var golden = []struct {
 	{"auth change answer", &kvpb.AuthChangeResponse{AuthRevision: 3, Behind: []string{"node-2"}}, `{"enabled":false,"auth_revision":"3","behind":["node-2"]}`},
 	{"auth list answer", &kvpb.AuthListResponse{Users: []*kvpb.User{{Name: "bob", Roles: []string{"db"}}, {Name: "eve", NoPassword: true}}, Roles: []*kvpb.Role{{Name: "db"}}},
 		`{"users":[{"name":"bob","roles":["db"]},{"name":"eve","roles":[],"no_password":true}],"roles":[{"name":"db","permissions":[]}]}`},
+	{"user", &kvpb.User{Name: "bob", Roles: []string{"db"}}, `{"name":"bob","roles":["db"]}`},
+	{"role", &kvpb.Role{Name: "db"}, `{"name":"db","permissions":[]}`},
 	{"auth status answer", &kvpb.AuthStatusResponse{}, `{"enabled":false,"auth_revision":"0"}`},
 	{"login answer", &kvpb.LoginResponse{Token: "1.2.3.x", LeftMillis: 1000}, `{"token":"1.2.3.x","left":"1s"}`},
 	{"error", &kvpb.Error{Kind: "compare_failed", Message: "no", Revision: 12}, `{"kind":"compare_failed","message":"no","revision":"12","mod_revision":"0"}`},

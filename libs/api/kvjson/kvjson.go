@@ -28,7 +28,7 @@ import (
 
 // Unmarshal reads the JSON form of m, replacing what m held. It knows every request
 // and answer of the contract except the raw ones and the watch service's grants, and
-// also KeyValue, LeaseState, Event and Error. An empty body is an empty history, sync,
+// also KeyValue, LeaseState, User, Role, Event and Error. An empty body is an empty history, sync,
 // status, lease list, member list, auth status or auth list request. The error is an *api.Error.
 func Unmarshal(data []byte, m proto.Message) error {
 	proto.Reset(m)
@@ -60,7 +60,7 @@ func Marshal(m proto.Message) ([]byte, error) {
 // isPart tells whether m exists only in other messages and has no form of its own.
 func isPart(m proto.Message) bool {
 	switch m.(type) {
-	case *kvpb.Compare, *kvpb.RequestOp, *kvpb.ResponseOp, *kvpb.Member, *kvpb.User, *kvpb.Role, *kvpb.Permission,
+	case *kvpb.Compare, *kvpb.RequestOp, *kvpb.ResponseOp, *kvpb.Member, *kvpb.Permission,
 		*kvpb.AuthChange, *kvpb.Login, *kvpb.NameOnly, *kvpb.UserRole, *kvpb.RolePermission, *kvpb.Switch,
 		*kvpb.Limits, *kvpb.UserLimits, *kvpb.Usage, *kvpb.UserUsage, *kvpb.ConnectionUsage, *kvpb.Throttled:
 		return true
