@@ -39,7 +39,11 @@ func (f *File) Commit(replace bool) error {
 	if err := f.rename(replace); err != nil {
 		return err
 	}
-	return SyncDir(filepath.Dir(f.Path))
+	// A directory that may be written but not read cannot be synced. The file is in place all the same.
+	if err := SyncDir(filepath.Dir(f.Path)); !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	return nil
 }
 
 func (f *File) rename(replace bool) error {
@@ -59,6 +63,22 @@ func (f *File) rename(replace bool) error {
 func (f *File) Abandon() {
 	_ = f.Close()
 	_ = os.Remove(f.Name())
+}
+
+// WriteNew writes a file that only its owner can read. It fails with fs.ErrExist if path exists.
+func WriteNew(path string, data []byte) error {
+	if err := CheckNew(path); err != nil {
+		return err
+	}
+	f, err := Create(path)
+	if err != nil {
+		return err
+	}
+	defer f.Abandon()
+	if _, err := f.Write(data); err != nil {
+		return err
+	}
+	return f.Commit(false)
 }
 
 // Replace writes a file that has only one writer. The temporary name is fixed, so crashes leave

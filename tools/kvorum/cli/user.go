@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/nats-io/nkeys"
 
+	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
@@ -189,15 +189,11 @@ func makeKey(_ context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(args[0], os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	err = atomicfile.WriteNew(args[0], append(seed, '\n'))
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s already exists: choose another name, or remove the file if its key is unused", args[0])
 	}
 	if err != nil {
-		return err
-	}
-	_, err = f.Write(append(seed, '\n'))
-	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintln(s.Out, public)

@@ -130,15 +130,10 @@ func (l *layout) save() error {
 
 // writeOnce writes a line that only this user can read, where there is no file yet.
 func writeOnce(path, line string) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return nil
-	}
-	if err != nil {
+	if err := atomicfile.WriteNew(path, []byte(line+"\n")); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	_, err = f.WriteString(line + "\n")
-	return errors.Join(err, f.Close())
+	return nil
 }
 
 // write replaces a file in one step.
