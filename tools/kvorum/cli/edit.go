@@ -6,11 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"unicode/utf8"
 
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/editor"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
 )
 
 func editCommand() *command {
@@ -35,6 +37,9 @@ func editCommand() *command {
 			}
 			value, err := file.Edit(terminal.In, terminal.Out, terminal.Err)
 			switch {
+			case value == nil && errors.Is(err, os.ErrNotExist):
+				file.Remove()
+				return fmt.Errorf("nothing was saved: %w", err)
 			case bytes.Equal(value, kv.Value) && value != nil:
 				file.Remove()
 				s.logf("nothing was changed")
@@ -65,7 +70,13 @@ func readForEdit(ctx context.Context, s *session, key string, binary bool) (clie
 	kv, err := c.Get(ctx, key)
 	switch {
 	case errors.Is(err, client.ErrNotFound):
-		s.logf("%s does not exist yet%s", keyText(key), flagSelection(key, false).hint(ctx, localKeys(c)))
+		single := func(ctx context.Context, other suggest.Selection) (bool, error) {
+			if other.Prefix { // edit has no --prefix
+				return false, nil
+			}
+			return localKeys(c)(ctx, other)
+		}
+		s.logf("%s does not exist yet%s", keyText(key), flagSelection(key, false).hint(ctx, single))
 		return client.KeyValue{Key: key}, nil
 	case err == nil && !binary && (!utf8.Valid(kv.Value) || bytes.Contains(kv.Value, []byte{0})):
 		err = fmt.Errorf("the value of %s is not text, and an editor may damage it: use --force", keyText(key))

@@ -36,6 +36,7 @@ func TestEdit(t *testing.T) {
 		{name: "a TTL", before: "a", option: client.WithTTL(time.Hour), script: `echo b >"$1"`, after: "b"},
 		{name: "no change", before: "a", script: `echo >>"$1"`, after: "a"},
 		{name: "a failed editor", before: "a", script: `echo b >"$1"; false`, code: 1, after: "a", kept: "b\n"},
+		{name: "a removed file", before: "a", script: `rm "$1"`, code: 1, after: "a"},
 		{name: "emptied", before: "a", script: `echo >"$1"`, code: 1, after: "a", kept: "\n"},
 		{name: "broken JSON", before: "{}", script: `echo { >"$1"`, code: 1, after: "{}", kept: "{\n"},
 		{name: "forced", before: "{}", script: `echo { >"$1"`, flag: "--force", after: "{"},
@@ -72,6 +73,17 @@ func TestEdit(t *testing.T) {
 				t.Errorf("the files %q are left: %s", files, stderr.String())
 			}
 		})
+	}
+}
+
+func TestEditSuggestsOnlyKeys(t *testing.T) {
+	c := kvorumtest.Start(t)
+	must.Get(c.Client().Put(t.Context(), "/db/primary", nil))
+	t.Setenv("VISUAL", "true")
+	for key, want := range map[string]string{"/db/": "yet\n", "/db": "yet\n", "db/primary": "yet: did you mean /db/primary?\n"} {
+		if _, _, stderr := run(t, "", "edit", "--server", c.URL(), key); !strings.Contains(stderr, want) {
+			t.Errorf("%s: want %q in %q", key, want, stderr)
+		}
 	}
 }
 
