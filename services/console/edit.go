@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
+	"github.com/kvorum/kvorum/internal/moment"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -32,6 +32,7 @@ type edit struct {
 	Diff     *comparison // of what saving changes
 	Theirs   *comparison // of what somebody else has changed meanwhile
 	Conflict bool
+	Exists   bool // the name of a new key is taken
 	Gone     bool // somebody else has deleted it
 	Unsaved  bool // there is something to save
 	Wrong    string
@@ -112,7 +113,7 @@ func (e *edit) review(v *visit) error {
 	}
 	status, leased := http.StatusOK, e.Lease
 	if kv.ModRevision != e.Revision {
-		status, e.Conflict, e.Gone = http.StatusConflict, true, before == nil
+		status, e.Conflict, e.Gone, e.Exists = http.StatusConflict, true, before == nil, e.Revision == 0
 		if e.Theirs, err = e.theirs(v, before); err != nil {
 			return err
 		}
@@ -122,7 +123,7 @@ func (e *edit) review(v *visit) error {
 		e.Lease = 0
 	}
 	diff := compare(e.Key, before, append([]byte{}, e.Value...))
-	ttl, _ := time.ParseDuration(e.TTL) // read has checked it
+	ttl, _ := moment.ParseDuration(e.TTL) // read has checked it
 	e.Diff, e.Unsaved = &diff, !diff.Same || ttl != kv.TTL
 	if was, will := expiry(kv.Lease, kv.TTL), expiry(e.Lease, ttl); was != will || e.Lease != leased {
 		e.Expiry = "The key will have " + will + "."
@@ -165,7 +166,7 @@ func (e *edit) save(v *visit) error {
 
 // write gives the key its new value. A put replaces all of a key, also what keeps it alive.
 func (e *edit) write(v *visit) error {
-	ttl, _ := time.ParseDuration(e.TTL) // read has checked it
+	ttl, _ := moment.ParseDuration(e.TTL) // read has checked it
 	opts := []client.WriteOption{client.IfRevision(e.Revision), client.MsgID(e.ID)}
 	if e.Lease != 0 {
 		opts = append(opts, client.WithLease(e.Lease))

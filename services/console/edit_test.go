@@ -112,7 +112,7 @@ func TestNewKey(t *testing.T) {
 		t.Errorf("%+v, %v", kv, err)
 	}
 	// The same name again: somebody has it.
-	if got := b.read(http.StatusConflict, b.submit(page, "name", "é", "value", "2")); !strings.Contains(got, "Another client changed this key") {
+	if got := b.read(http.StatusConflict, b.submit(page, "name", "é", "value", "2")); !strings.Contains(got, "This key already exists.") {
 		t.Error(got)
 	}
 	for _, changes := range [][]string{{"name", "x", "ttl", "soon"}, {"name", "x", "revision", "x"}, {"name", "x", "hex", "1", "value", "0"}} {
@@ -183,5 +183,14 @@ func TestConflictKeepsWhatWasTyped(t *testing.T) {
 		if kv, err := s.client.Get(t.Context(), "/k"); err != nil || string(kv.Value) != "[3]" || kv.TTL != 10*time.Minute || kv.Lease != 0 || kv.Note != "why" {
 			t.Errorf("%s: %+v, %v", name, kv, err)
 		}
+	}
+}
+
+func TestEditTakesATTLInDays(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	b.save(b.submit(b.open(http.StatusOK, "/edit?prefix=%2F"), "name", "k", "value", "v", "ttl", "30d"))
+	if kv := must.Get(s.client.Get(t.Context(), "/k")); kv.TTL != 30*24*time.Hour {
+		t.Errorf("the TTL is %v", kv.TTL)
 	}
 }

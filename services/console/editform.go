@@ -7,8 +7,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/kvorum/kvorum/internal/moment"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -59,7 +59,7 @@ func (e *edit) read(form url.Values) (wrong string) {
 		return fmt.Sprintf("Invalid note: %v.", err)
 	}
 	if e.TTL != "" {
-		if _, err := time.ParseDuration(e.TTL); err != nil {
+		if _, err := moment.ParseDuration(e.TTL); err != nil {
 			return fmt.Sprintf("Invalid time to live %q: use a duration such as 90s, 10m or 1h30m.", e.TTL)
 		}
 	}
