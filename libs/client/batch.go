@@ -41,6 +41,8 @@ type lane struct {
 	c       *Client
 	subject string // of batches
 
+	slots chan struct{} // one element per call in flight
+
 	parts   atomic.Int64 // how many answers of late fit in batchAnswerBytes
 	refused atomic.Bool  // a node has said that the path carries only small replies
 
@@ -50,7 +52,7 @@ type lane struct {
 }
 
 func newLane(c *Client, subject string) *lane {
-	l := &lane{c: c, subject: subject}
+	l := &lane{c: c, subject: subject, slots: make(chan struct{}, inFlightMax)}
 	l.parts.Store(batchParts)
 	return l
 }

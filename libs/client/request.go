@@ -80,11 +80,16 @@ func (c *Client) do(ctx context.Context, r request) (*nats.Msg, error) {
 	case r.slow:
 		first, longest = slowAttempt, longestAttempt
 	}
+	began := time.Now()
+	if held, err := pace.acquire(ctx, r); err != nil {
+		return nil, withCause(err, ctx)
+	} else if held {
+		defer pace.release()
+	}
 	patience := first
 	if _, bounded := ctx.Deadline(); !bounded {
-		patience = min(first, c.timeout-r.wait)
+		patience = min(first, c.timeout-r.wait-time.Since(began).Truncate(time.Millisecond))
 	}
-	began := time.Now()
 	if !r.slow && r.wait == 0 {
 		defer func() { pace.took(time.Since(began)) }()
 	}
