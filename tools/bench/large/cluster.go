@@ -93,7 +93,7 @@ func (c *cluster) configure() error {
 		name, at := fmt.Sprintf("node-%d", i+1), addresses[3*i:]
 		settings := process.Node{Name: name, DataDir: filepath.Join(c.home, name), SecretFile: secret, Listen: at[0], PeerListen: at[1], RouteListen: at[2]}
 		n := &node{name: name, url: "nats://" + settings.Listen}
-		n.Path, n.LogFile = filepath.Join(c.bin, "kvorum-node"), filepath.Join(c.home, name+".log")
+		n.Path, n.LogFile = filepath.Join(c.bin, "kvorum-node"), filepath.Join(c.dir, "large-"+name+".log")
 		if n.Args = settings.Args([]process.Node{settings}, nil); i > 0 {
 			n.Args = settings.JoinArgs([]string{c.nodes[0].url})
 		}

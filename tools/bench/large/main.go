@@ -41,7 +41,7 @@ func flags(args []string) (o options, err error) {
 	f.IntVar(&o.keys, "keys", 0, "number of keys; 0: 500,000 per gigabyte")
 	f.IntVar(&o.rate, "rate", 500, "puts per second beside every step")
 	f.StringVar(&o.bin, "bin", "", "folder with kvorum and kvorum-node")
-	f.StringVar(&o.dir, "dir", os.TempDir(), "folder in which the data is created, and removed afterwards")
+	f.StringVar(&o.dir, "dir", os.TempDir(), "folder for the nodes' logs, and for their data, which is removed afterwards")
 	f.StringVar(&o.markdown, "markdown", "", "file for the report, besides stdout")
 	if err := f.Parse(args); err != nil {
 		return o, err
