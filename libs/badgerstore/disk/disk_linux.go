@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"errors"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -17,6 +18,18 @@ func Sync(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }
 
 // Forget evicts a file's unused pages from the page cache, so that reads go to the device.
 func Forget(f *os.File) error { return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }
+
+// Uncached reports whether reading buf at an offset would wait for the device. It overwrites buf, and
+// returns false if the file system cannot tell.
+func Uncached(f *os.File, buf []byte, offset int64) bool {
+	n, err := unix.Preadv2(int(f.Fd()), [][]byte{buf}, offset, unix.RWF_NOWAIT)
+	return errors.Is(err, unix.EAGAIN) || err == nil && n < len(buf)
+}
+
+// ReadAhead advises the kernel to start reading a part of a file into the page cache.
+func ReadAhead(f *os.File, offset, length int64) {
+	_ = unix.Fadvise(int(f.Fd()), offset, length, unix.FADV_WILLNEED)
+}
 
 // Reserve extends a file and allocates its space.
 func Reserve(f *os.File, from, size int64) error {

@@ -20,6 +20,10 @@ func Sync(f *os.File) error { return f.Sync() }
 
 func Forget(*os.File) error { return nil }
 
+func Uncached(*os.File, []byte, int64) bool { return false }
+
+func ReadAhead(*os.File, int64, int64) {}
+
 func Reserve(*os.File, int64, int64) error { return errors.ErrUnsupported }
 
 func Fragment(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }

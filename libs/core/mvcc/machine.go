@@ -213,6 +213,9 @@ func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
 	for _, e := range entries {
 		commands += len(e.Commands)
 	}
+	if p, ok := view.(store.Prefetcher); ok {
+		p.Prefetch(m.lookups(entries))
+	}
 	b := newBatch(m, view, commands)
 	defer b.close()
 	if applied.Events != nil {

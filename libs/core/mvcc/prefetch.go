@@ -2,9 +2,11 @@ package mvcc
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/command"
 )
 
 // prefetch loads the records of the single keys that a transaction deletes into the cache of recent writes.
@@ -63,4 +65,36 @@ func (b *batch) uncached(ops []*kvpb.RequestOp) [][]byte {
 		}
 	}
 	return keys[:n]
+}
+
+// lookups yields the state keys that entries are likely to read one by one: those of their puts, deletes and
+// comparisons that the cache of recent writes lacks.
+func (m *Machine) lookups(entries []Entry) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		var buf []byte
+		for _, e := range entries {
+			for _, c := range e.Commands {
+				for _, key := range keysOf(c) {
+					if _, _, known := m.hot.get(key); known || len(key) == 0 {
+						continue
+					}
+					if buf = appendUserKey(buf[:0], key); !yield(buf) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// keysOf returns the keys that a command compares, puts or deletes, without nested transactions. Some are empty.
+func keysOf(c *command.Command) [][]byte {
+	keys := [][]byte{c.GetPut().GetKey(), c.GetDeleteRange().GetKey()}
+	for _, compare := range c.GetTxn().GetCompare() {
+		keys = append(keys, compare.GetKey())
+	}
+	for _, op := range c.GetTxn().GetSuccess() {
+		keys = append(keys, op.GetPut().GetKey(), op.GetDeleteRange().GetKey())
+	}
+	return keys
 }

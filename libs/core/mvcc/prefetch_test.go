@@ -3,10 +3,13 @@ package mvcc
 import (
 	"crypto/sha256"
 	"fmt"
+	"iter"
+	"slices"
 	"testing"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
 
@@ -60,4 +63,41 @@ func TestDeletesOfManyKeys(t *testing.T) {
 
 func deleteOp(key string) *kvpb.RequestOp {
 	return &kvpb.RequestOp{Request: &kvpb.RequestOp_DeleteRange{DeleteRange: &kvpb.DeleteRangeRequest{Key: []byte(key)}}}
+}
+
+// hintedState records the keys that its views are asked to prefetch.
+type hintedState struct {
+	store.State
+	keys []string
+}
+
+type hintedView struct {
+	store.View
+	of *hintedState
+}
+
+func (s *hintedState) Read(ts store.TS) (store.View, error) {
+	view, err := s.State.Read(ts)
+	return hintedView{view, s}, err
+}
+
+func (v hintedView) Prefetch(keys iter.Seq[[]byte]) {
+	for key := range keys {
+		v.of.keys = append(v.of.keys, string(key[1:]))
+	}
+}
+
+func TestUncachedKeysArePrefetched(t *testing.T) {
+	s, f := &hintedState{State: memstore.New(nil).State()}, &fixture{t: t}
+	var err error
+	if f.Machine, err = Open(s, 0); err != nil {
+		t.Fatal(err)
+	}
+	f.apply(putCommand("cached", nil))
+	s.keys = nil
+	txn := &kvpb.TxnRequest{Compare: []*kvpb.Compare{{Key: []byte("compared")}}, Success: []*kvpb.RequestOp{deleteOp("deleted")}}
+	f.apply(putCommand("cached", nil), putCommand("put", nil), grantCommand(1), &command.Command{Op: &command.Command_Txn{Txn: txn}})
+	if want := []string{"put", "compared", "deleted"}; !slices.Equal(s.keys, want) {
+		t.Errorf("got %q, want %q", s.keys, want)
+	}
 }

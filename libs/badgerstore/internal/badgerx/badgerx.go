@@ -8,6 +8,7 @@ package badgerx
 
 import (
 	"context"
+	"math"
 	"reflect"
 	"slices"
 	"sync"
@@ -37,6 +38,20 @@ func Tables(db *badger.DB, level int) []*table.Table {
 	lock.RLock()
 	defer lock.RUnlock()
 	return slices.Clone(field(h, "tables").Interface().([]*table.Table))
+}
+
+// EachTableFor calls fn for all tables of level 0, and for the one of each other level whose range may
+// include a key. They stay open during the call.
+func EachTableFor(db *badger.DB, key []byte, fn func(*table.Table)) {
+	key = y.KeyWithTs(key, math.MaxUint64)
+	levels := field(field(db, "lc").Interface(), "levels")
+	for i := range levels.Len() {
+		tables, release := getTableForKey(levels.Index(i).UnsafePointer(), key)
+		defer release() //nolint:errcheck // if it fails to delete a merged table, the next start does
+		for _, t := range tables {
+			fn(t)
+		}
+	}
 }
 
 // Replace adds the tables made to a level, and removes old from that level and upper from the level
@@ -126,3 +141,6 @@ func addTable(level unsafe.Pointer, t *table.Table)
 
 //go:linkname deleteTables github.com/dgraph-io/badger/v4.(*levelHandler).deleteTables
 func deleteTables(level unsafe.Pointer, old []*table.Table) error
+
+//go:linkname getTableForKey github.com/dgraph-io/badger/v4.(*levelHandler).getTableForKey
+func getTableForKey(level unsafe.Pointer, key []byte) ([]*table.Table, func() error)

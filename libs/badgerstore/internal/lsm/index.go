@@ -18,6 +18,7 @@ import (
 // find returns the version of a key that the view sees in Badger, and its stored value, which never
 // changes.
 func (v *stateView) find(key []byte) (version uint64, stored []byte, err error) {
+	v.loadIfCold(key)
 	found, bound := v.state.pending.index.Find(key, &v.room)
 	if ts := min(v.ts, bound); bound > 0 && (found.Version == 0 || ts < bound) {
 		return v.search(key, ts)

@@ -57,6 +57,8 @@ type State struct {
 	open   sync.RWMutex
 	closed bool
 
+	cold atomic.Int32 // how many more lookups check the page cache: see prefetch.go
+
 	pending    *pending
 	background sync.WaitGroup // hand-overs and what Reclaim does, begun with open locked
 

@@ -16,9 +16,7 @@ type Reader struct {
 }
 
 func NewReader(t *table.Table) (*Reader, error) {
-	_, rest := cutLast(t.Data[:t.Size()])
-	index, _ := cutLast(rest)
-	root := fb.GetRootAsTableIndex(index, 0)
+	root := indexOf(t)
 	r := &Reader{Table: t, blocks: make([]struct{ offset, length uint32 }, root.OffsetsLength())}
 	var at fb.BlockOffset
 	for i := range r.blocks {
@@ -28,6 +26,12 @@ func NewReader(t *table.Table) (*Reader, error) {
 		r.blocks[i].offset, r.blocks[i].length = at.Offset(), at.Len()
 	}
 	return r, nil
+}
+
+func indexOf(t *table.Table) *fb.TableIndex {
+	_, rest := cutLast(t.Data[:t.Size()])
+	index, _ := cutLast(rest)
+	return fb.GetRootAsTableIndex(index, 0)
 }
 
 // VerifyBlocks checks the checksum of every block. Badger's VerifyChecksum holds memory for each

@@ -1,0 +1,93 @@
+package lsm
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"unsafe"
+
+	"github.com/dgraph-io/badger/v4/table"
+	"golang.org/x/sys/unix"
+
+	"github.com/kvorum/kvorum/internal/wait/waittest"
+	"github.com/kvorum/kvorum/libs/badgerstore/disk"
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/sstable"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+const coldKeys = 1500
+
+func coldKey(n int) []byte { return fmt.Appendf(nil, "key/%04d", n) }
+
+func coldValue(n int) []byte { return bytes.Repeat(fmt.Appendf(nil, "<%06d>", n), 250) }
+
+// oneTable returns a view of a state with one table of 3 MB.
+func oneTable(t *testing.T) (*stateView, *table.Table) {
+	t.Helper()
+	cfg := config(t.TempDir(), nil)
+	cfg.ReadyBytes = 1 << 20
+	s := open(t, cfg)
+	var muts []store.Mutation
+	for n := range coldKeys {
+		muts = append(muts, store.Mutation{Key: coldKey(n), Value: coldValue(n), TS: 1})
+	}
+	ok(t, s.Write(muts))
+	ok(t, s.Flush())
+	view, err := s.Read(1)
+	ok(t, err)
+	t.Cleanup(view.Close)
+	tables := allTables(s.db)
+	if len(tables) != 1 {
+		t.Fatalf("%d tables", len(tables))
+	}
+	return view.(*stateView), tables[0]
+}
+
+// cachedBytes returns how much of a table's first n bytes is in the page cache.
+func cachedBytes(t *testing.T, of *table.Table, n int) int {
+	t.Helper()
+	pages := make([]byte, n/os.Getpagesize()+1)
+	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&of.Data[0])), uintptr(n), uintptr(unsafe.Pointer(&pages[0]))); errno != 0 {
+		t.Fatal(errno)
+	}
+	return bytes.Count(pages, []byte{1}) * os.Getpagesize()
+}
+
+func TestExtent(t *testing.T) {
+	_, of := oneTable(t)
+	for n := range coldKeys {
+		offset, length := sstable.Extent(of, stateKey(coldKey(n)))
+		if length > 2*defaultBlockBytes || !bytes.Contains(of.Data[offset:offset+length], coldValue(n)) {
+			t.Fatalf("key %d: %d bytes at %d", n, length, offset)
+		}
+	}
+	if _, length := sstable.Extent(of, stateKey(coldKey(coldKeys))); length > 0 {
+		t.Errorf("%d bytes for a key beyond the table", length)
+	}
+}
+
+// Lookups that miss the page cache read their blocks, and not the kernel's read-ahead window.
+func TestColdLookups(t *testing.T) {
+	const watched = 2 << 20 // far from the table's index
+	view, of := oneTable(t)
+	ok(t, unix.Madvise(of.Data, unix.MADV_DONTNEED))
+	ok(t, disk.Forget(of.Fd))
+	if cachedBytes(t, of, watched) > 0 || !disk.Uncached(of.Fd, make([]byte, 2*defaultBlockBytes), watched+4*defaultBlockBytes) {
+		t.Skip("this file system does not evict, or cannot tell what is cached")
+	}
+	view.state.cold.Store(1)
+	for _, n := range []int{204, 404, 604} {
+		value, err := view.Get(coldKey(n))
+		if ok(t, err); !bytes.Equal(value, coldValue(n)) {
+			t.Fatalf("key %d has another value", n)
+		}
+	}
+	before := cachedBytes(t, of, watched)
+	if before > 3*loadBytesMax {
+		t.Errorf("three lookups read %d bytes", before)
+	}
+	view.Prefetch(slices.Values([][]byte{coldKey(104), coldKey(304)}))
+	waittest.Until(t, "both blocks", func() bool { return cachedBytes(t, of, watched) >= before+3*defaultBlockBytes/2 })
+}
