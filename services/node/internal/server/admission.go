@@ -2,6 +2,7 @@ package server
 
 import (
 	"slices"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
@@ -25,6 +26,9 @@ const (
 	waitBytesShare     = lock.WaitersMax * 3 / 4 * requestBytes
 	reservedBytesShare = 4 << 20
 	adminBytesShare    = 2 << 20
+
+	// refusedBytesPerSecond is the pace of a sender's writes past a quota.
+	refusedBytesPerSecond = 2 << 20
 )
 
 // pools bound the unanswered requests of a node, in bytes. A request is in one of them.
@@ -131,6 +135,15 @@ func (r *request) take(pool *fair.Pool, bytes int64) bool {
 		r.admitted.priority = replica.Light
 	}
 	return true
+}
+
+// refusalDelay returns how long the reply to a write is held back. Only the log decides whether a write
+// fits a quota, so a refused one costs as much as any other, and a loop of them must be slowed down.
+func (r *request) refusalDelay(e *api.Error) time.Duration {
+	if e == nil || e.Kind != api.KindQuotaExceeded || r.part.in != nil {
+		return 0
+	}
+	return min(time.Duration(r.admitted.own)*time.Second/refusedBytesPerSecond, r.Left()/2, time.Second)
 }
 
 // leave releases what the request holds.

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -120,6 +121,30 @@ func TestLoneSenderKeepsItsWaits(t *testing.T) {
 	for i := range 16_384 {
 		if _, ok := waits.Take(fair.Named("app"), requestBytes); !ok {
 			t.Fatalf("refused after %d", i)
+		}
+	}
+}
+
+func TestRefusalDelay(t *testing.T) {
+	past := api.Errorf(api.KindQuotaExceeded, "full")
+	for name, c := range map[string]struct {
+		e    *api.Error
+		own  int64
+		part part
+		want time.Duration
+	}{
+		"in proportion to the sender's writes": {past, refusedBytesPerSecond / 4, part{}, time.Second / 4},
+		"at most a second":                     {past, writeBytesShare, part{}, time.Second},
+		"not with the rest of a batch":         {past, writeBytesShare, part{in: &batch{}}, 0},
+		"not for another error":                {api.Errorf(api.KindCompareFailed, "differs"), writeBytesShare, part{}, 0},
+		"not after a success":                  {nil, writeBytesShare, part{}, 0},
+	} {
+		r := &request{Request: requestlog.Request{Began: time.Now()}, timeout: time.Hour, admitted: admission{own: c.own}, part: c.part}
+		if got := r.refusalDelay(c.e); got != c.want {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+		if r.timeout = 0; r.refusalDelay(c.e) > 0 {
+			t.Errorf("%s: delayed beyond the client's timeout", name)
 		}
 	}
 }

@@ -131,6 +131,10 @@ func (r *request) Done(res mvcc.Result) {
 		return
 	}
 	r.chargeID(res)
+	if delay := r.refusalDelay(res.Err); delay > 0 {
+		time.AfterFunc(delay, func() { r.settle(r.Parsed.Result(res)) })
+		return
+	}
 	r.settle(r.Parsed.Result(res))
 }
 
