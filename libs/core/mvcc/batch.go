@@ -27,9 +27,11 @@ type batch struct {
 	judge  *auth.View      // of auth
 
 	// What the committed commands and the current one have written. rollback removes the current one's part.
-	muts   []store.Mutation // at most one per state key and TS
-	rows   rows             // of leases; commit moves the current command's to muts
-	timers []Timer          // in the order in which they were set
+	output
+	rows   rows    // of leases; commit moves the current command's to muts
+	timers []Timer // in the order in which they were set
+
+	ids dedupWriter // is used only between commands, so nothing of it is rolled back
 
 	// What the committed commands have done.
 	events      []*kvpb.Event     // in the order of their positions
@@ -45,7 +47,6 @@ type batch struct {
 	entryChanges int // of the current entry
 
 	// Memory that is never used again, so that events and results can refer to it.
-	arena    arena
 	versions slab[version]
 	records  slab[record]
 	told     slab[toldEvent]
@@ -67,6 +68,12 @@ type batch struct {
 	answer        answer           // the bytes that its results may still take
 }
 
+// output is what a batch gives to the store.
+type output struct {
+	muts  []store.Mutation // at most one per state key and TS
+	arena arena            // never used again, so that muts, events and results can refer to it
+}
+
 // What every put takes of memory, each in one piece.
 type (
 	toldEvent struct {
@@ -80,8 +87,8 @@ type (
 )
 
 func newBatch(m *Machine, view store.View, commands int) *batch {
-	m.features.store.b = &batch{
-		muts:     make([]store.Mutation, 0, commands+4),
+	b := &batch{
+		output:   output{muts: make([]store.Mutation, 0, commands+4)},
 		events:   make([]*kvpb.Event, 0, commands),
 		m:        m,
 		src:      source{view: view, over: newOverlay(), hot: m.hot, segments: m.segments.show(), sums: new(segmentSums), queues: m.queues.live(), live: m.live, viewTS: store.EndOf(m.meta.index)},
@@ -94,7 +101,9 @@ func newBatch(m *Machine, view store.View, commands int) *batch {
 		unlisted: m.unlisted,
 		firstRev: m.meta.revision + 1,
 	}
-	return m.features.store.b
+	b.ids = dedupWriter{dedup: m.dedup, out: &b.output, src: &b.src, digest: &m.digest}
+	m.features.store.b = b
+	return b
 }
 
 func (b *batch) entry(e *Entry) ([]Result, error) {
@@ -106,20 +115,21 @@ func (b *batch) entry(e *Entry) ([]Result, error) {
 	}
 	for n, c := range e.Commands {
 		b.begin(store.At(e.Index, n))
-		b.advanceTime(e.Time)
+		b.meta.advanceTime(e.Time, b.roster)
 		b.revMeta = b.revisionMetaFor(c)
 		if err := b.command(c, &results[n]); err != nil {
 			return nil, err
 		}
 	}
-	b.advanceTime(e.Time) // the entry may have raised the cluster version
+	b.meta.advanceTime(e.Time, b.roster) // the entry may have raised the cluster version
 	return results, b.end(e.Index, e.Term)
 }
 
 // end writes what an entry writes once.
 func (b *batch) end(index, term uint64) error {
 	b.closeChanges(0, true)
-	b.closeSlots()
+	b.ids.closeSlots(b.roster)
+	b.meta.dedupTail, b.meta.dedupHead = b.ids.tail, b.ids.head
 	b.m.features.endEntry(b, index)
 	b.m.digest.time(&b.meta)
 	b.meta.index, b.meta.term, b.meta.digest = index, term, b.m.digest.end()
@@ -140,26 +150,26 @@ func (b *batch) begin(ts store.TS) {
 // the command is in res.
 func (b *batch) command(c *command.Command, res *Result) error {
 	if e := checkWithin(c, LimitsOf(b.roster)); e != nil {
-		b.fail(res, e)
+		res.fail(e, b.meta.revision)
 		return nil
 	}
 	if c.Note != "" && b.roster.GetVersion() < roster.Version3 {
-		b.fail(res, ErrNoNotesYet)
+		res.fail(ErrNoNotesYet, b.meta.revision)
 		return nil
 	}
 	var hash uint64
 	if c.MsgId != "" {
-		hash = b.m.dedup.hash(c.MsgId)
-		if old, found, err := b.recall(hash, c); err != nil {
+		hash = b.ids.hash(c.MsgId)
+		if old, found, err := b.ids.recall(b.src.view, hash, c, len(b.auth.Users) > 0); err != nil {
 			return err
 		} else if found {
 			if *res = old; !old.Duplicate {
-				b.fail(res, old.Err)
+				res.fail(old.Err, b.meta.revision)
 			}
 			return nil
 		}
-		if b.idsFull() {
-			b.fail(res, errIDsFull)
+		if b.ids.full(b.roster) {
+			res.fail(errIDsFull, b.meta.revision)
 			return nil
 		}
 	}
@@ -173,7 +183,7 @@ func (b *batch) command(c *command.Command, res *Result) error {
 			return err
 		}
 		b.rollback()
-		b.fail(res, e)
+		res.fail(e, b.meta.revision)
 		if err := b.m.features.endCommand(b); err != nil {
 			return err
 		}
@@ -184,12 +194,12 @@ func (b *batch) command(c *command.Command, res *Result) error {
 		res.Revision = b.meta.revision
 	}
 	if c.MsgId != "" && err != buckets.ErrBeingDeleted && !IsLeaseLimit(err) {
-		if err := b.remember(hash, c, res); err != nil {
+		if err := b.ids.remember(hash, c, res, b.roster); err != nil {
 			return err
 		}
 	}
 	if r := c.GetPurge(); r != nil && res.Err == nil {
-		return b.purgeReplies(r)
+		return b.ids.purgeReplies(r, &b.m.replies)
 	}
 	return nil
 }
@@ -203,10 +213,10 @@ func (b *batch) expect(keys, rows int) {
 }
 
 // fail makes e the result, a copy: some errors are shared.
-func (b *batch) fail(res *Result, e *api.Error) {
+func (r *Result) fail(e *api.Error, revision int64) {
 	failed := *e
-	failed.Revision = b.meta.revision
-	*res = Result{Err: &failed, Revision: b.meta.revision}
+	failed.Revision = revision
+	*r = Result{Err: &failed, Revision: revision}
 }
 
 func (b *batch) execute(c *command.Command, res *Result) error {
@@ -226,9 +236,9 @@ func (b *batch) execute(c *command.Command, res *Result) error {
 func (b *batch) run(c *command.Command) (proto.Message, error) {
 	switch op := c.Op.(type) {
 	case *command.Command_Put:
-		return b.putIf(op.Put, c.IfRevision)
+		return b.putOwned(op.Put, c.IfRevision, false)
 	case *command.Command_DeleteRange:
-		if err := b.holds(op.DeleteRange.Key, c.IfRevision); err != nil {
+		if err := b.src.holds(op.DeleteRange.Key, c.IfRevision); err != nil {
 			return nil, err
 		}
 		return b.deleteRange(op.DeleteRange)

@@ -28,7 +28,7 @@ import (
 // versionBriefSlots is the cluster version that began brief slots.
 const versionBriefSlots = 1
 
-func (b *batch) briefSlots() bool { return b.roster.GetVersion() >= versionBriefSlots }
+func briefSlots(r *command.Roster) bool { return r.GetVersion() >= versionBriefSlots }
 
 // appendBrief appends the body of a brief slot for the response to c, if it can.
 func appendBrief(b []byte, c *command.Command, msg proto.Message) (body []byte, ok bool) {

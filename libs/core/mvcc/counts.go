@@ -217,7 +217,7 @@ func (b *batch) writeSegments(index uint64) error {
 		}
 	}
 	for _, g := range counted {
-		if err := b.shape(g); err != nil {
+		if err := s.shape(g, &b.src, int64(b.m.limits.segmentKeys)); err != nil {
 			return err
 		}
 	}
@@ -249,19 +249,18 @@ func (b *batch) writeSegment(g *segment, index uint64) {
 
 // shape splits a segment, or joins it to a neighbour, if its size asks for it.
 // Any two neighbours together have at least a quarter of what one may have.
-func (b *batch) shape(g *segment) error {
-	s, full := &b.m.segments, int64(b.m.limits.segmentKeys)
+func (s *segments) shape(g *segment, src *source, full int64) error {
 	if g.keys > full {
-		return b.split(g)
+		return s.split(g, src, full)
 	}
 	if g.entry.gone || g.keys >= full/4 {
 		return nil
 	}
 	before, after := s.around(g)
 	if before != nil && before.keys+g.keys <= full/2 {
-		return b.shape(s.join(before, g))
+		return s.shape(s.join(before, g), src, full)
 	} else if after != nil && g.keys+after.keys <= full/2 {
-		return b.shape(s.join(g, after))
+		return s.shape(s.join(g, after), src, full)
 	}
 	return nil
 }
@@ -275,16 +274,15 @@ func (s *segments) join(g, after *segment) *segment {
 }
 
 // split divides a segment into equal parts of at least half a full one.
-func (b *batch) split(g *segment) error {
-	s := &b.m.segments
-	parts := g.keys / int64(b.m.limits.segmentKeys/2)
+func (s *segments) split(g *segment, src *source, full int64) error {
+	parts := g.keys / (full / 2)
 	end := []byte{0}
 	if _, after := s.around(g); after != nil {
 		end = []byte(after.first)
 	}
 	var met int64
 	bounds := make([]string, 1, parts)
-	err := b.src.scan([]byte(g.first), end, false, func(i *item) (bool, error) {
+	err := src.scan([]byte(g.first), end, false, func(i *item) (bool, error) {
 		if at := g.keys * int64(len(bounds)) / parts; met == at && met < g.keys {
 			bounds = append(bounds, string(i.key))
 		}

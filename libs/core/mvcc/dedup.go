@@ -141,26 +141,33 @@ func (d *dedup) link(hash uint64, size, place uint32) {
 	list.newest = d.head
 }
 
+// dedupWriter changes the window on behalf of one batch.
+type dedupWriter struct {
+	*dedup
+	out    *output
+	src    *source // has the TS of the current command
+	digest *digest
+}
+
 // evict forgets the oldest id, and its record if no other id is in it.
-func (b *batch) evict() {
-	d := b.m.dedup
+func (d *dedupWriter) evict() {
 	oldest := d.at(d.tail)
 	if d.at(d.tail+1).place == 0 {
 		first := d.tail - uint64(oldest.place)
-		b.muts = append(b.muts, deletion(appendSlotKey(b.arena.alloc(slotKeyBytes), first), b.src.ts))
+		d.out.muts = append(d.out.muts, deletion(appendSlotKey(d.out.arena.alloc(slotKeyBytes), first), d.src.ts))
 	}
 	d.bytes, d.tail = d.bytes-int(oldest.size), d.tail+1
 }
 
 // recall looks for the result of a command that was applied before.
-func (b *batch) recall(hash uint64, c *command.Command) (res Result, found bool, err error) {
-	s, found, err := b.m.dedup.find(b.src.view, hash, c, len(b.auth.Users) > 0)
+func (d *dedup) recall(view store.View, hash uint64, c *command.Command, users bool) (res Result, found bool, err error) {
+	s, found, err := d.find(view, hash, c, users)
 	if !found {
 		return Result{}, false, err
 	}
 	if !bytes.Equal(s.hash, c.RequestHash) {
 		e := api.Errorf(api.KindBadRequest, "the message id %q was used for another request: use a new one for each request", c.MsgId)
-		return Result{Err: e, Revision: b.meta.revision}, true, nil
+		return Result{Err: e}, true, nil
 	}
 	res, err = s.result(c)
 	return res, err == nil, err
@@ -217,48 +224,46 @@ func (d *dedup) record(view store.View, first uint64) ([]byte, error) {
 }
 
 // remember adds a command's result to the window and evicts what then is too old.
-func (b *batch) remember(hash uint64, c *command.Command, res *Result) error {
-	d := b.m.dedup
+func (d *dedupWriter) remember(hash uint64, c *command.Command, res *Result, r *command.Roster) error {
 	s := slot{number: d.head, principal: c.Principal, msgID: c.MsgId, hash: c.RequestHash}
-	if err := s.setResult(c, res, b.briefSlots(), d.limits.dedupResult, d.bodyBuf[:0]); err != nil {
+	if err := s.setResult(c, res, briefSlots(r), d.limits.dedupResult, d.bodyBuf[:0]); err != nil {
 		return err
 	}
 	d.bodyBuf = s.body
 	o := &d.open
 	if len(o.data)+s.counted() > recordBytes {
-		b.closeSlots()
+		d.closeSlots(r)
 	}
 	if o.count == 0 {
 		o.first = s.number
 	}
-	evicts := !d.limits.retainsIDs(b.roster)
+	evicts := !d.limits.retainsIDs(r)
 	if evicts && d.len() == d.limits.dedupIDs {
-		b.evict()
+		d.evict()
 	}
 	d.add(hash, uint32(s.counted()), uint32(o.count))
 	d.at(s.number).values = s.mayHaveValues()
-	o.data, o.count, o.ts = appendSlot(o.data, &s), o.count+1, b.src.ts
+	o.data, o.count, o.ts = appendSlot(o.data, &s), o.count+1, d.src.ts
 	for evicts && d.bytes > d.limits.dedupBytes && d.len() > 1 {
-		b.evict()
+		d.evict()
 	}
-	b.meta.dedupTail, b.meta.dedupHead = d.tail, d.head
-	b.m.digest.remembered(&s, d.tail)
+	d.digest.remembered(&s, d.tail)
 	return nil
 }
 
 // closeSlots writes the open record, if there is one.
-func (b *batch) closeSlots() {
-	o := &b.m.dedup.open
+func (d *dedupWriter) closeSlots(r *command.Roster) {
+	o := &d.open
 	if o.count == 0 {
 		return
 	}
-	key := appendSlotKey(b.arena.alloc(slotKeyBytes), o.first)
+	key := appendSlotKey(d.out.arena.alloc(slotKeyBytes), o.first)
 	format := byte(slotFormat)
-	if b.briefSlots() {
+	if briefSlots(r) {
 		format = slotFormatBrief
 	}
-	value := appendSlotRecord(b.arena.alloc(slotHeaderBytes+len(o.data)), key, format, o.data)
-	b.muts = append(b.muts, store.Mutation{Key: key, Value: value, TS: o.ts})
-	b.m.dedup.fresh[o.first] = value[slotHeaderBytes:]
+	value := appendSlotRecord(d.out.arena.alloc(slotHeaderBytes+len(o.data)), key, format, o.data)
+	d.out.muts = append(d.out.muts, store.Mutation{Key: key, Value: value, TS: o.ts})
+	d.fresh[o.first] = value[slotHeaderBytes:]
 	o.data, o.count = o.data[:0], 0
 }

@@ -17,12 +17,11 @@ func (s *slot) mayHaveValues() bool {
 // purgeReplies removes the results from remembered replies that have values of a purged range.
 // A command that is repeated then gets its outcome alone, as if the results had been too large.
 // It runs after the purge's own id has been remembered, which may delete records.
-func (b *batch) purgeReplies(r *kvpb.PurgeRequest) error {
-	d := b.m.dedup
+func (d *dedupWriter) purgeReplies(r *kvpb.PurgeRequest, replies *replyIndex) error {
 	if d.len() == 0 {
 		return nil
 	}
-	records, err := b.m.replies.find(d, b.src.view, r)
+	records, err := replies.find(d.dedup, d.src.view, r)
 	if err != nil {
 		return err
 	}
@@ -30,16 +29,15 @@ func (b *batch) purgeReplies(r *kvpb.PurgeRequest) error {
 	records = append(records, d.tail-uint64(d.at(d.tail).place))
 	slices.Sort(records)
 	for _, first := range slices.Compact(records) {
-		if err := b.purgeRecord(first, r); err != nil {
+		if err := d.purgeRecord(first, r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (b *batch) purgeRecord(first uint64, r *kvpb.PurgeRequest) error {
-	d := b.m.dedup
-	rest, err := d.record(b.src.view, first)
+func (d *dedupWriter) purgeRecord(first uint64, r *kvpb.PurgeRequest) error {
+	rest, err := d.record(d.src.view, first)
 	var slots []byte
 	changed := false
 	for number := first; err == nil && len(rest) > 0; number++ {
@@ -47,7 +45,7 @@ func (b *batch) purgeRecord(first uint64, r *kvpb.PurgeRequest) error {
 		if s, rest, err = cutSlot(rest); err == nil && s.mayHaveValues() {
 			err = s.purge(r)
 			if changed = changed || s.omitted; s.omitted && number >= d.tail {
-				b.m.digest.purgedReply(number)
+				d.digest.purgedReply(number)
 			}
 		}
 		slots = appendSlot(slots, &s)
@@ -59,7 +57,7 @@ func (b *batch) purgeRecord(first uint64, r *kvpb.PurgeRequest) error {
 		d.open.data = slots
 	default:
 		key := appendSlotKey(nil, first)
-		b.muts = append(b.muts, store.Mutation{Key: key, Value: appendSlotRecord(nil, key, slotFormatBrief, slots), TS: b.src.ts})
+		d.out.muts = append(d.out.muts, store.Mutation{Key: key, Value: appendSlotRecord(nil, key, slotFormatBrief, slots), TS: d.src.ts})
 		d.fresh[first] = slots
 	}
 	return nil

@@ -44,19 +44,19 @@ func (l *limits) retainsIDs(r *command.Roster) bool {
 // idsMax bounds the ids in the window at any cluster version.
 func (l *limits) idsMax() int { return l.dedupIDs * max(l.dedupGrowth, 1) }
 
-// idsFull reports whether a write with a new id must be refused.
-func (b *batch) idsFull() bool {
-	d, l := b.m.dedup, &b.m.limits
-	return l.retainsIDs(b.roster) && (d.len() >= l.idsMax() || d.bytes >= l.dedupBytes*l.dedupGrowth)
+// full reports whether a write with a new id must be refused.
+func (d *dedup) full(r *command.Roster) bool {
+	l := &d.limits
+	return l.retainsIDs(r) && (d.len() >= l.idsMax() || d.bytes >= l.dedupBytes*l.dedupGrowth)
 }
 
-// forgetIDs evicts the ids below a number, as far as the window exceeds its size.
-func (b *batch) forgetIDs(before uint64) {
-	d, l := b.m.dedup, &b.m.limits
-	if before == 0 || !l.retainsIDs(b.roster) {
+// forget evicts the ids below a number, as far as the window exceeds its size.
+func (d *dedupWriter) forget(before uint64, r *command.Roster) {
+	l := &d.limits
+	if before == 0 || !l.retainsIDs(r) {
 		return
 	}
-	for end := len(b.muts) + forgetRecordsMax; d.tail < before && len(b.muts) < end && d.len() > 1; b.evict() {
+	for end := len(d.out.muts) + forgetRecordsMax; d.tail < before && len(d.out.muts) < end && d.len() > 1; d.evict() {
 		if d.len() <= l.dedupIDs && d.bytes <= l.dedupBytes {
 			break
 		}
@@ -64,8 +64,7 @@ func (b *batch) forgetIDs(before uint64) {
 	if len(d.ring) >= 4*l.dedupIDs && d.len() < len(d.ring)/4 {
 		d.resize(len(d.ring) / 2)
 	}
-	b.meta.dedupTail = d.tail
-	b.m.digest.tagged('F', int64(d.tail))
+	d.digest.tagged('F', int64(d.tail))
 }
 
 // NextID returns the number that the next message id will have.
@@ -98,9 +97,8 @@ func (m *Machine) Recall(c *command.Command) (res Result, found bool, err error)
 		return Result{}, false, err
 	}
 	defer view.Close()
-	b := batch{m: m, src: source{view: view}, meta: m.meta, auth: m.auth}
-	if res, found, err = b.recall(m.dedup.hash(c.MsgId), c); found && !res.Duplicate {
-		b.fail(&res, res.Err)
+	if res, found, err = m.dedup.recall(view, m.dedup.hash(c.MsgId), c, len(m.auth.Users) > 0); found && !res.Duplicate {
+		res.fail(res.Err, m.meta.revision)
 	}
 	return res, found, err
 }

@@ -74,7 +74,7 @@ func (b *batch) commitInParts() error {
 				return err
 			}
 		}
-		if err := b.scanDeferred(r, len(made) > 0, p.deleteKey); err != nil {
+		if err := b.src.scanDeferred(r, len(made) > 0, &b.m.limits, p.deleteKey); err != nil {
 			return err
 		}
 	}
@@ -95,16 +95,16 @@ type parts struct {
 }
 
 // scanDeferred calls fn for the keys that a range deletes. others says that the command has other changes.
-func (b *batch) scanDeferred(r deferredRange, others bool, fn func(*item) error) error {
-	before, met := &source{view: b.src.view, over: b.src.over, ts: b.src.ts - 1, viewTS: b.src.viewTS}, 0
-	if r.keys <= b.m.limits.listedEvents { // more are read faster without the cache, which reads their values
-		before.live = b.src.live
+func (s *source) scanDeferred(r deferredRange, others bool, l *limits, fn func(*item) error) error {
+	before, met := &source{view: s.view, over: s.over, ts: s.ts - 1, viewTS: s.viewTS}, 0
+	if r.keys <= l.listedEvents { // more are read faster without the cache, which reads their values
+		before.live = s.live
 	}
 	for _, keys := range r.intervals {
 		key, end := keys.request()
 		err := before.scan(key, end, false, func(i *item) (bool, error) {
 			if others {
-				if v := b.src.over.own(i.key, b.src.ts); v != nil && v.ts == b.src.ts {
+				if v := s.over.own(i.key, s.ts); v != nil && v.ts == s.ts {
 					return true, nil // an earlier operation has deleted it
 				}
 			}
@@ -137,7 +137,7 @@ func (p *parts) deleteKey(i *item) error {
 		b.keepTTL(append([]byte(nil), key...), rec, noRecord)
 	}
 	v := b.deletion(key, rec, false)
-	v.was = b.withoutValue(rec)
+	v.was = rec.withoutValue(&b.records)
 	b.writeRecord(v, rec.chunks())
 	if _, contender := placeOf(key, 0); contender && !p.listed {
 		b.unlisted.Contenders = b.meta.revision + 1

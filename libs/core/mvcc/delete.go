@@ -85,15 +85,16 @@ func (b *batch) deleteNow(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResp
 		}
 		if err == nil {
 			v := b.changes[len(b.changes)-1]
-			v.forgotten, v.was = tombstone, b.withoutValue(rec)
+			v.forgotten, v.was = tombstone, rec.withoutValue(&b.records)
 		}
 		return true, err
 	})
 }
 
-func (b *batch) withoutValue(rec *record) *record {
-	head := b.records.one()
-	*head = *rec
+// withoutValue returns a copy of the record that has no value.
+func (r *record) withoutValue(records *slab[record]) *record {
+	head := records.one()
+	*head = *r
 	head.value, head.lent = nil, false
 	return head
 }

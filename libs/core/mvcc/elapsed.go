@@ -81,7 +81,7 @@ func tick(b *batch, t *command.Tick) (*kvpb.LeaseRevokeResponse, error) {
 			b.renewed = append(b.renewed, l.timer(id))
 		}
 	}
-	b.forgetIDs(t.GetForgetIdsBefore())
+	b.ids.forget(t.GetForgetIdsBefore(), b.roster)
 	return &kvpb.LeaseRevokeResponse{Revision: b.meta.revision}, nil
 }
 

@@ -131,7 +131,7 @@ func (b *batch) endLease(id int64, l *lease, expired bool) (*kvpb.LeaseRevokeRes
 			return nil, fmt.Errorf("%w: key %q is not attached to lease %016x as the lease says", store.ErrCorrupt, key, uint64(id))
 		}
 		if !bytes.Equal(key, l.inline) {
-			b.muts = append(b.muts, deletion(b.attachmentKey(id, key), b.src.ts))
+			b.muts = append(b.muts, deletion(b.arena.attachmentKey(id, key), b.src.ts))
 		}
 		b.delete(key, &rec, expired).forgotten = !changed
 	}
@@ -163,7 +163,7 @@ func (b *batch) attach(key []byte, from, to int64) error {
 		if l.keys++; len(l.inline) == 0 {
 			l.inline = key
 		} else {
-			b.rows.put(b.row(b.attachmentKey(to, key), nil))
+			b.rows.put(b.row(b.arena.attachmentKey(to, key), nil))
 		}
 		b.putLease(to, &l)
 	}
@@ -178,15 +178,15 @@ func (b *batch) attach(key []byte, from, to int64) error {
 		if l.keys--; bytes.Equal(key, l.inline) {
 			l.inline = nil
 		} else {
-			b.rows.put(deletion(b.attachmentKey(from, key), b.src.ts))
+			b.rows.put(deletion(b.arena.attachmentKey(from, key), b.src.ts))
 		}
 		b.putLease(from, &l)
 	}
 	return nil
 }
 
-func (b *batch) attachmentKey(id int64, key []byte) []byte {
-	return appendAttachmentKey(b.arena.alloc(attachmentHeaderBytes+len(key)), id, key)
+func (a *arena) attachmentKey(id int64, key []byte) []byte {
+	return appendAttachmentKey(a.alloc(attachmentHeaderBytes+len(key)), id, key)
 }
 
 // scanLeases calls fn for the leases with ids greater than after, as unsigned

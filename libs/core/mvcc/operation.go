@@ -16,14 +16,12 @@ func (b *batch) currentRevision() int64 {
 	return b.meta.revision
 }
 
-func (b *batch) put(r *kvpb.PutRequest) (*kvpb.PutResponse, error) { return b.putIf(r, nil) }
-
-// putIf puts a key, if its mod revision is as wanted.
-func (b *batch) putIf(r *kvpb.PutRequest, ifRevision *int64) (*kvpb.PutResponse, error) {
-	return b.putOwned(r, ifRevision, false)
+func (b *batch) put(r *kvpb.PutRequest) (*kvpb.PutResponse, error) {
+	return b.putOwned(r, nil, false)
 }
 
-// putOwned is putIf. If it creates the key, owned says whether it does so through a bucket.
+// putOwned puts a key, if its mod revision is as wanted. If it creates the key, owned says whether it
+// does so through a bucket.
 func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, owned bool) (*kvpb.PutResponse, error) {
 	prev, exists, err := b.src.headOr(r.Key, r.PrevKv || r.IgnoreValue)
 	if err != nil {
@@ -90,11 +88,11 @@ func errCompareFailed(key []byte, is, want int64) *api.Error {
 }
 
 // holds checks the mod revision that a command asks a key to have, if it does.
-func (b *batch) holds(key []byte, ifRevision *int64) error {
+func (s *source) holds(key []byte, ifRevision *int64) error {
 	if ifRevision == nil {
 		return nil
 	}
-	prev, _, err := b.src.head(key)
+	prev, _, err := s.head(key)
 	if err == nil && prev.mod != *ifRevision {
 		return errCompareFailed(key, prev.mod, *ifRevision)
 	}

@@ -43,7 +43,7 @@ func (s *featureStore) Sizes(sub int) (key []byte, before, after int64) {
 
 func (s *featureStore) Deferred(fn func(key []byte, before int64) error) error {
 	for _, r := range s.b.deferred.ranges {
-		err := s.b.scanDeferred(r, true, func(i *item) error {
+		err := s.b.src.scanDeferred(r, true, &s.b.m.limits, func(i *item) error {
 			rec, err := i.head()
 			if err != nil {
 				return err

@@ -62,13 +62,13 @@ func cutRevisionMeta(b []byte) (s revisionMeta, rest []byte, ok bool) {
 }
 
 // advanceTime moves the state's time to that of an entry, but never back.
-func (b *batch) advanceTime(time int64) {
-	if time <= 0 || b.roster.GetVersion() < roster.Version3 {
+func (m *meta) advanceTime(time int64, r *command.Roster) {
+	if time <= 0 || r.GetVersion() < roster.Version3 {
 		return
 	}
-	b.meta.time = max(b.meta.time, time)
-	if b.meta.timedSince == 0 {
-		b.meta.timedSince = b.meta.time
+	m.time = max(m.time, time)
+	if m.timedSince == 0 {
+		m.timedSince = m.time
 	}
 }
 
