@@ -9,11 +9,12 @@ import (
 	"os"
 	"path"
 
+	"github.com/kvorum/kvorum/internal/atomicfile"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 )
 
 // Write creates dir and writes the entries of a prefix to it, after checking that all of them
-// can be written. It replaces each file atomically and deletes none.
+// can be written. It replaces each file atomically and durably, and deletes none.
 func Write(dir, prefix string, entries []keyfile.Entry, a Attributes) error {
 	if err := checkNames(prefix, entries); err != nil {
 		return err
@@ -36,12 +37,21 @@ func Write(dir, prefix string, entries []keyfile.Entry, a Attributes) error {
 		}
 		existing[i] = info
 	}
+	changed := map[string]bool{} // directories, of which any may be new
 	for i, e := range entries {
 		if Holds(root, e.Key, existing[i], e.Value) && a.Match(existing[i]) {
 			continue
 		}
 		if err := replace(root, e, existing[i], a); err != nil {
 			return fmt.Errorf("cannot write %q: %w", e.Key, err)
+		}
+		for parent := range Parents("./" + e.Key) {
+			changed[parent] = true
+		}
+	}
+	for name := range changed {
+		if err := atomicfile.SyncDir(dir + "/" + name); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -73,6 +83,7 @@ func Holds(root *os.Root, name string, info fs.FileInfo, data []byte) bool {
 	return err == nil && bytes.Equal(content, data)
 }
 
+// replace does not use atomicfile.File, which is not confined to a root and has a fixed mode.
 func replace(root *os.Root, e keyfile.Entry, old fs.FileInfo, a Attributes) error {
 	if err := root.MkdirAll(path.Dir(e.Key), 0o755); err != nil {
 		return err
