@@ -19,6 +19,7 @@ func TestCert(t *testing.T) {
 		stdout, stderr string
 	}{
 		{"cert node n1 --dir DIR", 1, "", "there is no CA in DIR: create one with kvorum cert init"},
+		{"cert init --dir DIR --days 365", 2, "", "--days does not apply to init"},
 		{"cert init --dir DIR", 0, "kvorum cert node --dir 'DIR' --name node-1", ""},
 		{"cert init --dir DIR", 1, "", "already exists: use --force to replace it"},
 		{"cert init --dir DIR x", 2, "", "after init: usage"},

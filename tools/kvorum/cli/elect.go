@@ -28,6 +28,7 @@ func electCommand() *command {
 			case len(args) == 2:
 				return s.lead(ctx, args[0], []byte(args[1]), *ttl)
 			}
+			warnIgnored(s, fs, "elect without VALUE", "ttl")
 			c, err := s.connect(ctx)
 			if err != nil {
 				return err

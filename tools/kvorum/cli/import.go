@@ -13,7 +13,7 @@ func importCommand() *command {
 	b.flags(fs)
 	const bucketFlags = "on-conflict include-ephemeral source-user source-password-file source-nkey-file source-creds " +
 		"source-ca-file source-cert-file source-key-file source-context source-domain"
-	c := verbs(&command{name: "import", summary: "convert etcd data to a backup, or copy a JetStream bucket", flags: fs,
+	c := verbs(&command{name: "import", summary: "convert etcd data to a backup, or copy a JetStream bucket", flags: fs, lenientDefaults: true,
 		example: "kvorum import etcd snapshot.db etcd.backup\nkvorum import nats-kv nats://10.0.0.9:4222 config --source-creds app.creds"},
 		"\nFILE has all keys, their revisions and versions, leases, users and roles. Restore it with `kvorum-node restore`.\n"+
 			"SOURCE is one of:\n"+
@@ -27,6 +27,7 @@ func importCommand() *command {
 			if strings.Contains(args[0], "://") {
 				return importLive(ctx, s, l, args[0], args[1])
 			}
+			warnIgnored(s, fs, "a snapshot file", "until-idle", "cacert", "cert", "key")
 			return importFile(ctx, s, args[0], args[1])
 		}},
 		verb{"nats-kv", "URL BUCKET", bucketFlags, "copy a JetStream bucket into the running cluster", func(ctx context.Context, s *session, args []string) error {

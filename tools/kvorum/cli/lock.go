@@ -53,6 +53,7 @@ func lockCommand() *command {
 			case *list && len(args) > 1:
 				return usagef("--list takes the name of a lock and no command")
 			case *list:
+				warnIgnored(s, fs, "--list", "ttl", "wait")
 				ctx, stop := interruptible(ctx)
 				defer stop()
 				s.detectTerminals()

@@ -25,7 +25,7 @@ func memberCommand() *command {
 			return printMembers(s, resp, err)
 		})
 	}
-	return verbs(&command{name: "member", args: "[NAME]", summary: "manage cluster membership", flags: fs,
+	return verbs(&command{name: "member", args: "[NAME]", summary: "manage cluster membership", flags: fs, lenientDefaults: true,
 		example: "kvorum member list\n" +
 			"kvorum member remove node-3"},
 		"\nTo add a node, start it with --join. A member that has not started yet has no name: use the number that list\n"+

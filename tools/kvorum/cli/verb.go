@@ -56,22 +56,31 @@ func verbs(c *command, more string, list ...verb) *command {
 			return usagef("%s after %s: usage: kvorum %s", given(len(args)), v.name, strings.TrimSpace(c.name+" "+v.name+" "+v.args))
 		}
 		for _, flag := range v.foreignFlags(c.flags, list) {
-			if !c.lenient {
+			if f := c.flags.Lookup(flag); !c.lenient && (!c.lenientDefaults || f.Value.String() != f.DefValue) {
 				return usagef("--%s does not apply to %s: see kvorum %s --help", flag, v.name, c.name)
 			}
-			s.logf("--%s does not apply to %s, and is ignored", flag, v.name)
+			warnIgnored(s, c.flags, v.name, flag)
 		}
 		return v.run(ctx, s, args)
 	}
 	return c
 }
 
-// foreignFlags returns the flags that differ from their defaults, and belong only to other verbs.
+// warnIgnored warns of those of the flags that were given, which have no effect on this use of a command.
+func warnIgnored(s *session, fs *pflag.FlagSet, use string, flags ...string) {
+	for _, name := range flags {
+		if fs.Changed(name) {
+			s.logf("--%s does not apply to %s, and is ignored", name, use)
+		}
+	}
+}
+
+// foreignFlags returns the flags that were given, and belong only to other verbs.
 func (v verb) foreignFlags(fs *pflag.FlagSet, all []verb) (foreign []string) {
 	own := strings.Fields(v.flags)
 	for _, other := range all {
 		for _, name := range strings.Fields(other.flags) {
-			if f := fs.Lookup(name); f.Value.String() != f.DefValue && !slices.Contains(own, name) && !slices.Contains(foreign, name) {
+			if fs.Changed(name) && !slices.Contains(own, name) && !slices.Contains(foreign, name) {
 				foreign = append(foreign, name)
 			}
 		}
