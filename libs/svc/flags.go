@@ -82,7 +82,7 @@ func parse(program, fs *pflag.FlagSet, args []string, what string, stdout, stder
 		return &described{fs}
 	}
 	fs.SetOutput(stdout)
-	fs.Usage = func() { fmt.Fprint(stdout, usage(program, fs, what)) }
+	fs.Usage = func() { fmt.Fprint(stdout, fitted(usage(program, fs, what), stdout)) }
 	if err := flagvalue.Parse(fs, args); err != nil {
 		return parseError(fs, err)
 	}

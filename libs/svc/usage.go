@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"strings"
 
 	"github.com/spf13/pflag"
+	"golang.org/x/term"
 
 	"github.com/kvorum/kvorum/internal/flaghelp"
 	"github.com/kvorum/kvorum/libs/svc/settings"
@@ -18,6 +21,16 @@ func usage(program, fs *pflag.FlagSet, what string) string {
 	example := settings.Variable(program, "log-level")
 	return fmt.Sprintf("usage: %s [flags]\n%s\nFlags can also be set in a file, or in the environment: --log-level is %s there.\n",
 		strings.TrimSpace(fs.Name()+" "+what), flaghelp.Format(fs), example)
+}
+
+// fitted wraps help for a terminal. Elsewhere each flag keeps one line, which completion scripts parse.
+func fitted(help string, out io.Writer) string {
+	if f, ok := out.(*os.File); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+			return flaghelp.Wrap(help, width)
+		}
+	}
+	return help
 }
 
 // parseError is what is wrong with a command line, with the flag that was meant.
