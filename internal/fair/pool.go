@@ -46,7 +46,7 @@ type Pool struct {
 	by   Usage
 }
 
-// NewPool returns a pool of which a lone sender can take share. Its size is a third more.
+// NewPool returns a pool of which a single sender can take share. Its size is a third more.
 func NewPool(share int64) *Pool { return &Pool{size: share + (share+shareFactor-1)/shareFactor} }
 
 // Take takes n for a sender, unless that exceeds its share. own is what the sender then holds. An

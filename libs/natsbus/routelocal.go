@@ -26,7 +26,7 @@ import (
 const (
 	// routeBacklogMax bounds what waits to be written to a local route. Beyond it, Send drops all
 	// but messages of up to routeSmallBytes, such as errors, and those too at twice the size.
-	// It is also a lone sender's share of the queued replies, with half as much for small ones.
+	// It is also a single sender's share of the queued replies, with half as much for small ones.
 	routeBacklogMax = 64 << 20
 	routeSmallBytes = 1 << 10
 	// routeBacklogBusy is the backlog from which AwaitRoom waits, and replies are queued by sender.

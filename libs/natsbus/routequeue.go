@@ -11,7 +11,7 @@ import (
 const (
 	// routeBehindBytes is how much unread input shows that the handler does not keep up.
 	routeBehindBytes = 32 << 10
-	// routeQueueShare bounds the waiting requests of a lone sender, each with routeMessageBytes of overhead.
+	// routeQueueShare bounds the waiting requests of a single sender, each with routeMessageBytes of overhead.
 	routeQueueShare   = 64 << 20
 	routeMessageBytes = 256
 	// newSendersPerSecond bounds the connections whose first request keeps its order with their later

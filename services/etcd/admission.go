@@ -19,7 +19,7 @@ const (
 	// busyBytes is what a sender holds of a pool before its further calls are batched apart from others.
 	busyBytes = 128 * callBytes
 
-	// What a lone sender can take of each pool.
+	// What a single sender can take of each pool.
 	keyBytesShare   = 64 << 20
 	waitBytesShare  = 48 << 20
 	otherBytesShare = 48 << 20

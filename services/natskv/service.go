@@ -22,7 +22,7 @@ import (
 const (
 	// windowBytes bounds the newest changes that are kept for watches.
 	windowBytes = 32 << 20
-	// slowRequestsMax bounds a lone sender's requests in progress other than puts, gets and those of consumers.
+	// slowRequestsMax bounds a single sender's requests in progress other than puts, gets and those of consumers.
 	slowRequestsMax = 1024
 	// reopenPause precedes an attempt to open the route again.
 	reopenPause = 250 * time.Millisecond

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// forwardedBytesMax bounds the requests of a lone sender that wait for another node, each with callBytes of overhead.
+	// forwardedBytesMax bounds the requests of a single sender that wait for another node, each with callBytes of overhead.
 	forwardedBytesMax = 64 << 20
 	callBytes         = 1 << 10
 	// batchPartBytes bounds a write that shares a message.

@@ -52,7 +52,7 @@ type cursorKey struct {
 	start  int64
 }
 
-// cursors may be used from any goroutine. A lone sender can have MaxPerNode.
+// cursors may be used from any goroutine. A single sender can have MaxPerNode.
 type cursors struct {
 	shares  *fair.Pool
 	mu      sync.Mutex

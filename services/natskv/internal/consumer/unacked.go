@@ -11,7 +11,7 @@ import (
 
 const (
 	// unackedBytesMax bounds a consumer's unacknowledged entries, and unackedBytesPerNode those of
-	// a lone sender. Each counts as its subject and unackedOverhead. A consumer can always have one.
+	// a single sender. Each counts as its subject and unackedOverhead. A consumer can always have one.
 	unackedBytesMax     = 8 << 20
 	unackedBytesPerNode = 128 << 20
 	unackedOverhead     = 192

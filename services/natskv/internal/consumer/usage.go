@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// MaxPerConnection bounds the consumers of a connection, and MaxPerNode those of a lone sender on a node.
+	// MaxPerConnection bounds the consumers of a connection, and MaxPerNode those of a single sender on a node.
 	MaxPerConnection = 4096
 	MaxPerNode       = 65_536
 	// configBytesPerConnection and configBytesPerNode bound the JSON of their settings.

@@ -22,7 +22,7 @@ const (
 	expensiveReaders = 4
 	readersCount     = bulkReaders + lightReaders + urgentReaders + expensiveReaders
 	// readersQueueMax batches of readBatchMax reads of each priority may wait to begin, and
-	// expensiveQueueShare expensive reads of a lone sender to go on.
+	// expensiveQueueShare expensive reads of a single sender to go on.
 	readersQueueMax     = 4096
 	readBatchMax        = 16
 	expensiveQueueShare = 1024

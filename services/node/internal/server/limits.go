@@ -20,7 +20,7 @@ const (
 	// subscribedPause is between two looks of a poll for events that have a subscriber:
 	// under load most of them have none.
 	subscribedPause = 5 * time.Millisecond
-	// pollsShare bounds the waiting polls of a lone sender.
+	// pollsShare bounds the waiting polls of a single sender.
 	pollsShare = 1024
 
 	// A node that stops goes on answering until nothing has come for quietFor, for lingerMax at most.

@@ -15,7 +15,7 @@ const (
 	// cheapSteps is how often a read may check its budget before it restarts as an expensive read:
 	// after about a thousand keys.
 	cheapSteps = 16
-	// gatheredShare bounds the memory of a lone sender's reads in progress, and of the replies that wait
+	// gatheredShare bounds the memory of a single sender's reads in progress, and of the replies that wait
 	// for the rest of their batch. The largest single read, keys sorted by value, fits into it.
 	gatheredShare = 96 << 20
 )
