@@ -65,18 +65,11 @@ func (it *stateIterator) Next() (ok bool) {
 
 // seek goes to the first key from lower on, or to the last one before upper.
 func (it *stateIterator) seek(lower, upper []byte) {
-	if !it.reverse {
-		it.entries.Seek(y.KeyWithTs(lower, math.MaxUint64))
-		return
+	from := lower
+	if it.reverse {
+		from = upper
 	}
-	// Badger seeks the last key up to one: the greatest that is less than upper.
-	last := len(upper) - 1
-	before := bytes.Clone(upper[:last])
-	if upper[last] > 0 {
-		before = append(before, upper[last]-1)
-		before = append(before, bytes.Repeat([]byte{0xff}, 1+store.MaxStateKeyBytes-last)...)
-	}
-	it.entries.Seek(y.KeyWithTs(before, 0))
+	it.entries.Seek(y.KeyWithTs(from, math.MaxUint64)) // sorts before every version of that key
 }
 
 // read takes the view's version of key, if it is live, and goes on to the next key.
