@@ -31,8 +31,9 @@ func TestRefusalsOfOlderNodesAreUnavailable(t *testing.T) {
 	for version, want := range map[uint64]api.Kind{sharingVersion - 1: api.KindUnavailable, sharingVersion: api.KindBadRequest} {
 		c := &Client{
 			node: &refusing{status: &kvpb.StatusResponse{Leader: "a", ClusterVersion: version}}, timeout: time.Minute,
-			link: &link{ctx: t.Context(), closed: t.Context()}, reads: new(lane), writes: new(lane),
+			link: &link{ctx: t.Context(), closed: t.Context()},
 		}
+		c.reads, c.writes = newLane(c, api.SubjectBatch), newLane(c, api.SubjectBatchLeader)
 		_, limit := c.ChangeUsers(t.Context(), SetLimits("app", nil))
 		_, set := c.SetQuota(t.Context(), "a", QuotaAmounts{Keys: 1})
 		_, list := c.Quotas(t.Context())

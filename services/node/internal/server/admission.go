@@ -19,7 +19,7 @@ const (
 	// busyBytes is what a sender holds of a pool before its further requests count as bulk traffic.
 	busyBytes = 128 * requestBytes
 
-	// What a lone sender can take of each pool.
+	// What a single sender can take of each pool.
 	writeBytesShare    = 24 << 20
 	readBytesShare     = 48 << 20
 	batchBytesShare    = 32 << 20
