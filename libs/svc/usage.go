@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
+	"golang.org/x/sys/unix"
 
 	"github.com/kvorum/kvorum/internal/flaghelp"
 	"github.com/kvorum/kvorum/libs/svc/settings"
@@ -26,8 +26,8 @@ func usage(program, fs *pflag.FlagSet, what string) string {
 // fitted wraps help for a terminal. Elsewhere each flag keeps one line, which completion scripts parse.
 func fitted(help string, out io.Writer) string {
 	if f, ok := out.(*os.File); ok {
-		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
-			return flaghelp.Wrap(help, width)
+		if size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ); err == nil && size.Col > 0 {
+			return flaghelp.Wrap(help, int(size.Col))
 		}
 	}
 	return help
