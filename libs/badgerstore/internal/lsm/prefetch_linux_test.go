@@ -77,7 +77,7 @@ func TestColdLookups(t *testing.T) {
 	if cachedBytes(t, of, watched) > 0 || !disk.Uncached(of.Fd, make([]byte, 2*defaultBlockBytes), watched+4*defaultBlockBytes) {
 		t.Skip("this file system does not evict, or cannot tell what is cached")
 	}
-	view.state.cold.Store(1)
+	view.state.cold.Store(coldLookups)
 	for _, n := range []int{204, 404, 604} {
 		value, err := view.Get(coldKey(n))
 		if ok(t, err); !bytes.Equal(value, coldValue(n)) {
