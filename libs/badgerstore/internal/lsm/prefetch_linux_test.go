@@ -77,6 +77,8 @@ func TestColdLookups(t *testing.T) {
 	if cachedBytes(t, of, watched) > 0 || !disk.Uncached(of.Fd, make([]byte, 2*defaultBlockBytes), watched+4*defaultBlockBytes) {
 		t.Skip("this file system does not evict, or cannot tell what is cached")
 	}
+	// A hash collision in the key index would read another key's block.
+	view.state.pending.index.Reset(coldKeys, 1)
 	view.state.cold.Store(coldLookups)
 	for _, n := range []int{204, 404, 604} {
 		value, err := view.Get(coldKey(n))
