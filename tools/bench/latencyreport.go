@@ -129,7 +129,7 @@ func latencyGoals() (all []goal) {
 		worstOf := func(of func(r *report, x latencyRow) (figure, bool)) gauge {
 			return gauge{system: "kvorum", figure: func(r *report) (most float64, found bool) {
 				for _, x := range measuredLatencies(r, op) {
-					if f, ok := of(r, x); ok && x.rate > 0 {
+					if f, ok := of(r, x); ok && x.load != "lone" {
 						most, found = max(most, f.Median), true
 					}
 				}

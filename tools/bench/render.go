@@ -88,7 +88,7 @@ func (r *report) saveMarkdown(path, goalsPath string) error {
 	results := tables()
 	var goals []table
 	if len(measuredGoals(r)) > 1 {
-		goals = append(goals, table{title: "Goals", grid: goalGrid})
+		goals = append(goals, table{title: "Goals", grid: measuredGoals})
 	}
 	if goalsPath == "" {
 		return r.savePage(path, slices.Concat(goals, results))
