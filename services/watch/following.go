@@ -41,7 +41,7 @@ func (r *replica) ask(ctx context.Context) {
 // answered takes the outcome of ask.
 func (r *replica) answered(a grantAnswer) {
 	if r.rules.Answered(a.sent, a.response, errors.Is(a.err, context.DeadlineExceeded)) && r.feed != nil {
-		r.feed.Again()
+		r.pollAgain()
 	}
 }
 

@@ -23,7 +23,11 @@ var errNoUID = errors.New("the node does not know the cluster's UID yet")
 
 // RequestMsgWithContext implements feed.Conn.
 func (n *nodes) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
-	reply, err := n.Conn.RequestMsgWithContext(ctx, m)
+	return n.checked(n.Conn.RequestMsgWithContext(ctx, m))
+}
+
+// checked passes on a reply if it belongs to the store.
+func (n *nodes) checked(reply *nats.Msg, err error) (*nats.Msg, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/feedstream"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -55,6 +56,7 @@ type replica struct {
 	rules fanout.Lifecycle
 	// Of this life:
 	feed    *feed.Follower
+	stream  feedstream.Receiver
 	pages   chan page
 	answers chan grantAnswer
 	granted wait.Signal // holds one when holding has become true
@@ -126,7 +128,8 @@ func (r *replica) live(ctx context.Context) error {
 		return err
 	}
 	r.log.Info("following the store", "after", r.rules.From())
-	r.feed = feed.NewFollower(&r.inner, feed.Internal, r.rules.From(), r.log)
+	defer r.stream.Close()
+	r.feed = feed.NewFollower(streaming{r}, feed.Internal, r.rules.From(), r.log)
 	var following sync.WaitGroup
 	following.Go(func() { r.follow(ctx) })
 	defer following.Wait()
@@ -145,6 +148,7 @@ func (r *replica) connect(bus *natsbus.ClientBus) (err error) {
 		r.kv.Close()
 		return err
 	}
+	r.stream.Conn = r.inner.Conn
 	delegate, err := bus.Delegate()
 	if err != nil {
 		r.kv.Close()
@@ -209,7 +213,7 @@ func (r *replica) loop(ctx context.Context) error {
 			if action := r.rules.Tick(r.now(), r.routes()); action == fanout.GoIdle {
 				return nil
 			} else if action == fanout.AskAgain {
-				r.feed.Again()
+				r.pollAgain()
 			}
 		case err := <-r.lost:
 			return err

@@ -7,6 +7,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/feedstream"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -57,7 +58,7 @@ func (s *Server) poll(r *request) {
 	if r.service(r.Parsed.Principal) {
 		l = s.feed.services
 	}
-	s.feed.serve(r, nil, l)
+	s.feed.serve(r, nil, l, r.answerPage)
 }
 
 // ServeFanout answers a poll on the internal account.
@@ -70,11 +71,35 @@ func (s *Server) ServeFanout(m *nats.Msg) {
 		return
 	}
 	r.Parsed.AllowLargeReply(r.largeLimit)
-	var subscribed func([]byte) bool
-	if m.Subject == follower.SubjectHeeded {
-		subscribed = s.subscribed
+	switch stream := feedstream.NewSender(m.Header, r.Parsed.Ask.(*kvpb.FeedRequest)); {
+	case m.Subject == follower.SubjectHeeded:
+		s.feed.serve(r, s.subscribed, s.feed.fanouts, r.answerPage)
+	case stream != nil:
+		s.serveStream(r, stream)
+	default:
+		s.feed.serve(r, nil, s.feed.fanouts, r.answerPage)
 	}
-	s.feed.serve(r, subscribed, s.feed.fanouts)
+}
+
+func (r *request) answerPage(page *kvpb.FeedResponse) { r.answer(page, page.Revision, nil) }
+
+// serveStream answers a poll, and then each further poll of its stream as a request of its own.
+func (s *Server) serveStream(r *request, stream *feedstream.Sender) {
+	s.feed.serve(r, nil, s.feed.fanouts, func(page *kvpb.FeedResponse) {
+		a, err := r.Parsed.Answer(page, page.Revision)
+		if err != nil {
+			r.Fail(err)
+			return
+		}
+		poll := stream.Next(a.Header, page, len(a.Body))
+		r.reply(a)
+		if poll != nil {
+			next, parsed := s.newRequest(r.Msg, r.Endpoint), *r.Parsed
+			parsed.Ask = poll
+			next.sender, next.Parsed = r.sender, &parsed
+			s.serveStream(next, stream)
+		}
+	})
 }
 
 // subscribed reports whether the events of a key have a subscriber.
@@ -84,7 +109,7 @@ func (s *Server) subscribed(key []byte) bool {
 }
 
 // serve answers one poll in its own goroutine. subscribed, if not nil, filters the keys.
-func (f *feed) serve(r *request, subscribed func(key []byte) bool, l lane) {
+func (f *feed) serve(r *request, subscribed func(key []byte) bool, l lane, answer func(*kvpb.FeedResponse)) {
 	p, err := events.NewPoll(r.Parsed.Ask.(*kvpb.FeedRequest))
 	if err != nil {
 		r.Fail(err)
@@ -131,7 +156,7 @@ func (f *feed) serve(r *request, subscribed func(key []byte) bool, l lane) {
 		if now.Judge != nil {
 			resp.AuthRevision = now.Auth.Settings.Revision
 		}
-		r.answer(resp, resp.Revision, nil)
+		answer(resp)
 	}()
 }
 

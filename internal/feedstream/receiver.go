@@ -1,0 +1,68 @@
+package feedstream
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// Receiver is the fan-out's side. One goroutine sends polls through it, which may differ only in
+// their positions.
+type Receiver struct {
+	Conn *nats.Conn
+
+	inbox *nats.Subscription
+	next  string // the position that the open stream continues; empty without one
+	reset atomic.Bool
+}
+
+// Reset makes the next poll open a new stream. Any goroutine may call it.
+func (r *Receiver) Reset() { r.reset.Store(true) }
+
+// Close abandons the open stream.
+func (r *Receiver) Close() {
+	if r.inbox != nil {
+		_ = r.inbox.Unsubscribe() // fails only if the connection is closed
+	}
+	r.inbox, r.next = nil, ""
+}
+
+// Poll returns the reply to a poll: from the open stream if that has it, else from a new one.
+func (r *Receiver) Poll(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
+	var poll kvpb.FeedRequest
+	if err := proto.Unmarshal(m.Data, &poll); err != nil {
+		return nil, err
+	}
+	after := text(poll.After)
+	for first := r.reset.Swap(false) || r.next != after; ; first = true {
+		if first {
+			if err := r.open(m); err != nil {
+				return nil, err
+			}
+		}
+		reply, err := r.inbox.NextMsgWithContext(ctx)
+		if err != nil {
+			r.Close()
+			return nil, err
+		}
+		// Errors, and pages of nodes without streams, name no position.
+		if got := reply.Header.Get(headerAfter); got == after || first && got == "" {
+			r.next = reply.Header.Get(headerNext)
+			return reply, nil
+		}
+	}
+}
+
+func (r *Receiver) open(m *nats.Msg) (err error) {
+	r.Close()
+	m.Reply = r.Conn.NewInbox()
+	m.Header.Set(headerStream, "1")
+	if r.inbox, err = r.Conn.SubscribeSync(m.Reply); err != nil {
+		return err
+	}
+	return r.Conn.PublishMsg(m)
+}
