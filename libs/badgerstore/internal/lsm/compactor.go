@@ -45,12 +45,13 @@ type compactor struct {
 	committer *committer
 	progress  *sync.Cond // see awaitRoom
 	exited    bool       // guarded by progress.L
+	sleep     func(time.Duration)
 }
 
 func newCompactor(committer *committer, opts Options, index *keyindex.Index) *compactor {
 	c := &compactor{
 		db: committer.db, dir: committer.db.Opts().Dir, space: opts.Space, logger: opts.Logger, index: index, committer: committer,
-		wake: make(chan struct{}, 1), stop: make(chan struct{}), progress: sync.NewCond(new(sync.Mutex)),
+		wake: make(chan struct{}, 1), stop: make(chan struct{}), progress: sync.NewCond(new(sync.Mutex)), sleep: time.Sleep,
 	}
 	c.notify()
 	return c

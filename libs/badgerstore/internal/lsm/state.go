@@ -137,11 +137,14 @@ func (s *State) Write(muts []store.Mutation) error {
 	if err := s.writable(); err != nil {
 		return err
 	}
+	size := 0
 	for _, m := range muts {
 		if err := checkMutation(m); err != nil {
 			return fmt.Errorf("badgerstore: %w", err)
 		}
+		size += storedBytes(&m)
 	}
+	s.pending.compactor.slowDown(size)
 	switch full, late := s.pending.add(muts); {
 	case s.loader != nil:
 		if s.pending.held() < bulkBufferBytes {

@@ -1,0 +1,36 @@
+package lsm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+func TestLargeWritesSlowDownBeforeAStall(t *testing.T) {
+	cfg := config(t.TempDir(), nil)
+	cfg.Shape = Shape{ReadyBytes: 1}
+	s := open(t, cfg)
+	c := s.pending.compactor
+	c.mu.Lock() // as during a long merge
+	defer c.mu.Unlock()
+	var tables store.TS
+	write := func(bytes int) (delay time.Duration) {
+		c.sleep = func(d time.Duration) { delay = d }
+		tables++
+		ok(t, s.Write([]store.Mutation{{Key: []byte("k"), Value: make([]byte, bytes), TS: tables}}))
+		ok(t, s.Flush())
+		return delay
+	}
+	var delays []time.Duration
+	for c.hasRoom(0) {
+		if tables%DefaultNewTables == 0 {
+			delays = append(delays, write(256<<10))
+		} else if delay := write(1 << 10); delay > 0 {
+			t.Fatalf("a small write is delayed by %v at %d tables", delay, tables)
+		}
+	}
+	if len(delays) != 4 || delays[0] != 0 || delays[1] != 0 || delays[2] == 0 || delays[3] != 4*delays[2] {
+		t.Errorf("delays at multiples of %d tables: %v", DefaultNewTables, delays)
+	}
+}
