@@ -40,6 +40,7 @@ type batch struct {
 	revisions   []store.TS        // revisions[i] made the revision firstRev+i
 	open        openChanges       // the current entry's revisions that are not in muts yet
 	liveChanges []livekeys.Change // creations and deletions of keys, in the order of their TS
+	liveClears  []livekeys.Clear  // the deletes that are too large for liveChanges
 	tombstones  []rangeTombstone  // in the order of their revisions
 	unlisted    Unlisted
 	spilled     store.View // of the rows that the store already has; nil for none
@@ -280,7 +281,8 @@ func (b *batch) commit() error {
 		return err
 	}
 	b.m.digest.revision(b.meta.revision+1, uint64(b.src.ts), len(b.changes))
-	if err := b.record(len(b.changes), true); err != nil {
+	b.liveChanges = appendLiveChanges(b.liveChanges, b.changes)
+	if err := b.record(len(b.changes)); err != nil {
 		return err
 	}
 	for sub, v := range b.changes {
@@ -291,11 +293,8 @@ func (b *batch) commit() error {
 }
 
 // record accounts for b.changes, which belong to the next revision. That has total changes.
-func (b *batch) record(total int, listed bool) error {
+func (b *batch) record(total int) error {
 	b.m.segments.count(b.changes)
-	if listed {
-		b.liveChanges = appendLiveChanges(b.liveChanges, b.changes)
-	}
 	b.m.digest.changes(b.changes)
 	b.keepChanges(b.meta.revision+1, total)
 	b.entryChanges += len(b.changes)

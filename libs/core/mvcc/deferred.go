@@ -65,6 +65,10 @@ func (b *batch) deferRange(i interval, keys int) {
 func (b *batch) commitInParts() error {
 	p := parts{b: b, total: b.changed()}
 	p.listed = len(b.events)+p.total <= b.m.limits.listedEvents
+	// Unlike listed, this does not depend on how many entries are applied together: a node that is behind
+	// needs the cache of live keys most.
+	p.logged = b.entryChanges+p.total <= b.m.limits.listedEvents
+	b.liveChanges = appendLiveChanges(b.liveChanges, b.changes)
 	ranges, made, next := b.deferred.ranges, b.changes, 0
 	b.changes, b.deferred = nil, deferred{}
 	b.m.digest.revision(b.meta.revision+1, uint64(b.src.ts), p.total)
@@ -73,6 +77,9 @@ func (b *batch) commitInParts() error {
 			if err := p.add(made[next], true); err != nil {
 				return err
 			}
+		}
+		if !p.logged {
+			b.liveClears = appendLiveClears(b.liveClears, r.intervals, b.src.ts)
 		}
 		if err := b.src.scanDeferred(r, len(made) > 0, &b.m.limits, p.deleteKey); err != nil {
 			return err
@@ -90,6 +97,7 @@ type parts struct {
 	b      *batch
 	total  int
 	listed bool // the deferred deletes get events too
+	logged bool // the cache of live keys gets each of their keys, not only their ranges
 
 	measured, bytes int // so many of b.muts have so many bytes
 }
@@ -142,6 +150,9 @@ func (p *parts) deleteKey(i *item) error {
 	if _, contender := placeOf(key, 0); contender && !p.listed {
 		b.unlisted.Contenders = b.meta.revision + 1
 	}
+	if p.logged {
+		b.liveChanges = appendLiveChanges(b.liveChanges, []*version{v})
+	}
 	return p.add(v, p.listed)
 }
 
@@ -162,14 +173,14 @@ func (p *parts) add(v *version, listed bool) error {
 		if err := b.m.features.endCommand(b); err != nil {
 			return err
 		}
-		return b.record(p.total, p.listed)
+		return b.record(p.total)
 	case len(b.changes) < b.m.limits.large.partChanges:
 		return nil
 	}
 	if err := b.m.features.endPart(b); err != nil {
 		return err
 	}
-	if err := b.record(p.total, p.listed); err != nil {
+	if err := b.record(p.total); err != nil {
 		return err
 	}
 	return p.spill()

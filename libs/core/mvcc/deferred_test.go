@@ -148,6 +148,18 @@ func TestLargeDeleteResetsLiveKeys(t *testing.T) {
 	}
 }
 
+// The old values of a deleted range are still on the disk, and the next split of its segment would read them.
+func TestLargeDeleteIsCachedAsEmpty(t *testing.T) {
+	f, cost := deferringFixture(t, roster.Version6)
+	f.putMany(100, "k%02d", nil, 0)
+	f.applyTimed(deleteCommand("k", "l"))
+	cost.keys = 0
+	resp, err := f.Published().Range(&kvpb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")})
+	if err != nil || resp.Count > 0 || cost.keys > 0 {
+		t.Errorf("got %v, %v after %d steps in the store", resp, err, cost.keys)
+	}
+}
+
 func TestDeleteIsRefusedBeforeTheWork(t *testing.T) {
 	for _, c := range []struct {
 		version, keys, visits int

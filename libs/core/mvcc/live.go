@@ -37,6 +37,15 @@ func appendLiveChanges(to []livekeys.Change, changes []*version) []livekeys.Chan
 	return to
 }
 
+// appendLiveClears appends the deletion of whole intervals.
+func appendLiveClears(to []livekeys.Clear, deleted []interval, ts store.TS) []livekeys.Clear {
+	for _, i := range deleted {
+		lower, upper := userBounds(i.request())
+		to = append(to, livekeys.Clear{Lower: string(lower), Upper: string(upper), TS: ts})
+	}
+	return to
+}
+
 // netCreated is the number of creations minus deletions of user keys in [from, to). A nil to means
 // no bound.
 func netCreated(changes []livekeys.Change, from, to []byte) (n int64) {

@@ -247,11 +247,7 @@ func (m *Machine) write(b *batch) error {
 	clear(m.dedup.fresh)
 	b.src.over.newest(m.hot.set)
 	m.hot.addTombstones(b.tombstones)
-	if b.unlisted == m.unlisted {
-		m.live.Advance(store.EndOf(b.meta.index), b.liveChanges)
-	} else {
-		m.live.Reset(store.EndOf(b.meta.index))
-	}
+	m.live.Advance(store.EndOf(b.meta.index), b.liveChanges, b.liveClears...)
 	m.unlisted = b.unlisted
 	m.features.endBatch()
 	if m.renewals += uint64(len(b.renewed)); b.meta.revision != m.meta.revision {

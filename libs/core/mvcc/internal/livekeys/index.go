@@ -3,12 +3,14 @@
 //
 // The cache describes the newest timestamp. A log of recent creations and deletions translates
 // between that and the timestamp of a scan, in both directions: to answer a scan from the cache, and
-// to cache the result of a scan that the writer has overtaken. Older scans bypass the cache.
+// to cache the result of a scan that the writer has overtaken. Older scans have a smaller cache of
+// their own, which answers only scans of the same timestamp.
 //
 // Results never depend on what is cached, so replicas may cache different ranges.
 package livekeys
 
 import (
+	"encoding/binary"
 	"sort"
 	"sync"
 
@@ -18,9 +20,11 @@ import (
 // Limits bound the memory of an Index.
 type Limits struct {
 	SpanKeys int // keys per span, the unit of eviction
-	Bytes    int // of all spans
+	Bytes    int // of all spans; those of old timestamps take another 1/pastShare
 	LogBytes int // of the log of changes
 }
+
+const pastShare = 4
 
 // Change is the creation or deletion of a key. Overwriting a key is not a change.
 type Change struct {
@@ -37,6 +41,8 @@ func (c Change) bytes() int { return len(c.Key) + changeOverhead }
 // Index is the cache. It is safe for concurrent use. A nil Index caches nothing.
 type Index struct {
 	limits Limits
+	// past has the spans of timestamps below floor, with the timestamp before each key. It never advances.
+	past *Index
 
 	mu       sync.Mutex
 	ts       store.TS // spans are as of this timestamp
@@ -49,18 +55,31 @@ type Index struct {
 // New returns an empty index of a store that has been written up to ts.
 func New(ts store.TS, limits Limits) *Index {
 	limits.SpanKeys = max(limits.SpanKeys, 2)
-	return &Index{limits: limits, ts: ts, floor: ts, spans: spans{keysMax: limits.SpanKeys}}
+	past := &Index{limits: Limits{SpanKeys: limits.SpanKeys, Bytes: limits.Bytes / pastShare}, spans: spans{keysMax: limits.SpanKeys}}
+	return &Index{limits: limits, past: past, ts: ts, floor: ts, spans: spans{keysMax: limits.SpanKeys}}
 }
 
-// Advance moves the index to ts. changes are all changes since the previous call, in timestamp
-// order. The store must already have them.
-func (x *Index) Advance(ts store.TS, changes []Change) {
+// Clear is the deletion of all keys in [Lower, Upper), which are too many to list.
+type Clear struct {
+	Lower, Upper string
+	TS           store.TS
+}
+
+// Advance moves the index to ts. changes and clears are all since the previous call, each in timestamp
+// order. A clear precedes the changes of its own timestamp. The store must already have them.
+func (x *Index) Advance(ts store.TS, changes []Change, clears ...Clear) {
 	if x == nil {
 		return
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.ts = ts
+	for _, c := range clears {
+		n := firstAfter(changes, c.TS-1)
+		x.spans.apply(changes[:n])
+		x.spans.clear(bounds{c.Lower, c.Upper})
+		changes, x.floor, x.log, x.logBytes = changes[n:], c.TS, nil, 0
+	}
 	x.spans.apply(changes)
 	x.spans.evict(x.limits.Bytes)
 	for _, c := range changes {
@@ -69,17 +88,6 @@ func (x *Index) Advance(ts store.TS, changes []Change) {
 	// Trimming first keeps a large batch out of the log's array.
 	x.log = x.trim(x.log)
 	x.log = append(x.log, x.trim(changes)...)
-}
-
-// Reset is Advance for changes that are too many to list. It empties the index.
-func (x *Index) Reset(ts store.TS) {
-	if x == nil {
-		return
-	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.spans.evict(0)
-	x.ts, x.floor, x.log, x.logBytes = ts, ts, nil, 0
 }
 
 // trim drops the oldest changes until the log is within its limit.
@@ -121,6 +129,13 @@ func (x *Index) Scan(view store.View, ts store.TS, lower, upper []byte, reverse 
 	if x == nil {
 		return view.Scan(lower, upper, reverse)
 	}
-	return &iterator{index: x, view: view, reverse: reverse, rest: bounds{string(lower), string(upper)},
-		delta: delta{bounds: bounds{string(lower), string(upper)}, through: ts}}
+	x.mu.Lock()
+	old := ts < x.floor
+	x.mu.Unlock()
+	prefix := ""
+	if old {
+		x, ts, prefix = x.past, 0, string(binary.BigEndian.AppendUint64(nil, uint64(ts)))
+	}
+	b := bounds{prefix + string(lower), prefix + string(upper)}
+	return &iterator{index: x, prefix: prefix, view: view, reverse: reverse, rest: b, delta: delta{bounds: b, through: ts}}
 }

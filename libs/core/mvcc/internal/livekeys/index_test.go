@@ -28,7 +28,26 @@ func newFixture(t *testing.T, limits Limits) *fixture {
 
 // toggle writes one batch, which deletes the keys that exist and creates the others.
 func (f *fixture) toggle(keys ...string) {
-	var changes []Change
+	changes := f.toggled(keys...)
+	f.Advance(f.now, changes)
+}
+
+// clearBetween writes one batch, which toggles keys before and after it clears a range.
+func (f *fixture) clearBetween(b bounds, keys ...string) {
+	changes := f.toggled(keys...)
+	f.now++
+	c := Clear{b.lower, b.upper, f.now}
+	for key := range f.live {
+		if b.contains(key) {
+			f.write(store.Mutation{Key: []byte(key), TS: f.now, Delete: true})
+			delete(f.live, key)
+		}
+	}
+	changes = append(changes, f.toggled(keys...)...)
+	f.Advance(f.now, changes, c)
+}
+
+func (f *fixture) toggled(keys ...string) (changes []Change) {
 	for i, key := range keys {
 		if i%2 == 0 || key == keys[i-1] { // some changes share a timestamp
 			f.now++
@@ -39,7 +58,7 @@ func (f *fixture) toggle(keys ...string) {
 			delete(f.live, key)
 		}
 	}
-	f.Advance(f.now, changes)
+	return changes
 }
 
 func (f *fixture) write(m store.Mutation) {
@@ -134,6 +153,9 @@ func (f *fixture) checkInvariants() {
 	if bytes != f.spans.bytes || bytes > f.limits.Bytes || f.spans.lru.Len() != f.spans.tree.Len() {
 		f.t.Fatalf("%d spans (%d in the LRU list) take %d bytes, accounted %d, limit %d", f.spans.tree.Len(), f.spans.lru.Len(), bytes, f.spans.bytes, f.limits.Bytes)
 	}
+	if f.past.spans.bytes > f.limits.Bytes/pastShare {
+		f.t.Fatalf("the spans of old timestamps take %d bytes", f.past.spans.bytes)
+	}
 	bytes = 0
 	for _, c := range f.log {
 		bytes += c.bytes()
@@ -191,7 +213,11 @@ func TestAgainstStore(t *testing.T) {
 					for i := range keys {
 						keys[i] = key()
 					}
-					f.toggle(keys...)
+					if b := (bounds{key(), key()}); b.lower < b.upper && rng.IntN(5) == 0 {
+						f.clearBetween(b, keys...)
+					} else {
+						f.toggle(keys...)
+					}
 				case len(scans) == 0 || n < 5 && len(scans) < 4:
 					ts := f.now - min(f.now-1, store.TS(rng.IntN(1<<rng.IntN(7))))
 					lower, upper, reverse, v := []byte(key()), []byte(key()), rng.IntN(2) == 0, f.view(ts)

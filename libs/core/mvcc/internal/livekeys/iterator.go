@@ -26,6 +26,7 @@ const (
 // a gap, which is scanned in the store. What was expensive to scan is then cached.
 type iterator struct {
 	index   *Index
+	prefix  string // of keys and bounds in the index
 	view    store.View
 	reverse bool
 	rest    bounds // the parts after the current one
@@ -50,10 +51,10 @@ func (it *iterator) Next() bool {
 				return true
 			}
 		case n > 0 && it.reverse:
-			it.key, it.cached = append(it.key[:0], it.cached[n-1]...), it.cached[:n-1]
+			it.key, it.cached = append(it.key[:0], it.cached[n-1][len(it.prefix):]...), it.cached[:n-1]
 			return true
 		case n > 0:
-			it.key, it.cached = append(it.key[:0], it.cached[0]...), it.cached[1:]
+			it.key, it.cached = append(it.key[:0], it.cached[0][len(it.prefix):]...), it.cached[1:]
 			return true
 		case it.rest.lower < it.rest.upper:
 			it.nextPart()
@@ -88,7 +89,7 @@ func (it *iterator) nextPart() {
 	if s != nil {
 		it.cached = it.delta.undo(part, it.cached)
 	} else {
-		it.scan = it.view.Scan([]byte(part.lower), []byte(part.upper), it.reverse)
+		it.scan = it.view.Scan([]byte(part.lower[len(it.prefix):]), []byte(part.upper[len(it.prefix):]), it.reverse)
 		it.gap, it.record, it.visited = part, ok, 0
 	}
 }
@@ -120,7 +121,7 @@ func (it *iterator) nextInGap() bool {
 		return false
 	}
 	if it.err = it.scan.Err(); it.err == nil && it.record {
-		if it.scanned = append(it.scanned, string(it.scan.Key())); len(it.scanned) == it.index.limits.SpanKeys {
+		if it.scanned = append(it.scanned, it.prefix+string(it.scan.Key())); len(it.scanned) == it.index.limits.SpanKeys {
 			it.cacheScanned()
 		}
 	}

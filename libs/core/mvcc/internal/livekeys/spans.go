@@ -92,6 +92,22 @@ func (ss *spans) insert(s *span) {
 	ss.rebalance(s)
 }
 
+// clear caches a range as empty. Spans that overlap it keep their parts outside.
+func (ss *spans) clear(b bounds) {
+	parts := []*span{{bounds: b}}
+	for s := ss.before(b.upper); s != nil && s.upper > b.lower; s = ss.before(b.upper) {
+		ss.remove(s)
+		for _, rest := range [...]bounds{{s.lower, b.lower}, {b.upper, s.upper}} {
+			if rest.lower < rest.upper {
+				parts = append(parts, &span{bounds: rest, keys: slices.Clone(s.within(rest))})
+			}
+		}
+	}
+	for _, s := range parts {
+		ss.insert(s)
+	}
+}
+
 func (ss *spans) remove(s *span) {
 	ss.tree.Delete(s.lower)
 	ss.lru.Remove(s.lru)
