@@ -12,6 +12,16 @@ type countingIterator interface {
 	store.Iterator
 	store.HeadIterator
 	Visited() int
+	// nextThrough is Next, but visits no key beyond last, unless that is nil. After false, a later call continues.
+	nextThrough(last []byte) bool
+}
+
+// beyond reports whether a scan reaches key after last. A nil last means no bound.
+func beyond(key, last []byte, reverse bool) bool {
+	if reverse {
+		return bytes.Compare(key, last) < 0
+	}
+	return last != nil && bytes.Compare(key, last) > 0
 }
 
 // pendingIterator merges buffered writes with an iterator over older versions.
@@ -51,12 +61,19 @@ func (it *pendingIterator) read() {
 	}
 }
 
-func (it *pendingIterator) Next() bool {
+func (it *pendingIterator) Next() bool { return it.nextThrough(nil) }
+
+// nextThrough moves older only as far as the next write: many tombstones may follow, and most scans end early.
+func (it *pendingIterator) nextThrough(last []byte) bool {
 	for {
-		if it.passed || !it.more { // even when exhausted, it reports a closed state
-			it.more = it.older.Next()
+		bound, buffered := last, it.next != nil && !beyond(it.next.Key, last, it.reverse)
+		if buffered {
+			bound = it.next.Key
 		}
-		if it.Err() != nil || !it.more && it.next == nil {
+		if it.passed || !it.more { // even when exhausted, it reports a closed state
+			it.more = it.older.nextThrough(bound)
+		}
+		if it.Err() != nil || !it.more && !buffered {
 			return false
 		}
 		order := it.order()

@@ -89,3 +89,32 @@ func TestScanOfRepeatedWrites(t *testing.T) {
 	ok(t, s.Flush())
 	write("late", 10, "k=again")
 }
+
+// A scan that ends at a buffered key does not pay for the tombstones behind it.
+func TestScanStopsAtPendingWrite(t *testing.T) {
+	const keys = 1000
+	s := open(t, config(t.TempDir(), nil))
+	key := func(n int) []byte { return fmt.Appendf(nil, "%04d", n) }
+	for ts := range store.TS(2) {
+		for n := range keys {
+			ok(t, s.Write([]store.Mutation{{Key: key(n), TS: 1 + ts, Delete: true}}))
+		}
+		if ts == 0 {
+			ok(t, s.Flush())
+		}
+	}
+	p := s.pending
+	p.old, p.young = p.young, p.old // a flush begins
+	defer p.old.reset()
+	ok(t, s.Write([]store.Mutation{{Key: key(1), TS: 3}, {Key: key(keys - 2), TS: 3}}))
+	view, err := s.Read(3)
+	ok(t, err)
+	defer view.Close()
+	for _, reverse := range []bool{false, true} {
+		it := view.Scan(nil, nil, reverse).(countingIterator)
+		if found := it.Next(); !found || it.Visited() > 10 {
+			t.Errorf("reverse %v: %v after %d visits", reverse, found, it.Visited())
+		}
+		it.Close()
+	}
+}

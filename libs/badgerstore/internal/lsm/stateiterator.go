@@ -37,7 +37,9 @@ type stateIterator struct {
 	err          error
 }
 
-func (it *stateIterator) Next() (ok bool) {
+func (it *stateIterator) Next() bool { return it.nextThrough(nil) }
+
+func (it *stateIterator) nextThrough(last []byte) (ok bool) {
 	if it.err != nil {
 		return false
 	}
@@ -55,7 +57,7 @@ func (it *stateIterator) Next() (ok bool) {
 	}
 	for !ok && it.err == nil && it.entries != nil && it.entries.Valid() {
 		it.key = append(it.key[:0], y.ParseKey(it.entries.Key())...)
-		if bytes.Compare(it.key, it.lower) < 0 || bytes.Compare(it.key, it.upper) >= 0 {
+		if bytes.Compare(it.key, it.lower) < 0 || bytes.Compare(it.key, it.upper) >= 0 || beyond(it.Key(), last, it.reverse) {
 			return false
 		}
 		ok, it.err = it.read()
