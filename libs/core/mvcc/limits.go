@@ -35,7 +35,7 @@ const (
 	// partChanges how many changes of such a command are in memory at once.
 	entryChangesMax = 10_000
 	partChanges     = 1024
-	// batchChangesMax is how many changes end a write to the store after their entry.
+	// batchChangesMax is how many changes, or visits of them by reads, end a write to the store after their entry.
 	batchChangesMax = 32_768
 	// replyIndexBytes bounds the index of remembered replies. A purge reads those beyond it one by one.
 	replyIndexBytes = 32 << 20

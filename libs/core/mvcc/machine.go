@@ -165,7 +165,8 @@ func readMeta(view store.View, index uint64) (meta, error) {
 // Apply applies consecutive entries, the first of which follows the last one
 // applied: anything else is an error and changes nothing. All they write goes
 // down in one State.Write; they are published together after it returned. Only
-// entries that retain many megabytes of versions or change many keys are written and published in parts.
+// entries that retain many megabytes of versions or change many keys, or whose ranges pass many
+// of those changes, are written and published in parts.
 //
 // An error of the store leaves the machine unusable: whether the entries were
 // written is open, and they must be applied again after opening it anew.
@@ -230,7 +231,7 @@ func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
 			return err
 		}
 		applied.Results = append(applied.Results, results)
-		if m.features.retention.Written() > m.limits.retainedBatchBytes || len(b.src.over.deferred) > 0 || len(b.src.over.all) > batchChangesMax {
+		if m.features.retention.Written() > m.limits.retainedBatchBytes || len(b.src.over.deferred) > 0 || max(len(b.src.over.all), b.src.over.visits) > batchChangesMax {
 			break
 		}
 	}

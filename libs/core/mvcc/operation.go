@@ -166,6 +166,7 @@ func (b *batch) getRange(r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
 			}
 			defer view.Close()
 			src = b.m.Published().earlier(view, ts)
+			src.counts, src.revision = b.m.counts, r.Revision
 			if src.segments == b.src.segments {
 				src.sums = b.src.sums
 			}

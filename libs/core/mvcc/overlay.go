@@ -47,7 +47,7 @@ type overlay struct {
 	versionSums logSums[*version]
 	hideSums    logSums[*hiddenRange]
 
-	visits int // of versions and hidden ranges by reads, for tests
+	visits int // of versions and hidden ranges by reads
 }
 
 func newOverlay() *overlay {
