@@ -242,6 +242,7 @@ func (b *batch) run(c *command.Command) (proto.Message, error) {
 		if err := b.src.holds(op.DeleteRange.Key, c.IfRevision); err != nil {
 			return nil, err
 		}
+		b.deferred.single = true
 		return b.deleteRange(op.DeleteRange)
 	case *command.Command_Txn:
 		path, err := branches(&b.src, op.Txn, nil)

@@ -17,6 +17,7 @@ import (
 type deferred struct {
 	ranges         []deferredRange
 	keys, keyBytes int
+	single         bool // the command is one delete, so no later one needs keyBytes
 }
 
 type deferredRange struct {
@@ -34,12 +35,15 @@ func (b *batch) deleteLater(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeRe
 	if b.changed()+keys > l.keys {
 		return errTooManyKeys(l.keys)
 	}
+	unread := int64(keys)
 	err := b.src.scan(r.Key, r.RangeEnd, false, func(i *item) (bool, error) {
+		unread--
 		if b.deferred.keyBytes += len(i.key); b.deferred.keyBytes > l.keyBytes {
 			return false, api.Errorf(api.KindTooLarge, "the keys to delete have more than %d bytes: delete the range in parts", l.keyBytes)
 		}
 		if !r.PrevKv || b.answer.over {
-			return true, nil
+			// A scan loads cold values along with their keys, so it ends once the rest cannot exceed the limit.
+			return !b.deferred.single || unread*api.MaxKeyBytes > int64(l.keyBytes-b.deferred.keyBytes), nil
 		}
 		rec, err := i.record()
 		if err != nil {

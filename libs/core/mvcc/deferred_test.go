@@ -358,3 +358,15 @@ func TestQuotaCountsLargeDelete(t *testing.T) {
 		t.Errorf("got %v", q)
 	}
 }
+
+// Each pass over a cold range reads its values from the disk.
+func TestDeleteWithinByteLimitScansOnce(t *testing.T) {
+	const keys = 1000
+	f, cost := deferringFixture(t, roster.Version6)
+	f.limits.large.keyBytes = keys * api.MaxKeyBytes
+	f.putMany(keys, "k%04d", nil, 0)
+	cost.keys = 0
+	if res := f.applyTimed(deleteCommand("k", "l")); res.Err != nil || f.Published().Keys() > 0 || cost.keys > keys+2*segmentKeysMax {
+		t.Errorf("%v after %d steps in the store", res.Err, cost.keys)
+	}
+}
