@@ -100,7 +100,11 @@ var commandSizes = []scaleCase{
 	{"delete_range/small", 900, plainKeys, always(deleteAll)},
 	{"delete_range/large", 20_000, plainKeys, always(deleteAll)},
 	{"delete_range/ttl", 11_000, keysAfter("ttl_millis: 9000"), always(deleteAll)},
-	{"delete_range/lease", 10_000, keysAfter("lease: 1", grant), always(deleteAll)},
+	// Both sizes must be deferred, and a lease has at most 100,000 keys.
+	{"delete_range/lease", 11_000, func(s *scaled, n int) {
+		keysAfter("lease: 1", grant, `lease_grant { id: 2 ttl_millis: 9000 }`)(s, n/2)
+		s.each(n/2, `put { key: "/b/#x" value: "v" lease: 2 }`)
+	}, always(deleteAll)},
 	{"delete_range/rule", 11_000, keysAfter("", setRule), always(deleteAll)},
 	{"delete_range/bucket", 11_000, keysAfter("", setBucket), always(deleteAll)},
 	{"lease_revoke", 5000, keysAfter("lease: 1", grant), always(`lease_revoke { id: 1 }`)},
