@@ -19,6 +19,12 @@ const (
 	inboxGrowth  = 1024
 	// inboxSamples bounds the subscriptions of a connection that are inspected.
 	inboxSamples = 256
+
+	// A connection with more than inboxesUnpaced is not read for inboxPause of every inboxPoll, while
+	// it sends more than inboxBurst subscriptions for each message. A KeyValue watch sends one of each.
+	inboxesUnpaced = 4096
+	inboxBurst     = 16
+	inboxPause     = inboxPoll * 97 / 100
 )
 
 // inboxLimiter bounds an owner's subscriptions that are not for events. A connection with too many
@@ -30,6 +36,7 @@ type inboxLimiter struct {
 	subscriptionsMax int // of a connection
 	share            int // of an owner
 	restricted       []server.ClientAuthentication
+	large            []uint64 // the connections with more than inboxesUnpaced
 }
 
 // run returns when the server has stopped.
@@ -42,7 +49,24 @@ func (l *inboxLimiter) run() {
 			l.inspect()
 			lowest, inspected = now, time.Now()
 		}
+		resume := time.Now().Add(inboxPause)
+		for _, c := range l.flooding() {
+			go natsx.PauseReading(c, func() bool { time.Sleep(time.Until(resume)); return false })
+		}
 	}
+}
+
+// flooding returns the connections that subscribe to inboxes in a loop. Each would take a
+// processor, also if its subscriptions are refused.
+func (l *inboxLimiter) flooding() (conns []server.ClientAuthentication) {
+	for _, id := range l.large {
+		if c := l.srv.GetClient(id); c != nil {
+			if subscriptions, messages := natsx.LastRead(c); subscriptions > inboxBurst*(messages+1) {
+				conns = append(conns, c)
+			}
+		}
+	}
+	return conns
 }
 
 // subscriber is a connection with more than freeInboxes.
@@ -53,10 +77,14 @@ type subscriber struct {
 
 func (l *inboxLimiter) inspect() {
 	subscribers, sums := map[owner][]subscriber{}, map[owner]int{}
+	l.large = nil
 	for id, o := range l.shares.all() {
 		if c := l.srv.GetClient(id); c != nil {
 			if s := measure(c); s.excess > 0 {
 				subscribers[o], sums[o] = append(subscribers[o], s), sums[o]+s.excess
+				if s.excess > inboxesUnpaced {
+					l.large = append(l.large, id)
+				}
 			}
 		}
 	}

@@ -3,6 +3,8 @@ package natsbus
 import (
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"strings"
 	"testing"
 
@@ -10,6 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
 func TestLeakedConnectionsLeaveRoom(t *testing.T) {
@@ -89,5 +92,49 @@ func TestLeakedInboxesAreRefused(t *testing.T) {
 	l.inspect()
 	if add(leaky, api.SubjectWatch+"new", 300); !b.Interest(api.SubjectWatch + "new299") {
 		t.Error("the connection stays restricted")
+	}
+}
+
+// socketDialer keeps the socket of a connection, so that a test decides what shares a write.
+type socketDialer struct{ net.Conn }
+
+func (d *socketDialer) Dial(network, address string) (_ net.Conn, err error) {
+	d.Conn, err = net.Dial(network, address)
+	return d.Conn, err
+}
+
+func TestOnlyLoopsOfInboxesArePaced(t *testing.T) {
+	for name, c := range map[string]struct {
+		prefix, request string
+		held, share     int
+		paced           bool
+	}{
+		"accepted":         {"_INBOX.", "", 2 * inboxesUnpaced, MaxSubscriptions, true},
+		"refused":          {"_INBOX.", "", 2 * inboxesUnpaced, inboxesUnpaced, true},
+		"few":              {"_INBOX.", "", inboxesUnpaced, MaxSubscriptions, false},
+		"watches":          {api.SubjectWatch, "", 2 * inboxesUnpaced, inboxesUnpaced, false},
+		"KeyValue watches": {"_INBOX.", "PUB kv.get.a 0\r\n\r\n", 2 * inboxesUnpaced, MaxSubscriptions, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b, socket := startClient(t, users("7").config("a")), new(socketDialer)
+			l := &inboxLimiter{srv: b.server.srv, shares: &b.logins.shares, subscriptionsMax: MaxSubscriptions, share: c.share}
+			nc := dial(t, b, as("7"), nats.SetCustomDialer(socket), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
+			for i := range c.held {
+				must.Get(nc.ChanSubscribe(fmt.Sprint(c.prefix, i), make(chan *nats.Msg)))
+			}
+			must.OK(t, nc.FlushTimeout(patience))
+			must.OK(t, nc.FlushTimeout(patience)) // a read without subscriptions
+			l.inspect()
+			conn := b.server.srv.GetClient(must.Get(nc.GetClientID()))
+			burst := strings.Repeat("SUB "+c.prefix+"a 0\r\n"+c.request, 2*inboxBurst)
+			mustEventually(t, "the verdict on a burst", func() bool { // a PONG may replace it as the last read
+				if n, _ := natsx.LastRead(conn); n >= 2*inboxBurst && (len(l.flooding()) > 0) == c.paced {
+					return true
+				}
+				must.Get(io.WriteString(socket, burst))
+				return false
+			})
+			mustEventually(t, "the end of the pacing", func() bool { return nc.FlushTimeout(patience) == nil && len(l.flooding()) == 0 })
+		})
 	}
 }

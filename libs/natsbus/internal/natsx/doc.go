@@ -22,6 +22,7 @@
 // # Unexported fields (flow.go)
 //
 //   - stats.inClientMsgs of the server, and stats.inMsgs and outMsgs of a client: ClientMessages and Messages.
+//   - client.in.subs and msgs, which are reset after each read: LastRead.
 //   - A client's goroutine holds no lock while it reads from client.nc: PauseReading.
 //
 // # Log texts (log.go)

@@ -28,6 +28,18 @@ func Messages(c server.ClientAuthentication) func() (received, delivered int64) 
 	}
 }
 
+// LastRead returns how many subscriptions began, ended or were refused in the server's latest read
+// of a connection, and how many messages it had. Nothing else counts refused subscriptions.
+//
+// The connection's goroutine resets both counters without a lock, so they are only a hint: each is a
+// value that it has had.
+//
+//go:norace
+func LastRead(c server.ClientAuthentication) (subscriptions, messages int32) {
+	in := reflect.ValueOf(c).Elem().FieldByName("in")
+	return *field[int32](in, "subs"), *field[int32](in, "msgs")
+}
+
 // PauseReading keeps the server from reading a connection, for as long as wait returns true and the
 // connection is open. A read that is in progress ends first. Closing the connection waits for wait.
 //
