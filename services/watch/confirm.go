@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/fanout"
@@ -35,7 +36,7 @@ func (q *requests) confirm(s *fanout.Snapshot, req *request, m *kvpb.SyncRequest
 	answer.Changed = append(answer.Changed, denied...)
 	slices.Sort(answer.Changed)
 	answer.Changed = slices.Compact(answer.Changed)
-	answer.PauseMillis = q.pacer.pause(time.Now(), len(m.Ranges)).Milliseconds()
+	answer.PauseMillis = q.pacer.pause(req.sender, time.Now(), len(m.Ranges)).Milliseconds()
 	return answer, nil
 }
 
@@ -68,16 +69,25 @@ func checkRanges(ranges []*kvpb.SyncRange) error {
 
 // pacer bounds the rate of confirmations of all clients together, without state per
 // client: each answer reserves the next free time slot for its client's next request.
+// Senders are hashed to queues, and the busy queues share the rate equally. So a sender that
+// ignores its pauses lengthens only those of its own queue.
 type pacer struct {
 	mu   sync.Mutex
-	free time.Time
+	free [pacerQueues]time.Time
 }
 
 // pause is how long a client that has asked about so many ranges should wait.
-func (p *pacer) pause(now time.Time, ranges int) time.Duration {
+func (p *pacer) pause(s fair.Sender, now time.Time, ranges int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	wait := min(max(p.free.Sub(now), 0)+slotPerRequest+time.Duration(ranges)*slotPerRange, pauseMax)
-	p.free = now.Add(wait)
+	own, slot := &p.free[s.ID%pacerQueues], slotPerRequest+time.Duration(ranges)*slotPerRange
+	wait := max(own.Sub(now), 0) + slot
+	for i := range p.free {
+		if other := &p.free[i]; other != own && other.After(now) {
+			wait += slot
+		}
+	}
+	wait = min(wait, pauseMax)
+	*own = now.Add(wait)
 	return wait
 }

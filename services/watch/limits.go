@@ -31,6 +31,8 @@ const (
 	slotPerRequest = 500 * time.Microsecond
 	slotPerRange   = 20 * time.Microsecond
 	pauseMax       = time.Minute
+	// pacerQueues is the number of queues that share that rate.
+	pacerQueues = 1024
 	// pendingRequests and pendingBytes bound what nats.go holds for a
 	// subscription before requests are lost, and again a lone sender's unanswered requests.
 	pendingRequests = 4096
