@@ -1,5 +1,5 @@
-// Package usage has what nodes and etcd gateways share about the cost of clients: the order by cost,
-// the bounds of reports, and the refusal of a user who is over a limit.
+// Package usage has what nodes, fan-outs and etcd gateways share about the cost of clients: the order by cost,
+// the bounds of reports, token buckets, and the refusal of a user who is over a limit.
 package usage
 
 import (

@@ -26,6 +26,9 @@ func (q *requests) answer(op operation, m *nats.Msg, sender fair.Sender) (nats.H
 	if err := q.awake(); err != nil {
 		return nil, nil, err
 	}
+	if err := q.rates.admit(q.ctx, q.r.permits, req.principal, time.Now()); err != nil {
+		return nil, nil, err
+	}
 	s := q.r.current.Load()
 	body, err := q.encode(op, s, req, q.r.replyLimit(req.principal, m.Header))
 	if err != nil {

@@ -105,7 +105,7 @@ func (r reader) size() int { return permitBytes + len(r.key) + len(r.end) }
 
 // ask asks a node.
 func (p *permits) ask(ctx context.Context, principal, token string, keys fanout.Range) error {
-	return p.request(ctx, principal, token, api.SubjectRange, countOf(keys))
+	return p.request(ctx, principal, token, api.SubjectRange, countOf(keys), nil)
 }
 
 // countOf is a read that needs the same permission as the history of a range.
@@ -120,8 +120,8 @@ func countOf(keys fanout.Range) *kvpb.RangeRequest {
 	return question
 }
 
-// request sends a read in somebody's name, and returns only its error.
-func (p *permits) request(ctx context.Context, principal, token, subject string, question proto.Message) error {
+// request sends a read in somebody's name. result may be nil.
+func (p *permits) request(ctx context.Context, principal, token, subject string, question, result proto.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	body, err := proto.Marshal(question)
@@ -142,5 +142,8 @@ func (p *permits) request(ctx context.Context, principal, token, subject string,
 	if e := api.ParseError(answer.Header, answer.Data); e != nil {
 		return e
 	}
-	return nil
+	if result == nil {
+		return nil
+	}
+	return proto.Unmarshal(answer.Data, result)
 }

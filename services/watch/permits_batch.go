@@ -32,7 +32,7 @@ func (p *permits) denied(ctx context.Context, principal, token string, ranges []
 			count := countOf(fanout.Range{Key: ranges[i].Key, End: ranges[i].RangeEnd})
 			txn.Success = append(txn.Success, &kvpb.RequestOp{Request: &kvpb.RequestOp_Range{Range: count}})
 		}
-		switch err := p.request(ctx, principal, token, api.SubjectTxn, txn); {
+		switch err := p.request(ctx, principal, token, api.SubjectTxn, txn, nil); {
 		case err == nil:
 			for _, i := range some {
 				if permitted[i] = true; cached {

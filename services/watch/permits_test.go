@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
@@ -130,5 +131,39 @@ func TestPermits(t *testing.T) {
 	ranges = append(ranges, fmt.Sprintf(`{"key":"/b/7","since":"%d"}`, since))
 	if got := catchUp(); strings.Contains(got, "/b/7") || !strings.Contains(got, `"changed":["256"]`) {
 		t.Errorf("a range that may not be read is to be listed, without events: %s", got)
+	}
+}
+
+func TestRateLimit(t *testing.T) {
+	n := startNode(t)
+	nc := must.Get(n.bus.Service())
+	var limited atomic.Pointer[kvpb.AuthStatusResponse]
+	must.Get(nc.Subscribe(natsbus.As("*")+api.SubjectRange, func(m *nats.Msg) { _ = m.Respond(nil) }))
+	must.Get(nc.Subscribe(natsbus.As("*")+api.SubjectAuthStatus, func(m *nats.Msg) {
+		status := proto.CloneOf(limited.Load())
+		if principal, _ := natsbus.Sender(m.Subject); principal != status.User {
+			status.Limits = nil
+		}
+		_ = m.Respond(must.Get(proto.Marshal(status)))
+	}))
+	start(t, n, "watch-1", 0)
+	throttled := func(nc *nats.Conn, subject string) bool {
+		m, err := nc.Request(subject, nil, time.Second)
+		return err == nil && m.Header.Get(api.HeaderRetryAfter) != ""
+	}
+	users := []string{"alice", "bob"}
+	for i, subject := range []string{api.SubjectHistory, api.SubjectSync} {
+		limited.Store(&kvpb.AuthStatusResponse{User: users[i], AuthRevision: uint64(7 + i), Limits: &kvpb.Limits{Rate: 1}})
+		n.mu.Lock()
+		n.users = uint64(7 + i)
+		n.mu.Unlock()
+		n.commit("/a")
+		runaway, other := connect.NATS(t, n.bus.URL(), nats.UserInfo(users[i], "")), connect.NATS(t, n.bus.URL(), nats.UserInfo(users[1-i], ""))
+		waittest.Until(t, "a loop of "+subject+" is refused", func() bool { return throttled(runaway, subject) })
+		for range 20 {
+			if throttled(other, subject) {
+				t.Fatalf("%s is throttled without a limit", users[1-i])
+			}
+		}
 	}
 }

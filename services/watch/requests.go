@@ -24,6 +24,7 @@ type requests struct {
 	stats *natsbus.Stats
 	subs  []*nats.Subscription
 	pacer pacer
+	rates rates
 	*admission
 	backfiller backfiller
 }

@@ -99,6 +99,15 @@ func TestLimits(t *testing.T) {
 		}
 	})
 
+	t.Run("history", func(t *testing.T) {
+		cl := connect(t, c, 0, "batcher")
+		limit(t, root, "batcher", &client.Limits{Rate: 1})
+		c.Until("a refusal by the fan-out", func(context.Context) bool {
+			m, err := cl.Conn().Request("kv.history.a", nil, time.Second)
+			return err == nil && strings.Contains(string(m.Data), "1 history and sync requests per second")
+		})
+	})
+
 	t.Run("leases", func(t *testing.T) {
 		cl := connect(t, c, 0, "lessee")
 		lease := must.Get(cl.GrantLease(t.Context(), time.Hour))

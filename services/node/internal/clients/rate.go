@@ -13,44 +13,18 @@ import (
 	"github.com/kvorum/kvorum/libs/core/auth"
 )
 
-// bucket is a token bucket that holds one second of its rate. It can go into debt, so that a write
-// larger than that passes too, and delays the following ones.
-type bucket struct {
-	rate, tokens float64 // a rate of 0 is no limit
-	at           time.Time
-}
-
-func newBucket(rate int64) bucket { return bucket{rate: float64(rate), tokens: float64(rate)} }
-
-// wait returns how long it takes until there is a token.
-func (b *bucket) wait(now time.Time) time.Duration {
-	if now.After(b.at) {
-		b.tokens, b.at = min(b.rate, b.tokens+now.Sub(b.at).Seconds()*b.rate), now
-	}
-	if b.rate == 0 || b.tokens >= 1 {
-		return 0
-	}
-	return max(time.Duration((1-b.tokens)/b.rate*float64(time.Second)), time.Millisecond)
-}
-
-func (b *bucket) take(n int) {
-	if b.rate > 0 {
-		b.tokens -= float64(n)
-	}
-}
-
 // limiter has the rate limits of a user.
 type limiter struct {
 	mu               sync.Mutex
-	requests, writes bucket
-	releases         bucket // for requests that may release a lock of etcd's recipes
+	requests, writes usage.Bucket
+	releases         usage.Bucket // for requests that may release a lock of etcd's recipes
 }
 
 func newLimiter(l *kvpb.Limits) *limiter {
 	if l.GetRate() == 0 && l.GetWriteRate() == 0 {
 		return nil
 	}
-	return &limiter{requests: newBucket(l.Rate), writes: newBucket(l.WriteRate), releases: newBucket(l.Rate)}
+	return &limiter{requests: usage.NewBucket(l.Rate), writes: usage.NewBucket(l.WriteRate), releases: usage.NewBucket(l.Rate)}
 }
 
 // take charges a request, or returns how long to wait for which limit.
@@ -58,18 +32,18 @@ func (l *limiter) take(now time.Time, writeBytes int, release bool) (time.Durati
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if release {
-		if writeBytes = 0; l.releases.wait(now) == 0 {
-			l.releases.take(1)
+		if writeBytes = 0; l.releases.Wait(now) == 0 {
+			l.releases.Take(1)
 			return 0, 0
 		}
 	}
-	wait := l.requests.wait(now)
-	if writes := l.writes.wait(now); writeBytes > 0 && writes > wait {
+	wait := l.requests.Wait(now)
+	if writes := l.writes.Wait(now); writeBytes > 0 && writes > wait {
 		return writes, limitWriteRate
 	}
 	if wait == 0 {
-		l.requests.take(1)
-		l.writes.take(writeBytes)
+		l.requests.Take(1)
+		l.writes.Take(writeBytes)
 	}
 	return wait, limitRate
 }

@@ -1,0 +1,31 @@
+package usage
+
+import "time"
+
+// Bucket is a token bucket that holds one second of its rate. It can go into debt, so that a write
+// larger than that passes too, and delays the following ones.
+type Bucket struct {
+	rate, tokens float64 // a rate of 0 is no limit
+	at           time.Time
+}
+
+// NewBucket returns a full bucket.
+func NewBucket(rate int64) Bucket { return Bucket{rate: float64(rate), tokens: float64(rate)} }
+
+// Wait returns how long it takes until there is a token.
+func (b *Bucket) Wait(now time.Time) time.Duration {
+	if now.After(b.at) {
+		b.tokens, b.at = min(b.rate, b.tokens+now.Sub(b.at).Seconds()*b.rate), now
+	}
+	if b.rate == 0 || b.tokens >= 1 {
+		return 0
+	}
+	return max(time.Duration((1-b.tokens)/b.rate*float64(time.Second)), time.Millisecond)
+}
+
+// Take takes n tokens.
+func (b *Bucket) Take(n int) {
+	if b.rate > 0 {
+		b.tokens -= float64(n)
+	}
+}
