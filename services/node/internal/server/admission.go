@@ -139,11 +139,19 @@ func (r *request) take(pool *fair.Pool, bytes int64) bool {
 
 // refusalDelay returns how long the reply to a write is held back. Only the log decides whether a write
 // fits a quota, so a refused one costs as much as any other, and a loop of them must be slowed down.
+// A batch has one reply, which is held back only if all its parts are refused. Call it once.
 func (r *request) refusalDelay(e *api.Error) time.Duration {
-	if e == nil || e.Kind != api.KindQuotaExceeded || r.part.in != nil {
+	if e == nil || e.Kind != api.KindQuotaExceeded {
 		return 0
 	}
-	return min(time.Duration(r.admitted.own)*time.Second/refusedBytesPerSecond, r.Left()/2, time.Second)
+	own := r.admitted.own
+	if b := r.part.in; b != nil {
+		if b.refused.Add(1) < int64(len(b.answers)) {
+			return 0
+		}
+		own = max(own, b.admitted.own) // the parts of its other delayed batches have left their pool
+	}
+	return min(time.Duration(own)*time.Second/refusedBytesPerSecond, r.Left()/2, time.Second)
 }
 
 // leave releases what the request holds.

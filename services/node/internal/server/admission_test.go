@@ -4,14 +4,18 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/wire"
@@ -126,25 +130,44 @@ func TestLoneSenderKeepsItsWaits(t *testing.T) {
 }
 
 func TestRefusalDelay(t *testing.T) {
-	past := api.Errorf(api.KindQuotaExceeded, "full")
+	past, other := api.Errorf(api.KindQuotaExceeded, "full"), api.Errorf(api.KindCompareFailed, "differs")
+	const quarter = refusedBytesPerSecond / 4
 	for name, c := range map[string]struct {
-		e    *api.Error
-		own  int64
-		part part
-		want time.Duration
+		errs            []*api.Error // several make a batch
+		writes, batches int64        // what the sender holds
+		timeout, want   time.Duration
 	}{
-		"in proportion to the sender's writes": {past, refusedBytesPerSecond / 4, part{}, time.Second / 4},
-		"at most a second":                     {past, writeBytesShare, part{}, time.Second},
-		"not with the rest of a batch":         {past, writeBytesShare, part{in: &batch{}}, 0},
-		"not for another error":                {api.Errorf(api.KindCompareFailed, "differs"), writeBytesShare, part{}, 0},
-		"not after a success":                  {nil, writeBytesShare, part{}, 0},
+		"in proportion to the sender's writes": {[]*api.Error{past}, quarter, 0, time.Hour, time.Second / 4},
+		"at most a second":                     {[]*api.Error{past}, writeBytesShare, 0, time.Hour, time.Second},
+		"within the client's timeout":          {[]*api.Error{past}, writeBytesShare, 0, time.Second, time.Second / 2},
+		"not for another error":                {[]*api.Error{other}, quarter, 0, time.Hour, 0},
+		"not after a success":                  {[]*api.Error{nil}, quarter, 0, time.Hour, 0},
+		"a refused batch":                      {[]*api.Error{past, past}, quarter, 0, time.Hour, time.Second / 4},
+		"one of many batches":                  {[]*api.Error{past, past}, quarter, 2 * quarter, time.Hour, time.Second / 2},
+		"not a batch with a success":           {[]*api.Error{past, nil, past}, quarter, 0, time.Hour, 0},
 	} {
-		r := &request{Request: requestlog.Request{Began: time.Now()}, timeout: time.Hour, admitted: admission{own: c.own}, part: c.part}
-		if got := r.refusalDelay(c.e); got != c.want {
-			t.Errorf("%s: %v, want %v", name, got, c.want)
-		}
-		if r.timeout = 0; r.refusalDelay(c.e) > 0 {
-			t.Errorf("%s: delayed beyond the client's timeout", name)
-		}
+		synctest.Test(t, func(t *testing.T) { // with virtual time
+			began, out, replies := time.Now(), newTestReads().out, make(chan *nats.Msg, 1)
+			holding := func(own int64) *request {
+				m := &nats.Msg{Subject: api.SubjectPut + "a", Reply: "_INBOX.a"}
+				return &request{
+					Request: requestlog.Request{Msg: m, Began: began, Parsed: must.Get(wire.Find(m.Subject).Parse(m, ""))},
+					out:     out, local: replies, timeout: c.timeout, admitted: admission{own: own},
+				}
+			}
+			n := len(c.errs)
+			b := &batch{request: holding(c.batches), answers: make([]*kvpb.BatchPart, n), held: make([]held, n)}
+			b.left.Store(int64(n))
+			for i, e := range c.errs {
+				r := holding(c.writes)
+				if n > 1 {
+					r.part = part{b, i}
+				}
+				r.Done(mvcc.Result{Response: &kvpb.PutResponse{}, Err: e})
+			}
+			if <-replies; time.Since(began) != c.want {
+				t.Errorf("%s: %v, want %v", name, time.Since(began), c.want)
+			}
+		})
 	}
 }

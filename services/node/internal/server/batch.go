@@ -21,6 +21,7 @@ type batch struct {
 	room    int64  // for the answers
 	left    atomic.Int64
 	bytes   atomic.Int64 // of the answers
+	refused atomic.Int64 // parts past a quota
 }
 
 type held struct {
