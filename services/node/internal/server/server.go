@@ -63,6 +63,8 @@ type Server struct {
 	grants  grants
 	moves   moves
 	backups backups
+
+	statuses *wait.Queue[*request] // bounded by the pools
 }
 
 // New returns a server that lives until ctx ends. It subscribes to nothing before Start.
@@ -71,6 +73,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 	s = &Server{Options: o, ctx: ctx, handlers: operations(), recent: newRecent(p.Revision, p.Compacted)}
 	s.feed = newFeed(ctx, s.recent, o.Raft.State)
 	s.feed.fanouts.barrier = o.Enforcer.AwaitBarrier
+	s.statuses = wait.NewQueue[*request]()
 	s.locks = newLocks(o.Raft, o.Log)
 	s.grants.raft, s.moves.raft, s.moves.view = o.Raft, o.Raft, o.Data.View
 	s.out = responder{
@@ -88,6 +91,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 // answers to service discovery.
 func (s *Server) Start(wg *sync.WaitGroup) (withdraw func(), err error) {
 	wg.Go(func() { s.locks.run(s.ctx) })
+	wg.Go(func() { s.answerStatuses(s.gatherStatus) })
 	if err := s.router.Start(); err != nil {
 		return nil, err
 	}

@@ -25,14 +25,33 @@ func (s *Server) ServeStatus(m *nats.Msg) {
 		r.Fail(err)
 		return
 	}
-	s.Raft.Do(func(on *member.Member) {
-		resp := s.status(on.Replica)
-		go func() {
-			resp.OpenListeners = s.openListeners() // takes the NATS server's lock
-			resp.Tasks = append(s.Raft.Transfers(), s.Maintenance.Running()...)
-			r.answer(resp, resp.Revision, nil)
-		}()
-	})
+	s.statuses.Put(r)
+}
+
+// answerStatuses gathers one status for all requests that wait, until the server stops. So a
+// flood of them costs the consensus goroutine at most one call per step.
+func (s *Server) answerStatuses(gather func() (*kvpb.StatusResponse, error)) {
+	for all := s.statuses.Take(s.ctx); all != nil; all = s.statuses.Take(s.ctx) {
+		resp, err := gather()
+		for _, r := range all {
+			r.answer(resp, resp.GetRevision(), err)
+		}
+	}
+}
+
+// gatherStatus adds what is too slow for the consensus goroutine.
+func (s *Server) gatherStatus() (*kvpb.StatusResponse, error) {
+	done := make(chan *kvpb.StatusResponse, 1)
+	s.Raft.Do(func(on *member.Member) { done <- s.status(on.Replica) })
+	select {
+	case resp := <-done:
+		resp.StateBytes = s.Data.Store.State().Bytes() // reads a directory
+		resp.OpenListeners = s.openListeners()         // takes the NATS server's lock
+		resp.Tasks = append(s.Raft.Transfers(), s.Maintenance.Running()...)
+		return resp, nil
+	case <-s.ctx.Done():
+		return nil, api.Errorf(api.KindUnavailable, "this node is stopping: ask another")
+	}
 }
 
 // status is gathered on the consensus goroutine.
@@ -57,7 +76,6 @@ func (s *Server) status(r *replica.Replica) *kvpb.StatusResponse {
 		Compacted:       p.Compacted,
 		Digest:          hex.EncodeToString(p.Digest[:]),
 		LogBytes:        log.Bytes(),
-		StateBytes:      s.Data.Store.State().Bytes(),
 		FreeBytes:       s.Maintenance.Space.Free(),
 		QuotaBytes:      s.Maintenance.Space.QuotaBytes,
 		MinFreeBytes:    s.Maintenance.Space.MinFreeBytes,
