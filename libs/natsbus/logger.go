@@ -67,7 +67,11 @@ func (l *serverLog) Fatalf(format string, v ...any) {
 
 // Errorf implements server.Logger. What the server calls an error is, for the
 // process around it, another server or client that cannot be reached.
-func (l *serverLog) Errorf(format string, v ...any) { l.warn(fmt.Sprintf(format, v...)) }
+func (l *serverLog) Errorf(format string, v ...any) {
+	if !natsx.UnknownAccount(format) {
+		l.warn(fmt.Sprintf(format, v...))
+	}
+}
 
 // Warnf implements server.Logger.
 func (l *serverLog) Warnf(format string, v ...any) { l.warn(fmt.Sprintf(format, v...)) }

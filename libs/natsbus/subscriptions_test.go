@@ -33,3 +33,16 @@ func TestSubscriptionLimitOfALeafLinkIsLogged(t *testing.T) {
 	watch(below, FewestSubscriptions+1)
 	mustEventually(t, "the warning", func() bool { return log.contains("raise --max-subscriptions") })
 }
+
+// formatted records that it was formatted.
+type formatted bool
+
+func (f *formatted) String() string { *f = true; return "" }
+
+func TestRemoteSubscriptionsCostNoLogLine(t *testing.T) {
+	var subject formatted
+	newServerLog(nil, nil).Errorf("127.0.0.1:6222 - rid:7 - Unknown account %q for remote subject %q", "7", &subject)
+	if subject {
+		t.Error("the message is formatted")
+	}
+}

@@ -30,7 +30,7 @@
 //   - RouteClosed, LeafConnected, ParseViolation and FailedHandshake report events for which there
 //     is no API. The callers of LeafConnected and ParseViolation need the server to log on the
 //     connection's goroutine, without a lock, before it reads the next message.
-//   - WithoutInput, WithoutConnection, Expected and Meaning shape the node's log.
+//   - WithoutInput, WithoutConnection, UnknownAccount, Expected and Meaning shape the node's log.
 //
 // # Reloading options (reload.go)
 //

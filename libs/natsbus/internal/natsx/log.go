@@ -47,6 +47,9 @@ var violation = regexp.MustCompile(`^(\S+) - [cw]id:(\d+)(?: - ` + quoted + `)* 
 
 // ParseViolation reads the arguments of Logger.Errorf.
 func ParseViolation(format string, args []any) (v Violation, ok bool) {
+	if !strings.Contains(format, " Violation - ") { // much faster than the pattern
+		return v, false
+	}
 	m := violation.FindStringSubmatch(format)
 	if m == nil {
 		return v, false
@@ -60,6 +63,12 @@ func ParseViolation(format string, args []any) (v Violation, ok bool) {
 		v.Subject, _ = strconv.Unquote(m[3]) // the server quoted it
 	}
 	return v, true
+}
+
+// UnknownAccount reports whether the format of an error is about another server's subscription in an
+// account that this one lacks. That is every subscription of a user who has not logged in here.
+func UnknownAccount(format string) bool {
+	return strings.HasSuffix(format, "Unknown account %q for remote subject %q")
 }
 
 var handshake = regexp.MustCompile(`(?s)^(?:(\S+) - [a-z]+:[0-9]+ - TLS (?:(leafnode|route) )?handshake error: |(websocket): TLS handshake error from (\S+): )(.*)`)
