@@ -51,7 +51,7 @@ func (l *inboxLimiter) run() {
 		}
 		resume := time.Now().Add(inboxPause)
 		for _, c := range l.flooding() {
-			go natsx.PauseReading(c, func() bool { time.Sleep(time.Until(resume)); return false })
+			go natsx.PauseReading(c, func() bool { time.Sleep(time.Millisecond); return time.Now().Before(resume) })
 		}
 	}
 }
