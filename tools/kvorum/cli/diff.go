@@ -57,10 +57,10 @@ func (s *session) printChanges(changes ...changeset.Change) error {
 		e := &kvpb.Event{Type: kvpb.Event_DELETE, Kv: &kvpb.KeyValue{Key: []byte(c.Key())}}
 		var lines []string
 		if c.From != nil {
-			e.PrevKv, lines = c.From.Proto(), append(lines, s.fit("- "+keyText(c.Key())+" "+s.cell(c.From.Value)))
+			e.PrevKv, lines = c.From.Proto(), append(lines, s.fit("- "+keyText(c.Key()), c.From.Value))
 		}
 		if c.To != nil {
-			e.Type, e.Kv, lines = kvpb.Event_PUT, c.To.Proto(), append(lines, s.fit("+ "+keyText(c.Key())+" "+s.cell(c.To.Value)))
+			e.Type, e.Kv, lines = kvpb.Event_PUT, c.To.Proto(), append(lines, s.fit("+ "+keyText(c.Key()), c.To.Value))
 		}
 		if err := s.print(e, lines...); err != nil {
 			return err

@@ -105,5 +105,5 @@ func (s *session) printLeader(l client.Leader) error {
 	case l.Fence == 0:
 		return s.print(m, "0")
 	}
-	return s.print(m, s.fit(fmt.Sprintf("%d %s", l.Fence, s.cell(l.Value))))
+	return s.print(m, s.fit(fmt.Sprint(l.Fence), l.Value))
 }

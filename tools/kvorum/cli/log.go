@@ -93,7 +93,7 @@ func printLog(s *session, events []client.Event, patch bool, shown int64) (err e
 		case patch:
 			_, err = fmt.Fprintln(s.Out, changelog.Patch(e))
 		case s.width > 0 && s.output == "": // seven columns do not fit on a terminal
-			lines := []string{changelog.Title(e), logLine(s, e)}
+			lines := []string{changelog.Title(e), eventLine(s, " ", e)}
 			if e.Position.Revision == shown {
 				lines = lines[1:]
 			}
@@ -109,15 +109,6 @@ func printLog(s *session, events []client.Event, patch bool, shown int64) (err e
 		return nil
 	}
 	return s.table(changelog.Heading, rows)
-}
-
-// logLine fits a change to the terminal, but never truncates its key.
-func logLine(s *session, e client.Event) string {
-	short := changelog.Line(e, func([]byte) string { return "…" })
-	if s.fit(short) != short {
-		return short
-	}
-	return s.fit(changelog.Line(e, s.cell))
 }
 
 // endLog explains why the log ends with its last page.

@@ -4,19 +4,30 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/changeset"
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-func TestLogShowsWholeKeysOnATerminal(t *testing.T) {
-	for n := 65; n < 90; n++ {
-		for _, deleted := range []bool{false, true} {
-			var out strings.Builder
-			kv := client.KeyValue{Key: strings.Repeat("k", n) + "1", Value: []byte(strings.Repeat("v", 100))}
-			must.OK(t, printLog(&session{Streams: Streams{Out: &out}, width: 80}, []client.Event{{KV: kv, Delete: deleted}}, false, 0))
-			if !strings.Contains(out.String(), kv.Key) || strings.Contains(out.String(), string(kv.Value)) {
-				t.Errorf("a key of %d bytes:\n%s", len(kv.Key), &out)
+func TestChangesShowWholeKeysOnATerminal(t *testing.T) {
+	log := func(s *session, e client.Event) error { return printLog(s, []client.Event{e}, false, 0) }
+	for name, show := range map[string]func(*session, client.Event) error{
+		"log":          log,
+		"log -o table": func(s *session, e client.Event) error { s.output = "table"; return log(s, e) },
+		"watch":        (*session).printEvent,
+		"diff":         func(s *session, e client.Event) error { return s.printChanges(changeset.Change{To: &e.KV}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			for n := range 90 {
+				for _, deleted := range []bool{false, true} {
+					var out strings.Builder
+					kv := client.KeyValue{Key: strings.Repeat("k", n) + "1", Value: []byte(strings.Repeat("v", 100))}
+					must.OK(t, show(&session{Streams: Streams{Out: &out}, width: 80}, client.Event{KV: kv, Delete: deleted}))
+					if !strings.Contains(out.String(), kv.Key) || strings.Contains(out.String(), string(kv.Value)) {
+						t.Fatalf("a key of %d bytes:\n%s", len(kv.Key), &out)
+					}
+				}
 			}
-		}
+		})
 	}
 }

@@ -123,11 +123,16 @@ func (s *session) printEvent(e client.Event) error {
 	if s.output == "json" {
 		return s.json(e.Proto())
 	}
-	line := fmt.Sprintf("%d %s %s", e.Position.Revision, eventType(e), keyText(e.KV.Key))
-	if !e.Delete {
-		line += " " + s.cell(e.KV.Value)
+	return s.print(nil, eventLine(s, fmt.Sprint(e.Position.Revision), e))
+}
+
+// eventLine formats an event after a lead-in.
+func eventLine(s *session, lead string, e client.Event) string {
+	head := lead + " " + eventType(e) + " " + keyText(e.KV.Key)
+	if e.Delete {
+		return head
 	}
-	return s.print(nil, s.fit(line))
+	return s.fit(head, e.KV.Value)
 }
 
 // printAll prints messages as JSON, one on each line, or else a table.
@@ -160,10 +165,11 @@ func (s *session) cell(value []byte) string {
 	return shown
 }
 
-// fit truncates a line to the terminal's width.
-func (s *session) fit(line string) string {
+// fit appends a value to the head of a line. It truncates the value to the terminal's width, but never the head.
+func (s *session) fit(head string, value []byte) string {
+	line := head + " " + s.cell(value)
 	if s.width == 0 {
 		return line
 	}
-	return term.Truncate(line, s.width)
+	return term.Truncate(line, max(s.width, term.TextWidth(head+" …")))
 }

@@ -47,15 +47,6 @@ func Title(e client.Event) string {
 	return title
 }
 
-// Line is a change below its Title. cell formats a value.
-func Line(e client.Event, cell func([]byte) string) string {
-	line := "  " + kind(e) + " " + term.QuoteKey(e.KV.Key)
-	if !e.Delete {
-		line += " " + cell(e.KV.Value)
-	}
-	return line
-}
-
 // Patch is a change as a header and a unified diff against e.Prev.
 func Patch(e client.Event) string {
 	var b strings.Builder

@@ -38,35 +38,35 @@ func Transpose(cells [][]string) [][]string {
 
 // Align formats a table as lines. Unless width is 0, the widest columns are truncated
 // to fit.
-func Align(cells [][]string, width int) []string { return align(cells, width, 0) }
+func Align(cells [][]string, width int) []string { return align(cells, width) }
 
-// Table is Align that never truncates the first column, which identifies the row. A cell of it that would
-// leave too little room for the others gets a line of its own.
+// Table is Align that never truncates what identifies a row: the first column, and the column KEY. A key, or
+// without one a first cell, that would leave too little room for the others gets a line of its own.
 func Table(cells [][]string, width int) (lines []string) {
 	if width == 0 {
 		return Align(cells, 0)
 	}
-	room := width
-	for _, column := range Transpose(cells)[1:] {
+	room, key := width, max(slices.Index(cells[0], "KEY"), 0)
+	for _, column := range slices.Delete(Transpose(cells), key, key+1) {
 		room -= columnGap + min(minWidth, TextWidth(slices.MaxFunc(column, func(a, b string) int { return TextWidth(a) - TextWidth(b) })))
 	}
 	fitting := slices.Clone(cells)
 	for i, row := range cells {
-		if TextWidth(row[0]) > max(room, 2*minWidth) {
-			fitting[i] = append([]string{""}, row[1:]...)
+		if TextWidth(row[key]) > max(room, 2*minWidth) {
+			fitting[i] = slices.Concat(row[:key], []string{""}, row[key+1:])
 		}
 	}
-	for i, line := range align(fitting, width, 1) {
-		if fitting[i][0] != cells[i][0] {
-			lines = append(lines, cells[i][0])
+	for i, line := range align(fitting, width, 0, key) {
+		if fitting[i][key] != cells[i][key] {
+			lines = append(lines, cells[i][key])
 		}
 		lines = append(lines, line)
 	}
 	return lines
 }
 
-// align does not narrow the first whole columns.
-func align(cells [][]string, width, whole int) []string {
+// align does not narrow the columns that whole lists.
+func align(cells [][]string, width int, whole ...int) []string {
 	measure, longest := TextWidth, width
 	if width == 0 {
 		measure, longest = utf8.RuneCountInString, maxAligned
@@ -100,15 +100,15 @@ func align(cells [][]string, width, whole int) []string {
 }
 
 // shrink narrows the widest columns until the table fits, or none exceeds minWidth.
-func shrink(widths []int, width, whole int) {
-	for total(widths) > width && whole < len(widths) {
-		widest := whole
+func shrink(widths []int, width int, whole []int) {
+	for total(widths) > width {
+		widest, most := -1, minWidth
 		for i, w := range widths {
-			if i > whole && w > widths[widest] {
-				widest = i
+			if w > most && !slices.Contains(whole, i) {
+				widest, most = i, w
 			}
 		}
-		if widths[widest] <= minWidth {
+		if widest < 0 {
 			return
 		}
 		widths[widest]--
