@@ -106,3 +106,19 @@ func TestLogSince(t *testing.T) {
 		}
 	}
 }
+
+func TestLogSinceWarnsOnlyOfItsOwnRange(t *testing.T) {
+	t.Parallel()
+	c := kvorumtest.Start(t)
+	for _, key := range []string{"/a", "/b", "/b", "/a", "/c/d"} { // revisions 2 to 6
+		must.Get(c.Client().Put(t.Context(), key, nil))
+	}
+	run(t, "", "compact", "--server", c.URL(), "4")
+	for _, key := range []string{"/a", "/c/"} {
+		for since, want := range map[string]bool{"3": true, "1h": true, "5": false} {
+			if _, _, stderr := run(t, "", "log", "--server", c.URL(), "--since", since, key); strings.Contains(stderr, "may be gone") != want {
+				t.Errorf("--since %s %s: %q", since, key, stderr)
+			}
+		}
+	}
+}

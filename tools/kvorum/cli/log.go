@@ -30,7 +30,7 @@ func logCommand() *command {
 			case *patch && s.output == "table":
 				return usagef("--patch cannot be printed as a table")
 			}
-			older, err := olderThan(s, *since, fs.Changed("since"))
+			from, err := parseSince(s, *since, fs.Changed("since"))
 			if err != nil {
 				return err
 			}
@@ -38,6 +38,7 @@ func logCommand() *command {
 			if err != nil {
 				return err
 			}
+			older := func(e client.Event) bool { return e.Position.Revision < from.Revision || e.KV.Time.Before(from.Time) }
 			q := client.VersionsQuery{Limit: *limit, Prev: *patch}
 			for {
 				page, err := c.Versions(ctx, spanOf(args, *prefix), q)
@@ -48,7 +49,7 @@ func logCommand() *command {
 					if i == 0 && q.Before.Revision == 0 {
 						s.logf("no changes since then are stored")
 					}
-					warnIfCompacted(s, page, page.Events[i].Position.Revision < page.Compacted)
+					warnIfCompacted(s, page, from, page.Events[i].Position.Revision < page.Compacted)
 					return printLog(s, page.Events[:i], *patch, q.Before.Revision)
 				}
 				if err := printLog(s, page.Events, *patch, q.Before.Revision); err != nil {
@@ -56,11 +57,14 @@ func logCommand() *command {
 				}
 				n := int64(len(page.Events))
 				if !page.More {
-					hint := ""
-					if n == 0 && q.Before.Revision == 0 && len(args) == 1 {
-						hint = selectionOf(args[0], *prefix).hint(ctx, suggest.Versions(c))
+					if n == 0 && q.Before.Revision == 0 {
+						hint := ""
+						if len(args) == 1 {
+							hint = selectionOf(args[0], *prefix).hint(ctx, suggest.Versions(c))
+						}
+						s.logf("no changes are stored%s", hint)
 					}
-					endLog(s, page, q, hint)
+					warnIfCompacted(s, page, from, page.Truncated)
 					return nil
 				} else if n == q.Limit || n == 0 {
 					return nil
@@ -71,16 +75,15 @@ func logCommand() *command {
 	}
 }
 
-// olderThan returns a function that reports whether a change precedes the value of --since.
-func olderThan(s *session, since string, given bool) (func(client.Event) bool, error) {
+// parseSince parses the value of --since. Without one, it returns the zero moment, which precedes every change.
+func parseSince(s *session, since string, given bool) (client.Moment, error) {
 	if !given {
-		return func(client.Event) bool { return false }, nil
+		return client.Moment{}, nil
 	}
 	if d, err := moment.ParseDuration(since); err == nil && d > 0 {
 		since += " ago"
 	}
-	m, err := s.momentOf("--since", since)
-	return func(e client.Event) bool { return e.Position.Revision < m.Revision || e.KV.Time.Before(m.Time) }, err
+	return s.momentOf("--since", since)
 }
 
 // printLog prints a page. shown is the revision with which the page before ended.
@@ -111,16 +114,9 @@ func printLog(s *session, events []client.Event, patch bool, shown int64) (err e
 	return s.table(changelog.Heading, rows)
 }
 
-// endLog explains why the log ends with its last page.
-func endLog(s *session, last *client.VersionsPage, q client.VersionsQuery, hint string) {
-	if len(last.Events) == 0 && q.Before.Revision == 0 {
-		s.logf("no changes are stored%s", hint)
-	}
-	warnIfCompacted(s, last, last.Truncated)
-}
-
-func warnIfCompacted(s *session, last *client.VersionsPage, compacted bool) {
-	if compacted {
+// warnIfCompacted warns if the log has reached compacted history, unless it was to begin after that.
+func warnIfCompacted(s *session, last *client.VersionsPage, from client.Moment, reached bool) {
+	if reached && from.Revision <= last.Compacted {
 		s.logf("older versions may be gone: the history before revision %d is compacted, except for what kvorum retain keeps", last.Compacted)
 	}
 }
