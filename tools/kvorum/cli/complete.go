@@ -119,7 +119,7 @@ func analyseLine(s *session, before []string, typed string) (candidates []string
 	case valueOf != nil:
 		placeholder, _ := pflag.UnquoteUsage(valueOf)
 		return nil, kindOf(valueOf.Name, placeholder), flag
-	case strings.HasPrefix(typed, "-"):
+	case strings.HasPrefix(typed, "-") && fs.ArgsLenAtDash() < 0:
 		fs.VisitAll(func(f *pflag.Flag) {
 			_, usage := pflag.UnquoteUsage(f)
 			candidates = append(candidates, "--"+f.Name+"\t"+usage)

@@ -14,7 +14,7 @@ import (
 
 func TestComplete(t *testing.T) {
 	c := kvorumtest.Start(t, kvorumtest.User("alice", "secret", "/app/a", "/team/x/"))
-	keys := []string{"/app/a", "/app/b $(c)", "/app/c:d", "/app/\x1b[2J", "/team/x/1", "/team/y/1", "/top"}
+	keys := []string{"/app/a", "/app/b $(c)", "/app/c:d", "/app/\x1b[2J", "/team/x/1", "/team/y/1", "/top", "-dash"}
 	for i := range 600 {
 		keys = append(keys, fmt.Sprintf("/many/%03d", i))
 	}
@@ -42,6 +42,7 @@ func TestComplete(t *testing.T) {
 		"-o ":                              "json|table",
 		"get /":                            "/app/|/many/|/team/|/top",
 		"get /top /app/":                   "/app/a|/app/b $(c)|/app/c:d",
+		"get -- -":                         "-dash",
 		"put /top ":                        "",
 		"diff 1 --key=/te":                 "--key=/team/",
 		"--user alice:secret get /":        "/app/|/team/",
