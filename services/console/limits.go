@@ -48,4 +48,7 @@ const (
 	// answers the curves show.
 	sampleEvery = 2 * time.Second
 	samplesMax  = 150
+	// electionWait is how long a sample without a quorum is repeated, every electionPoll.
+	electionWait = 2 * time.Second
+	electionPoll = 200 * time.Millisecond
 )

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -48,7 +49,7 @@ func (p *sampler) run(ctx context.Context) {
 	tick := time.NewTicker(sampleEvery)
 	defer tick.Stop()
 	for {
-		l := p.sample(ctx)
+		l := settled(ctx, p.last(), p.sample)
 		p.mu.Lock()
 		if len(p.samples) == samplesMax {
 			p.samples = append(p.samples[:0], p.samples[1:]...)
@@ -62,6 +63,17 @@ func (p *sampler) run(ctx context.Context) {
 		case <-tick.C:
 		case <-ctx.Done():
 			return
+		}
+	}
+}
+
+// settled takes the sample that follows last. It waits out an election, as requests do, before it
+// reports that the quorum is lost.
+func settled(ctx context.Context, last sample, take func(context.Context) sample) sample {
+	lost := func(s sample) bool { return len(s.Members) > 0 && !quorate(s.Members) }
+	for deadline := time.Now().Add(electionWait); ; {
+		if s := take(ctx); !lost(s) || lost(last) || time.Now().After(deadline) || !wait.Sleep(ctx, electionPoll) {
+			return s
 		}
 	}
 }
