@@ -12,11 +12,15 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-func bucketsTable(v *visit, _ *rights) (*table, error) {
+func bucketsTable(v *visit, r *rights) (*table, error) {
 	t := &table{
 		Title: "Buckets", Text: "The bucket NAME of the NATS KeyValue API consists of the keys below /NAME/.", Empty: "There are no buckets.",
 		Actions: []action{{Name: "New bucket", Href: "/set-bucket"}},
 		Columns: []column{{Name: "Name"}, {"History", "num"}, {"TTL", "num"}, {"Entries", "num"}, {"Size", "num"}},
+	}
+	if !r.readsAll() {
+		t.Text += " You see those in which you may read or write a key."
+		t.Empty = "There are no buckets that you may access."
 	}
 	for {
 		var page kvpb.BucketListResponse
@@ -81,6 +85,11 @@ var setBucketForm = form{
 		f.initial("max-bytes", sizeField(old.GetMaxBytes()))
 		// The settings take the KeyValue API's path, so that its clients find the same ones.
 		config := jsapi.InfoOf(b).Config
+		var stored jsapi.StreamConfig
+		native := update && (json.Unmarshal(old.GetConfig(), &stored) != nil || stored.Name != config.Name)
+		if native { // not set through that API, whose rules must not change what the form does not show
+			config = jsapi.StreamConfig{Name: config.Name, Subjects: config.Subjects, AllowMsgTTL: config.AllowMsgTTL}
+		}
 		if ttl := f.duration("ttl"); ttl != config.MaxAge {
 			config.MaxAge, config.DuplicateWindow = ttl, 0
 		}
@@ -97,8 +106,8 @@ var setBucketForm = form{
 			if err != nil {
 				return badRequest(err.Error())
 			}
-			if settings.MarkerMillis = old.GetMarkerMillis(); len(old.GetConfig()) > 0 && !json.Valid(old.GetConfig()) {
-				settings.Config = old.GetConfig()
+			if settings.MarkerMillis = old.GetMarkerMillis(); native {
+				settings.Config, settings.ExpiryMarkerMillis = old.GetConfig(), old.GetExpiryMarkerMillis()
 			}
 			return v.Call(v.ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: b.GetName(), Settings: settings, Update: update}, new(kvpb.BucketResponse))
 		}, b.GetId(), old.String())

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
@@ -172,7 +173,7 @@ func TestRestrictedUser(t *testing.T) {
 	b := s.loggedIn("alice", "wonder")
 	for target, parts := range map[string][]string{
 		"/live": {">/db/a<", ">/one<"}, "/locks": {">/db/lock<", ">mine<"}, "/keys?contains=NEED&values=on": {"2 matches"},
-		"/live?prefix=%2Fs": {"No recent changes"}, "/users": {">alice<"}, "/roles": {"read the prefix /db/"}, "/buckets": {"no buckets"},
+		"/live?prefix=%2Fs": {"No recent changes"}, "/users": {">alice<"}, "/roles": {"read the prefix /db/"}, "/buckets": {"no buckets that you may"},
 	} {
 		page := b.open(http.StatusOK, target)
 		has(t, page, parts...)
@@ -241,6 +242,25 @@ func TestBucketsAndRetention(t *testing.T) {
 		b.read(http.StatusForbidden, b.do(http.MethodPost, path, url.Values{}))
 	}
 	lacks(t, b.open(http.StatusOK, "/retention"), "/set-rule")
+}
+
+func TestBucketKeepsSettingsWithoutAField(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	for name, want := range map[string]*kvpb.BucketSettings{
+		"plain":  {},
+		"config": {Config: []byte(`{"owner":"me"}`)},
+		"marker": {ExpiryMarkerMillis: 5000, MarkerMillis: 9000},
+		"short":  {ExpiryMarkerMillis: 500, AllowTtl: true},
+	} {
+		var resp kvpb.BucketResponse
+		must.OK(t, s.client.Call(t.Context(), api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: name, Settings: want}, &resp))
+		b.done(b.open(http.StatusOK, "/set-bucket?name="+name), "history", "7")
+		must.OK(t, s.client.Call(t.Context(), api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: name}, &resp))
+		if want.History = 7; !proto.Equal(resp.GetBucket().GetSettings(), want) {
+			t.Errorf("%s: got %v, want %v", name, resp.GetBucket().GetSettings(), want)
+		}
+	}
 }
 
 func TestQuotas(t *testing.T) {
