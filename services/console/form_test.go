@@ -338,6 +338,7 @@ func TestUndo(t *testing.T) {
 	s.put("/ab", "outside")
 	page := b.open(http.StatusOK, "/undo?prefix=%2Fa%2F")
 	b.read(http.StatusBadRequest, b.submit(page, "to", "yesterday", "do", "preview"))
+	has(t, b.read(http.StatusOK, b.submit(page, "to", thousands("000"+then), "do", "preview")), "changes 3 keys")
 	b.read(http.StatusConflict, b.submit(page, "to", then)) // not without a preview
 	page = b.read(http.StatusOK, b.submit(page, "to", then, "note", "why", "do", "preview"))
 	has(t, page, "changes 3 keys", "Skipped: 1 key", ">old<")

@@ -32,7 +32,7 @@ func loadUndo(v *visit, f *formView) error {
 	}
 	f.Back = href("/keys", "prefix", prefix)
 	f.initial("to", v.query("revision"))
-	text := strings.TrimSpace(f.get("to"))
+	text := strings.ReplaceAll(strings.TrimSpace(f.get("to")), "\u2009", "") // as pages group the digits of a revision
 	if text == "" && !f.posted {
 		return nil
 	}
