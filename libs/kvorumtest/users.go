@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"golang.org/x/crypto/bcrypt"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -18,11 +20,24 @@ const root = "root"
 // It gets a role of the same name; Client().ChangeUsers changes that. The user root always exists.
 func User(name, password string, prefixes ...string) Option {
 	return func(c *Cluster) {
-		c.users = append(c.users, client.AddUser(&client.Login{Name: name, Password: password}), client.AddRole(name), client.GrantRole(name, name))
+		c.users = append(c.users, c.addUser(name, password), client.AddRole(name), client.GrantRole(name, name))
 		for _, prefix := range prefixes {
 			c.users = append(c.users, client.GrantSpan(name, client.MayReadWrite, client.Prefix(prefix)))
 		}
 	}
+}
+
+// addUser hashes the password at the lowest cost. At the nodes' own, a login on a busy machine can
+// take longer than a NATS client waits.
+func (c *Cluster) addUser(name, password string) *client.AuthChange {
+	login := &client.Login{Name: name}
+	if password != "" {
+		var err error
+		if login.PasswordHash, err = bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost); err != nil {
+			c.t.Fatalf("kvorumtest: user %q: %v", name, err)
+		}
+	}
+	return client.AddUser(login)
 }
 
 // login is root's. While authentication is disabled, nodes ignore it.
@@ -32,7 +47,7 @@ func (c *Cluster) login() client.Option { return As(root, RootPassword) }
 func (c *Cluster) enableUsers() {
 	c.t.Helper()
 	changes := slices.Concat(
-		[]*client.AuthChange{client.AddUser(&client.Login{Name: root, Password: RootPassword}), client.GrantRole(root, root)},
+		[]*client.AuthChange{c.addUser(root, RootPassword), client.GrantRole(root, root)},
 		c.users, []*client.AuthChange{client.EnableUsers()})
 	for i := range c.nodes {
 		c.awaitAt(i, "authentication", func(ctx context.Context, cl *client.Client) error {

@@ -82,7 +82,7 @@ var layers = []layer{
 	// Several services in one process: each keeps to its own layer.
 	{"internal/hosted", []string{"services/node", "services/etcd", "services/natskv"}, nil},
 	{"services/node/cmd", []string{"libs/svc", "services/node", "internal/hosted"}, nil},
-	{"libs/kvorumtest", []string{"libs/api", "libs/client", "libs/core/fanout", "libs/core/roster", "libs/svc", "services/node", "services/watch", "internal/hosted"}, []string{natsClient}},
+	{"libs/kvorumtest", []string{"libs/api", "libs/client", "libs/core/fanout", "libs/core/roster", "libs/svc", "services/node", "services/watch", "internal/hosted"}, []string{natsClient, "golang.org/x/crypto/bcrypt"}},
 	{"services/natskv", []string{"libs/api", "libs/core/auth", "libs/feed", "libs/monitor", "libs/natsbus", "internal/natskv", "services/natskv"}, []string{natsClient, "github.com/nats-io/nuid", prometheus, protobuf}},
 	{"services/node", []string{"libs", "internal/atomicfile", "internal/backups", "internal/encryption", "internal/etcdstatus", "internal/feedstream", "internal/ops", "services/node"}, []string{natsClient, prometheus, raft, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "github.com/nats-io/nkeys", "github.com/golang-jwt/jwt/v5"}},
 	{"services/watch", []string{"libs", "internal/feedstream", "services/watch"}, []string{natsClient, protobuf, pflag, unix}},
