@@ -78,10 +78,9 @@ func Start(t testing.TB, opts ...Option) *Cluster {
 		c.enableUsers()
 	}
 	c.client = c.Connect(c.login())
-	c.await("watches", func(ctx context.Context) error {
-		_, err := c.client.Sync(ctx, client.All())
-		return err
-	})
+	for i := range c.nodes {
+		c.awaitFanout(i)
+	}
 	return c
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/wait/waittest"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/kvorumtest"
 )
@@ -88,6 +89,15 @@ func TestStopAndRestart(t *testing.T) {
 	c.Restart(second)
 	if got := must.Get(c.Client().Get(ctx, "/a")); string(got.Value) != "1" {
 		t.Errorf("after the restarts: %+v", got)
+	}
+}
+
+func TestRestartWaitsForTheFanout(t *testing.T) {
+	t.Parallel()
+	c, ctx := kvorumtest.Start(t), waittest.Context(t)
+	for range 3 {
+		c.Restart(0)
+		must.OK(t, must.Err(c.Connect().Conn().RequestWithContext(ctx, api.SubjectSync, nil))) // without retries
 	}
 }
 

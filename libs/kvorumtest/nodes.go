@@ -63,7 +63,7 @@ func (c *Cluster) Stop(i int) {
 }
 
 // Restart stops a node if it is running, and starts it again with its data and ports. If a majority is
-// running then, it returns when they all serve requests.
+// running then, it returns when they all serve requests and watches.
 func (c *Cluster) Restart(i int) {
 	c.t.Helper()
 	c.Stop(i)
@@ -77,6 +77,7 @@ func (c *Cluster) Restart(i int) {
 	if len(running) > len(c.nodes)/2 {
 		for _, i := range running {
 			c.awaitNode(i)
+			c.awaitFanout(i)
 		}
 	}
 }
@@ -110,6 +111,15 @@ func (c *Cluster) awaitNode(i int) {
 			return fmt.Errorf("not ready: %v", status)
 		}
 		return nil
+	})
+}
+
+// awaitFanout waits until the fan-out has a route to a node. Until then, its plain subscribers miss events.
+func (c *Cluster) awaitFanout(i int) {
+	c.t.Helper()
+	c.awaitAt(i, "watches", func(ctx context.Context, cl *client.Client) error {
+		_, err := cl.Sync(ctx, client.All())
+		return err
 	})
 }
 
