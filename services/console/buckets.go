@@ -19,7 +19,7 @@ func bucketsTable(v *visit, r *rights) (*table, error) {
 		Columns: []column{{Name: "Name"}, {"History", "num"}, {"TTL", "num"}, {"Entries", "num"}, {"Size", "num"}},
 	}
 	if !r.readsAll() {
-		t.Text += " You see those in which you may read or write a key."
+		t.Text += " You see the buckets in which you may read or write a key."
 		t.Empty = "There are no buckets that you may access."
 	}
 	for {
