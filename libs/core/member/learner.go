@@ -1,5 +1,7 @@
 package member
 
+import "github.com/kvorum/kvorum/libs/core/replica"
+
 // A new voter holds up every write whose quorum needs it until it has the log before that write. So
 // the leader measures a learner's lag in rounds, as in section 4.2.1 of the Raft dissertation. A round
 // ends when the learner has what was committed at its start. What it lacks then was written during
@@ -11,6 +13,9 @@ const (
 	// show that the learner keeps up all the same.
 	slowRound  = 1000 * millisecond
 	slowRounds = 8
+	// unappliedMax entries count although the learner has not reported them applied. With more, it
+	// could serve no reads, nor take over from a voter that is removed.
+	unappliedMax = 1024
 )
 
 // learner is the one that a leader watches: at most one joins at a time.
@@ -40,6 +45,14 @@ func (l *learner) observe(now int64, has, commit uint64) {
 	l.goal, l.began = commit, now
 }
 
+// usableIndex is how much of a learner's log counts toward its promotion.
+func usableIndex(f replica.Follower) uint64 {
+	if f.Applied == 0 {
+		return f.Has
+	}
+	return min(f.Has, f.Applied+unappliedMax)
+}
+
 // caughtUp measures a learner's lag, and reports whether it is small enough for a promotion.
 func (m *Member) caughtUp(id uint64) bool {
 	commit := m.Replica.Commit()
@@ -48,7 +61,7 @@ func (m *Member) caughtUp(id uint64) bool {
 	}
 	for _, f := range m.Replica.Followers() {
 		if f.ID == id {
-			m.learner.observe(m.now, f.Has, commit)
+			m.learner.observe(m.now, usableIndex(f), commit)
 		}
 	}
 	return m.now < m.learner.until

@@ -1,6 +1,10 @@
 package member
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/kvorum/kvorum/libs/core/replica"
+)
 
 // A learner is promoted under a steady load, but only once its lag is small.
 func TestLearnerCatchesUp(t *testing.T) {
@@ -30,6 +34,16 @@ func TestLearnerCatchesUp(t *testing.T) {
 		}
 		if promoted != c.promoted {
 			t.Errorf("%s: promoted: %v", name, promoted)
+		}
+	}
+}
+
+func TestLearnerMustApplyItsLog(t *testing.T) {
+	const commit = 90_000
+	for applied, want := range map[uint64]bool{0: true, 1: false, commit / 2: false, commit - 100: true} {
+		l := learner{goal: commit}
+		if l.observe(1, usableIndex(replica.Follower{Has: commit, Applied: applied}), commit); l.until > 1 != want {
+			t.Errorf("with the whole log, applied up to %d: caught up: %v", applied, !want)
 		}
 	}
 }

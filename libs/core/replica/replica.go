@@ -80,6 +80,7 @@ type Replica struct {
 
 	sendingSince int64
 	backoffs     []snapshotBackoff
+	appliedBy    map[uint64]uint64 // see Follower.Applied
 
 	role    Role
 	effects Effects
@@ -98,7 +99,7 @@ func New(cfg Config, now int64) (*Replica, error) {
 	if cfg.Conf != nil && !mutant.Is(mutant.ConfOfTheLog) {
 		conf = cfg.Conf
 	}
-	r := &Replica{cfg: cfg, now: now, nextTick: now + TickNanos}
+	r := &Replica{cfg: cfg, now: now, nextTick: now + TickNanos, appliedBy: map[uint64]uint64{}}
 	r.proposals = newProposals(cfg)
 	r.reads = newReads(cfg)
 	r.configure(conf)
@@ -250,6 +251,7 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 		}
 		r.readClock(m)
 		r.readHold(m)
+		r.readApplied(m)
 		r.noteResponse(m)
 		if (t == raftpb.MsgHeartbeat || t == raftpb.MsgApp) && m.GetTerm() >= r.role.Term {
 			r.silence = 0
@@ -405,6 +407,7 @@ func (r *Replica) take(rd raft.Ready) {
 			m.Commit = r.settling.discreet(m.Commit)
 			r.addClock(m)
 			r.addHold(m)
+			r.addApplied(m)
 			r.post(m)
 		}
 	}
