@@ -86,6 +86,14 @@ func MarkMemtableFull(db *badger.DB) {
 	field(field(db, "mt").Interface(), "opt").Addr().Interface().(*badger.Options).MemTableSize = 0
 }
 
+// Memtables counts the current memtable and those that wait for their flush.
+func Memtables(db *badger.DB) int {
+	lock := field(db, "flushCond").Interface().(*sync.Cond).L
+	lock.Lock()
+	defer lock.Unlock()
+	return 1 + field(db, "imm").Len()
+}
+
 // AwaitFlushes returns when at most unflushed memtables wait for their flush, or ctx ends.
 func AwaitFlushes(ctx context.Context, db *badger.DB, unflushed int) error {
 	changed := field(db, "flushCond").Interface().(*sync.Cond)

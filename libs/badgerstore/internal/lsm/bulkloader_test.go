@@ -109,3 +109,19 @@ func sstables(t *testing.T, s *State) []string {
 	ok(t, err)
 	return names
 }
+
+// A state that is all in the last level needs no space for a copy of itself: new tables are merged into the
+// level above. Otherwise a node that has joined would refuse writes on a disk that is half full.
+func TestMergingBytesAfterBulkLoad(t *testing.T) {
+	cfg := config(t.TempDir(), nil)
+	cfg.Shape = Shape{BaseTableBytes: 32 << 10, BaseLevelBytes: 1 << 20}
+	s := open(t, cfg)
+	empty, loader := s.MergingBytes(), s.BulkLoad()
+	for n := range 400 {
+		ok(t, loader.Write([]store.Mutation{{Key: fmt.Appendf(nil, "k%03d", n), Value: make([]byte, 10_000), TS: 1}}))
+	}
+	ok(t, loader.Close())
+	if got := s.MergingBytes() - empty; got != uint64(cfg.BaseLevelBytes) {
+		t.Errorf("merges need %d more bytes, want %d", got, cfg.BaseLevelBytes)
+	}
+}

@@ -344,12 +344,15 @@ func (s *State) MergingBytes() (bytes uint64) {
 	if s.closed {
 		return 0
 	}
-	memtables, _ := memNumbers(s.dir)                                   // none where the disk fails, which others find
-	bytes = uint64(len(memtables)+1) * uint64(s.db.Opts().MemTableSize) // and one that is begun meanwhile
+	bytes = uint64(badgerx.Memtables(s.db)+1) * uint64(s.db.Opts().MemTableSize) // and one that is begun meanwhile
+	most := int64(math.MaxInt64)
 	for _, l := range s.db.Levels() {
-		bytes += uint64(l.Size)
+		bytes += uint64(min(l.Size, most))
 		if l.Level > 0 && l.Size > 0 {
 			break
+		}
+		if l.IsBaseLevel { // empty after a snapshot, restore or Reclaim; lower levels are merged a few tables at a time
+			most = s.db.Opts().BaseLevelSize
 		}
 	}
 	return bytes
