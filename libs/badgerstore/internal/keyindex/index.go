@@ -153,7 +153,8 @@ func (x *Index) Find(key []byte, buf *[]byte) (found y.ValueStruct, bound store.
 // read fails if the entry belongs to another key, or if its table has been merged.
 func (x *Index) read(at slot, key []byte, buf *[]byte) (found y.ValueStruct, ok bool) {
 	id, block, entry := at.entry()
-	r := x.acquire(id)
+	*buf = append(append((*buf)[:0], x.prefix), key...)
+	r := x.acquire(id, *buf)
 	if r == nil {
 		return found, false
 	}
@@ -169,14 +170,16 @@ func (x *Index) read(at slot, key []byte, buf *[]byte) (found y.ValueStruct, ok 
 	return found, true
 }
 
-// acquire returns a table that stays mapped until release, or nil if it has been removed.
-func (x *Index) acquire(id uint64) *sstable.Reader {
+// acquire returns a table that stays mapped until release, or nil if it has been removed or cannot have
+// the key. Up to 3% of all keys share a slot, and reading the other key's block may mean a page fault.
+func (x *Index) acquire(id uint64, key []byte) *sstable.Reader {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	r := x.tables[id]
-	if r != nil {
-		r.Table.IncrRef()
+	if r == nil || !sstable.Spans(r.Table, key) {
+		return nil
 	}
+	r.Table.IncrRef()
 	return r
 }
 
@@ -240,7 +243,7 @@ func (x *Index) isNewer(at slot, key []byte) bool {
 		return at.bound() > store.TS(y.ParseTs(key))
 	}
 	id, block, entry := at.entry()
-	r := x.acquire(id)
+	r := x.acquire(id, y.ParseKey(key))
 	if r == nil {
 		return true
 	}

@@ -50,14 +50,23 @@ func (v *stateView) Prefetch(keys iter.Seq[[]byte]) {
 	}
 	defer v.leave()
 	defer v.state.guardRead(new(error)) // Get reports it
-	n := 0
+	n, missed := int32(0), false
 	for key := range keys {
-		v.eachUncached(key, func(f *os.File, buf []byte, offset int64) { disk.ReadAhead(f, offset, int64(len(buf))) })
+		v.eachUncached(key, func(f *os.File, buf []byte, offset int64) {
+			missed = true
+			disk.ReadAhead(f, offset, int64(len(buf)))
+		})
 		if n++; n == prefetchKeysMax {
-			return
+			break
 		}
 	}
+	if missed { // the lookups of these keys will hit the page cache, which says nothing about later ones
+		v.state.expectCold(n + coldLookups)
+	}
 }
+
+// expectCold makes at least the next n lookups check the page cache.
+func (s *State) expectCold(n int32) { s.cold.Store(max(s.cold.Load(), n)) }
 
 // eachUncached calls load for the blocks that may have a key and are not in the page cache. buf has their size.
 func (v *stateView) eachUncached(key []byte, load func(f *os.File, buf []byte, offset int64)) {
@@ -67,7 +76,7 @@ func (v *stateView) eachUncached(key []byte, load func(f *os.File, buf []byte, o
 	badgerx.EachTableFor(v.state.db, stored, func(t *table.Table) {
 		offset, length := sstable.Extent(t, stored)
 		if part := buf[:min(length, loadBytesMax)]; length > 0 && disk.Uncached(t.Fd, part, int64(offset)) {
-			v.state.cold.Store(coldLookups)
+			v.state.expectCold(coldLookups)
 			load(t.Fd, part, int64(offset))
 		}
 	})

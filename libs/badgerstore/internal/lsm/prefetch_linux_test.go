@@ -68,15 +68,56 @@ func TestExtent(t *testing.T) {
 	}
 }
 
-// Lookups that miss the page cache read their blocks, and not the kernel's read-ahead window.
-func TestColdLookups(t *testing.T) {
-	const watched = 2 << 20 // far from the table's index
-	view, of := oneTable(t)
+// watched is the part of oneTable that is far from its index.
+const watched = 2 << 20
+
+// evict removes a table from the page cache.
+func evict(t *testing.T, of *table.Table) {
+	t.Helper()
 	ok(t, unix.Madvise(of.Data, unix.MADV_DONTNEED))
 	ok(t, disk.Forget(of.Fd))
 	if cachedBytes(t, of, watched) > 0 || !disk.Uncached(of.Fd, make([]byte, 2*defaultBlockBytes), watched+4*defaultBlockBytes) {
 		t.Skip("this file system does not evict, or cannot tell what is cached")
 	}
+}
+
+// A node that is behind applies large batches. Prefetching one must not turn prefetching off for the next.
+func TestPrefetchKeepsColdMode(t *testing.T) {
+	view, of := oneTable(t)
+	evict(t, of)
+	view.state.cold.Store(1)
+	var keys [][]byte
+	for n := range 4 * coldLookups {
+		keys = append(keys, coldKey(n))
+	}
+	view.Prefetch(slices.Values(keys))
+	_, err := of.Fd.ReadAt(make([]byte, watched), 0) // waits for the reads
+	ok(t, err)
+	for _, key := range keys {
+		_, err := view.Get(key)
+		ok(t, err)
+	}
+	if view.state.cold.Load() <= 0 {
+		t.Error("the next batch would not be prefetched")
+	}
+}
+
+// A key that shares its slot with a key of another table does not read that table.
+func TestIndexCollisionReadsNothing(t *testing.T) {
+	view, of := oneTable(t)
+	evict(t, of)
+	for n := range 100 * coldKeys {
+		view.state.pending.index.Find(fmt.Appendf(nil, "other/%d", n), &view.room)
+	}
+	if n := cachedBytes(t, of, watched); n > 0 {
+		t.Errorf("%d bytes were read", n)
+	}
+}
+
+// Lookups that miss the page cache read their blocks, and not the kernel's read-ahead window.
+func TestColdLookups(t *testing.T) {
+	view, of := oneTable(t)
+	evict(t, of)
 	// A hash collision in the key index would read another key's block.
 	view.state.pending.index.Reset(coldKeys, 1)
 	view.state.cold.Store(coldLookups)

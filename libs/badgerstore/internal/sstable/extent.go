@@ -9,10 +9,15 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
+// Spans reports whether a key is within a table's range. It does not read the file.
+func Spans(t *table.Table, key []byte) bool {
+	return bytes.Compare(key, y.ParseKey(t.Smallest())) >= 0 && bytes.Compare(key, y.ParseKey(t.Biggest())) <= 0
+}
+
 // Extent returns the part of a table's file that Badger reads to find the newest version of a key.
 // Its length is 0 if the table does not have the key.
 func Extent(t *table.Table, key []byte) (offset, length int) {
-	if bytes.Compare(key, y.ParseKey(t.Smallest())) < 0 || bytes.Compare(key, y.ParseKey(t.Biggest())) > 0 || t.DoesNotHave(y.Hash(key)) {
+	if !Spans(t, key) || t.DoesNotHave(y.Hash(key)) {
 		return 0, 0
 	}
 	index := indexOf(t)
