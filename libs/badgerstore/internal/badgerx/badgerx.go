@@ -88,9 +88,9 @@ func MarkMemtableFull(db *badger.DB) {
 
 // Memtables counts the current memtable and those that wait for their flush.
 func Memtables(db *badger.DB) int {
-	lock := field(db, "flushCond").Interface().(*sync.Cond).L
-	lock.Lock()
-	defer lock.Unlock()
+	lock := field(db, "flushCond").Interface().(*sync.Cond).L.(*sync.RWMutex)
+	lock.RLock()
+	defer lock.RUnlock()
 	return 1 + field(db, "imm").Len()
 }
 
