@@ -84,6 +84,7 @@ func TestBucketPastQuota(t *testing.T) {
 	write := func(operation kvpb.BucketWriteRequest_Operation, key string, value []byte) error {
 		return cl.Call(ctx, api.SubjectBucketWrite, &kvpb.BucketWriteRequest{Key: []byte(key), Operation: operation, Value: value}, &kvpb.BucketWriteResponse{})
 	}
+	must.OK(t, write(kvpb.BucketWriteRequest_DELETE, "/a/k", nil)) // space is scarce, but not used up
 	c.Until("the quota to be exceeded", func(context.Context) bool {
 		value := make([]byte, 1<<20)
 		rand.Read(value)

@@ -20,7 +20,7 @@ func (s *Server) changeBucket(r *request) {
 		return
 	}
 	if ask, ok := r.Parsed.Ask.(*kvpb.BucketWriteRequest); ok && ask.Operation != kvpb.BucketWriteRequest_PUT {
-		if _, full := s.Maintenance.Space.Admit(anyPut, 0, nil); full != nil {
+		if _, full := s.Maintenance.Space.Admit(anyPut, 0, func() bool { return false }); full != nil {
 			s.Raft.Read(deleteWhileFull{r, s, ask.Key, full}, r.deadline)
 			return
 		}
