@@ -36,7 +36,8 @@ func (a *scheduleSlot) backOff(err error) {
 	if err != nil {
 		least = failedPause
 	}
-	if api.KindOf(err) == api.KindOverloaded {
+	// A rate limit, which sets RetryAfter, saves up only one second: a longer pause wastes the rest.
+	if e, ok := asError(err); ok && e.Kind == api.KindOverloaded && e.RetryAfter == 0 {
 		most = longestOverloadedPause
 	}
 	a.pause = min(max(2*a.pause, least), most)
