@@ -2,6 +2,7 @@ package natsbus
 
 import (
 	"bytes"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -37,6 +38,7 @@ type inboxLimiter struct {
 	share            int // of an owner
 	restricted       []server.ClientAuthentication
 	large            []uint64 // the connections with more than inboxesUnpaced
+	pausing          sync.Map // by connection
 }
 
 // run returns when the server has stopped.
@@ -51,8 +53,16 @@ func (l *inboxLimiter) run() {
 		}
 		resume := time.Now().Add(inboxPause)
 		for _, c := range l.flooding() {
-			go natsx.PauseReading(c, func() bool { time.Sleep(time.Millisecond); return time.Now().Before(resume) })
+			go l.pause(c, resume)
 		}
+	}
+}
+
+// pause does nothing while an earlier call waits, as it does for the next read of an idle connection.
+func (l *inboxLimiter) pause(c server.ClientAuthentication, resume time.Time) {
+	if _, waits := l.pausing.LoadOrStore(c, nil); !waits {
+		natsx.PauseReading(c, func() bool { time.Sleep(time.Millisecond); return time.Now().Before(resume) })
+		l.pausing.Delete(c)
 	}
 }
 
