@@ -28,6 +28,8 @@ type Request struct {
 	Users    *auth.View    // on arrival; only set for the audit log
 }
 
+var endpoints = routing.Endpoints()
+
 // fromClient reports whether a client made the request. A batch does not count: its parts do.
 func (r *Request) fromClient() bool {
 	if r.Parsed != nil {
@@ -35,7 +37,7 @@ func (r *Request) fromClient() bool {
 			return false
 		}
 	}
-	return slices.ContainsFunc(routing.Endpoints(), func(e natsbus.Endpoint) bool { return e.Name == r.Endpoint })
+	return slices.ContainsFunc(endpoints, func(e natsbus.Endpoint) bool { return e.Name == r.Endpoint })
 }
 
 // principal is who made the request: behind a gateway, the gateway's client.
