@@ -22,3 +22,11 @@ func (r *Replica) readApplied(m *raftpb.Message) {
 		r.appliedBy[m.GetFrom()] = m.GetCommit()
 	}
 }
+
+// appliedOf returns Follower.Applied.
+func (r *Replica) appliedOf(id uint64) uint64 {
+	if index, reported := r.appliedBy[id]; reported {
+		return index
+	}
+	return 1
+}

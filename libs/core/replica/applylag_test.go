@@ -19,6 +19,9 @@ func TestLeaderKnowsWhatALearnerHasApplied(t *testing.T) {
 	}
 	leader, learner := c.nodes[1], c.nodes[2]
 	c.until("the first entry", func() bool { return learner.applied == 2 })
+	if f := leader.replica.Followers()[0]; f.Applied == 0 {
+		t.Error("before its first heartbeat, a new leader takes the learner for an earlier release")
+	}
 	learner.applyLater = func(*replica.ApplyTask) {}
 	leader.propose("a")
 	c.run(1000 * ms)

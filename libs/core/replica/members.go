@@ -78,7 +78,8 @@ type Follower struct {
 	// Heard is when it was heard last. Has: it has the log up to there.
 	Heard int64
 	Has   uint64
-	// Applied is the index that a learner has reported last. It is 0 for voters and earlier releases.
+	// Applied is the index that a learner has reported last, and 1 before its first heartbeat response.
+	// Voters and earlier releases report 0.
 	Applied uint64
 }
 
@@ -90,7 +91,7 @@ func (r *Replica) Followers() (all []Follower) {
 	}
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if id != r.cfg.ID {
-			all = append(all, Follower{ID: id, Learner: pr.IsLearner, Heard: r.quorum.last[id], Has: pr.Match, Applied: r.appliedBy[id]})
+			all = append(all, Follower{ID: id, Learner: pr.IsLearner, Heard: r.quorum.last[id], Has: pr.Match, Applied: r.appliedOf(id)})
 		}
 	})
 	return all
