@@ -34,7 +34,10 @@ func TestTroubleIsNamed(t *testing.T) {
 			one.Logger = log.logger()
 			b := startPeer(t, one, &sink{})
 			startPeer(t, two, &sink{})
-			mustEventually(t, "the reason is known", func() bool { return strings.Contains(b.Trouble(2), in.says) })
+			mustEventually(t, "the reason is logged", func() bool {
+				reason := b.Trouble(2)
+				return strings.Contains(reason, in.says) && log.count(reason) > 0
+			})
 			b.examinePeer(b.peer(2))
 			// While the other is only starting, there may be another reason.
 			if n := log.count("no connection to " + one.Peers[2].Name + ": " + b.Trouble(2)); n != 1 {
