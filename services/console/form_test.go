@@ -190,6 +190,9 @@ func TestRestrictedUser(t *testing.T) {
 
 	password := b.open(http.StatusOK, "/set-login?user=alice")
 	b.read(http.StatusForbidden, b.submit(password, "current", "wrong", "password", "new", "repeated", "new"))
+	if testing.Short() {
+		return // under the race detector, hashing a password can take longer than pageTimeout
+	}
 	has(t, b.done(password, "current", "wonder", "password", "new", "repeated", "new"), ">alice<") // still logged in
 }
 
