@@ -69,6 +69,7 @@ type Replica struct {
 	notices    notices
 	reads      reads
 	hedge      hedge
+	catchUp    catchUp
 	disk       disk
 	quorum     quorum
 	campaign   campaign
@@ -162,6 +163,7 @@ func (r *Replica) Advance(now int64) {
 	r.checkDisk()
 	r.sendNotices()
 	r.sendHedge()
+	r.stepDeferredAcks()
 	if !r.disk.silent {
 		r.maybeCampaign()
 	}
@@ -205,6 +207,9 @@ func (r *Replica) spare() int64 {
 
 // Wake is when Advance is due again.
 func (r *Replica) Wake() int64 {
+	if len(r.catchUp.acks) > 0 {
+		return r.now + 1
+	}
 	at := r.nextTick + (r.spare()-1)*TickNanos
 	if r.campaign.next != 0 && !r.disk.silent {
 		at = min(at, r.campaign.next)
@@ -260,6 +265,7 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 			r.notices.received = len(m.GetEntries()) == 0 && m.GetCommit() > r.Commit()
 		}
 		switch {
+		case r.deferAck(m):
 		case t == raftpb.MsgTimeoutNow:
 			r.invited(m)
 		case t != raftpb.MsgReadIndex || !r.confirm(m):

@@ -1,0 +1,37 @@
+package replica_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+func TestLaggingFollowerGetsOneMessagePerStep(t *testing.T) {
+	c, follower, _ := withStalledFollower(t)
+	leader := c.leader()
+	for i := range 150 { // several windows, with one entry per message
+		leader.propose(fmt.Sprint(i, strings.Repeat("x", 200<<10)))
+		c.run(10 * ms)
+	}
+	follower.hung = false
+	follower.step()
+	c.now += 10 * ms
+	c.net.Deliver(c.now) // the acknowledgements of a whole window
+	for step := range 10 {
+		e, entries := leader.replica.Effects(), 0
+		for _, m := range e.Send {
+			if m.GetType() == raftpb.MsgApp {
+				entries += len(m.GetEntries())
+			}
+		}
+		if wait := leader.replica.Wake() - c.now; entries != 1 || wait != 1 {
+			t.Fatalf("step %d sent %d entries, and the next is due in %d ns; want 1 and 1", step, entries, wait)
+		}
+		leader.perform(e)
+		c.now++
+		leader.replica.Advance(c.now)
+	}
+	c.until("the follower has caught up", func() bool { return follower.applied == leader.applied })
+}
