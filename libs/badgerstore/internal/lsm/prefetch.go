@@ -16,7 +16,7 @@ import (
 
 // Tables are memory-mapped. A page fault reads the device's whole read-ahead window, often 32 times a
 // block, and Go cannot run another goroutine on that processor meanwhile. So while lookups miss the page
-// cache, they first load their blocks with system calls. Scans keep the kernel's read-ahead.
+// cache, they first load their blocks with system calls. For scans, see readAhead.
 const (
 	// One in probeEvery lookups checks the page cache. After a miss, the next coldLookups all do.
 	probeEvery  = 64

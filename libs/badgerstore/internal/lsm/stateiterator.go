@@ -34,6 +34,7 @@ type stateIterator struct {
 	copied       []byte // of stored
 	version      uint64
 	visited      int
+	ahead        readAhead
 	err          error
 }
 
@@ -61,6 +62,9 @@ func (it *stateIterator) nextThrough(last []byte) (ok bool) {
 			return false
 		}
 		ok, it.err = it.read()
+	}
+	if ok && !it.reverse {
+		it.ahead.advance(it.view.state.db, it.key, it.upper, len(it.stored))
 	}
 	return ok
 }

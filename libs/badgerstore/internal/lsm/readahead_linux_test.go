@@ -1,0 +1,52 @@
+package lsm
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kvorum/kvorum/libs/badgerstore/disk"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// coldValues returns a view of keys with values of that size, none of which are in the page cache.
+func coldValues(t *testing.T, keys, valueBytes int) *stateView {
+	t.Helper()
+	_, probe := oneTable(t)
+	evict(t, probe) // skips the test where that is impossible
+	s, value := open(t, config(t.TempDir(), nil)), bytes.Repeat([]byte("v"), valueBytes)
+	for n := range keys {
+		ok(t, s.Write([]store.Mutation{{Key: coldKey(n), Value: value, TS: store.TS(n + 2)}}))
+	}
+	ok(t, s.Sync())
+	ok(t, s.MergeDown(func(merge func() error) error { return merge() }))
+	for _, of := range allTables(s.db) {
+		ok(t, unix.Madvise(of.Data, unix.MADV_DONTNEED))
+		ok(t, disk.Forget(of.Fd))
+	}
+	view, err := s.Read(store.TS(keys + 1))
+	ok(t, err)
+	t.Cleanup(view.Close)
+	return view.(*stateView)
+}
+
+func TestLongScanLeavesLargeValuesOnDisk(t *testing.T) {
+	const keys, valueBytes = 480, 100 << 10
+	view := coldValues(t, keys, valueBytes)
+	it := view.Scan(nil, nil, false)
+	defer it.Close()
+	for n := range keys {
+		if !it.Next() || !slices.Equal(it.Key(), coldKey(n)) || len(it.(store.HeadIterator).Head(1<<10)) != 1<<10 {
+			t.Fatalf("key %d: %v", n, it.Err())
+		}
+	}
+	var size, cached int
+	for _, of := range tablesBetween(view.state.db, stateKey(coldKey(keys/2)), stateKey(coldKey(keys))) {
+		size, cached = size+int(of.Size()), cached+cachedBytes(t, of, int(of.Size()))
+	}
+	if size == 0 || cached > keys/2*3*unix.Getpagesize() {
+		t.Errorf("the scan has read %d of %d bytes, want at most three pages per key", cached, size)
+	}
+}

@@ -1,0 +1,42 @@
+package sstable
+
+import (
+	"github.com/dgraph-io/badger/v4/fb"
+	"github.com/dgraph-io/badger/v4/table"
+
+	"github.com/kvorum/kvorum/libs/badgerstore/disk"
+)
+
+const (
+	// headBytes covers a record's metadata, and trailerBytes what follows the last entry of a block, or the index.
+	headBytes    = 2 << 10
+	trailerBytes = 64
+	// adviceBytes is Linux's default read-ahead window. It may ignore the rest of a longer advice.
+	adviceBytes = 128 << 10
+)
+
+// ReadAheadIndex starts to load a table's index into the page cache.
+func ReadAheadIndex(t *table.Table) {
+	readAhead(t, t.Size()-int64(t.IndexSize())-trailerBytes, t.Size())
+}
+
+// ReadAheadKeys starts to load what an iterator needs for the keys and the first bytes of their values.
+// A block of more than blockBytes has one entry, so its middle is left out.
+func ReadAheadKeys(t *table.Table, blockBytes int) {
+	index := indexOf(t)
+	var at fb.BlockOffset
+	var from int64
+	for i := range index.OffsetsLength() {
+		if index.Offsets(&at, i); int(at.Len()) > blockBytes {
+			readAhead(t, from, int64(at.Offset())+int64(at.KeyLength())+headBytes)
+			from = int64(at.Offset()) + int64(at.Len()) - trailerBytes
+		}
+	}
+	readAhead(t, from, t.Size())
+}
+
+func readAhead(t *table.Table, from, to int64) {
+	for from = max(from, 0); from < to; from += adviceBytes {
+		disk.ReadAhead(t.Fd, from, min(to-from, adviceBytes))
+	}
+}
