@@ -120,8 +120,8 @@
 //     is removed. For etcd these are the steps of its documentation, and its
 //     clients look for the members every five seconds, which they do only if
 //     asked to.
-//   - hold-lease, hold-range: a lease with 100,000 keys ends, a range of so many is
-//     deleted. The result is the longest call of 16 writers meanwhile.
+//   - hold-lease, hold-range: a lease with --hold-keys keys ends, a range of so many is
+//     deleted. The result is the longest time in which none of 16 writers succeeds.
 //   - aged-versions/..., aged-deleted/...: one client of etcd's API in a new
 //     cluster that was aged and compacted. list and descending read 100 keys with
 //     10,000 versions each. page reads 100 of 10,000 keys with 30 versions each,

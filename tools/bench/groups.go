@@ -194,8 +194,8 @@ func groups() []tableOf {
 			spread("longest gap ms", gapMillis), spread("worst client's gap ms", clientGap), median("longest call ms", callMillis),
 			median("clients stuck", stuck), spread("errors", errorsOf), times("gap : etcd", gapMillis),
 		}},
-		{"Writes beside one command of 100,000 keys", []string{"hold-"}, []column{
-			spread("longest call ms", callMillis), median("errors", errorsOf), times("call : etcd", callMillis),
+		{"Writes beside one command of many keys", []string{"hold-"}, []column{
+			spread("longest gap ms", gapMillis), median("errors", errorsOf), times("gap : etcd", gapMillis),
 		}},
 		{"Many keys", []string{"keys-"}, []column{
 			spread("keys/s", result.perSecond), median("CPU/10k s", result.cpuPer10k), median("bytes written/key", writtenPerOp),

@@ -2,31 +2,31 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 const (
-	// holdKeys are touched by one command: as many as Kvorum takes.
-	holdKeys    = 100_000
 	holdPrefix  = "/hold/"
 	holdClients = 8
 )
 
 // holdRows measure how long one command that touches very many keys holds up the writes of
 // others: the end of a lease, and the deletion of a range.
-func holdRows() (rows []row) {
+func holdRows(keys int) (rows []row) {
 	for _, of := range []string{"lease", "range"} {
 		rows = append(rows, row{name: "hold-" + of, needs: asKubernetes, run: func(ctx context.Context, b *bench, s system) (result, error) {
-			return b.hold(ctx, s, of == "lease")
+			return b.hold(ctx, s, keys, of == "lease")
 		}})
 	}
 	return rows
 }
 
-func (b *bench) hold(ctx context.Context, s system, leased bool) (r result, err error) {
+func (b *bench) hold(ctx context.Context, s system, keys int, leased bool) (r result, err error) {
 	opened, err := s.open(ctx, holdClients, everywhere)
 	if err != nil {
 		return r, err
@@ -41,7 +41,7 @@ func (b *bench) hold(ctx context.Context, s system, leased bool) (r result, err 
 		}
 		lease = granted.ID
 	}
-	if err := b.fillHold(ctx, session, lease); err != nil {
+	if err := b.fillHold(ctx, session, keys, lease); err != nil {
 		return r, err
 	}
 	w, err := b.startWriters(ctx, s, everywhere)
@@ -55,14 +55,14 @@ func (b *bench) hold(ctx context.Context, s system, leased bool) (r result, err 
 	} else {
 		_, err = client.Delete(ctx, holdPrefix, clientv3.WithPrefix())
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, rpctypes.ErrTimeout) { // etcd answers after 7 s, and goes on
 		return r, err
 	}
 	return w.since(ctx, began), nil
 }
 
-func (b *bench) fillHold(ctx context.Context, session *etcdSession, lease clientv3.LeaseID) error {
-	return shareKeys(holdClients, holdKeys, func(i int) string { return fmt.Sprintf("%s%08d", holdPrefix, i) }, func(n int, batch []string) error {
+func (b *bench) fillHold(ctx context.Context, session *etcdSession, keys int, lease clientv3.LeaseID) error {
+	return shareKeys(holdClients, keys, func(i int) string { return fmt.Sprintf("%s%08d", holdPrefix, i) }, func(n int, batch []string) error {
 		var puts []clientv3.Op
 		for _, key := range batch {
 			puts = append(puts, clientv3.OpPut(key, string(b.value), clientv3.WithLease(lease)))

@@ -20,6 +20,7 @@ type options struct {
 	time                    time.Duration
 	repeat, aging           int
 	keys, loadKeys          int
+	holdKeys                int
 	objects                 int
 	valueBytes              int
 	dir, bin, from, with    string
@@ -77,6 +78,7 @@ func flags(args []string) (o options, err error) {
 	f.IntVar(&o.keys, "keys", 100_000, "keys that the loops write and read")
 	f.IntVar(&o.aging, "aging", 2, "rounds of overwrites and deletions, followed by a compaction, before the rows that share a cluster")
 	f.IntVar(&o.loadKeys, "load-keys", 1_000_000, "keys of the keys row")
+	f.IntVar(&o.holdKeys, "hold-keys", 100_000, "keys of the hold rows; a lease of Kvorum takes no more than the default")
 	f.IntVar(&o.objects, "objects", 20_000, "objects of the kubernetes row")
 	f.IntVar(&o.valueBytes, "value-bytes", 256, "size of a value")
 	f.DurationVar(&o.rowTimeout, "row-timeout", 2*time.Minute, "bound for a row besides its measurement")
@@ -140,6 +142,8 @@ func (o options) check() error {
 		return fmt.Errorf("--aging %d: must not be negative", o.aging)
 	case o.keys < fillBatch:
 		return fmt.Errorf("--keys %d: must be at least %d, for the ranges", o.keys, fillBatch)
+	case o.holdKeys < 1:
+		return fmt.Errorf("--hold-keys %d: must be at least 1", o.holdKeys)
 	case o.loadKeys < fillBatch:
 		return fmt.Errorf("--load-keys %d: must be at least %d", o.loadKeys, fillBatch)
 	case o.objects < kubernetesCallers:
