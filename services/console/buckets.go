@@ -85,8 +85,8 @@ var setBucketForm = form{
 		f.initial("max-bytes", sizeField(old.GetMaxBytes()))
 		// The settings take the KeyValue API's path, so that its clients find the same ones.
 		config := jsapi.InfoOf(b).Config
-		var stored jsapi.StreamConfig
-		native := update && (json.Unmarshal(old.GetConfig(), &stored) != nil || stored.Name != config.Name)
+		_, stored := jsapi.StoredConfig(b)
+		native := update && !stored
 		if native { // not set through that API, whose rules must not change what the form does not show
 			config = jsapi.StreamConfig{Name: config.Name, Subjects: config.Subjects, AllowMsgTTL: config.AllowMsgTTL}
 		}

@@ -158,3 +158,15 @@ func FuzzAck(f *testing.F) {
 		}
 	})
 }
+
+func TestInfoIgnoresForeignConfig(t *testing.T) {
+	info := func(config string) string {
+		body, _ := json.Marshal(InfoOf(&kvpb.Bucket{Name: "b", Settings: &kvpb.BucketSettings{Config: []byte(config)}}).Config)
+		return string(body)
+	}
+	for _, config := range []string{`null`, `{}`, `{"owner":"me"}`, `{"name":"b","storage":"s3","sealed":true}`, `{"name":"KV_b","sealed":1}`} {
+		if got, want := info(config), info(""); got != want {
+			t.Errorf("%s: got %s, want %s", config, got, want)
+		}
+	}
+}

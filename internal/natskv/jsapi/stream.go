@@ -142,11 +142,18 @@ type StreamState struct {
 	Counts        map[string]int64 `json:"subjects,omitempty"` // of entries, for a subjects_filter
 }
 
+// StoredConfig returns the config that ParseSettings gave a bucket. ok is false for one that was set
+// through the native API, where it can be anything.
+func StoredConfig(b *kvpb.Bucket) (c StreamConfig, ok bool) {
+	err := json.Unmarshal(b.GetSettings().GetConfig(), &c)
+	return c, err == nil && c.Name == keymap.StreamPrefix+b.GetName()
+}
+
 // InfoOf describes a bucket, whichever API created it.
 func InfoOf(b *kvpb.Bucket) StreamInfo {
 	settings, state := b.GetSettings(), b.GetState()
-	var c StreamConfig
-	if json.Unmarshal(settings.GetConfig(), &c) != nil {
+	c, ok := StoredConfig(b)
+	if !ok {
 		c = StreamConfig{Discard: "new", AllowDirect: true, DenyDelete: true, AllowRollup: true}
 	}
 	c.History, c.MaxMsgSize = max(1, settings.GetHistory()), int32(settings.GetMaxValueBytes())
