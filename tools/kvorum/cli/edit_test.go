@@ -109,14 +109,16 @@ func TestLogSince(t *testing.T) {
 
 func TestLogSinceWarnsOnlyOfItsOwnRange(t *testing.T) {
 	t.Parallel()
-	c := kvorumtest.Start(t)
+	c := kvorumtest.Start(t, kvorumtest.User("alice", "secret", "/"))
 	for _, key := range []string{"/a", "/b", "/b", "/a", "/c/d"} { // revisions 2 to 6
 		must.Get(c.Client().Put(t.Context(), key, nil))
 	}
-	run(t, "", "compact", "--server", c.URL(), "4")
-	for _, key := range []string{"/a", "/c/"} {
-		for since, want := range map[string]bool{"3": true, "1h": true, "5": false} {
-			if _, _, stderr := run(t, "", "log", "--server", c.URL(), "--since", since, key); strings.Contains(stderr, "may be gone") != want {
+	run(t, "", "compact", "--server", c.URL(), "--user", "root:"+kvorumtest.RootPassword, "4")
+	compacted := must.Get(c.Client().GetAt(t.Context(), "/b", client.Moment{Revision: 4})).Time
+	after := func(d time.Duration) string { return compacted.Add(d).Format(time.RFC3339Nano) }
+	for _, key := range []string{"/a", "/c/", "/none/"} {
+		for since, want := range map[string]bool{"3": true, "1h": true, "5": false, after(0): true, after(1): false, after(time.Hour): false} {
+			if _, _, stderr := run(t, "", "log", "--server", c.URL(), "--user", "alice:secret", "--since", since, key); strings.Contains(stderr, "may be gone") != want {
 				t.Errorf("--since %s %s: %q", since, key, stderr)
 			}
 		}

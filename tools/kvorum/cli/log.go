@@ -2,8 +2,10 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/moment"
 	"github.com/kvorum/kvorum/libs/client"
@@ -49,7 +51,7 @@ func logCommand() *command {
 					if i == 0 && q.Before.Revision == 0 {
 						s.logf("no changes since then are stored")
 					}
-					warnIfCompacted(s, page, from, page.Events[i].Position.Revision < page.Compacted)
+					warnIfCompacted(ctx, s, page, from, page.Events[i].Position.Revision < page.Compacted)
 					return printLog(s, page.Events[:i], *patch, q.Before.Revision)
 				}
 				if err := printLog(s, page.Events, *patch, q.Before.Revision); err != nil {
@@ -64,7 +66,7 @@ func logCommand() *command {
 						}
 						s.logf("no changes are stored%s", hint)
 					}
-					warnIfCompacted(s, page, from, page.Truncated)
+					warnIfCompacted(ctx, s, page, from, page.Truncated)
 					return nil
 				} else if n == q.Limit || n == 0 {
 					return nil
@@ -115,7 +117,11 @@ func printLog(s *session, events []client.Event, patch bool, shown int64) (err e
 }
 
 // warnIfCompacted warns if the log has reached compacted history, unless it was to begin after that.
-func warnIfCompacted(s *session, last *client.VersionsPage, from client.Moment, reached bool) {
+func warnIfCompacted(ctx context.Context, s *session, last *client.VersionsPage, from client.Moment, reached bool) {
+	if reached && !from.Time.IsZero() {
+		_, err := s.client.RevisionAt(ctx, from.Time.Add(-time.Nanosecond))
+		reached = err != nil && !errors.Is(err, client.ErrFutureRevision)
+	}
 	if reached && from.Revision <= last.Compacted {
 		s.logf("older versions may be gone: the history before revision %d is compacted, except for what kvorum retain keeps", last.Compacted)
 	}
