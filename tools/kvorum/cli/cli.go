@@ -71,6 +71,7 @@ type command struct {
 	flags               *pflag.FlagSet
 	local               bool // takes no global flags
 	signals             bool // sees to signals itself; the context of all others ends with the first
+	readsAll            bool // reads all keys unless it is given some
 	lenient             bool // a flag of another verb is only a warning, because a release accepted it
 	lenientDefaults     bool // likewise, but only if it is given its default value
 	verbs               []verb

@@ -34,3 +34,14 @@ func connectionArgs(root, command *pflag.FlagSet) (args []string) {
 func commandLine(s *session, name string, args ...string) string {
 	return shell.Join(slices.Concat([]string{"kvorum", name}, s.connectionArgs, args)...)
 }
+
+// keyArgs returns the last arguments of a command that selects a key or prefix as spanOf does.
+func keyArgs(key string, prefix bool) (args []string) {
+	if prefix && !strings.HasSuffix(key, "/") {
+		args = append(args, "--prefix")
+	}
+	if strings.HasPrefix(key, "-") {
+		args = append(args, "--")
+	}
+	return append(args, key)
+}

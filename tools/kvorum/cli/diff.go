@@ -14,7 +14,7 @@ func diffCommand() *command {
 	key := fs.String("key", "", "compare only `KEY`, or all keys below it if it ends with /")
 	ephemeral := newEphemeralFilter(fs)
 	return &command{
-		name: "diff", args: "FROM [TO]", summary: "compare two revisions or times", least: 1, most: 2, flags: fs,
+		name: "diff", args: "FROM [TO]", summary: "compare two revisions or times", least: 1, most: 2, flags: fs, readsAll: true,
 		example: "kvorum diff 120 135\n" +
 			"kvorum diff --key /db/ 120",
 		details: "Prints each key that differs: - with its value at the first revision, + with its value at the second, which\n" +

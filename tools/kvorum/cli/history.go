@@ -18,7 +18,7 @@ func historyCommand() *command {
 	from := fs.Int64("from", 0, "start at revision `N`, inclusive; 0: the oldest that is not compacted")
 	limit := fs.Int64("limit", 0, "print at most `N` changes")
 	return &command{
-		name: "history", args: "[KEY]", summary: "print past changes", most: 1, flags: fs,
+		name: "history", args: "[KEY]", summary: "print past changes", most: 1, flags: fs, readsAll: true,
 		example: "kvorum history /db/primary",
 		details: "Prints one line per change, like watch. A KEY that ends with / is a prefix. Compacted changes are gone: kvorum log\n" +
 			"also shows current and retained versions, with their times and authors.",

@@ -17,7 +17,7 @@ func listCommand() *command {
 	count := fs.Bool("count", false, "print only the number of keys")
 	reads.add(fs)
 	return &command{
-		name: "list", alias: "ls", args: "[PREFIX]", summary: "list keys by prefix", most: 1, flags: fs,
+		name: "list", alias: "ls", args: "[PREFIX]", summary: "list keys by prefix", most: 1, flags: fs, readsAll: true,
 		example: "kvorum list /db/\n" +
 			"kvorum list --count",
 		details: "All keys are read at one revision. PREFIX is matched byte by byte: /db also matches /dbx, and /db/ does not.\n\n" + timeHelp,

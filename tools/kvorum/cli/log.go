@@ -20,7 +20,7 @@ func logCommand() *command {
 	since := fs.String("since", "", "print only the changes from this `TIME` or revision on; 1h means 1h ago")
 	patch := fs.BoolP("patch", "p", false, "print each change as a diff; with -o json, add the previous value")
 	return &command{
-		name: "log", args: "[KEY]", summary: "show who changed keys, when and why", most: 1, flags: fs,
+		name: "log", args: "[KEY]", summary: "show who changed keys, when and why", most: 1, flags: fs, readsAll: true,
 		example: "kvorum log /db/primary\n" +
 			"kvorum log --patch --since 1h /app/",
 		details: "Prints the changes newest first, with revision, time, author, value and note. A KEY that ends with / is a prefix.\n" +

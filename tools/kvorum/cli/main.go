@@ -147,7 +147,11 @@ func runCommand(ctx context.Context, s *session, root *pflag.FlagSet, c *command
 	if s.timeout <= 0 {
 		return usagef("--timeout %s: want more than 0", s.timeout)
 	}
-	return c.run(ctx, s, fs.Args())
+	err := c.run(ctx, s, fs.Args())
+	if c.readsAll {
+		return explainDenied(ctx, s, c.name, fs.Args(), err)
+	}
+	return err
 }
 
 // devCommand runs a cluster on this machine; it parses its own flags.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/kvorum/kvorum/internal/changeset"
 	"github.com/kvorum/kvorum/libs/api"
@@ -93,13 +92,8 @@ func (r *revert) undoCommand(what selection, revision int64, ephemeral bool) str
 	if r.inParts || r.undoBytes > api.MaxRequestBytes {
 		words = append(words, "--parts")
 	}
-	if what.Prefix && !strings.HasSuffix(what.Key, "/") {
-		words = append(words, "--prefix")
-	}
-	if words = append(words, "--to", fmt.Sprint(revision)); strings.HasPrefix(what.Key, "-") {
-		words = append(words, "--")
-	}
-	return commandLine(r.session, "revert", append(words, what.Key)...)
+	words = append(words, "--to", fmt.Sprint(revision))
+	return commandLine(r.session, "revert", append(words, keyArgs(what.Key, what.Prefix)...)...)
 }
 
 func (r *revert) add(ctx context.Context, d changeset.Change) error {

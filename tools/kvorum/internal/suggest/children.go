@@ -25,7 +25,7 @@ func Children(ctx context.Context, c *client.Client, prefix string) []string {
 	found, err := childrenIn(ctx, c, prefix, from, to)
 	if errors.Is(err, client.ErrPermissionDenied) {
 		err = nil
-		for _, p := range readable(ctx, c) {
+		for _, p := range Readable(ctx, c) {
 			end := string(p.GetRangeEnd())
 			if end == "" {
 				end = string(p.GetKey()) + "\x00"
@@ -70,8 +70,8 @@ func childrenIn(ctx context.Context, c *client.Client, prefix, from, to string) 
 	return found, errTooMany
 }
 
-// readable returns the permissions of the client's user that allow reading; none if it cannot get them.
-func readable(ctx context.Context, c *client.Client) (all []*kvpb.Permission) {
+// Readable returns the permissions of the client's user that allow reading; none if it cannot get them.
+func Readable(ctx context.Context, c *client.Client) (all []*kvpb.Permission) {
 	status, err := c.AuthStatus(ctx)
 	if err != nil {
 		return nil
