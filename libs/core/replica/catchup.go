@@ -6,17 +6,21 @@ import "go.etcd.io/raft/v3/raftpb"
 //
 // For each acknowledgement of such a follower, raft reads the next message from the disk. A whole window
 // of them arrives together, so every step would take as long as reading InflightBytes. Instead, they wait
-// once a step has read a full message, and the next step is due at once. To raft, that is network delay.
+// once a step has spent its budget, and the next step is due at once. To raft, that is network delay.
 type catchUp struct {
-	spent bool // a read of the log has reached its size limit since the last Advance
-	acks  []*raftpb.Message
+	budget   int // bytes that this step may still read; negative once it is spent
+	appended int // bytes that this step has added to the log
+	acks     []*raftpb.Message
 }
 
-// Entries implements raft.Storage.
+// catchUpFactor times what a step appends may be read in the next, so that followers gain on any load.
+const catchUpFactor = 4
+
+// Entries implements raft.Storage. It charges the reads that reach their size limit.
 func (s snapshotOffer) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	entries, err := s.Log.Entries(lo, hi, maxSize)
 	if err == nil && uint64(len(entries)) < hi-lo {
-		s.r.catchUp.spent = true
+		s.r.catchUp.budget -= int(maxSize)
 	}
 	return entries, err
 }
@@ -24,7 +28,7 @@ func (s snapshotOffer) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) 
 // deferAck reports whether it has kept a message for a later step. That never delays a commit directly.
 func (r *Replica) deferAck(m *raftpb.Message) bool {
 	c := &r.catchUp
-	if !c.spent || m.GetType() != raftpb.MsgAppResp || m.GetIndex() > r.Commit() || len(c.acks) >= r.cfg.Tuning.InflightMessages {
+	if c.budget >= 0 || m.GetType() != raftpb.MsgAppResp || m.GetIndex() > r.Commit() || len(c.acks) >= r.cfg.Tuning.InflightMessages {
 		return false
 	}
 	c.acks = append(c.acks, m)
@@ -34,7 +38,8 @@ func (r *Replica) deferAck(m *raftpb.Message) bool {
 // stepDeferredAcks begins a step.
 func (r *Replica) stepDeferredAcks() {
 	c := &r.catchUp
-	for c.spent = false; len(c.acks) > 0 && !c.spent; c.acks = c.acks[1:] {
+	c.budget, c.appended = catchUpFactor*c.appended, 0
+	for ; len(c.acks) > 0 && c.budget >= 0; c.acks = c.acks[1:] {
 		r.step(c.acks[0])
 	}
 }

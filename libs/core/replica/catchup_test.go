@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-func TestLaggingFollowerGetsOneMessagePerStep(t *testing.T) {
+func TestLaggingFollowerIsServedStepByStep(t *testing.T) {
 	c, follower, _ := withStalledFollower(t)
 	leader := c.leader()
 	for i := range 150 { // several windows, with one entry per message
@@ -19,15 +19,18 @@ func TestLaggingFollowerGetsOneMessagePerStep(t *testing.T) {
 	follower.step()
 	c.now += 10 * ms
 	c.net.Deliver(c.now) // the acknowledgements of a whole window
-	for step := range 10 {
+	for step, want := range []int{1, 1, 1, 4, 1, 1} {
+		if step == 2 { // the follower must get more than the log grows by
+			leader.propose(strings.Repeat("y", 200<<10))
+		}
 		e, entries := leader.replica.Effects(), 0
 		for _, m := range e.Send {
-			if m.GetType() == raftpb.MsgApp {
+			if m.GetType() == raftpb.MsgApp && m.GetTo() == follower.id {
 				entries += len(m.GetEntries())
 			}
 		}
-		if wait := leader.replica.Wake() - c.now; entries != 1 || wait != 1 {
-			t.Fatalf("step %d sent %d entries, and the next is due in %d ns; want 1 and 1", step, entries, wait)
+		if wait := leader.replica.Wake() - c.now; entries != want || wait != 1 {
+			t.Fatalf("step %d sent %d entries, and the next is due in %d ns; want %d and 1", step, entries, wait, want)
 		}
 		leader.perform(e)
 		c.now++

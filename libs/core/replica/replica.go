@@ -430,6 +430,7 @@ func (r *Replica) takeAppend(m *raftpb.Message) {
 	for _, e := range t.Entries {
 		r.lastTerm = e.GetTerm()
 		r.settling.append(e)
+		r.catchUp.appended += len(e.GetData())
 	}
 	if m.Term != nil {
 		t.Hard = &raftpb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}
