@@ -46,6 +46,8 @@ type compactor struct {
 	progress  *sync.Cond // see awaitRoom
 	exited    bool       // guarded by progress.L
 	sleep     func(time.Duration)
+
+	bufferFull atomic.Pointer[time.Time] // when a full write buffer was last flushed
 }
 
 func newCompactor(committer *committer, opts Options, index *keyindex.Index) *compactor {
@@ -137,6 +139,8 @@ func (c *compactor) merge(level int, keep uint64) (err error) {
 	if job == nil {
 		return nil
 	}
+	// Below level 0, Reclaim pauses between its merges instead.
+	job.throttled = job.bytes() >= throttledMergeBytes && (level == 0 || keep > 0)
 	return c.runJob(job, keep)
 }
 
@@ -152,9 +156,11 @@ func (c *compactor) runJob(job *mergeJob, keep uint64) error {
 	}
 	inputs := slices.Concat(job.lower, job.upper)
 	for _, t := range inputs { // Corruption would otherwise get valid checksums in the output.
+		began := time.Now()
 		if err := sstable.VerifyBlocks(t); err != nil {
 			return datadir.Corruptf(c.dir, "%v", err)
 		}
+		c.pause(job, began)
 	}
 	made, err := c.rewrite(job, keep)
 	if err == nil {
@@ -169,7 +175,10 @@ func (c *compactor) runJob(job *mergeJob, keep uint64) error {
 
 // rewrite writes the versions that are still needed to new tables.
 func (c *compactor) rewrite(job *mergeJob, keep uint64) ([]*table.Table, error) {
-	out := sstable.NewWriter(func(b *sstable.Builder) (*table.Table, error) { return c.write(b, keep) })
+	out := sstable.NewWriter(func(b *sstable.Builder) (*table.Table, error) {
+		defer c.pause(job, time.Now())
+		return c.write(b, keep)
+	})
 	it := job.iterator()
 	defer it.Close()
 	filter := versionFilter{floor: c.floor.Load(), job: job}
@@ -195,11 +204,18 @@ func (c *compactor) write(builder *sstable.Builder, keep uint64) (made *table.Ta
 	return made, err
 }
 
-func (c *compactor) mayWrite(keep uint64) error {
+func (c *compactor) stopped() bool {
 	select {
 	case <-c.stop:
-		return errStopped
+		return true
 	default:
+		return false
+	}
+}
+
+func (c *compactor) mayWrite(keep uint64) error {
+	if c.stopped() {
+		return errStopped
 	}
 	err := c.space.Take(datadir.WorkBytes, keep)
 	if errors.Is(err, datadir.ErrNoSpace) && keep == 0 {

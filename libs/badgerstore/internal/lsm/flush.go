@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime/trace"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
@@ -59,6 +60,9 @@ func (p *pending) flushLocked(db *badger.DB, pause func()) error {
 func (p *pending) ingest(db *badger.DB, pause func()) (err error) {
 	defer trace.StartRegion(context.Background(), "flush").End()
 	defer p.compactor.notify()
+	if p.old.bytes >= handOverBytes {
+		p.compactor.bufferFull.Store(new(time.Now()))
+	}
 	// Under sustained load, a checkpoint flushes a small remainder. That becomes a table too: a new
 	// memtable would only be flushed again right away.
 	many, streaming := p.old.bytes >= p.ready, p.many

@@ -110,10 +110,8 @@ func (c *compactor) indexTables(rebuild keyindex.Rebuild, tables []*table.Table)
 	defer c.mu.Unlock()
 	current := allTables(c.db)
 	for _, t := range tables {
-		select {
-		case <-c.stop:
+		if c.stopped() {
 			return errStopped
-		default:
 		}
 		if !slices.Contains(current, t) {
 			continue

@@ -1,0 +1,43 @@
+package lsm
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+func TestLargeMergePausesUnlessUrgent(t *testing.T) {
+	for name, tc := range map[string]struct {
+		tables        int
+		heavy, pauses bool
+	}{
+		"small":        {tables: 4},
+		"large":        {tables: DefaultNewTables, pauses: true},
+		"heavy writes": {tables: DefaultNewTables, heavy: true},
+		"a backlog":    {tables: DefaultNewTables * 3 / 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := config(t.TempDir(), nil)
+			cfg.Shape = Shape{ReadyBytes: 1}
+			s := open(t, cfg)
+			c := s.pending.compactor
+			var paused atomic.Bool
+			func() {
+				c.mu.Lock() // no merge begins early
+				defer c.mu.Unlock()
+				for n := range tc.tables {
+					ok(t, s.Write([]store.Mutation{{Key: []byte{byte(n)}, Value: make([]byte, 500<<10), TS: store.TS(n + 2)}}))
+					ok(t, s.Flush())
+				}
+				if c.sleep = func(time.Duration) { paused.Store(true) }; tc.heavy {
+					c.bufferFull.Store(new(time.Now().Add(time.Hour)))
+				}
+			}()
+			if ok(t, c.merge(0, 0)); paused.Load() != tc.pauses {
+				t.Errorf("paused: %v", paused.Load())
+			}
+		})
+	}
+}
