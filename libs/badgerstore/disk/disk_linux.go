@@ -31,6 +31,9 @@ func ReadAhead(f *os.File, offset, length int64) {
 	_ = unix.Fadvise(int(f.Fd()), offset, length, unix.FADV_WILLNEED)
 }
 
+// Populate loads mapped pages, from Linux 5.14 on. Unlike page faults, that leaves the processor to other goroutines.
+func Populate(mapped []byte) { _ = unix.Madvise(mapped, unix.MADV_POPULATE_READ) }
+
 // Reserve extends a file and allocates its space.
 func Reserve(f *os.File, from, size int64) error {
 	return unix.Fallocate(int(f.Fd()), 0, from, size)

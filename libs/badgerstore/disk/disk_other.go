@@ -27,3 +27,5 @@ func ReadAhead(*os.File, int64, int64) {}
 func Reserve(*os.File, int64, int64) error { return errors.ErrUnsupported }
 
 func Fragment(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }
+
+func Populate([]byte) {}

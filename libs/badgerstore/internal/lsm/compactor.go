@@ -165,6 +165,9 @@ func (c *compactor) runJob(job *mergeJob, keep uint64) error {
 	made, err := c.rewrite(job, keep)
 	if err == nil {
 		c.index.RemoveTables(inputs...)
+		if job.throttled {
+			defer c.holdFiles(job, inputs)()
+		}
 		err = c.committer.replace(job, made)
 	}
 	if err != nil {

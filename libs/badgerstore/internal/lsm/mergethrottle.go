@@ -3,6 +3,8 @@ package lsm
 import (
 	"time"
 
+	"github.com/dgraph-io/badger/v4/table"
+
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 )
 
@@ -21,6 +23,23 @@ const (
 func (c *compactor) pause(job *mergeJob, began time.Time) {
 	if job.throttled && !c.urgent() {
 		c.sleep(min(mergePauseFactor*time.Since(began), mergePauseMax))
+	}
+}
+
+// holdFiles keeps tables from being deleted all at once, and while flushes wait. release deletes the replaced ones.
+func (c *compactor) holdFiles(job *mergeJob, tables []*table.Table) (release func()) {
+	for _, t := range tables {
+		t.IncrRef()
+	}
+	return func() {
+		c.wakeWriters(false)
+		for _, t := range tables {
+			began := time.Now()
+			if err := t.DecrRef(); err != nil {
+				c.logger.Warn("a merged table stays on disk until the next start", "dir", c.dir, "err", err)
+			}
+			c.pause(job, began)
+		}
 	}
 }
 

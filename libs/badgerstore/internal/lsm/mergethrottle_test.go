@@ -1,10 +1,12 @@
 package lsm
 
 import (
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -23,7 +25,7 @@ func TestLargeMergePausesUnlessUrgent(t *testing.T) {
 			cfg.Shape = Shape{ReadyBytes: 1}
 			s := open(t, cfg)
 			c := s.pending.compactor
-			var paused atomic.Bool
+			var paused atomic.Bool // before level 0 was replaced
 			func() {
 				c.mu.Lock() // no merge begins early
 				defer c.mu.Unlock()
@@ -31,12 +33,16 @@ func TestLargeMergePausesUnlessUrgent(t *testing.T) {
 					ok(t, s.Write([]store.Mutation{{Key: []byte{byte(n)}, Value: make([]byte, 500<<10), TS: store.TS(n + 2)}}))
 					ok(t, s.Flush())
 				}
-				if c.sleep = func(time.Duration) { paused.Store(true) }; tc.heavy {
+				if c.sleep = func(time.Duration) { paused.CompareAndSwap(false, len(badgerx.Tables(s.db, 0)) > 0) }; tc.heavy {
 					c.bufferFull.Store(new(time.Now().Add(time.Hour)))
 				}
 			}()
 			if ok(t, c.merge(0, 0)); paused.Load() != tc.pauses {
 				t.Errorf("paused: %v", paused.Load())
+			}
+			files, err := filepath.Glob(filepath.Join(c.dir, "*.sst"))
+			if ok(t, err); len(files) != len(allTables(s.db)) {
+				t.Errorf("%d files for %d tables", len(files), len(allTables(s.db)))
 			}
 		})
 	}

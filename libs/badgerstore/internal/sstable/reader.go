@@ -6,6 +6,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
+
+	"github.com/kvorum/kvorum/libs/badgerstore/disk"
 )
 
 // Reader reads table entries by position, which avoids the search of Badger's iterators.
@@ -41,7 +43,11 @@ func VerifyBlocks(t *table.Table) error {
 	if err != nil {
 		return err
 	}
+	loaded := 0
 	for i, at := range r.blocks {
+		for ; loaded < int(at.offset+at.length); loaded += adviceBytes {
+			disk.Populate(t.Data[loaded:min(loaded+adviceBytes, len(t.Data))])
+		}
 		sum, data := cutLast(t.Data[at.offset : at.offset+at.length])
 		if err := verifySum(data, sum); err != nil {
 			return fmt.Errorf("table %s: block %d: %w", t.Filename(), i, err)
