@@ -122,6 +122,7 @@ func (c *Client) do(ctx context.Context, r request) (*nats.Msg, error) {
 			patience = min(2*patience, longest)
 		case f.err.Kind == api.KindOverloaded:
 			pause.atLeast(overloadedPause)
+			patience = min(2*patience, longest) // it may have expired in the leader's queue
 		}
 		if ctx.Err() != nil || f.pause > 0 && !pause.sleepAfter(ctx, f) {
 			return nil, withCause(expired(r, cause, unknown), ctx)
