@@ -239,6 +239,9 @@ func (v *valueReader) event(c *change, prevKV bool) (*kvpb.Event, error) {
 			before = store.EndOf(v.ts.Index() - 1)
 		}
 		e.PrevKv, err = v.read(&v.before, before, c.key)
+		if gone, ok := errors.AsType[*api.Error](err); ok && gone.Compacted == v.revision { // since p
+			err = nil
+		}
 	}
 	return e, err
 }
