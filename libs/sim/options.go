@@ -143,6 +143,7 @@ func (o *Options) tuning() replica.Tuning {
 		EntryBytes: int(o.EntryBytes), EntryCommands: int(o.EntryCommands), ProposeBytes: int(o.ProposeBytes), Queue: int(o.QueueCommands),
 		MessageBytes: uint64(o.MessageBytes), InflightMessages: int(o.InflightMessages),
 		UncommittedBytes: uint64(o.UncommittedBytes), ApplyBytes: uint64(o.ApplyBytes),
+		ApplyStall:    1, // no simulated entry is slow enough for the default
 		ElectionTicks: int(o.ElectionTicks), QuorumSilence: o.QuorumSilenceMillis * ms, DiskSilence: o.DiskSilenceMillis * ms,
 		GatherDelay: o.GatherMicros * ms / 1000, NoticeDelay: o.NoticeMicros * ms / 1000,
 	}

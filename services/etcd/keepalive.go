@@ -141,6 +141,9 @@ func (s *store) renew(token string, ids []int64) ([]*kvpb.LeaseState, *pb.Respon
 	if err == nil && len(resp.Leases) != len(ids) {
 		err = api.Errorf(api.KindInternal, "sent %d lease renewals, but got %d results", len(ids), len(resp.Leases))
 	}
+	if err == nil { // during a large delete, the leader answers from the state before it
+		header.Revision = max(header.Revision, s.revision.Load())
+	}
 	return resp.Leases, header, err
 }
 

@@ -20,7 +20,7 @@ func (m *Member) Renew(ids []int64, now int64, rd replica.Read) *kvpb.LeaseKeepA
 	for i, id := range ids {
 		resp.Leases[i] = m.Leases.renew(id, now)
 	}
-	rd.Term = m.role.Term
+	rd.Term, rd.Renewal = m.role.Term, &replica.Renewal{Leases: ids}
 	m.readRenewed(rd, ids...)
 	return resp
 }

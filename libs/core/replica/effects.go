@@ -39,6 +39,8 @@ type Read struct {
 	// the read is refused unless the node still leads in it after the round.
 	Term uint64
 	Tag  any
+	// Renewal, if not nil, lets the read pass a stalled applier.
+	Renewal *Renewal
 }
 
 // Role tells what a node may answer.

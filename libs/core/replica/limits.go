@@ -60,6 +60,9 @@ const (
 	// meanwhile shares the next one.
 	roundsMax = 128
 
+	// applyStall is how long a committed entry waits to be applied before renewals pass it.
+	applyStall = 100 * millisecond
+
 	// quorumSilence is how long a leader serves without hearing from a quorum.
 	quorumSilence = 500 * millisecond
 	// absentTimeouts is the number of election timeouts of silence after which a
@@ -116,6 +119,8 @@ type Tuning struct {
 	// before it hands over, in nanoseconds.
 	ElectionTicks, HeartbeatTicks int
 	QuorumSilence, DiskSilence    int64
+	// ApplyStall is after how many nanoseconds renewals pass an entry that is not applied.
+	ApplyStall int64
 }
 
 // filled has what is shipped in the place of what is 0.
@@ -138,6 +143,7 @@ func (t Tuning) filled() Tuning {
 	fill(&t.HeartbeatTicks, heartbeatTicks)
 	fill(&t.QuorumSilence, quorumSilence)
 	fill(&t.DiskSilence, diskSilence)
+	fill(&t.ApplyStall, applyStall)
 	return t
 }
 

@@ -30,10 +30,13 @@ type group struct {
 	proposals []Proposal
 }
 
-// applying is the size of a committed entry of this node that is not applied yet.
+// applying is a committed entry of this node that is not applied yet.
 type applying struct {
 	index           uint64
 	bytes, commands int
+	committed       int64 // the time
+	data            []byte
+	changes         *leaseChanges // of data, once a renewal has asked
 }
 
 // The sequence starts at a random place, so that an entry which an earlier
@@ -158,7 +161,7 @@ func (q *proposals) committed(e *raftpb.Entry, now int64) Committed {
 				q.lost = append(q.lost, passed.proposals...)
 			}
 			c.Proposals = g.proposals
-			q.applying = append(q.applying, applying{e.GetIndex(), g.bytes, len(g.proposals)})
+			q.applying = append(q.applying, applying{index: e.GetIndex(), bytes: g.bytes, commands: len(g.proposals), committed: now, data: data})
 			q.proposed = q.proposed[i+1:]
 			if q.pacer.completed(now-g.began, now); len(q.proposed) == 0 {
 				q.pacer.drained(len(g.proposals), len(q.waiting), now, now-g.began)

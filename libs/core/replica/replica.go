@@ -385,6 +385,7 @@ func (r *Replica) Effects() Effects {
 	r.askReads() // and for the round that is back
 	r.updateRole()
 	r.refuseBound()
+	r.expediteRenewals()
 	e := r.effects
 	r.effects = Effects{}
 	return e
