@@ -43,7 +43,7 @@ func journey(t *testing.T, seed uint64, nodes, plan int64, tell func(line string
 // its members, and does without whoever leads, while everything fails that may, disks too.
 func TestJourneys(t *testing.T) {
 	var all sim.Report
-	for seed := range uint64(3) {
+	for seed := uint64(0); seed < 3 || seed < 20 && all.Ended == 0; seed++ { // few runs have such a node
 		quiet := func(string) {}
 		grown, r := journey(t, seed, 1, sim.MembersGrow, quiet)
 		all.Add(r)

@@ -90,7 +90,7 @@ func (r *Replica) propose() {
 }
 
 // room reports whether more may be proposed: what waits in the log waits in the order
-// in which it came, and no share of a sender holds there. Every read and renewal
+// in which it came, and no share of a sender holds there. Every read
 // also waits until what is committed is applied, so that counts too.
 func (r *Replica) room() bool {
 	bytes, committedBytes, commands := 0, 0, 0
@@ -155,13 +155,14 @@ func (q *proposals) committed(e *raftpb.Entry, now int64) Committed {
 	if h.Origin != q.origin {
 		return c
 	}
+	a := applying{index: e.GetIndex(), committed: now, data: data} // also if its proposals have expired
 	for i, g := range q.proposed {
 		if g.sequence == h.Sequence {
 			for _, passed := range q.proposed[:i] {
 				q.lost = append(q.lost, passed.proposals...)
 			}
 			c.Proposals = g.proposals
-			q.applying = append(q.applying, applying{index: e.GetIndex(), bytes: g.bytes, commands: len(g.proposals), committed: now, data: data})
+			a.bytes, a.commands = g.bytes, len(g.proposals)
 			q.proposed = q.proposed[i+1:]
 			if q.pacer.completed(now-g.began, now); len(q.proposed) == 0 {
 				q.pacer.drained(len(g.proposals), len(q.waiting), now, now-g.began)
@@ -169,6 +170,7 @@ func (q *proposals) committed(e *raftpb.Entry, now int64) Committed {
 			break
 		}
 	}
+	q.applying = append(q.applying, a)
 	return c
 }
 

@@ -7,9 +7,10 @@ import (
 )
 
 // A large delete can occupy the applier for longer than a lease lives. Meanwhile, a renewal that has had its
-// quorum round is answered from the applied state, if the committed entries after it cannot change the answer.
+// quorum round is answered from the applied state, unless a committed entry after it concerns its leases, users
+// or roles. The entries that it passes are not acknowledged yet, so it counts as before them.
 
-// Renewal marks a Read that depends only on some leases, and on users and roles.
+// Renewal names the leases that a Read renews.
 type Renewal struct{ Leases []int64 }
 
 // leaseChanges is what an entry can mean for renewals.
@@ -36,7 +37,7 @@ func leaseChangesOf(entry []byte) *leaseChanges {
 	return changes
 }
 
-// affects reports whether the entry may change the answer to a renewal.
+// affects reports whether the entry must be applied before a renewal is answered.
 func (a *applying) affects(r *Renewal) bool {
 	if a.changes == nil {
 		a.changes = leaseChangesOf(a.data)
@@ -65,7 +66,7 @@ func (r *Replica) expediteRenewals() {
 	}
 }
 
-// unaffectedThrough is the last index at which a renewal is known to get the answer of the applied state.
+// unaffectedThrough is the last index that a renewal may pass.
 func (r *Replica) unaffectedThrough(renewal *Renewal) uint64 {
 	index := r.applied.index
 	for i := range r.proposals.applying {

@@ -13,7 +13,7 @@ import (
 
 func TestRenewalPassesAStalledApplier(t *testing.T) {
 	for next, want := range map[string]int{
-		`put { key: "k" lease: 7 }`:    1,
+		`put { key: "k" }`:             1,
 		`lease_revoke { id: 8 }`:       1,
 		`expire { keys { key: "k" } }`: 1,
 		`lease_revoke { id: 7 }`:       0,
@@ -29,8 +29,13 @@ func TestRenewalPassesAStalledApplier(t *testing.T) {
 			must.OK(t, prototext.Unmarshal([]byte(text), &cmd))
 			data, err := proto.Marshal(&cmd)
 			must.OK(t, err)
-			leader.propose(string(data))
-			c.run(100 * ms)
+			leader.replica.Propose(replica.Proposal{Command: data, Deadline: c.now + 10*ms, Tag: text})
+			for _, hung := range []bool{cmd.GetPut() != nil, false} { // the put commits after its deadline
+				for _, n := range c.nodes {
+					n.hung = hung
+				}
+				c.run(100 * ms)
+			}
 		}
 		before := c.reads
 		leader.read() // an ordinary read waits
