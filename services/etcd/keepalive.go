@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -24,6 +25,12 @@ const (
 	// streamWindow bounds the renewals of one stream that are unanswered; a client
 	// that sends more is read no further.
 	streamWindow = 64
+	// During a large delete, one lease can hold up a shared request. So after renewAloneAfter, up to
+	// renewAloneMax of a user's streams also send a request of their own.
+	renewAloneAfter = time.Second
+	renewAloneMax   = 64
+	// endingPause is the interval of asking for a lease that is being ended.
+	endingPause = 10 * time.Millisecond
 )
 
 // renewers are those of the users whose streams are open, by their tokens. Nobody's is "".
@@ -43,6 +50,7 @@ func (r *renewers) open(token string) (one *renewer, done func()) {
 			r.all = map[string]*renewer{}
 		}
 		one = &renewer{send: func(ids []int64) ([]*kvpb.LeaseState, *pb.ResponseHeader, error) { return r.send(token, ids) }}
+		one.alone = make(chan struct{}, renewAloneMax)
 		r.all[token] = one
 	}
 	one.streams++
@@ -61,6 +69,8 @@ type renewer struct {
 	streams int // guarded by renewers.mu
 	// send renews leases.
 	send func(ids []int64) ([]*kvpb.LeaseState, *pb.ResponseHeader, error)
+	// alone has an element for each unshared request.
+	alone chan struct{}
 
 	mu      sync.Mutex
 	waiting []*renewal // the last one may still take leases
@@ -78,8 +88,10 @@ type renewal struct {
 
 // ticket is a lease's place in a renewal.
 type ticket struct {
-	of    *renewal
-	place int
+	of     *renewal
+	place  int
+	id     int64
+	joined time.Time
 }
 
 // join adds a lease to the next request.
@@ -100,14 +112,45 @@ func (r *renewer) join(id int64) (ticket, error) {
 		r.sending = true
 		go r.run()
 	}
-	return ticket{next, len(next.ids) - 1}, nil
+	return ticket{next, len(next.ids) - 1, id, time.Now()}, nil
 }
 
 // run sends until nothing waits.
 func (r *renewer) run() {
 	for next := r.take(); next != nil; next = r.take() {
-		next.states, next.header, next.err = r.send(next.ids)
-		close(next.done)
+		r.complete(next)
+	}
+}
+
+func (r *renewer) complete(one *renewal) {
+	one.states, one.header, one.err = r.send(one.ids)
+	close(one.done)
+}
+
+// await returns the ticket of the first request that is answered for a lease.
+func (r *renewer) await(ctx context.Context, t ticket) (ticket, error) {
+	timeout, late := time.After(requestTimeout), time.After(renewAloneAfter-time.Since(t.joined))
+	var slots chan struct{}
+	var own renewal
+	for {
+		select {
+		case <-t.of.done:
+			return t, t.of.err
+		case <-late:
+			slots = r.alone
+		case slots <- struct{}{}:
+			slots, own = nil, renewal{ids: []int64{t.id}, done: make(chan struct{})}
+			go func() {
+				r.complete(&own)
+				<-r.alone
+			}()
+		case <-own.done:
+			return ticket{of: &own}, own.err
+		case <-timeout:
+			return t, rpctypes.ErrGRPCTimeout
+		case <-ctx.Done():
+			return t, ctx.Err()
+		}
 	}
 }
 
@@ -202,15 +245,9 @@ func (s *leaseServer) LeaseKeepAlive(stream grpc.BidiStreamingServer[pb.LeaseKee
 // etcd waits.
 func (r *renewer) renewed(ctx context.Context, t ticket) (*pb.LeaseKeepAliveResponse, error) {
 	for {
-		select {
-		case <-t.of.done:
-		case <-time.After(requestTimeout): // including the wait behind another renewal
-			return nil, rpctypes.ErrGRPCTimeout
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-		if t.of.err != nil {
-			return nil, t.of.err
+		var err error
+		if t, err = r.await(ctx, t); err != nil {
+			return nil, err
 		}
 		lease := t.of.states[t.place]
 		resp := &pb.LeaseKeepAliveResponse{Header: t.of.header, ID: lease.Id}
@@ -221,7 +258,7 @@ func (r *renewer) renewed(ctx context.Context, t ticket) (*pb.LeaseKeepAliveResp
 		case api.KindLeaseNotFound:
 			return resp, nil
 		case api.KindUnavailable:
-			var err error
+			wait.Sleep(ctx, endingPause)
 			if t, err = r.join(lease.Id); err != nil {
 				return nil, err
 			}

@@ -4,11 +4,13 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/nats-io/nats.go"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -63,6 +65,28 @@ func TestRenewalsShareRequests(t *testing.T) {
 	if last.place != 4 || len(last.of.states) != 5 {
 		t.Errorf("place %d of %d", last.place, len(last.of.states))
 	}
+}
+
+func TestBlockedLeaseDoesNotHoldUpOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := renewers{send: func(_ string, ids []int64) ([]*kvpb.LeaseState, *pb.ResponseHeader, error) {
+			if slices.Contains(ids, 1) {
+				<-t.Context().Done()
+			}
+			return []*kvpb.LeaseState{{Id: ids[0], TtlMillis: 5000}}, nil, nil
+		}}
+		r, done := all.open("")
+		defer done()
+		_, err := r.join(1)
+		must.OK(t, err)
+		for id := int64(2); id < 2*renewAloneMax; id++ {
+			behind, err := r.join(id)
+			must.OK(t, err)
+			if resp, err := r.renewed(t.Context(), behind); err != nil || resp.ID != id || resp.TTL != 5 {
+				t.Fatalf("lease %d: %v, %v", id, resp, err)
+			}
+		}
+	})
 }
 
 // For a lease that is being ended the answer comes when it is gone.
