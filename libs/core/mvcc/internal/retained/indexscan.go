@@ -18,6 +18,10 @@ const (
 	rowsPerWindow = 16
 	// rowsPerResult is what a version of a page adds to the budget: about the cost of returning it.
 	rowsPerResult = 16
+	// rowsPerSearch is the cost of finding that a deleted key has a newer version.
+	rowsPerSearch = 12
+	// skippedPerRow deleted rows cost as much as one that is read.
+	skippedPerRow = 4
 )
 
 // indexScan answers a query from a bucket's revision index, in steps.
@@ -87,7 +91,7 @@ func (s *indexScan) scan(to []byte) error {
 	}
 	s.budget -= rowsPerWindow
 	if counting, ok := c.it.(interface{ Visited() int }); ok {
-		s.budget -= int64(max(0, counting.Visited()-rows))
+		s.budget -= int64(max(0, counting.Visited()-rows)) / skippedPerRow
 	}
 	return c.err()
 }
@@ -143,6 +147,7 @@ func (s *indexScan) version(stateKey []byte) (*Version, error) {
 	})
 	switch {
 	case err != nil || s.q.NewestOnly && n < l.len():
+		s.budget -= rowsPerSearch
 		return nil, err
 	case v == nil:
 		return nil, corrupt(stateKey, "names no version")
