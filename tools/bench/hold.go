@@ -58,7 +58,12 @@ func (b *bench) hold(ctx context.Context, s system, keys int, leased bool) (r re
 	if err != nil && !errors.Is(err, rpctypes.ErrTimeout) { // etcd answers after 7 s, and goes on
 		return r, err
 	}
-	return w.since(ctx, began), nil
+	r = w.since(ctx, began)
+	left, err := client.Get(ctx, holdPrefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+	if err == nil && left.Count > 0 {
+		err = fmt.Errorf("%d keys are left", left.Count)
+	}
+	return r, err
 }
 
 func (b *bench) fillHold(ctx context.Context, session *etcdSession, keys int, lease clientv3.LeaseID) error {
