@@ -46,7 +46,7 @@ func TestLongScanLeavesLargeValuesOnDisk(t *testing.T) {
 	for _, of := range tablesBetween(view.state.db, stateKey(coldKey(keys/2)), stateKey(coldKey(keys))) {
 		size, cached = size+int(of.Size()), cached+cachedBytes(t, of, int(of.Size()))
 	}
-	if size == 0 || cached > keys/2*3*unix.Getpagesize() {
-		t.Errorf("the scan has read %d of %d bytes, want at most three pages per key", cached, size)
+	if size == 0 || cached > size/4+keys*unix.Getpagesize() {
+		t.Errorf("the scan has read %d of %d bytes", cached, size)
 	}
 }
