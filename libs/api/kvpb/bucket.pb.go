@@ -976,7 +976,7 @@ func (x *BucketGetResponse) GetEntry() *BucketEntry {
 type BucketEntriesRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Bucket   string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Filters  [][]byte               `protobuf:"bytes,2,rep,name=filters,proto3" json:"filters,omitempty"`                    // up to 256, of which any must match; none: all keys
+	Filters  [][]byte               `protobuf:"bytes,2,rep,name=filters,proto3" json:"filters,omitempty"`                    // up to 4096, of which any must match; none: all keys
 	LastOnly bool                   `protobuf:"varint,3,opt,name=last_only,json=lastOnly,proto3" json:"last_only,omitempty"` // only the last entry of each key
 	After    *Position              `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`                        // exclusive; absent: from the oldest
 	// 0: the newest. Further pages ask for the revision of the first one, and fail with
