@@ -142,3 +142,15 @@ func TestDeniedRenewal(t *testing.T) {
 		}
 	}
 }
+
+// A leader that applies a large delete renews leases at an older revision than a follower may have returned.
+func TestRenewalDoesNotLowerTheRevision(t *testing.T) {
+	store := fakeStore(t, answers{api.SubjectLeaseKeepAlive: func(*nats.Msg) *nats.Msg {
+		return answer(t, &kvpb.LeaseKeepAliveResponse{Leases: []*kvpb.LeaseState{{Id: 7}}})
+	}})
+	const seen = 1000
+	store.revision.Store(seen)
+	if _, header, err := store.renew("", []int64{7}); err != nil || header.Revision != seen {
+		t.Errorf("%v, %v, want revision %d", header, err, seen)
+	}
+}
