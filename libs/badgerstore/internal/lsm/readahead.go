@@ -15,7 +15,7 @@ import (
 // readAhead loads the next tables of a long forward scan, such as that of a large delete. The kernel's
 // own read-ahead starts anew in every file, and includes large values that the scan may not need.
 type readAhead struct {
-	passed  int64 // bytes of values
+	passed  int64 // bytes of values, also of deleted and overwritten ones
 	started bool
 	tables  []*table.Table // that begin in the rest of the range, in key order; a merge may close them
 	// So many of tables have their keys loaded, and so many their index.
@@ -29,8 +29,8 @@ const (
 )
 
 // advance is called for each key of a scan that ends before upper.
-func (r *readAhead) advance(db *badger.DB, key, upper []byte, valueBytes int) {
-	if r.passed += int64(valueBytes); r.passed < longScanBytes {
+func (r *readAhead) advance(db *badger.DB, key, upper []byte) {
+	if r.passed < longScanBytes {
 		return
 	}
 	if !r.started {

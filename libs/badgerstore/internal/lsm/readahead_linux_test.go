@@ -42,6 +42,30 @@ func TestLongScanLeavesLargeValuesOnDisk(t *testing.T) {
 			t.Fatalf("key %d: %v", n, it.Err())
 		}
 	}
+	checkValuesOnDisk(t, view, keys)
+}
+
+func TestLongScanLeavesDeletedValuesOnDisk(t *testing.T) {
+	const keys, valueBytes = 480, 100 << 10
+	s := coldValues(t, keys, valueBytes).state
+	for n := range keys {
+		ok(t, s.Write([]store.Mutation{{Key: coldKey(n), Delete: true, TS: keys + 2}}))
+	}
+	ok(t, s.Flush())
+	view, err := s.Read(keys + 2)
+	ok(t, err)
+	defer view.Close()
+	it := view.Scan(nil, nil, false)
+	defer it.Close()
+	if it.Next() || it.Err() != nil {
+		t.Fatalf("key %q: %v", it.Key(), it.Err())
+	}
+	checkValuesOnDisk(t, view.(*stateView), keys)
+}
+
+// checkValuesOnDisk fails if a scan has loaded the values of the second half of the keys.
+func checkValuesOnDisk(t *testing.T, view *stateView, keys int) {
+	t.Helper()
 	var size, cached int
 	for _, of := range tablesBetween(view.state.db, stateKey(coldKey(keys/2)), stateKey(coldKey(keys))) {
 		size, cached = size+int(of.Size()), cached+cachedBytes(t, of, int(of.Size()))

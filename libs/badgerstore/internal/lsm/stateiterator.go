@@ -61,10 +61,9 @@ func (it *stateIterator) nextThrough(last []byte) (ok bool) {
 		if bytes.Compare(it.key, it.lower) < 0 || bytes.Compare(it.key, it.upper) >= 0 || beyond(it.Key(), last, it.reverse) {
 			return false
 		}
-		ok, it.err = it.read()
-	}
-	if ok && !it.reverse {
-		it.ahead.advance(it.view.state.db, it.key, it.upper, len(it.stored))
+		if ok, it.err = it.read(); !it.reverse {
+			it.ahead.advance(it.view.state.db, it.key, it.upper)
+		}
 	}
 	return ok
 }
@@ -95,11 +94,11 @@ func (it *stateIterator) read() (live bool, err error) {
 			it.visited += passBytesMax / passBytes
 			return live, err
 		}
-		version := y.ParseTs(key)
+		version, value := y.ParseTs(key), it.entries.Value()
+		it.ahead.passed += int64(len(value.Value))
 		if store.TS(version) > it.view.ts || found && !it.reverse {
 			continue // The newest comes first, in reverse last.
 		}
-		value := it.entries.Value()
 		found, live = true, value.Meta&badgerx.Tombstone == 0
 		it.version, it.stored = version, value.Value
 	}
