@@ -23,6 +23,7 @@ type appender struct {
 	clock   func() int64
 	metrics *Metrics
 	began   logWrite // the write that is under way
+	spikes  spikes
 }
 
 func (a *appender) put(it member.LogItem) { a.queue.Put(it) }
@@ -49,7 +50,9 @@ func (a *appender) run(ctx context.Context) {
 				a.node.opts.Fail(err)
 				return
 			}
-			a.metrics.wrote(&w, time.Duration(a.clock()-began))
+			ended := a.clock()
+			a.spikes.observe(began, ended)
+			a.metrics.wrote(&w, time.Duration(ended-began))
 			items = items[w.Len():]
 		}
 	}

@@ -17,6 +17,7 @@ type applier struct {
 	queue         *wait.Queue[member.ApplyItem]
 	bytes         int // applied since checkpointDue was last notified
 	checkpointDue wait.Signal
+	spikes        spikes
 }
 
 func (a *applier) put(it member.ApplyItem) { a.queue.Put(it) }
@@ -49,9 +50,10 @@ func (a *applier) run(ctx context.Context) {
 				continue
 			}
 			items = items[len(tasks):]
-			region := trace.StartRegion(ctx, "apply")
+			began, region := a.node.Now(), trace.StartRegion(ctx, "apply")
 			bytes, err := member.Apply(a.node.machine.Load(), tasks, a)
 			region.End()
+			a.spikes.observe(began, a.node.Now())
 			if err != nil {
 				a.node.opts.Fail(err)
 				return

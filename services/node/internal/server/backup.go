@@ -64,7 +64,13 @@ func (s *Server) backup(r *request) {
 	}
 	index, revision := q.Awaits()
 	// The client chose the position, so waiting for it does not mean that this node is behind.
-	s.Raft.Await(member.Awaited{Since: r.deadline, Index: index, Revision: revision, Reads: []replica.Read{{Deadline: r.deadline, Tag: rd}}})
+	awaited := member.Awaited{Since: r.deadline, Index: index, Revision: revision, Reads: []replica.Read{{Deadline: r.deadline, Tag: rd}}}
+	// A backup takes all spare processor time, which writes need to catch up.
+	if pause := min(s.Raft.Backoff(), r.Left()/4); pause > 0 && len(ask.Next) > 0 {
+		time.AfterFunc(pause, func() { s.Raft.Await(awaited) })
+		return
+	}
+	s.Raft.Await(awaited)
 }
 
 // backupPage encodes the page that a request asks for, with about size bytes.
