@@ -210,3 +210,24 @@ func TestServiceStartsAgainAfterAFault(t *testing.T) {
 	}
 	t.Fatal("the consumer outlives its feed, or the service does not come back")
 }
+
+// slowNode needs ten seconds for a page, and refuses a read that has less.
+type slowNode struct{ *fakeNode }
+
+func (n slowNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
+	if timeout, _ := time.ParseDuration(m.Header.Get(api.HeaderTimeout)); m.Subject == api.SubjectFeed || timeout >= 10*time.Second {
+		return n.fakeNode.Submit(principal, m, done)
+	}
+	e := api.Errorf(api.KindTimeout, "the read did not finish")
+	done(&nats.Msg{Header: e.Header(), Data: e.Body()})
+	return true
+}
+
+func TestPagesOutlastTheDefaultTimeout(t *testing.T) {
+	node := &fakeNode{feeds: make(chan func(*nats.Msg), 1000)}
+	node.put("a", 1)
+	node.put("b", 2)
+	nc := serveNode(t, slowNode{node}, NewMetrics())
+	createPull(t, nc, "c", "")
+	expectPulls(t, nc, "c", "a:1 b:0")
+}

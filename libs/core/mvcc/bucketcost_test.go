@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // writeKeys writes keys of the bucket a, one in each revision.
@@ -84,6 +85,94 @@ func TestLargePrefixCostsWhatItReturns(t *testing.T) {
 		keys, count, rows := b.list(&kvpb.BucketEntriesRequest{LastOnly: true, MaxBytes: 10_000}, filter, n)
 		if len(keys) != n || count != n || !slices.IsSorted(keys) || rows > rowsPerEntry*n {
 			t.Errorf("%s: %d entries and a count of %d cost %d rows", filter, len(keys), count, rows)
+		}
+	}
+}
+
+// seekingState counts lookups and scans, each of which costs as much as many steps of an iterator.
+type seekingState struct {
+	store.State
+	seeks *int
+}
+
+type seekingView struct {
+	store.View
+	seeks *int
+}
+
+func (s seekingState) Read(ts store.TS) (store.View, error) {
+	view, err := s.State.Read(ts)
+	return seekingView{view, s.seeks}, err
+}
+
+func (v seekingView) Get(key []byte) ([]byte, error) {
+	*v.seeks++
+	return v.View.Get(key)
+}
+
+func (v seekingView) Scan(lower, upper []byte, reverse bool) store.Iterator {
+	*v.seeks++
+	return v.View.Scan(lower, upper, reverse)
+}
+
+func TestFirstPageBehindReplacedEntries(t *testing.T) {
+	const n = 6000
+	for _, c := range []struct {
+		history, puts int
+		deleted       bool
+	}{{2, 1, true}, {64, 4, true}, {2, 2, false}} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			b := newBucketMachine(t, defaultLimits)
+			b.must(bucketCommand(t, fmt.Sprintf(`bucket_set {name: "a" settings {history: %d}}`, c.history)))
+			for range c.puts {
+				b.writeKeys(kvpb.BucketWriteRequest_PUT, "/a/user/%d", n) // of several lengths
+			}
+			want := []string{"/a/user/0", "/a/user/1", "/a/user/2"}
+			if c.deleted {
+				b.must(bucketCommand(t, `delete_range {key: "/a/" range_end: "/a0"}`))
+				want[2] = "/a/user/10"
+			}
+			var seeks int
+			b.m.st = seekingState{b.m.st, &seeks}
+			first := func(filter string, seeksMax, rowsMax int) {
+				t.Helper()
+				seeks = 0
+				keys, count, rows := b.list(&kvpb.BucketEntriesRequest{LastOnly: true, Limit: 3}, filter, 1)
+				if !slices.Equal(keys, want) || count != n || seeks > seeksMax || rows > rowsMax {
+					t.Errorf("%s: %v and a count of %d cost %d seeks and %d rows", filter, keys, count, seeks, rows)
+				}
+			}
+			seeksMax, rowsMax := n/4, (c.puts+2)*n+n/2
+			if !c.deleted { // cached live keys are looked up
+				seeksMax += n
+			}
+			for _, filter := range []string{"/a/user/>", "/a/user/*", "/a/>"} {
+				first(filter, seeksMax, rowsMax)
+			}
+			first("/a/>", 50, 50) // the bucket remembers where its last entries begin
+			if keys, _, _ := b.list(&kvpb.BucketEntriesRequest{}, "/a/>", n); len(keys) != n*min(c.history, c.puts+1) {
+				t.Errorf("the history has %d entries", len(keys))
+			}
+		})
+	}
+}
+
+func TestMarkersBetweenOtherVersions(t *testing.T) {
+	const n = 300
+	b := newBucketMachine(t, defaultLimits)
+	b.must(bucketCommand(t, `bucket_set {name: "a" settings {history: 64}}`))
+	for range 20 {
+		b.writeKeys(kvpb.BucketWriteRequest_PUT, "/a/%03d/b", n)
+	}
+	b.writeKeys(kvpb.BucketWriteRequest_DELETE, "/a/%03d/a", n)
+	b.writeKeys(kvpb.BucketWriteRequest_DELETE, "/a/%03d/b", n)
+	keys, count, _ := b.list(&kvpb.BucketEntriesRequest{LastOnly: true}, "/a/>", 1)
+	if len(keys) != 2*n || count != 2*n {
+		t.Fatalf("%d entries and a count of %d", len(keys), count)
+	}
+	for i, key := range keys {
+		if want := fmt.Sprintf("/a/%03d/%c", i%n, 'a'+i/n); key != want {
+			t.Fatalf("entry %d is of %s, want %s", i, key, want)
 		}
 	}
 }

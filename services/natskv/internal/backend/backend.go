@@ -6,6 +6,7 @@ package backend
 import (
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -32,6 +33,9 @@ type Request struct {
 	Write     bool
 	// MsgID and Note are optional.
 	MsgID, Note string
+	// Timeout, if not 0, is how long the node in this process may work on a read. It does not extend
+	// the wait for a leader or for another node.
+	Timeout time.Duration
 }
 
 // Backend may be used from any goroutine.
@@ -95,6 +99,10 @@ func (b *Backend) Go(r Request, ask proto.Message, done func(*nats.Msg, error)) 
 
 func (b *Backend) local(c *call) bool {
 	m := &nats.Msg{Subject: c.Subject, Header: c.header(), Data: c.body}
+	if c.Timeout > 0 {
+		m.Header = maps.Clone(m.Header)
+		m.Header.Set(api.HeaderTimeout, c.Timeout.String())
+	}
 	if !c.Sender.New() { // the node would take it for known by now
 		m.Reply = c.Reply
 	}

@@ -18,6 +18,10 @@ import (
 // node may answer while this one cannot.
 const earlierFilterLimit = "filters, more than 256"
 
+// pageTimeout bounds the read of a page, which may have to visit every key of its filters. A repeated
+// read would start over, and nats.go waits for the start of a watch as long as its context allows.
+const pageTimeout = 30 * time.Second
+
 // replay is the progress of reading entries from the store.
 type replay struct {
 	lastOnly bool
@@ -112,7 +116,7 @@ func (c *consumer) acquire() error {
 func (c *consumer) release() { c.set.pages.Release() }
 
 func (c *consumer) entriesRequest() backend.Request {
-	return backend.Request{Principal: c.principal, Sender: c.sender, Reply: c.reply, Subject: api.SubjectBucketEntries}
+	return backend.Request{Principal: c.principal, Sender: c.sender, Reply: c.reply, Subject: api.SubjectBucketEntries, Timeout: pageTimeout}
 }
 
 // patterns returns the filters as the store takes them.

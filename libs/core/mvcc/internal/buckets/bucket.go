@@ -34,8 +34,9 @@ const Prefix = 'b'
 type stored struct {
 	*kvpb.Bucket // without a state; never changed
 	prefix       string
-	// oldest only saves reads some work, and may differ between nodes.
-	oldest atomic.Pointer[oldestEntry]
+	// These only save reads some work, and may differ between nodes. oldestLast is the bound for the
+	// last entries of keys.
+	oldest, oldestLast atomic.Pointer[oldestEntry]
 }
 
 // Set has the buckets by name. It is replaced, never changed.

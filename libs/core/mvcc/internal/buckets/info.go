@@ -78,7 +78,7 @@ func (b *reader) describe(principal string) (*kvpb.Bucket, error) {
 	if state.Adopting = b.rule.Adopting(); state.Adopting || state.Entries == 0 {
 		return described, nil
 	}
-	q := retained.Query{After: b.beforeOldest()}
+	q := retained.Query{After: b.before(b.oldest.Load())}
 	if state.Entries > oldestSearchMax {
 		q.Through = q.After.Revision + oldestSearchMax
 	}
@@ -104,9 +104,9 @@ type oldestEntry struct {
 	revision int64
 }
 
-// beforeOldest returns a position before all entries of the newest state.
-func (b *reader) beforeOldest() api.Position {
-	if o := b.oldest.Load(); o != nil && o.asOf <= b.snapshot.TS {
+// before returns a position before the entries of the newest state that o bounds. o may be nil.
+func (b *reader) before(o *oldestEntry) api.Position {
+	if o != nil && o.asOf <= b.snapshot.TS {
 		return api.End(o.revision - 1)
 	}
 	return api.Position{}

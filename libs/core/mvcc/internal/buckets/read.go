@@ -80,11 +80,11 @@ func (b *reader) rewind(state feature.State, revision int64) error {
 // first returns the first version that a query selects, or nil.
 func (b *reader) first(q retained.Query) (*retained.Version, error) {
 	q.Limit = 1
-	versions, _, err := b.Ordered(b.rule, q)
-	if err != nil || len(versions) == 0 {
+	p, err := b.Ordered(b.rule, q)
+	if err != nil || len(p.Versions) == 0 {
 		return nil, err
 	}
-	return versions[0], nil
+	return p.Versions[0], nil
 }
 
 func (b *reader) entry(v *retained.Version, withValue bool) (e *kvpb.BucketEntry, err error) {
@@ -158,18 +158,23 @@ func (b *reader) page(resp *kvpb.BucketEntriesResponse, r *kvpb.BucketEntriesReq
 	if q.After.Revision > resp.Revision {
 		return nil
 	}
-	versions, more, err := b.Ordered(b.rule, q)
+	p, err := b.Ordered(b.rule, q)
 	if err != nil {
 		return err
 	}
-	if b.selectsAll(r) && (!r.LastOnly || b.rule.Counts.Versions == b.rule.Keys+b.rule.Deleted) && len(versions) > 0 {
-		b.oldest.Store(&oldestEntry{asOf: b.snapshot.TS, revision: versions[0].Mod})
+	versions := p.Versions
+	if b.selectsAll(r) && len(versions) > 0 {
+		bound := &b.oldest
+		if r.LastOnly && b.rule.Counts.Versions != b.rule.Keys+b.rule.Deleted {
+			bound = &b.oldestLast
+		}
+		bound.Store(&oldestEntry{asOf: b.snapshot.TS, revision: versions[0].Mod})
 	}
 	err = b.fill(resp, versions, r)
-	if resp.More = more || len(resp.Entries) < len(versions); err != nil || !r.Count {
+	if resp.More = p.More || len(resp.Entries) < len(versions); err != nil || !r.Count {
 		return err
 	}
-	if resp.Count = int64(len(versions)); more {
+	if resp.Count = p.Count; p.More && p.Count == 0 {
 		resp.Count, err = b.count(r, q)
 	}
 	return err
@@ -185,6 +190,7 @@ func (b *reader) query(r *kvpb.BucketEntriesRequest) retained.Query {
 	q := retained.Query{
 		NewestOnly: r.LastOnly, KeysOnly: r.KeysOnly, Match: filters.Match, After: api.Position{Revision: r.After.GetRevision(), Sub: r.After.GetSub()},
 		Limit: int(min(cmp.Or(r.Limit, pageEntries), pageEntries)),
+		First: r.After.GetRevision() == 0,
 		Full: func(v *retained.Version) bool {
 			left -= entryBytes(v, r)
 			return left <= 0
@@ -197,7 +203,10 @@ func (b *reader) query(r *kvpb.BucketEntriesRequest) retained.Query {
 		}
 		q.Spans = append(q.Spans, span)
 	}
-	if oldest := b.beforeOldest(); b.newest && oldest.After(q.After) {
+	if oldest := b.before(b.oldest.Load()); b.newest && oldest.After(q.After) {
+		q.After = oldest
+	}
+	if oldest := b.before(b.oldestLast.Load()); r.LastOnly && b.newest && oldest.After(q.After) {
 		q.After = oldest
 	}
 	// Versions are read with their values: do not read many more than a page can hold.

@@ -37,6 +37,7 @@ type indexScan struct {
 	budget            int64 // in index rows
 
 	found      int64
+	replaced   int64 // rows that were passed because their key has a newer version
 	versions   []*Version
 	full, more bool
 }
@@ -111,11 +112,13 @@ func (s *indexScan) add(stateKey []byte) error {
 	v, err := s.version(stateKey)
 	switch {
 	case err != nil || v == nil:
+		s.replaced++
 	case s.counting:
 		s.found++
 	case s.full && v.Position() != s.versions[len(s.versions)-1].Position():
 		s.more = true
 	default:
+		s.found++
 		s.versions, s.budget = append(s.versions, s.q.trim(v)), s.budget+rowsPerList+rowsPerResult
 		s.full = s.full || len(s.versions) >= s.q.Limit || s.q.Full != nil && s.q.Full(v)
 	}
@@ -139,14 +142,16 @@ func (s *indexScan) version(stateKey []byte) (*Version, error) {
 		return nil, err
 	}
 	var v *Version
-	n, err := s.r.search(l, func(row *Version) bool {
+	replaced := false
+	_, err = s.r.search(l, func(row *Version) bool {
 		if row.Mod == revision {
 			v = row
 		}
-		return row.Mod <= revision
+		replaced = s.q.NewestOnly && row.Mod > revision
+		return row.Mod <= revision || replaced // the newest row is read first, and then ends the search
 	})
 	switch {
-	case err != nil || s.q.NewestOnly && n < l.len():
+	case err != nil || replaced:
 		s.budget -= rowsPerSearch
 		return nil, err
 	case v == nil:

@@ -54,7 +54,12 @@ func rowsOf(id uint64, kind byte, spare int) []byte {
 func headKey(id uint64, key []byte) []byte { return append(rowsOf(id, kindHead, len(key)), key...) }
 
 func versionKey(id uint64, key []byte, number int64) []byte {
-	b := binary.BigEndian.AppendUint16(rowsOf(id, kindVersion, 2+len(key)+8+1), uint16(len(key)))
+	return appendVersion(rowsOf(id, kindVersion, 2+len(key)+8+1), key, number)
+}
+
+// appendVersion appends the part of a version's state key that follows the kind.
+func appendVersion(b, key []byte, number int64) []byte {
+	b = binary.BigEndian.AppendUint16(b, uint16(len(key)))
 	return binary.BigEndian.AppendUint64(append(b, key...), uint64(number))
 }
 

@@ -18,6 +18,7 @@ type Query struct {
 	Limit      int          // at least 1
 	NewestOnly bool         // only the newest version of each key
 	KeysOnly   bool         // the caller needs no values
+	First      bool         // the first page of a listing, which can afford to read all lists
 	// Full, if not nil, may be called with the versions in order, and reports whether they are enough.
 	Full func(*Version) bool
 }
@@ -36,19 +37,35 @@ const (
 	firstLists = 16
 	// seekAfter is the number of unselected keys after which a scan considers a seek.
 	seekAfter = 32
+	// listsPerLookup is about how many lists cost as much as looking up one version.
+	listsPerLookup = 4
+	// The index is given up if it yields nothing for the cost of this part of a bucket's lists.
+	giveUpShare = 32
 )
 
-// Ordered returns versions in the order of their positions, and whether there are more. It
-// exceeds the limit only by versions with the same position as the last one.
-func (r *Reader) Ordered(rule *Rule, q Query) (versions []*Version, more bool, err error) {
+// Page is the result of a query.
+type Page struct {
+	Versions []*Version
+	More     bool
+	// Count is the result of Reader.Count if finding the page has shown it, and otherwise 0.
+	Count int64
+}
+
+// Ordered returns versions in the order of their positions. It exceeds the limit only by versions
+// with the same position as the last one.
+func (r *Reader) Ordered(rule *Rule, q Query) (p Page, err error) {
 	s := r.newScan(rule, q)
 	s.top = &Top{Limit: s.q.Limit}
 	index, err := s.run()
 	if index != nil {
-		return index.versions, index.more, err
+		p.Versions, p.More = index.versions, index.more
+	} else if p.Versions, p.More = s.top.Result(); q.NewestOnly {
+		p.Count = s.found
 	}
-	versions, more = s.top.Result()
-	return versions, more, err
+	if !p.More {
+		p.Count = int64(len(p.Versions))
+	}
+	return p, err
 }
 
 // Count returns the number of versions that a query without a limit selects. For all keys and
@@ -140,7 +157,8 @@ func (s *listScan) keys(span Span) keyspace.Range {
 //
 // The lists cost what the spans contain. The index costs what lies between the selected versions,
 // which is not known in advance. So both get the same, doubling budget until one has finished: a
-// query costs at most a small multiple of the cheaper one.
+// query costs at most a small multiple of the cheaper one. After most keys were deleted or rewritten,
+// the index has a long run of replaced versions, and the lists finish a first page alone.
 func (s *listScan) run() (*indexScan, error) {
 	if s.q.After.Revision > s.q.Through {
 		return nil, nil
@@ -156,12 +174,19 @@ func (s *listScan) run() (*indexScan, error) {
 			return index, err
 		}
 	}
+	keys := s.rule.Keys + s.rule.Deleted
+	mayGiveUp := s.q.First && s.rule.Counts.Versions-keys >= keys/2
 	for ; ; lists *= 2 {
 		if done, err := s.advance(lists); err != nil || done {
 			return nil, err
 		}
+		found, replaced := index.found, index.replaced
 		if done, err := index.advance(lists * rowsPerList); err != nil || done {
 			return index, err
+		}
+		if mayGiveUp && index.found == found && index.replaced > replaced && lists*giveUpShare >= keys {
+			_, err := s.advance(math.MaxInt64)
+			return nil, err
 		}
 	}
 }
@@ -173,18 +198,21 @@ func (s *listScan) advance(budget int64) (done bool, err error) {
 		keys := s.keys(span).Intersect(keyspace.Range{Lower: s.from})
 		s.from = nil
 		budget--
+		markers := markerReader{r: s.r, upper: keys.Upper}
 		err = s.r.lists(s.rule, keys, true, func(l *list) (bool, error) {
 			if s.q.Match != nil && !s.q.Match(l.key) {
 				s.from = s.miss(span, l.key)
-			} else if err := s.add(l); err != nil {
+			} else if err := s.add(l, &markers); err != nil {
 				return false, err
+			} else if !s.q.NewestOnly {
+				budget -= listsPerLookup * l.rows()
 			}
 			if budget--; budget <= 0 && s.from == nil {
 				s.from = append(bytes.Clone(l.key), 0)
 			}
 			return s.from == nil, nil
 		})
-		if s.from == nil {
+		if markers.close(); s.from == nil {
 			s.spans = s.spans[1:]
 		}
 		if err == nil && budget%checkEvery == 0 {
@@ -207,28 +235,41 @@ func (s *listScan) miss(span Span, key []byte) []byte {
 	return nil
 }
 
-func (s *listScan) add(l *list) error {
-	from, err := l.len()-1, error(nil)
+func (s *listScan) add(l *list, markers *markerReader) error {
 	switch {
 	case s.unbounded && s.q.NewestOnly:
 		s.found += min(l.len(), 1)
 		return nil
-	case s.unbounded:
+	case s.unbounded || l.len() == 0:
 		s.found += l.len()
 		return nil
-	case !s.q.NewestOnly:
-		from, err = s.r.search(l, func(v *Version) bool { return !v.Position().After(s.q.After) })
-	}
-	for i := max(from, 0); err == nil && i < l.len(); i++ {
-		var v *Version
-		if v, err = s.r.at(l, i); err != nil || !v.Position().After(s.q.After) || v.Mod > s.q.Through {
-			break
+	case s.q.NewestOnly:
+		v, err := markers.last(l)
+		if err == nil {
+			s.offer(v)
 		}
-		if s.found++; s.top != nil && !s.top.Add(s.q.trim(v)) {
+		return err
+	}
+	from, err := s.r.search(l, func(v *Version) bool { return !v.Position().After(s.q.After) })
+	for i := from; err == nil && i < l.len(); i++ {
+		var v *Version
+		if v, err = s.r.at(l, i); err != nil || !s.offer(v) {
 			break
 		}
 	}
 	return err
+}
+
+// offer counts a selected version, and copies it to the page. It reports false if that has no place for it.
+func (s *listScan) offer(v *Version) bool {
+	if !v.Position().After(s.q.After) || v.Mod > s.q.Through {
+		return false
+	}
+	if s.found++; s.top == nil || s.top.beyond(v) {
+		return s.top == nil
+	}
+	kept := *v
+	return s.top.Add(s.q.trim(&kept))
 }
 
 // trim releases a value that is not needed.

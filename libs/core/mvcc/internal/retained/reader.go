@@ -129,6 +129,7 @@ func (r *Reader) newest(l *list, old func(*Version) bool) (*Version, error) {
 
 // lists calls fn, in key order and until it returns false, with the lists of a range that have
 // a head. With withLive, it reads the live records, and includes the keys that have only that.
+// Only a Writer may keep a list after the call.
 func (r *Reader) lists(rule *Rule, keys keyspace.Range, withLive bool, fn func(*list) (bool, error)) error {
 	if keys = keys.Intersect(rule.keys()); keys.Empty() {
 		return nil
@@ -169,12 +170,22 @@ type listMerger struct {
 	fn      func(*list) (bool, error)
 	calls   int
 	stopped bool
+	current *list
+}
+
+// newList reuses the previous list, except in a Writer.
+func (m *listMerger) newList(key []byte, live *Version) *list {
+	if m.current == nil || m.r.rows.written != nil {
+		m.current = new(list)
+	}
+	*m.current = list{rule: m.rule, key: key, live: live}
+	return m.current
 }
 
 // through reports the lists up to that of a live record; for nil, all remaining ones.
 func (m *listMerger) through(live *Version) (bool, error) {
 	for m.more && (live == nil || bytes.Compare(m.heads.key[kindBytes:], live.Key) <= 0) {
-		l := &list{rule: m.rule, key: bytes.Clone(m.heads.key[kindBytes:])}
+		l := m.newList(bytes.Clone(m.heads.key[kindBytes:]), nil)
 		if err := l.decodeHead(m.heads.key, m.heads.row); err != nil {
 			return false, err
 		}
@@ -189,7 +200,7 @@ func (m *listMerger) through(live *Version) (bool, error) {
 	if err := m.heads.err(); err != nil || live == nil {
 		return false, err
 	}
-	return m.report(&list{rule: m.rule, key: live.Key, live: live})
+	return m.report(m.newList(live.Key, live))
 }
 
 func (m *listMerger) report(l *list) (bool, error) {

@@ -31,7 +31,7 @@ func (t *Top) compare(a, b api.Position) int {
 // Add offers a version. It returns false if the version, and so every later one in Top's
 // order, is beyond the limit. A version that is offered several times is selected once.
 func (t *Top) Add(v *Version) bool {
-	if t.cut && t.compare(v.Position(), t.bound) > 0 {
+	if t.beyond(v) {
 		return false
 	}
 	// Sorting at powers of two keeps the amortized cost logarithmic, also with many ties.
@@ -40,6 +40,8 @@ func (t *Top) Add(v *Version) bool {
 	}
 	return true
 }
+
+func (t *Top) beyond(v *Version) bool { return t.cut && t.compare(v.Position(), t.bound) > 0 }
 
 func (t *Top) trim() {
 	order := func(a, b *Version) int {
