@@ -95,10 +95,7 @@ func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func
 	r.largeReplies, r.smallReplies = fair.NewPool(routeBacklogMax), fair.NewPool(routeBacklogMax/2)
 	id := "local-" + nuid.Next()
 	r.pending, r.room = sync.NewCond(&r.mu), sync.NewCond(&r.mu)
-	// The gossip mode keeps the server from telling the others, which would dial this route.
-	r.out = fmt.Appendf(nil, `CONNECT {"verbose":false,"user":%q,"pass":%q,"name":%[3]q,"cluster":%[4]q,"headers":true}`+"\r\n"+
-		`INFO {"server_id":%[3]q,"server_name":%[3]q,"host":"127.0.0.1","headers":true,"proto":1,"gossip_mode":1}`+"\r\n",
-		routeUser, routePassword("client", b.cfg.Secret), id, b.server.srv.ClusterName())
+	r.out = b.routeGreeting(id)
 	r.handler = start(r)
 	r.stopped.Go(func() { r.fail(r.read()) })
 	r.stopped.Go(func() { r.fail(r.write()) })
@@ -116,7 +113,15 @@ func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func
 		return nil, fmt.Errorf("open a route to the node's own server: %w", err)
 	}
 	natsx.ThrottleProducers(b.server.srv, id, routeUnreadBytes)
+	natsx.DisableTimeouts(b.server.srv, id) // both ends are in this process, so a delay only means that it is busy
 	return r, nil
+}
+
+func (b *ClientBus) routeGreeting(id string) []byte {
+	// The gossip mode keeps the server from telling the others, which would dial this route.
+	return fmt.Appendf(nil, `CONNECT {"verbose":false,"user":%q,"pass":%q,"name":%[3]q,"cluster":%[4]q,"headers":true}`+"\r\n"+
+		`INFO {"server_id":%[3]q,"server_name":%[3]q,"host":"127.0.0.1","headers":true,"proto":1,"gossip_mode":1}`+"\r\n",
+		routeUser, routePassword("client", b.cfg.Secret), id, b.server.srv.ClusterName())
 }
 
 func (b *ClientBus) dialSelf(ctx context.Context) (net.Conn, error) {

@@ -167,3 +167,35 @@ func FuzzRouteParser(f *testing.F) {
 		}
 	})
 }
+
+// awaitRoutePings returns when the server has pinged a new route so many times.
+func awaitRoutePings(t *testing.T, b *ClientBus, pings int) {
+	t.Helper()
+	conn, err := b.dialSelf(t.Context())
+	must.OK(t, err)
+	defer conn.Close()
+	_, err = conn.Write(b.routeGreeting("pinged"))
+	must.OK(t, err)
+	for in := bufio.NewReader(conn); pings > 0; {
+		line, err := in.ReadString('\n')
+		must.OK(t, err)
+		if line == "PING\r\n" {
+			pings--
+			_, err = conn.Write([]byte("PONG\r\n"))
+			must.OK(t, err)
+		}
+	}
+}
+
+func TestLocalRouteSurvivesStall(t *testing.T) {
+	t.Parallel()
+	b := startClient(t, clientConfig("a", "127.0.0.1:0"))
+	r, got := openRoute(t, b)
+	func() {
+		r.mu.Lock() // no PONG can be written
+		defer r.mu.Unlock()
+		awaitRoutePings(t, b, routePingsMax+2)
+	}()
+	must.OK(t, r.Flush(t.Context()))
+	checkRoute(t, r, got, dial(t, b), "")
+}

@@ -25,7 +25,7 @@ type RouteRefuser interface{ Refuse(*RouteMsg) }
 
 // routeInput passes messages to the handler on the reading goroutine, as long as that keeps up.
 // Otherwise it queues them by sender, so that the route is drained at once: the server has one
-// queue for all clients, and closes a route that answers its pings late.
+// queue for all clients.
 type routeInput struct {
 	RouteHandler
 	behind func() bool

@@ -16,6 +16,7 @@
 // # Unexported fields (limits.go)
 //
 //   - client.out.mp, at three quarters of which a route stalls its producers: ThrottleProducers.
+//   - client.out.wdl, and client.ping.tmr, which only its own function sets after the handshake: DisableTimeouts.
 //   - client.subs and msubs, and subscription.subject: SampleSubscriptions and SetMaxSubscriptions.
 //   - client.out.nb and pb: QueueMaxConnections.
 //

@@ -1,9 +1,12 @@
 package natsx
 
 import (
+	"math"
 	"net"
 	"reflect"
+	"runtime"
 	"sync"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
@@ -12,6 +15,27 @@ import (
 // server, from three quarters of a backlog on. It has a single option for routes and clients, and
 // closes only clients at that backlog.
 func ThrottleProducers(srv *server.Server, remoteID string, backlog int64) {
+	eachRoute(srv, remoteID, func(client reflect.Value) { *field[int64](client.FieldByName("out"), "mp") = backlog })
+}
+
+// DisableTimeouts keeps the server from closing an established route for a late PONG or a slow
+// write. Its options for both apply to all routes.
+func DisableTimeouts(srv *server.Server, remoteID string) {
+	for fired := true; fired; runtime.Gosched() {
+		fired = false
+		eachRoute(srv, remoteID, func(client reflect.Value) {
+			*field[time.Duration](client.FieldByName("out"), "wdl") = math.MaxInt64
+			if timer := field[*time.Timer](client.FieldByName("ping"), "tmr"); *timer == nil || (*timer).Stop() {
+				*timer = nil
+			} else {
+				fired = true // its function waits for the lock, and will set a new timer
+			}
+		})
+	}
+}
+
+// eachRoute calls f with each connection to another server, under its lock.
+func eachRoute(srv *server.Server, remoteID string, f func(client reflect.Value)) {
 	s := reflect.ValueOf(srv).Elem()
 	mu := field[sync.RWMutex](s, "mu")
 	mu.RLock()
@@ -22,9 +46,7 @@ func ThrottleProducers(srv *server.Server, remoteID string, backlog int64) {
 	}
 	for _, route := range routes.Seq2() {
 		if !route.IsNil() {
-			locked(route.Interface().(server.ClientAuthentication), func(client reflect.Value) {
-				*field[int64](client.FieldByName("out"), "mp") = backlog
-			})
+			locked(route.Interface().(server.ClientAuthentication), f)
 		}
 	}
 }
