@@ -7,6 +7,7 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/hostmem"
 	"github.com/kvorum/kvorum/internal/wait"
 )
 
@@ -40,7 +41,7 @@ const (
 // the system.
 func boundMemory(ctx context.Context) {
 	root := os.DirFS("/")
-	if limit := memoryLimit(os.Getenv("GOMEMLIMIT"), containerMemoryBytes(root), machineMemoryBytes(root)); limit > 0 {
+	if limit := memoryLimit(os.Getenv("GOMEMLIMIT"), hostmem.ContainerBytes(root), hostmem.MachineBytes(root)); limit > 0 {
 		debug.SetMemoryLimit(limit)
 	}
 	go func() {

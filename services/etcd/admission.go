@@ -30,10 +30,12 @@ type admission struct {
 	keys  *fair.Pool // reads and writes of keys
 	waits *fair.Pool // for a lock or a leadership
 	other *fair.Pool // releases of locks, leases, health checks, logins and administration
+
+	responses *budget
 }
 
 func newAdmission() admission {
-	return admission{fair.NewPool(keyBytesShare), fair.NewPool(waitBytesShare), fair.NewPool(otherBytesShare)}
+	return admission{fair.NewPool(keyBytesShare), fair.NewPool(waitBytesShare), fair.NewPool(otherBytesShare), newBudget(budgetBytes())}
 }
 
 // serve runs a handler, unless the call's sender has more than its share in progress.
@@ -46,6 +48,10 @@ func (a *admission) serve(ctx context.Context, call *fair.Call, req any, handler
 	}
 	defer pool.Add(sender, -size)
 	call.Busy = own > busyBytes
+	switch req.(type) {
+	case *pb.RangeRequest, *pb.DeleteRangeRequest, *pb.TxnRequest:
+		return a.responses.serve(ctx, req, handler)
+	}
 	return handler(ctx, req)
 }
 

@@ -38,11 +38,26 @@ func (s *store) read(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse
 // readAll gives the pages of a range in one answer. It begins anew, once, if a
 // compaction takes the revision of which the pages are, unless r names it.
 func (s *store) readAll(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
-	resp, err := s.readPages(r, 0).all(ctx)
+	resp, err := s.gather(ctx, r)
 	if api.KindOf(err) == api.KindCompacted && r.Revision == 0 {
-		return s.readPages(r, 0).all(ctx)
+		return s.gather(ctx, r)
 	}
 	return resp, err
+}
+
+// gather reads a range within the budget. If there is no room, it drops its pages and starts
+// over when it has the turn.
+func (s *store) gather(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
+	c := claimOf(ctx)
+	for before := c.held; ; {
+		resp, err := s.readPages(r, 0).all(ctx, c)
+		if err == nil {
+			return resp, nil
+		}
+		if c.shrink(before); err != errNoRoom || !c.awaitTurn() {
+			return nil, err
+		}
+	}
 }
 
 // pages reads a range page by page, all as of the revision of the first one.
@@ -56,6 +71,7 @@ type pages struct {
 	uid    string             // of the store
 	count  int64              // of the whole range
 	more   bool               // keys follow those that were read
+	bytes  int                // of the latest page
 }
 
 // readPages begins a range. The first page has so many keys at most, 0 for no
@@ -94,6 +110,7 @@ func (p *pages) read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
 	if p.header == nil {
 		p.header, p.count = p.store.header(from, from.Revision), page.Count
 	}
+	p.bytes = len(reply.Data)
 	p.more = page.More && len(page.KVs) > 0
 	p.left -= int64(len(page.KVs))
 	if !p.over() {
@@ -122,7 +139,7 @@ func (p *pages) turn(last []byte) {
 }
 
 // all reads to the end.
-func (p *pages) all(ctx context.Context) (*pb.RangeResponse, error) {
+func (p *pages) all(ctx context.Context, c *claim) (*pb.RangeResponse, error) {
 	resp := &pb.RangeResponse{}
 	for size := 0; !p.over(); {
 		kvs, err := p.read(ctx)
@@ -134,6 +151,9 @@ func (p *pages) all(ctx context.Context) (*pb.RangeResponse, error) {
 		}
 		if size > rangeBytesMax {
 			return nil, api.Errorf(api.KindTooLarge, "the range is larger than %d bytes: set a limit, or use RangeStream", rangeBytesMax)
+		}
+		if err := c.take(p.bytes, len(kvs), resp.Kvs == nil && p.over()); err != nil {
+			return nil, err
 		}
 		if resp.Kvs == nil {
 			resp.Kvs = kvs

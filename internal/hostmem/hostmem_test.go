@@ -1,4 +1,4 @@
-package svc
+package hostmem
 
 import (
 	"os"
@@ -41,28 +41,8 @@ func TestContainerMemory(t *testing.T) {
 			must.OK(t, os.MkdirAll(filepath.Dir(path), 0o700))
 			must.WriteFile(t, path, text)
 		}
-		if got := containerMemoryBytes(os.DirFS(root)); got != tt.want {
+		if got := ContainerBytes(os.DirFS(root)); got != tt.want {
 			t.Errorf("%s: %d, want %d", tt.name, got, tt.want)
-		}
-	}
-}
-
-func TestMemoryLimit(t *testing.T) {
-	for _, tt := range []struct {
-		environment        string
-		container, machine uint64
-		want               int64
-	}{
-		{"", 0, 0, MemoryLimitBytes},
-		{"", 0, 2 << 30, MemoryLimitBytes},
-		{"", 0, 16 << 30, 2 << 30},
-		{"", 256 << 20, 16 << 30, 192 << 20},
-		{"", 4 << 30, 16 << 30, 3 << 30},
-		{"100MiB", 256 << 20, 16 << 30, 0},
-		{"off", 0, 16 << 30, 0},
-	} {
-		if got := memoryLimit(tt.environment, tt.container, tt.machine); got != tt.want {
-			t.Errorf("GOMEMLIMIT=%q in %d bytes of %d: %d, want %d", tt.environment, tt.container, tt.machine, got, tt.want)
 		}
 	}
 }
@@ -72,11 +52,11 @@ func TestMachineMemory(t *testing.T) {
 		"MemTotal:       24563412 kB\nMemFree:        20812344 kB\n": 24563412 << 10,
 		"": 0,
 	} {
-		if got := machineMemoryBytes(fstest.MapFS{"proc/meminfo": {Data: []byte(text)}}); got != want {
+		if got := MachineBytes(fstest.MapFS{"proc/meminfo": {Data: []byte(text)}}); got != want {
 			t.Errorf("%q: %d, want %d", text, got, want)
 		}
 	}
-	if got := machineMemoryBytes(fstest.MapFS{}); got != 0 {
+	if got := MachineBytes(fstest.MapFS{}); got != 0 {
 		t.Errorf("without /proc/meminfo: %d, want 0", got)
 	}
 }

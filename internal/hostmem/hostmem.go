@@ -1,4 +1,5 @@
-package svc
+// Package hostmem reads the memory limits of the container and the machine.
+package hostmem
 
 import (
 	"fmt"
@@ -17,10 +18,10 @@ var hierarchies = []hierarchy{
 	{"memory", "cgroup", "memory.limit_in_bytes"},
 }
 
-// containerMemoryBytes is how much memory the control groups of this process leave
+// ContainerBytes is how much memory the control groups of this process leave
 // it: the least limit of its own group and of those around it, 0 where none has one
 // or none can be read. root is the file system from / on.
-func containerMemoryBytes(root fs.FS) uint64 {
+func ContainerBytes(root fs.FS) uint64 {
 	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
 	mounts, _ := fs.ReadFile(root, "proc/self/mountinfo")
 	least := uint64(noLimitBytes)
@@ -35,8 +36,8 @@ func containerMemoryBytes(root fs.FS) uint64 {
 	return least % noLimitBytes
 }
 
-// machineMemoryBytes is what /proc/meminfo says, 0 where there is none.
-func machineMemoryBytes(root fs.FS) uint64 {
+// MachineBytes is what /proc/meminfo says, 0 where there is none.
+func MachineBytes(root fs.FS) uint64 {
 	text, _ := fs.ReadFile(root, "proc/meminfo")
 	var kilobytes uint64
 	if _, err := fmt.Sscanf(string(text), "MemTotal: %d kB", &kilobytes); err != nil {

@@ -1,0 +1,202 @@
+package etcd
+
+import (
+	"context"
+	"crypto/rand"
+	"math"
+	"net/http"
+	"os"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/hostmem"
+	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+)
+
+const (
+	// keyOverheadBytes is a decoded mvccpb.KeyValue and the pointers to it.
+	keyOverheadBytes = 144
+	// A response is in memory as pages and in marshaled form. The JSON API also receives,
+	// decodes and encodes it.
+	grpcCopies, jsonCopies = 2, 6
+	// metadataJSON identifies the HTTP request that a call serves.
+	metadataJSON = "kvorum-json-request"
+)
+
+// errNoRoom means that other calls hold the budget.
+var errNoRoom = rpctypes.ErrGRPCRequestTooManyRequests
+
+// budget bounds the memory of all responses that are gathered from several pages. Their sizes
+// are not known in advance, so calls claim memory page by page. To rule out deadlock, only the
+// call that has the turn may wait while it holds pages.
+type budget struct {
+	limit    int64
+	patience time.Duration // for clients to read earlier responses
+	used     atomic.Int64
+	turn     chan struct{}
+	requests sync.Map // contexts of HTTP requests, by metadataJSON
+}
+
+func newBudget(limit int64) *budget {
+	return &budget{limit: limit, patience: requestTimeout, turn: make(chan struct{}, 1)}
+}
+
+// budgetBytes is three quarters of the hard memory limit, if that is known.
+func budgetBytes() int64 {
+	root, least := os.DirFS("/"), uint64(math.MaxInt64)
+	for _, n := range []uint64{hostmem.ContainerBytes(root), hostmem.MachineBytes(root)} {
+		if n > 0 {
+			least = min(least, n)
+		}
+	}
+	return int64(least / 4 * 3)
+}
+
+// serve runs a handler with a claim. If the handler uses it, the response is marshaled here and
+// stays charged until it is garbage collected. A mem.BufferPool would leak the charge, because
+// gRPC does not free all buffers of canceled streams and closed connections.
+func (b *budget) serve(ctx context.Context, req any, handler grpc.UnaryHandler) (any, error) {
+	c := &claim{Context: ctx, budget: b}
+	defer c.end()
+	resp, err := handler(c, req)
+	if err != nil || c.held == 0 {
+		return resp, err
+	}
+	if c.held > b.limit/8 {
+		runtime.GC() // one large allocation on top of garbage would outrun the collector
+	}
+	data, err := proto.Marshal(resp.(proto.Message))
+	if err != nil {
+		return nil, err
+	}
+	_ = grpc.SetSendCompressor(ctx, encoding.Identity) // a compressed copy would outlive the charge
+	size := int64(len(data))                           // not 0: there is a header
+	c.held -= size
+	runtime.AddCleanup(&data[0], func(n int64) { b.used.Add(-n) }, size)
+	if request, rest := b.jsonRequest(ctx), c.held; request != nil {
+		c.held = 0
+		context.AfterFunc(request, func() { b.used.Add(-rest) })
+	}
+	return &convert.Encoded{data}, nil
+}
+
+// trackJSON lets calls find their HTTP request, which holds copies of the response until it ends.
+func (b *budget) trackJSON(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		id := rand.Text()
+		b.requests.Store(id, r.Context())
+		defer b.requests.Delete(id)
+		r.Header.Set("Grpc-Metadata-"+metadataJSON, id)
+		h.ServeHTTP(w, r)
+	})
+}
+
+// jsonRequest returns the context of the HTTP request that a call serves, or nil.
+func (b *budget) jsonRequest(ctx context.Context) context.Context {
+	for _, id := range metadata.ValueFromIncomingContext(ctx, metadataJSON) {
+		if request, ok := b.requests.Load(id); ok {
+			return request.(context.Context)
+		}
+	}
+	return nil
+}
+
+// claim is the context of a call, with its part of the budget.
+type claim struct {
+	context.Context
+	budget  *budget // nil for no limit
+	held    int64
+	exempt  int64 // bytes of single-page ranges that were not charged
+	hasTurn bool
+}
+
+type claimKey struct{}
+
+func (c *claim) Value(key any) any {
+	if key == (claimKey{}) {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+func claimOf(ctx context.Context) *claim {
+	if c, ok := ctx.Value(claimKey{}).(*claim); ok {
+		return c
+	}
+	return &claim{Context: ctx}
+}
+
+// take charges a page, even if it fails. Pages that are a whole range are exempt until they add
+// up to a full page.
+func (c *claim) take(bytes, keys int, whole bool) error {
+	b, copies := c.budget, grpcCopies
+	if b == nil || whole && c.exempt < api.MaxAnswerBytes {
+		c.exempt += int64(bytes + keys*keyOverheadBytes)
+		return nil
+	}
+	if b.jsonRequest(c) != nil {
+		copies = jsonCopies
+	}
+	n := int64(copies*bytes + copies/2*keys*keyOverheadBytes)
+	c.held += n
+	if b.used.Add(n) <= b.limit {
+		return nil
+	}
+	if c.held > b.limit {
+		return api.Errorf(api.KindTooLarge, "the response needs more than %d bytes of memory: set a limit, use RangeStream, or give the server more memory", b.limit)
+	}
+	if !c.hasTurn {
+		select {
+		case b.turn <- struct{}{}:
+			c.hasTurn = true
+		default:
+			return errNoRoom
+		}
+	}
+	// The budget stays overdrawn meanwhile, so other calls drop their pages.
+	for pause := 10 * time.Millisecond; b.used.Load() > b.limit; pause *= 2 {
+		runtime.GC() // releases the responses that have been sent
+		if pause > b.patience || !wait.Sleep(c, pause) {
+			return errNoRoom
+		}
+	}
+	return nil
+}
+
+// awaitTurn reports whether a call that found no room should try again.
+func (c *claim) awaitTurn() bool {
+	if c.hasTurn || c.held > 0 {
+		return false
+	}
+	select {
+	case c.budget.turn <- struct{}{}:
+		c.hasTurn = true
+	case <-c.Done():
+	}
+	return c.hasTurn
+}
+
+// shrink releases all but n bytes.
+func (c *claim) shrink(n int64) {
+	if c.held != n {
+		c.budget.used.Add(n - c.held)
+		c.held = n
+	}
+}
+
+func (c *claim) end() {
+	c.shrink(0)
+	if c.hasTurn {
+		<-c.budget.turn
+	}
+}
