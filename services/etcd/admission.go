@@ -35,7 +35,7 @@ type admission struct {
 }
 
 func newAdmission() admission {
-	return admission{fair.NewPool(keyBytesShare), fair.NewPool(waitBytesShare), fair.NewPool(otherBytesShare), newBudget(budgetBytes())}
+	return admission{fair.NewPool(keyBytesShare), fair.NewPool(waitBytesShare), fair.NewPool(otherBytesShare), newBudget(memoryBytes())}
 }
 
 // serve runs a handler, unless the call's sender has more than its share in progress.

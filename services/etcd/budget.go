@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"runtime"
+	runtimemetrics "runtime/metrics"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/hostmem"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
@@ -31,6 +33,10 @@ const (
 	grpcCopies, jsonCopies = 2, 6
 	// metadataJSON identifies the HTTP request that a call serves.
 	metadataJSON = "kvorum-json-request"
+	// A sender whose unread responses exceed 1/unreadShare of the budget waits for its next one.
+	unreadShare  = 8
+	turnTimeout  = time.Minute
+	collectEvery = 500 * time.Millisecond
 )
 
 // errNoRoom means that other calls hold the budget.
@@ -40,26 +46,28 @@ var errNoRoom = rpctypes.ErrGRPCRequestTooManyRequests
 // are not known in advance, so calls claim memory page by page. To rule out deadlock, only the
 // call that has the turn may wait while it holds pages.
 type budget struct {
+	memory   int64 // the hard limit of the process, which may also run a node
 	limit    int64
 	patience time.Duration // for clients to read earlier responses
 	used     atomic.Int64
-	turn     chan struct{}
+	unread   fair.Usage // the part of used whose calls have returned
+	turn     *fair.Semaphore
 	requests sync.Map // contexts of HTTP requests, by metadataJSON
 }
 
-func newBudget(limit int64) *budget {
-	return &budget{limit: limit, patience: requestTimeout, turn: make(chan struct{}, 1)}
+func newBudget(memory int64) *budget {
+	return &budget{memory: memory, limit: memory / 4 * 3, patience: requestTimeout, turn: fair.NewSemaphore(1)}
 }
 
-// budgetBytes is three quarters of the hard memory limit, if that is known.
-func budgetBytes() int64 {
+// memoryBytes is the hard memory limit, if that is known.
+func memoryBytes() int64 {
 	root, least := os.DirFS("/"), uint64(math.MaxInt64)
 	for _, n := range []uint64{hostmem.ContainerBytes(root), hostmem.MachineBytes(root)} {
 		if n > 0 {
 			least = min(least, n)
 		}
 	}
-	return int64(least / 4 * 3)
+	return int64(least)
 }
 
 // serve runs a handler with a claim. If the handler uses it, the response is marshaled here and
@@ -80,12 +88,9 @@ func (b *budget) serve(ctx context.Context, req any, handler grpc.UnaryHandler) 
 		return nil, err
 	}
 	_ = grpc.SetSendCompressor(ctx, encoding.Identity) // a compressed copy would outlive the charge
-	size := int64(len(data))                           // not 0: there is a header
-	c.held -= size
-	runtime.AddCleanup(&data[0], func(n int64) { b.used.Add(-n) }, size)
-	if request, rest := b.jsonRequest(ctx), c.held; request != nil {
-		c.held = 0
-		context.AfterFunc(request, func() { b.used.Add(-rest) })
+	runtime.AddCleanup(&data[0], func(release func()) { release() }, c.detach(int64(len(data))))
+	if request := b.jsonRequest(ctx); request != nil {
+		context.AfterFunc(request, c.detach(c.held))
 	}
 	return &convert.Encoded{data}, nil
 }
@@ -136,54 +141,80 @@ func claimOf(ctx context.Context) *claim {
 	return &claim{Context: ctx}
 }
 
-// take charges a page, even if it fails. Pages that are a whole range are exempt until they add
-// up to a full page.
+// take charges a page. After an error, the caller shrinks the claim. Pages that are a whole range
+// are exempt until they add up to a full page.
 func (c *claim) take(bytes, keys int, whole bool) error {
 	b, copies := c.budget, grpcCopies
 	if b == nil || whole && c.exempt < api.MaxAnswerBytes {
 		c.exempt += int64(bytes + keys*keyOverheadBytes)
 		return nil
 	}
+	if c.held == 0 && !c.hasTurn && !c.withinShare() {
+		return errNoRoom
+	}
 	if b.jsonRequest(c) != nil {
 		copies = jsonCopies
 	}
 	n := int64(copies*bytes + copies/2*keys*keyOverheadBytes)
 	c.held += n
-	if b.used.Add(n) <= b.limit {
+	if b.used.Add(n); c.fits() {
 		return nil
 	}
 	if c.held > b.limit {
 		return api.Errorf(api.KindTooLarge, "the response needs more than %d bytes of memory: set a limit, use RangeStream, or give the server more memory", b.limit)
 	}
-	if !c.hasTurn {
-		select {
-		case b.turn <- struct{}{}:
-			c.hasTurn = true
-		default:
-			return errNoRoom
-		}
-	}
-	// The budget stays overdrawn meanwhile, so other calls drop their pages.
-	for pause := 10 * time.Millisecond; b.used.Load() > b.limit; pause *= 2 {
-		runtime.GC() // releases the responses that have been sent
-		if pause > b.patience || !wait.Sleep(c, pause) {
-			return errNoRoom
-		}
+	// The budget stays overdrawn during the wait, so other calls drop their pages.
+	if !c.acquireTurn(0) || !c.await(c.fits) {
+		return errNoRoom
 	}
 	return nil
 }
 
+// fits reports whether the budget covers all claims, and the process has room to marshal this one.
+func (c *claim) fits() bool {
+	live := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	runtimemetrics.Read(live)
+	return c.budget.used.Load() <= c.budget.limit && int64(live[0].Value.Uint64())+c.held/grpcCopies <= c.budget.memory
+}
+
+// withinShare reports whether the sender has read enough of its earlier responses to get another.
+func (c *claim) withinShare() bool {
+	return c.budget.unread.Of(fair.SenderOf(c)) <= c.budget.limit/unreadShare
+}
+
 // awaitTurn reports whether a call that found no room should try again.
 func (c *claim) awaitTurn() bool {
-	if c.hasTurn || c.held > 0 {
-		return false
-	}
-	select {
-	case c.budget.turn <- struct{}{}:
-		c.hasTurn = true
-	case <-c.Done():
-	}
+	return !c.hasTurn && c.held == 0 && c.acquireTurn(turnTimeout) && c.await(c.withinShare)
+}
+
+func (c *claim) acquireTurn(timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(c, timeout)
+	defer cancel()
+	c.hasTurn = c.hasTurn || c.budget.turn.Acquire(ctx, fair.SenderOf(c))
 	return c.hasTurn
+}
+
+// await collects garbage, which releases the responses that have been sent, until ok is true.
+func (c *claim) await(ok func() bool) bool {
+	ctx, cancel := context.WithTimeout(c, c.budget.patience)
+	defer cancel()
+	for pause := 10 * time.Millisecond; !ok(); pause = min(2*pause, collectEvery) {
+		if runtime.GC(); !wait.Sleep(ctx, pause) {
+			return ok()
+		}
+	}
+	return true
+}
+
+// detach keeps n bytes charged after the end of the call, until release.
+func (c *claim) detach(n int64) (release func()) {
+	b, sender := c.budget, fair.SenderOf(c)
+	c.held -= n
+	b.unread.Add(sender, n)
+	return func() {
+		b.unread.Add(sender, -n)
+		b.used.Add(-n)
+	}
 }
 
 // shrink releases all but n bytes.
@@ -197,6 +228,6 @@ func (c *claim) shrink(n int64) {
 func (c *claim) end() {
 	c.shrink(0)
 	if c.hasTurn {
-		<-c.budget.turn
+		c.budget.turn.Release()
 	}
 }

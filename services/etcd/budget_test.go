@@ -84,6 +84,31 @@ func TestUnreadResponseHoldsBudget(t *testing.T) {
 	}
 }
 
+func TestStalledSenderLeavesRoomForOthers(t *testing.T) {
+	ctx := waittest.Context(t)
+	b, read := budgeted(t, 2*oneRangeBytes)
+	b.patience = 0
+	stalled := metadata.NewIncomingContext(ctx, metadata.Pairs(metadataSender, "stalled"))
+	var unread []any
+	for resp, err := read(stalled, 0); err != errNoRoom; resp, err = read(stalled, 0) {
+		must.OK(t, err)
+		unread = append(unread, resp)
+	}
+	if _, err := read(ctx, 0); err != nil {
+		t.Errorf("beside %d unread responses: %v", len(unread), err)
+	}
+	runtime.KeepAlive(unread)
+}
+
+func TestResponseNeedsRoomBesideTheHeap(t *testing.T) {
+	b, read := budgeted(t, oneRangeBytes)
+	runtime.GC()
+	b.memory, b.patience = 2*oneRangeBytes, 0
+	if _, err := read(waittest.Context(t), 0); err != errNoRoom || b.used.Load() != 0 {
+		t.Errorf("%v, with %d bytes still charged", err, b.used.Load())
+	}
+}
+
 func TestJSONRequestHoldsBudget(t *testing.T) {
 	ctx := waittest.Context(t)
 	b, read := budgeted(t, 3*oneRangeBytes)
