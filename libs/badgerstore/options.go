@@ -45,7 +45,7 @@ func newOptions(cfg Config) (o options) {
 		newTables /= 3
 		segmentBytes /= 4
 	}
-	o.Shape, o.ScanOnly, o.rollBack = cfg.tune.state, cfg.ScanOnly, cfg.RollBack
+	o.Shape, o.ScanOnly, o.Head, o.rollBack = cfg.tune.state, cfg.ScanOnly, cfg.Head, cfg.RollBack
 	o.NewTables = cmp.Or(o.NewTables, newTables+int(cfg.Identity.NodeID%7))
 	o.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	o.Verification = sstable.NewVerification(cfg.Dir, cmp.Or(cfg.tune.atOnceBytes, defaultAtOnceBytes))

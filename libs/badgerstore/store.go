@@ -85,6 +85,9 @@ type Config struct {
 	// ScanOnly, if not nil, selects keys of the state that are read by scans. They are left out of
 	// the key index, so a Get of them is slower.
 	ScanOnly func(key []byte) bool
+	// Head, if not nil, returns the beginning of a value of the state that store.HeadIterator should
+	// provide. Tables with large values keep a copy of it apart from them.
+	Head func(key, value []byte) []byte
 	// RollBack makes Open remove the state's versions above the checkpoint. Replay then need not
 	// write the same keys as the program that ran before.
 	RollBack bool

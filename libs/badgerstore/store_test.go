@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/lsm"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/storetest"
 	"github.com/kvorum/kvorum/tests/testseed"
@@ -17,7 +18,7 @@ var testIdentity = Identity{ClusterID: 7, NodeID: 1, Name: "node-1"}
 
 // config is of a node in dir; rng varies what must not matter.
 func config(dir string, rng *rand.Rand) Config {
-	cfg := Config{Dir: dir, Identity: testIdentity, Bootstrap: storetest.Bootstrap()}
+	cfg := Config{Dir: dir, Identity: testIdentity, Bootstrap: storetest.Bootstrap(), Head: mvcc.Head}
 	if rng != nil {
 		cfg.tune = tuning{
 			state:        randomShape(rng, 8<<20),
@@ -38,6 +39,7 @@ func randomShape(rng *rand.Rand, MemTableBytes int64) lsm.Shape {
 		NewTables:      []int{1, 5}[rng.IntN(2)],
 		ReadyBytes:     1 << rng.IntN(21),
 		HashMask:       1 | rng.Uint64()&rng.Uint64()&rng.Uint64(),
+		LongScanBytes:  1 << rng.IntN(20),
 	}
 }
 

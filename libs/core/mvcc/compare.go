@@ -62,7 +62,7 @@ func compareHolds(src *source, c *kvpb.Compare) (bool, error) {
 	holds, any := true, false
 	err := src.scan(c.Key, c.RangeEnd, false, func(i *item) (bool, error) {
 		any = true
-		rec, err := i.record()
+		rec, err := i.headOr(c.Target == kvpb.Compare_VALUE)
 		if err != nil {
 			return false, err
 		}

@@ -42,7 +42,7 @@ func (b *batch) deleteLater(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeRe
 			return false, api.Errorf(api.KindTooLarge, "the keys to delete have more than %d bytes: delete the range in parts", l.keyBytes)
 		}
 		if !r.PrevKv || b.answer.over {
-			// A scan loads cold values along with their keys, so it ends once the rest cannot exceed the limit.
+			// The scan ends once the rest cannot exceed the limit.
 			return !b.deferred.single || unread*api.MaxKeyBytes > int64(l.keyBytes-b.deferred.keyBytes), nil
 		}
 		rec, err := i.record()

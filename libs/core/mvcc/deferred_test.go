@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -65,9 +66,9 @@ func (it costIterator) Value() []byte {
 	return value
 }
 
-func (it costIterator) Head(n int) []byte {
+func (it costIterator) Head(n int) (head []byte, verified bool) {
 	value := it.Iterator.Value()
-	return value[:min(n, len(value))]
+	return value[:min(n, len(value))], false
 }
 
 // deferringFixture is of a cluster version, and defers all but the smallest deletes.
@@ -275,20 +276,32 @@ func TestHeadOfRecord(t *testing.T) {
 	key, value := []byte("key"), make([]byte, 2*recordHeadBytes)
 	want := record{mod: 9, create: 8, version: 2, lease: 7, ttl: 100, size: uint32(len(value)), value: value, headSum: true, revMeta: revisionMeta{1, "author", "note"}}
 	b := appendRecord(nil, key, &want)
-	if got, ok := decodeHead(key, b[:recordHeadBytes]); !ok || got.value != nil || got.lease != 7 || got.size != want.size || got.revMeta != want.revMeta {
+	if got, ok := decodeHead(key, b[:recordHeadBytes], false); !ok || got.value != nil || got.lease != 7 || got.size != want.size || got.revMeta != want.revMeta {
 		t.Fatalf("got %+v, %v", got, ok)
 	}
 	for i := 4; i < len(b)-len(value); i++ {
 		for bit := range 8 {
 			damaged := bytes.Clone(b[:recordHeadBytes])
 			damaged[i] ^= 1 << bit
-			if _, ok := decodeHead(key, damaged); ok {
+			if _, ok := decodeHead(key, damaged, false); ok {
 				t.Errorf("bit %d of byte %d is not verified", bit, i)
 			}
 		}
 	}
-	if _, ok := decodeHead([]byte("kez"), b); ok {
+	if _, ok := decodeHead([]byte("kez"), b, false); ok {
 		t.Error("the key is not verified")
+	}
+	for _, want.headSum = range []bool{true, false} {
+		want.value = value
+		b = appendRecord(nil, key, &want)
+		head := Head(appendUserKey(nil, key), b)
+		got, ok := decodeHead(key, head, true)
+		if want.value = nil; !ok || !reflect.DeepEqual(got, want) || len(head) != len(b)-len(value) {
+			t.Errorf("a verified head of %d bytes gives %+v, %v", len(head), got, ok)
+		}
+		if _, ok := decodeHead(key, head, false); ok != want.headSum {
+			t.Errorf("second checksum: %v, but an unverified head is accepted: %v", want.headSum, ok)
+		}
 	}
 }
 

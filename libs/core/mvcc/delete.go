@@ -75,11 +75,7 @@ func (b *batch) deleteNow(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResp
 		b.newTombstones = append(b.newTombstones, rangeTombstone{bytes.Clone(r.Key), bytes.Clone(r.RangeEnd), b.meta.revision + 1})
 	}
 	return b.src.scan(r.Key, r.RangeEnd, false, func(i *item) (bool, error) {
-		read := i.head
-		if r.PrevKv && !b.answer.over {
-			read = i.record
-		}
-		rec, err := read()
+		rec, err := i.headOr(r.PrevKv && !b.answer.over)
 		if err == nil {
 			err = b.deleteOne(r, resp, b.arena.clone(i.key), rec)
 		}

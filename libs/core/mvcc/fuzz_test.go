@@ -33,9 +33,13 @@ func FuzzRecord(f *testing.F) {
 	f.Add([]byte("k"), appendRecord(nil, []byte("k"), &record{mod: 3, create: 2, version: 2, ttl: 100, size: 2, value: []byte("hi")}))
 	f.Add([]byte("k"), appendRecord(nil, []byte("k"), &record{mod: 3, create: 2, version: 2, ttl: 100, size: 1 << 20}))
 	f.Fuzz(func(t *testing.T, key, b []byte) {
+		head, ok := decodeHead(key, Head(appendUserKey(nil, key), b), true)
 		r, err := decodeRecord(key, sealed(key, b))
 		if err != nil {
 			return
+		}
+		if head.value = r.value; !r.headSum && (!ok || !reflect.DeepEqual(r, head)) {
+			t.Fatalf("%+v has the head %+v", r, head)
 		}
 		again, err := decodeRecord(key, appendRecord(nil, key, &r))
 		if err != nil || !reflect.DeepEqual(r, again) {

@@ -53,7 +53,7 @@ func (r *modelRun) newNode(name string) *modelNode {
 // open opens the store with small tables and blocks, and a key index with collisions.
 func (n *modelNode) open() {
 	g := n.r.generator
-	cfg := badgerstore.Config{Dir: n.dir, Identity: badgerstore.Identity{ClusterID: 1, NodeID: 1, Name: n.name}, Bootstrap: snapshotAt(n.r.base), ScanOnly: ScanOnly, RollBack: true}
+	cfg := badgerstore.Config{Dir: n.dir, Identity: badgerstore.Identity{ClusterID: 1, NodeID: 1, Name: n.name}, Bootstrap: snapshotAt(n.r.base), ScanOnly: ScanOnly, Head: Head, RollBack: true}
 	// The store has these settings for tests only, and does not export them.
 	field := reflect.ValueOf(&cfg).Elem().FieldByName("tune").FieldByName("state")
 	shape := reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
@@ -62,6 +62,7 @@ func (n *modelNode) open() {
 	shape.FieldByName("NewTables").SetInt(oneOf[int64](g, 1, 5))
 	shape.FieldByName("ReadyBytes").SetInt(1 << (13 + g.IntN(8)))
 	shape.FieldByName("HashMask").SetUint(oneOf(g, 0, 1|g.Uint64()&g.Uint64()&g.Uint64()))
+	shape.FieldByName("LongScanBytes").SetInt(oneOf[int64](g, 1, 4<<10, 0))
 	var err error
 	n.store, err = badgerstore.Open(cfg)
 	must(n.r.t, err)

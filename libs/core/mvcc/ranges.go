@@ -87,7 +87,7 @@ func (p *page) add(i *item) (bool, error) {
 		p.resp.More = true
 		return true, nil
 	}
-	rec, err := i.record()
+	rec, err := i.headOr(p.values)
 	if err != nil {
 		return false, err
 	}

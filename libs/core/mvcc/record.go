@@ -132,15 +132,28 @@ func decodeRecord(key, b []byte) (record, error) {
 	return r, nil
 }
 
-// decodeHead reads a record without its value from its first recordHeadBytes. It fails unless the
-// record has the second checksum, and that matches.
-func decodeHead(key, b []byte) (r record, ok bool) {
-	if len(b) < recordHeadBytes {
+// Head returns what scans need of a state value if they leave out users' values: the beginning of a
+// key's record, and nothing of other rows.
+func Head(stateKey, value []byte) []byte {
+	if stateKey[0] != prefixKey || len(value) < recordHeaderBytes {
+		return nil
+	}
+	_, inline, err := cutRecord(stateKey[1:], value)
+	if err != nil {
+		return nil
+	}
+	return value[:len(value)-len(inline)]
+}
+
+// decodeHead reads a record without its value from its first bytes. Unless the store has verified
+// them, the record must have the second checksum.
+func decodeHead(key, b []byte, verified bool) (r record, ok bool) {
+	if len(b) < recordHeaderBytes {
 		return record{}, false
 	}
 	r, rest, err := cutRecord(key, b)
 	if err != nil || !r.headSum {
-		return record{}, false
+		return r, err == nil && verified
 	}
 	sum := len(b) - len(rest) - 4
 	return r, binary.BigEndian.Uint32(b[sum:]) == checksum(key, b[4:sum])

@@ -155,10 +155,19 @@ func (i *item) record() (*record, error) {
 // head is record, but it may leave out the value.
 func (i *item) head() (*record, error) {
 	if it, ok := i.it.(store.HeadIterator); ok {
-		if rec, ok := decodeHead(i.key, it.Head(recordHeadBytes)); ok {
+		head, verified := it.Head(recordHeadBytes)
+		if rec, ok := decodeHead(i.key, head, verified); ok {
 			i.rec = rec
 			return &i.rec, nil
 		}
 	}
 	return i.record()
+}
+
+// headOr is head, or record where the value is wanted.
+func (i *item) headOr(withValue bool) (*record, error) {
+	if withValue {
+		return i.record()
+	}
+	return i.head()
 }

@@ -121,6 +121,22 @@ var entriesOffset = func() uintptr {
 	return f.Offset
 }()
 
+// ReplaceLevels returns a merge like the forward iterator entries, with another iterator for each level
+// below level 0. The two share the other iterators, so each must seek after the other has moved, and
+// only entries may be closed.
+func ReplaceLevels(entries y.Iterator, level func([]*table.Table) y.Iterator) y.Iterator {
+	switch it := entries.(type) {
+	case *table.ConcatIterator:
+		return level(field(it, "tables").Interface().([]*table.Table))
+	case *table.MergeIterator:
+		side := func(name string) y.Iterator {
+			return ReplaceLevels(field(field(it, name).Addr().Interface(), "iter").Interface().(y.Iterator), level)
+		}
+		return table.NewMergeIterator([]y.Iterator{side("left"), side("right")}, false)
+	}
+	return entries
+}
+
 // handler returns Badger's *levelHandler.
 func handler(db *badger.DB, level int) reflect.Value {
 	return field(field(db, "lc").Interface(), "levels").Index(level)

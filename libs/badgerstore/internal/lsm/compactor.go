@@ -35,6 +35,7 @@ type compactor struct {
 	space  *datadir.Space
 	logger *slog.Logger
 	index  *keyindex.Index
+	head   sstable.HeadFunc
 	floor  atomic.Uint64 // no view reads below this version
 	// damaged is called when a table is corrupt. Merging then stops.
 	damaged func(error)
@@ -52,7 +53,7 @@ type compactor struct {
 
 func newCompactor(committer *committer, opts Options, index *keyindex.Index) *compactor {
 	c := &compactor{
-		db: committer.db, dir: committer.db.Opts().Dir, space: opts.Space, logger: opts.Logger, index: index, committer: committer,
+		db: committer.db, dir: committer.db.Opts().Dir, space: opts.Space, logger: opts.Logger, index: index, head: opts.storedHead, committer: committer,
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), progress: sync.NewCond(new(sync.Mutex)), sleep: time.Sleep,
 	}
 	c.notify()
@@ -201,6 +202,7 @@ func (c *compactor) write(builder *sstable.Builder, keep uint64) (made *table.Ta
 	if err := c.mayWrite(keep); err != nil {
 		return nil, err
 	}
+	builder.AddSummary(c.head)
 	if made, err = sstable.Create(c.db, builder.Finish); err == nil {
 		err = c.index.Relocate(made)
 	}

@@ -23,6 +23,7 @@ type Options struct {
 	Verification *sstable.Verification
 	Space        *datadir.Space
 	ScanOnly     func(key []byte) bool // selects keys that the key index leaves out; may be nil
+	Head         sstable.HeadFunc      // for the summaries of tables; may be nil
 }
 
 // Shape is how a state holds its data. Tests vary it; zero fields take the defaults.
@@ -33,6 +34,7 @@ type Shape struct {
 	BlockBytes     int
 	NewTables      int    // how many of them wait before they are merged
 	ReadyBytes     int    // writes of so many bytes are given to Badger as a table
+	LongScanBytes  int64  // of values, after which a scan reads ahead, or switches to summaries
 	HashMask       uint64 // of the key index; few bits cause collisions
 }
 
@@ -48,6 +50,7 @@ const (
 	defaultBlockBytes     = 16 << 10
 	DefaultNewTables      = 36
 	defaultReadyBytes     = 3 << 20
+	defaultLongScanBytes  = 8 << 20
 )
 
 // badger are the options of the state's database. Without compression Badger needs no
@@ -78,6 +81,14 @@ func (o Options) badger(dir string) badger.Options {
 		WithSyncWrites(false).
 		WithDetectConflicts(false).
 		WithMetricsEnabled(false)
+}
+
+// storedHead is o.Head for a key and a value as Badger has them.
+func (o Options) storedHead(key, value []byte) []byte {
+	if o.Head == nil || key[0] != statePrefix || len(value) < sumBytes {
+		return nil
+	}
+	return o.Head(key[1:], value[sumBytes:])
 }
 
 // RemoveUnlisted removes the tables in dir that an unfinished merge has left.

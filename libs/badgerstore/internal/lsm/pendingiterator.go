@@ -124,9 +124,9 @@ func (it *pendingIterator) Value() []byte {
 }
 
 // Head implements store.HeadIterator. A buffered value costs nothing to read whole.
-func (it *pendingIterator) Head(n int) []byte {
+func (it *pendingIterator) Head(n int) (head []byte, verified bool) {
 	if it.at == nil {
 		return it.older.Head(n)
 	}
-	return nil
+	return nil, false
 }

@@ -15,23 +15,19 @@ import (
 // readAhead loads the next tables of a long forward scan, such as that of a large delete. The kernel's
 // own read-ahead starts anew in every file, and includes large values that the scan may not need.
 type readAhead struct {
-	passed  int64 // bytes of values, also of deleted and overwritten ones
-	started bool
-	tables  []*table.Table // that begin in the rest of the range, in key order; a merge may close them
+	summaries bool // the scan reads them
+	started   bool
+	tables    []*table.Table // that begin in the rest of the range, in key order; a merge may close them
 	// So many of tables have their keys loaded, and so many their index.
 	keys, indexes int
 }
 
-const (
-	// longScanBytes of values start the read-ahead.
-	longScanBytes   = 8 << 20
-	readAheadTables = 4
-)
+const readAheadTables = 4
 
 // advance is called for each key of a scan that ends before upper.
-func (r *readAhead) advance(db *badger.DB, key, upper []byte) {
-	if r.passed < longScanBytes {
-		return
+func (r *readAhead) advance(db *badger.DB, key, upper []byte, summaries bool) {
+	if r.summaries != summaries {
+		r.summaries, r.keys = summaries, 0
 	}
 	if !r.started {
 		r.started, r.tables = true, tablesBetween(db, key, upper)
@@ -43,7 +39,11 @@ func (r *readAhead) advance(db *badger.DB, key, upper []byte) {
 		ifOpen(db, r.tables[r.indexes], sstable.ReadAheadIndex)
 	}
 	for ; r.keys < min(readAheadTables, len(r.tables)); r.keys++ {
-		ifOpen(db, r.tables[r.keys], func(t *table.Table) { sstable.ReadAheadKeys(t, db.Opts().BlockSize) })
+		ifOpen(db, r.tables[r.keys], func(t *table.Table) {
+			if !summaries || !sstable.ReadAheadSummary(t) {
+				sstable.ReadAheadKeys(t, db.Opts().BlockSize)
+			}
+		})
 	}
 }
 

@@ -32,21 +32,25 @@ func coldValues(t *testing.T, keys, valueBytes int) *stateView {
 	return view.(*stateView)
 }
 
-func TestLongScanLeavesLargeValuesOnDisk(t *testing.T) {
-	const keys, valueBytes = 480, 100 << 10
+func TestLongScanLeavesValuesOnDisk(t *testing.T) {
+	const keys, valueBytes = 9600, 5 << 10
 	view := coldValues(t, keys, valueBytes)
 	it := view.Scan(nil, nil, false)
 	defer it.Close()
 	for n := range keys {
-		if !it.Next() || !slices.Equal(it.Key(), coldKey(n)) || len(it.(store.HeadIterator).Head(1<<10)) != 1<<10 {
+		if !it.Next() || !slices.Equal(it.Key(), coldKey(n)) {
 			t.Fatalf("key %d: %v", n, it.Err())
+		}
+		// As for a record without a checksum of its head.
+		if _, verified := it.(store.HeadIterator).Head(testHeadBytes); !verified && len(it.Value()) != valueBytes {
+			t.Fatalf("value %d: %v", n, it.Err())
 		}
 	}
 	checkValuesOnDisk(t, view, keys)
 }
 
 func TestLongScanLeavesDeletedValuesOnDisk(t *testing.T) {
-	const keys, valueBytes = 480, 100 << 10
+	const keys, valueBytes = 9600, 5 << 10
 	s := coldValues(t, keys, valueBytes).state
 	for n := range keys {
 		ok(t, s.Write([]store.Mutation{{Key: coldKey(n), Delete: true, TS: keys + 2}}))
@@ -70,7 +74,7 @@ func checkValuesOnDisk(t *testing.T, view *stateView, keys int) {
 	for _, of := range tablesBetween(view.state.db, stateKey(coldKey(keys/2)), stateKey(coldKey(keys))) {
 		size, cached = size+int(of.Size()), cached+cachedBytes(t, of, int(of.Size()))
 	}
-	if size == 0 || cached > size/4+keys*unix.Getpagesize() {
+	if size == 0 || cached > size/4 {
 		t.Errorf("the scan has read %d of %d bytes", cached, size)
 	}
 }

@@ -57,7 +57,8 @@ type State struct {
 	open   sync.RWMutex
 	closed bool
 
-	cold atomic.Int32 // how many more lookups check the page cache: see prefetch.go
+	cold     atomic.Int32 // how many more lookups check the page cache: see prefetch.go
+	longScan int64        // see Shape.LongScanBytes
 
 	pending    *pending
 	background sync.WaitGroup // hand-overs and what Reclaim does, begun with open locked
@@ -86,7 +87,7 @@ func Open(dir string, opts Options) (*State, error) { return OpenAt(dir, opts, m
 
 // OpenAt is Open without the versions above ts, which it removes.
 func OpenAt(dir string, opts Options, ts store.TS) (*State, error) {
-	s := &State{dir: dir, views: make(map[*stateView]struct{})}
+	s := &State{dir: dir, longScan: cmp.Or(opts.LongScanBytes, defaultLongScanBytes), views: make(map[*stateView]struct{})}
 	c := newCommitter(func(err error) { _ = s.fail(err) }) // the next write tells of it
 	b := opts.badger(dir)
 	db, err := openBadger(b.WithLogger(badgerx.FlushLogger{Logger: b.Logger, Failed: c.flushFailed}), opts.Verification)

@@ -25,9 +25,11 @@ func config(dir string, rng *rand.Rand) testConfig {
 		Logger:       slog.New(slog.DiscardHandler),
 		Verification: sstable.NewVerification(dir, math.MaxInt64),
 		Space:        &datadir.Space{Dir: dir, Free: datadir.FreeBytes},
+		Head:         testHead,
 	}}
 	if rng != nil {
 		cfg.Shape = Shape{NewTables: 1 + 4*rng.IntN(2), ReadyBytes: 1 << rng.IntN(21), BlockBytes: 1 << (12 + rng.IntN(7)), HashMask: 1 | rng.Uint64()&rng.Uint64()&rng.Uint64()}
+		cfg.LongScanBytes = 1 << rng.IntN(20)
 	}
 	return cfg
 }

@@ -6,9 +6,12 @@ import (
 	"math"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/sstable"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -22,10 +25,13 @@ const (
 
 // stateIterator implements store.Iterator. Badger's iterator gives it all versions,
 // also those that the view does not see: Badger itself would walk through them.
+//
+// A forward scan that passes many values without reading one switches to the summaries of the
+// tables, and back when it needs a value.
 type stateIterator struct {
 	view         *stateView
 	badger       *badger.Iterator
-	entries      y.Iterator // of badger
+	entries      y.Iterator // of badger, or summaries
 	lower, upper []byte     // with prefix
 	reverse      bool
 	started      bool
@@ -34,8 +40,15 @@ type stateIterator struct {
 	copied       []byte // of stored
 	version      uint64
 	visited      int
-	ahead        readAhead
 	err          error
+
+	passed    int64 // bytes of values, also of deleted and overwritten ones
+	needed    int64 // passed, when the caller last needed more than a head
+	ahead     readAhead
+	summaries y.Iterator   // nil until the first switch
+	levels    []y.Iterator // of summaries
+	headOnly  bool         // stored is from a summary
+	headAsked bool         // for the current key
 }
 
 func (it *stateIterator) Next() bool { return it.nextThrough(nil) }
@@ -61,11 +74,40 @@ func (it *stateIterator) nextThrough(last []byte) (ok bool) {
 		if bytes.Compare(it.key, it.lower) < 0 || bytes.Compare(it.key, it.upper) >= 0 || beyond(it.Key(), last, it.reverse) {
 			return false
 		}
-		if ok, it.err = it.read(); !it.reverse {
-			it.ahead.advance(it.view.state.db, it.key, it.upper)
+		if ok, it.err = it.read(); !it.reverse && it.passed >= it.view.state.longScan {
+			it.switchIfUnread()
+			it.ahead.advance(it.view.state.db, it.key, it.upper, it.entries == it.summaries)
 		}
 	}
 	return ok
+}
+
+// switchIfUnread continues after key in the summaries, if the caller has not needed the last values.
+func (it *stateIterator) switchIfUnread() {
+	if it.entries == it.summaries || it.passed-it.needed < it.view.state.longScan {
+		return
+	}
+	if it.summaries == nil {
+		it.summaries = badgerx.ReplaceLevels(it.entries, func(tables []*table.Table) y.Iterator {
+			level := sstable.NewSummaryIterator(tables)
+			it.levels = append(it.levels, level)
+			return level
+		})
+	}
+	it.entries = it.summaries
+	it.seek(append(it.key, 0), nil)
+}
+
+// switchToValues reads key again, from the tables themselves.
+func (it *stateIterator) switchToValues() error {
+	version := it.version
+	it.entries, it.needed = badgerx.Entries(it.badger), it.passed
+	it.seek(it.key, nil)
+	live, err := it.read()
+	if err == nil && (!live || it.version != version) {
+		return datadir.Corruptf(it.view.state.dir, "key %q at %d is in a summary, but not in its table", it.Key(), version)
+	}
+	return err
 }
 
 // seek goes to the first key from lower on, or to the last one before upper.
@@ -80,6 +122,7 @@ func (it *stateIterator) seek(lower, upper []byte) {
 // read takes the view's version of key, if it is live, and goes on to the next key.
 func (it *stateIterator) read() (live bool, err error) {
 	found := false
+	it.headAsked = false
 	for passed := 0; it.entries.Valid(); it.entries.Next() {
 		key := it.entries.Key()
 		if !bytes.Equal(y.ParseKey(key), it.key) {
@@ -95,12 +138,12 @@ func (it *stateIterator) read() (live bool, err error) {
 			return live, err
 		}
 		version, value := y.ParseTs(key), it.entries.Value()
-		it.ahead.passed += int64(len(value.Value))
+		it.passed += int64(len(value.Value))
 		if store.TS(version) > it.view.ts || found && !it.reverse {
 			continue // The newest comes first, in reverse last.
 		}
 		found, live = true, value.Meta&badgerx.Tombstone == 0
-		it.version, it.stored = version, value.Value
+		it.version, it.stored, it.headOnly = version, value.Value, value.UserMeta == sstable.HeadOnly
 	}
 	return live, nil
 }
@@ -110,7 +153,7 @@ func (it *stateIterator) get() (live bool, err error) {
 	if errors.Is(err, store.ErrNotFound) {
 		return false, nil
 	}
-	it.version, it.stored = version, stored
+	it.version, it.stored, it.headOnly = version, stored, false
 	return err == nil, err
 }
 
@@ -121,24 +164,32 @@ func (it *stateIterator) Visited() int { return it.visited }
 func (it *stateIterator) Key() []byte { return it.key[1:] }
 
 func (it *stateIterator) Value() (value []byte) {
-	if it.copy(len(it.stored)); it.err == nil {
+	if !it.headAsked { // otherwise a summary would have sufficed
+		it.needed = it.passed
+	}
+	if it.copy(wholeValue); it.err == nil {
 		value, it.err = it.view.state.unseal(it.version, it.Key(), it.copied)
 	}
 	return value
 }
 
 // Head implements store.HeadIterator.
-func (it *stateIterator) Head(n int) []byte {
-	if len(it.stored) <= sumBytes+n {
-		return nil
+func (it *stateIterator) Head(n int) (head []byte, verified bool) {
+	if it.headAsked = true; !it.headOnly && len(it.stored) <= sumBytes+n {
+		return nil, false
 	}
-	if it.copy(sumBytes + n); it.err != nil {
-		return nil
+	switch it.copy(sumBytes + n); {
+	case it.err != nil:
+		return nil, false
+	case it.headOnly:
+		return it.copied[:min(n, len(it.copied))], true
 	}
-	return it.copied[sumBytes:]
+	return it.copied[sumBytes:], false
 }
 
-// copy copies the first n stored bytes, because closing the state unmaps them.
+const wholeValue = math.MaxInt
+
+// copy copies up to n stored bytes, because closing the state unmaps them.
 func (it *stateIterator) copy(n int) {
 	if it.err != nil {
 		return
@@ -148,14 +199,17 @@ func (it *stateIterator) copy(n int) {
 	}
 	defer it.view.leave()
 	defer it.view.state.guardRead(&it.err)
-	it.copied = append(it.copied[:0], it.stored[:n]...)
+	if n == wholeValue && it.headOnly {
+		it.err = it.switchToValues()
+	}
+	it.copied = append(it.copied[:0], it.stored[:min(n, len(it.stored))]...)
 }
 
 func (it *stateIterator) Err() error { return it.err }
 
 func (it *stateIterator) Close() {
 	if it.badger != nil {
-		it.view.closeIterator(it.badger)
+		it.view.closeIterator(it.badger, it.levels...)
 		it.badger, it.entries, it.stored = nil, nil, nil
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -182,9 +183,12 @@ func (v *stateView) nextVersion(it *badger.Iterator, first bool) (m store.Mutati
 
 // closeIterator leaves the iterator of a closed database alone: the tables
 // that it reads are gone.
-func (v *stateView) closeIterator(it *badger.Iterator) {
+func (v *stateView) closeIterator(it *badger.Iterator, derived ...y.Iterator) {
 	if v.enter() == nil {
 		defer v.leave()
+		for _, d := range derived {
+			_ = d.Close() // it holds their tables too
+		}
 		it.Close()
 	}
 }

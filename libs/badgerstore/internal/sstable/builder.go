@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Builder produces the same bytes as Badger's table.Builder, faster and in a third of the memory.
+// Builder produces the same bytes as Badger's table.Builder, apart from a summary, faster and in a third of the memory.
 type Builder struct {
 	data    []byte // the part of the file that has not been spilled
 	spilled int
@@ -89,6 +89,9 @@ func (b *Builder) Add(key []byte, value y.ValueStruct) {
 func (b *Builder) last() *builtBlock { return &b.blocks[len(b.blocks)-1] }
 
 func (b *Builder) endBlock() {
+	if len(b.offsets) == 0 {
+		return
+	}
 	for _, at := range b.offsets {
 		b.data = binary.NativeEndian.AppendUint32(b.data, at)
 	}
@@ -127,16 +130,20 @@ var errTableTooLarge = errors.New("a table cannot exceed 4 GiB")
 
 // Finish writes the rest of the file.
 func (b *Builder) Finish(to io.Writer) error {
-	b.endBlock()
-	index := b.index()
-	if int64(b.size())+int64(len(index)) > math.MaxUint32 {
+	if b.end(); int64(b.size()) > math.MaxUint32 {
 		return errTableTooLarge
 	}
+	_, err := to.Write(b.data)
+	return err
+}
+
+// end appends the index.
+func (b *Builder) end() {
+	b.endBlock()
+	index := b.index()
 	b.data = append(b.data, index...)
 	b.data = binary.BigEndian.AppendUint32(b.data, uint32(len(index)))
 	b.data = appendSum(b.data, index)
-	_, err := to.Write(b.data)
-	return err
 }
 
 func (b *Builder) index() []byte {

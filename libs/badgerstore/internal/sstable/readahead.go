@@ -20,6 +20,13 @@ func ReadAheadIndex(t *table.Table) {
 	readAhead(t, t.Size()-int64(t.IndexSize())-trailerBytes, t.Size())
 }
 
+// ReadAheadSummary starts to load a table's summary, and reports whether it has one.
+func ReadAheadSummary(t *table.Table) bool {
+	from, to := summaryExtent(t)
+	readAhead(t, from, to)
+	return from < to
+}
+
 // ReadAheadKeys starts to load what an iterator needs for the keys and the first bytes of their values.
 // A block of more than blockBytes has one entry, so its middle is left out.
 func ReadAheadKeys(t *table.Table, blockBytes int) {

@@ -48,8 +48,7 @@ func VerifyBlocks(t *table.Table) error {
 		for ; loaded < int(at.offset+at.length); loaded += adviceBytes {
 			disk.Populate(t.Data[loaded:min(loaded+adviceBytes, len(t.Data))])
 		}
-		sum, data := cutLast(t.Data[at.offset : at.offset+at.length])
-		if err := verifySum(data, sum); err != nil {
+		if _, err := verifyBlock(t.Data[at.offset : at.offset+at.length]); err != nil {
 			return fmt.Errorf("table %s: block %d: %w", t.Filename(), i, err)
 		}
 	}
@@ -74,7 +73,11 @@ func (r *Reader) Blocks() int { return len(r.blocks) }
 
 func (r *Reader) Block(i int) Block {
 	at := r.blocks[i]
-	_, b := cutLast(r.Table.Data[at.offset : at.offset+at.length])
+	return parseBlock(r.Table.Data[at.offset : at.offset+at.length])
+}
+
+func parseBlock(b []byte) Block {
+	_, b = cutLast(b)
 	end := len(b) - 4
 	begin := end - 4*int(binary.BigEndian.Uint32(b[end:]))
 	return Block{b[:begin], b[begin:end]}

@@ -87,7 +87,7 @@ func CheckTables(dir string, tables []uint64, whole bool, pace func(bytes int) e
 // checkTable verifies the index and the last block of a table, or the whole. The
 // file ends:
 //
-//	blocks, index, index length(4), checksum, checksum length(4)
+//	blocks, [summary], index, index length(4), checksum, checksum length(4)
 //
 // and a block, whose place the index tells:
 //
@@ -144,24 +144,35 @@ func checkTable(path string, whole bool, pace func(bytes int) error) (err error)
 			return err
 		}
 	}
+	if from := blocksEnd(blocks); whole && from < file.size {
+		if _, err := checkBlock(file, from, file.size-from, buf); err != nil {
+			return fmt.Errorf("summary: %w", err)
+		}
+		return pace(int(file.size - from))
+	}
 	return nil
 }
 
 // checkBlock reads a block into buf, which it returns for the next one.
 func checkBlock(file section, offset, length int64, buf []byte) ([]byte, error) {
-	if length < 4 || offset+length > file.size {
+	if offset+length > file.size {
 		return buf, fmt.Errorf("extends past the end of the file")
 	}
 	buf = slices.Grow(buf[:0], int(length))[:length]
 	if _, err := file.f.ReadAt(buf, offset); err != nil {
 		return buf, err
 	}
-	data, size := buf[:length-4], int64(binary.BigEndian.Uint32(buf[length-4:]))
-	if size > int64(len(data)) {
-		return buf, fmt.Errorf("a checksum longer than its block")
+	_, err := verifyBlock(buf)
+	return buf, err
+}
+
+// verifyBlock returns a block or a summary without its checksum.
+func verifyBlock(b []byte) ([]byte, error) {
+	if end := len(b) - 4; end < 0 || int64(binary.BigEndian.Uint32(b[end:])) > int64(end) {
+		return nil, errors.New("a checksum longer than its block")
 	}
-	split := int64(len(data)) - size
-	return buf, verifySum(data[:split], data[split:])
+	sum, data := cutLast(b)
+	return data, verifySum(data, sum)
 }
 
 // section is the part of a file that was not taken yet.

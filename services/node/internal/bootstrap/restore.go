@@ -157,7 +157,7 @@ func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Mem
 	raise := max(termRaise, uint64(r.Bump/1000))
 	index, term := uint64(restoredIndex), first.Term+raise
 	st, err := badgerstore.Open(badgerstore.Config{
-		Dir: r.DataDir, Identity: id, Logger: slog.Default(),
+		Dir: r.DataDir, Identity: id, Logger: slog.Default(), Head: mvcc.Head,
 		Bootstrap: &raftpb.SnapshotMetadata{ConfState: roster.Conf(m.Roster), Index: &index, Term: &term},
 	})
 	if err != nil {

@@ -185,11 +185,11 @@ func (it *iterator) Value() (value []byte) {
 }
 
 // Head implements store.HeadIterator.
-func (it *iterator) Head(n int) []byte {
+func (it *iterator) Head(n int) (head []byte, verified bool) {
 	if scan, ok := it.scan.(store.HeadIterator); ok {
 		return scan.Head(n)
 	}
-	return nil
+	return nil, false
 }
 
 // Stable reports whether the current value of an iterator stays valid after Next, like one of Get.

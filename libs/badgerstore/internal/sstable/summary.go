@@ -1,0 +1,130 @@
+package sstable
+
+import (
+	"sort"
+
+	"github.com/dgraph-io/badger/v4/fb"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
+)
+
+// A summary has all entries of a table, but only the heads of their values, so a scan of keys need
+// not load the values. It is a table itself, stored between the last block and the index:
+//
+//	blocks, [summary, checksum, checksum length(4)], index, ...
+//
+// Badger finds blocks through the index, so every release can read a table with a summary.
+const (
+	// HeadOnly is the y.ValueStruct.UserMeta of a summary's entries.
+	HeadOnly = 1
+	// A table gets a summary if its blocks are at least summaryRatio times as large.
+	summaryRatio = 8
+	// summaryEntryBytes is about the least that a key with a head takes.
+	summaryEntryBytes = 64
+)
+
+// HeadFunc returns the part of a value that a summary keeps. The key has no version.
+type HeadFunc func(key, value []byte) []byte
+
+// AddSummary ends the entries of a table that has not spilled, and adds a summary if its values are large.
+func (b *Builder) AddSummary(head HeadFunc) {
+	b.endBlock()
+	limit := b.size() / summaryRatio
+	if len(b.hashes)*summaryEntryBytes > limit {
+		return
+	}
+	summary := &Builder{opts: b.opts, data: make([]byte, 0, 2*len(b.hashes)*summaryEntryBytes)}
+	var key, encoded []byte
+	for _, at := range b.blocks {
+		block := parseBlock(b.data[at.begin:][:at.length])
+		for i := range block.Len() {
+			var v y.ValueStruct
+			key, encoded = block.Entry(i, key)
+			v.Decode(encoded)
+			summary.Add(key, y.ValueStruct{Meta: v.Meta, UserMeta: HeadOnly, Value: head(y.ParseKey(key), v.Value)})
+		}
+	}
+	if summary.end(); summary.size() <= limit {
+		b.data = appendSum(append(b.data, summary.data...), summary.data)
+	}
+}
+
+// blocksEnd returns the offset after the last block.
+func blocksEnd(index *fb.TableIndex) int64 {
+	var last fb.BlockOffset
+	index.Offsets(&last, index.OffsetsLength()-1)
+	return int64(last.Offset()) + int64(last.Len())
+}
+
+// summaryExtent returns the part of a table's file with the summary and its checksum. It may be empty.
+func summaryExtent(t *table.Table) (from, to int64) {
+	_, rest := cutLast(t.Data[:t.Size()])
+	_, rest = cutLast(rest)
+	return blocksEnd(indexOf(t)), int64(len(rest))
+}
+
+// summaryOf returns a table's verified summary, or else the table. CheckTables reports a corrupt summary.
+func summaryOf(t *table.Table) *table.Table {
+	from, to := summaryExtent(t)
+	data, err := verifyBlock(t.Data[from:to])
+	if err != nil {
+		return t
+	}
+	summary, err := table.OpenInMemoryTable(data, t.ID(), &table.Options{})
+	if err != nil {
+		return t
+	}
+	return summary
+}
+
+// summaryIterator is a forward table.ConcatIterator that reads summaries where they exist.
+type summaryIterator struct {
+	tables  []*table.Table
+	at      int
+	current *table.Iterator // of tables[at]; nil before the first seek and after the last table
+}
+
+// NewSummaryIterator iterates over disjoint, sorted tables, which the caller keeps open.
+func NewSummaryIterator(tables []*table.Table) y.Iterator { return &summaryIterator{tables: tables} }
+
+// open makes a table the current one, and reports whether it exists.
+func (s *summaryIterator) open(at int) bool {
+	if s.current == nil || at != s.at {
+		_ = s.Close() // only dropping the last reference to a table can fail
+		if s.at = at; at < len(s.tables) {
+			s.current = summaryOf(s.tables[at]).NewIterator(table.NOCACHE)
+		}
+	}
+	return s.current != nil
+}
+
+func (s *summaryIterator) Rewind() {
+	if s.open(0) {
+		s.current.Rewind()
+	}
+}
+
+func (s *summaryIterator) Seek(key []byte) {
+	if s.open(sort.Search(len(s.tables), func(i int) bool { return y.CompareKeys(s.tables[i].Biggest(), key) >= 0 })) {
+		s.current.Seek(key)
+	}
+}
+
+func (s *summaryIterator) Next() {
+	for s.current.Next(); !s.current.Valid() && s.open(s.at+1); {
+		s.current.Rewind()
+	}
+}
+
+func (s *summaryIterator) Valid() bool { return s.current != nil && s.current.Valid() }
+
+func (s *summaryIterator) Key() []byte { return s.current.Key() }
+
+func (s *summaryIterator) Value() y.ValueStruct { return s.current.Value() }
+
+func (s *summaryIterator) Close() (err error) {
+	if s.current != nil {
+		err, s.current = s.current.Close(), nil
+	}
+	return err
+}
