@@ -122,6 +122,8 @@
 //     asked to.
 //   - hold-lease, hold-range: a lease with --hold-keys keys ends, a range of so many is
 //     deleted. The result is the longest time in which none of 16 writers succeeds.
+//     With --hold-watch, each server has a watcher of the writers' keys, with prev_kv,
+//     and .../watch is the longest time in which one of them gets no event.
 //   - aged-versions/..., aged-deleted/...: one client of etcd's API in a new
 //     cluster that was aged and compacted. list and descending read 100 keys with
 //     10,000 versions each. page reads 100 of 10,000 keys with 30 versions each,

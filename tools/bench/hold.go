@@ -12,21 +12,22 @@ import (
 
 const (
 	holdPrefix  = "/hold/"
+	holdLastKey = prefix + "last"
 	holdClients = 8
 )
 
 // holdRows measure how long one command that touches very many keys holds up the writes of
 // others: the end of a lease, and the deletion of a range.
-func holdRows(keys int) (rows []row) {
+func holdRows(o options) (rows []row) {
 	for _, of := range []string{"lease", "range"} {
 		rows = append(rows, row{name: "hold-" + of, needs: asKubernetes, run: func(ctx context.Context, b *bench, s system) (result, error) {
-			return b.hold(ctx, s, keys, of == "lease")
+			return b.hold(ctx, s, o, of == "lease")
 		}})
 	}
 	return rows
 }
 
-func (b *bench) hold(ctx context.Context, s system, keys int, leased bool) (r result, err error) {
+func (b *bench) hold(ctx context.Context, s system, o options, leased bool) (r result, err error) {
 	opened, err := s.open(ctx, holdClients, everywhere)
 	if err != nil {
 		return r, err
@@ -41,8 +42,17 @@ func (b *bench) hold(ctx context.Context, s system, keys int, leased bool) (r re
 		}
 		lease = granted.ID
 	}
-	if err := b.fillHold(ctx, session, keys, lease); err != nil {
+	if err := b.fillHold(ctx, session, o.holdKeys, lease); err != nil {
 		return r, err
+	}
+	if o.holdCold {
+		if err := s.servers().evict(ctx, b.home); err != nil {
+			return r, err
+		}
+	}
+	var watchers *holdWatchers
+	if o.holdWatch {
+		watchers = startHoldWatchers(ctx, session, len(s.servers().nodes().procs))
 	}
 	w, err := b.startWriters(ctx, s, everywhere)
 	if err != nil {
@@ -50,6 +60,9 @@ func (b *bench) hold(ctx context.Context, s system, keys int, leased bool) (r re
 	}
 	defer w.stop()
 	began := time.Now()
+	if o.holdWatch {
+		watchers.reset(began)
+	}
 	if leased {
 		_, err = client.Revoke(ctx, lease)
 	} else {
@@ -59,11 +72,61 @@ func (b *bench) hold(ctx context.Context, s system, keys int, leased bool) (r re
 		return r, err
 	}
 	r = w.since(ctx, began)
+	if o.holdWatch {
+		watched, err := watchers.finish(ctx, client)
+		if err != nil {
+			return r, err
+		}
+		r.parts = []part{{"watch", watched}}
+	}
 	left, err := client.Get(ctx, holdPrefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err == nil && left.Count > 0 {
 		err = fmt.Errorf("%d keys are left", left.Count)
 	}
 	return r, err
+}
+
+// holdWatchers watch the writers' keys, up to the event of holdLastKey.
+type holdWatchers struct {
+	gaps
+	ended chan error
+}
+
+func startHoldWatchers(ctx context.Context, session *etcdSession, n int) *holdWatchers {
+	w := &holdWatchers{gaps{each: make([]gap, n)}, make(chan error, n)}
+	for i := range n {
+		go func() { w.ended <- w.watch(ctx, session.of(i), i) }()
+	}
+	return w
+}
+
+func (w *holdWatchers) watch(ctx context.Context, client *clientv3.Client, i int) error {
+	for response := range client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithPrevKV()) {
+		if err := response.Err(); err != nil {
+			return err
+		}
+		now := time.Now()
+		for _, e := range response.Events {
+			if w.returned(i, now, now, nil); string(e.Kv.Key) == holdLastKey {
+				return nil
+			}
+		}
+	}
+	return errors.New("a watch ended early")
+}
+
+// finish waits until all have caught up, and returns the longest gap of any of them.
+func (w *holdWatchers) finish(ctx context.Context, client *clientv3.Client) (r result, err error) {
+	if _, err := client.Put(ctx, holdLastKey, ""); err != nil {
+		return r, err
+	}
+	for range len(w.each) {
+		err = errors.Join(err, <-w.ended)
+	}
+	w.into(&r, time.Now())
+	r.Failover.Gap = r.Failover.ClientGap
+	_, deleted := client.Delete(ctx, holdLastKey)
+	return r, errors.Join(err, deleted)
 }
 
 func (b *bench) fillHold(ctx context.Context, session *etcdSession, keys int, lease clientv3.LeaseID) error {

@@ -21,6 +21,7 @@ type options struct {
 	repeat, aging           int
 	keys, loadKeys          int
 	holdKeys                int
+	holdWatch, holdCold     bool
 	objects                 int
 	valueBytes              int
 	dir, bin, from, with    string
@@ -79,6 +80,8 @@ func flags(args []string) (o options, err error) {
 	f.IntVar(&o.aging, "aging", 2, "rounds of overwrites and deletions, followed by a compaction, before the rows that share a cluster")
 	f.IntVar(&o.loadKeys, "load-keys", 1_000_000, "keys of the keys row")
 	f.IntVar(&o.holdKeys, "hold-keys", 100_000, "keys of the hold rows; a lease of Kvorum takes no more than the default")
+	f.BoolVar(&o.holdWatch, "hold-watch", false, "in the hold rows, also measure watchers of the writers' keys")
+	f.BoolVar(&o.holdCold, "hold-cold", false, "in the hold rows, evict the servers' files from the page cache first; needs Linux 6.5 and CAP_SYS_NICE")
 	f.IntVar(&o.objects, "objects", 20_000, "objects of the kubernetes row")
 	f.IntVar(&o.valueBytes, "value-bytes", 256, "size of a value")
 	f.DurationVar(&o.rowTimeout, "row-timeout", 2*time.Minute, "bound for a row besides its measurement")

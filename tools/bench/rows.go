@@ -39,7 +39,7 @@ func rowsOf(o options) (rows []row) {
 	rows = append(rows, usersRows(o.clients)...)
 	rows = append(rows, failoverRows()...)
 	rows = append(rows, kubernetesRow())
-	rows = append(rows, holdRows(o.holdKeys)...)
+	rows = append(rows, holdRows(o)...)
 	rows = append(rows, agedRows(o.keys)...)
 	rows = append(rows, latencyRows(o.roundTrips, o.rates)...)
 	rows = append(rows, curveRows(o.curves)...)
