@@ -21,7 +21,7 @@ func (s *Snapshot) CatchUp(ranges []*kvpb.SyncRange, denied []int64, bytes int) 
 	var behind []lagging
 	for i, r := range ranges {
 		l := lagging{index: int64(i), Range: Range{r.Key, r.RangeEnd}, since: position.Clamped(r.Since)}
-		l.bound = s.bound(l.Range)
+		l.since, l.bound = s.view.extents.skip(l.Range, l.since), s.bound(l.Range)
 		switch _, isDenied := slices.BinarySearch(denied, l.index); {
 		case isDenied || !l.bound.After(l.since):
 		case s.view.from.After(l.since) || l.since.Revision+1 < s.compacted:

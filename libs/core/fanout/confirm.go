@@ -14,7 +14,8 @@ import (
 func (s *Snapshot) Confirm(ranges []*kvpb.SyncRange) *kvpb.SyncResponse {
 	answer := &kvpb.SyncResponse{Published: position.Wire(s.Through()), Compacted: s.compacted, Epoch: s.wireEpoch()}
 	for i, r := range ranges {
-		if s.bound(Range{r.Key, r.RangeEnd}).After(position.Clamped(r.Since)) {
+		keys := Range{r.Key, r.RangeEnd}
+		if s.bound(keys).After(s.view.extents.skip(keys, position.Clamped(r.Since))) {
 			answer.Changed = append(answer.Changed, int64(i))
 		}
 	}

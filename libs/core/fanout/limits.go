@@ -22,6 +22,9 @@ const (
 	// the most events it holds.
 	WindowBytes  = 64 << 20
 	WindowEvents = 1 << 20
+	// The key ranges of the last extentsMax revisions with more than 1/largeShare of WindowEvents are kept.
+	extentsMax = 16
+	largeShare = 128
 	// BackfillRevisions is how far a Backfill reaches back from the replica's start.
 	BackfillRevisions = 1 << 17
 	// catchUpSteps bounds the comparisons of events with ranges in one CatchUp.

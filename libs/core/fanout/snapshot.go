@@ -61,6 +61,7 @@ func (s *Snapshot) History(r *kvpb.HistoryRequest, keys Range, bytes int) (*kvpb
 	if err != nil {
 		return nil, nil, err
 	}
+	since = s.view.extents.skip(keys, since)
 	q := Query{Range: keys, Since: since, Limit: HistoryEvents, Bytes: bytes}
 	if r.Limit > 0 {
 		q.Limit = int(min(r.Limit, HistoryEvents))

@@ -19,6 +19,7 @@ type window struct {
 	eventsMax, bytesMax int
 	chunks              []*chunk
 	from, to            api.Position
+	extents             extents
 }
 
 // chunk is written by append only, so that a view can read the part it knows.
@@ -36,10 +37,11 @@ type View struct {
 	from, through api.Position
 	chunks        []*chunk
 	last          int // events in the last chunk
+	extents       extents
 }
 
 func newWindow(events, bytes int, start api.Position) *window {
-	return &window{eventsMax: events, bytesMax: bytes, from: start, to: start}
+	return &window{eventsMax: events, bytesMax: bytes, from: start, to: start, extents: extents{small: events / largeShare}}
 }
 
 func (w *window) through() api.Position { return w.to }
@@ -54,6 +56,7 @@ func (w *window) add(events []*kvpb.Event) {
 		c.bytes += size
 		w.bytes += size
 		w.events++
+		w.extents.add(w.to, e)
 		w.to = Reached(e)
 	}
 	w.evict()
@@ -93,7 +96,7 @@ func (w *window) reach(through api.Position) {
 }
 
 func (w *window) view() *View {
-	v := &View{from: w.from, through: w.to, chunks: w.chunks}
+	v := &View{from: w.from, through: w.to, chunks: w.chunks, extents: w.extents}
 	if n := len(w.chunks); n > 0 {
 		v.last = w.chunks[n-1].n
 	}
