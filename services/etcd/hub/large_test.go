@@ -64,7 +64,7 @@ func received(t *testing.T, m Message) (keys []string, largest int) {
 
 func TestLargeRevision(t *testing.T) {
 	h, m, keys, deleteAll := deleteMany(t, 10_000)
-	other := watching(t, h, Spec{Key: "z"})
+	other := watching(t, h, Spec{Key: "z", PrevKV: true})
 	one := watching(t, h, Spec{Key: "k199", End: "\x00", PrevKV: true})
 	whole := watching(t, h, Spec{Key: "k", End: "\x00"})
 	fragments := watching(t, h, Spec{Key: "k", End: "\x00", PrevKV: true, Fragment: true})
@@ -78,6 +78,9 @@ func TestLargeRevision(t *testing.T) {
 		t.Errorf("the hub keeps %d events, and %d watches of other keys are late", len(h.window.events), other.late)
 	}
 	h.mu.Unlock()
+	if n := m.prevPages.Load(); n > 0 {
+		t.Errorf("the watch of another key waited for %d pages with previous values", n)
+	}
 	for s, keys := range map[*Stream][]string{one: keys[199:], whole: keys, fragments: keys} {
 		var got []string
 		for len(got) <= len(keys) {

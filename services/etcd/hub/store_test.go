@@ -24,6 +24,7 @@ type memory struct {
 	told      atomic.Int64  // the revision that clients were told of
 	drop      chan struct{} // one in it ends the following
 	pages     atomic.Int64  // of history that were asked for
+	prevPages atomic.Int64  // those with previous values
 }
 
 func newMemory() *memory {
@@ -78,7 +79,9 @@ func (m *memory) Revision(context.Context) (int64, uint64, error) {
 }
 
 func (m *memory) Page(_ context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
-	m.pages.Add(1)
+	if m.pages.Add(1); r.PrevKv {
+		m.prevPages.Add(1)
+	}
 	if m.fail.Add(-1) >= 0 {
 		return nil, api.Errorf(api.KindUnavailable, "failing")
 	}
