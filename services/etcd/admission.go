@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 )
 
 const (
@@ -31,11 +32,11 @@ type admission struct {
 	waits *fair.Pool // for a lock or a leadership
 	other *fair.Pool // releases of locks, leases, health checks, logins and administration
 
-	responses *budget
+	responses *budget.Budget
 }
 
 func newAdmission() admission {
-	return admission{fair.NewPool(keyBytesShare), fair.NewPool(waitBytesShare), fair.NewPool(otherBytesShare), newBudget(memoryBytes())}
+	return admission{fair.NewPool(keyBytesShare), fair.NewPool(waitBytesShare), fair.NewPool(otherBytesShare), budget.New(budget.MemoryBytes(), requestTimeout)}
 }
 
 // serve runs a handler, unless the call's sender has more than its share in progress.
@@ -50,7 +51,7 @@ func (a *admission) serve(ctx context.Context, call *fair.Call, req any, handler
 	call.Busy = own > busyBytes
 	switch req.(type) {
 	case *pb.RangeRequest, *pb.DeleteRangeRequest, *pb.TxnRequest:
-		return a.responses.serve(ctx, req, handler)
+		return a.responses.Serve(ctx, req, handler)
 	}
 	return handler(ctx, req)
 }

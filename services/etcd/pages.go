@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
@@ -45,19 +46,9 @@ func (s *store) readAll(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeRes
 	return resp, err
 }
 
-// gather reads a range within the budget. If there is no room, it drops its pages and starts
-// over when it has the turn.
+// gather reads a range within the budget.
 func (s *store) gather(ctx context.Context, r *kvpb.RangeRequest) (*pb.RangeResponse, error) {
-	c := claimOf(ctx)
-	for before := c.held; ; {
-		resp, err := s.readPages(r, 0).all(ctx, c)
-		if err == nil {
-			return resp, nil
-		}
-		if c.shrink(before); err != errNoRoom || !c.awaitTurn() {
-			return nil, err
-		}
-	}
+	return budget.Gather(ctx, func(c *budget.Claim) (*pb.RangeResponse, error) { return s.readPages(r, 0).all(ctx, c) })
 }
 
 // pages reads a range page by page, all as of the revision of the first one.
@@ -139,7 +130,7 @@ func (p *pages) turn(last []byte) {
 }
 
 // all reads to the end.
-func (p *pages) all(ctx context.Context, c *claim) (*pb.RangeResponse, error) {
+func (p *pages) all(ctx context.Context, c *budget.Claim) (*pb.RangeResponse, error) {
 	resp := &pb.RangeResponse{}
 	for size := 0; !p.over(); {
 		kvs, err := p.read(ctx)
@@ -152,7 +143,7 @@ func (p *pages) all(ctx context.Context, c *claim) (*pb.RangeResponse, error) {
 		if size > rangeBytesMax {
 			return nil, api.Errorf(api.KindTooLarge, "the range is larger than %d bytes: set a limit, or use RangeStream", rangeBytesMax)
 		}
-		if err := c.take(p.bytes, len(kvs), resp.Kvs == nil && p.over()); err != nil {
+		if err := c.Take(p.bytes, len(kvs), resp.Kvs == nil && p.over()); err != nil {
 			return nil, err
 		}
 		if resp.Kvs == nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 )
 
 const pageKeys = 12 // of pagingStore
@@ -95,6 +96,22 @@ func numbers(from, to int) string {
 		}
 	}
 	return strings.Join(list, " ")
+}
+
+func TestPagesAreChargedToTheBudget(t *testing.T) {
+	kv, a := &kvServer{store: (&pagingStore{t: t}).start()}, newAdmission()
+	a.responses = budget.New(1, 0)
+	read := func(limit int64) error {
+		call, r := newCall(t.Context()), &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Limit: limit}
+		_, err := a.serve(call, call, r, func(ctx context.Context, _ any) (any, error) { return kv.Range(ctx, r) })
+		return err
+	}
+	if err := read(pageKeys); err != nil {
+		t.Errorf("single page: %v", err)
+	}
+	if got := text(read(0)); !strings.HasPrefix(got, "InvalidArgument") || !strings.Contains(got, "RangeStream") {
+		t.Errorf("several pages: %s", got)
+	}
 }
 
 // However the store cuts its answers, a range comes whole.

@@ -183,7 +183,7 @@ func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.A
 	if err != nil {
 		return nil, err
 	}
-	s.http = newHTTPServer(s.mixed.Handler(s.calls.admission.responses.trackJSON(handler)), cfg.Logger)
+	s.http = newHTTPServer(s.mixed.Handler(s.calls.admission.responses.TrackJSON(handler)), cfg.Logger)
 	return s, nil
 }
 

@@ -1,34 +1,57 @@
-package etcd
+package budget
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"runtime"
-	"strings"
+	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
-// oneRangeBytes fits all keys of a pagingStore, but not an unread response besides.
-const oneRangeBytes = 50 * (keyOverheadBytes + 20)
+const (
+	rangeKeys, pageKeys, keyBytes = 50, 10, 8
+	// oneRangeBytes fits a whole range, but not an unread response besides.
+	oneRangeBytes = rangeKeys * (keyOverheadBytes + 20)
+	patience      = time.Minute
+)
 
-// budgeted returns a budget, and a call that reads a range of a pagingStore for each limit.
-func budgeted(t *testing.T, bytes int64) (*budget, func(context.Context, ...int64) (any, error)) {
-	kv, a := &kvServer{store: (&pagingStore{t: t}).start()}, newAdmission()
-	a.responses.limit, a.responses.patience = bytes, patience
-	return a.responses, func(ctx context.Context, limits ...int64) (any, error) {
-		call := newCall(ctx)
-		return a.serve(call, call, &pb.TxnRequest{}, func(ctx context.Context, _ any) (resp any, err error) {
+// readRange gathers so many keys, or rangeKeys for 0.
+func readRange(ctx context.Context, limit int64) (*pb.RangeResponse, error) {
+	return Gather(ctx, func(c *Claim) (*pb.RangeResponse, error) {
+		resp := new(pb.RangeResponse)
+		for range cmp.Or(limit, rangeKeys) / pageKeys {
+			if err := c.Take(pageKeys*keyBytes, pageKeys, limit == pageKeys); err != nil {
+				return nil, err
+			}
+			resp.Kvs = append(resp.Kvs, slices.Repeat([]*mvccpb.KeyValue{{Key: []byte("four")}}, pageKeys)...)
+			runtime.Gosched()
+		}
+		return resp, nil
+	})
+}
+
+// budgeted returns a budget, and a call that reads a range for each limit.
+func budgeted(bytes int64) (*Budget, func(context.Context, ...int64) (any, error)) {
+	b := New(math.MaxInt64, patience)
+	b.limit = bytes
+	return b, func(ctx context.Context, limits ...int64) (any, error) {
+		return b.Serve(ctx, nil, func(ctx context.Context, _ any) (resp any, err error) {
 			for _, limit := range limits {
-				if resp, err = kv.Range(ctx, &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Limit: limit}); err != nil {
+				if resp, err = readRange(ctx, limit); err != nil {
 					break
 				}
 			}
@@ -47,26 +70,26 @@ func TestResponseAboveBudget(t *testing.T) {
 		"two ranges": {oneRangeBytes, []int64{0, 0}, nil},
 		"JSON":       {oneRangeBytes, []int64{0}, metadata.Pairs(metadataJSON, "id")},
 	} {
-		b, read := budgeted(t, c.bytes)
+		b, read := budgeted(c.bytes)
 		b.requests.Store("id", t.Context())
 		_, err := read(metadata.NewIncomingContext(t.Context(), c.md), c.limits...)
-		if got := text(err); !strings.HasPrefix(got, "InvalidArgument") || !strings.Contains(got, "RangeStream") || b.used.Load() != 0 {
-			t.Errorf("%s: %s, with %d bytes still charged", name, got, b.used.Load())
+		if api.KindOf(err) != api.KindTooLarge || b.used.Load() != 0 {
+			t.Errorf("%s: %v, with %d bytes still charged", name, err, b.used.Load())
 		}
 	}
 }
 
 func TestSinglePagesAddUp(t *testing.T) {
-	c := &claim{Context: t.Context(), budget: newBudget(1)}
-	must.OK(t, c.take(api.MaxAnswerBytes, 1, true))
-	if err := c.take(api.MaxAnswerBytes, 1, true); api.KindOf(err) != api.KindTooLarge {
+	c := &Claim{Context: t.Context(), budget: New(1, 0)}
+	must.OK(t, c.Take(api.MaxAnswerBytes, 1, true))
+	if err := c.Take(api.MaxAnswerBytes, 1, true); api.KindOf(err) != api.KindTooLarge {
 		t.Errorf("second full page: %v", err)
 	}
 }
 
 func TestUnreadResponseHoldsBudget(t *testing.T) {
 	ctx := waittest.Context(t)
-	b, read := budgeted(t, oneRangeBytes)
+	b, read := budgeted(oneRangeBytes)
 	unread, err := read(ctx, 0)
 	must.OK(t, err)
 	b.patience = 0
@@ -86,9 +109,9 @@ func TestUnreadResponseHoldsBudget(t *testing.T) {
 
 func TestStalledSenderLeavesRoomForOthers(t *testing.T) {
 	ctx := waittest.Context(t)
-	b, read := budgeted(t, 2*oneRangeBytes)
+	b, read := budgeted(2 * oneRangeBytes)
 	b.patience = 0
-	stalled := metadata.NewIncomingContext(ctx, metadata.Pairs(metadataSender, "stalled"))
+	stalled := fair.NewCall(ctx, "stalled")
 	var unread []any
 	for resp, err := read(stalled, 0); err != errNoRoom; resp, err = read(stalled, 0) {
 		must.OK(t, err)
@@ -101,7 +124,7 @@ func TestStalledSenderLeavesRoomForOthers(t *testing.T) {
 }
 
 func TestResponseNeedsRoomBesideTheHeap(t *testing.T) {
-	b, read := budgeted(t, oneRangeBytes)
+	b, read := budgeted(oneRangeBytes)
 	runtime.GC()
 	b.memory, b.patience = 2*oneRangeBytes, 0
 	if _, err := read(waittest.Context(t), 0); err != errNoRoom || b.used.Load() != 0 {
@@ -111,7 +134,7 @@ func TestResponseNeedsRoomBesideTheHeap(t *testing.T) {
 
 func TestJSONRequestHoldsBudget(t *testing.T) {
 	ctx := waittest.Context(t)
-	b, read := budgeted(t, 3*oneRangeBytes)
+	b, read := budgeted(3 * oneRangeBytes)
 	request, end := context.WithCancel(ctx)
 	b.requests.Store("id", request)
 	_, err := read(metadata.NewIncomingContext(ctx, metadata.Pairs(metadataJSON, "id")), 0)
@@ -127,7 +150,7 @@ func TestJSONRequestHoldsBudget(t *testing.T) {
 
 func TestLargeRangesTakeTurns(t *testing.T) {
 	ctx := waittest.Context(t)
-	_, read := budgeted(t, oneRangeBytes)
+	_, read := budgeted(oneRangeBytes)
 	var calls sync.WaitGroup
 	for range 8 {
 		calls.Go(func() {
@@ -136,8 +159,8 @@ func TestLargeRangesTakeTurns(t *testing.T) {
 			if parts, ok := resp.(*convert.Encoded); ok {
 				err = proto.Unmarshal((*parts)[0], got)
 			}
-			if err != nil || keysOf(got) != numbers(10, 60) {
-				t.Errorf("keys %q, %v", keysOf(got), err)
+			if err != nil || len(got.Kvs) != rangeKeys {
+				t.Errorf("%d keys, %v", len(got.Kvs), err)
 			}
 		})
 	}

@@ -1,4 +1,5 @@
-package etcd
+// Package budget shares a gateway's memory among the responses that it gathers from several pages.
+package budget
 
 import (
 	"context"
@@ -42,10 +43,10 @@ const (
 // errNoRoom means that other calls hold the budget.
 var errNoRoom = rpctypes.ErrGRPCRequestTooManyRequests
 
-// budget bounds the memory of all responses that are gathered from several pages. Their sizes
+// Budget bounds the memory of all responses that are gathered from several pages. Their sizes
 // are not known in advance, so calls claim memory page by page. To rule out deadlock, only the
 // call that has the turn may wait while it holds pages.
-type budget struct {
+type Budget struct {
 	memory   int64 // the hard limit of the process, which may also run a node
 	limit    int64
 	patience time.Duration // for clients to read earlier responses
@@ -55,12 +56,13 @@ type budget struct {
 	requests sync.Map // contexts of HTTP requests, by metadataJSON
 }
 
-func newBudget(memory int64) *budget {
-	return &budget{memory: memory, limit: memory / 4 * 3, patience: requestTimeout, turn: fair.NewSemaphore(1)}
+// New returns the budget of a process with so much memory. A call waits for room for up to patience.
+func New(memory int64, patience time.Duration) *Budget {
+	return &Budget{memory: memory, limit: memory / 4 * 3, patience: patience, turn: fair.NewSemaphore(1)}
 }
 
-// memoryBytes is the hard memory limit, if that is known.
-func memoryBytes() int64 {
+// MemoryBytes is the hard memory limit, if that is known.
+func MemoryBytes() int64 {
 	root, least := os.DirFS("/"), uint64(math.MaxInt64)
 	for _, n := range []uint64{hostmem.ContainerBytes(root), hostmem.MachineBytes(root)} {
 		if n > 0 {
@@ -70,11 +72,11 @@ func memoryBytes() int64 {
 	return int64(least)
 }
 
-// serve runs a handler with a claim. If the handler uses it, the response is marshaled here and
+// Serve runs a handler with a claim. If the handler uses it, the response is marshaled here and
 // stays charged until it is garbage collected. A mem.BufferPool would leak the charge, because
 // gRPC does not free all buffers of canceled streams and closed connections.
-func (b *budget) serve(ctx context.Context, req any, handler grpc.UnaryHandler) (any, error) {
-	c := &claim{Context: ctx, budget: b}
+func (b *Budget) Serve(ctx context.Context, req any, handler grpc.UnaryHandler) (any, error) {
+	c := &Claim{Context: ctx, budget: b}
 	defer c.end()
 	resp, err := handler(c, req)
 	if err != nil || c.held == 0 {
@@ -95,8 +97,8 @@ func (b *budget) serve(ctx context.Context, req any, handler grpc.UnaryHandler) 
 	return &convert.Encoded{data}, nil
 }
 
-// trackJSON lets calls find their HTTP request, which holds copies of the response until it ends.
-func (b *budget) trackJSON(h http.Handler) http.Handler {
+// TrackJSON lets calls find their HTTP request, which holds copies of the response until it ends.
+func (b *Budget) TrackJSON(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id := rand.Text()
 		b.requests.Store(id, r.Context())
@@ -107,7 +109,7 @@ func (b *budget) trackJSON(h http.Handler) http.Handler {
 }
 
 // jsonRequest returns the context of the HTTP request that a call serves, or nil.
-func (b *budget) jsonRequest(ctx context.Context) context.Context {
+func (b *Budget) jsonRequest(ctx context.Context) context.Context {
 	for _, id := range metadata.ValueFromIncomingContext(ctx, metadataJSON) {
 		if request, ok := b.requests.Load(id); ok {
 			return request.(context.Context)
@@ -116,10 +118,10 @@ func (b *budget) jsonRequest(ctx context.Context) context.Context {
 	return nil
 }
 
-// claim is the context of a call, with its part of the budget.
-type claim struct {
+// Claim is the context of a call, with its part of the budget.
+type Claim struct {
 	context.Context
-	budget  *budget // nil for no limit
+	budget  *Budget // nil for no limit
 	held    int64
 	exempt  int64 // bytes of single-page ranges that were not charged
 	hasTurn bool
@@ -127,23 +129,39 @@ type claim struct {
 
 type claimKey struct{}
 
-func (c *claim) Value(key any) any {
+// Value implements context.Context.
+func (c *Claim) Value(key any) any {
 	if key == (claimKey{}) {
 		return c
 	}
 	return c.Context.Value(key)
 }
 
-func claimOf(ctx context.Context) *claim {
-	if c, ok := ctx.Value(claimKey{}).(*claim); ok {
+func claimOf(ctx context.Context) *Claim {
+	if c, ok := ctx.Value(claimKey{}).(*Claim); ok {
 		return c
 	}
-	return &claim{Context: ctx}
+	return &Claim{Context: ctx}
 }
 
-// take charges a page. After an error, the caller shrinks the claim. Pages that are a whole range
+// Gather calls read, which charges its pages to the call's claim. If there is no room, it drops
+// them and starts over when the call has the turn. Outside Serve there is no limit.
+func Gather[T any](ctx context.Context, read func(*Claim) (*T, error)) (*T, error) {
+	c := claimOf(ctx)
+	for before := c.held; ; {
+		resp, err := read(c)
+		if err == nil {
+			return resp, nil
+		}
+		if c.shrink(before); err != errNoRoom || !c.awaitTurn() {
+			return nil, err
+		}
+	}
+}
+
+// Take charges a page. An error must be returned to Gather. Pages that are a whole range
 // are exempt until they add up to a full page.
-func (c *claim) take(bytes, keys int, whole bool) error {
+func (c *Claim) Take(bytes, keys int, whole bool) error {
 	b, copies := c.budget, grpcCopies
 	if b == nil || whole && c.exempt < api.MaxAnswerBytes {
 		c.exempt += int64(bytes + keys*keyOverheadBytes)
@@ -171,23 +189,23 @@ func (c *claim) take(bytes, keys int, whole bool) error {
 }
 
 // fits reports whether the budget covers all claims, and the process has room to marshal this one.
-func (c *claim) fits() bool {
+func (c *Claim) fits() bool {
 	live := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	runtimemetrics.Read(live)
 	return c.budget.used.Load() <= c.budget.limit && int64(live[0].Value.Uint64())+c.held/grpcCopies <= c.budget.memory
 }
 
 // withinShare reports whether the sender has read enough of its earlier responses to get another.
-func (c *claim) withinShare() bool {
+func (c *Claim) withinShare() bool {
 	return c.budget.unread.Of(fair.SenderOf(c)) <= c.budget.limit/unreadShare
 }
 
 // awaitTurn reports whether a call that found no room should try again.
-func (c *claim) awaitTurn() bool {
+func (c *Claim) awaitTurn() bool {
 	return !c.hasTurn && c.held == 0 && c.acquireTurn(turnTimeout) && c.await(c.withinShare)
 }
 
-func (c *claim) acquireTurn(timeout time.Duration) bool {
+func (c *Claim) acquireTurn(timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(c, timeout)
 	defer cancel()
 	c.hasTurn = c.hasTurn || c.budget.turn.Acquire(ctx, fair.SenderOf(c))
@@ -195,7 +213,7 @@ func (c *claim) acquireTurn(timeout time.Duration) bool {
 }
 
 // await collects garbage, which releases the responses that have been sent, until ok is true.
-func (c *claim) await(ok func() bool) bool {
+func (c *Claim) await(ok func() bool) bool {
 	ctx, cancel := context.WithTimeout(c, c.budget.patience)
 	defer cancel()
 	for pause := 10 * time.Millisecond; !ok(); pause = min(2*pause, collectEvery) {
@@ -207,7 +225,7 @@ func (c *claim) await(ok func() bool) bool {
 }
 
 // detach keeps n bytes charged after the end of the call, until release.
-func (c *claim) detach(n int64) (release func()) {
+func (c *Claim) detach(n int64) (release func()) {
 	b, sender := c.budget, fair.SenderOf(c)
 	c.held -= n
 	b.unread.Add(sender, n)
@@ -218,14 +236,14 @@ func (c *claim) detach(n int64) (release func()) {
 }
 
 // shrink releases all but n bytes.
-func (c *claim) shrink(n int64) {
+func (c *Claim) shrink(n int64) {
 	if c.held != n {
 		c.budget.used.Add(n - c.held)
 		c.held = n
 	}
 }
 
-func (c *claim) end() {
+func (c *Claim) end() {
 	c.shrink(0)
 	if c.hasTurn {
 		c.budget.turn.Release()
