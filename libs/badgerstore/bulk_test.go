@@ -72,7 +72,9 @@ func newBulk(t testing.TB) *bulk {
 
 func (m *bulk) open() {
 	var err error
-	if m.node, err = Open(config(m.dir, nil)); err == nil {
+	cfg := config(m.dir, nil)
+	cfg.ScanOnly = mvcc.ScanOnly
+	if m.node, err = Open(cfg); err == nil {
 		m.m, err = mvcc.Open(m.node.State(), m.index)
 	}
 	if err != nil {
