@@ -16,6 +16,9 @@ const dropsPerWrite = 3
 func (w *Writer) Record(change *Version, m Marking) error {
 	w.covering = w.Rules.Covering(w.covering[:0], change.Key)
 	for _, r := range w.covering {
+		if b := w.rows.bulk; b != nil {
+			b.current = len(b.muts)
+		}
 		l, err := w.list(w.edit(r), change.Key)
 		if err == nil {
 			err = w.record(l, *change, m)

@@ -13,6 +13,7 @@ import (
 type rows struct {
 	view    store.View
 	written *btree.BTreeG[*store.Mutation] // the newest write of each key; nil in a Reader
+	bulk    *bulk                          // in front of written, during a large delete
 	pivot   store.Mutation
 }
 
@@ -23,6 +24,11 @@ func newWritten() *btree.BTreeG[*store.Mutation] {
 
 // get returns a row, or nil if there is none.
 func (r *rows) get(stateKey []byte) ([]byte, error) {
+	if r.bulk != nil {
+		if m := r.bulk.find(stateKey); m != nil {
+			return m.Value, nil
+		}
+	}
 	if r.written != nil {
 		r.pivot.Key = stateKey
 		if m, ok := r.written.Get(&r.pivot); ok {

@@ -82,19 +82,18 @@ func (w *Writer) Written() int { return w.bytes }
 
 // EndCommand appends the command's writes to muts.
 func (w *Writer) EndCommand(muts []store.Mutation) []store.Mutation {
+	if w.rows.bulk != nil {
+		muts = w.endBulk(muts)
+	}
 	if w.reshaped {
 		w.writeRules()
 		w.Rules.updateHold()
 		w.reshaped = false
 	}
-	return w.EndPart(muts)
+	return w.appendWrites(muts)
 }
 
-// Spilled replaces the view by one that has all writes so far.
-func (w *Writer) Spilled(view store.View) { w.rows = rows{view: view, written: newWritten()} }
-
-// EndPart appends the writes so far of a command that goes on with other keys.
-func (w *Writer) EndPart(muts []store.Mutation) []store.Mutation {
+func (w *Writer) appendWrites(muts []store.Mutation) []store.Mutation {
 	muts = slices.Grow(muts, len(w.muts))
 	for _, m := range w.muts {
 		muts = append(muts, *m)
@@ -123,8 +122,13 @@ func (w *Writer) writeRules() {
 
 // write writes a row, or deletes it for nil. A command writes one version of each row.
 func (w *Writer) write(stateKey, row []byte) {
-	m := &store.Mutation{Key: stateKey, Value: row, TS: w.ts, Delete: row == nil}
+	mut := store.Mutation{Key: stateKey, Value: row, TS: w.ts, Delete: row == nil}
 	w.bytes += len(stateKey) + len(row)
+	if w.rows.bulk != nil {
+		w.rows.bulk.write(mut)
+		return
+	}
+	m := new(mut)
 	if old, ok := w.rows.written.Set(m); ok && old.TS == w.ts {
 		*old = *m
 		w.rows.written.Set(old)

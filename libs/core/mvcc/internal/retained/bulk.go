@@ -1,0 +1,62 @@
+package retained
+
+import (
+	"bytes"
+
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// bulk holds the writes of a large delete after its first part. A command changes each key once, and
+// keys share no rows. So it reads only the writes for the current key, and the others need no sorting.
+type bulk struct {
+	muts     []store.Mutation // since the last spill
+	returned int              // so many of muts, by EndPart
+	current  int              // where those for the current key begin
+}
+
+// find returns a write for the current key, or nil.
+func (b *bulk) find(stateKey []byte) *store.Mutation {
+	for i := b.current; i < len(b.muts); i++ {
+		if bytes.Equal(b.muts[i].Key, stateKey) {
+			return &b.muts[i]
+		}
+	}
+	return nil
+}
+
+func (b *bulk) write(m store.Mutation) {
+	if old := b.find(m.Key); old != nil {
+		*old = m
+	} else {
+		b.muts = append(b.muts, m)
+	}
+}
+
+// EndPart appends the writes so far of a command that goes on with other keys. Until EndCommand, only
+// Record and Spilled may follow.
+func (w *Writer) EndPart(muts []store.Mutation) []store.Mutation {
+	b := w.rows.bulk
+	if b == nil {
+		w.rows.bulk = &bulk{}
+		return w.appendWrites(muts)
+	}
+	muts, b.returned = append(muts, b.muts[b.returned:]...), len(b.muts)
+	return muts
+}
+
+// Spilled follows EndPart, and replaces the view by one that has all writes so far.
+func (w *Writer) Spilled(view store.View) {
+	b := w.rows.bulk
+	b.muts, b.returned = b.muts[:0], 0
+	w.rows.view, w.rows.written = view, newWritten()
+}
+
+// endBulk appends the writes of the last part. Later commands read all that were not spilled.
+func (w *Writer) endBulk(muts []store.Mutation) []store.Mutation {
+	b := w.rows.bulk
+	for i := range b.muts {
+		w.rows.written.Set(&b.muts[i])
+	}
+	w.rows.bulk = nil
+	return append(muts, b.muts[b.returned:]...)
+}
