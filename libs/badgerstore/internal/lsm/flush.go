@@ -46,7 +46,7 @@ func (p *pending) flushLocked(db *badger.DB, pause func()) error {
 	if p.failed = p.ingest(db, pause); p.failed != nil {
 		return p.failed
 	}
-	// A late write may have replaced a version. Old entries would also keep the heap fragmented.
+	// A late or tied write may have replaced a version. Old entries would also keep the heap fragmented.
 	p.versions.Store(newVersionCache())
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -96,7 +96,7 @@ func (p *pending) ingest(db *badger.DB, pause func()) (err error) {
 }
 
 func (p *pending) ingestTable(made *table.Table) error {
-	if p.old.late {
+	if p.old.late || p.old.tied {
 		p.index.AddWrites(p.old.versions)
 	} else if err := p.index.AddTable(made); err != nil {
 		return err

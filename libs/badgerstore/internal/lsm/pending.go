@@ -50,7 +50,7 @@ type pending struct {
 	young *writes // what Write adds to
 	old   *writes // is being handed over, and stays until Badger has it; else empty
 	// newest is the last version that is not in young. What is written in order is
-	// above it, so that a Get need not compare what it finds here with the rest.
+	// not below it, so that a Get need not compare what it finds here with the rest.
 	newest store.TS
 }
 
@@ -61,6 +61,7 @@ type writes struct {
 	bytes  int              // in their stored form
 	newest store.TS
 	late   bool // Badger may have newer versions
+	tied   bool // Badger may have the same versions
 
 	tree   sortedWrites
 	inTree int // so many of list; whoever holds sorting changes it with mu read-locked
@@ -90,17 +91,18 @@ func newPending(c *committer, opts Options) *pending {
 }
 
 // add reports whether it is time to hand over, and whether that must be done before
-// anybody reads: a write is no newer than what went before.
-func (p *pending) add(muts []store.Mutation) (full, late bool) {
+// anybody reads: a write is older than what went before. A tied one has the same TS, like the parts of a
+// large delete. It can wait: readers prefer the buffer, and Badger has nothing newer.
+func (p *pending) add(muts []store.Mutation) (full, late, tied bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.young.expect(len(muts))
 	for _, m := range muts {
-		late = late || m.TS <= p.newest
+		late, tied = late || m.TS < p.newest, tied || m.TS == p.newest
 		p.young.add(m)
 	}
-	p.young.late = p.young.late || late
-	return p.young.bytes >= handOverBytes, late
+	p.young.late, p.young.tied = p.young.late || late, p.young.tied || tied
+	return p.young.bytes >= handOverBytes, late, tied
 }
 
 // begin is called before Badger gets its first tables in another way.
@@ -125,7 +127,7 @@ func (p *pending) held() int {
 // expect makes room for many writes at once, whose reader waits: growing step by step
 // takes longer than adding them.
 func (ws *writes) expect(n int) {
-	if n < 4096 {
+	if n < 4096 || len(ws.list)+n <= cap(ws.list) { // a reused buffer has kept its map too
 		return
 	}
 	ws.list = slices.Grow(ws.list, n)
@@ -159,7 +161,7 @@ func (ws *writes) add(m store.Mutation) {
 	ws.list = append(ws.list, write{m, older})
 }
 
-// find is a key's newest write at or before ts, which is newer than all that
+// find is a key's newest write at or before ts, which supersedes all that
 // Badger has of the key.
 func (p *pending) find(key []byte, ts store.TS) (m store.Mutation, ok bool) {
 	p.mu.RLock()

@@ -146,7 +146,8 @@ func (s *State) Write(muts []store.Mutation) error {
 		size += storedBytes(&m)
 	}
 	s.pending.compactor.slowDown(size)
-	switch full, late := s.pending.add(muts); {
+	full, late, tied := s.pending.add(muts)
+	switch {
 	case s.loader != nil:
 		if s.pending.held() < bulkBufferBytes {
 			return nil
@@ -158,9 +159,9 @@ func (s *State) Write(muts []store.Mutation) error {
 		return nil
 	}
 	// One hand-over at a time. If they do not keep up, the next one has more, and in the end
-	// the writer waits.
+	// the writer waits. A large delete waits at once: its small rows take several times their size in memory.
 	if !s.pending.handing.TryLock() {
-		if s.pending.held() < aheadBytes {
+		if !tied && s.pending.held() < aheadBytes {
 			return nil
 		}
 		s.pending.handing.Lock()

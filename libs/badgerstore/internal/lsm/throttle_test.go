@@ -36,7 +36,7 @@ func TestFullBufferEndsThePauses(t *testing.T) {
 		if p.urgent() {
 			t.Fatalf("urgent with %d bytes", p.held())
 		}
-		full, _ = p.add([]store.Mutation{{Key: []byte("k"), Value: make([]byte, handOverBytes/16), TS: ts}})
+		full, _, _ = p.add([]store.Mutation{{Key: []byte("k"), Value: make([]byte, handOverBytes/16), TS: ts}})
 	}
 	if !p.urgent() {
 		t.Error("a full buffer waits for a throttled flush")
