@@ -43,7 +43,7 @@ type batch struct {
 	liveClears  []livekeys.Clear  // the deletes that are too large for liveChanges
 	tombstones  []rangeTombstone  // in the order of their revisions
 	unlisted    Unlisted
-	spilled     store.View // of the rows that the store already has; nil for none
+	spilled     []store.View // of the rows that the store already has, one for each spill
 
 	entryChanges int // of the current entry
 

@@ -210,8 +210,7 @@ func (p *parts) spill() error {
 	if err != nil {
 		return err
 	}
-	b.close()
-	b.spilled, b.rows.view = view, view
+	b.spilled, b.rows.view = append(b.spilled, view), view
 	for _, o := range b.m.features.observers {
 		o.Spilled(view)
 	}
@@ -220,8 +219,9 @@ func (p *parts) spill() error {
 
 // close releases what the batch has opened.
 func (b *batch) close() {
-	if b.spilled != nil {
-		b.spilled.Close()
+	b.m.features.retention.Close()
+	for _, view := range b.spilled {
+		view.Close()
 	}
 }
 

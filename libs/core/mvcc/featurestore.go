@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"github.com/kvorum/kvorum/internal/keyspace"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/buckets"
@@ -56,6 +57,16 @@ func (s *featureStore) Change(sub int) *retained.Version {
 		change.Deleted, change.Expired, change.Purged = true, v.expired, v.purged
 	}
 	return change
+}
+
+func (s *featureStore) RestOfRange() keyspace.Range {
+	last := s.ChangedKey(len(s.b.changes) - 1)
+	for _, t := range s.b.newTombstones {
+		if keys := keyspace.Of(t.key, t.end); keys.Contains(last) {
+			return keyspace.Range{Lower: last, Upper: keys.Upper}
+		}
+	}
+	return keyspace.Range{Lower: last, Upper: last}
 }
 
 func (s *featureStore) ModRevision(key []byte) (int64, error) {

@@ -50,7 +50,8 @@ type Observer interface {
 	// EndPart precedes EndCommand for a large delete, which can no longer fail. Each of these calls
 	// sees only the next part of its changes. A row is still written at most once per command.
 	EndPart(muts []store.Mutation) ([]store.Mutation, error)
-	// Spilled may follow EndPart: view has all of muts, which the Observer need no longer keep.
+	// Spilled may follow EndPart: view has all of muts, which the Observer need no longer keep. Earlier
+	// views stay open until the batch ends.
 	Spilled(view store.View)
 	// EndEntry is called after the last command of a log entry.
 	EndEntry(index uint64, muts []store.Mutation) []store.Mutation

@@ -10,7 +10,8 @@
 // version gets a row when it is replaced, and rows are removed from the old end only.
 //
 // The rows of a list are numbered, and a head row has the range of numbers. A write therefore
-// needs only point lookups, however many rows were deleted before it.
+// needs only point lookups, however many rows were deleted before it. A large delete scans the
+// heads of its range instead.
 //
 // # Bounded work
 //

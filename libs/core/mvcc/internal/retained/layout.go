@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/kvorum/kvorum/internal/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -52,6 +53,15 @@ func rowsOf(id uint64, kind byte, spare int) []byte {
 }
 
 func headKey(id uint64, key []byte) []byte { return append(rowsOf(id, kindHead, len(key)), key...) }
+
+// headKeys returns the state keys of the heads of a range.
+func headKeys(id uint64, keys keyspace.Range) keyspace.Range {
+	upper := rowsOf(id, kindHead+1, 0)
+	if keys.Upper != nil {
+		upper = headKey(id, keys.Upper)
+	}
+	return keyspace.Range{Lower: headKey(id, keys.Lower), Upper: upper}
+}
 
 func versionKey(id uint64, key []byte, number int64) []byte {
 	return appendVersion(rowsOf(id, kindVersion, 2+len(key)+8+1), key, number)

@@ -70,7 +70,7 @@ func (l *list) len() int64 {
 // list reads a key's head.
 func (r *Reader) list(rule *Rule, key []byte) (*list, error) {
 	l, stateKey := &list{rule: rule, key: key}, headKey(rule.id, key)
-	row, err := r.rows.get(stateKey)
+	row, err := r.rows.head(rule.id, stateKey)
 	if err != nil || row == nil {
 		return l, err
 	}
@@ -145,11 +145,8 @@ func (r *Reader) lists(rule *Rule, keys keyspace.Range, withLive bool, fn func(*
 		}
 		return err
 	}
-	upper := rowsOf(rule.id, kindHead+1, 0)
-	if keys.Upper != nil {
-		upper = headKey(rule.id, keys.Upper)
-	}
-	m := listMerger{r: r, rule: rule, heads: r.rows.scan(headKey(rule.id, keys.Lower), upper), fn: fn}
+	heads := headKeys(rule.id, keys)
+	m := listMerger{r: r, rule: rule, heads: r.rows.scan(heads.Lower, heads.Upper), fn: fn}
 	defer m.heads.close()
 	m.more = m.heads.next()
 	if withLive {

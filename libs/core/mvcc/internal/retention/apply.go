@@ -3,6 +3,7 @@ package retention
 import (
 	"encoding/binary"
 
+	"github.com/kvorum/kvorum/internal/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
@@ -19,6 +20,8 @@ type Store interface {
 	// ChangedKey and Change return a change of the current command.
 	ChangedKey(sub int) []byte
 	Change(sub int) *retained.Version
+	// RestOfRange returns the keys from the last change to the end of the large delete that covers it, if any.
+	RestOfRange() keyspace.Range
 }
 
 // Applier applies the feature's commands, and retains the versions that any command replaces.
@@ -101,7 +104,7 @@ func (a *Applier) EndPart(muts []store.Mutation) ([]store.Mutation, error) {
 	if err := a.record(); err != nil || a.writer == nil {
 		return muts, err
 	}
-	return a.writer.EndPart(muts), nil
+	return a.writer.EndPart(muts, a.store.RestOfRange), nil
 }
 
 // Spilled implements feature.Observer.
@@ -128,6 +131,13 @@ func (a *Applier) EndEntry(index uint64, muts []store.Mutation) []store.Mutation
 		return muts
 	}
 	return a.writer.EndEntry(index, muts)
+}
+
+// Close releases what a failed batch has left open.
+func (a *Applier) Close() {
+	if a.writer != nil {
+		a.writer.Close()
+	}
 }
 
 // EndBatch implements feature.Observer.

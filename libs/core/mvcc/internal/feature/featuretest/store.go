@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/keyspace"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
@@ -105,6 +106,7 @@ func (s *Store) Command() feature.Command         { return s.Current }
 func (s *Store) Digest([]byte)                    {}
 func (s *Store) Journal(c *command.Command)       { s.Journaled = append(s.Journaled, c) }
 func (s *Store) ChangedKey(sub int) []byte        { return s.Changes[sub].Key }
+func (s *Store) RestOfRange() keyspace.Range      { return keyspace.Range{Upper: []byte{}} }
 func (s *Store) Change(sub int) *retained.Version { return clone(s.Changes[sub]) }
 func (s *Store) Read() feature.State              { return s }
 func (s *Store) View() store.View                 { return s.view }
