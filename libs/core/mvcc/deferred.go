@@ -135,6 +135,10 @@ func (s *source) scanDeferred(r deferredRange, others bool, l *limits, fn func(*
 	return nil
 }
 
+// carriedValueBytes is the largest value that a delete passes from its scan to retention rules. They look
+// up larger ones, of which far fewer fit into retentionCopyBytes.
+const carriedValueBytes = 32
+
 func (p *parts) deleteKey(i *item) error {
 	b := p.b
 	rec, err := i.head()
@@ -150,6 +154,9 @@ func (p *parts) deleteKey(i *item) error {
 	}
 	v := b.deletion(key, rec, false)
 	v.was = rec.withoutValue(&b.records)
+	if len(rec.value) <= carriedValueBytes && b.m.features.retention.Rules().Len() > 0 {
+		v.was.value = b.arena.clone(rec.value)
+	}
 	b.writeRecord(v, rec.chunks())
 	if _, contender := placeOf(key, 0); contender && !p.listed {
 		b.unlisted.Contenders = b.meta.revision + 1

@@ -21,7 +21,7 @@ type version struct {
 	replaced  uint32   // the size of the value before it
 	ended     int64    // the create revision of what was deleted
 	rec       *record  // with its whole value, even a chunked one; of a deletion, only the metadata
-	was       *record  // of a key that a range has deleted: the record before, without its value
+	was       *record  // of a key that a range has deleted: the record before, which may lack its value
 	older     *version // made by an earlier command of the batch
 }
 

@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -33,6 +34,17 @@ type rowsIterator struct {
 	v *rowsView
 }
 
+// reusingIterator overwrites the previous value, as the iterator over Badger does.
+type reusingIterator struct {
+	store.Iterator
+	value []byte
+}
+
+func (it *reusingIterator) Value() []byte {
+	it.value = append(it.value[:0], it.Iterator.Value()...)
+	return it.value
+}
+
 func (s *rowsState) Write(muts []store.Mutation) error {
 	for _, m := range muts {
 		if m.Key[0] == retained.PrefixRows || m.Key[0] == retained.PrefixRule {
@@ -52,7 +64,7 @@ func (v *rowsView) Get(key []byte) ([]byte, error) { v.s.lookups++; return v.Vie
 func (v *rowsView) Close() { v.closed = true; v.View.Close() }
 
 func (v *rowsView) Scan(lower, upper []byte, reverse bool) store.Iterator {
-	it := v.View.Scan(lower, upper, reverse)
+	it := &reusingIterator{Iterator: v.View.Scan(lower, upper, reverse)}
 	if lower[0] != retained.PrefixRows {
 		return it
 	}
@@ -98,8 +110,9 @@ func TestPartsRetainTheSameRows(t *testing.T) {
 	whole.limits.large.partChanges = math.MaxInt
 	key := func() string { return fmt.Sprintf(`"/b/%d"`, g.IntN(200)) }
 	texts := []string{`retain { prefix: "/b/1" versions: 1 }`, `retain { prefix: "/" versions: 2 }`}
-	for round := range 60 {
+	for round := range 30 {
 		split.limits.large.partChanges, split.limits.spillBytes = 1+g.IntN(4), g.IntN(10_000)
+		texts = append(texts, fmt.Sprintf(`bucket_set { name: "b" update: true settings { history: %d } }`, 1+round/2%3))
 		for range 3 {
 			for range g.IntN(150) {
 				texts = append(texts, fmt.Sprintf(`put { key: %s value: "%d" }`, key(), g.IntN(1000)))
@@ -145,5 +158,24 @@ func TestFailedScanOfHeadsFailsTheDelete(t *testing.T) {
 	s.failAt = s.steps + 50
 	if err := f.applyTexts(deleteBucketKeys); !errors.Is(err, store.ErrClosed) || s.open != 0 {
 		t.Errorf("%v, and %d iterators are open", err, s.open)
+	}
+}
+
+func TestLargeDeleteReadsSmallValuesOnce(t *testing.T) {
+	const keys = 200
+	f, s := rowsFixture(t)
+	f.limits.retention.CopyBytes = retentionCopyBytes
+	for i := range keys {
+		f.applyTimed(putCommand(fmt.Sprintf("/b/%04d", i), fmt.Appendf(nil, "/b/%04d", i)))
+	}
+	s.lookups = 0
+	if must(t, f.applyTexts(deleteBucketKeys)); s.lookups > keys/4 {
+		t.Errorf("%d lookups", s.lookups)
+	}
+	for i := range keys {
+		value := fmt.Sprintf("%x", fmt.Sprintf("/b/%04d", i))
+		if !slices.ContainsFunc(s.written, func(row string) bool { return strings.Contains(row, value) }) {
+			t.Fatalf("value %d is not retained", i)
+		}
 	}
 }
