@@ -154,7 +154,7 @@ func (p *parts) deleteKey(i *item) error {
 	}
 	v := b.deletion(key, rec, false)
 	v.was = rec.withoutValue(&b.records)
-	if len(rec.value) <= carriedValueBytes && b.m.features.retention.Rules().Len() > 0 {
+	if rec.size <= carriedValueBytes && b.m.features.retention.Rules().Len() > 0 {
 		v.was.value = b.arena.clone(rec.value)
 	}
 	b.writeRecord(v, rec.chunks())

@@ -49,7 +49,7 @@ func (w *Writer) EndPart(muts []store.Mutation, rest func() keyspace.Range) []st
 // Spilled follows EndPart, and replaces the view by one that has all writes so far.
 func (w *Writer) Spilled(view store.View) {
 	b := w.rows.bulk
-	b.muts, b.returned = b.muts[:0], 0
+	b.muts, b.returned, b.current = b.muts[:0], 0, 0
 	w.rows.view, w.rows.written = view, newWritten()
 }
 
