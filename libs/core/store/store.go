@@ -90,7 +90,8 @@ type State interface {
 	// The versions of one key come from the oldest to the newest. One that is older
 	// than what is there, as in a replay, is followed by the newer ones once more
 	// before Discard reaches them: a deletion that nobody needs goes, and would
-	// leave the late version as the newest.
+	// leave the late version as the newest. If a later call repeats a key and TS with
+	// another value, reads may return either.
 	Write(muts []Mutation) error
 	// Sync makes durable everything whose Write had returned when Sync was
 	// called. It does not hold up concurrent Writes for the time of the flush.
