@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/position"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -124,10 +125,11 @@ func (r *replica) send(ctx context.Context, p page) error {
 	}
 }
 
-// pace has a standby wait after a page, so that it gets in one what happens
-// meanwhile. It is short of it when it is granted publishing, and gets it then.
+// pace makes a standby that has caught up wait after a page, which batches the next events.
+// A grant ends the wait.
 func (r *replica) pace(ctx context.Context, p *kvpb.FeedResponse) error {
-	if len(p.Events) == 0 || r.holding.Load() {
+	behind := position.End(p.Revision).After(position.From(p.Through))
+	if len(p.Events) == 0 || behind || r.holding.Load() {
 		return nil
 	}
 	pause := time.NewTimer(standbyPause)
