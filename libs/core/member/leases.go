@@ -62,6 +62,9 @@ func setTimer(c *lease.Clock, t mvcc.Timer) {
 	id := lease.ID{Lease: t.Lease, Key: string(t.Key)}
 	if t.Gone {
 		c.Cancel(id)
+		for _, key := range t.AlsoGone {
+			c.Cancel(lease.ID{Key: key})
+		}
 		return
 	}
 	c.Set(lease.Timer{ID: id, TTLMillis: t.TTLMillis, Generation: t.Generation, Since: t.Since})
@@ -82,13 +85,11 @@ func (l *Leases) advance(now int64) {
 	l.clock.Advance(now)
 	for left := keyTimersMax; left > 0 && len(l.backlog.timers) > 0; {
 		timers := l.backlog.timers[0]
-		n := min(left, len(timers))
-		for _, t := range timers[:n] {
-			if t.Lease == 0 {
-				setTimer(l.clock, t)
-			}
+		if timers[0].Lease == 0 {
+			setTimer(l.clock, timers[0])
 		}
-		if left, l.backlog.timers[0] = left-n, timers[n:]; n == len(timers) {
+		left -= 1 + len(timers[0].AlsoGone)
+		if l.backlog.timers[0] = timers[1:]; len(timers) == 1 {
 			l.backlog.timers[0], l.backlog.timers = nil, l.backlog.timers[1:]
 		}
 	}
@@ -102,7 +103,11 @@ func (l *Leases) applied(a Applied) {
 	}
 	l.clock.Recorded(a.elapsed)
 	l.uncompacted.applied(&a)
-	later := len(l.backlog.timers) > 0 || len(a.Timers) > keyTimersMax
+	count := len(a.Timers)
+	for _, t := range a.Timers {
+		count += len(t.AlsoGone)
+	}
+	later := len(l.backlog.timers) > 0 || count > keyTimersMax
 	for _, t := range a.Timers {
 		if t.Lease != 0 || !later {
 			setTimer(l.clock, t)

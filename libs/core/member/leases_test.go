@@ -1,6 +1,8 @@
 package member
 
 import (
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -234,6 +236,26 @@ func TestManyTimersTakeSeveralSteps(t *testing.T) {
 	for step, want := range []int{1, 1 + keyTimersMax, 1 + 2*keyTimersMax, 2 * keyTimersMax} {
 		if waits := l.wake(1e18) < 1e18; l.Len() != want || waits != (step < 3) {
 			t.Fatalf("step %d: %d timers, want %d; another step is due: %v", step, l.Len(), want, waits)
+		}
+		l.advance(int64(step))
+	}
+}
+
+func TestTimersOfALargeDeleteTakeSeveralSteps(t *testing.T) {
+	l := newLeases(lease.New())
+	var keys []string
+	for i := range 2*keyTimersMax + 1 {
+		keys = append(keys, strconv.Itoa(i))
+		l.applied(Applied{Timers: []mvcc.Timer{{Key: []byte(keys[i]), TTLMillis: 1000}}})
+	}
+	var gone []mvcc.Timer
+	for part := range slices.Chunk(keys[1:], keyTimersMax/4) {
+		gone = append(gone, mvcc.Timer{Key: []byte(part[0]), Gone: true, AlsoGone: part[1:]})
+	}
+	l.applied(Applied{Timers: gone})
+	for step, want := range []int{len(keys), 1 + keyTimersMax, 1} {
+		if l.Len() != want {
+			t.Fatalf("step %d: %d timers, want %d", step, l.Len(), want)
 		}
 		l.advance(int64(step))
 	}

@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -104,6 +105,7 @@ type parts struct {
 	logged bool // the cache of live keys gets each of their keys, not only their ranges
 
 	measured, bytes int // so many of b.muts have so many bytes
+	timers          int // ended so far
 }
 
 // scanDeferred calls fn for the keys that a range deletes. others says that the command has other changes.
@@ -149,8 +151,8 @@ func (p *parts) deleteKey(i *item) error {
 	if err := b.attach(key, rec.lease, 0); err != nil {
 		return err
 	}
-	if rec.ttl > 0 { // the timer outlives the part, and must not keep its memory
-		b.keepTTL(append([]byte(nil), key...), rec, noRecord)
+	if rec.ttl > 0 {
+		p.endTimer(key, rec)
 	}
 	v := b.deletion(key, rec, false)
 	v.was = rec.withoutValue(&b.records)
@@ -165,6 +167,22 @@ func (p *parts) deleteKey(i *item) error {
 		b.liveChanges = appendLiveChanges(b.liveChanges, []*version{v})
 	}
 	return p.add(v, p.listed)
+}
+
+// alsoGoneMax bounds Timer.AlsoGone.
+const alsoGoneMax = 512
+
+// endTimer copies the key, because timers outlive the part. Unlisted keys share Timers to save memory.
+func (p *parts) endTimer(key []byte, rec *record) {
+	b := p.b
+	if p.listed || p.timers%(1+alsoGoneMax) == 0 {
+		b.keepTTL(bytes.Clone(key), rec, noRecord)
+	} else {
+		b.muts = append(b.muts, deletion(appendTTLKey(b.arena.alloc(1+len(key)), key), b.src.ts))
+		last := &b.timers[len(b.timers)-1]
+		last.AlsoGone = append(last.AlsoGone, string(key))
+	}
+	p.timers++
 }
 
 // add adds the next change, and ends the part if that is full.
@@ -207,7 +225,7 @@ func (p *parts) spill() error {
 	if p.measured = len(b.muts); p.bytes < b.m.limits.spillBytes {
 		return nil
 	}
-	b.muts = b.rows.keepAttachments(b.muts)
+	b.muts = b.rows.keepFinal(b.muts)
 	if err := b.m.st.Write(b.muts); err != nil {
 		return err
 	}

@@ -135,6 +135,39 @@ func TestLargeDelete(t *testing.T) {
 	}
 }
 
+func TestLargeDeleteSharesTimers(t *testing.T) {
+	f, _ := deferringFixture(t, roster.Version6)
+	for i := range 2*alsoGoneMax + 10 {
+		must(t, f.applyTexts(fmt.Sprintf(`put { key: "k%04d" ttl_millis: 9000 }`, i)))
+	}
+	live := scanTimers(t, f.Published())
+	applied, err := f.Apply([]Entry{{Index: f.Published().Index + 1, Term: 1, Time: 1e18, Commands: []*command.Command{
+		deleteCommand("k0001", "l"), parse(t, `put { key: "k0005" ttl_millis: 7000 }`, &command.Command{}),
+	}}})
+	must(t, err)
+	if live.follow(applied); len(applied.Timers) != 4 || len(live) != 2 || !live.same(scanTimers(t, f.Published())) {
+		t.Errorf("%d timers were reported, and %d are left", len(applied.Timers), len(live))
+	}
+}
+
+func TestLargeDeleteSpillsEmptyLeases(t *testing.T) {
+	const leases = 500
+	f, cost := deferringFixture(t, roster.Version6)
+	for id := int64(1); id <= leases; id++ {
+		must(t, f.applyTexts(fmt.Sprintf(`lease_grant { id: %d ttl_millis: 9000 }`, id)))
+		f.putMany(1, fmt.Sprintf("k%04d/%%d", id), nil, id)
+	}
+	must(t, f.applyTexts(`delete_range { key: "k" range_end: "l" }`, `put { key: "again" lease: 1 }`))
+	if cost.largestWrite >= leases {
+		t.Errorf("it has written %d rows at once", cost.largestWrite)
+	}
+	for id, want := range map[int64]int{1: 1, 2: 0, leases: 0} {
+		if l, err := f.Published().Lease(id, true); err != nil || len(l.Keys) != want {
+			t.Errorf("lease %d is %v, %v", id, l, err)
+		}
+	}
+}
+
 // The cache of live keys is not told of the keys of a large delete, so it must forget them.
 func TestLargeDeleteResetsLiveKeys(t *testing.T) {
 	f := newFixture(t)

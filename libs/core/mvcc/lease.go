@@ -49,6 +49,13 @@ func leaseOf(words [3]uint64, inline []byte) lease {
 	return l
 }
 
+// isEmptyLease reports whether m writes a lease without keys.
+func isEmptyLease(m *store.Mutation) bool {
+	var words [3]uint64
+	var tail []byte
+	return m.Key[0] == prefixLease && row.Decode(m.Key, m.Value, words[:], &tail) == nil && leaseOf(words, tail).keys == 0
+}
+
 // lease reads a lease.
 func (r *rows) lease(id int64) (l lease, found bool, err error) {
 	var words [3]uint64

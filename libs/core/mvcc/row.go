@@ -30,7 +30,7 @@ type rows struct {
 	view store.View
 	tree *btree.BTreeG[*rowVersion] // nil before the first write
 	undo []*rowVersion              // one for each row that the current command has written
-	// leases is how many of undo keepAttachments has left.
+	// leases is how many of undo keepFinal has left.
 	leases int
 	// detached are leases whose attachments in view are gone.
 	detached map[int64]bool
@@ -88,11 +88,11 @@ func (r *rows) keep(muts []store.Mutation) []store.Mutation {
 	return muts
 }
 
-// keepAttachments is keep for a command that stays but has not ended, before the store gets muts and
-// view is replaced. Rows of leases remain, because a command writes one version of each.
-func (r *rows) keepAttachments(muts []store.Mutation) []store.Mutation {
+// keepFinal is keep for a command that stays but has not ended, before the store gets muts and
+// view is replaced. Rows of leases that still have keys remain, because a command writes one version of each.
+func (r *rows) keepFinal(muts []store.Mutation) []store.Mutation {
 	for _, v := range r.undo[r.leases:] {
-		if v.Key[0] == prefixAttachment {
+		if v.Key[0] == prefixAttachment || isEmptyLease(&v.Mutation) {
 			muts = append(muts, v.Mutation)
 			r.tree.Delete(v)
 		} else {

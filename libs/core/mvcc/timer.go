@@ -23,6 +23,8 @@ type Timer struct {
 	Gone       bool // revoked, deleted or put without a time to live; Generation is the one that ended
 	// Since is Published.ElapsedMillis as of its start or its last recorded renewal.
 	Since int64
+	// AlsoGone are further keys whose timers a large delete has ended: see Unlisted.
+	AlsoGone []string
 }
 
 // keepTTL brings the index of times to live in line with a change of one key.

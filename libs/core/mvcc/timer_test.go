@@ -20,6 +20,9 @@ func (s timers) add(told []Timer) {
 		if t.Lease == 0 {
 			id = keyTimer(t.Key)
 		}
+		for _, key := range t.AlsoGone {
+			delete(s, keyTimer([]byte(key)))
+		}
 		if t.Gone {
 			delete(s, id)
 		} else {
