@@ -107,6 +107,11 @@ var commandSizes = []scaleCase{
 	}, always(deleteAll)},
 	{"delete_range/rule", 11_000, keysAfter("", setRule), always(deleteAll)},
 	{"delete_range/bucket", 11_000, keysAfter("", setBucket), always(deleteAll)},
+	{"delete_range/full-history", 11_000, func(s *scaled, n int) {
+		keysAfter("", setBucket)(s, n)
+		plainKeys(s, n)
+		plainKeys(s, n)
+	}, always(deleteAll)},
 	{"lease_revoke", 5000, keysAfter("lease: 1", grant), always(`lease_revoke { id: 1 }`)},
 	{"expire", 100, keysAfter("ttl_millis: 9000"), func(n int) string {
 		text := ""

@@ -12,7 +12,7 @@ func TestCheckSpace(t *testing.T) {
 	if _, err := checkSpace(o, 75*giga); err != nil {
 		t.Errorf("with 75 GB free: %v", err)
 	}
-	if _, err := checkSpace(o, 40*giga); err == nil || !strings.Contains(err.Error(), "enough for 10.9 GB") {
+	if _, err := checkSpace(o, 40*giga); err == nil || !strings.Contains(err.Error(), "enough for 10.4 GB") {
 		t.Errorf("with 40 GB free: %v", err)
 	}
 }
