@@ -60,7 +60,7 @@ func (p *pending) flushLocked(db *badger.DB, pause func()) error {
 func (p *pending) ingest(db *badger.DB, pause func()) (err error) {
 	defer trace.StartRegion(context.Background(), "flush").End()
 	defer p.compactor.notify()
-	if p.old.bytes >= handOverBytes {
+	if p.old.full() {
 		p.compactor.bufferFull.Store(new(time.Now()))
 	}
 	// Under sustained load, a checkpoint flushes a small remainder. That becomes a table too: a new

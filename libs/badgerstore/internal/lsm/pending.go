@@ -21,6 +21,8 @@ import (
 const (
 	handOverBytes = 6 << 20
 	aheadBytes    = 4 * handOverBytes
+	// handOverWrites bounds the small writes of a large delete, each of which takes 120 bytes of memory.
+	handOverWrites = 200_000
 )
 
 // pending holds the newest writes of a state. Nothing of a state is durable
@@ -102,8 +104,10 @@ func (p *pending) add(muts []store.Mutation) (full, late, tied bool) {
 		p.young.add(m)
 	}
 	p.young.late, p.young.tied = p.young.late || late, p.young.tied || tied
-	return p.young.bytes >= handOverBytes, late, tied
+	return p.young.full(), late, tied
 }
+
+func (ws *writes) full() bool { return ws.bytes >= handOverBytes || len(ws.list) >= handOverWrites }
 
 // begin is called before Badger gets its first tables in another way.
 func (p *pending) begin(tables []*table.Table) {

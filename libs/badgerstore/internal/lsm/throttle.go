@@ -25,7 +25,7 @@ func (s *State) flushThrottled() error {
 func (p *pending) urgent() bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return p.flushes.Load() > 0 || p.young.bytes >= handOverBytes
+	return p.flushes.Load() > 0 || p.young.full()
 }
 
 func noPause() {}

@@ -82,3 +82,12 @@ func TestReusedBufferKeepsItsMap(t *testing.T) {
 		t.Errorf("%v allocations", allocs)
 	}
 }
+
+func TestSmallWritesFillTheBuffer(t *testing.T) {
+	p := open(t, config(t.TempDir(), nil)).pending
+	for n := 1; n <= handOverWrites; n++ {
+		if full, _, _ := p.add([]store.Mutation{{Key: fmt.Append(nil, n), TS: 2, Delete: true}}); full != (n == handOverWrites) {
+			t.Fatalf("after %d writes, full is %v", n, full)
+		}
+	}
+}
