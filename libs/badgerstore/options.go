@@ -49,7 +49,7 @@ func newOptions(cfg Config) (o options) {
 	o.NewTables = cmp.Or(o.NewTables, newTables+int(cfg.Identity.NodeID%7))
 	o.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	o.Verification = sstable.NewVerification(cfg.Dir, cmp.Or(cfg.tune.atOnceBytes, defaultAtOnceBytes))
-	o.Space = &datadir.Space{Dir: cfg.Dir, Free: datadir.FreeBytes}
+	o.Space = &datadir.Space{Dir: cfg.Dir, Free: datadir.FreeBytes, KeepFree: cfg.KeepFreeBytes}
 	if cfg.tune.free != nil {
 		o.Space.Free = cfg.tune.free
 	}

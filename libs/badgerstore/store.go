@@ -88,6 +88,8 @@ type Config struct {
 	// Head, if not nil, returns the beginning of a value of the state that store.HeadIterator should
 	// provide. Tables with large values keep a copy of it apart from them.
 	Head func(key, value []byte) []byte
+	// KeepFreeBytes of disk space are never used for those copies.
+	KeepFreeBytes uint64
 	// RollBack makes Open remove the state's versions above the checkpoint. Replay then need not
 	// write the same keys as the program that ran before.
 	RollBack bool

@@ -125,7 +125,7 @@ func (c *Config) clusterOptions() cluster.Options {
 		Name: c.Name, Token: c.Token, DataDir: c.DataDir, Secret: c.Secret, SecondarySecret: c.SecondarySecret, Peers: c.Peers,
 		Advertise: c.Advertise, Listen: c.Listen, PeerListen: c.PeerListen, RouteListen: c.RouteListen, Routes: c.Routes, Doors: c.Doors,
 		Certs: c.Certs, AllowPlain: c.AllowPlain, ClientCertAuth: c.ClientCertAuth, Log: c.Logger, InboxPrefixes: c.InboxPrefixes,
-		MaxSubscriptions: c.MaxSubscriptions, MaxRequestBytes: c.MaxRequestBytes,
+		MaxSubscriptions: c.MaxSubscriptions, MaxRequestBytes: c.MaxRequestBytes, MinFreeBytes: c.MinFreeBytes,
 	}
 }
 

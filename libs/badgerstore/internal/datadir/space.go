@@ -27,6 +27,8 @@ type Space struct {
 	Dir  string
 	Free func(dir string) (uint64, error) // FreeBytes, except in tests
 	mu   sync.Mutex                       // guards the reserve file
+	// KeepFree is the free space that optional data must leave.
+	KeepFree uint64
 	// Merges is read-locked by each running merge.
 	Merges sync.RWMutex
 }

@@ -24,6 +24,8 @@ const (
 	mergeRetry = time.Second
 	// mergeKeeps is the part of the reserve that a non-urgent merge leaves for writes and the next start.
 	mergeKeeps = datadir.WorkBytes
+	// summaryFreeBytes must be free beyond Space.KeepFree for a table to get a summary.
+	summaryFreeBytes = 1 << 30
 )
 
 // compactor merges tables in place of Badger's compactors. Those poll 40 times a second, write
@@ -199,14 +201,21 @@ func (c *compactor) rewrite(job *mergeJob, keep uint64) ([]*table.Table, error) 
 // write writes a table, unless space is lacking or the state is closing.
 func (c *compactor) write(builder *sstable.Builder, keep uint64) (made *table.Table, err error) {
 	defer datadir.Guard(c.dir, &err) // Relocate may read any table
+	c.addSummary(builder)
 	if err := c.mayWrite(keep); err != nil {
 		return nil, err
 	}
-	builder.AddSummary(c.head)
 	if made, err = sstable.Create(c.db, builder.Finish); err == nil {
 		err = c.index.Relocate(made)
 	}
 	return made, err
+}
+
+// addSummary does nothing on a nearly full disk, where a rewritten table must not grow.
+func (c *compactor) addSummary(builder *sstable.Builder) {
+	if c.space.Check(c.space.KeepFree+summaryFreeBytes) == nil {
+		builder.AddSummary(c.head)
+	}
 }
 
 func (c *compactor) stopped() bool {

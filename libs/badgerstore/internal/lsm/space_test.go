@@ -59,6 +59,7 @@ func TestMergingNeedsSpace(t *testing.T) {
 func TestWritesWaitForMerges(t *testing.T) {
 	const (
 		before = iota
+		summarizing
 		merging
 		full
 	)
@@ -73,9 +74,10 @@ func TestWritesWaitForMerges(t *testing.T) {
 			looked <- struct{}{}
 			return 0, nil
 		}
+		phase.CompareAndSwap(summarizing, merging)
 		return plenty, nil
 	})
-	phase.Store(merging)
+	phase.Store(summarizing)
 	merged, synced := make(chan error, 1), make(chan error, 1)
 	go func() { merged <- s.pending.compactor.merge(0, 0) }()
 	<-begun

@@ -321,15 +321,15 @@ func (s *State) release(v *stateView) {
 }
 
 // Bytes implements store.State: tables, memtables and what waits for Badger, without what a
-// merge is writing.
+// merge is writing. Summaries are left out, or a merge could take the state over its quota.
 func (s *State) Bytes() (bytes uint64) {
 	s.open.RLock()
 	defer s.open.RUnlock()
 	if s.closed {
 		return 0
 	}
-	for _, l := range s.db.Levels() {
-		bytes += uint64(l.Size)
+	for _, t := range allTables(s.db) {
+		bytes += sstable.DataBytes(t)
 	}
 	return bytes + datadir.FileBytes(s.dir, ".mem") + s.BufferedBytes()
 }

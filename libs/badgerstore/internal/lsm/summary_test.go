@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/testkit"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
@@ -28,9 +29,10 @@ type summarized struct {
 	ts    store.TS
 }
 
-func newSummarized(t *testing.T, rng *rand.Rand) *summarized {
+func newSummarized(t *testing.T, rng *rand.Rand, free uint64) *summarized {
 	t.Helper()
 	cfg := config(t.TempDir(), rng)
+	cfg.Space.KeepFree, cfg.Space.Free = plenty, func(string) (uint64, error) { return plenty + free, nil }
 	cfg.BaseTableBytes, cfg.BaseLevelBytes, cfg.LongScanBytes = 32<<10, 64<<10, 1<<rng.IntN(15)
 	s := &summarized{State: open(t, cfg), model: memstore.New(storetest.Bootstrap()).State(), rng: rng, ts: 1}
 	s.write(t, 1000)
@@ -97,7 +99,7 @@ func (s *summarized) scan(t *testing.T, lower, upper []byte, ts store.TS, meanwh
 
 func TestSummariesAgainstModel(t *testing.T) {
 	testkit.Seeds(t, nil, func(t *testing.T, rng *rand.Rand) {
-		s := newSummarized(t, rng)
+		s := newSummarized(t, rng, plenty)
 		if s.scan(t, nil, nil, s.ts, func() {}) == 0 {
 			t.Error("no head came from a summary")
 		}
@@ -117,8 +119,33 @@ func TestSummariesAgainstModel(t *testing.T) {
 	})
 }
 
+func TestNoSummariesOnANearlyFullDisk(t *testing.T) {
+	for free, want := range map[uint64]bool{summaryFreeBytes - 1: false, summaryFreeBytes: true} {
+		s := newSummarized(t, rand.New(rand.NewPCG(1, 1)), free)
+		if heads := s.scan(t, nil, nil, s.ts, func() {}); heads > 0 != want {
+			t.Errorf("with %d bytes free, %d heads came from summaries", free, heads)
+		}
+	}
+}
+
+func TestSizeExcludesSummaries(t *testing.T) {
+	size := func(free uint64) (counted, files uint64) {
+		s := newSummarized(t, rand.New(rand.NewPCG(1, 1)), free)
+		s.pending.compactor.mu.Lock()
+		defer s.pending.compactor.mu.Unlock()
+		for _, of := range allTables(s.db) {
+			files += uint64(of.Size())
+		}
+		return s.Bytes() - datadir.FileBytes(s.dir, ".mem"), files
+	}
+	_, want := size(summaryFreeBytes - 1)
+	if got, files := size(plenty); got < want*99/100 || got > want*101/100 || files < want*102/100 {
+		t.Errorf("files of %d bytes count as %d, want about %d", files, got, want)
+	}
+}
+
 func TestCorruptSummaryIsReportedAndNotUsed(t *testing.T) {
-	s := newSummarized(t, rand.New(rand.NewPCG(1, 1)))
+	s := newSummarized(t, rand.New(rand.NewPCG(1, 1)), plenty)
 	ok(t, s.Scrub(nil))
 	truncated := regexp.MustCompile(`><\d{3}\D`) // only a head ends in the middle of a number
 	for _, of := range allTables(s.db) {

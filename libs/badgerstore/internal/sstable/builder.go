@@ -26,6 +26,7 @@ type Builder struct {
 	offsets []uint32 // of the entries in the last block
 	hashes  []uint32 // of all keys
 	newest  uint64
+	summary int // its bytes
 }
 
 type builtBlock struct {
@@ -172,7 +173,7 @@ func (b *Builder) index() []byte {
 	fb.TableIndexAddOffsets(to, blocks)
 	fb.TableIndexAddBloomFilter(to, bloom)
 	fb.TableIndexAddMaxVersion(to, b.newest)
-	fb.TableIndexAddUncompressedSize(to, uint32(b.size()))
+	fb.TableIndexAddUncompressedSize(to, uint32(b.size()-b.summary))
 	fb.TableIndexAddKeyCount(to, uint32(len(b.hashes)))
 	fb.TableIndexAddOnDiskSize(to, uint32(b.size()))
 	to.Finish(fb.TableIndexEnd(to))

@@ -45,9 +45,14 @@ func (b *Builder) AddSummary(head HeadFunc) {
 		}
 	}
 	if summary.end(); summary.size() <= limit {
+		blocks := b.size()
 		b.data = appendSum(append(b.data, summary.data...), summary.data)
+		b.summary = b.size() - blocks
 	}
 }
+
+// DataBytes is the size of a table's blocks and index, without its summary.
+func DataBytes(t *table.Table) uint64 { return uint64(t.UncompressedSize()) + uint64(t.IndexSize()) }
 
 // blocksEnd returns the offset after the last block.
 func blocksEnd(index *fb.TableIndex) int64 {

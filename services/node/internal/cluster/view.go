@@ -31,6 +31,7 @@ type Options struct {
 	Routes, InboxPrefixes                      []string
 	Doors                                      natsbus.Doors
 	MaxSubscriptions, MaxRequestBytes          int
+	MinFreeBytes                               uint64
 	Certs                                      *certs.Source
 	AllowPlain, ClientCertAuth                 bool
 	Log                                        *slog.Logger
@@ -157,7 +158,10 @@ func (v *View) Annotate(m rules.Membership) rules.Membership {
 // StoreConfig describes the data directory. The log of an initial member starts after a state
 // that has only the members; the log of a node that joins later starts empty.
 func (v *View) StoreConfig() badgerstore.Config {
-	c := badgerstore.Config{Dir: v.Options.DataDir, Identity: v.Identity, Logger: v.Options.Log, ScanOnly: mvcc.ScanOnly, Head: mvcc.Head, RollBack: true}
+	c := badgerstore.Config{
+		Dir: v.Options.DataDir, Identity: v.Identity, Logger: v.Options.Log,
+		ScanOnly: mvcc.ScanOnly, Head: mvcc.Head, KeepFreeBytes: v.Options.MinFreeBytes, RollBack: true,
+	}
 	if r := v.Roster(); r.Version == 0 {
 		one := uint64(1)
 		c.Bootstrap = &raftpb.SnapshotMetadata{ConfState: &raftpb.ConfState{Voters: r.Voters}, Index: &one, Term: &one}
