@@ -48,14 +48,19 @@ func delCommand() *command {
 			var mistaken error
 			for _, key := range args {
 				var res *client.DeleteResult
-				what := flagSelection(key, *prefix)
+				what, span := flagSelection(key, *prefix), client.Key(key)
 				switch {
 				case *dry:
 					res, err = previewDelete(ctx, s, what, *parts)
 				case *prefix:
+					span = client.Prefix(key)
 					res, err = s.deletePrefix(ctx, c, key, *parts, opts)
 				default:
 					res, err = c.Delete(ctx, key, opts...)
+				}
+				if err == nil && *prev && res.Omitted {
+					res.Prev, err = readPrevious(ctx, c, span, res.Revision)
+					res.Deleted = int64(len(res.Prev))
 				}
 				if err == nil && res.Deleted == 0 && what.report(ctx, s, suggest.Keys(c)) {
 					mistaken = errNo

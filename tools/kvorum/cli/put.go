@@ -54,6 +54,15 @@ func putCommand() *command {
 			if err != nil {
 				return err
 			}
+			if *prev && res.Omitted {
+				kvs, err := readPrevious(ctx, c, client.Key(args[0]), res.Revision)
+				if err != nil {
+					return err
+				}
+				if len(kvs) > 0 {
+					res.Prev = &kvs[0]
+				}
+			}
 			return s.printPut(res, *prev)
 		},
 	}
