@@ -4,12 +4,11 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/dgraph-io/badger/v4/fb"
 
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -59,15 +58,17 @@ func testRollbackWithSummaries(t *testing.T, released string) {
 	}
 }
 
-// hasSummary reports whether a table has data between its last block and its index.
+// hasSummary reports whether a table has a second index, with a valid checksum, before its own.
 func hasSummary(table []byte) bool {
-	var section []byte
-	for range 2 { // the checksum, then the index; each is followed by its length
+	var sections [5][]byte // from the end: checksum and index, the summary's checksum, and its checksum and index
+	for i := range sections {
 		end := len(table) - 4
 		begin := end - int(binary.BigEndian.Uint32(table[end:]))
-		table, section = table[:begin], table[begin:end]
+		if begin < 4 {
+			return false
+		}
+		table, sections[i] = table[:begin], table[begin:end]
 	}
-	var last fb.BlockOffset
-	index := fb.GetRootAsTableIndex(section, 0)
-	return index.Offsets(&last, index.OffsetsLength()-1) && int(last.Offset()+last.Len()) < len(table)
+	sum := crc32.Checksum(sections[4], crc32.MakeTable(crc32.Castagnoli))
+	return bytes.HasSuffix(sections[3], binary.AppendUvarint(nil, uint64(sum))) && sum != 0
 }
