@@ -127,3 +127,26 @@ func TestLogIsTruncatedInSteps(t *testing.T) {
 		t.Errorf("%d of %d bytes are left after one step of a quarter", left, before)
 	}
 }
+
+// A new leader does not know how much of the log an absent node has. Even the last leader may lack
+// entries, because it sends them before it stores them.
+func TestNewLeaderKeepsLogForAbsentNode(t *testing.T) {
+	for limit, snapshots := range map[uint64]int{1 << 20: 0, 4 << 10: 1} {
+		c := healthy(t, 3)
+		c.run(1000 * ms)
+		old := c.leader()
+		old.hung = true
+		old.propose("only the followers store this")
+		c.run(20 * ms)
+		old.crash()
+		c.until("another node leads", func() bool { return c.leader() != nil })
+		c.leader().retain = replica.Retention{Bytes: limit}
+		c.writeAndTruncate(10_000)
+		old.hung = false
+		old.start()
+		c.until("the old leader has caught up", func() bool { return old.applied >= c.highest })
+		if c.snapshots != snapshots {
+			t.Errorf("with a limit of %d bytes, %d snapshots were installed, want %d", limit, c.snapshots, snapshots)
+		}
+	}
+}

@@ -132,6 +132,9 @@ func (r *Replica) PlanTruncate(keep Retention) (index uint64) {
 		servable := has+1 >= first // if not, it needs a snapshot anyway
 		catchingUp := r.heardWithin(id, timeout) && withinLag(has)
 		if id != r.cfg.ID && servable && (catchingUp || pinnable) {
+			if pr.Match == 0 { // has is only raft's guess, and one missing entry would cost a snapshot
+				has = first - 1
+			}
 			index = min(index, has)
 		}
 	})
