@@ -77,6 +77,10 @@ func (j *judge) applied(n *node, e mvcc.Entry, a *mvcc.Applied, after state) {
 		}
 	}
 	for _, t := range a.Timers {
+		for _, key := range t.AlsoGone {
+			seen := j.timer(lease.ID{Key: key})
+			seen.alive, seen.gone = false, j.w.now
+		}
 		id := lease.ID{Lease: t.Lease, Key: string(t.Key)}
 		seen := j.timer(id)
 		if seen.alive = !t.Gone; seen.alive {
