@@ -97,7 +97,7 @@ var families = slices.Concat([]monitor.Family[*sample]{
 		func(s *sample) float64 { return float64(s.server.LastBackup()) }),
 	monitor.Gauge("kvorum_keys", "Current number of keys.", func(s *sample) float64 { return float64(s.state.Keys()) }),
 	ofRaft("kvorum_leases", "Leases, and keys with their own time to live.", func(s *sample) float64 { return float64(s.leases) }),
-	monitor.Gauge("kvorum_state_bytes", "Disk space used by the state.", func(s *sample) float64 { return float64(s.data.Store.State().Bytes()) }),
+	monitor.Gauge("kvorum_state_bytes", "Disk space used by the state, without table summaries.", func(s *sample) float64 { return float64(s.data.Store.State().Bytes()) }),
 	monitor.Gauge("kvorum_quota_bytes", "Storage quota: the size of the state above which writes that grow the store are refused; 0: no quota.", func(s *sample) float64 { return float64(s.cfg.QuotaBytes) }),
 	monitor.Gauge("kvorum_log_bytes", "Disk space used by the Raft log.", func(s *sample) float64 { return float64(s.data.Store.Log().Bytes()) }),
 	monitor.Gauge("kvorum_disk_free_bytes", "Free disk space.", func(s *sample) float64 { return float64(s.maintenance.Space.Free()) }),
