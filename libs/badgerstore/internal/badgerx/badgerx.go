@@ -121,13 +121,15 @@ var entriesOffset = func() uintptr {
 	return f.Offset
 }()
 
-// ReplaceLevels returns a merge like the forward iterator entries, with another iterator for each level
-// below level 0. The two share the other iterators, so each must seek after the other has moved, and
+// ReplaceLevels returns a merge like the forward iterator entries, with another iterator for each level,
+// and each table of level 0. The two share the memtables, so each must seek after the other has moved, and
 // only entries may be closed.
 func ReplaceLevels(entries y.Iterator, level func([]*table.Table) y.Iterator) y.Iterator {
 	switch it := entries.(type) {
 	case *table.ConcatIterator:
 		return level(field(it, "tables").Interface().([]*table.Table))
+	case *table.Iterator:
+		return level([]*table.Table{field(it, "t").Interface().(*table.Table)})
 	case *table.MergeIterator:
 		side := func(name string) y.Iterator {
 			return ReplaceLevels(field(field(it, name).Addr().Interface(), "iter").Interface().(y.Iterator), level)

@@ -77,7 +77,7 @@ func (l *BulkLoader) write(builder *sstable.Builder) (*table.Table, error) {
 	if err := l.s.pending.space.Require(datadir.WorkBytes); err != nil {
 		return nil, l.s.fail(err)
 	}
-	l.s.pending.compactor.addSummary(builder)
+	builder.AddSummary(l.s.pending.compactor.summaryHead())
 	made, err := sstable.Create(l.s.db, builder.Finish)
 	if err == nil && l.verify != nil {
 		err = l.verify(made)

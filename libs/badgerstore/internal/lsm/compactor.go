@@ -201,7 +201,7 @@ func (c *compactor) rewrite(job *mergeJob, keep uint64) ([]*table.Table, error) 
 // write writes a table, unless space is lacking or the state is closing.
 func (c *compactor) write(builder *sstable.Builder, keep uint64) (made *table.Table, err error) {
 	defer datadir.Guard(c.dir, &err) // Relocate may read any table
-	c.addSummary(builder)
+	builder.AddSummary(c.summaryHead())
 	if err := c.mayWrite(keep); err != nil {
 		return nil, err
 	}
@@ -211,11 +211,12 @@ func (c *compactor) write(builder *sstable.Builder, keep uint64) (made *table.Ta
 	return made, err
 }
 
-// addSummary does nothing on a nearly full disk, where a rewritten table must not grow.
-func (c *compactor) addSummary(builder *sstable.Builder) {
-	if c.space.Check(c.space.KeepFree+summaryFreeBytes) == nil {
-		builder.AddSummary(c.head)
+// summaryHead is nil on a nearly full disk, where a rewritten table must not grow.
+func (c *compactor) summaryHead() sstable.HeadFunc {
+	if c.space.Check(c.space.KeepFree+summaryFreeBytes) != nil {
+		return nil
 	}
+	return c.head
 }
 
 func (c *compactor) stopped() bool {

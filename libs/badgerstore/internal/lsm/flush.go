@@ -88,7 +88,7 @@ func (p *pending) ingest(db *badger.DB, pause func()) (err error) {
 		p.loaded = false
 	}
 	p.compactor.awaitRoom(0)
-	made, err := newTable(db, p.old, pause)
+	made, err := newTable(db, p.old, p.compactor.summaryHead(), pause)
 	if err != nil {
 		return err
 	}

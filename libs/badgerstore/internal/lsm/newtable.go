@@ -14,9 +14,10 @@ import (
 )
 
 // newTable writes a level-0 table of buffered writes.
-func newTable(db *badger.DB, ws *writes, pause func()) (*table.Table, error) {
+func newTable(db *badger.DB, ws *writes, head sstable.HeadFunc, pause func()) (*table.Table, error) {
 	builder := sstable.NewBuilder(db.Opts(), sstable.SpillBytes)
 	defer builder.Release()
+	builder.StartSummary(head, len(ws.list), ws.bytes)
 	return sstable.Create(db, func(to io.Writer) error {
 		var buf []byte
 		for n, i := range ws.sorted() {

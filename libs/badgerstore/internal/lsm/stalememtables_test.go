@@ -84,7 +84,7 @@ func TestReplayedStaleMemtable(t *testing.T) {
 		for _, m := range muts {
 			ws.add(m)
 		}
-		made, err := newTable(s.db, ws, noPause)
+		made, err := newTable(s.db, ws, nil, noPause)
 		ok(t, err)
 		ok(t, errors.Join(s.pending.committer.replace(&mergeJob{to: level}, []*table.Table{made}), made.DecrRef()))
 	}

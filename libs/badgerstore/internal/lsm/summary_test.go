@@ -119,6 +119,20 @@ func TestSummariesAgainstModel(t *testing.T) {
 	})
 }
 
+func TestFlushedTablesHaveSummaries(t *testing.T) {
+	cfg := config(t.TempDir(), nil)
+	cfg.ReadyBytes, cfg.LongScanBytes, cfg.Space.Free = 1, 1, func(string) (uint64, error) { return plenty, nil }
+	s := &summarized{State: open(t, cfg), model: memstore.New(storetest.Bootstrap()).State(), rng: rand.New(rand.NewPCG(1, 1)), ts: 1}
+	for range 3 {
+		s.write(t, 500) // more than sstable.SpillBytes
+		ok(t, s.Flush())
+	}
+	if heads := s.scan(t, nil, nil, s.ts, func() {}); heads == 0 || s.db.Levels()[0].NumTables < 3 {
+		t.Errorf("%d heads came from the summaries of %d tables", heads, s.db.Levels()[0].NumTables)
+	}
+	ok(t, s.Scrub(nil))
+}
+
 func TestNoSummariesOnANearlyFullDisk(t *testing.T) {
 	for free, want := range map[uint64]bool{summaryFreeBytes - 1: false, summaryFreeBytes: true} {
 		s := newSummarized(t, rand.New(rand.NewPCG(1, 1)), free)

@@ -26,7 +26,7 @@ type Builder struct {
 	offsets []uint32 // of the entries in the last block
 	hashes  []uint32 // of all keys
 	newest  uint64
-	summary int // its bytes
+	summary *summaryBuilder // nil for none
 }
 
 type builtBlock struct {
@@ -60,6 +60,9 @@ func (b *Builder) Full() bool { return int64(b.size()) >= b.opts.BaseTableSize }
 // Add appends a version. Keys ascend, and the versions of a key descend.
 func (b *Builder) Add(key []byte, value y.ValueStruct) {
 	const header, ending = 4, 4 + 8 + 4 // Badger's estimates
+	if b.summary != nil {
+		b.summary.addHead(key, value)
+	}
 	size := int(value.EncodedSize())
 	if n := len(b.offsets); n > 0 && b.size()-b.last().begin+header+2+len(key)+size+4*(n+1)+ending > b.opts.BlockSize {
 		b.endBlock()
@@ -141,13 +144,15 @@ func (b *Builder) Finish(to io.Writer) error {
 // end appends the index.
 func (b *Builder) end() {
 	b.endBlock()
-	index := b.index()
+	blockBytes := b.size()
+	b.endSummary()
+	index := b.index(blockBytes)
 	b.data = append(b.data, index...)
 	b.data = binary.BigEndian.AppendUint32(b.data, uint32(len(index)))
 	b.data = appendSum(b.data, index)
 }
 
-func (b *Builder) index() []byte {
+func (b *Builder) index(blockBytes int) []byte {
 	filter := y.NewFilter(b.hashes, y.BloomBitsPerKey(len(b.hashes), b.opts.BloomFalsePositive))
 	size := len(filter)
 	for _, block := range b.blocks {
@@ -173,7 +178,7 @@ func (b *Builder) index() []byte {
 	fb.TableIndexAddOffsets(to, blocks)
 	fb.TableIndexAddBloomFilter(to, bloom)
 	fb.TableIndexAddMaxVersion(to, b.newest)
-	fb.TableIndexAddUncompressedSize(to, uint32(b.size()-b.summary))
+	fb.TableIndexAddUncompressedSize(to, uint32(blockBytes))
 	fb.TableIndexAddKeyCount(to, uint32(len(b.hashes)))
 	fb.TableIndexAddOnDiskSize(to, uint32(b.size()))
 	to.Finish(fb.TableIndexEnd(to))

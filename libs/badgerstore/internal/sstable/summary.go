@@ -23,17 +23,31 @@ const (
 	summaryEntryBytes = 64
 )
 
-// HeadFunc returns the part of a value that a summary keeps. The key has no version.
+// HeadFunc returns the part of a value that a summary keeps. The key has no version. With nil, a table gets no summary.
 type HeadFunc func(key, value []byte) []byte
 
-// AddSummary ends the entries of a table that has not spilled, and adds a summary if its values are large.
+type summaryBuilder struct {
+	Builder
+	head HeadFunc
+}
+
+func (s *summaryBuilder) addHead(key []byte, v y.ValueStruct) {
+	s.Add(key, y.ValueStruct{Meta: v.Meta, UserMeta: HeadOnly, Value: s.head(y.ParseKey(key), v.Value)})
+}
+
+// StartSummary precedes the entries of a table of that size. It gets a summary if its values are large.
+func (b *Builder) StartSummary(head HeadFunc, entries, bytes int) {
+	if head != nil && entries*summaryEntryBytes <= bytes/summaryRatio {
+		b.summary = &summaryBuilder{Builder{opts: b.opts, data: make([]byte, 0, 2*entries*summaryEntryBytes)}, head}
+	}
+}
+
+// AddSummary is StartSummary after the last entry of a table that has not spilled.
 func (b *Builder) AddSummary(head HeadFunc) {
 	b.endBlock()
-	limit := b.size() / summaryRatio
-	if len(b.hashes)*summaryEntryBytes > limit {
+	if b.StartSummary(head, len(b.hashes), b.size()); b.summary == nil {
 		return
 	}
-	summary := &Builder{opts: b.opts, data: make([]byte, 0, 2*len(b.hashes)*summaryEntryBytes)}
 	var key, encoded []byte
 	for _, at := range b.blocks {
 		block := parseBlock(b.data[at.begin:][:at.length])
@@ -41,13 +55,17 @@ func (b *Builder) AddSummary(head HeadFunc) {
 			var v y.ValueStruct
 			key, encoded = block.Entry(i, key)
 			v.Decode(encoded)
-			summary.Add(key, y.ValueStruct{Meta: v.Meta, UserMeta: HeadOnly, Value: head(y.ParseKey(key), v.Value)})
+			b.summary.addHead(key, v)
 		}
 	}
-	if summary.end(); summary.size() <= limit {
-		blocks := b.size()
-		b.data = appendSum(append(b.data, summary.data...), summary.data)
-		b.summary = b.size() - blocks
+}
+
+// endSummary appends the summary, unless it is too large.
+func (b *Builder) endSummary() {
+	if s := b.summary; s != nil {
+		if s.end(); s.size() <= b.size()/summaryRatio {
+			b.data = appendSum(append(b.data, s.data...), s.data)
+		}
 	}
 }
 
