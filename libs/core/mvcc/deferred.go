@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -66,6 +67,9 @@ func (b *batch) deferRange(i interval, keys int) {
 	b.newTombstones = append(b.newTombstones, rangeTombstone{key, end, b.meta.revision + 1})
 }
 
+// shortDeleteBytes is about what the delete of a short key writes.
+const shortDeleteBytes = 24
+
 // commitInParts is commit for a command with deferred deletes. b.changes has one part at a time.
 func (b *batch) commitInParts() error {
 	p := parts{b: b, total: b.changed()}
@@ -76,6 +80,7 @@ func (b *batch) commitInParts() error {
 	b.liveChanges = appendLiveChanges(b.liveChanges, b.changes)
 	ranges, made, next := b.deferred.ranges, b.changes, 0
 	b.changes, b.deferred = nil, deferred{}
+	b.muts = slices.Grow(b.muts, min(p.total+p.total/16, b.m.limits.spillBytes/shortDeleteBytes))
 	b.m.digest.revision(b.meta.revision+1, uint64(b.src.ts), p.total)
 	for _, r := range append(ranges, deferredRange{after: len(made)}) {
 		for ; next < r.after; next++ {
