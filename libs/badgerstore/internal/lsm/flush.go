@@ -123,9 +123,9 @@ func (ws *writes) reset() {
 		*ws = *newWrites()
 		return
 	}
-	clear(ws.at)
+	clear(ws.index)
 	clear(ws.list)
-	*ws = writes{at: ws.at, list: ws.list[:0], tree: newSortedWrites()}
+	*ws = writes{index: ws.index, list: ws.list[:0], tree: newSortedWrites()}
 }
 
 // load writes to the memtable. It encodes keys and values in room, which it returns for reuse.

@@ -2,12 +2,10 @@ package lsm
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"unsafe"
 
 	"github.com/dgraph-io/badger/v4/table"
 
@@ -21,7 +19,7 @@ import (
 const (
 	handOverBytes = 6 << 20
 	aheadBytes    = 4 * handOverBytes
-	// handOverWrites bounds the small writes of a large delete, each of which takes 120 bytes of memory.
+	// handOverWrites bounds the small writes of a large delete, each of which takes 100 bytes of memory.
 	handOverWrites = 200_000
 )
 
@@ -59,8 +57,8 @@ type pending struct {
 // writes are some in the order in which they came.
 type writes struct {
 	list   []write
-	at     map[string]int32 // the place of each key's newest one
-	bytes  int              // in their stored form
+	index  writeIndex
+	bytes  int // in their stored form
 	newest store.TS
 	late   bool // Badger may have newer versions
 	tied   bool // Badger may have the same versions
@@ -75,7 +73,7 @@ type write struct {
 	older int32 // place of the key's next older version; -1 for none
 }
 
-func newWrites() *writes { return &writes{at: make(map[string]int32), tree: newSortedWrites()} }
+func newWrites() *writes { return &writes{index: make(writeIndex, 1), tree: newSortedWrites()} }
 
 func newIndex(opts Options, keys int64, newest store.TS) *keyindex.Index {
 	index := keyindex.New(statePrefix, cmp.Or(opts.HashMask, math.MaxUint64), opts.ScanOnly)
@@ -128,27 +126,20 @@ func (p *pending) held() int {
 	return p.young.bytes + p.old.bytes
 }
 
-// expect makes room for many writes at once, whose reader waits: growing step by step
-// takes longer than adding them.
+// expect makes room for n more writes.
 func (ws *writes) expect(n int) {
-	if n < 4096 || len(ws.list)+n <= cap(ws.list) { // a reused buffer has kept its map too
-		return
-	}
-	ws.list = slices.Grow(ws.list, n)
-	at := make(map[string]int32, len(ws.at)+n)
-	maps.Copy(at, ws.at)
-	ws.at = at
+	ws.list, ws.index = slices.Grow(ws.list, n), ws.index.grow(len(ws.list)+n)
 }
 
 func (ws *writes) add(m store.Mutation) {
 	ws.bytes += storedBytes(&m)
 	ws.newest = max(ws.newest, m.TS)
-	key := unsafe.String(unsafe.SliceData(m.Key), len(m.Key)) // nobody changes it
-	older, ok := ws.at[key]
-	if !ok {
-		older = -1
+	ws.index = ws.index.grow(len(ws.list) + 1)
+	hash := hashKey(m.Key)
+	slot, older, newer := ws.index.slot(ws.list, m.Key, hash), int32(-1), int32(-1)
+	if slot.hash != 0 {
+		older = slot.at
 	}
-	newer := int32(-1)
 	for older >= 0 && ws.list[older].TS > m.TS {
 		newer, older = older, ws.list[older].older
 	}
@@ -158,7 +149,7 @@ func (ws *writes) add(m store.Mutation) {
 		return
 	}
 	if at := int32(len(ws.list)); newer < 0 {
-		ws.at[key] = at
+		*slot = indexSlot{hash, at}
 	} else {
 		ws.list[newer].older = at
 	}
@@ -177,11 +168,11 @@ func (p *pending) find(key []byte, ts store.TS) (m store.Mutation, ok bool) {
 }
 
 func (ws *writes) find(key []byte, ts store.TS) (m store.Mutation, ok bool) {
-	at, ok := ws.at[string(key)]
-	if !ok {
+	slot := ws.index.slot(ws.list, key, hashKey(key))
+	if slot.hash == 0 {
 		return m, false
 	}
-	for ; at >= 0; at = ws.list[at].older {
+	for at := slot.at; at >= 0; at = ws.list[at].older {
 		if ws.list[at].TS <= ts {
 			return ws.list[at].Mutation, true
 		}

@@ -40,8 +40,9 @@ func (p *pending) sorted() (all [2]sortedWrites, ok bool) {
 	}
 	p.mu.RUnlock() // sorting must not block the writer
 	for i := range more {
+		var hint btree.PathHint // a large delete writes in key order
 		for j := range more[i] {
-			all[i].Set(&more[i][j].Mutation)
+			all[i].SetHint(&more[i][j].Mutation, &hint)
 		}
 	}
 	return all, ok

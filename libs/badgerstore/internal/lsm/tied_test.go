@@ -71,7 +71,7 @@ func TestTiedWritesDoNotPileUp(t *testing.T) {
 	}
 }
 
-func TestReusedBufferKeepsItsMap(t *testing.T) {
+func TestReusedBufferKeepsItsMemory(t *testing.T) {
 	const n = 10_000
 	ws := newWrites()
 	for i := range n {
