@@ -73,6 +73,7 @@ const shortDeleteBytes = 24
 // commitInParts is commit for a command with deferred deletes. b.changes has one part at a time.
 func (b *batch) commitInParts() error {
 	p := parts{b: b, total: b.changed()}
+	p.deleted = make([]deletedKey, min(p.total, b.m.limits.large.partChanges))
 	p.listed = len(b.events)+p.total <= b.m.limits.listedEvents
 	// Unlike listed, this does not depend on how many entries are applied together: a node that is behind
 	// needs the cache of live keys most.
@@ -111,6 +112,13 @@ type parts struct {
 
 	measured, bytes int // so many of b.muts have so many bytes
 	timers          int // ended so far
+
+	deleted []deletedKey // by their place in the part; each part overwrites those of the last
+}
+
+type deletedKey struct {
+	change version
+	was    record
 }
 
 // scanDeferred calls fn for the keys that a range deletes. others says that the command has other changes.
@@ -159,8 +167,10 @@ func (p *parts) deleteKey(i *item) error {
 	if rec.ttl > 0 {
 		p.endTimer(key, rec)
 	}
-	v := b.deletion(key, rec, false)
-	v.was = rec.withoutValue(&b.records)
+	d := &p.deleted[len(b.changes)%len(p.deleted)]
+	d.change, d.was = b.deletion(key, rec, false), rec.withoutValue()
+	v := &d.change
+	v.was = &d.was
 	if rec.size <= carriedValueBytes && b.m.features.retention.Rules().Len() > 0 {
 		v.was.value = b.arena.clone(rec.value)
 	}

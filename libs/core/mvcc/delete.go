@@ -81,16 +81,16 @@ func (b *batch) deleteNow(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResp
 		}
 		if err == nil {
 			v := b.changes[len(b.changes)-1]
-			v.forgotten, v.was = tombstone, rec.withoutValue(&b.records)
+			v.forgotten, v.was = tombstone, b.records.one()
+			*v.was = rec.withoutValue()
 		}
 		return true, err
 	})
 }
 
 // withoutValue returns a copy of the record that has no value.
-func (r *record) withoutValue(records *slab[record]) *record {
-	head := records.one()
-	*head = *r
+func (r *record) withoutValue() record {
+	head := *r
 	head.value, head.lent = nil, false
 	return head
 }

@@ -110,16 +110,14 @@ func (b *batch) remove(key []byte, prev *record, expired bool) error {
 }
 
 func (b *batch) delete(key []byte, prev *record, expired bool) *version {
-	v := b.deletion(key, prev, expired)
+	v := b.versions.one()
+	*v = b.deletion(key, prev, expired)
 	b.write(v, prev.chunks())
 	return v
 }
 
-func (b *batch) deletion(key []byte, prev *record, expired bool) *version {
-	v := b.versions.one()
-	v.key, v.ts, v.deleted, v.expired, v.ended, v.adds, v.rec = key, b.src.ts, true, expired, prev.create, -1, b.deletedRecord()
-	v.replaced = prev.size
-	return v
+func (b *batch) deletion(key []byte, prev *record, expired bool) version {
+	return version{key: key, ts: b.src.ts, deleted: true, expired: expired, ended: prev.create, adds: -1, rec: b.deletedRecord(), replaced: prev.size}
 }
 
 // write adds a change to the command: v takes the place of a record whose value
