@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/etcd/pkg/v3/adt"
 
 	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -118,4 +119,20 @@ func (x *index) match(e *kvpb.Event, touched []*topic) []*topic {
 		})
 	}
 	return touched
+}
+
+// cover returns up to two ranges that contain all topics, and leave out the unwatched keys around key.
+func (x *index) cover(key string) (ranges []scope) {
+	below, above := scope{key: "\x00"}, scope{end: "\x00"}
+	for s := range x.topics {
+		switch {
+		case s.contains([]byte(key)), max(len(s.key), len(s.end)) > api.MaxKeyBytes: // a longer bound may not fit into a request
+			return []scope{{}}
+		case s.key < key:
+			below.end = max(below.end, s.end, s.key+"\x00")
+		case above.key == "" || s.key < above.key:
+			above.key = s.key
+		}
+	}
+	return slices.DeleteFunc([]scope{below, above}, func(s scope) bool { return s.key == "" || s.end == "" })
 }

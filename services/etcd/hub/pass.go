@@ -18,23 +18,43 @@ var errLarge = errors.New("the revision is large")
 func (h *Hub) pass(ctx context.Context) (int64, error) {
 	events := h.partial
 	h.partial = nil
-	after := position.Of(events[len(events)-1])
-	revision := after.Revision
-	for pause := pauseMin; ; {
-		whole := wholeUpTo(after) >= revision
-		if err := h.passed(revision, events, whole); err != nil || whole {
-			return revision, err
-		}
-		page, err := h.source.Page(ctx, &kvpb.FeedRequest{After: position.Wire(after), MaxBytes: pageBytes, WaitMillis: readWaitMillis})
-		switch events = page.GetEvents(); {
-		case err == nil:
-			after, pause = position.From(page.Through), pauseMin
-		case !api.KindOf(err).Retryable() || !wait.Sleep(ctx, pause):
+	last := events[len(events)-1]
+	after := position.Of(last)
+	if err := h.passed(after.Revision, events, false); err != nil {
+		return 0, err
+	}
+	// Most large revisions delete a range, whose watches are late by now. Nodes skip events much faster than they send them.
+	h.mu.Lock()
+	watched := h.index.cover(string(last.Kv.Key))
+	h.mu.Unlock()
+	for _, keys := range watched {
+		if err := h.passRange(ctx, after, keys); err != nil {
 			return 0, err
-		default:
+		}
+	}
+	return after.Revision, h.passed(after.Revision, nil, true)
+}
+
+// passRange passes the events of a range, from a position to the end of its revision.
+func (h *Hub) passRange(ctx context.Context, after api.Position, keys scope) error {
+	for revision, pause := after.Revision, pauseMin; wholeUpTo(after) < revision; {
+		// A long poll would wait for later events of the range.
+		page, err := h.source.Page(ctx, &kvpb.FeedRequest{After: position.Wire(after), Key: []byte(keys.key), RangeEnd: []byte(keys.end), MaxBytes: pageBytes})
+		switch through := position.From(page.GetThrough()); {
+		case err != nil && !api.KindOf(err).Retryable():
+			return err
+		case err == nil && through.After(after):
+			if err := h.passed(revision, page.Events, false); err != nil {
+				return err
+			}
+			after, pause = through, pauseMin
+		case !wait.Sleep(ctx, pause):
+			return ctx.Err()
+		case err != nil: // otherwise the node is about to apply the revision
 			pause = min(2*pause, pauseMax)
 		}
 	}
+	return nil
 }
 
 // passed takes some events of a revision that is being passed; whole says that they are the last.
