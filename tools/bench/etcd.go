@@ -26,7 +26,7 @@ type etcd struct {
 	urls  []string
 	user  string // whom sessions log in as; see users.go
 	nodes int    // 0 for three
-	quota int    // of the store, in bytes; 0 for 8 GiB
+	quota int    // of the store, in bytes; 0 for 32 GiB
 	relay *relay
 }
 
@@ -68,7 +68,7 @@ func (e *etcd) start(ctx context.Context, dir string) error {
 func (e *etcd) command(dir, name, peer, url string, members []string, state string) []string {
 	return []string{filepath.Join(e.bin, "etcd"), "--name", name, "--data-dir", filepath.Join(dir, name),
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--listen-client-urls", url, "--advertise-client-urls", url,
-		"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", state, "--log-level", "error", "--quota-backend-bytes", strconv.Itoa(cmp.Or(e.quota, 8<<30))}
+		"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", state, "--log-level", "error", "--quota-backend-bytes", strconv.Itoa(cmp.Or(e.quota, 32<<30))}
 }
 
 // ready: a linearizable read from each member.

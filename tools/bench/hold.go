@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -14,6 +15,8 @@ const (
 	holdPrefix  = "/hold/"
 	holdLastKey = prefix + "last"
 	holdClients = 8
+	// holdTxnBytes bounds the values of one transaction, because etcd keeps thousands of log entries in memory.
+	holdTxnBytes = 200 << 10
 )
 
 // holdRows measure how long one command that touches very many keys holds up the writes of
@@ -135,7 +138,11 @@ func (b *bench) fillHold(ctx context.Context, session *etcdSession, keys int, le
 		for _, key := range batch {
 			puts = append(puts, clientv3.OpPut(key, string(b.value), clientv3.WithLease(lease)))
 		}
-		_, err := session.of(n).Txn(ctx).Then(puts...).Commit()
-		return err
+		for puts := range slices.Chunk(puts, max(1, holdTxnBytes/(1+len(b.value)))) {
+			if _, err := session.of(n).Txn(ctx).Then(puts...).Commit(); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
