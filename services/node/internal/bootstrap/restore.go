@@ -209,7 +209,7 @@ func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Mem
 // load loads all pages, and returns the last one, with the members of all. Each is read and
 // verified while the one before it is loaded.
 func (r *Restore) load(ctx context.Context, loader *mvcc.Loader, p *kvpb.BackupPage, pages *backup.Pages) (last *kvpb.BackupPage, err error) {
-	keys, logged := 0, time.Now()
+	keys, total, logged := 0, p.Count, time.Now() // pages of events have no count
 	read := make(chan error)
 	for {
 		var next *kvpb.BackupPage
@@ -233,7 +233,7 @@ func (r *Restore) load(ctx context.Context, loader *mvcc.Loader, p *kvpb.BackupP
 		}
 		if keys += len(p.Kvs); time.Since(logged) >= progressEvery {
 			logged = time.Now()
-			slog.Info("restoring", "keys", keys, "of", p.Count, "revision", p.Revision)
+			slog.Info("restoring", "keys", keys, "of", total, "revision", p.Revision)
 		}
 		for _, id := range p.Members {
 			if !slices.Contains(next.Members, id) {
