@@ -15,8 +15,8 @@ import (
 )
 
 // The store gives up to api.MaxAnswerBytes of results of a transaction, and of
-// one whose first answer was lost only api.DedupResultBytes. The old revisions
-// have the rest.
+// one whose first answer was lost perhaps only api.DedupResultBytes. The old
+// revisions have the rest.
 
 // readTxn answers a transaction of reads that have too much for one answer: the
 // store decides and counts, and the keys are read after that, as of the same

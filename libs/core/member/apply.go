@@ -24,6 +24,12 @@ type Audience interface {
 	Published(p *mvcc.Published, events []*kvpb.Event)
 }
 
+// resultCache is an Audience that keeps results which the state machine omits for repeated commands.
+type resultCache interface {
+	Remember([]mvcc.Entry, [][]mvcc.Result)
+	Complete(*command.Command, *mvcc.Result)
+}
+
 // ApplyItem is one piece of work on the state machine: committed entries, or
 // something to be done between two of them. What is to be done is done in the
 // order in which the items came:
@@ -86,15 +92,29 @@ func Apply(machine *mvcc.Machine, tasks []*replica.ApplyTask, to Audience) (byte
 		Tasks: tasks, Timers: applied.Timers, Roster: p.Roster, time: recordedTime(p), ended: endedIn(committed, applied.Results),
 		elapsed: p.ElapsedMillis, compacted: p.Compacted, renewed: applied.Renewed, recorded: renewalsIn(committed, applied.Results),
 	})
-	for i, c := range committed {
-		for n, p := range c.Proposals {
-			if !internal(p.Tag) {
-				to.Answer(p.Tag, applied.Results[i][n])
-			}
-		}
-	}
+	answer(to, committed, entries, applied.Results)
 	to.Published(machine.Published(), applied.Events)
 	return bytes, nil
+}
+
+// answer gives the clients' proposals their results.
+func answer(to Audience, committed []replica.Committed, entries []mvcc.Entry, results [][]mvcc.Result) {
+	cache, caches := to.(resultCache)
+	if caches {
+		cache.Remember(entries, results)
+	}
+	var res mvcc.Result // a copy, so that completed results do not add up in memory
+	for i, c := range committed {
+		for n, p := range c.Proposals {
+			if internal(p.Tag) {
+				continue
+			}
+			if res = results[i][n]; caches {
+				cache.Complete(entries[i].Commands[n], &res)
+			}
+			to.Answer(p.Tag, res)
+		}
+	}
 }
 
 // recordedTime is the state's time. That of a restored backup does not count: it may be years old.

@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/services/node/internal/resultcache"
 )
 
 // applier owns the state machine: it applies entries in their order, answers the
@@ -18,6 +19,8 @@ type applier struct {
 	bytes         int // applied since checkpointDue was last notified
 	checkpointDue wait.Signal
 	spikes        spikes
+
+	resultcache.Cache // for member.Apply
 }
 
 func (a *applier) put(it member.ApplyItem) { a.queue.Put(it) }
@@ -83,6 +86,7 @@ func (a *applier) Published(p *mvcc.Published, events []*kvpb.Event) {
 // the consensus goroutine, in the order of what is applied.
 func (a *applier) adopt(m *mvcc.Machine, opened member.Applied) {
 	p := m.Published()
+	a.Cache = resultcache.Cache{} // a snapshot may skip a purge
 	a.Applied(opened)
 	a.node.machine.Store(m)
 	a.node.opts.Cluster.Learn(p.Roster)
