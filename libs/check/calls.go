@@ -135,7 +135,7 @@ func sameNumber(a, b *int64) bool { return a == b || a != nil && b != nil && *a 
 
 // sameAnswer: a large one may be stripped where it is given again.
 func sameAnswer(a, b *Op) bool {
-	if ra, _ := revisionOf(a.Response); a.Repeated != b.Repeated && max(proto.Size(a.Response), proto.Size(b.Response)) > api.DedupResultBytes {
+	if ra, _ := revisionOf(a.Response); (a.Repeated || b.Repeated) && max(proto.Size(a.Response), proto.Size(b.Response)) > api.DedupResultBytes {
 		rb, _ := revisionOf(b.Response)
 		return ra == rb
 	}

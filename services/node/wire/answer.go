@@ -70,9 +70,11 @@ func (r *Request) Result(res mvcc.Result) (Answer, error) {
 	}
 	a, err := r.write(resp, res.Revision)
 	if err == nil && !r.Fits(a) {
-		if a, err = r.write(res.Outcome(), res.Revision); err == nil {
-			a.Header[api.HeaderOmitted] = []string{"true"}
-		}
+		a, err = r.write(res.Outcome(), res.Revision)
+		res.Omitted = true
+	}
+	if err == nil && res.Omitted {
+		a.Header[api.HeaderOmitted] = []string{"true"}
 	}
 	if err == nil && res.Duplicate {
 		a.Header[api.HeaderDuplicate] = []string{"true"}

@@ -26,7 +26,7 @@ func TestPrevIsCompleteWhenTheReplyOmitsIt(t *testing.T) {
 		values int
 	}{{"put --id a /k/00 new", 1}, {"del --id b /k/01", 1}, {deleteAll, 40}} {
 		for attempt := range 2 {
-			must.OK(t, must.Err(cl.Purge(t.Context(), client.Key("/other")))) // empties the cache of large results
+			must.OK(t, must.Err(cl.Purge(t.Context(), client.Prefix("/k/")))) // drops the cached result
 			code, stdout, stderr := kvorum(step.line)
 			if got := strings.Count(stdout, "old."); code != 0 || got != step.values || strings.Contains(stderr, "nothing matches") {
 				t.Errorf("%s, attempt %d: exit code %d, %d previous values, %s", step.line, attempt, code, got, stderr)

@@ -3,21 +3,36 @@
 package resultcache
 
 import (
+	"bytes"
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// bytesMax bounds the encoded responses.
-const bytesMax = 16 << 20
+const (
+	bytesMax = 16 << 20
+	// rangeBytes is about the memory of a range, without its keys.
+	rangeBytes = 64
+)
 
 // Cache must see every applied entry. It is not safe for concurrent use. The zero value is empty.
 type Cache struct {
-	responses map[key][]byte
-	order     []key // oldest first
-	bytes     int
+	results map[key]*result
+	order   []*result // oldest first
+	bytes   int
+}
+
+type result struct {
+	key      key
+	response []byte           // encoded; nil after a purge
+	reads    []keyspace.Range // contain the keys of its values
+	bytes    int
 }
 
 // key has the hash and the revision because an id can be used again once it is forgotten.
@@ -30,33 +45,48 @@ func keyOf(cmd *command.Command, res *mvcc.Result) key {
 	return key{cmd.Principal, cmd.MsgId, string(cmd.RequestHash), res.Revision}
 }
 
-// Remember adds the large results of entries. A purge empties the cache, which may have its values.
+// Remember adds the large results of entries, and drops those that may have purged values.
 func (c *Cache) Remember(entries []mvcc.Entry, results [][]mvcc.Result) {
 	for i := range entries {
 		for n, cmd := range entries[i].Commands {
 			switch res := &results[i][n]; {
 			case res.Err != nil || res.Duplicate:
 			case cmd.GetPurge() != nil:
-				*c = Cache{}
+				c.purge(keyspace.Of(cmd.GetPurge().Key, cmd.GetPurge().RangeEnd))
 			case cmd.MsgId != "" && !res.Omitted && proto.Size(res.Response) > api.DedupResultBytes:
-				c.add(keyOf(cmd, res), res.Response)
+				c.add(cmd, res)
 			}
 		}
 	}
 }
 
-func (c *Cache) add(k key, response proto.Message) {
-	encoded, err := proto.Marshal(response)
-	if err != nil || c.responses[k] != nil {
+func (c *Cache) add(cmd *command.Command, res *mvcc.Result) {
+	encoded, err := proto.Marshal(res.Response)
+	r := &result{key: keyOf(cmd, res), response: encoded, bytes: len(encoded)}
+	if err != nil || c.results[r.key] != nil {
 		return
 	}
-	if c.responses == nil {
-		c.responses = map[key][]byte{}
+	for _, need := range auth.OfCommand(cmd) {
+		if !need.Write {
+			r.reads = append(r.reads, keyspace.Of(bytes.Clone(need.Key), bytes.Clone(need.End)))
+			r.bytes += rangeBytes + len(need.Key) + len(need.End)
+		}
 	}
-	c.responses[k], c.order = encoded, append(c.order, k)
-	for c.bytes += len(encoded); c.bytes > bytesMax; c.order = c.order[1:] {
-		c.bytes -= len(c.responses[c.order[0]])
-		delete(c.responses, c.order[0])
+	if c.results == nil {
+		c.results = map[key]*result{}
+	}
+	c.results[r.key], c.order = r, append(c.order, r)
+	for c.bytes += r.bytes; c.bytes > bytesMax; c.order[0], c.order = nil, c.order[1:] {
+		c.bytes -= c.order[0].bytes
+		delete(c.results, c.order[0].key)
+	}
+}
+
+func (c *Cache) purge(keys keyspace.Range) {
+	for _, r := range c.order {
+		if slices.ContainsFunc(r.reads, func(read keyspace.Range) bool { return !read.Intersect(keys).Empty() }) {
+			r.response, r.reads = nil, nil
+		}
 	}
 }
 
@@ -65,8 +95,8 @@ func (c *Cache) Complete(cmd *command.Command, res *mvcc.Result) {
 	if !res.Duplicate || !res.Omitted {
 		return
 	}
-	if encoded, ok := c.responses[keyOf(cmd, res)]; ok {
-		if whole := res.Response.ProtoReflect().New().Interface(); proto.Unmarshal(encoded, whole) == nil {
+	if r := c.results[keyOf(cmd, res)]; r != nil && r.response != nil {
+		if whole := res.Response.ProtoReflect().New().Interface(); proto.Unmarshal(r.response, whole) == nil {
 			res.Response, res.Omitted = whole, false
 		}
 	}

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"google.golang.org/protobuf/encoding/prototext"
+
+	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
@@ -42,6 +45,28 @@ func TestOldestAreEvicted(t *testing.T) {
 	for i := range 10 {
 		if got := completes(c, &command.Command{MsgId: fmt.Sprint(i)}, 2); got != (i >= 7) {
 			t.Errorf("result %d is cached: %v", i, got)
+		}
+	}
+}
+
+func TestPurgeDropsOnlyResultsOfItsKeys(t *testing.T) {
+	parse := func(text string) *command.Command {
+		cmd := new(command.Command)
+		must.OK(t, prototext.Unmarshal([]byte(text+` msg_id: "1"`), cmd))
+		return cmd
+	}
+	for _, write := range []string{
+		`put { key: "k" prev_kv: true }`,
+		`delete_range { key: "j" range_end: "l" prev_kv: true }`,
+		`txn { failure { txn { success { range { key: "j" range_end: "\0" } } } } }`,
+	} {
+		for purge, kept := range map[string]bool{`key: "k"`: false, `key: "a" range_end: "\0"`: false, `key: "a" range_end: "j"`: true} {
+			c := new(Cache)
+			remember(c, parse(write))
+			remember(c, parse("purge {"+purge+"}"))
+			if completes(c, parse(write), 2) != kept {
+				t.Errorf("%s, then a purge of %s: want kept = %v", write, purge, kept)
+			}
 		}
 	}
 }
