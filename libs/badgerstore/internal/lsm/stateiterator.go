@@ -16,7 +16,7 @@ import (
 )
 
 // A key that is overwritten all the time has thousands of versions until Badger
-// compacts them. An iterator passes passBytesMax of them, each counted as
+// compacts them. An iterator passes at least passBytesMax of them, each counted as
 // passBytes, before it seeks the next key: that costs as much.
 const (
 	passBytesMax = 16 << 10
@@ -40,6 +40,7 @@ type stateIterator struct {
 	copied       []byte // of stored
 	version      uint64
 	visited      int
+	seekBytes    int // see seekCost; 0 until it is needed
 	err          error
 
 	passed    int64 // bytes of values, also of deleted and overwritten ones
@@ -129,7 +130,7 @@ func (it *stateIterator) read() (live bool, err error) {
 			break
 		}
 		it.visited++
-		if passed += passBytes; passed > passBytesMax {
+		if passed += passBytes; passed > passBytesMax && passed > it.seekCost() {
 			if it.reverse || !found { // what counts may be still to come
 				live, err = it.get()
 			}
@@ -146,6 +147,15 @@ func (it *stateIterator) read() (live bool, err error) {
 		it.version, it.stored, it.headOnly = version, value.Value, value.UserMeta == sstable.HeadOnly
 	}
 	return live, nil
+}
+
+// seekCost is the cost of a seek in the unit of passBytes. It searches each table of level 0 that overlaps the range.
+func (it *stateIterator) seekCost() int {
+	if it.seekBytes == 0 {
+		tables := keyRange{it.lower, it.upper}.overlapped(badgerx.Tables(it.view.state.db, 0))
+		it.seekBytes = passBytesMax + 2*passBytes*len(tables)
+	}
+	return it.seekBytes
 }
 
 func (it *stateIterator) get() (live bool, err error) {
