@@ -124,10 +124,14 @@ type deletedKey struct {
 // scanDeferred calls fn for the keys that a range deletes. others says that the command has other changes.
 func (s *source) scanDeferred(r deferredRange, others bool, l *limits, fn func(*item) error) error {
 	before, met := &source{view: s.view, over: s.over, ts: s.ts - 1, viewTS: s.viewTS}, 0
-	if r.keys <= l.listedEvents { // more are read faster without the cache, which reads their values
+	// The cache of live keys skips old versions, but reads whole values. So a long scan leaves it after some of those.
+	if r.keys <= max(l.listedEvents, l.deleteKeys) {
 		before.live = s.live
 	}
-	for _, keys := range r.intervals {
+	valueBytes := 0
+	for rest := r.intervals; len(rest) > 0; {
+		keys := rest[0]
+		rest = rest[1:]
 		key, end := keys.request()
 		err := before.scan(key, end, false, func(i *item) (bool, error) {
 			if others {
@@ -138,7 +142,12 @@ func (s *source) scanDeferred(r deferredRange, others bool, l *limits, fn func(*
 			if met++; met > r.keys {
 				return false, nil
 			}
-			return true, fn(i)
+			err := fn(i)
+			if valueBytes += int(i.rec.size); before.live == nil || r.keys <= l.listedEvents || valueBytes <= l.liveValueBytes {
+				return true, err
+			}
+			before.live, rest = nil, append([]interval{{keyInterval(i.key).upper, keys.upper}}, rest...)
+			return false, err
 		})
 		if err != nil {
 			return err

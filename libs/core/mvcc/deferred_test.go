@@ -194,6 +194,29 @@ func TestLargeDeleteIsCachedAsEmpty(t *testing.T) {
 	}
 }
 
+// A scan of a refilled range would pass all old versions, and the cache of live keys reads whole values.
+func TestLargeDeleteLeavesCacheAfterSomeValues(t *testing.T) {
+	const keys, valueBytes = 80, 2000
+	digests := map[any]bool{}
+	for cached := range keys {
+		f, cost := deferringFixture(t, roster.Version6)
+		f.limits.liveValueBytes = cached * valueBytes
+		f.putMany(keys, "k%02d", nil, 0)
+		f.applyTimed(deleteCommand("k", "l"))
+		f.putMany(keys, "k%02d", make([]byte, valueBytes), 0)
+		*cost = costState{State: cost.State}
+		must(t, f.applyTexts(`put { key: "k50x" }`, `txn { success { delete_range { key: "k60" } }
+			success { delete_range { key: "k20" range_end: "k35" } } success { delete_range { key: "k" range_end: "l" } } }`))
+		if cost.keys > keys-cached+5 || cost.values > (cached+20)*(valueBytes+100) || f.Published().Keys() > 0 {
+			t.Errorf("with room for %d values: %d steps, %d bytes of values, %d keys left", cached, cost.keys, cost.values, f.Published().Keys())
+		}
+		digests[f.meta.digest] = true
+	}
+	if len(digests) != 1 {
+		t.Errorf("%d different digests", len(digests))
+	}
+}
+
 func TestDeleteIsRefusedBeforeTheWork(t *testing.T) {
 	for _, c := range []struct {
 		version, keys, visits int

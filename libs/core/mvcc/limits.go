@@ -43,6 +43,8 @@ const (
 	spillBytes = 4 << 20
 	// listedEventsMax is up to how many events of one Apply include those of deferred deletes.
 	listedEventsMax = 20_000
+	// liveValueBytesMax is how many bytes of values a larger delete reads through the cache of live keys.
+	liveValueBytesMax = 32 << 20
 	// prefetchKeysMin is how many keys a transaction deletes one by one at least for a walk
 	// over them to be worth it. The first walk of a batch also has the store sort
 	// what was written before, so prefetchAfterKeys are looked up before it.
@@ -89,6 +91,7 @@ type limits struct {
 
 	spillBytes      int
 	listedEvents    int
+	liveValueBytes  int
 	replyIndexBytes int
 
 	live livekeys.Limits
@@ -120,5 +123,6 @@ var defaultLimits = limits{
 	retainedBatchBytes: retainedBatchBytesMax,
 	spillBytes:         spillBytes,
 	listedEvents:       listedEventsMax,
+	liveValueBytes:     liveValueBytesMax,
 	replyIndexBytes:    replyIndexBytes,
 }

@@ -165,6 +165,7 @@ func TestLargeDeleteReadsSmallValuesOnce(t *testing.T) {
 	const keys = 200
 	f, s := rowsFixture(t)
 	f.limits.retention.CopyBytes = retentionCopyBytes
+	f.limits.liveValueBytes = 0 // the cache of live keys would read each value by a lookup
 	for i := range keys {
 		f.applyTimed(putCommand(fmt.Sprintf("/b/%04d", i), fmt.Appendf(nil, "/b/%04d", i)))
 	}
