@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -44,78 +45,106 @@ func delCommand() *command {
 			if err != nil {
 				return err
 			}
-			all := &client.DeleteResult{}
+			d := &deletion{s: s, c: c, prev: *prev, opts: opts}
 			var mistaken error
 			for _, key := range args {
-				var res *client.DeleteResult
-				what, span := flagSelection(key, *prefix), client.Key(key)
+				what, earlier := flagSelection(key, *prefix), d.total.Deleted
 				switch {
 				case *dry:
-					res, err = previewDelete(ctx, s, what, *parts)
+					var res *client.DeleteResult
+					if res, err = previewDelete(ctx, s, what, *parts); err == nil {
+						d.total.Deleted += res.Deleted
+					}
 				case *prefix:
-					span = client.Prefix(key)
-					res, err = s.deletePrefix(ctx, c, key, *parts, opts)
+					err = d.deletePrefix(ctx, key, *parts)
 				default:
-					res, err = c.Delete(ctx, key, opts...)
+					err = d.deleteKey(ctx, key)
 				}
-				if err == nil && *prev && res.Omitted {
-					res.Prev, err = readPrevious(ctx, c, span, res.Revision)
-					res.Deleted = int64(len(res.Prev))
+				if err != nil && !*dry && (len(args) > 1 || d.total.Deleted > 0) {
+					err = fmt.Errorf("%s, after %d keys were deleted: %w", keyText(key), d.total.Deleted, err)
 				}
-				if err == nil && res.Deleted == 0 && what.report(ctx, s, suggest.Keys(c)) {
-					mistaken = errNo
-				}
-				if err != nil && len(args) > 1 && !*dry {
-					err = fmt.Errorf("%s, after %d keys were deleted: %w", keyText(key), all.Deleted, err)
+				if err != nil && len(d.total.Prev) > 0 {
+					err = errors.Join(err, s.printDelete(&d.total, true))
 				}
 				if err != nil {
 					return err
 				}
-				all.Revision, all.Deleted, all.Prev = res.Revision, all.Deleted+res.Deleted, append(all.Prev, res.Prev...)
+				if d.total.Deleted == earlier && what.report(ctx, s, suggest.Keys(c)) {
+					mistaken = errNo
+				}
 			}
 			if *dry {
-				s.logf("%d would be deleted", all.Deleted)
+				s.logf("%d would be deleted", d.total.Deleted)
 				return mistaken
 			}
-			return cmp.Or(s.printDelete(all, *prev), mistaken)
+			if *prefix && d.total.Deleted > 0 && (slices.Contains(args, "") || d.emptiedStore(ctx)) {
+				fmt.Fprintf(s.Err, "kvorum: everything in the store was deleted; until it is compacted, %s still reads it\n", commandLine(s, "list", "--revision", fmt.Sprint(d.before)))
+			}
+			return cmp.Or(s.printDelete(&d.total, *prev), mistaken)
 		},
 	}
 }
 
-// deletePrefix deletes a prefix. It asks on a terminal before it deletes / or everything,
-// and says afterwards how to read what is gone.
-func (s *session) deletePrefix(ctx context.Context, c *client.Client, prefix string, parts bool, opts []client.WriteOption) (*client.DeleteResult, error) {
-	span := client.Prefix(prefix)
+// deletion sums up the requests of one del command.
+type deletion struct {
+	s    *session
+	c    *client.Client
+	prev bool
+	opts []client.WriteOption
+
+	total  client.DeleteResult
+	before int64 // the revision before the first key was deleted
+}
+
+// add counts the result of a request, and reads the previous values that it omits.
+func (d *deletion) add(ctx context.Context, span client.Span, res *client.DeleteResult) (err error) {
+	if d.prev && res.Omitted {
+		res.Deleted = max(res.Deleted, 1) // the reply for a single key omits the count too
+		res.Prev, err = readPrevious(ctx, d.c, span, res.Revision)
+	}
+	if d.total.Deleted == 0 {
+		d.before = res.Revision - 1
+	}
+	d.total = client.DeleteResult{Revision: res.Revision, Deleted: d.total.Deleted + res.Deleted, Prev: append(d.total.Prev, res.Prev...)}
+	return err
+}
+
+func (d *deletion) emptiedStore(ctx context.Context) bool {
+	left, err := d.c.Range(ctx, client.All(), client.CountOnly(), client.AtRevision(d.total.Revision))
+	return err == nil && left.Count == 0
+}
+
+func (d *deletion) deleteKey(ctx context.Context, key string) error {
+	res, err := d.c.Delete(ctx, key, d.opts...)
+	if err != nil {
+		return err
+	}
+	return d.add(ctx, client.Key(key), res)
+}
+
+// deletePrefix asks on a terminal before it deletes / or everything.
+func (d *deletion) deletePrefix(ctx context.Context, prefix string, parts bool) error {
+	s, span := d.s, client.Prefix(prefix)
 	if s.interactive() {
-		if question, err := deleteQuestion(ctx, c, prefix); err != nil {
-			return nil, err
+		if question, err := deleteQuestion(ctx, d.c, prefix); err != nil {
+			return err
 		} else if question != "" && !s.confirm(ctx, "%s", question) {
-			return nil, errors.New("nothing was deleted")
+			return errors.New("nothing was deleted")
 		}
 	}
-	var res *client.DeleteResult
-	var err error
 	if !parts {
-		res, err = c.DeleteRange(ctx, span, opts...)
-		if errors.Is(err, client.ErrTooLarge) {
-			if !s.interactive() {
-				return nil, fmt.Errorf("%w: use --parts to delete them in several revisions", err)
-			}
-			if parts = s.confirm(ctx, "Too many keys for one revision. Delete them in parts?"); !parts {
-				return nil, errors.New("nothing was deleted")
-			}
+		switch res, err := d.c.DeleteRange(ctx, span, d.opts...); {
+		case err == nil:
+			return d.add(ctx, span, res)
+		case !errors.Is(err, client.ErrTooLarge):
+			return err
+		case !s.interactive() || len(d.opts) > 0: // parts would ignore --prev and --id
+			return fmt.Errorf("%w: use --parts to delete them in several revisions", err)
+		case !s.confirm(ctx, "Too many keys for one revision. Delete them in parts?"):
+			return errors.New("nothing was deleted")
 		}
 	}
-	if parts {
-		res, err = s.deleteParts(ctx, c, span)
-	}
-	if err != nil || res.Deleted == 0 {
-		return res, err
-	}
-	if left, err := c.Range(ctx, client.All(), client.CountOnly(), client.AtRevision(res.Revision)); prefix == "" || err == nil && left.Count == 0 {
-		fmt.Fprintf(s.Err, "kvorum: everything in the store was deleted; until it is compacted, %s still reads it\n", commandLine(s, "list", "--revision", fmt.Sprint(res.Revision-1)))
-	}
-	return res, nil
+	return d.deleteParts(ctx, span)
 }
 
 // deleteQuestion returns what to ask before a prefix is deleted; "" for nothing. A user need not
@@ -149,25 +178,25 @@ const (
 )
 
 // deleteParts deletes the keys that a span has now, in steps that let others through.
-func (s *session) deleteParts(ctx context.Context, c *client.Client, span client.Span) (*client.DeleteResult, error) {
+func (d *deletion) deleteParts(ctx context.Context, span client.Span) error {
 	ctx = client.OneStore(ctx)
-	now, err := c.Range(ctx, span, client.CountOnly())
+	now, err := d.c.Range(ctx, span, client.CountOnly())
 	if err != nil {
-		return nil, err
+		return err
 	}
-	all := &client.DeleteResult{Revision: now.Revision}
-	first, last, seen, bytes := "", "", 0, 0
+	d.total.Revision = now.Revision
+	first, last, seen, bytes, deleted := "", "", 0, 0, int64(0)
 	step := func() error {
-		res, err := c.DeleteRange(ctx, client.Interval(first, last+"\x00"))
+		part := client.Interval(first, last+"\x00")
+		res, err := d.c.DeleteRange(ctx, part)
 		if err != nil {
-			return fmt.Errorf("after %d keys were deleted: %w", all.Deleted, err)
+			return err
 		}
-		all.Revision, all.Deleted = res.Revision, all.Deleted+res.Deleted
-		first, seen, bytes = "", 0, 0
-		fmt.Fprintf(s.Err, "kvorum: %d of %d keys deleted\n", all.Deleted, now.Count)
-		return nil
+		first, seen, bytes, deleted = "", 0, 0, deleted+res.Deleted
+		fmt.Fprintf(d.s.Err, "kvorum: %d of %d keys deleted\n", deleted, now.Count)
+		return d.add(ctx, part, res)
 	}
-	keys := c.List(ctx, span, client.KeysOnly(), client.AtRevision(now.Revision), client.Limit(partKeys))
+	keys := d.c.List(ctx, span, client.KeysOnly(), client.AtRevision(now.Revision), client.Limit(partKeys))
 	err = each(keys, 0, func(kv client.KeyValue) error {
 		if first == "" {
 			first = kv.Key
@@ -181,7 +210,7 @@ func (s *session) deleteParts(ctx context.Context, c *client.Client, span client
 	if err == nil && first != "" {
 		err = step()
 	}
-	return all, err
+	return err
 }
 
 func (s *session) printDelete(res *client.DeleteResult, prev bool) error {

@@ -36,7 +36,7 @@ func TestPrevIsCompleteWhenTheReplyOmitsIt(t *testing.T) {
 	last, err := cl.Put(t.Context(), "/other", nil)
 	must.OK(t, err)
 	must.OK(t, must.Err(cl.Compact(t.Context(), last.Revision, true)))
-	if code, _, stderr := kvorum(deleteAll); code == 0 || !strings.Contains(stderr, "the write took effect") {
+	if code, _, stderr := kvorum(deleteAll); code == 0 || !strings.Contains(stderr, "after 41 keys were deleted: the write took effect") {
 		t.Errorf("after a compaction: exit code %d, %s", code, stderr)
 	}
 }

@@ -1,0 +1,40 @@
+package cli_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/kvorumtest"
+	"github.com/kvorum/kvorum/tools/kvorum/cli"
+)
+
+func TestFailedDelPrintsWhatItDeleted(t *testing.T) {
+	c := kvorumtest.Start(t, kvorumtest.User("alice", "secret", "/own/"))
+	must.Get(c.Client().Put(t.Context(), "/own/a", []byte("old value")))
+	code, stdout, stderr := run(t, "", "del", "--prev", "/own/a", "/other", "--server", c.URL(), "--user", "alice:secret")
+	if code != cli.ExitError || !strings.Contains(stdout, "old value") || !strings.Contains(stderr, "/other, after 1 keys were deleted") {
+		t.Errorf("exit code %d, %q, %s", code, stdout, stderr)
+	}
+}
+
+func TestHintAfterDeletingEverythingReadsAllKeys(t *testing.T) {
+	const keys = 150 // with their length, two parts
+	c := kvorumtest.Start(t)
+	t.Setenv("KVORUM_SERVER", c.URL())
+	for _, args := range []string{"/", "--parts /", "/none/ /0/ /1/"} {
+		for i := range keys {
+			must.Get(c.Client().Put(t.Context(), fmt.Sprintf("/%d/%04000d", i%2, i), []byte("old")))
+		}
+		_, _, stderr := run(t, "", strings.Fields("del --prefix "+args)...)
+		hint := regexp.MustCompile(`kvorum (list .*) still reads it`).FindStringSubmatch(stderr)
+		if hint == nil {
+			t.Fatalf("%s: no hint in %q", args, stderr)
+		}
+		if _, stdout, stderr := run(t, "", strings.Fields(hint[1])...); strings.Count(stdout, "old") != keys {
+			t.Errorf("%s: %s reads %d keys, want %d: %s", args, hint[1], strings.Count(stdout, "old"), keys, stderr)
+		}
+	}
+}
