@@ -12,8 +12,7 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// natsCLI uses the same nats-server as this module, so most of it is in the build cache already.
-const natsCLI = "github.com/nats-io/natscli/nats@v0.5.1"
+const natsCLI = "github.com/nats-io/natscli/nats@v0.5.0"
 
 // buildNATS builds the nats command line, or takes it from KVORUM_TEST_NATS_CLI.
 func buildNATS(t *testing.T) string {
