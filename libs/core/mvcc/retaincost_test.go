@@ -98,6 +98,26 @@ func TestVersionsIgnoreUnrelatedWrites(t *testing.T) {
 	}
 }
 
+func TestCompactedVersionsReadOneVersionPerKey(t *testing.T) {
+	const keys, versions, limit = 300, 8, 20
+	f := newRetentionFixture(t)
+	f.do(retainCommand("k", versions+1, 0))
+	for i := range keys {
+		key := fmt.Sprintf("k%03d", i)
+		f.do(append(slices.Repeat([]*command.Command{putCommand(key, nil)}, versions), deleteCommand(key, ""))...)
+	}
+	f.compact()
+	rows := f.cost(func() {
+		page, err := f.Published().Versions(&kvpb.VersionsRequest{Key: []byte("k"), RangeEnd: []byte("l"), Limit: limit})
+		if err != nil || !page.More || len(page.Events) != limit || page.Events[limit-1].Kv.ModRevision != page.Revision-limit {
+			t.Fatal(page, err)
+		}
+	})
+	if rows > 2*keys+10*limit { // a head and a version
+		t.Errorf("a page of %d versions of %d keys costs %d rows", limit, keys, rows)
+	}
+}
+
 func TestVersionsOfALargeRevision(t *testing.T) {
 	f := newRetentionFixture(t)
 	var puts []*command.Command

@@ -1,21 +1,23 @@
 package retained
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/kvorum/kvorum/internal/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Earlier offers top the rows of all rules that are in a range and before a position.
+// Earlier offers top the rows of all rules that are in a range and before a position. It first offers
+// the newest of each key, since only the keys that top then selects can have further rows to select.
 func (r *Reader) Earlier(key, end []byte, before api.Position, top *Top) error {
 	keys := keyspace.Of(key, end)
+	old := func(v *Version) bool { return before.After(v.Position()) }
 	for _, rule := range r.Rules.overlapping(keys) {
 		err := r.lists(rule, keys, false, func(l *list) (bool, error) {
-			n, err := r.search(l, func(v *Version) bool { return before.After(v.Position()) })
-			for more := true; err == nil && more && n > 0; n-- {
-				var v *Version
-				if v, err = r.at(l, n-1); err == nil {
-					more = top.Add(v)
-				}
+			v, err := r.newest(l, old)
+			if v != nil {
+				top.Add(v)
 			}
 			return true, err
 		})
@@ -23,7 +25,36 @@ func (r *Reader) Earlier(key, end []byte, before api.Position, top *Top) error {
 			return err
 		}
 	}
+	selected, _ := top.Result()
+	seen := map[string]bool{}
+	for _, v := range slices.Clone(selected) {
+		if seen[string(v.Key)] || top.beyond(v) {
+			continue
+		}
+		seen[string(v.Key)] = true
+		for _, rule := range r.Rules.Covering(nil, v.Key) {
+			if err := r.offerOlder(rule, v.Key, old, top); err != nil {
+				return err
+			}
+		}
+	}
 	return nil
+}
+
+// offerOlder offers top the rows of a key that precede the newest one for which old is true.
+func (r *Reader) offerOlder(rule *Rule, key []byte, old func(*Version) bool, top *Top) error {
+	l, err := r.list(rule, key)
+	if err != nil {
+		return err
+	}
+	n, err := r.search(l, old)
+	for more := true; err == nil && more && n > 1; n-- {
+		var v *Version
+		if v, err = r.at(l, n-2); err == nil {
+			more = top.Add(v)
+		}
+	}
+	return cmp.Or(err, r.live.Check())
 }
 
 // Previous returns the version that came before a change of a key, if a rule has it.

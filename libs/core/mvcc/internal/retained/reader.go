@@ -119,12 +119,17 @@ func (r *Reader) search(l *list, old func(*Version) bool) (int64, error) {
 }
 
 // newest returns the newest version of a list for which old is true, or nil.
-func (r *Reader) newest(l *list, old func(*Version) bool) (*Version, error) {
-	n, err := r.search(l, old)
-	if err != nil || n == 0 {
+func (r *Reader) newest(l *list, old func(*Version) bool) (found *Version, err error) {
+	_, err = r.search(l, func(v *Version) bool {
+		if old(v) {
+			found = v
+		}
+		return found == v
+	})
+	if err != nil {
 		return nil, err
 	}
-	return r.at(l, n-1)
+	return found, nil
 }
 
 // lists calls fn, in key order and until it returns false, with the lists of a range that have
