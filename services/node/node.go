@@ -41,8 +41,8 @@ type Node struct {
 }
 
 // connect opens the state, makes the node a member and puts its parts together. It gives up
-// when starting ends.
-func (n *Node) connect(starting context.Context, m *metrics) (err error) {
+// when starting ends. Logins wait until admitted is closed.
+func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *metrics) (err error) {
 	cfg, data := n.cfg, n.data
 	n.raft, err = raftnode.Open(n.ctx, raftnode.Options{ID: data.NodeID, Store: data.Store, Cluster: data, Metrics: m.raft, Log: cfg.Logger, Fail: n.fail})
 	if err != nil {
@@ -65,7 +65,11 @@ func (n *Node) connect(starting context.Context, m *metrics) (err error) {
 		cfg.Logger.Info("accepting JSON Web Tokens", tokens.JWT.LogAttrs()...)
 	}
 	authenticator := authn.NewAuthenticator(n.ctx, n.raft, &data.AuthEnabled, n.audit, tokens)
-	if n.clients, err = data.StartClients(authenticator.Connect); err != nil {
+	login := func(c natsbus.Credentials) (natsbus.Client, error) {
+		<-admitted
+		return authenticator.Connect(c)
+	}
+	if n.clients, err = data.StartClients(login); err != nil {
 		return err
 	}
 	n.enforcer = authn.NewEnforcer(n.raft, data.View, n.peers, n.clients)

@@ -127,7 +127,10 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	starting, started := context.WithCancel(work)
 	defer started()
 	context.AfterFunc(ctx, started)
-	if err := n.connect(starting, m); err != nil {
+	// Logins wait for the KeyValue API, or clients would conclude that it is not enabled.
+	logins, admit := context.WithCancel(starting)
+	defer admit()
+	if err := n.connect(starting, logins.Done(), m); err != nil {
 		return unlessStopped(ctx, err)
 	}
 	hard, _, err := data.Store.Log().InitialState()
@@ -139,15 +142,16 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	defer stop(nil)
 	n.startWorkers(&wg)
 	defer m.attach(n)()
-	// The state is as of the checkpoint: reads would go back in time by seconds.
-	wait.Until(starting, func() bool { return n.raft.State().Index >= hard.GetCommit() })
-	wg.Go(func() { n.maintenance.Scrub(work) })
-	wg.Go(func() { n.clients.ExplainRoutes(work) })
-	keyValue, err := n.startKeyValue() // first: a node that is ready serves this API too
+	keyValue, err := n.startKeyValue() // during the replay, it forwards requests to other nodes
 	if err != nil {
 		return cmp.Or(context.Cause(work), err) // a failed replay cancels the start
 	}
 	wg.Go(keyValue)
+	admit()
+	// The state is as of the checkpoint: reads would go back in time by seconds.
+	wait.Until(starting, func() bool { return n.raft.State().Index >= hard.GetCommit() })
+	wg.Go(func() { n.maintenance.Scrub(work) })
+	wg.Go(func() { n.clients.ExplainRoutes(work) })
 	withdraw, err := n.server.Start(&wg)
 	if err != nil {
 		return err
