@@ -22,6 +22,9 @@ const earlierFilterLimit = "filters, more than 256"
 // read would start over, and nats.go waits for the start of a watch as long as its context allows.
 const pageTimeout = 30 * time.Second
 
+// catchUpTimeout is below the 5 s for which clients wait by default.
+const catchUpTimeout = 3 * time.Second
+
 // replay is the progress of reading entries from the store.
 type replay struct {
 	lastOnly bool
@@ -77,7 +80,14 @@ func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
 	if err != nil {
 		return err
 	}
-	defer c.release()
+	if c.config.DeliverPolicy == jsapi.DeliverNew {
+		c.release() // the page is empty
+		if err := c.awaitCatchUp(); err != nil {
+			return err
+		}
+	} else {
+		defer c.release()
+	}
 	if seen := c.config.StartSequence - 1; seen > c.replay.revision || c.set.Node.Lost(seen) {
 		err := jsapi.ConsumerInvalid.Errorf("this store never had revision %d, so it was set up anew or restored: start a new watch", seen)
 		c.set.recordFailure(c.sender, failureKey{c.identity, c.config.StartSequence}, err)
@@ -103,6 +113,20 @@ func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
 	created(c.info(), nil)
 	c.mu.Unlock()
 	return c.sendPage(p)
+}
+
+// awaitCatchUp waits until this node has applied the revision of the first page. A lagging node sends
+// no heartbeats, and nats.go then replaces an updates-only watch with one that starts at the first entry.
+func (c *consumer) awaitCatchUp() error {
+	ctx, cancel := context.WithTimeout(c.ctx, catchUpTimeout)
+	defer cancel()
+	if !wait.Poll(ctx, retryPause, func() bool {
+		_, applied := c.set.Node.BucketID(c.id.Bucket)
+		return applied >= c.replay.revision
+	}) {
+		return jsapi.Unavailable.Errorf("this node is catching up: try again, or use another node")
+	}
+	return nil
 }
 
 // acquire waits for one of the set's places for pages.
