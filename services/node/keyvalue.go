@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -54,7 +55,12 @@ func (h KeyValueHost) Revision() int64 { return h.node.raft.State().Revision }
 
 // Supported returns an error while the cluster's version has no buckets.
 func (h KeyValueHost) Supported() error {
-	return roster.Require(h.node.raft.State().Roster, roster.Version3, "the NATS KeyValue API")
+	behind := h.node.raft.Behind() // then the version may be out of date
+	err := roster.Require(h.node.raft.State().Roster, roster.Version3, "the NATS KeyValue API")
+	if err != nil && behind {
+		return api.Errorf(api.KindUnavailable, "this node is catching up or has no leader: try again, or use another node")
+	}
+	return err
 }
 
 // MayRead returns an error unless the principal may read a key or a range.
