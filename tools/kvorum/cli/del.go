@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -46,6 +45,9 @@ func delCommand() *command {
 				return err
 			}
 			d := &deletion{s: s, c: c, prev: *prev, opts: opts}
+			if *prefix && !*dry {
+				defer d.hintIfEmptied(ctx)
+			}
 			var mistaken error
 			for _, key := range args {
 				what, earlier := flagSelection(key, *prefix), d.total.Deleted
@@ -69,6 +71,7 @@ func delCommand() *command {
 				if err != nil {
 					return err
 				}
+				d.everything = d.everything || key == ""
 				if d.total.Deleted == earlier && what.report(ctx, s, suggest.Keys(c)) {
 					mistaken = errNo
 				}
@@ -76,9 +79,6 @@ func delCommand() *command {
 			if *dry {
 				s.logf("%d would be deleted", d.total.Deleted)
 				return mistaken
-			}
-			if *prefix && d.total.Deleted > 0 && (slices.Contains(args, "") || d.emptiedStore(ctx)) {
-				fmt.Fprintf(s.Err, "kvorum: everything in the store was deleted; until it is compacted, %s still reads it\n", commandLine(s, "list", "--revision", fmt.Sprint(d.before)))
 			}
 			return cmp.Or(s.printDelete(&d.total, *prev), mistaken)
 		},
@@ -92,8 +92,9 @@ type deletion struct {
 	prev bool
 	opts []client.WriteOption
 
-	total  client.DeleteResult
-	before int64 // the revision before the first key was deleted
+	total      client.DeleteResult
+	before     int64 // the revision before the first key was deleted
+	everything bool  // the empty prefix was deleted
 }
 
 // add counts the result of a request, and reads the previous values that it omits.
@@ -107,6 +108,12 @@ func (d *deletion) add(ctx context.Context, span client.Span, res *client.Delete
 	}
 	d.total = client.DeleteResult{Revision: res.Revision, Deleted: d.total.Deleted + res.Deleted, Prev: append(d.total.Prev, res.Prev...)}
 	return err
+}
+
+func (d *deletion) hintIfEmptied(ctx context.Context) {
+	if d.total.Deleted > 0 && (d.everything || d.emptiedStore(ctx)) {
+		fmt.Fprintf(d.s.Err, "kvorum: everything in the store was deleted; until it is compacted, %s still reads it\n", commandLine(d.s, "list", "--revision", fmt.Sprint(d.before)))
+	}
 }
 
 func (d *deletion) emptiedStore(ctx context.Context) bool {
@@ -138,7 +145,9 @@ func (d *deletion) deletePrefix(ctx context.Context, prefix string, parts bool) 
 			return d.add(ctx, span, res)
 		case !errors.Is(err, client.ErrTooLarge):
 			return err
-		case !s.interactive() || len(d.opts) > 0: // parts would ignore --prev and --id
+		case len(d.opts) > 0:
+			return fmt.Errorf("%w: use --parts, without --prev and --id, to delete them in several revisions", err)
+		case !s.interactive():
 			return fmt.Errorf("%w: use --parts to delete them in several revisions", err)
 		case !s.confirm(ctx, "Too many keys for one revision. Delete them in parts?"):
 			return errors.New("nothing was deleted")

@@ -24,17 +24,17 @@ func TestHintAfterDeletingEverythingReadsAllKeys(t *testing.T) {
 	const keys = 150 // with their length, two parts
 	c := kvorumtest.Start(t)
 	t.Setenv("KVORUM_SERVER", c.URL())
-	for _, args := range []string{"/", "--parts /", "/none/ /0/ /1/"} {
+	for _, args := range []string{"/", "--parts /", "/none/ /0/ /1/", "/ " + strings.Repeat("k", 5000)} {
 		for i := range keys {
 			must.Get(c.Client().Put(t.Context(), fmt.Sprintf("/%d/%04000d", i%2, i), []byte("old")))
 		}
 		_, _, stderr := run(t, "", strings.Fields("del --prefix "+args)...)
 		hint := regexp.MustCompile(`kvorum (list .*) still reads it`).FindStringSubmatch(stderr)
 		if hint == nil {
-			t.Fatalf("%s: no hint in %q", args, stderr)
+			t.Fatalf("%.20s: no hint in %q", args, stderr)
 		}
 		if _, stdout, stderr := run(t, "", strings.Fields(hint[1])...); strings.Count(stdout, "old") != keys {
-			t.Errorf("%s: %s reads %d keys, want %d: %s", args, hint[1], strings.Count(stdout, "old"), keys, stderr)
+			t.Errorf("%.20s: %s reads %d keys, want %d: %s", args, hint[1], strings.Count(stdout, "old"), keys, stderr)
 		}
 	}
 }
