@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
@@ -45,11 +47,8 @@ func delCommand() *command {
 				return err
 			}
 			d := &deletion{s: s, c: c, prev: *prev, opts: opts}
-			if *prefix && !*dry {
-				defer d.hintIfEmptied(ctx)
-			}
 			var mistaken error
-			for _, key := range args {
+			for i, key := range args {
 				what, earlier := flagSelection(key, *prefix), d.total.Deleted
 				switch {
 				case *dry:
@@ -65,13 +64,15 @@ func delCommand() *command {
 				if err != nil && !*dry && (len(args) > 1 || d.total.Deleted > 0) {
 					err = fmt.Errorf("%s, after %d keys were deleted: %w", keyText(key), d.total.Deleted, err)
 				}
+				if err != nil && *prefix && !*dry && !api.KindOf(err).Retryable() { // or it would time out again
+					d.hintIfEmptied(ctx, args[:i])
+				}
 				if err != nil && len(d.total.Prev) > 0 {
 					err = errors.Join(err, s.printDelete(&d.total, true))
 				}
 				if err != nil {
 					return err
 				}
-				d.everything = d.everything || key == ""
 				if d.total.Deleted == earlier && what.report(ctx, s, suggest.Keys(c)) {
 					mistaken = errNo
 				}
@@ -79,6 +80,9 @@ func delCommand() *command {
 			if *dry {
 				s.logf("%d would be deleted", d.total.Deleted)
 				return mistaken
+			}
+			if *prefix {
+				d.hintIfEmptied(ctx, args)
 			}
 			return cmp.Or(s.printDelete(&d.total, *prev), mistaken)
 		},
@@ -92,9 +96,8 @@ type deletion struct {
 	prev bool
 	opts []client.WriteOption
 
-	total      client.DeleteResult
-	before     int64 // the revision before the first key was deleted
-	everything bool  // the empty prefix was deleted
+	total  client.DeleteResult
+	before int64 // the revision before the first key was deleted
 }
 
 // add counts the result of a request, and reads the previous values that it omits.
@@ -110,8 +113,9 @@ func (d *deletion) add(ctx context.Context, span client.Span, res *client.Delete
 	return err
 }
 
-func (d *deletion) hintIfEmptied(ctx context.Context) {
-	if d.total.Deleted > 0 && (d.everything || d.emptiedStore(ctx)) {
+// hintIfEmptied must precede the result: a closed pipe ends the process.
+func (d *deletion) hintIfEmptied(ctx context.Context, deleted []string) {
+	if d.total.Deleted > 0 && (slices.Contains(deleted, "") || d.emptiedStore(ctx)) {
 		fmt.Fprintf(d.s.Err, "kvorum: everything in the store was deleted; until it is compacted, %s still reads it\n", commandLine(d.s, "list", "--revision", fmt.Sprint(d.before)))
 	}
 }

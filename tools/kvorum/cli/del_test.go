@@ -38,3 +38,13 @@ func TestHintAfterDeletingEverythingReadsAllKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestDelPrintsItsHintBeforeTheValues(t *testing.T) {
+	c := kvorumtest.Start(t)
+	must.Get(c.Client().Put(t.Context(), "/a", []byte("old value")))
+	var out strings.Builder
+	cli.Main(t.Context(), []string{"del", "--prefix", "--prev", "/", "--server", c.URL()}, cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+	if _, after, _ := strings.Cut(out.String(), "still reads it"); !strings.Contains(after, "old value") {
+		t.Errorf("output: %s", &out)
+	}
+}
