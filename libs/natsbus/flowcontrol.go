@@ -36,6 +36,9 @@ type flowControl struct {
 	srv    *server.Server
 	shares *shares
 	flows  map[uint64]*flow // by connection id
+
+	received int64         // the server's count of messages at the last step
+	linger   time.Duration // for how long the connections are still inspected
 }
 
 // flow is the state of one connection.
@@ -58,24 +61,35 @@ func fast(messages int64, in time.Duration) bool {
 // run returns when the server has stopped.
 func (f *flowControl) run() {
 	count := natsx.ClientMessages(f.srv)
-	var received int64
-	var busy time.Time
 	for last := time.Now(); f.srv.Running(); {
-		now, before := time.Now(), received
-		elapsed := now.Sub(last)
-		if received, last = count(), now; fast(received-before, elapsed) {
-			busy = now
-		}
-		if now.Sub(busy) < flowLinger {
-			if f.inspect(elapsed, received-before) {
-				busy = now
-			}
-			time.Sleep(flowPoll + time.Duration(len(f.flows))*flowPollEach)
-		} else {
-			f.flows = nil
-			time.Sleep(flowIdlePoll)
-		}
+		now := time.Now()
+		pause := f.step(now.Sub(last), count())
+		last = now
+		time.Sleep(pause)
 	}
+}
+
+// step takes the time since the last step and the server's count of messages, and returns the time
+// until the next step.
+//
+// Invariant: a paused connection stays in f.flows, because only its flow can resume it. So the
+// connections are inspected once more before they are forgotten, however late that step is.
+func (f *flowControl) step(elapsed time.Duration, received int64) time.Duration {
+	messages := received - f.received
+	f.received = received
+	busy := fast(messages, elapsed)
+	if !busy && f.flows == nil {
+		return flowIdlePoll
+	}
+	f.linger -= elapsed
+	if f.inspect(elapsed, messages) || busy {
+		f.linger = flowLinger
+	}
+	if f.linger <= 0 {
+		f.flows = nil
+		return flowIdlePoll
+	}
+	return flowPoll + time.Duration(len(f.flows))*flowPollEach
 }
 
 // inspect pauses and resumes connections, and reports whether any is paused. All of them together
@@ -92,6 +106,11 @@ func (f *flowControl) inspect(elapsed time.Duration, messages int64) (paused boo
 			w.received, w.delivered = w.count()
 			w.unanswered = min(max(w.received-w.delivered, 0), messages)
 			flows[id] = w
+		}
+	}
+	for id, w := range f.flows {
+		if flows[id] == nil { // it has closed, or is logging in again
+			w.paused.Store(false)
 		}
 	}
 	f.flows = flows

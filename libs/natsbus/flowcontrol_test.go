@@ -1,6 +1,7 @@
 package natsbus
 
 import (
+	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
@@ -63,6 +64,36 @@ func TestOnlyTheFloodIsPaused(t *testing.T) {
 		t.Error("it stays paused without replies")
 	}
 	must.OK(t, flood.FlushTimeout(patience))
+}
+
+// No connection stays paused after the flood, whatever stalls of the process and jumps of the clock
+// fall between the steps.
+func TestNoFlowIsForgottenWhilePaused(t *testing.T) {
+	b := startClient(t, users("7").config("a"))
+	id := must.Get(dial(t, b, as("7")).GetClientID())
+	random, paused := rand.New(rand.NewPCG(1, 66)), 0
+	for range 200 {
+		var received, delivered int64
+		w := &flow{conn: b.server.srv.GetClient(id), count: func() (int64, int64) { return received, delivered }}
+		f := &flowControl{srv: b.server.srv, shares: &b.logins.shares, flows: map[uint64]*flow{id: w}, linger: flowLinger}
+		for step := 0; f.flows[id] == w; step++ {
+			elapsed := []time.Duration{0, flowPoll, flowPoll, flowPatience, 1300 * time.Millisecond, time.Hour}[random.IntN(6)]
+			if step < 8 && !w.paused.Load() {
+				received += random.Int64N(3 * flowWindow)
+			}
+			delivered += random.Int64N((received-delivered)/4 + 1)
+			f.step(elapsed, received)
+			if w.paused.Load() {
+				paused++
+			}
+		}
+		if w.paused.Load() {
+			t.Fatal("a paused connection was forgotten")
+		}
+	}
+	if paused == 0 {
+		t.Error("no connection was ever paused")
+	}
 }
 
 func TestPauseReading(t *testing.T) {
