@@ -4,6 +4,7 @@
 //	Pool       bounds what is in use, and refuses a sender's excess
 //	Queue      serves senders round-robin
 //	Semaphore  limits concurrency, and admits waiting senders round-robin
+//	Gate       does the same by a rule that depends on what each sender holds
 //
 // It protects against faulty clients. While authentication is disabled, a client that wants to
 // can pose as many senders.

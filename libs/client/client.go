@@ -30,9 +30,9 @@ type Client struct {
 	link    *link
 	reads   *lane
 	writes  *lane
-	large   *fair.Semaphore // see awaitTurn
-	silence *silence        // nil: nobody wants to know
-	node    Node            // nil: it is in another process
+	large   *fair.Gate // see awaitTurn
+	silence *silence   // nil: nobody wants to know
+	node    Node       // nil: it is in another process
 	prefix  subjectPrefix
 
 	listening sync.Mutex
@@ -197,7 +197,7 @@ func New(nc *nats.Conn, opts ...Option) *Client { return newClient(nc, configOf(
 
 func newClient(nc *nats.Conn, cfg *config, owned bool) *Client {
 	c := &Client{nc: nc, owned: owned, timeout: cfg.timeout, silence: cfg.silence, node: cfg.node, prefix: cfg.prefix, link: newLink(nc, owned && cfg.node == nil, &cfg.meter, cfg.failover)}
-	c.large = fair.NewSemaphore(largeRequestsMax)
+	c.large = fair.NewGate(largeFits)
 	c.reads, c.writes = newLane(c, api.SubjectBatch), newLane(c, api.SubjectBatchLeader)
 	return c
 }

@@ -14,12 +14,21 @@ const (
 	largeRequestsMax  = 8
 )
 
+// largeFits is the rule for large requests. A gateway's client that has none in flight may exceed
+// largeRequestsMax, because the others may be waiting for refusals that the leader delays.
+func largeFits(own, all, _ int64) bool {
+	return all < largeRequestsMax || own == 0 && all < 2*largeRequestsMax
+}
+
 // awaitTurn waits until a large request may be sent. A gateway's clients are served round-robin.
 func (c *Client) awaitTurn(ctx context.Context) *failure {
 	ctx, cancel := withDeadline(ctx, c.timeout)
 	defer cancel()
-	if c.large.Acquire(ctx, fair.SenderOf(ctx)) {
+	if c.large.Enter(ctx, fair.SenderOf(ctx), 1) {
 		return nil
 	}
 	return &failure{err: api.Errorf(api.KindOverloaded, "too many large requests of this client are in progress: send fewer at a time"), again: true, pause: busyPause}
 }
+
+// endTurn follows a successful awaitTurn.
+func (c *Client) endTurn(ctx context.Context) { c.large.Leave(fair.SenderOf(ctx), 1) }

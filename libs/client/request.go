@@ -180,7 +180,7 @@ func (c *Client) attempt(ctx context.Context, r request, patience time.Duration)
 		if f := c.awaitTurn(ctx); f != nil {
 			return nil, f
 		}
-		defer c.large.Release()
+		defer c.endTurn(ctx)
 	}
 	if r.wait == 0 && patience > slowAttempt {
 		defer time.AfterFunc(slowAttempt, c.link.doubt).Stop() // a server that hangs is left meanwhile

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/fair"
@@ -20,26 +21,41 @@ const (
 	// busyBytes is what a sender holds of a pool before its further calls are batched apart from others.
 	busyBytes = 128 * callBytes
 
-	// What a single sender can take of each pool.
-	keyBytesShare   = 64 << 20
-	waitBytesShare  = 48 << 20
-	otherBytesShare = 48 << 20
+	// windowBytes is how much of a busy sender's calls is passed on to the nodes at a time. It is below
+	// the sender's share of a node, which would refuse the excess.
+	windowBytes = 16 << 20
+
+	// What a single sender can take of each pool. For keys, that is a quarter of the memory within these bounds.
+	keyBytesShare    = 64 << 20
+	keyBytesShareMax = 2 << 30
+	waitBytesShare   = 48 << 20
+	otherBytesShare  = 48 << 20
 )
 
 // admission bounds the unary calls in progress, in bytes.
+//
+// Calls of keys beyond their sender's window wait, as they would in etcd's queue of proposals. gRPC
+// has read a call before the gateway sees it, so waiting takes memory. Only a sender that would
+// take more than its share of that is refused.
 type admission struct {
-	keys  *fair.Pool // reads and writes of keys
-	waits *fair.Pool // for a lock or a leadership
-	other *fair.Pool // releases of locks, leases, health checks, logins and administration
+	keys   *fair.Pool // reads and writes of keys, including those that wait for the window
+	waits  *fair.Pool // for a lock or a leadership
+	other  *fair.Pool // releases of locks, leases, health checks, logins and administration
+	window *fair.Gate
 
 	responses *budget.Budget
 }
 
-func newAdmission() admission {
-	return admission{fair.NewPool(keyBytesShare), fair.NewPool(waitBytesShare), fair.NewPool(otherBytesShare), budget.New(budget.MemoryBytes(), requestTimeout)}
+// newAdmission returns the admission of a process with so much memory.
+func newAdmission(memory int64) admission {
+	return admission{
+		keys: fair.NewPool(min(max(memory/4, keyBytesShare), keyBytesShareMax)), waits: fair.NewPool(waitBytesShare), other: fair.NewPool(otherBytesShare),
+		window:    fair.NewGate(func(own, _, n int64) bool { return own == 0 || own+n <= windowBytes }),
+		responses: budget.New(memory, requestTimeout),
+	}
 }
 
-// serve runs a handler, unless the call's sender has more than its share in progress.
+// serve runs a handler when its turn comes, unless the call's sender has more than its share in progress.
 func (a *admission) serve(ctx context.Context, call *fair.Call, req any, handler grpc.UnaryHandler) (any, error) {
 	identify(ctx, call)
 	pool, sender, size := a.poolOf(req), call.Sender, int64(proto.Size(req.(proto.Message))+callBytes)
@@ -49,6 +65,12 @@ func (a *admission) serve(ctx context.Context, call *fair.Call, req any, handler
 	}
 	defer pool.Add(sender, -size)
 	call.Busy = own > busyBytes
+	if call.Busy && pool == a.keys {
+		if !a.window.Enter(ctx, sender, size) {
+			return nil, status.FromContextError(ctx.Err()).Err()
+		}
+		defer a.window.Leave(sender, size)
+	}
 	switch req.(type) {
 	case *pb.RangeRequest, *pb.DeleteRangeRequest, *pb.TxnRequest:
 		return a.responses.Serve(ctx, req, handler)

@@ -6,10 +6,14 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
@@ -35,7 +39,7 @@ func TestConnectionOfACall(t *testing.T) {
 
 // A user whose puts fill its share is refused on any connection, but can release a lock.
 func TestCallsAreShared(t *testing.T) {
-	a := newAdmission()
+	a := newAdmission(4 * keyBytesShare)
 	a.keys.Add(fair.Named("7"), keyBytesShare)
 	for _, c := range []struct {
 		token   string
@@ -55,6 +59,37 @@ func TestCallsAreShared(t *testing.T) {
 	if a.keys.Used() != keyBytesShare || a.other.Used() != 0 {
 		t.Errorf("%d and %d bytes are in use", a.keys.Used(), a.other.Used())
 	}
+}
+
+// An import waits for its window instead of being refused, and other senders pass it.
+func TestCallsWaitForTheirWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, put := newAdmission(1<<30), &pb.PutRequest{Value: make([]byte, 100_000)}
+		var running atomic.Int64
+		var calls sync.WaitGroup
+		answer := make(chan struct{})
+		serve := func(token string, handler grpc.UnaryHandler) {
+			call := fair.NewCall(t.Context(), "connection")
+			if _, err := a.serve(client.Acting(call, token), call, put, handler); err != nil {
+				t.Error(err)
+			}
+		}
+		for range 900 {
+			calls.Go(func() {
+				serve("7.1", func(context.Context, any) (any, error) { running.Add(1); <-answer; return put, nil })
+			})
+		}
+		synctest.Wait()
+		if bytes := running.Load() * 100_000; bytes < windowBytes/2 || bytes > windowBytes+busyBytes {
+			t.Errorf("%d bytes are passed on", bytes)
+		}
+		serve("8.1", func(context.Context, any) (any, error) { return put, nil })
+		close(answer)
+		calls.Wait()
+		if running.Load() != 900 {
+			t.Errorf("%d puts were served", running.Load())
+		}
+	})
 }
 
 func TestLongTxnIsNotDecoded(t *testing.T) {

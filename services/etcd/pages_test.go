@@ -99,7 +99,7 @@ func numbers(from, to int) string {
 }
 
 func TestPagesAreChargedToTheBudget(t *testing.T) {
-	kv, a := &kvServer{store: (&pagingStore{t: t}).start()}, newAdmission()
+	kv, a := &kvServer{store: (&pagingStore{t: t}).start()}, newAdmission(1<<30)
 	a.responses = budget.New(1, 0)
 	read := func(limit int64) error {
 		call, r := newCall(t.Context()), &pb.RangeRequest{Key: []byte("1"), RangeEnd: []byte("6"), Limit: limit}

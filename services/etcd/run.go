@@ -24,6 +24,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/etcd/hub"
+	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/httpgrpc"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
@@ -166,7 +167,7 @@ func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.A
 	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction
 	s.calls.leader.store, s.calls.logins.store, s.calls.metrics = st, st, m
 	s.calls.clients = newClients(st)
-	s.calls.admission = newAdmission()
+	s.calls.admission = newAdmission(budget.MemoryBytes())
 	s.grpc = grpc.NewServer(s.calls.options()...)
 	s.mixed = httpgrpc.New(st.receiveBytes(), &m.bytes.Received, &m.bytes.Sent, s.calls.options()...)
 	pb.RegisterKVServer(s, &kvServer{store: st})

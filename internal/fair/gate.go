@@ -1,0 +1,114 @@
+package fair
+
+import (
+	"container/list"
+	"context"
+	"slices"
+	"sync"
+)
+
+// Gate makes senders wait until there is room for their work. Waiting senders are admitted
+// round-robin, and the work of each in the order of its arrival. A sender that must wait does not hold
+// up one that need not. The owner must bound how many wait.
+type Gate struct {
+	fits func(own, all, n int64) bool
+
+	mu      sync.Mutex
+	all     int64
+	senders map[uint64]*line // those that hold something or wait, by Sender.ID
+	waiting []*line          // the next one first
+}
+
+// line is a sender at a Gate.
+type line struct {
+	own     int64
+	waiters list.List // of *gateWaiter
+}
+
+type gateWaiter struct {
+	n        int64
+	admitted chan struct{}
+}
+
+// NewGate returns a gate that admits n if fits allows it. own is what the sender holds, and all what
+// all senders hold, without n. fits must be true if all is 0.
+func NewGate(fits func(own, all, n int64) bool) *Gate {
+	return &Gate{fits: fits, senders: map[uint64]*line{}}
+}
+
+// Enter waits until the sender may take n, which must be positive. It returns false if ctx ends first.
+func (g *Gate) Enter(ctx context.Context, s Sender, n int64) bool {
+	g.mu.Lock()
+	l := g.senders[s.ID]
+	if l == nil {
+		l = new(line)
+		g.senders[s.ID] = l
+	}
+	if l.waiters.Len() == 0 {
+		if g.take(l, n) {
+			g.mu.Unlock()
+			return true
+		}
+		g.waiting = append(g.waiting, l)
+	}
+	w := &gateWaiter{n, make(chan struct{})}
+	place := l.waiters.PushBack(w)
+	g.mu.Unlock()
+
+	select {
+	case <-w.admitted:
+		return true
+	case <-ctx.Done():
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	select {
+	case <-w.admitted:
+		return true
+	default:
+	}
+	l.waiters.Remove(place)
+	if l.waiters.Len() == 0 {
+		g.waiting = slices.DeleteFunc(g.waiting, func(other *line) bool { return other == l })
+	}
+	g.changed(s, l)
+	return false
+}
+
+// Leave gives back what Enter took.
+func (g *Gate) Leave(s Sender, n int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	l := g.senders[s.ID]
+	l.own, g.all = l.own-n, g.all-n
+	g.changed(s, l)
+}
+
+func (g *Gate) take(l *line, n int64) bool {
+	if !g.fits(l.own, g.all, n) {
+		return false
+	}
+	l.own, g.all = l.own+n, g.all+n
+	return true
+}
+
+// changed admits the waiters that fit after a sender has left or given up. g.mu is locked.
+func (g *Gate) changed(s Sender, l *line) {
+	if l.own == 0 && l.waiters.Len() == 0 {
+		delete(g.senders, s.ID)
+	}
+	for i := 0; i < len(g.waiting); {
+		next := g.waiting[i]
+		w := next.waiters.Front().Value.(*gateWaiter)
+		if !g.take(next, w.n) {
+			i++
+			continue
+		}
+		close(w.admitted)
+		next.waiters.Remove(next.waiters.Front())
+		g.waiting = slices.Delete(g.waiting, i, i+1)
+		if next.waiters.Len() > 0 {
+			g.waiting = append(g.waiting, next)
+		}
+	}
+}
