@@ -2,7 +2,6 @@ package server
 
 import (
 	"slices"
-	"time"
 
 	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
@@ -26,9 +25,6 @@ const (
 	waitBytesShare     = lock.WaitersMax * 3 / 4 * requestBytes
 	reservedBytesShare = 4 << 20
 	adminBytesShare    = 2 << 20
-
-	// refusedBytesPerSecond is the pace of a sender's writes past a quota.
-	refusedBytesPerSecond = 2 << 20
 )
 
 // pools bound the unanswered requests of a node, in bytes. A request is in one of them.
@@ -39,12 +35,15 @@ type pools struct {
 	waits    *fair.Pool // for a lock or for a change of its holder
 	reserved *fair.Pool // renewals, releases, status and administration
 	admin    *fair.Pool // root and Kvorum's services, once another pool has refused them
+
+	penalties *fair.Usage // of requests whose replies are delayed; they have left their pool
 }
 
 func newPools() pools {
 	return pools{
 		writes: fair.NewPool(writeBytesShare), reads: fair.NewPool(readBytesShare), batches: fair.NewPool(batchBytesShare),
 		waits: fair.NewPool(waitBytesShare), reserved: fair.NewPool(reservedBytesShare), admin: fair.NewPool(adminBytesShare),
+		penalties: new(fair.Usage),
 	}
 }
 
@@ -89,7 +88,7 @@ func (r *request) admit(op *wire.Operation, principal string, users *auth.View) 
 	case op.Leader:
 		pool, what = p.writes, "writes"
 	}
-	if r.take(pool, size) {
+	if !r.overPenalty(op) && r.take(pool, size) {
 		return nil
 	}
 	if size <= busyBytes && r.privileged(principal, users) && r.take(p.admin, size) {
@@ -135,23 +134,6 @@ func (r *request) take(pool *fair.Pool, bytes int64) bool {
 		r.admitted.priority = replica.Light
 	}
 	return true
-}
-
-// refusalDelay returns how long the reply to a write is held back. Only the log decides whether a write
-// fits a quota, so a refused one costs as much as any other, and a loop of them must be slowed down.
-// A batch has one reply, which is held back only if all its parts are refused. Call it once.
-func (r *request) refusalDelay(e *api.Error) time.Duration {
-	if e == nil || e.Kind != api.KindQuotaExceeded {
-		return 0
-	}
-	own := r.admitted.own
-	if b := r.part.in; b != nil {
-		if b.refused.Add(1) < int64(len(b.answers)) {
-			return 0
-		}
-		own = max(own, b.admitted.own) // the parts of its other delayed batches have left their pool
-	}
-	return min(time.Duration(own)*time.Second/refusedBytesPerSecond, r.Left()/2, time.Second)
 }
 
 // leave releases what the request holds.

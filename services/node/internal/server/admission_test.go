@@ -142,7 +142,7 @@ func TestRefusalDelay(t *testing.T) {
 		"within the client's timeout":          {[]*api.Error{past}, writeBytesShare, 0, time.Second, time.Second / 2},
 		"not for another error":                {[]*api.Error{other}, quarter, 0, time.Hour, 0},
 		"not after a success":                  {[]*api.Error{nil}, quarter, 0, time.Hour, 0},
-		"a refused batch":                      {[]*api.Error{past, past}, quarter, 0, time.Hour, time.Second / 4},
+		"a refused batch":                      {[]*api.Error{past, past}, quarter, quarter, time.Hour, time.Second / 4},
 		"one of many batches":                  {[]*api.Error{past, past}, quarter, 2 * quarter, time.Hour, time.Second / 2},
 		"not a batch with a success":           {[]*api.Error{past, nil, past}, quarter, 0, time.Hour, 0},
 	} {
@@ -152,7 +152,7 @@ func TestRefusalDelay(t *testing.T) {
 				m := &nats.Msg{Subject: api.SubjectPut + "a", Reply: "_INBOX.a"}
 				return &request{
 					Request: requestlog.Request{Msg: m, Began: began, Parsed: must.Get(wire.Find(m.Subject).Parse(m, ""))},
-					out:     out, local: replies, timeout: c.timeout, admitted: admission{own: own},
+					out:     out, local: replies, timeout: c.timeout, admitted: admission{own: own, bytes: requestBytes},
 				}
 			}
 			n := len(c.errs)
@@ -170,4 +170,32 @@ func TestRefusalDelay(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Delayed refusals slow down their sender, and leave the pool to the others.
+func TestPenaltyHoldsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := admitter{out: newTestReads().out}
+		a.out.pools = newPools()
+		value := strings.Repeat("x", 1<<20)
+		for refused := 0; ; refused++ {
+			r, err := a.admit("7", api.SubjectPut+"a", value)
+			if err != nil {
+				break
+			}
+			if refused > writeBytesShare>>20 {
+				t.Fatal("a sender that does not wait for its refusals is not slowed down")
+			}
+			r.Parsed = must.Get(wire.Find(api.SubjectPut+"a").Parse(&nats.Msg{Subject: api.SubjectPut + "a"}, ""))
+			r.Began, r.timeout = time.Now(), time.Hour
+			r.Done(mvcc.Result{Err: api.Errorf(api.KindQuotaExceeded, "full")})
+		}
+		if used := a.out.pools.writes.Used(); used != 0 {
+			t.Errorf("the delayed refusals hold %d bytes of the pool", used)
+		}
+		must.Get(a.admit("8", api.SubjectPut+"a", value))
+		must.Get(a.admit("7", api.SubjectGet+"a", ""))
+		time.Sleep(2 * time.Second) // virtual
+		must.Get(a.admit("7", api.SubjectPut+"a", value))
+	})
 }

@@ -26,21 +26,22 @@ import (
 // request is one client's request, to be answered once.
 type request struct {
 	requestlog.Request
-	timeout     time.Duration // how long it may take, from Began on
-	deadline    int64         // of the node's clock: no later than that
-	forwarded   bool          // by another node, so it is not forwarded again
-	current     bool          // the node has caught up since it arrived, so a refusal is final
-	sender      fair.Sender   // set once it is authenticated
-	admitted    admission
-	chargesID   bool                    // its reply counts toward its sender's share of message ids
-	reservation maintenance.Reservation // what it may add to the store
-	replyLimit  int                     // bytes that the reply's path carries, headers included; 0: those of the bus
-	largeLimit  int                     // replaces it for a reply with values above api.MaxRequestBytes
-	part        part                    // of a batch
-	answered    atomic.Bool
-	local       chan *nats.Msg  // where the answer goes, if not to the bus; it has room for it
-	done        func(*nats.Msg) // or a callback for it
-	out         *responder
+	timeout      time.Duration // how long it may take, from Began on
+	deadline     int64         // of the node's clock: no later than that
+	forwarded    bool          // by another node, so it is not forwarded again
+	current      bool          // the node has caught up since it arrived, so a refusal is final
+	sender       fair.Sender   // set once it is authenticated
+	admitted     admission
+	penaltyBytes int64                   // what counts against its sender while its reply is delayed; 0 without a penalty
+	chargesID    bool                    // its reply counts toward its sender's share of message ids
+	reservation  maintenance.Reservation // what it may add to the store
+	replyLimit   int                     // bytes that the reply's path carries, headers included; 0: those of the bus
+	largeLimit   int                     // replaces it for a reply with values above api.MaxRequestBytes
+	part         part                    // of a batch
+	answered     atomic.Bool
+	local        chan *nats.Msg  // where the answer goes, if not to the bus; it has room for it
+	done         func(*nats.Msg) // or a callback for it
+	out          *responder
 	// later, if not nil, gets the result of a command that succeeded. It answers, or calls Done again.
 	later func(mvcc.Result)
 }
@@ -82,7 +83,6 @@ func (r *request) finish(a wire.Answer, err error) {
 	if !r.answered.CompareAndSwap(false, true) {
 		return
 	}
-	defer r.out.answered.Add(1)
 	r.leave()
 	if r.reservation != (maintenance.Reservation{}) {
 		r.out.release(r.reservation, err == nil)
@@ -94,6 +94,16 @@ func (r *request) finish(a wire.Answer, err error) {
 	r.count(a, err)
 	r.out.slow.Answered(&r.Request, took, err)
 	r.out.audit.Answered(&r.Request, a, err)
+	if r.penaltyBytes > 0 {
+		r.sendAfterPenalty(a)
+		return
+	}
+	r.send(a)
+}
+
+// send passes the answer of a finished request to its client, or to its batch.
+func (r *request) send(a wire.Answer) {
+	defer r.out.answered.Add(1)
 	if r.done != nil { // a service in this process needs neither the node nor the term
 		r.done(&nats.Msg{Header: a.Header, Data: a.Body})
 		return
@@ -131,9 +141,8 @@ func (r *request) Done(res mvcc.Result) {
 		return
 	}
 	r.chargeID(res)
-	if delay := r.refusalDelay(res.Err); delay > 0 {
-		time.AfterFunc(delay, func() { r.settle(r.Parsed.Result(res)) })
-		return
+	if res.Err != nil && res.Err.Kind == api.KindQuotaExceeded {
+		r.penalize()
 	}
 	r.settle(r.Parsed.Result(res))
 }
