@@ -79,6 +79,7 @@ type ClientConfig struct {
 type ClientBus struct {
 	server *embedded
 	logins *logins
+	counts subscriptionCounts
 
 	mu    sync.Mutex // held while the server's options change
 	cfg   ClientConfig

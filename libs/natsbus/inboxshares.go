@@ -120,13 +120,16 @@ func (l *inboxLimiter) inspect() {
 }
 
 func measure(c server.ClientAuthentication) subscriber {
-	n, subjects := natsx.SampleSubscriptions(c, inboxSamples)
-	weight := 0
-	for _, subject := range subjects {
+	n, sampled, weight := natsx.NumSubscriptions(c), 0, 0
+	for subject := range natsx.Subjects(c) {
 		if !bytes.HasPrefix(subject, []byte(api.SubjectWatch)) && !bytes.HasPrefix(subject, []byte("kvtail.")) {
 			// The server keeps a node for each token. An ordinary inbox has up to three.
 			weight += max(1, bytes.Count(subject, []byte{'.'})-1) + len(subject)/inboxBytes
 		}
+		sampled++
+		if sampled == inboxSamples {
+			break
+		}
 	}
-	return subscriber{c, n, weight*n/max(1, len(subjects)) - freeInboxes}
+	return subscriber{c, n, weight*n/max(1, sampled) - freeInboxes}
 }

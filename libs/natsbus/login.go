@@ -27,6 +27,7 @@ type logins struct {
 	leafs    leafGuard
 	gateways openGateways
 	shares   shares
+	silence  silenceChecks
 	prepared chan struct{}              // closed when clients may enter: see ClientBus.prepareForClients
 	route    atomic.Pointer[LocalRoute] // stored under mu
 
@@ -38,7 +39,8 @@ type logins struct {
 	granted  map[string][]Client        // the grants of clients that may be connected, by principal
 	own      map[uint64]bool            // the ids of connections that internal users have had
 
-	admitConnection func(principal string, open int) bool // see ClientBus.LimitConnections
+	admitConnection   func(principal string, open int) bool // see ClientBus.LimitConnections
+	refusedConnection func(principal string)                // see ClientBus.OnConnectionLimit
 }
 
 func newLogins(cfg *ClientConfig, password string, connectionsMax int) (*logins, error) {
@@ -84,13 +86,7 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 		client, err := l.ask(proof)
 		in := false
 		if err == nil {
-			if c.Kind() == server.LEAF {
-				client = atLeaf(client)
-			}
-			if !l.shares.admit(l.srv, c, client, proof) {
-				break
-			}
-			in, err = l.admit(c, client, revision)
+			in, err = l.enter(c, client, proof, revision)
 		}
 		if kind := api.KindOf(err); kind == api.KindUnavailable || kind == api.KindOverloaded {
 			break
@@ -108,6 +104,27 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 	// Clients reconnect forever, except after two authorization errors.
 	_ = l.srv.DisconnectClientByID(c.GetID()) // fails if it has left
 	return false
+}
+
+var errNodeFull = api.Errorf(api.KindOverloaded, "the node is near its limit of connections")
+
+// enter admits a client that Login has accepted, unless a limit refuses it, and reports the outcome
+// to the client's Admitted. It returns false and no error if Login must be asked again.
+func (l *logins) enter(c server.ClientAuthentication, client Client, proof Credentials, revision uint64) (in bool, err error) {
+	report := client.Admitted
+	client.Admitted = nil // the grants outlive the login, and must not keep its credentials
+	if c.Kind() == server.LEAF {
+		client = atLeaf(client)
+	}
+	if l.shares.admit(l.srv, c, client, proof) {
+		in, err = l.admitWithinLimit(c, client, revision)
+	} else {
+		err = errNodeFull
+	}
+	if report != nil && (in || err != nil) {
+		report(err)
+	}
+	return in, err
 }
 
 // reload changes the server's options.
@@ -172,7 +189,7 @@ func (l *logins) revised() uint64 {
 
 // admit makes a connection the client's. It does nothing if the users were revised since
 // the revision at which Login was asked.
-func (l *logins) admit(c server.ClientAuthentication, client Client, revision uint64) (bool, error) {
+func (l *logins) admit(c server.ClientAuthentication, client Client, revision uint64, silent []uint64) (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.revision != revision {
@@ -183,8 +200,8 @@ func (l *logins) admit(c server.ClientAuthentication, client Client, revision ui
 		l.srv.Errorf("client of principal %q: %v", client.Principal, err)
 		return false, err
 	}
-	if err := l.checkConnectionLimit(c, client.Principal, user); err != nil {
-		return false, err
+	if !l.withinConnectionLimit(c, client.Principal, user, silent) {
+		return false, errConnectionLimit
 	}
 	l.reloader.Register(c, user)
 	if c.Kind() == server.LEAF {

@@ -77,7 +77,7 @@ func (s *shares) admit(srv *server.Server, c server.ClientAuthentication, client
 	s.forget(c.GetID()) // it may log in again
 	if scarce && s.counts[o] > free {
 		srv.Warnf("refusing connections of %s, which has more than its share: this node is near its limit of %d", o, max(limit, used))
-		natsx.QueueMaxConnections(c)
+		natsx.QueueError(c, server.ErrTooManyConnections)
 		return false
 	}
 	s.owners[c.GetID()] = o

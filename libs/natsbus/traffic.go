@@ -1,11 +1,12 @@
 package natsbus
 
 import (
+	"bytes"
 	"math"
 	"net"
 	"slices"
 	"strconv"
-	"strings"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -14,8 +15,14 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-// inboxesMax bounds Traffic.Inboxes.
-const inboxesMax = 8
+const (
+	// inboxesMax bounds Traffic.Inboxes.
+	inboxesMax = 8
+	// The subscriptions of a connection with more than manySubscriptions are counted again only if their
+	// number has changed, or after recountAfter.
+	manySubscriptions = 4096
+	recountAfter      = 30 * time.Second
+)
 
 // Traffic is what a network connection of a client or a leaf node has caused since it was opened.
 type Traffic struct {
@@ -33,7 +40,7 @@ type Traffic struct {
 }
 
 // Traffic lists all connections, the oldest first. Watches and Inboxes are only set with
-// subscriptions, which takes time in proportion to their number.
+// subscriptions. That takes time in proportion to their number, but does not hold up a connection.
 func (b *ClientBus) Traffic(subscriptions bool) []Traffic { return b.traffic("", subscriptions) }
 
 // TrafficOf is Traffic for the principals that match, by principal. match must not call the bus.
@@ -55,7 +62,7 @@ func (b *ClientBus) TrafficOf(match func(principal string) bool, subscriptions b
 }
 
 func (b *ClientBus) traffic(account string, subscriptions bool) (all []Traffic) {
-	found, err := b.server.srv.Connz(&server.ConnzOptions{Account: account, Username: true, Subscriptions: subscriptions, Limit: math.MaxInt})
+	found, err := b.server.srv.Connz(&server.ConnzOptions{Account: account, Username: true, Limit: math.MaxInt})
 	if err != nil {
 		return nil // it fails only for invalid options
 	}
@@ -70,42 +77,111 @@ func (b *ClientBus) traffic(account string, subscriptions bool) (all []Traffic) 
 		if t.Principal, t.Leaf = AccountPrincipal(c.Account); c.Account == accountKV || Anonymous(t.Principal) {
 			t.Principal = ""
 		}
-		for _, subject := range c.Subs {
-			t.subscribed(subject)
+		if subscriptions && c.NumSubs > 0 {
+			t.Watches, t.Inboxes = b.subscriptionsOf(c.Cid, int(c.NumSubs))
 		}
 		all = append(all, t)
 	}
 	return all
 }
 
-func (t *Traffic) subscribed(subject string) {
-	switch first, _, _ := strings.Cut(subject, "."); {
-	case strings.HasPrefix(subject, api.SubjectWatch), first == "*", first == ">":
-		t.Watches++
-	case slices.Contains(reservedTokens, first):
-	case strings.HasSuffix(subject, ".*"):
-		t.Inboxes = slices.Insert(t.Inboxes[:min(len(t.Inboxes), inboxesMax-1)], 0, subject)
-	case len(t.Inboxes) < inboxesMax:
-		t.Inboxes = append(t.Inboxes, subject)
+// subscriptionCount classifies the subscriptions of a connection.
+type subscriptionCount struct {
+	total   int
+	watches int64
+	inboxes []string
+}
+
+// subscriptionCounts has the recent counts of connections with many subscriptions, by connection id.
+type subscriptionCounts struct{ sync.Map }
+
+// subscriptionsOf returns Traffic.Watches and Traffic.Inboxes of a connection with so many subscriptions.
+func (b *ClientBus) subscriptionsOf(id uint64, total int) (watches int64, inboxes []string) {
+	cached, _ := b.counts.Load(id)
+	count, _ := cached.(*subscriptionCount)
+	if count != nil && count.total == total {
+		return count.watches, slices.Clone(count.inboxes)
+	}
+	c := b.server.srv.GetClient(id)
+	if c == nil {
+		c = b.server.srv.GetLeafNode(id)
+	}
+	if c == nil {
+		return 0, nil
+	}
+	count = &subscriptionCount{total: total}
+	for subject := range natsx.Subjects(c) {
+		count.add(subject)
+	}
+	if total > manySubscriptions {
+		b.counts.Store(id, count)
+		time.AfterFunc(recountAfter, func() { b.counts.CompareAndDelete(id, count) })
+	}
+	return count.watches, slices.Clone(count.inboxes)
+}
+
+func (c *subscriptionCount) add(subject []byte) {
+	first, _, _ := bytes.Cut(subject, []byte("."))
+	switch {
+	case bytes.HasPrefix(subject, []byte(api.SubjectWatch)), string(first) == "*", string(first) == ">":
+		c.watches++
+	case slices.Contains(reservedTokens, string(first)):
+	case bytes.HasSuffix(subject, []byte(".*")):
+		c.inboxes = slices.Insert(c.inboxes[:min(len(c.inboxes), inboxesMax-1)], 0, string(subject))
+	case len(c.inboxes) < inboxesMax:
+		c.inboxes = append(c.inboxes, string(subject))
 	}
 }
 
 // LimitConnections has the server ask admit about each client of a principal that has logged in.
-// open is how many the principal already has on this server, apart from leaf nodes. A client that
-// is refused gets NATS's error for an account's connection limit. admit must not call the bus.
+// open is how many the principal already has on this server, apart from leaf nodes. If admit refuses,
+// the server checks the principal's connections (see CheckSilence) and asks again, without those that
+// are silent. A client that is refused again gets NATS's error for an account's connection limit.
+// admit must not call the bus.
 func (b *ClientBus) LimitConnections(admit func(principal string, open int) bool) {
 	b.logins.mu.Lock()
 	defer b.logins.mu.Unlock()
 	b.logins.admitConnection = admit
 }
 
+// OnConnectionLimit has the server tell f the principal of each client that it refuses for LimitConnections.
+func (b *ClientBus) OnConnectionLimit(f func(principal string)) {
+	b.logins.mu.Lock()
+	defer b.logins.mu.Unlock()
+	b.logins.refusedConnection = f
+}
+
 var errConnectionLimit = api.Errorf(api.KindOverloaded, "the user has reached its limit of connections")
 
-// checkConnectionLimit closes the connection of a client that LimitConnections refuses. l.mu is locked.
-func (l *logins) checkConnectionLimit(c server.ClientAuthentication, principal string, user *server.User) error {
-	if principal == "" || c.Kind() != server.CLIENT || l.admitConnection == nil || l.admitConnection(principal, user.Account.NumLocalConnections()) {
-		return nil
+// withinConnectionLimit reports whether LimitConnections admits a client, if the silent connections
+// of its principal do not count. l.mu is locked.
+func (l *logins) withinConnectionLimit(c server.ClientAuthentication, principal string, user *server.User, silent []uint64) bool {
+	if principal == "" || c.Kind() != server.CLIENT || l.admitConnection == nil {
+		return true
 	}
-	natsx.WhileFull(user.Account, func() { l.reloader.Register(c, user) })
-	return errConnectionLimit
+	open := user.Account.NumLocalConnections()
+	for _, id := range silent {
+		if l.srv.GetClient(id) != nil {
+			open--
+		}
+	}
+	return l.admitConnection(principal, open)
+}
+
+// admitWithinLimit is admit, but checks the principal's connections before it refuses a client for their number.
+func (l *logins) admitWithinLimit(c server.ClientAuthentication, client Client, revision uint64) (bool, error) {
+	in, err := l.admit(c, client, revision, nil)
+	if err == errConnectionLimit {
+		in, err = l.admit(c, client, revision, l.silence.check(l.srv, client.Principal).Silent())
+	}
+	if err == errConnectionLimit {
+		natsx.QueueError(c, server.ErrTooManyAccountConnections)
+		l.mu.Lock()
+		refused := l.refusedConnection
+		l.mu.Unlock()
+		if refused != nil {
+			refused(client.Principal)
+		}
+	}
+	return in, err
 }

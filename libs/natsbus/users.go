@@ -35,6 +35,9 @@ type Client struct {
 	Name string
 	// Administrator lets the client use connections that are reserved.
 	Administrator bool
+	// Admitted may be set by Login. It is called with nil once the connection is admitted, or with the
+	// reason for which it is refused although its credentials are right.
+	Admitted func(error)
 }
 
 // subjectAs is followed by a principal and the subject of its request.

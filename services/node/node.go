@@ -75,6 +75,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	n.enforcer = authn.NewEnforcer(n.raft, data.View, n.peers, n.clients)
 	n.usage = clients.Members{Ledger: clients.New(data.Name, n.raft.State, n.clients), View: data.View, Peers: n.peers}
 	n.clients.LimitConnections(n.usage.AdmitConnection)
+	n.clients.OnConnectionLimit(n.usage.RefusedConnection)
 	n.maintenance = maintenance.New(maintenance.Options{
 		RetainAge: cfg.Retention.Age, RetainRevisions: cfg.Retention.Revisions, ScrubInterval: cfg.ScrubInterval, MaxRequestBytes: cfg.MaxRequestBytes,
 		MinFreeBytes: cfg.MinFreeBytes, QuotaBytes: cfg.QuotaBytes, LogRetainBytes: cfg.LogRetainBytes, Log: cfg.Logger, Fail: n.fail,

@@ -9,7 +9,6 @@
 //
 //   - Server.mu, routes and accRoutes, and client.mu and nc: RouteConns.
 //   - client.mpay: SetMaxPayload.
-//   - Account.mu and Account.mconns: WhileFull.
 //   - client.flags with the value of infoReceived, and leaf.remoteCluster: FreezeLeafInfo and
 //     ClearInvalidCluster.
 //
@@ -17,8 +16,9 @@
 //
 //   - client.out.mp, at three quarters of which a route stalls its producers: ThrottleProducers.
 //   - client.out.wdl, and client.ping.tmr, which only its own function sets after the handshake: DisableTimeouts.
-//   - client.subs and msubs, and subscription.subject: SampleSubscriptions and SetMaxSubscriptions.
-//   - client.out.nb and pb: QueueMaxConnections.
+//   - client.subs and msubs, and subscription.subject: Subjects, NumSubscriptions and SetMaxSubscriptions.
+//   - client.out.nb and pb: QueueError.
+//   - client.rtt, which a PONG sets, and without which Connz and the timer send a PING: RequestPing and Answered.
 //
 // # Unexported fields (flow.go)
 //

@@ -1,6 +1,7 @@
 package natsx
 
 import (
+	"iter"
 	"math"
 	"net"
 	"reflect"
@@ -51,17 +52,51 @@ func eachRoute(srv *server.Server, remoteID string, f func(client reflect.Value)
 	}
 }
 
-// SampleSubscriptions returns the number of a connection's subscriptions, and the subjects of up
-// to so many random ones.
-func SampleSubscriptions(c server.ClientAuthentication, samples int) (n int, subjects [][]byte) {
-	locked(c, func(client reflect.Value) {
-		subs := client.FieldByName("subs")
-		n = subs.Len()
-		for it := subs.MapRange(); len(subjects) < samples && it.Next(); {
-			subjects = append(subjects, it.Value().Elem().FieldByName("subject").Bytes())
+// subjectsPerLock bounds the work that Subjects does under a connection's lock.
+const subjectsPerLock = 256
+
+// Subjects yields the subjects of a connection's subscriptions in random order. They must not be
+// changed. Unlike Connz, it releases the connection's lock after every few, so that the connection
+// keeps working. A subscription that begins or ends meanwhile may or may not be included.
+func Subjects(c server.ClientAuthentication) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		var subs *reflect.MapIter
+		chunk := make([][]byte, 0, subjectsPerLock)
+		for more := true; more; chunk = chunk[:0] {
+			locked(c, func(client reflect.Value) {
+				if subs == nil {
+					subs = client.FieldByName("subs").MapRange()
+				}
+				for len(chunk) < subjectsPerLock && subs.Next() {
+					chunk = append(chunk, subs.Value().Elem().FieldByIndex(subjectField()).Bytes())
+				}
+			})
+			more = len(chunk) == subjectsPerLock
+			for _, subject := range chunk {
+				if !yield(subject) {
+					return
+				}
+			}
 		}
-	})
-	return n, subjects
+	}
+}
+
+// subjectField locates subscription.subject. A lookup by name would take most of the time of Subjects.
+var subjectField = sync.OnceValue(func() []int {
+	subs, _ := clientType().FieldByName("subs")
+	subject, _ := subs.Type.Elem().Elem().FieldByName("subject")
+	return subject.Index
+})
+
+// clientType returns the server's struct of a connection.
+func clientType() reflect.Type {
+	return reflect.TypeOf((*server.Server).GetClient).Out(0).Elem()
+}
+
+// NumSubscriptions returns the number of a connection's subscriptions.
+func NumSubscriptions(c server.ClientAuthentication) (n int) {
+	locked(c, func(client reflect.Value) { n = client.FieldByName("subs").Len() })
+	return n
 }
 
 // SetMaxSubscriptions sets the limit of one connection. Those that it has stay.
@@ -69,14 +104,33 @@ func SetMaxSubscriptions(c server.ClientAuthentication, n int) {
 	locked(c, func(client reflect.Value) { *field[int32](client, "msubs") = int32(n) })
 }
 
-// QueueMaxConnections queues the error with which the server refuses a connection at its limit.
+// QueueError queues one of the errors with which the server refuses a connection at a limit.
 // Closing the connection sends it.
-func QueueMaxConnections(c server.ClientAuthentication) {
-	line := []byte("-ERR '" + server.ErrTooManyConnections.Error() + "'\r\n")
+func QueueError(c server.ClientAuthentication, refusal error) {
+	line := []byte("-ERR '" + refusal.Error() + "'\r\n")
 	locked(c, func(client reflect.Value) {
 		out := client.FieldByName("out")
 		pending := field[net.Buffers](out, "nb")
 		*pending = append(*pending, line)
 		*field[int64](out, "pb") += int64(len(line))
 	})
+}
+
+// RequestPing makes the server forget the round-trip time of a client. It then sends a PING as soon
+// as Connz describes the client, and the PONG makes Answered true. Connz skips clients that have not
+// named their language, so their timer is fired instead.
+func RequestPing(c server.ClientAuthentication) {
+	locked(c, func(client reflect.Value) {
+		rtt, timer := field[time.Duration](client, "rtt"), *field[*time.Timer](client.FieldByName("ping"), "tmr")
+		if *rtt != 0 && c.GetOpts().Lang == "" && timer != nil && timer.Stop() {
+			timer.Reset(0)
+		}
+		*rtt = 0
+	})
+}
+
+// Answered reports whether a client has sent a PONG since RequestPing.
+func Answered(c server.ClientAuthentication) (answered bool) {
+	locked(c, func(client reflect.Value) { answered = *field[time.Duration](client, "rtt") != 0 })
+	return answered
 }

@@ -17,6 +17,7 @@ const failureKept = 30 * time.Second
 //   - With start, every retry of a watch that resumed after a revision of another store. This store
 //     may have reached that revision meanwhile.
 //   - With the digest of an ID, the deletion of a consumer that a pull has missed.
+//   - With a start of -1, the replacements of a watch that its user's limit has ended, while there is no room.
 type failureKey struct {
 	identity digest
 	start    int64

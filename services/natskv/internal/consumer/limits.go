@@ -1,8 +1,18 @@
 package consumer
 
 import (
+	"sync/atomic"
+
 	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+)
+
+const (
+	// graceAudits is for how many audits a consumer above its user's limit may wait for room. That is
+	// longer than the node needs to close the user's dead connections.
+	graceAudits = 10
+	// overLimitMax bounds the replacements that an account may start above its limit.
+	overLimitMax = 64
 )
 
 // Limits is implemented by a Node that limits the watches of users.
@@ -13,23 +23,104 @@ type Limits interface {
 }
 
 // watchCount is a consumer's place among the watches of its user.
+//
+// Clients list a bucket with a consumer, and take its end for the end of the list: nats.go returns
+// the keys that it has, without an error. So the limit never ends a consumer that may be a listing,
+// and never refuses the replacement with which a client continues one. Such a consumer runs above the
+// limit. It takes a place as soon as there is one, and otherwise ends graceAudits after it has sent
+// its initial entries.
 type watchCount struct {
-	uncount func()
+	listed atomic.Bool // it has sent its initial entries
+
+	// Guarded by the set's mutex.
+	leave  func() // nil while it has no place
+	audits int    // for which it has had no place, and was no listing
 }
 
-func (c *consumer) countAsWatch() (err error) {
-	limits, ok := c.set.Node.(Limits)
-	if !ok {
-		c.uncount = func() {}
+// countAsWatch gives a new consumer a place, or lets it run above the limit, or refuses it. s.mu is locked.
+func (s *Set) countAsWatch(c *consumer) error {
+	err := s.takePlace(c)
+	_, wasEnded := s.failed[c.overLimitKey()]
+	switch {
+	case err == nil:
 		return nil
+	case c.config.Durable != "" || c.config.StartSequence == 0 || wasEnded:
+		return err
+	case s.overLimit[c.id.Account] >= overLimitMax: // after this error, clients try again
+		return jsapi.Unavailable.Errorf("%v", err)
 	}
-	c.uncount, err = limits.AdmitWatch(c.principal, fair.Inbox(c.reply), func(why error) { c.cancel(tooMany(why)) })
-	if err != nil {
-		return tooMany(err)
-	}
+	s.overLimit[c.id.Account]++
 	return nil
 }
 
-func tooMany(why error) error {
-	return jsapi.TooManyConsumers.Errorf("maximum consumers limit reached: %v", why)
+// takePlace asks the node for a place. s.mu is locked.
+func (s *Set) takePlace(c *consumer) error {
+	limits, ok := s.Node.(Limits)
+	if !ok {
+		c.leave = func() {}
+		return nil
+	}
+	release, err := limits.AdmitWatch(c.principal, fair.Inbox(c.reply), func(error) { s.losePlace(c) })
+	if err != nil {
+		return jsapi.TooManyConsumers.Errorf("maximum consumers limit reached: %v", err)
+	}
+	c.leave, c.audits = release, 0
+	return nil
 }
+
+// losePlace takes the place of a consumer after its user's limit was lowered.
+func (s *Set) losePlace(c *consumer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byID[c.id] == c {
+		c.leave = nil
+		s.overLimit[c.id.Account]++
+	}
+}
+
+// uncount is called when a consumer ends. s.mu is locked.
+func (s *Set) uncount(c *consumer) {
+	if c.leave != nil {
+		c.leave()
+		return
+	}
+	s.leaveOverLimit(c)
+}
+
+func (s *Set) leaveOverLimit(c *consumer) {
+	s.overLimit[c.id.Account]--
+	if s.overLimit[c.id.Account] == 0 {
+		delete(s.overLimit, c.id.Account)
+	}
+}
+
+// auditPlace finds a place for a consumer that has none. It returns an error if the consumer must end.
+func (s *Set) auditPlace(c *consumer) error {
+	err := s.retryPlace(c)
+	if err != nil { // the client learns the reason when it asks for a replacement
+		s.recordFailure(c.sender, c.overLimitKey(), err)
+	}
+	return err
+}
+
+func (s *Set) retryPlace(c *consumer) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c.leave != nil || s.byID[c.id] != c {
+		return nil
+	}
+	err := s.takePlace(c)
+	switch {
+	case err == nil:
+		s.leaveOverLimit(c)
+	case c.config.Durable != "" || c.listed.Load():
+		c.audits++
+	}
+	if c.audits < graceAudits {
+		return nil
+	}
+	return err
+}
+
+// overLimitKey selects the replacements of a consumer that the limit has ended.
+func (c *consumer) overLimitKey() failureKey { return failureKey{identity: c.identity, start: -1} }

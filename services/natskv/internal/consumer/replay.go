@@ -227,6 +227,7 @@ func (c *consumer) sendPage(p page) error {
 			c.after = end
 		}
 		c.replay, c.tied = nil, 0
+		c.listed.Store(true)
 	}
 	return err
 }

@@ -7,6 +7,7 @@
 package consumer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -107,20 +108,21 @@ type Set struct {
 	unackedBytes *fair.Pool
 	interest     sync.Map // has each failover.Inbox with a subscription on this server; changed under mu
 
-	mu       sync.Mutex // before that of a consumer
-	byID     map[ID]*consumer
-	byInbox  map[failover.Inbox]*consumer
-	usage    usages
-	byBucket map[string]int
-	failed   map[failureKey]failure
-	failures *fair.Pool // of failed
+	mu        sync.Mutex // before that of a consumer
+	byID      map[ID]*consumer
+	byInbox   map[failover.Inbox]*consumer
+	usage     usages
+	byBucket  map[string]int
+	overLimit map[string]int // consumers without a place among their user's watches, by account
+	failed    map[failureKey]failure
+	failures  *fair.Pool // of failed
 }
 
 // NewSet returns a set whose consumers end with ctx.
 func NewSet(ctx context.Context, o Options) *Set {
 	s := &Set{
 		Options: o, ctx: ctx, pages: fair.NewSemaphore(pagesMax), byID: map[ID]*consumer{}, byInbox: map[failover.Inbox]*consumer{},
-		usage: newUsages(), byBucket: map[string]int{}, failed: map[failureKey]failure{}, failures: fair.NewPool(MaxPerNode), unackedBytes: fair.NewPool(unackedBytesPerNode),
+		usage: newUsages(), overLimit: map[string]int{}, byBucket: map[string]int{}, failed: map[failureKey]failure{}, failures: fair.NewPool(MaxPerNode), unackedBytes: fair.NewPool(unackedBytesPerNode),
 		cursors: cursors{byKey: map[cursorKey]*cursor{}, byInbox: map[failover.Inbox]cursorKey{}, shares: fair.NewPool(MaxPerNode)},
 	}
 	s.directory = failover.New(o.Internal, o.NodeName, func(w failover.Watch) {
@@ -161,7 +163,7 @@ func (s *Set) audit() {
 		all := slices.Collect(maps.Values(s.byID))
 		s.mu.Unlock()
 		for _, c := range all {
-			if err := c.valid(); err != nil {
+			if err := cmp.Or(c.valid(), s.auditPlace(c)); err != nil {
 				c.cancel(err)
 			}
 		}
@@ -240,7 +242,7 @@ func (s *Set) add(c *consumer, created func(*jsapi.ConsumerInfo, error)) error {
 		return err
 	}
 	c.ctx, c.cancel = context.WithCancelCause(s.ctx)
-	if err := c.countAsWatch(); err != nil {
+	if err := s.countAsWatch(c); err != nil {
 		c.cancel(err)
 		s.usage.charge(c, -1)
 		return err
@@ -280,7 +282,7 @@ func (s *Set) remove(c *consumer, why error) {
 	delete(s.byID, c.id)
 	delete(s.byInbox, c.inbox)
 	s.usage.charge(c, -1)
-	c.uncount()
+	s.uncount(c)
 	if s.byBucket[c.id.Bucket]--; s.byBucket[c.id.Bucket] == 0 {
 		delete(s.byBucket, c.id.Bucket)
 	}

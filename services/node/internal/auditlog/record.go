@@ -25,6 +25,7 @@ type Record struct {
 	Retention  *Retention `json:"retention,omitempty"`
 	Quota      *Quota     `json:"quota,omitempty"`
 	Subject    string     `json:"subject,omitempty"`
+	Connection string     `json:"connection,omitempty"` // that a request closes
 	AtRevision int64      `json:"at_revision,omitempty"`
 
 	Error        api.Kind `json:"error,omitempty"`
@@ -97,7 +98,7 @@ func OutcomeOf(err error) Outcome {
 
 // size counts the bytes whose number a client controls.
 func (r *Record) size() int {
-	n := len(r.User) + len(r.TargetUser) + len(r.TargetRole) + len(r.Subject)
+	n := len(r.User) + len(r.TargetUser) + len(r.TargetRole) + len(r.Subject) + len(r.Connection)
 	if m := r.Member; m != nil {
 		n += len(m.Name) + len(m.PeerAddress) + len(m.RouteAddress) + len(m.ClientAddress)
 	}

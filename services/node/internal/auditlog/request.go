@@ -85,6 +85,8 @@ func (r *Record) addTarget(ask proto.Message) {
 		r.TargetUser, r.TargetRole = clip(ask.User), clip(ask.Role)
 	case *kvpb.LoginRequest:
 		r.TargetUser = clip(ask.Name)
+	case *kvpb.DisconnectRequest:
+		r.Connection = clip(ask.Id)
 	case *kvpb.MemberAddRequest:
 		r.Member = &Member{Name: ask.Name, PeerAddress: ask.PeerAddress, RouteAddress: ask.RouteAddress, ClientAddress: ask.ClientAddress}
 	case *kvpb.MemberUpdateRequest:

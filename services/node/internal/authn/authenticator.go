@@ -52,10 +52,11 @@ func (a *Authenticator) Connect(c natsbus.Credentials) (natsbus.Client, error) {
 	p := a.raft.State()
 	switch {
 	case c.Proven != "":
+		client := clientOf(p, c.Proven)
 		if p.Judge != nil {
-			a.audit.Connected(c, c.Proven, nil)
+			client.Admitted = func(refusal error) { a.audit.Connected(c, c.Proven, refusal) }
 		}
-		return clientOf(p, c.Proven), nil
+		return client, nil
 	case a.raft.Behind() && (p.Judge != nil || a.enabled.Load()):
 		return natsbus.Client{}, ErrNotCaughtUp
 	case p.Judge == nil:
@@ -66,8 +67,9 @@ func (a *Authenticator) Connect(c natsbus.Credentials) (natsbus.Client, error) {
 		a.audit.Connected(c, cmp.Or(c.User, c.Certificate, c.Nkey), err)
 		return natsbus.Client{}, err
 	}
-	a.audit.Connected(c, u.Name, nil)
-	return clientOf(p, auth.ID(u)), nil
+	client := clientOf(p, auth.ID(u))
+	client.Admitted = func(refusal error) { a.audit.Connected(c, u.Name, refusal) }
+	return client, nil
 }
 
 // user returns the user whom a connection's credentials prove.

@@ -10,7 +10,9 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/auth"
 )
 
 const (
@@ -25,22 +27,16 @@ const (
 // sources are served fairly: guessing from one cannot lock out the others. Results are cached
 // under an HMAC with a key of this process, so reconnects and repeated wrong passwords are cheap.
 type passwords struct {
-	busy chan struct{} // a semaphore for hashing
-	key  [32]byte
+	hashing *fair.Semaphore
+	ofRoot  *fair.Semaphore // for the user root, so that the logins of others cannot lock it out
+	key     [32]byte
 
 	mu      sync.Mutex
 	checked map[[sha256.Size]byte]bool
-	lanes   map[string]*lane // by source
-}
-
-// lane holds the waiters of one source. Only cap(busy) of them queue for busy at a time.
-type lane struct {
-	next chan struct{}
-	in   int
 }
 
 func newPasswords(atOnce int) *passwords {
-	p := &passwords{busy: make(chan struct{}, atOnce), checked: map[[sha256.Size]byte]bool{}, lanes: map[string]*lane{}}
+	p := &passwords{hashing: fair.NewSemaphore(atOnce), ofRoot: fair.NewSemaphore(1), checked: map[[sha256.Size]byte]bool{}}
 	_, _ = rand.Read(p.key[:]) // never fails
 	return p
 }
@@ -57,7 +53,11 @@ func (p *passwords) verify(ctx context.Context, from, name, password string, has
 	code := p.code(name, password, hashed)
 	right, known := p.recall(code)
 	if !known {
-		err = p.hash(ctx, from, func() {
+		slots := p.hashing
+		if name == auth.Root {
+			slots = p.ofRoot
+		}
+		err = inTurn(ctx, slots, from, func() {
 			if right, known = p.recall(code); !known { // another client may have filled the cache
 				right = bcrypt.CompareHashAndPassword(hashed, []byte(password)) == nil
 				p.remember(code, right)
@@ -71,39 +71,16 @@ var errLoginsWait = api.Errorf(api.KindOverloaded, "too many pending password ch
 
 // hash runs fn, which hashes a password, if its turn comes before ctx ends.
 func (p *passwords) hash(ctx context.Context, from string, fn func()) error {
-	own := p.enter(from)
-	defer p.leave(from)
-	for _, slot := range []chan struct{}{own, p.busy} {
-		select {
-		case slot <- struct{}{}:
-			defer func() { <-slot }()
-		case <-ctx.Done():
-			return errLoginsWait
-		}
+	return inTurn(ctx, p.hashing, from, fn)
+}
+
+func inTurn(ctx context.Context, slots *fair.Semaphore, from string, fn func()) error {
+	if !slots.Acquire(ctx, fair.Named(from)) {
+		return errLoginsWait
 	}
+	defer slots.Release()
 	fn()
 	return nil
-}
-
-func (p *passwords) enter(from string) chan struct{} {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	l := p.lanes[from]
-	if l == nil {
-		l = &lane{next: make(chan struct{}, cap(p.busy))}
-		p.lanes[from] = l
-	}
-	l.in++
-	return l.next
-}
-
-func (p *passwords) leave(from string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	l := p.lanes[from]
-	if l.in--; l.in == 0 {
-		delete(p.lanes, from)
-	}
 }
 
 func (p *passwords) code(name, password string, hashed []byte) (code [sha256.Size]byte) {

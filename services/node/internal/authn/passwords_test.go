@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
 )
@@ -29,7 +30,7 @@ func testPasswords(t *testing.T) {
 		}
 	}
 	// All processors are busy permanently: what is known needs none.
-	p.busy <- struct{}{}
+	p.hashing.Acquire(t.Context(), fair.Sender{})
 	if right, err := p.verify(t.Context(), "here", "alice", "secret", hash); err != nil || !right {
 		t.Errorf("a password that was right: %v, %v", right, err)
 	}
@@ -41,12 +42,12 @@ func testPasswords(t *testing.T) {
 	if _, err := p.verify(ctx, "here", "alice", "another", hash); api.KindOf(err) != api.KindOverloaded {
 		t.Errorf("a password that cannot be checked in time: %v", err)
 	}
-	if len(p.lanes) > 0 {
-		t.Errorf("%d lines are left", len(p.lanes))
+	if right, err := p.verify(t.Context(), "here", "root", "secret", hash); err != nil || !right {
+		t.Errorf("root's password while the others wait: %v, %v", right, err)
 	}
 }
 
-// Who comes from elsewhere is next, however many wait already.
+// Who comes from elsewhere waits for one check of each other source, however many wait already.
 func TestPasswordsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPasswords(1)
@@ -67,7 +68,7 @@ func TestPasswordsTakeTurns(t *testing.T) {
 		come("elsewhere", func() {})
 		close(first)
 		synctest.Wait()
-		if len(order) != 22 || order[1] != "elsewhere" {
+		if len(order) != 22 || order[2] != "elsewhere" {
 			t.Errorf("the order was %q", order)
 		}
 	})

@@ -26,6 +26,8 @@ type fixture struct {
 	*Ledger
 	now         *mvcc.Published
 	connections []natsbus.Traffic
+	silent      []uint64 // connections that do not answer
+	checking    bool     // a check of them has not ended
 }
 
 func newFixture(l *kvpb.Limits) *fixture {
@@ -59,6 +61,28 @@ func (b fakeBus) TrafficOf(match func(string) bool, _ bool) map[string][]natsbus
 
 func (b fakeBus) Disconnect(id uint64) {
 	b.connections = slices.DeleteFunc(b.connections, func(c natsbus.Traffic) bool { return c.ID == id })
+}
+
+func (b fakeBus) CheckSilence(string) natsbus.SilenceCheck { return b }
+func (b fakeBus) Silent() []uint64                         { return b.silent }
+func (b fakeBus) Done() bool                               { return !b.checking }
+
+func (f *fixture) watches() int64 {
+	_, watches := f.Held(app)
+	return watches
+}
+
+func (f *fixture) ids() (ids []uint64) {
+	for _, c := range f.connections {
+		ids = append(ids, c.ID)
+	}
+	return ids
+}
+
+// enforceTwice inspects the users as often as it takes to end an excess.
+func (f *fixture) enforceTwice() {
+	f.enforce()
+	f.enforce()
 }
 
 func retryAfter(err error) time.Duration {
@@ -129,19 +153,64 @@ func TestLoweredLimits(t *testing.T) {
 		t.Error("it keeps looking although there are no limits")
 	}
 	f.limit(&kvpb.Limits{Connections: 3, Watches: 4})
-	f.enforce()
+	f.enforceTwice()
 	if len(f.connections) != 2 || f.connections[1].ID != 2 || !slices.Equal(ended, []int{3, 2}) {
 		t.Errorf("connections %v are left, and consumers %v have ended", f.connections, ended)
 	}
-	if _, err := f.AdmitConsumer(app, "c", nil); retryAfter(err) == 0 || f.Watches(app) != 4 {
-		t.Errorf("a consumer beside %d watches: %v", f.Watches(app), err)
+	if _, err := f.AdmitConsumer(app, "c", nil); retryAfter(err) == 0 || f.watches() != 4 {
+		t.Errorf("a consumer beside %d watches: %v", f.watches(), err)
 	}
 	f.connections = append(f.connections, natsbus.Traffic{ID: 9, Principal: app, Leaf: true, Watches: 100})
-	if f.enforce(); len(f.connections) != 3 || len(ended) != 2 {
+	if f.enforceTwice(); len(f.connections) != 3 || len(ended) != 2 {
 		t.Errorf("with a leaf link, connections %v are left, and consumers %v have ended", f.connections, ended)
 	}
 	if !f.AdmitConnection(app, 2) || f.AdmitConnection(app, 3) {
 		t.Error("the limit of connections is not 3")
+	}
+}
+
+// The connection that has exceeded the limit is closed, although others have more watches.
+func TestNewcomerIsRefused(t *testing.T) {
+	f := newFixture(&kvpb.Limits{Watches: 8})
+	f.connections = []natsbus.Traffic{{ID: 1, Principal: app}, {ID: 2, Principal: app, Watches: 5}}
+	for range 3 {
+		must.Get(f.AdmitConsumer(app, "c", func(error) { t.Error("a consumer has ended") }))
+	}
+	f.enforce()
+	f.connections[0].Watches++
+	f.enforceTwice()
+	if !slices.Equal(f.ids(), []uint64{2}) {
+		t.Errorf("the connections %v are left", f.ids())
+	}
+}
+
+// A client has reconnected, and the node still has its old connection.
+func TestDeadConnectionsDoNotCount(t *testing.T) {
+	f := newFixture(&kvpb.Limits{Connections: 1, Watches: 4})
+	f.connections = []natsbus.Traffic{{ID: 1, Principal: app, Watches: 3}}
+	f.enforce()
+	f.connections = append(f.connections, natsbus.Traffic{ID: 2, Principal: app, Watches: 3})
+	f.silent, f.checking = []uint64{1}, true
+	f.enforceTwice()
+	if len(f.connections) != 2 || f.watches() != 3 {
+		t.Errorf("during the check, the connections %v are left, with %d watches", f.ids(), f.watches())
+	}
+	f.connections, f.silent, f.checking = f.connections[1:], nil, false
+	f.enforceTwice()
+	if !slices.Equal(f.ids(), []uint64{2}) {
+		t.Errorf("after the check, the connections %v are left", f.ids())
+	}
+}
+
+func TestAdministratorCanVisit(t *testing.T) {
+	f := newFixture(&kvpb.Limits{Connections: 1})
+	if !f.AdmitConnection(admin, 1) {
+		t.Error("an administrator at its limit is refused")
+	}
+	f.connections = []natsbus.Traffic{{ID: 1, Principal: admin}, {ID: 2, Principal: admin}, {ID: 3, Principal: admin, Start: time.Now().Add(time.Hour)}}
+	f.enforceTwice()
+	if !slices.Equal(f.ids(), []uint64{1, 3}) {
+		t.Errorf("the connections %v are left", f.ids())
 	}
 }
 

@@ -2,114 +2,42 @@ package clients
 
 import (
 	"cmp"
-	"container/list"
 	"context"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/usage"
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// recountFactor is how many times as long as it took a count of subscriptions is used, if it took
-// longer than quickCount.
-const (
-	recountFactor = 10
-	quickCount    = 10 * time.Millisecond
-)
+// administratorVisit is how long a user with the role root may keep a connection above its limit.
+// That is enough to raise the limit.
+const administratorVisit = 10 * time.Second
 
-// watches are those of one principal on this node: subscriptions to events, and consumers of the
-// KeyValue API. The NATS server cannot refuse a subscription for a user's limit. So the Go client
-// asks how many there are, and connections that exceed the limit are closed.
-type watches struct {
-	mu        sync.Mutex
-	consumers list.List // of *consumer, the oldest first
-
-	subscriptions atomic.Int64 // when they were last counted
-	counting      sync.Mutex
-	validUntil    time.Time // of that count
+// enforcement is what Run remembers of a user between two inspections.
+type enforcement struct {
+	// admitted has the subscriptions to events of each connection, as of the last time that the user
+	// was within its limits. A connection with more has caused the excess.
+	admitted map[uint64]int64
+	// silence is the check that began when the user was found above a limit.
+	silence natsbus.SilenceCheck
 }
 
-type consumer struct {
-	connection string
-	end        func(error)
-}
-
-func (w *watches) consumerCount() int64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return int64(w.consumers.Len())
-}
-
-// endNewest ends up to n consumers.
-func (w *watches) endNewest(n int64, why error) {
-	var ends []func(error)
-	w.mu.Lock()
-	for ; n > 0 && w.consumers.Len() > 0; n-- {
-		ends = append(ends, w.consumers.Remove(w.consumers.Back()).(*consumer).end)
-	}
-	w.mu.Unlock()
-	for _, end := range ends {
-		end(why)
-	}
-}
-
-func (a *account) errWatches() error {
-	return usage.Exceeded(a.name, a.limits().GetWatches(), "watches on each node", usage.Interval)
-}
+func (a *account) administrator() bool { return slices.Contains(a.user.GetRoles(), auth.Root) }
 
 // AdmitConnection is for natsbus.ClientBus.LimitConnections.
 func (l *Ledger) AdmitConnection(principal string, open int) bool {
 	a := l.current().of(principal)
-	if limit := a.limits().GetConnections(); limit == 0 || int64(open) < limit {
-		return true
-	}
+	limit := a.limits().GetConnections()
+	return limit == 0 || int64(open) < limit || a.administrator()
+}
+
+// RefusedConnection is for natsbus.ClientBus.OnConnectionLimit.
+func (l *Ledger) RefusedConnection(principal string) {
+	a := l.current().of(principal)
 	a.throttle(limitConnections, 1)
 	a.refusals.Add(1)
-	return false
-}
-
-// AdmitConsumer counts a consumer of the KeyValue API as a watch until release is called, or
-// refuses it. end is called if a lower limit leaves no room for it, and must not block.
-func (l *Ledger) AdmitConsumer(principal, connection string, end func(error)) (release func(), err error) {
-	a := l.current().of(principal)
-	w := &a.watches
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if limit := a.limits().GetWatches(); limit > 0 && int64(w.consumers.Len())+w.subscriptions.Load() >= limit {
-		a.throttle(limitWatches, 1)
-		a.refusals.Add(1)
-		return nil, a.errWatches()
-	}
-	e := w.consumers.PushBack(&consumer{usage.Clip(connection), end})
-	return func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.consumers.Remove(e) // no effect after endNewest
-	}, nil
-}
-
-// Watches returns the number of a user's watches on this node. It blocks.
-func (l *Ledger) Watches(principal string) int64 {
-	w := &l.current().of(principal).watches
-	w.counting.Lock()
-	defer w.counting.Unlock()
-	if began := time.Now(); !began.Before(w.validUntil) {
-		w.subscriptions.Store(subscriptions(l.bus.TrafficOf(func(p string) bool { return p == principal }, true)[principal]))
-		if took := time.Since(began); took > quickCount {
-			w.validUntil = began.Add(min(recountFactor*took, usage.Interval))
-		}
-	}
-	return w.subscriptions.Load() + w.consumerCount()
-}
-
-func subscriptions(connections []natsbus.Traffic) (n int64) {
-	for _, c := range connections {
-		n += c.Watches
-	}
-	return n
 }
 
 // Changed must be called after users have changed.
@@ -131,63 +59,111 @@ func (l *Ledger) Run(ctx context.Context) {
 	}
 }
 
-// enforce ends what exceeds a limit, and reports whether any user has one.
+// enforce ends what exceeds a limit, and reports whether any user has one. It ends nothing before the
+// user's dead connections are gone, because they may be the whole excess.
 func (l *Ledger) enforce() bool {
-	limited := map[string]*account{}
+	limited, checked := map[string]*account{}, map[string]bool{}
 	for principal, a := range l.current().accounts {
-		if a.limits().GetConnections() > 0 || a.limits().GetWatches() > 0 {
-			limited[principal] = a
+		if a.limits().GetConnections() == 0 && a.limits().GetWatches() == 0 {
+			a.enforcement = enforcement{}
+			continue
 		}
+		limited[principal], checked[principal] = a, a.silence != nil && a.silence.Done()
 	}
 	if len(limited) == 0 {
 		return false
 	}
 	connected := l.bus.TrafficOf(func(principal string) bool { return limited[principal] != nil }, true)
 	for principal, a := range limited {
-		l.enforceWatches(a, l.enforceConnections(a, connected[principal]))
+		all := connected[principal]
+		kept, closing := a.fitConnections(all)
+		a.watches.subscriptions.Store(subscriptions(all))
+		switch {
+		case len(closing) == 0 && a.excessWatches(all) <= 0:
+			a.settle(all)
+		case a.silence == nil:
+			a.silence = l.bus.CheckSilence(principal)
+		case checked[principal]:
+			for _, c := range closing {
+				a.throttle(limitConnections, 1)
+				l.bus.Disconnect(c.ID)
+			}
+			a.settle(l.enforceWatches(a, kept))
+		}
 	}
 	return true
 }
 
-// enforceConnections closes the newest connections above the limit, and returns the others.
-func (l *Ledger) enforceConnections(a *account, all []natsbus.Traffic) (kept []natsbus.Traffic) {
+// settle records the connections with which a user is within its limits.
+func (a *account) settle(all []natsbus.Traffic) {
+	a.enforcement = enforcement{admitted: map[uint64]int64{}}
+	for _, c := range all {
+		a.admitted[c.ID] = c.Watches
+	}
+	a.watches.subscriptions.Store(subscriptions(all))
+}
+
+// fitConnections separates the newest connections above the limit from the others.
+func (a *account) fitConnections(all []natsbus.Traffic) (kept, closing []natsbus.Traffic) {
 	limit, open := a.limits().GetConnections(), int64(0)
 	for _, c := range all {
 		if !c.Leaf {
 			open++
 		}
-		if c.Leaf || limit == 0 || open <= limit {
+		if c.Leaf || limit == 0 || open <= limit || a.administrator() && time.Since(c.Start) < administratorVisit {
+			kept = append(kept, c)
+		} else {
+			closing = append(closing, c)
+		}
+	}
+	return kept, closing
+}
+
+// excessWatches returns by how much a user exceeds its limit of watches. The watches of leaf links keep
+// new ones from starting, but are no excess: closing a link would cut off all clients of a hub, and the
+// watches would return with the link.
+func (a *account) excessWatches(all []natsbus.Traffic) int64 {
+	limit := a.limits().GetWatches()
+	if limit == 0 {
+		return 0
+	}
+	excess := a.watches.consumerCount() - limit
+	for _, c := range all {
+		if !c.Leaf {
+			excess += c.Watches
+		}
+	}
+	return excess
+}
+
+// enforceWatches brings a user within its limit of watches, and returns the connections that are left.
+//
+// The NATS server cannot refuse a subscription, so the connections that have added some are closed first.
+// An excess remains only if the limit was lowered. That is taken from whoever has the most watches: a
+// connection, or the consumers.
+func (l *Ledger) enforceWatches(a *account, all []natsbus.Traffic) (kept []natsbus.Traffic) {
+	added := func(c natsbus.Traffic) int64 {
+		if a.admitted == nil { // the limit is new
+			return 0
+		}
+		return max(0, c.Watches-a.admitted[c.ID])
+	}
+	excess := a.excessWatches(all)
+	slices.SortFunc(all, func(x, y natsbus.Traffic) int {
+		return cmp.Or(cmp.Compare(added(y), added(x)), cmp.Compare(y.Watches, x.Watches), cmp.Compare(y.ID, x.ID))
+	})
+	for _, c := range all {
+		if c.Leaf || excess <= 0 || added(c) == 0 && c.Watches <= a.watches.consumerCount() && excess <= a.watches.consumerCount() {
 			kept = append(kept, c)
 			continue
 		}
-		a.throttle(limitConnections, 1)
+		a.throttle(limitWatches, 1)
 		l.bus.Disconnect(c.ID)
+		excess -= c.Watches
+	}
+	if excess > 0 {
+		a.throttle(limitWatches, 1)
+		a.watches.endNewest(excess, a.errWatches())
 	}
 	return kept
-}
-
-// enforceWatches takes the excess from whoever has the most watches: a connection, which is closed,
-// or the consumers. The watches of leaf links keep new ones from starting, but a link is never closed:
-// that would cut off all clients of a hub, and the watches would return with the link.
-func (l *Ledger) enforceWatches(a *account, all []natsbus.Traffic) {
-	total := subscriptions(all)
-	all = slices.DeleteFunc(all, func(c natsbus.Traffic) bool { return c.Leaf })
-	slices.SortStableFunc(all, func(a, b natsbus.Traffic) int { return cmp.Compare(a.Watches, b.Watches) })
-	subscribed := subscriptions(all)
-	behindLinks := total - subscribed
-	for limit := a.limits().GetWatches(); limit > 0; {
-		consumers := a.watches.consumerCount()
-		excess := subscribed + consumers - limit
-		if excess <= 0 {
-			break
-		}
-		a.throttle(limitWatches, 1)
-		if last := len(all) - 1; last >= 0 && all[last].Watches > consumers {
-			l.bus.Disconnect(all[last].ID)
-			all, subscribed = all[:last], subscribed-all[last].Watches
-		} else {
-			a.watches.endNewest(excess, a.errWatches())
-		}
-	}
-	a.watches.subscriptions.Store(subscribed + behindLinks)
 }

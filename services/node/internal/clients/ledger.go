@@ -33,6 +33,7 @@ type Bus interface {
 	Traffic(subscriptions bool) []natsbus.Traffic
 	TrafficOf(match func(principal string) bool, subscriptions bool) map[string][]natsbus.Traffic
 	Disconnect(id uint64)
+	CheckSilence(principal string) natsbus.SilenceCheck
 }
 
 // Ledger has the counters and limiters of one node. Its methods may be called from any goroutine.
@@ -82,6 +83,7 @@ type counters struct {
 	throttled                          [len(limitNames)]atomic.Int64
 	throttledAt                        atomic.Int64 // Unix seconds
 	watches                            watches
+	enforcement                        // owned by Run
 }
 
 // limit is a field of kvpb.Limits.

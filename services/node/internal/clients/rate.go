@@ -2,7 +2,6 @@ package clients
 
 import (
 	"bytes"
-	"slices"
 	"sync"
 	"time"
 
@@ -76,7 +75,7 @@ func exempt(ask proto.Message, a *account) bool {
 		*kvpb.AuthStatusRequest, *kvpb.LoginRequest, *kvpb.GatewayRequest:
 		return true
 	case *kvpb.AuthChangeRequest, *kvpb.AuthListRequest, *kvpb.ClientsRequest, *kvpb.DisconnectRequest:
-		return slices.Contains(a.user.Roles, auth.Root)
+		return a.administrator()
 	}
 	return false
 }

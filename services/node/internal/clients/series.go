@@ -37,9 +37,11 @@ func (l *Ledger) Series() (all []Series) {
 		return cmp.Or(cmp.Compare(b.throttledAt, a.throttledAt), cmp.Compare(b.requests, a.requests), cmp.Compare(a.name, b.name))
 	})
 	users = users[:min(len(users), seriesMax)]
-	connected := l.bus.TrafficOf(func(principal string) bool {
-		return slices.ContainsFunc(users, func(u ranked) bool { return u.principal == principal })
-	}, true)
+	shown := map[string]bool{}
+	for _, u := range users {
+		shown[u.principal] = true
+	}
+	connected := l.bus.TrafficOf(func(principal string) bool { return shown[principal] }, true)
 	if l.state().Judge == nil {
 		connected[auth.Anonymous] = l.bus.Traffic(true)
 	}

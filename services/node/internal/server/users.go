@@ -76,7 +76,7 @@ func (s *Server) authStatus(r *request) {
 			return
 		}
 		go func() {
-			resp.Watches = s.Usage.Watches(r.Parsed.Principal)
+			_, resp.Watches = s.Usage.Held(r.Parsed.Principal)
 			r.answer(resp, p.Revision, nil)
 		}()
 	})

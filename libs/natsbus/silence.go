@@ -1,0 +1,122 @@
+package natsbus
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+const (
+	// answerWithin is how long a newcomer waits for its user's connections to answer a PING. It is
+	// half of the time for which NATS clients wait for their login.
+	answerWithin = time.Second
+	// silenceMax is how long a connection has to answer before it is closed.
+	silenceMax = 5 * time.Second
+)
+
+// SilenceCheck finds the dead connections of a principal that has reached a limit.
+//
+// After a network outage, clients reconnect while the server still has their old connections, which
+// its routine PINGs take up to a minute to detect. Those must not count against a limit. A check sends
+// a PING to each client, and closes those that send neither a PONG nor a message within silenceMax.
+// Leaf links are not checked.
+type SilenceCheck interface {
+	// Silent returns the ids of the connections that have not answered within a second. It returns
+	// sooner if all have. The result must not be changed.
+	Silent() []uint64
+	// Done reports whether the dead connections are gone, and the services in this process have had
+	// time to release what those held.
+	Done() bool
+}
+
+type silenceCheck struct {
+	silent   []uint64 // set before answered is closed
+	answered chan struct{}
+	done     chan struct{}
+}
+
+func (c *silenceCheck) Silent() []uint64 {
+	<-c.answered
+	return c.silent
+}
+
+func (c *silenceCheck) Done() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// CheckSilence starts a check of a principal's clients, or returns the one that is running. It does not block.
+func (b *ClientBus) CheckSilence(principal string) SilenceCheck {
+	return b.logins.silence.check(b.server.srv, principal)
+}
+
+// silenceChecks has the running checks, by principal.
+type silenceChecks struct{ running sync.Map }
+
+func (s *silenceChecks) check(srv *server.Server, principal string) SilenceCheck {
+	c := &silenceCheck{answered: make(chan struct{}), done: make(chan struct{})}
+	running, found := s.running.LoadOrStore(principal, c)
+	if found {
+		return running.(SilenceCheck)
+	}
+	go func() {
+		waiting := ping(srv, principal)
+		waiting.await(srv, answerWithin)
+		c.silent = slices.Sorted(maps.Keys(waiting))
+		close(c.answered)
+		waiting.await(srv, silenceMax-answerWithin)
+		for id := range waiting {
+			_ = srv.DisconnectClientByID(id) // fails if it has left
+		}
+		time.Sleep(answerWithin / 2) // this also bounds the rate of PINGs while newcomers are refused
+		s.running.Delete(principal)
+		close(c.done)
+	}()
+	return c
+}
+
+// unanswered has a function for each connection that reports whether it has shown a sign of life.
+type unanswered map[uint64]func() bool
+
+// ping sends a PING to the clients in an account. It leaves out those that have just connected.
+func ping(srv *server.Server, account string) unanswered {
+	waiting, options := unanswered{}, &server.ConnzOptions{Account: account, Limit: math.MaxInt}
+	found, err := srv.Connz(options)
+	if err != nil {
+		return waiting // it fails only for invalid options
+	}
+	for _, info := range found.Conns {
+		c := srv.GetClient(info.Cid)
+		if c == nil || time.Since(info.Start) < 2*answerWithin {
+			continue
+		}
+		natsx.RequestPing(c)
+		messages := natsx.Messages(c)
+		waiting[info.Cid] = func() bool {
+			received, _ := messages()
+			return received != info.InMsgs || natsx.Answered(c)
+		}
+	}
+	_, _ = srv.Connz(options) // sends the PINGs
+	return waiting
+}
+
+// await removes the connections that answer or close within a time. It counts its own pauses instead
+// of reading the clock, so that a stall of this process is not held against the clients.
+func (u unanswered) await(srv *server.Server, within time.Duration) {
+	const poll = answerWithin / 100
+	for ; within > 0 && len(u) > 0; within -= poll {
+		time.Sleep(poll)
+		maps.DeleteFunc(u, func(id uint64, alive func() bool) bool { return alive() || srv.GetClient(id) == nil })
+	}
+}

@@ -1,0 +1,114 @@
+package natsbus
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// dialBare logs in user 7 without a library. It answers the server's first PING, and further ones
+// only if it is alive.
+func dialBare(t *testing.T, b *ClientBus, lang string, alive bool) {
+	t.Helper()
+	c := must.Get(net.Dial("tcp", b.server.srv.Addr().String()))
+	t.Cleanup(func() { c.Close() })
+	must.Get(fmt.Fprintf(c, `CONNECT {"user":"7","pass":"secret of 7","lang":%q}`+"\r\nPING\r\n", lang))
+	lines := bufio.NewScanner(c)
+	answer := func() bool {
+		for lines.Scan() {
+			if lines.Text() == "PING" {
+				_, err := c.Write([]byte("PONG\r\n"))
+				return err == nil
+			}
+		}
+		return false
+	}
+	if !answer() { // after two seconds, so the connection is old enough to be checked
+		t.Error("the server has sent no PING")
+	}
+	go func() {
+		for alive && answer() {
+		}
+	}()
+}
+
+// At a limit, connections that do not answer make room for a newcomer, and the others stay.
+func TestDeadConnectionsMakeRoom(t *testing.T) {
+	t.Parallel()
+	for _, lang := range []string{"go", ""} { // the server treats them differently
+		t.Run("language "+lang, func(t *testing.T) {
+			t.Parallel()
+			d, outcomes := users("7"), make(chan error, 1000)
+			cfg := d.config("a")
+			cfg.Login = func(c Credentials) (Client, error) {
+				client, err := d.login(c)
+				client.Admitted = func(refusal error) { outcomes <- refusal }
+				return client, err
+			}
+			b := startClient(t, cfg)
+			b.LimitConnections(func(_ string, open int) bool { return open < 2 })
+			dialBare(t, b, lang, true)
+			dialBare(t, b, lang, false)
+			before := b.Traffic(false)
+
+			var newcomer *nats.Conn
+			mustEventually(t, "room for a newcomer", func() bool {
+				var err error
+				newcomer, err = nats.Connect(b.URL(), as("7"), nats.Timeout(patience))
+				return err == nil
+			})
+			defer newcomer.Close()
+			mustEventually(t, "the dead connection closes", func() bool { return b.server.srv.GetClient(before[1].ID) == nil })
+			if b.server.srv.GetClient(before[0].ID) == nil {
+				t.Error("the connection that answers was closed")
+			}
+
+			mustEventually(t, "a refusal", func() bool {
+				nc, err := nats.Connect(b.URL(), as("7"), nats.Timeout(patience))
+				if err == nil { // a client was slow to answer
+					nc.Close()
+				}
+				return err != nil && strings.Contains(err.Error(), "maximum account active connections exceeded")
+			})
+			var last error
+			for len(outcomes) > 0 {
+				last = <-outcomes
+			}
+			if !errors.Is(last, errConnectionLimit) {
+				t.Errorf("the refused login was reported as %v", last)
+			}
+		})
+	}
+}
+
+// Counting many subscriptions lets the connection work in between, and is exact.
+func TestTrafficCountsInPieces(t *testing.T) {
+	b := startClient(t, users("7").config("a"))
+	nc := dial(t, b, as("7"))
+	const watches = 2 * manySubscriptions
+	messages := make(chan *nats.Msg, 1)
+	for i := range watches {
+		must.Get(nc.ChanSubscribe(fmt.Sprint("kvwatch.k", i), messages))
+		must.Get(nc.ChanSubscribe(fmt.Sprint("kvtail.k", i), messages))
+	}
+	must.OK(t, nc.FlushTimeout(patience))
+	for range natsx.Subjects(b.server.srv.GetClient(must.Get(nc.GetClientID()))) {
+		must.OK(t, nc.FlushTimeout(patience)) // the PONG needs the connection's lock
+		break
+	}
+	for more := range int64(2) {
+		if got := b.Traffic(true)[0].Watches; got != watches+more {
+			t.Errorf("%d watches, want %d", got, watches+more)
+		}
+		must.Get(nc.ChanSubscribe("kvwatch.more", messages))
+		must.OK(t, nc.FlushTimeout(patience))
+	}
+}

@@ -1,0 +1,124 @@
+package clients
+
+import (
+	"container/list"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/usage"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// watches are those of one principal on this node: subscriptions to events, and consumers of the
+// KeyValue API. The NATS server cannot refuse a subscription for a user's limit. So the Go client
+// asks how many there are, and connections that exceed the limit are closed.
+type watches struct {
+	mu        sync.Mutex
+	consumers list.List // of *consumer, the oldest first
+
+	subscriptions atomic.Int64 // when they were last counted
+
+	counting    sync.Mutex // guards the rest
+	connections []natsbus.Traffic
+	countedAt   time.Time // when the count of connections began
+}
+
+type consumer struct {
+	connection string
+	end        func(error)
+}
+
+func (w *watches) consumerCount() int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return int64(w.consumers.Len())
+}
+
+// endNewest ends up to n consumers.
+func (w *watches) endNewest(n int64, why error) {
+	var ends []func(error)
+	w.mu.Lock()
+	for ; n > 0 && w.consumers.Len() > 0; n-- {
+		ends = append(ends, w.consumers.Remove(w.consumers.Back()).(*consumer).end)
+	}
+	w.mu.Unlock()
+	for _, end := range ends {
+		end(why)
+	}
+}
+
+func (a *account) errWatches() error {
+	return usage.Exceeded(a.name, a.limits().GetWatches(), "watches on each node", usage.Interval)
+}
+
+// AdmitConsumer counts a consumer of the KeyValue API as a watch until release is called, or
+// refuses it. end is called if a lower limit leaves no room for it, and must not block.
+func (l *Ledger) AdmitConsumer(principal, connection string, end func(error)) (release func(), err error) {
+	a := l.current().of(principal)
+	w := &a.watches
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	limit := a.limits().GetWatches()
+	if limit > 0 && int64(w.consumers.Len())+w.subscriptions.Load() >= limit {
+		a.throttle(limitWatches, 1)
+		a.refusals.Add(1)
+		l.bus.CheckSilence(principal) // which may make room for the next attempt
+		return nil, a.errWatches()
+	}
+	e := w.consumers.PushBack(&consumer{usage.Clip(connection), end})
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.consumers.Remove(e) // no effect after endNewest
+	}, nil
+}
+
+// Held returns the numbers of a user's connections and watches on this node. It blocks.
+//
+// Clients end watches that exceed the limit according to this count. So at the limit, it leaves out
+// silent connections, and with them all consumers, whose connections are unknown. A count that is too
+// low does no harm: Run enforces the limit in any case.
+func (l *Ledger) Held(principal string) (connections, watches int64) {
+	a := l.current().of(principal)
+	all, consumers := l.connectionsOf(principal, &a.watches), a.watches.consumerCount()
+	limit := a.limits().GetWatches()
+	if limit > 0 && subscriptions(all)+consumers >= limit {
+		silent := l.bus.CheckSilence(principal).Silent()
+		if len(silent) > 0 {
+			consumers = 0
+		} else {
+			consumers = a.watches.consumerCount()
+		}
+		// The check may also have closed some at once.
+		all = slices.DeleteFunc(l.connectionsOf(principal, &a.watches), func(c natsbus.Traffic) bool { return slices.Contains(silent, c.ID) })
+	}
+	for _, c := range all {
+		if !c.Leaf {
+			connections++
+		}
+	}
+	return connections, subscriptions(all) + consumers
+}
+
+// connectionsOf lists a principal's connections. Callers that wait at the same time share the next
+// count, so many clients that reconnect cause few counts.
+func (l *Ledger) connectionsOf(principal string, w *watches) []natsbus.Traffic {
+	asked := time.Now()
+	w.counting.Lock()
+	defer w.counting.Unlock()
+	if !w.countedAt.After(asked) {
+		w.countedAt = time.Now()
+		w.connections = l.bus.TrafficOf(func(p string) bool { return p == principal }, true)[principal]
+		w.subscriptions.Store(subscriptions(w.connections))
+	}
+	return slices.Clone(w.connections)
+}
+
+func subscriptions(connections []natsbus.Traffic) (n int64) {
+	for _, c := range connections {
+		n += c.Watches
+	}
+	return n
+}
