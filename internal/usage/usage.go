@@ -26,6 +26,8 @@ const (
 	TextBytesMax = api.MaxUserNameBytes
 	// GatewaySuffix ends the id of a gateway. The name of a node has no dot.
 	GatewaySuffix = ".etcd"
+	// ConsumerSuffix follows the name of a node in the id of a durable consumer.
+	ConsumerSuffix = ".kv"
 	// Reauthorization is the api.HeaderSender with which a gateway checks an existing watch after users have changed.
 	Reauthorization = "reauthorization"
 )
@@ -36,6 +38,8 @@ const (
 	KindLeaf    = "leaf"
 	KindEtcd    = "etcd"
 	KindGateway = "gateway"
+	// KindConsumer is no connection, but a durable consumer of the KeyValue API that has none.
+	KindConsumer = "consumer"
 )
 
 // cost counts a request per second like 4 KiB per second, and like ten watches or leases.

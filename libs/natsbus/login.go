@@ -35,7 +35,7 @@ type logins struct {
 	// Login runs.
 	mu       sync.Mutex
 	revision uint64
-	accounts map[string]*server.Account // of principals, by name; there is no way to remove one
+	accounts map[string]*server.Account // of principals, by name: see ClientBus.ReleaseAccounts
 	granted  map[string][]Client        // the grants of clients that may be connected, by principal
 	own      map[uint64]bool            // the ids of connections that internal users have had
 

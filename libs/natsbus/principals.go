@@ -1,10 +1,12 @@
 package natsbus
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats-server/v2/server"
 )
 
@@ -52,10 +54,11 @@ func (l *logins) account(client Client, leaf bool) (*server.Account, error) {
 	if err != nil {
 		return nil, api.Errorf(api.KindInternal, "the clients' account: %v", err)
 	}
-	acc, err := l.srv.RegisterAccount(name) // fails for the accounts that are no principals'
-	if err == nil {
-		err = divertReplies(acc)
+	if name == accountKV || name == accountFeed || strings.HasPrefix(name, "$") {
+		return nil, api.Errorf(api.KindInternal, "invalid principal %q: the server has an account with that name", principal)
 	}
+	acc, _ := l.srv.LookupOrRegisterAccount(name) // it exists if it has been released
+	err = divertReplies(acc)
 	if err == nil {
 		err = importRequests(acc, kv, principal, leaf)
 	}
@@ -70,6 +73,37 @@ func (l *logins) account(client Client, leaf bool) (*server.Account, error) {
 	l.accounts[name] = acc
 	l.extendRoute(name)
 	return acc, nil
+}
+
+// ReleaseAccounts frees the accounts of the principals that no longer exist and have no connections:
+// their imports, mappings, and subscriptions on all routes. nats-server cannot remove an account, so
+// an empty one stays until the process ends. exists must not call the bus.
+func (b *ClientBus) ReleaseAccounts(exists func(principal string) bool) {
+	l := b.logins
+	l.mu.Lock()
+	names := slices.Collect(maps.Keys(l.accounts))
+	l.mu.Unlock()
+	for _, name := range names {
+		principal, _ := AccountPrincipal(name)
+		if !exists(principal) {
+			l.release(name)
+		}
+	}
+}
+
+func (l *logins) release(name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	acc := l.accounts[name]
+	if acc == nil || acc.NumLocalConnections()+acc.NumLeafNodes() > 0 {
+		return
+	}
+	delete(l.accounts, name)
+	route := l.route.Load()
+	if route != nil {
+		route.unsubscribe(name)
+	}
+	l.srv.UpdateAccountClaims(acc, jwt.NewAccountClaims(name))
 }
 
 // importRequests passes a principal's requests to the clients' account. A leaf node cannot be denied

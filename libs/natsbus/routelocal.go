@@ -172,6 +172,15 @@ func (r *LocalRoute) subscribe(account string) {
 	r.pending.Signal()
 }
 
+func (r *LocalRoute) unsubscribe(account string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, subject := range r.subjects {
+		r.out = fmt.Appendf(r.out, "RS- %s %s %s\r\n", account, subject, routeQueue)
+	}
+	r.pending.Signal()
+}
+
 // Flush returns when the server has processed all that was sent.
 func (r *LocalRoute) Flush(ctx context.Context) error {
 	pong := make(chan struct{})

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/usage"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -48,6 +49,9 @@ func clientsTable(v *visit, _ *rights) (*table, error) {
 	t, resp, err := measure(v, "Clients", column{Name: "Connection"}, column{Name: "Client"})
 	for _, c := range resp.GetConnections() {
 		who := cell{userName(c.GetUser()), c.GetKind() + " from " + c.GetAddress()}
+		if c.GetKind() == usage.KindConsumer {
+			who[1] = "durable consumer without a client"
+		}
 		if c.GetName() != "" {
 			who = append(who, c.GetName())
 		}
@@ -72,7 +76,11 @@ var closeForm = form{
 		f.fact("Name", c.GetName())
 		f.fact("Kind", c.GetKind())
 		f.fact("Address", c.GetAddress())
-		f.figure("Connected for", span(millis(c.GetAgeMillis())))
+		age := "Connected for"
+		if c.GetKind() == usage.KindConsumer {
+			age = "Without a client for"
+		}
+		f.figure(age, span(millis(c.GetAgeMillis())))
 		f.confirm(func() error {
 			if err := v.Disconnect(v.ctx, c.GetId()); !errors.Is(err, client.ErrNotFound) {
 				return err

@@ -187,6 +187,15 @@ func (n consumerNode) AdmitWatch(principal, connection string, end func(error)) 
 	return func() {}, nil
 }
 
+// ListDurable is optional for a Node.
+func (n consumerNode) ListDurable(principal, name string, idle func() time.Duration, remove func()) (unlist func()) {
+	lister, ok := n.Node.(consumer.Lister)
+	if !ok {
+		return func() {}
+	}
+	return lister.ListDurable(principal, name, idle, remove)
+}
+
 func (n consumerNode) Exceeded(account string, size int) int {
 	if _, leaf := natsbus.AccountPrincipal(account); leaf {
 		return n.bus.LeafLimitBelow(size)

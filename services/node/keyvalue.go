@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"regexp"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
@@ -48,6 +49,12 @@ func (h KeyValueHost) Submit(principal string, m *nats.Msg, done func(*nats.Msg)
 // it for the user's limit. end is called if a lower limit leaves no room for it.
 func (h KeyValueHost) AdmitWatch(principal, connection string, end func(error)) (release func(), err error) {
 	return h.node.usage.AdmitConsumer(principal, connection, end)
+}
+
+// ListDurable shows a durable consumer among the node's clients while it has none itself, until unlist
+// is called. idle returns for how long that has been so, or 0. remove deletes the consumer.
+func (h KeyValueHost) ListDurable(principal, name string, idle func() time.Duration, remove func()) (unlist func()) {
+	return h.node.usage.ListDurable(principal, name, idle, remove)
 }
 
 // Revision is the newest one that the node has applied.

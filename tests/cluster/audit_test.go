@@ -2,10 +2,14 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/must"
 	"github.com/kvorum/kvorum/libs/api"
@@ -35,6 +39,19 @@ func TestAuditLogNamesWhoActed(t *testing.T) {
 	root := clientAs(t, c, 0, "root")
 	must.OK(t, must.Err(root.Conn().RequestWithContext(ctx, api.SubjectTxn, []byte("{"))))
 	logged(`"user":"root","operation":"txn","error":"bad_request","outcome":"failed"`)
+
+	if err := root.Disconnect(ctx, "nowhere:7"); api.KindOf(err) != api.KindNotFound {
+		t.Errorf("closing an unknown connection: %v", err)
+	}
+	logged(`"operation":"disconnect","connection":"nowhere:7","error":"not_found"`)
+
+	must.OK(t, must.Err(root.ChangeUsers(ctx, client.SetLimits("reader", &client.Limits{Connections: 1}))))
+	c.Until("a refused connection", func(context.Context) bool {
+		nc, err := nats.Connect(c.URLs[0], nats.UserInfo("reader", "reader"))
+		nc.Close()
+		return strings.Contains(fmt.Sprint(err), "maximum account")
+	})
+	logged(`"user":"reader","operation":"connect","address":"127[^"]+","error":"overloaded","outcome":"failed"`)
 
 	must.OK(t, must.Err(root.ChangeUsers(ctx, client.DisableUsers())))
 	logged(`"user":"root","operation":"auth-change".*disable.*"outcome":"ok","revision":\d+,"auth_revision":\d+`)

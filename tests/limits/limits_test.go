@@ -40,7 +40,7 @@ func TestLimits(t *testing.T) {
 	t.Parallel()
 	key := must.TempFile(t, "key", api.SecretToken("gateway", "a-secret-of-this-test-alone")) // the harness's
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Gateways: 1, GatewayFlags: []string{"--secret-file", key}, NatsKV: true, Doors: true, OwnUsers: true})
-	root := withUsers(c, "writer", "batcher", "lessee", "dialer", "watcher", "consumer", "etcd")
+	root := withUsers(c, "writer", "batcher", "lessee", "dialer", "watcher", "consumer", "worker", "etcd")
 	must.Get(must.Get(jetstream.New(root.Conn())).CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "b"}))
 
 	t.Run("writes through all APIs", func(t *testing.T) {
@@ -164,6 +164,21 @@ func TestLimits(t *testing.T) {
 			t.Errorf("a second watch: %v", err)
 		}
 		listed(c, root, "the watch", func(_ int, c *kvpb.ConnectionUsage) bool { return c.User == "consumer" && c.Usage.Watches == 1 })
+	})
+
+	t.Run("abandoned durable consumers, and the user's own view", func(t *testing.T) {
+		cl := connect(t, c, 0, "worker")
+		limit(t, root, "worker", &client.Limits{Watches: 1, Leases: 5})
+		js := must.Get(jetstream.New(cl.Conn()))
+		must.Get(js.CreateConsumer(t.Context(), "KV_b", jetstream.ConsumerConfig{Durable: "jobs"}))
+		must.Get(cl.GrantLease(t.Context(), time.Hour))
+		status := strings.Join(strings.Fields(harness.Run(t, "kvorum", "--server", c.URLs[0], "--user", "worker:worker", "auth", "status")), " ")
+		if !strings.HasSuffix(status, "watches on this node 1 1 leases 5 1") {
+			t.Errorf("auth status: %s", status)
+		}
+		row := listed(c, root, "the consumer", func(_ int, c *kvpb.ConnectionUsage) bool { return c.User == "worker" && c.Name == "b/jobs" })
+		must.OK(t, root.Disconnect(t.Context(), row.Id))
+		must.Get(must.Get(js.KeyValue(t.Context(), "b")).WatchAll(t.Context()))
 	})
 
 	t.Run("the gateway's watches and connections", func(t *testing.T) {

@@ -18,6 +18,8 @@ func (f fields) auth(m proto.Message) bool {
 		f.string("user", &m.User, filled)
 		message(f, "limits", &m.Limits)
 		f.int64("watches", &m.Watches, filled)
+		f.int64("connections", &m.Connections, filled)
+		f.int64("leases", &m.Leases, filled)
 	case *kvpb.AuthListRequest:
 		f.string("user", &m.User, filled)
 		f.string("role", &m.Role, filled)

@@ -922,12 +922,15 @@ func (*AuthStatusRequest) Descriptor() ([]byte, []int) {
 }
 
 type AuthStatusResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Enabled       bool                   `protobuf:"varint,1,opt,name=enabled,proto3" json:"enabled,omitempty"`
-	AuthRevision  uint64                 `protobuf:"varint,2,opt,name=auth_revision,json=authRevision,proto3" json:"auth_revision,omitempty"`
-	User          string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`         // who asks; empty while anybody may do everything
-	Limits        *Limits                `protobuf:"bytes,45,opt,name=limits,proto3" json:"limits,omitempty"`    // of that user
-	Watches       int64                  `protobuf:"varint,46,opt,name=watches,proto3" json:"watches,omitempty"` // that the user has on this node, if they are limited
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Enabled      bool                   `protobuf:"varint,1,opt,name=enabled,proto3" json:"enabled,omitempty"`
+	AuthRevision uint64                 `protobuf:"varint,2,opt,name=auth_revision,json=authRevision,proto3" json:"auth_revision,omitempty"`
+	User         string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`      // who asks; empty while anybody may do everything
+	Limits       *Limits                `protobuf:"bytes,45,opt,name=limits,proto3" json:"limits,omitempty"` // of that user
+	// What a user with any limit has: watches and connections on this node, and leases in the cluster.
+	Watches       int64 `protobuf:"varint,46,opt,name=watches,proto3" json:"watches,omitempty"`
+	Connections   int64 `protobuf:"varint,47,opt,name=connections,proto3" json:"connections,omitempty"`
+	Leases        int64 `protobuf:"varint,48,opt,name=leases,proto3" json:"leases,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -993,6 +996,20 @@ func (x *AuthStatusResponse) GetLimits() *Limits {
 func (x *AuthStatusResponse) GetWatches() int64 {
 	if x != nil {
 		return x.Watches
+	}
+	return 0
+}
+
+func (x *AuthStatusResponse) GetConnections() int64 {
+	if x != nil {
+		return x.Connections
+	}
+	return 0
+}
+
+func (x *AuthStatusResponse) GetLeases() int64 {
+	if x != nil {
+		return x.Leases
 	}
 	return 0
 }
@@ -1285,13 +1302,15 @@ const file_libs_api_kvpb_auth_proto_rawDesc = "" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12#\n" +
 	"\rauth_revision\x18\x02 \x01(\x04R\fauthRevision\x12\x16\n" +
 	"\x06behind\x18\x03 \x03(\tR\x06behind\"\x13\n" +
-	"\x11AuthStatusRequest\"\xac\x01\n" +
+	"\x11AuthStatusRequest\"\xe6\x01\n" +
 	"\x12AuthStatusResponse\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12#\n" +
 	"\rauth_revision\x18\x02 \x01(\x04R\fauthRevision\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\tR\x04user\x12)\n" +
 	"\x06limits\x18- \x01(\v2\x11.kvorum.v1.LimitsR\x06limits\x12\x18\n" +
-	"\awatches\x18. \x01(\x03R\awatches\"9\n" +
+	"\awatches\x18. \x01(\x03R\awatches\x12 \n" +
+	"\vconnections\x18/ \x01(\x03R\vconnections\x12\x16\n" +
+	"\x06leases\x180 \x01(\x03R\x06leases\"9\n" +
 	"\x0fAuthListRequest\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"`\n" +

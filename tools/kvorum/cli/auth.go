@@ -23,7 +23,7 @@ func authCommand() *command {
 		"enable prompts for the password of the user root, or reads it from --password-file, and creates that user if\n"+
 			"needed. All clients must then authenticate. Manage users and roles, before or afterwards, with kvorum user and\n"+
 			"kvorum role. The cluster secret (--secret-file) always grants access, for example to reset a lost password.",
-		verb{"status", "", "", "print whether authentication is enabled, and the current user", connected(authStatus)},
+		verb{"status", "", "", "print whether authentication is enabled, and the current user with its limits and usage", connected(authStatus)},
 		verb{"enable", "", "", "require all clients to authenticate", connected(enableUsers)},
 		verb{"disable", "", "", "allow anonymous access to everything; users and roles are kept", authChange(func([]string) *client.AuthChange { return client.DisableUsers() })},
 		verb{"revoke-tokens", "", "", "invalidate all tokens, except JWTs, by replacing their signing key", connected(revokeTokens)})
@@ -35,7 +35,8 @@ func authStatus(ctx context.Context, s *session, c *client.Client, _ []string) e
 		return err
 	}
 	row := fmt.Sprintf("%v\t%d\t%s", st.GetEnabled(), st.GetAuthRevision(), cmp.Or(st.GetUser(), "-"))
-	return s.print(st, term.Align(term.Cells("ENABLED\tREVISION\tUSER", []string{row}), 0)...)
+	lines := term.Align(term.Cells("ENABLED\tREVISION\tUSER", []string{row}), 0)
+	return s.print(st, append(lines, ownLimitLines(st)...)...)
 }
 
 // enableUsers does what is missing: the user root, its role, the switch. It logs in as root

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/usage"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -33,7 +34,7 @@ func clientsCommand() *command {
 			"usually reconnects: stop it with kvorum user limit.",
 		verb{"list", "", "limit of", "print users and connections, the most expensive first (the default)",
 			func(ctx context.Context, s *session, _ []string) error { return listClients(ctx, s, ask) }},
-		verb{"close", "ID", "", "close a connection", connected(func(ctx context.Context, s *session, c *client.Client, args []string) error {
+		verb{"close", "ID", "", "close a connection, or remove a durable consumer that has none", connected(func(ctx context.Context, s *session, c *client.Client, args []string) error {
 			if err := c.Disconnect(ctx, args[0]); err != nil {
 				return err
 			}
@@ -95,6 +96,10 @@ func clientLines(resp *kvpb.ClientsResponse, width int) []string {
 func userText(name string) string { return keyText(cmp.Or(name, "(anonymous)")) }
 
 func connectionText(c *kvpb.ConnectionUsage) string {
+	if c.Kind == usage.KindConsumer {
+		idle := time.Duration(c.AgeMillis) * time.Millisecond
+		return fmt.Sprintf("  %s, durable consumer %s, without a client for %v", userText(c.User), text(c.Name), idle.Round(time.Second))
+	}
 	line := fmt.Sprintf("  %s, %s from %s", userText(c.User), text(c.Kind), text(c.Address))
 	if c.Name != "" {
 		line += ", " + text(c.Name)

@@ -9,7 +9,9 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
 )
 
 // limitFlags maps the flags of user limit to the fields of l.
@@ -65,4 +67,24 @@ func limitsText(l *client.Limits) string {
 		all = append(all, size(uint64(n))+"/s of writes")
 	}
 	return "limits: " + cmp.Or(strings.Join(all, ", "), "none")
+}
+
+// ownLimitLines formats the limits of the current user beside its usage. Without limits, there are no lines.
+func ownLimitLines(status *kvpb.AuthStatusResponse) []string {
+	limits := status.GetLimits()
+	var rows []string
+	add := func(limit int64, format string, args ...any) {
+		if limit > 0 {
+			rows = append(rows, fmt.Sprintf(format, args...))
+		}
+	}
+	add(limits.GetConnections(), "connections to this node\t%d\t%d", limits.GetConnections(), status.GetConnections())
+	add(limits.GetWatches(), "watches on this node\t%d\t%d", limits.GetWatches(), status.GetWatches())
+	add(limits.GetLeases(), "leases\t%d\t%d", limits.GetLeases(), status.GetLeases())
+	add(limits.GetRate(), "requests per second\t%d\t-", limits.GetRate())
+	add(limits.GetWriteRate(), "writes per second\t%s\t-", size(uint64(limits.GetWriteRate())))
+	if len(rows) == 0 {
+		return nil
+	}
+	return append([]string{""}, term.Align(term.Cells("RESOURCE\tLIMIT\tUSED", rows), 0)...)
 }

@@ -53,6 +53,7 @@
 //   - neighbours.go: the server drops a route to its own port at any address of its machine.
 //   - principals.go, replies.go: mappings precede imports and apply to replies; replies to imported
 //     requests travel below _R_; the first imported request can lose its reply.
+//   - principals.go: empty claims remove the imports and mappings of an account, and leave it usable.
 //   - leafaccounts.go: an imported request names its account in the header Nats-Request-Info.
 //   - inboxguard.go: RegisterUser without an account only replaces a connection's permissions.
 //   - leafguard.go: a leaf node's cluster name goes into the route protocol unquoted.

@@ -130,7 +130,7 @@ func (u *user) shedWatches() {
 	}
 	excess, lengths := -limit, map[*Stream]int64{}
 	for s := range u.streams {
-		lengths[s] = int64(s.watches.Len())
+		lengths[s] = s.count()
 		excess += lengths[s]
 	}
 	for _, s := range slices.SortedFunc(maps.Keys(lengths), func(a, b *Stream) int { return cmp.Compare(lengths[b], lengths[a]) }) {

@@ -26,6 +26,7 @@ type user struct {
 	connections int64
 	streams     map[*Stream]struct{}
 	throttled   kvpb.Throttled // since the last report
+	checked     chan struct{}  // closed when the current check of its connections has ended; nil without one
 }
 
 // login is what a connection's last call presented, and for how long that needs no further check.
@@ -83,11 +84,21 @@ func (r *Registry) Call(ctx context.Context, address, token string) (*Conn, erro
 	if err != nil { // the call itself will report it
 		next.retry = time.Now().Add(usage.Interval)
 	}
+	if r.crowded(c, u) {
+		r.closeDead(ctx, u)
+	}
 	if err := r.enter(ctx, c, u); err != nil {
 		return c, err
 	}
 	c.login.Store(next)
 	return c, nil
+}
+
+// crowded reports whether enter would refuse a connection.
+func (r *Registry) crowded(c *Conn, u *user) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return u != nil && c.user == nil && !c.proxy && u.limits.GetConnections() > 0 && u.connections >= u.limits.Connections
 }
 
 // enter makes a connection count for the user of a call.
@@ -168,6 +179,12 @@ func (s *Stream) Create(ctx context.Context, create func()) (refusal string) {
 		u.creating.Lock()
 		defer u.creating.Unlock()
 		if r.full(u, limit) {
+			r.closeDead(ctx, u)
+		}
+		if r.full(u, limit) {
+			r.mu.Lock()
+			u.throttled.Watches++
+			r.mu.Unlock()
 			s.conn.Refused()
 			return tooManyWatches(u.name, limit)
 		}
@@ -179,19 +196,24 @@ func (s *Stream) Create(ctx context.Context, create func()) (refusal string) {
 func (r *Registry) full(u *user, limit int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if u.watches() < limit {
-		return false
-	}
-	u.throttled.Watches++
-	return true
+	return u.watches() >= limit
 }
 
 // watches counts those of all streams. Registry.mu is locked.
 func (u *user) watches() (n int64) {
 	for s := range u.streams {
-		n += int64(s.watches.Len())
+		n += s.count()
 	}
 	return n
+}
+
+// count returns the number of the stream's watches. Those of a closed connection are about to end, and
+// do not count. Registry.mu is locked.
+func (s *Stream) count() int64 {
+	if s.conn != nil && s.registry.conns[s.conn.number] == nil {
+		return 0
+	}
+	return int64(s.watches.Len())
 }
 
 func tooManyWatches(name string, limit int64) string {

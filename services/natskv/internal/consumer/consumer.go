@@ -86,6 +86,7 @@ func (c *consumer) run(created func(*jsapi.ConsumerInfo, error)) {
 	// First, so that the window has all that follows the revision of the replay.
 	c.window = c.set.Window.Subscribe(c.id.Bucket, c.filters, c.woken.Notify)
 	defer c.window.Close()
+	defer c.list()()
 	err := c.start(created)
 	if err == nil {
 		err = c.serve()

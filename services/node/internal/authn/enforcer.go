@@ -19,6 +19,7 @@ const switchGrace = 200 * time.Millisecond
 // Connections are those of the client bus.
 type Connections interface {
 	Revise(permissions func(principal string) (natsbus.Client, bool))
+	ReleaseAccounts(exists func(principal string) bool)
 }
 
 // Enforcer closes connections whose principals have lost rights.
@@ -104,11 +105,17 @@ func (e *Enforcer) RecordEnabled() {
 func (e *Enforcer) reviseConnections() {
 	e.RecordEnabled()
 	p := e.raft.State()
+	exists := func(principal string) bool {
+		return principal == auth.System || principal == auth.Gateway || p.Judge.User(principal) != nil
+	}
 	e.clients.Revise(func(principal string) (natsbus.Client, bool) {
-		known := principal == auth.System || principal == auth.Gateway || p.Judge.User(principal) != nil
+		known := exists(principal)
 		if principal == auth.Anonymous || p.Judge == nil {
 			known = (principal == auth.Anonymous) == (p.Judge == nil)
 		}
 		return clientOf(p, principal), known
 	})
+	if p.Judge != nil {
+		e.clients.ReleaseAccounts(exists)
+	}
 }

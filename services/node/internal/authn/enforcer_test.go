@@ -18,8 +18,9 @@ type fakeNode struct {
 	closed atomic.Bool
 }
 
-func (n *fakeNode) State() *mvcc.Published { return n.state.Load() }
-func (*fakeNode) Behind() bool             { return false }
+func (n *fakeNode) State() *mvcc.Published          { return n.state.Load() }
+func (*fakeNode) Behind() bool                      { return false }
+func (*fakeNode) ReleaseAccounts(func(string) bool) {}
 func (n *fakeNode) Revise(permissions func(string) (natsbus.Client, bool)) {
 	_, keep := permissions(auth.Anonymous)
 	n.closed.Store(!keep)

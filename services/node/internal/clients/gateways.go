@@ -135,7 +135,7 @@ func ErrNoConnection(id string) error {
 	return api.Errorf(api.KindNotFound, "there is no connection %s: see `kvorum clients`", usage.Clip(id))
 }
 
-// Disconnect closes a connection of this node, or of a gateway that reports to it.
+// Disconnect closes a connection of this node or of a gateway that reports to it, or removes a durable consumer.
 func (l *Ledger) Disconnect(ctx context.Context, id string) error {
 	host, number, err := usage.SplitID(id)
 	if err != nil {
@@ -143,6 +143,9 @@ func (l *Ledger) Disconnect(ctx context.Context, id string) error {
 	}
 	if strings.HasSuffix(host, usage.GatewaySuffix) {
 		return l.gateways.disconnect(ctx, host, id)
+	}
+	if host == l.node+usage.ConsumerSuffix && l.durables.remove(number) {
+		return nil
 	}
 	if host == l.node {
 		for _, c := range l.bus.Traffic(false) { // which has no connection of this process

@@ -50,6 +50,7 @@ type Ledger struct {
 
 	leases   leaseSenders
 	gateways gateways
+	durables durables
 }
 
 // New returns the ledger of a node.
@@ -57,6 +58,7 @@ func New(node string, state func() *mvcc.Published, bus Bus) *Ledger {
 	l := &Ledger{node: node, state: state, bus: bus, changed: wait.NewSignal()}
 	l.leases.state, l.leases.by = state, map[int64]sender{}
 	l.gateways.reports, l.gateways.closing = map[string]report{}, map[string]chan error{}
+	l.durables.byNumber = map[uint64]durable{}
 	l.table.Store(newTable(state().Judge, &table{}))
 	return l
 }

@@ -63,7 +63,7 @@ func (m Members) List(ctx context.Context, ask *kvpb.ClientsRequest) *kvpb.Clien
 func (m Members) Close(ctx context.Context, id string) error {
 	host, _, _ := usage.SplitID(id) // it has been checked
 	others := slices.DeleteFunc(m.View.Others(), func(o *command.Member) bool {
-		return o.Name != host && !strings.HasSuffix(host, usage.GatewaySuffix)
+		return o.Name != strings.TrimSuffix(host, usage.ConsumerSuffix) && !strings.HasSuffix(host, usage.GatewaySuffix)
 	})
 	deadline, _ := ctx.Deadline()
 	replies, n := m.ask(ctx, call{Close: id, Timeout: time.Until(deadline)}, others)

@@ -98,6 +98,7 @@ func (l *Ledger) measure(during func()) (s Sample) {
 			users.add(&kvpb.UserUsage{Name: c.User, Connections: 1, Usage: c.Usage})
 		}
 	}
+	s.Connections = append(s.Connections, l.abandoned(t)...)
 	l.addHeld(t, users, senders)
 	s.Connected = users.rows()
 	for sender, u := range senders {

@@ -3,6 +3,8 @@ package server
 import (
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
@@ -71,12 +73,15 @@ func (s *Server) authStatus(r *request) {
 	s.authorize(r, func() {
 		p := s.Raft.State()
 		resp := &kvpb.AuthStatusResponse{Enabled: p.Judge != nil, AuthRevision: p.Auth.Settings.Revision, User: p.Judge.Name(r.Parsed.Principal)}
-		if resp.Limits = p.Judge.User(r.Parsed.Principal).GetLimits(); resp.Limits.GetWatches() == 0 || r.From == auth.Gateway {
+		user := p.Judge.User(r.Parsed.Principal)
+		resp.Limits = user.GetLimits()
+		if proto.Size(resp.Limits) == 0 || r.From == auth.Gateway {
 			r.answer(resp, p.Revision, nil)
 			return
 		}
+		resp.Leases = p.LeasesOf(user)
 		go func() {
-			_, resp.Watches = s.Usage.Held(r.Parsed.Principal)
+			resp.Connections, resp.Watches = s.Usage.Held(r.Parsed.Principal)
 			r.answer(resp, p.Revision, nil)
 		}()
 	})

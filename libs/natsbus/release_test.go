@@ -1,0 +1,32 @@
+package natsbus
+
+import (
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
+)
+
+func TestReleaseAccounts(t *testing.T) {
+	b := startClient(t, users("7", "8", "9").config("a"))
+	mirror(t, b)
+	connected := dial(t, b, as("8"))
+	dial(t, b, as("9")).Close()
+	dial(t, b, as("7")).Close()
+	mustEventually(t, "the clients leave", func() bool { return len(b.Traffic(false)) == 1 })
+
+	deleted := must.Get(b.server.srv.LookupAccount("7"))
+	mustEventually(t, "the release", func() bool {
+		b.ReleaseAccounts(func(principal string) bool { return principal == "9" })
+		return b.logins.accounts["7"] == nil
+	})
+	if deleted.NumServiceImports() != 0 || deleted.TotalSubs() != 0 || len(b.logins.accounts) != 2 {
+		t.Errorf("%d imports and %d subscriptions are left, and %d accounts", deleted.NumServiceImports(), deleted.TotalSubs(), len(b.logins.accounts))
+	}
+	if got := answer(t, connected, "kv.get.a"); got != As("8")+"kv.get.a" {
+		t.Errorf("a client that was still connected asks on %s", got)
+	}
+	// The principal of leaf nodes without a user returns when authentication is disabled.
+	if got := answer(t, dial(t, b, as("7")), "kv.get.a"); got != As("7")+"kv.get.a" {
+		t.Errorf("a principal that has returned asks on %s", got)
+	}
+}

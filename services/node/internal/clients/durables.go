@@ -1,0 +1,70 @@
+package clients
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/usage"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// durables are the durable consumers of the KeyValue API on this node. They outlive their connections
+// by up to a day, and count as watches meanwhile. So those without a client are listed like
+// connections, and an operator removes one by closing it.
+type durables struct {
+	mu       sync.Mutex
+	last     uint64 // the number of the newest
+	byNumber map[uint64]durable
+}
+
+type durable struct {
+	principal, name string
+	idle            func() time.Duration
+	remove          func()
+}
+
+// ListDurable has a durable consumer listed until unlist is called. idle returns for how long it has
+// had no client, or 0. remove deletes it.
+func (l *Ledger) ListDurable(principal, name string, idle func() time.Duration, remove func()) (unlist func()) {
+	d := &l.durables
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.last++
+	number := d.last
+	d.byNumber[number] = durable{principal, usage.Clip(name), idle, remove}
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		delete(d.byNumber, number)
+	}
+}
+
+// abandoned describes the durable consumers that have had no client for the time of a sample.
+func (l *Ledger) abandoned(t *table) (rows []connection) {
+	l.durables.mu.Lock()
+	all := maps.Clone(l.durables.byNumber)
+	l.durables.mu.Unlock()
+	for number, d := range all {
+		idle := d.idle()
+		if idle < usage.Interval {
+			continue
+		}
+		rows = append(rows, connection{ConnectionUsage: &kvpb.ConnectionUsage{
+			Id: usage.ID(l.node+usage.ConsumerSuffix, number), User: t.of(d.principal).name, Kind: usage.KindConsumer,
+			Name: d.name, AgeMillis: idle.Milliseconds(), Usage: &kvpb.Usage{Watches: 1},
+		}})
+	}
+	return rows
+}
+
+// remove deletes a consumer, and reports whether it existed.
+func (d *durables) remove(number uint64) bool {
+	d.mu.Lock()
+	consumer, found := d.byNumber[number]
+	d.mu.Unlock()
+	if found {
+		consumer.remove()
+	}
+	return found
+}
