@@ -12,18 +12,17 @@ import (
 	"github.com/kvorum/kvorum/internal/must"
 )
 
-// runREADME runs those commands of the README in a container that exit by themselves.
+// runREADME runs the commands of the README's quick start in a container.
 func (s *stack) runREADME() {
 	text, err := os.ReadFile(filepath.Join(s.repo, "README.md"))
 	must.OK(s.t, err)
 	printed := map[string]string{}
-	for _, m := range regexp.MustCompile(`(?m)^    (kvorum [^#\n]*)(.*)`).FindAllStringSubmatch(string(text), -1) {
-		if command := strings.Fields(m[1]); !strings.Contains(m[2], "until interrupted") {
-			printed[command[1]] = s.run(append([]string{"exec", "-T", "node-1"}, command...)...)
-		}
+	for _, m := range regexp.MustCompile(`(?m)^\$ (kvorum .*)`).FindAllStringSubmatch(string(text), -1) {
+		command := strings.Fields(m[1])
+		printed[command[1]] = s.run(append([]string{"exec", "-T", "node-1"}, command...)...)
 	}
-	if printed["get"] == "" || printed["lock"] != printed["get"] {
-		s.t.Errorf("get and lock do not both print the value: %q", printed)
+	if !strings.Contains(printed["get"], "10.0.0.6") || !strings.Contains(printed["lock"], "10.0.0.7") {
+		s.t.Errorf("get and lock do not print the first and the second value: %q", printed)
 	}
 }
 
