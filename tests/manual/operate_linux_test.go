@@ -1,0 +1,125 @@
+package manual
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+
+	"filippo.io/age"
+	"golang.org/x/sys/unix"
+
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/objstore/s3test"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+const secureCluster = "docs/install/secure-cluster.md"
+
+var nodes = []string{"node-1", "node-2", "node-3"}
+
+// installSecure follows the installation guide, on which the other operating guides build.
+func installSecure(t *testing.T) *lab {
+	t.Helper()
+	l := newLab(t, "admin", "node-1", "node-2", "node-3")
+	l.open(secureCluster).followRest()
+	return l
+}
+
+func TestRestore(t *testing.T) {
+	l := installSecure(t)
+	l.do("kvorum snapshot save monday.backup; kvorum put /db/primary wrong", "admin")
+	l.open("docs/operate/backup.md").follow("1. Verify the backup", "2. Stop the nodes, and move their data aside",
+		"3. Restore on the first node", "4. Start the nodes, and check")
+	l.do("ls /var/lib/kvorum-old.*/LINEAGE", nodes...)
+	// The fan-outs kept running.
+	l.do("kvorum put /after yes; kvorum watch /after --from 1000000003 --limit 1", "admin")
+}
+
+// The machines are new, so they have no data directory yet.
+func TestRestoreFromObjectStorage(t *testing.T) {
+	l := installSecure(t)
+	key, credentials := must.Get(age.GenerateX25519Identity()), l.serveS3()
+	l.do(credentials+"kvorum snapshot save s3://backups/kvorum --encrypt-to "+key.Recipient().String(), "admin")
+	l.do("rm -r certs", "admin")
+	for _, name := range nodes {
+		l.boot(name)
+	}
+	l.open(secureCluster).follow("1. Install the package", "2. Create the secret and the certificates", "3. Configure the nodes")
+	l.do(credentials+"(umask 077; echo "+key.String()+" >backup.key)", "node-1")
+	restore := l.open("docs/operate/backup.md")
+	restore.follow("2. Stop the nodes, and move their data aside")
+	l.open("docs/operate/backup-s3.md").follow("5. Restore")
+	restore.follow("4. Start the nodes, and check")
+}
+
+// serveS3 offers an object store at an address of admin, and returns the commands that select it.
+func (l *lab) serveS3() (exports string) {
+	l.t.Helper()
+	store := s3test.Start(l.t)
+	for _, variable := range store.Env() {
+		name, value, _ := strings.Cut(variable, "=")
+		if strings.HasPrefix(name, "AWS_ENDPOINT_URL") && value != "" {
+			server := &http.Server{Handler: httputil.NewSingleHostReverseProxy(must.Get(url.Parse(value)))}
+			go server.Serve(l.listen("admin", ":9000"))
+			l.t.Cleanup(func() { server.Close() })
+			value = "http://" + addresses["admin"] + ":9000"
+		}
+		exports += fmt.Sprintf("export %s='%s'\n", name, value)
+	}
+	return exports
+}
+
+// listen opens a port on a machine.
+func (l *lab) listen(name, address string) net.Listener {
+	l.t.Helper()
+	namespace := must.Get(os.Open("/proc/" + l.machines[name].pid + "/ns/net"))
+	defer namespace.Close()
+	runtime.LockOSThread() // if the test fails before the unlock, the thread ends with it
+	own := must.Get(os.Open("/proc/thread-self/ns/net"))
+	defer own.Close()
+	must.OK(l.t, unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET))
+	listener, err := net.Listen("tcp4", address)
+	must.OK(l.t, unix.Setns(int(own.Fd()), unix.CLONE_NEWNET))
+	runtime.UnlockOSThread()
+	must.OK(l.t, err)
+	return listener
+}
+
+func TestLostMajority(t *testing.T) {
+	l := installSecure(t)
+	l.do("kvorum get /db/primary --server tls://10.0.0.3:4222; until kvorum status --check --node node-3; do sleep 0.2; done", "admin")
+	l.lose("node-1")
+	l.lose("node-2")
+	recovery := l.open("docs/operate/lost-majority.md")
+	recovery.follow("1. Confirm the loss", "2. Save and verify the survivor's data")
+	l.boot("node-1")
+	l.boot("node-2")
+	recovery.followRest()
+}
+
+func TestSecuringARunningCluster(t *testing.T) {
+	l := newLab(t, "admin", "node-1", "node-2", "node-3")
+	// tests/packages runs this page with systemd.
+	open := must.CodeBlocks(t, repository+"/docs/install/machines.md")
+	l.do(open["1. Install"][0], nodes...)
+	l.do("echo dGhlIHNlY3JldCBvZiB0aGlzIHRlc3QncyBtYWNoaW5lcw | "+open["2. Share a secret"][1], nodes...)
+	l.do(open["3. Start the nodes"][0], nodes...)
+	l.do(open["4. Start the fan-outs"][0], "node-1", "node-2")
+	more := open["6. Start what else you need"]
+	l.do(more[1]+more[2], "node-3")
+	l.do("kvorum put /db/primary 10.0.0.6", "node-1")
+
+	anyNode := newMask(`, gateway 10.0.0.3:2379$`, "") // the gateway reports to the node that it is connected to
+	l.open("docs/operate/security.md", anyNode).follow("1. Cluster secret", "2. Certificates", "3. TLS", "4. Users")
+	// The fan-outs and the gateway work with their new settings, and the console has started.
+	l.do("kvorum --user alice --password-file alice.password watch /db/ --from 3 --limit 1", "admin")
+	l.do(`until kvorum-etcd --config /etc/kvorum/etcd.conf --check; do sleep 0.2; done; kill -0 $(</run/kvorum-console.pid)`, "node-3")
+}

@@ -1,0 +1,74 @@
+package manual
+
+import (
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/wait/waittest"
+)
+
+// roles hides which voter is the leader.
+var roles = newMask(`^(node-\d) (leader|voter) `, "$1 VOTER ")
+
+// TestRunbooks causes each symptom that it can, and follows the runbook. For slow disks, elections
+// and failing requests, it checks only that the commands work on a healthy cluster.
+func TestRunbooks(t *testing.T) {
+	needs(t, "curl")
+	l := newLab(t, "admin", "node-1", "node-2", "node-3")
+	install := l.open(secureCluster)
+	install.follow("1. Install the package", "2. Create the secret and the certificates", "3. Configure the nodes")
+	l.do("echo 'slow-request = 1ns' >>/etc/kvorum/node.conf", "node-1")
+	install.followRest()
+
+	p := l.open("docs/operate/troubleshooting.md", roles,
+		newMask(`^(kvorum_\S+_(total|sum|count|bucket|seconds)(\{.*\})?) \S+$`, "$1 NUMBER"),
+		newMask(`^\d\d:\d\d:\d\d (3 members), leader .*`, "$1"),
+		newMask(` id=\S+ (.*?)( notLogged=\d+)?$`, " $1"),
+		newMask(`(as of revision|^) ?\d+ (put /probe|\(TIME)`, "REVISION $2"),
+		newMask(`Kvorum CA \w+|in \d+ days`, ""),
+		newMask(`verified: \d+ keys`, "verified"))
+	p.follow("Reading kvorum status")
+
+	const stop = "systemctl stop kvorum-node"
+	l.do(stop, "node-2")
+	p.follow("A member is down")
+	l.do(stop, "node-3")
+	p.follow("One more failure stops the cluster")
+	l.do(stop, "node-2", "node-3")
+	p.follow("A node does not serve", "No leader")
+
+	l.do("kvorum quota set /team-a/ --keys 2; kvorum put /team-a/x 1; kvorum put /team-a/y 2; kvorum put /old/key 1", "admin")
+	p.follow("A prefix is at its quota")
+
+	l.do("mount -n -o remount,size=400m /var/lib", "node-2")
+	p.followNext("No space")
+	p.followNext("No space")
+	l.do("mount -n -o remount,size=50% /var/lib", "node-2")
+	p.follow("No space")
+
+	l.do("systemctl stop kvorum-watch", "node-1", "node-2")
+	p.follow("Watchers wait")
+
+	// Only the leader answers puts, and it does not log every slow request.
+	waittest.Until(t, "a slow put in the log", func() bool {
+		l.do("kvorum move-leader node-1; kvorum put /probe again", "admin")
+		_, code := l.shell("node-1", "").run("the test's script", "grep 'slow request.*operation=put outcome=ok' /var/log/kvorum-node.log")
+		return code == "0"
+	})
+	p.follow("Requests fail", "Writes are slow")
+
+	l.do("kvorum cert node node-1 --host node-1,10.0.0.1,localhost,127.0.0.1 --days 10 --force; scp certs/node-1.* node-1:", "admin")
+	l.do("cat node-1.key >/etc/kvorum/node.key; cat node-1.crt >/etc/kvorum/node.crt", "node-1")
+	const expiry = `curl -s 10.0.0.1:9100/metrics | awk -v soon=$(date -d '14 days' +%s) '/^kvorum_certificate_expiry/ { exit $2 < soon }'`
+	l.do("while "+expiry+"; do sleep 0.2; done", "admin")
+	p.follow("A certificate expires")
+	l.do("until "+expiry+"; do sleep 0.2; done", "admin")
+
+	p.followRest()
+}
+
+func TestReplacingAMachine(t *testing.T) {
+	l := installSecure(t)
+	l.lose("node-3")
+	l.boot("node-4")
+	l.open("docs/operate/membership.md", roles).follow("Replace a machine")
+}

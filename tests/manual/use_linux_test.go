@@ -1,0 +1,41 @@
+package manual
+
+import (
+	"fmt"
+	"path"
+	"testing"
+)
+
+// develop starts a machine with a new development cluster, as the quick start does.
+func develop(t *testing.T, nodes int) *lab {
+	t.Helper()
+	l := newLab(t, "admin")
+	l.do(fmt.Sprintf(`(kvorum dev --nodes %d --data-dir ./data >/var/log/dev.log 2>&1 &)
+		until grep -qsx ready /var/log/dev.log; do sleep 0.1; done`, nodes), "admin")
+	return l
+}
+
+func TestQuickStart(t *testing.T) {
+	develop(t, 3).open("README.md").followRest()
+}
+
+func TestGuides(t *testing.T) {
+	t.Parallel()
+	for _, page := range []string{
+		"concepts/revisions", "concepts/reads", "concepts/watches", "concepts/leases", "concepts/locks", "concepts/retries", "concepts/which-api",
+		"use/database-failover", "use/leader-election", "use/run-once", "use/service-registration", "use/live-configuration",
+	} {
+		t.Run(path.Base(page), func(t *testing.T) {
+			develop(t, 1).open("docs/" + page + ".md").followRest()
+		})
+	}
+}
+
+func TestHistory(t *testing.T) {
+	newLab(t, "admin").open("docs/use/history.md").followRest()
+}
+
+func TestLoadBalancer(t *testing.T) {
+	needs(t, "haproxy", "curl", "python3")
+	develop(t, 1).open("docs/use/load-balancer.md").followRest()
+}
