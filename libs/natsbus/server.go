@@ -14,6 +14,8 @@ import (
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
 // routeUser is the user name of every route; the password is made from the
@@ -64,6 +66,9 @@ type embedded struct {
 
 // startServer runs a server with routes to the addresses and returns when it listens.
 func startServer(opts *server.Options, addresses []string, log *serverLog, password string) (*embedded, error) {
+	if err := natsx.Verify(); err != nil {
+		return nil, err
+	}
 	e := &embedded{log: log.log, password: password}
 	if err := e.prepare(opts, addresses); err != nil {
 		return nil, err

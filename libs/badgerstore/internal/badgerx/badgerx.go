@@ -1,8 +1,9 @@
 // Package badgerx is the only code that uses Badger's unexported functions and fields. The compiler
 // checks neither, and a wrong signature corrupts memory, so TestBadgerVersion pins the version.
+// A program that was linked with another version tries them all at its start: see Verify.
 //
 // To upgrade Badger, compare the bodies of the linked functions and the locking of the reflected
-// fields in both versions, adapt this package, and change the version in the test. Then run all
+// fields in both versions, adapt this package, and change TestedVersion. Then run all
 // tests below libs/badgerstore: sstable, manifest and memfile also depend on Badger's file formats.
 package badgerx
 

@@ -10,10 +10,9 @@ import (
 
 // TestBadgerVersion fails after an upgrade of Badger. See the package comment for what to check.
 func TestBadgerVersion(t *testing.T) {
-	const module, reviewed = "github.com/dgraph-io/badger/v4", "v4.9.6"
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", module).Output()
 	must.OK(t, err)
-	if got := strings.TrimSpace(string(out)); got != module+" "+reviewed {
-		t.Fatalf("the build uses %s, but the private functions and fields were reviewed for %s: follow the package comment", got, reviewed)
+	if got := strings.TrimSpace(string(out)); got != module+" "+TestedVersion {
+		t.Fatalf("the build uses %s, but the private functions and fields were reviewed for %s: follow the package comment", got, TestedVersion)
 	}
 }

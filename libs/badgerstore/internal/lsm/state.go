@@ -87,6 +87,9 @@ func Open(dir string, opts Options) (*State, error) { return OpenAt(dir, opts, m
 
 // OpenAt is Open without the versions above ts, which it removes.
 func OpenAt(dir string, opts Options, ts store.TS) (*State, error) {
+	if err := badgerx.Verify(); err != nil {
+		return nil, err
+	}
 	s := &State{dir: dir, longScan: cmp.Or(opts.LongScanBytes, defaultLongScanBytes), views: make(map[*stateView]struct{})}
 	c := newCommitter(func(err error) { _ = s.fail(err) }) // the next write tells of it
 	b := opts.badger(dir)

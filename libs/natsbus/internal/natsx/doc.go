@@ -1,8 +1,9 @@
 // Package natsx holds what depends on nats-server beyond its documented API, and lists the rest.
-// The compiler checks none of it, so TestServerVersion pins the version.
+// The compiler checks none of it, so TestServerVersion pins the version. A program that was linked
+// with another version checks the fields and the security-relevant behavior at its start: see Verify.
 //
 // To upgrade nats-server, check each item below against the difference between both versions, adapt
-// the code, and change the version in the test. Then run the tests of libs/natsbus and tests/natskv,
+// the code, and change TestedVersion. Then run the tests of libs/natsbus and tests/natskv,
 // and review the section on nats-server in SECURITY.md.
 //
 // # Unexported fields (fields.go)

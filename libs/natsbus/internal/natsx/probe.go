@@ -1,0 +1,209 @@
+package natsx
+
+import (
+	"bufio"
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+const (
+	// probeTimeout ends a probe that would never finish.
+	probeTimeout = 30 * time.Second
+	// A leaf node's cluster name follows leafOptions in its CONNECT, and leafInfos in its second INFO.
+	leafOptions = `"name":"probe","compression":"not supported",`
+	leafInfos   = `INFO {"compression":"off"}` + "\r\nINFO {"
+)
+
+// prober is the authentication and the logger of a scratch server. With them it checks the behavior
+// whose loss nothing else would reveal: the log texts that trigger the guards of leaf nodes and
+// inboxes, the detection of reloads, and the PING that tells live clients from dead ones.
+type prober struct {
+	srv      *server.Server
+	password string
+	reloader Reloader
+
+	conn             atomic.Pointer[server.ClientAuthentication] // of the last login
+	logins           atomic.Int64
+	cleared, refused atomic.Bool
+	panicked         atomic.Pointer[error]
+}
+
+// probe runs a scratch server on the loopback interface, which admits nobody else.
+func probe() (err error) {
+	p := &prober{password: rand.Text()}
+	defer func() {
+		if failure := p.panicked.Load(); failure != nil {
+			err = *failure
+		}
+	}()
+	defer p.recover()
+	opts := &server.Options{
+		Host: "127.0.0.1", Port: server.RANDOM_PORT, NoSigs: true, NoSystemAccount: true, CustomClientAuthentication: p, AuthTimeout: probeTimeout.Seconds(),
+		LeafNode: server.LeafNodeOpts{Host: "127.0.0.1", Port: server.RANDOM_PORT, AuthTimeout: probeTimeout.Seconds()},
+	}
+	p.srv, err = server.NewServer(opts)
+	if err != nil {
+		return err
+	}
+	p.srv.SetLoggerV2(p, false, false, false)
+	p.srv.Start()
+	defer p.srv.Shutdown()
+	if !p.srv.ReadyForConnections(probeTimeout) {
+		return errors.New("a scratch server does not start")
+	}
+	return cmp.Or(p.checkLeaf(opts), p.checkClient(opts))
+}
+
+// checkLeaf verifies that a leaf node's cluster name can be removed before its next message is read,
+// and that it cannot be set again.
+func (p *prober) checkLeaf(opts *server.Options) error {
+	const name = `"cluster":"a\tb"`
+	conn, err := p.dial(opts.LeafNode.Port, leafOptions+name)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if !conn.exchange(leafInfos+name+"}\r\nPING\r\n", "PONG") {
+		return p.checkValidLeaf(opts)
+	}
+	if !p.cleared.Load() {
+		return errors.New("the server does not log the notice after which a leaf node's cluster name is checked")
+	}
+	if ClearInvalidCluster(*p.conn.Load()) {
+		return errors.New("a leaf node can change its cluster name after it was checked")
+	}
+	return nil
+}
+
+// checkValidLeaf verifies that a server that has refused an invalid cluster name did so for that name.
+// It needs no guard then.
+func (p *prober) checkValidLeaf(opts *server.Options) error {
+	conn, err := p.dial(opts.LeafNode.Port, leafOptions+`"cluster":"ab"`)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if !conn.exchange(leafInfos+`"cluster":"ab"}`+"\r\nPING\r\n", "PONG") {
+		return errors.New("the handshake of leaf nodes has changed")
+	}
+	return nil
+}
+
+func (p *prober) checkClient(opts *server.Options) error {
+	conn, err := p.dial(opts.Port, `"lang":"probe"`)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if !conn.exchange("SUB denied 1\r\nPING\r\n", "PONG") || !p.refused.Load() {
+		return errors.New("the server does not log a refused subscription in the known form")
+	}
+	c := *p.conn.Load()
+	RequestPing(c)
+	_, err = p.srv.Connz(nil)
+	if err != nil || !conn.exchange("", "PING") || !conn.exchange("PONG\r\nPING\r\n", "PONG") || !Answered(c) {
+		return errors.New("the server does not measure a client's round-trip time on request")
+	}
+	if Socket(c) == nil {
+		return errors.New("a client has no socket")
+	}
+	logins := p.logins.Load()
+	if err := p.reloader.Reload(p.srv, opts.Clone()); err != nil {
+		return fmt.Errorf("reload the options: %w", err)
+	}
+	if p.logins.Load() != logins {
+		return errors.New("a reload cannot be told from a login")
+	}
+	return nil
+}
+
+// Check implements server.Authentication.
+func (p *prober) Check(c server.ClientAuthentication) bool {
+	defer p.recover()
+	if p.reloader.InReload() {
+		return true
+	}
+	if c.GetOpts().Password != p.password {
+		return false
+	}
+	p.conn.Store(&c)
+	p.logins.Add(1)
+	c.RegisterUser(&server.User{Account: p.srv.GlobalAccount(), Permissions: &server.Permissions{Subscribe: &server.SubjectPermission{Deny: []string{"denied"}}}})
+	if c.Kind() == server.LEAF {
+		FreezeLeafInfo(c)
+	}
+	return true
+}
+
+// Noticef implements server.Logger.
+func (p *prober) Noticef(format string, _ ...any) {
+	defer p.recover()
+	id, ok := LeafConnected(format)
+	c := p.conn.Load()
+	if ok && c != nil && (*c).GetID() == id {
+		p.cleared.Store(ClearInvalidCluster(*c))
+	}
+}
+
+// Errorf implements server.Logger.
+func (p *prober) Errorf(format string, args ...any) {
+	v, ok := ParseViolation(format, args)
+	c := p.conn.Load()
+	if ok && c != nil && (*c).GetID() == v.Connection && v.Subject == "denied" && !v.Publish {
+		p.refused.Store(true)
+	}
+}
+
+func (*prober) Warnf(string, ...any)  {}
+func (*prober) Fatalf(string, ...any) {}
+func (*prober) Debugf(string, ...any) {}
+func (*prober) Tracef(string, ...any) {}
+
+// recover must be deferred. It turns a panic of reflection into the result of the probe.
+func (p *prober) recover() {
+	if r := recover(); r != nil {
+		p.panicked.Store(new(fmt.Errorf("panic: %v", r)))
+	}
+}
+
+// probeConn speaks the NATS protocol.
+type probeConn struct {
+	net.Conn
+	lines *bufio.Scanner
+}
+
+// dial connects to the scratch server, and sends a CONNECT with further options.
+func (p *prober) dial(port int, options string) (*probeConn, error) {
+	conn, err := net.DialTimeout("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), probeTimeout)
+	if err != nil {
+		return nil, err
+	}
+	if err := conn.SetDeadline(time.Now().Add(probeTimeout)); err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	if _, err := fmt.Fprintf(conn, `CONNECT {"verbose":false,"user":"probe","pass":%q,%s}`+"\r\n", p.password, options); err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return &probeConn{conn, bufio.NewScanner(conn)}, nil
+}
+
+// exchange sends text, and reports whether the server then sends a line before it closes the connection.
+func (c *probeConn) exchange(text, line string) bool {
+	if _, err := c.Write([]byte(text)); err != nil {
+		return false
+	}
+	for c.lines.Scan() {
+		if c.lines.Text() == line {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,99 @@
+package natsx
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"reflect"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// TestedVersion is the release of nats-server whose internals this package was reviewed for.
+const TestedVersion = "2.15.3"
+
+// Verify returns an error if the program was linked with a release of nats-server that lacks something
+// that this package relies on. Users' go.mod files select the release, so Kvorum's tests may never
+// have seen it. The checks run once, and only for such a release.
+var Verify = sync.OnceValue(func() error {
+	if server.VERSION == TestedVersion {
+		return nil
+	}
+	return verify(server.VERSION, privateFields)
+})
+
+func verify(linked string, fields []privateField) error {
+	err := checkFields(fields)
+	if err == nil { // otherwise the probe would panic
+		err = probe()
+	}
+	if err != nil {
+		return fmt.Errorf("this program was built with nats-server %s, but Kvorum was tested with %s, and does not work with this one: "+
+			"select v%s of github.com/nats-io/nats-server/v2 in go.mod, or upgrade Kvorum: %w", linked, TestedVersion, TestedVersion, err)
+	}
+	return nil
+}
+
+// privateField is a path from the server's struct, and the type at its end. A path passes through
+// pointers, and through the elements of maps and slices.
+type privateField struct {
+	path string
+	is   reflect.Type
+}
+
+func fieldOf[T any](path string) privateField { return privateField{path, reflect.TypeFor[T]()} }
+
+// privateFields lists all that this package reads or writes by reflection, except client.flags, whose
+// type is unexported too. The probe uses that.
+var privateFields = []privateField{
+	fieldOf[sync.RWMutex]("mu"),
+	fieldOf[int64]("stats.inClientMsgs"),
+	fieldOf[sync.RWMutex]("routes.mu"),
+	fieldOf[net.Conn]("accRoutes.nc"),
+	fieldOf[int32]("routes.mpay"),
+	fieldOf[int32]("routes.msubs"),
+	fieldOf[time.Duration]("routes.rtt"),
+	fieldOf[[]byte]("routes.subs.subject"),
+	fieldOf[string]("routes.leaf.remoteCluster"),
+	fieldOf[*time.Timer]("routes.ping.tmr"),
+	fieldOf[int64]("routes.stats.inMsgs"),
+	fieldOf[int64]("routes.stats.outMsgs"),
+	fieldOf[int32]("routes.in.subs"),
+	fieldOf[int32]("routes.in.msgs"),
+	fieldOf[int64]("routes.out.mp"),
+	fieldOf[int64]("routes.out.pb"),
+	fieldOf[time.Duration]("routes.out.wdl"),
+	fieldOf[net.Buffers]("routes.out.nb"),
+}
+
+func checkFields(fields []privateField) error {
+	var all []error
+	for _, f := range fields {
+		if typeAt(f.path) != f.is {
+			all = append(all, fmt.Errorf("there is no field Server.%s of type %v", f.path, f.is))
+		}
+	}
+	return errors.Join(all...)
+}
+
+// typeAt returns the type at the end of a path, or nil.
+func typeAt(path string) reflect.Type {
+	t := reflect.TypeFor[server.Server]()
+	for name := range strings.SplitSeq(path, ".") {
+		for t.Kind() == reflect.Pointer || t.Kind() == reflect.Map || t.Kind() == reflect.Slice {
+			t = t.Elem()
+		}
+		if t.Kind() != reflect.Struct {
+			return nil
+		}
+		f, found := t.FieldByName(name)
+		if !found {
+			return nil
+		}
+		t = f.Type
+	}
+	return t
+}
