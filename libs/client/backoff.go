@@ -24,17 +24,15 @@ const (
 
 // backoff is the pauses of one call. Each is random between its half and its
 // whole, so that those who failed together do not come back together.
-type backoff struct{ next time.Duration }
+type backoff struct{ pauses wait.Backoff }
 
-func newBackoff() *backoff { return &backoff{next: firstPause} }
+func newBackoff() *backoff { return &backoff{wait.Backoff{First: firstPause, Max: busyPause}} }
 
 // atLeast has the next pause be no shorter than d.
-func (b *backoff) atLeast(d time.Duration) { b.next = max(b.next, d) }
+func (b *backoff) atLeast(d time.Duration) { b.pauses.AtLeast(d) }
 
 func (b *backoff) duration(limit time.Duration) time.Duration {
-	d := min(b.next, limit)
-	b.next = min(b.next*2, busyPause)
-	return jittered(d)
+	return jittered(min(b.pauses.Next(), limit))
 }
 
 // jittered is random between the half of d and d.

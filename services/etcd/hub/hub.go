@@ -95,8 +95,9 @@ func (h *Hub) follow(ctx context.Context) error {
 	h.followed, h.unfollow = h.Generation(), cancel
 	h.mu.Unlock()
 	at, users, err := h.source.Revision(ctx)
-	for pause := pauseMin; err != nil; pause = min(2*pause, pauseMax) {
-		if !wait.Sleep(ctx, pause) {
+	retry := wait.Backoff{First: pauseMin, Max: pauseMax}
+	for err != nil {
+		if !retry.Sleep(ctx) {
 			return ctx.Err()
 		}
 		at, users, err = h.source.Revision(ctx)

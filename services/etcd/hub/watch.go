@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/position"
@@ -29,8 +28,8 @@ type watch struct {
 
 	fragment bool // see Spec
 
-	after api.Position  // as far as it has read the history
-	pause time.Duration // after the last failure
+	after api.Position // as far as it has read the history
+	retry wait.Backoff // see wait
 }
 
 // give gives a live watch some events of the revisions up to at. If its stream
@@ -162,7 +161,7 @@ func (w *watch) read(ctx context.Context) Message {
 	if err != nil {
 		return w.failed(ctx, err)
 	}
-	w.pause = 0
+	w.retry.Reset()
 	if m := w.authorize(ctx, page.AuthRevision); m.Kind != None || !w.authorized(page.AuthRevision) {
 		return m
 	}
@@ -194,8 +193,8 @@ func (w *watch) failed(ctx context.Context, err error) Message {
 
 // wait waits after a failure, longer each time.
 func (w *watch) wait(ctx context.Context) {
-	w.pause = min(max(2*w.pause, pauseMin), pauseMax)
-	wait.Sleep(ctx, w.pause)
+	w.retry.First, w.retry.Max = pauseMin, pauseMax
+	w.retry.Sleep(ctx)
 }
 
 // forget leaves out the states before the events up to the compacted revision. Others

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4/table"
 
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 )
 
@@ -12,9 +13,8 @@ import (
 // reach it at about the same time. So it pauses after each table, unless writes would come to wait for it.
 const (
 	throttledMergeBytes = 16 << 20
-	// mergePauseFactor is the ratio of pause to work.
-	mergePauseFactor = 3
-	mergePauseMax    = 200 * time.Millisecond
+	// mergePauseMax is short, because writes can come to wait for the merge during a pause.
+	mergePauseMax = 200 * time.Millisecond
 	// heavyWritesFor is how long merges run at full speed after the write buffer was full.
 	heavyWritesFor = time.Second
 )
@@ -22,7 +22,7 @@ const (
 // pause is called after work on one table of a job, which began at that time.
 func (c *compactor) pause(job *mergeJob, began time.Time) {
 	if job.throttled && !c.urgent() {
-		c.sleep(min(mergePauseFactor*time.Since(began), mergePauseMax))
+		c.sleep(min(wait.Unhurried.After(time.Since(began)), mergePauseMax))
 	}
 }
 

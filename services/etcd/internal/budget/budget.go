@@ -35,9 +35,10 @@ const (
 	// metadataJSON identifies the HTTP request that a call serves.
 	metadataJSON = "kvorum-json-request"
 	// A sender whose unread responses exceed 1/unreadShare of the budget waits for its next one.
-	unreadShare  = 8
-	turnTimeout  = time.Minute
-	collectEvery = 500 * time.Millisecond
+	unreadShare = 8
+	turnTimeout = time.Minute
+	// pollEvery is how often a call that waits for room looks for it.
+	pollEvery = 10 * time.Millisecond
 )
 
 // errNoRoom means that other calls hold the budget.
@@ -54,6 +55,9 @@ type Budget struct {
 	unread   fair.Usage // the part of used whose calls have returned
 	turn     *fair.Semaphore
 	requests sync.Map // contexts of HTTP requests, by metadataJSON
+
+	collecting sync.Mutex // guards collectAt
+	collectAt  time.Time  // when the next garbage collection may be forced
 }
 
 // New returns the budget of a process with so much memory. A call waits for room for up to patience.
@@ -73,8 +77,8 @@ func MemoryBytes() int64 {
 }
 
 // Serve runs a handler with a claim. If the handler uses it, the response is marshaled here and
-// stays charged until it is garbage collected. A mem.BufferPool would leak the charge, because
-// gRPC does not free all buffers of canceled streams and closed connections.
+// stays charged until gRPC has sent it. gRPC does not report that for all responses of canceled
+// streams and closed connections; those stay charged until they are garbage collected.
 func (b *Budget) Serve(ctx context.Context, req any, handler grpc.UnaryHandler) (any, error) {
 	c := &Claim{Context: ctx, budget: b}
 	defer c.end()
@@ -90,11 +94,12 @@ func (b *Budget) Serve(ctx context.Context, req any, handler grpc.UnaryHandler) 
 		return nil, err
 	}
 	_ = grpc.SetSendCompressor(ctx, encoding.Identity) // a compressed copy would outlive the charge
-	runtime.AddCleanup(&data[0], func(release func()) { release() }, c.detach(int64(len(data))))
+	sent := sync.OnceFunc(c.detach(int64(len(data))))
+	runtime.AddCleanup(&data[0], func(release func()) { release() }, sent)
 	if request := b.jsonRequest(ctx); request != nil {
 		context.AfterFunc(request, c.detach(c.held))
 	}
-	return &convert.Encoded{data}, nil
+	return &convert.Tracked{Data: data, Sent: sent}, nil
 }
 
 // TrackJSON lets calls find their HTTP request, which holds copies of the response until it ends.
@@ -200,9 +205,21 @@ func (c *Claim) withinShare() bool {
 	return c.budget.unread.Of(fair.SenderOf(c)) <= c.budget.limit/unreadShare
 }
 
-// awaitTurn reports whether a call that found no room should try again.
+// awaitTurn reports whether a call that found no room should try again. It does not hold the turn
+// while it waits for its own sender to read.
 func (c *Claim) awaitTurn() bool {
-	return !c.hasTurn && c.held == 0 && c.acquireTurn(turnTimeout) && c.await(c.withinShare)
+	if c.hasTurn || c.held > 0 {
+		return false
+	}
+	deadline := time.Now().Add(turnTimeout)
+	for time.Now().Before(deadline) && c.await(c.withinShare) && c.acquireTurn(time.Until(deadline)) {
+		if c.withinShare() {
+			return true
+		}
+		c.hasTurn = false
+		c.budget.turn.Release()
+	}
+	return false
 }
 
 func (c *Claim) acquireTurn(timeout time.Duration) bool {
@@ -212,15 +229,47 @@ func (c *Claim) acquireTurn(timeout time.Duration) bool {
 	return c.hasTurn
 }
 
-// await collects garbage, which releases the responses that have been sent, until ok is true.
+// await waits for up to the budget's patience until ok is true.
+//
+// Responses leave the budget when they have been sent, so waiting needs no garbage collection. One is
+// forced only to learn what nothing else tells: at the start and halfway, which responses were
+// abandoned; and after a release that has made room in the budget, the size of the live heap.
 func (c *Claim) await(ok func() bool) bool {
-	ctx, cancel := context.WithTimeout(c, c.budget.patience)
-	defer cancel()
-	for pause := 10 * time.Millisecond; !ok(); pause = min(2*pause, collectEvery) {
-		if runtime.GC(); !wait.Sleep(ctx, pause) {
+	b := c.budget
+	for range 2 {
+		due, used := true, b.used.Load()
+		ctx, cancel := context.WithTimeout(c, b.patience/2)
+		fits := wait.Poll(ctx, pollEvery, func() bool {
+			if ok() {
+				return true
+			}
+			now := b.used.Load()
+			if due || c.hasTurn && now < used && now <= b.limit {
+				due, used = !b.collect(), now
+			}
 			return ok()
+		})
+		cancel()
+		if fits || c.Err() != nil {
+			return fits
 		}
 	}
+	return false
+}
+
+// collect forces a garbage collection, unless the throttle for background work forbids one now. It
+// reports whether it has.
+func (b *Budget) collect() bool {
+	if !b.collecting.TryLock() {
+		return false
+	}
+	defer b.collecting.Unlock()
+	began := time.Now()
+	if began.Before(b.collectAt) {
+		return false
+	}
+	runtime.GC()
+	b.collectAt = time.Now().Add(wait.Unhurried.After(time.Since(began)))
 	return true
 }
 

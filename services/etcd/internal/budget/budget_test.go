@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -23,9 +24,11 @@ import (
 )
 
 const (
-	rangeKeys, pageKeys, keyBytes = 50, 10, 8
+	// A range is above the size from which gRPC reports that it has sent a response.
+	rangeKeys, pageKeys, valueBytes = 50, 10, 16
+	keyBytes                        = 10 + valueBytes
 	// oneRangeBytes fits a whole range, but not an unread response besides.
-	oneRangeBytes = rangeKeys * (keyOverheadBytes + 20)
+	oneRangeBytes = rangeKeys * (keyOverheadBytes + 2*keyBytes + 4)
 	patience      = time.Minute
 )
 
@@ -37,7 +40,7 @@ func readRange(ctx context.Context, limit int64) (*pb.RangeResponse, error) {
 			if err := c.Take(pageKeys*keyBytes, pageKeys, limit == pageKeys); err != nil {
 				return nil, err
 			}
-			resp.Kvs = append(resp.Kvs, slices.Repeat([]*mvccpb.KeyValue{{Key: []byte("four")}}, pageKeys)...)
+			resp.Kvs = append(resp.Kvs, slices.Repeat([]*mvccpb.KeyValue{{Key: []byte("four"), Value: make([]byte, valueBytes)}}, pageKeys)...)
 			runtime.Gosched()
 		}
 		return resp, nil
@@ -58,6 +61,42 @@ func budgeted(bytes int64) (*Budget, func(context.Context, ...int64) (any, error
 			return resp, err
 		})
 	}
+}
+
+// send does with a response what gRPC does, and returns its bytes.
+func send(resp any) []byte {
+	buffers := must.Get(convert.NewCodec().Marshal(resp))
+	defer buffers.Free()
+	return buffers.Materialize()
+}
+
+func TestSentResponseNeedsNoCollection(t *testing.T) {
+	b, read := budgeted(oneRangeBytes)
+	resp := must.Get(read(t.Context(), 0))
+	if b.used.Load() == 0 {
+		t.Error("an unsent response is not charged")
+	}
+	send(resp)
+	if used := b.used.Load(); used != 0 {
+		t.Errorf("%d bytes are charged for a response that has been sent", used)
+	}
+	runtime.KeepAlive(resp)
+}
+
+func TestWaitingForOwnClientLeavesTheTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, read := budgeted(2 * oneRangeBytes)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		stalled := fair.NewCall(ctx, "")
+		b.unread.Add(stalled.Sender, oneRangeBytes)
+		go read(stalled, 0) //nolint:errcheck // it is canceled
+		synctest.Wait()
+		other := &Claim{Context: t.Context(), budget: b}
+		if !other.acquireTurn(0) {
+			t.Error("a call that waits for its own client has the turn")
+		}
+	})
 }
 
 func TestResponseAboveBudget(t *testing.T) {
@@ -156,8 +195,8 @@ func TestLargeRangesTakeTurns(t *testing.T) {
 		calls.Go(func() {
 			resp, err := read(ctx, 0)
 			got := new(pb.RangeResponse)
-			if parts, ok := resp.(*convert.Encoded); ok {
-				err = proto.Unmarshal((*parts)[0], got)
+			if err == nil {
+				err = proto.Unmarshal(send(resp), got)
 			}
 			if err != nil || len(got.Kvs) != rangeKeys {
 				t.Errorf("%d keys, %v", len(got.Kvs), err)

@@ -16,9 +16,6 @@ import (
 )
 
 const (
-	// reclaimRests is the ratio of pause to work while reclaiming, which leaves the disk to
-	// requests. It is 1 while a client waits for the result.
-	reclaimRests = 3
 	// A scrub starts reclaiming if more than 1/wastedShare of the state is garbage.
 	wastedShare = 4
 	// reclaimRetriesMax failures in a row for lack of space are retried: a merge may hold the space.
@@ -68,10 +65,11 @@ func (r *reclaimer) run(ctx context.Context) {
 		began, before := time.Now(), r.store.State().Bytes()
 		end := r.tasks.Begin(r.Log, progress.Task{Kind: progress.Defragment, Bytes: r.store.ReclaimProgress})
 		err := r.store.Reclaim(func(took time.Duration) error {
-			if !r.asked.Load() {
-				took *= reclaimRests
+			throttle := wait.Unhurried
+			if r.asked.Load() {
+				throttle = wait.Awaited
 			}
-			wait.Sleep(ctx, took)
+			wait.Sleep(ctx, throttle.After(took))
 			return ctx.Err()
 		})
 		end()

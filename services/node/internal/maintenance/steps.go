@@ -45,6 +45,6 @@ func (s *Space) proposeSteps(ctx context.Context, failed string, next func(*mvcc
 			s.Log.Debug(failed, "error", err)
 			continue
 		}
-		pause = min(time.Since(began), sweepEvery)
+		pause = wait.Awaited.After(time.Since(began))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
@@ -48,7 +49,7 @@ func (s *Space) sweep(ctx context.Context) {
 			copied = [2]uint64{copied[1], p.Index}
 		}
 		if ahead = max(began.UnixNano()-p.Time, 0); p.SweepDue(0) {
-			pause = min(time.Since(began), sweepEvery)
+			pause = wait.Awaited.After(time.Since(began))
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
@@ -15,7 +16,7 @@ const firstPause, longestPause = 500 * time.Millisecond, 8 * time.Second
 // gets only the newest, so updates must have a buffer of one. Unusable keys are logged and not
 // sent. After any other error, such as a revoked permission, it starts over with a new connection.
 func (e *Environment) Follow(ctx context.Context, connect func(context.Context) (*client.Client, error), updates chan []string) {
-	pause, failure := firstPause, ""
+	retry, failure := wait.Backoff{First: firstPause, Max: longestPause}, ""
 	for {
 		c, err := connect(ctx)
 		if err == nil {
@@ -23,7 +24,8 @@ func (e *Environment) Follow(ctx context.Context, connect func(context.Context) 
 				if failure != "" {
 					e.Logf("resumed watching the keys")
 				}
-				pause, failure = firstPause, ""
+				retry.Reset()
+				failure = ""
 				e.publish(keys, updates)
 			})
 		}
@@ -33,10 +35,7 @@ func (e *Environment) Follow(ctx context.Context, connect func(context.Context) 
 			failure = err.Error()
 			e.Logf("cannot watch the keys, retrying while the command keeps running: %v", err)
 		}
-		select {
-		case <-time.After(pause):
-			pause = min(2*pause, longestPause)
-		case <-ctx.Done():
+		if !retry.Sleep(ctx) {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
@@ -51,7 +52,8 @@ type Follower struct {
 // Follow calls update at once and after each change, until the source ends or the lock of a
 // directory is lost. It logs other failures and retries.
 func (f Follower) Follow(ctx context.Context, source Source, update func(context.Context, keyset.Set) error) error {
-	for retry, logged := firstRetry, ""; ; {
+	retry, logged := wait.Backoff{First: firstRetry, Max: lastRetry}, ""
+	for {
 		at, pause := "cannot read the keys", f.Interval
 		keys, err := source.Keys(ctx)
 		if err == nil {
@@ -63,12 +65,13 @@ func (f Follower) Follow(ctx context.Context, source Source, update func(context
 		case errors.Is(err, errLockLost):
 			return err
 		case err == nil:
-			retry, logged = firstRetry, ""
+			retry.Reset()
+			logged = ""
 		default:
 			if err.Error() != logged {
 				f.Logf("%s: %v", at, err)
 			}
-			pause, retry, logged = retry, min(2*retry, lastRetry), err.Error()
+			pause, logged = retry.Next(), err.Error()
 		}
 		if err := f.waitForUpdate(ctx, source, pause); err != nil {
 			return err

@@ -1,0 +1,48 @@
+package wait
+
+import (
+	"context"
+	"time"
+)
+
+// Backoff gives the pauses between the attempts of something that fails. They double from First up
+// to Max. It reads no clock, so a stall or a jump of the clock does not change them.
+type Backoff struct {
+	First, Max time.Duration
+	next       time.Duration
+}
+
+// Next returns the next pause.
+func (b *Backoff) Next() time.Duration {
+	pause := min(max(b.next, b.First), b.Max)
+	b.next = 2 * pause
+	return pause
+}
+
+// Sleep makes the next pause, and reports whether it passed before ctx ended.
+func (b *Backoff) Sleep(ctx context.Context) bool { return Sleep(ctx, b.Next()) }
+
+// AtLeast has the next pause be no shorter than d, within Max.
+func (b *Backoff) AtLeast(d time.Duration) { b.next = max(b.next, d) }
+
+// Reset starts again from First, after a success.
+func (b *Backoff) Reset() { b.next = 0 }
+
+// Throttle is the ratio of pause to work with which background work leaves the processors and the
+// disk to requests.
+type Throttle int
+
+const (
+	// Unhurried work takes a quarter of the time. Nobody waits for it.
+	Unhurried Throttle = 3
+	// Awaited work takes half of the time. A client waits for its result, or will see it.
+	Awaited Throttle = 1
+)
+
+// throttleMax bounds a pause. A step that seems to take longer has usually included a stall of the process.
+const throttleMax = time.Second
+
+// After returns the pause that follows a step of work.
+func (t Throttle) After(work time.Duration) time.Duration {
+	return min(time.Duration(t)*min(max(work, 0), throttleMax), throttleMax)
+}
