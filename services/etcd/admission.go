@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"runtime/debug"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -25,7 +26,7 @@ const (
 	// the sender's share of a node, which would refuse the excess.
 	windowBytes = 16 << 20
 
-	// What a single sender can take of each pool. For keys, that is a quarter of the memory within these bounds.
+	// What a single sender can take of each pool. For keys, that is a third of the heap's limit, within these bounds.
 	keyBytesShare    = 64 << 20
 	keyBytesShareMax = 2 << 30
 	waitBytesShare   = 48 << 20
@@ -48,8 +49,9 @@ type admission struct {
 
 // newAdmission returns the admission of a process with so much memory.
 func newAdmission(memory int64) admission {
+	heap := min(memory/4*3, debug.SetMemoryLimit(-1))
 	return admission{
-		keys: fair.NewPool(min(max(memory/4, keyBytesShare), keyBytesShareMax)), waits: fair.NewPool(waitBytesShare), other: fair.NewPool(otherBytesShare),
+		keys: fair.NewPool(min(max(heap/3, keyBytesShare), keyBytesShareMax)), waits: fair.NewPool(waitBytesShare), other: fair.NewPool(otherBytesShare),
 		window:    fair.NewGate(func(own, _, n int64) bool { return own == 0 || own+n <= windowBytes }),
 		responses: budget.New(memory, requestTimeout),
 	}
