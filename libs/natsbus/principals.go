@@ -85,7 +85,7 @@ func (b *ClientBus) ReleaseAccounts(exists func(principal string) bool) {
 	l.mu.Unlock()
 	for _, name := range names {
 		principal, _ := AccountPrincipal(name)
-		if !exists(principal) {
+		if principal != principalLeaf && !exists(principal) {
 			l.release(name)
 		}
 	}

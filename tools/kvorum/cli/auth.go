@@ -23,7 +23,7 @@ func authCommand() *command {
 		"enable prompts for the password of the user root, or reads it from --password-file, and creates that user if\n"+
 			"needed. All clients must then authenticate. Manage users and roles, before or afterwards, with kvorum user and\n"+
 			"kvorum role. The cluster secret (--secret-file) always grants access, for example to reset a lost password.",
-		verb{"status", "", "", "print whether authentication is enabled, and the current user with its limits and usage", connected(authStatus)},
+		verb{"status", "", "", "print whether it is enabled, and the current user and limits", connected(authStatus)},
 		verb{"enable", "", "", "require all clients to authenticate", connected(enableUsers)},
 		verb{"disable", "", "", "allow anonymous access to everything; users and roles are kept", authChange(func([]string) *client.AuthChange { return client.DisableUsers() })},
 		verb{"revoke-tokens", "", "", "invalidate all tokens, except JWTs, by replacing their signing key", connected(revokeTokens)})

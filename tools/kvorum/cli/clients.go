@@ -34,7 +34,7 @@ func clientsCommand() *command {
 			"usually reconnects: stop it with kvorum user limit.",
 		verb{"list", "", "limit of", "print users and connections, the most expensive first (the default)",
 			func(ctx context.Context, s *session, _ []string) error { return listClients(ctx, s, ask) }},
-		verb{"close", "ID", "", "close a connection, or remove a durable consumer that has none", connected(func(ctx context.Context, s *session, c *client.Client, args []string) error {
+		verb{"close", "ID", "", "close a connection, or delete an abandoned durable consumer", connected(func(ctx context.Context, s *session, c *client.Client, args []string) error {
 			if err := c.Disconnect(ctx, args[0]); err != nil {
 				return err
 			}
