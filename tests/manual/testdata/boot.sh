@@ -2,6 +2,8 @@
 # boot.sh NAME HOSTS HOMES REPOSITORY PROGRAM... is the first process of a machine, in new
 # namespaces. It hides every directory to which the manual writes, and runs until its input ends.
 set -eu
+[ $$ = 1 ] || { echo "boot.sh must run in namespaces of its own" >&2; exit 1; }
+umask 022
 name=$1 hosts=$2 homes=$3 repository=$4
 shift 4
 
