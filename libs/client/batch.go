@@ -47,12 +47,17 @@ type lane struct {
 	refused atomic.Bool  // a node has said that the path carries only small replies
 
 	mu      sync.Mutex
-	waiting []*parcel
-	busy    []*parcel // of a gateway's busy clients: the answer to a batch waits for its slowest part
+	waiting map[batchClass][]*parcel
+}
+
+// batchClass is what the requests of one batch have in common, because its answer waits for its slowest part.
+type batchClass struct {
+	busy    bool // they are from a gateway's busy clients
+	results bool // they are writes that return results, whose attempts stay open for long
 }
 
 func newLane(c *Client, subject string) *lane {
-	l := &lane{c: c, subject: subject, slots: make(chan struct{}, inFlightMax)}
+	l := &lane{c: c, subject: subject, slots: make(chan struct{}, inFlightMax), waiting: map[batchClass][]*parcel{}}
 	l.parts.Store(batchParts)
 	return l
 }
@@ -68,9 +73,10 @@ func (l *lane) answered(requests, bytes int) {
 
 // parcel is a request in a batch.
 type parcel struct {
-	part    *kvpb.BatchPart
-	done    chan outcome // has room for it
-	results bool         // see request.returnsResults
+	part     *kvpb.BatchPart
+	done     chan outcome // has room for it
+	results  bool         // see request.returnsResults
+	patience time.Duration
 }
 
 type outcome struct {
@@ -102,27 +108,28 @@ func (l *lane) share(ctx context.Context, m *nats.Msg, patience time.Duration, r
 		return l.alone(ctx, m, patience)
 	}
 	// The caller may have the body back before it is sent, when its context ends.
-	p := &parcel{kvpb.NewBatchPart(m.Subject, m.Header, bytes.Clone(m.Data)), make(chan outcome, 1), results}
-	queue := &l.waiting
-	if call := fair.CallOf(ctx); call != nil && call.Busy {
-		queue = &l.busy
+	p := &parcel{kvpb.NewBatchPart(m.Subject, m.Header, bytes.Clone(m.Data)), make(chan outcome, 1), results, patience}
+	call := fair.CallOf(ctx)
+	class := batchClass{busy: call != nil && call.Busy, results: results}
+	if results {
+		p.patience = left(ctx, patience)
 	}
 	l.mu.Lock()
-	*queue = append(*queue, p)
-	first := len(*queue) == 1
+	l.waiting[class] = append(l.waiting[class], p)
+	first := len(l.waiting[class]) == 1
 	l.mu.Unlock()
 	if first {
 		runtime.Gosched() // those who can run now may have one as well
 		l.mu.Lock()
-		all := *queue
-		*queue = nil
+		all := l.waiting[class]
+		l.waiting[class] = nil
 		l.mu.Unlock()
 		if len(all) == 1 {
 			return l.alone(ctx, m, patience)
 		}
 		for len(all) > 0 {
 			n := l.fitting(all)
-			go l.send(all[:n], patience)
+			go l.send(all[:n])
 			all = all[n:]
 		}
 	}
@@ -159,7 +166,11 @@ func (l *lane) alone(ctx context.Context, m *nats.Msg, patience time.Duration) (
 }
 
 // send sends a batch and gives everybody their answer.
-func (l *lane) send(parcels []*parcel, patience time.Duration) {
+func (l *lane) send(parcels []*parcel) {
+	var patience time.Duration
+	for _, p := range parcels {
+		patience = max(patience, p.patience)
+	}
 	replies, err := l.together(parcels, patience)
 	for i, p := range parcels {
 		if err != nil {

@@ -93,6 +93,7 @@ func (c *Client) ask(ctx context.Context, subject, msgID string, req proto.Messa
 		return nil, api.Errorf(api.KindBadRequest, "%s: %v", subject, err)
 	}
 	r := request{subject: subject, body: body, write: writes(req), noNote: !kvpb.TakesNote(req), slow: slow(req), wait: waits(req), once: ops.Of(req).Has(ops.Once)}
+	r.values = writesAndReturnsValues(req)
 	r.header = nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
 	if msgID != "" {
 		r.header.Set(api.HeaderMsgID, msgID)

@@ -34,6 +34,7 @@ type Client struct {
 	silence *silence   // nil: nobody wants to know
 	node    Node       // nil: it is in another process
 	prefix  subjectPrefix
+	values  *fair.Gate // see awaitValueTurn
 
 	listening sync.Mutex
 	listener  *listener // of the watches; nil while there are none
@@ -198,6 +199,7 @@ func New(nc *nats.Conn, opts ...Option) *Client { return newClient(nc, configOf(
 func newClient(nc *nats.Conn, cfg *config, owned bool) *Client {
 	c := &Client{nc: nc, owned: owned, timeout: cfg.timeout, silence: cfg.silence, node: cfg.node, prefix: cfg.prefix, link: newLink(nc, owned && cfg.node == nil, &cfg.meter, cfg.failover)}
 	c.large = fair.NewGate(largeFits)
+	c.values = fair.NewGate(valuesFit)
 	c.reads, c.writes = newLane(c, api.SubjectBatch), newLane(c, api.SubjectBatchLeader)
 	return c
 }

@@ -32,3 +32,22 @@ func (c *Client) awaitTurn(ctx context.Context) *failure {
 
 // endTurn follows a successful awaitTurn.
 func (c *Client) endTurn(ctx context.Context) { c.large.Leave(fair.SenderOf(ctx), 1) }
+
+// valueWritesMax bounds the writes in progress that return values. A leader answers many writes at
+// once, and NATS drops what exceeds 64 MiB on the way to a connection. The values would be lost
+// then, although the writes took effect. So many of the largest values fit.
+const valueWritesMax = 32
+
+// valuesFit is to writes that return values what largeFits is to large requests.
+func valuesFit(own, all, _ int64) bool {
+	return all < valueWritesMax || own == 0 && all < valueWritesMax+largeRequestsMax
+}
+
+// awaitValueTurn waits until a write that returns values may start. A gateway's clients are served
+// round-robin. The caller must leave c.values unless there is an error.
+func (c *Client) awaitValueTurn(ctx context.Context) error {
+	if c.values.Enter(ctx, fair.SenderOf(ctx), 1) {
+		return nil
+	}
+	return withCause(api.Errorf(api.KindOverloaded, "the write was not sent, because %d earlier writes of this client that return values are unanswered", valueWritesMax), ctx)
+}

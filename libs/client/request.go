@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nuid"
 
+	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/ops"
 	"github.com/kvorum/kvorum/libs/api"
 )
@@ -44,6 +46,10 @@ type request struct {
 	alone bool
 	// once: it is not repeated after an attempt that may have taken effect.
 	once bool
+	// values is set if the write returns values that it reads, replaces or deletes.
+	values bool
+	// attempts is set while a write that returns results is in progress.
+	attempts *attempts
 }
 
 // failure is why an attempt failed.
@@ -93,6 +99,19 @@ func (c *Client) do(ctx context.Context, r request) (*nats.Msg, error) {
 	if !r.slow && r.wait == 0 {
 		defer func() { pace.took(time.Since(began)) }()
 	}
+	if r.returnsResults() {
+		call, cancel := withDeadline(ctx, c.timeout-time.Since(began))
+		defer cancel()
+		ctx = call
+		r.attempts = &attempts{ctx: call, outcomes: make(chan numberedOutcome)}
+		r.body = bytes.Clone(r.body) // an attempt may read it after the call has ended
+	}
+	if r.returnsValues() {
+		if err := c.awaitValueTurn(ctx); err != nil {
+			return nil, err
+		}
+		defer c.values.Leave(fair.SenderOf(ctx), 1)
+	}
 	reply, f := c.attempt(ctx, r, r.wait+patience)
 	if f == nil {
 		return reply, nil // as nearly always, and without a deadline for all attempts
@@ -107,6 +126,9 @@ func (c *Client) do(ctx context.Context, r request) (*nats.Msg, error) {
 			return reply, nil
 		}
 		unknown = unknown || f.sent
+		if r.attempts != nil {
+			unknown = r.attempts.mayHaveTakenEffect()
+		}
 		// That one server refuses the login says more than that another is not there.
 		if !f.silent && (cause != errLoginEnded || f.err.Kind != api.KindUnavailable) {
 			cause = f.err
@@ -185,17 +207,13 @@ func (c *Client) attempt(ctx context.Context, r request, patience time.Duration)
 	if r.wait == 0 && patience > slowAttempt {
 		defer time.AfterFunc(slowAttempt, c.link.doubt).Stop() // a server that hangs is left meanwhile
 	}
-	link, send := c.link.current(), c.exchange
-	switch l := c.laneOf(r); {
-	case !r.batched():
-	case !r.returnsResults():
-		send = l.exchange
-	case !l.smallReplies():
-		send = l.exchangeForResults
-	}
-	reply, err := c.hand(ctx, r, patience)
-	if errors.Is(err, nats.ErrNoResponders) {
-		reply, err = send(ctx, &nats.Msg{Subject: r.subject, Header: r.header, Data: r.body}, patience)
+	link := c.link.current()
+	var reply *nats.Msg
+	var err error
+	if r.attempts != nil {
+		reply, err = r.attempts.transmit(c, r, patience)
+	} else {
+		reply, err = c.transmit(ctx, r, patience)
 	}
 	if err != nil {
 		f := c.transportFailure(r, err)
@@ -224,6 +242,23 @@ func (c *Client) attempt(ctx context.Context, r request, patience time.Duration)
 		return nil, f
 	}
 	return reply, nil
+}
+
+// transmit sends r to the node in this process, in a batch or by itself, and waits for the reply.
+func (c *Client) transmit(ctx context.Context, r request, patience time.Duration) (*nats.Msg, error) {
+	reply, err := c.hand(ctx, r, patience)
+	if !errors.Is(err, nats.ErrNoResponders) {
+		return reply, err
+	}
+	send := c.exchange
+	switch l := c.laneOf(r); {
+	case !r.batched():
+	case !r.returnsResults():
+		send = l.exchange
+	case !r.returnsValues() && !l.smallReplies():
+		send = l.exchangeForResults
+	}
+	return send(ctx, &nats.Msg{Subject: r.subject, Header: r.header, Data: r.body}, patience)
 }
 
 // exchange sends a message and waits for the answer, as long as the connection holds.

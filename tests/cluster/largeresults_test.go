@@ -2,9 +2,12 @@ package cluster
 
 import (
 	"bytes"
+	"fmt"
+	"sync"
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/core/roster"
@@ -31,4 +34,22 @@ func TestRepeatedWriteKeepsLargeResults(t *testing.T) {
 	put("under a new leader", true)
 	must.OK(t, must.Err(cl.Purge(t.Context(), client.Key("/k"))))
 	put("after a purge", false)
+}
+
+// Together, the replies exceed the buffers of the connection and the cache of the nodes.
+func TestConcurrentWritesGetTheirResults(t *testing.T) {
+	c := harness.Start(t, harness.Options{Nodes: 1})
+	cl, value := c.ClientOf(0), bytes.Repeat([]byte("v"), 1<<20)
+	c.AwaitPut("a put", cl, "/large", value)
+	ctx := waittest.Context(t)
+	var callers sync.WaitGroup
+	for i := range 150 {
+		callers.Go(func() {
+			res, err := cl.Txn().Then(client.Get("/large"), client.Put(fmt.Sprint("/done/", i), nil)).Commit(ctx)
+			if err != nil || res.Omitted {
+				t.Errorf("transaction %d has no results: %v", i, err)
+			}
+		})
+	}
+	callers.Wait()
 }

@@ -1,0 +1,95 @@
+package client
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// scripted is a node that answers the first attempt with first, once a repeat has arrived, and
+// all repeats with repeat. A nil reply is never sent.
+type scripted struct {
+	here
+	first, repeat *nats.Msg
+	attempts      atomic.Int64
+	repeated      chan struct{}
+}
+
+func (s *scripted) Answer(ctx context.Context, m *nats.Msg, _ <-chan time.Time) (*nats.Msg, error) {
+	timeout, err := time.ParseDuration(m.Header.Get(api.HeaderTimeout))
+	if err != nil || timeout <= quickAttempt { // a node would give up too early
+		return refusalOf(api.KindBadRequest), nil
+	}
+	reply := s.repeat
+	switch s.attempts.Add(1) {
+	case 1:
+		<-s.repeated
+		reply = s.first
+	case 2:
+		close(s.repeated)
+	}
+	if reply == nil {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return reply, nil
+}
+
+func refusalOf(kind api.Kind) *nats.Msg {
+	e := api.Errorf(kind, "test")
+	return &nats.Msg{Header: e.Header(), Data: e.Body()}
+}
+
+func TestAnswerToAnyAttemptCounts(t *testing.T) {
+	results := &nats.Msg{Data: []byte("results")}
+	omitted := &nats.Msg{Header: nats.Header{api.HeaderDuplicate: {"true"}, api.HeaderOmitted: {"true"}}, Data: []byte("omitted")}
+	for name, c := range map[string]struct {
+		first, repeat *nats.Msg
+		want          string
+	}{
+		"the first reply is late":                    {results, nil, "results"},
+		"the repeat overtakes the first reply":       {results, omitted, "results"},
+		"the first attempt is lost":                  {nil, results, "results"},
+		"the first reply is lost":                    {nil, omitted, "omitted"},
+		"the first attempt is refused late":          {refusalOf(api.KindNoLeader), results, "results"},
+		"a refusal says nothing of the open attempt": {nil, refusalOf(api.KindNoSpace), "timeout"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			node := &scripted{first: c.first, repeat: c.repeat, repeated: make(chan struct{})}
+			client := &Client{node: node, timeout: time.Minute, link: &link{ctx: t.Context(), closed: t.Context()}}
+			client.writes = newLane(client, api.SubjectBatchLeader)
+			reply, err := client.do(t.Context(), request{subject: api.SubjectTxn, write: true})
+			got := string(api.KindOf(err))
+			if err == nil {
+				got = string(reply.Data)
+			}
+			if got != c.want {
+				t.Errorf("got %s (%v) after %d attempts, want %s", got, err, node.attempts.Load(), c.want)
+			}
+		})
+	}
+}
+
+func TestWritesThatReturnValues(t *testing.T) {
+	put := &kvpb.RequestOp{Request: &kvpb.RequestOp_Put{Put: &kvpb.PutRequest{}}}
+	swap := &kvpb.RequestOp{Request: &kvpb.RequestOp_Put{Put: &kvpb.PutRequest{PrevKv: true}}}
+	get := &kvpb.RequestOp{Request: &kvpb.RequestOp_Range{Range: &kvpb.RangeRequest{}}}
+	nested := &kvpb.RequestOp{Request: &kvpb.RequestOp_Txn{Txn: &kvpb.TxnRequest{Failure: []*kvpb.RequestOp{get}}}}
+	for txn, want := range map[*kvpb.TxnRequest]bool{
+		{Success: []*kvpb.RequestOp{put}, Failure: []*kvpb.RequestOp{get}}: false,
+		{Success: []*kvpb.RequestOp{get, put}}:                             true,
+		{Success: []*kvpb.RequestOp{put, nested}}:                          true,
+		{Failure: []*kvpb.RequestOp{swap}}:                                 true,
+	} {
+		if writesAndReturnsValues(txn) != want {
+			t.Errorf("%v: want %v", txn, want)
+		}
+	}
+}
