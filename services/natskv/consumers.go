@@ -26,7 +26,7 @@ func (r *request) createConsumer(body []byte) error {
 }
 
 func (r *request) consumerInfo([]byte) error {
-	return r.consumers.Info(r.consumerID(), func(info *jsapi.ConsumerInfo) {
+	return r.consumers.Info(r.consumerID(), r.sender, func(info *jsapi.ConsumerInfo) {
 		info.Type = r.responseType()
 		r.respond(info, nil)
 	})

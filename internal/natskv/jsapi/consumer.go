@@ -218,6 +218,9 @@ type Pull struct {
 	Expires   time.Duration `json:"expires"`
 	NoWait    bool          `json:"no_wait"`
 	Heartbeat time.Duration `json:"idle_heartbeat"`
+	// OneShot replaces NoWait in a pull that has expires too. It waits for the first entry, and
+	// ends once it has got the entries that exist.
+	OneShot bool `json:"-"`
 }
 
 // ParsePull reads a pull, which may also be a bare number.
@@ -234,7 +237,7 @@ func ParsePull(body []byte) (p Pull, err error) {
 	if p.Heartbeat > 0 {
 		p.Heartbeat = max(p.Heartbeat, minHeartbeat)
 	}
-	p.NoWait = p.NoWait && p.Expires == 0
+	p.NoWait, p.OneShot = p.NoWait && p.Expires == 0, p.NoWait && p.Expires != 0
 	p.Batch, p.Expires = max(1, p.Batch), min(cmp.Or(p.Expires, maxInactive), maxInactive)
 	return p, nil
 }

@@ -51,6 +51,7 @@ func (c *consumer) overdue() *delivery {
 // redeliver sends an entry again. As in JetStream, a value that the bucket no longer has is dropped.
 func (c *consumer) redeliver(d *delivery) error {
 	e := d.Entry
+	c.beginRead()
 	if e.ValueBytes > 0 && !c.config.HeadersOnly {
 		if err := c.acquire(); err != nil {
 			return err

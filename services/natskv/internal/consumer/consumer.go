@@ -51,6 +51,10 @@ type consumer struct {
 	cancel      context.CancelCauseFunc
 	woken       wait.Signal
 
+	// starting is closed when the consumer has started, or has failed with startErr.
+	starting chan struct{}
+	startErr error
+
 	// started is set after these, which then stay: the bucket had this id at this revision.
 	started  atomic.Bool
 	bucketID uint64
@@ -63,11 +67,16 @@ type consumer struct {
 	window      *events.Subscription
 	batch       []*jsapi.Entry
 	ack, header []byte
+	recheck     recheck
+	// servable is the last pull that may get the entries at hand. live is the last one that arrived
+	// before the revision of the latest replay was chosen.
+	servable, live int
 
-	mu      sync.Mutex
-	sent    jsapi.Sequences
-	pending int64
-	active  time.Time // when it last had a client
+	mu       sync.Mutex
+	sent     jsapi.Sequences
+	pending  int64
+	progress progress
+	active   time.Time // when it last had a client
 	push
 	pulls     []*pull
 	pullsSeen int
@@ -98,6 +107,8 @@ func (c *consumer) run(created func(*jsapi.ConsumerInfo, error)) {
 	c.set.remove(c, err)
 	c.set.mu.Unlock()
 	if !c.started.Load() {
+		c.startErr = err
+		close(c.starting)
 		created(nil, err)
 		return
 	}
@@ -157,9 +168,12 @@ func (c *consumer) deliver() (more bool, err error) {
 	case again != nil:
 		return true, c.redeliver(again)
 	case room == 0:
-		return false, nil
+		return c.makeRoom()
 	case room > 0 && (limit < 0 || room < limit):
 		limit = room
+	}
+	if c.replay == nil && !c.beginLive() {
+		c.replay = &replay{}
 	}
 	if c.replay != nil {
 		return true, c.continueReplay(limit)
@@ -176,6 +190,10 @@ func (c *consumer) deliver() (more bool, err error) {
 	}
 	if len(entries) == 0 {
 		return false, nil
+	}
+	if len(entries) == liveBatch && c.config.Acknowledged() { // only the store can count the backlog
+		c.replay = &replay{}
+		return true, nil
 	}
 	_, err = c.send(entries, int64(len(entries)))
 	return true, err
@@ -297,6 +315,9 @@ func (c *consumer) sendOne(o outgoing) (bool, error) {
 		c.set.cursors.forget(c.series)
 		return false, jsapi.Unavailable.Errorf("this node cannot keep up with its clients")
 	}
+	if o.again == nil {
+		c.progress.advance(e.Position, o.tied)
+	}
 	if c.sent.Consumer++; o.again != nil {
 		c.unacked.redelivered(o.again, time.Now())
 	} else if c.sent.Stream, c.pending = e.Position.Revision, o.pending; c.config.Acknowledged() {
@@ -343,6 +364,10 @@ func (c *consumer) maintain(now time.Time) (due time.Time, err error) {
 	}
 	if scan := c.unacked.nextScan; !scan.IsZero() && scan.Before(due) {
 		due = scan
+	}
+	waiting := c.bound || len(c.pulls) > 0
+	if waiting && c.unacked.room() == 0 && due.Sub(now) > recheckEvery {
+		due = now.Add(recheckEvery)
 	}
 	return due, nil
 }

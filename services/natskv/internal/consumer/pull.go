@@ -13,6 +13,7 @@ import (
 // pull is a waiting request for entries. Batch and MaxBytes count down.
 type pull struct {
 	jsapi.Pull
+	number       int // of the consumer's pulls, from 1 on
 	inbox        string
 	served       bool
 	subscribed   bool // the inbox had a subscription of its own when the pull arrived
@@ -46,13 +47,31 @@ func (s *Set) Pull(id ID, sender fair.Sender, reply string, body []byte) (refusa
 		return jsapi.Status(409, "Exceeded MaxWaiting")
 	}
 	now := time.Now()
-	c.pulls = append(c.pulls, &pull{Pull: request, inbox: reply, subscribed: c.subscribed(reply), received: now, expires: now.Add(request.Expires), lastActivity: now})
-	if c.pullsSeen++; c.inSeries && c.pullsSeen > 1 {
+	c.pullsSeen++
+	c.pulls = append(c.pulls, &pull{Pull: request, number: c.pullsSeen, inbox: reply, subscribed: c.subscribed(reply), received: now, expires: now.Add(request.Expires), lastActivity: now})
+	if c.inSeries && c.pullsSeen > 1 {
 		c.inSeries = false
 		s.cursors.forget(c.series)
 	}
 	c.woken.Notify()
 	return nil
+}
+
+// beginRead is called before a linearizable read of entries. They may go to the pulls that have
+// arrived by then, and to no later one: a purge could precede that.
+func (c *consumer) beginRead() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.servable = c.pullsSeen
+}
+
+// beginLive reports whether the first pull may get entries from the window. That has purged entries
+// too, so it serves only a pull that was waiting when they were written.
+func (c *consumer) beginLive() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.servable = c.live
+	return len(c.pulls) == 0 || c.pulls[0].number <= c.live
 }
 
 func (c *consumer) subscribed(inbox string) bool {
@@ -79,6 +98,8 @@ func (c *consumer) nextPull(bytes int) string {
 		case c.abandoned(p):
 		case !p.NoWait && time.Now().After(p.expires) && !c.deliversLate(p): // its client has stopped listening
 			c.finish(p, 408, "Request Timeout")
+		case p.number > c.servable:
+			return ""
 		case p.MaxBytes > 0 && int64(bytes) > p.MaxBytes:
 			c.finish(p, 409, "Message Size Exceeds MaxBytes")
 		default:
@@ -119,7 +140,7 @@ func (c *consumer) expirePulls(now, due time.Time) time.Time {
 		case c.abandoned(p):
 			c.active = now
 			return true
-		case p.NoWait && complete && !p.served:
+		case p.NoWait && complete && !p.served, p.OneShot && complete && p.served:
 			c.finish(p, 404, "No Messages")
 			return true
 		case p.NoWait && complete, !p.expires.After(now):

@@ -109,7 +109,9 @@ func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
 		c.after, c.sent.Stream = api.End(c.since), c.since
 	}
 	c.lastSent, c.pending = c.active, c.replay.left
+	c.progress = progress{after: c.after, tied: c.tied, lastOnly: c.replay.lastOnly}
 	c.started.Store(true)
+	close(c.starting)
 	created(c.info(), nil)
 	c.mu.Unlock()
 	return c.sendPage(p)
@@ -160,6 +162,7 @@ func (c *consumer) read(limit int64) (p page, err error) {
 		limit = min(limit, pageBytes) + int64(c.tied)
 	}
 	r := c.replay
+	c.beginRead()
 	ask := &kvpb.BucketEntriesRequest{
 		Bucket: c.id.Bucket, LastOnly: r.lastOnly, After: feed.Wire(c.after), Revision: r.revision, Count: r.revision == 0,
 		Limit: limit, MaxBytes: pageBytes, KeysOnly: c.config.HeadersOnly, Filters: c.patterns(),
@@ -184,6 +187,7 @@ func (c *consumer) read(limit int64) (p page, err error) {
 	}
 	if ask.Count {
 		r.revision, r.left, c.tied = got.Revision, got.Count, 0
+		c.live = c.servable
 		c.mu.Lock()
 		c.pending = got.Count
 		c.mu.Unlock()
@@ -200,6 +204,9 @@ func (c *consumer) read(limit int64) (p page, err error) {
 // continueReplay reads and sends one page. While the store is unavailable it sends no heartbeats,
 // which some clients take for the end of a listing.
 func (c *consumer) continueReplay(limit int64) error {
+	if c.config.Acknowledged() && !c.replay.lastOnly && c.tied == 0 && c.replay.left <= limit {
+		c.replay.revision = 0 // count again, or the last entry would say that none is pending
+	}
 	p, err := c.read(limit)
 	switch kind := api.KindOf(err); {
 	case err == nil:
@@ -228,6 +235,9 @@ func (c *consumer) sendPage(p page) error {
 		}
 		c.replay, c.tied = nil, 0
 		c.listed.Store(true)
+		c.mu.Lock()
+		c.progress = progress{after: c.after, entries: c.progress.entries}
+		c.mu.Unlock()
 	}
 	return err
 }

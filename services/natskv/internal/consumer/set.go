@@ -106,7 +106,8 @@ type Set struct {
 	running      sync.WaitGroup
 	cursors      cursors
 	unackedBytes *fair.Pool
-	interest     sync.Map // has each failover.Inbox with a subscription on this server; changed under mu
+	waiting      *fair.Pool // of the requests in inBackground
+	interest     sync.Map   // has each failover.Inbox with a subscription on this server; changed under mu
 
 	mu        sync.Mutex // before that of a consumer
 	byID      map[ID]*consumer
@@ -123,6 +124,7 @@ func NewSet(ctx context.Context, o Options) *Set {
 	s := &Set{
 		Options: o, ctx: ctx, pages: fair.NewSemaphore(pagesMax), byID: map[ID]*consumer{}, byInbox: map[failover.Inbox]*consumer{},
 		usage: newUsages(), overLimit: map[string]int{}, byBucket: map[string]int{}, failed: map[failureKey]failure{}, failures: fair.NewPool(MaxPerNode), unackedBytes: fair.NewPool(unackedBytesPerNode),
+		waiting: fair.NewPool(MaxPerNode),
 		cursors: cursors{byKey: map[cursorKey]*cursor{}, byInbox: map[failover.Inbox]cursorKey{}, shares: fair.NewPool(MaxPerNode)},
 	}
 	s.directory = failover.New(o.Internal, o.NodeName, func(w failover.Watch) {
@@ -200,6 +202,7 @@ func (s *Set) Create(id ID, sender fair.Sender, reply string, body []byte, creat
 	c := &consumer{
 		set: s, id: id, config: config, filters: filters, sender: sender, reply: reply, connection: connectionOf(id.Account, reply, config.DeliverSubject),
 		inbox: failover.Inbox{Account: id.Account, Subject: config.DeliverSubject}, created: time.Now(), woken: wait.NewSignal(),
+		starting: make(chan struct{}),
 	}
 	c.enclosing, c.incarnation, c.configBytes = keymap.Enclosing(filters), nuid.Next(), len(body)
 	c.identity = digestOf(id.Account, fair.Inbox(reply), fmt.Sprint(filters, config.HeadersOnly))
@@ -234,7 +237,7 @@ func (s *Set) add(c *consumer, created func(*jsapi.ConsumerInfo, error)) error {
 	case s.ctx.Err() != nil:
 		return jsapi.Unavailable.Errorf("this node is stopping: try another node")
 	case s.byID[id] != nil:
-		return s.byID[id].createAgain(config, created)
+		return s.byID[id].createAgain(config, c.sender, created)
 	case s.byInbox[c.inbox] != nil:
 		return jsapi.ConsumerInvalid.Errorf("another consumer delivers to %q", config.DeliverSubject)
 	}
@@ -259,19 +262,42 @@ func (s *Set) add(c *consumer, created func(*jsapi.ConsumerInfo, error)) error {
 	return nil
 }
 
-// createAgain answers a request to create a consumer that exists.
-func (c *consumer) createAgain(config *jsapi.ConsumerConfig, created func(*jsapi.ConsumerInfo, error)) error {
-	switch {
-	case config.Durable == "" || !reflect.DeepEqual(config, &c.config):
+// createAgain answers a request to create a consumer that exists, or that another request is creating.
+// s.mu is locked.
+func (c *consumer) createAgain(config *jsapi.ConsumerConfig, sender fair.Sender, created func(*jsapi.ConsumerInfo, error)) error {
+	if !reflect.DeepEqual(config, &c.config) {
 		return jsapi.ConsumerExists.Errorf("consumer already exists")
-	case !c.started.Load():
-		return jsapi.Unavailable.Errorf("the consumer is being created: try again")
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.active = time.Now()
-	created(c.info(), nil)
+	if !c.set.inBackground(sender, func() {
+		<-c.starting
+		if c.startErr != nil {
+			created(nil, c.startErr)
+			return
+		}
+		c.currentInfo(func(info *jsapi.ConsumerInfo) {
+			c.active = time.Now()
+			created(info, nil)
+		})
+	}) {
+		return jsapi.Unavailable.Errorf("this client has too many consumer requests in progress on this node: try again later")
+	}
 	return nil
+}
+
+// inBackground runs a request that waits, unless the sender has its share of them or the set has
+// ended. s.mu is locked.
+func (s *Set) inBackground(sender fair.Sender, serve func()) bool {
+	if s.ctx.Err() != nil {
+		return false
+	}
+	if _, ok := s.waiting.Take(sender, 1); !ok {
+		return false
+	}
+	s.running.Go(func() {
+		defer s.waiting.Add(sender, -1)
+		serve()
+	})
+	return true
 }
 
 // remove ends a consumer and frees its name and inbox. s.mu is locked.
@@ -332,10 +358,17 @@ func (s *Set) Count(bucket string) int {
 
 // Info calls reply with the state of a consumer. No entry is sent until reply returns, so a client
 // can compare the counts with what it has received.
-func (s *Set) Info(id ID, reply func(*jsapi.ConsumerInfo)) error {
+func (s *Set) Info(id ID, sender fair.Sender, reply func(*jsapi.ConsumerInfo)) error {
 	c := s.find(id)
 	if c == nil || !c.started.Load() {
 		return errNotFound
+	}
+	// The client of a watch compares the counts with its initial values, so later entries do not count.
+	s.mu.Lock()
+	asksStore := !c.config.Ordered() && s.inBackground(sender, func() { c.currentInfo(reply) })
+	s.mu.Unlock()
+	if asksStore {
+		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,0 +1,142 @@
+package consumer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/feed"
+)
+
+// A bucket removes entries without telling its consumers: by its history limit, a purge or an
+// expiry. So a consumer asks the store which entries exist wherever its client could notice.
+
+// recheckEvery is how often a consumer that has max_ack_pending entries checks whether they still exist.
+const recheckEvery = 500 * time.Millisecond
+
+// progress is what a consumer has sent, for other goroutines. The consumer's mutex guards it.
+type progress struct {
+	// after and tied are as in the consumer.
+	after api.Position
+	tied  int
+	// lastOnly is set while the consumer sends only the last entry of each key.
+	lastOnly bool
+	// entries counts the first deliveries.
+	entries int64
+}
+
+// advance records the first delivery of an entry. tied says that the next one has the same position.
+func (p *progress) advance(sent api.Position, tied bool) {
+	p.entries++
+	if tied {
+		p.tied++
+	} else {
+		p.after, p.tied = sent, 0
+	}
+}
+
+// recheck says when a consumer last looked for removed entries. The consumer's goroutine owns it.
+type recheck struct {
+	at       time.Time
+	revision int64 // that the node had applied then
+}
+
+// entries reads entries of the consumer's filters without their values.
+func (c *consumer) entries(ask *kvpb.BucketEntriesRequest) (*kvpb.BucketEntriesResponse, error) {
+	if err := c.acquire(); err != nil {
+		return nil, err
+	}
+	defer c.release()
+	ask.Bucket, ask.Filters, ask.KeysOnly, ask.MaxBytes = c.id.Bucket, c.patterns(), true, pageBytes
+	var got kvpb.BucketEntriesResponse
+	return &got, c.set.Store.Call(c.ctx, c.entriesRequest(), ask, &got)
+}
+
+// countPending asks the store how many entries have not been sent. The returned function must be
+// called with c.mu locked, and subtracts those that were sent meanwhile.
+func (c *consumer) countPending() (pending func() int64, err error) {
+	c.mu.Lock()
+	from := c.progress
+	c.mu.Unlock()
+	got, err := c.entries(&kvpb.BucketEntriesRequest{After: feed.Wire(from.after), LastOnly: from.lastOnly, Count: true, Limit: 1})
+	if err != nil {
+		return nil, err
+	}
+	return func() int64 { return max(0, got.Count-int64(from.tied)-(c.progress.entries-from.entries)) }, nil
+}
+
+// dropRemoved forgets the unacknowledged entries that the bucket no longer has, as JetStream does.
+func (c *consumer) dropRemoved() error {
+	c.mu.Lock()
+	unchecked := slices.Clone(c.unacked.all) // in the order of their positions
+	c.mu.Unlock()
+	for len(unchecked) > 0 {
+		// Each page starts at the first unchecked entry, and so skips acknowledged ones.
+		got, err := c.entries(&kvpb.BucketEntriesRequest{After: feed.Wire(before(unchecked[0].Position)), Limit: int64(len(unchecked))})
+		if err != nil {
+			return err
+		}
+		exists := map[api.Position]bool{}
+		var last api.Position
+		for _, stored := range got.Entries {
+			last = jsapi.EntryOf(c.id.Bucket, stored.Event).Position
+			exists[last] = true
+		}
+		c.mu.Lock()
+		for len(unchecked) > 0 && (!got.More || !unchecked[0].Position.After(last)) {
+			if !exists[unchecked[0].Position] {
+				c.unacked.drop(unchecked[0].first)
+			}
+			unchecked = unchecked[1:]
+		}
+		c.mu.Unlock()
+	}
+	return nil
+}
+
+// before returns the position that precedes p.
+func before(p api.Position) api.Position {
+	if p.Sub == 0 {
+		return feed.End(p.Revision - 1)
+	}
+	return api.Position{Revision: p.Revision, Sub: p.Sub - 1}
+}
+
+// makeRoom is called while the client waits, and max_ack_pending keeps entries back. It reports
+// whether there is room now. It asks the store at most every recheckEvery, and only after a change.
+func (c *consumer) makeRoom() (bool, error) {
+	_, revision := c.set.Node.BucketID(c.id.Bucket)
+	if revision == c.recheck.revision || time.Since(c.recheck.at) < recheckEvery {
+		return false, nil
+	}
+	c.recheck.at = time.Now()
+	err := c.dropRemoved()
+	if api.KindOf(err).Retryable() {
+		return false, nil
+	}
+	c.recheck.revision = revision
+	_, room := c.credit()
+	if room != 0 && c.replay == nil { // the window may have more removed entries
+		c.replay = &replay{}
+	}
+	return room != 0, err
+}
+
+// currentInfo calls reply with the state of the consumer, after it has asked the store for the
+// counts. If the store does not answer, they are the last ones known. c.mu is locked during reply.
+func (c *consumer) currentInfo(reply func(*jsapi.ConsumerInfo)) {
+	pending, err := c.countPending()
+	if err == nil {
+		_ = c.dropRemoved() // entries that it misses still count
+		c.woken.Notify()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	info := c.info()
+	if err == nil {
+		info.Pending = pending()
+	}
+	reply(info)
+}
