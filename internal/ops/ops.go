@@ -33,6 +33,7 @@ const (
 	Batched                      // clients send concurrent ones in one message
 	EmptyBody                    // an empty body is an empty request in JSON
 	Reserved                     // nodes keep capacity for it that bulk traffic cannot take
+	Ordered                      // a connection's requests of all such operations take effect in the order of their arrival
 )
 
 // Has reports whether t contains any of the given traits.

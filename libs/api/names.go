@@ -101,6 +101,9 @@ const (
 	// HeaderSender names the connection for which a proxy sends the request. It counts while
 	// authentication is disabled.
 	HeaderSender = "Request-Sender"
+	// HeaderOrdered is "true" on a write that a node must refuse with no_leader if it does not lead,
+	// so that the write cannot be overtaken by a later one.
+	HeaderOrdered = "Request-Ordered"
 	// HeaderToken is the token of the user for whom a gateway asks.
 	HeaderToken = "Kv-Token"
 )

@@ -100,6 +100,16 @@ func (h KeyValueHost) Term() uint64 {
 	return 0
 }
 
+// Leader returns the name and the term of the leader that Raft knows, if that is another node. A node
+// that lags knows it long before Term does.
+func (h KeyValueHost) Leader() (name string, term uint64) {
+	role := h.node.raft.Role()
+	if role.Leader == 0 || role.Leading {
+		return "", 0
+	}
+	return h.node.server.Data.NameOf(role.Leader), role.Term
+}
+
 // Current reports whether the node follows a leader, and keeps up with it.
 func (h KeyValueHost) Current() bool {
 	now := h.node.server.Standing()

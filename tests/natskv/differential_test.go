@@ -39,6 +39,7 @@ func TestSameAsJetStream(t *testing.T) {
 		"expiry": (*differential).expiry, "changed-ttl": (*differential).changedTTL, "bucket-ttl": (*differential).bucketTTL, "expired-together": (*differential).expiredTogether,
 		"alphabet": (*differential).alphabet, "filters": (*differential).manyFilters, "acks": (*differential).acknowledgements,
 		"durable": (*differential).durable, "subject-pages": (*differential).subjectPages, "clients": (*differential).otherClients,
+		"concurrent": (*differential).concurrently, "backlog": (*differential).backlog, "overwritten": (*differential).overwrittenUnacknowledged,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -79,6 +79,7 @@ var layers = []layer{
 	{"libs/certs", []string{"libs/certs", "internal/atomicfile"}, []string{pflag}},
 	{"libs/svc", []string{"libs/svc", "internal/hostmem"}, []string{pflag, unix, "github.com/coreos/go-systemd/v22/daemon"}},
 	{"libs/monitor", []string{"libs/api", "libs/svc", "libs/monitor"}, []string{prometheus, pflag}},
+	{"internal/pipeline", []string{"libs/api"}, []string{natsClient}},
 	{"internal/etcdstatus", []string{"libs/api", "libs/monitor"}, nil},
 	// Several services in one process: each keeps to its own layer.
 	{"internal/hosted", []string{"services/node", "services/etcd", "services/natskv"}, nil},
@@ -94,7 +95,7 @@ var layers = []layer{
 	{"tools/testreport", nil, nil},
 	{"tools/sim", []string{"libs", "tools/sim"}, []string{pflag}},
 	{"tools/torture/internal/longlived", []string{"libs"}, []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
-	{"tools/torture", []string{"internal/atomicfile", "internal/backups", "internal/objstore/s3test", "libs", "tools/torture"}, []string{fuse, "filippo.io/age", "github.com/johannesboyne/gofakes3", natsClient, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
+	{"tools/torture", []string{"internal/atomicfile", "internal/backups", "internal/objstore/s3test", "internal/pipeline", "libs", "tools/torture"}, []string{fuse, "filippo.io/age", "github.com/johannesboyne/gofakes3", natsClient, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
 	// What it compares with is its own module's to require.
 	{"tools/bench", []string{"libs/api", "libs/client", "libs/svc"}, []string{natsClient, pflag, "github.com/HdrHistogram/hdrhistogram-go", "github.com/google/pprof/profile", "golang.org/x/exp/trace", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc", unix}},
 	{"tools/man", []string{"libs/svc", "services", "tools/kvorum/cli", "tools/man"}, []string{pflag}},

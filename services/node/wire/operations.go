@@ -22,6 +22,8 @@ type Operation struct {
 	Waits bool
 	// Reserved: it has capacity that bulk traffic cannot take.
 	Reserved bool
+	// Ordered: its requests keep their order with those of the other such operations.
+	Ordered bool
 	// read reads a message: it sets the request's Ask and form.
 	read reader
 }
@@ -50,7 +52,10 @@ func newOperation(op ops.Op) *Operation {
 	if op.Has(ops.Separate) { // a node subscribes to its own name below the subject
 		subjects = subjects[:1]
 	}
-	return &Operation{Name: op.Name, Subjects: subjects, Leader: op.Has(ops.Leader), Waits: op.Has(ops.Waits), Reserved: op.Has(ops.Reserved), read: read}
+	return &Operation{
+		Name: op.Name, Subjects: subjects, Leader: op.Has(ops.Leader), Waits: op.Has(ops.Waits), Reserved: op.Has(ops.Reserved),
+		Ordered: op.Has(ops.Ordered), read: read,
+	}
 }
 
 // Operations with subscriptions of their own, which Operations and Find leave out.

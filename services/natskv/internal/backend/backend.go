@@ -1,6 +1,7 @@
 // Package backend makes requests to the store in the name of a client. The node in this process
 // gets them by a function call. What belongs to another node, such as a write on a follower, takes
-// the bus in batches and is repeated with a message id, so that it takes effect once.
+// the bus in batches and is repeated with a message id, so that it takes effect once. The KeyValue
+// writes of a connection that succeed take effect in the order of their arrival: see stream.
 package backend
 
 import (
@@ -38,6 +39,14 @@ type Request struct {
 	Timeout time.Duration
 }
 
+// Leader is what the node knows of the leader.
+type Leader struct {
+	// Term is 0 while there is no leader to send writes to.
+	Term uint64
+	// Name is set while the node lags so much that its NATS server does not route writes to the leader.
+	Name string
+}
+
 // Backend may be used from any goroutine.
 type Backend struct {
 	submit    Submit
@@ -45,11 +54,10 @@ type Backend struct {
 }
 
 // New returns a backend whose conn may send requests for principals. It forwards while Run runs.
-// term returns that of the leader, or 0 while the node knows none that can commit.
-func New(submit Submit, term func() uint64, conn *nats.Conn) (*Backend, error) {
+func New(submit Submit, leader func() Leader, conn *nats.Conn) (*Backend, error) {
 	b := &Backend{submit: submit}
 	var err error
-	b.forwarder, err = newForwarder(conn, b.local, term)
+	b.forwarder, err = newForwarder(conn, b.local, leader)
 	return b, err
 }
 
@@ -64,16 +72,31 @@ type call struct {
 	deadline time.Time
 	retried  bool // after a refusal
 	unknown  bool // an earlier attempt may have taken effect
+	// refusal is why the last attempt has failed, if the call is to be repeated.
+	refusal *api.Error
+	// stream is nil for a call that keeps no order and was submitted to this node at once.
+	stream *stream
+	number uint64 // in stream
 }
 
-// protobuf is the header of most requests. Nobody changes it.
-var protobuf = nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
+// ordered reports whether the call keeps its order with the other such calls of its connection.
+func (c *call) ordered() bool { return c.Subject == api.SubjectBucketWrite }
+
+// protobuf and protobufOrdered are the headers of most requests. Nobody changes them.
+var (
+	protobuf        = nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
+	protobufOrdered = nats.Header{api.HeaderContentType: {api.ContentProtobuf}, api.HeaderOrdered: {"true"}}
+)
 
 func (c *call) header() nats.Header {
-	if c.MsgID == "" && c.Note == "" {
-		return protobuf
+	h := protobuf
+	if c.ordered() {
+		h = protobufOrdered
 	}
-	h := nats.Header{api.HeaderContentType: protobuf[api.HeaderContentType]}
+	if c.MsgID == "" && c.Note == "" {
+		return h
+	}
+	h = maps.Clone(h)
 	if c.MsgID != "" {
 		h[api.HeaderMsgID] = []string{c.MsgID}
 	}
@@ -92,8 +115,8 @@ func (b *Backend) Go(r Request, ask proto.Message, done func(*nats.Msg, error)) 
 		return
 	}
 	c := &call{Request: r, body: body, done: done, deadline: time.Now().Add(patience)}
-	if !b.local(c) {
-		b.forwarder.enqueue(c)
+	if c.ordered() || !b.local(c) {
+		b.forwarder.add(c)
 	}
 }
 
@@ -107,7 +130,7 @@ func (b *Backend) local(c *call) bool {
 		m.Reply = c.Reply
 	}
 	return b.submit(c.Principal, m, func(reply *nats.Msg) {
-		b.forwarder.settle(c, reply)
+		b.forwarder.settle(c, reply, nil)
 	})
 }
 

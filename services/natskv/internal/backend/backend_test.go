@@ -1,7 +1,9 @@
 package backend
 
 import (
+	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,8 +32,8 @@ func start(t *testing.T, submit Submit) (*Backend, <-chan *nats.Msg) {
 	must.OK(t, err)
 	forwarded := make(chan *nats.Msg, 4096)
 	must.OK(t, must.Err(conn.ChanSubscribe(natsbus.As("7")+">", forwarded)))
-	var term uint64 // there is always another leader
-	b, err := New(submit, func() uint64 { term++; return term }, conn)
+	var term atomic.Uint64 // there is always another leader
+	b, err := New(submit, func() Leader { return Leader{Term: term.Add(1)} }, conn)
 	must.OK(t, err)
 	return b, forwarded
 }
@@ -40,9 +42,10 @@ func elsewhere(string, *nats.Msg, func(*nats.Msg)) bool { return false }
 
 // postpone extends the deadlines of the queued calls.
 func postpone(b *Backend) {
-	for _, c := range b.forwarder.expired(time.Now().Add(time.Hour)) {
-		c.deadline = time.Now().Add(time.Hour)
-		b.forwarder.queue.Push(c.Sender, c)
+	for _, s := range b.forwarder.streams {
+		for _, c := range s.waiting {
+			c.deadline = time.Now().Add(time.Hour)
+		}
 	}
 }
 
@@ -50,7 +53,7 @@ func write(b *Backend, key string) <-chan error { return writeAs(b, "writer", ke
 
 func writeAs(b *Backend, sender, key string) <-chan error {
 	done := make(chan error, 1)
-	b.Go(Request{Principal: "7", Sender: fair.Named(sender), Subject: api.SubjectBucketWrite, Write: true}, &kvpb.BucketWriteRequest{Key: []byte(key)}, func(_ *nats.Msg, err error) { done <- err })
+	b.Go(Request{Principal: "7", Sender: fair.Named(sender), Reply: "_INBOX." + sender + ".1", Subject: api.SubjectBucketWrite, Write: true}, &kvpb.BucketWriteRequest{Key: []byte(key)}, func(_ *nats.Msg, err error) { done <- err })
 	return done
 }
 
@@ -94,8 +97,8 @@ func TestLostBatchIsRepeatedWithItsIDs(t *testing.T) {
 func TestLateAnswerCountsAndTheRestWaits(t *testing.T) {
 	b, forwarded := start(t, elsewhere)
 	var done []<-chan error
-	for range inFlightMax + 1 {
-		done = append(done, write(b, "/b/1"))
+	for i := range inFlightMax + 1 {
+		done = append(done, writeAs(b, fmt.Sprint("writer", i), "/b/1"))
 	}
 	postpone(b)
 	go b.Run(t.Context())
@@ -133,7 +136,7 @@ func TestRefusalOfARepeatLeavesTheOutcomeUnknown(t *testing.T) {
 	for _, kind := range []api.Kind{api.KindUnauthenticated, api.KindUnknownOperation, api.KindNoSpace, api.KindOverloaded} {
 		var got error
 		c := &call{Request: Request{Write: true, MsgID: "id"}, unknown: true, done: func(_ *nats.Msg, err error) { got = err }}
-		if new(forwarder).settle(c, refusal(kind)); !strings.Contains(got.Error(), "may have taken effect") {
+		if new(forwarder).settle(c, refusal(kind), nil); !strings.Contains(got.Error(), "may have taken effect") {
 			t.Errorf("%s: %v", kind, got)
 		}
 	}
@@ -149,7 +152,7 @@ func TestBacklogIsBoundedAndShared(t *testing.T) {
 		t.Fatal(err)
 	}
 	writeAs(b, "neighbour", key)
-	if next, _ := b.forwarder.admit(); next[1].Sender.Name != "neighbour" {
+	if next := b.forwarder.dispatch(); len(next) != 2 || next[1].calls[0].Sender.Name != "neighbour" {
 		t.Error("the neighbour's write was refused, or waits behind the backlog")
 	}
 }

@@ -1,43 +1,29 @@
 package backend
 
 import (
+	"cmp"
 	"context"
-	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nuid"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/fair"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
 const (
-	// forwardedBytesMax bounds the requests of a single sender that wait for another node, each with callBytes of overhead.
+	// forwardedBytesMax bounds the unanswered requests of a single sender, each with callBytes of overhead.
 	forwardedBytesMax = 64 << 20
 	callBytes         = 1 << 10
-	// batchPartBytes bounds a write that shares a message.
-	batchPartBytes = 16 << 10
-	// inFlightMax and inFlightBytesMax bound what has been sent and not answered. The rest waits here,
-	// where senders take turns, and it is neither refused nor repeated.
-	inFlightMax      = 1024
-	inFlightBytesMax = 8 << 20
-	// An unanswered message is sent again as soon as there is another leader. Otherwise it waits for
-	// repeatAfter, or longer if answers are slow: repeating would only add to the load.
-	repeatAfter = 2 * time.Second
-	// busyPatience replaces patience while other messages are being answered.
-	busyPatience = 30 * time.Second
 	// lastAttempt is the time that must be left for an attempt after a refusal.
 	lastAttempt = 400 * time.Millisecond
 	// retryPause precedes the attempt after a refusal.
 	retryPause = 50 * time.Millisecond
+	// leaderPoll is how often writes that wait for a leader check whether there is one.
+	leaderPoll = 10 * time.Millisecond
 )
 
 var (
@@ -46,281 +32,228 @@ var (
 	errSilent  = api.Errorf(api.KindTimeout, "no node responded")
 )
 
-// forwarder sends requests over the bus. Writes of one principal that wait together share a message.
+// forwarder gets calls to the node that answers them: to this one by a function call, and to
+// another one over the bus. It repeats them where that is safe, and keeps the order of each stream.
 type forwarder struct {
-	conn  *nats.Conn
-	local func(*call) bool
-	term  func() uint64
-	inbox string
-	wake  wait.Signal
-	bytes *fair.Pool // of the calls in queue, paused and sent
+	conn *nats.Conn
+	// local submits a call to this node, which may answer before local returns. So mu must not be locked.
+	local  func(*call) bool
+	leader func() Leader
+	inbox  string
+	wake   wait.Signal
+	bytes  *fair.Pool // of the calls in streams
 
-	mu     sync.Mutex
-	queue  fair.Queue[*call]
-	paused []*call // until the next tick
-	sent   map[uint64]*message
-	lastID uint64
-	// inFlight and inFlightBytes count the calls in sent.
-	inFlight, inFlightBytes int
-	answered                time.Time     // when a message was last answered
-	latency                 time.Duration // of recent answers
+	mu       sync.Mutex
+	streams  map[streamKey]*stream // those of connections that have unanswered writes
+	outboxes map[string]*outbox    // by principal
+	paused   []*stream             // until the next tick
+	sent     map[uint64]*message
+	lastID   uint64
+	answered time.Time     // when a message was last answered
+	latency  time.Duration // of recent answers
 }
 
-// message is a batch, or one call by itself. An answer to any of its attempts counts.
-type message struct {
-	calls      []*call
-	msg        *nats.Msg
-	sent, last time.Time // of the first attempt and of the latest
-	term       uint64    // at the latest
-	repeats    int
-}
-
-func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64) (*forwarder, error) {
-	f := &forwarder{conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), sent: map[uint64]*message{}}
-	f.bytes = fair.NewPool(forwardedBytesMax)
+func newForwarder(conn *nats.Conn, local func(*call) bool, leader func() Leader) (*forwarder, error) {
+	f := &forwarder{
+		conn: conn, local: local, leader: leader, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), bytes: fair.NewPool(forwardedBytesMax),
+		streams: map[streamKey]*stream{}, outboxes: map[string]*outbox{}, sent: map[uint64]*message{},
+	}
 	_, err := conn.Subscribe(f.inbox+"*", f.receive)
 	return f, err
 }
 
-func (f *forwarder) enqueue(c *call) { f.add(c, false) }
+func (c *call) size() int { return len(c.body) + callBytes }
 
-func (f *forwarder) add(c *call, pause bool) {
+// add appends a call to its stream, and submits it to this node at once if that is possible.
+func (f *forwarder) add(c *call) {
 	if _, ok := f.bytes.Take(c.Sender, int64(c.size())); !ok {
 		c.fail(errBacklog)
 		return
 	}
 	f.mu.Lock()
-	if pause {
-		f.paused = append(f.paused, c)
-	} else {
-		f.queue.Push(c.Sender, c)
+	defer f.mu.Unlock()
+	s := f.streamOf(c)
+	s.added++
+	c.stream, c.number = s, s.added
+	s.waiting = append(s.waiting, c)
+	if !s.scheduled && s.mayStart(true) {
+		s.scheduled = true
+		f.submit(s)
+		s.scheduled = false
 	}
-	f.mu.Unlock()
-	f.wake.Notify()
+	f.schedule(s)
 }
 
-func (c *call) size() int { return len(c.body) + callBytes }
-
-// release must be called for calls that leave the forwarder.
-func (f *forwarder) release(calls []*call) {
-	for _, c := range calls {
-		f.bytes.Add(c.Sender, -int64(c.size()))
+func (f *forwarder) streamOf(c *call) *stream {
+	if !c.ordered() {
+		return &stream{principal: c.Principal}
 	}
+	key := streamKey{c.Principal, fair.Inbox(c.Reply)}
+	s := f.streams[key]
+	if s == nil {
+		s = &stream{key: key, principal: c.Principal}
+		f.streams[key] = s
+	}
+	return s
+}
+
+// submit passes waiting calls to this node for as long as it takes them. The caller has set
+// s.scheduled. mu is locked, and is unlocked meanwhile.
+func (f *forwarder) submit(s *stream) {
+	for s.mayStart(true) {
+		// A node without a leader takes writes too, but would refuse these.
+		leader := f.leader()
+		if s.waiting[0].ordered() && (leader.Term == 0 || leader.Name != "") {
+			return
+		}
+		c := s.start(true)
+		f.mu.Unlock()
+		taken := f.local(c)
+		f.mu.Lock()
+		if !taken {
+			s.undoStart(c)
+			return
+		}
+	}
+}
+
+// schedule must be called after every change of a stream. mu is locked.
+func (f *forwarder) schedule(s *stream) {
+	switch {
+	case s.scheduled || s.pending > 0:
+	case s.empty():
+		if f.streams[s.key] == s {
+			delete(f.streams, s.key)
+		}
+	case len(s.refused) > 0:
+		s.scheduled = true
+		f.paused = append(f.paused, s)
+		f.wake.Notify()
+	default:
+		s.scheduled = true
+		box := f.outboxOf(s.principal)
+		box.ready = append(box.ready, s)
+		f.wake.Notify()
+	}
+}
+
+// settle takes the outcome of an attempt: a reply, or the error e if there is none.
+func (f *forwarder) settle(c *call, reply *nats.Msg, e *api.Error) {
+	if e == nil {
+		e = api.ParseError(reply.Header, reply.Data)
+	}
+	again := e != nil && c.mayRepeat(e)
+	if s := c.stream; s != nil {
+		f.mu.Lock()
+		s.pending--
+		if again {
+			c.refusal = e
+			s.refused = append(s.refused, c)
+		} else {
+			s.ended = max(s.ended, c.number)
+			f.bytes.Add(c.Sender, -int64(c.size()))
+		}
+		f.schedule(s)
+		f.mu.Unlock()
+	} else if again { // this node has refused the first attempt
+		c.refusal = e
+		f.pause(c)
+	}
+	switch {
+	case again:
+	case e != nil:
+		c.fail(e)
+	default:
+		c.done(reply, nil)
+	}
+}
+
+// mayRepeat reports whether another attempt is safe and may help. An overloaded node is left alone.
+func (c *call) mayRepeat(e *api.Error) bool {
+	unsafe := c.Write && c.MsgID == "" && e.Kind.Unknown()
+	return e.Kind.Retryable() && e.Kind != api.KindOverloaded && !unsafe && time.Until(c.deadline) >= lastAttempt
+}
+
+// pause gives a refused call that has no stream a stream of its own.
+func (f *forwarder) pause(c *call) {
+	if _, ok := f.bytes.Take(c.Sender, int64(c.size())); !ok {
+		c.fail(errBacklog)
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	c.stream, c.number = &stream{principal: c.Principal, refused: []*call{c}}, 1
+	f.schedule(c.stream)
 }
 
 func (f *forwarder) run(ctx context.Context) {
-	var tick <-chan time.Time // nil while nothing waits
+	var tick, poll <-chan time.Time // nil while nothing waits
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-f.wake:
+		case <-poll:
+			poll = nil
 		case now := <-tick:
 			tick = nil
 			f.repeat(now)
+			f.resume(now)
 		}
-		queue, busy := f.admit()
-		for _, calls := range batches(queue) {
-			f.send(calls)
+		for _, m := range f.dispatch() {
+			f.send(m)
 		}
-		if tick == nil && busy {
+		if f.bytes.Used() == 0 {
+			continue
+		}
+		if tick == nil {
 			tick = time.After(retryPause)
 		}
+		if poll == nil && f.leader().Term == 0 {
+			poll = time.After(leaderPoll)
+		}
 	}
 }
 
-// admit takes the calls from the queue that may be in flight. busy tells that any call is left.
-func (f *forwarder) admit() (calls []*call, busy bool) {
+// resume ends the pause of the refused calls, and fails the calls that cannot be attempted any more.
+func (f *forwarder) resume(now time.Time) {
+	var failed []*call
 	f.mu.Lock()
-	defer f.mu.Unlock()
-	for f.queue.Len() > 0 && f.inFlight < inFlightMax && f.inFlightBytes < inFlightBytesMax {
-		c := f.queue.Pop()
-		calls, f.inFlight, f.inFlightBytes = append(calls, c), f.inFlight+1, f.inFlightBytes+c.size()
-	}
-	return calls, f.bytes.Used() > 0
-}
-
-// expired removes the queued calls whose time is up. mu is locked.
-func (f *forwarder) expired(now time.Time) (calls []*call) {
-	var rest fair.Queue[*call]
-	for f.queue.Len() > 0 {
-		if c := f.queue.Pop(); now.After(c.deadline) {
-			calls = append(calls, c)
-		} else {
-			rest.Push(c.Sender, c)
+	for _, s := range f.paused {
+		for _, c := range s.refused {
+			c.retried = true
+			c.unknown = c.unknown || c.refusal.Kind.Unknown()
 		}
+		failed = append(failed, s.requeue()...)
+		s.scheduled = false
+		f.schedule(s)
 	}
-	f.queue = rest
-	return calls
-}
-
-// batches groups calls, and keeps the order of each principal's.
-func batches(queue []*call) (all [][]*call) {
-	open := map[string]int{}
-	for _, c := range queue {
-		i, ok := open[c.Principal]
-		switch {
-		case c.Subject != api.SubjectBucketWrite || len(c.body) > batchPartBytes:
-			delete(open, c.Principal)
-			all = append(all, []*call{c})
-		case ok && len(all[i]) < api.MaxBatchParts:
-			all[i] = append(all[i], c)
-		default:
-			open[c.Principal] = len(all)
-			all = append(all, []*call{c})
-		}
-	}
-	return all
-}
-
-func (f *forwarder) send(calls []*call) {
-	f.mu.Lock()
-	first, now, answered := calls[0], time.Now(), f.answered
-	f.mu.Unlock()
-	for _, c := range calls {
-		if c.Write && c.MsgID == "" {
-			c.MsgID = nuid.Next()
-		}
-		if !c.retried && answered.Add(patience).After(c.deadline) { // the time in a queue that moves does not count
-			c.deadline = now.Add(patience)
-		}
-	}
-	m := &nats.Msg{Subject: first.Subject, Header: first.header(), Data: first.body}
-	var err error
-	if len(calls) > 1 {
-		batch := &kvpb.Batch{Parts: make([]*kvpb.BatchPart, len(calls))}
-		for i, c := range calls {
-			batch.Parts[i] = kvpb.NewBatchPart(c.Subject, c.header(), c.body)
-		}
-		m.Subject, m.Header = api.SubjectBatchLeader, protobuf
-		m.Data, err = proto.Marshal(batch)
-	}
-	m.Subject = natsbus.As(first.Principal) + m.Subject
-	f.mu.Lock()
-	f.lastID++
-	id := f.lastID
-	m.Reply = f.inbox + strconv.FormatUint(id, 10)
-	f.sent[id] = &message{calls: calls, msg: m, sent: now, last: now, term: f.term()}
-	f.mu.Unlock()
-	if err == nil {
-		err = f.conn.PublishMsg(m)
-	}
-	if err != nil {
-		for _, c := range f.take(id, false) {
-			c.fail(api.Errorf(api.KindUnavailable, "cannot forward the request: %v", err))
-		}
-	}
-}
-
-// take returns the calls of a message, unless it has been answered or given up.
-func (f *forwarder) take(id uint64, answered bool) []*call {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	m := f.sent[id]
-	if m == nil {
-		return nil
-	}
-	delete(f.sent, id)
-	f.release(m.calls)
-	for _, c := range m.calls {
-		f.inFlight, f.inFlightBytes = f.inFlight-1, f.inFlightBytes-c.size()
-		c.unknown = c.unknown || m.repeats > 0
-	}
-	if answered {
-		f.answered = time.Now()
-		f.latency += (f.answered.Sub(m.sent) - f.latency) / 8
-	}
-	if f.queue.Len() > 0 {
-		f.wake.Notify()
-	}
-	return m.calls
-}
-
-func (f *forwarder) receive(reply *nats.Msg) {
-	id, _ := strconv.ParseUint(reply.Subject[len(f.inbox):], 10, 64) // no message has the id 0
-	nobody := reply.Header.Get("Status") == "503"
-	refused := api.ParseError(reply.Header, reply.Data)
-	calls := f.take(id, !nobody && (refused == nil || !refused.Kind.Retryable()))
-	var batch kvpb.Batch
-	switch {
-	case len(calls) == 0:
-	case nobody:
-		for _, c := range calls {
-			f.retry(c, errNobody)
-		}
-	case len(calls) == 1 || refused != nil:
-		for _, c := range calls {
-			f.settle(c, reply)
-		}
-	case proto.Unmarshal(reply.Data, &batch) != nil || len(batch.Parts) != len(calls):
-		for _, c := range calls {
-			c.fail(api.Errorf(api.KindInternal, "the leader's reply to a batch is malformed"))
-		}
-	default:
-		for i, part := range batch.Parts {
-			f.settle(calls[i], &nats.Msg{Header: part.Header(), Data: part.Body})
-		}
-	}
-}
-
-// settle takes the answer to an attempt.
-func (f *forwarder) settle(c *call, reply *nats.Msg) {
-	if e := api.ParseError(reply.Header, reply.Data); e != nil {
-		f.retry(c, e)
-		return
-	}
-	c.done(reply, nil)
-}
-
-// retry schedules another attempt if that is safe and may help. An overloaded node is left alone.
-func (f *forwarder) retry(c *call, e *api.Error) {
-	unsafe := c.Write && c.MsgID == "" && e.Kind.Unknown()
-	if !e.Kind.Retryable() || e.Kind == api.KindOverloaded || unsafe || time.Until(c.deadline) < lastAttempt {
-		c.fail(e)
-		return
-	}
-	c.retried, c.unknown = true, c.unknown || e.Kind.Unknown()
-	f.add(c, true)
-}
-
-// repeat starts the attempts that are due, and fails the calls whose time is up.
-func (f *forwarder) repeat(now time.Time) {
-	var again []*nats.Msg
-	var lost []uint64
-	f.mu.Lock()
-	term, stalled := f.term(), now.Sub(f.answered) > patience
-	for _, id := range slices.Sorted(maps.Keys(f.sent)) {
-		switch m := f.sent[id]; {
-		case now.After(m.calls[len(m.calls)-1].deadline) && (stalled || now.Sub(m.sent) > busyPatience):
-			lost = append(lost, id)
-		case term != 0 && term != m.term, now.Sub(m.last) > max(repeatAfter, 3*f.latency):
-			m.repeats, m.last, m.term, again = m.repeats+1, now, term, append(again, m.msg)
-		}
-	}
-	var unsent []*call
-	if stalled {
-		unsent = f.expired(now)
-	}
-	paused := f.paused
 	f.paused = nil
-	f.release(unsent)
-	f.release(paused)
+	if now.Sub(f.answered) > patience || f.leader().Term == 0 { // the time in a queue that moves does not count
+		for _, s := range f.streams {
+			failed = append(failed, s.expire(now)...)
+		}
+		for _, box := range f.outboxes {
+			for _, s := range box.ready {
+				failed = append(failed, s.expire(now)...)
+			}
+		}
+	}
 	f.mu.Unlock()
+	for _, c := range failed {
+		f.bytes.Add(c.Sender, -int64(c.size()))
+		c.fail(cmp.Or(c.refusal, errNobody))
+	}
+}
 
-	for _, m := range again {
-		_ = f.conn.PublishMsg(m) // as if it were lost
-	}
-	for _, id := range lost {
-		for _, c := range f.take(id, false) {
-			c.fail(errSilent)
+// expire removes the waiting calls whose time is up.
+func (s *stream) expire(now time.Time) (expired []*call) {
+	s.waiting = slices.DeleteFunc(s.waiting, func(c *call) bool {
+		if now.After(c.deadline) {
+			expired = append(expired, c)
+			return true
 		}
-	}
-	for _, c := range unsent {
-		c.fail(errNobody)
-	}
-	for _, c := range paused {
-		if !f.local(c) { // this node may lead by now
-			f.enqueue(c)
-		}
-	}
+		return false
+	})
+	return expired
 }

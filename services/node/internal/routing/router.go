@@ -59,6 +59,8 @@ type Router struct {
 	inner   *nats.Conn // internal account
 	// reserved is like conn, for the operations that must not wait behind its messages.
 	reserved *nats.Conn
+	// ordered has the requests of the operations that keep their order.
+	ordered *writeQueue
 
 	mu      sync.Mutex
 	follows *Standing            // what the subscriptions below are for; nil before the first
@@ -74,7 +76,7 @@ type Router struct {
 
 // New connects to the bus. It subscribes to nothing before Start.
 func New(name string, clients *natsbus.ClientBus, h Handler) (s *Router, err error) {
-	s = &Router{name: name, clients: clients, handler: h, changed: wait.NewSignal()}
+	s = &Router{name: name, clients: clients, handler: h, changed: wait.NewSignal(), ordered: newWriteQueue()}
 	if s.conn, err = clients.Service(); err == nil {
 		s.reserved, err = clients.Service()
 	}
@@ -87,9 +89,14 @@ func New(name string, clients *natsbus.ClientBus, h Handler) (s *Router, err err
 // Refresh must be called after every change of the handler's Standing.
 func (s *Router) Refresh() { s.changed.Notify() }
 
-// Run keeps the subscriptions current until ctx ends. It calls ready once, when the node
-// first answers reads and knows where writes go.
+// Run keeps the subscriptions current and handles writes until ctx ends. It calls ready once, when
+// the node first answers reads and knows where writes go.
 func (s *Router) Run(ctx context.Context, ready func()) error {
+	var handling sync.WaitGroup
+	defer handling.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	handling.Go(func() { s.ordered.run(ctx.Done()) })
 	for ready := sync.OnceFunc(ready); ; {
 		select {
 		case <-ctx.Done():
@@ -154,8 +161,12 @@ func (s *Router) take(op *wire.Operation, at, subject, queue string, h nats.MsgH
 	if op.Reserved {
 		conn = s.reserved
 	}
+	listen := s.listen
+	if op.Ordered {
+		listen = s.ordered.subscribe
+	}
 	for _, from := range []string{"", natsbus.As("*")} {
-		sub, err := s.listen(conn, at+from+subject, queue, h)
+		sub, err := listen(conn, at+from+subject, queue, h)
 		if err != nil {
 			return subs, err
 		}

@@ -38,6 +38,7 @@ type request struct {
 	replyLimit   int                     // bytes that the reply's path carries, headers included; 0: those of the bus
 	largeLimit   int                     // replaces it for a reply with values above api.MaxRequestBytes
 	part         part                    // of a batch
+	place        *place                  // among its sender's writes, if it or an earlier one is delayed
 	answered     atomic.Bool
 	local        chan *nats.Msg  // where the answer goes, if not to the bus; it has room for it
 	done         func(*nats.Msg) // or a callback for it
@@ -55,6 +56,7 @@ type responder struct {
 	// taken and answered count requests.
 	taken, answered atomic.Int64
 	pools           pools
+	order           writeOrder
 	ids             fair.Usage // of the window of message ids, while that is short of room
 	release         func(r maintenance.Reservation, succeeded bool)
 	audit           *requestlog.Audit // nil: nobody wants one
@@ -84,6 +86,7 @@ func (r *request) finish(a wire.Answer, err error) {
 		return
 	}
 	r.leave()
+	r.out.order.release(r, nil)
 	if r.reservation != (maintenance.Reservation{}) {
 		r.out.release(r.reservation, err == nil)
 	}

@@ -21,8 +21,8 @@ func (s *Server) write(r *request) {
 	}
 	s.Audit.Submitted(&r.Request)
 	p := r.proposal(entry, r.deadline, r)
-	p.Client = true
-	s.Raft.Propose(p)
+	p.Client = r.waitsForLeader()
+	s.out.order.inTurn(r, func() { s.Raft.Propose(p) })
 }
 
 // txn serves a transaction that writes nothing as a read.

@@ -1,0 +1,82 @@
+package pipeline
+
+import (
+	"context"
+	"encoding/json"
+	"strconv"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// Native sends puts and deletes of the native protocol. tokens start the key in a subject, and end in a dot.
+func Native(nc *nats.Conn, tokens string) Sender {
+	request := func(w Write) *nats.Msg {
+		m := &nats.Msg{Subject: api.SubjectPut + tokens + w.Key, Header: nats.Header{api.HeaderOrdered: {"true"}}, Data: w.Value}
+		if w.Value == nil {
+			m.Subject = api.SubjectDelete + tokens + w.Key
+		}
+		return m
+	}
+	return overNATS(nc, request, func(reply *nats.Msg) int64 {
+		if api.ParseError(reply.Header, reply.Data) != nil {
+			return 0
+		}
+		revision, _ := strconv.ParseInt(reply.Header.Get(api.HeaderRevision), 10, 64) // "no responders" has none
+		return revision
+	})
+}
+
+// KeyValue sends what PublishAsync sends for puts and deletes. prefix starts their subjects, as in "$KV.app.".
+func KeyValue(nc *nats.Conn, prefix string) Sender {
+	request := func(w Write) *nats.Msg {
+		m := &nats.Msg{Subject: prefix + w.Key, Data: w.Value}
+		if w.Value == nil {
+			m.Header = nats.Header{"KV-Operation": {"DEL"}}
+		}
+		return m
+	}
+	return overNATS(nc, request, func(reply *nats.Msg) int64 {
+		var ack struct {
+			Sequence int64 `json:"seq"`
+		}
+		_ = json.Unmarshal(reply.Data, &ack) // an error has no sequence
+		return ack.Sequence
+	})
+}
+
+// overNATS publishes the requests with replies to one inbox. It ignores a burst during which the
+// connection has changed, since order is promised for one connection.
+func overNATS(nc *nats.Conn, request func(Write) *nats.Msg, revision func(reply *nats.Msg) int64) Sender {
+	inbox := nats.NewInbox() + "."
+	sent := 0
+	return func(ctx context.Context, writes []Write) {
+		reconnects := nc.Stats().Reconnects
+		replies, err := nc.SubscribeSync(inbox + "*")
+		if err != nil {
+			return
+		}
+		defer func() { _ = replies.Unsubscribe() }() // fails only if the connection is closed
+		waiting := map[string]*Write{}
+		for i, w := range writes {
+			sent++
+			m := request(w)
+			m.Reply = inbox + strconv.Itoa(sent)
+			if nc.PublishMsg(m) != nil || nc.Stats().Reconnects != reconnects {
+				return
+			}
+			waiting[m.Reply] = &writes[i]
+		}
+		for len(waiting) > 0 {
+			reply, err := replies.NextMsgWithContext(ctx)
+			if err != nil {
+				return
+			}
+			if w := waiting[reply.Subject]; w != nil {
+				w.Revision = revision(reply)
+				delete(waiting, reply.Subject)
+			}
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package backend
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// faultyStore applies writes in the order of their arrival, and refuses them or loses replies at random.
+type faultyStore struct {
+	*rand.Rand
+	revision int64
+	applied  map[string]int64 // by message id
+}
+
+func (s *faultyStore) answer(m *nats.Msg) *nats.Msg {
+	if s.IntN(10) == 0 {
+		return refusal(api.KindNoLeader)
+	}
+	id := m.Header.Get(api.HeaderMsgID)
+	if id == "" || s.applied[id] == 0 {
+		s.revision++
+		s.applied[id] = s.revision
+	}
+	return &nats.Msg{Data: must.Get(proto.Marshal(&kvpb.BucketWriteResponse{Revision: s.applied[id]}))}
+}
+
+func (s *faultyStore) answerAll(m *message) *nats.Msg {
+	if len(m.calls) == 1 {
+		return s.answer(m.msg)
+	}
+	var batch kvpb.Batch
+	for _, c := range m.calls {
+		reply := s.answer(&nats.Msg{Header: c.header()})
+		batch.Parts = append(batch.Parts, kvpb.NewBatchPart("", reply.Header, reply.Data))
+	}
+	return &nats.Msg{Data: must.Get(proto.Marshal(&batch))}
+}
+
+// The test takes the place of Run. The leadership moves at random, messages overtake each other,
+// and replies are late or lost.
+func TestAcknowledgedWritesKeepTheirOrder(t *testing.T) {
+	store := &faultyStore{Rand: rand.New(rand.NewPCG(1, 1)), applied: map[string]int64{}}
+	leads := false
+	var localReplies []func()
+	b, _ := start(t, func(_ string, m *nats.Msg, done func(*nats.Msg)) bool {
+		if leads {
+			reply := store.answer(m)
+			localReplies = append(localReplies, func() { done(reply) })
+		}
+		return leads
+	})
+	f := b.forwarder
+	const connections, writes = 3, 1000
+	var revisions [connections][]int64
+	sent, ended := 0, 0
+	for ended < writes {
+		switch store.IntN(8) {
+		case 0:
+			leads = store.IntN(3) == 0
+		case 1:
+			f.resume(time.Time{})
+		case 2:
+			for _, m := range f.dispatch() {
+				f.send(m)
+			}
+		case 3:
+			for _, reply := range localReplies {
+				reply()
+			}
+			localReplies = nil
+		case 4, 5:
+			id := f.lastID - uint64(store.IntN(4)*store.IntN(4))
+			for id > f.lastID || len(f.sent) > 0 && f.sent[id] == nil {
+				id = store.Uint64N(f.lastID + 1)
+			}
+			if m := f.sent[id]; m != nil {
+				reply := store.answerAll(m)
+				if store.IntN(4) == 0 {
+					m.repeats++ // the reply is lost
+					continue
+				}
+				reply.Subject = f.inbox + strconv.FormatUint(id, 10)
+				f.receive(reply)
+			}
+		default:
+			if sent == writes {
+				continue
+			}
+			sent++
+			conn := store.IntN(connections)
+			n := len(revisions[conn])
+			revisions[conn] = append(revisions[conn], 0)
+			r := Request{Principal: "7", Sender: fair.Named("7"), Reply: fmt.Sprintf("_INBOX.%d.1", conn), Subject: api.SubjectBucketWrite, Write: true}
+			b.Go(r, &kvpb.BucketWriteRequest{}, func(reply *nats.Msg, err error) {
+				var written kvpb.BucketWriteResponse
+				if Decode(reply, err, &written) == nil {
+					revisions[conn][n] = written.Revision
+				}
+				ended++
+			})
+		}
+	}
+	for conn, all := range revisions {
+		acknowledged := slices.DeleteFunc(slices.Clone(all), func(revision int64) bool { return revision == 0 })
+		if !slices.IsSorted(acknowledged) || len(acknowledged) < len(all)/2 {
+			t.Errorf("connection %d got the revisions %v", conn, all)
+		}
+	}
+	if f.dispatch(); f.bytes.Used() != 0 || len(f.streams) != 0 || len(f.outboxes) != 0 {
+		t.Errorf("%d bytes, %d streams and %d outboxes are left", f.bytes.Used(), len(f.streams), len(f.outboxes))
+	}
+}
+
+// The leader delays the refusals of a user who is past a quota.
+func TestSlowRepliesDelayNoOtherPrincipal(t *testing.T) {
+	b, _ := start(t, elsewhere)
+	for i := range 2 * inFlightMax {
+		writeAs(b, fmt.Sprint("writer", i), "/b/1")
+	}
+	b.forwarder.dispatch()
+	b.Go(Request{Principal: "8", Subject: api.SubjectBucketWrite, Write: true}, &kvpb.BucketWriteRequest{}, func(*nats.Msg, error) {})
+	if next := b.forwarder.dispatch(); len(next) != 1 || next[0].calls[0].Principal != "8" {
+		t.Errorf("%d messages follow, want that of the other principal", len(next))
+	}
+}

@@ -1,0 +1,96 @@
+package backend
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+const (
+	// inFlightMax and inFlightBytesMax bound what a principal has sent and is not answered. The rest
+	// waits here, where it is neither refused nor repeated. Principals do not share these limits, so
+	// one whose replies are slow delays no other.
+	inFlightMax      = 1024
+	inFlightBytesMax = 8 << 20
+	// batchBytesMax bounds the writes that share a message, unless it has only one.
+	batchBytesMax = 2 << 20
+)
+
+// outbox has the streams of a principal that wait for an attempt. The forwarder's mutex guards it.
+type outbox struct {
+	// ready is served in order, and a stream returns to its end after each message.
+	ready []*stream
+	// inFlight and inFlightBytes count the principal's calls in forwarder.sent.
+	inFlight, inFlightBytes int
+}
+
+func (f *forwarder) outboxOf(principal string) *outbox {
+	box := f.outboxes[principal]
+	if box == nil {
+		box = &outbox{}
+		f.outboxes[principal] = box
+	}
+	return box
+}
+
+// dispatch starts the attempts that may start now, and returns the messages to send.
+func (f *forwarder) dispatch() (messages []*message) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, principal := range slices.Collect(maps.Keys(f.outboxes)) {
+		box := f.outboxes[principal]
+		messages = append(messages, f.dispatchOutbox(box)...)
+		if len(box.ready) == 0 && box.inFlight == 0 {
+			delete(f.outboxes, principal)
+		}
+	}
+	return messages
+}
+
+// dispatchOutbox submits a principal's calls to this node, or puts them into messages. The writes
+// of several streams share a message. mu is locked, and is unlocked meanwhile.
+func (f *forwarder) dispatchOutbox(box *outbox) (messages []*message) {
+	var batch *message
+	var leaderless []*stream
+	for n := len(box.ready); n > 0 && box.inFlight < inFlightMax && box.inFlightBytes < inFlightBytesMax; n-- {
+		s := box.ready[0]
+		box.ready[0] = nil
+		box.ready = box.ready[1:]
+		if len(s.waiting) > 0 && s.waiting[0].ordered() && f.leader().Term == 0 {
+			leaderless = append(leaderless, s) // a node would only refuse the write
+			continue
+		}
+		f.submit(s)
+		if s.mayStart(false) {
+			m := batch
+			if m == nil || !s.waiting[0].ordered() || !m.hasRoom(s.waiting[0]) {
+				m = &message{}
+				messages = append(messages, m)
+			}
+			if s.waiting[0].ordered() {
+				batch = m
+			}
+			box.fill(m, s)
+		}
+		s.scheduled = false
+		f.schedule(s)
+	}
+	box.ready = append(leaderless, box.ready...)
+	return messages
+}
+
+// fill moves as many waiting calls of a stream into a message as it has room for.
+func (box *outbox) fill(m *message, s *stream) {
+	for len(s.waiting) > 0 && m.hasRoom(s.waiting[0]) {
+		c := s.start(false)
+		m.calls = append(m.calls, c)
+		m.bytes += c.size()
+		box.inFlight++
+		box.inFlightBytes += c.size()
+	}
+}
+
+func (m *message) hasRoom(c *call) bool {
+	return len(m.calls) == 0 || len(m.calls) < api.MaxBatchParts && m.bytes+c.size() <= batchBytesMax
+}

@@ -1,0 +1,74 @@
+package routing
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// writeQueue handles the messages of several subscriptions of one connection in the order of their
+// arrival. With a handler of its own, each subscription would have its own goroutine, and a client's
+// delete could overtake its put.
+type writeQueue struct {
+	// arrived is the channel of the subscriptions. nats.go bounds a channel only by its capacity,
+	// so run empties it before it handles each message, and bounds the bytes in backlog.
+	arrived chan *nats.Msg
+	// handlers has the nats.MsgHandler of each subject that is subscribed to, wildcards included.
+	handlers sync.Map
+
+	// Owned by run.
+	backlog []*nats.Msg
+	bytes   int
+}
+
+func newWriteQueue() *writeQueue {
+	return &writeQueue{arrived: make(chan *nats.Msg, subscriptionPendingMessages)}
+}
+
+// subscribe adds a subscription to the queue. All subscriptions to one subject have the same handler.
+func (q *writeQueue) subscribe(nc *nats.Conn, subject, group string, h nats.MsgHandler) (*nats.Subscription, error) {
+	q.handlers.Store(subject, natsbus.WithValidReply(h))
+	sub, err := nc.ChanQueueSubscribe(subject, group, q.arrived)
+	if err != nil {
+		return nil, fmt.Errorf("subscribing to %s: %w", subject, err)
+	}
+	return sub, nil
+}
+
+// run handles messages until done is closed.
+func (q *writeQueue) run(done <-chan struct{}) {
+	for {
+		select {
+		case <-done:
+			return
+		case m := <-q.arrived:
+			q.add(m)
+		}
+		for len(q.backlog) > 0 {
+			for range len(q.arrived) {
+				q.add(<-q.arrived)
+			}
+			q.handleNext()
+		}
+	}
+}
+
+// add drops a message beyond the limits, as nats.go does for a subscription.
+func (q *writeQueue) add(m *nats.Msg) {
+	if len(q.backlog) < subscriptionPendingMessages && q.bytes+m.Size() <= subscriptionPendingBytes {
+		q.backlog = append(q.backlog, m)
+		q.bytes += m.Size()
+	}
+}
+
+func (q *writeQueue) handleNext() {
+	m := q.backlog[0]
+	q.backlog[0] = nil
+	q.backlog = q.backlog[1:]
+	q.bytes -= m.Size()
+	handler, _ := q.handlers.Load(m.Sub.Subject)
+	handler.(nats.MsgHandler)(m)
+}

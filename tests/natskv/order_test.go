@@ -1,0 +1,72 @@
+package natskv
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/kvorum/kvorum/internal/pipeline"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// Writes that a connection pipelines take effect in order at every node and in both NATS APIs,
+// while the leadership moves, and after the leader's death.
+func TestPipelinedWritesKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	c := start(t, harness.Options{})
+	bucketOf(t, connect(t, c.URLs[0]), jetstream.KeyValueConfig{Bucket: "b"})
+
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	running, stop := context.WithCancel(t.Context())
+	defer stop()
+	// acknowledged counts the writes of each node's two clients.
+	acknowledged := make([][2]atomic.Int64, len(c.URLs))
+	for node, url := range c.URLs {
+		senders := []pipeline.Sender{
+			pipeline.KeyValue(connect(t, url), fmt.Sprintf("$KV.b.keyvalue%d.", node)),
+			pipeline.Native(connect(t, url), fmt.Sprintf("native%d.", node)),
+		}
+		for api, send := range senders {
+			client := pipeline.Client{Send: send, Ordered: true, Rand: rand.New(rand.NewPCG(uint64(node), uint64(api)))}
+			clients.Go(func() {
+				for running.Err() == nil {
+					ctx, cancel := context.WithTimeout(running, 5*time.Second)
+					err := client.Burst(ctx, 300)
+					cancel()
+					if err != nil {
+						t.Errorf("API %d at node %d: %v", api, node, err)
+					}
+					acknowledged[node][api].Store(int64(client.Acknowledged))
+				}
+			})
+		}
+	}
+	awaitWrites := func(except int) {
+		for node := range acknowledged {
+			for api := range acknowledged[node] {
+				before := acknowledged[node][api].Load()
+				c.Until("acknowledged writes", func(context.Context) bool { return node == except || acknowledged[node][api].Load() > before })
+			}
+		}
+	}
+
+	admin := c.ClientOf(0)
+	for range 3 {
+		awaitWrites(-1)
+		next := c.Nodes[(c.Leader()+1)%3].Name
+		c.Until("another leader", func(ctx context.Context) bool {
+			return admin.MoveLeader(ctx, next) == nil
+		})
+	}
+	leader := c.Leader()
+	c.Nodes[leader].Kill()
+	awaitWrites(leader)
+	awaitWrites(leader)
+}
