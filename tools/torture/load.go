@@ -95,6 +95,9 @@ func startLoad(c *cluster, rec *recorder, col *collector, phase, rate int, seed 
 	if err == nil {
 		err = startFeatureClients(l, seed)
 	}
+	if err == nil {
+		err = startPipelines(l, seed)
+	}
 	if err == nil && c.login != nil {
 		err = startGuest(l)
 	}
