@@ -14,41 +14,60 @@ import (
 // revocation identifies a certificate. CAs can share a name, so it has the issuer's key.
 type revocation struct{ issuerKey, serial string }
 
-// loadCRL reads the revocation lists, each of which a trusted CA must have signed. A CA that is
-// revoked itself is no longer trusted.
+// loadCRL reads the revocation lists, each of which a CA in the CA file must have signed. That CA
+// may be outside its validity period: its list must not keep the others from being loaded, and
+// still applies. A CA that is revoked itself is no longer trusted.
 func (l *loaded) loadCRL() error {
 	if l.roots == nil {
 		return errors.New("a revocation list is checked only for certificates that --ca-file verifies: set that, and on a console --client-cert-auth")
 	}
-	raw, err := textfile.ReadRaw(l.files.CRL)
+	lists, err := ReadCRL(l.files.CRL)
 	if err != nil {
 		return err
 	}
-	lists, err := parseCRLs(raw)
-	if err != nil {
-		return fmt.Errorf("%s: %w", l.files.CRL, err)
-	}
 	l.revoked = map[revocation]bool{}
+	signers := slices.Concat(l.cas, l.inactive)
 	for _, list := range lists {
-		i := slices.IndexFunc(l.cas, func(ca *x509.Certificate) bool {
-			return bytes.Equal(ca.RawSubject, list.RawIssuer) && ca.CheckSignature(list.SignatureAlgorithm, list.RawTBSRevocationList, list.Signature) == nil
-		})
+		i := slices.IndexFunc(signers, func(ca *x509.Certificate) bool { return signedList(ca, list) })
 		if i < 0 {
 			return fmt.Errorf("the list of %q in %s is not signed by a CA in %s", list.Issuer, l.files.CRL, l.files.CA)
 		}
-		l.crlCAs = append(l.crlCAs, l.cas[i])
+		l.crlCAs = append(l.crlCAs, signers[i])
 		for _, entry := range list.RevokedCertificateEntries {
-			l.revoked[revocation{string(l.cas[i].RawSubjectPublicKeyInfo), entry.SerialNumber.String()}] = true
+			l.revoked[revocation{string(signers[i].RawSubjectPublicKeyInfo), entry.SerialNumber.String()}] = true
 		}
-		if next := list.NextUpdate; !next.IsZero() && (l.crlEnds.IsZero() || next.Before(l.crlEnds)) {
+		// Nobody updates the list of an expired CA, so that is not warned of.
+		next := list.NextUpdate
+		if i < len(l.cas) && !next.IsZero() && (l.crlEnds.IsZero() || next.Before(l.crlEnds)) {
 			l.crlEnds = next
 		}
 	}
-	l.cas, l.roots = slices.DeleteFunc(l.cas, l.isRevoked), x509.NewCertPool()
+	l.dropRevokedCAs()
+	return nil
+}
+
+func (l *loaded) dropRevokedCAs() {
+	l.cas, l.roots = slices.DeleteFunc(slices.Clone(l.cas), l.isRevoked), x509.NewCertPool()
 	for _, ca := range l.cas {
 		l.roots.AddCert(ca)
 	}
-	return nil
+}
+
+func signedList(ca *x509.Certificate, list *x509.RevocationList) bool {
+	return bytes.Equal(ca.RawSubject, list.RawIssuer) && ca.CheckSignature(list.SignatureAlgorithm, list.RawTBSRevocationList, list.Signature) == nil
+}
+
+// ReadCRL reads a file with one revocation list in DER, or any number in PEM. It verifies no signatures.
+func ReadCRL(path string) ([]*x509.RevocationList, error) {
+	raw, err := textfile.ReadRaw(path)
+	if err != nil {
+		return nil, err
+	}
+	lists, err := parseCRLs(raw)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return lists, nil
 }
 
 // parseCRLs reads one list in DER, or any number in PEM. It skips nothing.

@@ -3,6 +3,7 @@ package certs
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -60,17 +61,25 @@ func (f Files) load(now time.Time) (*loaded, error) {
 			return nil, err
 		}
 	}
-	if f.CA != "" {
-		if err := l.loadCA(now); err != nil {
-			return nil, err
-		}
-	}
-	if f.CRL != "" {
-		if err := l.loadCRL(); err != nil {
-			return nil, fmt.Errorf("--crl-file: %w", err)
-		}
+	if err := l.loadTrust(now); err != nil {
+		return nil, err
 	}
 	return l, nil
+}
+
+// loadTrust reads the files that verify peers: the CAs and their revocation lists.
+func (l *loaded) loadTrust(now time.Time) error {
+	if l.files.CA != "" {
+		if err := l.loadCA(now); err != nil {
+			return err
+		}
+	}
+	if l.files.CRL != "" {
+		if err := l.loadCRL(); err != nil {
+			return fmt.Errorf("--crl-file: %w", err)
+		}
+	}
+	return nil
 }
 
 // warnBefore is how long before its end a certificate is warned of.
@@ -78,13 +87,30 @@ const warnBefore = 14 * 24 * time.Hour
 
 const day = "2006-01-02"
 
+// issuerEnds is when the CA that signed the certificate expires, or zero if the files lack that CA.
+// It may be an intermediate CA, or a previous one that the other CAs outlast.
+func (l *loaded) issuerEnds() (end time.Time) {
+	if l.pair == nil {
+		return end
+	}
+	for _, ca := range slices.Concat(l.chain[1:], l.cas, l.inactive) {
+		if slices.Equal(ca.RawSubject, l.pair.Leaf.RawIssuer) && ca.NotAfter.After(end) {
+			end = ca.NotAfter
+		}
+	}
+	return end
+}
+
 // warning describes the certificate that expires soon.
 func (l *loaded) warning(now time.Time) string {
+	issuerEnds := l.issuerEnds()
 	switch {
 	case l.pair != nil && l.pair.Leaf.NotAfter.Before(now.Add(warnBefore)):
 		return fmt.Sprintf("the certificate in %s expires on %s: replace it before then, for example with kvorum cert renew", l.files.Cert, l.pair.Leaf.NotAfter.Format(day))
 	case l.files.CA != "" && l.caEnds.Before(now.Add(warnBefore)):
 		return fmt.Sprintf("the CA in %s expires on %s, and all of its certificates with it: replace it before then, for example with kvorum cert renew", l.files.CA, l.caEnds.Format(day))
+	case !issuerEnds.IsZero() && issuerEnds.Before(now.Add(warnBefore)):
+		return fmt.Sprintf("the CA that signed the certificate in %s expires on %s, and the certificate with it: replace it before then", l.files.Cert, issuerEnds.Format(day))
 	case !l.crlEnds.IsZero() && l.crlEnds.Before(now):
 		return fmt.Sprintf("a revocation list in %s was due for an update on %s: it still applies, but may lack newer revocations", l.files.CRL, l.crlEnds.Format(day))
 	}

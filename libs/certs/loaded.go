@@ -18,6 +18,8 @@ type loaded struct {
 	roots  *x509.CertPool      // nil without
 	caEnds time.Time           // of the CA that ends last
 	cas    []*x509.Certificate // those in roots
+	// inactive has the other CAs of the file, which have expired or are not yet valid.
+	inactive []*x509.Certificate
 	// removals counts the reloads up to this one that removed a CA or revoked a certificate.
 	removals int
 
@@ -107,7 +109,7 @@ func (l *loaded) loadCA(now time.Time) error {
 			continue
 		}
 		if err := valid(c, now); err != nil {
-			ended = err
+			ended, l.inactive = err, append(l.inactive, c)
 			continue
 		}
 		l.roots.AddCert(c)

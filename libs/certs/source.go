@@ -3,7 +3,9 @@ package certs
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -82,6 +84,7 @@ func (s *Source) look(now time.Time) {
 			level = slog.LevelError // new revocations do not take effect
 		}
 		s.tell(level, "cannot reload the TLS files, keeping the previous ones: "+err.Error())
+		s.reloadRevocations(now)
 		return
 	}
 	if before := s.newest.Load(); !l.same(before) {
@@ -92,6 +95,24 @@ func (s *Source) look(now time.Time) {
 		s.log.Info("reloaded the TLS files; new connections use them", "cert", s.files.Cert, "ca", s.files.CA)
 	}
 	s.warn(l.warning(now))
+}
+
+// reloadRevocations applies new revocations while the other files cannot be reloaded, for example
+// because the program's own certificate has expired. Its established connections outlive that, and
+// a client may not check it. The certificate and the CAs stay, except for CAs that are revoked.
+func (s *Source) reloadRevocations(now time.Time) {
+	before, fresh := s.newest.Load(), &loaded{files: s.files}
+	if s.files.CRL == "" || fresh.loadTrust(now) != nil || !fresh.revokesMoreThan(before) {
+		return
+	}
+	l := *before
+	l.revoked = maps.Clone(before.revoked)
+	maps.Copy(l.revoked, fresh.revoked)
+	l.crlCAs = slices.Concat(before.crlCAs, fresh.crlCAs)
+	l.dropRevokedCAs()
+	l.removals++
+	s.newest.Store(&l)
+	s.log.Info("applied new revocations", "crl", s.files.CRL)
 }
 
 func (s *Source) warn(text string) { s.tell(slog.LevelWarn, text) }

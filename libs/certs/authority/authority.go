@@ -5,7 +5,7 @@
 // It makes what package certs asks for: certificates of nodes, gateways and users.
 // Existing files are never replaced unless that is asked for, and each file is
 // written whole or not at all. It keeps no list of what it has made and revokes
-// nothing.
+// nothing, but it does not renew what a revocation list names.
 package authority
 
 import (
@@ -46,6 +46,8 @@ type Authority struct {
 	all  []*x509.Certificate // of ca.crt, which may hold further CAs to trust
 	cert *x509.Certificate
 	key  crypto.Signer
+
+	revocations []*x509.RevocationList // see ReadRevocations
 }
 
 // Create makes a CA in a folder, and the folder.
@@ -74,7 +76,7 @@ func Create(dir string, force bool) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Authority{dir, []*x509.Certificate{cert}, cert, key}
+	a := &Authority{dir: dir, all: []*x509.Certificate{cert}, cert: cert, key: key}
 	return a, writePair(a.Files(), key, a.all, force)
 }
 

@@ -19,7 +19,15 @@ const RenewBefore = 30 * 24 * time.Hour
 // Renew reissues the certificates that expire soon, or all, and returns their files, also with an error. Names
 // and keys stay, so keys may be kept elsewhere and each renewal changes one file. The CA is renewed first, and
 // only if it expires soon; the certificates that it has signed remain valid.
+//
+// A renewed certificate has a new serial number, so renewing a revoked one would let its key in again. Renew
+// skips those that the folder's revocation lists (*.crl and crl.pem) or those of ReadRevocations name, and
+// renews nothing if a list cannot be read.
 func (a *Authority) Renew(all bool, life time.Duration) (renewed []string, err error) {
+	revoked, err := a.Revoked()
+	if err != nil {
+		return nil, err
+	}
 	soon := time.Now().Add(RenewBefore)
 	if a.cert.NotAfter.Before(soon) {
 		if err := a.renewCA(); err != nil {
@@ -34,7 +42,7 @@ func (a *Authority) Renew(all bool, life time.Duration) (renewed []string, err e
 	var failed []error
 	for _, e := range entries {
 		path := filepath.Join(a.dir, e.Name())
-		if filepath.Ext(path) != ".crt" || path == a.Files().Cert {
+		if filepath.Ext(path) != ".crt" || path == a.Files().Cert || slices.Contains(revoked, path) {
 			continue
 		}
 		done, err := a.renew(path, all, soon, life)

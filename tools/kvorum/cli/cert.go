@@ -20,6 +20,7 @@ func certCommand() *command {
 	fs.StringSliceVar(&f.hosts, "host", nil, "node, gateway, ensure: `names` and IP addresses at which clients reach it, separated by commas (default: NAME,localhost,127.0.0.1,::1)")
 	fs.IntVar(&f.days, "days", int(authority.Life/(24*time.Hour)), "validity in days, at most until the CA expires")
 	fs.BoolVar(&f.all, "all", false, "renew: include certificates that do not expire within 30 days")
+	fs.StringArrayVar(&f.crlFiles, "crl-file", nil, "renew, ensure: do not renew the certificates that this `file` revokes, like *.crl and crl.pem in --dir; repeatable")
 	fs.BoolVar(&f.force, "force", false, "replace existing files")
 	with := func(run func(*session, certFlags, []string) error) runFunc {
 		return func(_ context.Context, s *session, args []string) error {
@@ -37,10 +38,10 @@ func certCommand() *command {
 		verb{"node", "[NAME]", "name host days force", "issue a node certificate", with(certIssue(certs.Node))},
 		verb{"gateway", "[NAME]", "name host days force", "issue a certificate for an etcd gateway", with(certIssue(certs.Gateway))},
 		verb{"user", "[NAME]", "name days force", "issue a client certificate that authenticates the user NAME", with(certIssue(certs.User))},
-		verb{"ensure", "[KIND=NAME...]", "host days", "create the CA and certificates that are missing, and renew those that expire within 30 days;\n" +
+		verb{"ensure", "[KIND=NAME...]", "host days crl-file", "create the CA and certificates that are missing, and renew those that expire within 30 days;\n" +
 			"idempotent, for scripts. KIND is node, gateway or user; secret=NAME creates NAME.secret with\n" +
 			"a random line, for use as a password or as the cluster secret", with(certEnsure)},
-		verb{"renew", "", "all days", "renew certificates that expire within 30 days, with the same names and keys", with(certRenew)},
+		verb{"renew", "", "all days crl-file", "renew certificates that expire within 30 days, with the same names and keys", with(certRenew)},
 		verb{"show", "FILE...", "", "describe PEM files", with(certShow)})
 }
 
@@ -101,7 +102,7 @@ func certRenew(s *session, f certFlags, _ []string) error {
 	if err != nil {
 		return err
 	}
-	renewed, failed := a.Renew(f.all, f.life())
+	renewed, failed := f.renew(s, a)
 	lines := renewed
 	switch {
 	case len(renewed) > 0:

@@ -46,7 +46,7 @@ func certEnsure(s *session, f certFlags, args []string) error {
 			}
 		}
 	}
-	renewed, failed := a.Renew(false, f.life())
+	renewed, failed := f.renew(s, a)
 	if err := s.print(nil, renewed...); err != nil {
 		return err
 	}

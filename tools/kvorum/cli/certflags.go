@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -13,11 +14,29 @@ import (
 type certFlags struct {
 	dir, name  string
 	hosts      []string
+	crlFiles   []string
 	days       int
 	all, force bool
 }
 
 func (f certFlags) life() time.Duration { return time.Duration(f.days) * 24 * time.Hour }
+
+// renew renews the certificates that are not revoked, and names the others on stderr.
+func (f certFlags) renew(s *session, a *authority.Authority) (renewed []string, err error) {
+	for _, path := range f.crlFiles {
+		if err := a.ReadRevocations(path); err != nil {
+			return nil, fmt.Errorf("--crl-file: %w", err)
+		}
+	}
+	revoked, err := a.Revoked()
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range revoked {
+		s.logf("%s is revoked and is not renewed: delete it, or issue a certificate with a new key with --force", path)
+	}
+	return a.Renew(f.all, f.life())
+}
 
 func (f certFlags) request(kind certs.Kind, name string) authority.Request {
 	r := authority.Request{Kind: kind, Name: name, Life: f.life()}

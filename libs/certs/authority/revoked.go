@@ -1,0 +1,65 @@
+package authority
+
+import (
+	"bytes"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/certs"
+)
+
+// ReadRevocations adds the revocation lists in a file to those in the folder.
+func (a *Authority) ReadRevocations(path string) error {
+	lists, err := certs.ReadCRL(path)
+	a.revocations = append(a.revocations, lists...)
+	return err
+}
+
+// Revoked returns the files of the folder whose certificates a revocation list names. It verifies no
+// signatures: a list may be from a previous CA, and a forged one could only prevent a renewal.
+func (a *Authority) Revoked() (files []string, err error) {
+	entries, err := os.ReadDir(a.dir)
+	if err != nil {
+		return nil, err
+	}
+	lists := slices.Clone(a.revocations)
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) != ".crl" && e.Name() != "crl.pem" {
+			continue
+		}
+		more, err := certs.ReadCRL(filepath.Join(a.dir, e.Name()))
+		if err != nil {
+			return nil, fmt.Errorf("cannot tell which certificates are revoked: %w", err)
+		}
+		lists = append(lists, more...)
+	}
+	for _, e := range entries {
+		if len(lists) == 0 || filepath.Ext(e.Name()) != ".crt" {
+			continue
+		}
+		path := filepath.Join(a.dir, e.Name())
+		p, err := certs.ReadPEM(path)
+		// Renew reports a file that cannot be read.
+		if err == nil && len(p.Certs) > 0 && isListed(p.Certs[0], lists) {
+			files = append(files, path)
+		}
+	}
+	return files, nil
+}
+
+func isListed(c *x509.Certificate, lists []*x509.RevocationList) bool {
+	for _, list := range lists {
+		if !bytes.Equal(list.RawIssuer, c.RawIssuer) {
+			continue
+		}
+		for _, entry := range list.RevokedCertificateEntries {
+			if entry.SerialNumber.Cmp(c.SerialNumber) == 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
