@@ -182,3 +182,12 @@ groups:
         annotations:
           summary: No backup has completed in the last 26 hours.
           runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#the-last-backup-is-too-old
+
+      # From kvorum snapshot save --follow --metrics-listen.
+      - alert: KvorumBackupBaseFails
+        expr: kvorum_backup_base_failures >= 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The continuous backup on {{ $labels.instance }} has failed {{ $value }} times in a row to save a base.'
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#new-bases-of-the-backup-fail

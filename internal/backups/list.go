@@ -11,12 +11,14 @@ type Range struct {
 	LastTime     time.Time `json:"last_time,omitzero"`
 
 	Bytes int64 `json:"bytes,string"`
-	// Encrypted is only set for segments.
+	// Encrypted says that a restore needs a private key.
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Gap is the revisions between the previous range and this one, if there are any.
 	Gap *Gap `json:"gap_before,omitempty"`
 	// Damage says why later moments, which were written, cannot be restored.
 	Damage string `json:"damage,omitempty"`
+	// Unreadable says why an object cannot be read now, although it exists. It may be archived.
+	Unreadable string `json:"unreadable,omitempty"`
 }
 
 // Gap is a range of revisions that cannot be restored.
@@ -29,10 +31,15 @@ type Gap struct {
 // takes no private key; other backups are read completely.
 func (s *Source) List() (all []Range, err error) {
 	if s.catalog != nil {
+		if err := s.catalog.ScanAll(s.ctx); err != nil {
+			return nil, err
+		}
 		for _, chain := range s.catalog.Chains {
 			from, to := chain.Range()
 			r := Range{Revision: from.Revision, Time: from.Time, LastRevision: to.Revision, LastTime: to.Time, Bytes: chain.Bytes, Encrypted: chain.Encrypted()}
-			if chain.Damage != nil {
+			if chain.Unreadable() {
+				r.Unreadable = chain.Damage.Error()
+			} else if chain.Damage != nil {
 				r.Damage = chain.Damage.Error()
 			}
 			all = append(all, r)
@@ -43,7 +50,7 @@ func (s *Source) List() (all []Range, err error) {
 			return nil, err
 		}
 		for _, b := range summaries {
-			all = append(all, Range{Revision: b.Revision, Time: b.Time, LastRevision: b.LastRevision, LastTime: b.LastTime, Bytes: b.Bytes})
+			all = append(all, Range{Revision: b.Revision, Time: b.Time, LastRevision: b.LastRevision, LastTime: b.LastTime, Bytes: b.Bytes, Encrypted: s.encrypted})
 		}
 	}
 	var reached int64
@@ -52,6 +59,9 @@ func (s *Source) List() (all []Range, err error) {
 			all[i].Gap = &Gap{reached + 1, r.Revision - 1}
 		}
 		reached = max(reached, r.LastRevision)
+		if r.Unreadable != "" {
+			reached = 0 // its end is unknown
+		}
 	}
 	return all, nil
 }

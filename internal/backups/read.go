@@ -4,6 +4,7 @@
 package backups
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,8 @@ type Source struct {
 	// At most one of these is set. Otherwise libs/backup opens the location.
 	file    io.ReadCloser
 	catalog *segments.Catalog
+
+	encrypted bool // of the pages that were opened last
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -73,18 +76,19 @@ func (s *Source) openS3() error {
 		return err
 	}
 	if dir, name := path.Split(u.Key); name != "" {
-		parent, err := s3.New(s3.URL{Bucket: u.Bucket, Key: dir})
+		parent, err := s3.New(s.ctx, s3.URL{Bucket: u.Bucket, Key: dir})
 		if err != nil {
 			return err
 		}
 		// A policy for the prefix alone denies access to the object.
-		if s.file, err = parent.Open(s.ctx, name); err == nil {
+		s.file, err = openUnlessEmpty(s.ctx, parent, name)
+		if err == nil {
 			return refuseContinuous(s.ctx, u, fmt.Errorf("%s is both an object and the prefix of a continuous backup: add a slash to read the continuous backup, or rename the object", s.location))
 		} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
 			return err
 		}
 	}
-	store, err := s3.New(u)
+	store, err := s3.New(s.ctx, u)
 	if err != nil {
 		return err
 	}
@@ -92,17 +96,39 @@ func (s *Source) openS3() error {
 	case err != nil || s.catalog != nil:
 		return err
 	case len(objects) == 0:
-		return fmt.Errorf("%s: there is no readable object or prefix with that name: %w", s.location, fs.ErrNotExist)
+		return fmt.Errorf("%s: there is no readable object or prefix with that name, or it is empty: %w", s.location, fs.ErrNotExist)
 	default:
 		return fmt.Errorf("%s: %w: it has no segments; name one of its objects, such as %q, or download it if it is a copy of a local directory",
 			s.location, backup.ErrForeign, objects[len(objects)-1].Name)
 	}
 }
 
+// openUnlessEmpty takes an empty object for a missing one. No backup is empty, but SeaweedFS
+// answers with an empty object for the name of a prefix.
+func openUnlessEmpty(ctx context.Context, store objstore.Store, name string) (io.ReadCloser, error) {
+	object, err := store.Open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	buffered := bufio.NewReader(object)
+	_, err = buffered.Peek(1)
+	if err == nil {
+		return struct {
+			io.Reader
+			io.Closer
+		}{buffered, object}, nil
+	}
+	_ = object.Close() // it was only read
+	if errors.Is(err, io.EOF) {
+		return nil, fs.ErrNotExist
+	}
+	return nil, err
+}
+
 // refuseContinuous returns refusal if the key of an object is also a prefix with segments, which S3
 // allows. Credentials for single objects may not be allowed to find out.
 func refuseContinuous(ctx context.Context, u s3.URL, refusal error) error {
-	store, err := s3.New(u)
+	store, err := s3.New(ctx, u)
 	if err != nil {
 		return err
 	}
@@ -121,7 +147,8 @@ func (s *Source) scan(store objstore.Store) ([]objstore.Object, error) {
 	if err != nil || !hasSegments(objects) {
 		return objects, err
 	}
-	if s.catalog, err = segments.Scan(s.ctx, store, objects); err == nil && len(s.catalog.Chains) == 0 {
+	s.catalog = segments.NewCatalog(store, objects)
+	if s.catalog.Empty() {
 		err = fmt.Errorf("%s: %w: it has no complete base", s.location, backup.ErrCut)
 	}
 	return objects, err
@@ -142,19 +169,42 @@ func (s *Source) Close() {
 // InSegments reports whether the backup consists of segments.
 func (s *Source) InSegments() bool { return s.catalog != nil }
 
-// Pages returns the pages up to a moment.
+// Pages returns the pages up to a moment. Of segments, it reads no chain before the one with that moment.
 func (s *Source) Pages(until backup.Until) (*backup.Pages, error) {
 	switch {
 	case s.catalog != nil:
-		return s.catalog.Pages(s.ctx, s.catalog.Find(until), s.ids, until)
+		chain, err := s.catalog.Find(s.ctx, until)
+		if err != nil {
+			return nil, err
+		}
+		return s.chainPages(chain, until)
 	case s.file != nil:
-		return backup.OpenParts([]backup.Part{{Name: s.location, Open: func() (io.ReadCloser, error) {
-			plain, err := s.ids.Decrypt(s.file)
-			return io.NopCloser(plain), err
-		}}}, until), nil
+		return backup.OpenParts([]backup.Part{{Name: s.location, Open: s.openFile}}, until), nil
 	}
 	return backup.Open(s.location, until)
 }
+
+func (s *Source) chainPages(chain *segments.Chain, until backup.Until) (*backup.Pages, error) {
+	s.encrypted = chain.Encrypted()
+	return s.catalog.Pages(s.ctx, chain, s.ids, until)
+}
+
+func (s *Source) openFile() (_ io.ReadCloser, err error) {
+	stored := bufio.NewReader(s.file)
+	s.encrypted, err = encryption.IsEncrypted(stored)
+	if err != nil {
+		return nil, err
+	}
+	plain, err := s.ids.Decrypt(stored)
+	return io.NopCloser(plain), err
+}
+
+// IdentityUnused reports whether a private key was given for pages that are not encrypted. Call it
+// after the first page was read. After Verify, it describes the newest base.
+func (s *Source) IdentityUnused() bool { return len(s.ids) > 0 && !s.encrypted }
+
+// NotEncrypted is the warning for IdentityUnused.
+const NotEncrypted = "the backup is not encrypted, although --identity was given: everyone who can read it sees all values and password hashes"
 
 // Verify reads the whole backup, like backup.Verify.
 func (s *Source) Verify(newVerifier func() backup.Verifier) (all []backup.Summary, err error) {
@@ -168,8 +218,11 @@ func (s *Source) Verify(newVerifier func() backup.Verifier) (all []backup.Summar
 	}
 	switch {
 	case s.catalog != nil:
+		if err := s.catalog.ScanAll(s.ctx); err != nil {
+			return nil, err
+		}
 		for _, chain := range s.catalog.Chains {
-			if err := verify(s.catalog.Pages(s.ctx, chain, s.ids, backup.Until{})); err != nil {
+			if err := verify(s.chainPages(chain, backup.Until{})); err != nil {
 				return nil, err
 			}
 		}

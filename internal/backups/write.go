@@ -61,7 +61,7 @@ func createObject(ctx context.Context, location string) (objstore.Upload, error)
 	if err := refuseContinuous(ctx, u, fmt.Errorf("%s is a continuous backup: add --follow, or choose a new name", location)); err != nil {
 		return nil, err
 	}
-	store, err := s3.New(s3.URL{Bucket: u.Bucket, Key: dir})
+	store, err := s3.New(ctx, s3.URL{Bucket: u.Bucket, Key: dir})
 	if err != nil {
 		return nil, err
 	}
@@ -133,11 +133,11 @@ func OpenSegments(ctx context.Context, location string, o segments.Options) (*se
 		if err != nil {
 			return nil, err
 		}
-		store, err := s3.New(u)
+		store, err := s3.New(ctx, u)
 		if err != nil {
 			return nil, err
 		}
-		store.RenewEvery, store.Log = min(o.Every, s3.RenewEveryMax), o.Log
+		store.Log = o.Log
 		return segments.OpenWriter(ctx, store, o)
 	}
 	if err := checkLocal(location); err != nil {

@@ -123,6 +123,16 @@ func ReadIdentities(files []string) (all Identities, err error) {
 	return all, nil
 }
 
+// IsEncrypted reports whether r continues with an age file. It consumes nothing. The error is that
+// of a failed read.
+func IsEncrypted(r *bufio.Reader) (bool, error) {
+	header, err := r.Peek(len(armor.Header))
+	if err != nil && err != io.EOF {
+		return false, err
+	}
+	return string(header) == armor.Header || bytes.HasPrefix(header, []byte(magic)), nil
+}
+
 // Decrypt returns the plaintext of r, or its contents if they are not encrypted. Errors of r are
 // passed on unchanged.
 func (ids Identities) Decrypt(r io.Reader) (io.Reader, error) {

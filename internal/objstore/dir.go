@@ -109,5 +109,5 @@ func (d Dir) Lock(context.Context) (Lock, error) {
 
 type dirLock struct{ f *os.File }
 
-func (dirLock) Err() error { return nil }
-func (l dirLock) Release() { _ = l.f.Close() }
+func (dirLock) Exclusive() bool { return true }
+func (l dirLock) Release()      { _ = l.f.Close() }

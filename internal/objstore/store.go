@@ -12,6 +12,9 @@ import (
 var (
 	// ErrRemote is matched by failures that may pass: outages, throttling and refused credentials.
 	ErrRemote = errors.New("the object store failed")
+	// ErrUnreadable is matched, beside ErrRemote, if an object exists and cannot be read: it is
+	// archived, or the permission or the key for it is missing.
+	ErrUnreadable = errors.New("the object is archived or not readable")
 	// ErrLocked means that the store has another writer.
 	ErrLocked = errors.New("another process is writing this backup")
 )
@@ -30,7 +33,7 @@ type Store interface {
 	Remove(ctx context.Context, name string) error
 	// AbortUploads removes the unfinished uploads that match, which crashes have left behind.
 	AbortUploads(ctx context.Context, match func(name string, begun time.Time) bool) error
-	// Lock makes the caller the only writer, or fails with ErrLocked.
+	// Lock announces a writer. It fails with ErrLocked if the store knows of another.
 	Lock(ctx context.Context) (Lock, error)
 }
 
@@ -51,8 +54,9 @@ type Upload interface {
 
 // Lock is held by the writer of a store.
 type Lock interface {
-	// Err matches ErrLocked once another writer is known to have taken over.
-	Err() error
+	// Exclusive reports whether the lock keeps all other writers out. If not, writers learn of each
+	// other only from the objects that they create.
+	Exclusive() bool
 	Release()
 }
 

@@ -2,7 +2,6 @@ package segments
 
 import (
 	"bufio"
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -43,7 +42,7 @@ func (d *digest) Write(p []byte) (int, error) {
 
 // NewBase saves all pages, and begins a base. Append nothing until it is finished or abandoned.
 func (w *Writer) NewBase() (b *Base, err error) {
-	if err := cmp.Or(w.Flush(), w.lock.Err()); err != nil {
+	if err := w.Flush(); err != nil {
 		return nil, err
 	}
 	defer w.uploading(w.ctx)()

@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,12 +15,15 @@ import (
 
 // Catalog is the structure of a backup, as its listing and a few headers show it.
 type Catalog struct {
-	Chains []*Chain // the oldest first
+	// Chains has those that were scanned so far, the oldest first. A scan goes from the newest chain
+	// backwards, and only as far as its caller needs: older objects may be archived.
+	Chains []*Chain
 
-	store    objstore.Store
-	sizes    map[string]int64 // of all segments and bases
-	segments []int64          // their numbers, ascending
-	bases    []string         // their names, ascending
+	store     objstore.Store
+	sizes     map[string]int64 // of all segments and bases
+	segments  []int64          // their numbers, ascending
+	bases     []string         // their names, ascending
+	unscanned []int64          // the segments before Chains
 }
 
 // Chain is a base with the segments that follow it.
@@ -53,8 +57,11 @@ func (c *Chain) Range() (from, to Moment) {
 // Encrypted reports whether a restore needs a private key.
 func (c *Chain) Encrypted() bool { return c.first != nil && c.first.Recipients != "" }
 
-// Scan finds the chains among the objects of a store. It reads about two headers for each.
-func Scan(ctx context.Context, store objstore.Store, objects []objstore.Object) (*Catalog, error) {
+// Unreadable reports whether Damage is an object that exists, and cannot be read now.
+func (c *Chain) Unreadable() bool { return errors.Is(c.Damage, objstore.ErrUnreadable) }
+
+// NewCatalog returns the catalog for the listing of a store, without any chains yet.
+func NewCatalog(store objstore.Store, objects []objstore.Object) *Catalog {
 	c := &Catalog{store: store, sizes: map[string]int64{}}
 	for _, o := range objects {
 		switch number, isBase := parseName(o.Name); {
@@ -67,9 +74,30 @@ func Scan(ctx context.Context, store objstore.Store, objects []objstore.Object) 
 		}
 		c.sizes[o.Name] = o.Size
 	}
-	for rest := c.segments; len(rest) > 0; {
+	c.unscanned = c.segments
+	return c
+}
+
+// Empty reports whether there is no chain.
+func (c *Catalog) Empty() bool { return len(c.segments) == 0 }
+
+// ScanAll finds all chains. It reads about two headers for each.
+func (c *Catalog) ScanAll(ctx context.Context) error {
+	_, err := c.newestWith(ctx, func(*Chain) bool { return false })
+	return err
+}
+
+// newestWith calls match for the chains, the newest first, and returns the first that matches, or
+// nil. It scans no chain before that.
+func (c *Catalog) newestWith(ctx context.Context, match func(*Chain) bool) (*Chain, error) {
+	for _, chain := range slices.Backward(c.Chains) {
+		if match(chain) {
+			return chain, nil
+		}
+	}
+	for len(c.unscanned) > 0 {
 		// Pruning deletes a base before its segments: those before the oldest base are left over.
-		end := rest[len(rest)-1]
+		end := c.unscanned[len(c.unscanned)-1]
 		if len(c.Chains) > 0 && c.baseBefore(end) == "" {
 			break
 		}
@@ -77,16 +105,18 @@ func Scan(ctx context.Context, store objstore.Store, objects []objstore.Object) 
 		if err != nil {
 			return nil, err
 		}
-		if n := len(c.Chains); n > 0 && chain.Damage == nil && end+1 < c.Chains[n-1].start {
+		if len(c.Chains) > 0 && chain.Damage == nil && end+1 < c.Chains[0].start {
 			chain.end++
 			chain.Damage = c.errMissing(chain.end)
 		}
-		c.Chains = append(c.Chains, chain)
-		n, _ := slices.BinarySearch(rest, chain.start)
-		rest = rest[:n]
+		c.Chains = slices.Insert(c.Chains, 0, chain)
+		n, _ := slices.BinarySearch(c.unscanned, chain.start)
+		c.unscanned = c.unscanned[:n]
+		if match(chain) {
+			return chain, nil
+		}
 	}
-	slices.Reverse(c.Chains)
-	return c, nil
+	return nil, nil
 }
 
 // baseBefore returns the newest base whose number is at most the given one, or "".
@@ -104,7 +134,7 @@ func (c *Catalog) chainEndingAt(ctx context.Context, end int64) (chain *Chain, e
 	// read records damage, and returns only other errors.
 	read := func(number int64) (*header, error) {
 		h, err := c.header(ctx, number)
-		if errors.Is(err, backup.ErrDamaged) {
+		if errors.Is(err, backup.ErrDamaged) || errors.Is(err, objstore.ErrUnreadable) {
 			chain.Damage, err = err, nil
 		}
 		return h, err
@@ -139,7 +169,7 @@ func (c *Catalog) chainEndingAt(ctx context.Context, end int64) (chain *Chain, e
 	if present == end {
 		chain.last = chain.newest
 	}
-	for ; chain.last == nil && present > chain.start; present-- {
+	for ; chain.last == nil && present > chain.start && !chain.Unreadable(); present-- {
 		if chain.last, err = read(present); err != nil {
 			return nil, err
 		}
@@ -174,15 +204,32 @@ func (c *Catalog) header(ctx context.Context, number int64) (*header, error) {
 	return h, nil
 }
 
-// Find returns the chain that leads to a moment: the newest that does not begin after it, or else
-// the oldest. There must be one.
-func (c *Catalog) Find(until backup.Until) *Chain {
+// Find returns the chain that leads to a moment: the newest that does not begin after it. If there
+// is none, it returns one whose pages explain that. The catalog must not be empty.
+func (c *Catalog) Find(ctx context.Context, until backup.Until) (*Chain, error) {
 	toEnd := until.Revision == 0 && until.Time.IsZero()
-	for _, chain := range slices.Backward(c.Chains) {
+	var unreadable *Chain // the oldest chain so far, if its beginning cannot be read
+	chain, err := c.newestWith(ctx, func(chain *Chain) bool {
 		h := chain.first
-		if toEnd || h != nil && (until.Revision == 0 || h.Revision <= until.Revision) && (until.Time.IsZero() || h.TimeMillis <= until.Time.UnixMilli()) {
-			return chain
+		if h == nil {
+			if chain.Unreadable() {
+				unreadable = chain
+			}
+			return toEnd
 		}
+		begun := (until.Revision == 0 || h.Revision <= until.Revision) && (until.Time.IsZero() || h.TimeMillis <= until.Time.UnixMilli())
+		if !begun {
+			unreadable = nil
+		}
+		return begun
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case chain == nil:
+		return cmp.Or(unreadable, c.Chains[0]), nil
+	case unreadable != nil && chain.last != nil && chain.last.Revision < until.Revision:
+		return unreadable, nil
 	}
-	return c.Chains[0]
+	return chain, nil
 }

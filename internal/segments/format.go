@@ -40,6 +40,9 @@ type header struct {
 	SHA256 string `json:"sha256"`
 	// Recipients is the fingerprint of the public keys; empty if the chain is not encrypted.
 	Recipients string `json:"recipients,omitempty"`
+	// LeaseEndMillis is the time before which the writer expects to add another segment. It is 0
+	// if the writer has stopped, or has an exclusive lock. See lease.go.
+	LeaseEndMillis int64 `json:"lease_end_millis,string,omitempty"`
 
 	// Where the backup ends with this segment:
 	Revision        int64  `json:"revision,string"`

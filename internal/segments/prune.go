@@ -3,20 +3,28 @@ package segments
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io/fs"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/objstore"
 )
 
-// removeAtOnce is how many segments are deleted at a time.
-const removeAtOnce = 16
+const (
+	// removeAtOnce is how many segments are deleted at a time.
+	removeAtOnce = 16
+	// abandonedAfter is the age at which an unfinished upload is taken for that of a killed writer.
+	abandonedAfter = 24 * time.Hour
+)
 
 // Prune removes what crashes have left behind and, unless keep is 0, the chains before the newest
 // keep undamaged ones. It returns how many chains it removed. Their segments, which can take minutes to
 // delete, go in the background. It does nothing unless a base was added since the last call.
 // Failures, such as deletions that the store denies, are logged: they cost only space.
 func (w *Writer) Prune(keep int) (removed int) {
-	if !w.pruneAgain || w.lock.Err() != nil {
+	if !w.pruneAgain {
 		return 0
 	}
 	w.pruneAgain = false
@@ -36,9 +44,16 @@ func (w *Writer) warnUnpruned(ctx context.Context, err error) {
 	}
 }
 
-// abortUploads removes the unfinished uploads of earlier writers.
+// abortUploads removes the unfinished uploads of earlier writers. Without an exclusive lock, it
+// spares recent ones that can still become part of the backup.
 func (w *Writer) abortUploads() {
-	if err := w.store.AbortUploads(w.ctx, func(name string, _ time.Time) bool { return IsName(name) }); err != nil && w.ctx.Err() == nil {
+	err := w.store.AbortUploads(w.ctx, func(name string, begun time.Time) bool {
+		number, _ := parseName(name)
+		return number != 0 && (w.lock.Exclusive() || number < w.next || time.Since(begun) > abandonedAfter)
+	})
+	// Listing uploads needs a permission on the whole bucket. Without it, lifecycle rules remove them.
+	optional := errors.Is(err, objstore.ErrRemote) && errors.Is(err, fs.ErrPermission)
+	if err != nil && !optional && w.ctx.Err() == nil {
 		w.Log.Warn("cannot remove unfinished uploads", "error", err)
 	}
 }
@@ -46,33 +61,44 @@ func (w *Writer) abortUploads() {
 // removeBases deletes the oldest first, and returns the segments that are unused then. In this
 // order, an interruption leaves no partial chain.
 func (w *Writer) removeBases(keep int) (removed int, unused []int64, err error) {
-	c, err := scanOwn(w.ctx, w.store)
-	if err != nil || len(c.Chains) == 0 {
+	c, err := listOwn(w.ctx, w.store)
+	if err != nil {
+		return 0, nil, err
+	}
+	// An archived chain counts as kept. If all are kept, the scan only looks for orphans: a failed
+	// base is within the chain before the newest.
+	counted := 0
+	oldestKept, err := c.newestWith(w.ctx, func(chain *Chain) bool {
+		if chain.Damage == nil || chain.Unreadable() {
+			counted++
+		}
+		return counted == cmp.Or(keep, 2)
+	})
+	if err != nil {
 		return 0, nil, err
 	}
 	var oldest int64 // the lowest number that stays
-	for _, chain := range slices.Backward(c.Chains) {
-		if chain.Damage == nil {
-			if keep--; keep == 0 {
-				oldest = chain.start
-			}
-		}
+	if keep > 0 && oldestKept != nil {
+		oldest = oldestKept.start
 	}
 	for _, name := range c.bases {
 		number, _ := parseName(name)
-		isBase := func(chain *Chain) bool { return chain.base == name }
-		if number >= oldest && !isOrphan(name, c.Chains) {
+		orphan := isOrphan(name, c.Chains)
+		if number >= oldest && !orphan {
 			continue
 		}
-		if err := w.store.Remove(w.ctx, name); err != nil {
-			return removed, nil, err
+		err = w.store.Remove(w.ctx, name)
+		if err != nil {
+			// A retention period may protect this base, and have ended for the chains before it.
+			oldest = min(oldest, number)
+			break
 		}
-		if slices.ContainsFunc(c.Chains, isBase) {
+		if !orphan {
 			removed++
 		}
 	}
 	old, _ := slices.BinarySearch(c.segments, oldest)
-	return removed, c.segments[:old], nil
+	return removed, c.segments[:old], err
 }
 
 func (w *Writer) removeSegments(ctx context.Context, numbers []int64) error {
@@ -91,7 +117,7 @@ func (w *Writer) removeSegments(ctx context.Context, numbers []int64) error {
 }
 
 // isOrphan reports whether a base can never become part of a chain: its number went to a segment
-// that does not name it. Until then, a writer that has lost its lock might still commit it.
+// that does not name it. Until then, another writer might still commit it.
 func isOrphan(base string, chains []*Chain) bool {
 	number, _ := parseName(base)
 	return slices.ContainsFunc(chains, func(chain *Chain) bool {

@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/sha256"
@@ -27,7 +28,7 @@ func (c *Catalog) Pages(ctx context.Context, chain *Chain, ids encryption.Identi
 	if chain.first == nil || chain.Damage != nil && until.Revision == 0 && until.Time.IsZero() {
 		return nil, chain.Damage
 	}
-	r := &reader{Catalog: c, ctx: ctx, ids: ids, previous: chain.first, end: chain.end, fetching: map[int64]chan fetched{}}
+	r := &reader{Catalog: c, ctx: ctx, ids: ids, encrypted: chain.Encrypted(), previous: chain.first, end: chain.end, fetching: map[int64]chan fetched{}}
 	parts := []backup.Part{{Name: c.store.Path(chain.base), Open: r.openBase}}
 	for number := chain.start + 1; number <= chain.end; number++ {
 		name := segmentName(number)
@@ -42,11 +43,12 @@ func (c *Catalog) Pages(ctx context.Context, chain *Chain, ids encryption.Identi
 // reader opens the payloads of a chain in their order.
 type reader struct {
 	*Catalog
-	ctx      context.Context
-	ids      encryption.Identities
-	previous *header
-	end      int64
-	fetching map[int64]chan fetched
+	ctx       context.Context
+	ids       encryption.Identities
+	encrypted bool // according to the chain's first header
+	previous  *header
+	end       int64
+	fetching  map[int64]chan fetched
 }
 
 type fetched struct {
@@ -118,7 +120,7 @@ func (r *reader) payload(h *header, stored io.Reader, object io.Closer) (_ io.Re
 		stored = bytes.NewReader(data)
 	}
 	if err == nil {
-		stored, err = r.ids.Decrypt(stored)
+		stored, err = r.decrypt(stored)
 	}
 	if err != nil {
 		return nil, errors.Join(err, object.Close())
@@ -127,6 +129,19 @@ func (r *reader) payload(h *header, stored io.Reader, object io.Closer) (_ io.Re
 		io.Reader
 		io.Closer
 	}{stored, object}, nil
+}
+
+// decrypt refuses plaintext in an encrypted chain, so that Chain.Encrypted is true of every page.
+func (r *reader) decrypt(stored io.Reader) (io.Reader, error) {
+	buffered := bufio.NewReader(stored)
+	encrypted, err := encryption.IsEncrypted(buffered)
+	if err != nil {
+		return nil, err
+	}
+	if r.encrypted && !encrypted {
+		return nil, damaged("it is not encrypted, unlike the chain that it belongs to")
+	}
+	return r.ids.Decrypt(buffered)
 }
 
 // verifying fails at the end of a payload that is not what its header says.

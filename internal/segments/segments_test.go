@@ -76,16 +76,18 @@ func twoChains(t *testing.T, to encryption.Recipients) objstore.Dir {
 }
 
 func scan(s objstore.Store) (*Catalog, error) {
-	return Scan(context.Background(), s, must.Get(s.List(context.Background())))
+	c := NewCatalog(s, must.Get(s.List(context.Background())))
+	return c, c.ScanAll(context.Background())
 }
 
 // restore returns the revisions of the pages, or the error.
 func restore(s objstore.Store, until backup.Until) string {
-	c, err := scan(s)
+	c := NewCatalog(s, must.Get(s.List(context.Background())))
+	chain, err := c.Find(context.Background(), until)
 	if err != nil {
 		return err.Error()
 	}
-	pages, err := c.Pages(context.Background(), c.Find(until), identity, until)
+	pages, err := c.Pages(context.Background(), chain, identity, until)
 	if err != nil {
 		return err.Error()
 	}
@@ -251,7 +253,7 @@ func (f faulty) Remove(ctx context.Context, name string) error {
 	return f.around(name, func() error { return f.Dir.Remove(ctx, name) })
 }
 
-// Lock lets several writers in, as an expired lock in S3 does.
+// Lock lets several writers in, as S3 does.
 func (f faulty) Lock(ctx context.Context) (objstore.Lock, error) {
 	l, err := f.Dir.Lock(ctx)
 	l.Release()

@@ -24,6 +24,7 @@ const (
 	// split, so the largest revision adds to that.
 	segmentBytes = 8 << 20
 	// idleEvery is how often a segment is written whose pages only say that nothing has changed.
+	// A writer with a lease and a short interval writes one more often: see Writer.idleInterval.
 	idleEvery = time.Minute
 	// checkEvery is how often the writer looks whether its base still exists. Lifecycle rules and
 	// recursive deletions remove that first.
@@ -60,7 +61,8 @@ type Writer struct {
 	open      *openSegment     // nil without pages
 	failure   error            // of the last upload
 	checkedAt time.Time
-	baseLost  bool // the base of the current chain was deleted
+	baseLost  bool // an object of the current chain was deleted
+	leasing   bool // new segments have a lease
 
 	pruneAgain   bool
 	removing     sync.WaitGroup // the deletion of pruned segments
@@ -77,15 +79,12 @@ type openSegment struct {
 
 // OpenWriter locks a store, and finds where its backup ends.
 func OpenWriter(ctx context.Context, store objstore.Store, o Options) (*Writer, error) {
-	// Before the lock, which is an object too, and again under it.
-	if _, err := scanOwn(ctx, store); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
 	lock, err := store.Lock(ctx)
 	if err != nil {
 		return nil, err
 	}
 	w := &Writer{Options: o, ctx: ctx, store: store, lock: lock, next: 1, checkedAt: time.Now(), pruneAgain: true, stopRemoving: func() {}}
+	w.leasing = !lock.Exclusive()
 	if err := w.resume(); err != nil {
 		lock.Release()
 		return nil, err
@@ -93,15 +92,15 @@ func OpenWriter(ctx context.Context, store objstore.Store, o Options) (*Writer, 
 	return w, nil
 }
 
-// scanOwn is Scan for a store that must contain nothing but this format.
-func scanOwn(ctx context.Context, store objstore.Store) (*Catalog, error) {
+// listOwn returns the catalog of a store that must contain nothing but this format.
+func listOwn(ctx context.Context, store objstore.Store) (*Catalog, error) {
 	objects, err := store.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	c, err := Scan(ctx, store, objects)
-	if err != nil || len(c.sizes) > 0 {
-		return c, err
+	c := NewCatalog(store, objects)
+	if len(c.sizes) > 0 {
+		return c, nil
 	}
 	for _, o := range objects {
 		if o.Name != "lost+found" && o.Name[0] != '.' {
@@ -111,13 +110,19 @@ func scanOwn(ctx context.Context, store objstore.Store) (*Catalog, error) {
 	return c, nil
 }
 
+// resume finds the end of the backup. It reads the newest chain, and older ones only if none of
+// that chain's headers can be read.
 func (w *Writer) resume() error {
-	c, err := scanOwn(w.ctx, w.store)
-	if err != nil || len(c.Chains) == 0 {
+	c, err := w.awaitLease()
+	if err != nil || c.Empty() {
 		return err
 	}
-	for _, chain := range c.Chains {
-		w.sealed = cmp.Or(chain.newest, chain.last, w.sealed)
+	_, err = c.newestWith(w.ctx, func(chain *Chain) bool {
+		w.sealed = cmp.Or(chain.newest, chain.last)
+		return w.sealed != nil
+	})
+	if err != nil {
+		return err
 	}
 	chain, recipients := c.Chains[len(c.Chains)-1], w.Recipients.Fingerprint()
 	w.needsBase = !chain.continuesWith(recipients)
@@ -130,7 +135,7 @@ func (w *Writer) resume() error {
 	case w.sealed.Recipients != recipients:
 		w.Log.Info("the recipients have changed: starting a new base")
 	case w.needsBase:
-		w.Log.Warn("the backup is damaged: starting a new base", "error", chain.Damage)
+		w.Log.Warn("the newest chain cannot be restored: starting a new base", "error", chain.Damage)
 	}
 	w.next, w.saved, w.last = chain.end+1, w.sealed, w.sealed.end()
 	return nil
@@ -199,8 +204,11 @@ func (w *Writer) Append(p *kvpb.BackupPage) (err error) {
 
 // Sync writes a segment if one is due. Call it at least once a second.
 func (w *Writer) Sync() error {
+	if err := w.renewLease(); err != nil {
+		return err
+	}
 	if w.open == nil || time.Since(w.sealedAt) < w.interval() {
-		return w.lock.Err()
+		return nil
 	}
 	err := w.Flush()
 	if err == nil && time.Since(w.checkedAt) >= checkEvery {
@@ -224,7 +232,7 @@ func (w *Writer) interval() time.Duration {
 	if w.open.changes {
 		return w.Every - min(w.Every/10, 100*time.Millisecond) // so that jitter does not skip a call
 	}
-	return max(w.Every, idleEvery)
+	return w.idleInterval()
 }
 
 // Flush saves all pages now.
@@ -247,6 +255,7 @@ func (w *Writer) flush(ctx context.Context) error {
 func (w *Writer) seal(ctx context.Context, h *header, payload []byte) error {
 	h.Number, h.Recipients = w.next, w.Recipients.Fingerprint()
 	h.setEnd(w.last)
+	h.LeaseEndMillis = w.leaseEnd()
 	if err := h.encode(); err != nil {
 		return err
 	}
@@ -259,10 +268,10 @@ func (w *Writer) seal(ctx context.Context, h *header, payload []byte) error {
 func (w *Writer) send(ctx context.Context) error {
 	defer w.uploading(ctx)()
 	for w.saved != w.sealed {
-		if err := w.lock.Err(); err != nil {
-			return err
+		err := w.checkPredecessor(ctx)
+		if err == nil {
+			err = objstore.Put(ctx, w.store, segmentName(w.sealed.Number), w.sealed.line, w.unsent)
 		}
-		err := objstore.Put(ctx, w.store, segmentName(w.sealed.Number), w.sealed.line, w.unsent)
 		if errors.Is(err, fs.ErrExist) {
 			err = w.checkOwn(ctx)
 		}
@@ -285,7 +294,7 @@ func (w *Writer) send(ctx context.Context) error {
 func (w *Writer) checkOwn(ctx context.Context) error {
 	h, err := (&Catalog{store: w.store}).header(ctx, w.sealed.Number)
 	if err == nil && !bytes.Equal(h.line, w.sealed.line) {
-		return fmt.Errorf("%s: %w: it has written segment %d", w.store.Path(""), objstore.ErrLocked, h.Number)
+		return w.errOtherWriter(h.Number)
 	}
 	return err
 }
@@ -303,5 +312,6 @@ func (w *Writer) Close() error {
 	if err != nil {
 		return fmt.Errorf("the changes after revision %d were not saved: %w", w.Saved().GetRevision(), err)
 	}
+	w.releaseLease(ctx)
 	return nil
 }

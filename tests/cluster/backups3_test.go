@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -148,6 +149,45 @@ func TestEncryptedFileInS3(t *testing.T) {
 	if left, _ := os.ReadDir(b.temp); len(left) > 0 {
 		t.Errorf("temporary files are left: %v", left)
 	}
+}
+
+func TestFailingBaseIsLoud(t *testing.T) {
+	t.Parallel()
+	b, ctx, location := newBucketTest(t), bounded(t), "s3://backups/production"
+	first := putAll(ctx, t, b.client, 1, confidential)
+	writer := b.start("kvorum", "snapshot", "save", location, "--server", b.cluster.URLs[0], "--timeout=1m",
+		"--follow", "--segment-every=1s", "--base-every=1s", "--metrics-listen=127.0.0.1:0")
+	b.listed(location, first)
+	address := regexp.MustCompile(`metrics=(http://\S+)/metrics`).FindStringSubmatch(writer.Log())[1]
+	serves := func(path, want string) {
+		t.Helper()
+		b.cluster.Until(path+" has "+want, func(ctx context.Context) bool {
+			response, err := http.DefaultClient.Do(must.Get(http.NewRequestWithContext(ctx, http.MethodGet, address+path, nil)))
+			if err != nil {
+				return false
+			}
+			defer response.Body.Close()
+			text, _ := io.ReadAll(response.Body)
+			return regexp.MustCompile(want).Match(text)
+		})
+	}
+
+	b.s3.Inject(s3test.When(func(r *http.Request) bool {
+		return r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, ".snapshot")
+	},
+		s3test.Refuse(http.StatusBadRequest, "InvalidArgument")))
+	var last int64
+	b.cluster.Until("three failed bases", func(ctx context.Context) bool {
+		last = putAll(ctx, t, b.client, 1, confidential) // a base is due only after a change
+		return strings.Contains(writer.Log(), "new bases keep failing")
+	})
+	serves("/readyz", "attempts to save a base have failed")
+	serves("/metrics", `\nkvorum_backup_base_failures ([3-9]|\d\d)`)
+	b.s3.Inject(nil)
+	serves("/readyz", "^ok")
+	b.listed(location, last)
+	b.stop(writer)
+	b.ends(b.start("kvorum", "snapshot", "verify", location, "--identity", b.keyFile), 0, "the backup is not encrypted")
 }
 
 func TestFollowToS3(t *testing.T) {

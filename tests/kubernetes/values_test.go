@@ -72,6 +72,16 @@ func TestNATSKeyValue(t *testing.T) {
 	}
 }
 
+func TestRevocationListOfGateways(t *testing.T) {
+	pod := find[*apps.Deployment](t, objects(t, parse(t, "{tls: {gateways: tls, gatewaysCRL: revoked}}")), "kvorum-etcd").Spec.Template.Spec
+	if !slices.Contains(pod.Containers[0].Args, "--crl-file=/run/kvorum/crl/crl.pem") || mountedSecret(pod, "/run/kvorum/crl") != "revoked" {
+		t.Errorf("the gateway has the arguments %q and the volumes %v", pod.Containers[0].Args, pod.Volumes)
+	}
+	if _, err := renderChart(load(t), parse(t, "{tls: {gatewaysCRL: revoked}}"), ""); err == nil || !strings.Contains(err.Error(), "needs tls.gateways") {
+		t.Errorf("without TLS: %v", err)
+	}
+}
+
 func TestMetadataAndSecurityContexts(t *testing.T) {
 	values := parse(t, `
 commonLabels: {team: a, app.kubernetes.io/component: ignored}

@@ -17,3 +17,14 @@ tests:
         exp_samples:
           - {labels: '{cluster="stopped"}', value: 1}
           - {labels: '{cluster="never"}', value: 1}
+
+  - interval: 1h
+    input_series:
+      - {series: 'kvorum_backup_base_failures{cluster="failing"}', values: 0 3 9 15}
+      - {series: 'kvorum_backup_base_failures{cluster="recovered"}', values: 0 3 9 0}
+      - {series: 'kvorum_backup_base_failures{cluster="retrying"}', values: 0 1 2 2}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertstate="firing", alertname="KvorumBackupBaseFails"})
+        eval_time: 3h
+        exp_samples:
+          - {labels: '{cluster="failing"}', value: 1}

@@ -56,7 +56,7 @@ var (
 
 // tests/cluster sees to it that the reference has the metrics that there are.
 func TestMetricsExist(t *testing.T) {
-	known := text(t, reference)
+	known := text(t, reference) + text(t, "../../docs/operate/backup.md") // the writer of a backup has its own
 	for _, path := range []string{rules, dashboard} {
 		for _, name := range metric.FindAllString(text(t, path), -1) {
 			name = part.ReplaceAllString(name, "")

@@ -63,6 +63,8 @@ tls:
   # A gateway certificate from the nodes' CA, which gateways, the console and Jobs present to the nodes.
   # With it, nodes and gateways require client certificates (--client-cert-auth).
   clients: ""
+  # A Secret whose "crl.pem" has revocation lists, signed by CAs in the ca.crt of tls.gateways. Gateways refuse those certificates.
+  gatewaysCRL: ""
 
 # A Secret with the initial password of the user root in the key "password". Enables authentication.
 root: ""
@@ -84,6 +86,7 @@ backup:
   claim: "" # an existing PersistentVolumeClaim
   url: "" # s3://BUCKET/PREFIX, instead of the claim
   s3Secret: "" # a Secret with variables such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL
+  s3CA: "" # a Secret whose "ca.crt" verifies the object store, instead of the public CAs
   serviceAccount: "" # an existing ServiceAccount, for workload identity
   encryptTo: [] # public keys of age
   identity: "" # a Secret whose "key" is a private key. Only Jobs that verify or restore get it

@@ -3,121 +3,142 @@ package s3
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
-	"gopkg.in/ini.v1"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	"github.com/aws/aws-sdk-go-v2/config"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go/logging"
+)
+
+// These variables choose what the SDK's configuration has no setting for.
+const (
+	addressingVariable = "AWS_S3_ADDRESSING_STYLE"
+	encryptionVariable = "AWS_S3_SERVER_SIDE_ENCRYPTION"
+	kmsKeyVariable     = "AWS_S3_SSE_KMS_KEY_ID"
 )
 
 const (
-	defaultEndpoint = "https://s3.amazonaws.com"
-	// idleTimeout ends a connection on which nothing was sent or received.
-	idleTimeout = time.Minute
+	// defaultRegion signs the first request if no region is configured. A bucket in another region
+	// names that in its refusal.
+	defaultRegion = "us-east-1"
+
+	// A request is attempted attemptsMax times, with pauses that grow from backoffMin to backoffMax.
+	attemptsMax = 10
+	backoffMin  = 100 * time.Millisecond
+	backoffMax  = time.Second
 )
 
-// configure reads the endpoint, the region and the trusted CAs from the environment and the profile.
-func configure() (host string, o *minio.Options, err error) {
-	profile, err := readProfile()
+// loadConfig reads the environment and the files in ~/.aws. It does not fetch credentials.
+func loadConfig(ctx context.Context, more ...func(*config.LoadOptions) error) (aws.Config, error) {
+	options := []func(*config.LoadOptions) error{
+		config.WithDefaultRegion(defaultRegion),
+		config.WithHTTPClient(newHTTPClient()),
+		config.WithLogger(logging.Nop{}),
+		config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = renewBefore }),
+	}
+	cfg, err := config.LoadDefaultConfig(ctx, append(options, more...)...)
 	if err != nil {
-		return "", nil, err
+		return cfg, fmt.Errorf("the AWS configuration: %w", err)
 	}
-	endpoint, err := url.Parse(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), profile.endpoint, defaultEndpoint))
-	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" || endpoint.User != nil || strings.Trim(endpoint.Path, "/") != "" {
-		return "", nil, errors.New("the S3 endpoint (AWS_ENDPOINT_URL) must be https://HOST[:PORT] or http://HOST[:PORT]")
-	}
-	o = &minio.Options{
-		Secure: endpoint.Scheme == "https", Creds: credentials.New(&provider{}),
-		Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), profile.region),
-	}
-	o.Transport, err = transport(cmp.Or(os.Getenv("AWS_CA_BUNDLE"), profile.caBundle))
-	return endpoint.Host, o, err
+	return cfg, nil
 }
 
-// profile holds the settings of the AWS config file, apart from credentials.
-type profile struct{ endpoint, region, caBundle string }
-
-func readProfile() (p profile, err error) {
-	path := configFile()
-	if !exists(path) {
-		return p, nil
-	}
-	file, err := ini.LoadSources(ini.LoadOptions{AllowNestedValues: true}, path)
-	if err != nil { // not quoted: it may contain a line with a secret
-		return p, fmt.Errorf("%s is not a valid AWS config file", path)
-	}
-	name := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
-	section, err := file.GetSection("profile " + name)
+// configure creates the client of a store.
+func (s *Store) configure(ctx context.Context) error {
+	cfg, err := loadConfig(ctx, config.WithCredentialsProvider(s.credentials))
 	if err != nil {
-		section = file.Section(name)
+		return err
 	}
-	p = profile{section.Key("endpoint_url").String(), section.Key("region").String(), section.Key("ca_bundle").String()}
-	for _, line := range file.Section("services " + section.Key("services").String()).Key("s3").NestedValues() {
-		if key, value, _ := strings.Cut(line, "="); strings.TrimSpace(key) == "endpoint_url" {
-			p.endpoint = strings.TrimSpace(value)
+	s.encryption, err = readEncryption()
+	if err != nil {
+		return err
+	}
+	s.region.Store(&cfg.Region)
+	s.api = awss3.NewFromConfig(cfg, func(o *awss3.Options) {
+		err = setAddressing(o)
+		o.Credentials = s.credentials // without the SDK's cache, which would keep refused ones
+		o.HTTPClient = regionObserver{HTTPClient: cfg.HTTPClient, region: &s.region}
+		o.HTTPSignerV4 = portableSigner{o.HTTPSignerV4}
+		o.Retryer = newRetryer()
+		// Several providers refuse the SDK's default checksums. Uploads have Content-MD5 instead,
+		// and a backup has checksums of its own.
+		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
+		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
+		o.ContinueHeaderThresholdBytes = -1 // no Expect: 100-continue
+	})
+	return err
+}
+
+// setAddressing checks the endpoint, and decides whether the bucket is in the host name or the path.
+func setAddressing(o *awss3.Options) error {
+	if o.BaseEndpoint != nil {
+		endpoint, err := url.Parse(*o.BaseEndpoint)
+		if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" || endpoint.User != nil || strings.Trim(endpoint.Path, "/") != "" {
+			return errors.New("the S3 endpoint (AWS_ENDPOINT_URL) must be https://HOST[:PORT] or http://HOST[:PORT]")
+		}
+		if endpoint.Scheme == "https" && endpoint.Host == "s3.amazonaws.com" {
+			o.BaseEndpoint = nil // the global name stands for the endpoint of the bucket's region
+		} else {
+			// Private servers rarely have a wildcard DNS name. Alibaba Cloud has no path style.
+			o.UsePathStyle = !strings.HasSuffix(endpoint.Hostname(), ".aliyuncs.com")
 		}
 	}
-	return p, nil
+	style := cmp.Or(os.Getenv(addressingVariable), "auto")
+	switch style {
+	case "auto":
+	case "path", "virtual":
+		o.UsePathStyle = style == "path"
+	default:
+		return fmt.Errorf("%s=%q: want auto, path or virtual", addressingVariable, style)
+	}
+	return nil
 }
 
-func configFile() string { return awsFile("AWS_CONFIG_FILE", "config") }
-
-func awsFile(variable, name string) string {
-	if home, err := os.UserHomeDir(); err == nil {
-		return cmp.Or(os.Getenv(variable), filepath.Join(home, ".aws", name))
-	}
-	return os.Getenv(variable)
+// encryption is the server-side encryption that uploads ask for. Zero leaves it to the bucket.
+type encryption struct {
+	algorithm types.ServerSideEncryption
+	kmsKey    *string
 }
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
+func readEncryption() (encryption, error) {
+	e := encryption{algorithm: types.ServerSideEncryption(os.Getenv(encryptionVariable))}
+	withKMS := []types.ServerSideEncryption{types.ServerSideEncryptionAwsKms, types.ServerSideEncryptionAwsKmsDsse}
+	key := os.Getenv(kmsKeyVariable)
+	if key != "" {
+		e.algorithm, e.kmsKey = cmp.Or(e.algorithm, types.ServerSideEncryptionAwsKms), &key
+	}
+	switch {
+	case slices.Contains(withKMS, e.algorithm):
+	case e.algorithm != "" && e.algorithm != types.ServerSideEncryptionAes256:
+		return e, fmt.Errorf("%s=%q: want AES256, aws:kms or aws:kms:dsse", encryptionVariable, e.algorithm)
+	case key != "":
+		return e, fmt.Errorf("%s requires %s=aws:kms or aws:kms:dsse", kmsKeyVariable, encryptionVariable)
+	}
+	return e, nil
 }
 
-func transport(caBundle string) (*http.Transport, error) {
-	t, err := minio.DefaultTransport(true)
-	if err != nil {
-		return nil, err
-	}
-	dial := t.DialContext
-	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := dial(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		return idleConn{c}, nil
-	}
-	if caBundle == "" {
-		return t, nil
-	}
-	pem, err := os.ReadFile(caBundle)
-	if err != nil {
-		return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
-	}
-	if t.TLSClientConfig.RootCAs = x509.NewCertPool(); !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("AWS_CA_BUNDLE: %s contains no certificate", caBundle)
-	}
-	return t, nil
-}
-
-// idleConn fails after idleTimeout without traffic, so that a request cannot hang in its body.
-type idleConn struct{ net.Conn }
-
-func (c idleConn) Read(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(idleTimeout)) // if it is closed, Read fails too
-	return c.Conn.Read(p)
-}
-
-func (c idleConn) Write(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(idleTimeout))
-	return c.Conn.Write(p)
+// newRetryer returns a retryer without the SDK's retry budget: a writer must outlast long outages.
+func newRetryer() aws.Retryer {
+	return retry.NewStandard(func(o *retry.StandardOptions) {
+		o.MaxAttempts = attemptsMax
+		o.RateLimiter = ratelimit.None
+		o.Backoff = retry.BackoffDelayerFunc(func(attempt int, _ error) (time.Duration, error) {
+			return rand.N(min(backoffMin<<min(attempt, attemptsMax), backoffMax)), nil
+		})
+		o.Retryables = append(o.Retryables,
+			retry.RetryableHTTPStatusCode{Codes: map[int]struct{}{http.StatusTooManyRequests: {}}},
+			retry.RetryableErrorCode{Codes: map[string]struct{}{"ConditionalRequestConflict": {}}})
+	})
 }

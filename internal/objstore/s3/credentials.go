@@ -1,68 +1,140 @@
 package s3
 
 import (
-	"cmp"
+	"context"
+	"encoding/csv"
 	"errors"
-	"fmt"
 	"os"
+	"os/exec"
+	"slices"
 	"strings"
+	"sync"
+	"time"
 
-	"github.com/minio/minio-go/v7/pkg/credentials"
-	"gopkg.in/ini.v1"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
 )
 
-var errNoCredentials = errors.New("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials or workload identity")
+const (
+	// renewBefore is how long before their expiry temporary credentials are renewed.
+	renewBefore = time.Minute
+	// rereadAfter is how long keys from a file are used before it is read again.
+	rereadAfter = time.Second
+)
 
-// provider takes credentials from the first source that is configured. Unlike credentials.Chain,
-// it reports that source's failure, and never falls back to another identity or to none.
-type provider struct{ source credentials.Provider }
+// credentialsError says why there are no credentials. It does not wrap the cause, whose status code
+// or error code would pass for an answer of S3.
+type credentialsError struct{ cause string }
 
-func (p *provider) IsExpired() bool { return p.source == nil || p.source.IsExpired() }
-
-func (p *provider) Retrieve() (credentials.Value, error) { return p.RetrieveWithCredContext(nil) }
-
-func (p *provider) RetrieveWithCredContext(cc *credentials.CredContext) (v credentials.Value, err error) {
-	p.source = nil
-	source := credentials.Provider(&credentials.FileAWSCredentials{})
-	switch {
-	case os.Getenv("AWS_ACCESS_KEY_ID") != "" || os.Getenv("AWS_SECRET_ACCESS_KEY") != "":
-		source = &credentials.EnvAWS{}
-	case os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
-		source = &credentials.IAM{Endpoint: os.Getenv("AWS_ENDPOINT_URL_STS")}
-	case hasProfile():
-	case os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") != "" || os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "":
-		source = &credentials.IAM{}
-	case strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true"):
-		return v, errNoCredentials
-	default:
-		source = &credentials.IAM{Endpoint: os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT")}
-	}
-	v, err = source.RetrieveWithCredContext(cc)
-	switch {
-	case ini.IsErrDelimiterNotFound(err), ini.IsErrEmptyKeyName(err): // these quote a line
-		return v, fmt.Errorf("%w: the AWS credentials file has a malformed line", errNoCredentials)
-	case err != nil:
-		return v, fmt.Errorf("%w: %s", errNoCredentials, err.Error())
-	case v.AccessKeyID == "" || v.SecretAccessKey == "":
-		return v, errNoCredentials
-	}
-	p.source = source
-	return v, nil
+func (e credentialsError) Error() string {
+	return "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials or workload identity: " + e.cause
 }
 
-// hasProfile reports whether credentials are to come from the files in ~/.aws.
-func hasProfile() bool {
-	name := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
-	files, err := ini.LoadSources(ini.LoadOptions{Loose: true, AllowNestedValues: true}, configFile(), awsFile("AWS_SHARED_CREDENTIALS_FILE", "credentials"))
-	if err != nil {
-		return exists(configFile()) || exists(awsFile("AWS_SHARED_CREDENTIALS_FILE", "credentials"))
+// RetryableError tells the SDK not to repeat the request. The credential sources have retried already.
+func (credentialsError) RetryableError() bool { return false }
+
+// provider is the SDK's credential chain, for a process that runs for months: it follows changes
+// of the credentials file, and fetches new credentials after a refusal.
+type provider struct {
+	mu       sync.Mutex
+	source   aws.CredentialsProvider // nil: load the configuration again
+	rereadAt time.Time               // when source is out of date; zero unless its keys are from a file
+}
+
+// Retrieve implements aws.CredentialsProvider.
+func (p *provider) Retrieve(ctx context.Context) (c aws.Credentials, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.source == nil || !p.rereadAt.IsZero() && time.Now().After(p.rereadAt) {
+		p.rereadAt = time.Time{}
+		p.source, err = loadSource(ctx)
 	}
-	for _, section := range []string{name, "profile " + name} {
-		for _, key := range []string{"aws_access_key_id", "credential_process", "sso_role_name"} {
-			if files.Section(section).HasKey(key) {
-				return true
+	if err == nil {
+		c, err = p.source.Retrieve(ctx)
+	}
+	if err == nil {
+		if p.rereadAt.IsZero() && strings.HasPrefix(c.Source, "SharedConfigCredentials") {
+			p.rereadAt = time.Now().Add(rereadAfter)
+		}
+		return c, nil
+	}
+	p.source = nil
+	// The SDK quotes the output of a credential_process, which contains the secret.
+	cause, _, quoted := strings.Cut(err.Error(), "parse failed of process output")
+	if quoted {
+		cause += "the output of credential_process is not valid JSON"
+	}
+	return c, credentialsError{cause}
+}
+
+// expire drops the cached credentials.
+func (p *provider) expire() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.source = nil
+}
+
+// loadSource returns the first source of credentials that is configured.
+func loadSource(ctx context.Context) (aws.CredentialsProvider, error) {
+	hasID, hasSecret := os.Getenv("AWS_ACCESS_KEY_ID") != "", os.Getenv("AWS_SECRET_ACCESS_KEY") != ""
+	if hasID != hasSecret { // the SDK would go on to another identity
+		return nil, errors.New("only one of the two variables is set")
+	}
+	cfg, err := loadConfig(ctx, config.WithCredentialsProvider(aws.AnonymousCredentials{}))
+	if err != nil {
+		return nil, err
+	}
+	tokens := sts.NewFromConfig(cfg)
+	tokenFile := os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE")
+	if !hasID && tokenFile != "" && os.Getenv("AWS_ROLE_ARN") == "" {
+		// The SDK's chain requires a role, but MinIO can take the permissions from the token.
+		return cached(stscreds.NewWebIdentityRoleProvider(tokens, "", stscreds.IdentityTokenFile(tokenFile))), nil
+	}
+	// The SDK creates the chain's STS clients before it reads AWS_ENDPOINT_URL, so they would send
+	// a private server's token to AWS.
+	cfg, err = loadConfig(ctx,
+		config.WithWebIdentityRoleCredentialOptions(func(o *stscreds.WebIdentityRoleOptions) { o.Client = tokens }),
+		config.WithAssumeRoleCredentialOptions(func(o *stscreds.AssumeRoleOptions) {
+			signing, ok := o.Client.(*sts.Client) // it has the credentials of the source profile
+			if ok {
+				o.Client = sts.New(signing.Options(), func(o *sts.Options) { o.BaseEndpoint = tokens.Options().BaseEndpoint })
+			}
+		}))
+	if err != nil {
+		return nil, err
+	}
+	_, err = exec.LookPath("sh")
+	if err != nil && aws.IsCredentialsProvider(cfg.Credentials, (*processcreds.Provider)(nil)) {
+		for _, source := range cfg.ConfigSources {
+			profile, ok := source.(config.SharedConfig)
+			if ok && profile.CredentialProcess != "" {
+				return processWithoutShell(profile.CredentialProcess)
 			}
 		}
 	}
-	return name != "default"
+	return cfg.Credentials, nil
+}
+
+// processWithoutShell runs a credential_process directly. The SDK uses a shell, which the container
+// image does not have. Double quotes enclose a word with spaces.
+func processWithoutShell(command string) (aws.CredentialsProvider, error) {
+	reader := csv.NewReader(strings.NewReader(command))
+	reader.Comma, reader.LazyQuotes = ' ', true
+	words, err := reader.Read()
+	words = slices.DeleteFunc(words, func(word string) bool { return word == "" })
+	if err != nil || len(words) == 0 {
+		return nil, errors.New("credential_process is not a valid command")
+	}
+	return cached(processcreds.NewProviderCommand(processcreds.NewCommandBuilderFunc(func(ctx context.Context) (*exec.Cmd, error) {
+		cmd := exec.CommandContext(ctx, words[0], words[1:]...)
+		cmd.Stderr = os.Stderr
+		return cmd, nil
+	}))), nil
+}
+
+func cached(source aws.CredentialsProvider) aws.CredentialsProvider {
+	return aws.NewCredentialsCache(source, func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = renewBefore })
 }

@@ -1,147 +1,93 @@
 package s3
 
 import (
-	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/objstore"
 	"github.com/kvorum/kvorum/internal/wait"
 )
 
+// Release 0.4.0 keeps rewriting a lock object while it writes a backup. Later releases only read it.
 const (
-	// RenewEveryMax is the default and the maximum of Store.RenewEvery.
-	RenewEveryMax = 10 * time.Second
-	// lockPeriods is how many renewals a writer must miss before another takes over.
-	lockPeriods = 3
-
 	lockName     = "writer.lock"
 	lockBytesMax = 1024
+	lockTTLMax   = 30 * time.Second
 	lockPollMin  = 10 * time.Millisecond
+	// lockStaleAfter is the age at which a lock is ignored without waiting. A write-once bucket
+	// keeps the object. The age compares two clocks, so it is far above lockTTLMax.
+	lockStaleAfter = time.Hour
 )
 
-// lease is the content of the lock object. Its holder keeps changing it; no clocks are compared.
+// lease is the content of the lock object.
 type lease struct {
 	Owner     string `json:"owner"`
 	Renewals  int64  `json:"renewals"`
 	TTLMillis int64  `json:"ttl_millis"`
 }
 
-// Lock implements objstore.Store. If the last writer did not release the lock, it waits for that to
-// be renewed or to expire. A writer that was paused may not notice in time that it has lost the
-// lock: only Create keeps it from overwriting.
+// Lock implements objstore.Store. S3 has no locks, so the result is not exclusive: Lock fails only
+// while a writer of release 0.4.0 runs. The caller relies on conditional writes instead, so its
+// next upload checks that the server has them.
 func (s *Store) Lock(ctx context.Context) (objstore.Lock, error) {
-	expired, err := s.awaitExpiry(ctx)
-	if err != nil {
+	if err := s.awaitOldWriter(ctx); err != nil {
 		return nil, err
 	}
-	l := &lock{store: s, done: make(chan struct{}), lease: lease{Owner: rand.Text(), TTLMillis: (lockPeriods * s.RenewEvery).Milliseconds()}}
-	if err := l.write(ctx, expired); errors.Is(err, fs.ErrExist) {
-		return nil, s.errLocked()
-	} else if err != nil {
-		return nil, err
-	}
-	ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
-	go l.renew(ctx)
-	return l, nil
+	s.probeDue.Store(true)
+	return sharedLock{}, nil
 }
 
-func (s *Store) errLocked() error { return fmt.Errorf("%s: %w", s.Path(""), objstore.ErrLocked) }
+type sharedLock struct{}
 
-// awaitExpiry returns once the lock is free, and reports whether its object still exists.
-func (s *Store) awaitExpiry(ctx context.Context) (exists bool, err error) {
+func (sharedLock) Exclusive() bool { return false }
+func (sharedLock) Release()        {}
+
+// awaitOldWriter returns once the lock object is gone or has expired, and fails if it is renewed.
+func (s *Store) awaitOldWriter(ctx context.Context) error {
 	first, err := s.readLease(ctx)
 	if err != nil || first == nil {
-		return false, err
+		return err
 	}
-	ttl := time.Duration(min(max(first.TTLMillis, 0), (lockPeriods*RenewEveryMax).Milliseconds())) * time.Millisecond
-	s.Log.Info("the backup is locked: waiting to see whether its writer is still running", "for", ttl)
+	ttl := time.Duration(min(max(first.TTLMillis, 0), lockTTLMax.Milliseconds())) * time.Millisecond
+	s.Log.Info("the backup has a lock of release 0.4.0: waiting to see whether its writer is still running", "for", ttl)
 	for deadline := time.Now().Add(ttl); time.Now().Before(deadline); {
 		if !wait.Sleep(ctx, max(ttl/30, lockPollMin)) {
-			return false, ctx.Err()
+			return ctx.Err()
 		}
-		if now, err := s.readLease(ctx); err != nil || now == nil {
-			return false, err
-		} else if *now != *first {
-			return false, s.errLocked()
+		now, err := s.readLease(ctx)
+		if err != nil || now == nil {
+			return err
+		}
+		if *now != *first {
+			return fmt.Errorf("%s: %w", s.Path(""), objstore.ErrLocked)
 		}
 	}
-	return true, nil
+	_ = s.Remove(ctx, lockName) // if it stays, the next start waits again
+	return nil
 }
 
-// readLease returns nil if there is no lock object, and the zero lease if that is malformed.
+// readLease returns nil unless there is a lock object that may be in use. It returns the zero lease
+// if that is malformed.
 func (s *Store) readLease(ctx context.Context) (*lease, error) {
-	body, err := s.Open(ctx, lockName)
-	if errors.Is(err, fs.ErrNotExist) {
+	body, err := s.open(ctx, lockName)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, objstore.ErrUnreadable) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
 	defer body.Close()
+	if body.modified != nil && time.Since(*body.modified) > lockStaleAfter {
+		return nil, nil
+	}
 	data, err := io.ReadAll(io.LimitReader(body, lockBytesMax))
 	l := &lease{}
 	if json.Unmarshal(data, l) != nil {
 		*l = lease{}
 	}
 	return l, err
-}
-
-type lock struct {
-	store *Store
-	lease lease
-	lost  atomic.Bool
-	stop  context.CancelFunc
-	done  chan struct{}
-}
-
-func (l *lock) write(ctx context.Context, replace bool) (err error) {
-	l.lease.Renewals++
-	u := l.store.newUpload(ctx, lockName)
-	defer u.Abandon()
-	u.replaces = replace
-	if u.filling, err = json.Marshal(l.lease); err != nil {
-		return err
-	}
-	return u.Commit()
-}
-
-func (l *lock) renew(ctx context.Context) {
-	defer close(l.done)
-	for range wait.Every(ctx, l.store.RenewEvery) {
-		now, err := l.store.readLease(ctx)
-		if err == nil && now != nil && now.Owner != l.lease.Owner {
-			l.lost.Store(true)
-			return
-		} else if err == nil {
-			err = l.write(ctx, now != nil)
-		}
-		if err != nil && ctx.Err() == nil {
-			l.store.Log.Warn("cannot renew the lock of the backup", "error", err)
-		}
-	}
-}
-
-func (l *lock) Err() error {
-	if l.lost.Load() {
-		return l.store.errLocked()
-	}
-	return nil
-}
-
-// Release removes the lock object. If that fails, the next writer waits until it expires.
-func (l *lock) Release() {
-	l.stop()
-	<-l.done
-	ctx, cancel := cleanupContext(context.Background())
-	defer cancel()
-	if now, err := l.store.readLease(ctx); err == nil && cmp.Or(now, &lease{}).Owner == l.lease.Owner {
-		_ = l.store.Remove(ctx, lockName)
-	}
 }

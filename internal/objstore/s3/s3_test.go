@@ -11,8 +11,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,7 +22,7 @@ import (
 )
 
 func open() *Store {
-	s := must.Get(New(URL{s3test.Bucket, "a b+c/d%"}))
+	s := must.Get(New(context.Background(), URL{s3test.Bucket, "a b+c/d%"}))
 	s.Log = slog.New(slog.DiscardHandler)
 	return s
 }
@@ -127,6 +125,7 @@ func TestUploadUnderFaults(t *testing.T) {
 			"write only":    s3test.When(func(r *http.Request) bool { return r.Method == http.MethodHead }, s3test.Refuse(403, "AccessDenied")),
 		} {
 			server.Inject(fault)
+			s := open() // a store remembers that there are no conditions
 			if err := objstore.Put(t.Context(), s, name, data[:size]); err != nil || !bytes.Equal(must.Get(get(t.Context(), s, name)), data[:size]) {
 				t.Errorf("%s, %d bytes: %v", name, size, err)
 			}
@@ -163,88 +162,29 @@ func TestDownloadResumes(t *testing.T) {
 	}
 }
 
-func TestLock(t *testing.T) {
+func TestLockOfRelease040(t *testing.T) {
 	server, s, ctx := s3test.Use(t), open(), t.Context()
-	first := must.Get(s.Lock(ctx)).(*lock)
-	first.stop()
-	<-first.done
+	write := func(renewals, ttlMillis int, modified time.Time) {
+		text := fmt.Sprintf(`{"owner":"old","renewals":%d,"ttl_millis":%d}`, renewals, ttlMillis)
+		meta := map[string]string{"Last-Modified": modified.UTC().Format(http.TimeFormat)}
+		must.Get(server.Backend.PutObject(s3test.Bucket, s.prefix+lockName, meta, strings.NewReader(text), int64(len(text)), nil))
+	}
 	// The holder renews the lock right after the second writer has first read it.
+	write(1, 30_000, time.Now())
 	server.Inject(s3test.When(once(func(*http.Request) bool { return true }), func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		next.ServeHTTP(w, r)
-		first.write(ctx, true)
+		write(2, 30_000, time.Now())
 	}))
 	if _, err := s.Lock(ctx); !errors.Is(err, objstore.ErrLocked) {
 		t.Fatalf("while the holder runs: %v", err)
 	}
-	first.lease.TTLMillis = 30
-	first.write(ctx, true)
-	second := must.Get(s.Lock(ctx))
-	first.store, first.done = open(), make(chan struct{})
-	first.store.RenewEvery = time.Millisecond
-	if first.renew(ctx); !errors.Is(first.Err(), objstore.ErrLocked) || second.Err() != nil {
-		t.Fatalf("after a takeover: %v, %v", first.Err(), second.Err())
+	write(3, 30_000, time.Now().Add(-2*lockStaleAfter))
+	if must.Get(s.readLease(ctx)) != nil {
+		t.Error("an old lock is waited for")
 	}
-	if first.Release(); must.Get(s.readLease(ctx)) == nil {
-		t.Error("the former holder has removed the lock")
-	}
-	if second.Release(); must.Get(s.readLease(ctx)) != nil {
-		t.Error("the lock is not removed")
-	}
-}
-
-func TestCredentials(t *testing.T) {
-	server, dir := s3test.Use(t), t.TempDir()
-	file := func(variable, text string) {
-		t.Setenv(variable, filepath.Join(dir, variable))
-		os.WriteFile(os.Getenv(variable), []byte(text), 0o600)
-	}
-	accept := func(key string) {
-		server.Inject(s3test.When(func(r *http.Request) bool {
-			return !strings.Contains(r.Header.Get("Authorization"), "Credential="+key+"/")
-		}, s3test.Refuse(400, "InvalidToken")))
-	}
-	list := func(s *Store) error { _, err := s.List(t.Context()); return err }
-	t.Setenv("AWS_ACCESS_KEY_ID", "")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
-	if err := list(open()); err == nil || !strings.Contains(err.Error(), "no S3 credentials") {
-		t.Errorf("without credentials: %v", err)
-	}
-	file("AWS_SHARED_CREDENTIALS_FILE", "[default]\naws_secret_access_key hunter2\n")
-	if err := list(open()); err == nil || strings.Contains(err.Error(), "hunter2") {
-		t.Errorf("a malformed file: %v", err)
-	}
-
-	endpoint := os.Getenv("AWS_ENDPOINT_URL_S3")
-	file("AWS_CONFIG_FILE", "[default]\nendpoint_url = http://127.0.0.1:1\nservices = own\n[services own]\ns3 =\n  endpoint_url = "+endpoint+"\n")
-	if p := must.Get(readProfile()); p.endpoint != endpoint {
-		t.Errorf("the profile has the endpoint %q", p.endpoint)
-	}
-	file("AWS_SHARED_CREDENTIALS_FILE", "[default]\naws_access_key_id = old\naws_secret_access_key = x\n")
-	s := open()
-	if accept("old"); list(s) != nil {
-		t.Fatal(list(s))
-	}
-	file("AWS_SHARED_CREDENTIALS_FILE", "[default]\naws_access_key_id = new\naws_secret_access_key = x\n")
-	if accept("new"); list(s) != nil {
-		t.Errorf("after the file was renewed: %v", list(s))
-	}
-
-	sts := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult><Credentials>`+
-			`<AccessKeyId>%s</AccessKeyId><SecretAccessKey>x</SecretAccessKey><Expiration>2999-01-01T00:00:00Z</Expiration>`+
-			`</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`, r.FormValue("WebIdentityToken"))
-	}))
-	defer sts.Close()
-	t.Setenv("AWS_ENDPOINT_URL_STS", sts.URL)
-	file("AWS_WEB_IDENTITY_TOKEN_FILE", "pod")
-	s = open()
-	if accept("pod"); list(s) != nil {
-		t.Fatalf("with workload identity: %v", list(s))
-	}
-	file("AWS_WEB_IDENTITY_TOKEN_FILE", "renewed")
-	accept("renewed")
-	if revoked, renewed := list(s), list(s); !errors.Is(revoked, objstore.ErrRemote) || renewed != nil {
-		t.Errorf("after the credentials were revoked: %v, then %v", revoked, renewed)
+	write(4, 30, time.Now())
+	if _, err := s.Lock(ctx); err != nil || must.Get(s.readLease(ctx)) != nil {
+		t.Errorf("an expired lock is not removed: %v", err)
 	}
 }
 
@@ -257,7 +197,7 @@ func TestInvalidLocations(t *testing.T) {
 	s3test.Use(t)
 	for _, endpoint := range []string{"127.0.0.1:1", "ftp://127.0.0.1:1", "http://key:hunter2@127.0.0.1:1", "http://127.0.0.1:1/path"} {
 		t.Setenv("AWS_ENDPOINT_URL_S3", endpoint)
-		if _, err := New(URL{Bucket: "bucket"}); err == nil || strings.Contains(err.Error(), "hunter2") {
+		if _, err := New(t.Context(), URL{Bucket: "bucket"}); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v", endpoint, err)
 		}
 	}

@@ -1,7 +1,7 @@
 // Package s3test runs an S3 server for tests: gofakes3, with injected faults.
 //
 // It implements paging, multipart uploads and conditional writes. It checks no signatures, and
-// not the minimum size of parts.
+// accepts more than the providers do, unless one of Rules is enforced.
 package s3test
 
 import (
@@ -51,6 +51,11 @@ func Use(t testing.TB) *Server {
 		name, value, _ := strings.Cut(variable, "=")
 		t.Setenv(name, value)
 	}
+	// If a client chooses another host by mistake, its request still stays on this machine. Go reads
+	// these variables once, and uses no proxy for loopback addresses.
+	t.Setenv("HTTP_PROXY", s.http.URL)
+	t.Setenv("HTTPS_PROXY", s.http.URL)
+	t.Setenv("NO_PROXY", "localhost")
 	return s
 }
 
@@ -77,7 +82,10 @@ func (s *Server) Close() {
 // else: no files of the user, and no metadata service.
 func (s *Server) Env() []string {
 	return []string{
-		"AWS_ENDPOINT_URL_S3=" + s.http.URL, "AWS_REGION=us-east-1", "AWS_CA_BUNDLE=",
+		"AWS_ENDPOINT_URL=" + s.http.URL, "AWS_ENDPOINT_URL_S3=" + s.http.URL, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=",
+		"AWS_ENDPOINT_URL_STS=" + s.http.URL, "AWS_DEFAULT_PROFILE=", "AWS_ROLE_ARN=", "AWS_DEFAULTS_MODE=",
+		"AWS_S3_ADDRESSING_STYLE=", "AWS_S3_SERVER_SIDE_ENCRYPTION=", "AWS_S3_SSE_KMS_KEY_ID=",
+		"AWS_REGION=us-east-1", "AWS_CA_BUNDLE=",
 		"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=" + SecretKey, "AWS_SESSION_TOKEN=",
 		"AWS_CONFIG_FILE=" + os.DevNull, "AWS_SHARED_CREDENTIALS_FILE=" + os.DevNull, "AWS_PROFILE=",
 		"AWS_WEB_IDENTITY_TOKEN_FILE=", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI=", "AWS_CONTAINER_CREDENTIALS_FULL_URI=",

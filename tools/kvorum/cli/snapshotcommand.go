@@ -29,7 +29,7 @@ func snapshotCommand() *command {
 		"A backup contains the keys, leases, users and roles at one revision, even during writes. Restore it with\n"+
 			"`kvorum-node restore`. FILE and DIR may be s3://BUCKET/PREFIX; the usual AWS variables and files give the\n"+
 			"endpoint and the credentials.",
-		verb{"save", "FILE|-", "follow stall-timeout base-every keep-bases segment-every serializable encrypt-to recipients-file", "write a backup to a new file or to stdout", func(ctx context.Context, s *session, args []string) error {
+		verb{"save", "FILE|-", "follow stall-timeout base-every keep-bases segment-every metrics-listen serializable encrypt-to recipients-file", "write a backup to a new file or to stdout", func(ctx context.Context, s *session, args []string) error {
 			if err := options.check(fs, *following); err != nil {
 				return err
 			}

@@ -19,10 +19,11 @@ func (o *followOptions) flags(fs *pflag.FlagSet) {
 	fs.DurationVar(&o.BaseEvery, "base-every", 0, "with --follow: start a new base at this interval, such as 24h; 0: only after a gap in the history")
 	fs.IntVar(&o.KeepBases, "keep-bases", 0, "with --follow: delete all but the newest `N` bases and their events; 0: keep all")
 	fs.DurationVar(&o.SegmentEvery, "segment-every", 10*time.Second, "with --follow, in S3 or encrypted: save changes at this interval, which a disaster can lose")
+	fs.StringVar(&o.MetricsListen, "metrics-listen", "", "with --follow: `HOST:PORT` for /metrics, /livez and /readyz, without TLS or authentication")
 }
 
 func (o *followOptions) check(fs *pflag.FlagSet, following bool) error {
-	for _, name := range []string{"stall-timeout", "base-every", "keep-bases", "segment-every"} {
+	for _, name := range []string{"stall-timeout", "base-every", "keep-bases", "segment-every", "metrics-listen"} {
 		if !following && fs.Lookup(name).Changed {
 			return usagef("--%s requires --follow", name)
 		}

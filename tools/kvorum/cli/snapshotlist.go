@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -27,6 +28,9 @@ func listSnapshot(ctx context.Context, s *session, location string, identities [
 			damaged++
 			s.logf("%s", r.Damage)
 		}
+		if r.Unreadable != "" {
+			s.logf("%s", r.Unreadable)
+		}
 		if s.output != "json" {
 			rows = append(rows, rangeRows(r)...)
 		} else if err := json.NewEncoder(s.Out).Encode(r); err != nil {
@@ -34,24 +38,35 @@ func listSnapshot(ctx context.Context, s *session, location string, identities [
 		}
 	}
 	if s.output != "json" {
-		err = s.table("STATE\tFROM REVISION\tFROM TIME\tTO REVISION\tTO TIME\tSIZE", rows)
+		err = s.table("STATE\tFROM REVISION\tFROM TIME\tTO REVISION\tTO TIME\tSIZE\tENCRYPTED", rows)
 	}
 	if err == nil && damaged > 0 {
 		err = fmt.Errorf("%d of %d bases cannot be restored to their end", damaged, len(all))
+	}
+	// Older bases may be archived on purpose, but a disaster needs the newest one.
+	if err == nil && len(all) > 0 && all[len(all)-1].Unreadable != "" {
+		err = errors.New("the newest base cannot be read")
 	}
 	return err
 }
 
 func rangeRows(r backups.Range) (rows []string) {
 	if r.Gap != nil {
-		rows = append(rows, fmt.Sprintf("gap\t%d\t-\t%d\t-\t-", r.Gap.Revision, r.Gap.LastRevision))
+		rows = append(rows, fmt.Sprintf("gap\t%d\t-\t%d\t-\t-\t-", r.Gap.Revision, r.Gap.LastRevision))
 	}
 	if r.Revision != 0 {
-		rows = append(rows, fmt.Sprintf("restorable\t%d\t%s\t%d\t%s\t%s",
-			r.Revision, r.Time.Format(time.RFC3339), r.LastRevision, r.LastTime.Format(time.RFC3339), size(uint64(r.Bytes))))
+		encrypted := "no"
+		if r.Encrypted {
+			encrypted = "yes"
+		}
+		rows = append(rows, fmt.Sprintf("restorable\t%d\t%s\t%d\t%s\t%s\t%s",
+			r.Revision, r.Time.Format(time.RFC3339), r.LastRevision, r.LastTime.Format(time.RFC3339), size(uint64(r.Bytes)), encrypted))
 	}
 	if r.Damage != "" {
-		rows = append(rows, "damaged\t-\t-\t-\t-\t-")
+		rows = append(rows, "damaged\t-\t-\t-\t-\t-\t-")
+	}
+	if r.Unreadable != "" {
+		rows = append(rows, "unreadable\t-\t-\t-\t-\t-\t-")
 	}
 	return rows
 }

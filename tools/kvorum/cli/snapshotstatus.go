@@ -23,6 +23,9 @@ func snapshotStatus(ctx context.Context, s *session, location string, identities
 	if err != nil {
 		return err
 	}
+	if source.IdentityUnused() {
+		s.logf("%s", backups.NotEncrypted)
+	}
 	var rows []string
 	for _, b := range all {
 		if s.output == "json" {

@@ -20,10 +20,31 @@ envFrom:
 {{- end }}
 {{- end }}
 
+{{/* The private CA of the object store: an entry of env, a mount and a volume. */}}
+{{- define "kvorum.s3CAVariable" -}}
+{{- if .Values.backup.s3CA }}
+- {name: AWS_CA_BUNDLE, value: /run/kvorum/s3/ca.crt}
+{{- end }}
+{{- end }}
+
+{{- define "kvorum.s3CAMount" -}}
+{{- if .Values.backup.s3CA }}
+- {name: s3-ca, mountPath: /run/kvorum/s3, readOnly: true}
+{{- end }}
+{{- end }}
+
+{{- define "kvorum.s3CAVolume" -}}
+{{- with .Values.backup.s3CA }}
+- name: s3-ca
+  secret: {secretName: {{ quote . }}, defaultMode: 0440, items: [{key: ca.crt, path: ca.crt}]}
+{{- end }}
+{{- end }}
+
 {{/* The spec of a pod that saves backups: (list $ "name of the backup" flags). */}}
 {{- define "kvorum.saverSpec" -}}
 {{- $ := first . -}}
 {{- $certificate := $.Values.backup.certificate -}}
+{{- $follows := has "--follow" (last .) -}}
 {{- include "kvorum.backupPod" $ }}
 containers:
   - name: backup
@@ -39,6 +60,9 @@ containers:
       {{- range last . }}
       - {{ quote . }}
       {{- end }}
+      {{- if $follows }}
+      - --metrics-listen=0.0.0.0:9100
+      {{- end }}
       {{- if $certificate }}
       {{- $_ := required "backup.certificate needs tls.nodes" $.Values.tls.nodes }}
       - --server={{ include "kvorum.nats" $ }}
@@ -51,8 +75,18 @@ containers:
     {{- include "kvorum.env" $ | nindent 4 }}
       - name: JOB
         valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/job-name']"}}
+      {{- include "kvorum.s3CAVariable" $ | nindent 6 }}
+    {{- if $follows }}
+    ports:
+      - {name: metrics, containerPort: 9100}
+    readinessProbe:
+      httpGet: {path: /readyz, port: metrics}
+      periodSeconds: 5
+      timeoutSeconds: 3
+    {{- end }}
     resources: {{ toJson $.Values.resources.others }}
     volumeMounts:
+      {{- include "kvorum.s3CAMount" $ | nindent 6 }}
       {{- if not $.Values.backup.url }}
       - {name: backups, mountPath: /backups}
       {{- end }}
@@ -64,6 +98,7 @@ containers:
       {{- include "kvorum.nodesMount" $ | nindent 6 }}
       {{- end }}
 volumes:
+  {{- include "kvorum.s3CAVolume" $ | nindent 2 }}
   {{- if not $.Values.backup.url }}
   - name: backups
     persistentVolumeClaim: {claimName: {{ required "backup.claim: name the PersistentVolumeClaim that backups go to, or set backup.url" $.Values.backup.claim }}}
@@ -79,6 +114,7 @@ volumes:
 
 {{/* The mounts and volumes of a pod that reads backups. */}}
 {{- define "kvorum.readerMounts" -}}
+{{- include "kvorum.s3CAMount" . }}
 {{- if not .Values.backup.url }}
 - {name: backups, mountPath: /backups, readOnly: true}
 {{- end }}
@@ -88,6 +124,7 @@ volumes:
 {{- end }}
 
 {{- define "kvorum.readerVolumes" -}}
+{{- include "kvorum.s3CAVolume" . }}
 {{- if not .Values.backup.url }}
 - name: backups
   persistentVolumeClaim: {claimName: {{ required "backup.claim: name the PersistentVolumeClaim that has the backup, or set backup.url" .Values.backup.claim }}}

@@ -76,6 +76,10 @@ spec:
                 {{- if .Values.backup.identity }}
                 - --identity=/run/kvorum/identity/key
                 {{- end }}
+              {{- with include "kvorum.s3CAVariable" . }}
+              env:
+                {{- . | trim | nindent 16 }}
+              {{- end }}
               resources: {{ toJson .Values.resources.nodes }}
               volumeMounts:
                 - {name: tmp, mountPath: /tmp}

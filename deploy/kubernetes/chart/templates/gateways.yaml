@@ -32,6 +32,10 @@ spec:
             - --nats-key-file=/run/kvorum/client/tls.key
             - --client-cert-auth
             {{- end }}
+            {{- if .Values.tls.gatewaysCRL }}
+            {{- $_ := required "tls.gatewaysCRL needs tls.gateways" .Values.tls.gateways }}
+            - --crl-file=/run/kvorum/crl/crl.pem
+            {{- end }}
             - --listen=0.0.0.0:2379
             - --advertise-client-urls={{ if .Values.tls.gateways }}https{{ else }}http{{ end }}://{{ $name }}-etcd.$(NAMESPACE).svc:2379
             - --metrics-listen=0.0.0.0:9100
@@ -46,8 +50,15 @@ spec:
             - {name: tmp, mountPath: /tmp} # snapshots on their way to etcd's clients
             {{- include "kvorum.secretMounts" (list . .Values.tls.gateways) | nindent 12 }}
             {{- include "kvorum.nodesMount" . | nindent 12 }}
+            {{- if .Values.tls.gatewaysCRL }}
+            - {name: crl, mountPath: /run/kvorum/crl, readOnly: true}
+            {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
         {{- include "kvorum.secretVolumes" (list . .Values.tls.gateways) | nindent 8 }}
         {{- include "kvorum.nodesVolume" . | nindent 8 }}
+        {{- with .Values.tls.gatewaysCRL }}
+        - name: crl
+          secret: {secretName: {{ quote . }}, defaultMode: 0440, items: [{key: crl.pem, path: crl.pem}]}
+        {{- end }}
 {{- end }}

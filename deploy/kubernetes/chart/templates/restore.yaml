@@ -43,6 +43,10 @@ spec:
           command: [/kvorum]
           args: [snapshot, status, {{ quote $file }}]
           {{- end }}
+          {{- with include "kvorum.s3CAVariable" . }}
+          env:
+            {{- . | trim | nindent 12 }}
+          {{- end }}
           resources: {{ toJson .Values.resources.nodes }}
           volumeMounts:
             {{- if $trial }}
@@ -102,6 +106,7 @@ spec:
             - {{ quote . }}
             {{- end }}
           {{- include "kvorum.env" . | nindent 10 }}
+            {{- include "kvorum.s3CAVariable" . | nindent 12 }}
           resources: {{ toJson .Values.resources.nodes }}
           volumeMounts:
             - {name: data, mountPath: /data}

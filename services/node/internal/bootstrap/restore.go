@@ -82,6 +82,9 @@ func (r *Restore) Run(ctx context.Context) (done Restored, err error) {
 	if err != nil {
 		return done, fmt.Errorf("the backup %s cannot be restored: %w", r.Backup, orInterrupted(ctx, err))
 	}
+	if source.IdentityUnused() {
+		slog.Warn(backups.NotEncrypted)
+	}
 	if err := r.empty(); err != nil {
 		return done, err
 	}

@@ -35,7 +35,7 @@ func TestLostBaseIsReplacedBeforeAnyReport(t *testing.T) {
 
 func TestFailedBaseIsNotRepeatedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &following{Options: Options{BaseEvery: 24 * time.Hour}, dir: overdue{}, baseDue: true, progress: func() {}}
+		f := &following{Options: Options{BaseEvery: 24 * time.Hour}, dir: overdue{}, baseDue: true, health: &health{}, progress: func() {}}
 		f.save = func(context.Context, Base) (backup.Summary, error) { return backup.Summary{}, objstore.ErrRemote }
 		due := func() bool {
 			f.confirmed, f.reported, f.rested = confirmation{revision: 9, at: time.Now()}, time.Now(), time.Now()

@@ -52,6 +52,7 @@ type following struct {
 
 	dir    destination
 	log    *slog.Logger
+	health *health
 	leases map[int64]int64 // times to live of leases that the backup has
 	auth   uint64          // revision of the users, as the feed tells it
 	rested time.Time       // when leases and users were written last
@@ -212,8 +213,9 @@ func (f *following) tick(ctx context.Context) error {
 }
 
 // report updates the cluster's metric once the backup was up to date, and that state is saved.
+// While bases keep failing it does not, so that the cluster's alert fires even if nobody scrapes this process.
 func (f *following) report(ctx context.Context) {
-	if f.unsaved.reachedBy(f.dir.Saved()) {
+	if f.unsaved.reachedBy(f.dir.Saved()) && !f.health.basesFail() {
 		f.unsaved, f.reported = confirmation{}, time.Now()
 		ReportSaved(ctx, f.client)
 	}

@@ -25,6 +25,8 @@ type Options struct {
 
 	Recipients   encryption.Recipients
 	SegmentEvery time.Duration // the interval between segments; at least SegmentEveryMin
+
+	MetricsListen string // the address for metrics and probes
 }
 
 // SegmentEveryMin is the interval at which changes are collected.
@@ -60,6 +62,12 @@ func Run(ctx context.Context, c *client.Client, path string, o Options, stderr i
 	ctx, progress, stop := watchdog(ctx, o.StallTimeout)
 	defer stop()
 	log := slog.New(slog.NewTextHandler(stderr, nil))
+	health := &health{}
+	stopServing, err := health.serve(o.MetricsListen, log)
+	if err != nil {
+		return 0, err
+	}
+	defer stopServing()
 	dir, err := openDestination(ctx, path, o, log)
 	if err != nil && errors.Is(context.Cause(ctx), errStalled) {
 		return 0, fmt.Errorf("%s could not be opened within %v (--stall-timeout)", path, o.StallTimeout)
@@ -67,9 +75,13 @@ func Run(ctx context.Context, c *client.Client, path string, o Options, stderr i
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
-	progress()
-	f := &following{Options: o, save: save, stderr: stderr, client: c, path: path, dir: dir, log: log, advanced: time.Now()}
-	f.progress = func() { f.advanced = time.Now(); progress() }
+	f := &following{Options: o, save: save, stderr: stderr, client: c, path: path, dir: dir, log: log, health: health}
+	f.progress = func() {
+		f.advanced = time.Now()
+		health.advance(f.advanced)
+		progress()
+	}
+	f.progress()
 	for {
 		err := f.attempt(ctx)
 		// The cluster may be gone for good, so nothing waits for the next segment.
@@ -143,6 +155,9 @@ func (f *following) writeBase(ctx context.Context) error {
 		return nil
 	}
 	done, err := f.save(ctx, base)
+	if ctx.Err() == nil && !errors.Is(err, errBaseTooNew) && f.health.recordBase(err) {
+		f.log.Error("new bases keep failing: a restore takes ever longer, and nothing is pruned", "error", err)
+	}
 	switch {
 	case errors.Is(err, errBaseTooNew) && f.dir.NeedsBase():
 		f.gap = true

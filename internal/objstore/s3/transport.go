@@ -1,0 +1,124 @@
+package s3
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/xml"
+	"io"
+	"net"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+)
+
+const (
+	// idleTimeout ends a connection on which nothing was sent or received.
+	idleTimeout = time.Minute
+	// idleConnsMax covers the parallel downloads and deletions of segments.
+	idleConnsMax = 16
+	// errorBytesMax is how much of an error document is searched for the bucket's region.
+	errorBytesMax = 4096
+)
+
+func newHTTPClient() *awshttp.BuildableClient {
+	return awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
+		t.MaxIdleConnsPerHost = idleConnsMax
+		// With HTTP/2, the traffic of other requests would hide a request that hangs.
+		t.ForceAttemptHTTP2 = false
+		dial := t.DialContext
+		t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			c, err := dial(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return idleConn{c}, nil
+		}
+	})
+}
+
+// idleConn fails after idleTimeout without traffic, so that a request cannot hang in its body.
+type idleConn struct{ net.Conn }
+
+func (c idleConn) Read(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(idleTimeout)) // if it is closed, Read fails too
+	return c.Conn.Read(p)
+}
+
+func (c idleConn) Write(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(idleTimeout))
+	return c.Conn.Write(p)
+}
+
+// portableSigner signs only what every provider verifies in the same way.
+type portableSigner struct{ awss3.HTTPSignerV4 }
+
+func (s portableSigner) SignHTTP(ctx context.Context, c aws.Credentials, r *http.Request, payloadHash, service, region string, at time.Time, options ...func(*v4.SignerOptions)) error {
+	// The SDK adds the name of the operation, which is not part of the S3 API.
+	query := r.URL.Query()
+	query.Del("x-id")
+	r.URL.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20")
+	// A listing requests /BUCKET/, which is within the path that a proxy may route to the bucket.
+	isListing := query.Has("list-type") || r.Method == http.MethodGet && query.Has("uploads")
+	if isListing && !strings.HasSuffix(r.URL.Path, "/") {
+		r.URL.Path, r.URL.RawPath = r.URL.Path+"/", ""
+	}
+	// Google's front end changes Accept-Encoding before the signature is verified.
+	r.Header.Del("Accept-Encoding")
+	defer r.Header.Set("Accept-Encoding", "identity")
+	return s.HTTPSignerV4.SignHTTP(ctx, c, r, payloadHash, service, region, at, options...)
+}
+
+// regionObserver records the region that a server names when it refuses a request for another one.
+// The SDK does not follow such answers, and asking for a bucket's location needs a permission on
+// the whole bucket.
+type regionObserver struct {
+	aws.HTTPClient
+	region *atomic.Pointer[string]
+}
+
+// regionPattern keeps a server from choosing another host: the region becomes part of AWS's host names.
+var regionPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9-]{0,62}$`)
+
+func (o regionObserver) Do(r *http.Request) (*http.Response, error) {
+	response, err := o.HTTPClient.Do(r)
+	if err != nil || response.StatusCode != http.StatusMovedPermanently && response.StatusCode != http.StatusBadRequest {
+		return response, err
+	}
+	var start bytes.Buffer
+	var document struct{ Region string }
+	_ = xml.NewDecoder(io.TeeReader(io.LimitReader(response.Body, errorBytesMax), &start)).Decode(&document) // most name no region
+	response.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(&start, response.Body), response.Body}
+	region := cmp.Or(response.Header.Get("X-Amz-Bucket-Region"), document.Region)
+	if regionPattern.MatchString(region) {
+		o.region.Store(&region)
+	}
+	return response, nil
+}
+
+// call sends a request to the bucket's region. If the refusal names another region, it repeats the
+// request there. body is the request's body, or nil.
+func call[In, Out any](ctx context.Context, s *Store, operation func(context.Context, *In, ...func(*awss3.Options)) (*Out, error), in *In, body io.Seeker) (*Out, error) {
+	for repeated := false; ; repeated = true {
+		if body != nil {
+			if _, err := body.Seek(0, io.SeekStart); err != nil {
+				return nil, err
+			}
+		}
+		region := *s.region.Load()
+		out, err := operation(ctx, in, func(o *awss3.Options) { o.Region = region })
+		if err == nil || repeated || *s.region.Load() == region {
+			return out, err
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/monitor"
+)
+
+// baseFailuresMax is the number of bases that fail in a row before the backup is unhealthy. The
+// alert KvorumBackupBaseFails has the same number.
+const baseFailuresMax = 3
+
+// health is the state of a continuous backup for probes and metrics, which other goroutines serve.
+type health struct {
+	mu           sync.Mutex
+	advanced     time.Time // when the backup last made progress; zero until it is open
+	baseFailures int       // since the last base that was saved
+}
+
+func (h *health) advance(now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.advanced = now
+}
+
+// recordBase counts the result of an attempt to save a base, and reports whether bases keep failing.
+func (h *health) recordBase(err error) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err == nil {
+		h.baseFailures = 0
+	} else {
+		h.baseFailures++
+	}
+	return h.baseFailures >= baseFailuresMax
+}
+
+func (h *health) state() (advanced time.Time, baseFailures int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.advanced, h.baseFailures
+}
+
+func (h *health) basesFail() bool {
+	_, failures := h.state()
+	return failures >= baseFailuresMax
+}
+
+// ready says why the backup does not do its job. The probe has no authentication, so the causes,
+// which name buckets and identities, are only in the log.
+func (h *health) ready(context.Context) error {
+	advanced, failures := h.state()
+	switch {
+	case advanced.IsZero():
+		return errors.New("the backup is being opened")
+	case failures >= baseFailuresMax:
+		return fmt.Errorf("the last %d attempts to save a base have failed: see the log", failures)
+	case time.Since(advanced) >= stalledEvery:
+		return fmt.Errorf("the backup has made no progress for %v: see the log", time.Since(advanced).Round(time.Second))
+	}
+	return nil
+}
+
+// serve answers probes and scrapes at an address until stop is called. An empty address disables that.
+func (h *health) serve(address string, log *slog.Logger) (stop func(), err error) {
+	m := monitor.New(h.ready)
+	m.Add(monitor.Collect(func(read func(*health)) { read(h) },
+		monitor.Gauge("kvorum_backup_base_failures", "Attempts to save a base that have failed since the last one succeeded.", func(h *health) float64 {
+			_, failures := h.state()
+			return float64(failures)
+		})))
+	return m.Serve(address, log)
+}
