@@ -25,6 +25,9 @@ var (
 	ErrDescriptors  = datadir.ErrDescriptors  // the limit of open files is too low
 )
 
+// IsDiskError reports whether err is a read or write that the disk has failed.
+func IsDiskError(err error) bool { return datadir.IsDiskError(err) }
+
 // Identity says whose directory it is.
 type Identity = datadir.Identity
 

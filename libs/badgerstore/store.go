@@ -262,6 +262,10 @@ func (s *Store) current() *lsm.State {
 	return s.state
 }
 
+// Failure returns the error after which the state takes no more writes, or nil. Flushes and merges
+// run in the background, so the owner of an idle store must poll it.
+func (s *Store) Failure() error { return s.current().Failure() }
+
 // FreeBytes implements store.Node: what the disk has left, without what merging takes.
 // Called now and then, it keeps that much in reserve.
 func (s *Store) FreeBytes() (uint64, error) {

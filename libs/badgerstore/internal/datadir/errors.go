@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -53,10 +54,8 @@ func Unreadable(dir string, err error) error {
 	if errors.Is(err, ErrNoSpace) {
 		return err
 	}
-	for _, e := range refusals {
-		if errors.Is(err, e) || strings.Contains(err.Error(), e.Error()) {
-			return fmt.Errorf("badgerstore: read %s: %w", dir, err)
-		}
+	if isAny(err, refusals...) {
+		return fmt.Errorf("badgerstore: read %s: %w", dir, err)
 	}
 	return Corruptf(dir, "%v", err)
 }
@@ -77,4 +76,21 @@ func FirstLine(r any) string {
 		}
 	}
 	return text
+}
+
+// IsDiskError reports whether err is a read or write that the disk has failed.
+func IsDiskError(err error) bool { return isAny(err, unix.EIO, disk.Damaged, unix.EBADMSG) }
+
+// IsFatal reports whether background work must not be retried after err: the files are corrupt,
+// the disk has failed, or the kernel has made the file system read-only. A lack of space, memory or
+// file descriptors can pass, and is not fatal.
+func IsFatal(err error) bool {
+	return errors.Is(err, store.ErrCorrupt) || IsDiskError(err) || isAny(err, unix.EROFS)
+}
+
+// isAny also searches the text of err, because Badger does not wrap most errors.
+func isAny(err error, numbers ...unix.Errno) bool {
+	return err != nil && slices.ContainsFunc(numbers, func(e unix.Errno) bool {
+		return errors.Is(err, e) || strings.Contains(err.Error(), e.Error())
+	})
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/keyindex"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/sstable"
-	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 const (
@@ -39,11 +38,11 @@ type compactor struct {
 	index  *keyindex.Index
 	head   sstable.HeadFunc
 	floor  atomic.Uint64 // no view reads below this version
-	// damaged is called when a table is corrupt. Merging then stops.
-	damaged func(error)
-	wake    chan struct{}
-	stop    chan struct{}
-	mu      sync.Mutex // one merge at a time
+	// fail is called when a table is corrupt or the disk has failed. Merging then stops.
+	fail func(error)
+	wake chan struct{}
+	stop chan struct{}
+	mu   sync.Mutex // one merge at a time
 
 	committer *committer
 	progress  *sync.Cond // see awaitRoom
@@ -100,8 +99,8 @@ func (c *compactor) run() {
 					c.logger.Warn("merging tables is waiting for disk space", "dir", c.dir, "err", err)
 				}
 				warned = true
-			case errors.Is(err, store.ErrCorrupt):
-				c.damaged(err)
+			case datadir.IsFatal(err):
+				c.fail(err)
 				return
 			case !errors.Is(err, errStopped):
 				c.logger.Warn("merging tables failed; retrying", "dir", c.dir, "err", err)

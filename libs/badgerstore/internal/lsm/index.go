@@ -62,8 +62,8 @@ func (s *State) maintainIndex() {
 			continue
 		}
 		switch err := s.RebuildIndex(); {
-		case errors.Is(err, store.ErrCorrupt):
-			p.compactor.damaged(err)
+		case datadir.IsFatal(err):
+			p.compactor.fail(err)
 			return
 		case err != nil: // a full disk, most likely
 			p.compactor.logger.Debug("the key index was not rebuilt", "dir", s.dir, "err", err)

@@ -123,7 +123,11 @@ func (s *State) inBackground(do func() error) error {
 		err = do()
 	})
 	s.open.RUnlock()
-	return <-done
+	err := <-done
+	if datadir.IsFatal(err) {
+		return s.fail(err)
+	}
+	return err
 }
 
 // uncovered returns the tables of the last level, unless level 0 is merged directly into it.

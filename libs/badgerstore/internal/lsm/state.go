@@ -91,7 +91,7 @@ func OpenAt(dir string, opts Options, ts store.TS) (*State, error) {
 		return nil, err
 	}
 	s := &State{dir: dir, longScan: cmp.Or(opts.LongScanBytes, defaultLongScanBytes), views: make(map[*stateView]struct{})}
-	c := newCommitter(func(err error) { _ = s.fail(err) }) // the next write tells of it
+	c := newCommitter(func(err error) { _ = s.fail(err) }) // Failure and the next write return it
 	b := opts.badger(dir)
 	db, err := openBadger(b.WithLogger(badgerx.FlushLogger{Logger: b.Logger, Failed: c.flushFailed}), opts.Verification)
 	if err != nil {
@@ -106,7 +106,7 @@ func OpenAt(dir string, opts Options, ts store.TS) (*State, error) {
 		return nil, errors.Join(err, closeBadger(dir, c.close, true))
 	}
 	s.pending = newPending(c, opts)
-	s.pending.compactor.damaged = c.onError
+	s.pending.compactor.fail = c.onError
 	s.background.Go(s.pending.compactor.run)
 	s.background.Go(s.maintainIndex)
 	mark, err := s.readMark()
@@ -171,7 +171,7 @@ func (s *State) Write(muts []store.Mutation) error {
 	}
 	s.background.Go(func() {
 		defer s.pending.handing.Unlock()
-		_ = s.fail(s.pending.flushLocked(s.db, noPause)) // the next write tells of it
+		_ = s.fail(s.pending.flushLocked(s.db, noPause)) // Failure and the next write return it
 	})
 	return nil
 }
@@ -255,7 +255,7 @@ func (s *State) writable() error {
 	if s.closed {
 		return store.ErrClosed
 	}
-	return s.ShareFailure(nil)
+	return s.Failure()
 }
 
 func (s *State) fail(err error) error {
@@ -267,6 +267,9 @@ func (s *State) fail(err error) error {
 	s.failed = fmt.Errorf("%w: %s: %w", datadir.ErrFailed, s.dir, err)
 	return s.failed
 }
+
+// Failure returns the error after which the state takes no more writes, or nil.
+func (s *State) Failure() error { return s.ShareFailure(nil) }
 
 // ShareFailure makes other final, unless the state has failed already. It returns the final error.
 func (s *State) ShareFailure(other error) error {

@@ -4,9 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"syscall"
 
-	"github.com/kvorum/kvorum/libs/badgerstore/disk"
+	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/svc"
 )
@@ -40,12 +39,19 @@ func IsForgotten(reason string) bool { return strings.Contains(reason, ErrForgot
 // IsDiskError reports whether an error is a failed read or write. Acknowledged data may be intact, so a later
 // start may open it. This process must not: the kernel reports a failed flush once, and then treats the pages
 // as written.
-func IsDiskError(err error) bool {
-	for _, e := range []syscall.Errno{syscall.EIO, disk.Damaged, syscall.EBADMSG} {
-		// Badger puts most errors into text.
-		if errors.Is(err, e) || strings.Contains(err.Error(), e.Error()) {
-			return true
-		}
+func IsDiskError(err error) bool { return badgerstore.IsDiskError(err) }
+
+// FailOnStorageError stops the node by calling fail if err means corrupt data, a failed disk, or a
+// state that takes no more writes. It reports whether it did. Work that would otherwise log an error
+// and retry calls it first.
+func FailOnStorageError(err error, fail func(error)) bool {
+	switch {
+	case errors.Is(err, store.ErrCorrupt):
+		fail(Damaged(err))
+	case IsDiskError(err), errors.Is(err, badgerstore.ErrFailed):
+		fail(err)
+	default:
+		return false
 	}
-	return false
+	return true
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
@@ -100,13 +98,11 @@ func (d *digests) named(digests map[uint64]string) string {
 // digestAt is the digest as of index in hexadecimal, empty if it is not known.
 func (d *digests) digestAt(index uint64) string {
 	digest, err := d.raft.State().DigestAt(index)
-	switch {
-	case err == nil:
-		return hex.EncodeToString(digest[:])
-	case errors.Is(err, store.ErrCorrupt):
-		d.Fail(cluster.Damaged(err))
+	if err != nil {
+		cluster.FailOnStorageError(err, d.Fail)
+		return ""
 	}
-	return ""
+	return hex.EncodeToString(digest[:])
 }
 
 // AnswerDigest answers another node's question in a goroutine of its own, since

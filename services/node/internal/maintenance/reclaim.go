@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/progress"
 )
 
@@ -77,7 +78,7 @@ func (r *reclaimer) run(ctx context.Context) {
 			r.retries.Store(0)
 		}
 		switch now := r.store.State().Bytes(); {
-		case ctx.Err() != nil:
+		case ctx.Err() != nil, cluster.FailOnStorageError(err, r.Fail):
 			return
 		case err != nil && !errors.Is(err, store.ErrClosed): // closed: replaced by a snapshot
 			r.failed.Store(&err)

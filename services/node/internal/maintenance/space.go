@@ -51,10 +51,15 @@ func (s *Space) Alarm() bool { return s.low.Load() || s.quota.over.Load() }
 // Free is the disk space at the last check.
 func (s *Space) Free() uint64 { return s.free.Load() }
 
-// run checks the disk until ctx ends, often: others may fill it.
+// run checks the disk until ctx ends, often: others may fill it. It also stops the node if a flush
+// or a merge has failed in the background, which an idle node would not notice.
 func (s *Space) run(ctx context.Context) {
 	s.checkDisk()
 	for range wait.Every(ctx, wait.Tick) {
+		if err := s.store.Failure(); err != nil {
+			s.Fail(err)
+			return
+		}
 		for s.check(); s.Free() < s.MinFreeBytes+nearBytes && wait.Sleep(ctx, checkNearEvery); {
 			s.check()
 		}

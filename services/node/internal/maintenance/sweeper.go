@@ -2,14 +2,12 @@ package maintenance
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
@@ -74,9 +72,7 @@ func (s *Space) nextSweep(ctx context.Context, now int64, copied uint64) (sweep 
 		space = s.spaceForCopies(ctx, copied)
 	}
 	sweep, err := s.raft.State().NextSweep(now, space)
-	if errors.Is(err, store.ErrCorrupt) {
-		s.Fail(cluster.Damaged(err))
-	} else if err != nil {
+	if err != nil && !cluster.FailOnStorageError(err, s.Fail) {
 		s.Log.Warn("cannot plan the sweep of retained versions", "error", err)
 	}
 	return sweep, copies && space.CopyBytes > 0

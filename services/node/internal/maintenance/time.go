@@ -2,13 +2,12 @@ package maintenance
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
 // recordTimeEvery is how old the state's time may get in an idle cluster with one voter.
@@ -21,9 +20,7 @@ func (k *housekeeping) revisionAgo(ctx context.Context, p *mvcc.Published, ago t
 		return 0
 	}
 	revision, err := p.RevisionAt(now-int64(ago), now)
-	if errors.Is(err, store.ErrCorrupt) {
-		k.Fail(err)
-	}
+	cluster.FailOnStorageError(err, k.Fail)
 	return revision
 }
 

@@ -54,7 +54,7 @@ func (j *Manager) extendChain() {
 		l.Chain = l.Chain.Extend(j.data.Get().Incarnation, cluster.NewIncarnation)
 		return l, true
 	})
-	if err != nil {
+	if err != nil && !cluster.FailOnStorageError(err, j.Fail) {
 		j.Log.Warn("cannot record this node's lineage: a rollback of its data may go undetected", "error", err)
 	}
 }
@@ -122,7 +122,7 @@ func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err 
 func (j *Manager) answerHandshake(m *nats.Msg, h rules.Hello, reply rules.Reply) {
 	reply.Heard = j.data.Store.Lineage().Heard[h.Node]
 	err := j.data.Store.SetLineage(func(l rules.Lineage) (rules.Lineage, bool) { return l.Hear(h.Node, *h.Chain) })
-	if err != nil {
+	if err != nil && !cluster.FailOnStorageError(err, j.Fail) {
 		j.Log.Warn("cannot record another node's lineage: a rollback of its data may go undetected", "member", j.data.NameOf(h.Node), "error", err)
 	}
 	if !reply.Leading {

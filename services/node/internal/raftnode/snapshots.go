@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync/atomic"
+	"syscall"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -14,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/progress"
 )
 
@@ -38,9 +40,6 @@ func (s *snapshots) send(m *raftpb.Message) {
 	go func() {
 		err := s.stream(m)
 		n.opts.Metrics.snapshot("sent", err)
-		if errors.Is(err, store.ErrCorrupt) {
-			n.damaged(err)
-		}
 		if err != nil {
 			n.opts.Log.Warn("sending a snapshot failed; retrying", "to", n.opts.Cluster.NameOf(m.GetTo()), "error", err)
 		} else {
@@ -68,7 +67,8 @@ func (s *snapshots) stream(m *raftpb.Message) error {
 	defer s.track(progress.SendSnapshot, m.GetTo(), t)()
 	err = s.network.SendSnapshot(n.ctx, m.GetTo(), header, t)
 	pr.CloseWithError(errors.New("the transfer ended"))
-	if cause := <-written; errors.Is(cause, store.ErrCorrupt) {
+	cause := <-written
+	if cluster.FailOnStorageError(cause, n.opts.Fail) {
 		return cause
 	}
 	return err
@@ -96,6 +96,9 @@ func (n *Node) ReceiveSnapshot(_ context.Context, from uint64, header []byte, r 
 	n.opts.Metrics.snapshot("received", err)
 	if err != nil {
 		n.opts.Log.Warn("receiving a snapshot failed", "from", n.opts.Cluster.NameOf(from), "error", err)
+		if errors.Is(err, syscall.EIO) { // of this node's disk; corruption may be the sender's
+			n.opts.Fail(err)
+		}
 		s.release()
 		return err
 	}

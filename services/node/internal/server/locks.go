@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/lock"
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 )
 
@@ -19,6 +20,7 @@ import (
 // owns the waits. A new wait is queued before the events that follow it.
 type locks struct {
 	log   *slog.Logger
+	fail  func(error) // stops the node
 	raft  *raftnode.Node
 	queue *wait.Queue[func()]
 	waits *lock.Waits
@@ -27,8 +29,8 @@ type locks struct {
 	missed        int64 // see unlisted; the applier's
 }
 
-func newLocks(raft *raftnode.Node, log *slog.Logger) *locks {
-	return &locks{log: log, raft: raft, queue: wait.NewQueue[func()](), waits: lock.NewWaits()}
+func newLocks(raft *raftnode.Node, log *slog.Logger, fail func(error)) *locks {
+	return &locks{log: log, fail: fail, raft: raft, queue: wait.NewQueue[func()](), waits: lock.NewWaits()}
 }
 
 // run works until ctx ends.
@@ -41,7 +43,7 @@ func (l *locks) run(ctx context.Context) {
 		for _, fn := range todo {
 			fn()
 		}
-		if err := l.waits.Settle(l.raft.State()); err != nil {
+		if err := l.waits.Settle(l.raft.State()); err != nil && !cluster.FailOnStorageError(err, l.fail) {
 			l.log.Warn("cannot read the holder of a lock: waiting clients must retry", "error", err)
 		}
 		l.perform(l.waits.Effects())

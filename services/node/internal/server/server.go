@@ -74,7 +74,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 	s.feed = newFeed(ctx, s.recent, o.Raft.State)
 	s.feed.fanouts.barrier = o.Enforcer.AwaitBarrier
 	s.statuses = wait.NewQueue[*request]()
-	s.locks = newLocks(o.Raft, o.Log)
+	s.locks = newLocks(o.Raft, o.Log, o.Fail)
 	s.grants.raft, s.moves.raft, s.moves.view = o.Raft, o.Raft, o.Data.View
 	s.out = responder{
 		node: o.Data.Name, stats: natsbus.NewStats(routing.Endpoints()), term: func() uint64 { return o.Raft.Role().Term },
