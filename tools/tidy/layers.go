@@ -64,6 +64,7 @@ var layers = []layer{
 	{"internal/feedstream", []string{"libs/api"}, []string{natsClient, protobuf}},
 	{"internal/keyspace", nil, nil},
 	{"internal/keypattern", nil, nil},
+	{"internal/keyblock", nil, nil},
 	{"internal/usage", []string{"libs/api"}, []string{protobuf}},
 	{"internal/position", []string{"libs/api"}, nil},
 	{"internal/deleterun", []string{"libs/api"}, nil},
@@ -130,7 +131,7 @@ func checkLayers(t *tree, report func(string, string, ...any)) {
 			switch {
 			case ours && withinAny(dir, inputPackages) && !withinAny(f.path, []string{"libs/api", "libs/client", "libs/core"}):
 			case ours && withinAny(dir, []string{"internal/fair", "internal/usage", "internal/wait", "internal/process"}) && !withinAny(f.path, deterministic):
-			case ours && withinAny(dir, []string{"internal/deleterun", "internal/elements", "internal/keypattern", "internal/keyspace", "internal/position"}) && !within(f.path, "libs/check"):
+			case ours && withinAny(dir, []string{"internal/deleterun", "internal/elements", "internal/keyblock", "internal/keypattern", "internal/keyspace", "internal/position"}) && !within(f.path, "libs/check"):
 			case ours && !withinAny(dir, layers[i].internal):
 				report(f.path, "%s must not import %s", layers[i].dir, dir)
 			case !ours && strings.Contains(p, ".") && !withinAny(p, layers[i].external):

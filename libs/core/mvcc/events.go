@@ -20,6 +20,7 @@ type EventQuery struct {
 	Limit    int  // events; 0: the machine's own limit, which bounds any other
 	MaxBytes int  // of keys and values, at least one event is given; 0: api.MaxAnswerBytes
 	PrevKV   bool // give the state before, except of the compacted revision's events
+	Changes  int  // to look at; 0: the machine's own limit, which bounds any other
 }
 
 // Matches tells whether events of a key are asked for.
@@ -59,6 +60,9 @@ func (p *Published) Events(q EventQuery) (*EventPage, error) {
 	}
 	if q.Limit == 0 || q.Limit > eventPageMax {
 		q.Limit = eventPageMax
+	}
+	if q.Changes <= 0 || q.Changes > p.m.limits.events {
+		q.Changes = p.m.limits.events
 	}
 	if q.MaxBytes == 0 {
 		q.MaxBytes = api.MaxAnswerBytes
@@ -160,7 +164,7 @@ func (s *eventScan) record(r *changeRecord) error {
 		if !r.at.After(s.page.Through) {
 			continue
 		}
-		if s.seen++; s.seen > s.p.m.limits.events {
+		if s.seen++; s.seen > s.q.Changes {
 			s.page.More = true
 			return nil
 		}

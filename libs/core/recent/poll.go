@@ -122,11 +122,14 @@ func stateBefore(s *mvcc.Published, e *kvpb.Event) (*kvpb.KeyValue, error) {
 
 // Stored answers from a state, which is no older than the events that were looked
 // at.
-func (p *Poll) Stored(s *mvcc.Published) (*kvpb.FeedResponse, error) {
+func (p *Poll) Stored(s *mvcc.Published) (*kvpb.FeedResponse, error) { return p.StoredIn(s, s.Events) }
+
+// StoredIn is Stored with another function that reads the state's history.
+func (p *Poll) StoredIn(s *mvcc.Published, history func(mvcc.EventQuery) (*mvcc.EventPage, error)) (*kvpb.FeedResponse, error) {
 	if p.answer != nil {
 		return p.complete(s)
 	}
-	page, err := s.Events(p.query)
+	page, err := history(p.query)
 	if err != nil {
 		return nil, err
 	}

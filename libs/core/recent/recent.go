@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/kvorum/kvorum/internal/keyblock"
 	"github.com/kvorum/kvorum/internal/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -25,6 +26,7 @@ type Events struct {
 	revision int64
 	compact  int64
 	before   before
+	blocks   keyblock.Index // of events
 	// unheeded: a poll of those with Heeded has found nothing up to here. None looks
 	// there again, or who subscribes would get what was before.
 	unheeded api.Position
@@ -58,6 +60,7 @@ func (r *Events) Add(events []*kvpb.Event, revision, compacted int64) (changed b
 func (r *Events) Skip(revision int64) {
 	if revision > r.revision {
 		r.events, r.bytes, r.before, r.floor, r.skipped = nil, 0, before{}, revision, revision
+		r.blocks = keyblock.Index{}
 	}
 }
 
@@ -75,7 +78,7 @@ func (r *Events) shrink() {
 			n++
 		}
 	}
-	r.events = slices.Clone(r.events[n:])
+	r.events, r.blocks = slices.Clone(r.events[n:]), keyblock.Index{}
 }
 
 // Reset forgets everything: the state was exchanged for another.
@@ -101,7 +104,14 @@ func (r *Events) page(q *mvcc.EventQuery) (*kvpb.FeedResponse, bool) {
 	var found []*kvpb.Event
 	size := 0
 	i := sort.Search(len(r.events), func(i int) bool { return position.Of(r.events[i]).After(q.After) })
+	keyAt := func(i int) []byte { return r.events[i].Kv.Key }
 	for ; i < len(r.events); i++ {
+		if len(q.Key) > 0 {
+			i = r.blocks.Skip(i, len(r.events), keyAt, q.Key, q.RangeEnd)
+			if i == len(r.events) {
+				break
+			}
+		}
 		e := r.events[i]
 		if !q.Matches(e.Kv.Key) {
 			continue

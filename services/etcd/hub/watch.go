@@ -216,10 +216,17 @@ func (w *watch) page(ctx context.Context, after api.Position, next int64) (*kvpb
 		return nil, ctx.Err()
 	}
 	defer h.reads.Release()
-	page, err := h.source.Page(ctx, &kvpb.FeedRequest{
+	request := &kvpb.FeedRequest{
 		After: position.Wire(after),
-		Key:   []byte(w.key), RangeEnd: []byte(w.end), PrevKv: w.prev, MaxBytes: int64(h.page()), WaitMillis: readWaitMillis,
-	})
+		Key:   []byte(w.key), RangeEnd: []byte(w.end), PrevKv: w.prev, MaxBytes: int64(h.page()),
+	}
+	page, err := h.source.Page(ctx, request)
+	// Only a node that is behind is asked to wait. Any other would wait for the next event of a quiet
+	// range, and all late watches of the stream would wait with it.
+	if err == nil && !position.From(page.Through).After(after) {
+		request.WaitMillis = readWaitMillis
+		page, err = h.source.Page(ctx, request)
+	}
 	if err != nil {
 		return nil, err
 	}

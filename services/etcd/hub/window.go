@@ -3,6 +3,7 @@ package hub
 import (
 	"sort"
 
+	"github.com/kvorum/kvorum/internal/keyblock"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -10,7 +11,8 @@ import (
 type window struct {
 	events []*kvpb.Event
 	bytes  int
-	floor  int64 // every event of a later revision is there
+	floor  int64          // every event of a later revision is there
+	blocks keyblock.Index // of events
 }
 
 func (w *window) add(events []*kvpb.Event) {
@@ -28,6 +30,7 @@ func (w *window) add(events []*kvpb.Event) {
 		w.floor = w.events[cut].Kv.ModRevision
 	}
 	w.events = append([]*kvpb.Event(nil), w.events[cut:]...)
+	w.blocks = keyblock.Index{}
 }
 
 // since gives the events for a scope from a revision on, which has to be after
@@ -36,7 +39,11 @@ func (w *window) add(events []*kvpb.Event) {
 func (w *window) since(revision int64, s *scope, most int) (events []*kvpb.Event, next int64) {
 	from := sort.Search(len(w.events), func(i int) bool { return w.events[i].Kv.ModRevision >= revision })
 	bytes := 0
-	for _, e := range w.events[from:] {
+	key, end := []byte(s.key), []byte(s.end)
+	keyAt := func(i int) []byte { return w.events[i].Kv.Key }
+	skip := func(i int) int { return w.blocks.Skip(i, len(w.events), keyAt, key, end) }
+	for i := skip(from); i < len(w.events); i = skip(i + 1) {
+		e := w.events[i]
 		if !s.contains(e.Kv.Key) || !s.wants(e) {
 			continue
 		}

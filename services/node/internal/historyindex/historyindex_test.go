@@ -1,0 +1,116 @@
+package historyindex
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+)
+
+// history has one change in each revision, and counts those that are looked at.
+type history struct {
+	keys   [][]byte // by revision
+	looked int
+}
+
+// newHistory changes a busy key, and in every 400th revision a key of its own.
+func newHistory(revisions int) *history {
+	h := &history{keys: make([][]byte, revisions+1)}
+	for revision := range h.keys {
+		h.keys[revision] = []byte("/busy")
+		if revision%400 == 0 {
+			h.keys[revision] = fmt.Appendf(nil, "/quiet/%d/key", revision/400)
+		}
+	}
+	return h
+}
+
+func (h *history) newest() int64 { return int64(len(h.keys) - 1) }
+
+func (h *history) events(q mvcc.EventQuery) (*mvcc.EventPage, error) {
+	page := &mvcc.EventPage{Through: q.After}
+	for revision := q.After.Revision + 1; revision <= h.newest(); revision++ {
+		if q.Changes > 0 && revision > q.After.Revision+int64(q.Changes) {
+			page.More = true
+			break
+		}
+		h.looked++
+		if q.Matches(h.keys[revision]) {
+			page.Events = append(page.Events, &kvpb.Event{Kv: &kvpb.KeyValue{ModRevision: revision}})
+		}
+		page.Through = api.End(revision)
+	}
+	return page, nil
+}
+
+// checkWatch reads the events of a prefix after a revision, and compares them with the history.
+func (h *history) checkWatch(t *testing.T, x *Index, prefix string, after int64) {
+	t.Helper()
+	q := mvcc.EventQuery{After: api.End(after), Key: []byte(prefix), RangeEnd: keyspace.PrefixEnd([]byte(prefix))}
+	var got, want []int64
+	for q.After.Revision < h.newest() {
+		page, err := x.Events(h.events, 0, h.newest(), q)
+		must.OK(t, err)
+		if !page.Through.After(q.After) {
+			t.Fatalf("%s does not advance beyond %v", prefix, q.After)
+		}
+		for _, e := range page.Events {
+			got = append(got, e.GetKv().GetModRevision())
+		}
+		q.After = page.Through
+	}
+	for revision := after + 1; revision <= h.newest(); revision++ {
+		if q.Matches(h.keys[revision]) {
+			want = append(want, revision)
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("%s after %d: got the revisions %v, want %v", prefix, after, got, want)
+	}
+}
+
+func TestQuietWatchesShareOnePass(t *testing.T) {
+	const revisions, watches = 60_000, 150
+	h, x := newHistory(revisions), new(Index)
+	for i := range watches {
+		h.checkWatch(t, x, fmt.Sprintf("/quiet/%d/", i), int64(watches-i)) // they resume at different revisions
+	}
+	if most := 2*revisions + watches*8*blockChanges; h.looked > most {
+		t.Errorf("%d watches looked at %d changes, want at most %d", watches, h.looked, most)
+	}
+	for _, prefix := range []string{"/busy", "/quiet/", "/", "/none"} {
+		h.checkWatch(t, x, prefix, 777)
+	}
+}
+
+func TestCompactedPositionsAreNotSkipped(t *testing.T) {
+	h, x := newHistory(5000), new(Index)
+	h.checkWatch(t, x, "/none", 1)
+	refuse := func(q mvcc.EventQuery) (*mvcc.EventPage, error) {
+		if q.After.Revision < 1999 {
+			return nil, api.Errorf(api.KindCompacted, "compacted")
+		}
+		return h.events(q)
+	}
+	_, err := x.Events(refuse, 2000, h.newest(), mvcc.EventQuery{After: api.End(1), Key: []byte("/none")})
+	if api.KindOf(err) != api.KindCompacted {
+		t.Errorf("a read from a compacted position returns %v", err)
+	}
+}
+
+func TestMemoryIsBounded(t *testing.T) {
+	h, x := newHistory(20*blockChanges), new(Index)
+	for revision := range h.keys {
+		h.keys[revision] = fmt.Appendf(nil, "/%04000d", revision)
+	}
+	h.checkWatch(t, x, string(h.keys[700]), 1)
+	h.checkWatch(t, x, string(h.keys[900]), 1)
+	if x.bytes > bytesMax || len(x.sorted) != len(x.byAge) || len(x.sorted) == 0 {
+		t.Errorf("%d blocks by position and %d by age take %d bytes", len(x.sorted), len(x.byAge), x.bytes)
+	}
+}
