@@ -161,7 +161,7 @@ type servers struct {
 
 // newServers makes the servers of a gateway that listens at address.
 func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.Addr) (*servers, error) {
-	s := &servers{tls: mux.NewTerminator(cfg.TLS, cfg.AllowPlain, cfg.Logger), gone: cfg.Gone, health: health.NewServer(), watches: hub.New(source{st, cfg.Logger}, cfg.Logger)}
+	s := &servers{tls: mux.NewTerminator(cfg.TLS, cfg.AllowPlain, cfg.Logger), gone: cfg.Gone, health: health.NewServer(), watches: hub.New(newSource(st, cfg.Logger), cfg.Logger)}
 	st.id.log = cfg.Logger
 	st.id.watches.Store(s.watches)
 	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction

@@ -2,19 +2,33 @@ package etcd
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/feed"
+	"github.com/kvorum/kvorum/services/etcd/hub"
 )
 
 // source is the store as the watches follow it.
 type source struct {
 	*store
 	log *slog.Logger
+	// following is for the polls of the hub itself, whose events the nodes keep across a compaction.
+	following feed.Conn
+}
+
+var _ hub.Passer = source{}
+
+// passTimeout bounds the wait for one node's answer to FollowPage.
+const passTimeout = 5 * time.Second
+
+func newSource(st *store, log *slog.Logger) source {
+	return source{store: st, log: log, following: feed.Named(st.Client, "gateway "+rand.Text())}
 }
 
 // Revision is one that some node has reached.
@@ -36,7 +50,7 @@ func (s source) Revision(ctx context.Context) (revision int64, users uint64, err
 }
 
 func (s source) Follow(ctx context.Context, after api.Position, handle func(*kvpb.FeedResponse) error) error {
-	f := feed.NewFollower(s.Client, feed.Public, after, s.log)
+	f := feed.NewFollower(s.following, feed.Public, after, s.log)
 	generation := s.id.generation()
 	f.PrevKV, f.ClusterUID = true, s.id.known()
 	err := f.Follow(ctx, func(p *kvpb.FeedResponse) error {
@@ -56,6 +70,27 @@ func (s source) Page(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedRespon
 	if err := s.Call(client.Acting(ctx, ""), api.SubjectFeed, r, resp); err != nil {
 		return nil, err
 	}
+	return s.identified(resp)
+}
+
+// FollowPage implements hub.Passer. The leader knows the gateway's position first.
+func (s source) FollowPage(ctx context.Context, r *kvpb.FeedRequest) (resp *kvpb.FeedResponse, err error) {
+	for _, subject := range []string{feed.Public.First, feed.Public.Second} {
+		limited, cancel := context.WithTimeout(ctx, passTimeout)
+		resp, err = feed.Ask(limited, s.following, subject, r)
+		cancel()
+		switch kind := api.KindOf(err); {
+		case err == nil:
+			return s.identified(resp)
+		case kind != "" && !kind.Retryable():
+			return nil, err
+		}
+	}
+	return nil, api.Errorf(api.KindUnavailable, "no node has returned a page of events: %v", err)
+}
+
+// identified passes on a page if it is known to which store it belongs.
+func (s source) identified(resp *kvpb.FeedResponse) (*kvpb.FeedResponse, error) {
 	if s.observe(resp.ClusterUid, resp.Revision); resp.ClusterUid == "" && s.id.known() != "" {
 		return nil, api.Errorf(api.KindUnavailable, "node %s does not know the cluster's UID", resp.Node)
 	}

@@ -29,7 +29,7 @@ func (q *requests) answer(op operation, m *nats.Msg, sender fair.Sender) (nats.H
 	if err := q.rates.admit(q.ctx, q.r.permits, req.principal, time.Now()); err != nil {
 		return nil, nil, err
 	}
-	s := q.r.current.Load()
+	s := q.r.published()
 	body, err := q.encode(op, s, req, q.r.replyLimit(req.principal, m.Header))
 	if err != nil {
 		return nil, nil, err

@@ -44,7 +44,9 @@
 //
 // The service gives the guarantees of package core/fanout as long as the
 // monotonic clock advances: a process that was stopped checks the clock before
-// it publishes the next batch. It stores nothing on disk. A plain subscriber
-// can see duplicates after a takeover, and misses what happened while no
-// replica was running. A watcher that follows the position rules does not.
+// it publishes the next batch. It stores nothing on disk: the nodes remember for
+// ten minutes how far it has published, and a replica that starts alone resumes
+// there. A plain subscriber can see duplicates after a takeover or a crash, and
+// misses what happened during a longer time without a replica. A watcher that
+// follows the position rules does not.
 package watch

@@ -47,8 +47,8 @@ func (r *replica) answered(a grantAnswer) {
 }
 
 // begin finds where to follow from: where the holder has published through, or,
-// if this replica is granted publishing itself, the end of the store. After a rest
-// that is the first event since then that has a subscriber, if there is one.
+// if this replica is granted publishing itself, the end of the store. After a rest or a
+// restart, that is the first event since then that has a subscriber, if there is one.
 func (r *replica) begin(ctx context.Context) error {
 	waiting := false
 	for {
@@ -56,6 +56,9 @@ func (r *replica) begin(ctx context.Context) error {
 		a := <-r.answers
 		r.answered(a)
 		if a.err == nil && a.response.Granted {
+			if r.rules.Resumes() && r.resting.Load() == nil {
+				r.prepareResume(ctx)
+			}
 			if r.start(ctx); r.rules.Begun() {
 				return nil
 			}

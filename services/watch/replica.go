@@ -41,9 +41,11 @@ type replica struct {
 	requests *requests
 	permits  *permits
 	current  atomic.Pointer[fanout.Snapshot]
-	holding  atomic.Bool
-	resting  atomic.Pointer[rest]
-	wanted   wait.Signal // holds one when a client has asked
+	// publishing is held from the first message of a batch until current shows that batch.
+	publishing sync.RWMutex
+	holding    atomic.Bool
+	resting    atomic.Pointer[rest]
+	wanted     wait.Signal // holds one when a client has asked
 	// For operators: the store's revision as the feed told it last, what was published, and
 	// who counts requests.
 	committed, events atomic.Int64
@@ -251,6 +253,13 @@ func (r *replica) told(p *kvpb.FeedResponse) {
 
 func (r *replica) show() { r.current.Store(r.rules.Snapshot()) }
 
+// published returns a snapshot with every event that a client can have received.
+func (r *replica) published() *fanout.Snapshot {
+	r.publishing.RLock()
+	defer r.publishing.RUnlock()
+	return r.current.Load()
+}
+
 func (r *replica) add(p page) {
 	if p.restart != nil {
 		r.rules.Restart(*p.restart)
@@ -266,6 +275,8 @@ func (r *replica) publish() error {
 	if r.rules.Publish(r.now()) == nil {
 		return nil
 	}
+	r.publishing.Lock()
+	defer r.publishing.Unlock()
 	for _, m := range r.rules.Over(r.routes) {
 		if m.Subject == "" {
 			continue

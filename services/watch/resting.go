@@ -100,3 +100,10 @@ func (r *replica) start(ctx context.Context) {
 		r.start(ctx)
 	}
 }
+
+// prepareResume prepares a new process for publishing what its predecessor has left. As after a
+// rest, requests wait until that is done.
+func (r *replica) prepareResume(ctx context.Context) {
+	r.resting.Store(&rest{over: make(chan struct{})})
+	awaitMembers(ctx, r.kv)
+}

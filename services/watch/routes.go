@@ -53,16 +53,9 @@ func followMembers(ctx context.Context, cfg Config, bus *natsbus.ClientBus) {
 func membersRoutes(ctx context.Context, nc *nats.Conn) (all []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	reply, err := nc.RequestMsgWithContext(ctx, &nats.Msg{Subject: api.SubjectStatus, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}})
+	status, err := askStatus(ctx, nc, api.SubjectStatus)
 	if err != nil {
 		return nil, err
-	}
-	if e := api.ParseError(reply.Header, reply.Data); e != nil {
-		return nil, e
-	}
-	var status kvpb.StatusResponse
-	if err := proto.Unmarshal(reply.Data, &status); err != nil {
-		return nil, fmt.Errorf("read a status: %w", err)
 	}
 	for _, m := range status.GetMembers() {
 		if m.GetRouteAddress() != "" {
@@ -71,4 +64,42 @@ func membersRoutes(ctx context.Context, nc *nats.Conn) (all []string, err error)
 	}
 	slices.Sort(all)
 	return all, nil
+}
+
+// routesPatience bounds how long a replica that resumes waits for its routes.
+const routesPatience = 2 * time.Second
+
+// awaitMembers waits until every reachable member has answered, or for routesPatience. An event that
+// is published before there is a route to a node never reaches the subscribers of that node.
+func awaitMembers(ctx context.Context, nc *nats.Conn) {
+	ctx, cancel := context.WithTimeout(ctx, routesPatience)
+	defer cancel()
+	await := func(subject string) (status *kvpb.StatusResponse) {
+		wait.Until(ctx, func() bool {
+			var err error
+			status, err = askStatus(ctx, nc, subject)
+			return err == nil
+		})
+		return status
+	}
+	for _, m := range await(api.SubjectStatus).GetMembers() {
+		if m.GetReachable() && m.GetName() != "" {
+			await(api.SubjectStatus + "." + m.GetName())
+		}
+	}
+}
+
+func askStatus(ctx context.Context, nc *nats.Conn, subject string) (*kvpb.StatusResponse, error) {
+	reply, err := nc.RequestMsgWithContext(ctx, &nats.Msg{Subject: subject, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}})
+	if err != nil {
+		return nil, err
+	}
+	if e := api.ParseError(reply.Header, reply.Data); e != nil {
+		return nil, e
+	}
+	status := new(kvpb.StatusResponse)
+	if err := proto.Unmarshal(reply.Data, status); err != nil {
+		return nil, fmt.Errorf("read a status: %w", err)
+	}
+	return status, nil
 }

@@ -264,6 +264,9 @@ func TestFollowToEncryptedDirectory(t *testing.T) {
 
 	last := putAll(ctx, t, b.client, 12, strings.Repeat("x", 1<<20)) // more than a node keeps in memory
 	must.OK(t, must.Err(b.client.Compact(ctx, last, false)))
+	b.cluster.Nodes[0].Terminate() // so that it keeps no compacted history for the writer that has just stopped
+	b.cluster.Nodes[0].Start()
+	clusterUID(b.cluster, b.client)
 	writer = b.follow(dir)
 	if all := b.listed(dir, last); len(all) != 2 || all[1].Gap == nil || *all[1].Gap != (backups.Gap{Revision: first + 1, LastRevision: last - 1}) {
 		t.Fatalf("want a gap between the revisions %d and %d: %+v", first, last, all)

@@ -223,6 +223,9 @@ func TestFollowedBackup(t *testing.T) {
 		f.put(ctx, "/large", strings.Repeat("x", 1<<20))
 	}
 	must.OK(t, must.Err(f.cl.Compact(ctx, f.last, false)))
+	for _, node := range c.Nodes { // this waits until the node has given up on the stopped backup
+		must.OK(t, must.Err(f.cl.Defragment(ctx, node.Name)))
+	}
 	again := f.last
 	startBackup(ctx, t, harness.Bin(), f.dir, f.url)
 	f.caughtUp(c)

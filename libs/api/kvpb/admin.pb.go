@@ -215,10 +215,12 @@ func (x *DefragmentResponse) GetUpTo() uint64 {
 
 // GrantRequest is a fan-out replica's wish to publish, or to go on publishing.
 type GrantRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Replica       string                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`  // unique per process start
-	Held          *Epoch                 `protobuf:"bytes,2,opt,name=held,proto3" json:"held,omitempty"`        // the grant that it still holds, if any
-	Release       bool                   `protobuf:"varint,3,opt,name=release,proto3" json:"release,omitempty"` // give it up now
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Replica string                 `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`  // unique per process start
+	Held    *Epoch                 `protobuf:"bytes,2,opt,name=held,proto3" json:"held,omitempty"`        // the grant that it still holds, if any
+	Release bool                   `protobuf:"varint,3,opt,name=release,proto3" json:"release,omitempty"` // give it up now
+	// How far the replica has published; absent before it has begun to follow the store.
+	Published     *Position `protobuf:"bytes,4,opt,name=published,proto3" json:"published,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -274,12 +276,21 @@ func (x *GrantRequest) GetRelease() bool {
 	return false
 }
 
+func (x *GrantRequest) GetPublished() *Position {
+	if x != nil {
+		return x.Published
+	}
+	return nil
+}
+
 type GrantResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Granted       bool                   `protobuf:"varint,1,opt,name=granted,proto3" json:"granted,omitempty"`
-	Epoch         *Epoch                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	ForMillis     int64                  `protobuf:"varint,3,opt,name=for_millis,json=forMillis,proto3" json:"for_millis,omitempty"` // from the moment the request was sent
-	Holder        string                 `protobuf:"bytes,4,opt,name=holder,proto3" json:"holder,omitempty"`                         // who holds it, if not the asker
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Granted   bool                   `protobuf:"varint,1,opt,name=granted,proto3" json:"granted,omitempty"`
+	Epoch     *Epoch                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	ForMillis int64                  `protobuf:"varint,3,opt,name=for_millis,json=forMillis,proto3" json:"for_millis,omitempty"` // from the moment the request was sent
+	Holder    string                 `protobuf:"bytes,4,opt,name=holder,proto3" json:"holder,omitempty"`                         // who holds it, if not the asker
+	// For a replica that has not begun: how far its predecessors have published, if that is known.
+	Resume        *Position `protobuf:"bytes,5,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -342,6 +353,13 @@ func (x *GrantResponse) GetHolder() string {
 	return ""
 }
 
+func (x *GrantResponse) GetResume() *Position {
+	if x != nil {
+		return x.Resume
+	}
+	return nil
+}
+
 var File_libs_api_kvpb_admin_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_admin_proto_rawDesc = "" +
@@ -356,17 +374,19 @@ const file_libs_api_kvpb_admin_proto_rawDesc = "" +
 	"\x12DefragmentResponse\x12\x1f\n" +
 	"\vstate_bytes\x18\x01 \x01(\x04R\n" +
 	"stateBytes\x12\x13\n" +
-	"\x05up_to\x18\x02 \x01(\x04R\x04upTo\"h\n" +
+	"\x05up_to\x18\x02 \x01(\x04R\x04upTo\"\x9b\x01\n" +
 	"\fGrantRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12$\n" +
 	"\x04held\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x04held\x12\x18\n" +
-	"\arelease\x18\x03 \x01(\bR\arelease\"\x88\x01\n" +
+	"\arelease\x18\x03 \x01(\bR\arelease\x121\n" +
+	"\tpublished\x18\x04 \x01(\v2\x13.kvorum.v1.PositionR\tpublished\"\xb5\x01\n" +
 	"\rGrantResponse\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12&\n" +
 	"\x05epoch\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\x12\x1d\n" +
 	"\n" +
 	"for_millis\x18\x03 \x01(\x03R\tforMillis\x12\x16\n" +
-	"\x06holder\x18\x04 \x01(\tR\x06holderB(Z&github.com/kvorum/kvorum/libs/api/kvpbb\x06proto3"
+	"\x06holder\x18\x04 \x01(\tR\x06holder\x12+\n" +
+	"\x06resume\x18\x05 \x01(\v2\x13.kvorum.v1.PositionR\x06resumeB(Z&github.com/kvorum/kvorum/libs/api/kvpbb\x06proto3"
 
 var (
 	file_libs_api_kvpb_admin_proto_rawDescOnce sync.Once
@@ -389,15 +409,18 @@ var file_libs_api_kvpb_admin_proto_goTypes = []any{
 	(*GrantRequest)(nil),       // 4: kvorum.v1.GrantRequest
 	(*GrantResponse)(nil),      // 5: kvorum.v1.GrantResponse
 	(*Epoch)(nil),              // 6: kvorum.v1.Epoch
+	(*Position)(nil),           // 7: kvorum.v1.Position
 }
 var file_libs_api_kvpb_admin_proto_depIdxs = []int32{
 	6, // 0: kvorum.v1.GrantRequest.held:type_name -> kvorum.v1.Epoch
-	6, // 1: kvorum.v1.GrantResponse.epoch:type_name -> kvorum.v1.Epoch
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	7, // 1: kvorum.v1.GrantRequest.published:type_name -> kvorum.v1.Position
+	6, // 2: kvorum.v1.GrantResponse.epoch:type_name -> kvorum.v1.Epoch
+	7, // 3: kvorum.v1.GrantResponse.resume:type_name -> kvorum.v1.Position
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_admin_proto_init() }

@@ -51,10 +51,17 @@ func (l *Lifecycle) Idle() bool { return l.idle }
 // From is the position after which to follow the feed.
 func (l *Lifecycle) From() api.Position { return l.from }
 
-// Answered is Replica.Answered.
+// Resumes reports whether a life begins after From, and not at the end of the store.
+func (l *Lifecycle) Resumes() bool { return l.resumes }
+
+// Answered is Replica.Answered. A replica that has no position of its own resumes at that of its
+// predecessor, if the leader knows it.
 func (l *Lifecycle) Answered(sent Instant, answer *kvpb.GrantResponse, late bool) (again bool) {
 	if answer != nil {
 		l.elsewhere = !answer.Granted
+	}
+	if answer.GetResume() != nil && !l.resumes && !l.Begun() {
+		l.resumes, l.from = true, position.Clamped(answer.GetResume())
 	}
 	return l.Replica.Answered(sent, answer, late)
 }
@@ -83,7 +90,7 @@ func (l *Lifecycle) StartRequest() *kvpb.FeedRequest {
 }
 
 // Start takes the answer to StartRequest. The life begins before the first event that has a
-// subscriber, or else at the end of the store. again means that there is a new StartRequest.
+// subscriber, or else where the answer ends. again means that there is a new StartRequest.
 func (l *Lifecycle) Start(page *kvpb.FeedResponse, err error) (again bool) {
 	if err != nil {
 		again = l.resumes && api.KindOf(err) == api.KindCompacted
@@ -91,9 +98,13 @@ func (l *Lifecycle) Start(page *kvpb.FeedResponse, err error) (again bool) {
 		return again
 	}
 	l.newest = position.End(page.Revision)
-	l.from = l.newest
-	if l.resumes && len(page.Events) > 0 {
+	switch {
+	case !l.resumes:
+		l.from = l.newest
+	case len(page.Events) > 0:
 		l.from = Before(page.Events[0])
+	default: // a page of the stored history can end early, before an event that has a subscriber
+		l.from = earlier(position.Clamped(page.Through), l.newest)
 	}
 	l.Compacted(page.Compacted)
 	l.Begin(l.from)

@@ -49,3 +49,21 @@ func TestLifecycle(t *testing.T) {
 		t.Error("requests wait although another replica publishes")
 	}
 }
+
+// A new replica resumes where the leader says, also if the first page ends before the store does.
+func TestLifecycleResumesAfterPredecessor(t *testing.T) {
+	var l fanout.Lifecycle
+	l.Wake("w", fanout.Limits{}, nil)
+	l.Answered(1, &kvpb.GrantResponse{Granted: true, Epoch: &kvpb.Epoch{Term: 1}, ForMillis: 500, Resume: &kvpb.Position{Revision: 4}}, false)
+	if l.StartRequest().GetAfter().GetRevision() != 4 {
+		t.Fatalf("it asks %v", l.StartRequest())
+	}
+	l.Start(&kvpb.FeedResponse{Revision: 9, Compacted: 9, Through: &kvpb.Position{Revision: 5, Sub: 3}}, nil)
+	request, _ := l.Release(1)
+	if l.From() != (api.Position{Revision: 5, Sub: 3}) || request.GetPublished().GetSub() != 3 {
+		t.Errorf("it begins after %v, and reports %v", l.From(), request.GetPublished())
+	}
+	if l.Snapshot().Sync(fanout.Range{}).GetCompacted() != 0 {
+		t.Error("watchers are told of a compaction that the replica has not reached")
+	}
+}

@@ -40,13 +40,17 @@ type Replica struct {
 	limits    Limits
 	grant     *Grant
 	publisher *Publisher // nil until Begin
-	compacted int64
-	asking    bool    // a request for the grant is under way
-	patience  Instant // with it
-	heard     Instant // when progress of another holder came last; 0: never
-	term      uint64  // of the leader that answered last
-	routes    uint64  // at the last beat
-	wanted    Instant // when somebody asked or listened last, or it began to publish
+	// compacted is what requests are answered by. It becomes announced, the compacted revision of
+	// the store, once the replica has published up to there: until then, watchers are behind it
+	// only because the replica is.
+	compacted, announced int64
+
+	asking   bool    // a request for the grant is under way
+	patience Instant // with it
+	heard    Instant // when progress of another holder came last; 0: never
+	term     uint64  // of the leader that answered last
+	routes   uint64  // at the last beat
+	wanted   Instant // when somebody asked or listened last, or it began to publish
 }
 
 // NewReplica makes a replica whose name is unique per life.
@@ -68,7 +72,16 @@ func (r *Replica) Ask(now Instant) (request *kvpb.GrantRequest, patience Instant
 	if r.publisher == nil {
 		r.patience = GrantPatience
 	}
-	return r.grant.Request(now), r.patience
+	return r.withPosition(r.grant.Request(now)), r.patience
+}
+
+// withPosition tells the leader how far the replica has published. The nodes keep the history after
+// that position, and a successor resumes there.
+func (r *Replica) withPosition(request *kvpb.GrantRequest) *kvpb.GrantRequest {
+	if r.publisher != nil {
+		request.Published = position.Wire(r.publisher.window.through())
+	}
+	return request
 }
 
 // Answered takes the answer to the request that was sent at a time, nil for
@@ -100,7 +113,7 @@ func (r *Replica) Begun() bool { return r.publisher != nil }
 
 // Compacted takes up to where the store is compacted, which the feed's first page may tell
 // only after a while.
-func (r *Replica) Compacted(revision int64) { r.compacted = max(r.compacted, revision) }
+func (r *Replica) Compacted(revision int64) { r.announced = max(r.announced, revision) }
 
 // Page takes the next page of the feed. Call it only while Room.
 func (r *Replica) Page(p *kvpb.FeedResponse) {
@@ -218,10 +231,13 @@ func (r *Replica) Done() { r.publisher.Done() }
 // request.
 func (r *Replica) Release(now Instant) (request *kvpb.GrantRequest, held bool) {
 	_, held = r.grant.Held(now)
-	return r.grant.Release(now), held
+	return r.withPosition(r.grant.Release(now)), held
 }
 
 // Snapshot is what requests are answered from now.
 func (r *Replica) Snapshot() *Snapshot {
+	if r.publisher.window.through().Revision >= r.announced-1 {
+		r.compacted = r.announced
+	}
 	return &Snapshot{view: r.publisher.View(), seen: r.publisher.seen, grant: *r.grant, sequence: r.publisher.Sequence(), compacted: r.compacted}
 }

@@ -3,6 +3,7 @@ package member
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/kvorum/kvorum/libs/core/mutant"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
@@ -20,6 +21,7 @@ import (
 //		item := c.Record(m, done)  // in a step of m: to the log's queue
 //		                           // wait for done
 //	}
+//	c.Keep(horizon)                // if compacted history is to stay
 //	c.Release()
 //	more, err := c.Trim(machine)   // between two applies, as long as there is more
 //	item := c.Truncate(m, keep)    // in a step of m: to the log's queue, if not nil
@@ -30,6 +32,9 @@ type Checkpoint struct {
 	state store.State
 	log   store.Log
 	stage stage
+	// What Release and Trim may remove: see Keep.
+	discard store.TS
+	trim    int64
 }
 
 // stage is the step that comes next.
@@ -51,7 +56,7 @@ const trimMax = 2000
 // state that is made durable is then at least as new, even if it is exchanged
 // for a received one meanwhile.
 func NewCheckpoint(p *mvcc.Published, st store.Node) *Checkpoint {
-	c := &Checkpoint{p: p, state: st.State(), log: st.Log()}
+	c := &Checkpoint{p: p, state: st.State(), log: st.Log(), discard: p.DiscardTS, trim: math.MaxInt64}
 	if mutant.Is(mutant.DiscardBeforeCheckpoint) {
 		c.state.Discard(p.DiscardTS)
 	}
@@ -102,17 +107,23 @@ func (c *Checkpoint) Record(m *Member, done func()) LogItem {
 	}}
 }
 
+// Keep makes Release and Trim leave the history from a horizon on.
+func (c *Checkpoint) Keep(h mvcc.Horizon) {
+	c.advance(toTrim, toTrim)
+	c.discard, c.trim = min(c.discard, h.DiscardTS), h.Compacted
+}
+
 // Release permits the state to drop what only an older checkpoint needed.
 func (c *Checkpoint) Release() {
 	c.advance(toTrim, toTrim)
-	c.state.Discard(c.p.DiscardTS)
+	c.state.Discard(c.discard)
 }
 
 // Trim removes some of the history below the compaction, and tells whether there
 // is more.
 func (c *Checkpoint) Trim(machine *mvcc.Machine) (more bool, err error) {
 	c.advance(toTrim, toTrim)
-	if more, err = machine.Trim(trimMax); err != nil {
+	if more, err = machine.TrimUpTo(c.trim, trimMax); err != nil {
 		return false, fmt.Errorf("trimming the history: %w", err)
 	}
 	if !more {

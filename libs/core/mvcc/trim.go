@@ -16,13 +16,17 @@ import (
 //
 // The records of the compacted revision stay, its events can be asked for, and
 // those of the revision before it, which Events needs.
-func (m *Machine) Trim(max int) (more bool, err error) {
+func (m *Machine) Trim(max int) (more bool, err error) { return m.TrimUpTo(m.meta.compacted, max) }
+
+// TrimUpTo is Trim for a replica that keeps the history of the compactions after a revision.
+func (m *Machine) TrimUpTo(compacted int64, max int) (more bool, err error) {
 	if m.failed != nil {
 		return false, fmt.Errorf("mvcc: failed earlier: %w", m.failed)
 	}
-	bound := m.meta.compacted - 1
+	compacted = min(compacted, m.meta.compacted)
+	bound := compacted - 1
 	if mutant.Is(mutant.TrimCompacted) {
-		bound = m.meta.compacted + 1
+		bound = compacted + 1
 	}
 	if m.trimmed >= bound || max <= 0 {
 		return m.trimmed < bound, nil

@@ -157,7 +157,8 @@ func (h *Hub) take(p *kvpb.FeedResponse) error {
 			s.tell()
 		}
 	}
-	if p.Compacted > h.compact {
+	// Progress before the hub has reached the compacted revision would not help a client to resume.
+	if p.Compacted > h.compact && p.Compacted <= h.at+1 {
 		h.compacted(p.Compacted)
 	}
 	if h.streams == 0 && time.Since(h.unused) > idleAfter {

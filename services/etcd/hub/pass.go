@@ -10,6 +10,13 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
+// Passer is a Source that tells the hub's own reads of the history from those of its late watches.
+type Passer interface {
+	// FollowPage is Page for the position that the hub has followed to. Like Follow, it may return
+	// events that have been compacted meanwhile.
+	FollowPage(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error)
+}
+
 // errLarge interrupts the feed inside a revision that is too large to keep.
 var errLarge = errors.New("the revision is large")
 
@@ -37,9 +44,14 @@ func (h *Hub) pass(ctx context.Context) (int64, error) {
 
 // passRange passes the events of a range, from a position to the end of its revision.
 func (h *Hub) passRange(ctx context.Context, after api.Position, keys scope) error {
+	read := h.source.Page
+	source, ok := h.source.(Passer)
+	if ok {
+		read = source.FollowPage
+	}
 	for revision, pause := after.Revision, pauseMin; wholeUpTo(after) < revision; {
 		// A long poll would wait for later events of the range.
-		page, err := h.source.Page(ctx, &kvpb.FeedRequest{After: position.Wire(after), Key: []byte(keys.key), RangeEnd: []byte(keys.end), MaxBytes: pageBytes})
+		page, err := read(ctx, &kvpb.FeedRequest{After: position.Wire(after), Key: []byte(keys.key), RangeEnd: []byte(keys.end), MaxBytes: pageBytes})
 		switch through := position.From(page.GetThrough()); {
 		case err != nil && !api.KindOf(err).Retryable():
 			return err

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
+	"github.com/kvorum/kvorum/services/node/internal/followers"
 )
 
 const digestsEvery = 5 * time.Second
@@ -24,12 +25,14 @@ type digests struct {
 
 // digestMessage asks for the digest of the state as of an index, and answers
 // with it: empty where the node has not come so far or has forgotten it. Both also tell
-// the sender's space.
+// the sender's space, and the followers that it knows of.
 type digestMessage struct {
 	Index  uint64 `json:"index"`
 	Node   uint64 `json:"node,omitempty"` // who asks
 	Digest string `json:"digest,omitempty"`
 	report
+
+	Followers []followers.Report `json:"followers,omitempty"`
 }
 
 // run compares the state with those of the other nodes, every
@@ -114,7 +117,9 @@ func (t *Tasks) AnswerDigest(m *nats.Msg) {
 	}
 	s := t.Space
 	s.hear(q.Node, q.report)
+	t.Followers.Merge(q.Followers, time.Now())
 	go func() {
-		cluster.Respond(m, digestMessage{Index: q.Index, Digest: t.digests.digestAt(q.Index), report: s.report()})
+		digest := t.digests.digestAt(q.Index)
+		cluster.Respond(m, digestMessage{Index: q.Index, Digest: digest, Followers: t.Followers.Reports(time.Now()), report: s.report()})
 	}()
 }

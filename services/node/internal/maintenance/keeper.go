@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
@@ -13,6 +14,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/services/node/internal/followers"
 )
 
 const (
@@ -34,14 +37,20 @@ type housekeeping struct {
 	*env
 	space     *Space
 	reclaimer *reclaimer
+	history   *followers.History
 	byAge     ageRetention
+	discards  atomic.Pointer[discards] // of the last checkpoint; nil before the first
 
 	mu      sync.Mutex
 	waiting []func() // for the next checkpoint that begins
 }
 
+// discards says up to where a checkpoint has discarded old versions, and up to where it would have
+// if no follower were behind.
+type discards struct{ done, due store.TS }
+
 // AfterCheckpoint calls fn when a checkpoint that began after the call has let go of what
-// compactions forgot.
+// compactions forgot, except for the history that followers still need.
 func (t *Tasks) AfterCheckpoint(fn func()) {
 	k := t.keeper
 	k.mu.Lock()
@@ -74,7 +83,15 @@ func (k *housekeeping) run(ctx context.Context) {
 				reply()
 			}
 		})
-		err := k.raft.Checkpoint(ctx, func() {
+		var discarded discards
+		history := func(current mvcc.Horizon) mvcc.Horizon {
+			disk := followers.Disk{StateBytes: k.store.State().Bytes(), Alarm: k.space.Alarm()}
+			kept := k.history.Release(current, disk, time.Now())
+			discarded = discards{done: kept.DiscardTS, due: current.DiscardTS}
+			return kept
+		}
+		err := k.raft.Checkpoint(ctx, history, func() {
+			k.discards.Store(&discarded)
 			if released(); k.space.Alarm() {
 				k.reclaimer.makeRoom()
 			}

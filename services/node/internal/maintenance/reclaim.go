@@ -97,9 +97,12 @@ func (t *Tasks) Running() []*kvpb.Task { return t.reclaimer.tasks.Status() }
 // starts that work if not. 0 stands for everything up to the last checkpoint.
 func (t *Tasks) Defragment(ctx context.Context, upTo uint64) (*kvpb.DefragmentResponse, error) {
 	r := t.reclaimer
-	done, possible := r.store.Reclaimed()
 	t.Space.check()
-	resp := &kvpb.DefragmentResponse{StateBytes: r.store.State().Bytes()}
+	resp := &kvpb.DefragmentResponse{StateBytes: r.store.State().Bytes(), UpTo: t.awaitedDiscard(upTo)}
+	if resp.UpTo > 0 {
+		return resp, nil
+	}
+	done, possible := r.store.Reclaimed()
 	if upTo > 0 {
 		possible = min(possible, store.TS(upTo))
 		if err := r.failed.Swap(nil); err != nil {
@@ -114,6 +117,27 @@ func (t *Tasks) Defragment(ctx context.Context, upTo uint64) (*kvpb.DefragmentRe
 		t.Space.exchange(ctx, r.raft.State().Index) // tells the leader of the free space before the client writes again
 	}
 	return resp, nil
+}
+
+// awaitedDiscard returns the position that a defragmentation must wait for because followers have
+// not read the compacted history yet, or 0. upTo is as for Defragment.
+func (t *Tasks) awaitedDiscard(upTo uint64) uint64 {
+	last := t.keeper.discards.Load()
+	if last == nil {
+		return 0
+	}
+	due := last.due
+	if upTo > 0 {
+		due = min(due, store.TS(upTo))
+	}
+	if last.done >= due {
+		return 0
+	}
+	t.Followers.Exchange.Notify() // another node may know that they have advanced
+	if t.History.Releasable(time.Now()) {
+		t.keeper.raft.CheckpointDue().Notify()
+	}
+	return uint64(due)
 }
 
 // wasteCounter measures a state and its garbage. It gets the versions of a key, oldest first.

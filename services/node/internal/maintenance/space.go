@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
+	"github.com/kvorum/kvorum/services/node/internal/followers"
 )
 
 // smallDiskBytes is the size of a disk on which the node says at the start how much
@@ -27,7 +28,10 @@ const (
 // Space tracks the free disk space and the quota of all voters.
 type Space struct {
 	*env
-	peers  *cluster.Peers
+	peers *cluster.Peers
+	// followers are exchanged with the other nodes together with the space.
+	followers *followers.Registry
+
 	free   atomic.Uint64
 	spare  atomic.Uint64
 	low    atomic.Bool

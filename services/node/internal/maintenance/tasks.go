@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
+	"github.com/kvorum/kvorum/services/node/internal/followers"
 )
 
 // Options are the settings of the tasks. See node.Config.
@@ -39,7 +40,7 @@ type Raft interface {
 	Submit(entry []byte)
 	SubmitAndWait(ctx context.Context, entry []byte) error
 	CheckpointDue() wait.Signal
-	Checkpoint(ctx context.Context, released func(), keep func() replica.Retention) error
+	Checkpoint(ctx context.Context, history func(mvcc.Horizon) mvcc.Horizon, released func(), keep func() replica.Retention) error
 }
 
 // env is what all tasks share.
@@ -53,6 +54,9 @@ type env struct {
 // Tasks are those of one node.
 type Tasks struct {
 	Space     *Space
+	Followers *followers.Registry
+	History   *followers.History
+
 	keeper    *housekeeping
 	reclaimer *reclaimer
 	scrubber  *scrubber
@@ -62,20 +66,23 @@ type Tasks struct {
 // New creates the tasks, and reads the free disk space.
 func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers) *Tasks {
 	e := &env{o, raft, data.View, data.Store}
+	registry := followers.NewRegistry()
+	history := followers.NewHistory(raft.State().Horizon(), registry, o.Log)
 	space := &Space{
-		env: e, peers: peers, quota: quota{bytes: int64(min(o.QuotaBytes, math.MaxInt64)), log: o.Log},
+		env: e, peers: peers, followers: registry, quota: quota{bytes: int64(min(o.QuotaBytes, math.MaxInt64)), log: o.Log},
 		alarmChanged: wait.NewSignal(), sweepDue: wait.NewSignal(),
 	}
 	space.check()
 	r := &reclaimer{env: e, due: wait.NewSignal()}
-	return &Tasks{space, &housekeeping{env: e, space: space, reclaimer: r, byAge: ageRetention{age: o.RetainAge}}, r, &scrubber{e, r}, &digests{e, space}}
+	keeper := &housekeeping{env: e, space: space, reclaimer: r, history: history, byAge: ageRetention{age: o.RetainAge}}
+	return &Tasks{space, registry, history, keeper, r, &scrubber{e, r}, &digests{e, space}}
 }
 
 // Run returns when ctx has ended and all tasks have stopped.
 func (t *Tasks) Run(ctx context.Context) {
 	t.Space.raft.Do(func(m *member.Member) { m.Leases.Space = t.Space })
 	var wg sync.WaitGroup
-	for _, run := range []func(context.Context){t.Space.run, t.Space.announce, t.Space.sweep, t.Space.finishDeletions, t.Space.countQuotas, t.keeper.run, t.reclaimer.run, t.digests.run} {
+	for _, run := range []func(context.Context){t.Space.run, t.Space.announce, t.Space.announceFollowers, t.Space.sweep, t.Space.finishDeletions, t.Space.countQuotas, t.keeper.run, t.reclaimer.run, t.digests.run} {
 		wg.Go(func() { run(ctx) })
 	}
 	wg.Wait()

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
@@ -67,8 +68,12 @@ func (s *Space) hear(id uint64, r report) {
 // exchange tells the other nodes this one's space, and returns their digests as of index. It
 // records the space of the voters that answer. One that does not is down, and must not stop writes.
 func (s *Space) exchange(ctx context.Context, index uint64) map[uint64]digestMessage {
-	before := s.others.all()
-	answers := cluster.Broadcast[digestMessage](ctx, s.peers, cluster.SubjectDigest, digestMessage{Index: index, Node: s.view.NodeID, report: s.report()})
+	before, asked := s.others.all(), time.Now()
+	question := digestMessage{Index: index, Node: s.view.NodeID, Followers: s.followers.Reports(time.Now()), report: s.report()}
+	answers := cluster.Broadcast[digestMessage](ctx, s.peers, cluster.SubjectDigest, question)
+	for _, m := range answers {
+		s.followers.Merge(m.Followers, asked)
+	}
 	voters := s.view.Roster().Voters
 	s.others.change(func(all map[uint64]report) {
 		for _, id := range slices.Concat(voters, slices.Collect(maps.Keys(all))) {
@@ -98,5 +103,17 @@ func (s *Space) announce(ctx context.Context) {
 		case <-again:
 		}
 		s.exchange(ctx, s.raft.State().Index)
+	}
+}
+
+// announceFollowers tells the other nodes at once of a new follower, so that they keep its history.
+func (s *Space) announceFollowers(ctx context.Context) {
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-s.followers.Exchange:
+			s.exchange(ctx, s.raft.State().Index)
+			wait.Sleep(ctx, announceEvery)
+		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/core/member"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -21,9 +22,11 @@ func (n *Node) CheckpointDue() wait.Signal { return n.applier.checkpointDue }
 // Checkpoint makes the state durable as it is now, records that, and only then
 // lets go of what the record makes unnecessary. It calls released before it trims the
 // history, which takes long after a compaction of many revisions. keep says how much log stays.
-func (n *Node) Checkpoint(ctx context.Context, released func(), keep func() replica.Retention) error {
+// history gets the horizon of the durable state, and returns the one up to which history is removed.
+func (n *Node) Checkpoint(ctx context.Context, history func(mvcc.Horizon) mvcc.Horizon, released func(), keep func() replica.Retention) error {
 	defer trace.StartRegion(ctx, "checkpoint").End()
-	c := member.NewCheckpoint(n.State(), n.opts.Store)
+	p := n.State()
+	c := member.NewCheckpoint(p, n.opts.Store)
 	if err := n.opts.Cluster.Persist(n.State().Roster); err != nil {
 		return err
 	}
@@ -42,6 +45,7 @@ func (n *Node) Checkpoint(ctx context.Context, released func(), keep func() repl
 			return nil
 		}
 	}
+	c.Keep(history(p.Horizon()))
 	c.Release()
 	released()
 	if err := n.machine.Load().PrepareTrim(); err != nil && !errors.Is(err, store.ErrClosed) { // closed: replaced by a snapshot

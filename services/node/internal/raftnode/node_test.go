@@ -79,7 +79,7 @@ func TestSingleNode(t *testing.T) {
 		if err := n.Barrier(ctx); err != nil || !s.seen("put k") {
 			t.Fatalf("after the barrier: %v, %q", err, s.events)
 		}
-		err = n.Checkpoint(ctx, func() {
+		err = n.Checkpoint(ctx, func(h mvcc.Horizon) mvcc.Horizon { return h }, func() {
 			if !s.seen("persisted") || st.Log().Checkpoint() != n.State().Index {
 				t.Errorf("released with the checkpoint at %d: %q", st.Log().Checkpoint(), s.events)
 			}

@@ -25,6 +25,8 @@ type feed struct {
 	end     context.CancelFunc
 	recent  *recent
 	current func() *mvcc.Published
+	// stored reads the events that are not in memory.
+	stored func(*request, *mvcc.Published, mvcc.EventQuery) (*mvcc.EventPage, error)
 	// However many clients ask, the fan-out, the gateways and the KeyValue API are heard.
 	fanouts, services, clients lane
 }
@@ -46,6 +48,7 @@ const pollAnswersMax = 16
 
 func newFeed(ctx context.Context, recent *recent, current func() *mvcc.Published) *feed {
 	f := &feed{recent: recent, current: current, fanouts: newLane(), services: newLane(), clients: newLane()}
+	f.stored = func(_ *request, p *mvcc.Published, q mvcc.EventQuery) (*mvcc.EventPage, error) { return p.Events(q) }
 	f.ctx, f.end = context.WithCancel(ctx)
 	return f
 }
@@ -58,6 +61,7 @@ func (s *Server) poll(r *request) {
 	if r.service(r.Parsed.Principal) {
 		l = s.feed.services
 	}
+	s.recordFollower(r)
 	s.feed.serve(r, nil, l, r.answerPage)
 }
 
@@ -73,6 +77,7 @@ func (s *Server) ServeFanout(m *nats.Msg) {
 	r.Parsed.AllowLargeReply(r.largeLimit)
 	switch stream := feedstream.NewSender(m.Header, r.Parsed.Ask.(*kvpb.FeedRequest)); {
 	case m.Subject == follower.SubjectHeeded:
+		s.recordPublished(r.Parsed.Ask.(*kvpb.FeedRequest).GetAfter()) // an idle fan-out holds no grant
 		s.feed.serve(r, s.subscribed, s.feed.fanouts, r.answerPage)
 	case stream != nil:
 		s.serveStream(r, stream)
@@ -142,7 +147,7 @@ func (f *feed) serve(r *request, subscribed func(key []byte) bool, l lane, answe
 			err = r.permitted(now) // it may have waited for long
 		}
 		if err == nil && resp == nil {
-			resp, err = p.Stored(now)
+			resp, err = p.StoredIn(now, func(q mvcc.EventQuery) (*mvcc.EventPage, error) { return f.stored(r, now, q) })
 		}
 		if err == nil && l.barrier != nil && !l.barrier(f.ctx, now) {
 			err = errFeedStops

@@ -3,10 +3,12 @@ package server
 import (
 	"math"
 	"sync"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/grant"
@@ -49,16 +51,26 @@ func (s *Server) ServeGrant(m *nats.Msg) {
 		return
 	}
 	r := &readRequest{request: s.newRequest(m, "grant")}
-	r.serve = func(*request, *mvcc.Published) (wire.Answer, error) { return s.grants.answer(req) }
+	r.serve = func(*request, *mvcc.Published) (wire.Answer, error) { return s.answerGrant(req) }
 	s.Raft.Read(r, math.MaxInt64)
 }
 
-func (g *grants) answer(req *kvpb.GrantRequest) (wire.Answer, error) {
+// answerGrant also records how far the holder has published, and tells a new holder where to resume.
+func (s *Server) answerGrant(req *kvpb.GrantRequest) (wire.Answer, error) {
+	g := &s.grants
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.raft.Role().Serving {
 		return wire.Answer{}, member.ErrNoLeader("grant")
 	}
-	body, err := proto.Marshal(g.rules.Answer(req, g.raft.Now()))
+	resp := g.rules.Answer(req, g.raft.Now())
+	if resp.GetGranted() || req.GetRelease() {
+		s.recordPublished(req.GetPublished())
+	}
+	after, known := s.Maintenance.Followers.Resume(time.Now())
+	if known && resp.GetGranted() && req.GetPublished() == nil {
+		resp.Resume = position.Wire(after)
+	}
+	body, err := proto.Marshal(resp)
 	return wire.Answer{Body: body}, err
 }

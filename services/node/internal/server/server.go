@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/authn"
 	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
+	"github.com/kvorum/kvorum/services/node/internal/historyindex"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/membership"
 	"github.com/kvorum/kvorum/services/node/internal/partition"
@@ -64,6 +65,8 @@ type Server struct {
 	moves   moves
 	backups backups
 
+	historyIndex historyindex.Index
+
 	statuses *wait.Queue[*request] // bounded by the pools
 }
 
@@ -72,6 +75,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 	p := o.Raft.State()
 	s = &Server{Options: o, ctx: ctx, handlers: operations(), recent: newRecent(p.Revision, p.Compacted)}
 	s.feed = newFeed(ctx, s.recent, o.Raft.State)
+	s.feed.stored = s.storedEvents
 	s.feed.fanouts.barrier = o.Enforcer.AwaitBarrier
 	s.statuses = wait.NewQueue[*request]()
 	s.locks = newLocks(o.Raft, o.Log, o.Fail)

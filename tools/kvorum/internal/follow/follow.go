@@ -44,6 +44,7 @@ type following struct {
 	save   SaveFunc
 	stderr io.Writer
 	client *client.Client
+	feed   feed.Conn // the client, for polls whose events the nodes keep across a compaction
 	path   string
 	uid    string // of the cluster; empty below cluster version 2
 	// A new base is needed: events are missing, or --base-every has passed.
@@ -133,7 +134,7 @@ func (f *following) run(ctx context.Context) error {
 	defer cancel()
 	pages, ended := make(chan *kvpb.FeedResponse), make(chan error, 1)
 	go func() {
-		ended <- feed.NewFollower(f.client, feed.Public, api.End(last.Revision), f.log).Follow(ctx, func(p *kvpb.FeedResponse) error {
+		ended <- feed.NewFollower(f.feed, feed.Public, api.End(last.Revision), f.log).Follow(ctx, func(p *kvpb.FeedResponse) error {
 			select {
 			case pages <- p:
 			case <-ctx.Done():

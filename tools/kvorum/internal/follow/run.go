@@ -2,6 +2,7 @@ package follow
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -76,6 +77,7 @@ func Run(ctx context.Context, c *client.Client, path string, o Options, stderr i
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
 	f := &following{Options: o, save: save, stderr: stderr, client: c, path: path, dir: dir, log: log, health: health}
+	f.feed = feed.Named(c, "backup "+rand.Text())
 	f.progress = func() {
 		f.advanced = time.Now()
 		health.advance(f.advanced)
@@ -145,6 +147,12 @@ func (f *following) writeBase(ctx context.Context) error {
 	if (f.baseDue || f.dir.NeedsBase()) && !f.gap {
 		base.At = f.dir.Last()
 	}
+	hold, err := f.holdHistory(ctx, base.At)
+	if err != nil {
+		return err
+	}
+	progress := base.Progress
+	base.Progress = func() { progress(); hold() }
 	base.Check = func(is *backup.Summary) error {
 		if err := f.checkUID(is.ClusterUID); err != nil {
 			return err
@@ -164,6 +172,9 @@ func (f *following) writeBase(ctx context.Context) error {
 		return f.writeBase(ctx)
 	case errors.Is(err, errBaseTooNew):
 		f.baseDue = false // it is due again once the backup has those entries
+		return nil
+	case errors.Is(err, client.ErrCompacted) && base.At != nil && !f.dir.NeedsBase():
+		f.baseDue = false // the nodes may have kept the events, and it is due again after them
 		return nil
 	case errors.Is(err, objstore.ErrRemote):
 		f.baseDue, f.baseAfter = false, time.Now().Add(min(f.BaseEvery, baseRetryMax))

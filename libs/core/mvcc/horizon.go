@@ -1,0 +1,33 @@
+package mvcc
+
+import "github.com/kvorum/kvorum/libs/core/store"
+
+// Horizon is where the history of a state begins.
+//
+// A compaction only moves the horizon. The older history stays in the store until the replica
+// removes it with State.Discard and Machine.Trim. A replica that postpones both can still read
+// events back to an earlier horizon. Neither results nor the digest depend on that.
+type Horizon struct {
+	Compacted int64    // see Published
+	DiscardTS store.TS // see Published
+
+	m *Machine
+}
+
+// Horizon returns where the history of p begins.
+func (p *Published) Horizon() Horizon { return Horizon{p.Compacted, p.DiscardTS, p.m} }
+
+// SameStore reports whether two horizons belong to one machine. A state that a snapshot has brought
+// lacks the history before its own horizon.
+func (h Horizon) SameStore(other Horizon) bool { return h.m == other.m }
+
+// EventsSince is Events for the history back to an earlier horizon. The caller must not discard or
+// trim beyond that horizon before the call has returned.
+func (p *Published) EventsSince(h Horizon, q EventQuery) (*EventPage, error) {
+	if h.m != p.m || h.Compacted >= p.Compacted {
+		return p.Events(q)
+	}
+	earlier := *p
+	earlier.Compacted = h.Compacted
+	return earlier.Events(q)
+}

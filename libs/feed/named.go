@@ -1,0 +1,30 @@
+package feed
+
+import (
+	"context"
+
+	"github.com/nats-io/nats.go"
+)
+
+// HeaderFollower names the follower that sends a poll. It does not begin with "Kv-", because nodes
+// of earlier releases refuse the headers of that kind that they do not know.
+const HeaderFollower = "Kvorum-Follower"
+
+// Named returns a connection whose polls name their follower. For a limited time, the nodes then keep
+// the events after the position of its latest poll, even if they are compacted. They do so only for a
+// gateway, and for a user who may take backups. The name must be unique among the running followers.
+func Named(nc Conn, name string) Conn { return named{nc, name} }
+
+type named struct {
+	conn Conn
+	name string
+}
+
+// RequestMsgWithContext implements Conn.
+func (n named) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
+	if m.Header == nil {
+		m.Header = nats.Header{}
+	}
+	m.Header.Set(HeaderFollower, n.name)
+	return n.conn.RequestMsgWithContext(ctx, m)
+}

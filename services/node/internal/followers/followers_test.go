@@ -1,0 +1,105 @@
+package followers
+
+import (
+	"fmt"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+func horizon(compacted uint32) mvcc.Horizon {
+	return mvcc.Horizon{Compacted: int64(compacted), DiscardTS: store.TS(compacted)}
+}
+
+func newHistory() (*History, *Registry) {
+	r := NewRegistry()
+	return NewHistory(horizon(10), r, slog.New(slog.DiscardHandler)), r
+}
+
+func TestHistoryIsReleasedAsFollowersAdvance(t *testing.T) {
+	h, r := newHistory()
+	now := time.Unix(1e9, 0)
+	for _, step := range []struct {
+		fanout, backup  int64
+		compacted, want uint32
+	}{
+		{fanout: 15, backup: 30, compacted: 20, want: 10},
+		{fanout: 19, backup: 30, compacted: 30, want: 10},
+		{fanout: 50, backup: 25, compacted: 40, want: 20},
+		{fanout: 15, backup: 39, compacted: 40, want: 30}, // a late report does not move the fan-out back
+		{fanout: 50, backup: 40, compacted: 40, want: 40},
+		{fanout: 50, backup: 5, compacted: 50, want: 50}, // the backup has lost its events already
+	} {
+		r.Published(api.End(step.fanout), now)
+		r.Polled("backup", api.End(step.backup), now)
+		got := h.Release(horizon(step.compacted), Disk{}, now)
+		if got != horizon(step.want) {
+			t.Fatalf("%+v: released up to %+v", step, got)
+		}
+	}
+}
+
+func TestBoundsOverrideAFollower(t *testing.T) {
+	const size = 5 << 30
+	for name, c := range map[string]struct {
+		later, silent time.Duration
+		disk          Disk
+		want          uint32
+	}{
+		"within all bounds": {later: KeepMax, silent: SilenceMax, disk: Disk{StateBytes: size + GrowthMax}, want: 10},
+		"silence":           {later: time.Minute, silent: SilenceMax + 1, want: 20},
+		"time":              {later: KeepMax + 1, want: 20},
+		"bytes":             {disk: Disk{StateBytes: size + GrowthMax + 1}, want: 20},
+		"alarm":             {disk: Disk{Alarm: true}, want: 20},
+	} {
+		h, r := newHistory()
+		now := time.Unix(1e9, 0)
+		r.Polled("gateway", api.End(12), now)
+		h.Release(horizon(20), Disk{StateBytes: size}, now)
+		now = now.Add(c.later)
+		r.Polled("gateway", api.End(13), now.Add(-c.silent))
+		got := h.Release(horizon(20), c.disk, now)
+		if got != horizon(c.want) {
+			t.Errorf("%s: released up to %d, want %d", name, got.Compacted, c.want)
+		}
+	}
+}
+
+// Another node keeps the history too, and knows where the fan-out resumes, whatever its clock shows.
+func TestReportsReachOtherNodes(t *testing.T) {
+	leader, now, skewed := NewRegistry(), time.Unix(1e9, 0), time.Unix(2e9, 0)
+	h, other := newHistory()
+	other.Polled("backup", api.End(11), skewed.Add(-5*time.Second))
+	leader.Polled("backup", api.End(25), now.Add(-time.Second))
+	leader.Published(api.End(40), now)
+	other.Merge(leader.Reports(now), skewed)
+	if h.Release(horizon(20), Disk{}, skewed) != horizon(20) || h.Release(horizon(30), Disk{}, skewed) != horizon(20) {
+		t.Error("the other node does not use the backup's latest position")
+	}
+	if h.Releasable(skewed) || !h.Releasable(skewed.Add(SilenceMax)) {
+		t.Error("the report does not expire with the backup's last poll")
+	}
+	after, known := other.Resume(skewed.Add(ResumeMax / 2))
+	_, knownLater := other.Resume(skewed.Add(ResumeMax))
+	if after != api.End(40) || !known || knownLater {
+		t.Errorf("the fan-out resumes after %v: %v, and later: %v", after, known, knownLater)
+	}
+}
+
+func TestRegistryIsBounded(t *testing.T) {
+	r, now := NewRegistry(), time.Unix(1e9, 0)
+	for i := range 2 * namedMax {
+		r.Polled(fmt.Sprint(i), api.End(1), now)
+	}
+	full := len(r.Reports(now))
+	now = now.Add(2 * SilenceMax)
+	r.Polled(string(make([]byte, nameBytesMax+1)), api.End(1), now)
+	r.Polled("new", api.End(1), now)
+	if full != namedMax || len(r.Reports(now)) != 1 {
+		t.Errorf("%d followers count at first, and then %v", full, r.Reports(now))
+	}
+}

@@ -1,0 +1,112 @@
+package followers
+
+import (
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+)
+
+const (
+	// KeepMax is how long after a compaction its history is kept at most.
+	KeepMax = 10 * time.Minute
+	// GrowthMax is by how many bytes the state may grow while the history of a compaction is kept.
+	GrowthMax = 1 << 30
+)
+
+// Disk is the condition of a node's storage.
+type Disk struct {
+	StateBytes uint64
+	Alarm      bool // space is low, or the quota is exceeded
+}
+
+// compaction is one whose obsolete history is still in the store.
+type compaction struct {
+	mvcc.Horizon
+	at         time.Time
+	stateBytes uint64
+}
+
+// History knows how much of the compacted history a node still has. Any goroutine may use it.
+type History struct {
+	followers *Registry
+	log       *slog.Logger
+
+	// mu is read-locked during a read behind the state's own horizon. The node removes history only
+	// after Release has returned, so it never removes what such a read needs.
+	mu        sync.RWMutex
+	kept      mvcc.Horizon // the store has the history from here on
+	postponed []compaction // later than kept, the oldest first
+}
+
+// NewHistory begins with the horizon of the state that the node has opened.
+func NewHistory(start mvcc.Horizon, followers *Registry, log *slog.Logger) *History {
+	return &History{followers: followers, log: log, kept: start}
+}
+
+// Events is p.Events for a follower, which also gets the compacted history that the node has kept.
+func (h *History) Events(p *mvcc.Published, q mvcc.EventQuery) (*mvcc.EventPage, error) {
+	if q.After.Revision >= p.Compacted {
+		return p.Events(q)
+	}
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return p.EventsSince(h.kept, q)
+}
+
+// Release returns the horizon up to which the node may now remove history. current is the horizon
+// of the state, and is the result unless a follower is behind it.
+func (h *History) Release(current mvcc.Horizon, disk Disk, now time.Time) mvcc.Horizon {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.kept.SameStore(current) {
+		h.kept, h.postponed = current, nil
+	}
+	newest := h.kept
+	if len(h.postponed) > 0 {
+		newest = h.postponed[len(h.postponed)-1].Horizon
+	}
+	if current.Compacted > newest.Compacted {
+		h.postponed = append(h.postponed, compaction{current, now, disk.StateBytes})
+	}
+	for len(h.postponed) > 0 {
+		next := h.postponed[0]
+		follower, needed := h.followers.needing(h.kept.Compacted, next.Compacted, now)
+		if needed {
+			reason := next.overrides(disk, now)
+			if reason == "" {
+				return h.kept
+			}
+			h.log.Warn("removing compacted history that a follower has not read", "follower", follower, "compacted", next.Compacted, "because", reason)
+		}
+		h.kept, h.postponed = next.Horizon, slices.Delete(h.postponed, 0, 1)
+	}
+	h.kept = current // its DiscardTS can advance without a compaction
+	return current
+}
+
+// overrides returns why the compaction cannot wait for a follower, or the empty string if it can.
+func (c compaction) overrides(disk Disk, now time.Time) string {
+	switch {
+	case disk.Alarm:
+		return "the disk is nearly full, or the storage quota is exceeded"
+	case now.Sub(c.at) > KeepMax:
+		return "the history has been kept for the maximum time"
+	case disk.StateBytes > c.stateBytes+GrowthMax:
+		return "the state has grown too much since the compaction"
+	}
+	return ""
+}
+
+// Releasable reports whether the followers have read the oldest history that is kept for them.
+func (h *History) Releasable(now time.Time) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if len(h.postponed) == 0 {
+		return false
+	}
+	_, needed := h.followers.needing(h.kept.Compacted, h.postponed[0].Compacted, now)
+	return !needed
+}

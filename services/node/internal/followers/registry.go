@@ -1,0 +1,166 @@
+// Package followers keeps compacted history on a node for the services that have not read it yet:
+// the watch fan-out, etcd gateways and continuous backups. Decision 19 has the reasons.
+//
+// A compaction takes effect at once for every other reader. Registry knows how far each follower
+// has read, and History decides when the node removes what a compaction has made obsolete. Both
+// live in memory, and neither affects the replicated state. The time is an argument.
+package followers
+
+import (
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+const (
+	// SilenceMax is how long a follower counts after its last request.
+	SilenceMax = 15 * time.Second
+	// ResumeMax is how long after the last fan-out has stopped the next one resumes at its position.
+	ResumeMax = 10 * time.Minute
+	// namedMax bounds the number of gateways and backups that count, and nameBytesMax their names.
+	namedMax     = 256
+	nameBytesMax = 512
+)
+
+// sighting says that a follower had everything up to a position at a time.
+type sighting struct {
+	position api.Position
+	at       time.Time
+}
+
+// Registry has the positions of the followers of a cluster. Any goroutine may use it.
+type Registry struct {
+	// Exchange is notified when the nodes should exchange their Reports without delay, as they must
+	// when there is a new follower.
+	Exchange wait.Signal
+
+	mu     sync.Mutex
+	fanout sighting // what any replica has published
+	named  map[string]sighting
+}
+
+// NewRegistry returns a registry without followers.
+func NewRegistry() *Registry {
+	return &Registry{Exchange: wait.NewSignal(), named: map[string]sighting{}}
+}
+
+// Published records that the fan-out has nothing left to publish up to a position.
+func (r *Registry) Published(through api.Position, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now.Sub(r.fanout.at) > SilenceMax {
+		r.Exchange.Notify()
+	}
+	r.recordFanout(sighting{through, now})
+}
+
+// recordFanout never moves the position back: replicas report it independently of each other.
+func (r *Registry) recordFanout(s sighting) {
+	if s.position.After(r.fanout.position) {
+		r.fanout.position = s.position
+	}
+	if s.at.After(r.fanout.at) {
+		r.fanout.at = s.at
+	}
+}
+
+// Resume returns the position after which a new fan-out must publish, if one has run recently.
+func (r *Registry) Resume(now time.Time) (after api.Position, known bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.fanout.position, now.Sub(r.fanout.at) <= ResumeMax
+}
+
+// Polled records that a gateway or backup has asked for the events after a position.
+func (r *Registry) Polled(name string, after api.Position, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.record(name, sighting{after, now}, now) {
+		r.Exchange.Notify()
+	}
+}
+
+// record keeps the later of two sightings of a follower, and reports whether that follower is new.
+func (r *Registry) record(name string, s sighting, now time.Time) (joined bool) {
+	last, known := r.named[name]
+	if !known {
+		r.expire(now)
+		if len(r.named) >= namedMax || len(name) > nameBytesMax {
+			return false
+		}
+	}
+	if !s.at.Before(last.at) {
+		r.named[name] = s
+	}
+	return !known
+}
+
+func (r *Registry) expire(now time.Time) {
+	for name, s := range r.named {
+		if now.Sub(s.at) > SilenceMax {
+			delete(r.named, name)
+		}
+	}
+}
+
+// needing returns the name of a follower that loses events if the history, which begins with the
+// revision kept, is cut to the revision compacted. One that has lost events already does not count.
+func (r *Registry) needing(kept, compacted int64, now time.Time) (name string, found bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	needs := func(s sighting) bool {
+		return now.Sub(s.at) <= SilenceMax && s.position.Revision >= kept-1 && s.position.Revision < compacted
+	}
+	if needs(r.fanout) {
+		return "the fan-out", true
+	}
+	for name, s := range r.named {
+		if needs(s) {
+			return name, true
+		}
+	}
+	return "", false
+}
+
+// Report is a sighting as nodes tell it to each other. A follower reads from one node at a time, but
+// every node must keep its history, because it may become the leader.
+type Report struct {
+	Name      string `json:"name,omitempty"` // empty for the fan-out
+	Revision  int64  `json:"revision"`
+	Sub       int64  `json:"sub"`
+	AgeMillis int64  `json:"age_millis"` // an age, because the nodes' clocks may differ
+}
+
+// Reports returns what this node knows, for Merge on another node.
+func (r *Registry) Reports(now time.Time) (all []Report) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	add := func(name string, s sighting) {
+		all = append(all, Report{name, s.position.Revision, s.position.Sub, now.Sub(s.at).Milliseconds() + 1})
+	}
+	if now.Sub(r.fanout.at) <= ResumeMax {
+		add("", r.fanout)
+	}
+	r.expire(now)
+	for name, s := range r.named {
+		add(name, s)
+	}
+	return all
+}
+
+// Merge adds what another node knows.
+func (r *Registry) Merge(reports []Report, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, report := range reports {
+		age := time.Duration(report.AgeMillis) * time.Millisecond
+		s := sighting{api.Position{Revision: report.Revision, Sub: report.Sub}, now.Add(-age)}
+		if report.Name == "" {
+			r.recordFanout(s)
+		} else {
+			r.record(report.Name, s, now)
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package server
+
+import (
+	"time"
+
+	"github.com/kvorum/kvorum/internal/position"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
+	follower "github.com/kvorum/kvorum/libs/feed"
+)
+
+// followerName returns the name under which a poll counts as that of a gateway or a backup, or the
+// empty string. Any other client could use the header to keep compacted history on every node.
+func (r *request) followerName(users *auth.View) string {
+	name, principal := r.Msg.Header.Get(follower.HeaderFollower), r.Parsed.Principal
+	switch {
+	case name == "":
+		return ""
+	case users == nil, r.service(principal):
+		return name
+	case users.PermitKeys(principal, auth.Needs(&kvpb.BackupRequest{}, false)) == nil:
+		return name + " of " + principal // so that a user cannot move the position of another
+	}
+	return ""
+}
+
+// recordFollower records the position of a client's poll, if that is a gateway or a backup.
+func (s *Server) recordFollower(r *request) {
+	name := r.followerName(s.Raft.State().Judge)
+	if name != "" {
+		after := position.Clamped(r.Parsed.Ask.(*kvpb.FeedRequest).GetAfter())
+		s.Maintenance.Followers.Polled(name, after, time.Now())
+	}
+}
+
+// recordPublished records how far the fan-out has published. A position that the store has not
+// reached belongs to a store that was replaced.
+func (s *Server) recordPublished(through *kvpb.Position) {
+	if through != nil && through.GetRevision() <= s.Raft.State().Revision {
+		s.Maintenance.Followers.Published(position.Clamped(through), time.Now())
+	}
+}
+
+// storedEvents reads the events for a poll from the store.
+func (s *Server) storedEvents(r *request, p *mvcc.Published, q mvcc.EventQuery) (*mvcc.EventPage, error) {
+	history := p.Events
+	if r.Parsed.Principal == auth.System || r.followerName(p.Judge) != "" {
+		history = func(q mvcc.EventQuery) (*mvcc.EventPage, error) { return s.Maintenance.History.Events(p, q) }
+	}
+	return s.historyIndex.Events(history, p.Compacted, p.Revision, q)
+}
