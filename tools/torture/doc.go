@@ -24,7 +24,8 @@
 // answer, catch up and have the same digest. The history is read from the first
 // revision of the phase on, and judged together with what was recorded
 // (judge.go). Then the continuous backup is restored, and compared with the
-// cluster (backup.go). After a failure, the data directories, logs and the history of
+// cluster (backup.go). A large delete and a compaction end the phase (largedelete.go).
+// After a failure, the data directories, logs and the history of
 // the phase are kept, and their location is printed.
 //
 // With --hub, the clients connect to a cluster of stock NATS servers (hub.go).

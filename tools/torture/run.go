@@ -211,7 +211,10 @@ func (t *torture) onePhase(ctx context.Context, phase int, until time.Time) erro
 	}
 	if err == nil && t.c.alive() {
 		t.report.judged(l)
-		return t.c.compareWithBackup(context.WithoutCancel(ctx))
+		if err := t.c.compareWithBackup(context.WithoutCancel(ctx)); err != nil {
+			return err
+		}
+		return t.c.checkLargeDelete(context.WithoutCancel(ctx))
 	}
 	dump(filepath.Join(t.dir, fmt.Sprintf("history-phase-%d", phase)), l)
 	return err
