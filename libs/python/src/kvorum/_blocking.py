@@ -1,0 +1,296 @@
+"""The blocking API. kvorum.aio mirrors it, and a test compares their signatures."""
+
+import contextlib
+import itertools
+import time
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from typing import Self, TypeVar, Unpack
+
+from . import _hold, _store
+from ._clock import backoff
+from ._encoding import Data, Duration, value_bytes
+from ._errors import Closed, CompareFailed, Error
+from ._handles import HoldHandle, LeaseHandle, LockHandle, ViewHandle, WatchHandle, open_view, open_watch, report_loss
+from ._model import Change, Entry, Listing
+from ._options import DEFAULT_SERVERS, Options, Settings
+from ._runtime import Runtimes, Work
+from ._session import Session
+from ._txn import Condition, Delete, LeaseRef, Operation, Put, TxnResult, txn_message
+
+T = TypeVar("T")
+
+
+class _Hold(HoldHandle):
+    def release(self) -> None:
+        """Gives it up. Raises LockLost, or LeaseLost for a lease, if it was lost before. Later calls do nothing."""
+        work = self._begin_release()
+        if work is not None:
+            with contextlib.suppress(Closed):  # Closing the client completes the release.
+                loss = self._runtime.run(work)
+                if loss is not None:
+                    raise loss
+
+    def wait_lost(self, timeout: Duration | None = None) -> bool:
+        """Waits until it is lost or released, and returns True. Returns False if the timeout passes first."""
+        with contextlib.suppress(Closed):
+            self._runtime.run(self._wait_lost(timeout))
+        return not self.held
+
+    def __enter__(self) -> Self:
+        if not self.held:
+            self.release()
+            self.check()
+        return self
+
+    def __exit__(self, kind: object, raised: BaseException | None, traceback: object) -> None:
+        try:
+            self.release()
+        except Error as loss:
+            report_loss(loss, raised)
+
+
+class Lease(_Hold, LeaseHandle):
+    """A lease that is renewed in the background. Releasing it deletes its keys."""
+
+
+class Lock(_Hold, LockHandle):
+    """A lock that was acquired. Its writes are fenced: the store applies them only while the lock is held."""
+
+    def put(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        ttl: Duration | None = None,
+        lease: LeaseRef | None = None,
+        note: str | None = None,
+    ) -> int:
+        """Writes a key and returns the revision, or raises LockLost."""
+        return self.txn(then=[Put(key, value, ttl=ttl, lease=lease)], note=note).revision
+
+    def delete(self, key: Data, *, note: str | None = None) -> bool:
+        """Deletes a key and returns whether it existed, or raises LockLost."""
+        return bool(self.txn(then=[Delete(key)], note=note).results[0])
+
+    def txn(
+        self,
+        *,
+        when: Iterable[Condition] = (),
+        then: Iterable[Operation] = (),
+        otherwise: Iterable[Operation] = (),
+        note: str | None = None,
+    ) -> TxnResult:
+        """Runs a transaction, or raises LockLost and runs neither branch."""
+        return self._runtime.run(self._txn(when, then, otherwise, note))
+
+
+class Leadership(Lock):
+    """An election that was won. It is a lock whose value others can read and observe."""
+
+    def proclaim(self, value: Data, *, note: str | None = None) -> None:
+        """Changes the leader's value, or raises LockLost."""
+        self.check()
+        self._runtime.run(lambda _: self._hold.proclaim(value, note))
+
+
+class Watch(WatchHandle):
+    """An iterator of changes. It ends when it or its client is closed, and raises if it cannot continue."""
+
+    def next(self, timeout: Duration | None = None) -> Change | None:
+        """Returns the next change, or None if there is none within the timeout."""
+        while True:
+            change = self._take()
+            if change is not None:
+                return change
+            self._runtime.run(self._wait(timeout))
+            if timeout is not None:
+                return self._take()
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> Change:
+        try:
+            change = self.next()
+        except Closed:
+            if self._runtime.inherited:
+                raise
+            raise StopIteration from None
+        assert change is not None
+        return change
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+class View(ViewHandle):
+    """A local copy of the keys with a prefix, as a read-only mapping that follows the store."""
+
+    def wait(self, revision: int, timeout: Duration | None = None) -> None:
+        """Waits until the view has reached a revision, or raises Timeout. The default is the client's timeout."""
+        self._runtime.run(self._wait(revision, timeout))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+class Client:
+    """A connection to a cluster, from `connect`. Threads and forked processes can share it."""
+
+    def __init__(self, settings: Settings) -> None:
+        self._runtimes = Runtimes(settings)
+
+    def _run(self, work: Work[T]) -> T:
+        return self._runtimes.current().run(work)
+
+    def get(self, key: Data, *, revision: int | None = None) -> Entry | None:
+        """Returns a key, now or at an earlier revision. Returns None if the key does not exist."""
+        return self._run(lambda session: _store.get(session, key, revision))
+
+    def list(
+        self,
+        prefix: Data,
+        *,
+        after: Data | None = None,
+        limit: int | None = None,
+        revision: int | None = None,
+        keys_only: bool = False,
+    ) -> Listing:
+        """Returns the keys that start with a prefix and sort after `after`, all as of one revision."""
+        return self._run(lambda session: _store.list_prefix(session, prefix, after, limit, revision, keys_only))
+
+    def put(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        ttl: Duration | None = None,
+        lease: LeaseRef | None = None,
+        if_revision: int | None = None,
+        note: str | None = None,
+    ) -> int:
+        """Writes a key, and returns the revision.
+
+        With `if_revision`, raises CompareFailed unless that is the key's mod revision, or 0 for a missing key.
+        """
+        return self._run(lambda session: _store.put(session, key, value, ttl, lease, if_revision, note))
+
+    def update(
+        self,
+        key: Data,
+        function: Callable[[bytes | None], Data],
+        *,
+        ttl: Duration | None = None,
+        lease: LeaseRef | None = None,
+        note: str | None = None,
+    ) -> bytes:
+        """Replaces a value by `function(value)` atomically, and returns the new value.
+
+        The function gets None for a missing key. It is called again if another client writes the key meanwhile.
+        """
+        conflicts = itertools.count()
+        while True:
+            old = self.get(key)
+            value = value_bytes(function(old.value if old else None))
+            try:
+                self.put(key, value, ttl=ttl, lease=lease, if_revision=old.mod_revision if old else 0, note=note)
+                return value
+            except CompareFailed:
+                time.sleep(backoff(next(conflicts), 0.5) / 10)
+
+    def delete(self, key: Data, *, if_revision: int | None = None, note: str | None = None) -> bool:
+        """Deletes a key, and returns whether it existed."""
+        return self._run(lambda session: _store.delete(session, key, if_revision, note))
+
+    def delete_prefix(self, prefix: Data, *, note: str | None = None) -> int:
+        """Deletes all keys that start with a prefix, which must not be empty. Returns their number."""
+        return self._run(lambda session: _store.delete_prefix(session, prefix, note))
+
+    def txn(
+        self,
+        *,
+        when: Iterable[Condition] = (),
+        then: Iterable[Operation] = (),
+        otherwise: Iterable[Operation] = (),
+        note: str | None = None,
+    ) -> TxnResult:
+        """Runs `then` if all conditions hold, and `otherwise` if not, atomically."""
+        message = txn_message(when, then, otherwise)
+        return self._run(lambda session: _store.txn(session, message, note))
+
+    def watch(self, prefix: Data, *, exact: bool = False, initial: bool = False, after: int | None = None) -> Watch:
+        """Follows the keys that start with a prefix, or with `exact` one key, from now or after a revision.
+
+        With `initial`, the first change is a reset with all keys, and another reset replaces changes that are no
+        longer available. Without it, the watch raises Compacted then.
+        """
+        runtime = self._runtimes.current()
+        return Watch(runtime, runtime.run(open_watch(runtime, prefix, exact, initial, after), opens=True))
+
+    def view(self, prefix: Data) -> View:
+        """Returns a local copy of the keys that start with a prefix."""
+        runtime = self._runtimes.current()
+        return View(runtime, runtime.run(open_view(runtime, prefix), opens=True))
+
+    def lease(self, *, ttl: Duration = 10) -> Lease:
+        """Grants a lease, and renews it until it is released."""
+        runtime = self._runtimes.current()
+        return Lease(runtime, runtime.run(lambda session: _hold.grant(session, ttl), opens=True))
+
+    def lock(self, name: Data, *, ttl: Duration = 10, timeout: Duration | None = None, note: str | None = None) -> Lock:
+        """Waits for a lock, and renews it until it is released. Raises LockTimeout after `timeout`, which may be 0."""
+        runtime = self._runtimes.current()
+        work = partial(_hold.acquire, name=name, value=b"", ttl=ttl, timeout=timeout, note=note)
+        return Lock(runtime, runtime.run(work, opens=True))
+
+    def campaign(
+        self, name: Data, value: Data, *, ttl: Duration = 10, timeout: Duration | None = None, note: str | None = None
+    ) -> Leadership:
+        """Waits to become the leader of an election, like `lock`, and publishes a value."""
+        runtime = self._runtimes.current()
+        work = partial(_hold.acquire, name=name, value=value, ttl=ttl, timeout=timeout, note=note)
+        return Leadership(runtime, runtime.run(work, opens=True))
+
+    def leader(self, name: Data) -> Entry | None:
+        """Returns the entry of an election's leader, whose create revision is its fence, or None."""
+        return self._run(lambda session: _hold.leader(session, name))
+
+    def observe(self, name: Data) -> Iterator[Entry | None]:
+        """Yields the leader now, and the newest one after each change, until the client is closed."""
+        leader = self.leader(name)
+        while True:
+            yield leader
+            try:
+                leader = self._run(partial(_hold.next_leader, name=name, known=leader))
+            except Closed:
+                return
+
+    def close(self) -> None:
+        """Releases all locks and leases, ends all watches, and stops the client's thread."""
+        runtime = self._runtimes.detach()
+        if runtime is not None:
+            runtime.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+def connect(servers: str | Iterable[str] = DEFAULT_SERVERS, **options: Unpack[Options]) -> Client:
+    """Connects to one of the servers, given as a list of URLs or separated by commas. See `Options`."""
+    client = Client(Settings(servers, options))
+    try:
+        client._run(Session.connected)
+    except BaseException:
+        client.close()
+        raise
+    return client

@@ -1,0 +1,323 @@
+"""Watches and views, by the six rules in libs/api/WATCHING.md.
+
+Published events are only hints that there is something to fetch. Only replies move a follower's position, so a
+lost, repeated or late message cannot corrupt it.
+"""
+
+import asyncio
+import contextlib
+import math
+import threading
+from collections import deque
+from collections.abc import Iterator
+
+from nats.aio.msg import Msg
+
+from ._clock import backoff, deadline_after, now, wait_until
+from ._encoding import Json, Span, key_text, read_field
+from ._errors import TEMPORARY, Closed, Compacted, Error, FutureRevision, Timeout, fresh
+from ._link import log
+from ._model import Change, Entry, Event, entry_of, parse_event
+from ._session import SLOW_PATIENCE, Reply, Session, StorePin
+from ._store import read_span
+
+# A follower fetches at least this often, in case hints are lost or its subscriptions were refused.
+POLL_INTERVAL = 5.0
+# One kv.sync has at most this many ranges. With the longest keys, that still fits a hub's 1 MiB.
+SYNC_RANGES = 128
+
+# A revision and the place within it, which is infinite for the end of the revision.
+Position = tuple[int, float]
+
+
+def parse_position(text: str) -> Position:
+    revision, _, sub = text.partition(".")
+    return int(revision), int(sub) if sub else math.inf
+
+
+def position_text(position: Position) -> str:
+    return str(position[0]) if position[1] == math.inf else f"{position[0]}.{position[1]}"
+
+
+class SyncBatcher:
+    """Combines the fetches of a client's followers, and sends one kv.sync at a time."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._queue: list[tuple[Json, asyncio.Future[tuple[Reply, Json | None]]]] = []
+        self._task: asyncio.Task[None] | None = None
+
+    async def fetch(self, span: Span, since: Position) -> tuple[Reply, Json | None]:
+        """Returns the reply and its content, which is None if the span needs kv.history instead."""
+        result: asyncio.Future[tuple[Reply, Json | None]] = asyncio.get_running_loop().create_future()
+        self._queue.append((span.message() | {"since": position_text(since)}, result))
+        if self._task is None or self._task.done():
+            self._session.adopt(self)
+            self._task = self._session.spawn(self._run())
+        return await result
+
+    def shut_down(self) -> None:
+        if self._task is not None:
+            self._task.cancel()
+
+    async def _run(self) -> None:
+        while self._queue:
+            batch = self._queue[:SYNC_RANGES]
+            del self._queue[:SYNC_RANGES]
+            try:
+                body = {"ranges": [entry for entry, _ in batch], "events": True}
+                reply = await self._session.request("kv.sync", body)
+                content = reply.json()
+                for index, (_, result) in enumerate(batch):
+                    if not result.done():
+                        result.set_result((reply, None if str(index) in content.get("changed", ()) else content))
+            except Error as error:
+                for _, result in batch:
+                    if not result.done():
+                        result.set_exception(fresh(error))
+
+
+class Follower:
+    """Fetches the changes of a span into `changes`, which another thread may empty.
+
+    It fetches only while somebody waits for a change, so a slow consumer costs no memory.
+    """
+
+    def __init__(self, session: Session, batcher: SyncBatcher, span: Span, relist: bool) -> None:
+        self.changes: deque[Change] = deque()
+        self.revision = 0  # All changes up to here were appended to `changes`.
+        self.delay: Error | None = None  # Why the last fetch failed, while the follower keeps trying.
+        self.failure: Error | None = None  # Why the follower has ended.
+        self._session = session
+        self._batcher = batcher
+        self._span = span
+        self._relist = relist
+        self._pin = StorePin()
+        self._position: Position = (0, math.inf)
+        self._hinted: Position = (0, 0)
+        self._incomplete: list[Event] = []  # The events so far of a revision that has more.
+        self._must_list = False
+        self._due = 0.0
+        self._fruitless = 0  # Consecutive fetches that did not reach the highest hint.
+        self._confirmed = now()  # When the position was last known to exist in the store.
+        self._wake = asyncio.Event()
+        self._step: asyncio.Task[None] | None = None
+
+    async def open(self, after: int | None) -> None:
+        self._session.adopt(self)
+        try:
+            self._session.on_connect.add(self._wake)
+            for subject in self._span.hint_subjects():
+                await self._session.link.listen(subject, self._on_hint)
+            if self._relist:
+                await self._list()
+            else:
+                newest = await self._store_revision()
+                if after is not None and after > newest:
+                    raise FutureRevision(f"revision {after} does not exist yet: the store is at {newest}")
+                self._move_to(newest if after is None else after)
+            await self._fetch_or_relist()  # Without a fan-out, opening fails instead of stalling later.
+        except BaseException:
+            self.shut_down()
+            raise
+
+    def shut_down(self) -> None:
+        self._end(Closed("the watch or view is closed"))
+
+    def _end(self, failure: Error) -> None:
+        if self.failure is None:
+            self.failure = failure
+            self._session.on_connect.discard(self._wake)
+            self._session.spawn(self._unsubscribe())
+            if self._step is not None:
+                self._step.cancel()
+
+    async def _unsubscribe(self) -> None:
+        for subject in self._span.hint_subjects():
+            await self._session.link.unlisten(subject, self._on_hint)
+
+    def hint(self, position: Position) -> None:
+        if position > self._position:
+            self._hinted = max(self._hinted, position)
+            self._wake.set()
+
+    async def _on_hint(self, message: Msg) -> None:
+        headers = message.headers or {}
+        if headers.get("Kv-Cluster-Uid", self._pin.uid) != self._pin.uid:
+            self._wake.set()
+        elif "Kv-Through" in headers:
+            self.hint(parse_position(headers["Kv-Through"]))
+        elif "Kv-Revision" in headers:
+            self.hint((int(headers["Kv-Revision"]), int(headers.get("Kv-Sub", 0))))
+
+    async def advance(self, timeout: float | None) -> None:
+        """Waits for the next fetch. A timeout or a cancellation leaves that fetch running for the next caller."""
+        if self.failure is None:
+            if self._step is None or self._step.done():
+                self._step = self._session.spawn(self._run_step())
+            await asyncio.wait([self._step], timeout=timeout)
+
+    async def wait_for_change(self, timeout: float | None) -> None:
+        deadline = deadline_after(timeout)
+        while not self.changes and self.failure is None:
+            await self.advance(None if timeout is None else max(deadline - now(), 0))
+            if now() >= deadline:
+                return
+
+    async def _run_step(self) -> None:
+        try:
+            await wait_until(self._wake, self._due)
+            self._wake.clear()
+            await self._fetch_or_relist()
+            self.delay = None
+        except Error as error:
+            if not isinstance(error, TEMPORARY) and error.kind != "internal":
+                self._end(error)
+                return
+            if self.delay is None:
+                log.warning("changes of %r are delayed: %s", key_text(self._span.key), error)
+            self.delay = error
+            self._retry_later()
+        except Exception as error:
+            self._end(Error(f"the watch has failed: {error!r}"))
+            raise
+
+    def _retry_later(self) -> None:
+        self._fruitless += 1
+        self._due = now() + backoff(self._fruitless, POLL_INTERVAL)
+
+    async def _fetch_or_relist(self) -> None:
+        if not self._must_list:
+            try:
+                await self._fetch()
+            except Compacted:
+                if not self._relist:
+                    raise
+                self._must_list = True
+        if self._must_list:
+            await self._list()
+
+    async def _list(self) -> None:
+        found, revision, _, self._pin = await read_span(self._session, self._span, None, {})
+        events = tuple(parse_event({"type": "put", "kv": kv}) for kv in found)
+        self.changes.append(Change(revision=revision, events=events, reset=True))
+        self._move_to(revision)
+
+    def _move_to(self, revision: int) -> None:
+        self.revision = revision
+        self._position = (revision, math.inf)
+        self._hinted = (0, 0)
+        self._incomplete = []
+        self._must_list = False
+        self._confirmed = now()
+        self._due = 0
+
+    async def _store_revision(self) -> int:
+        reply = await self._session.request("kv.range", self._span.message() | {"limit": 1, "keys_only": True})
+        self._check_store(reply)
+        return int(reply.json()["revision"])
+
+    def _check_store(self, reply: Reply) -> None:
+        if not self._pin.matches(reply):
+            raise Compacted("the store was restored from a backup or set up anew: read the keys again")
+
+    async def _fetch(self) -> None:
+        events, through, more = await self._next_page()
+        if through >= self._position:
+            self._confirmed = now()
+        elif now() > self._confirmed + POLL_INTERVAL:
+            if await self._store_revision() < self._position[0]:
+                raise Compacted("the store has gone back to an earlier revision: read the keys again")
+            self._confirmed = now()
+        progress = through > self._position
+        if through >= self._position:
+            self._apply(events, through, more)
+        if more and progress:
+            self._due = 0
+        elif self._position < self._hinted or through < self._position:
+            self._retry_later()
+        else:
+            self._fruitless = 0
+            self._due = now() + POLL_INTERVAL
+
+    async def _next_page(self) -> tuple[list[Json], Position, bool]:
+        """Returns events, the position up to which they are complete, and whether more are available."""
+        reply, page = await self._batcher.fetch(self._span, self._position)
+        self._check_store(reply)
+        if page is not None:
+            return page.get("events", []), parse_position(page["published"]), "." in page["published"]
+        body = self._span.message() | {"since": position_text(self._position)}
+        try:
+            reply = await self._session.request("kv.history", body, patience=SLOW_PATIENCE)
+        except FutureRevision:  # The server that answered is behind.
+            return [], (0, 0), False
+        self._check_store(reply)
+        page = reply.json()
+        return page["events"], parse_position(page["through"]), page.get("more", False)
+
+    def _apply(self, events: list[Json], through: Position, more: bool) -> None:
+        for event in events:
+            position = (int(event["revision"]), int(event["sub"]))
+            if position > self._position and self._span.contains(read_field(event["kv"], "key")):
+                self._deliver_up_to(position[0] - 1)
+                self._incomplete.append(parse_event(event))
+        complete = through[0] if through[1] == math.inf or not more else through[0] - 1
+        self._deliver_up_to(complete)
+        self._position = through
+        self.revision = max(self.revision, complete)
+
+    def _deliver_up_to(self, revision: int) -> None:
+        if self._incomplete and self._incomplete[0].mod_revision <= revision:
+            self.changes.append(Change(revision=self._incomplete[0].mod_revision, events=tuple(self._incomplete)))
+            self._incomplete = []
+
+
+class Replica:
+    """The keys of a span, kept up to date. Other threads read them with `locked`, and see whole revisions."""
+
+    def __init__(self, session: Session, follower: Follower) -> None:
+        self.follower = follower
+        self.revision = 0
+        self._entries: dict[str, Entry] = {}
+        self._mutex = threading.RLock()  # A signal handler may read the view while its thread does.
+        self._apply()
+        session.spawn(self._run())
+
+    @contextlib.contextmanager
+    def locked(self) -> Iterator[dict[str, Entry]]:
+        if self.follower.failure is not None:
+            raise fresh(self.follower.failure)
+        with self._mutex:
+            yield self._entries
+
+    def shut_down(self) -> None:
+        self.follower.shut_down()
+
+    async def wait(self, revision: int, timeout: float) -> None:
+        deadline = now() + timeout
+        self.follower.hint((revision, 0))
+        while self.revision < revision:
+            if self.follower.failure is not None:
+                raise fresh(self.follower.failure)
+            if now() >= deadline:
+                raise Timeout(f"the view is at revision {self.revision}, not yet at {revision}")
+            await self.follower.advance(deadline - now())
+            self._apply()
+
+    async def _run(self) -> None:
+        while self.follower.failure is None:
+            await self.follower.advance(None)
+            self._apply()
+
+    def _apply(self) -> None:
+        with self._mutex:
+            while self.follower.changes:
+                change = self.follower.changes.popleft()
+                if change.reset:
+                    self._entries = {}
+                for event in change.events:
+                    if event.type == "put":
+                        self._entries[event.key] = entry_of(event)
+                    else:
+                        self._entries.pop(event.key, None)
+            self.revision = self.follower.revision

@@ -1,0 +1,236 @@
+"""The client's thread. It owns the connection, so leases are renewed whatever the program's own threads do."""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import os
+import threading
+from collections import deque
+from collections.abc import Callable, Coroutine
+from typing import Any, Generic, TypeVar
+
+from ._errors import Closed
+from ._follow import SyncBatcher
+from ._options import Settings
+from ._session import Session
+
+T = TypeVar("T")
+Work = Callable[[Session], Coroutine[Any, Any, T]]
+
+# How long an interrupted caller waits for its work to clean up, for example to leave the queue of a lock.
+CLEANUP_WAIT = 2.0
+
+
+class _Mailbox:
+    """Passes functions to an event loop, and wakes it only once for a burst of them."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.loop = loop
+        self._functions: deque[Callable[[], object]] = deque()
+        self._scheduled = False
+
+    def post(self, function: Callable[[], object]) -> None:
+        self._functions.append(function)
+        if self._scheduled:
+            return
+        try:
+            self._scheduled = True
+            self.loop.call_soon_threadsafe(self._drain)
+        except RuntimeError:  # The loop is closed, so nobody waits for the function.
+            pass
+        except BaseException:  # A KeyboardInterrupt must not leave the mailbox asleep for ever.
+            self._scheduled = False
+            raise
+
+    def _drain(self) -> None:
+        self._scheduled = False
+        for _ in range(len(self._functions)):
+            self._functions.popleft()()
+
+
+class _Job(Generic[T]):
+    """Work that another thread waits for. The client's thread calls `notify` once, when the outcome is known."""
+
+    def __init__(self, runtime: "Runtime", work: Work[T], notify: Callable[[], object], opens: bool) -> None:
+        self._runtime = runtime
+        self._work = work
+        self._notify = notify
+        self._opens = opens
+        self._task: asyncio.Task[None] | None = None
+        self._outcome: tuple[T] | BaseException | None = None
+
+    def start(self) -> None:
+        self._task = self._runtime.loop.create_task(self._run())
+
+    async def _run(self) -> None:
+        try:
+            self.finish((await self._work(self._runtime.session),))
+        except asyncio.CancelledError:
+            self.finish(Closed("the client is closed"))
+        except Exception as error:
+            self.finish(error)
+
+    def finish(self, outcome: tuple[T] | BaseException) -> None:
+        if self._outcome is None:
+            self._outcome = outcome
+            self._runtime.jobs.discard(self)
+            self._notify()
+
+    def result(self) -> T:
+        assert self._outcome is not None
+        if isinstance(self._outcome, BaseException):
+            raise self._outcome
+        return self._outcome[0]
+
+    def abandon(self) -> None:
+        """Cancels the work. If it has already opened a lock or a watch, nobody else would ever close that."""
+        if self._task is None:
+            self.finish(Closed("the call was interrupted"))
+        elif not self._task.done():
+            self._task.cancel()
+            self._task.add_done_callback(lambda _: self.abandon())
+        elif self._opens and isinstance(self._outcome, tuple):
+            resource: Any = self._outcome[0]
+            resource.shut_down()
+        else:
+            self.finish(Closed("the call was interrupted"))
+
+
+class Runtime:
+    """A thread with an event loop and a session. Any thread of the process that created it may call it."""
+
+    def __init__(self, settings: Settings) -> None:
+        self.session = Session(settings)
+        self.batcher = SyncBatcher(self.session)
+        self.loop = asyncio.SelectorEventLoop()
+        self.jobs: set[_Job[Any]] = set()
+        self._pid = os.getpid()
+        self._inbox = _Mailbox(self.loop)
+        self._outbox: _Mailbox | None = None
+        self._closed = False
+        self._stop = asyncio.Event()
+        self._stopped: concurrent.futures.Future[None] = concurrent.futures.Future()
+        self._stopped.set_running_or_notify_cancel()  # A caller that is cancelled cannot cancel it now.
+        self._inbox.post(self.session.link.start)
+        self._thread = threading.Thread(target=self._main, name="kvorum", daemon=True)
+        self._thread.start()
+
+    @property
+    def inherited(self) -> bool:
+        """True in a forked child, which has no such thread and must not touch the parent's connection."""
+        return self._pid != os.getpid()
+
+    def _main(self) -> None:
+        try:
+            with asyncio.Runner(loop_factory=lambda: self.loop) as runner:
+                runner.run(self._serve())
+        finally:
+            # _submit adds a job before it reads _closed, so either it or this loop ends each job.
+            self._closed = True
+            for job in list(self.jobs):
+                job.finish(Closed("the client is closed"))
+            self._stopped.set_result(None)
+
+    async def _serve(self) -> None:
+        await self._stop.wait()
+        await self.session.close()
+        # Requests now end by themselves, with errors that say whether they may have been applied.
+        tasks = asyncio.all_tasks() - {asyncio.current_task()}
+        if tasks:
+            await asyncio.wait(tasks, timeout=0.1)
+
+    def post(self, function: Callable[[], object]) -> None:
+        """Calls a function in the client's thread. It takes no lock, so a finalizer may use it."""
+        if not self.inherited and not self._closed:
+            self._inbox.post(function)
+
+    def _submit(self, job: _Job[T]) -> None:
+        if self.inherited:
+            raise Closed("this object belongs to the parent process: create a new one after the fork")
+        self.jobs.add(job)
+        if self._closed:
+            self.jobs.discard(job)
+            raise Closed("the client is closed")
+        self._inbox.post(job.start)
+
+    def run(self, work: Work[T], *, opens: bool = False) -> T:
+        """Runs work in the client's thread, and blocks. `opens` says that the result is a Resource."""
+        done = threading.Lock()
+        done.acquire()
+        job = _Job(self, work, done.release, opens)
+        try:
+            self._submit(job)
+            done.acquire()
+        except BaseException:
+            self.post(job.abandon)
+            if job in self.jobs:
+                done.acquire(timeout=CLEANUP_WAIT)
+            raise
+        return job.result()
+
+    async def run_async(self, work: Work[T], *, opens: bool = False) -> T:
+        """Like run, but suspends the calling task."""
+        loop = asyncio.get_running_loop()
+        outbox = self._outbox
+        if outbox is None or outbox.loop is not loop:
+            outbox = self._outbox = _Mailbox(loop)
+        done = loop.create_future()
+
+        def resolve() -> None:
+            if not done.done():
+                done.set_result(None)
+
+        job = _Job(self, work, lambda: outbox.post(resolve), opens)
+        self._submit(job)
+        try:
+            await done
+        except asyncio.CancelledError:
+            self.post(job.abandon)
+            if opens and job in self.jobs:
+                done = loop.create_future()
+                await asyncio.wait([done], timeout=CLEANUP_WAIT)
+            raise
+        return job.result()
+
+    def _begin_close(self) -> None:
+        self._closed = True
+        with contextlib.suppress(RuntimeError):  # The loop was closed by an earlier call.
+            self.loop.call_soon_threadsafe(self._stop.set)
+
+    def close(self) -> None:
+        self._begin_close()
+        self._thread.join()
+
+    async def close_async(self) -> None:
+        self._begin_close()
+        await asyncio.wrap_future(self._stopped)
+        self._thread.join()  # The thread has done its last work.
+
+
+class Runtimes:
+    """The runtimes of one client, by process. A forked child gets its own at its first call."""
+
+    def __init__(self, settings: Settings) -> None:
+        self._settings = settings
+        self._closed = False
+        # An inherited runtime stays referenced: finalizing it would unregister the parent's socket from the
+        # selector, which both processes share.
+        self._runtimes: dict[int, Runtime] = {}
+        self._mutexes: dict[int, threading.Lock] = {}  # A mutex of the parent may have been locked during the fork.
+
+    def current(self) -> Runtime:
+        pid = os.getpid()
+        if pid not in self._runtimes:
+            with self._mutexes.setdefault(pid, threading.Lock()):
+                if self._closed:
+                    raise Closed("the client is closed")
+                if pid not in self._runtimes:
+                    self._runtimes[pid] = Runtime(self._settings)
+        return self._runtimes[pid]
+
+    def detach(self) -> Runtime | None:
+        """Prevents new runtimes, and returns the one that this process has to close."""
+        pid = os.getpid()
+        with self._mutexes.setdefault(pid, threading.Lock()):
+            self._closed = True
+            return self._runtimes.get(pid)

@@ -1,0 +1,364 @@
+"""The asyncio API. It mirrors the blocking API, and shares its results, conditions and exceptions.
+
+The connection is not on the caller's event loop, so leases are renewed even while that loop is blocked.
+"""
+
+import asyncio
+import contextlib
+import itertools
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable
+from contextlib import AbstractAsyncContextManager
+from functools import partial
+from types import TracebackType
+from typing import Any, Generic, Self, TypeVar, Unpack
+
+from . import _hold, _store
+from ._clock import backoff
+from ._encoding import Data, Duration, value_bytes
+from ._errors import Closed, CompareFailed, Error
+from ._handles import HoldHandle, LeaseHandle, LockHandle, ViewHandle, WatchHandle, open_view, open_watch, report_loss
+from ._model import Change, Entry, Listing
+from ._options import DEFAULT_SERVERS, Options, Settings
+from ._runtime import Runtime, Runtimes, Work
+from ._session import Session
+from ._txn import Condition, Delete, LeaseRef, Operation, Put, TxnResult, txn_message
+
+__all__ = ["Client", "Leadership", "Lease", "Lock", "Opening", "OpeningWatch", "View", "Watch", "connect"]
+
+T = TypeVar("T")
+C = TypeVar("C", bound=AbstractAsyncContextManager[Any, None])
+
+
+class Opening(Generic[C]):
+    """A client, lock, lease, watch or view that is about to be opened. Use it with `async with`, or await it."""
+
+    def __init__(self, opening: Coroutine[Any, Any, C]) -> None:
+        self._opening = opening
+
+    def __await__(self) -> Generator[Any, None, C]:
+        return self._opening.__await__()
+
+    async def __aenter__(self) -> C:
+        self._opened = await self._opening
+        await self._opened.__aenter__()
+        return self._opened
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, raised: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        await self._opened.__aexit__(kind, raised, traceback)
+
+
+class _Hold(HoldHandle):
+    """A loss cancels the body of `async with`, and the block then raises the loss instead of the cancellation."""
+
+    _body: asyncio.Task[Any] | None = None
+    _cancelled_body = False
+
+    async def release(self) -> None:
+        """Gives it up. Raises LockLost, or LeaseLost for a lease, if it was lost before. Later calls do nothing."""
+        work = self._begin_release()
+        if work is not None:
+            with contextlib.suppress(Closed):  # Closing the client completes the release.
+                loss = await self._runtime.run_async(work)
+                if loss is not None:
+                    raise loss
+
+    async def wait_lost(self, timeout: Duration | None = None) -> bool:
+        """Waits until it is lost or released, and returns True. Returns False if the timeout passes first."""
+        with contextlib.suppress(Closed):
+            await self._runtime.run_async(self._wait_lost(timeout))
+        return not self.held
+
+    async def __aenter__(self) -> Self:
+        task = asyncio.current_task()
+        if task is None or self._body is not None:
+            raise RuntimeError("a lock or lease can be entered by one task, and only once")
+        self._hold.on_end = partial(self._on_end, task.get_loop())  # It is set first, so that no loss is missed.
+        if not self.held:
+            await self.release()
+            self.check()
+        self._body = task
+        self._earlier_cancellations = task.cancelling()
+        return self
+
+    def _on_end(self, loop: asyncio.AbstractEventLoop) -> None:
+        with contextlib.suppress(RuntimeError):  # The loop is closed, so the body is not running.
+            loop.call_soon_threadsafe(self._cancel_body)
+
+    def _cancel_body(self) -> None:
+        if self._body is not None and not self._released:
+            self._cancelled_body = self._body.cancel()
+
+    async def __aexit__(self, kind: object, raised: BaseException | None, traceback: object) -> None:
+        task, self._body = self._body, None
+        if task is not None and self._cancelled_body:
+            cancelled_by_others = task.uncancel() > self._earlier_cancellations
+            if isinstance(raised, asyncio.CancelledError) and not cancelled_by_others:
+                await self.release()
+                self.check()  # The body may have called release itself while it was cancelled.
+        try:
+            await self.release()
+        except Error as loss:
+            report_loss(loss, raised)
+
+
+class Lease(_Hold, LeaseHandle):
+    """A lease that is renewed in the background. Releasing it deletes its keys."""
+
+
+class Lock(_Hold, LockHandle):
+    """A lock that was acquired. Its writes are fenced: the store applies them only while the lock is held."""
+
+    async def put(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        ttl: Duration | None = None,
+        lease: LeaseRef | None = None,
+        note: str | None = None,
+    ) -> int:
+        """Writes a key and returns the revision, or raises LockLost."""
+        return (await self.txn(then=[Put(key, value, ttl=ttl, lease=lease)], note=note)).revision
+
+    async def delete(self, key: Data, *, note: str | None = None) -> bool:
+        """Deletes a key and returns whether it existed, or raises LockLost."""
+        return bool((await self.txn(then=[Delete(key)], note=note)).results[0])
+
+    async def txn(
+        self,
+        *,
+        when: Iterable[Condition] = (),
+        then: Iterable[Operation] = (),
+        otherwise: Iterable[Operation] = (),
+        note: str | None = None,
+    ) -> TxnResult:
+        """Runs a transaction, or raises LockLost and runs neither branch."""
+        return await self._runtime.run_async(self._txn(when, then, otherwise, note))
+
+
+class Leadership(Lock):
+    """An election that was won. It is a lock whose value others can read and observe."""
+
+    async def proclaim(self, value: Data, *, note: str | None = None) -> None:
+        """Changes the leader's value, or raises LockLost."""
+        self.check()
+        await self._runtime.run_async(lambda _: self._hold.proclaim(value, note))
+
+
+class Watch(WatchHandle):
+    """An asynchronous iterator of changes. It ends when it or its client is closed, or raises why it cannot go on."""
+
+    async def next(self, timeout: Duration | None = None) -> Change | None:
+        """Returns the next change, or None if there is none within the timeout."""
+        while True:
+            change = self._take()
+            if change is not None:
+                return change
+            await self._runtime.run_async(self._wait(timeout))
+            if timeout is not None:
+                return self._take()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Change:
+        try:
+            change = await self.next()
+        except Closed:
+            if self._runtime.inherited:
+                raise
+            raise StopAsyncIteration from None
+        assert change is not None
+        return change
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        self.close()
+
+
+class OpeningWatch(Opening[Watch]):
+    """The result of `Client.watch`, which `async for` also accepts directly."""
+
+    async def __aiter__(self) -> AsyncIterator[Change]:
+        async with self as watch:
+            async for change in watch:
+                yield change
+
+
+class View(ViewHandle):
+    """A local copy of the keys with a prefix, as a read-only mapping that follows the store."""
+
+    async def wait(self, revision: int, timeout: Duration | None = None) -> None:
+        """Waits until the view has reached a revision, or raises Timeout. The default is the client's timeout."""
+        await self._runtime.run_async(self._wait(revision, timeout))
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        self.close()
+
+
+class Client:
+    """A connection to a cluster, from `connect`. Tasks, event loops and forked processes can share it."""
+
+    def __init__(self, settings: Settings) -> None:
+        self._runtimes = Runtimes(settings)
+
+    def _run(self, work: Work[T]) -> Awaitable[T]:
+        return self._runtimes.current().run_async(work)
+
+    async def _open(self, handle: Callable[[Runtime, T], C], work: Callable[[Runtime], Work[T]]) -> C:
+        runtime = self._runtimes.current()
+        return handle(runtime, await runtime.run_async(work(runtime), opens=True))
+
+    async def get(self, key: Data, *, revision: int | None = None) -> Entry | None:
+        """Returns a key, now or at an earlier revision. Returns None if the key does not exist."""
+        return await self._run(lambda session: _store.get(session, key, revision))
+
+    async def list(
+        self,
+        prefix: Data,
+        *,
+        after: Data | None = None,
+        limit: int | None = None,
+        revision: int | None = None,
+        keys_only: bool = False,
+    ) -> Listing:
+        """Returns the keys that start with a prefix and sort after `after`, all as of one revision."""
+        return await self._run(lambda session: _store.list_prefix(session, prefix, after, limit, revision, keys_only))
+
+    async def put(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        ttl: Duration | None = None,
+        lease: LeaseRef | None = None,
+        if_revision: int | None = None,
+        note: str | None = None,
+    ) -> int:
+        """Writes a key, and returns the revision.
+
+        With `if_revision`, raises CompareFailed unless that is the key's mod revision, or 0 for a missing key.
+        """
+        return await self._run(lambda session: _store.put(session, key, value, ttl, lease, if_revision, note))
+
+    async def update(
+        self,
+        key: Data,
+        function: Callable[[bytes | None], Data],
+        *,
+        ttl: Duration | None = None,
+        lease: LeaseRef | None = None,
+        note: str | None = None,
+    ) -> bytes:
+        """Replaces a value by `function(value)` atomically, and returns the new value.
+
+        The function gets None for a missing key. It is called again if another client writes the key meanwhile.
+        """
+        conflicts = itertools.count()
+        while True:
+            old = await self.get(key)
+            value = value_bytes(function(old.value if old else None))
+            try:
+                await self.put(key, value, ttl=ttl, lease=lease, if_revision=old.mod_revision if old else 0, note=note)
+                return value
+            except CompareFailed:
+                await asyncio.sleep(backoff(next(conflicts), 0.5) / 10)
+
+    async def delete(self, key: Data, *, if_revision: int | None = None, note: str | None = None) -> bool:
+        """Deletes a key, and returns whether it existed."""
+        return await self._run(lambda session: _store.delete(session, key, if_revision, note))
+
+    async def delete_prefix(self, prefix: Data, *, note: str | None = None) -> int:
+        """Deletes all keys that start with a prefix, which must not be empty. Returns their number."""
+        return await self._run(lambda session: _store.delete_prefix(session, prefix, note))
+
+    async def txn(
+        self,
+        *,
+        when: Iterable[Condition] = (),
+        then: Iterable[Operation] = (),
+        otherwise: Iterable[Operation] = (),
+        note: str | None = None,
+    ) -> TxnResult:
+        """Runs `then` if all conditions hold, and `otherwise` if not, atomically."""
+        message = txn_message(when, then, otherwise)
+        return await self._run(lambda session: _store.txn(session, message, note))
+
+    def watch(
+        self, prefix: Data, *, exact: bool = False, initial: bool = False, after: int | None = None
+    ) -> OpeningWatch:
+        """Follows the keys that start with a prefix, or with `exact` one key, from now or after a revision.
+
+        With `initial`, the first change is a reset with all keys, and another reset replaces changes that are no
+        longer available. Without it, the watch raises Compacted then.
+        """
+        return OpeningWatch(self._open(Watch, lambda runtime: open_watch(runtime, prefix, exact, initial, after)))
+
+    def view(self, prefix: Data) -> Opening[View]:
+        """Returns a local copy of the keys that start with a prefix."""
+        return Opening(self._open(View, lambda runtime: open_view(runtime, prefix)))
+
+    def lease(self, *, ttl: Duration = 10) -> Opening[Lease]:
+        """Grants a lease, and renews it until it is released."""
+        return Opening(self._open(Lease, lambda _: partial(_hold.grant, ttl=ttl)))
+
+    def lock(
+        self, name: Data, *, ttl: Duration = 10, timeout: Duration | None = None, note: str | None = None
+    ) -> Opening[Lock]:
+        """Waits for a lock, and renews it until it is released. Raises LockTimeout after `timeout`, which may be 0."""
+        work = partial(_hold.acquire, name=name, value=b"", ttl=ttl, timeout=timeout, note=note)
+        return Opening(self._open(Lock, lambda _: work))
+
+    def campaign(
+        self, name: Data, value: Data, *, ttl: Duration = 10, timeout: Duration | None = None, note: str | None = None
+    ) -> Opening[Leadership]:
+        """Waits to become the leader of an election, like `lock`, and publishes a value."""
+        work = partial(_hold.acquire, name=name, value=value, ttl=ttl, timeout=timeout, note=note)
+        return Opening(self._open(Leadership, lambda _: work))
+
+    async def leader(self, name: Data) -> Entry | None:
+        """Returns the entry of an election's leader, whose create revision is its fence, or None."""
+        return await self._run(lambda session: _hold.leader(session, name))
+
+    async def observe(self, name: Data) -> AsyncIterator[Entry | None]:
+        """Yields the leader now, and the newest one after each change, until the client is closed."""
+        leader = await self.leader(name)
+        while True:
+            yield leader
+            try:
+                leader = await self._run(partial(_hold.next_leader, name=name, known=leader))
+            except Closed:
+                return
+
+    async def close(self) -> None:
+        """Releases all locks and leases, ends all watches, and stops the client's thread."""
+        runtime = self._runtimes.detach()
+        if runtime is not None:
+            await runtime.close_async()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
+
+
+def connect(servers: str | Iterable[str] = DEFAULT_SERVERS, **options: Unpack[Options]) -> Opening[Client]:
+    """Connects to one of the servers, given as a list of URLs or separated by commas. See `kvorum.Options`."""
+    return Opening(_connect(Client(Settings(servers, options))))
+
+
+async def _connect(client: Client) -> Client:
+    try:
+        await client._run(Session.connected)
+    except BaseException:
+        await client.close()
+        raise
+    return client

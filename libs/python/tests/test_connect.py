@@ -1,0 +1,127 @@
+"""Addresses, logins and TLS."""
+
+import asyncio
+import json
+import re
+import socket
+import ssl
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import nats
+import pytest
+from conftest import PATIENCE, command, program, until
+
+import kvorum
+
+
+class Secure:
+    """A node with TLS and authentication."""
+
+    def __init__(self, url: str, directory: Path) -> None:
+        self.url = url
+        self.certs = directory / "certs"
+        self.password = (directory / "root.password").read_text().strip()
+
+    def tls(self) -> ssl.SSLContext:
+        return ssl.create_default_context(cafile=self.certs / "ca.crt")
+
+    async def token(self) -> str:
+        login = {"user": "root", "password": self.password}
+        async with await nats.connect(self.url, tls=self.tls(), connect_timeout=PATIENCE, **login) as connection:
+            request = json.dumps({"name": "root", "password": self.password}).encode()
+            return json.loads((await connection.request("kv.auth.login", request, PATIENCE)).data)["token"]
+
+    def admin(self, *arguments: str) -> str:
+        login = ["--user", "root:" + self.password, "--ca-file", str(self.certs / "ca.crt")]
+        return command("--server", self.url, *login, *arguments)
+
+
+@pytest.fixture(scope="module")
+def secure(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Secure]:
+    directory = tmp_path_factory.mktemp("secure")
+    log = directory / "log"
+    flags = ["--nodes=1", "--fanouts=0", "--client-port=0", "--etcd-port=0", "--console-port=0", "--secure"]
+    with log.open("w") as output:
+        node = subprocess.Popen([program(), "dev", *flags, f"--data-dir={directory}/d"], stdout=output, stderr=output)
+    try:
+        until(lambda: "\nready\n" in log.read_text())
+        yield Secure(re.findall(r"NATS_URL=(\S+)", log.read_text())[0], directory / "d")
+    finally:
+        node.terminate()
+        node.wait()
+
+
+def test_every_login(secure: Secure, tmp_path: Path) -> None:
+    def author(url: str = secure.url, **options: Any) -> str | None:
+        with kvorum.connect(url, timeout=PATIENCE, **{"tls": secure.tls(), **options}) as kv:
+            kv.put("/k", "")
+            return kv.list("/k")[0].author
+
+    assert author(user="root", password=secure.password) == "root"
+    assert author(secure.url.replace("//", f"//%72oot:{secure.password}@")) == "root"
+    token = asyncio.run(secure.token())
+    assert author(token=token) == author(token=lambda: token) == "root"
+
+    public_key = command("user", "key", str(tmp_path / "app.nk")).strip()
+    secure.admin("user", "add", "app", "--no-password", "--nkey", public_key)
+    secure.admin("user", "grant", "app", "root")
+    command("cert", "user", "app", "--dir", str(secure.certs))
+    certified = secure.tls()
+    certified.load_cert_chain(secure.certs / "app.crt", secure.certs / "app.key")
+    assert author(tls=certified) == "app"
+    assert author(nkey_file=tmp_path / "app.nk") == "app"
+
+
+def test_refusals_name_their_cause(api: Any, secure: Secure, kvorum_url: str) -> None:
+    for expected, cause, url, options in [
+        (kvorum.LoginFailed, "refused the login", secure.url.replace("//", "//root:secret@"), {"tls": secure.tls()}),
+        (kvorum.LoginFailed, "refused the login", secure.url, {"tls": secure.tls()}),
+        (kvorum.TLSError, "certificate verify failed", secure.url, {}),
+        (kvorum.TLSError, "does not offer TLS", kvorum_url, {"tls": secure.tls()}),
+    ]:
+        with pytest.raises(expected, match=cause) as refused:
+            api.connect(url, timeout=PATIENCE, **options)
+        assert "secret" not in str(refused.value)
+
+
+def test_a_watch_without_a_fanout_does_not_open(secure: Secure) -> None:
+    with kvorum.connect(secure.url, timeout=PATIENCE, user="root", password=secure.password, tls=secure.tls()) as kv:
+        kv._runtimes.current().session.timeout = 2  # Only the watch gets a short timeout, not the login.
+        with pytest.raises((kvorum.Unavailable, kvorum.Timeout), match="kvorum-watch"):
+            kv.watch("/")
+
+
+def test_unreachable_servers(api: Any, kvorum_url: str) -> None:
+    with socket.socket() as closed, socket.create_server(("127.0.0.1", 0)) as silent:
+        closed.bind(("127.0.0.1", 0))
+        urls = [f"127.0.0.1:{one.getsockname()[1]}" for one in (closed, silent)]
+        for url, cause in zip(urls, ["refused the connection", "does not answer"], strict=True):
+            with pytest.raises(kvorum.Unavailable, match=f"{url} ({cause}|does not answer)"):
+                api.connect(url, timeout=0.3)
+        api.connect([urls[0], kvorum_url], timeout=PATIENCE).close()
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"servers": ""},
+        {"servers": "http://127.0.0.1"},
+        {"servers": "nats://root:secret/x@127.0.0.1"},
+        {"servers": "nats://root:4222,secret@127.0.0.1"},
+        {"timeout": 0},
+        {"user": "root"},
+        {"user": "root", "password": "secret", "token": "secret"},
+        {"creds_file": __file__},
+        {"nkey_file": __file__ + ".missing"},
+        {"subject_prefix": "kv"},
+        {"subject_prefix": "a b"},
+        {"inbox_prefix": "a.>"},
+    ],
+)
+def test_bad_options(kvorum_url: str, options: dict[str, Any]) -> None:
+    with pytest.raises(kvorum.BadRequest) as refused:
+        kvorum.connect(**{"servers": kvorum_url, **options})
+    assert "secret" not in str(refused.value)

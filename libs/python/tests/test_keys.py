@@ -1,0 +1,161 @@
+"""Reads, writes, transactions and bad input."""
+
+import inspect
+import pickle
+import random
+from datetime import timedelta
+from typing import Any
+
+import pytest
+from conftest import until
+
+import kvorum
+from kvorum import Compare, Delete, DeletePrefix, Exists, Get, Missing, Put, Unchanged
+
+DEEP = "/deep" * 20
+
+
+@pytest.mark.parametrize("key", ["/short", DEEP])
+def test_conditions_and_metadata(kv: Any, key: str) -> None:
+    note = " 100%41 é\r\nKv-Ttl: 1s "
+    assert kv.get(key) is None
+    first = kv.put(key, "é", if_revision=0, ttl=timedelta(hours=1, milliseconds=1), note=note)
+    entry = kv.get(key)
+    assert (entry.text(), entry.mod_revision, entry.version, entry.note) == ("é", first, 1, note)
+    assert entry.ttl == pytest.approx(3600.001)
+    assert entry.time.utcoffset() == timedelta(0)
+    assert [entry] == kv.list(key)
+    for refused in lambda: kv.put(key, "x", if_revision=0), lambda: kv.delete(key, if_revision=first + 1):
+        with pytest.raises(kvorum.CompareFailed) as failed:
+            refused()
+        error = pickle.loads(pickle.dumps(failed.value))
+        assert (error.kind, error.mod_revision, error.maybe_applied) == ("compare_failed", first, False)
+    second = kv.put(key, b"\xe9", if_revision=first)
+    assert kv.get(key, revision=first) == entry
+    with pytest.raises(UnicodeDecodeError):
+        kv.get(key).text()
+    assert kv.delete(key, if_revision=second) is True
+    assert kv.delete(key) is False
+
+
+def test_random_keys_and_values_round_trip(kv: Any) -> None:
+    draw = random.Random(1)
+    pieces = [b"/", b"/", b"~", b".", b"%", b"%2E", b"*", b">", b" ", b"\r\n", b"\0", b"\xff", "é".encode(), b"k"]
+    model = {b"".join(draw.choices(pieces, k=draw.choice([1, 2, 5, 200]))): draw.randbytes(3) for _ in range(80)}
+    for key, value in model.items():
+        kv.put(key, value)
+    listed = kv.list("")
+    assert [(entry.key.encode(errors="surrogateescape"), entry.value) for entry in listed] == sorted(model.items())
+    assert [kv.get(entry.key) for entry in listed] == listed
+
+
+def test_list_in_pages(kv: Any) -> None:
+    keys = ["/big/" + letter * 4091 for letter in "abcde"]
+    revision = [kv.put(key, "x" * 1_200_000) for key in keys][-1]
+    kv.put("/big0", "outside")
+    assert [entry.key for entry in kv.list("/big/")] == keys
+    page = kv.list("/big/", limit=4)
+    assert (len(page), page.more) == (4, True)
+    kv.delete(keys[4])
+    rest = kv.list("/big/", after=page[-1].key, revision=revision, keys_only=True)
+    assert ([(entry.key, entry.value) for entry in rest], rest.more, rest.revision) == (
+        [(keys[4], b"")],
+        False,
+        revision,
+    )
+    assert len(kv.list("/big/", after="/a", keys_only=True)) == 4
+    assert kv.list("/big/", after="/c") == []
+    assert kv.delete_prefix("/big/") == 4
+
+
+def test_transaction(kv: Any) -> None:
+    kv.put("/a", "1")
+    kv.put("/dir/x", "")
+    entry = kv.get("/a")
+    holds = [Unchanged(entry), Exists("/a"), Missing("/b"), Compare("/a", "<", value="2"), Compare("/a", version=1)]
+    result = kv.txn(when=holds, then=[Put("/b", b"\0"), Get("/b"), Get("/c"), Delete("/a"), DeletePrefix("/dir/")])
+    assert result
+    assert result.results == (None, kv.get("/b"), None, 1, 1)
+    for condition in holds:
+        result = kv.txn(when=[condition], then=[Delete("/b")], otherwise=[Get("/b")])
+        assert not result
+        assert result.results[0].mod_revision == result.revision
+
+
+def test_results_that_are_too_large_are_not_missing_keys(kv: Any) -> None:
+    keys = [f"/big/{number}" for number in range(8)]
+    for key in keys:
+        kv.put(key, "x" * 1_200_000)
+    result = kv.txn(then=[Put("/done", ""), *map(Get, keys)])
+    assert result.revision == kv.get("/done").mod_revision
+    with pytest.raises(kvorum.TooLarge):
+        _ = result.results
+
+
+def test_update_repeats_after_a_conflict(kv: Any, kvorum_client: kvorum.Client) -> None:
+    def append(old: bytes | None) -> bytes:
+        if old is None:
+            kvorum_client.put("/k", "other")
+        return (old or b"") + b"+"
+
+    assert kv.update("/k", append) == kv.get("/k").value == b"other+"
+
+
+def test_ttl(kv: Any) -> None:
+    kv.put("/k", "v", ttl=0.1)
+    until(lambda: kv.get("/k") is None)
+
+
+def test_bad_input_changes_nothing(kv: Any) -> None:
+    revision = kv.put("/k", "v")
+    for expected, call in [
+        (kvorum.BadKey, lambda: kv.put("", "v")),
+        (kvorum.BadKey, lambda: kv.put("k" * 4097, "v")),
+        (kvorum.BadKey, lambda: kv.put("\ud800", "v")),
+        (kvorum.BadKey, lambda: kv.put("\udcc3\udca9", "v")),
+        (kvorum.BadKey, lambda: kv.delete_prefix("")),
+        (kvorum.BadKey, lambda: kv.lock("")),
+        (kvorum.BadKey, lambda: kv.lock("k" * 4090)),
+        (kvorum.BadKey, lambda: kv.watch("", exact=True)),
+        (kvorum.BadRequest, lambda: kv.put("/k", "\udcff")),
+        (kvorum.BadRequest, lambda: kv.put("/k", "v", ttl=0)),
+        (kvorum.BadRequest, lambda: kv.put(DEEP, "v", ttl=0)),
+        (kvorum.BadRequest, lambda: kv.put("/k", "v", ttl=float("nan"))),
+        (kvorum.BadRequest, lambda: kv.put("/k", "v", ttl=1e308)),
+        (kvorum.BadRequest, lambda: kv.put("/k", "v", ttl=1, lease="0" * 15 + "1")),
+        (kvorum.BadRequest, lambda: kv.put("/k", "v", lease="1\r\nKv-Ttl: 1s")),
+        (kvorum.BadRequest, lambda: kv.put("/k", "v", if_revision=-1)),
+        (kvorum.BadRequest, lambda: kv.list("/", limit=0)),
+        (kvorum.BadRequest, lambda: kv.lock("/l", ttl=0.1)),
+        (kvorum.BadRequest, lambda: kv.lock("/l", timeout=-1)),
+        (kvorum.BadRequest, lambda: kv.watch("/", initial=True, after=1)),
+        (kvorum.BadRequest, lambda: kv.txn(then=[Put("/k", "1"), Put("/k", "2")])),
+        (kvorum.BadRequest, lambda: Compare("/k", value="v", version=1)),
+        (kvorum.TooLarge, lambda: kv.put("/k", bytes(2 << 20))),
+        (kvorum.TooLarge, lambda: kv.put("/k", bytes(8 << 20))),
+        (kvorum.TooLarge, lambda: kv.put("/k", "v", note="n" * 257)),
+        (kvorum.TooLarge, lambda: kv.txn(then=[Put(f"/{number}", "") for number in range(129)])),
+        (kvorum.LeaseNotFound, lambda: kv.put("/k", "v", lease="0" * 15 + "1")),
+        (kvorum.FutureRevision, lambda: kv.get("/k", revision=revision + 1)),
+        (kvorum.FutureRevision, lambda: kv.watch("/k", after=revision + 1)),
+        (TypeError, lambda: kv.put("/k", 5)),
+        (TypeError, lambda: kv.put("/k", "v", ttl="5s")),
+        (TypeError, lambda: kv.txn(when=[True], then=[Delete("/k")])),
+        (TypeError, lambda: Unchanged(kv.get("/missing"))),
+    ]:
+        with pytest.raises(expected) as refused:
+            call()
+        assert not getattr(refused.value, "maybe_applied", False)
+    assert kv.list("").revision == revision
+
+
+@pytest.mark.parametrize("name", ["Client", "Lease", "Lock", "Leadership", "Watch", "View"])
+def test_both_apis_have_the_same_members(name: str) -> None:
+    def members(module: Any) -> dict[str, Any]:
+        return {
+            name: (inspect.signature(member).parameters if callable(member) else None, member.__doc__)
+            for name, member in inspect.getmembers(getattr(module, name))
+            if not name.startswith("_")
+        }
+
+    assert members(kvorum) == members(kvorum.aio)

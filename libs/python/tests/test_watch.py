@@ -1,0 +1,109 @@
+"""Watches and views, without faults."""
+
+import asyncio
+import gc
+import json
+import threading
+from typing import Any
+
+import pytest
+from conftest import PATIENCE, command, until
+
+import kvorum
+from kvorum import _follow
+
+
+@pytest.mark.parametrize(
+    ("prefix", "exact"),
+    [
+        *[(prefix, False) for prefix in ["", "/", "//", "/a/", "/a/b", "a.é */", "/~/", "/deep" * 20 + "/"]],
+        *[(key, True) for key in ["/a/b", "~", "/deep" * 20, "/" + "é" * 400]],
+    ],
+)
+def test_hints_reach_every_span(
+    kvorum_client: kvorum.Client, monkeypatch: pytest.MonkeyPatch, prefix: str, exact: bool
+) -> None:
+    monkeypatch.setattr(_follow, "POLL_INTERVAL", 10 * PATIENCE)
+    key = prefix if exact else prefix + "k/1"
+    with kvorum_client.watch(prefix, exact=exact) as watch:
+        assert watch.next(timeout=0.05) is None
+        if prefix:
+            kvorum_client.put(prefix + "x" if exact else "outside", "")
+        revision = kvorum_client.put(key, "v")
+        change = watch.next(PATIENCE)
+    assert change is not None
+    assert (change.revision, [event.key for event in change.events]) == (revision, [key])
+
+
+def test_a_revision_of_several_pages_arrives_whole(kv: Any) -> None:
+    keys = [f"/many/{number:04}" + "k" * 4000 for number in range(1500)]
+    for start in range(0, len(keys), 100):
+        revision = kv.txn(then=[kvorum.Put(key, "") for key in keys[start : start + 100]]).revision
+    kv.delete_prefix("/many/")
+    change = kv.watch("/many/", after=revision).next()
+    assert [(event.type, event.key) for event in change.events] == [("delete", key) for key in keys]
+
+
+def test_expiry_is_marked(kv: Any) -> None:
+    watch = kv.watch("/k", exact=True)
+    kv.put("/k", "v", ttl=0.1)
+    assert [(e.type, e.expired) for e in watch.next().events + watch.next().events] == [
+        ("put", False),
+        ("delete", True),
+    ]
+
+
+def test_view(kv: Any) -> None:
+    kv.put("/flags/b", "1")
+    view = kv.view("/flags/")
+    assert view.snapshot() == {"/flags/b": kv.get("/flags/b")}
+    kv.txn(then=[kvorum.Put("/flags/a", "2"), kvorum.Delete("/flags/b")])
+    view.wait(kv.put("/elsewhere", ""))
+    assert dict(view.items()) == {"/flags/a": kv.get("/flags/a")}
+    with pytest.raises(kvorum.Timeout):
+        view.wait(view.revision + 1, timeout=0.05)
+    view.close()
+    with pytest.raises(kvorum.Closed):
+        view.get("/flags/a")
+
+
+def test_cancelled_waits_lose_no_change(kvorum_url: str) -> None:
+    async def main() -> None:
+        async with kvorum.aio.connect(kvorum_url) as kv, kv.watch("/k") as watch:
+            written = asyncio.gather(*(kv.put("/k", "") for _ in range(300)))
+            seen = []
+            async with asyncio.timeout(PATIENCE):
+                while len(seen) < 300:
+                    waiting = asyncio.ensure_future(anext(watch))
+                    await asyncio.sleep(0.001)
+                    if not waiting.cancel():
+                        seen.append(waiting.result().revision)
+            assert seen == sorted(await written)
+
+    asyncio.run(main())
+
+
+def test_closing_the_client_ends_iterators(kvorum_client: kvorum.Client) -> None:
+    iterators = [kvorum_client.watch("/", initial=True), kvorum_client.observe("/leader")]
+    for iterator in iterators:
+        next(iterator)
+    threads = [threading.Thread(target=list, args=[iterator]) for iterator in iterators]
+    for thread in threads:
+        thread.start()
+    kvorum_client.close()
+    for thread in threads:
+        thread.join(PATIENCE)
+        assert not thread.is_alive()
+
+
+def test_a_dropped_watch_unsubscribes(kvorum_url: str) -> None:
+    def watches() -> int:
+        connections = json.loads(command("--server", kvorum_url, "clients", "-o", "json"))["connections"]
+        return sum(int(one["usage"].get("watches", 0)) for one in connections if one.get("name") == "watcher")
+
+    with kvorum.connect(kvorum_url, name="watcher") as kv:
+        for _ in kv.watch("/a/", initial=True):
+            assert watches() == 1
+            break
+        gc.collect()
+        until(lambda: watches() == 0)
