@@ -15,6 +15,8 @@ var versionCopies = map[string]string{
 	"CHANGELOG.md":                       "\n## %s\n",
 	"deploy/Dockerfile":                  "image.version=${VERSION:-%s}",
 	"deploy/kubernetes/chart/Chart.yaml": "\nversion: %[1]s\nappVersion: %[1]s\n",
+	"libs/typescript/package.json":       "\n  \"version\": \"%s\",\n",
+	"libs/python/pyproject.toml":         "\nversion = \"%s\"\n",
 }
 
 func checkVersion(t *tree, report func(string, string, ...any)) {

@@ -1,0 +1,163 @@
+import { backoff, sleep } from "./clock.js";
+import { type Data, Span, binaryKey, binaryPrefix, keyField, readNumber, valueBytes } from "./encoding.js";
+import { KvorumError, hasKind } from "./errors.js";
+import { Follower, SyncBatcher } from "./follow.js";
+import { type Hold, type LeaseOptions, type LockOptions, acquire, grant, leaderIn, observe } from "./hold.js";
+import { Leadership, Lease, Lock } from "./lock.js";
+import { Entry, type Listing } from "./model.js";
+import type { Session } from "./session.js";
+import * as store from "./store.js";
+import type { CallOptions, Lifetime, Txn, WriteOptions } from "./txn.js";
+import { View, Watch, type WatchOptions } from "./watch.js";
+
+type Work<T> = (lock: Lock) => T | Promise<T>;
+
+/** A connection to a cluster, from connect. */
+export class Kvorum {
+  readonly #session: Session;
+  readonly #batcher: SyncBatcher;
+  readonly #hasLocks: boolean;
+
+  /** @internal */
+  constructor(session: Session, hasLocks: boolean) {
+    this.#session = session;
+    this.#batcher = new SyncBatcher(session);
+    this.#hasLocks = hasLocks;
+  }
+
+  /** Returns a key, or undefined if it does not exist. */
+  get(key: Data, options: store.GetOptions = {}): Promise<Entry | undefined> {
+    return store.get(this.#session, key, options);
+  }
+
+  /** Returns the keys that start with a prefix, all as of one revision. */
+  async list(prefix: Data, options: store.ListOptions = {}): Promise<Listing> {
+    const { kvs, revision, more = false } = await store.readSpan(this.#session, new Span(binaryPrefix(prefix), true), options);
+    return { entries: kvs.map((kv) => new Entry(kv)), revision: readNumber(revision), more };
+  }
+
+  /** Writes a key, and returns the revision. */
+  put(key: Data, value: Data, options: store.PutOptions = {}): Promise<number> {
+    return store.put(this.#session, key, value, options);
+  }
+
+  /**
+   * Replaces a key's value atomically, and returns the new value. The function gets the entry, or undefined for a
+   * missing key. It is called again if another client writes the key meanwhile.
+   */
+  async update<T extends Data>(
+    key: Data,
+    change: (old: Entry | undefined) => T | Promise<T>,
+    options: WriteOptions & Lifetime = {},
+  ): Promise<T> {
+    for (let conflicts = 0; ; conflicts++) {
+      const old = await this.get(key, { signal: options.signal });
+      const value = await change(old);
+      try {
+        await this.put(key, valueBytes(value), { ...options, ifRevision: old?.modRevision ?? 0 });
+        return value;
+      } catch (error) {
+        if (!hasKind(error, "compare_failed")) throw error;
+      }
+      await sleep(backoff(conflicts, 500) / 10, options.signal);
+    }
+  }
+
+  /** Deletes a key, and returns whether it existed. */
+  delete(key: Data, options: store.DeleteOptions = {}): Promise<boolean> {
+    return store.remove(this.#session, key, options);
+  }
+
+  /** Deletes all keys that start with a prefix, which must not be empty. Returns their number. */
+  async deletePrefix(prefix: Data, options: WriteOptions = {}): Promise<number> {
+    return (await this.txn().deletePrefix(prefix).commit(options)).results[0] as number;
+  }
+
+  txn(): Txn {
+    return store.txn(this.#session);
+  }
+
+  /** Follows the keys that start with a prefix. */
+  watch(prefix: Data, options: WatchOptions = {}): Watch {
+    const { exact = false, initial = false, after } = options;
+    if (initial && after !== undefined) {
+      throw new KvorumError("bad_request", "a watch starts with the initial keys or after a revision, but not both");
+    }
+    const span = new Span(exact ? binaryKey(prefix) : binaryPrefix(prefix), !exact);
+    return new Watch(new Follower(this.#session, this.#batcher, span, initial), options);
+  }
+
+  /** Returns a local copy of the keys that start with a prefix. Aborting the signal ends it. */
+  async view(prefix: Data, { signal }: CallOptions = {}): Promise<View> {
+    const follower = new Follower(this.#session, this.#batcher, new Span(binaryPrefix(prefix), true), true);
+    return new View(follower, this.#session.settings.timeout, signal).open();
+  }
+
+  /** Grants a lease, and renews it until it is released. */
+  async lease(options: LeaseOptions = {}): Promise<Lease> {
+    return new Lease(await grant(this.#session, options));
+  }
+
+  /** Waits for a lock, and renews it until it is released. */
+  async lock(name: Data, options: LockOptions = {}): Promise<Lock> {
+    return new Lock(await this.#acquire(name, "", options));
+  }
+
+  /** Runs work under a lock, and releases it when the work has ended. Rejects with lock_lost if the lock was lost. */
+  withLock<T>(name: Data, work: Work<T>): Promise<T>;
+  withLock<T>(name: Data, options: LockOptions, work: Work<T>): Promise<T>;
+  async withLock<T>(name: Data, ...rest: [Work<T>] | [LockOptions, Work<T>]): Promise<T> {
+    const [options, work] = rest.length === 1 ? [{}, rest[0]] : rest;
+    const lock = await this.lock(name, options);
+    let result: T;
+    try {
+      result = await work(lock);
+    } catch (error) {
+      // Node's own functions report an aborted signal as an AbortError, whose cause is the loss.
+      const aborted = lock.signal.aborted && error instanceof Error && error.cause === lock.signal.reason;
+      await lock.release().catch(() => undefined);
+      throw aborted ? lock.signal.reason : error;
+    }
+    await lock.release();
+    return result;
+  }
+
+  /** Waits to become the leader of an election, like lock, and publishes a value. */
+  async campaign(name: Data, value: Data, options: LockOptions = {}): Promise<Leadership> {
+    return new Leadership(await this.#acquire(name, value, options));
+  }
+
+  #acquire(name: Data, value: Data, options: LockOptions): Promise<Hold> {
+    if (!this.#hasLocks) throw new KvorumError("bad_request", "browsers cannot hold locks, because they delay the timers of hidden tabs");
+    return acquire(this.#session, name, value, options);
+  }
+
+  /** Returns the entry of an election's leader, whose create revision is its fence, or undefined. */
+  async leader(name: Data, { signal }: CallOptions = {}): Promise<Entry | undefined> {
+    return leaderIn(await this.#session.request("kv.elect.leader", keyField("name", binaryKey(name)), { signal }));
+  }
+
+  /** Yields the leader now, and the newest one after each change, until the client is closed. */
+  async *observe(name: Data, { signal }: CallOptions = {}): AsyncGenerator<Entry | undefined, void> {
+    let known = await this.leader(name, { signal });
+    yield known;
+    try {
+      for (;;) {
+        const leader = leaderIn(await observe(this.#session, binaryKey(name), known?.modRevision ?? 0, signal));
+        if (leader?.modRevision !== known?.modRevision || leader?.key !== known?.key) yield leader;
+        known = leader;
+      }
+    } catch (error) {
+      if (!hasKind(error, "closed")) throw error;
+    }
+  }
+
+  /** Releases all locks and leases, ends all watches, and closes the connection. */
+  close(): Promise<void> {
+    return this.#session.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

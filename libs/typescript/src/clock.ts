@@ -1,0 +1,68 @@
+// The clock for deadlines, and waits that end at one. All times are milliseconds.
+
+// Timers stop while the machine is suspended, so no wait lasts longer than this without reading the clock.
+const LONGEST_SLEEP = 1000;
+// A smaller difference between the two clocks is noise.
+const SMALLEST_JUMP = 100;
+
+let skew = Date.now() - performance.now();
+let suspended = 0;
+
+/**
+ * A lease expires while this machine is suspended, but the monotonic clock stops then. So forward jumps of the
+ * wall clock are added to it. If somebody sets the wall clock forward, deadlines end early, which is safe.
+ */
+export function now(): number {
+  const monotonic = performance.now();
+  const jump = Date.now() - monotonic - skew;
+  skew += jump;
+  if (jump > SMALLEST_JUMP) suspended += jump;
+  return monotonic + suspended;
+}
+
+/** Returns a pause that doubles with each failure. It is random, so that clients do not retry in step. */
+export function backoff(failures: number, longest: number): number {
+  return Math.min(25 * 2 ** failures, longest) * (0.5 + Math.random() / 2);
+}
+
+/** A flag that one waiter at a time can wait for. */
+export class Wakeup {
+  #raised = false;
+  #resume?: () => void;
+
+  readonly raise = (): void => {
+    this.#raised = true;
+    this.#resume?.();
+  };
+
+  /** Waits for the flag and lowers it. Returns false at the deadline, and throws the reason of an aborted signal. */
+  async wait(deadline: number, signal?: AbortSignal): Promise<boolean> {
+    for (let left = deadline - now(); !this.#raised && !signal?.aborted && left > 0; left = deadline - now()) {
+      await new Promise<void>((resolve) => {
+        const resume = () => {
+          clearTimeout(timer);
+          signal?.removeEventListener("abort", resume);
+          resolve();
+        };
+        const timer = setTimeout(resume, Math.ceil(Math.min(left, LONGEST_SLEEP)));
+        signal?.addEventListener("abort", resume);
+        this.#resume = resume;
+      });
+    }
+    signal?.throwIfAborted();
+    const raised = this.#raised;
+    this.#raised = false;
+    return raised;
+  }
+}
+
+export async function sleep(duration: number, signal?: AbortSignal): Promise<void> {
+  await new Wakeup().wait(now() + duration, signal);
+}
+
+/** Calls a function when a signal aborts, or at once if it has. Returns a function that cancels that. */
+export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
+  if (signal?.aborted) listener();
+  else signal?.addEventListener("abort", listener);
+  return () => signal?.removeEventListener("abort", listener);
+}

@@ -1,0 +1,14 @@
+// What the entry points for Node and for browsers both export.
+
+/// <reference lib="esnext.disposable" preserve="true" />
+
+export { type ErrorKind, KvorumError } from "./errors.js";
+export type { Kvorum } from "./client.js";
+export type { Data } from "./encoding.js";
+export type { LeaseOptions, LockOptions } from "./hold.js";
+export type { Leadership, Lease, Lock } from "./lock.js";
+export type { Change, Entry, Listing, WatchEvent } from "./model.js";
+export type { ConnectOptions } from "./options.js";
+export type { DeleteOptions, GetOptions, ListOptions, PutOptions } from "./store.js";
+export type { CallOptions, Comparand, Lifetime, Txn, TxnResult, WriteOptions } from "./txn.js";
+export type { View, Watch, WatchOptions } from "./watch.js";

@@ -1,0 +1,129 @@
+// The arguments of connect, and their validation.
+
+import { type ConnectionOptions, type NKeyAuth, credsAuthenticator, nkeyAuthenticator, tokenAuthenticator } from "@nats-io/nats-core";
+import { type Data, milliseconds, valueBytes } from "./encoding.js";
+import { KvorumError } from "./errors.js";
+
+export interface ConnectOptions {
+  /** The time limit for connecting and for each request, including retries. The default is 10,000 milliseconds. */
+  timeout?: number;
+  user?: string;
+  password?: string;
+  /** A token, or a function that returns one for each new connection. */
+  token?: string | (() => string);
+  /** The seed of an nkey. */
+  nkey?: Data;
+  /** The content of a credentials file, for a hub in operator mode. */
+  creds?: Data;
+  /** Requires TLS. The fields are PEM text or paths, for Node. */
+  tls?: { ca?: string; cert?: string; key?: string; caFile?: string; certFile?: string; keyFile?: string };
+  /** The prefix under which a NATS hub offers the store. */
+  subjectPrefix?: string;
+  inboxPrefix?: string;
+  /** The name of the connection in the server's list of clients. */
+  name?: string;
+  /** Is told of problems that the client keeps trying to overcome. The default is console.warn. */
+  onWarning?: (message: string) => void;
+}
+
+export interface Server {
+  url: string; // It has no credentials, so messages can show it.
+  nats: ConnectionOptions;
+}
+
+export interface Settings {
+  servers: Server[];
+  timeout: number;
+  subjectPrefix: string;
+  inboxPrefix: string;
+  warn: (message: string) => void;
+}
+
+const OPTION_NAMES = "timeout user password token nkey creds tls subjectPrefix inboxPrefix name onWarning".split(" ");
+const MAX_PREFIX_BYTES = 64;
+const RESERVED_PREFIX = /^(kv|kvat|kvwatch|kvtail|kvprogress|_INBOX|_R_)(\.|$)/;
+
+function refuse(message: string): never {
+  throw new KvorumError("bad_request", message);
+}
+
+export function randomHex(bytes: number): string {
+  return Array.from(crypto.getRandomValues(new Uint8Array(bytes)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+/** schemes are those of the transport: without TLS, and with it. */
+export function parseSettings(servers: string | readonly string[], options: ConnectOptions, schemes: [string, string]): Settings {
+  for (const name of Object.keys(options)) {
+    if (!OPTION_NAMES.includes(name)) refuse(`unknown option ${name}`);
+  }
+  const { timeout = 10_000, subjectPrefix = "", inboxPrefix = "_INBOX" } = options;
+  if (milliseconds("timeout", timeout) === 0) refuse("timeout must be greater than 0");
+  if (subjectPrefix.length > MAX_PREFIX_BYTES || !/^([\w-]+(\.[\w-]+)*\.?)?$/.test(subjectPrefix) || RESERVED_PREFIX.test(subjectPrefix)) {
+    refuse(`invalid subject prefix "${subjectPrefix}": use up to ${MAX_PREFIX_BYTES} letters, digits, - and _, with dots between tokens`);
+  }
+  if (!/^[^\s.*>]+(\.[^\s.*>]+)*$/.test(inboxPrefix)) refuse(`invalid inbox prefix "${inboxPrefix}": use a subject without wildcards`);
+  if (typeof servers === "string" && /,[^/,]*@/.test(servers)) { // The parts of a password must not become hosts.
+    refuse(`write a comma in a password as %2C, and begin an address that has credentials with ${schemes[0]}://`);
+  }
+  const texts = (typeof servers === "string" ? servers.split(",") : servers).map((text) => text.trim()).filter(Boolean);
+  const addresses = texts.map((text, index) => parseAddress(text, index + 1, schemes));
+  if (addresses.length === 0) refuse("there is no server address");
+  // The servers are one cluster, so the credentials in one address are also those of addresses that have none.
+  const shared = addresses.find((address) => address.login)?.login;
+  const tls = options.tls ?? (addresses.some((address) => address.url.startsWith("tls:")) ? {} : undefined);
+  const name = options.name ?? "kvorum-js-" + randomHex(4);
+  const login = parseLogin(options);
+  return {
+    servers: addresses.map(({ url, host, login: own }) => ({
+      url,
+      // Without host, Node would check the certificate of an IP address against the name localhost.
+      nats: { servers: url, name, ...(tls && { tls: { host, ...tls } }), ...(login ?? own ?? shared) },
+    })),
+    timeout,
+    subjectPrefix: subjectPrefix.replace(/([^.])$/, "$1."),
+    inboxPrefix,
+    warn: options.onWarning ?? ((message) => console.warn("kvorum: " + message)),
+  };
+}
+
+function parseLogin({ user, password, token, nkey, creds }: ConnectOptions): ConnectionOptions | undefined {
+  if ((user === undefined) !== (password === undefined)) refuse("user and password must be given together");
+  if ([user, token, nkey, creds].filter((given) => given !== undefined).length > 1) {
+    refuse("give only one of user, token, nkey and creds");
+  }
+  if (user !== undefined) return { user, pass: password };
+  if (token !== undefined) return { authenticator: tokenAuthenticator(token) };
+  const secret = nkey ?? creds;
+  if (secret === undefined) return undefined;
+  const bytes = valueBytes(secret);
+  const authenticator = nkey === undefined ? credsAuthenticator(bytes) : nkeyAuthenticator(bytes.filter((byte) => byte > 32));
+  try {
+    authenticator("nonce");
+  } catch {
+    refuse(nkey === undefined ? "creds is not the content of a NATS credentials file" : "nkey is not the seed of an nkey");
+  }
+  return { authenticator: (nonce) => withUrlSafeSignature(authenticator(nonce) as NKeyAuth) };
+}
+
+/** nats.js writes the signature of an nkey in standard base64, but nodes accept only the URL-safe form. */
+function withUrlSafeSignature(proof: NKeyAuth): NKeyAuth {
+  return { ...proof, sig: proof.sig.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "") };
+}
+
+/** No error may quote the address, which can contain a password. */
+function parseAddress(text: string, number: number, schemes: string[]): { url: string; host: string; login?: ConnectionOptions } {
+  try {
+    const url = new URL(text.includes("://") ? text : `${schemes[0]}://${text}`);
+    const path = url.pathname.replace(/^\/$/, "");
+    const plain = (path === "" || (url.protocol.startsWith("ws") && !path.includes("@"))) && !url.search && !url.hash;
+    if (schemes.includes(url.protocol.slice(0, -1)) && url.hostname && plain) {
+      const user = decodeURIComponent(url.username);
+      const login = url.password ? { user, pass: decodeURIComponent(url.password) } : user ? { token: user } : undefined;
+      return { url: `${url.protocol}//${url.host}${path}`, host: url.hostname.replace(/[[\]]/g, ""), login };
+    }
+  } catch {
+    // The refusal below covers it.
+  }
+  const forms = schemes.map((scheme) => scheme + "://HOST:PORT").join(" or ");
+  refuse(`address ${number} is not like ${forms}; write special characters in a user name or password as %XX`);
+}

@@ -1,0 +1,197 @@
+// The package's own tests. tests/conformance runs them against the installed package, and has the tests with faults.
+// The process must end by itself afterwards, which shows that closed clients leave no timer or socket behind.
+
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { createInterface } from "node:readline";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect } from "kvorum";
+import { connect as connectBrowser } from "kvorum/browser";
+
+const url = process.env.TEST_URL;
+const program = process.env.KVORUM_BIN + "/kvorum";
+// This only ends a wait that would never finish.
+const PATIENCE = 120_000;
+const ttl = PATIENCE;
+const DEEP = "/deep".repeat(20);
+
+/** Runs a test with a client of an empty store. */
+function withClient(name, body) {
+  test(name, async () => {
+    const kv = await connect(url, { timeout: PATIENCE });
+    try {
+      await kv.deletePrefix("/");
+      await body(kv);
+    } finally {
+      await kv.close();
+    }
+  });
+}
+
+async function untilKeys(kv, prefix, count) {
+  while ((await kv.list(prefix)).entries.length !== count) await sleep(10);
+}
+
+withClient("the examples of the README print what their comments say", () => {
+  const readme = readFileSync("node_modules/kvorum/README.md", "utf8");
+  const code = Array.from(readme.matchAll(/```js\n(.*?)```/gs), (match) => match[1]).join("");
+  writeFileSync("readme.mjs", code.replace("nats://127.0.0.1:4222", url));
+  const expected = Array.from(code.matchAll(/console\.log\(.*\); \/\/ (.*\n)/g), (match) => match[1]);
+  assert.ok(expected.length > 5);
+  assert.equal(execFileSync(process.execPath, ["readme.mjs"], { encoding: "utf8", env: {} }), expected.join(""));
+});
+
+withClient("conditions, on a subject and in a body", async (kv) => {
+  for (const key of ["/short", DEEP]) {
+    const first = await kv.put(key, "é", { ifRevision: 0, ttl: 3_600_001 });
+    const entry = await kv.get(key);
+    assert.equal(entry.ttl, 3_600_001);
+    assert.deepEqual((await kv.list(key)).entries, [entry]);
+    await assert.rejects(kv.put(key, "x", { ifRevision: 0 }), { kind: "compare_failed", modRevision: first, maybeApplied: false });
+    await assert.rejects(kv.delete(key, { ifRevision: first + 1 }), { kind: "compare_failed" });
+    const second = await kv.put(key, Uint8Array.of(0xe9));
+    assert.deepEqual(await kv.get(key, { revision: first }), entry);
+    const binary = await kv.get(key);
+    assert.throws(() => binary.text(), TypeError);
+    assert.equal(await kv.delete(key, { ifRevision: second }), true);
+  }
+});
+
+withClient("a key that is not UTF-8 can be passed back, and lists continue after it", async (kv) => {
+  await Promise.all([0xfe, 0xff].map((byte) => kv.put(Uint8Array.of(0x2f, byte), "")));
+  const { entries: [first], more } = await kv.list("/", { limit: 1 });
+  assert.deepEqual([await kv.get(first.key), more], [first, true]);
+  assert.deepEqual((await kv.list("/", { after: first.key })).entries.map(({ key }) => key), ["/\udcff"]);
+  assert.deepEqual((await kv.list("/", { after: "0" })).entries, []);
+});
+
+withClient("bad input changes nothing", async (kv) => {
+  const revision = await kv.put("/k", "v");
+  for (const [kind, call] of [
+    ["bad_key", () => kv.put("\ud800", "v")],
+    ["bad_key", () => kv.put("\udcc3\udca9", "v")],
+    ["bad_key", () => kv.deletePrefix("")],
+    ["bad_request", () => kv.put("/k", "\udcff")],
+    ["bad_request", () => kv.put("/k", { workers: 4 })],
+    ["bad_request", () => kv.put(undefined, "v")],
+    ["bad_request", () => kv.put(DEEP, "v", { ttl: 0 })],
+    ["bad_request", () => kv.put("/k", "v", { ttl: NaN })],
+    ["bad_request", () => kv.put("/k", "v", { lease: "1\r\nKv-Ttl: 1s" })],
+    ["bad_request", () => kv.put("/k", "v", { ifRevision: 2 ** 53 })],
+    ["bad_request", () => kv.lock("/l", { ttl: 10 })],
+    ["bad_request", () => kv.txn().unchanged(undefined)],
+    ["bad_request", () => kv.txn().compare("/k", "==", { value: "v", version: 1 })],
+    ["bad_request", () => kv.watch("/", { initial: true, after: 1 })],
+    ["future_revision", () => kv.watch("/", { after: revision + 1 }).next()],
+    ["bad_request", () => connect("nats://root:4222,secret@127.0.0.1")],
+    ["bad_request", () => connect("nats://root:secret/x@127.0.0.1")],
+    ["bad_request", () => connect(url, { pass: "secret" })],
+    ["bad_request", () => connect(url, { creds: "secret" })],
+    ["bad_request", () => connect(url, { subjectPrefix: "kv" })],
+  ]) {
+    await assert.rejects(async () => call(), (error) => error.kind === kind && !error.maybeApplied && !/secret/.test(error), String(call));
+  }
+  assert.equal((await kv.list("/")).revision, revision);
+});
+
+withClient("more calls than the window, with conflicts", async (kv) => {
+  await Promise.all(Array.from({ length: 300 }, (_, i) => kv.update(`/n/${i % 150}`, (old) => String((old?.json() ?? 0) + 1))));
+  assert.deepEqual((await kv.list("/n/")).entries.map((entry) => entry.json()), Array(150).fill(2));
+});
+
+withClient("signals abort waits", async (kv) => {
+  const holder = await kv.lock("/l", { ttl });
+  const controller = new AbortController();
+  const { signal } = controller;
+  const view = await kv.view("/");
+  const observer = kv.observe("/l", { signal });
+  await observer.next();
+  const waits = [kv.lock("/l", { ttl, signal }), kv.watch("/quiet/", { signal }).next(), view.wait(2 ** 50, { signal }), observer.next()];
+  const rejections = waits.map((wait) => assert.rejects(wait, { name: "AbortError" }));
+  await untilKeys(kv, "/l/", 2);
+  controller.abort();
+  await Promise.all(rejections);
+  await assert.rejects(kv.put("/k", "", { signal }), { name: "AbortError" });
+  await untilKeys(kv, "/l/", 1);
+  holder.check();
+});
+
+withClient("a loss aborts the work", async (kv) => {
+  const work = async (lock) => {
+    const result = await lock.txn().exists("/k").put("/k", "").otherwise().get("/k").commit();
+    assert.deepEqual([result.ok, result.results], [false, [undefined]]);
+    await Promise.all([sleep(PATIENCE, undefined, { signal: lock.signal }), kv.deletePrefix("/l/")]);
+  };
+  await assert.rejects(kv.withLock("/l", { ttl }, work), { kind: "lock_lost", message: /key was deleted/ });
+});
+
+withClient("work that blocks the event loop past the TTL fails", async (kv) => {
+  const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000);
+  await assert.rejects(kv.withLock("/l", { ttl: 2000 }, block), { kind: "lock_lost", message: /not renewed/ });
+});
+
+withClient("close ends everything", async (other) => {
+  const kv = await connect(url, { timeout: PATIENCE });
+  const lock = await kv.lock("/l", { ttl });
+  await kv.put("/k", "", { lease: await kv.lease({ ttl }) });
+  const view = await kv.view("/");
+  const next = kv.watch("/quiet/").next();
+  const waiter = assert.rejects(kv.lock("/l", { ttl }), { kind: "closed" });
+  await untilKeys(kv, "/l/", 2);
+  await kv.close();
+  await waiter;
+  assert.equal((await next).done, true);
+  assert.deepEqual((await other.list("/")).entries, []);
+  assert.throws(() => lock.check(), { kind: "lock_lost" });
+  assert.throws(() => view.get("/k"), { kind: "closed" });
+  await assert.rejects(kv.get("/k"), { kind: "closed" });
+});
+
+test("the entry point for browsers has no locks", async () => {
+  const kv = await connectBrowser(process.env.TEST_WEBSOCKET, { timeout: PATIENCE });
+  await assert.rejects(kv.lock("/l"), { kind: "bad_request" }).finally(() => kv.close());
+});
+
+test("a wrong address names its cause", async () => {
+  const server = createServer((socket) => socket.end("no NATS here\r\n")).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const address = `127.0.0.1:${server.address().port}`;
+  await assert.rejects(connect(address, { timeout: 300 }), { kind: "unavailable", message: new RegExp(address) });
+  server.close();
+  await assert.rejects(connect(url, { tls: {}, timeout: PATIENCE }), { kind: "tls" });
+});
+
+test("every login, with TLS", async (t) => {
+  const flags = ["--nodes=1", "--fanouts=0", "--client-port=0", "--etcd-port=0", "--console-port=0", "--secure", "--data-dir=secure"];
+  const node = spawn(program, ["dev", ...flags], { stdio: ["ignore", "pipe", "inherit"] });
+  t.after(() => node.kill() && once(node, "exit"));
+  let server;
+  for await (const line of createInterface({ input: node.stdout })) {
+    server ??= /NATS_URL=(\S+)/.exec(line)?.[1];
+    if (line === "ready") break;
+  }
+  const password = readFileSync("secure/root.password", "utf8").trim();
+  const caFile = "secure/certs/ca.crt";
+  const run = (...words) => execFileSync(program, words, { encoding: "utf8" }).trim();
+  const admin = (...words) => run("--server", server, "--user", "root:" + password, "--ca-file", caFile, ...words);
+  admin("user", "add", "app", "--no-password", "--nkey", run("user", "key", "app.nk"));
+  admin("user", "grant", "app", "root");
+  run("cert", "user", "app", "--dir", "secure/certs");
+  const author = async (options) => {
+    const kv = await connect(server, { timeout: PATIENCE, tls: { caFile }, ...options });
+    return kv.put("/k", "").then(() => kv.get("/k")).then((entry) => entry.author).finally(() => kv.close());
+  };
+  assert.equal(await author({ user: "root", password }), "root");
+  assert.equal(await author({ nkey: readFileSync("app.nk") }), "app");
+  assert.equal(await author({ tls: { caFile, certFile: "secure/certs/app.crt", keyFile: "secure/certs/app.key" } }), "app");
+  const secret = readFileSync("secure/secret", "utf8").trim();
+  const token = "kv-system-" + createHash("sha256").update("kvorum system login\0" + secret).digest("hex");
+  assert.equal(await author({ token: () => token }), undefined);
+  await assert.rejects(author({ token: "wrong" }), { kind: "login_failed" });
+  await assert.rejects(author({ tls: undefined }), { kind: "tls" });
+});
