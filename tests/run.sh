@@ -1,7 +1,8 @@
 #!/bin/sh
 # Runs the test tiers that are named as arguments: unit, lint, integration, system and
-# race (see CONTRIBUTING.md). It installs nothing. Every phase runs even if an earlier one
-# has failed, and the output ends with the durations, the skips and the failures.
+# race (see CONTRIBUTING.md). It installs nothing outside its temporary directory. Every
+# phase runs even if an earlier one has failed, and the output ends with the durations, the
+# skips and the failures.
 #
 # Several runs share one summary if KVORUM_TEST_RESULTS names a directory.
 set -eu
@@ -63,6 +64,32 @@ shortened=$(for p in $unit; do ! grep -qsE 'testing\.Short|harness\.SmallDisk' "
 # Many tests wait more than they compute, so more packages run at once than there are cores.
 phase unit "tests" "KVORUM_TEST_NO_MOUNT=1 \$GOTEST -short -p 4 $unit"
 
+# Installing the client packages mostly downloads, so it runs beside the other phases. The variables
+# in clients.env say which packages are there.
+touch "$tmp/clients.env"
+if selected lint || selected integration; then
+	tiers="$tiers build "
+	phase build "client packages" "sh tests/conformance/install.sh $tmp/clients >$tmp/clients.env"
+	. "$tmp/clients.env"
+	if [ -n "${KVORUM_TEST_PYTHON:-}" ]; then
+		phase lint "Python: ruff and mypy" '
+			cd libs/python
+			for check in check "format --check"; do
+				"$KVORUM_TEST_PYTHON" -m ruff $check --no-cache --config pyproject.toml src tests ../../tests/conformance/drivers
+			done
+			"$KVORUM_TEST_PYTHON" -m mypy --strict --cache-dir /dev/null src'
+	else
+		skip lint "ruff and mypy: need Python 3.11 with venv, and its package registry"
+	fi
+	if [ -n "${KVORUM_TEST_NPM_PROJECT:-}" ]; then
+		# The strict compiler has run when the package was built, in this copy of its sources.
+		phase lint "TypeScript: ESLint" "cp tests/conformance/drivers/node.mjs $tmp/clients/typescript && cd $tmp/clients/typescript && npm run lint"
+	else
+		skip lint "tsc and ESLint: need Node 20 with npm, and its package registry"
+	fi
+fi >"$tmp/installing" 2>&1 &
+installing=$!
+
 if selected integration || selected system; then
 	tiers="$tiers build "
 	export KVORUM_BIN="$tmp/bin" KVORUM_TEST_NATS_SERVER="$tmp/bin/nats-server"
@@ -123,8 +150,9 @@ phase integration "unit tests at full length" "\$GOTEST $shortened"
 phase integration "fuzzing" "GODEBUG=fuzzseed=$seed QUICK=1 sh tests/fuzz.sh"
 phase integration "benchmark tool" 'cd tools/bench && GOWORK=off $GOTEST ./...'
 phase system "Kubernetes" 'cd tests/kubernetes && GOWORK=off $GOTEST -count=1 .'
-wait $waiting
-cat "$tmp/waiting"
+wait $waiting $installing
+cat "$tmp/waiting" "$tmp/installing"
+. "$tmp/clients.env"
 
 # -count=1, because Go's test cache does not know the programs that these tests start.
 phase integration "real processes" "\$GOTEST -count=1 -parallel 4 $integration"

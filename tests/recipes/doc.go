@@ -7,8 +7,7 @@
 //   - count KEY N adds one to the number in the key, N times;
 //   - follow PREFIX 0 prints each key with its value, and each change, until a value is "end";
 //   - lock NAME S holds a lock for S seconds, writes under it, and says how it ended;
-//   - errors PREFIX 0, in JavaScript and Python, ends a watch and prints how many subscriptions
-//     remain, and then the kinds of error for an oversized value and a closed connection.
+//   - errors PREFIX 0, in C, prints the kinds of error for an oversized value and a closed connection.
 //
 // A language whose client is not on this machine is skipped, with a message. The encoding of keys
 // is also tested without a client, in Java and Rust.

@@ -60,18 +60,6 @@ func buildJava(t *testing.T, dir string) []string {
 	return []string{"java", "-cp", classes, "Driver"}
 }
 
-func buildPython(t *testing.T, dir string) []string {
-	t.Helper()
-	if err := exec.Command("python3", "-c", "import sys; sys.exit(sys.version_info < (3, 11))").Run(); err != nil {
-		t.Skip("SKIPPED: no test of the recipe in Python without python3, 3.11 or later")
-	}
-	write(t, dir, "python", "recipe.py")
-	if exec.Command("python3", "-c", "import nats").Run() == nil {
-		must.OK(t, os.RemoveAll(filepath.Join(dir, "nats"))) // the real one is here
-	}
-	return []string{"python3", filepath.Join(dir, "driver.py")}
-}
-
 // program runs tasks as processes that are called with the cluster's nodes.
 func program(t *testing.T, c *harness.Cluster, command []string) starter {
 	t.Helper()
@@ -104,14 +92,11 @@ func TestRecipes(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	t.Parallel()
-	s := newSite(t)
-	c := harness.Start(t, harness.Options{Fanouts: 2, Doors: true, NodeFlags: []string{"--websocket-origins", s.URL}})
+	c := harness.Start(t, harness.Options{Fanouts: 2})
 	for language, recipe := range map[string]func(*testing.T) starter{
-		"go":         func(t *testing.T) starter { return program(t, c, buildGo(t, t.TempDir())) },
-		"c":          func(t *testing.T) starter { return program(t, c, buildC(t, t.TempDir())) },
-		"python":     func(t *testing.T) starter { return program(t, c, buildPython(t, t.TempDir())) },
-		"java":       func(t *testing.T) starter { return program(t, c, buildJava(t, t.TempDir())) },
-		"javascript": func(t *testing.T) starter { return inBrowser(t, s, c) },
+		"go":   func(t *testing.T) starter { return program(t, c, buildGo(t, t.TempDir())) },
+		"c":    func(t *testing.T) starter { return program(t, c, buildC(t, t.TempDir())) },
+		"java": func(t *testing.T) starter { return program(t, c, buildJava(t, t.TempDir())) },
 	} {
 		t.Run(language, func(t *testing.T) {
 			start := recipe(t)
@@ -124,9 +109,6 @@ func TestRecipes(t *testing.T) {
 			} else {
 				testWatch(ctx, t, c, key+"/watch", start)
 			}
-			if language == "javascript" || language == "python" {
-				testErrors(t, key+"/errors", start, "subscribed 2", "subscribed 0", "too_large", "closed")
-			}
 			testKeys(ctx, t, c, language, start)
 			testCount(ctx, t, c, key+"/count", start)
 			testLock(ctx, t, c, key+"/lock", start)
@@ -134,8 +116,7 @@ func TestRecipes(t *testing.T) {
 	}
 }
 
-// testErrors checks that an ended watch unsubscribes, and that permanent errors are not retried
-// as timeouts. The JavaScript driver also reports a refusal to each subscription's callback.
+// testErrors checks that permanent errors are not retried as timeouts.
 func testErrors(t *testing.T, prefix string, start starter, want ...string) {
 	t.Helper()
 	var got []string

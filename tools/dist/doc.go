@@ -2,6 +2,8 @@
 //
 //	kvorum-VERSION-OS-ARCH.tar.gz  the programs
 //	kvorum_VERSION_ARCH.deb, .rpm  packages for machines with systemd (deploy/systemd)
+//	kvorum-VERSION-*.whl           the Python package, if Python and pip are installed
+//	kvorum-VERSION.tgz             the TypeScript package, if npm is installed
 //	SHA256SUMS
 //
 // The same commit and Go give the same bytes, wherever the clone lies: paths are left out

@@ -30,7 +30,7 @@ type release struct {
 func main() {
 	out := flag.String("out", "dist", "folder for the files")
 	version := flag.String("version", "", "version, such as v1.2.3 (default: the one in libs/svc/version.go)")
-	only := flag.String("only", "", "make only files whose names contain one of these, separated by commas, such as _amd64.deb,darwin")
+	only := flag.String("only", "", "make only files whose names contain one of these, separated by commas, such as _amd64.deb,darwin,.whl")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		fmt.Fprintln(os.Stderr, "dist: unexpected argument", flag.Arg(0))
@@ -59,6 +59,16 @@ func run(out, version, only string) error {
 		return err
 	}
 	var made []string
+	writeAll := func(files []file) error {
+		for _, f := range files {
+			fmt.Println(filepath.Join(out, f.name))
+			if err := r.write(f); err != nil {
+				return fmt.Errorf("%s: %w", f.name, err)
+			}
+			made = append(made, f.name)
+		}
+		return nil
+	}
 	for _, t := range targets {
 		files := slices.DeleteFunc(r.files(t), func(f file) bool { return !wanted(f.name, only) })
 		if len(files) == 0 {
@@ -67,13 +77,16 @@ func run(out, version, only string) error {
 		if err := r.build(t); err != nil {
 			return err
 		}
-		for _, f := range files {
-			fmt.Println(filepath.Join(out, f.name))
-			if err := r.write(f); err != nil {
-				return fmt.Errorf("%s: %w", f.name, err)
-			}
-			made = append(made, f.name)
+		if err := writeAll(files); err != nil {
+			return err
 		}
+	}
+	clients, err := r.clientFiles(only)
+	if err != nil {
+		return err
+	}
+	if err := writeAll(clients); err != nil {
+		return err
 	}
 	if len(made) == 0 {
 		return fmt.Errorf("no file's name contains %q", only)

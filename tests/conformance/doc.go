@@ -1,0 +1,35 @@
+// Package conformance checks that every client library keeps the same guarantees under faults.
+//
+// The tests own the scenarios and the faults, and package check judges what was recorded. Each
+// library has a driver: a process that calls only the public API, and has no retries or assertions
+// of its own. The drivers of the packages are in the directory drivers, and Go's is in this package.
+//
+// The packages are tested as they are installed. install.sh builds and installs them, and prints the
+// variables that tell the tests where they are. Without those, only Go is tested:
+//
+//	eval "$(sh tests/conformance/install.sh /tmp/clients)"
+//	go test ./tests/conformance
+//	go test ./tests/conformance -run TestFaults -faults.time 10m -timeout 0
+//
+// # The protocol of a driver
+//
+// A driver reads one JSON command per line, runs commands concurrently, and writes JSON replies with
+// the command's id. The types command and reply define the fields. Keys and values are base64, and
+// times are microseconds of CLOCK_MONOTONIC, which all processes share. A failure is a reply with the
+// error's kind. The last reply to a command has "done".
+//
+//	connect   opens the client with servers and timeout, and optionally subject_prefix and creds
+//	put, get, delete, list
+//	swap      a transaction: puts value into all keys if the first has mod revision "revision"
+//	watch     follows the prefix key after "revision": replies once it is open, and for each change
+//	view      opens a view of the prefix key; snapshot returns the entries of the view "target"
+//	lock      waits for the lock key, up to timeout if that is set; replies with the fence
+//	lease     grants a lease, and puts key with it; replies once that is done
+//	fenced    puts key under the lock of the command "target", even if that has ended
+//	stop      releases the lock or lease of the command "target"
+//	block     blocks the application's thread, replies, and continues once the file "path" exists
+//	fork      forks a child that tries to use the lock "target", and then puts key
+//
+// While a driver holds a lock or a lease, it asks the library every few milliseconds whether that is
+// still so. Its last reply has the first and the last time at which the answer was yes.
+package conformance

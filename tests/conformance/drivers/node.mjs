@@ -1,0 +1,121 @@
+// The driver of the TypeScript package. ../doc.go describes the protocol.
+
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+
+const installed = createRequire(process.env.KVORUM_TEST_NPM_PROJECT + "/").resolve("kvorum");
+const { connect, KvorumError } = await import(installed);
+
+const CHECK_INTERVAL = 10;
+const handles = new Map();
+const stopped = new Set();
+let kv;
+
+const bytes = (base64 = "") => Buffer.from(base64, "base64");
+const milliseconds = (seconds) => seconds && seconds * 1000;
+
+/** Reverses the package's documented decoding of keys that are not UTF-8. */
+const keyBytes = (key) => Buffer.from(key, key.isWellFormed() ? "utf8" : "latin1");
+
+function entries(found) {
+  return [...found].filter(Boolean).map((entry) => ({
+    key: keyBytes(entry.key).toString("base64"),
+    value: Buffer.from(entry.value).toString("base64"),
+    create_revision: entry.createRevision,
+    mod_revision: entry.modRevision,
+    version: entry.version,
+    note: entry.note,
+    deleted: entry.type === "delete",
+  }));
+}
+
+function reply(command, fields = {}) {
+  process.stdout.write(JSON.stringify({ id: command.id, ...command.hold, ...fields }) + "\n");
+}
+
+async function hold(command, held) {
+  const check = () => {
+    const at = Number(process.hrtime.bigint() / 1000n);
+    held.check();
+    command.hold = { fence: held.fence, from: at, ...command.hold, until: at };
+  };
+  handles.set(command.id, held);
+  check();
+  reply(command);
+  while (!stopped.has(command.id)) {
+    await sleep(CHECK_INTERVAL, undefined, { signal: held.signal }).catch(check);
+    check();
+  }
+}
+
+async function run(command) {
+  const key = bytes(command.key);
+  const value = bytes(command.value);
+  const ttl = milliseconds(command.ttl);
+  const timeout = milliseconds(command.timeout);
+  const target = handles.get(command.target);
+  switch (command.op) {
+    case "connect": {
+      const creds = command.creds && readFileSync(command.creds);
+      kv = await connect(command.servers, { timeout, subjectPrefix: command.subject_prefix, creds });
+      return {};
+    }
+    case "put":
+      return { revision: await kv.put(key, value, { ttl, ifRevision: command.if_revision, note: command.note }) };
+    case "get":
+      return { entries: entries([await kv.get(key)]) };
+    case "delete":
+      return { succeeded: await kv.delete(key) };
+    case "list": {
+      const listing = await kv.list(key);
+      return { entries: entries(listing.entries), revision: listing.revision };
+    }
+    case "swap": {
+      const txn = kv.txn().compare(bytes(command.keys[0]), "==", { modRevision: command.revision });
+      for (const each of command.keys) txn.put(bytes(each), value);
+      const { ok, revision } = await txn.commit();
+      return { succeeded: ok, revision };
+    }
+    case "watch": {
+      const watch = kv.watch(key, { after: command.revision });
+      await watch.ready;
+      reply(command);
+      for await (const { revision, events } of watch) reply(command, { revision, entries: entries(events) });
+      return {};
+    }
+    case "view":
+      handles.set(command.id, await kv.view(key));
+      return {};
+    case "snapshot":
+      return { entries: entries(target.snapshot().values()) };
+    case "lock":
+      return kv.withLock(key, { ttl, timeout }, (lock) => hold(command, lock));
+    case "lease": {
+      const lease = await kv.lease({ ttl });
+      await kv.put(key, "", { lease });
+      await hold(command, lease);
+      return lease.release();
+    }
+    case "fenced":
+      return { revision: await target.put(key, value) };
+    case "stop":
+      stopped.add(command.target);
+      return {};
+    default:
+      throw new Error("unknown command " + command.op);
+  }
+}
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const command = JSON.parse(line);
+  run(command).then(
+    (fields) => reply(command, { done: true, ...fields }),
+    (error) => {
+      const { kind, maybeApplied } = error instanceof KvorumError ? error : { kind: "untyped", maybeApplied: true };
+      reply(command, { done: true, error: kind, message: String(error), maybe_applied: maybeApplied });
+    },
+  );
+}
+process.exit();

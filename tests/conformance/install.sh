@@ -1,0 +1,41 @@
+#!/bin/sh
+# Builds the client packages, and installs them with their pinned test tools below the directory that
+# is the argument. It prints the variables for the tests, as shell commands.
+#
+# A language whose runtime or registry cannot be had gets no variable, and its tests are skipped.
+# Anything else that fails is an error, such as a wrong pin or a package that does not build.
+set -eu
+mkdir -p "${1:?usage: install.sh DIRECTORY}"
+dir=$(cd "$1" && pwd)
+cd "$(dirname "$0")/../../libs"
+exec 3>&1 >&2
+
+pip="$dir/python/bin/python -m pip --quiet --disable-pip-version-check"
+if python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' && python3 -m venv --clear "$dir/python" &&
+	$pip download --retries 2 --no-deps --dest "$dir/python" nats-py; then
+	$pip install --requirement python/requirements-dev.txt
+	$pip wheel --no-deps --no-build-isolation --wheel-dir "$dir/python" ./python
+	$pip install --no-index "$dir"/python/kvorum-*.whl
+	echo "export KVORUM_TEST_PYTHON='$dir/python/bin/python'" >&3
+else
+	echo "Python 3.11 with venv, or its package registry, is not available"
+fi
+
+# The sources are copied, so that the clone gets no node_modules. The directory npm has only the package.
+rm -rf "$dir/typescript" "$dir/npm"
+cp -R typescript "$dir/typescript"
+cd "$dir/typescript"
+npm="npm --loglevel error --no-audit --no-fund --prefer-offline"
+if node -e 'process.exit(+(parseInt(process.versions.node) < 20))' && $npm view --prefer-online --fetch-retries 1 @nats-io/nats-core version; then
+	$npm ci
+	$npm pack
+	mkdir ../npm
+	cd ../npm
+	echo '{}' >package.json
+	nats=$(node -p 'require("../typescript/package-lock.json").packages["node_modules/@nats-io/nats-core"].version')
+	$npm install ../typescript/kvorum-*.tgz "@nats-io/nats-core@$nats" "@nats-io/transport-node@$nats"
+	echo 'export * from "kvorum"' | ../typescript/node_modules/.bin/esbuild --bundle --platform=browser --format=esm --outfile=bundle.js
+	echo "export KVORUM_TEST_NPM_PROJECT='$dir/npm'" >&3
+else
+	echo "Node 20 with npm, or its package registry, is not available"
+fi

@@ -1,0 +1,37 @@
+package conformance
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// TestPythonPackage runs the package's own tests, which include the examples of its README.
+func TestPythonPackage(t *testing.T) {
+	t.Parallel()
+	l := pythonLibrary("python", "")
+	l.require(t)
+	cmd := exec.CommandContext(t.Context(), l.argv[0], "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "--basetemp", t.TempDir())
+	cmd.Dir = "../../libs/python"
+	cmd.Env = append(os.Environ(), "KVORUM_BIN="+harness.Bin())
+	t.Log(harness.Output(t, cmd))
+}
+
+// TestTypeScriptPackage does the same in a directory that has only the installed package.
+func TestTypeScriptPackage(t *testing.T) {
+	t.Parallel()
+	typeScriptLibrary().require(t)
+	dir := t.TempDir()
+	must.OK(t, os.Symlink(filepath.Join(os.Getenv("KVORUM_TEST_NPM_PROJECT"), "node_modules"), filepath.Join(dir, "node_modules")))
+	must.OK(t, os.CopyFS(dir, os.DirFS("../../libs/typescript/tests")))
+	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Doors: true, OwnUsers: true})
+	cmd := exec.CommandContext(waittest.Context(t), "node", "--experimental-websocket", "package.test.mjs")
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "KVORUM_BIN="+harness.Bin(), "TEST_URL="+c.URLs[0], "TEST_WEBSOCKET=ws://"+c.Websockets[0])
+	t.Log(harness.Output(t, cmd))
+}

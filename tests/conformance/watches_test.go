@@ -1,0 +1,142 @@
+package conformance
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/libs/check"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+const watched = "/w/"
+
+// follow opens a watch and a view, and returns the revision after which the watch starts. The watch
+// has delivered one change, so it knows its store.
+func (s *scene) follow(d *driver) (watch, view *call, start int64) {
+	s.t.Helper()
+	watch, _ = s.open(d, command{Op: "watch", Key: []byte(watched), Revision: s.put(watched+"old", "")})
+	view, _ = s.open(d, command{Op: "view", Key: []byte(watched)})
+	start = s.put(watched+"first", "")
+	s.ok(watch.next())
+	return watch, view, start
+}
+
+// judgeWatch checks that a watch delivers exactly the changes after start, up to the revision last.
+func (s *scene) judgeWatch(h check.History, watch *call, start, last int64) error {
+	changes, failure := changesUpTo(watch, last)
+	return errors.Join(
+		check.Watches(h.Events, nil, []check.Watch{recordedWatch(h, s.library.name, watched, start, changes)}),
+		expect("the watch", failure, ""),
+	)
+}
+
+// awaitView waits until a view equals the store.
+func (s *scene) awaitView(d *driver, view *call) (err error) {
+	wait.Poll(s.ctx, pollInterval, func() bool {
+		r := d.do(command{Op: "snapshot", Target: view.id})
+		err = s.sameEntries("the view", r, watched)
+		return err == nil || r.Error != ""
+	})
+	return err
+}
+
+// lostEvents drops everything that the fan-out publishes, so that only polling can find the changes.
+func lostEvents(s *scene) error {
+	d, p := s.connect()
+	watch, view, start := s.follow(d)
+	p.setDrop(isEvent)
+	must.OK(s.t, must.Err(s.admin.Delete(s.ctx, watched+"old")))
+	last := s.put(watched+"new", "")
+	return errors.Join(s.judgeWatch(s.history(), watch, start, last), s.awaitView(d, view))
+}
+
+// largeRevision deletes keys whose events do not fit in one reply.
+func largeRevision(s *scene) error {
+	var start int64
+	for batch := range 11 {
+		txn := s.admin.Txn()
+		for i := range 100 {
+			txn = txn.Then(client.Put(fmt.Sprint(watched, batch, "-", i, strings.Repeat("k", 4000)), nil))
+		}
+		result, err := txn.Commit(s.ctx)
+		must.OK(s.t, err)
+		start = result.Revision
+	}
+	deleted, err := s.admin.DeleteRange(s.ctx, client.Prefix(watched))
+	must.OK(s.t, err)
+	h := s.history()
+	d, _ := s.connect()
+	watch, _ := s.open(d, command{Op: "watch", Key: []byte(watched), Revision: start})
+	return s.judgeWatch(h, watch, start, deleted.Revision)
+}
+
+// compaction removes changes that a disconnected client has missed.
+func compaction(s *scene) error {
+	d, p := s.connect()
+	watch, view, _ := s.follow(d)
+	p.setCut(true)
+	s.cluster.Fanouts[0].Kill() // It would keep the events in its memory.
+	must.OK(s.t, must.Err(s.admin.Delete(s.ctx, watched+"old")))
+	s.put(watched+"new", "1")
+	must.OK(s.t, must.Err(s.admin.Compact(s.ctx, s.put(watched+"new", "2"), true)))
+	s.cluster.Fanouts[0].Start()
+	p.setCut(false)
+	return errors.Join(expect("the watch", watch.next(), "compacted"), s.awaitView(d, view))
+}
+
+func restore(s *scene) error {
+	backup := filepath.Join(s.t.TempDir(), "backup")
+	harness.Run(s.t, "kvorum", "snapshot", "save", "--server", s.cluster.URLs[0], backup)
+	return s.replaceStore(func(node *harness.Process) { node.Restore(backup) })
+}
+
+func newStore(s *scene) error {
+	return s.replaceStore(func(node *harness.Process) { harness.Wipe(node) })
+}
+
+// replaceStore replaces the data of the node while the client is disconnected, and writes until the old
+// revisions exist again.
+func (s *scene) replaceStore(replace func(node *harness.Process)) error {
+	d, p := s.connect()
+	watch, view, start := s.follow(d)
+	lock, _ := s.open(d, command{Op: "lock", Key: []byte(lockName), TTL: longTTL})
+	p.setCut(true)
+	replace(s.cluster.Nodes[0])
+	s.cluster.Nodes[0].Start()
+	s.cluster.AwaitPut("the restored store", s.admin, watched+"restored", nil)
+	for revision := int64(0); revision < start+5; {
+		revision = s.put(fmt.Sprint(watched, revision), "")
+	}
+	s.cluster.Fanouts[0].Restart() // It then has only the new store's events, whenever the client returns.
+	p.setCut(false)
+	if err := expect("the watch", watch.next(), "compacted"); err != nil {
+		return err
+	}
+	return errors.Join(s.awaitView(d, view), expect("the lock", lock.next(), "lock_lost"))
+}
+
+func revokedRights(s *scene) error {
+	s.admin = s.cluster.EnableUsers(slices.Concat(
+		[]*client.AuthChange{client.AddRole("app"), client.GrantSpan("app", client.MayReadWrite, client.Prefix(watched))},
+		harness.User("app", "p@ss, word", "app"),
+	)...)
+	wrong := startDriver(s.t, s.library).do(command{Op: "connect", Servers: withLogin(s.cluster.URLs[0], "app:wrong"), Timeout: longTTL})
+	d := s.connectTo(command{Servers: withLogin(s.cluster.URLs[0], "app:p%40ss%2C%20word")})
+	watch, _, _ := s.follow(d)
+	must.OK(s.t, must.Err(s.admin.ChangeUsers(s.ctx, client.RevokeRole("app", "app"))))
+	s.put(watched+"secret", "")
+	return errors.Join(
+		expect("a wrong password", wrong, "login_failed"),
+		expect("the watch", watch.next(), "permission_denied"),
+		expect("a put", d.do(command{Op: "put", Key: []byte(watched + "k")}), "permission_denied"),
+		expect("a lock", d.do(command{Op: "lock", Key: []byte(lockName), TTL: longTTL}), "permission_denied"),
+	)
+}
+
+func withLogin(url, login string) string { return strings.Replace(url, "//", "//"+login+"@", 1) }
