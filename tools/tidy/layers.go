@@ -75,7 +75,9 @@ var layers = []layer{
 	{"internal/hostmem", nil, nil},
 	{"internal/textfile", nil, nil},
 	{"internal/moment", nil, nil},
-	{"internal/flagvalue", nil, []string{pflag, "github.com/dustin/go-humanize"}},
+	{"internal/userinput", nil, []string{"github.com/dustin/go-humanize"}},
+	{"internal/syntax", nil, []string{"github.com/pelletier/go-toml/v2", "go.yaml.in/yaml/v3"}},
+	{"internal/flagvalue", nil, []string{pflag}},
 	{"internal/hubflags", []string{"libs/api", "libs/client"}, []string{natsClient, "github.com/nats-io/nkeys", pflag}},
 	{"libs/certs", []string{"libs/certs", "internal/atomicfile"}, []string{pflag}},
 	{"libs/svc", []string{"libs/svc", "internal/hostmem"}, []string{pflag, unix, "github.com/coreos/go-systemd/v22/daemon"}},
@@ -90,7 +92,7 @@ var layers = []layer{
 	{"services/node", []string{"libs", "internal/atomicfile", "internal/backups", "internal/encryption", "internal/etcdstatus", "internal/feedstream", "internal/ops", "services/node"}, []string{natsClient, prometheus, raft, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "github.com/nats-io/nkeys", "github.com/golang-jwt/jwt/v5"}},
 	{"services/watch", []string{"libs", "internal/feedstream", "services/watch"}, []string{natsClient, protobuf, pflag, unix}},
 	{"services/etcd", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/monitor", "libs/svc", "libs/certs", "internal/descriptors", "internal/etcdstatus", "internal/hostmem", "internal/tlslog", "services/etcd"}, []string{natsClient, prometheus, protobuf, pflag, unix, "go.etcd.io/etcd", "google.golang.org/grpc", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/tidwall/btree"}},
-	{"services/console", []string{"libs/api", "libs/client", "libs/svc", "libs/certs", "internal/changeset", "internal/natskv", "internal/tlslog", "services/console"}, []string{natsClient, "github.com/dustin/go-humanize", "go.yaml.in/yaml/v3"}},
+	{"services/console", []string{"libs/api", "libs/client", "libs/svc", "libs/certs", "internal/changeset", "internal/natskv", "internal/tlslog", "services/console"}, []string{natsClient}},
 	{"tools/tidy", []string{"tools/tidy"}, nil},
 	{"tools/apicheck", nil, []string{"golang.org/x/exp/apidiff", "golang.org/x/tools/go/packages"}},
 	{"tools/testreport", nil, nil},
@@ -111,7 +113,7 @@ var layers = []layer{
 }
 
 // inputPackages read what users type and save. Everything but the client and the core may import them.
-var inputPackages = []string{"internal/hubflags", "internal/flaghelp", "internal/textfile", "internal/flagvalue", "internal/moment"}
+var inputPackages = []string{"internal/hubflags", "internal/flaghelp", "internal/textfile", "internal/flagvalue", "internal/moment", "internal/syntax", "internal/userinput"}
 
 // deterministic packages have no clock and no processes.
 var deterministic = []string{"libs/api", "libs/core", "libs/sim", "libs/check"}

@@ -86,7 +86,7 @@ func Parse(f File) (entries []Entry, notices []string, err error) {
 }
 
 func parse(f File) (entries []Entry, notices []string, err error) {
-	p := &parser{name: f.Name, lines: map[string]int{}, noted: map[string][]string{}}
+	p := &parser{name: f.Name, lines: map[string]int{}, noted: map[string]examples{}}
 	if err := p.decode(f); err != nil {
 		return nil, nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/kvorum/kvorum/internal/syntax"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -71,7 +72,8 @@ func TestParseRefuses(t *testing.T) {
 		{YAML, "- a", "want a map"},
 		{YAML, "a: !secret x", "unsupported tag"},
 		{YAML, "a: {{ x }}", "a key must be a scalar"},
-		{YAML, "a:\n\tb: 1", "f: invalid YAML: line 2"},
+		{YAML, "a:\n\tb: 1", "f:2: invalid YAML"},
+		{YAML, "a:\n  b: 1\n  c: 2\n d: 3\n", "f:4: invalid YAML"},
 		{YAML, "a: &a {b: *a}", "more than 32 levels"},
 		{YAML, "a: &a [*a]", "more than 32 levels"},
 		{YAML, "a: &a {<<: *a}", "more than 32 levels"},
@@ -94,7 +96,7 @@ func TestParseRefuses(t *testing.T) {
 		{TOML, "a = 1\nb = ", "f:2: invalid TOML"},
 		{TOML, "\"a/b\" = 1\na.b = 2", `f: "a/b" is defined twice`},
 		{TOML, "a = " + strings.Repeat("[", 33) + strings.Repeat("]", 33), "more than 32 levels"},
-		{TOML, strings.Repeat("a=1\n", maxTOMLItems+1), "more than 30000 keys"},
+		{TOML, strings.Repeat("a=1\n", syntax.MaxTOMLItems+1), "more than 30000 keys"},
 		{Properties, "a=1\nb=C:\\users", "f:2: want NAME=VALUE"},
 		{Properties, `a=\ud800`, "half of a surrogate pair"},
 		{Properties, strings.Repeat("\n", maxSmallBytes+1), "bytes in a properties file"},

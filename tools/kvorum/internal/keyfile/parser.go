@@ -13,8 +13,14 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// maxNoticeKeys bounds the keys that a notice names.
-const maxNoticeKeys = 3
+// maxExamples bounds the keys or values that a notice names.
+const maxExamples = 3
+
+// examples are the first keys or values that a notice applies to, and the number of the others.
+type examples struct {
+	first []string
+	more  int
+}
 
 // parser collects the entries of one file.
 type parser struct {
@@ -22,7 +28,7 @@ type parser struct {
 	text        []byte // UTF-8
 	entries     []Entry
 	lines       map[string]int      // of the entries so far
-	noted       map[string][]string // the keys of each notice
+	noted       map[string]examples // by notice
 	keys, bytes int
 }
 
@@ -34,7 +40,7 @@ func (p *parser) decode(f File) (err error) {
 		return p.errorf(0, "%v", err)
 	}
 	if f.Format == Properties && !utf8.Valid(p.text) { // as in Java's resource bundles
-		p.text, p.noted["it is not UTF-8, and was read as ISO 8859-1"] = fromLatin1(p.text), nil
+		p.text, p.noted["it is not UTF-8, and was read as ISO 8859-1"] = fromLatin1(p.text), examples{}
 	}
 	line := 0
 	for text := range bytes.Lines(p.text) {
@@ -106,20 +112,26 @@ func (p *parser) absent(line int, key string) error {
 	return p.count(line, key, 0)
 }
 
-func (p *parser) note(notice, key string) { p.noted[notice] = append(p.noted[notice], key) }
+func (p *parser) note(notice, key string) { p.noteExample(notice, strconv.Quote(key)) }
+
+func (p *parser) noteExample(notice, example string) {
+	e := p.noted[notice]
+	if len(e.first) < maxExamples {
+		e.first = append(e.first, example)
+	} else {
+		e.more++
+	}
+	p.noted[notice] = e
+}
 
 func (p *parser) notices() (lines []string) {
 	for _, notice := range slices.Sorted(maps.Keys(p.noted)) {
-		keys := p.noted[notice]
-		var names []string
-		for _, key := range keys[:min(len(keys), maxNoticeKeys)] {
-			names = append(names, strconv.Quote(key))
+		e := p.noted[notice]
+		if len(e.first) > 0 {
+			notice += ": " + strings.Join(e.first, ", ")
 		}
-		if len(keys) > 0 {
-			notice += ": " + strings.Join(names, ", ")
-		}
-		if len(keys) > len(names) {
-			notice += fmt.Sprintf(" and %d more", len(keys)-len(names))
+		if e.more > 0 {
+			notice += fmt.Sprintf(" and %d more", e.more)
 		}
 		lines = append(lines, p.name+": "+notice)
 	}

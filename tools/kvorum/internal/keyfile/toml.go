@@ -1,7 +1,6 @@
 package keyfile
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,23 +11,21 @@ import (
 	"time"
 
 	"github.com/pelletier/go-toml/v2"
-)
 
-// maxTOMLItems bounds the keys and tables of a file, counted as its = and [ characters. The
-// library's time is quadratic in them.
-const maxTOMLItems = 30_000
+	"github.com/kvorum/kvorum/internal/syntax"
+)
 
 // parseTOML stores numbers in decimal, 1_000 as 1000: TOML defines the value of each spelling.
 func (p *parser) parseTOML() error {
-	if bytes.Count(p.text, []byte("="))+bytes.Count(p.text, []byte("[")) > maxTOMLItems {
-		return p.tooLarge(0, maxTOMLItems, "keys, tables and arrays in a TOML file")
+	if syntax.TOMLItems(p.text) > syntax.MaxTOMLItems {
+		return p.tooLarge(0, syntax.MaxTOMLItems, "keys, tables and arrays in a TOML file")
 	}
 	var top map[string]any
-	var syntax *toml.DecodeError
+	var decoding *toml.DecodeError
 	if err := toml.Unmarshal(p.text, &top); err != nil {
 		line := 0
-		if errors.As(err, &syntax) {
-			line, _ = syntax.Position()
+		if errors.As(err, &decoding) {
+			line, _ = decoding.Position()
 		}
 		return p.errorf(line, "invalid TOML: %s", strings.TrimPrefix(err.Error(), "toml: "))
 	}

@@ -3,13 +3,13 @@ package keyfile
 import (
 	"bytes"
 	"encoding/base64"
-	"encoding/json"
 	"io"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/kvorum/kvorum/internal/syntax"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -31,7 +31,7 @@ func (p *parser) document(number int) (top *yaml.Node, err error) {
 		} else if text.full {
 			return nil, p.tooLarge(0, maxHeapBytes, "bytes of memory are needed to read it")
 		} else if err != nil {
-			return nil, p.errorf(0, "invalid YAML: %.500s", strings.TrimPrefix(err.Error(), "yaml: "))
+			return nil, p.invalidYAML(err)
 		}
 		if n := document.Content[0]; n.ShortTag() != "!!null" || n.Value != "" {
 			if count++; count == max(number, 1) {
@@ -48,6 +48,15 @@ func (p *parser) document(number int) (top *yaml.Node, err error) {
 		return nil, p.errorf(top.Line, "want a map of keys to values")
 	}
 	return top, nil
+}
+
+// invalidYAML names the line of the mistake if it can be found. The library's error names the
+// start of the enclosing map or list.
+func (p *parser) invalidYAML(err error) error {
+	if located := syntax.LocateYAML(p.text); located != nil {
+		return p.errorf(located.Line, "invalid YAML: %s", located.Reason)
+	}
+	return p.errorf(0, "invalid YAML: %.500s", strings.TrimPrefix(err.Error(), "yaml: "))
 }
 
 func (p *parser) parseYAML(document int) error {
@@ -166,13 +175,13 @@ func (y *yamlParser) value(p pair, key string, depth int) (err error) {
 	return y.add(p.line, key, value)
 }
 
-// writeJSON converts a list and its contents. A scalar is a string unless JSON spells it the same.
+// writeJSON converts a list and its contents.
 func (y *yamlParser) writeJSON(out *bytes.Buffer, n *yaml.Node, key string, depth int) error {
 	n, err := y.resolve(n)
 	if err != nil {
 		return err
 	}
-	switch tag := n.ShortTag(); {
+	switch {
 	case out.Len() > api.MaxRequestBytes:
 		return y.valueTooLarge(n.Line, key)
 	case n.Kind == yaml.SequenceNode:
@@ -192,12 +201,8 @@ func (y *yamlParser) writeJSON(out *bytes.Buffer, n *yaml.Node, key string, dept
 			err = y.writeJSON(out, pairs[i].value, key, depth+1)
 		}
 		out.WriteByte('}')
-	case tag == "!!null":
-		out.WriteString("null")
-	case (tag == "!!int" || tag == "!!float" || tag == "!!bool") && json.Valid([]byte(n.Value)):
-		out.WriteString(n.Value)
 	default:
-		out.WriteString(marshalJSON(n.Value))
+		out.WriteString(y.scalarJSON(n))
 	}
 	return err
 }

@@ -1,0 +1,178 @@
+package syntax
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+	"go.yaml.in/yaml/v3"
+)
+
+const (
+	// MaxTOMLItems bounds the keys, tables and arrays of TOML that is parsed, because the
+	// library's time is quadratic in them. Larger values are not checked.
+	MaxTOMLItems = 30_000
+	// maxSearchBytes bounds the text in which firstFailingLine searches.
+	maxSearchBytes = 128 << 10
+)
+
+func checkJSON(value []byte) *Error {
+	var syntax *json.SyntaxError
+	if !errors.As(json.Unmarshal(value, new(json.RawMessage)), &syntax) {
+		return nil
+	}
+	// Offset counts the offending byte.
+	before := value[:max(syntax.Offset-1, 0)]
+	return &Error{
+		Format: JSON, Reason: syntax.Error(),
+		Line: 1 + bytes.Count(before, []byte("\n")), Column: len(bytes.Runes(before[bytes.LastIndexByte(before, '\n')+1:])) + 1,
+	}
+}
+
+// TOMLItems returns an upper bound of the keys, tables and arrays of a text.
+func TOMLItems(text []byte) int {
+	return bytes.Count(text, []byte("=")) + bytes.Count(text, []byte("["))
+}
+
+func parseTOML(text []byte) (top map[string]any, err error) {
+	if TOMLItems(text) <= MaxTOMLItems {
+		err = toml.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &top)
+	}
+	return top, err
+}
+
+func isTOMLDocument(value []byte) bool {
+	top, err := parseTOML(value)
+	return err == nil && len(top) > 0
+}
+
+func checkTOML(value []byte) *Error {
+	_, err := parseTOML(value)
+	if err == nil {
+		return nil
+	}
+	e := &Error{Format: TOML, Reason: strings.TrimPrefix(err.Error(), "toml: ")}
+	var syntax *toml.DecodeError
+	if errors.As(err, &syntax) {
+		e.Line, e.Column = syntax.Position()
+	}
+	return e
+}
+
+// yamlDocuments calls visit with the top node of each document, and returns the first error.
+func yamlDocuments(text []byte, visit func(*yaml.Node)) error {
+	// The library omits the line from an error in the first one, so the text starts on the second.
+	in := yaml.NewDecoder(io.MultiReader(strings.NewReader("\n"), bytes.NewReader(bytes.TrimPrefix(text, []byte("\ufeff")))))
+	for {
+		var document yaml.Node
+		if err := in.Decode(&document); err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		visit(document.Content[0])
+	}
+}
+
+func parseYAML(text []byte) error { return yamlDocuments(text, func(*yaml.Node) {}) }
+
+// isYAMLDocument reports whether a value is valid, and has a map or list in block style.
+func isYAMLDocument(value []byte) bool {
+	block := false
+	err := yamlDocuments(value, func(top *yaml.Node) {
+		block = block || len(top.Content) > 0 && top.Style&yaml.FlowStyle == 0
+	})
+	return err == nil && block
+}
+
+func checkYAML(value []byte) *Error {
+	var duplicate *Error
+	err := yamlDocuments(value, func(top *yaml.Node) {
+		if duplicate == nil {
+			duplicate = duplicateKey(top)
+		}
+	})
+	if err != nil {
+		return locateYAML(value, err)
+	}
+	return duplicate
+}
+
+// duplicateKey finds a key that a map has twice. It does not follow aliases, and the library
+// bounds the depth.
+func duplicateKey(n *yaml.Node) *Error {
+	lines := map[string]int{}
+	for i, child := range n.Content {
+		if n.Kind == yaml.MappingNode && i%2 == 0 && child.Kind == yaml.ScalarNode && child.ShortTag() != "!!merge" {
+			name, line := child.ShortTag()+child.Value, child.Line-1 // yamlDocuments has added a line
+			if lines[name] != 0 {
+				return &Error{Format: YAML, Line: line, Reason: fmt.Sprintf("%.100q is already defined on line %d", child.Value, lines[name])}
+			}
+			lines[name] = line
+		}
+		if err := duplicateKey(child); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// LocateYAML returns the first error that keeps a text from being parsed, with its line. It
+// returns nil if there is none, or if the text is too large to parse several times.
+func LocateYAML(text []byte) *Error {
+	if len(text) > maxSearchBytes {
+		return nil
+	}
+	if err := parseYAML(text); err != nil {
+		return locateYAML(text, err)
+	}
+	return nil
+}
+
+var yamlMessage = regexp.MustCompile(`(?s)^(?:yaml: )?(?:line (\d+): )?(.*)$`)
+
+// locateYAML finds the line of an error of parseYAML. The library names the line at which the
+// enclosing map or list begins, which can be far from the mistake. That line serves only for
+// large texts.
+func locateYAML(text []byte, err error) *Error {
+	parts := yamlMessage.FindStringSubmatch(err.Error())
+	e := &Error{Format: YAML, Reason: fmt.Sprintf("%.200s", parts[2])}
+	if len(text) <= maxSearchBytes {
+		lines := slices.Collect(bytes.Lines(text))
+		e.Line = firstFailingLine(lines, err)
+		e.Reason += invisibleCause(lines[:e.Line])
+	} else {
+		e.Line, _ = strconv.Atoi(parts[1]) // 0 if the message has none
+	}
+	return e
+}
+
+// firstFailingLine searches for the fewest lines from the top that fail like the whole text.
+func firstFailingLine(lines [][]byte, whole error) int {
+	return 1 + sort.Search(len(lines)-1, func(last int) bool {
+		err := parseYAML(bytes.Join(lines[:last+1], nil))
+		return err != nil && err.Error() == whole.Error()
+	})
+}
+
+// invisibleCause names what may have caused an error in the last of some lines, but looks like
+// a space. A key that is followed by a no-break space is plain text, so only the next line fails.
+func invisibleCause(lines [][]byte) string {
+	for i := max(len(lines)-2, 0); i < len(lines); i++ {
+		switch {
+		case bytes.HasPrefix(bytes.TrimLeft(lines[i], " "), []byte("\t")):
+			return fmt.Sprintf(" (line %d is indented with a tab, but YAML needs spaces)", i+1)
+		case bytes.ContainsRune(lines[i], '\u00a0'):
+			return fmt.Sprintf(" (line %d has a no-break space)", i+1)
+		}
+	}
+	return ""
+}
