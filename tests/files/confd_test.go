@@ -2,6 +2,8 @@ package files
 
 import (
 	"fmt"
+	"os"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -86,4 +88,58 @@ func TestConfdIsolatesResources(t *testing.T) {
 	f.awaitFile("out/a", "s")
 	p.Stop(syscall.SIGTERM)
 	f.equal(f.files("out"), tree{"a": "s", "b": "1", "c": "3"})
+}
+
+// Containers run "until confd -onetime; do sleep 1; done", and then start the server. The store
+// is empty here, which must not keep a file that is up to date from counting as such.
+func TestConfdStartLoop(t *testing.T) {
+	f := single(t)
+	f.resource("a", "keys = ['/a']\nreload_cmd = 'cat server.pid >>reloads'", `{{getv "/a" "default"}}`)
+	once := []string{"sync", "--confd", "confd", "--once"}
+	f.run(1, "reload_cmd failed", once...)
+	f.run(0, "its reload is still due", once...)
+	f.write(tree{"server.pid": "7"})
+	f.run(0, "is up to date", append(once, "--sync-only")...)
+	f.equal(tree{"reloads": f.read("reloads")}, tree{"reloads": ""})
+	f.background(f.kvorum("sync", "--confd", "confd"))
+	f.awaitFile("reloads", "7")
+}
+
+func TestConfdSyncOnly(t *testing.T) {
+	f := single(t)
+	f.resource("a", "check_cmd = 'false'\nreload_cmd = 'false'", "text")
+	f.run(0, "a written", "sync", "--confd", "confd", "--once", "--sync-only")
+	f.equal(f.files("out"), tree{"a": "text"})
+}
+
+func TestConfdReadsResourcesAgain(t *testing.T) {
+	f := single(t)
+	f.put(tree{"/a": "1", "/b": "b"})
+	f.must(os.MkdirAll(f.path("confd/conf.d"), 0o755))
+	p := f.background(f.kvorum("sync", "--confd", "confd", "--interval", "50ms"))
+	p.AwaitLog("has no template resource")
+	const template = `{{getvs "/*"}}`
+	f.resource("changed", "keys = ['/a']", template)
+	f.resource("removed", "keys = ['/a']", template)
+	f.awaitFile("out/changed", "[1]")
+	f.awaitFile("out/removed", "[1]")
+	f.must(os.Remove(f.path("confd/conf.d/removed.toml")))
+	p.AwaitLog("removed.toml: the resource was changed or removed")
+	f.put(tree{"/a": "2"})
+	f.resource("changed", "keys = ['/a', '/b']", template)
+	f.awaitFile("out/changed", "[2 b]")
+	p.Stop(syscall.SIGTERM)
+	f.equal(f.files("out"), tree{"changed": "[2 b]", "removed": "[1]"})
+}
+
+// The daemon writes only after sync has ended.
+func TestDaemonOfAReloadKeepsItsOutput(t *testing.T) {
+	f := single(t)
+	f.put(tree{"/app/a": "1"})
+	f.write(tree{"daemon": `for i in $(seq 3600); do [ -e "$1" ] && break; sleep 0.05; done; echo "output of $1"`})
+	f.resource("a", "reload_cmd = 'sh daemon first &'", "text")
+	for name, args := range (tree{"first": "--confd confd", "second": "/app/ mirror --reload 'sh daemon second &'"}) {
+		f.must(f.command("sh", "-c", fmt.Sprintf("kvorum --timeout %v sync --once %s 2>>log && touch %s", patience, args, name)).Run())
+		f.await("the output of the daemon", func() bool { return strings.Contains(f.read("log"), "output of "+name) })
+	}
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -23,7 +24,7 @@ type syncOptions struct {
 	templates, prefixes                         []string
 	check, reload, mode, owner, debounce, confd string
 	hookTimeout, interval                       time.Duration
-	once, allowEmpty                            bool
+	once, allowEmpty, syncOnly                  bool
 }
 
 func syncCommand() *command {
@@ -40,7 +41,8 @@ func syncCommand() *command {
 	fs.StringVar(&o.owner, "owner", "", "`USER[:GROUP]` of the files; by default that of the replaced file")
 	fs.BoolVar(&o.allowEmpty, "allow-empty", false, "accept a prefix without keys, and a template that renders nothing")
 	fs.StringVar(&o.confd, "confd", "", "run the template resources of confd's `DIRECTORY`, such as /etc/confd")
-	fs.DurationVar(&o.interval, "interval", 0, "with --confd: also render after `DURATION` without a change; by default as in confd.toml, or 10m")
+	fs.DurationVar(&o.interval, "interval", 0, "with --confd: read conf.d again and render every `DURATION`; by default as in confd.toml, or 10m")
+	fs.BoolVar(&o.syncOnly, "sync-only", false, "with --confd: write the files without running check_cmd and reload_cmd")
 	return &command{
 		name: "sync", args: "PREFIX DIR", summary: "keep files in sync with a prefix", most: 2, flags: fs,
 		example: "kvorum sync /app/ /etc/app\nkvorum sync --confd /etc/confd --once",
@@ -82,12 +84,14 @@ func (o *syncOptions) config(args []string) (config filesync.Config, err error) 
 		return config, usagef("%s: usage: kvorum sync PREFIX DIR", given(0))
 	case o.flags.Changed("interval"):
 		return config, usagef("--interval needs --confd")
+	case o.syncOnly:
+		return config, usagef("--sync-only needs --confd")
 	case len(o.prefixes) > 0 && len(o.templates) == 0:
 		return config, usagef("--prefix needs --template")
 	}
 	config.AllowEmpty = o.allowEmpty
 	config.Check = hook.Command{Name: "--check", Line: o.check, Timeout: o.hookTimeout}
-	config.Reload = hook.Command{Name: "--reload", Line: o.reload, Timeout: o.hookTimeout}
+	config.Reload = hook.Command{Name: "--reload", Line: o.reload, Timeout: o.hookTimeout, Output: os.Stderr}
 	if config.Prefix, err = prefixOf(args[0]); err != nil {
 		return config, err
 	}

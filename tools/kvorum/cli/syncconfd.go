@@ -29,6 +29,9 @@ func (o *syncOptions) runConfd(ctx context.Context, s *session, args []string, d
 	if o.flags.Changed("interval") {
 		config.Interval = &o.interval
 	}
+	if o.flags.Changed("sync-only") {
+		config.SyncOnly = &o.syncOnly
+	}
 	resources, err := confd.Load(config)
 	if err != nil {
 		return err

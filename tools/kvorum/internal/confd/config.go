@@ -14,6 +14,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,13 +32,12 @@ const defaultInterval = 10 * time.Minute
 type Config struct {
 	Dir         string
 	Prefix      string         // replaces the prefix of every resource
-	Interval    *time.Duration // between renderings while no key changes; 0: none
+	Interval    *time.Duration // between readings of conf.d, and renderings while no key changes; 0: none
+	SyncOnly    *bool          // no commands are run
 	Debounce    filesync.Debounce
 	HookTimeout time.Duration
 	AllowEmpty  bool
 	Logf        func(format string, args ...any)
-
-	syncOnly bool // no commands are run
 }
 
 // Resources are the template resources of a directory, in the order of their paths.
@@ -44,35 +45,76 @@ type Resources struct {
 	config  Config
 	valid   []*resource
 	invalid int
+	notices []string // of the last scan
 }
 
-// Load reads a directory. It logs and skips invalid resources, and fails if no other is left.
+// Load reads a directory. It logs and skips invalid resources, and fails if all are invalid.
+// Like confd, it accepts a conf.d without any resource.
 func Load(c Config) (*Resources, error) {
 	if err := c.readSettings(); err != nil {
 		return nil, err
 	}
-	dir := filepath.Join(c.Dir, "conf.d")
+	rs := &Resources{config: c}
+	if err := rs.scan(); err != nil {
+		return nil, err
+	}
+	if len(rs.valid) == 0 && rs.invalid > 0 {
+		return nil, fmt.Errorf("%s has no valid template resource (*.toml)", filepath.Join(c.Dir, "conf.d"))
+	}
+	return rs, nil
+}
+
+// scan reads conf.d. A resource whose definition is unchanged stays the same *resource, with what
+// it knows of the store. If the directory cannot be read, all resources stay.
+func (rs *Resources) scan() error {
+	dir := filepath.Join(rs.config.Dir, "conf.d")
 	names, err := resourceNames(dir)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", dir, err)
+		return fmt.Errorf("%s: %w", dir, err)
 	}
-	rs, owners := &Resources{config: c}, map[string]string{}
+	var valid []*resource
+	var notices []string
+	owners := map[string]string{}
 	for _, name := range names {
-		r, err := readResource(c, name)
+		r, unknown, err := readResource(rs.config, name)
+		if len(unknown) > 0 {
+			notices = append(notices, fmt.Sprintf("%s: ignoring %s", name, strings.Join(unknown, ", ")))
+		}
 		if err == nil && owners[r.file.Path] != "" {
 			err = fmt.Errorf("%s has the same dest", owners[r.file.Path])
 		}
 		if err != nil {
-			c.Logf("%s is skipped: %v", name, err)
-			rs.invalid++
+			notices = append(notices, fmt.Sprintf("%s is skipped: %v", name, err))
 			continue
 		}
-		rs.valid, owners[r.file.Path] = append(rs.valid, r), name
+		valid, owners[r.file.Path] = append(valid, rs.unchangedOr(r)), name
 	}
-	if len(rs.valid) == 0 {
-		return nil, fmt.Errorf("%s has no valid template resource (*.toml)", dir)
+	if len(names) == 0 {
+		notices = append(notices, dir+" has no template resource (*.toml)")
 	}
-	return rs, nil
+	rs.valid, rs.invalid = valid, len(names)-len(valid)
+	rs.report(notices...)
+	return nil
+}
+
+// unchangedOr returns the resource of the last scan that is defined like r, or else r.
+func (rs *Resources) unchangedOr(r *resource) *resource {
+	for _, old := range rs.valid {
+		if old.name == r.name && reflect.DeepEqual(old.definition, r.definition) {
+			return old
+		}
+	}
+	return r
+}
+
+// report logs the notices of a scan that the previous one did not have.
+func (rs *Resources) report(notices ...string) {
+	for _, notice := range notices {
+		if !slices.Contains(rs.notices, notice) {
+			rs.config.Logf("%s", notice)
+		}
+	}
+	rs.notices = notices
 }
 
 // readSettings takes from confd.toml what does not concern the backend.
@@ -90,7 +132,7 @@ func (c *Config) readSettings() error {
 	if settings.Noop {
 		return fmt.Errorf("%s: noop is not supported: remove it to let sync write the files", path)
 	}
-	c.Prefix, c.syncOnly = cmp.Or(c.Prefix, settings.Prefix), settings.SyncOnly
+	c.Prefix, c.SyncOnly = cmp.Or(c.Prefix, settings.Prefix), cmp.Or(c.SyncOnly, &settings.SyncOnly)
 	if c.Interval == nil {
 		c.Interval = new(time.Duration(0))
 		if !settings.Watch {

@@ -102,3 +102,40 @@ func TestUpdate(t *testing.T) {
 		t.Errorf("mode %v, reloads %q, files %q", info.Mode(), reloads, names)
 	}
 }
+
+func TestVisibleKeys(t *testing.T) {
+	keys := tree{"/app": "0", "/app/a": "1", "/app//a": "shadowed", "/app//b": "2", "/app/./c/": "3", "/app/../d": "4", "/apple": "5"}
+	for entries, want := range (tree{
+		"'/app'":           "[0 5] [1 2 3] 2 false, with a notice",
+		"'/app/'":          "[0] [1 2 3] 2 false",
+		"'/app', '/apple'": "[0 5] [1 2 3] 2 false",
+		"'/'":              "[0 5] [1 2 3] 2 false",
+	}) {
+		rs, log, err := load(t, Config{}, tree{
+			"conf.d/a.toml": minimal + "keys = [" + entries + "]",
+			"templates/t":   `{{getvs "/*"}} {{getvs "/app/*"}} {{getv "/app//b"}} {{exists "/d"}}`,
+		})
+		must.OK(t, err)
+		got := string(must.Get(rs.valid[0].render(t.Context(), keysOf(2, keys))))
+		if strings.Contains(log.String(), `also selects "/apple"`) {
+			got += ", with a notice"
+		}
+		if got != want {
+			t.Errorf("keys = [%s]: got %q, want %q", entries, got, want)
+		}
+	}
+}
+
+func TestScanKeepsUnchangedResources(t *testing.T) {
+	rs, log, err := load(t, Config{}, tree{"conf.d/a.toml": minimal + "uid = 7", "conf.d/b.toml": "["})
+	must.OK(t, err)
+	first := rs.valid[0]
+	must.OK(t, rs.scan())
+	if rs.valid[0] != first || strings.Count(log.String(), "is skipped") != 1 {
+		t.Errorf("an unchanged directory restarts its resource, or is reported again: %s", log)
+	}
+	must.OK(t, os.Rename("conf.d", "away"))
+	if err := rs.scan(); err == nil || len(rs.valid) != 1 {
+		t.Errorf("without conf.d: %v, %d resources", err, len(rs.valid))
+	}
+}

@@ -23,7 +23,7 @@ func keysOf(revision int64, keys tree) keyset.Set {
 
 func run(t *testing.T, text string) (string, error) {
 	t.Helper()
-	r := &resource{source: filepath.Join(t.TempDir(), "t"), root: "/p"}
+	r := &resource{source: filepath.Join(t.TempDir(), "t"), root: "/p", prefixes: []string{"/p"}, definition: definition{Keys: []string{"/"}}}
 	must.OK(t, os.WriteFile(r.source, []byte(text), 0o600))
 	out, err := r.render(t.Context(), keysOf(2, tree{
 		"/p/app/a": "z", "/p/app/bb": "y", "/p/app/d": "w", "/p/app/d/x": "3", "/p/app/d/y/z": "2", "/p/app/d-e/q": "1",

@@ -16,7 +16,6 @@ import (
 	"text/template"
 
 	"github.com/kvorum/kvorum/internal/textfile"
-	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/filesync"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/hook"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
@@ -29,17 +28,25 @@ const emptyStoreRevision = 1
 
 var errNewStore = errors.New("the store is new, and has none of the resource's keys yet (--allow-empty accepts that)")
 
+// staleReloadError is the failure of a reload that was due from an earlier update. The file was
+// up to date.
+type staleReloadError struct{ error }
+
 // resource is a template with its keys and its file.
 type resource struct {
-	source     string   // the path of the template
-	root       string   // the prefix that the template does not see, without a final slash
-	prefixes   []string // that are read; they include root
-	file       filesync.Single
-	allowEmpty bool
-	logf       func(format string, args ...any)
-	updated    bool  // at least once
-	populated  int64 // the last revision at which it had keys
-	newStore   bool  // its keys are missing because the store is new, not because they were deleted
+	name              string // of its file, below conf.d
+	definition        definition
+	source            string   // the path of the template
+	root              string   // the prefix that the template does not see, without a final slash
+	prefixes          []string // that are read; they include root
+	file              filesync.Single
+	allowEmpty        bool
+	syncOnly          bool
+	logf              func(format string, args ...any)
+	updated           bool  // at least once
+	warnedOfNeighbour bool  // see visible
+	populated         int64 // the last revision at which it had keys
+	newStore          bool  // its keys are missing because the store is new, not because they were deleted
 }
 
 // definition is the table "template" of a resource's file.
@@ -51,36 +58,35 @@ type definition struct {
 	Reload                  string `toml:"reload_cmd"`
 }
 
-func readResource(c Config, name string) (*resource, error) {
+// readResource also returns the settings that it does not know.
+func readResource(c Config, name string) (r *resource, unknown []string, err error) {
 	var content struct{ Template definition }
-	unknown, err := decode(filepath.Join(c.Dir, "conf.d", name), &content)
+	unknown, err = decode(filepath.Join(c.Dir, "conf.d", name), &content)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	d := content.Template
 	if d.Src == "" || d.Dest == "" {
-		return nil, errors.New("[template] needs src and dest")
+		return nil, nil, errors.New("[template] needs src and dest")
 	}
-	r := &resource{
+	r = &resource{
+		name: name, definition: d, syncOnly: *c.SyncOnly,
 		source: filepath.Join(c.Dir, "templates", d.Src), allowEmpty: c.AllowEmpty,
 		root: strings.TrimSuffix(path.Join("/", cmp.Or(c.Prefix, d.Prefix)), "/"),
 		logf: func(format string, args ...any) { c.Logf("%s: %s", name, fmt.Sprintf(format, args...)) },
 	}
-	if len(unknown) > 0 {
-		r.logf("ignoring %s", strings.Join(unknown, ", "))
-	}
 	for _, key := range d.Keys {
 		r.prefixes = append(r.prefixes, path.Join("/", r.root, key))
 	}
-	if c.syncOnly {
+	if r.syncOnly {
 		d.Check, d.Reload = "", ""
 	}
 	r.file, err = d.file(c)
-	return r, err
+	return r, unknown, err
 }
 
 func (d definition) file(c Config) (f filesync.Single, err error) {
-	f.Reload = hook.Command{Name: "reload_cmd", Line: d.Reload, Timeout: c.HookTimeout}
+	f.Reload = hook.Command{Name: "reload_cmd", Line: d.Reload, Timeout: c.HookTimeout, Output: os.Stderr}
 	f.Attributes = keydir.Attributes{UID: cmp.Or(d.UID, new(os.Geteuid())), GID: cmp.Or(d.GID, new(os.Getegid()))}
 	if *f.Attributes.UID < 0 || *f.Attributes.GID < 0 {
 		return f, errors.New("uid and gid must not be negative")
@@ -123,14 +129,21 @@ func (r *resource) awaitsKeys(keys keyset.Set) bool {
 
 // update renders the template, installs the result and reloads.
 func (r *resource) update(ctx context.Context, keys keyset.Set) error {
-	if _, err := os.Stat(r.file.Path); r.awaitsKeys(keys) && err == nil && !r.allowEmpty {
-		return fmt.Errorf("%s is unchanged: %w", r.file.Path, errNewStore)
-	}
+	awaitsKeys := r.awaitsKeys(keys) && !r.allowEmpty
 	data, err := r.render(ctx, keys)
+	if _, missing := os.Stat(r.file.Path); awaitsKeys && missing == nil && (err != nil || !r.file.Holds(data)) {
+		err = errNewStore
+	}
 	if err != nil {
 		return fmt.Errorf("%s is unchanged: %w", r.file.Path, err)
 	}
-	written, err := r.file.Update(ctx, data)
+	written, err := r.file.Write(ctx, data)
+	if err != nil {
+		return err
+	}
+	if !r.syncOnly { // a reload that is due stays due, for a process that runs commands
+		err = r.file.ReloadIfDue(ctx)
+	}
 	var at string
 	if len(r.prefixes) > 0 {
 		at = fmt.Sprintf("revision %d: ", keys.Revision())
@@ -141,6 +154,9 @@ func (r *resource) update(ctx context.Context, keys keyset.Set) error {
 		r.logf("%s%s is up to date", at, r.file.Path)
 	}
 	r.updated = r.updated || written || err == nil
+	if err != nil && !written {
+		return staleReloadError{err}
+	}
 	return err
 }
 
@@ -151,22 +167,9 @@ func (r *resource) render(ctx context.Context, keys keyset.Set) ([]byte, error) 
 		return nil, err
 	}
 	t, err := template.New(filepath.Base(r.source)).
-		Funcs(store{r.visible(keys)}.functions()).Funcs(functions()).Funcs(dnsFunctions(ctx, net.DefaultResolver)).Parse(string(text))
+		Funcs(r.visible(keys).functions()).Funcs(functions()).Funcs(dnsFunctions(ctx, net.DefaultResolver)).Parse(string(text))
 	if err != nil {
 		return nil, err
 	}
 	return render.Execute(t)
-}
-
-// visible names the keys as the template sees them: without the root and a final slash. It does
-// not resolve "..", with which a key could take the place of one that its writer may not write.
-func (r *resource) visible(keys keyset.Set) keyset.Set {
-	var kvs []client.KeyValue
-	for kv := range keys.List(r.root) {
-		if name := kv.Key[len(r.root):]; name == "" || name[0] == '/' {
-			kv.Key = cmp.Or(strings.TrimSuffix(name, "/"), "/")
-			kvs = append(kvs, kv)
-		}
-	}
-	return keyset.New(keys.Revision(), kvs)
 }

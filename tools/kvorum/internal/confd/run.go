@@ -26,6 +26,10 @@ const (
 var errDisconnected = api.Errorf(api.KindUnavailable, "the connection is closed")
 
 // Once updates each resource, in order, also after another has failed.
+//
+// A reload that an earlier run left due is tried again, but its failure does not count. confd
+// succeeds once the files are up to date, and containers rely on that: they repeat it until it
+// succeeds, and only then start the server that the reload needs.
 func (rs *Resources) Once(ctx context.Context, c *client.Client) error {
 	failed := rs.invalid
 	for _, r := range rs.valid {
@@ -33,9 +37,12 @@ func (rs *Resources) Once(ctx context.Context, c *client.Client) error {
 		if api.KindOf(err).Retryable() {
 			return err // the others would wait for the same timeout
 		}
-		if ctx.Err() != nil {
+		switch {
+		case ctx.Err() != nil:
 			return ctx.Err()
-		} else if err != nil {
+		case errors.As(err, new(staleReloadError)):
+			r.logf("%s is up to date, but its reload is still due: %v", r.file.Path, err)
+		case err != nil:
 			r.logf("%v", err)
 			failed++
 		}
@@ -65,23 +72,67 @@ func (r *resource) once(ctx context.Context, c *client.Client) error {
 }
 
 // Follow keeps the resources up to date until ctx ends or the connection is closed. Their first
-// updates are in order.
+// updates are in order. After each interval, it reads conf.d again.
 func (rs *Resources) Follow(ctx context.Context, c *client.Client) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var running sync.WaitGroup
-	turn := make(chan struct{}, 1)
-	for _, r := range rs.valid {
-		attempted := make(chan struct{})
-		w := &worker{resource: r, config: rs.config, turn: turn, attempted: sync.OnceFunc(func() { close(attempted) })}
-		running.Go(func() { cancel(w.run(ctx, c)) })
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	pool := &workers{config: rs.config, client: c, fail: fail, turn: make(chan struct{}, 1), stops: map[*resource]context.CancelFunc{}}
+	defer pool.running.Wait()
+	rescan := time.Tick(*rs.config.Interval) // nil without an interval
+	for {
+		pool.adjust(ctx, rs.valid)
 		select {
-		case <-attempted:
-		case <-time.After(turnTimeout):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-rescan:
+		}
+		if err := rs.scan(); err != nil {
+			rs.report(fmt.Sprintf("the resources stay as they are: %v", err))
 		}
 	}
-	running.Wait()
-	return context.Cause(ctx)
+}
+
+// workers has a worker for each resource.
+type workers struct {
+	config  Config
+	client  *client.Client
+	fail    context.CancelCauseFunc // ends all workers
+	turn    chan struct{}
+	stops   map[*resource]context.CancelFunc
+	running sync.WaitGroup
+}
+
+// adjust stops the workers of resources that are gone, and starts those of new ones in order. It
+// does not wait for a worker to stop: the lock of its file keeps a successor out until then.
+func (p *workers) adjust(ctx context.Context, resources []*resource) {
+	for r, stop := range p.stops {
+		if !slices.Contains(resources, r) {
+			stop()
+			delete(p.stops, r)
+			r.logf("the resource was changed or removed; its earlier definition no longer updates %s", r.file.Path)
+		}
+	}
+	for _, r := range resources {
+		if p.stops[r] == nil {
+			p.start(ctx, r)
+		}
+	}
+}
+
+// start returns after the worker's first update, or after turnTimeout.
+func (p *workers) start(ctx context.Context, r *resource) {
+	ctx, p.stops[r] = context.WithCancel(ctx)
+	attempted := make(chan struct{})
+	w := &worker{resource: r, config: p.config, turn: p.turn, attempted: sync.OnceFunc(func() { close(attempted) })}
+	p.running.Go(func() {
+		if err := w.run(ctx, p.client); ctx.Err() == nil {
+			p.fail(err)
+		}
+	})
+	select {
+	case <-attempted:
+	case <-time.After(turnTimeout):
+	}
 }
 
 // worker follows the keys of one resource.
@@ -138,12 +189,14 @@ func (w *worker) updateInTurn(ctx context.Context, keys keyset.Set) error {
 		defer func() { <-w.turn }()
 	case <-time.After(turnTimeout):
 	case <-ctx.Done():
+	}
+	if ctx.Err() != nil { // the resource may have been replaced, and its successor have written the file
 		return ctx.Err()
 	}
 	return w.update(ctx, keys)
 }
 
-// permitted returns the prefixes to read. In confd, the key /app also selects /apple. A role
+// permitted returns the prefixes to read. The entry /app reads all keys that begin with it. A role
 // usually grants only /app/, and then that is read instead.
 func (r *resource) permitted(ctx context.Context, c *client.Client) ([]string, error) {
 	prefixes := slices.Clone(r.prefixes)

@@ -7,11 +7,25 @@ import (
 	"strings"
 	"text/template"
 
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
 )
 
 // store has the template functions that read keys.
-type store struct{ keys keyset.Set }
+type store struct {
+	keys keyset.Set
+	// asWritten has the keys whose names were cleaned, so that a template can also ask for
+	// /urls/http://a by that name.
+	asWritten map[string]client.KeyValue
+}
+
+func (s store) lookup(key string) (client.KeyValue, bool) {
+	kv, found := s.keys.Get(key)
+	if !found {
+		kv, found = s.asWritten[key]
+	}
+	return kv, found
+}
 
 type pair struct{ Key, Value string }
 
@@ -25,12 +39,12 @@ func (s store) functions() template.FuncMap {
 }
 
 func (s store) exists(key string) bool {
-	_, found := s.keys.Get(key)
+	_, found := s.lookup(key)
 	return found
 }
 
 func (s store) get(key string) (pair, error) {
-	kv, found := s.keys.Get(key)
+	kv, found := s.lookup(key)
 	if !found {
 		return pair{}, fmt.Errorf("the key %q does not exist, or the resource's keys do not include it", key)
 	}

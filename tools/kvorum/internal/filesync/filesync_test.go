@@ -109,7 +109,9 @@ func TestSingle(t *testing.T) {
 		s := start(step.reload)
 		unlock, err := s.Lock(t.Context(), func() { t.Error("the file is locked") })
 		must(t, err)
-		_, err = s.Update(t.Context(), []byte(step.data))
+		if _, err = s.Write(t.Context(), []byte(step.data)); err == nil {
+			err = s.ReloadIfDue(t.Context())
+		}
 		unlock()
 		content, _ := os.ReadFile(path)
 		if reloads := read(t, other)["reloads"]; (err != nil) != step.fails || string(content) != step.content || reloads != step.reloads {

@@ -63,9 +63,9 @@ func (s *Single) Lock(ctx context.Context, waiting func()) (unlock func(), err e
 	}
 }
 
-// Update installs data unless the file has it, and then reloads if that is due. A symbolic link
+// Write installs data unless the file has it, and records that a reload is due. A symbolic link
 // at Path is replaced, not written through. The caller holds the lock.
-func (s *Single) Update(ctx context.Context, data []byte) (written bool, err error) {
+func (s *Single) Write(ctx context.Context, data []byte) (written bool, err error) {
 	root, err := os.OpenRoot(filepath.Dir(s.Path))
 	if err != nil {
 		return false, err
@@ -77,16 +77,17 @@ func (s *Single) Update(ctx context.Context, data []byte) (written bool, err err
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
-	if written = !s.holds(old, data); written {
-		if err := s.install(ctx, root, data, old); err != nil {
-			return false, err
-		}
+	if s.Holds(data) {
+		return false, nil
 	}
-	return written, s.reload(ctx, root)
+	err = s.install(ctx, root, data, old)
+	return err == nil, err
 }
 
-func (s *Single) holds(info fs.FileInfo, data []byte) bool {
-	if info == nil || info.Size() != int64(len(data)) || !s.Attributes.Match(info) {
+// Holds reports whether the file has this content, and the mode and owner that it should have.
+func (s *Single) Holds(data []byte) bool {
+	info, err := os.Stat(s.Path)
+	if err != nil || !info.Mode().IsRegular() || info.Size() != int64(len(data)) || !s.Attributes.Match(info) {
 		return false
 	}
 	content, err := os.ReadFile(s.Path)
@@ -132,14 +133,16 @@ func (s *Single) markReloadDue(root *os.Root) error {
 	return errors.Join(f.Close(), syncPath(root, "."))
 }
 
-// reload is not interrupted by ctx: a program must not be left half reloaded.
-func (s *Single) reload(ctx context.Context, root *os.Root) error {
-	_, err := root.Lstat(s.sibling("reload"))
+// ReloadIfDue runs the reload that a Write has made due, in this process or an earlier one. It is
+// not interrupted by ctx: a program must not be left half reloaded. The caller holds the lock.
+func (s *Single) ReloadIfDue(ctx context.Context) error {
+	marker := filepath.Join(filepath.Dir(s.Path), s.sibling("reload"))
+	_, err := os.Lstat(marker)
 	if err == nil {
 		if err := s.Reload.Run(context.WithoutCancel(ctx)); err != nil {
 			return err
 		}
-		err = root.Remove(s.sibling("reload"))
+		err = os.Remove(marker)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -25,10 +25,14 @@ type Command struct {
 	Name    string // for messages
 	Line    string
 	Timeout time.Duration
+	// Output, if set, becomes the command's stdout and stderr. A daemon that the command starts
+	// inherits it, and can write to it after this process has ended. Otherwise the output is
+	// kept only to be quoted in an error.
+	Output *os.File
 }
 
 // Run runs the command with additional variables. Its process group is killed after the
-// timeout or when ctx ends. An error quotes the end of the output.
+// timeout or when ctx ends.
 func (c Command) Run(ctx context.Context, env ...string) error {
 	if c.Line == "" {
 		return nil
@@ -44,12 +48,14 @@ func (c Command) Run(ctx context.Context, env ...string) error {
 	cmd.Env, cmd.ExtraFiles = append(os.Environ(), env...), []*os.File{w}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	// A file, not a pipe: the command may start a daemon that keeps writing to it.
-	output, err := os.CreateTemp("", "kvorum-output")
-	if err == nil {
-		defer output.Close()
-		_ = os.Remove(output.Name()) // it stays readable
-		cmd.Stdout, cmd.Stderr = output, output
+	var captured *os.File
+	if c.Output != nil {
+		cmd.Stdout, cmd.Stderr = c.Output, c.Output
+	} else if captured, err = os.CreateTemp("", "kvorum-output"); err == nil {
+		// A file, not a pipe: the command may leave a process behind that keeps writing to it.
+		defer captured.Close()
+		_ = os.Remove(captured.Name()) // it stays readable
+		cmd.Stdout, cmd.Stderr = captured, captured
 	}
 	err = cmd.Run()
 	w.Close()
@@ -64,7 +70,7 @@ func (c Command) Run(ctx context.Context, env ...string) error {
 	case err == nil:
 		err = missing
 	}
-	if text := tail(output); len(text) > 0 {
+	if text := tail(captured); len(text) > 0 {
 		return fmt.Errorf("%s failed: %w: %q", c.Name, err, text)
 	}
 	return fmt.Errorf("%s failed: %w", c.Name, err)

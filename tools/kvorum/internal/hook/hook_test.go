@@ -16,7 +16,7 @@ func TestRun(t *testing.T) {
 		{`printf 'bad\033[2J\n' >&2; exit 7`, time.Hour, `the check failed: exit code 7: "bad\x1b[2J"`},
 		{`sleep 600 | sleep 600`, time.Millisecond, "the check failed: killed after 1ms"},
 	} {
-		if err := (Command{"the check", c.line, c.timeout}).Run(t.Context(), "V=$(a); b"); fmt.Sprint(err) != c.want {
+		if err := (Command{Name: "the check", Line: c.line, Timeout: c.timeout}).Run(t.Context(), "V=$(a); b"); fmt.Sprint(err) != c.want {
 			t.Errorf("%s: got %v, want %s", c.line, err, c.want)
 		}
 	}

@@ -1,0 +1,61 @@
+package confd
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
+)
+
+// visible returns the keys as the template sees them: without the root, and with clean names.
+// Where several keys have the same clean name, the one that is spelled so wins.
+func (r *resource) visible(keys keyset.Set) store {
+	var clean, cleaned []client.KeyValue
+	asWritten := map[string]client.KeyValue{}
+	for kv := range keys.List(r.root) {
+		name := kv.Key[len(r.root):]
+		if name != "" && name[0] != '/' || !r.selects(kv.Key) {
+			continue
+		}
+		kv.Key = cleanName(name)
+		if kv.Key == name {
+			clean = append(clean, kv)
+		} else {
+			cleaned, asWritten[strings.TrimSuffix(name, "/")] = append(cleaned, kv), kv
+		}
+	}
+	return store{keys: keyset.New(keys.Revision(), append(clean, cleaned...)), asWritten: asWritten}
+}
+
+// cleanName drops empty and "." segments, as confd does. Unlike confd it does not resolve "..",
+// with which a key could take the place of one that its writer may not write.
+func cleanName(name string) string {
+	segments := slices.DeleteFunc(strings.Split(name, "/"), func(s string) bool { return s == "" || s == "." })
+	return "/" + strings.Join(segments, "/")
+}
+
+// selects reports whether the resource's keys include a key that was read for it.
+//
+// In confd, the entry "/app" selects /app and what is below /app/. With Consul it also selects
+// /apple, and with etcd it does not. Leaving out a key could silently turn it into a template's
+// default, so /apple is selected, with a notice. The entry "/app/" excludes it.
+func (r *resource) selects(key string) bool {
+	loose := ""
+	for i, prefix := range r.prefixes {
+		rest, found := strings.CutPrefix(key, prefix)
+		switch entry := r.definition.Keys[i]; {
+		case !found:
+		case rest == "" || rest[0] == '/' || prefix == "/":
+			return true
+		case !strings.HasSuffix(entry, "/"):
+			loose = entry
+		}
+	}
+	if loose != "" && !r.warnedOfNeighbour {
+		r.warnedOfNeighbour = true
+		r.logf("%q in keys also selects %q, as in confd with Consul but not with etcd: write %q to exclude it", loose, key, path.Clean(loose)+"/")
+	}
+	return loose != ""
+}
