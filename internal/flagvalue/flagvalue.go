@@ -7,14 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/internal/moment"
+	"github.com/kvorum/kvorum/internal/userinput"
 )
 
 // Parse is fs.Parse with Normalize applied to every value.
@@ -32,7 +33,7 @@ func Parse(fs *pflag.FlagSet, args []string) error {
 func Normalize(f *pflag.Flag, value string) (string, error) {
 	switch {
 	case f.Value.Type() == "duration", strings.HasSuffix(f.Name, "-retention"):
-		return withoutDays(value), nil
+		return duration(value), nil
 	case strings.HasSuffix(f.Name, "-bytes"), f.Name == "write-rate", f.Name == "bytes":
 		return size(value)
 	case strings.HasSuffix(f.Name, "-file"), strings.HasSuffix(f.Name, "-dir"), slices.Contains(otherPaths, f.Name):
@@ -43,30 +44,32 @@ func Normalize(f *pflag.Flag, value string) (string, error) {
 
 var otherPaths = []string{"config", "audit-log", "dir", "file", "restore"}
 
-// ParseDuration is time.ParseDuration with the unit d, which is 24 hours.
-func ParseDuration(text string) (time.Duration, error) { return time.ParseDuration(withoutDays(text)) }
+// ParseDuration reads a duration as a flag does: like moment.ParseDuration, or with a sign.
+func ParseDuration(text string) (time.Duration, error) { return time.ParseDuration(duration(text)) }
 
-var leadingDays = regexp.MustCompile(`^(\d+(?:\.\d+)?)d(\d.*)?$`)
-
-func withoutDays(text string) string {
-	m := leadingDays.FindStringSubmatch(text)
-	if m == nil {
+// duration leaves alone what is plain already, and what is no duration: the flag reports that, or
+// has another use for it, such as a number of revisions.
+func duration(text string) string {
+	if _, err := time.ParseDuration(text); err == nil {
 		return text
 	}
-	days, _ := strconv.ParseFloat(m[1], 64) // an overflow gives +Inf, which is no duration
-	return strconv.FormatFloat(24*days, 'f', -1, 64) + "h" + m[2]
+	d, err := moment.ParseDuration(text)
+	switch {
+	case err != nil:
+		return text
+	case d%time.Hour == 0:
+		return fmt.Sprintf("%dh", d/time.Hour)
+	}
+	return d.String()
 }
-
-// sizeWithUnit excludes commas, which humanize drops: "1,5GB" would be 15 GB.
-var sizeWithUnit = regexp.MustCompile(`^(\d+ ?[bB]|\d+(\.\d+)? ?(?i:[kmgtp]i?b?))$`)
 
 func size(text string) (string, error) {
 	if _, err := strconv.ParseUint(text, 0, 64); err == nil {
 		return text, nil
 	}
-	n, err := humanize.ParseBytes(text)
-	if err != nil || !sizeWithUnit.MatchString(text) {
-		return "", errors.New("must be an integer, or a size such as 512MB or 1.5GiB")
+	n, err := userinput.ParseSize(text)
+	if err != nil {
+		return "", err
 	}
 	return strconv.FormatUint(n, 10), nil
 }

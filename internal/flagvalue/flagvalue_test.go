@@ -39,6 +39,8 @@ func TestParse(t *testing.T) {
 		"interval=30d":                     "720h0m0s",
 		"interval=1d12h":                   "36h0m0s",
 		"interval=0.5d":                    "12h0m0s",
+		"interval=2 weeks":                 "336h0m0s",
+		"interval=-1s":                     "-1s",
 		"interval=90s":                     "1m30s",
 		"interval=1d2":                     refused,
 		"interval=999999999d":              refused,

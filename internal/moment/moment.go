@@ -1,11 +1,10 @@
-// Package moment parses the revisions and times that users type on command lines.
+// Package moment parses the revisions, times and durations that users type, on command lines and in the console.
 package moment
 
 import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,7 +12,7 @@ import (
 )
 
 // Forms describes the accepted times, for help texts and errors.
-const Forms = `2026-12-25T14:00:00Z, "2026-12-25 14:00" (local time) or "10m ago"`
+const Forms = `2026-12-25T14:00:00Z, "2026-12-25 14:00" (local time), "yesterday 14:00" or "2 hours ago"`
 
 // Moment is a revision or a time.
 type Moment struct {
@@ -41,10 +40,11 @@ func Parse(text string, now time.Time) (Moment, error) {
 
 var errNoTime = errors.New("is not a time")
 
-// ParseTime reads RFC 3339, a date and time in the zone of now, or a duration before now. It
+// ParseTime reads RFC 3339, a date and time in the zone of now, or a duration before now.
+// "today" and "yesterday" stand for their dates, so without a time of day they mean midnight. It
 // refuses a local time that a change of the zone's offset skips or repeats.
 func ParseTime(text string, now time.Time) (Moment, error) {
-	m, err := parseTime(strings.ToUpper(strings.TrimSpace(text)), now)
+	m, err := parseTime(strings.ToUpper(strings.Join(strings.Fields(text), " ")), now)
 	switch {
 	case errors.Is(err, errNoTime):
 		return Moment{}, fmt.Errorf("%q %w such as %s", text, err, Forms)
@@ -64,6 +64,27 @@ func parseTime(text string, now time.Time) (Moment, error) {
 		}
 		return Moment{Time: now.Add(-d), Implied: true}, nil
 	}
+	if text == "NOW" {
+		return Moment{Time: now, Implied: true}, nil
+	}
+	dated := withDate(text, now)
+	m, err := parseDateTime(dated, now)
+	m.Implied = m.Implied || dated != text
+	return m, err
+}
+
+// withDate replaces a leading TODAY or YESTERDAY with its date.
+func withDate(text string, now time.Time) string {
+	word, _, _ := strings.Cut(text, " ")
+	daysBefore, found := map[string]int{"TODAY": 0, "YESTERDAY": 1}[word]
+	if !found {
+		return text
+	}
+	date := time.Date(now.Year(), now.Month(), now.Day()-daysBefore, 0, 0, 0, 0, time.UTC)
+	return date.Format(time.DateOnly) + strings.Replace(text[len(word):], " AT ", " ", 1)
+}
+
+func parseDateTime(text string, now time.Time) (Moment, error) {
 	if n := len(time.DateOnly); len(text) > n && text[n] == ' ' {
 		text = text[:n] + "T" + text[n+1:]
 	}
@@ -108,34 +129,4 @@ func (m Moment) String() string {
 		return fmt.Sprint("revision ", m.Revision)
 	}
 	return m.Time.Format("2006-01-02 15:04:05 -0700 MST")
-}
-
-var weeksAndDays = regexp.MustCompile(`^(?:(\d{1,4})w)?(?:(\d{1,5})d)?(\d.*)?$`)
-
-// ParseDuration is time.ParseDuration without signs, and with leading weeks (w) and days of
-// 24 hours (d), as in 1w2d12h.
-func ParseDuration(text string) (time.Duration, error) {
-	bad := fmt.Errorf("%q is not a duration such as 90m, 12h, 30d or 2w", text)
-	parts := weeksAndDays.FindStringSubmatch(text)
-	if parts == nil || text == "" {
-		return 0, bad
-	}
-	weeks, _ := strconv.Atoi(parts[1]) // 0 if absent
-	days, _ := strconv.Atoi(parts[2])
-	d, err := time.ParseDuration(fmt.Sprintf("%dh%s", 24*(7*weeks+days), parts[3]))
-	if text == "0" {
-		return 0, nil
-	} else if err != nil {
-		return 0, bad
-	}
-	return d, nil
-}
-
-// FormatDuration is the inverse of ParseDuration. It uses days where they are whole.
-func FormatDuration(d time.Duration) string {
-	const day = 24 * time.Hour
-	if d > 0 && d%day == 0 {
-		return fmt.Sprintf("%dd", d/day)
-	}
-	return d.String()
 }

@@ -91,7 +91,7 @@ func TestFaults(t *testing.T) {
 		"--name = x":                       ":1: unknown setting --name: did you mean name?",
 		"colour = red":                     ":1: unknown setting colour",
 		"name = a\n#\nname = b":            ":3: name is already set in ",
-		"window-bytes = many":              ":1: window-bytes: must be an integer",
+		"window-bytes = many":              ":1: window-bytes: \"many\" is not a size",
 		"scrub-interval = 2":               ":1: scrub-interval: must be a duration",
 		"allow-plain =":                    ":1: allow-plain: ",
 		"version = true":                   ":1: version works on the command line only",

@@ -65,7 +65,7 @@ func TestUsage(t *testing.T) {
 		"log --patch -o table":            {2, "", "cannot be printed as a table"},
 		"quota set /a":                    {2, "", "no limit is given"},
 		"quota set /a --keys -1":          {2, "", "must not be negative"},
-		"quota set /a --bytes 1,5GB":      {2, "", "such as 512MB"},
+		"quota set /a --bytes 1,5GB":      {2, "", "write 1.5GB"},
 		"quota remove /a --keys 3":        {2, "", "does not apply"},
 		"retain --versions 3":             {2, "", "PREFIX is missing"},
 		"retain /a --versions 0":          {2, "", "--remove removes a rule"},

@@ -27,7 +27,8 @@ func delCommand() *command {
 			"kvorum del --prefix /cache/",
 		details: "Prints the number of deleted keys. Several KEYs are deleted one at a time. A missing key is reported, and is not an\n" +
 			"error unless a similar argument would match, such as --prefix /app/ for /app. Then the exit code is 3, as it is if\n" +
-			"--if-revision fails. On a terminal, deleting the prefix / or every key requires confirmation.",
+			"--if-revision fails. On a terminal, del asks before it deletes the prefix / or every key, and before\n" +
+			"--prefix /app deletes a key outside /app/, such as /application/x.",
 		run: func(ctx context.Context, s *session, args []string) error {
 			opts, err := writeOptions(fs.Changed("if-revision"), *ifRevision, *prev, *id)
 			switch {
@@ -133,7 +134,7 @@ func (d *deletion) deleteKey(ctx context.Context, key string) error {
 	return d.add(ctx, client.Key(key), res)
 }
 
-// deletePrefix asks on a terminal before it deletes / or everything.
+// deletePrefix asks on a terminal before it deletes more than may be meant.
 func (d *deletion) deletePrefix(ctx context.Context, prefix string, parts bool) error {
 	s, span := d.s, client.Prefix(prefix)
 	if s.interactive() {
@@ -158,30 +159,6 @@ func (d *deletion) deletePrefix(ctx context.Context, prefix string, parts bool) 
 		}
 	}
 	return d.deleteParts(ctx, span)
-}
-
-// deleteQuestion returns what to ask before a prefix is deleted; "" for nothing. A user need not
-// be allowed to read the prefix, or any other key.
-func deleteQuestion(ctx context.Context, c *client.Client, prefix string) (string, error) {
-	root := prefix == "" || prefix == "/"
-	in, err := c.Range(ctx, client.Prefix(prefix), client.CountOnly())
-	switch denied := errors.Is(err, client.ErrPermissionDenied); {
-	case denied && root:
-		return fmt.Sprintf("Delete all keys that begin with %q?", prefix), nil
-	case denied:
-		return "", nil
-	case err != nil || in.Count == 0:
-		return "", err
-	}
-	switch every, err := c.Range(ctx, client.All(), client.CountOnly(), client.AtRevision(in.Revision)); {
-	case err != nil && !errors.Is(err, client.ErrPermissionDenied):
-		return "", err
-	case err == nil && in.Count == every.Count:
-		return fmt.Sprintf("Delete everything in the store, %d keys?", in.Count), nil
-	case root:
-		return fmt.Sprintf("Delete everything below /, %d keys?", in.Count), nil
-	}
-	return "", nil
 }
 
 // One step of --parts deletes partKeys keys, or fewer of partBytes. Even a full disk has room for that.

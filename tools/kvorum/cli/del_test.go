@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/kvorumtest"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
 )
@@ -46,5 +47,35 @@ func TestDelPrintsItsHintBeforeTheValues(t *testing.T) {
 	cli.Main(t.Context(), []string{"del", "--prefix", "--prev", "/", "--server", c.URL()}, cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
 	if _, after, _ := strings.Cut(out.String(), "still reads it"); !strings.Contains(after, "old value") {
 		t.Errorf("output: %s", &out)
+	}
+}
+
+func TestDelAsksBeforeItLeavesTheFolder(t *testing.T) {
+	c := kvorumtest.Start(t)
+	for _, tt := range []struct {
+		prefix, answer, question string // without an answer, there is no terminal
+		left                     int64
+	}{
+		{"/app", "n\n", "such as /application/x (2 of 4)", 6},
+		{"/app", "y\n", "such as /application/x (2 of 4)", 2},
+		{"/app", "", "", 2},
+		{"/app/", "n\n", "", 5},
+		{"/app-", "n\n", "", 5},
+		{"/db", "n\n", "", 4},
+	} {
+		for _, key := range []string{"/app", "/app/a", "/app-1", "/application/x", "/db", "/db/a"} {
+			must.Get(c.Client().Put(t.Context(), key, nil))
+		}
+		var output string
+		if tt.answer == "" {
+			_, _, output = run(t, "", "del", "--server", c.URL(), "--prefix", tt.prefix)
+		} else {
+			_, lines := shown(t, 200, tt.answer, c.URL(), "del", "--prefix", tt.prefix)
+			output = strings.Join(lines, "\n")
+		}
+		left := must.Get(c.Client().Range(t.Context(), client.All(), client.CountOnly())).Count
+		if left != tt.left || !strings.Contains(output, tt.question) || strings.Contains(output, "[y/N]") != (tt.question != "") {
+			t.Errorf("%+v: %d keys are left: %s", tt, left, output)
+		}
 	}
 }

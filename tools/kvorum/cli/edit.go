@@ -3,12 +3,12 @@ package cli
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"unicode/utf8"
 
+	"github.com/kvorum/kvorum/internal/syntax"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/editor"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
@@ -17,13 +17,15 @@ import (
 
 func editCommand() *command {
 	fs := flagSet()
-	force := fs.Bool("force", false, "edit a binary value, and save one that has become empty or invalid JSON")
+	force := fs.Bool("force", false, "edit a binary value, and save one that has become empty or invalid JSON, YAML or TOML")
 	return &command{
 		name: "edit", args: "KEY", summary: "change a value in an editor", least: 1, most: 1, flags: fs, signals: true,
 		example: "kvorum edit /app/config --note tuning",
 		details: "Opens the value in $VISUAL, $EDITOR or vi, and saves it only if nobody has changed the key meanwhile; otherwise the exit\n" +
 			"code is 3. The key keeps its lease or TTL. A final newline that the editor adds is dropped. Text that cannot be\n" +
-			"saved stays in a temporary file.",
+			"saved stays in a temporary file.\n\n" +
+			"The value is checked as JSON, YAML or TOML if the key has that extension or the earlier value had that format. On a\n" +
+			"terminal, edit names the line of an error and offers to open the editor again.",
 		run: func(ctx context.Context, s *session, args []string) error {
 			terminal := s.Streams
 			s.detectTerminals()
@@ -35,7 +37,7 @@ func editCommand() *command {
 			if err != nil {
 				return err
 			}
-			value, err := file.Edit(terminal.In, terminal.Out, terminal.Err)
+			value, err := editUntilValid(ctx, s, terminal, file, kv, *force)
 			switch {
 			case value == nil && errors.Is(err, os.ErrNotExist):
 				file.Remove()
@@ -44,8 +46,6 @@ func editCommand() *command {
 				file.Remove()
 				s.logf("nothing was changed")
 				return err
-			case err == nil && !*force:
-				err = checkEdit(kv.Value, value)
 			}
 			if err == nil {
 				err = saveEdit(ctx, s, kv, value)
@@ -84,14 +84,36 @@ func readForEdit(ctx context.Context, s *session, key string, binary bool) (clie
 	return kv, err
 }
 
-func checkEdit(before, after []byte) error {
-	if len(after) == 0 {
+// checkEdit returns why a value is not saved without --force. If its format is only a guess,
+// a script gets a warning instead, because it cannot be asked.
+func checkEdit(s *session, kv client.KeyValue, value []byte) error {
+	if len(value) == 0 {
 		return errors.New("not saved without --force, because the value is empty")
 	}
-	if err := json.Unmarshal(after, new(json.RawMessage)); err != nil && editor.IsJSON(before) {
-		return fmt.Errorf("not saved without --force, because the value is no longer JSON: %w", err)
+	invalid := syntax.CheckEdit(kv.Key, kv.Value, value)
+	switch {
+	case invalid == nil:
+		return nil
+	case invalid.Guessed && !s.interactive():
+		s.logf("warning: the value is %v", invalid)
+		return nil
 	}
-	return nil
+	return fmt.Errorf("not saved without --force, because the value is %w", invalid)
+}
+
+// editUntilValid runs the editor. On a terminal, it offers to run it again after a syntax error.
+func editUntilValid(ctx context.Context, s *session, terminal Streams, file *editor.File, kv client.KeyValue, force bool) ([]byte, error) {
+	for {
+		value, err := file.Edit(terminal.In, terminal.Out, terminal.Err)
+		if err != nil || force || bytes.Equal(value, kv.Value) {
+			return value, err
+		}
+		err = checkEdit(s, kv, value)
+		var invalid *syntax.Error
+		if !errors.As(err, &invalid) || !s.interactive() || !s.confirm(ctx, "The value is %v. Edit it again?", invalid) {
+			return value, err
+		}
+	}
 }
 
 func saveEdit(ctx context.Context, s *session, kv client.KeyValue, value []byte) error {

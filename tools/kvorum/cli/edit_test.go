@@ -39,6 +39,7 @@ func TestEdit(t *testing.T) {
 		{name: "a removed file", before: "a", script: `rm "$1"`, code: 1, after: "a"},
 		{name: "emptied", before: "a", script: `echo >"$1"`, code: 1, after: "a", kept: "\n"},
 		{name: "broken JSON", before: "{}", script: `echo { >"$1"`, code: 1, after: "{}", kept: "{\n"},
+		{name: "guessed YAML", before: "a: 1\nb: 2\n", script: `echo 'a: b: c' >"$1"`, after: "a: b: c\n"},
 		{name: "forced", before: "{}", script: `echo { >"$1"`, flag: "--force", after: "{"},
 		{name: "binary", before: "\x00", script: `echo b >"$1"`, code: 1, after: "\x00"},
 		{name: "a conflict", before: "a", script: `echo b >"$1"; echo changed`, code: 3, after: "theirs", kept: "b\n"},
@@ -73,6 +74,27 @@ func TestEdit(t *testing.T) {
 				t.Errorf("the files %q are left: %s", files, stderr.String())
 			}
 		})
+	}
+}
+
+func TestEditChecksYAMLAndTOML(t *testing.T) {
+	c := kvorumtest.Start(t)
+	t.Setenv("TMPDIR", t.TempDir())
+	value := func(key string) string { return string(must.Get(c.Client().Get(t.Context(), key)).Value) }
+	// The first run of this editor adds a line that is invalid in both formats. A second one repairs it.
+	t.Setenv("VISUAL", "sh "+must.TempFile(t, "editor", `if grep -q '!' "$1"; then echo '# repaired' >"$1"; else echo 'x: y: !' >>"$1"; fi`))
+	for key, before := range map[string]string{"/a.yaml": "a: 1\n", "/a.toml": "a = 1\n"} {
+		must.Get(c.Client().Put(t.Context(), key, []byte(before)))
+		if code, _, stderr := run(t, "", "edit", "--server", c.URL(), key); code != cli.ExitError || !strings.Contains(stderr, "at line 2") || value(key) != before {
+			t.Errorf("%s: exit code %d, value %q: %s", key, code, value(key), stderr)
+		}
+	}
+	const before = "a: 1\nb: 2\n"
+	for answer, want := range map[string]string{"n\n": before, "y\n": "# repaired\n"} {
+		must.Get(c.Client().Put(t.Context(), "/config", []byte(before)))
+		if _, lines := shown(t, 200, answer, c.URL(), "edit", "/config"); value("/config") != want || !strings.Contains(strings.Join(lines, "\n"), "invalid YAML at line 3") {
+			t.Errorf("answer %q: value %q: %q", answer, value("/config"), lines)
+		}
 	}
 }
 

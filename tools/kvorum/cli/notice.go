@@ -45,6 +45,13 @@ func (s *session) hintPrefix(key string) {
 	}
 }
 
+// warn prints a warning of package userinput, if there is one.
+func (s *session) warn(warning string) {
+	if warning != "" {
+		s.logf("warning: %s", warning)
+	}
+}
+
 // noticeAfter is how long a command waits before it says why.
 const noticeAfter = time.Second
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/internal/userinput"
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -62,6 +63,7 @@ func setQuota(ctx context.Context, s *session, fs *pflag.FlagSet, prefix string,
 	if limit == (client.QuotaAmounts{}) {
 		return usagef("the quota would have no limit: 0 means none, and kvorum quota remove removes a quota")
 	}
+	s.warn(userinput.SelectionWarning(prefix))
 	q, err := c.SetQuota(ctx, prefix, limit)
 	if err != nil {
 		return err

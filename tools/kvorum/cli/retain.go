@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/moment"
+	"github.com/kvorum/kvorum/internal/userinput"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -55,6 +56,7 @@ func retainCommand() *command {
 			case *remove:
 				return removeRule(ctx, c, prefix)
 			case set:
+				s.warn(userinput.SelectionWarning(prefix))
 				err = c.Retain(ctx, prefix, *versions, maxAge)
 			}
 			if err != nil {

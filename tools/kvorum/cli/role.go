@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/kvorum/kvorum/internal/userinput"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
@@ -42,7 +43,10 @@ func roleCommand() *command {
 			}
 			return printAll(s, []*kvpb.Role{r}, roleHeading, roleRows(r))
 		})},
-		verb{"add", "ROLE", "", "create a role without permissions", authChange(func(args []string) *client.AuthChange { return client.AddRole(args[0]) })},
+		verb{"add", "ROLE", "", "create a role without permissions", func(ctx context.Context, s *session, args []string) error {
+			s.warn(userinput.NameWarning(args[0]))
+			return change(ctx, s, client.AddRole(args[0]))
+		}},
 		verb{"grant", "ROLE ACCESS KEY", "prefix to", "grant access to a key or range", func(ctx context.Context, s *session, args []string) error {
 			access, ok := map[string]client.Access{"read": client.MayRead, "write": client.MayWrite, "readwrite": client.MayReadWrite}[args[1]]
 			keys, err := span(args[2])
@@ -52,6 +56,7 @@ func roleCommand() *command {
 			case err != nil:
 				return err
 			}
+			s.warn(userinput.SelectionWarning(args[2]))
 			if err = change(ctx, s, client.GrantSpan(args[0], access, keys)); err == nil && !*prefix && !fs.Changed("to") {
 				s.hintPrefix(args[2])
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/internal/userinput"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
@@ -71,6 +72,7 @@ func newLogin(ctx context.Context, s *session, name string, how loginFlags) (*cl
 }
 
 func addUser(ctx context.Context, s *session, name string, how loginFlags) error {
+	s.warn(userinput.NameWarning(name))
 	c, l, err := newLogin(ctx, s, name, how)
 	if err != nil {
 		return err

@@ -4,7 +4,6 @@ package editor
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -13,7 +12,10 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"syscall"
+
+	"github.com/kvorum/kvorum/internal/syntax"
 )
 
 // File is a value in a temporary directory that only the user can read.
@@ -31,8 +33,9 @@ func NewFile(key string, value []byte) (*File, error) {
 		return nil, err
 	}
 	name := unsafeInName.ReplaceAllString(path.Base(key[max(len(key)-100, 0):]), "_")
-	if path.Ext(name) == "" && IsJSON(value) {
-		name += ".json"
+	format := syntax.Detect(key, value)
+	if path.Ext(name) == "" && format != syntax.Text {
+		name += "." + strings.ToLower(string(format))
 	}
 	f := &File{filepath.Join(dir, name), value}
 	if err := os.WriteFile(f.Path, value, 0o600); err != nil {
@@ -40,11 +43,6 @@ func NewFile(key string, value []byte) (*File, error) {
 		return nil, err
 	}
 	return f, nil
-}
-
-// IsJSON reports whether a value is a JSON object or array.
-func IsJSON(value []byte) bool {
-	return json.Valid(value) && bytes.IndexAny(bytes.TrimSpace(value), "{[") == 0
 }
 
 // Edit runs the editor, and returns the file's content even if the editor has failed. It drops a final
