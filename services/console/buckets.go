@@ -15,8 +15,10 @@ import (
 func bucketsTable(v *visit, r *rights) (*table, error) {
 	t := &table{
 		Title: "Buckets", Text: "The bucket NAME of the NATS KeyValue API consists of the keys below /NAME/.", Empty: "There are no buckets.",
-		Actions: []action{{Name: "New bucket", Href: "/set-bucket"}},
 		Columns: []column{{Name: "Name"}, {"History", "num"}, {"TTL", "num"}, {"Entries", "num"}, {"Size", "num"}},
+	}
+	if r.MayChangeSome("/") {
+		t.Actions = []action{{Name: "New bucket", Href: "/set-bucket"}}
 	}
 	if !r.readsAll() {
 		t.Text += " You see the buckets in which you may read or write a key."
@@ -32,6 +34,8 @@ func bucketsTable(v *visit, r *rights) (*table, error) {
 			row := tableRow{Link: href("/keys", "prefix", api.BucketPrefix(name)), Cells: []cell{{name}, {count(max(settings.GetHistory(), 1))}, {durationField(millis(settings.GetTtlMillis()))}, nil, nil}}
 			if state := b.GetState(); !state.GetHidden() {
 				row.Cells[3], row.Cells[4] = cell{count(state.GetEntries())}, cell{size(state.GetBytes())}
+			}
+			if !b.GetState().GetHidden() && r.MayChangeAll(api.BucketPrefix(name)) {
 				row.Actions = []action{{Name: "Edit", Href: href("/set-bucket", "name", name)}, {"Delete", href("/delete-bucket", "name", name), true}}
 			}
 			t.Rows = append(t.Rows, row)

@@ -3,7 +3,6 @@ package console
 import (
 	"errors"
 	"net/http"
-	"net/url"
 	"strconv"
 
 	"github.com/kvorum/kvorum/internal/keyspace"
@@ -31,12 +30,12 @@ func deletePage(v *visit) error {
 		if err != nil {
 			return badRequest("The form is missing its revision: reload the page.")
 		}
-		done, err := d.delete(v, v.r.PostFormValue("store"), revision)
+		at, err := d.delete(v, v.r.PostFormValue("store"), revision)
 		if err != nil {
 			return err
 		}
-		if done {
-			http.Redirect(v.w, v.r, "/keys?prefix="+url.QueryEscape(parent(d.Key+d.Prefix)), http.StatusSeeOther)
+		if at != 0 {
+			http.Redirect(v.w, v.r, d.nextPage(at), http.StatusSeeOther)
 			return nil
 		}
 		d.Changed = true
@@ -74,9 +73,10 @@ func (d *deletion) count(v *visit) error {
 }
 
 // delete deletes unless something was written after a revision, or the store is another one.
-func (d *deletion) delete(v *visit, store string, revision int64) (done bool, err error) {
+// It returns the revision of the delete, or 0.
+func (d *deletion) delete(v *visit, store string, revision int64) (at int64, err error) {
 	if err := d.count(v); err != nil || store != "" && d.Store != "" && d.Store != store {
-		return false, err
+		return 0, err
 	}
 	newest := client.ModRevision(d.Key)
 	if d.Key == "" {
@@ -84,10 +84,35 @@ func (d *deletion) delete(v *visit, store string, revision int64) (done bool, er
 	}
 	r, err := v.Txn().If(newest.Less(revision + 1)).Then(client.DeleteRange(d.span())).Commit(v.ctx)
 	if errors.Is(err, client.ErrTooLarge) {
-		return false, &pageError{status: http.StatusRequestEntityTooLarge, Title: "Too many keys to delete at once", Lasts: true, Cause: err.Error(),
+		return 0, &pageError{status: http.StatusRequestEntityTooLarge, Title: "Too many keys to delete at once", Lasts: true, Cause: err.Error(),
 			Text: "Delete one subfolder at a time, or use kvorum del --prefix --parts."}
 	}
-	return err == nil && r.Succeeded, err
+	if err != nil || !r.Succeeded {
+		return 0, err
+	}
+	return r.Revision, nil
+}
+
+// nextPage is the folder above what was deleted at a revision. That page offers to undo the delete.
+func (d *deletion) nextPage(revision int64) string {
+	what := "deleted-key"
+	if d.Key == "" {
+		what = "deleted-prefix"
+	}
+	return href("/keys", "prefix", parent(d.Key+d.Prefix), what, d.Key+d.Prefix, "before", strconv.FormatInt(revision-1, 10))
+}
+
+// deleted is a key or folder that was deleted, with the page that previews its undo.
+type deleted struct{ Name, Undo string }
+
+// justDeleted reads the URL of nextPage. It returns nil for any other.
+func justDeleted(v *visit) *deleted {
+	for _, what := range []string{"key", "prefix"} {
+		if name := v.query("deleted-" + what); name != "" {
+			return &deleted{Name: name, Undo: href("/undo", what, name, "revision", v.query("before"))}
+		}
+	}
+	return nil
 }
 
 // parent is the folder of a key or folder.

@@ -8,6 +8,7 @@
 // rights of its user and nobody else's.
 //
 // A page is made on the server, from one of the templates in assets, within pageTimeout.
+// Only an undo may take longer (undo.go).
 // The script only renews parts of a page, by getting the same page again; without it
 // everything else works. What a page changes, it changes under the condition that the
 // key is as the person has seen it (edit.go, delete.go, history.go). Every other action is a

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/moment"
+	"github.com/kvorum/kvorum/internal/syntax"
+	"github.com/kvorum/kvorum/internal/userinput"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -37,6 +39,7 @@ type edit struct {
 	Unsaved  bool // there is something to save
 	Wrong    string
 	Invalid  bool   // Wrong is a syntax error in the value, which can be saved anyway
+	Warning  string // about the name of a new key
 	Expiry   string // how saving changes what ends the key
 	Again    bool   // what was reviewed could not be saved
 	JSON     bool   // it can be formatted
@@ -58,7 +61,7 @@ func editPage(v *visit) error {
 		if e.JSON {
 			e.setValue([]byte(show(e.Key, e.Value).Text))
 		} else if !e.Hex {
-			e.Wrong = invalidJSON(e.Value)
+			e.Wrong = invalidValue(syntax.Check(syntax.JSON, e.Value))
 		}
 		return v.ok("edit", "Edit", e)
 	}
@@ -93,6 +96,13 @@ func (e *edit) begin(v *visit) error {
 		kv, err := v.Get(v.ctx, e.Key)
 		if err != nil {
 			return err
+		}
+		r, err := v.rights()
+		if err != nil {
+			return err
+		}
+		if !r.MayChange(e.Key) {
+			return errMayNotChange
 		}
 		e.take(kv)
 		e.setValue(kv.Value)
@@ -131,8 +141,11 @@ func (e *edit) review(v *visit) error {
 			e.Expiry += " It now has " + was + "."
 		}
 	}
-	e.Wrong = syntaxError(e.Key, before, e.Value)
+	e.Wrong = invalidValue(syntax.CheckEdit(e.Key, before, e.Value))
 	e.Invalid = e.Wrong != ""
+	if before == nil {
+		e.Warning = userinput.NameWarning(e.Key)
+	}
 	e.Reviewed, e.ID = e.sum(), rand.Text()
 	v.show(status, "edit", "Edit", e)
 	return nil

@@ -8,13 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
-	"github.com/dustin/go-humanize"
-
-	"github.com/kvorum/kvorum/internal/moment"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -42,6 +36,7 @@ const (
 	fieldCheckbox = "checkbox"
 	fieldOneOf    = "radio"
 	fieldAnyOf    = "list"
+	fieldHidden   = "hidden"
 )
 
 // field is an input.
@@ -49,6 +44,9 @@ type field struct {
 	Name, Label, Hint string
 	Type              string
 	Options           []string
+	Zoned             bool // it takes a time, so its hint names the zone
+	// warning says why a text is valid but probably a mistake. The action then needs a second click.
+	warning func(string) string
 }
 
 var noteField = field{Name: "note", Label: "Note", Hint: "Optional. Stored with the change."}
@@ -56,14 +54,15 @@ var noteField = field{Name: "note", Label: "Note", Hint: "Optional. Stored with 
 // formView is a form during one request.
 type formView struct {
 	form
-	Action  string
-	Subject string // the key, prefix or name that it is about
-	Facts   []fact
-	Notes   []string
-	Keys    []keyChange
-	Seen    string // fingerprint of the state that is shown
-	Alert   string
-	Done    string // set by apply to report something instead of returning to Back
+	Action   string
+	Subject  string // the key, prefix or name that it is about
+	Facts    []fact
+	Notes    []string
+	Keys     []keyChange
+	Seen     string // fingerprint of the state that is shown
+	Alert    string
+	Warnings []string // about what was typed
+	Done     string   // set by apply to report something instead of returning to Back
 
 	Values  url.Values
 	posted  bool
@@ -91,6 +90,7 @@ func (d form) serve(v *visit) error {
 	}
 	v.form = f
 	seen := f.Seen
+	f.checkFields()
 	if err := d.load(v, f); err != nil {
 		return err
 	}
@@ -101,6 +101,9 @@ func (d form) serve(v *visit) error {
 		return errChanged
 	case f.invalid != nil:
 		return f.invalid
+	case len(f.Warnings) > 0 && f.get("warned") != f.Warned():
+		v.show(http.StatusUnprocessableEntity, "form", f.Title, f)
+		return nil
 	}
 	note := f.get(noteField.Name)
 	if err := api.CheckNote(note); err != nil {
@@ -144,8 +147,12 @@ func keepForm(v *visit, d form, t *pageError) bool {
 
 // confirm offers an action, to be applied only while the state prints the same.
 func (f *formView) confirm(apply func() error, state ...any) {
+	f.apply, f.Seen = apply, fingerprint(state)
+}
+
+func fingerprint(state any) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%#v", state))
-	f.apply, f.Seen = apply, hex.EncodeToString(sum[:16])
+	return hex.EncodeToString(sum[:16])
 }
 
 // Ready reports whether the page has the button that applies the action.
@@ -198,63 +205,3 @@ func (f *formView) omit(names ...string) {
 func (f *formView) has(name string) bool { return f.Values.Has(name) }
 
 func (f *formView) get(name string) string { return f.Values.Get(name) }
-
-// parsed converts a field; an empty one is 0. An invalid one keeps the action from being applied.
-func parsed[T ~int64](f *formView, name, want string, parse func(string) (T, error)) T {
-	text := strings.TrimSpace(f.get(name))
-	if text == "" {
-		return 0
-	}
-	n, err := parse(text)
-	if (err != nil || n < 0) && f.invalid == nil {
-		f.invalid = badRequest(fmt.Sprintf("%q is not %s.", text, want))
-	}
-	return n
-}
-
-func (f *formView) number(name string) int64 {
-	return parsed(f, name, "a whole number of 0 or more", func(s string) (int64, error) { return strconv.ParseInt(s, 10, 64) })
-}
-
-func (f *formView) duration(name string) time.Duration {
-	return parsed(f, name, "a duration in whole milliseconds, such as 90s, 12h or 30d", func(s string) (time.Duration, error) {
-		d, err := moment.ParseDuration(s)
-		if d%time.Millisecond != 0 {
-			err = strconv.ErrRange
-		}
-		return d, err
-	})
-}
-
-func (f *formView) size(name string) int64 {
-	return parsed(f, name, "a size such as 4096, 64KiB or 1GiB", func(s string) (int64, error) {
-		n, err := humanize.ParseBytes(s)
-		return int64(n), err
-	})
-}
-
-// numberField, durationField and sizeField are the exact inverses of number, duration and size.
-func numberField(n int64) string {
-	if n == 0 {
-		return ""
-	}
-	return strconv.FormatInt(n, 10)
-}
-
-func durationField(d time.Duration) string {
-	if d == 0 {
-		return ""
-	}
-	return moment.FormatDuration(d)
-}
-
-func sizeField(n int64) string {
-	unit := ""
-	for _, next := range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if n == 0 || n%1024 != 0 {
-			break
-		}
-		n, unit = n/1024, next
-	}
-	return numberField(n) + unit
-}

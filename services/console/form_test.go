@@ -340,7 +340,7 @@ func TestUndo(t *testing.T) {
 	s.put("/a/heartbeat", "1", client.WithTTL(time.Hour))
 	s.put("/ab", "outside")
 	page := b.open(http.StatusOK, "/undo?prefix=%2Fa%2F")
-	b.read(http.StatusBadRequest, b.submit(page, "to", "yesterday", "do", "preview"))
+	b.read(http.StatusBadRequest, b.submit(page, "to", "recently", "do", "preview"))
 	has(t, b.read(http.StatusOK, b.submit(page, "to", thousands("000"+then), "do", "preview")), "changes 3 keys")
 	b.read(http.StatusConflict, b.submit(page, "to", then)) // not without a preview
 	page = b.read(http.StatusOK, b.submit(page, "to", then, "note", "why", "do", "preview"))
@@ -357,12 +357,6 @@ func TestUndo(t *testing.T) {
 	}
 	has(t, b.follow(b.open(http.StatusOK, "/live?prefix=%2Fa%2F"), "/undo"), ">newer<")
 	has(t, b.open(http.StatusOK, "/key?key=%2Fa%2Fchanged"), "why")
-
-	must.OK(t, each(api.MaxTxnOps+1, func(i int) error {
-		_, err := s.client.Put(t.Context(), fmt.Sprint("/a/many/", i), nil)
-		return err
-	}))
-	lacks(t, b.open(http.StatusRequestEntityTooLarge, "/undo?prefix=%2Fa%2F&revision="+then), `value="apply"`)
 }
 
 // A search that reaches a limit continues without a gap or a repetition.
@@ -371,7 +365,7 @@ func TestSearchContinues(t *testing.T) {
 	for _, key := range []string{"/a/Hit", "/b", "/c\xffhit", "/d", "/e/hit", "x/hit"} {
 		s.put(key, "a hit")
 	}
-	v := &visit{visitor: &visitor{Client: s.client}, ctx: t.Context()}
+	v := &visit{s: &server{}, visitor: &visitor{Client: s.client}, ctx: t.Context()}
 	for _, tt := range []struct {
 		limits scan
 		pages  int

@@ -22,6 +22,7 @@ type historyView struct {
 	Ephemeral bool
 	ID        string
 	Root      bool // the user may purge
+	May       *rights
 	Changed   bool // somebody has written the key since the person looked
 
 	Of      version     // that was chosen
@@ -47,7 +48,7 @@ func historyPage(v *visit) error {
 	if err != nil {
 		return err
 	}
-	view.Current, view.Root = current.ModRevision, r.root
+	view.Current, view.Root, view.May = current.ModRevision, r.root, r
 	status := http.StatusOK
 	if v.r.Method == http.MethodPost {
 		done, err := putBack(v, current)

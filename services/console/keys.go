@@ -42,11 +42,13 @@ func nameOf(key string) string {
 
 type keysView struct {
 	*listing
-	Crumbs []crumb
-	Typed  string // what the search field has
-	Paged  bool   // this is not the first page
-	Denied bool   // the user may read only Spans
-	Spans  []readable
+	Crumbs  []crumb
+	Typed   string // what the search field has
+	Paged   bool   // this is not the first page
+	Denied  bool   // the user may read only Spans
+	Spans   []readable
+	May     *rights
+	Deleted *deleted // what the visitor has just deleted
 
 	Contains string
 	Values   bool // the search includes them
@@ -59,6 +61,7 @@ func keysPage(v *visit) error {
 	if isText([]byte(prefix)) {
 		view.Typed = prefix
 	}
+	view.Deleted = justDeleted(v)
 	if view.Contains != "" {
 		var err error
 		if view.Found, err = search(v, newScan(view.Values), prefix, from, view.Contains); err != nil {
@@ -66,11 +69,14 @@ func keysPage(v *visit) error {
 		}
 		return v.ok("keys", "Search", view)
 	}
+	var err error
+	if view.May, err = v.rights(); err != nil {
+		return err
+	}
 	l, err := list(v.ctx, v.Client, prefix, from)
 	if view.Denied = errors.Is(err, client.ErrPermissionDenied); view.Denied {
-		if view.Spans, err = readableBy(v); err == nil {
-			return v.ok("keys", "Keys", view)
-		}
+		view.Spans = readableBy(view.May)
+		return v.ok("keys", "Keys", view)
 	}
 	if err != nil {
 		return err
@@ -91,11 +97,7 @@ type readable struct {
 }
 
 // readableBy returns the ranges that a user with restricted rights can browse.
-func readableBy(v *visit) (spans []readable, err error) {
-	r, err := v.rights()
-	if err != nil {
-		return nil, err
-	}
+func readableBy(r *rights) (spans []readable) {
 	for _, role := range r.roles {
 		for _, p := range role.GetPermissions() {
 			if p.GetAccess() != client.MayWrite {
@@ -104,14 +106,15 @@ func readableBy(v *visit) (spans []readable, err error) {
 			}
 		}
 	}
-	return spans, nil
+	return spans
 }
 
 type keyView struct {
 	client.KeyValue
 	Crumbs []crumb
 	Name   string
-	Shown  displayValue
+	Shown  valueView
+	May    *rights
 	Left   time.Duration // of the lease, or at most of the time to live
 	Gone   bool          // the key does not exist
 }
@@ -121,7 +124,11 @@ func keyPage(v *visit) error {
 	if key == "" {
 		return badRequest("The URL is missing a key.")
 	}
-	view := keyView{KeyValue: client.KeyValue{Key: key}, Crumbs: crumbs(key), Name: nameOf(key)}
+	r, err := v.rights()
+	if err != nil {
+		return err
+	}
+	view := keyView{KeyValue: client.KeyValue{Key: key}, May: r, Crumbs: crumbs(key), Name: nameOf(key)}
 	kv, err := v.Get(v.ctx, key)
 	switch {
 	case errors.Is(err, client.ErrNotFound):
@@ -131,7 +138,7 @@ func keyPage(v *visit) error {
 	case err != nil:
 		return err
 	}
-	view.KeyValue, view.Shown, view.Left = kv, show(key, kv.Value), kv.TTL
+	view.KeyValue, view.Shown, view.Left = kv, show(key, kv.Value).view(), kv.TTL
 	if kv.Lease != 0 {
 		lease, err := v.LeaseInfo(v.ctx, kv.Lease, false)
 		if err != nil && api.KindOf(err) != api.KindLeaseNotFound { // it ended just now

@@ -6,6 +6,8 @@ const (
 	// pageTimeout bounds the making of a page. Nodes hold a request for up to two seconds
 	// while there is no leader, so most changes of the leader pass unnoticed.
 	pageTimeout = 5 * time.Second
+	// undoTimeout replaces pageTimeout for an undo, which may have to restore millions of keys.
+	undoTimeout = time.Hour
 	// stopTimeout bounds the wait for pages under way at the end.
 	stopTimeout = 2 * time.Second
 	// idleTime ends a session without page loads. Automatic refreshes do not count.
@@ -24,6 +26,9 @@ const (
 	previewRunes  = 120
 	// hexBytesMax of a value are shown. All of it can be downloaded.
 	hexBytesMax = 16 << 10
+	// highlightLinesMax and highlightBytesMax bound a value that has line numbers and highlighting.
+	highlightLinesMax = 10_000
+	highlightBytesMax = 256 << 10
 	// rowsMax are the lines of a comparison.
 	rowsMax = 3000
 

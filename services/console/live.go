@@ -30,8 +30,9 @@ func (c change) Before() int64 { return c.Position.Revision - 1 }
 type liveView struct {
 	Prefix   string
 	Typed    string
+	May      *rights
 	Crumbs   []crumb
-	Folder   bool         // the prefix is one, so its changes can be undone
+	Folder   bool         // the prefix is one, so an undo restores all of it, not one key
 	Changes  []change     // the newest first
 	After    api.Position // to continue from
 	Store    string       // the UID of the store that it belongs to
@@ -52,6 +53,7 @@ func livePage(v *visit) error {
 	if err != nil {
 		return err
 	}
+	view.May = r
 	var ranges []keyspace.Range
 	if ranges, view.Limited = r.below(view.Prefix); len(ranges) > rangesMax {
 		ranges, view.Ranges = ranges[:rangesMax], rangesMax

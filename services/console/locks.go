@@ -31,6 +31,7 @@ type contender struct {
 type locksView struct {
 	Locks     []lockView
 	MoreLocks bool
+	May       *rights
 	Leases    []client.Lease
 	More      bool // there are more leases than were looked at
 	// Limited: the user may not list leases, so these are the ones of readable keys.
@@ -44,7 +45,7 @@ func locksPage(v *visit) error {
 	if err != nil {
 		return err
 	}
-	var view locksView
+	view := locksView{May: r}
 	if ranges, limited := r.below(v.query("prefix")); limited || v.query("prefix") != "" {
 		view.Limited, view.Prefix = limited, v.query("prefix")
 		err = view.scanLeases(v, ranges)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/userinput"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -75,7 +76,7 @@ func (f *formView) quota(v *visit) (*client.QuotaAmounts, error) {
 var setQuotaForm = form{
 	Title: "Quota", Text: "An empty limit means none. A quota below the usage refuses only growth.", Button: "Save quota", Back: "/quotas", About: "prefix",
 	Fields: []field{
-		{Name: "prefix", Label: "Prefix", Hint: "Matched byte by byte, such as /app/."},
+		{Name: "prefix", Label: "Prefix", Hint: "Matched byte by byte, such as /app/.", warning: userinput.SelectionWarning},
 		{Name: "bytes", Label: "Size", Hint: "Of keys and values, live and retained, such as 1GiB."},
 		{Name: "keys", Label: "Keys"},
 		{Name: "history", Label: "History", Hint: "Size of the replaced and deleted values that await compaction."},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/kvorum/kvorum/internal/userinput"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -50,7 +51,7 @@ func (f *formView) rule(v *visit) (client.RetentionRule, error) {
 var setRuleForm = form{
 	Title: "Retention rule", Text: "Lowering a rule removes the versions that no other rule keeps.", Button: "Save rule", Back: "/retention", About: "prefix",
 	Fields: []field{
-		{Name: "prefix", Label: "Prefix", Hint: "Matched byte by byte, such as /app/."},
+		{Name: "prefix", Label: "Prefix", Hint: "Matched byte by byte, such as /app/.", warning: userinput.SelectionWarning},
 		{Name: "versions", Label: "Versions", Hint: "Per key, including the current one and deletes."},
 		{Name: "for", Label: "For at most", Hint: "After a version was replaced, such as 12h or 30d. Empty means no limit."},
 	},

@@ -23,14 +23,23 @@ type rights struct {
 	user     *kvpb.User   // nil while authentication is disabled
 	roles    []*kvpb.Role // of a user who is not root
 	readable keyspace.Set
+	writable keyspace.Set // empty in a read-only console
 }
 
 func (v *visit) rights() (*rights, error) {
+	r, err := v.userRights()
+	if err == nil && v.s.cfg.ReadOnly {
+		r.writable = nil
+	}
+	return r, err
+}
+
+func (v *visit) userRights() (*rights, error) {
 	status, err := v.AuthStatus(v.ctx)
 	if err != nil && api.KindOf(err) != api.KindUnknownOperation { // a release without users
 		return nil, err
 	}
-	r := &rights{enabled: status.GetEnabled(), root: true, readable: keyspace.Set{everything}}
+	r := &rights{enabled: status.GetEnabled(), root: true, readable: keyspace.Set{everything}, writable: keyspace.Set{everything}}
 	if status.GetUser() == "" {
 		return r, nil
 	}
@@ -46,15 +55,19 @@ func (v *visit) rights() (*rights, error) {
 	}); err != nil {
 		return nil, err
 	}
-	var ranges []keyspace.Range
+	var readable, writable []keyspace.Range
 	for _, role := range r.roles {
 		for _, p := range role.GetPermissions() {
+			keys := keyspace.Accessed(p.GetKey(), p.GetRangeEnd())
 			if p.GetAccess() != client.MayWrite {
-				ranges = append(ranges, keyspace.Accessed(p.GetKey(), p.GetRangeEnd()))
+				readable = append(readable, keys)
+			}
+			if p.GetAccess() != client.MayRead {
+				writable = append(writable, keys)
 			}
 		}
 	}
-	r.readable = keyspace.Merge(ranges)
+	r.readable, r.writable = keyspace.Merge(readable), keyspace.Merge(writable)
 	return r, nil
 }
 
@@ -62,12 +75,32 @@ func (r *rights) isRoot() bool { return r.root }
 
 func (r *rights) readsAll() bool { return r.readable.Covers(everything) }
 
+// MayChange reports whether a page offers to change a key that it shows.
+func (r *rights) MayChange(key string) bool {
+	return r.writable.Covers(keyspace.Accessed([]byte(key), nil))
+}
+
+// MayChangeAll is MayChange for every key with a prefix.
+func (r *rights) MayChangeAll(prefix string) bool { return r.writable.Covers(rangeOf(prefix)) }
+
+// MayChangeSome is MayChange for at least one key with a prefix.
+func (r *rights) MayChangeSome(prefix string) bool { return r.writable.Overlaps(rangeOf(prefix)) }
+
+// MayRevoke reports whether a page offers to revoke the lease of some keys.
+func (r *rights) MayRevoke(keys []string) bool {
+	return r.MayChangeSome("") && !slices.ContainsFunc(keys, func(key string) bool { return !r.MayChange(key) })
+}
+
+func rangeOf(prefix string) keyspace.Range {
+	if prefix == "" {
+		return everything
+	}
+	return keyspace.Prefix([]byte(prefix))
+}
+
 // below returns the readable ranges of a prefix, in order, and whether they leave out any of it.
 func (r *rights) below(prefix string) (ranges []keyspace.Range, limited bool) {
-	whole := everything
-	if prefix != "" {
-		whole = keyspace.Prefix([]byte(prefix))
-	}
+	whole := rangeOf(prefix)
 	for _, one := range r.readable {
 		if one = one.Intersect(whole); !one.Empty() {
 			ranges = append(ranges, one)

@@ -1,9 +1,12 @@
 package console
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/internal/userinput"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -91,7 +94,7 @@ func (f *formView) role(v *visit) (*kvpb.Role, error) {
 }
 
 var addRoleForm = form{
-	Title: "New role", Text: "Next, grant it access to keys.", Button: "Create role", Back: "/roles", Fields: []field{{Name: "name", Label: "Name"}},
+	Title: "New role", Text: "Next, grant it access to keys.", Button: "Create role", Back: "/roles", Fields: []field{{Name: "name", Label: "Name", warning: userinput.NameWarning}},
 	load: func(v *visit, f *formView) error {
 		f.confirm(func() error {
 			err := f.changeUsers(v, client.AddRole(f.get("name")))
@@ -136,8 +139,8 @@ var grantForm = form{
 	Fields: []field{
 		{Name: "access", Label: "Access", Type: fieldOneOf, Options: accessNames},
 		{Name: "match", Label: "To", Type: fieldOneOf, Options: []string{matchPrefix, matchKey, matchRange, matchAll}},
-		{Name: "key", Label: "Prefix or key", Hint: "For example, /app/. For a range, its first key."},
-		{Name: "end", Label: "End of the range", Hint: "Exclusive. Empty means no end."},
+		{Name: "key", Label: "Prefix or key", Hint: "For example, /app/. For a range, its first key.", warning: userinput.SelectionWarning},
+		{Name: "end", Label: "End of the range", Hint: "Exclusive. Empty means no end.", warning: userinput.SelectionWarning},
 	},
 	load: func(v *visit, f *formView) error {
 		role, err := f.role(v)
@@ -148,6 +151,9 @@ var grantForm = form{
 		f.fact("May now", few(permissionsOf(role))...)
 		f.initial("access", accessNames[client.MayRead])
 		f.initial("match", matchPrefix)
+		if f.get("match") == matchKey && strings.HasSuffix(f.get("key"), "/") {
+			f.warn(fmt.Sprintf("%q is a single key here: select %q for all keys that begin with it", f.get("key"), matchPrefix))
+		}
 		f.confirm(func() error {
 			match, key, end := f.get("match"), f.get("key"), f.get("end")
 			keys, known := map[string]client.Span{matchPrefix: client.Prefix(key), matchKey: client.Key(key), matchRange: client.Interval(key, end), matchAll: client.All()}[match]

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/userinput"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -130,7 +131,7 @@ func (f *formView) changeUsers(v *visit, changes ...*client.AuthChange) error {
 
 var addUserForm = form{
 	Title: "New user", Button: "Create user", Back: "/users",
-	Fields: slices.Concat([]field{{Name: "name", Label: "Name"}}, loginFields, []field{rolesField}),
+	Fields: slices.Concat([]field{{Name: "name", Label: "Name", warning: userinput.NameWarning}}, loginFields, []field{rolesField}),
 	load: func(v *visit, f *formView) error {
 		f.confirm(func() error {
 			l, err := f.login(f.get("name"))

@@ -2,116 +2,80 @@ package console
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"path"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
-	"go.yaml.in/yaml/v3"
+	"github.com/kvorum/kvorum/internal/syntax"
 )
 
-// The forms in which a value is shown.
+// The forms in which a value is shown: hex, or the name of a syntax.Format.
 const (
-	formText = "text"
-	formJSON = "JSON"
-	formYAML = "YAML"
+	formText = string(syntax.Text)
+	formJSON = string(syntax.JSON)
 	formHex  = "hex"
 )
 
 // displayValue is a value as a page shows it.
 type displayValue struct {
-	Form  string // what it is
-	Text  string
-	Wrong string // why it is not what it seems to be meant as
-	Cut   bool   // there is more
+	Form string
+	Text string
+	Cut  bool // there is more
+
+	key   string
+	value []byte
 }
 
-// show detects a value's format. The key may hint at it.
+// show formats JSON, and shows binary data in hex.
 func show(key string, value []byte) displayValue {
 	if !isText(value) {
 		return displayValue{Form: formHex, Text: hex.Dump(value[:min(len(value), hexBytesMax)]), Cut: len(value) > hexBytesMax}
 	}
-	s := displayValue{Form: formText, Text: string(value)}
-	name := strings.ToLower(key)
+	s := displayValue{Form: formText, Text: string(value), key: key, value: value}
 	trimmed := bytes.TrimSpace(value)
-	switch {
-	case strings.HasSuffix(name, ".json") || bytes.HasPrefix(trimmed, []byte("{")) || bytes.HasPrefix(trimmed, []byte("[")):
-		var b bytes.Buffer
-		err := json.Indent(&b, trimmed, "", "  ")
-		if err == nil {
-			return displayValue{Form: formJSON, Text: b.String()}
-		}
-		s.Wrong = "Invalid JSON: " + whereJSON(value, err)
-		if yaml.Unmarshal(value, new(yaml.Node)) == nil { // [section] begins other formats, and {a: b} is YAML
-			s.Wrong = ""
-		}
-		if strings.HasSuffix(name, ".json") {
-			s.Wrong = "Invalid JSON: " + whereJSON(value, err)
-		}
-	case strings.HasSuffix(name, ".yaml"), strings.HasSuffix(name, ".yml"):
-		if s.Form = formYAML; len(trimmed) > 0 {
-			if err := yaml.Unmarshal(value, new(yaml.Node)); err != nil {
-				s.Form, s.Wrong = formText, "Invalid YAML: "+strings.TrimPrefix(err.Error(), "yaml: ")
-			}
-		}
-	case bytes.Contains(trimmed, []byte("\n")):
-		var node yaml.Node
-		if yaml.Unmarshal(value, &node) == nil && len(node.Content) == 1 && node.Content[0].Kind != yaml.ScalarNode {
-			s.Form = formYAML
-		}
+	var indented bytes.Buffer
+	if (syntax.Named(key) == syntax.JSON || bytes.IndexAny(trimmed, "{[") == 0) && json.Indent(&indented, trimmed, "", "  ") == nil {
+		s.Form, s.Text = formJSON, indented.String()
 	}
 	return s
 }
 
-var (
-	// compoundJSON begins the JSON values that are worth a warning: a number may well become a word.
-	compoundJSON = regexp.MustCompile(`^\s*[{\["]`)
-	// likeJSON begins values that are hardly meant as anything else.
-	likeJSON = regexp.MustCompile(`^[\s\[]*[{\[]\s*"`)
-)
-
-// syntaxError says why a value that replaces another is not in the format that it is meant to have.
-func syntaxError(key string, before, value []byte) string {
-	if wrong := show(key, value).Wrong; wrong != "" {
-		return wrong
-	}
-	switch path.Ext(strings.ToLower(key)) {
-	case ".yaml", ".yml":
-		return ""
-	case ".json":
-		return invalidJSON(value)
-	}
-	if compoundJSON.Match(before) && json.Valid(before) || likeJSON.Match(value) {
-		return invalidJSON(value)
-	}
-	return ""
+// valueView is a value with what only its own page shows. That needs a parser, which is too slow
+// for every side of every diff.
+type valueView struct {
+	displayValue
+	Wrong string           // why it is not valid in the format that it is meant to have
+	Lines [][]syntax.Token // nil if it is binary or too large
+	Copy  string           // the stored text in base64, since HTML does not keep every character
 }
 
-// invalidJSON says why a value is not JSON; "" if it is.
-func invalidJSON(value []byte) string {
-	if json.Valid(value) {
-		return ""
+func (s displayValue) view() valueView {
+	view := valueView{displayValue: s}
+	if s.Form == formHex {
+		return view
 	}
-	return "Invalid JSON: " + whereJSON(value, json.Unmarshal(bytes.TrimLeft(value, " \t\r\n"), new(json.RawMessage)))
+	view.Copy = base64.StdEncoding.EncodeToString(s.value)
+	format := syntax.JSON
+	if s.Form != formJSON {
+		format = syntax.Detect(s.key, s.value)
+		view.Form, view.Wrong = string(format), invalidValue(syntax.CheckStored(s.key, s.value))
+	}
+	if len(s.Text) <= highlightBytesMax && strings.Count(s.Text, "\n") <= highlightLinesMax {
+		view.Lines = syntax.Highlight(format, s.Text)
+	}
+	return view
 }
 
-// whereJSON says what is wrong, and in which line.
-func whereJSON(value []byte, err error) string {
-	var syntax *json.SyntaxError
-	if !errors.As(err, &syntax) {
-		return err.Error()
+// invalidValue is a syntax error as a sentence; "" for nil.
+func invalidValue(err *syntax.Error) string {
+	if err == nil {
+		return ""
 	}
-	// The offset is in the trimmed value.
-	start := len(value) - len(bytes.TrimLeftFunc(value, unicode.IsSpace))
-	before := value[:min(len(value), start+int(syntax.Offset))]
-	line := 1 + bytes.Count(before, []byte("\n"))
-	column := len(before) - (bytes.LastIndexByte(before, '\n') + 1)
-	return fmt.Sprintf("%v at line %d, column %d", err, line, max(column, 1))
+	return "Invalid " + err.Detail()
 }
 
 // isText reports whether a value survives a form field: browsers normalize line endings, and drop other

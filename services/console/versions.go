@@ -26,7 +26,7 @@ func (v version) content() []byte {
 }
 
 // Whole is the value as its page shows it.
-func (v version) Whole() string { return show(v.Key, v.Value).Text }
+func (v version) Whole() valueView { return show(v.Key, v.Value).view() }
 
 // keyHistory is what a key was, the newest first.
 type keyHistory struct {

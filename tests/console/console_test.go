@@ -22,6 +22,7 @@ func TestConsole(t *testing.T) {
 	t.Run("a faster one", func(t *testing.T) { faster(t, b.of(t), c) })
 	t.Run("search", func(t *testing.T) { search(t, b.of(t)) })
 	t.Run("forms", func(t *testing.T) { forms(t, b.of(t), c) })
+	t.Run("copy and zone", func(t *testing.T) { copyAndZone(t, b.of(t), c) })
 	t.Run("pages", func(t *testing.T) { pages(t, b.of(t)) })
 	t.Run("dead leader", func(t *testing.T) { deadLeader(t, b.of(t), c) })
 }
@@ -123,6 +124,21 @@ func forms(t *testing.T, b *tab, c *harness.Cluster) {
 	if eval[bool](b, `document.querySelector("main form").dataset.maxBytes = 10, document.querySelector("button[value=review]").click(), lost.hidden`) {
 		t.Error("a form above the limit is sent")
 	}
+}
+
+// copyAndZone checks what only the script does: it copies the stored text, and names the browser's zone.
+func copyAndZone(t *testing.T, b *tab, c *harness.Cluster) {
+	const stored = "{\"é\":\r\n1}"
+	must.OK(t, must.Err(c.Client().Put(t.Context(), "/copied", []byte(stored))))
+	b.goTo("/key?key=%2Fcopied")
+	eval[bool](b, `navigator.clipboard.writeText = async (text) => { window.copied = text }, true`)
+	b.do(chromedp.Click("[data-copy]"))
+	b.until("the copy", `window.copied !== undefined`)
+	if got := eval[string](b, `window.copied`); got != stored {
+		t.Errorf("it copies %q", got)
+	}
+	b.goTo("/undo?prefix=%2F")
+	b.until("the zone", `document.querySelector("[name=zone]").value === Intl.DateTimeFormat().resolvedOptions().timeZone`)
 }
 
 // pages opens each page, and none is wider than a telephone.

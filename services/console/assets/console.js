@@ -79,6 +79,41 @@ function localTimes(part) {
 }
 localTimes(document);
 
+// Times that the reader types are in the same zone.
+const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+if (zone) {
+  for (const e of document.querySelectorAll("input[name=zone]")) e.value = zone;
+  for (const e of document.querySelectorAll("[data-zone]")) e.textContent = zone;
+}
+
+// copy puts a text on the clipboard. Over plain HTTP, browsers offer only the older command.
+async function copy(text) {
+  if (navigator.clipboard) return navigator.clipboard.writeText(text);
+  const supply = (event) => {
+    event.clipboardData.setData("text/plain", text);
+    event.preventDefault();
+  };
+  document.addEventListener("copy", supply);
+  const copied = document.execCommand("copy");
+  document.removeEventListener("copy", supply);
+  if (!copied) throw new Error("the browser refused to copy");
+}
+
+// A copy button copies the value as it is stored, not as it is formatted.
+for (const button of document.querySelectorAll("[data-copy]")) {
+  button.hidden = false;
+  button.addEventListener("click", async () => {
+    const bytes = Uint8Array.from(atob(button.dataset.copy), (c) => c.charCodeAt(0));
+    try {
+      await copy(new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes));
+      button.textContent = "Copied";
+      setTimeout(() => (button.textContent = "Copy"), 2000);
+    } catch {
+      say("The browser does not allow copying. Select the value, or download it.");
+    }
+  });
+}
+
 // The search finds while one types.
 const find = document.querySelector("[data-find]");
 let searching;

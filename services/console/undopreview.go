@@ -1,0 +1,97 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+
+	"github.com/kvorum/kvorum/internal/changeset"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// undoPreview is the beginning of an undo: at most what one transaction can hold.
+type undoPreview struct {
+	plan    changeset.Plan
+	keys    []keyChange // one for each change
+	state   []byte      // a hash of both sides of the changes
+	more    bool        // there are further changes
+	inParts bool        // the changes need several transactions
+}
+
+// preview reads the first changes, and has the cluster check their size and permissions.
+func (u *undo) preview(ctx context.Context, c *client.Client, revision int64) (*undoPreview, error) {
+	p, state := &undoPreview{}, sha256.New()
+	var written, compared, rows int
+	for change, err := range u.changes(ctx, c, revision) {
+		if err != nil {
+			return nil, err
+		}
+		written += change.Size()
+		if len(p.keys) == api.TxnOpsCeiling || len(p.keys) > 0 && written > api.MaxRequestBytes {
+			p.more = true
+			break
+		}
+		var sides [2][]byte
+		for i, kv := range []*client.KeyValue{change.From, change.To} {
+			if kv != nil {
+				sides[i] = content(*kv)
+				fmt.Fprintf(state, "%d %q %d %x\n", i, kv.Key, kv.ModRevision, sha256.Sum256(kv.Value))
+			}
+		}
+		k := keyChange{Key: change.Key(), What: whatUndoDoes(change)}
+		compared += len(sides[0]) + len(sides[1])
+		if compared <= previewsBytes && rows < rowsMax {
+			k.Diff = new(compare(k.Key, sides[0], sides[1]))
+			rows += len(k.Diff.Rows)
+		} else {
+			k.What += ", too large to show"
+		}
+		p.keys, p.plan.Changes = append(p.keys, k), append(p.plan.Changes, withoutOldValue(change))
+	}
+	p.state = state.Sum(nil)
+	dry := changeset.Plan{Changes: p.plan.Changes, DryRun: true}
+	err := dry.Commit(ctx, c, false, ignoreCommit)
+	p.inParts = p.more || errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrTooManyOps)
+	if p.inParts {
+		dry.Changes = dry.Changes[:min(len(dry.Changes), api.MaxTxnOps)]
+		err = dry.Commit(ctx, c, true, ignoreCommit)
+	}
+	return p, err
+}
+
+// describe adds the preview to the page.
+func (p *undoPreview) describe(f *formView, u *undo) {
+	if u.skipped > 0 {
+		f.Notes = append(f.Notes, "Skipped: "+many(u.skipped, "key", "keys")+" with a lease or TTL.")
+	}
+	if len(p.keys) == 0 {
+		f.Notes = append(f.Notes, fmt.Sprintf("There is nothing to undo since %s.", u.then))
+		return
+	}
+	keys := many(len(p.keys), "key", "keys")
+	if p.more {
+		keys = "more than " + keys
+	}
+	f.Button, f.Keys = "Undo changes of "+keys, p.keys
+	if !p.inParts {
+		f.Notes = append(f.Notes, fmt.Sprintf("Restoring %s changes %s, in one transaction:", u.then, keys))
+		return
+	}
+	f.Keys = p.keys[:min(len(p.keys), entriesMax)]
+	f.Notes = append(f.Notes,
+		fmt.Sprintf("Restoring %s changes %s. That takes several transactions, so readers see the states between them. Keep this page open until it has finished.", u.then, keys),
+		"The first "+many(len(f.Keys), "key", "keys")+":")
+}
+
+func whatUndoDoes(c changeset.Change) string {
+	switch from := cmp.Or(c.From, &client.KeyValue{}); {
+	case c.To == nil:
+		return "delete"
+	case from.Lease != c.To.Lease || from.TTL != c.To.TTL:
+		return "restore, with " + expiry(c.To.Lease, c.To.TTL)
+	}
+	return "restore"
+}
