@@ -47,6 +47,8 @@ type following struct {
 	feed   feed.Conn // the client, for polls whose events the nodes keep across a compaction
 	path   string
 	uid    string // of the cluster; empty below cluster version 2
+	// identifiedAt is the cluster's revision at the start of this attempt. A new base is no older.
+	identifiedAt int64
 	// A new base is needed: events are missing, or --base-every has passed.
 	gap, baseDue bool
 	baseAfter    time.Time // a scheduled base waits until then

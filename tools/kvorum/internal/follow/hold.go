@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -15,15 +16,8 @@ const holdEvery = 2 * time.Second
 // holdHistory returns a function to call for each page of a base. The backup reads no events while
 // it writes a base, so that function polls instead: the nodes then keep the events after the base,
 // even if they are compacted meanwhile. at is nil for a base of the newest revision.
-func (f *following) holdHistory(ctx context.Context, at *kvpb.BackupPage) (func(), error) {
-	revision := at.GetRevision()
-	if at == nil {
-		now, err := position(ctx, f.client, false)
-		if err != nil {
-			return nil, err
-		}
-		revision = now.revision // the base is no older
-	}
+func (f *following) holdHistory(ctx context.Context, at *kvpb.BackupPage) func() {
+	revision := cmp.Or(at.GetRevision(), f.identifiedAt)
 	var polled time.Time
 	return func() {
 		if time.Since(polled) < holdEvery {
@@ -34,5 +28,5 @@ func (f *following) holdHistory(ctx context.Context, at *kvpb.BackupPage) (func(
 		// A failure costs nothing unless a compaction follows, which the feed then reports.
 		_, _ = feed.Ask(limited, f.feed, api.SubjectFeed, &kvpb.FeedRequest{After: feed.Wire(feed.End(revision)), MaxBytes: 1})
 		polled = time.Now()
-	}, nil
+	}
 }

@@ -66,7 +66,7 @@ func (f *following) identify(ctx context.Context) error {
 			return err
 		}
 	}
-	f.uid = now.ClusterUid
+	f.uid, f.identifiedAt = now.ClusterUid, now.Revision
 	return nil
 }
 

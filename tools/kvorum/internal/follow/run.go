@@ -147,11 +147,7 @@ func (f *following) writeBase(ctx context.Context) error {
 	if (f.baseDue || f.dir.NeedsBase()) && !f.gap {
 		base.At = f.dir.Last()
 	}
-	hold, err := f.holdHistory(ctx, base.At)
-	if err != nil {
-		return err
-	}
-	progress := base.Progress
+	progress, hold := base.Progress, f.holdHistory(ctx, base.At)
 	base.Progress = func() { progress(); hold() }
 	base.Check = func(is *backup.Summary) error {
 		if err := f.checkUID(is.ClusterUID); err != nil {
