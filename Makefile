@@ -182,7 +182,7 @@ lint: ## golangci-lint on everything that has changed since the first release
 	cd tools/dist && GOWORK=off $(LINT)
 	cd tests/kubernetes && GOWORK=off $(LINT)
 
-RELEASE := 152edad
+RELEASE := fcea0fb
 
 # It compiles like "make build", so that both use the same entries of the build cache.
 api: ## exported Go names of the last release must still compile

@@ -18,6 +18,9 @@ import (
 // attemptsMax bounds how often a transaction is sent while ephemeral keys below the prefix keep changing.
 const attemptsMax = 100
 
+// version7 is the cluster version that has dry runs, and puts that return a key to its bucket.
+const version7 = 7
+
 // Never is a revision that no key has.
 const Never = math.MaxInt64
 
@@ -33,6 +36,9 @@ type Change struct{ From, To *client.KeyValue }
 // Key is the name of the key.
 func (c Change) Key() string { return cmp.Or(c.From, c.To).Key }
 
+// restoresBucketKey reports whether the change recreates a key that had been created through a bucket.
+func (c Change) restoresBucketKey() bool { return c.From == nil && c.To.BucketOwned }
+
 // Size is the bytes of keys and values that the change adds to a transaction.
 func (c Change) Size() int {
 	if c.To == nil {
@@ -46,12 +52,17 @@ func (c Change) Size() int {
 type Plan struct {
 	Changes []Change // sorted by key
 	Skipped int      // ephemeral keys that would have changed
-	// DryRun has Commit send its transactions with a condition that never holds. The cluster
-	// checks their limits and permissions, and writes nothing.
+	// DryRun has the cluster check the limits, permissions and quotas of the transactions, and write nothing.
+	// Below cluster version 7, they have a condition that never holds, which does not check quotas.
 	DryRun   bool
 	Prefix   string
 	Options  Options
 	Revision int64 // up to which other clients' changes have been checked
+	// WithoutOldValues says that the changes lack the values that they replace. Then a dry run in parts
+	// checks the quotas for each part alone, because it cannot add them up.
+	WithoutOldValues bool
+
+	version7 bool // the cluster has that version; Commit finds that out only where it matters
 }
 
 // Skips reports whether the plan leaves a key alone because it is ephemeral.
@@ -77,6 +88,9 @@ func (p *Plan) Commit(ctx context.Context, c *client.Client, parts bool, committ
 	if len(p.Changes) == 0 {
 		return nil
 	}
+	if err := p.learnVersion(ctx, c); err != nil {
+		return err
+	}
 	var err error = api.Errorf(api.KindTooLarge, "the transaction has more than %d bytes of keys and values", api.MaxRequestBytes)
 	if len(p.Changes) == 1 || p.Fit(p.Changes, len(p.Changes)+1) == len(p.Changes) {
 		err = p.commit(ctx, c, p.Changes, committed) // only the cluster knows its --max-txn-ops and --max-request-bytes
@@ -91,11 +105,27 @@ func (p *Plan) Commit(ctx context.Context, c *client.Client, parts bool, committ
 		}
 		return fmt.Errorf("%d changes do not fit in one transaction, and nothing was written: %w; --parts writes them as several revisions%s", len(p.Changes), err, hint)
 	}
+	return p.commitParts(ctx, c, committed)
+}
+
+// commitParts writes the changes as several revisions.
+func (p *Plan) commitParts(ctx context.Context, c *client.Client, committed func(int64, []Change) error) error {
+	var usage projection
+	if p.DryRun && p.version7 && !p.WithoutOldValues {
+		quotas, err := c.Quotas(ctx)
+		if err != nil {
+			return err
+		}
+		usage = quotas
+	}
 	for rest := p.Changes; len(rest) > 0; {
 		n := max(1, p.Fit(rest, api.MaxTxnOps))
 		err := p.commit(ctx, c, rest[:n], committed)
 		for ; n > 1 && errors.Is(err, client.ErrTooLarge); err = p.commit(ctx, c, rest[:n], committed) {
 			n /= 2 // a NATS hub may carry less than the nodes take
+		}
+		if err == nil {
+			err = usage.add(rest[:n])
 		}
 		if err != nil {
 			return err
@@ -103,6 +133,16 @@ func (p *Plan) Commit(ctx context.Context, c *client.Client, parts bool, committ
 		rest = rest[n:]
 	}
 	return nil
+}
+
+// learnVersion sets p.version7 if the plan can use something of that cluster version.
+func (p *Plan) learnVersion(ctx context.Context, c *client.Client) error {
+	if !p.DryRun && !slices.ContainsFunc(p.Changes, Change.restoresBucketKey) {
+		return nil
+	}
+	status, err := c.Status(ctx)
+	p.version7 = status.GetClusterVersion() >= version7
+	return err
 }
 
 func (p *Plan) commit(ctx context.Context, c *client.Client, changes []Change, committed func(int64, []Change) error) error {
@@ -137,13 +177,20 @@ func (p *Plan) onlySkippedChanged(res *client.TxnResult, changes []Change) bool 
 // txn makes the changes if their keys are unmodified. That also protects a key that has become ephemeral.
 func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 	txn := c.Txn()
+	if p.DryRun && p.version7 {
+		txn.DryRun()
+	}
 	if p.Options.Prune { // no key was added or changed, not even one that this plan leaves alone
-		txn.If(client.ModRevision(p.Prefix).Every().Less(p.Revision + 1))
+		bound := p.Revision + 1
+		if p.DryRun { // a heartbeat below the prefix must not keep it from reaching the quotas
+			bound = Never
+		}
+		txn.If(client.ModRevision(p.Prefix).Every().Less(bound))
 		txn.Else(client.Range(client.Prefix(p.Prefix), client.KeysOnly(), client.ModifiedBetween(p.Revision+1, 0)))
 	}
 	for _, change := range changes {
 		var seen int64
-		if p.DryRun {
+		if p.DryRun && !p.version7 {
 			seen = Never
 		} else if change.From != nil {
 			seen = change.From.ModRevision
@@ -151,9 +198,13 @@ func (p *Plan) txn(c *client.Client, changes []Change) *client.Txn {
 		txn.If(client.ModRevision(change.Key()).Equal(seen))
 		if change.To == nil {
 			txn.Then(client.Delete(change.Key()))
-		} else {
-			txn.Then(client.Put(change.Key(), change.To.Value, client.WithLease(change.To.Lease), client.WithTTL(change.To.TTL)))
+			continue
 		}
+		options := []client.WriteOption{client.WithLease(change.To.Lease), client.WithTTL(change.To.TTL)}
+		if p.version7 && change.restoresBucketKey() {
+			options = append(options, client.WithBucketOwned())
+		}
+		txn.Then(client.Put(change.Key(), change.To.Value, options...))
 	}
 	return txn
 }

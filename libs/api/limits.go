@@ -34,8 +34,11 @@ const (
 	MinLeaseMillis = 500
 	MaxLeaseMillis = 9_000_000_000_000
 	MinTTLMillis   = 100
-	// MaxLeaseKeys bounds the keys of one lease: too_large.
-	MaxLeaseKeys = 100_000
+	// MaxLeaseKeys bounds the keys of one lease: too_large. From cluster version 7 on, a lease
+	// that has so many still takes keys of up to MaxLargeLeaseKeyBytes, until it has MaxLargeLeaseKeys.
+	MaxLeaseKeys          = 100_000
+	MaxLargeLeaseKeys     = 1_000_000
+	MaxLargeLeaseKeyBytes = 256
 	// MaxKeepAliveIDs bounds the leases of one keep-alive: too_large.
 	MaxKeepAliveIDs = 1000
 	// MaxBatchParts bounds the requests of one batch: too_large.

@@ -8,3 +8,7 @@ const (
 	SubjectQuotaList = "kv.quota.list"
 	SubjectQuotaSet  = "kv.quota.set"
 )
+
+// LockAllowanceBytes is how far the keys of locks and elections may take a prefix above the max_history_bytes
+// of its quota, from cluster version 7 on.
+const LockAllowanceBytes = 1 << 20

@@ -342,7 +342,7 @@ func (d *duet) command() *command.Command {
 		if d.chance(30) {
 			c.MsgId, c.RequestHash = fmt.Sprint(rng.IntN(30)), []byte{byte(rng.IntN(2))}
 		}
-		if mvcc.Check(c) == nil {
+		if mvcc.Check(c) == nil && mvcc.RequireVersion7(nil, c) == nil {
 			return c
 		}
 	}

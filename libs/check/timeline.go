@@ -50,14 +50,24 @@ func newTimeline(start *kvpb.RangeResponse, events []*kvpb.Event, markers bool) 
 		if len(of) > 0 {
 			old = of[len(of)-1].kv
 		}
-		if err := follows(old, ev, markers); err != nil {
+		earlier := len(of) // of[earlier:] are the key's versions in this revision
+		for earlier > 0 && of[earlier-1].revision == t.end() {
+			earlier--
+		}
+		var prev *kvpb.KeyValue
+		if earlier > 0 {
+			prev = of[earlier-1].kv
+		}
+		if err := follows(old, prev, ev, markers); err != nil {
 			return nil, fmt.Errorf("events: %s: %w", name(events, i), err)
 		}
 		next := version{t.end(), ev.Kv}
 		if ev.Type == kvpb.Event_DELETE {
 			next.kv = nil
 		}
-		if len(of) > 0 && of[len(of)-1].revision == next.revision && next.revision > t.start {
+		// A transaction can delete, put and delete a key, but cannot put it twice or delete it twice in a row.
+		putBefore := slices.ContainsFunc(of[earlier:], func(v version) bool { return v.kv != nil })
+		if next.kv != nil && putBefore || next.kv == nil && old == nil && earlier < len(of) {
 			return nil, fmt.Errorf("events: %s: the key is changed twice in one revision", name(events, i))
 		}
 		versions[string(ev.Kv.Key)] = append(of, next)
@@ -80,8 +90,8 @@ func name(events []*kvpb.Event, i int) string {
 	return showEvent(events[i])
 }
 
-// follows holds an event against what its key was before.
-func follows(old *kvpb.KeyValue, ev *kvpb.Event, markers bool) error {
+// follows holds an event against what its key was before it, old, and before its revision, prev.
+func follows(old, prev *kvpb.KeyValue, ev *kvpb.Event, markers bool) error {
 	want := &kvpb.KeyValue{Key: ev.Kv.Key, ModRevision: ev.Kv.ModRevision}
 	switch {
 	case ev.Type == kvpb.Event_DELETE && old == nil && (!markers || ev.Expired):
@@ -96,8 +106,8 @@ func follows(old *kvpb.KeyValue, ev *kvpb.Event, markers bool) error {
 	switch {
 	case !sameKV(ev.Kv, want):
 		return fmt.Errorf("want %s", showKV(want))
-	case ev.PrevKv != nil && !sameKV(ev.PrevKv, old):
-		return fmt.Errorf("its prev_kv is %s, the key was %s", showKV(ev.PrevKv), showKV(old))
+	case ev.PrevKv != nil && !sameKV(ev.PrevKv, prev):
+		return fmt.Errorf("its prev_kv is %s, the key was %s", showKV(ev.PrevKv), showKV(prev))
 	case ev.Kv.Lease != 0 && ev.Kv.TtlMillis != 0:
 		return fmt.Errorf("a lease and a time to live")
 	case ev.Expired && (ev.Type == kvpb.Event_PUT || old.Lease == 0 && old.TtlMillis == 0):

@@ -149,10 +149,25 @@ func (t *truth) content(e *kvpb.Event, i int) error {
 	if created != (prev == nil && want.GetType() == kvpb.Event_PUT) {
 		return fmt.Errorf("the event at %v says that it creates %q: %v; the state before was %v", positionOf(e), e.GetKv().GetKey(), created, prev)
 	}
+	if prev.GetModRevision() == want.GetKv().GetModRevision() { // a transaction has put the key, and now deletes it
+		prev = t.beforeRevision(i)
+	}
 	if e.PrevKv != nil && (prev == nil || !sameState(e.PrevKv, prev)) {
 		return fmt.Errorf("the event at %v gives %v as the state before, which was %v", positionOf(e), e.PrevKv, prev)
 	}
 	return nil
+}
+
+// beforeRevision returns the state of an event's key before the event's revision, nil if it did not exist.
+func (t *truth) beforeRevision(i int) *kvpb.KeyValue {
+	j := t.before[i]
+	for j >= 0 && t.events[j].GetKv().GetModRevision() == t.events[i].GetKv().GetModRevision() {
+		j = t.before[j]
+	}
+	if j < 0 || t.events[j].GetType() != kvpb.Event_PUT {
+		return nil
+	}
+	return t.events[j].GetKv()
 }
 
 // bookmark holds a step's Through against what was delivered by then.

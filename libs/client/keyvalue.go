@@ -23,6 +23,10 @@ type KeyValue struct {
 	Time   time.Time // by the cluster's clock, in UTC
 	Author string    // the authenticated user; empty without authentication, and for expiry
 	Note   string    // see WithNote
+
+	// BucketOwned says that the key was created through a KeyValue bucket, and is deleted with it.
+	// Only ListAt reports it, so that a program can restore a deleted key: see WithBucketOwned.
+	BucketOwned bool
 }
 
 // Ephemeral reports whether the key has a lease or a time to live. Such a key belongs to a

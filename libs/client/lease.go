@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"iter"
+	"math"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/leaseinfo"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -76,8 +78,11 @@ func leaseError(l *kvpb.LeaseState) error {
 
 // LeaseInfo tells what is left of a lease and, if asked, which keys it has.
 func (c *Client) LeaseInfo(ctx context.Context, id int64, keys bool) (Lease, error) {
-	var resp kvpb.LeaseInfoResponse
-	if err := c.Call(ctx, api.SubjectLeaseInfo, &kvpb.LeaseInfoRequest{Id: id, Keys: keys}, &resp); err != nil {
+	call := func(req *kvpb.LeaseInfoRequest, resp *kvpb.LeaseInfoResponse) error {
+		return c.Call(ctx, api.SubjectLeaseInfo, req, resp)
+	}
+	resp, err := leaseinfo.Read(call, id, keys, math.MaxInt)
+	if err != nil {
 		return Lease{}, err
 	}
 	l := Lease{ID: resp.GetId(), TTL: millis(resp.GetTtlMillis()), Left: millis(resp.GetLeftMillis())}

@@ -21,6 +21,7 @@ type Quota struct {
 	Limit, Used QuotaAmounts
 	Bucket      bool // the max_bytes of a KeyValue bucket, which changes with the bucket only
 	Counting    bool // existing keys are still being counted: Used is a lower bound
+	Hidden      bool // the user may not read all keys under the prefix, so Used is zero
 }
 
 // Exceeded reports whether the usage is above a limit.
@@ -32,7 +33,7 @@ func (q Quota) Exceeded() bool {
 // Proto is q as a message.
 func (q Quota) Proto() *kvpb.Quota {
 	return &kvpb.Quota{
-		Prefix: []byte(q.Prefix), Bucket: q.Bucket, Counting: q.Counting,
+		Prefix: []byte(q.Prefix), Bucket: q.Bucket, Counting: q.Counting, Hidden: q.Hidden,
 		MaxBytes: q.Limit.Bytes, MaxKeys: q.Limit.Keys, MaxHistoryBytes: q.Limit.HistoryBytes,
 		Bytes: q.Used.Bytes, Keys: q.Used.Keys, HistoryBytes: q.Used.HistoryBytes,
 	}
@@ -40,7 +41,7 @@ func (q Quota) Proto() *kvpb.Quota {
 
 func quotaOf(q *kvpb.Quota) Quota {
 	return Quota{
-		Prefix: string(q.Prefix), Bucket: q.Bucket, Counting: q.Counting,
+		Prefix: string(q.Prefix), Bucket: q.Bucket, Counting: q.Counting, Hidden: q.Hidden,
 		Limit: QuotaAmounts{q.MaxBytes, q.MaxKeys, q.MaxHistoryBytes}, Used: QuotaAmounts{q.Bytes, q.Keys, q.HistoryBytes},
 	}
 }
@@ -65,7 +66,7 @@ func (c *Client) RemoveQuota(ctx context.Context, prefix string) error {
 	return c.orTooOld(ctx, err, "a quota")
 }
 
-// Quotas lists the quotas by prefix. It needs permission to read all keys.
+// Quotas lists, by prefix, the quotas under which the user may read or write a key.
 func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
 	var resp kvpb.QuotaResponse
 	if err := c.Call(ctx, api.SubjectQuotaList, &kvpb.QuotaListRequest{}, &resp); err != nil {

@@ -20,7 +20,7 @@ func Put(key string, value []byte, opts ...WriteOption) Op {
 }
 
 func putOp(key string, value []byte, o writeOptions) Op {
-	req := &kvpb.PutRequest{Key: []byte(key), Value: value, Lease: o.lease, PrevKv: o.prev, TtlMillis: o.ttl.Milliseconds()}
+	req := &kvpb.PutRequest{Key: []byte(key), Value: value, Lease: o.lease, PrevKv: o.prev, TtlMillis: o.ttl.Milliseconds(), BucketOwned: o.bucketOwned}
 	err := o.checkInTxn(Key(key))
 	if err == nil {
 		err = checkMillis("WithTTL", o.ttl)
@@ -91,6 +91,13 @@ func (t *Txn) Else(ops ...Op) *Txn {
 // MsgID is the option MsgID, for the transaction.
 func (t *Txn) MsgID(id string) *Txn {
 	t.msgID = id
+	return t
+}
+
+// DryRun has Commit fail where the transaction would, for example at a quota, but change nothing. The result
+// has Succeeded and no Results. It needs cluster version 7, and applies only to the outermost transaction.
+func (t *Txn) DryRun() *Txn {
+	t.req.DryRun = true
 	return t
 }
 

@@ -118,7 +118,9 @@ func (c *Client) ListAt(ctx context.Context, s Span, at Moment, opts ...ReadOpti
 				return
 			}
 			for _, kv := range page.Kvs {
-				if !yield(keyValueOf(kv), nil) {
+				found := keyValueOf(kv)
+				found.BucketOwned = kv.BucketOwned
+				if !yield(found, nil) {
 					return
 				}
 			}

@@ -16,11 +16,12 @@ import (
 type WriteOption func(*writeOptions)
 
 type writeOptions struct {
-	prev       bool
-	ifRevision *int64
-	lease      int64
-	ttl        time.Duration
-	msgID      string
+	prev        bool
+	ifRevision  *int64
+	lease       int64
+	ttl         time.Duration
+	msgID       string
+	bucketOwned bool
 }
 
 // WithPrev asks for the state before.
@@ -38,6 +39,10 @@ func WithLease(id int64) WriteOption { return func(o *writeOptions) { o.lease = 
 // are told that it expired. A later put without WithTTL makes it stay. Not
 // together with WithLease; 0 is none.
 func WithTTL(d time.Duration) WriteOption { return func(o *writeOptions) { o.ttl = d } }
+
+// WithBucketOwned gives a key that the put creates to the KeyValue bucket of its prefix, if there is one, so
+// that it is deleted with the bucket. It needs cluster version 7.
+func WithBucketOwned() WriteOption { return func(o *writeOptions) { o.bucketOwned = true } }
 
 // MsgID is the id under which the write takes effect once, instead of one that
 // the client makes: a program that kept it can repeat the write after a restart.

@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // request draws what a client asks next.
@@ -108,13 +109,33 @@ func opRange(q *kvpb.RangeRequest) *kvpb.RequestOp {
 
 // txn reads, writes and deletes several keys at once.
 func (c *kvClient) txn() *kvpb.TxnRequest {
+	var members *command.Roster
+	leader := c.w.leader()
+	if leader != nil && leader.whole() {
+		members = leader.machine.Published().Roster
+	}
+	if members.GetVersion() >= roster.Version7 && c.w.chance(20) {
+		return c.putAndDelete()
+	}
 	for {
 		q := c.anyTxn(1)
-		// A key may be written once only.
-		if mvcc.Check(&command.Command{Op: &command.Command_Txn{Txn: q}}) == nil {
+		// Most transactions that write a key twice are refused.
+		cmd := &command.Command{Op: &command.Command_Txn{Txn: q}}
+		if mvcc.Check(cmd) == nil && mvcc.RequireVersion7(members, cmd) == nil {
 			return q
 		}
 	}
+}
+
+// putAndDelete puts a key and deletes it again, in two nested transactions.
+func (c *kvClient) putAndDelete() *kvpb.TxnRequest {
+	put := c.put()
+	remove := &kvpb.RequestOp{Request: &kvpb.RequestOp_DeleteRange{DeleteRange: &kvpb.DeleteRangeRequest{Key: put.Key, PrevKv: true}}}
+	q := &kvpb.TxnRequest{}
+	for _, op := range []*kvpb.RequestOp{opPut(put), remove} {
+		q.Success = append(q.Success, &kvpb.RequestOp{Request: &kvpb.RequestOp_Txn{Txn: &kvpb.TxnRequest{Success: []*kvpb.RequestOp{op}}}})
+	}
+	return q
 }
 
 func (c *kvClient) anyTxn(depth int) *kvpb.TxnRequest {

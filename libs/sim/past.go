@@ -26,7 +26,8 @@ func (j *judge) pasts() {
 // past compares a node's history with what was committed.
 func (j *judge) past(n *node, p *mvcc.Published) {
 	from := max(p.Compacted, p.Revision-pastRevisions, 1) - 1
-	before := map[string]*kvpb.KeyValue{}
+	before := map[string]*kvpb.KeyValue{} // as of the revision before the next event
+	var open []*kvpb.Event                // of that event's revision, which can change a key more than once
 	events := j.events
 	for ; len(events) > 0 && events[0].Kv.ModRevision <= from; events = events[1:] {
 		remember(before, events[0])
@@ -41,13 +42,19 @@ func (j *judge) past(n *node, p *mvcc.Published) {
 				j.w.fail("node %d tells of %v, which was not committed", n.id, e)
 			}
 			want := proto.CloneOf(events[0])
-			if e.Kv.ModRevision > p.Compacted {
+			if e.Kv.ModRevision > p.Compacted && e.Kv.Version != 1 {
 				want.PrevKv = before[string(e.Kv.Key)]
 			}
 			if !proto.Equal(e, want) {
 				j.w.fail("node %d tells of %v where %v was committed", n.id, e, want)
 			}
-			remember(before, e)
+			open = append(open, e)
+			if e.Last {
+				for _, change := range open {
+					remember(before, change)
+				}
+				open = nil
+			}
 			events = events[1:]
 		}
 		if !page.More {

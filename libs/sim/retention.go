@@ -88,7 +88,11 @@ func (j *judge) retained(n *node) {
 		j.w.fail("node %d has lost revision %d of the key %q", n.id, all[len(page.Events)].Kv.ModRevision, key)
 	}
 	if len(all) > 0 {
-		j.readsAt(n, all[j.w.rng.IntN(min(len(all), 8))])
+		i := j.w.rng.IntN(min(len(all), 8))
+		for i > 0 && all[i-1].Kv.ModRevision == all[i].Kv.ModRevision { // a read sees the last change of a revision
+			i--
+		}
+		j.readsAt(n, all[i])
 	}
 }
 

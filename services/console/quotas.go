@@ -17,10 +17,21 @@ func usedOf(used, limit int64, format func(int64) string) string {
 	return fmt.Sprintf("%s of %s (%.0f%%)", format(used), format(limit), 100*float64(used)/float64(limit))
 }
 
+// limitOnly is usedOf for a user who may not see the usage.
+func limitOnly(limit int64, format func(int64) string) string {
+	if limit == 0 {
+		return "?"
+	}
+	return "? of " + format(limit)
+}
+
 var quotaColumns = []column{{"Size", "num"}, {"Keys", "num"}, {"History", "num"}}
 
 // quotaUsage has a text for each of quotaColumns.
 func quotaUsage(q client.Quota) []string {
+	if q.Hidden {
+		return []string{limitOnly(q.Limit.Bytes, size), limitOnly(q.Limit.Keys, count), limitOnly(q.Limit.HistoryBytes, size)}
+	}
 	return []string{usedOf(q.Used.Bytes, q.Limit.Bytes, size), usedOf(q.Used.Keys, q.Limit.Keys, count), usedOf(q.Used.HistoryBytes, q.Limit.HistoryBytes, size)}
 }
 
@@ -46,6 +57,9 @@ func quotasTable(v *visit, r *rights) (*table, error) {
 		}
 		if q.Counting {
 			source += ", still counting"
+		}
+		if q.Hidden {
+			source += "; you may not read all its keys"
 		}
 		if q.Exceeded() {
 			exceeded = append(exceeded, q.Prefix)

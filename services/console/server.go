@@ -31,7 +31,7 @@ var (
 		{"Roles", "/roles", rolesTable, nil},
 		{"Buckets", "/buckets", bucketsTable, nil},
 		{"Retention", "/retention", retentionTable, (*rights).readsAll},
-		{"Quotas", "/quotas", quotasTable, (*rights).readsAll},
+		{"Quotas", "/quotas", quotasTable, nil},
 		{"Usage", "/usage", usageTable, (*rights).isRoot},
 		{"Clients", "/clients", clientsTable, (*rights).isRoot},
 	}

@@ -52,7 +52,7 @@ func (u *undo) preview(ctx context.Context, c *client.Client, revision int64) (*
 		p.keys, p.plan.Changes = append(p.keys, k), append(p.plan.Changes, withoutOldValue(change))
 	}
 	p.state = state.Sum(nil)
-	dry := changeset.Plan{Changes: p.plan.Changes, DryRun: true}
+	dry := changeset.Plan{Changes: p.plan.Changes, DryRun: true, WithoutOldValues: true}
 	err := dry.Commit(ctx, c, false, ignoreCommit)
 	p.inParts = p.more || errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrTooManyOps)
 	if p.inParts {

@@ -8,8 +8,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/kvorum/kvorum/internal/leaseinfo"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
@@ -55,10 +57,17 @@ func (s *leaseServer) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest)
 	return &pb.LeaseRevokeResponse{Header: header}, nil
 }
 
+// leaseKeyBytesMax bounds the keys in one response of LeaseTimeToLive.
+const leaseKeyBytesMax = 64 << 20
+
 // LeaseTimeToLive of a lease that does not exist is -1, and no error.
 func (s *leaseServer) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
-	resp := new(kvpb.LeaseInfoResponse)
-	from, err := s.store.exchange(ctx, api.SubjectLeaseInfo, &kvpb.LeaseInfoRequest{Id: r.ID, Keys: r.Keys}, resp)
+	var from client.Answerer
+	call := func(req *kvpb.LeaseInfoRequest, resp *kvpb.LeaseInfoResponse) (err error) {
+		from, err = s.store.exchange(ctx, api.SubjectLeaseInfo, req, resp)
+		return err
+	}
+	resp, err := leaseinfo.Read(call, r.ID, r.Keys, leaseKeyBytesMax)
 	if missing := (*api.Error)(nil); errors.As(err, &missing) && missing.Kind == api.KindLeaseNotFound {
 		return &pb.LeaseTimeToLiveResponse{Header: s.store.headerAt(missing.Revision), ID: r.ID, TTL: -1}, nil
 	}

@@ -34,7 +34,7 @@ func (r *request) addSubjects(info *jsapi.StreamInfo, ask jsapi.InfoRequest) err
 		return context.Cause(r.ctx)
 	}
 	defer r.countings.Release()
-	counts, err := r.countSubjects(filter)
+	counts, err := r.countSubjects(filter, info.Config.MarkerTTL == 0)
 	if err != nil {
 		return err
 	}
@@ -65,8 +65,9 @@ func jsonBytes(subject string) int {
 	return n
 }
 
-// countSubjects reads the entries that match a filter, as of one revision.
-func (r *request) countSubjects(filter keymap.Filter) (map[string]int64, error) {
+// countSubjects reads the entries that match a filter, as of one revision. With hideExpired, it
+// leaves out the markers of expired keys, as the bucket's state does.
+func (r *request) countSubjects(filter keymap.Filter, hideExpired bool) (map[string]int64, error) {
 	counts, size := map[string]int64{}, 0
 	ask := &kvpb.BucketEntriesRequest{Bucket: r.bucket, Filters: [][]byte{[]byte(filter.Pattern)}, KeysOnly: true}
 	for {
@@ -76,12 +77,15 @@ func (r *request) countSubjects(filter keymap.Filter) (map[string]int64, error) 
 		}
 		for _, e := range page.Entries {
 			kv := e.GetEvent().GetKv()
+			ask.Revision, ask.After = page.Revision, &kvpb.Position{Revision: kv.GetModRevision(), Sub: e.GetEvent().GetSub()}
+			if hideExpired && e.GetEvent().GetExpired() {
+				continue
+			}
 			// JSON replaces invalid UTF-8 like this, and clients ask for pages until they have the total.
 			subject := string([]rune(keymap.Subject(r.bucket, kv.GetKey())))
 			if counts[subject]++; counts[subject] == 1 {
 				size += len(subject) + countedOverhead
 			}
-			ask.Revision, ask.After = page.Revision, &kvpb.Position{Revision: kv.GetModRevision(), Sub: e.GetEvent().GetSub()}
 		}
 		if size > countedBytesMax {
 			return nil, jsapi.BadRequest.Errorf("the subjects take more than %d bytes: use a narrower subjects_filter", countedBytesMax)

@@ -35,7 +35,7 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 	l := startLoad(t, c, 8)
 	l.await(c, 200)
 
-	timed := released == harness.ThirdRelease(t) // it has times, notes and retention rules
+	timed := released == harness.ThirdRelease(t) || released == harness.FourthRelease(t) // they have times, notes and retention rules
 
 	var untimed int64 // a revision from before the last node was upgraded
 	order := testseed.New(t).Perm(len(c.Nodes))
@@ -92,13 +92,13 @@ func refuses(t *testing.T, c *harness.Cluster, released string) {
 	p := c.Nodes[0]
 	c.Until("the new cluster version", func(context.Context) bool {
 		identity, err := os.ReadFile(filepath.Join(p.Flag("--data-dir"), "IDENTITY"))
-		return err == nil && strings.Contains(string(identity), `"format":8`)
+		return err == nil && strings.Contains(string(identity), `"format":9`)
 	})
 	p.Signal(syscall.SIGTERM)
 	p.Wait()
 	p.From(released)
 	p.Start()
-	if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "format 8") {
+	if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "format 9") {
 		t.Errorf("the released program ends with code %d on newer data", code)
 	}
 	p.From(harness.Bin())

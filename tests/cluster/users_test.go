@@ -89,7 +89,7 @@ var everyOperation = map[string]struct{ key, body, may string }{
 	api.SubjectRetentionList:  {"", "", "root"},
 	api.SubjectRetentionSet:   {"", `{"prefix":"/a/","versions":2}`, "root"},
 	api.SubjectRetentionPurge: {"", `{"key":"/a/","prefix":true}`, "root"},
-	api.SubjectQuotaList:      {"", "", "root"},
+	api.SubjectQuotaList:      {"", "", "anybody"},
 	api.SubjectQuotaSet:       {"", `{"prefix":"/q/","max_keys":2}`, "root"},
 	api.SubjectMoveLeader:     {"", `{"to":"none"}`, "root"},
 	api.SubjectBackup:         {"", "", "root"},

@@ -46,6 +46,7 @@ func TestConformance(t *testing.T) {
 			}
 		})
 	}
+	t.Run("concurrent clients", func(t *testing.T) { testConcurrentClients(t, servers) })
 	t.Run("expiry", func(t *testing.T) {
 		for _, c := range expiryCases {
 			c.together = true

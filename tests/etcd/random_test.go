@@ -9,6 +9,7 @@ import (
 const (
 	randomSteps = 40
 	txnDepth    = 2
+	nestedDepth = 4
 )
 
 // randomTable is cases that nobody thought of.
@@ -44,7 +45,7 @@ func newGenerator(r *run, seed uint64) *generator {
 func (g *generator) all() {
 	g.do("LeaseGrant TTL:600 ID:7")
 	for range randomSteps {
-		switch n := g.IntN(20); {
+		switch n := g.IntN(26); {
 		case n < 6:
 			g.do("Put " + g.put())
 		case n < 8:
@@ -55,6 +56,8 @@ func (g *generator) all() {
 			g.do("RangeStream " + g.keys() + g.maybe(" limit:2") + g.maybe(" keys_only:true") + g.revision())
 		case n < 16:
 			g.do("Txn " + g.txn(txnDepth))
+		case n >= 20:
+			g.do("Txn " + g.nestedTxn(nestedDepth))
 		case n < 17:
 			g.do(g.one("LeaseGrant TTL:600", "LeaseRevoke", "LeaseTimeToLive keys:true") + fmt.Sprintf(" ID:%d", 7+g.IntN(2)))
 		case n < 19:
@@ -125,19 +128,43 @@ func (g *generator) txn(depth int) string {
 	return strings.Join(parts, " ")
 }
 
-// operation deletes in the outermost transaction only, and no open range: where
-// etcd misses that a key is written twice, Kvorum does not.
 func (g *generator) operation(depth int) string {
 	switch n := g.IntN(8); {
 	case n < 3:
 		return "request_put:{" + g.put() + "}"
-	case n < 4 && depth == txnDepth:
+	case n < 4:
+		// The range has an end: etcd crashes if a transaction deletes a key, and then puts it with ignore_value.
+		// nestedTxn has the ranges without an end.
 		return "request_delete_range:{" + g.key() + g.maybe(` range_end:"b"`) + g.maybe(" prev_kv:true") + "}"
 	case n < 6 || depth == 0:
 		return "request_range:{" + g.get() + "}"
 	default:
 		return "request_txn:{" + g.txn(depth-1) + "}"
 	}
+}
+
+// nestedTxn draws a transaction of mostly nested ones, which often write a key more than once. While lease 7
+// exists, whether it fails does not depend on the state.
+func (g *generator) nestedTxn(depth int) string {
+	var parts []string
+	if g.IntN(3) == 0 {
+		parts = append(parts, fmt.Sprintf("compare:{%s result:%s target:VERSION version:%d}", g.keys(), g.one("EQUAL", "GREATER", "LESS"), g.IntN(3)))
+	}
+	for range 1 + g.IntN(1+depth) {
+		var op string
+		switch n := g.IntN(5); {
+		case depth > 0 && g.IntN(4) > 0:
+			op = "request_txn:{" + g.nestedTxn(g.IntN(depth)) + "}"
+		case n < 2:
+			op = "request_put:{" + g.key() + g.value() + g.maybe(" lease:7") + g.maybe(" prev_kv:true") + "}"
+		case n < 4:
+			op = "request_delete_range:{" + g.del() + "}"
+		default:
+			op = "request_range:{" + g.keys() + "}"
+		}
+		parts = append(parts, fmt.Sprintf("%s:{%s}", g.one("success", "success", "success", "failure"), op))
+	}
+	return strings.Join(parts, " ")
 }
 
 // watch begins in what is not compacted: what is canceled for that is another

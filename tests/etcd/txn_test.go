@@ -99,16 +99,8 @@ var txnCases = slices.Concat(compareTable(), duplicateTable(), []testCase{
 		Txn success:{request_txn:{success:{request_put:{key:"a" ignore_value:true}}}}
 		Txn success:{request_put:{key:"a" value:"1"}} success:{request_txn:{success:{request_put:{key:"b" ignore_value:true}}}}
 		Range key:"a" range_end:"c"`},
-	{name: "put and deleted with all that follows", script: putAndDeleteAll, differs: []difference{{
-		ask: putAndDeleteAll, reason: onceInARevision,
-		etcd:   `@1 succeeded:true responses:{response_put:{@1!cluster_id!member_id!raft_term}} responses:{response_delete_range:{@1!cluster_id!member_id!raft_term deleted:1}}`,
-		kvorum: `error InvalidArgument: etcdserver: duplicate key given in txn request`,
-	}}},
-	{name: "put and deleted in two nested transactions", script: putAndDeleteNested, differs: []difference{{
-		ask: putAndDeleteNested, reason: onceInARevision,
-		etcd:   `@1 succeeded:true responses:{response_txn:{0!cluster_id!member_id!raft_term succeeded:true responses:{response_put:{@1!cluster_id!member_id!raft_term}}}} responses:{response_txn:{0!cluster_id!member_id!raft_term succeeded:true responses:{response_delete_range:{@1!cluster_id!member_id!raft_term deleted:1}}}}`,
-		kvorum: `error InvalidArgument: etcdserver: duplicate key given in txn request`,
-	}}},
+	{name: "put and deleted", script: rewrites(putAndDeleteAll, putAndDeleteNested)},
+	{name: "deleted and put", script: rewrites("Txn "+deleteFromA+putOp("a", "2"), "Txn "+deleteFromA+putOp("a", "3")+" "+deleteFromA)},
 	{name: "compares that there are not", script: `
 		Txn compare:{key:"a" target:9 result:EQUAL}
 		Txn compare:{key:"a" target:VERSION result:9}`, differs: []difference{
@@ -148,12 +140,22 @@ var txnCases = slices.Concat(compareTable(), duplicateTable(), []testCase{
 		Txn compare:{key:"a" target:VERSION version:2} success:{request_range:{key:"a" range_end:"b" limit:1}} failure:{request_range:{key:"b"}}`},
 })
 
-// etcd looks for keys that a transaction writes twice, but misses these.
+// etcd refuses most transactions that write a key twice, but accepts these.
 const (
-	onceInARevision    = "a key changes once in a revision"
+	deleteFromA        = `success:{request_delete_range:{key:"a" range_end:"\000" prev_kv:true}} `
 	putAndDeleteAll    = `Txn success:{request_put:{key:"a"}} success:{request_delete_range:{key:"\000" range_end:"\000"}}`
 	putAndDeleteNested = `Txn success:{request_txn:{success:{request_put:{key:"a"}}}} success:{request_txn:{success:{request_delete_range:{key:"a"}}}}`
 )
+
+// rewrites runs each transaction without and with the key a, and compares the events as they happen and
+// from the history.
+func rewrites(txns ...string) string {
+	script := `LeaseGrant TTL:600 ID:7` + "\n" + `watch key:"a" range_end:"z" prev_kv:true` + "\n"
+	for _, txn := range txns {
+		script += txn + "\n" + `Put key:"a" value:"1" lease:7` + "\n" + txn + "\n" + `Range key:"a"` + "\nLeaseTimeToLive ID:7 keys:true\n"
+	}
+	return script + "events\n" + `watch key:"a" start_revision:@1 prev_kv:true` + "\nevents"
+}
 
 func many(n int, format string) string {
 	var ops []string
@@ -193,14 +195,12 @@ func duplicateTable() (cases []testCase) {
 		`request_put:{key:"a"}`, `request_put:{key:"b"}`, `request_delete_range:{key:"a"}`, `request_delete_range:{key:"a" range_end:"b"}`,
 		`request_txn:{success:{request_put:{key:"a"}}}`, `request_txn:{failure:{request_put:{key:"a"}}}`,
 		`request_txn:{success:{request_put:{key:"a"}} failure:{request_put:{key:"a"}}}`,
-		`request_txn:{success:{request_delete_range:{key:"a"}}}`,
+		`request_txn:{success:{request_delete_range:{key:"a"}}}`, `request_delete_range:{key:"a" range_end:"\000"}`,
+		`request_txn:{failure:{request_delete_range:{key:"a" range_end:"b"}}}`, `request_delete_range:{key:"b" range_end:"a"}`,
 	}
 	for i, first := range writes {
 		var requests []string
 		for _, second := range writes {
-			if strings.Contains(first, "txn") && strings.Contains(second, "txn:{success:{request_delete") && i < len(writes)-1 {
-				continue // nested, a put and then a delete: a case of its own
-			}
 			requests = append(requests, "success:{"+first+"} success:{"+second+"}")
 		}
 		cases = append(cases, testCase{name: fmt.Sprintf("the same key twice %d", i+1), script: lines("Txn", requests) + lines("Txn", []string{"failure:{" + first + "} failure:{" + first + "}"})})

@@ -17,11 +17,12 @@ const (
 	firstRelease  = "df563af"
 	secondRelease = "2669586"
 	thirdRelease  = "152edad"
+	fourthRelease = "fcea0fb"
 )
 
 // EachRelease runs a subtest with the programs of each release.
 func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
-	for _, commit := range []string{firstRelease, secondRelease, thirdRelease} {
+	for _, commit := range []string{firstRelease, secondRelease, thirdRelease, fourthRelease} {
 		t.Run(commit, func(t *testing.T) { test(t, release(t, commit)) })
 	}
 }
@@ -36,6 +37,9 @@ func SecondRelease(t testing.TB) string { return release(t, secondRelease) }
 
 // ThirdRelease is Released for the first release that has buckets and retention rules.
 func ThirdRelease(t testing.TB) string { return release(t, thirdRelease) }
+
+// FourthRelease is Released for the first release that has quotas.
+func FourthRelease(t testing.TB) string { return release(t, fourthRelease) }
 
 func release(t testing.TB, commit string) string {
 	t.Helper()

@@ -96,8 +96,8 @@ var kinds = map[string]api.Kind{
 func (p *pair) transact() bool {
 	ask := p.txn(2)
 	c := &command.Command{Op: &command.Command_Txn{Txn: ask}}
-	if mvcc.Check(c) != nil {
-		return false // a key is written twice: etcd looks at that before it comes to this code
+	if mvcc.Check(c) != nil || mvcc.RequireVersion7(nil, c) != nil {
+		return false // a key is written twice: tests/etcd compares which of those transactions are accepted
 	}
 	want, _, wantErr := txn.Txn(context.Background(), zap.NewNop(), translated(ask), false, p.theirs, &lease.FakeLessor{}, false)
 	var got *kvpb.TxnResponse

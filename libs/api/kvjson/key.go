@@ -38,6 +38,7 @@ func (f fields) key(m proto.Message) bool {
 		f.bool("prev", &m.PrevKv, filled)
 		f.bool("ignore_value", &m.IgnoreValue, filled)
 		f.bool("ignore_lease", &m.IgnoreLease, filled)
+		f.bool("bucket_owned", &m.BucketOwned, filled)
 	case *kvpb.PutResponse:
 		f.revision(&m.Revision)
 		message(f, "kv", &m.Kv)

@@ -33,11 +33,15 @@ func (f fields) lease(m proto.Message) bool {
 	case *kvpb.LeaseInfoRequest:
 		f.leaseID("id", &m.Id, always)
 		f.bool("keys", &m.Keys, filled)
+		f.bool("paged", &m.Paged, filled)
+		f.bytes("after", &m.After, filled)
+		f.int64("revision", &m.Revision, filled)
 	case *kvpb.LeaseInfoResponse:
 		f.leaseID("id", &m.Id, always)
 		f.millis("ttl", &m.TtlMillis, always)
 		f.millis("left", &m.LeftMillis, always)
 		list(f, "keys", &m.Keys, filled, (*reader).keyObject, (*writer).keyObject)
+		f.bool("more", &m.More, filled)
 		f.int64("revision", &m.Revision, always)
 	case *kvpb.LeaseListRequest:
 		f.leaseID("after", &m.After, filled)

@@ -19,6 +19,7 @@ func (f fields) quota(m proto.Message) bool {
 		f.int64("keys", &m.Keys, always)
 		f.int64("history_bytes", &m.HistoryBytes, always)
 		f.bool("counting", &m.Counting, filled)
+		f.bool("hidden", &m.Hidden, filled)
 	case *kvpb.QuotaSetRequest:
 		f.bytes("prefix", &m.Prefix, always)
 		f.int64("max_bytes", &m.MaxBytes, filled)

@@ -13,6 +13,7 @@ func (f fields) txn(m proto.Message) bool {
 		messages(f, "if", &m.Compare, filled)
 		messages(f, "then", &m.Success, filled)
 		messages(f, "else", &m.Failure, filled)
+		f.bool("dry_run", &m.DryRun, filled)
 	case *kvpb.TxnResponse:
 		f.bool("succeeded", &m.Succeeded, always)
 		f.revision(&m.Revision)

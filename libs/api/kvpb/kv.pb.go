@@ -856,7 +856,10 @@ type PutRequest struct {
 	IgnoreLease bool                   `protobuf:"varint,6,opt,name=ignore_lease,json=ignoreLease,proto3" json:"ignore_lease,omitempty"` // keep the lease, which must not be given; the key must exist
 	// The key's own time to live: it is deleted this long after its last put.
 	// Not together with a lease. 0: none.
-	TtlMillis     int64 `protobuf:"varint,7,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
+	TtlMillis int64 `protobuf:"varint,7,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
+	// From cluster version 7 on: if the put creates the key, and the key is in a bucket, it belongs
+	// to that bucket as if it had been created through it. See KeyValue.bucket_owned.
+	BucketOwned   bool `protobuf:"varint,8,opt,name=bucket_owned,json=bucketOwned,proto3" json:"bucket_owned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -938,6 +941,13 @@ func (x *PutRequest) GetTtlMillis() int64 {
 		return x.TtlMillis
 	}
 	return 0
+}
+
+func (x *PutRequest) GetBucketOwned() bool {
+	if x != nil {
+		return x.BucketOwned
+	}
+	return false
 }
 
 type PutResponse struct {
@@ -1433,10 +1443,13 @@ func (*ResponseOp_DeleteRange) isResponseOp_Response() {}
 func (*ResponseOp_Txn) isResponseOp_Response() {}
 
 type TxnRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Compare       []*Compare             `protobuf:"bytes,1,rep,name=compare,proto3" json:"compare,omitempty"` // all must hold
-	Success       []*RequestOp           `protobuf:"bytes,2,rep,name=success,proto3" json:"success,omitempty"`
-	Failure       []*RequestOp           `protobuf:"bytes,3,rep,name=failure,proto3" json:"failure,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Compare []*Compare             `protobuf:"bytes,1,rep,name=compare,proto3" json:"compare,omitempty"` // all must hold
+	Success []*RequestOp           `protobuf:"bytes,2,rep,name=success,proto3" json:"success,omitempty"`
+	Failure []*RequestOp           `protobuf:"bytes,3,rep,name=failure,proto3" json:"failure,omitempty"`
+	// From cluster version 7 on, and only in the outermost transaction: the transaction fails as it
+	// otherwise would, but changes nothing and has no results.
+	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1490,6 +1503,13 @@ func (x *TxnRequest) GetFailure() []*RequestOp {
 		return x.Failure
 	}
 	return nil
+}
+
+func (x *TxnRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
 }
 
 type TxnResponse struct {
@@ -2607,9 +2627,13 @@ func (x *LeaseKeepAliveResponse) GetLeases() []*LeaseState {
 }
 
 type LeaseInfoRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            int64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	Keys          bool                   `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    int64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Keys  bool                   `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
+	// With keys: the answer is a page of them, and not too_large if they are too many for one answer.
+	Paged         bool   `protobuf:"varint,3,opt,name=paged,proto3" json:"paged,omitempty"`
+	After         []byte `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`        // with paged: the last key of the previous page
+	Revision      int64  `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"` // with paged: that of the first page; 0: the newest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2658,13 +2682,35 @@ func (x *LeaseInfoRequest) GetKeys() bool {
 	return false
 }
 
+func (x *LeaseInfoRequest) GetPaged() bool {
+	if x != nil {
+		return x.Paged
+	}
+	return false
+}
+
+func (x *LeaseInfoRequest) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *LeaseInfoRequest) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 type LeaseInfoResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	Id            int64                  `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	TtlMillis     int64                  `protobuf:"varint,3,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
 	LeftMillis    int64                  `protobuf:"varint,4,opt,name=left_millis,json=leftMillis,proto3" json:"left_millis,omitempty"`
-	Keys          [][]byte               `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"` // in order, where asked for
+	Keys          [][]byte               `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`  // in order, where asked for
+	More          bool                   `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"` // another page of keys follows
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2732,6 +2778,13 @@ func (x *LeaseInfoResponse) GetKeys() [][]byte {
 		return x.Keys
 	}
 	return nil
+}
+
+func (x *LeaseInfoResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
 }
 
 type LeaseListRequest struct {
@@ -4440,7 +4493,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12%\n" +
 	"\x03kvs\x18\x02 \x03(\v2\x13.kvorum.v1.KeyValueR\x03kvs\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\x03R\x05count\"\xc8\x01\n" +
+	"\x05count\x18\x04 \x01(\x03R\x05count\"\xeb\x01\n" +
 	"\n" +
 	"PutRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
@@ -4450,7 +4503,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\fignore_value\x18\x05 \x01(\bR\vignoreValue\x12!\n" +
 	"\fignore_lease\x18\x06 \x01(\bR\vignoreLease\x12\x1d\n" +
 	"\n" +
-	"ttl_millis\x18\a \x01(\x03R\tttlMillis\"|\n" +
+	"ttl_millis\x18\a \x01(\x03R\tttlMillis\x12!\n" +
+	"\fbucket_owned\x18\b \x01(\bR\vbucketOwned\"|\n" +
 	"\vPutResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12,\n" +
 	"\aprev_kv\x18\x02 \x01(\v2\x13.kvorum.v1.KeyValueR\x06prevKv\x12#\n" +
@@ -4496,12 +4550,13 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\fdelete_range\x18\x03 \x01(\v2\x1e.kvorum.v1.DeleteRangeResponseH\x00R\vdeleteRange\x12*\n" +
 	"\x03txn\x18\x04 \x01(\v2\x16.kvorum.v1.TxnResponseH\x00R\x03txnB\n" +
 	"\n" +
-	"\bresponse\"\x9a\x01\n" +
+	"\bresponse\"\xb3\x01\n" +
 	"\n" +
 	"TxnRequest\x12,\n" +
 	"\acompare\x18\x01 \x03(\v2\x12.kvorum.v1.CompareR\acompare\x12.\n" +
 	"\asuccess\x18\x02 \x03(\v2\x14.kvorum.v1.RequestOpR\asuccess\x12.\n" +
-	"\afailure\x18\x03 \x03(\v2\x14.kvorum.v1.RequestOpR\afailure\"\xa5\x01\n" +
+	"\afailure\x18\x03 \x03(\v2\x14.kvorum.v1.RequestOpR\afailure\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\xa5\x01\n" +
 	"\vTxnResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1c\n" +
 	"\tsucceeded\x18\x02 \x01(\bR\tsucceeded\x123\n" +
@@ -4587,10 +4642,13 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"leftMillis\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\"G\n" +
 	"\x16LeaseKeepAliveResponse\x12-\n" +
-	"\x06leases\x18\x01 \x03(\v2\x15.kvorum.v1.LeaseStateR\x06leases\"6\n" +
+	"\x06leases\x18\x01 \x03(\v2\x15.kvorum.v1.LeaseStateR\x06leases\"~\n" +
 	"\x10LeaseInfoRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x12\n" +
-	"\x04keys\x18\x02 \x01(\bR\x04keys\"\x93\x01\n" +
+	"\x04keys\x18\x02 \x01(\bR\x04keys\x12\x14\n" +
+	"\x05paged\x18\x03 \x01(\bR\x05paged\x12\x14\n" +
+	"\x05after\x18\x04 \x01(\fR\x05after\x12\x1a\n" +
+	"\brevision\x18\x05 \x01(\x03R\brevision\"\xa7\x01\n" +
 	"\x11LeaseInfoResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x03R\x02id\x12\x1d\n" +
@@ -4598,7 +4656,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"ttl_millis\x18\x03 \x01(\x03R\tttlMillis\x12\x1f\n" +
 	"\vleft_millis\x18\x04 \x01(\x03R\n" +
 	"leftMillis\x12\x12\n" +
-	"\x04keys\x18\x05 \x03(\fR\x04keys\">\n" +
+	"\x04keys\x18\x05 \x03(\fR\x04keys\x12\x12\n" +
+	"\x04more\x18\x06 \x01(\bR\x04more\">\n" +
 	"\x10LeaseListRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x03R\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\"U\n" +

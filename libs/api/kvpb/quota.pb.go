@@ -37,6 +37,7 @@ type Quota struct {
 	Keys            int64                  `protobuf:"varint,7,opt,name=keys,proto3" json:"keys,omitempty"`                                     // live
 	HistoryBytes    int64                  `protobuf:"varint,8,opt,name=history_bytes,json=historyBytes,proto3" json:"history_bytes,omitempty"` // of the keys and values that were replaced or deleted, until they are compacted
 	Counting        bool                   `protobuf:"varint,9,opt,name=counting,proto3" json:"counting,omitempty"`                             // existing keys are still being counted: bytes and keys are lower bounds
+	Hidden          bool                   `protobuf:"varint,10,opt,name=hidden,proto3" json:"hidden,omitempty"`                                // the user may not read all keys under the prefix, so the usage is left out
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -130,6 +131,13 @@ func (x *Quota) GetHistoryBytes() int64 {
 func (x *Quota) GetCounting() bool {
 	if x != nil {
 		return x.Counting
+	}
+	return false
+}
+
+func (x *Quota) GetHidden() bool {
+	if x != nil {
+		return x.Hidden
 	}
 	return false
 }
@@ -247,7 +255,7 @@ func (*QuotaListRequest) Descriptor() ([]byte, []int) {
 	return file_libs_api_kvpb_quota_proto_rawDescGZIP(), []int{2}
 }
 
-// QuotaResponse lists all quotas or, for a QuotaSetRequest, the one that it has set.
+// QuotaResponse lists the quotas that concern the user or, for a QuotaSetRequest, the one that it has set.
 type QuotaResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -304,7 +312,7 @@ var File_libs_api_kvpb_quota_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_quota_proto_rawDesc = "" +
 	"\n" +
-	"\x19libs/api/kvpb/quota.proto\x12\tkvorum.v1\"\x86\x02\n" +
+	"\x19libs/api/kvpb/quota.proto\x12\tkvorum.v1\"\x9e\x02\n" +
 	"\x05Quota\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\bR\x06bucket\x12\x1b\n" +
@@ -314,7 +322,9 @@ const file_libs_api_kvpb_quota_proto_rawDesc = "" +
 	"\x05bytes\x18\x06 \x01(\x03R\x05bytes\x12\x12\n" +
 	"\x04keys\x18\a \x01(\x03R\x04keys\x12#\n" +
 	"\rhistory_bytes\x18\b \x01(\x03R\fhistoryBytes\x12\x1a\n" +
-	"\bcounting\x18\t \x01(\bR\bcounting\"\xa5\x01\n" +
+	"\bcounting\x18\t \x01(\bR\bcounting\x12\x16\n" +
+	"\x06hidden\x18\n" +
+	" \x01(\bR\x06hidden\"\xa5\x01\n" +
 	"\x0fQuotaSetRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x1b\n" +
 	"\tmax_bytes\x18\x02 \x01(\x03R\bmaxBytes\x12\x19\n" +

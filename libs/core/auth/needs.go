@@ -76,8 +76,10 @@ func Needs(ask proto.Message, conditional bool) []Need {
 			return nil
 		}
 		return ofRange(ask.Key, ask.RangeEnd)
-	case *kvpb.RetentionListRequest, *kvpb.QuotaListRequest: // prefixes are parts of keys
+	case *kvpb.RetentionListRequest: // prefixes are parts of keys
 		return ofRange(nil, nil)
+	case *kvpb.QuotaListRequest: // the answer has only the quotas of the user's own keys
+		return nil
 	case *kvpb.LockRequest:
 		return ofContender(ask.Name, ask.Lease)
 	case *kvpb.UnlockRequest:

@@ -1,8 +1,10 @@
 package mvcc
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
+	"sort"
 
 	"google.golang.org/protobuf/proto"
 
@@ -133,16 +135,65 @@ func (b *batch) permit(c *command.Command) error {
 			return err
 		}
 	}
-	return b.judge.Permit(c.Principal, needs, b.rows.leased)
+	return b.judge.Permit(c.Principal, needs, func(id int64) ([][]byte, error) { return b.rows.leased(id, b.judge, c.Principal, &b.m.limits) })
 }
 
-// leased lists the keys of a lease, none if there is no such lease.
-func (r *rows) leased(id int64) ([][]byte, error) {
+// leased lists the keys by which a principal's access to a lease is judged, none if there is no such lease.
+// Every put with a lease needs this. So for a large lease, the list has only a sample that gives the same verdict.
+func (r *rows) leased(id int64, judge *auth.View, principal string, limit *limits) ([][]byte, error) {
 	l, found, err := r.lease(id)
 	if err != nil || !found {
 		return nil, err
 	}
-	return r.attached(id, &l)
+	if l.keys <= int64(limit.sampledLeaseKeys) {
+		return r.attached(id, &l)
+	}
+	return r.sample(id, &l, judge.Boundaries(principal))
+}
+
+// sample returns keys of a lease, among them at least one of each interval between two boundaries that has any.
+// The boundaries are sorted. It costs one seek for each such interval.
+func (r *rows) sample(id int64, l *lease, boundaries [][]byte) (keys [][]byte, err error) {
+	if len(l.inline) > 0 {
+		keys = append(keys, l.inline)
+	}
+	if !r.detached[id] {
+		stored, err := r.sampleStored(id, boundaries)
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, stored...)
+	}
+	lower, upper := attachmentBounds(id)
+	r.written(lower, upper, func(v *rowVersion) {
+		if !v.Delete {
+			keys = append(keys, v.Key[attachmentHeaderBytes:])
+		}
+	})
+	return keys, nil
+}
+
+// sampleStored is sample for the attachments in the view that the batch has not changed.
+func (r *rows) sampleStored(id int64, boundaries [][]byte) (keys [][]byte, err error) {
+	lower, upper := attachmentBounds(id)
+	for {
+		var first []byte
+		err := row.Scan(r.view, lower, upper, nil, nil, func(stateKey []byte) (bool, error) {
+			if r.find(stateKey) == nil {
+				first = bytes.Clone(stateKey[attachmentHeaderBytes:])
+			}
+			return first == nil, nil
+		})
+		if err != nil || first == nil {
+			return keys, err
+		}
+		keys = append(keys, first)
+		next := sort.Search(len(boundaries), func(i int) bool { return bytes.Compare(boundaries[i], first) > 0 })
+		if next == len(boundaries) {
+			return keys, nil
+		}
+		lower = appendAttachmentKey(nil, id, boundaries[next])
+	}
 }
 
 // Permit refuses, with an *api.Error, a read that a principal may not do as of p.
@@ -157,6 +208,6 @@ func (p *Published) Permit(principal string, needs []auth.Need) error {
 		}
 		defer view.Close()
 		r := rows{view: view}
-		return r.leased(id)
+		return r.leased(id, p.Judge, principal, &p.m.limits)
 	})
 }

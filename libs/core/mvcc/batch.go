@@ -59,7 +59,8 @@ type batch struct {
 
 	// Of the current command; begin and entry set them:
 	revMeta       revisionMeta // of its revision; zero before cluster version 3
-	changes       []*version   // in the order of their subs; at most one per key
+	changes       []*version   // in the order of their subs; at most one per key, unless rewrites is set
+	rewrites      bool         // it may put and delete the same key: see rewrite.go
 	firstSub      int          // of changes; 0 unless they are a part
 	deferred      deferred
 	mark          int              // len(muts) before it
@@ -143,7 +144,7 @@ func (b *batch) end(index, term uint64) error {
 func (b *batch) begin(ts store.TS) {
 	b.src.ts, b.mark, b.changes = ts, len(b.muts), b.changes[:0]
 	b.timed, b.newTombstones, b.replay = len(b.timers), nil, nil
-	b.firstSub, b.deferred = 0, deferred{}
+	b.firstSub, b.deferred, b.rewrites = 0, deferred{}, false
 	b.answer = answer{limits: &b.m.limits, left: b.m.limits.answerBytes}
 }
 
@@ -156,6 +157,10 @@ func (b *batch) command(c *command.Command, res *Result) error {
 	}
 	if c.Note != "" && b.roster.GetVersion() < roster.Version3 {
 		res.fail(ErrNoNotesYet, b.meta.revision)
+		return nil
+	}
+	if e, unsupported := errors.AsType[*api.Error](RequireVersion7(b.roster, c)); unsupported {
+		res.fail(e, b.meta.revision)
 		return nil
 	}
 	var hash uint64
@@ -199,10 +204,14 @@ func (b *batch) command(c *command.Command, res *Result) error {
 			return err
 		}
 	}
-	if r := c.GetPurge(); r != nil && res.Err == nil {
-		return b.ids.purgeReplies(r, &b.m.replies)
+	if res.Err != nil {
+		return nil
 	}
-	return nil
+	keys, purges := purgedBy(c, res.Response, b.roster)
+	if !purges {
+		return nil
+	}
+	return b.ids.purgeReplies(&keys, &b.m.replies)
 }
 
 // expect makes room for so many deletions of keys by the current command, beside which it
@@ -228,7 +237,12 @@ func (b *batch) execute(c *command.Command, res *Result) error {
 	if err != nil {
 		return err
 	}
-	if res.Response = resp; b.answer.over {
+	dryRun := c.GetTxn().GetDryRun()
+	if dryRun {
+		b.rollback()
+		resp.(*kvpb.TxnResponse).Revision = b.meta.revision
+	}
+	if res.Response = resp; b.answer.over || dryRun {
 		res.Response, res.Omitted = withoutResults(resp), true
 	}
 	return nil
@@ -245,6 +259,7 @@ func (b *batch) run(c *command.Command) (proto.Message, error) {
 		b.deferred.single = true
 		return b.deleteRange(op.DeleteRange)
 	case *command.Command_Txn:
+		b.rewrites = mayRewrite(op.Txn)
 		path, err := branches(&b.src, op.Txn, nil)
 		if err == nil {
 			err = b.prefetch(branch(op.Txn, path[0]))
@@ -276,6 +291,11 @@ func (b *batch) commit() error {
 	b.src.over.keep()
 	if b.deferred.keys > 0 {
 		return b.commitInParts()
+	}
+	if b.rewrites {
+		if err := b.settleRewrites(); err != nil {
+			return err
+		}
 	}
 	b.muts = b.rows.keep(b.muts)
 	if err := b.m.features.endCommand(b); err != nil || len(b.changes) == 0 {

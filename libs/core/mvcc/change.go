@@ -44,7 +44,9 @@ type change struct {
 	deleted bool
 	expired bool // deleted because its time had run out
 	purged  bool // deleted by a purge of the NATS KeyValue API
-	key     []byte
+	// transient is set for a put whose key the same revision deletes: see transient.go.
+	transient bool
+	key       []byte
 }
 
 const (
@@ -52,6 +54,7 @@ const (
 	changeDelete
 	changeExpire
 	changePurge
+	changeTransientPut // from cluster version 7 on
 )
 
 func (c *change) kind() byte {
@@ -62,6 +65,8 @@ func (c *change) kind() byte {
 		return changePurge
 	case c.deleted:
 		return changeDelete
+	case c.transient:
+		return changeTransientPut
 	}
 	return changePut
 }
@@ -135,7 +140,7 @@ func (b *batch) keepChanges(revision int64, total int) {
 		if sub%blockChanges == 0 {
 			o.begin(revision, b.src.ts, min(blockChanges, total-sub), &b.revMeta)
 		}
-		o.add(change{deleted: v.deleted, expired: v.expired, purged: v.purged, key: v.key})
+		o.add(change{deleted: v.deleted, expired: v.expired, purged: v.purged, transient: v.transient, key: v.key})
 		if last := sub == total-1; total > blockChanges && (last || (sub+1)%blockChanges == 0) {
 			b.closeChanges(sub/blockChanges, last)
 		}
@@ -221,11 +226,12 @@ func (r *changeRecord) next() (ok bool, err error) {
 		}
 	}
 	b := r.rest
-	if len(b) < 3 || b[0] > changePurge || len(b)-3 < int(binary.BigEndian.Uint16(b[1:])) {
+	if len(b) < 3 || b[0] > changeTransientPut || len(b)-3 < int(binary.BigEndian.Uint16(b[1:])) {
 		return false, r.malformed()
 	}
 	n := 3 + int(binary.BigEndian.Uint16(b[1:]))
-	r.change = change{deleted: b[0] != changePut, expired: b[0] == changeExpire, purged: b[0] == changePurge, key: b[3:n:n]}
+	r.change = change{expired: b[0] == changeExpire, purged: b[0] == changePurge, transient: b[0] == changeTransientPut, key: b[3:n:n]}
+	r.deleted = b[0] != changePut && !r.transient
 	r.rest = b[n:]
 	r.at.Sub++
 	r.left--

@@ -226,7 +226,10 @@ func checkTxn(r *kvpb.TxnRequest, l Limits, size *int) *api.Error {
 		if !puts(ops) {
 			continue // deletes may overlap
 		}
-		if _, _, err := writesOf(ops); err != nil {
+		if _, _, conflict := writesOf(ops); conflict == nil {
+			continue // the usual case, and the cheaper check
+		}
+		if _, err := checkRewrites(ops); err != nil {
 			return err
 		}
 	}
@@ -242,6 +245,9 @@ func checkOps(r *kvpb.TxnRequest, budget opsBudget, size *int) *api.Error {
 	// Decoders limit their recursion, and every node must be able to decode the entry.
 	if budget.depth > api.MaxTxnOps {
 		return api.Errorf(api.KindTooManyOps, "transactions are nested more than %d deep", api.MaxTxnOps)
+	}
+	if budget.depth > 0 && r.GetDryRun() {
+		return api.Errorf(api.KindBadRequest, "dry_run applies only to the outermost transaction")
 	}
 	budget.depth++
 	for _, c := range r.GetCompare() {

@@ -8,10 +8,10 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// A transaction makes one revision, in which a key changes once. So no two of
-// its operations may put the same key, or one put a key that another deletes,
-// unless they are in the two branches of the same nested transaction. Deletes
-// may overlap: the second one finds nothing.
+// A transaction makes one revision, in which a key normally changes once. So two of
+// its operations conflict if they put the same key, or one puts a key that the other
+// deletes, unless they are in the two branches of the same nested transaction. Deletes
+// may overlap: the second one finds nothing. rewrite.go has the conflicts that are accepted.
 
 // write is a key that an operation may put, or a range that it may delete.
 type write struct {

@@ -10,7 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// deferred are the deletes of ranges that the current command carries out when it commits.
+// deferred are the large deletes that the current command carries out when it commits.
 //
 // A delete takes about a kilobyte per key until its batch is written. So from cluster version 6 on, a
 // large one at first only hides its range in the overlay, which is easy to roll back. Once the command
@@ -18,6 +18,7 @@ import (
 // their TS before the entry is published, and recovery removes them like any others.
 type deferred struct {
 	ranges         []deferredRange
+	lease          *leaseKeys // of a large lease that the command ends; then it has no other changes
 	keys, keyBytes int
 	single         bool // the command is one delete, so no later one needs keyBytes
 }
@@ -79,7 +80,7 @@ func (b *batch) commitInParts() error {
 	// needs the cache of live keys most.
 	p.logged = b.entryChanges+p.total <= b.m.limits.listedEvents
 	b.liveChanges = appendLiveChanges(b.liveChanges, b.changes)
-	ranges, made, next := b.deferred.ranges, b.changes, 0
+	ranges, lease, made, next := b.deferred.ranges, b.deferred.lease, b.changes, 0
 	b.changes, b.deferred = nil, deferred{}
 	b.muts = slices.Grow(b.muts, min(p.total+p.total/16, b.m.limits.spillBytes/shortDeleteBytes))
 	b.m.digest.revision(b.meta.revision+1, uint64(b.src.ts), p.total)
@@ -93,6 +94,11 @@ func (b *batch) commitInParts() error {
 			b.liveClears = appendLiveClears(b.liveClears, r.intervals, b.src.ts)
 		}
 		if err := b.src.scanDeferred(r, len(made) > 0, &b.m.limits, p.deleteKey); err != nil {
+			return err
+		}
+	}
+	if lease != nil {
+		if err := p.deleteLease(lease); err != nil {
 			return err
 		}
 	}
@@ -184,13 +190,19 @@ func (p *parts) deleteKey(i *item) error {
 		v.was.value = b.arena.clone(rec.value)
 	}
 	b.writeRecord(v, rec.chunks())
-	if _, contender := placeOf(key, 0); contender && !p.listed {
-		b.unlisted.Contenders = b.meta.revision + 1
-	}
+	p.noteContender(key)
 	if p.logged {
 		b.liveChanges = appendLiveChanges(b.liveChanges, []*version{v})
 	}
 	return p.add(v, p.listed)
+}
+
+// noteContender records that a lock may have lost a contender, if no event will say so.
+func (p *parts) noteContender(key []byte) {
+	_, contender := placeOf(key, 0)
+	if contender && !p.listed {
+		p.b.unlisted.Contenders = p.b.meta.revision + 1
+	}
 }
 
 // alsoGoneMax bounds Timer.AlsoGone.

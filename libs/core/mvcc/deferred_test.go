@@ -391,7 +391,7 @@ func TestRunsOfBackups(t *testing.T) {
 	kv := func(key string, mod int64) *kvpb.KeyValue {
 		return &kvpb.KeyValue{Key: []byte("/b/" + key), CreateRevision: mod, ModRevision: mod, Version: 1, TimeNanos: 1}
 	}
-	for events, valid := range map[string]bool{"abc": true, "caX": true, "aa": false, "ax": false, "Xx": false, "aA": false, "aXa": false} {
+	for events, valid := range map[string]bool{"abc": true, "caX": true, "aa": false, "ax": false, "Xx": true, "baAa": true, "aXa": false, "Xxx": false, "XxX": false} {
 		var packer deleterun.Packer
 		page := &kvpb.BackupPage{Revision: 3}
 		for sub, c := range events { // capitals are puts

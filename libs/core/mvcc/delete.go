@@ -31,7 +31,7 @@ func (b *batch) deleteKeys(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeRes
 	if err != nil {
 		return err
 	}
-	l, deferring := &b.m.limits, b.roster.GetVersion() >= roster.Version6
+	l, deferring := &b.m.limits, b.roster.GetVersion() >= roster.Version6 && !b.rewrites
 	room := l.deleteKeys - len(b.changes)
 	if deferring {
 		room = min(l.large.entryChanges-b.entryChanges, l.large.keys) - b.changed()
@@ -47,6 +47,8 @@ func (b *batch) deleteKeys(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeRes
 			return err
 		case about > room && deferring:
 			return b.deleteLater(r, resp, about)
+		case about > room && b.rewrites:
+			return errRewriteTooLarge(l.deleteKeys)
 		case about > room && room >= 0: // see deleteOne
 			return errTooManyKeys(l.deleteKeys)
 		}

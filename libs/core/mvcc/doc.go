@@ -56,9 +56,8 @@
 // All other behaviour is compared with etcd's own code (tools/bench,
 // TestSemanticsAreEtcds).
 //
-//   - A transaction that may both put and delete a key is refused, in either
-//     order. etcd allows a nested put to be followed by a nested delete. Here a
-//     revision changes a key only once, and versions and watches rely on that.
+//   - A transaction that may both put and delete a key deletes at most
+//     api.MaxDeleteKeys keys of ranges: see rewrite.go.
 //   - A sort by something other than the key covers the whole range, even if no
 //     order is given. etcd applies the limit first in that case, which answers
 //     a question that nobody asks.

@@ -176,7 +176,7 @@ func (s *eventScan) record(r *changeRecord) error {
 				values.close()
 				values = valueReader{p: s.p, revision: r.at.Revision, ts: r.ts, revMeta: r.revMeta}
 			}
-			e, err := values.event(&r.change, s.q.PrevKV)
+			e, err := values.event(r, s.q.PrevKV)
 			if err != nil {
 				return err
 			}
@@ -223,13 +223,15 @@ func (v *valueReader) close() {
 	}
 }
 
-func (v *valueReader) event(c *change, prevKV bool) (*kvpb.Event, error) {
+// event returns the event of a record's current change. As in etcd, its previous state is the one before the
+// revision, and a put that creates its key has none.
+func (v *valueReader) event(c *changeRecord, prevKV bool) (*kvpb.Event, error) {
 	e := &kvpb.Event{Type: kvpb.Event_DELETE, Expired: c.expired, Purged: c.purged, Kv: &kvpb.KeyValue{Key: append([]byte(nil), c.key...), ModRevision: v.revision}}
 	v.revMeta.show(e.Kv)
 	var err error
 	if !c.deleted {
 		e.Type = kvpb.Event_PUT
-		if e.Kv, err = v.read(&v.after, v.ts, c.key); err != nil {
+		if e.Kv, err = v.put(c); err != nil {
 			return nil, err
 		}
 		if e.Kv == nil || e.Kv.ModRevision != v.revision {
@@ -237,7 +239,7 @@ func (v *valueReader) event(c *change, prevKV bool) (*kvpb.Event, error) {
 		}
 	}
 	// The state before the compacted revision is gone, or may be.
-	if prevKV && v.revision > v.p.Compacted {
+	if prevKV && v.revision > v.p.Compacted && e.Kv.Version != 1 {
 		before := v.ts - 1
 		if mutant.Is(mutant.PrevFromEntry) {
 			before = store.EndOf(v.ts.Index() - 1)
@@ -250,16 +252,36 @@ func (v *valueReader) event(c *change, prevKV bool) (*kvpb.Event, error) {
 	return e, err
 }
 
+// put returns the state that a put has written.
+func (v *valueReader) put(c *changeRecord) (*kvpb.KeyValue, error) {
+	if !c.transient {
+		return v.read(&v.after, v.ts, c.key)
+	}
+	if err := v.open(&v.after, v.ts); err != nil {
+		return nil, err
+	}
+	return readTransient(v.after.view, v.revision, c.at.Sub)
+}
+
+// open opens *src as of ts, unless it is open.
+func (v *valueReader) open(src **source, ts store.TS) error {
+	if *src != nil {
+		return nil
+	}
+	view, err := v.p.m.st.Read(ts)
+	if errors.Is(err, store.ErrDiscarded) {
+		return errCompacted(v.revision, v.p.m.Published().Compacted)
+	} else if err != nil {
+		return err
+	}
+	*src = &source{view: view}
+	return nil
+}
+
 // read is the key's state as of ts, nil where it does not exist.
 func (v *valueReader) read(src **source, ts store.TS, key []byte) (*kvpb.KeyValue, error) {
-	if *src == nil {
-		view, err := v.p.m.st.Read(ts)
-		if errors.Is(err, store.ErrDiscarded) {
-			return nil, errCompacted(v.revision, v.p.m.Published().Compacted)
-		} else if err != nil {
-			return nil, err
-		}
-		*src = &source{view: view}
+	if err := v.open(src, ts); err != nil {
+		return nil, err
 	}
 	rec, found, err := (*src).get(key)
 	if err != nil || !found {

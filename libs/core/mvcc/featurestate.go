@@ -51,7 +51,7 @@ func (s *featureState) LastAt(revision int64) (feature.State, error) {
 func versionOf(key []byte, rec *record) *retained.Version {
 	return &retained.Version{
 		Key: key, Mod: rec.mod, Sub: int64(rec.sub), Create: rec.create, Version: rec.version, Lease: rec.lease, TTL: rec.ttl,
-		Size: int64(rec.size), Value: rec.value, Time: rec.revMeta.time, Author: rec.revMeta.author, Note: rec.revMeta.note,
+		Size: int64(rec.size), Value: rec.value, Time: rec.revMeta.time, Author: rec.revMeta.author, Note: rec.revMeta.note, Owned: rec.owned,
 	}
 }
 

@@ -222,7 +222,7 @@ func TestMalformed(t *testing.T) {
 		"half a ttl":       {rec(func(b []byte) []byte { return b[:recordHeaderBytes+4] }), false},
 		"changes":          {changes(changeKey, set(5, 1)), true},
 		"expired":          {changes(changeKey, set(changeHeaderBytes+4, changeExpire)), true},
-		"unknown change":   {changes(changeKey, set(changeHeaderBytes+4, changePurge+1)), false},
+		"unknown change":   {changes(changeKey, set(changeHeaderBytes+4, changeTransientPut+1)), false},
 		"no changes":       {changes(changeKey, set(changeHeaderBytes+3, 0)), false},
 		"many changes":     {changes(changeKey, set(changeHeaderBytes+3, blockChanges+1)), false},
 		"command too high": {changes(changeKey, set(changeHeaderBytes, 4)), false},

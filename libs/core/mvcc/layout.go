@@ -16,6 +16,7 @@ import (
 //	'k' | user key                                   record
 //	'c' | length of key 2 | user key | number 4      one chunk of a large value
 //	'r' | last revision 8 | block 4                  changes of revisions
+//	'i' | revision 8 | sub 4 | chunk 1               a put that its own revision deleted: transient.go
 //	'd' | number of the first 8                      remembered message ids
 //	'l' | id 8                                       lease
 //	'a' | id 8 | user key                            attachment of a key to a lease
@@ -37,6 +38,7 @@ const (
 	prefixKey        = 'k'
 	prefixChunk      = 'c'
 	prefixChange     = 'r'
+	prefixTransient  = 'i'
 	prefixDedup      = 'd'
 	prefixLease      = 'l'
 	prefixAttachment = 'a'

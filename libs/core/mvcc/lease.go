@@ -126,23 +126,12 @@ func (b *batch) endLease(id int64, l *lease, expired bool) (*kvpb.LeaseRevokeRes
 	if err != nil {
 		return nil, err
 	}
-	b.expect(len(attached), len(attached))
-	read := newHeadReader(&b.src, attached)
-	defer read.close()
-	for _, key := range attached {
-		rec, found, changed, err := read.next()
-		if err != nil {
-			return nil, err
-		}
-		if !found || rec.lease != id {
-			return nil, fmt.Errorf("%w: key %q is not attached to lease %016x as the lease says", store.ErrCorrupt, key, uint64(id))
-		}
-		if !bytes.Equal(key, l.inline) {
-			b.muts = append(b.muts, deletion(b.arena.attachmentKey(id, key), b.src.ts))
-		}
-		b.delete(key, &rec, expired).forgotten = !changed
+	keys := &leaseKeys{id: id, inline: l.inline, keys: attached, expired: expired}
+	if len(attached) > b.m.limits.leaseKeys {
+		b.deferred.lease, b.deferred.keys = keys, len(attached)
+	} else if err := b.deleteLeaseKeys(keys); err != nil {
+		return nil, err
 	}
-	b.rows.detach(id)
 	b.rows.put(deletion(appendLeaseKey(b.arena.alloc(leaseKeyBytes), id), b.src.ts))
 	b.m.digest.revoked(id)
 	b.m.owners.add(l.owner, -1)
@@ -164,8 +153,8 @@ func (b *batch) attach(key []byte, from, to int64) error {
 		if !found {
 			return errLeaseNotFound(to)
 		}
-		if l.keys >= int64(b.m.limits.leaseKeys) {
-			return api.Errorf(api.KindTooLarge, "lease %016x has %d keys already: grant another", uint64(to), l.keys)
+		if err := b.checkLeaseRoom(to, &l, key); err != nil {
+			return err
 		}
 		if l.keys++; len(l.inline) == 0 {
 			l.inline = key
@@ -209,42 +198,6 @@ func scanLeases(view store.View, after int64, fn func(id int64, l *lease) (bool,
 		l := leaseOf(words, inline)
 		return fn(int64(binary.BigEndian.Uint64(stateKey[1:])), &l)
 	})
-}
-
-// Lease tells of a lease, with its keys in order where asked for, as of p. What
-// is left of its time to live is not in the state: left_millis is 0. Without
-// that lease it fails with lease_not_found, with too_large where the keys have
-// more than api.MaxAnswerBytes.
-func (p *Published) Lease(id int64, keys bool) (*kvpb.LeaseInfoResponse, error) {
-	p, view, err := p.open()
-	if err != nil {
-		return nil, err
-	}
-	defer view.Close()
-	r := rows{view: view}
-	l, found, err := r.lease(id)
-	if err != nil {
-		return nil, err
-	}
-	if !found {
-		e := errLeaseNotFound(id)
-		e.Revision = p.Revision
-		return nil, e
-	}
-	resp := &kvpb.LeaseInfoResponse{Revision: p.Revision, Id: id, TtlMillis: l.ttlMillis}
-	if !keys {
-		return resp, nil
-	}
-	if resp.Keys, err = r.attached(id, &l); err != nil {
-		return nil, err
-	}
-	size := 0
-	for _, key := range resp.Keys {
-		if size += len(key); size > p.m.limits.answerBytes {
-			return nil, api.Errorf(api.KindTooLarge, "the keys of lease %016x have more than %d bytes: ask without keys", uint64(id), p.m.limits.answerBytes)
-		}
-	}
-	return resp, nil
 }
 
 // HasLeases tells of each lease whether it exists.

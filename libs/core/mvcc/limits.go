@@ -23,6 +23,8 @@ const (
 	segmentKeysMax = 128
 	// leaseListMax is how many ids one call of Leases gives.
 	leaseListMax = 10_000
+	// sampledLeaseKeys is the number of keys above which the permissions for a lease are checked with a sample.
+	sampledLeaseKeys = 1024
 	// queueBytesMax is what the queues of contenders in memory take: about 260,000 of them.
 	queueBytesMax = 16 << 20
 	// liveBytesMax bounds the cache of live keys: about 250,000 keys of 30 bytes.
@@ -69,30 +71,32 @@ const (
 // change what an entry does: they are the same on every node, and a version of the program
 // that changes one must tell old entries from new ones.
 type limits struct {
-	dedupIDs      int // remembered ids, at least 2
-	dedupBytes    int // slot.counted of all of them together
-	dedupGrowth   int // factor by which recent ids may exceed both; 0: they are evicted at any cluster version
-	dedupResult   int // largest remembered answer
-	deleteKeys    int // keys deleted by one command below cluster version 6
-	large         largeLimits
-	leaseKeys     int // keys attached to one lease; not more than deleteKeys
-	answerBytes   int // results of one command, or page of one range
-	retention     retained.Limits
-	purgeKeys     int // visited by one step of a bucket's purge
-	events        int // changes looked at by one call of Events
-	changeBytes   int // of a change record with several revisions
-	segmentKeys   int // live keys counted together; at least 4
-	queueBytes    int // of the queues in memory
-	tombstoneKeys int // about so many that a range deletes get a range tombstone
+	dedupIDs       int // remembered ids, at least 2
+	dedupBytes     int // slot.counted of all of them together
+	dedupGrowth    int // factor by which recent ids may exceed both; 0: they are evicted at any cluster version
+	dedupResult    int // largest remembered answer
+	deleteKeys     int // keys deleted by one command below cluster version 6
+	large          largeLimits
+	leaseKeys      int // keys attached to one lease; not more than deleteKeys
+	largeLeaseKeys int // the same for short keys, from cluster version 7 on
+	answerBytes    int // results of one command, or page of one range
+	retention      retained.Limits
+	purgeKeys      int // visited by one step of a bucket's purge
+	events         int // changes looked at by one call of Events
+	changeBytes    int // of a change record with several revisions
+	segmentKeys    int // live keys counted together; at least 4
+	queueBytes     int // of the queues in memory
+	tombstoneKeys  int // about so many that a range deletes get a range tombstone
 	// So many that a transaction deletes are read together, after so many of the batch.
 	prefetchKeys, prefetchAfter int
 
 	retainedBatchBytes int // after which the next entry begins another write
 
-	spillBytes      int
-	listedEvents    int
-	liveValueBytes  int
-	replyIndexBytes int
+	spillBytes       int
+	listedEvents     int
+	liveValueBytes   int
+	replyIndexBytes  int
+	sampledLeaseKeys int
 
 	live livekeys.Limits
 }
@@ -101,28 +105,30 @@ type limits struct {
 type largeLimits struct{ keys, keyBytes, entryChanges, partChanges int }
 
 var defaultLimits = limits{
-	dedupIDs:      api.DedupWindowIDs,
-	dedupBytes:    api.DedupWindowBytes,
-	dedupGrowth:   dedupGrowth,
-	dedupResult:   api.DedupResultBytes,
-	deleteKeys:    api.MaxDeleteKeys,
-	large:         largeLimits{api.MaxLargeDeleteKeys, api.MaxLargeDeleteBytes, entryChangesMax, partChanges},
-	leaseKeys:     api.MaxLeaseKeys,
-	answerBytes:   api.MaxAnswerBytes,
-	retention:     retained.Limits{StepRows: retentionStepRows, CopyBytes: retentionCopyBytes, ScanRows: 16 * retentionStepRows},
-	purgeKeys:     bucketPurgeKeysMax,
-	events:        eventScanMax,
-	changeBytes:   recordBytes,
-	segmentKeys:   segmentKeysMax,
-	queueBytes:    queueBytesMax,
-	tombstoneKeys: tombstoneKeysMin,
-	prefetchKeys:  prefetchKeysMin,
-	prefetchAfter: prefetchAfterKeys,
-	live:          livekeys.Limits{SpanKeys: segmentKeysMax, Bytes: liveBytesMax, LogBytes: liveLogBytesMax},
+	dedupIDs:       api.DedupWindowIDs,
+	dedupBytes:     api.DedupWindowBytes,
+	dedupGrowth:    dedupGrowth,
+	dedupResult:    api.DedupResultBytes,
+	deleteKeys:     api.MaxDeleteKeys,
+	large:          largeLimits{api.MaxLargeDeleteKeys, api.MaxLargeDeleteBytes, entryChangesMax, partChanges},
+	leaseKeys:      api.MaxLeaseKeys,
+	largeLeaseKeys: api.MaxLargeLeaseKeys,
+	answerBytes:    api.MaxAnswerBytes,
+	retention:      retained.Limits{StepRows: retentionStepRows, CopyBytes: retentionCopyBytes, ScanRows: 16 * retentionStepRows},
+	purgeKeys:      bucketPurgeKeysMax,
+	events:         eventScanMax,
+	changeBytes:    recordBytes,
+	segmentKeys:    segmentKeysMax,
+	queueBytes:     queueBytesMax,
+	tombstoneKeys:  tombstoneKeysMin,
+	prefetchKeys:   prefetchKeysMin,
+	prefetchAfter:  prefetchAfterKeys,
+	live:           livekeys.Limits{SpanKeys: segmentKeysMax, Bytes: liveBytesMax, LogBytes: liveLogBytesMax},
 
 	retainedBatchBytes: retainedBatchBytesMax,
 	spillBytes:         spillBytes,
 	listedEvents:       listedEventsMax,
 	liveValueBytes:     liveValueBytesMax,
 	replyIndexBytes:    replyIndexBytes,
+	sampledLeaseKeys:   sampledLeaseKeys,
 }

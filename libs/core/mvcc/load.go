@@ -26,6 +26,7 @@ func NewLoader(st store.State, sorted Sorted) (*Loader, error) {
 }
 
 func newLoader(st store.State, sorted Sorted, l limits) (*Loader, error) {
+	l.leaseKeys = max(l.leaseKeys, l.largeLeaseKeys) // a backup does not say in which order the keys were attached
 	s := &loadState{st, sorted}
 	m, err := open(s, 0, l)
 	if err != nil {

@@ -48,7 +48,7 @@ func TestLoadRefuses(t *testing.T) {
 		"a revision skipped":   {[]*kvpb.BackupPage{keysPage(a, b), eventsPage(11, put(loadKV("c", 11, 11, 1)))}, "revision 11, expected revision 10"},
 		"half a revision":      {[]*kvpb.BackupPage{keysPage(a, b), eventsPage(10, &kvpb.Event{Kv: loadKV("c", 10, 10, 1)})}, "part of revision 10"},
 		"a key changed twice": {[]*kvpb.BackupPage{keysPage(a, b), eventsPage(10,
-			&kvpb.Event{Type: kvpb.Event_DELETE, Kv: loadKV("a", 0, 10, 0)}, put(loadKV("a", 10, 10, 1)))}, "twice"},
+			&kvpb.Event{Kv: loadKV("a", 2, 10, 3)}, put(loadKV("a", 2, 10, 4)))}, "twice"},
 		"a version that does not fit": {[]*kvpb.BackupPage{keysPage(a, b), eventsPage(10, put(loadKV("a", 2, 10, 4)))}, "does not match"},
 		"a deletion of nothing":       {[]*kvpb.BackupPage{keysPage(a, b), eventsPage(10, &kvpb.Event{Type: kvpb.Event_DELETE, Kv: loadKV("c", 0, 10, 0), Last: true})}, "does not match"},
 		"keys after events":           {[]*kvpb.BackupPage{keysPage(a, b), eventsPage(10, put(loadKV("a", 2, 10, 3))), keysPage(loadKV("c", 2, 2, 1))}, "order"},

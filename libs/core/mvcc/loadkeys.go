@@ -85,6 +85,7 @@ func (s *segments) fill(kvs []*kvpb.KeyValue, first bool, full int) {
 func loadRevision(b *batch, r restore.Revision) error {
 	b.revMeta, b.m.features.retention.Marking = revisionMetaOf(r.Events[0].Kv), r.Marking
 	b.meta.time = max(b.meta.time, b.revMeta.time)
+	b.rewrites = r.Rewrites
 	for _, e := range r.Events {
 		if err := loadEvent(b, e); err != nil {
 			return err

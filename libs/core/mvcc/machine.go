@@ -80,7 +80,7 @@ type Result struct {
 	// of then.
 	Duplicate bool
 	// Omitted: the command took effect, but its results were too large to give
-	// (a transaction's responses, previous values); the rest of Response is valid.
+	// (a transaction's responses, previous values); the rest of Response is valid. A dry run omits them too.
 	Omitted bool
 }
 

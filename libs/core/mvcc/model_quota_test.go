@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // The model's quotas: what libs/api/QUOTAS.md says. After each entry, observeQuotas adds up the usage from
@@ -110,9 +112,26 @@ func (m *model) retainedGrowth(r *modelRule, e *kvpb.Event) int64 {
 	return growth
 }
 
+// putsOnlyLocks reports whether the command puts keys under a prefix, and all of them are named after their leases.
+func (t *modelTxn) putsOnlyLocks(prefix string) (only bool) {
+	for _, e := range t.events {
+		if isDelete(e) || !strings.HasPrefix(string(e.Kv.Key), prefix) {
+			continue
+		}
+		if !strings.HasSuffix(string(e.Kv.Key), fmt.Sprintf("/%016x", uint64(e.Kv.Lease))) && !strings.HasSuffix(string(e.Kv.Key), fmt.Sprintf("/%x", e.Kv.Lease)) {
+			return false
+		}
+		only = true
+	}
+	return only && t.m.roster.Version >= roster.Version7
+}
+
 func (t *modelTxn) admit() *api.Error {
 	for name, q := range t.m.quotas {
 		bytes, keys, history, retained, puts := t.demand(name.prefix)
+		if t.putsOnlyLocks(name.prefix) {
+			history -= api.LockAllowanceBytes
+		}
 		if bytes += retained; puts && (q.maxBytes > 0 && bytes > 0 && q.bytes+bytes > q.maxBytes || q.maxKeys > 0 && keys > 0 && q.keys+keys > q.maxKeys ||
 			q.maxHistory > 0 && q.historyBytes()+history > q.maxHistory) {
 			return &api.Error{Kind: api.KindQuotaExceeded}
@@ -145,7 +164,8 @@ func (t *modelTxn) account(c *command.Command) {
 func (m *model) usageUnknown(c *command.Command) bool {
 	unknown := func(key []byte) bool {
 		for name, q := range m.quotas {
-			if q.unknown && strings.HasPrefix(string(key), name.prefix) {
+			// The model does not follow the versions that rules add and drop within one transaction.
+			if (q.unknown || !q.plain && mayRewrite(c.GetTxn())) && strings.HasPrefix(string(key), name.prefix) {
 				return true
 			}
 		}
@@ -193,7 +213,7 @@ func (m *model) usage(prefix string) (q *kvpb.Quota, ruled bool) {
 		ruled = ruled || strings.HasPrefix(name.prefix, prefix) || strings.HasPrefix(prefix, name.prefix)
 		for key := range rule.lists {
 			for _, v := range m.kept(rule, key) {
-				if strings.HasPrefix(key, prefix) && v.Kv.ModRevision != m.current()[key].GetModRevision() {
+				if strings.HasPrefix(key, prefix) && !m.isLive(v) {
 					q.Bytes += bytesOf(v.Kv)
 				}
 			}

@@ -239,3 +239,8 @@ func (m *model) firstReadable(key string) int {
 	}
 	return first
 }
+
+// isLive reports whether a version is its key's current value.
+func (m *model) isLive(v modelVersion) bool {
+	return !isDelete(v.Event) && v.Kv.ModRevision == m.current()[string(v.Kv.Key)].GetModRevision()
+}

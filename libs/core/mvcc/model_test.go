@@ -36,6 +36,7 @@ type model struct {
 	restored   int64 // the revision with which a restored cluster began
 	elapsed    int64
 	elapsedAt  map[int64]int64 // by revision
+	untallied  int64           // the last revision before cluster version 7, whose markers a bucket counts even if they are hidden
 	eventsLost bool            // the backup had no room for its events
 }
 
@@ -108,12 +109,25 @@ func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Resu
 	if resp, err := t.command(c); err != nil {
 		res.Err = err
 	} else if res.Err = t.admit(); res.Err == nil {
+		if c.GetTxn().GetDryRun() {
+			t.events = nil
+			resp = &kvpb.TxnResponse{Revision: m.revision(), Succeeded: resp.(*kvpb.TxnResponse).Succeeded, ResultsOmitted: true}
+			res.Omitted = true
+		}
 		t.account(c)
+		for _, e := range t.events {
+			if e.PrevKv.GetModRevision() > m.revision() { // an event has the state before its revision
+				e.PrevKv = m.current()[string(e.Kv.Key)]
+			}
+		}
 		if res.Response = resp; len(t.events) > 0 {
 			t.events[len(t.events)-1].Last = true
 			m.states, m.events = append(m.states, t.now), append(m.events, t.events)
 			t.record()
 			m.elapsedAt[m.revision()] = m.elapsed
+			if m.roster.Version < roster.Version7 {
+				m.untallied = m.revision()
+			}
 		}
 		if c := c.GetCompact(); c != nil {
 			m.compacted = c.Revision
@@ -236,7 +250,7 @@ func (t *modelTxn) put(r *kvpb.PutRequest) (*kvpb.PutResponse, *api.Error) {
 	old := t.now[string(r.Key)]
 	rev := t.m.revision() + 1
 	kv := &kvpb.KeyValue{Key: r.Key, Value: r.Value, CreateRevision: rev, ModRevision: rev, Version: 1}
-	kv.Lease, kv.TtlMillis, kv.BucketOwned = r.Lease, r.TtlMillis, t.owned
+	kv.Lease, kv.TtlMillis, kv.BucketOwned = r.Lease, r.TtlMillis, t.owned || r.BucketOwned && t.m.bucket(string(api.BucketOf(r.Key))) != nil
 	if old != nil {
 		kv.CreateRevision, kv.Version, kv.BucketOwned = old.CreateRevision, old.Version+1, old.BucketOwned
 	} else if _, found := t.m.leases[r.Lease]; r.IgnoreValue && r.Lease != 0 && !found {
@@ -251,7 +265,11 @@ func (t *modelTxn) put(r *kvpb.PutRequest) (*kvpb.PutResponse, *api.Error) {
 		if _, found := t.m.leases[kv.Lease]; !found {
 			return nil, &api.Error{Kind: api.KindLeaseNotFound}
 		}
-		if len(t.now.attached(kv.Lease)) == t.m.leaseKeys {
+		limit := t.m.leaseKeys
+		if t.m.roster.Version >= roster.Version7 {
+			limit = modelLargeLeaseKeys
+		}
+		if len(t.now.attached(kv.Lease)) == limit {
 			return nil, &api.Error{Kind: api.KindTooLarge}
 		}
 	}

@@ -177,6 +177,7 @@ func (m *model) restore(to modelReader, bump int64) {
 	if !maps.EqualFunc(leases, m.leases, func(a, b modelLease) bool { return a.ttl == b.ttl }) {
 		to.fatalf("the restored leases are %v, want %v", leases, m.leases)
 	}
+	m.untallied = 0
 	m.leases, m.elapsed, m.elapsedAt = leases, 0, map[int64]int64{}
 	for name, q := range m.quotas {
 		q.history = nil

@@ -75,6 +75,7 @@ func (r *modelRun) someLimits() limits {
 	l.segmentKeys, l.tombstoneKeys, l.prefetchKeys, l.prefetchAfter = 4+g.IntN(20), 4+g.IntN(20), 2, g.IntN(3)
 	l.changeBytes = oneOf(g, 1, 30+g.IntN(300), recordBytes)
 	l.spillBytes, l.replyIndexBytes = oneOf(g, 0, 0, 500, spillBytes), oneOf(g, 0, 200, replyIndexBytes)
+	l.sampledLeaseKeys = oneOf(g, 0, sampledLeaseKeys)
 	l.live = randomLiveLimits(g.Rand)
 	return l
 }

@@ -55,7 +55,7 @@ func (r modelReader) retention() {
 		shown := &kvpb.RetentionRule{Prefix: []byte(name.prefix), Bucket: name.bucket, Versions: rule.Versions, ForMillis: rule.ReplacedForMillis, Revision: rule.since}
 		for key := range rule.lists {
 			for _, v := range r.m.kept(rule, key) {
-				if v.Kv.ModRevision != r.m.current()[key].GetModRevision() {
+				if !r.m.isLive(v) {
 					shown.Retained, shown.RetainedBytes = shown.Retained+1, shown.RetainedBytes+int64(len(key)+len(v.Kv.Value))
 				}
 			}
@@ -104,8 +104,12 @@ func (r modelReader) versions(key, end []byte) {
 		all, first := r.m.history[k], r.m.firstReadable(k)
 		for i := first; i < len(all); i++ {
 			e := asRetained(all[i].Event)
-			if ask.PrevKv && i > first && !isDelete(all[i-1].Event) {
-				e.PrevKv = all[i-1].Kv
+			prev := i - 1 // the last version before the revision
+			for prev >= first && all[prev].Kv.ModRevision == e.Kv.ModRevision {
+				prev--
+			}
+			if ask.PrevKv && prev >= first && !isDelete(all[prev].Event) && e.Kv.Version != 1 {
+				e.PrevKv = all[prev].Kv
 			}
 			want = append(want, e)
 		}
@@ -221,16 +225,24 @@ func (r modelReader) buckets() {
 
 func (r modelReader) bucketInfo(b *modelRule, got *kvpb.Bucket) {
 	all := r.m.entries(b, &kvpb.BucketEntriesRequest{})
-	want, keys := &kvpb.BucketState{Entries: int64(len(all)), LastRevision: got.State.LastRevision}, map[string]bool{}
+	want, keys := &kvpb.BucketState{LastRevision: got.State.LastRevision}, map[string]bool{}
 	for i, e := range all {
-		keys[string(e.Kv.Key)] = true
-		want.Keys, want.Bytes = int64(len(keys)), want.Bytes+int64(len(e.Kv.Key)+len(e.Kv.Value))
+		if e.Expired && b.bucket.Settings.ExpiryMarkerMillis == 0 && e.Kv.ModRevision > r.m.untallied {
+			delete(keys, string(e.Kv.Key))
+		} else {
+			keys[string(e.Kv.Key)] = true
+			want.Entries, want.Bytes = want.Entries+1, want.Bytes+int64(len(e.Kv.Key)+len(e.Kv.Value))
+		}
+		want.Keys = int64(len(keys))
 		if i == 0 {
 			want.FirstRevision, want.FirstNanos = e.Kv.ModRevision, e.Kv.TimeNanos
 		}
 		if e.Kv.ModRevision >= want.LastRevision {
 			want.LastRevision, want.LastNanos = e.Kv.ModRevision, e.Kv.TimeNanos
 		}
+	}
+	if want.Entries == 0 {
+		want = &kvpb.BucketState{LastRevision: want.LastRevision}
 	}
 	if got.State.Adopting && r.p.SweepDue(0) {
 		want = got.State

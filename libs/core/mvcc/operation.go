@@ -74,6 +74,10 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, owned bool) (*kv
 	v := b.versions.one()
 	v.key, v.ts, v.rec, v.adds = r.Key, b.src.ts, b.records.one(), adds
 	*v.rec, v.replaced = rec, prev.size
+	if r.BucketOwned {
+		// Without a bucket, the key stays an ordinary one: a bucket that is created later adopts it.
+		owned = b.m.features.buckets.Set().Find(string(api.BucketOf(r.Key))) != nil
+	}
 	v.rec.revMeta, v.rec.owned = b.revMeta, prev.owned || owned && !exists
 	b.write(v, prev.chunks())
 	resp.Revision, resp.Kv = b.currentRevision(), &one.kv

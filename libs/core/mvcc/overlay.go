@@ -16,13 +16,14 @@ type version struct {
 	deleted   bool
 	expired   bool     // deleted because its time had run out
 	purged    bool     // deleted by a purge of the NATS KeyValue API
+	transient bool     // a put whose key the same command has deleted again
 	forgotten bool     // hot has forgotten the key, or gets a range tombstone
 	adds      int8     // by how many it changes the number of live keys
 	replaced  uint32   // the size of the value before it
 	ended     int64    // the create revision of what was deleted
 	rec       *record  // with its whole value, even a chunked one; of a deletion, only the metadata
-	was       *record  // of a key that a range has deleted: the record before, which may lack its value
-	older     *version // made by an earlier command of the batch
+	was       *record  // of a key that a range or a rewrite has deleted: the record before, which may lack its value
+	older     *version // made by an earlier command of the batch, or in a rewrite by the same one
 }
 
 // noRecord is that of all keys that do not exist. It is never changed.

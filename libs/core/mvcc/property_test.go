@@ -16,6 +16,8 @@ import (
 const (
 	modelWindow    = 8
 	modelLeaseKeys = 3
+	// modelLargeLeaseKeys is the limit from cluster version 7 on.
+	modelLargeLeaseKeys = 6
 )
 
 // keptState keeps what it is given, as a store may.
@@ -107,7 +109,7 @@ func resultFits(got, want Result) bool {
 	if want.Err != nil {
 		return got.Err.ModRevision == want.Err.ModRevision && got.Err.Compacted == want.Err.Compacted && got.Response == nil
 	}
-	if got.Omitted { // too large, or a purge has removed the values from a remembered reply
+	if got.Omitted && !want.Omitted { // too large, or a purge has removed the values from a remembered reply
 		return got.Duplicate || proto.Size(want.Response) > api.MaxAnswerBytes/2
 	}
 	return want.Response == nil || proto.Equal(got.Response, want.Response)

@@ -3,7 +3,9 @@ package mvcc
 import (
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/keyspace"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/quotas"
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -16,6 +18,24 @@ func (p *Published) RequireQuotas() error { return quotas.Require(p.Roster) }
 // Quotas lists the quotas by prefix, without reading the store. The caller must not change them.
 func (p *Published) Quotas(*kvpb.QuotaListRequest) (*kvpb.QuotaResponse, error) {
 	return &kvpb.QuotaResponse{Revision: p.Revision, Quotas: p.quotas}, nil
+}
+
+// QuotasOf lists the quotas under whose prefix the principal may read or write a key. The usage of a quota says
+// something about all its keys, so it is hidden from a principal who may not read them all.
+func (p *Published) QuotasOf(principal string, _ *kvpb.QuotaListRequest) (*kvpb.QuotaResponse, error) {
+	resp := &kvpb.QuotaResponse{Revision: p.Revision}
+	for _, q := range p.quotas {
+		end := keyspace.Prefix(q.Prefix).End()
+		switch {
+		case p.Judge.Allows(principal, auth.Need{Key: q.Prefix, End: end}):
+			resp.Quotas = append(resp.Quotas, q)
+		case p.Judge.Allows(principal, auth.Need{Key: q.Prefix, End: end, Any: true}):
+			resp.Quotas = append(resp.Quotas, &kvpb.Quota{
+				Prefix: q.Prefix, Bucket: q.Bucket, MaxBytes: q.MaxBytes, MaxKeys: q.MaxKeys, MaxHistoryBytes: q.MaxHistoryBytes, Hidden: true,
+			})
+		}
+	}
+	return resp, nil
 }
 
 // QuotaStep returns the command that a leader proposes while a quota has keys left to count, or nil.
@@ -40,6 +60,8 @@ func (s *featureStore) Sizes(sub int) (key []byte, before, after int64) {
 	}
 	return v.key, before, after
 }
+
+func (s *featureStore) Lease(sub int) int64 { return s.b.changes[sub].rec.lease }
 
 func (s *featureStore) Deferred(fn func(key []byte, before int64) error) error {
 	for _, r := range s.b.deferred.ranges {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // generator makes random requests over few keys, most of them well formed.
@@ -76,11 +77,21 @@ func (g *generator) command() *command.Command {
 			c.Principal = []string{"", "alice"}[g.IntN(2)]
 			c.RequestHash = []byte{byte(g.IntN(2))}
 		}
-		if Check(c) == nil {
+		if Check(c) == nil && RequireVersion7(g.roster(), c) == nil {
 			return c
 		}
 	}
 }
+
+// roster is the model's, or nil without one.
+func (g *generator) roster() *command.Roster {
+	if g.model == nil {
+		return nil
+	}
+	return g.model.roster
+}
+
+func (g *generator) version7() bool { return g.roster().GetVersion() >= roster.Version7 }
 
 func (g *generator) rev() int64 { return max(1, g.revision+2-int64(g.ExpFloat64()*5)) }
 
@@ -90,6 +101,7 @@ func (g *generator) put() *kvpb.PutRequest {
 		g.value++
 		r.Value = []byte(fmt.Sprint(g.value % 50))
 	}
+	r.BucketOwned = g.version7() && g.chance(20)
 	if !r.IgnoreLease && g.chance(40) {
 		if g.chance(50) {
 			r.Lease = g.lease()
@@ -137,7 +149,36 @@ func (g *generator) txn(depth int) *kvpb.TxnRequest {
 	if g.bulk > 0 && g.chance(30) {
 		r.Compare, r.Success = nil, g.puts()
 	}
+	if g.version7() && depth == 2 {
+		r.DryRun = g.chance(10)
+		if g.chance(30) {
+			r.Compare, r.Success = nil, g.rewrites()
+		}
+	}
 	return r
+}
+
+// rewrites put keys and then delete some, perhaps after a delete of all keys from one on.
+func (g *generator) rewrites() (ops []*kvpb.RequestOp) {
+	nested := func(op *kvpb.RequestOp) {
+		ops = append(ops, &kvpb.RequestOp{Request: &kvpb.RequestOp_Txn{Txn: &kvpb.TxnRequest{Success: []*kvpb.RequestOp{op}}}})
+	}
+	remove := func(r *kvpb.DeleteRangeRequest) {
+		nested(&kvpb.RequestOp{Request: &kvpb.RequestOp_DeleteRange{DeleteRange: r}})
+	}
+	if g.chance(40) {
+		remove(&kvpb.DeleteRangeRequest{Key: g.key(), RangeEnd: []byte{0}})
+	}
+	var last *kvpb.PutRequest
+	for range 1 + g.IntN(3) {
+		last = g.put()
+		if !last.IgnoreValue {
+			last.Value = g.someValue()
+		}
+		nested(&kvpb.RequestOp{Request: &kvpb.RequestOp_Put{Put: last}})
+	}
+	remove(oneOf(g, g.delete(), &kvpb.DeleteRangeRequest{Key: last.Key, PrevKv: true}))
+	return append(ops, &kvpb.RequestOp{Request: &kvpb.RequestOp_Range{Range: g.ranges()}})
 }
 
 func (g *generator) compare() *kvpb.Compare {

@@ -24,7 +24,7 @@ cluster version on. Do not edit the results of a released cluster version.`
 //	COMMAND => SIZE [ERROR]   a command in prototext, and what its result counts in the window
 //	N x COMMAND               setup: N commands, in which # stands for 0 to N-1
 func TestRememberedResultsAreStable(t *testing.T) {
-	for _, name := range []string{"version0", "version1", "version2", "version3", "quotas"} {
+	for _, name := range []string{"version0", "version1", "version2", "version3", "quotas", "version7"} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join("testdata", "remembered", name)
 			text, err := os.ReadFile(path)
@@ -32,7 +32,7 @@ func TestRememberedResultsAreStable(t *testing.T) {
 				t.Fatal(err)
 			}
 			f := newFixture(t)
-			f.limits.deleteKeys, f.limits.leaseKeys = 2, 1
+			f.limits.deleteKeys, f.limits.leaseKeys, f.limits.largeLeaseKeys = 2, 1, 2
 			for i, line := range lines(string(text)) {
 				if input, want, found := strings.Cut(line, " => "); found {
 					if got := f.remembered(parse(t, input, &command.Command{})); got != want {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -27,7 +26,7 @@ type replyKey struct {
 const replyKeyBytes = 48
 
 // find returns the first numbers of records, in any order, some of which may have no such value.
-func (x *replyIndex) find(d *dedup, view store.View, r *kvpb.PurgeRequest) (records []uint64, err error) {
+func (x *replyIndex) find(d *dedup, view store.View, r *purgedKeys) (records []uint64, err error) {
 	if x.tree == nil || d.tail > x.from+(x.next-x.from)/2 { // half of it has been evicted
 		less := func(a, b replyKey) bool { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.first, b.first)) < 0 }
 		*x = replyIndex{tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}), from: d.tail, next: d.tail}
@@ -46,8 +45,8 @@ func (x *replyIndex) find(d *dedup, view store.View, r *kvpb.PurgeRequest) (reco
 			x.next = number + 1
 		}
 	}
-	x.tree.Ascend(replyKey{key: string(r.Key)}, func(k replyKey) bool {
-		inside := contains(r.Key, r.RangeEnd, []byte(k.key))
+	x.tree.Ascend(replyKey{key: string(r.key)}, func(k replyKey) bool {
+		inside := contains(r.key, r.end, []byte(k.key))
 		if inside && k.first >= d.tail {
 			records = append(records, k.first)
 		}

@@ -90,6 +90,11 @@ func (m *Machine) trim(max int, bound int64) (more bool, err error) {
 	if err := it.Err(); err != nil {
 		return false, err
 	}
+	// A change record has the key of its last revision, so PrepareTrim can skip the earlier ones of that entry.
+	from := m.trimmed - min(m.trimmed, store.MaxCommands)
+	if muts, err = trimTransients(muts, view, from, trimmed, ts); err != nil {
+		return false, err
+	}
 	if len(muts) > 0 {
 		if err := m.st.Write(muts); err != nil {
 			return false, err

@@ -119,8 +119,8 @@ func TestVerifierAgreesWithLoader(t *testing.T) {
 }
 
 func TestVerifierLimitsKeysOfALease(t *testing.T) {
-	page := &kvpb.BackupPage{Revision: 9, Count: api.MaxLeaseKeys}
-	for i := range api.MaxLeaseKeys {
+	page := &kvpb.BackupPage{Revision: 9, Count: api.MaxLargeLeaseKeys}
+	for i := range api.MaxLargeLeaseKeys {
 		page.Kvs = append(page.Kvs, &kvpb.KeyValue{Key: fmt.Appendf(nil, "%06d", i), CreateRevision: 2, ModRevision: 2, Version: 1, Lease: 7})
 	}
 	var v Verifier

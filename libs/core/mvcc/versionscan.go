@@ -199,7 +199,7 @@ func (v *versionsPage) addChanges(changes []changeRecord) error {
 			values.close()
 			values = valueReader{p: v.p, revision: r.at.Revision, ts: r.ts, revMeta: r.revMeta}
 		}
-		e, err := values.event(&r.change, v.r.PrevKv)
+		e, err := values.event(&r, v.r.PrevKv)
 		if err != nil {
 			return err
 		}

@@ -24,6 +24,8 @@ func (b *before) learn(events []*kvpb.Event) (bytes int) {
 		last := b.newest[key]
 		b.newest[key] = e
 		switch {
+		case last != nil && last.Type == kvpb.Event_PUT && last.Kv.ModRevision == e.Kv.ModRevision:
+			// One transaction has put and deleted the key. The state before that revision stays unread.
 		case last != nil && last.Type == kvpb.Event_PUT:
 			b.states[e] = last.Kv
 			bytes += stateBytes(last.Kv) // it stays when last is dropped

@@ -22,7 +22,7 @@ import (
 )
 
 // Version is the newest cluster version that this program knows.
-const Version = Version6
+const Version = Version7
 
 // VersionAuth is the cluster version that began users and roles.
 const VersionAuth = 1

@@ -31,6 +31,12 @@ const Version5 = 5
 // ids, and deletes of large ranges.
 const Version6 = 6
 
+// Version7 is the cluster version that introduced transactions that put and delete the same key, dry runs,
+// leases with more than api.MaxLeaseKeys keys, and the allowance of locks above a history quota. From this
+// version on, a put can return a key to its bucket, a bucket counts its hidden markers separately, and the
+// purges of buckets remove values from remembered replies.
+const Version7 = 7
+
 // Require returns an error of kind unavailable if r has a lower version than a feature
 // needs. feature is the subject of the message, such as "a note".
 func Require(r *command.Roster, version uint32, feature string) error {

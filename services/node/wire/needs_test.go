@@ -80,7 +80,7 @@ func TestNeedsOfEveryOperation(t *testing.T) {
 		"retention-list":  {"", ``, `read "\x00"-"\x00"`},
 		"retention-set":   {"", `{"prefix":"a","versions":1}`, `root`},
 		"retention-purge": {"", `{"key":"a","range_end":"b"}`, `root`},
-		"quota-list":      {"", ``, `read "\x00"-"\x00"`},
+		"quota-list":      {"", ``, ``},
 		"quota-set":       {"", `{"prefix":"a","max_keys":1}`, `root`},
 		"move-leader":     {"", `{"to":"node-1"}`, `root`},
 		"backup":          {"", ``, `backup, read "\x00"-"\x00"`},

@@ -78,6 +78,9 @@ func (op *Operation) ParseWithin(m *nats.Msg, principal string, limits mvcc.Limi
 	if r.Command.GetNote() != "" && members.GetVersion() < roster.Version3 {
 		return nil, mvcc.ErrNoNotesYet
 	}
+	if err := mvcc.RequireVersion7(members, r.Command); err != nil {
+		return nil, err
+	}
 	return r, nil
 }
 

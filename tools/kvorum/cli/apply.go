@@ -18,7 +18,7 @@ import (
 
 func applyCommand() *command {
 	fs := flagSet()
-	dry := fs.Bool("dry-run", false, "print what would change, and check permissions and request limits, but not quotas")
+	dry := fs.Bool("dry-run", false, "print what would change, and check permissions, request limits and quotas")
 	diff := fs.Bool("diff", false, "only print what would change; unlike --dry-run, it needs no write permission")
 	prune := fs.Bool("prune", false, "delete the keys below PREFIX that are not in SOURCE")
 	parts := fs.Bool("parts", false, "write several revisions if the changes do not fit in one transaction")

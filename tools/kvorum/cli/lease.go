@@ -3,10 +3,12 @@ package cli
 import (
 	"context"
 	"fmt"
+	"math"
 	"strconv"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flagvalue"
+	"github.com/kvorum/kvorum/internal/leaseinfo"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -90,15 +92,18 @@ func leaseInfo(ctx context.Context, s *session, text string, keys bool) error {
 	if err != nil {
 		return err
 	}
-	var resp kvpb.LeaseInfoResponse
-	if err := s.call(ctx, api.SubjectLeaseInfo, &kvpb.LeaseInfoRequest{Id: id, Keys: keys}, &resp); err != nil {
+	call := func(req *kvpb.LeaseInfoRequest, resp *kvpb.LeaseInfoResponse) error {
+		return s.call(ctx, api.SubjectLeaseInfo, req, resp)
+	}
+	resp, err := leaseinfo.Read(call, id, keys, math.MaxInt)
+	if err != nil {
 		return err
 	}
 	lines := []string{fmt.Sprintf("%016x ttl %s left %s", uint64(id), duration(resp.GetTtlMillis()), duration(resp.GetLeftMillis()))}
 	for _, k := range resp.GetKeys() {
 		lines = append(lines, keyText(string(k)))
 	}
-	return s.print(&resp, lines...)
+	return s.print(resp, lines...)
 }
 
 func listLeases(ctx context.Context, s *session, c *client.Client, _ []string) error {

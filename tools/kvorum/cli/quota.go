@@ -32,7 +32,7 @@ func quotaCommand() *command {
 			func(ctx context.Context, s *session, args []string) error {
 				return setQuota(ctx, s, fs, args[0], limit)
 			}},
-		verb{"list", "", "", "print the quotas with their usage", connected(listQuotas)},
+		verb{"list", "", "", "print the quotas of the keys that you may use, with their usage", connected(listQuotas)},
 		verb{"remove", "PREFIX", "", "remove the quota of a prefix", connected(removeQuota)})
 }
 
@@ -131,9 +131,13 @@ func printQuotas(s *session, quotas ...client.Quota) error {
 		} else if q.Counting {
 			state = "counting"
 		}
+		usage := usedOf
+		if q.Hidden {
+			usage, state = limitOnly, "hidden"
+		}
 		messages = append(messages, q.Proto())
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s", keyText(q.Prefix), usedOf(q.Used.Bytes, q.Limit.Bytes, bytes),
-			usedOf(q.Used.Keys, q.Limit.Keys, count), usedOf(q.Used.HistoryBytes, q.Limit.HistoryBytes, bytes), source, state))
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s", keyText(q.Prefix), usage(q.Used.Bytes, q.Limit.Bytes, bytes),
+			usage(q.Used.Keys, q.Limit.Keys, count), usage(q.Used.HistoryBytes, q.Limit.HistoryBytes, bytes), source, state))
 	}
 	return printAll(s, messages, "PREFIX\tBYTES\tKEYS\tHISTORY\tSOURCE\tSTATE", rows)
 }
@@ -143,4 +147,12 @@ func usedOf(used, limit int64, format func(int64) string) string {
 		return format(used)
 	}
 	return fmt.Sprintf("%s of %s (%.0f%%)", format(used), format(limit), 100*float64(used)/float64(limit))
+}
+
+// limitOnly is usedOf for a user who may not see the usage.
+func limitOnly(_, limit int64, format func(int64) string) string {
+	if limit == 0 {
+		return "?"
+	}
+	return "? of " + format(limit)
 }

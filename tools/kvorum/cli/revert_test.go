@@ -42,6 +42,7 @@ func past(t *testing.T, then, now []*kvpb.KeyValue, committed *[]*kvpb.TxnReques
 			*committed = append(*committed, req)
 			return answer(&kvpb.TxnResponse{Revision: 10, Succeeded: len(*committed) != 2})
 		},
+		api.SubjectStatus: func(*nats.Msg) *nats.Msg { return answer(&kvpb.StatusResponse{ClusterVersion: 6}) },
 		"kv.lease.info": func(m *nats.Msg) *nats.Msg {
 			if request(m, &kvpb.LeaseInfoRequest{}).GetId() == 7 {
 				return answer(&kvpb.LeaseInfoResponse{Id: 7, TtlMillis: 5000})

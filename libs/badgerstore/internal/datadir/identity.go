@@ -29,11 +29,14 @@ const (
 	formatV4      = 6 // cluster version 4
 	formatV5      = 7 // cluster version 5
 	formatV6      = 8 // cluster version 6
+	formatV7      = 9 // cluster version 7
 )
 
 // formatOf is the format that m asks for.
 func formatOf(m joining.Membership) int {
 	switch version := m.Roster.GetVersion(); {
+	case version >= roster.Version7:
+		return formatV7
 	case version >= roster.Version6:
 		return formatV6
 	case version >= roster.Version5:
@@ -124,9 +127,9 @@ func readIdentity(dir string) (*IdentityFile, error) {
 		return nil, Corruptf(path, "not readable: %v", err)
 	}
 	switch {
-	case got.Format > formatV6:
+	case got.Format > formatV7:
 		return nil, fmt.Errorf("%w: %s has format %d, this version reads up to %d: start it with the version that wrote it or a newer one",
-			ErrNewerFormat, dir, got.Format, formatV6)
+			ErrNewerFormat, dir, got.Format, formatV7)
 	case got.Format == 0:
 		return nil, Corruptf(path, "the format version is missing")
 	case got.Format < formatFounded:

@@ -39,15 +39,14 @@ type page struct {
 }
 
 // startPosition returns the position after which a consumer starts. A client resumes at its last
-// revision plus one, and may have seen only a part of that revision. So that is read again.
+// revision plus one, and may have seen only a part of that revision. So that is read again,
+// also for a single key, which one transaction can both put and delete.
 func (c *consumer) startPosition() api.Position {
 	switch start := c.config.StartSequence; {
 	case c.config.DeliverPolicy == jsapi.DeliverNew:
 		return api.End(math.MaxInt64)
 	case start <= 1:
 		return api.Position{}
-	case len(c.filters) == 1 && c.filters[0].Single(): // a key changes once in a revision
-		return api.End(start - 1)
 	default:
 		return feed.End(start - 2)
 	}

@@ -53,6 +53,9 @@ func executed(txn *kvpb.TxnRequest, resp *kvpb.TxnResponse) *kvpb.TxnRequest {
 	if resp.Succeeded {
 		branch = txn.Success
 	}
+	if txn.DryRun {
+		branch = nil
+	}
 	ran := &kvpb.TxnRequest{Compare: txn.Compare}
 	for i, op := range branch {
 		if nested := op.GetTxn(); nested != nil && i < len(resp.Responses) {

@@ -10,7 +10,9 @@ import (
 
 	"github.com/kvorum/kvorum/internal/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/bucket"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
@@ -53,6 +55,13 @@ func (c *Cache) Remember(entries []mvcc.Entry, results [][]mvcc.Result) {
 			case res.Err != nil || res.Duplicate:
 			case cmd.GetPurge() != nil:
 				c.purge(keyspace.Of(cmd.GetPurge().Key, cmd.GetPurge().RangeEnd))
+			case cmd.GetBucketWrite().GetOperation() == kvpb.BucketWriteRequest_PURGE:
+				c.purge(keyspace.Of(cmd.GetBucketWrite().Key, nil))
+			case cmd.GetBucketPurge() != nil:
+				filter := bucket.NewFilter(cmd.GetBucketPurge().Bucket, cmd.GetBucketPurge().Filter)
+				c.purge(keyspace.Of(filter.Key, filter.End))
+			case cmd.GetBucketDelete() != nil:
+				c.purge(keyspace.Of(bucket.Range(cmd.GetBucketDelete().Bucket)))
 			case cmd.MsgId != "" && !res.Omitted && proto.Size(res.Response) > api.DedupResultBytes:
 				c.add(cmd, res)
 			}

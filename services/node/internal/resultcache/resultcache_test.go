@@ -70,3 +70,21 @@ func TestPurgeDropsOnlyResultsOfItsKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestPurgesOfBucketsDropResults(t *testing.T) {
+	put := &command.Command{MsgId: "1", Op: &command.Command_Put{Put: &kvpb.PutRequest{Key: []byte("/b/k"), PrevKv: true}}}
+	for purge, drops := range map[*command.Command]bool{
+		{Op: &command.Command_BucketWrite{BucketWrite: &kvpb.BucketWriteRequest{Key: []byte("/b/k"), Operation: kvpb.BucketWriteRequest_PURGE}}}:  true,
+		{Op: &command.Command_BucketWrite{BucketWrite: &kvpb.BucketWriteRequest{Key: []byte("/b/k"), Operation: kvpb.BucketWriteRequest_DELETE}}}: false,
+		{Op: &command.Command_BucketPurge{BucketPurge: &kvpb.BucketPurgeRequest{Bucket: "b"}}}:                                                    true,
+		{Op: &command.Command_BucketPurge{BucketPurge: &kvpb.BucketPurgeRequest{Bucket: "b", Filter: []byte("/b/other")}}}:                        false,
+		{Op: &command.Command_BucketDelete{BucketDelete: &kvpb.BucketDeleteRequest{Bucket: "b"}}}:                                                 true,
+	} {
+		c := new(Cache)
+		remember(c, put)
+		remember(c, purge)
+		if completes(c, put, 2) == drops {
+			t.Errorf("%v drops the result: %v", purge, !drops)
+		}
+	}
+}

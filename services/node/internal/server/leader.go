@@ -69,7 +69,7 @@ func (s *Server) leaseInfo(r leading) {
 	ask := r.Parsed.Ask.(*kvpb.LeaseInfoRequest)
 	_, left, _ := r.member.Leases.Left(ask.Id)
 	r.member.ReadInTerm(s.confirmed(r, func(p *mvcc.Published) (proto.Message, error) {
-		resp, err := p.Lease(ask.Id, ask.Keys)
+		resp, err := p.LeaseInfo(r.Parsed.Principal, ask)
 		if err == nil {
 			resp.LeftMillis = left
 		}

@@ -28,7 +28,7 @@ func operations() map[string]handler {
 		"retention-list": read((*mvcc.Published).Retention),
 		"retention-set":  (*Server).changeRetention, "retention-purge": (*Server).changeRetention,
 
-		"quota-list": read((*mvcc.Published).Quotas), "quota-set": (*Server).changeQuota,
+		"quota-list": readAs((*mvcc.Published).QuotasOf), "quota-set": (*Server).changeQuota,
 
 		"lease-grant": write, "lease-revoke": write,
 		"lease-keepalive": onLeader((*Server).renewLeases),

@@ -90,8 +90,11 @@ func (b *stored) rule(rules *retained.Rules) (*retained.Rule, error) {
 
 // hides reports whether gets and expected revisions ignore a marker.
 func (b *stored) hides(marker *retained.Version) bool {
-	return marker.Expired && b.Settings.ExpiryMarkerMillis == 0
+	return marker.Expired && b.hidesExpiries()
 }
+
+// hidesExpiries reports whether the markers of expired keys are only for watchers.
+func (b *stored) hidesExpiries() bool { return b.Settings.ExpiryMarkerMillis == 0 }
 
 func policy(s *kvpb.BucketSettings) retained.Policy {
 	return retained.Policy{

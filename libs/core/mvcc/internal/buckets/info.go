@@ -74,12 +74,17 @@ func (b *reader) describe(principal string) (*kvpb.Bucket, error) {
 	}
 	counts := b.rule.Counts
 	state.Entries, state.Keys, state.Bytes = counts.Versions, counts.Keys+counts.Deleted, counts.Bytes
+	if b.hidesExpiries() {
+		state.Entries -= counts.Expiries.Markers
+		state.Keys -= counts.Expiries.Keys
+		state.Bytes -= counts.Expiries.Bytes
+	}
 	state.LastRevision = b.rule.Last
 	if state.Adopting = b.rule.Adopting(); state.Adopting || state.Entries == 0 {
 		return described, nil
 	}
 	q := retained.Query{After: b.before(b.oldest.Load())}
-	if state.Entries > oldestSearchMax {
+	if counts.Versions > oldestSearchMax {
 		q.Through = q.After.Revision + oldestSearchMax
 	}
 	first, err := b.first(q)

@@ -3,14 +3,18 @@ package quotas
 import (
 	"bytes"
 	"slices"
+	"strconv"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // demand is what the current command adds to the usage of one quota.
 type demand struct {
 	amounts
 	listed, puts bool
+	// putsData says that some of its puts are not of locks, so the allowance of locks does not apply.
+	putsData bool
 	// mostRetained is the most that retention rules can add to bytes.
 	mostRetained int64
 }
@@ -28,11 +32,11 @@ func (a *Applier) Admit() (err error) {
 			// A bucket's marker for a key without entries frees nothing.
 			puts, err = a.rules.Writer().Empty(key)
 		}
-		a.demand(key, before, after, puts)
+		a.demand(key, before, after, puts, puts && !a.isLock(key, a.store.Lease(sub)))
 	}
 	if err == nil && slices.ContainsFunc(a.demanded, func(q *quota) bool { return q.demand.puts }) {
 		err = a.store.Deferred(func(key []byte, before int64) error {
-			a.demand(key, before, -1, false)
+			a.demand(key, before, -1, false, false)
 			return nil
 		})
 	}
@@ -45,7 +49,18 @@ func (a *Applier) Admit() (err error) {
 	return err
 }
 
-func (a *Applier) demand(key []byte, before, after int64, puts bool) {
+// isLock reports whether a key with this lease contends for a lock or an election. Both Kvorum's and etcd's
+// clients end such a key with a slash and its lease in hex. Before cluster version 7, no key counts as one.
+func (a *Applier) isLock(key []byte, lease int64) bool {
+	slash := bytes.LastIndexByte(key, '/')
+	if lease == 0 || slash < 0 || a.store.Command().Roster.GetVersion() < roster.Version7 {
+		return false
+	}
+	named, err := strconv.ParseUint(string(key[slash+1:]), 16, 64)
+	return err == nil && named == uint64(lease)
+}
+
+func (a *Applier) demand(key []byte, before, after int64, puts, putsData bool) {
 	g := growthOf(key, before, after)
 	for q := a.all.covering(key); q != nil; q = q.parent {
 		d := &q.demand
@@ -54,7 +69,7 @@ func (a *Applier) demand(key []byte, before, after int64, puts bool) {
 		}
 		d.amounts = amounts{d.bytes + g.bytes, d.keys + g.keys, d.history + g.history}
 		d.mostRetained += (api.MaxNestedRules + 1) * (g.history + int64(len(key)))
-		d.puts = d.puts || puts
+		d.puts, d.putsData = d.puts || puts, d.putsData || putsData
 	}
 }
 
@@ -70,6 +85,10 @@ func (a *Applier) admit(q *quota) error {
 		}
 		d.bytes += growth
 	}
+	history := used.history + d.history
+	if !d.putsData {
+		history -= api.LockAllowanceBytes
+	}
 	switch {
 	case exceeds(used.keys, d.keys, q.limit.keys):
 		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would exceed its quota of %d keys: delete keys, or raise the quota",
@@ -77,7 +96,7 @@ func (a *Applier) admit(q *quota) error {
 	case exceeds(used.bytes, d.bytes, q.limit.bytes):
 		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would exceed its quota of %d bytes: delete keys, purge retained versions, or raise the quota",
 			q.prefix, q.limit.bytes)
-	case exceeds(0, used.history+d.history, q.limit.history): // a new key too, because deleting it is never refused
+	case exceeds(0, history, q.limit.history): // a new key too, because deleting it is never refused
 		return api.Errorf(api.KindQuotaExceeded, "the prefix %q would exceed its quota of %d bytes of uncompacted history: wait for compaction, or raise the quota",
 			q.prefix, q.limit.history)
 	}

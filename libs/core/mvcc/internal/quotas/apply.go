@@ -27,6 +27,8 @@ type Store interface {
 	// Sizes returns a change of the current command: the sizes of the key's value before and after it,
 	// -1 where the key does not exist.
 	Sizes(sub int) (key []byte, before, after int64)
+	// Lease returns the lease that a change of the current command attaches its key to, 0 for none.
+	Lease(sub int) int64
 	// Deferred calls fn, until it fails, with the keys that the current command deletes besides its
 	// changes. An Observer gets them as changes later.
 	Deferred(fn func(key []byte, before int64) error) error

@@ -16,6 +16,8 @@ type testStore struct{ *featuretest.Store }
 
 func (testStore) Deferred(func([]byte, int64) error) error { return nil }
 
+func (testStore) Lease(int) int64 { return 0 }
+
 func (s testStore) ReadEntry(index uint64) (store.View, error) {
 	return s.State.Read(store.EndOf(index))
 }

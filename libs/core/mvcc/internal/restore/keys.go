@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/deleterun"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/bucket"
@@ -52,14 +51,11 @@ func (r *Restore) events(events []*kvpb.Event, markings map[int64]retained.Marki
 	}
 	r.Followed = true
 	var revisions []Revision
-	var changed map[string]bool // by the earlier events of the revision
 	first := 0
 	for i, e := range events {
 		kv, revision := e.GetKv(), r.Revision+1
 		if kv.GetModRevision() != revision {
 			return fmt.Errorf("the backup has an event of revision %d, expected revision %d", kv.GetModRevision(), revision)
-		} else if changed[string(kv.Key)] && !deleterun.Is(e) {
-			return errTwice(kv.Key, revision)
 		} else if err := CheckMetadata(kv); err != nil {
 			return err
 		}
@@ -68,48 +64,19 @@ func (r *Restore) events(events []*kvpb.Event, markings map[int64]retained.Marki
 				return KeyError(kv, err)
 			}
 		}
-		switch {
-		case e.Last:
-			if err := checkRuns(events[first:i+1], changed); err != nil {
+		if e.Last {
+			whole, err := newRevision(events[first:i+1], markings[revision])
+			if err != nil {
 				return err
 			}
-			revisions = append(revisions, Revision{events[first : i+1], markings[revision]})
-			r.Revision, first, changed = revision, i+1, nil
-		case changed == nil:
-			changed = map[string]bool{string(kv.Key): true}
-		default:
-			changed[string(kv.Key)] = true
+			revisions = append(revisions, whole)
+			r.Revision, first = revision, i+1
 		}
 	}
 	if first < len(events) {
 		return fmt.Errorf("the backup has only a part of revision %d", r.Revision+1)
 	}
 	return r.target.Revisions(revisions)
-}
-
-func errTwice(key []byte, revision int64) error {
-	return fmt.Errorf("the backup changes the key %q twice in revision %d", key, revision)
-}
-
-// checkRuns refuses a run of a revision that deletes a key of another event. changed has those of all
-// but the last. A Target refuses a run's delete of a key that does not exist.
-func checkRuns(events []*kvpb.Event, changed map[string]bool) error {
-	last := events[len(events)-1].Kv
-	for _, e := range events {
-		if !deleterun.Is(e) {
-			continue
-		}
-		keys, err := deleterun.Keys(e)
-		if err != nil {
-			return err
-		}
-		for _, key := range keys {
-			if changed[string(key)] || bytes.Equal(key, last.Key) {
-				return errTwice(key, last.ModRevision)
-			}
-		}
-	}
-	return nil
 }
 
 // checkPut refuses a key that no put could have written.

@@ -10,7 +10,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 )
 
 // Target receives a backup. It returns an error for what contradicts the keys or leases that it has.
@@ -27,12 +26,6 @@ type Target interface {
 	Leases([]*kvpb.BackupLease) error
 	// Replay applies the command of a page's journal entry.
 	Replay(*command.Command, *kvpb.BackupPage) error
-}
-
-// Revision has all events of one revision.
-type Revision struct {
-	Events  []*kvpb.Event
-	Marking retained.Marking
 }
 
 // Rules are those of the state machine.

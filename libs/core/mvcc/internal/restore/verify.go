@@ -141,8 +141,8 @@ func (f *Fingerprints) attach(hash uint64, lease int64) error {
 		return nil
 	}
 	f.leaseOf[hash] = lease
-	if f.leaseKeys[lease]++; f.leaseKeys[lease] > api.MaxLeaseKeys {
-		return api.Errorf(api.KindTooLarge, "lease %016x has more than %d keys", uint64(lease), api.MaxLeaseKeys)
+	if f.leaseKeys[lease]++; f.leaseKeys[lease] > api.MaxLargeLeaseKeys {
+		return api.Errorf(api.KindTooLarge, "lease %016x has more than %d keys", uint64(lease), api.MaxLargeLeaseKeys)
 	}
 	return nil
 }

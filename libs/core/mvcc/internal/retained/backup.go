@@ -89,7 +89,9 @@ func (w *Writer) Load(rule *Rule, item Saved) error {
 	}
 	w.append(l, v)
 	l.rule.Last = max(l.rule.Last, v.Mod) // the saved one can be too low: see Through
-	w.setDeleted(l, live == nil)
+	if live == nil {
+		w.setMarker(l, v)
+	}
 	l.due = earliest(l.due, l.rule.expiry(v, v.Deleted && live == nil))
 	return nil
 }

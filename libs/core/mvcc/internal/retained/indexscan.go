@@ -127,14 +127,15 @@ func (s *indexScan) add(stateKey []byte) error {
 
 // version reads the version of an index row. It is nil if only the newest is selected, and that is another.
 func (s *indexScan) version(stateKey []byte) (*Version, error) {
-	key, revision := bytes.Clone(stateKey[indexKeyBytes:]), indexRevision(stateKey)
+	key := bytes.Clone(stateKey[indexKeyBytes:])
+	at := api.Position{Revision: indexRevision(stateKey), Sub: int64(binary.BigEndian.Uint32(stateKey[kindBytes+8:]))}
 	live, err := s.r.live.Get(key)
 	switch {
 	case err != nil:
 		return nil, err
-	case live != nil && live.Mod == revision:
+	case live != nil && live.Position() == at:
 		return live, nil
-	case live != nil && live.Mod > revision && s.q.NewestOnly:
+	case live != nil && live.Position().After(at) && s.q.NewestOnly:
 		return nil, nil
 	}
 	l, err := s.r.list(s.rule, key)
@@ -144,11 +145,11 @@ func (s *indexScan) version(stateKey []byte) (*Version, error) {
 	var v *Version
 	replaced := false
 	_, err = s.r.search(l, func(row *Version) bool {
-		if row.Mod == revision {
+		if row.Position() == at {
 			v = row
 		}
-		replaced = s.q.NewestOnly && row.Mod > revision
-		return row.Mod <= revision || replaced // the newest row is read first, and then ends the search
+		replaced = s.q.NewestOnly && row.Position().After(at)
+		return !row.Position().After(at) || replaced // the newest row is read first, and then ends the search
 	})
 	switch {
 	case err != nil || replaced:

@@ -15,11 +15,15 @@ type encodable interface{ fields(*codec) }
 func someRows() []encodable {
 	return []encodable{
 		&Rule{
-			Prefix: "/p", Bucket: true, Policy: Policy{1, 2, 3, 4, 5}, Counts: Counts{6, 7, 8, 9, 10}, Since: Moment{11, 12}, Forgotten: Moment{13, 14},
+			Prefix: "/p", Bucket: true, Policy: Policy{1, 2, 3, 4, 5}, Counts: Counts{6, 7, 8, 9, 10, Expiries{}}, Since: Moment{11, 12}, Forgotten: Moment{13, 14},
 			Last: 15, due: 16, queued: 1, churn: 2, passing: true, cursor: []byte("c"), hold: 17, holdAgain: 18,
 		},
 		&head{first: 1, next: 2, deleted: true, gone: Moment{3, 4}, created: Moment{5, 6}, due: 7, copied: 8},
 		&Version{Mod: 1, Sub: 2, Create: 3, Version: 4, Lease: -5, TTL: 6, Size: 1, Value: []byte("v"), Time: 7, Author: "a", Note: "n", Replaced: 8, Expired: true},
+		// From cluster version 7 on:
+		&Rule{Prefix: "/p", Counts: Counts{Expiries: Expiries{1, 2, 3}}, cursor: []byte("c")},
+		&head{deleted: true, expired: true},
+		&Version{Owned: true, tallied: true, Size: 1, Value: []byte("v")},
 	}
 }
 
@@ -48,6 +52,9 @@ func TestRowsAreStable(t *testing.T) {
 		"\x01\x02/p\x05\x01\x02\x03\x04\x05\x06\a\b\t\n\v\f\r\x0e\x0f\x10\x01\x02\x01c\x11\x12",
 		"\x01\x01\x01\x02\x03\x04\x05\x06\a\b",
 		"\x01\x02\x01\x02\x03\x04\xfb\xff\xff\xff\xff\xff\xff\xff\xff\x01\x06\x01\a\b\x01a\x01n\x00\x01v",
+		"\x01\x02/p\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x01c\x00\x00\x01\x02\x03",
+		"\x01\x03\x00\x00\x00\x00\x00\x00\x00\x00",
+		"\x01\x18\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x01v",
 	}
 	for i, r := range someRows() {
 		b := encode(r)

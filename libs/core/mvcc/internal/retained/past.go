@@ -92,7 +92,7 @@ func (r *Reader) Complete(key, end []byte, since int64) (bool, error) {
 		complete := true
 		err := r.lists(rule, keys, true, func(l *list) (bool, error) {
 			oldest, err := r.at(l, 0)
-			complete = oldest != nil && l.gone.Revision == 0 && oldest.Create == oldest.Mod
+			complete = oldest != nil && l.gone.Revision == 0 && oldest.creates()
 			return complete, err
 		})
 		if err == nil && complete {
@@ -115,7 +115,7 @@ func (r *Reader) beginWithCreations(keys keyspace.Range, revision int64) (bool, 
 		all := true
 		err := r.lists(rule, keys, false, func(l *list) (bool, error) {
 			oldest, err := r.at(l, 0)
-			all = oldest == nil || oldest.Mod > revision || oldest.Create == oldest.Mod
+			all = oldest == nil || oldest.Mod > revision || oldest.creates()
 			return all, err
 		})
 		if err != nil || !all {

@@ -40,10 +40,10 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 			keep, drops = 0, l.rows()
 		}
 	}
-	w.setDeleted(l, false)
+	w.setMarker(l, nil)
 	if change.Deleted || change.Version > 1 {
 		// If older rows remain for now, leaving out the replaced version would make a gap.
-		if err := w.replace(l, keep > 0 || l.rows() > drops); err != nil {
+		if err := w.replace(l, change.Mod, keep > 0 || l.rows() > drops); err != nil {
 			return err
 		}
 	}
@@ -60,7 +60,7 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 	if r.Last = change.Mod; change.Deleted {
 		change.Replaced = change.Time
 		w.append(l, &change)
-		w.setDeleted(l, true)
+		w.setMarker(l, &change)
 		l.due = earliest(l.due, r.expiry(&change, true))
 	} else if r.tracks(l.key) {
 		w.countLive(r, &change, 1)
@@ -74,8 +74,8 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 	return nil
 }
 
-// replace accounts for the live record that the current command has replaced, if there was one.
-func (w *Writer) replace(l *list, archive bool) error {
+// replace accounts for the live record that a change of the given revision has replaced, if there was one.
+func (w *Writer) replace(l *list, revision int64, archive bool) error {
 	tracked := l.rule.tracks(l.key)
 	if !tracked && !archive {
 		return nil
@@ -90,14 +90,15 @@ func (w *Writer) replace(l *list, archive bool) error {
 	if !archive {
 		return nil
 	}
-	return w.archive(l, *prev)
+	return w.archive(l, *prev, prev.Mod == revision)
 }
 
-// archive appends a live record that is being replaced.
-func (w *Writer) archive(l *list, v Version) (err error) {
+// archive appends a live record that is being replaced. transient says that the current command has also
+// put it. Then the store has no version from which a sweep could copy the value, so it is copied at once.
+func (w *Writer) archive(l *list, v Version, transient bool) (err error) {
 	v.Replaced = w.now
 	switch before := w.ts - 1; {
-	case v.Size > int64(w.left.CopyBytes) && (!w.Rules.low || v.Size > smallBytes):
+	case !transient && v.Size > int64(w.left.CopyBytes) && (!w.Rules.low || v.Size > smallBytes):
 		v.at, v.Value = before, nil
 		r := l.rule
 		if r.hold = earliest(r.hold, before); r.requestPass() {
@@ -121,6 +122,8 @@ func (w *Writer) archive(l *list, v Version) (err error) {
 func (w *Writer) append(l *list, v *Version) {
 	r := l.rule
 	v.rule, v.number = r.id, l.next
+	v.Owned = v.Owned && w.Version7
+	v.tallied = v.Expired && r.Bucket && w.Version7
 	if l.next++; v.at == 0 && l.copied == v.number {
 		l.copied = l.next
 	}
@@ -129,7 +132,7 @@ func (w *Writer) append(l *list, v *Version) {
 		w.writeEmpty(indexKey(r.id, v.Position(), v.Key))
 	}
 	w.count(r, v, 1)
-	w.digest(effectKept, v.Key, int64(r.id), v.Mod, v.Sub, v.Replaced, v.TTL, bits(v.Deleted, v.Expired, v.Purged))
+	w.digest(effectKept, v.Key, int64(r.id), v.Mod, v.Sub, v.Replaced, v.TTL, bits(v.Deleted, v.Expired, v.Purged, v.Owned, v.tallied))
 }
 
 func (w *Writer) writeVersion(v *Version) {
@@ -175,15 +178,19 @@ func (w *Writer) dropOldest(l *list) error {
 		if v.Mod > r.Forgotten.Revision {
 			r.Forgotten, w.reshaped = l.gone, true
 		}
-		w.setDeleted(l, false)
+		w.setMarker(l, nil)
 		l.gone, l.created = Moment{}, Moment{}
 	}
 	return nil
 }
 
-func (w *Writer) setDeleted(l *list, deleted bool) {
+// setMarker records that the newest version of a list is this marker, or for nil that it is none.
+func (w *Writer) setMarker(l *list, marker *Version) {
+	deleted := marker != nil
+	expired := deleted && marker.tallied
 	l.rule.Deleted += bits(deleted) - bits(l.deleted)
-	l.deleted = deleted
+	l.rule.Expiries.Keys += bits(expired) - bits(l.expired)
+	l.deleted, l.expired = deleted, expired
 }
 
 // countLive adds a live record to a bucket's counts and index, or for -1 removes it.

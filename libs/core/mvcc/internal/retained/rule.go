@@ -32,6 +32,16 @@ type Counts struct {
 	Keys      int64 // live records
 	LiveBytes int64 // their part of Bytes
 	Deleted   int64 // keys whose newest version is a marker
+
+	// Expiries is the part of the other counts that is due to the markers of expired keys, which a bucket can
+	// hide. It is zero for other rules, and lacks the markers that were written before cluster version 7.
+	Expiries Expiries
+}
+
+// Expiries counts markers of expired keys.
+type Expiries struct {
+	Markers, Bytes int64
+	Keys           int64 // whose newest version is such a marker
 }
 
 // Rule is a retention rule with its state. Only a Writer changes one, and only its own copy.
@@ -76,6 +86,10 @@ func (r *Rule) fields(c *codec) {
 	c.bytes(&r.cursor)
 	c.ts(&r.hold)
 	c.ts(&r.holdAgain)
+	// These fields are absent while they are zero, so the rows of older cluster versions stay as they were.
+	if r.Expiries != (Expiries{}) || c.decoding && len(c.b) > 0 {
+		c.ints(&r.Expiries.Markers, &r.Expiries.Bytes, &r.Expiries.Keys)
+	}
 }
 
 // Adopting reports whether the rule has yet to count and index keys that are older than itself.

@@ -76,6 +76,10 @@ func (w *Writer) oldestBytes(l *list, rows int64) (total int64, err error) {
 // count adds the bytes of a row to its rule, or for -1 subtracts them.
 func (w *Writer) count(r *Rule, v *Version, n int64) {
 	r.Counts.Versions += n
+	if v.tallied {
+		r.Expiries.Markers += n
+		r.Expiries.Bytes += n * v.bytes()
+	}
 	if r.Bytes += n * v.bytes(); w.Account != nil {
 		w.Account(v.Key, n*v.bytes())
 	}

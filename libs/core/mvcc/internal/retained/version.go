@@ -24,21 +24,27 @@ type Version struct {
 
 	// Deleted: it is a marker, Expired: of an expiry, Purged: of a bucket's purge of the key.
 	Deleted, Expired, Purged bool
+	// Owned says that the key was created through a bucket. Rows from before cluster version 7 never have it.
+	Owned bool
 
-	rule   uint64 // whose row it is; 0 for a live record
-	number int64
-	at     store.TS // not 0: the value has not been copied, and is the key's as of this TS
+	tallied bool   // the marker is part of its rule's Counts.Expiries
+	rule    uint64 // whose row it is; 0 for a live record
+	number  int64
+	at      store.TS // not 0: the value has not been copied, and is the key's as of this TS
 }
 
 // Position returns the position of the version's event. Live records that were restored from
 // a backup all have sub 0, so the keys of one revision can have the same position.
 func (v *Version) Position() api.Position { return api.Position{Revision: v.Mod, Sub: v.Sub} }
 
+// creates reports whether the version is the put that created its key.
+func (v *Version) creates() bool { return !v.Deleted && v.Create == v.Mod }
+
 // Live reports whether the version is a live record, rather than a row of a rule.
 func (v *Version) Live() bool { return v.rule == 0 }
 
 func (v *Version) fields(c *codec) {
-	c.flags(&v.Deleted, &v.Expired, &v.Purged)
+	c.flags(&v.Deleted, &v.Expired, &v.Purged, &v.Owned, &v.tallied)
 	c.ints(&v.Mod, &v.Sub, &v.Create, &v.Version, &v.Lease, &v.TTL, &v.Size, &v.Time, &v.Replaced)
 	c.text(&v.Author)
 	c.text(&v.Note)
@@ -61,6 +67,7 @@ func (v *Version) bytes() int64 { return int64(len(v.Key)) + v.Size }
 type head struct {
 	first, next int64 // the rows have the numbers in [first, next)
 	deleted     bool  // the last row is the key's newest version
+	expired     bool  // and that marker is part of the rule's Counts.Expiries
 	// gone is the newest marker that was removed from the list: nothing is known of the key
 	// before it.
 	gone Moment
@@ -72,7 +79,7 @@ type head struct {
 }
 
 func (h *head) fields(c *codec) {
-	c.flags(&h.deleted)
+	c.flags(&h.deleted, &h.expired)
 	c.ints(&h.first, &h.next, &h.gone.Revision, &h.gone.Time, &h.created.Revision, &h.created.Time, &h.due, &h.copied)
 }
 

@@ -35,6 +35,8 @@ type Writer struct {
 	// ExpireEarlierMarkers applies the TTL of a marker that becomes the oldest version of its key.
 	// Cluster version 3 leaves it until the key is next trimmed.
 	ExpireEarlierMarkers bool
+	// Version7 has new rows record Version.Owned, and has the markers of expired keys counted in Counts.Expiries.
+	Version7 bool
 	// Account, if not nil, is told the bytes of each row that is added, and negated of each that is removed.
 	Account func(key []byte, bytes int64)
 

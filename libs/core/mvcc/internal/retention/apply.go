@@ -60,6 +60,9 @@ func (a *Applier) Writer() *retained.Writer {
 	c := a.store.Command()
 	a.writer.Begin(c.TS, c.Time)
 	a.writer.ExpireEarlierMarkers = c.Replayed || c.Roster.GetVersion() != roster.Version3
+	// A restore has no cluster version yet, and its result has the newest.
+	restoring := c.Replayed || c.Roster.GetVersion() < roster.Version3
+	a.writer.Version7 = restoring || c.Roster.GetVersion() >= roster.Version7
 	return a.writer
 }
 

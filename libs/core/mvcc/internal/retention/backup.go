@@ -141,7 +141,7 @@ func backupVersion(reader *retained.Reader, item retained.Saved) (saved *kvpb.Ba
 		return &kvpb.BackupVersion{Key: item.Key, RemovedDelete: backupMoment(item.Gone), RemovedCreation: backupMoment(item.Created)}, nil
 	}
 	e := Event(v)
-	e.Kv.Key, e.Kv.CreateRevision, e.Kv.TtlMillis = nil, v.Create, v.TTL
+	e.Kv.Key, e.Kv.CreateRevision, e.Kv.TtlMillis, e.Kv.BucketOwned = nil, v.Create, v.TTL, v.Owned
 	e.Kv.Value, err = reader.Value(v)
 	return &kvpb.BackupVersion{Key: item.Key, Event: e, ReplacedNanos: v.Replaced}, err
 }
@@ -152,7 +152,7 @@ func loadedVersion(saved *kvpb.BackupVersion) retained.Saved {
 		item.Row = &retained.Version{
 			Key: saved.Key, Mod: kv.ModRevision, Sub: e.Sub, Create: kv.CreateRevision, Version: kv.Version, Lease: kv.Lease, TTL: kv.TtlMillis,
 			Size: int64(len(kv.Value)), Value: kv.Value, Time: kv.TimeNanos, Author: kv.Author, Note: kv.Note, Replaced: saved.ReplacedNanos,
-			Deleted: e.Type == kvpb.Event_DELETE, Expired: e.Expired, Purged: e.Purged,
+			Deleted: e.Type == kvpb.Event_DELETE, Expired: e.Expired, Purged: e.Purged, Owned: kv.BucketOwned,
 		}
 	}
 	return item

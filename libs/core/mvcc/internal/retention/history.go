@@ -25,7 +25,9 @@ func Event(v *retained.Version) *kvpb.Event {
 }
 
 func keyValueOf(r *retained.Reader, v *retained.Version, withValue bool) (kv *kvpb.KeyValue, err error) {
-	if kv = Event(v).Kv; withValue {
+	kv = Event(v).Kv
+	kv.BucketOwned = v.Owned
+	if withValue {
 		kv.Value, err = r.Value(v)
 	}
 	return kv, err
@@ -158,7 +160,7 @@ func (h History) Versions(records *retained.Reader, r *kvpb.VersionsRequest, bef
 // event converts a version whose value is in from.
 func (h History) event(v *retained.Version, from *retained.Reader, r *kvpb.VersionsRequest) (e *kvpb.Event, err error) {
 	e = Event(v)
-	if e.Kv, err = keyValueOf(from, v, !r.KeysOnly); err != nil || !r.PrevKv {
+	if e.Kv, err = keyValueOf(from, v, !r.KeysOnly); err != nil || !r.PrevKv || v.Version == 1 {
 		return e, err
 	}
 	prev, err := h.Rows.Previous(v.Key, v.Mod)

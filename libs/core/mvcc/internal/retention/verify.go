@@ -77,7 +77,10 @@ func (o *verifier) follows(v *kvpb.BackupVersion) error {
 		return o.Complete()
 	}
 	prev, kv := o.version.Event.GetKv(), v.Event.GetKv()
-	if order > 0 || kv.GetModRevision() <= prev.GetModRevision() {
+	// One transaction can put and delete a key, in either order.
+	rewritten := prev != nil && kv != nil && kv.ModRevision == prev.ModRevision &&
+		v.Event.Sub > o.version.Event.Sub && v.Event.Type != o.version.Event.Type
+	if order > 0 || kv.GetModRevision() <= prev.GetModRevision() && !rewritten {
 		return errors.New("it is out of order")
 	}
 	want := prev.GetVersion() + 1 // a delete has version 0

@@ -1,0 +1,60 @@
+package restore
+
+import (
+	"fmt"
+
+	"github.com/kvorum/kvorum/internal/deleterun"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+)
+
+// Revision has all events of one revision.
+type Revision struct {
+	Events  []*kvpb.Event
+	Marking retained.Marking
+	// Rewrites says that the revision puts and deletes the same key. Then Events has no runs of deletes.
+	Rewrites bool
+}
+
+// keyChanges is what the events of a revision have done to one key so far.
+type keyChanges struct {
+	put     bool // one of them is a put
+	deleted bool // the last one is a delete
+}
+
+// newRevision refuses events that put a key twice, or delete it twice in a row. It remembers only the keys of
+// events outside runs, which can have millions. A Target refuses a run's delete of a key that does not exist.
+func newRevision(events []*kvpb.Event, marking retained.Marking) (Revision, error) {
+	r := Revision{Events: events, Marking: marking}
+	if len(events) == 1 && !deleterun.Is(events[0]) {
+		return r, nil
+	}
+	keys := map[string]keyChanges{}
+	for _, e := range events {
+		if !deleterun.Is(e) {
+			keys[string(e.Kv.Key)] = keyChanges{}
+		}
+	}
+	err := deleterun.Each(events, func(e *kvpb.Event) error {
+		before, followed := keys[string(e.Kv.Key)]
+		if !followed {
+			return nil
+		}
+		deletes := e.Type == kvpb.Event_DELETE
+		if deletes && before.deleted || !deletes && before.put {
+			return fmt.Errorf("the backup changes the key %q twice in revision %d", e.Kv.Key, e.Kv.ModRevision)
+		}
+		r.Rewrites = r.Rewrites || before.put || before.deleted
+		keys[string(e.Kv.Key)] = keyChanges{put: before.put || !deletes, deleted: deletes}
+		return nil
+	})
+	if err != nil || !r.Rewrites {
+		return r, err
+	}
+	r.Events = nil
+	err = deleterun.Each(events, func(e *kvpb.Event) error {
+		r.Events = append(r.Events, e)
+		return nil
+	})
+	return r, err
+}

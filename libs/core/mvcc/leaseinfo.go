@@ -1,0 +1,111 @@
+package mvcc
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// listedKeyOverhead is what a key takes of a page in addition to its own bytes.
+const listedKeyOverhead = 16
+
+// Lease tells of a lease, with its keys in order where asked for, as of p. What
+// is left of its time to live is not in the state: left_millis is 0. Without
+// that lease it fails with lease_not_found, with too_large where the keys have
+// more than api.MaxAnswerBytes.
+func (p *Published) Lease(id int64, keys bool) (*kvpb.LeaseInfoResponse, error) {
+	return p.LeaseInfo(auth.System, &kvpb.LeaseInfoRequest{Id: id, Keys: keys})
+}
+
+// LeaseInfo is Lease, and can also return the keys in pages. The caller has checked the principal's access to
+// the present keys of the lease. LeaseInfo checks its access to those of an earlier revision.
+func (p *Published) LeaseInfo(principal string, r *kvpb.LeaseInfoRequest) (*kvpb.LeaseInfoResponse, error) {
+	switch {
+	case r.Paged && !r.Keys, !r.Paged && (len(r.After) > 0 || r.Revision != 0):
+		return nil, api.Errorf(api.KindBadRequest, "paged needs keys, and after and revision need paged")
+	case r.Revision < 0, len(r.After) > api.MaxKeyBytes:
+		return nil, api.Errorf(api.KindBadRequest, "revision must not be negative, and after must be a key")
+	}
+	p, view, err := p.open()
+	if err != nil {
+		return nil, err
+	}
+	defer view.Close()
+	newest := rows{view: view}
+	l, found, err := newest.lease(r.Id)
+	if err != nil {
+		return nil, err
+	}
+	if !found {
+		e := errLeaseNotFound(r.Id)
+		e.Revision = p.Revision
+		return nil, e
+	}
+	resp := &kvpb.LeaseInfoResponse{Revision: p.Revision, Id: r.Id, TtlMillis: l.ttlMillis}
+	if !r.Keys {
+		return resp, nil
+	}
+	src, done, err := p.source(view, r.Revision)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	if err := listLeaseKeys(src.view, r, resp, p.m.limits.answerBytes); err != nil {
+		return nil, err
+	}
+	if r.Revision != 0 {
+		listed := func(int64) ([][]byte, error) { return resp.Keys, nil }
+		if err := p.Judge.Permit(principal, []auth.Need{{Lease: r.Id}}, listed); err != nil {
+			return nil, err
+		}
+	}
+	if resp.More && !r.Paged {
+		return nil, api.Errorf(api.KindTooLarge, "the keys of lease %016x have more than %d bytes: ask without keys", uint64(r.Id), p.m.limits.answerBytes)
+	}
+	return resp, nil
+}
+
+// listLeaseKeys adds the keys after r.After to resp, until they exceed maxBytes.
+func listLeaseKeys(view store.View, r *kvpb.LeaseInfoRequest, resp *kvpb.LeaseInfoResponse, maxBytes int) error {
+	then := rows{view: view}
+	l, _, err := then.lease(r.Id)
+	if err != nil {
+		return err
+	}
+	var copies arena
+	add := func(key []byte) bool {
+		maxBytes -= len(key)
+		if r.Paged {
+			maxBytes -= listedKeyOverhead
+		}
+		resp.More = maxBytes < 0 && (len(resp.Keys) > 0 || !r.Paged)
+		if !resp.More {
+			resp.Keys = append(resp.Keys, copies.clone(key))
+		}
+		return !resp.More
+	}
+	inline := l.inline // until it has been added; it has no attachment row
+	if bytes.Compare(inline, r.After) <= 0 {
+		inline = nil
+	}
+	lower, upper := attachmentBounds(r.Id)
+	err = row.Scan(view, slices.Concat(lower, r.After, []byte{0}), upper, nil, nil, func(stateKey []byte) (bool, error) {
+		key := stateKey[attachmentHeaderBytes:]
+		if inline != nil && bytes.Compare(inline, key) < 0 {
+			if !add(inline) {
+				return false, nil
+			}
+			inline = nil
+		}
+		return add(key), nil
+	})
+	if err == nil && inline != nil && !resp.More {
+		add(inline)
+	}
+	return err
+}

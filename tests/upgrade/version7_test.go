@@ -1,0 +1,70 @@
+package upgrade
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// What needs cluster version 7 is refused by a new leader while a member runs 0.4.0, and revert still works
+// then. After the upgrade, the command line of 0.4.0 reads a revision that puts and deletes one key.
+func TestVersion7(t *testing.T) {
+	released := harness.FourthRelease(t)
+	c := harness.StartFrom(t, released, harness.Options{Fanouts: 1})
+	c.AwaitVersion(len(c.Nodes), roster.Version6)
+	ctx, cl := waittest.Context(t), c.ClientOf(0)
+	upgrade := func(node int) {
+		c.Nodes[node].Terminate()
+		c.Nodes[node].From(harness.Bin())
+		c.Nodes[node].Start()
+		c.AwaitStatus("the node to answer reads", cl, node, (*kvpb.StatusResponse).GetReady)
+	}
+	kvorum := func(programs, name string, args ...string) string {
+		args = append([]string{name, "--server", c.URLs[0], "--timeout", "30s"}, args...)
+		return harness.Output(t, exec.Command(filepath.Join(programs, "kvorum"), args...))
+	}
+	upgrade(0)
+	kvorum(harness.Bin(), "move-leader", c.Nodes[0].Name)
+
+	const putAndDelete = `{"then":[{"txn":{"then":[{"put":{"key":"/k","value":"transient"}}]}},{"txn":{"then":[{"delete":{"key":"/k"}}]}}]}`
+	for _, body := range []string{putAndDelete, `{"dry_run":true,"then":[{"put":{"key":"/k","value":""}}]}`} {
+		reply := must.Get(cl.Conn().RequestWithContext(ctx, api.SubjectTxn, []byte(body)))
+		if !strings.Contains(string(reply.Data), "needs cluster version 7") {
+			t.Errorf("%s is answered with %s", body, reply.Data)
+		}
+	}
+	var written kvpb.BucketWriteResponse
+	must.OK(t, cl.Call(ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: "b"}, &kvpb.BucketResponse{}))
+	must.OK(t, cl.Call(ctx, api.SubjectBucketWrite, &kvpb.BucketWriteRequest{Key: []byte("/b/k")}, &written))
+	deleteAndRevert := func() {
+		must.Get(cl.Delete(ctx, "/b/k"))
+		kvorum(harness.Bin(), "revert", "--dry-run", "--to", fmt.Sprint(written.Revision), "/b/")
+		kvorum(harness.Bin(), "revert", "--to", fmt.Sprint(written.Revision), "/b/")
+		must.Get(cl.Get(ctx, "/b/k"))
+	}
+	deleteAndRevert()
+
+	upgrade(1)
+	upgrade(2)
+	c.AwaitVersion(len(c.Nodes), roster.Version7)
+	deleteAndRevert()
+	must.OK(t, cl.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "b"}, &kvpb.BucketPurgeResponse{}))
+	if _, err := cl.Get(ctx, "/b/k"); !errors.Is(err, client.ErrNotFound) {
+		t.Errorf("the reverted key has survived its bucket: %v", err)
+	}
+	must.Get(cl.Txn().Then(cl.Txn().Then(client.Put("/k", []byte("transient"))).Op(), cl.Txn().Then(client.Delete("/k")).Op()).Commit(ctx))
+	if log := kvorum(released, "log", "-o", "json", "/k"); strings.Count(log, "\n") != 2 || !strings.Contains(log, "transient") {
+		t.Errorf("the released command line prints\n%s", log)
+	}
+}
