@@ -62,7 +62,7 @@ func linkedVersion() string {
 // scratch is the database of the probes.
 type scratch struct {
 	*badger.DB
-	flushFailed chan error
+	flushFailed chan struct{}
 }
 
 func verify(linked string, probes ...func(scratch) error) error {
@@ -86,9 +86,9 @@ func probe(dir string, probes []func(scratch) error) (err error) {
 			err = fmt.Errorf("panic: %v", r)
 		}
 	}()
-	s := scratch{flushFailed: make(chan error, 1)}
+	s := scratch{flushFailed: make(chan struct{}, 1)}
 	opts := badger.DefaultOptions(dir).WithNumCompactors(0).WithMemTableSize(1 << 20).WithValueThreshold(1 << 10).WithValueLogFileSize(1 << 20).
-		WithCompression(options.None).WithBlockCacheSize(0).WithLogger(FlushLogger{silentLogger{}, func(err error) { s.flushFailed <- err }})
+		WithCompression(options.None).WithBlockCacheSize(0).WithLogger(FlushLogger{silentLogger{}, func(error) { s.flushFailed <- struct{}{} }})
 	s.DB, err = badger.OpenManaged(opts)
 	if err != nil {
 		return err

@@ -90,7 +90,7 @@ func TestWaitingForOwnClientLeavesTheTurn(t *testing.T) {
 		defer cancel()
 		stalled := fair.NewCall(ctx, "")
 		b.unread.Add(stalled.Sender, oneRangeBytes)
-		go read(stalled, 0) //nolint:errcheck // it is canceled
+		go read(stalled, 0)
 		synctest.Wait()
 		other := &Claim{Context: t.Context(), budget: b}
 		if !other.acquireTurn(0) {
