@@ -21,11 +21,15 @@ import (
 )
 
 const (
-	// blockChanges is the number of changes in a block.
-	blockChanges = 512
-	// readBlocks bounds the blocks that one read builds, and those whose events it returns.
-	readBlocks = 40
-	// bytesMax bounds the memory of all blocks, which is enough for about a million changes.
+	// The index has two levels. A read skips coarse blocks first, so it looks at the fine blocks only
+	// where a coarse one has a key of its range.
+	coarseChanges = 32 * fineChanges
+	fineChanges   = 512
+	// coarseBuilds bounds the coarse blocks that one read builds, and fineBlocks the fine blocks
+	// that it looks at. Those reach beyond the end of a coarse block.
+	coarseBuilds = 2
+	fineBlocks   = 40
+	// bytesMax bounds the memory of each level, which is enough for about a million changes.
 	// Beyond it, the blocks that were built first are dropped.
 	bytesMax = 32 << 20
 	// blockBytes is the memory of a block without its keys.
@@ -44,7 +48,76 @@ type block struct {
 }
 
 // Index may be used from any goroutine. Its zero value is ready for use.
-type Index struct {
+type Index struct{ coarse, fine level }
+
+// Events answers a query from a history that is complete for the revisions from compacted to newest.
+// Like any page, the result may end before newest without an event.
+func (x *Index) Events(history History, compacted, newest int64, q mvcc.EventQuery) (*mvcc.EventPage, error) {
+	everything := len(q.Key) == 0 && len(q.RangeEnd) == 0
+	if everything || api.End(compacted-1).After(q.After) {
+		return history(q)
+	}
+	defer x.coarse.keep()
+	defer x.fine.keep()
+	if err := x.skipCoarse(history, newest, &q); err != nil {
+		return nil, err
+	}
+	if err := x.narrow(history, newest, &q); err != nil {
+		return nil, err
+	}
+	return history(q)
+}
+
+// skipCoarse advances q.After over the coarse blocks without a key of the range.
+func (x *Index) skipCoarse(history History, newest int64, q *mvcc.EventQuery) (err error) {
+	for built := 0; built < coarseBuilds; {
+		b := x.coarse.find(q.After)
+		if b == nil {
+			built++
+			if b, err = x.coarse.build(history, q.After, coarseChanges); err != nil {
+				return err
+			}
+		}
+		if b == nil || b.through.Revision > newest || b.keys.Overlaps(q.Key, q.RangeEnd) {
+			break
+		}
+		q.After = b.through
+	}
+	return nil
+}
+
+// narrow advances q.After over the fine blocks without a key of the range, and limits q to the run
+// of blocks that have one.
+func (x *Index) narrow(history History, newest int64, q *mvcc.EventQuery) (err error) {
+	at, run := q.After, 0
+	for range fineBlocks {
+		b := x.fine.find(at)
+		if b == nil {
+			if b, err = x.fine.build(history, at, fineChanges); err != nil {
+				return err
+			}
+		}
+		if b == nil || b.through.Revision > newest {
+			run++ // the rest of the history is less than a block
+			break
+		}
+		overlaps := b.keys.Overlaps(q.Key, q.RangeEnd)
+		if !overlaps && run > 0 {
+			break
+		}
+		at = b.through
+		if overlaps {
+			run++
+		} else {
+			q.After = at
+		}
+	}
+	q.Changes = max(run, 1) * fineChanges
+	return nil
+}
+
+// level has the blocks of one size.
+type level struct {
 	building sync.Mutex // held while a block is read, so that concurrent reads do not repeat it
 
 	mu      sync.Mutex
@@ -54,45 +127,8 @@ type Index struct {
 	expires *time.Timer
 }
 
-// Events answers a query from a history that is complete for the revisions from compacted to newest.
-// Like any page, the result may end before newest without an event.
-func (x *Index) Events(history History, compacted, newest int64, q mvcc.EventQuery) (*mvcc.EventPage, error) {
-	everything := len(q.Key) == 0 && len(q.RangeEnd) == 0
-	if everything || api.End(compacted-1).After(q.After) {
-		return history(q)
-	}
-	// q.After advances over the leading blocks without a key of the range. The page then covers
-	// the run of blocks that have one.
-	at, built, run := q.After, 0, 0
-	for run < readBlocks && built < readBlocks {
-		b := x.find(at)
-		if b == nil {
-			var err error
-			if b, err = x.build(history, at); err != nil {
-				return nil, err
-			}
-			built++
-		}
-		if b == nil || b.through.Revision > newest {
-			run++ // the end of the history is not a complete block
-			break
-		}
-		at = b.through
-		if b.keys.Overlaps(q.Key, q.RangeEnd) {
-			run++
-		} else if run > 0 {
-			break
-		} else {
-			q.After = at
-		}
-	}
-	x.keep()
-	q.Changes = max(run, 1) * blockChanges
-	return history(q)
-}
-
 // find returns a block with the change that follows a position, or nil.
-func (x *Index) find(at api.Position) *block {
+func (x *level) find(at api.Position) *block {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	i := x.firstAfter(at)
@@ -103,12 +139,13 @@ func (x *Index) find(at api.Position) *block {
 }
 
 // firstAfter returns the index of the first block that begins after a position.
-func (x *Index) firstAfter(at api.Position) int {
+func (x *level) firstAfter(at api.Position) int {
 	return sort.Search(len(x.sorted), func(i int) bool { return x.sorted[i].after.After(at) })
 }
 
-// build reads the block after a position. It returns nil if the history ends inside that block.
-func (x *Index) build(history History, at api.Position) (*block, error) {
+// build reads a block of up to size changes after a position. It returns nil if the history has
+// fewer than fineChanges left, which are cheap to read for each watch.
+func (x *level) build(history History, at api.Position, size int) (*block, error) {
 	x.building.Lock()
 	defer x.building.Unlock()
 	b := x.find(at)
@@ -120,8 +157,8 @@ func (x *Index) build(history History, at api.Position) (*block, error) {
 		keys = append(keys, bytes.Clone(key))
 		return false // so no value is read
 	}
-	page, err := history(mvcc.EventQuery{After: at, Changes: blockChanges, Heeded: record})
-	if err != nil || !page.More {
+	page, err := history(mvcc.EventQuery{After: at, Changes: x.gap(at, size), Heeded: record})
+	if err != nil || !page.More && len(keys) < fineChanges {
 		return nil, err
 	}
 	b = &block{after: at, through: page.Through, keys: keyblock.NewSet(keys)}
@@ -129,7 +166,20 @@ func (x *Index) build(history History, at api.Position) (*block, error) {
 	return b, nil
 }
 
-func (x *Index) add(b *block) {
+// gap returns how many changes to read after a position, at most size. Watches resume at many
+// positions just before a block, and must not read all of that block again.
+func (x *level) gap(at api.Position, size int) int {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	next := x.firstAfter(at)
+	if next == len(x.sorted) {
+		return size
+	}
+	revisions := x.sorted[next].after.Revision - at.Revision // each has at least one change
+	return int(min(max(revisions, fineChanges), int64(size)))
+}
+
+func (x *level) add(b *block) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.sorted = slices.Insert(x.sorted, x.firstAfter(b.after), b)
@@ -144,7 +194,7 @@ func (x *Index) add(b *block) {
 }
 
 // keep postpones the time at which all blocks are dropped.
-func (x *Index) keep() {
+func (x *level) keep() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.expires != nil {

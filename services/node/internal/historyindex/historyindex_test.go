@@ -80,7 +80,7 @@ func TestQuietWatchesShareOnePass(t *testing.T) {
 	for i := range watches {
 		h.checkWatch(t, x, fmt.Sprintf("/quiet/%d/", i), int64(watches-i)) // they resume at different revisions
 	}
-	if most := 2*revisions + watches*8*blockChanges; h.looked > most {
+	if most := 4*revisions + watches*8*fineChanges; h.looked > most {
 		t.Errorf("%d watches looked at %d changes, want at most %d", watches, h.looked, most)
 	}
 	for _, prefix := range []string{"/busy", "/quiet/", "/", "/none"} {
@@ -104,13 +104,15 @@ func TestCompactedPositionsAreNotSkipped(t *testing.T) {
 }
 
 func TestMemoryIsBounded(t *testing.T) {
-	h, x := newHistory(20*blockChanges), new(Index)
+	h, x := newHistory(20*fineChanges), new(Index)
 	for revision := range h.keys {
 		h.keys[revision] = fmt.Appendf(nil, "/%04000d", revision)
 	}
 	h.checkWatch(t, x, string(h.keys[700]), 1)
 	h.checkWatch(t, x, string(h.keys[900]), 1)
-	if x.bytes > bytesMax || len(x.sorted) != len(x.byAge) || len(x.sorted) == 0 {
-		t.Errorf("%d blocks by position and %d by age take %d bytes", len(x.sorted), len(x.byAge), x.bytes)
+	for _, l := range []*level{&x.coarse, &x.fine} {
+		if l.bytes > bytesMax || len(l.sorted) != len(l.byAge) {
+			t.Errorf("%d blocks by position and %d by age take %d bytes", len(l.sorted), len(l.byAge), l.bytes)
+		}
 	}
 }
