@@ -67,6 +67,7 @@ var layers = []layer{
 	{"internal/keyblock", nil, nil},
 	{"internal/usage", []string{"libs/api"}, []string{protobuf}},
 	{"internal/position", []string{"libs/api"}, nil},
+	{"internal/leaseinfo", []string{"libs/api"}, []string{protobuf}},
 	{"internal/deleterun", []string{"libs/api"}, nil},
 	{"internal/wait", []string{"internal/wait"}, nil},
 	{"internal/atomicfile", nil, nil},
@@ -133,7 +134,7 @@ func checkLayers(t *tree, report func(string, string, ...any)) {
 			switch {
 			case ours && withinAny(dir, inputPackages) && !withinAny(f.path, []string{"libs/api", "libs/client", "libs/core"}):
 			case ours && withinAny(dir, []string{"internal/fair", "internal/usage", "internal/wait", "internal/process"}) && !withinAny(f.path, deterministic):
-			case ours && withinAny(dir, []string{"internal/deleterun", "internal/elements", "internal/keyblock", "internal/keypattern", "internal/keyspace", "internal/position"}) && !within(f.path, "libs/check"):
+			case ours && withinAny(dir, []string{"internal/deleterun", "internal/elements", "internal/keyblock", "internal/keypattern", "internal/keyspace", "internal/leaseinfo", "internal/position"}) && !within(f.path, "libs/check"):
 			case ours && !withinAny(dir, layers[i].internal):
 				report(f.path, "%s must not import %s", layers[i].dir, dir)
 			case !ours && strings.Contains(p, ".") && !withinAny(p, layers[i].external):
