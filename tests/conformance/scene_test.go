@@ -184,13 +184,13 @@ func expect(what string, r reply, kind string) error {
 func recordedWatch(h check.History, name, prefix string, after int64, changes []reply) check.Watch {
 	subs := map[string]*kvpb.Event{}
 	for _, e := range h.Events {
-		subs[fmt.Sprint(e.Kv.ModRevision, e.Kv.Key)] = e
+		subs[fmt.Sprintf("%d %s", e.Kv.ModRevision, e.Kv.Key)] = e
 	}
 	w := check.Watch{Name: name, Key: []byte(prefix), End: []byte(strings.TrimSuffix(prefix, "/") + "0"), Since: new(api.End(after))}
 	for _, change := range changes {
 		step := check.Step{Revision: change.Revision, Through: api.End(change.Revision)}
 		for _, e := range change.Entries {
-			event := &kvpb.Event{Kv: e.proto(), Sub: subs[fmt.Sprint(e.ModRevision, e.Key)].GetSub()}
+			event := &kvpb.Event{Kv: e.proto(), Sub: subs[fmt.Sprintf("%d %s", e.ModRevision, e.Key)].GetSub()}
 			if e.Deleted {
 				event.Type = kvpb.Event_DELETE
 			}
