@@ -204,9 +204,6 @@ func (b *batch) command(c *command.Command, res *Result) error {
 			return err
 		}
 	}
-	if res.Err != nil {
-		return nil
-	}
 	keys, purges := purgedBy(c, res.Response, b.roster)
 	if !purges {
 		return nil

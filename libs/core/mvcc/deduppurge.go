@@ -23,8 +23,11 @@ func (p *purgedKeys) contains(key []byte) bool {
 	return contains(p.key, p.end, key) && (p.match == nil || p.match(key))
 }
 
-// purgedBy returns the keys that a successful command has purged, or false if it is no purge.
+// purgedBy returns the keys that a command has purged, or false if it is no purge. resp is nil if it has failed.
 func purgedBy(c *command.Command, resp proto.Message, members *command.Roster) (purgedKeys, bool) {
+	if resp == nil {
+		return purgedKeys{}, false
+	}
 	if c.GetPurge() != nil {
 		return purgedKeys{key: c.GetPurge().Key, end: c.GetPurge().RangeEnd}, true
 	}
