@@ -63,17 +63,17 @@ func TestRestoreFromObjectStorage(t *testing.T) {
 // serveS3 offers an object store at an address of admin, and returns the commands that select it.
 func (l *lab) serveS3() (exports string) {
 	l.t.Helper()
-	store := s3test.Start(l.t)
-	for _, variable := range store.Env() {
+	var endpoint string
+	for _, variable := range s3test.Start(l.t).Env() {
 		name, value, _ := strings.Cut(variable, "=")
-		if strings.HasPrefix(name, "AWS_ENDPOINT_URL") && value != "" {
-			server := &http.Server{Handler: httputil.NewSingleHostReverseProxy(must.Get(url.Parse(value)))}
-			go server.Serve(l.listen("admin", ":9000"))
-			l.t.Cleanup(func() { server.Close() })
-			value = "http://" + addresses["admin"] + ":9000"
+		if strings.HasPrefix(value, "http://") {
+			endpoint, value = value, "http://"+addresses["admin"]+":9000"
 		}
 		exports += fmt.Sprintf("export %s='%s'\n", name, value)
 	}
+	proxy := &http.Server{Handler: httputil.NewSingleHostReverseProxy(must.Get(url.Parse(endpoint)))}
+	go proxy.Serve(l.listen("admin", ":9000"))
+	l.t.Cleanup(func() { proxy.Close() })
 	return exports
 }
 
