@@ -23,7 +23,10 @@ type scripted struct {
 
 func (s *scripted) Answer(ctx context.Context, m *nats.Msg, _ <-chan time.Time) (*nats.Msg, error) {
 	timeout, err := time.ParseDuration(m.Header.Get(api.HeaderTimeout))
-	if err != nil || timeout <= quickAttempt { // a node would give up too early
+	if err != nil {
+		return nil, err
+	}
+	if timeout <= quickAttempt { // a node would give up too early
 		return refusalOf(api.KindBadRequest), nil
 	}
 	reply := s.repeat
