@@ -152,6 +152,9 @@ func (l *logins) credentials(c server.ClientAuthentication) Credentials {
 // signed reports whether the client has the private key of an nkey.
 func signed(nkey, signature string, nonce []byte) bool {
 	sig, err := base64.RawURLEncoding.DecodeString(signature)
+	if err != nil { // nats-py and nats.js use the standard alphabet, which nats-server accepts too
+		sig, err = base64.StdEncoding.DecodeString(signature)
+	}
 	if err != nil || len(nonce) == 0 {
 		return false
 	}

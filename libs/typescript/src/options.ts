@@ -105,7 +105,7 @@ function parseLogin({ user, password, token, nkey, creds }: ConnectOptions): Con
   return { authenticator: (nonce) => withUrlSafeSignature(authenticator(nonce) as NKeyAuth) };
 }
 
-/** nats.js writes the signature of an nkey in standard base64, but nodes accept only the URL-safe form. */
+/** nats.js writes the signature of an nkey in standard base64, which nodes before 0.5.0 refuse. */
 function withUrlSafeSignature(proof: NKeyAuth): NKeyAuth {
   return { ...proof, sig: proof.sig.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "") };
 }

@@ -39,7 +39,7 @@ Handler = Callable[[Msg], Awaitable[None]]
 
 class _Client(Nats):
     def _connect_command(self) -> bytes:
-        """nats-py writes the signature of an nkey in standard base64, but nodes accept only the URL-safe form."""
+        """nats-py writes the signature of an nkey in standard base64, which nodes before 0.5.0 refuse."""
         alphabet = bytes.maketrans(b"+/", b"-_")
         command = super()._connect_command()
         return re.sub(rb'"sig": "[^"]*"', lambda field: field[0].translate(alphabet, b"="), command)
