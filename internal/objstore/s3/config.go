@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -42,8 +43,12 @@ const (
 
 // loadConfig reads the environment and the files in ~/.aws. It does not fetch credentials.
 func loadConfig(ctx context.Context, more ...func(*config.LoadOptions) error) (aws.Config, error) {
+	if err := adaptEnvironment(); err != nil {
+		return aws.Config{}, err
+	}
 	options := []func(*config.LoadOptions) error{
 		config.WithDefaultRegion(defaultRegion),
+		config.WithSharedCredentialsFiles(credentialsFiles(ctx)),
 		config.WithHTTPClient(newHTTPClient()),
 		config.WithLogger(logging.Nop{}),
 		config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = renewBefore }),
@@ -70,7 +75,15 @@ func (s *Store) configure(ctx context.Context) error {
 		err = setAddressing(o)
 		o.Credentials = s.credentials // without the SDK's cache, which would keep refused ones
 		o.HTTPClient = regionObserver{HTTPClient: cfg.HTTPClient, region: &s.region}
-		o.HTTPSignerV4 = portableSigner{o.HTTPSignerV4}
+		signer := portableSigner{HTTPSignerV4: o.HTTPSignerV4}
+		if o.BaseEndpoint != nil {
+			// The region is not part of the host name, and may have characters that the SDK refuses.
+			signer.region, o.Region = &s.region, defaultRegion
+			// These settings choose among AWS's endpoints. The SDK refuses them beside an explicit one.
+			o.EndpointOptions.UseFIPSEndpoint = aws.FIPSEndpointStateDisabled
+			o.EndpointOptions.UseDualStackEndpoint = aws.DualStackEndpointStateDisabled
+		}
+		o.HTTPSignerV4 = signer
 		o.Retryer = newRetryer()
 		// Several providers refuse the SDK's default checksums. Uploads have Content-MD5 instead,
 		// and a backup has checksums of its own.
@@ -91,8 +104,9 @@ func setAddressing(o *awss3.Options) error {
 		if endpoint.Scheme == "https" && endpoint.Host == "s3.amazonaws.com" {
 			o.BaseEndpoint = nil // the global name stands for the endpoint of the bucket's region
 		} else {
-			// Private servers rarely have a wildcard DNS name. Alibaba Cloud has no path style.
-			o.UsePathStyle = !strings.HasSuffix(endpoint.Hostname(), ".aliyuncs.com")
+			// Private servers rarely have a wildcard DNS name. Alibaba Cloud, and AWS's endpoints for
+			// FIPS and for acceleration, have no path style.
+			o.UsePathStyle = !isAmazonS3(*o.BaseEndpoint) && !strings.HasSuffix(endpoint.Hostname(), ".aliyuncs.com")
 		}
 	}
 	style := cmp.Or(os.Getenv(addressingVariable), "auto")
@@ -104,6 +118,14 @@ func setAddressing(o *awss3.Options) error {
 		return fmt.Errorf("%s=%q: want auto, path or virtual", addressingVariable, style)
 	}
 	return nil
+}
+
+var amazonS3Pattern = regexp.MustCompile(`(^|\.)s3[.-]([a-z0-9.-]+\.)?amazonaws\.com(\.cn)?$`)
+
+// isAmazonS3 reports whether an endpoint is one of Amazon S3, and not a server behind AWS's load balancer.
+func isAmazonS3(endpoint string) bool {
+	u, err := url.Parse(endpoint)
+	return err == nil && amazonS3Pattern.MatchString(u.Hostname()) && !strings.Contains(u.Hostname(), ".elb.")
 }
 
 // encryption is the server-side encryption that uploads ask for. Zero leaves it to the bucket.

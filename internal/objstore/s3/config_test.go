@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/kvorum/kvorum/internal/must"
@@ -142,6 +143,8 @@ func TestAddressing(t *testing.T) {
 		{"https://store.example", "", "https://store.example/backups"},
 		{"https://store.example", "virtual", "https://backups.store.example"},
 		{"https://oss-eu-central-1.aliyuncs.com", "", "https://backups.oss-eu-central-1.aliyuncs.com"},
+		{"https://s3-fips.us-east-2.amazonaws.com", "", "https://backups.s3-fips.us-east-2.amazonaws.com"},
+		{"https://s3-1.eu-west-1.elb.amazonaws.com", "", "https://s3-1.eu-west-1.elb.amazonaws.com/backups"},
 		{"https://s3.amazonaws.com", "", "https://backups.s3.eu-west-1.amazonaws.com"},
 		{"https://s3.amazonaws.com", "path", "https://s3.eu-west-1.amazonaws.com/backups"},
 	} {
@@ -153,6 +156,73 @@ func TestAddressing(t *testing.T) {
 		if got := endpoint.URI.String(); got != c.want {
 			t.Errorf("%+v: got %s", c, got)
 		}
+	}
+}
+
+// This test sends no request either.
+func TestAmazonS3IsNoTokenService(t *testing.T) {
+	for endpoint, want := range map[string]string{
+		"https://store.example":                                  "https://store.example",
+		"https://s3.amazonaws.com":                               "",
+		"https://bucket.vpce-1a.s3.eu-west-1.vpce.amazonaws.com": "",
+		"https://sts.eu-west-1.amazonaws.com":                    "https://sts.eu-west-1.amazonaws.com",
+	} {
+		got := aws.ToString(newSTSClient(aws.Config{BaseEndpoint: &endpoint}).Options().BaseEndpoint)
+		if got != want {
+			t.Errorf("with %s, the endpoint for tokens is %q", endpoint, got)
+		}
+	}
+}
+
+// This test sends no request either.
+func TestEndpointOfAProfile(t *testing.T) {
+	const right, wrong = "endpoint_url = http://127.0.0.1:1\n", "endpoint_url = http://127.0.0.1:2\n"
+	for _, text := range []string{
+		"[own]\n" + right,
+		"[profile own]\n" + right + "[own]\nregion = wrong\n" + wrong,
+		"[profile own]\nrole_arn = role\nsource_profile = user\n" + right + "[own]\nregion = wrong\n",
+		"[profile own]\nservices = all\n[services all]\ns3 =\n  " + right,
+	} {
+		a := newAccount(t)
+		t.Setenv("AWS_ENDPOINT_URL", "")
+		must.OK(t, os.Unsetenv("AWS_ENDPOINT_URL_S3")) // s3test.Use restores it
+		t.Setenv("AWS_REGION", "")
+		t.Setenv("AWS_PROFILE", "own")
+		a.file("AWS_CONFIG_FILE", text)
+		a.file("AWS_SHARED_CREDENTIALS_FILE", "[own]\nretry_mode = standard\n[user]\naws_access_key_id = user\naws_secret_access_key = x\n")
+		s := open()
+		got, region := aws.ToString(s.api.Options().BaseEndpoint), *s.region.Load()
+		if got != "http://127.0.0.1:1" || region == "wrong" {
+			t.Errorf("the endpoint is %q, and the region %s, with:\n%s", got, region, text)
+		}
+	}
+}
+
+func TestSettingsOfEarlierReleases(t *testing.T) {
+	for _, settings := range []map[string]string{
+		{"AWS_PROFILE": "missing"},
+		{"AWS_SECRET_ACCESS_KEY": "", "AWS_SECRET_KEY": "x"},
+		{"AWS_USE_FIPS_ENDPOINT": "true", "AWS_USE_DUALSTACK_ENDPOINT": "true"},
+		{"AWS_REGION": "rack_1"},
+	} {
+		t.Run(fmt.Sprint(settings), func(t *testing.T) {
+			server := s3test.Use(t)
+			for name, value := range settings {
+				t.Setenv(name, value)
+			}
+			scope := "/" + os.Getenv("AWS_REGION") + "/s3/"
+			server.Inject(s3test.When(func(r *http.Request) bool { return !strings.Contains(r.Header.Get("Authorization"), scope) },
+				s3test.Refuse(http.StatusForbidden, "SignatureDoesNotMatch")))
+			must.OK(t, must.Err(open().List(t.Context())))
+		})
+	}
+}
+
+func TestMissingProfileIsNotReplaced(t *testing.T) {
+	newAccount(t).file("AWS_SHARED_CREDENTIALS_FILE", "[default]\naws_access_key_id = other\naws_secret_access_key = x\n")
+	t.Setenv("AWS_PROFILE", "missing")
+	if _, err := New(t.Context(), URL{Bucket: s3test.Bucket}); err == nil {
+		t.Error("the profile that is to have the credentials is missing, and that is accepted")
 	}
 }
 

@@ -79,7 +79,7 @@ func (p *provider) expire() {
 
 // loadSource returns the first source of credentials that is configured.
 func loadSource(ctx context.Context) (aws.CredentialsProvider, error) {
-	hasID, hasSecret := os.Getenv("AWS_ACCESS_KEY_ID") != "", os.Getenv("AWS_SECRET_ACCESS_KEY") != ""
+	hasID, hasSecret := keyVariables()
 	if hasID != hasSecret { // the SDK would go on to another identity
 		return nil, errors.New("only one of the two variables is set")
 	}
@@ -87,7 +87,7 @@ func loadSource(ctx context.Context) (aws.CredentialsProvider, error) {
 	if err != nil {
 		return nil, err
 	}
-	tokens := sts.NewFromConfig(cfg)
+	tokens := newSTSClient(cfg)
 	tokenFile := os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE")
 	if !hasID && tokenFile != "" && os.Getenv("AWS_ROLE_ARN") == "" {
 		// The SDK's chain requires a role, but MinIO can take the permissions from the token.
@@ -116,6 +116,19 @@ func loadSource(ctx context.Context) (aws.CredentialsProvider, error) {
 		}
 	}
 	return cfg.Credentials, nil
+}
+
+// newSTSClient returns the client that exchanges web identities.
+func newSTSClient(cfg aws.Config) *sts.Client {
+	return sts.NewFromConfig(cfg, func(o *sts.Options) {
+		// Unlike MinIO and Ceph, Amazon S3 is no token service, although AWS_ENDPOINT_URL may name it.
+		if isAmazonS3(aws.ToString(o.BaseEndpoint)) {
+			o.BaseEndpoint = nil
+		}
+		if o.BaseEndpoint != nil {
+			o.Region = defaultRegion // the request is not signed, and the SDK refuses some names
+		}
+	})
 }
 
 // processWithoutShell runs a credential_process directly. The SDK uses a shell, which the container

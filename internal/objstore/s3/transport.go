@@ -58,9 +58,15 @@ func (c idleConn) Write(p []byte) (int, error) {
 }
 
 // portableSigner signs only what every provider verifies in the same way.
-type portableSigner struct{ awss3.HTTPSignerV4 }
+type portableSigner struct {
+	awss3.HTTPSignerV4
+	region *atomic.Pointer[string] // replaces the SDK's, unless it is nil
+}
 
 func (s portableSigner) SignHTTP(ctx context.Context, c aws.Credentials, r *http.Request, payloadHash, service, region string, at time.Time, options ...func(*v4.SignerOptions)) error {
+	if s.region != nil {
+		region = *s.region.Load()
+	}
 	// The SDK adds the name of the operation, which is not part of the S3 API.
 	query := r.URL.Query()
 	query.Del("x-id")
@@ -85,7 +91,7 @@ type regionObserver struct {
 }
 
 // regionPattern keeps a server from choosing another host: the region becomes part of AWS's host names.
-var regionPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9-]{0,62}$`)
+var regionPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,62}$`)
 
 func (o regionObserver) Do(r *http.Request) (*http.Response, error) {
 	response, err := o.HTTPClient.Do(r)
@@ -116,7 +122,11 @@ func call[In, Out any](ctx context.Context, s *Store, operation func(context.Con
 			}
 		}
 		region := *s.region.Load()
-		out, err := operation(ctx, in, func(o *awss3.Options) { o.Region = region })
+		out, err := operation(ctx, in, func(o *awss3.Options) {
+			if o.BaseEndpoint == nil { // otherwise portableSigner has the region
+				o.Region = region
+			}
+		})
 		if err == nil || repeated || *s.region.Load() == region {
 			return out, err
 		}
