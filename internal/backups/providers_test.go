@@ -197,6 +197,19 @@ func TestOlderChainsMayBeUnreadable(t *testing.T) {
 	}
 }
 
+// By default, lifecycle rules at AWS archive no small objects, so the segments stay readable.
+func TestArchivedBaseIsNoticed(t *testing.T) {
+	server := s3test.Use(t)
+	w := must.Get(OpenSegments(t.Context(), continuous, options))
+	addChain(t, w, 10)
+	must.OK(t, w.Close())
+	server.Inject(s3test.Archive(func(key string) bool { return path.Ext(key) == ".snapshot" }))
+	w = must.Get(OpenSegments(t.Context(), continuous, options))
+	if got := listed(t, continuous); !strings.Contains(got, "unreadable") || !w.NeedsBase() {
+		t.Errorf("listed %s; NeedsBase is %v", got, w.NeedsBase())
+	}
+}
+
 func TestEncryptionIsReported(t *testing.T) {
 	key := must.Get(age.GenerateX25519Identity())
 	keyFile := must.TempFile(t, "key", key.String())

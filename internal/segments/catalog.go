@@ -23,6 +23,7 @@ type Catalog struct {
 	sizes     map[string]int64 // of all segments and bases
 	segments  []int64          // their numbers, ascending
 	bases     []string         // their names, ascending
+	leases    []lease          // the objects that extend leases
 	unscanned []int64          // the segments before Chains
 }
 
@@ -64,6 +65,10 @@ func (c *Chain) Unreadable() bool { return errors.Is(c.Damage, objstore.ErrUnrea
 func NewCatalog(store objstore.Store, objects []objstore.Object) *Catalog {
 	c := &Catalog{store: store, sizes: map[string]int64{}}
 	for _, o := range objects {
+		l, isLease := parseLease(o.Name)
+		if isLease {
+			c.leases = append(c.leases, l)
+		}
 		switch number, isBase := parseName(o.Name); {
 		case number == 0:
 			continue
@@ -81,7 +86,7 @@ func NewCatalog(store objstore.Store, objects []objstore.Object) *Catalog {
 // Empty reports whether there is no chain.
 func (c *Catalog) Empty() bool { return len(c.segments) == 0 }
 
-// ScanAll finds all chains. It reads about two headers for each.
+// ScanAll finds all chains. It opens about three objects for each.
 func (c *Catalog) ScanAll(ctx context.Context) error {
 	_, err := c.newestWith(ctx, func(*Chain) bool { return false })
 	return err
@@ -156,6 +161,13 @@ func (c *Catalog) chainEndingAt(ctx context.Context, end int64) (chain *Chain, e
 		chain.first, chain.Damage = nil, fmt.Errorf("%s: %w", c.store.Path(chain.base), damaged("the base is truncated, or does not belong to its segments"))
 		return chain, nil
 	}
+	// Lifecycle rules often archive only large objects, which leaves the segments readable.
+	err = tryOpen(ctx, c.store, chain.base)
+	if errors.Is(err, objstore.ErrUnreadable) {
+		chain.Damage = cmp.Or(chain.Damage, err)
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) { // it may have been pruned since the listing
+		return nil, err
+	}
 	chain.Bytes = size
 	present := chain.start - 1
 	for ; present < end; present++ {
@@ -178,6 +190,15 @@ func (c *Catalog) chainEndingAt(ctx context.Context, end int64) (chain *Chain, e
 		chain.last = chain.first
 	}
 	return chain, nil
+}
+
+// tryOpen finds out whether an object can be read, without reading it.
+func tryOpen(ctx context.Context, store objstore.Store, name string) error {
+	object, err := store.Open(ctx, name)
+	if err == nil {
+		_ = object.Close() // it was not read
+	}
+	return err
 }
 
 func (c *Catalog) errMissing(number int64) error {

@@ -6,15 +6,19 @@ package segments
 // name for the next one, so one of them fails with objstore.ErrLocked and the history cannot fork.
 //
 // The lease only decides which writer stays. Each segment says until when its writer expects to add
-// another. A new writer waits until then, and gives up if one appears. A wrong clock can therefore
-// make the running writer the one that fails, but cannot damage the backup.
+// another. If none is saved in time, for example during the upload of a base, an empty object extends
+// the lease. A new writer waits until the lease ends, and gives up if it is renewed in either way. A
+// wrong clock can therefore make the running writer the one that fails, but cannot damage the backup.
 
 import (
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
+	"sync"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/objstore"
@@ -23,40 +27,84 @@ import (
 )
 
 const (
-	// idleIntervals is how many of its intervals a writer with a lease stays idle at most.
-	idleIntervals = 6
+	// leaseIntervals is how many of its intervals a writer's lease lasts, up to idleEvery.
+	leaseIntervals = 6
 	// leaseGraceMax bounds the time that a lease allows for a late upload.
 	leaseGraceMax = 20 * time.Second
 	// leaseWaitMax bounds the wait for another writer's lease, whatever its clock and interval are.
 	leaseWaitMax = idleEvery + leaseGraceMax
-	// leasePollEvery is how often a waiting writer looks for a new segment.
+	// leasePollEvery is how often a waiting writer looks for a new segment, and a running one at its lease.
 	leasePollEvery = time.Second
 	// releaseTimeout bounds the upload of the segment that ends a lease.
 	releaseTimeout = 5 * time.Second
 )
 
-// idleInterval is the time between segments while nothing changes.
-func (w *Writer) idleInterval() time.Duration {
-	if w.leasing {
-		return max(w.Every, min(idleIntervals*w.Every, idleEvery))
+// lease is the right to add the segment with a number, until a Unix time in milliseconds.
+type lease struct{ number, endMillis int64 }
+
+var leasePattern = regexp.MustCompile(`^(\d{20})-(\d{1,18})\.lease$`)
+
+// name returns the name of the object that extends a lease.
+func (l lease) name() string { return fmt.Sprintf("%020d-%d.lease", l.number, l.endMillis) }
+
+// parseLease is the inverse of lease.name.
+func parseLease(name string) (l lease, ok bool) {
+	m := leasePattern.FindStringSubmatch(name)
+	if m == nil {
+		return l, false
 	}
-	return max(w.Every, idleEvery)
+	l.number, _ = strconv.ParseInt(m[1], 10, 64) // the comparison below detects an overflow
+	l.endMillis, _ = strconv.ParseInt(m[2], 10, 64)
+	return l, l.name() == name
 }
 
-// leaseEnd returns the end of the lease for a segment that is sealed now.
-func (w *Writer) leaseEnd() int64 {
-	if !w.leasing {
-		return 0
+// extendedLeaseEnd returns the latest end to which the lease for a segment was extended, or 0.
+func (c *Catalog) extendedLeaseEnd(number int64) (endMillis int64) {
+	for _, l := range c.leases {
+		if l.number == number {
+			endMillis = max(endMillis, l.endMillis)
+		}
 	}
-	return time.Now().Add(w.idleInterval() + min(2*w.Every, leaseGraceMax)).UnixMilli()
+	return endMillis
 }
 
-// renewLease adds a page without changes if a segment is due and there are no pages for it.
-func (w *Writer) renewLease() error {
-	if !w.leasing || w.open != nil || w.sealed == nil || w.NeedsBase() || time.Since(w.sealedAt) < w.idleInterval() {
-		return nil
-	}
-	return w.Append(w.sealed.end())
+// leaseGrace is the time that a lease allows for a late upload.
+func (o Options) leaseGrace() time.Duration { return min(2*o.Every, leaseGraceMax) }
+
+// leaseEnd returns the end of a lease that begins now.
+func (o Options) leaseEnd() int64 {
+	return time.Now().Add(min(leaseIntervals*o.Every, idleEvery) + o.leaseGrace()).UnixMilli()
+}
+
+// keepLease extends the lease in the background, until stopExtending is called. Without that, two
+// supervised writers with slow bases would keep displacing each other, and never finish a base.
+func (w *Writer) keepLease() {
+	o, store := w.Options, w.store
+	ctx, cancel := context.WithCancel(w.ctx)
+	var running sync.WaitGroup
+	w.stopExtending = func() { cancel(); running.Wait() }
+	w.lease.Store(&lease{w.next, o.leaseEnd()})
+	running.Go(func() {
+		for pause := leasePollEvery; wait.Sleep(ctx, pause); {
+			pause = leasePollEvery
+			held := w.lease.Load()
+			if held.number == 1 {
+				continue // a backup without segments stays empty: of two first writers, the faster one wins
+			}
+			dueIn := time.Until(time.UnixMilli(held.endMillis)) - o.leaseGrace()/2
+			if dueIn > 0 {
+				pause = min(pause, dueIn)
+				continue
+			}
+			extended := &lease{held.number, o.leaseEnd()}
+			err := objstore.Put(ctx, store, extended.name())
+			if err == nil {
+				w.lease.CompareAndSwap(held, extended)
+			} else if ctx.Err() == nil {
+				o.Log.Debug("cannot extend the lease", "error", err) // the uploads that matter fail loudly
+			}
+		}
+	})
 }
 
 // releaseLease writes a segment without a lease, so that the next writer need not wait. If that
@@ -83,14 +131,18 @@ func (w *Writer) awaitLease() (*Catalog, error) {
 	if err != nil || chain == nil || chain.newest == nil {
 		return c, err
 	}
-	left := min(time.Until(time.UnixMilli(chain.newest.LeaseEndMillis)), leaseWaitMax)
+	extendedTo := c.extendedLeaseEnd(chain.end + 1)
+	left := min(time.Until(time.UnixMilli(max(chain.newest.LeaseEndMillis, extendedTo))), leaseWaitMax)
 	if left <= 0 {
 		return c, nil
 	}
-	w.Log.Info("the previous writer has not stopped cleanly, or is still running: waiting for its next segment", "for", left.Round(time.Second))
+	w.Log.Info("the previous writer has not stopped cleanly, or is still running: waiting for its lease to end", "for", left.Round(time.Second))
 	for deadline := time.Now().Add(left); time.Now().Before(deadline); {
 		if !wait.Sleep(w.ctx, leasePollEvery) {
 			return nil, w.ctx.Err()
+		}
+		if w.Waiting != nil {
+			w.Waiting()
 		}
 		next, err := c.header(w.ctx, chain.end+1)
 		if errors.Is(err, backup.ErrDamaged) || errors.Is(err, objstore.ErrUnreadable) { // it is missing
@@ -101,9 +153,13 @@ func (w *Writer) awaitLease() (*Catalog, error) {
 		if next.LeaseEndMillis != 0 {
 			return nil, w.errOtherWriter(next.Number)
 		}
-		break
+		return listOwn(w.ctx, w.store)
 	}
-	return listOwn(w.ctx, w.store)
+	c, err = listOwn(w.ctx, w.store)
+	if err == nil && c.extendedLeaseEnd(chain.end+1) > extendedTo {
+		return nil, fmt.Errorf("%s: %w: it has extended its lease", w.store.Path(""), objstore.ErrLocked)
+	}
+	return c, err
 }
 
 // checkPredecessor fails if the segment before the sealed one shows that there is another writer.

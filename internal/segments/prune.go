@@ -34,7 +34,7 @@ func (w *Writer) Prune(keep int) (removed int) {
 	ctx, cancel := context.WithCancel(w.ctx)
 	w.stopRemoving = func() { cancel(); w.removing.Wait() }
 	w.warnUnpruned(ctx, err)
-	w.removing.Go(func() { w.warnUnpruned(ctx, w.removeSegments(ctx, unused)) })
+	w.removing.Go(func() { w.warnUnpruned(ctx, w.removeAll(ctx, unused)) })
 	return removed
 }
 
@@ -58,9 +58,9 @@ func (w *Writer) abortUploads() {
 	}
 }
 
-// removeBases deletes the oldest first, and returns the segments that are unused then. In this
-// order, an interruption leaves no partial chain.
-func (w *Writer) removeBases(keep int) (removed int, unused []int64, err error) {
+// removeBases deletes the oldest first, and returns the segments and leases that are unused then.
+// In this order, an interruption leaves no partial chain.
+func (w *Writer) removeBases(keep int) (removed int, unused []string, err error) {
 	c, err := listOwn(w.ctx, w.store)
 	if err != nil {
 		return 0, nil, err
@@ -98,15 +98,23 @@ func (w *Writer) removeBases(keep int) (removed int, unused []int64, err error) 
 		}
 	}
 	old, _ := slices.BinarySearch(c.segments, oldest)
-	return removed, c.segments[:old], err
+	for _, number := range c.segments[:old] {
+		unused = append(unused, segmentName(number))
+	}
+	for _, l := range c.leases {
+		if l.number < oldest {
+			unused = append(unused, l.name())
+		}
+	}
+	return removed, unused, err
 }
 
-func (w *Writer) removeSegments(ctx context.Context, numbers []int64) error {
-	for batch := range slices.Chunk(numbers, removeAtOnce) {
+func (w *Writer) removeAll(ctx context.Context, names []string) error {
+	for batch := range slices.Chunk(names, removeAtOnce) {
 		errs := make([]error, len(batch))
 		var wg sync.WaitGroup
-		for i, number := range batch {
-			wg.Go(func() { errs[i] = w.store.Remove(ctx, segmentName(number)) })
+		for i, name := range batch {
+			wg.Go(func() { errs[i] = w.store.Remove(ctx, name) })
 		}
 		wg.Wait()
 		if err := cmp.Or(cmp.Or(errs...), ctx.Err()); err != nil {

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/encryption"
@@ -24,10 +25,9 @@ const (
 	// split, so the largest revision adds to that.
 	segmentBytes = 8 << 20
 	// idleEvery is how often a segment is written whose pages only say that nothing has changed.
-	// A writer with a lease and a short interval writes one more often: see Writer.idleInterval.
 	idleEvery = time.Minute
-	// checkEvery is how often the writer looks whether its base still exists. Lifecycle rules and
-	// recursive deletions remove that first.
+	// checkEvery is how often the writer looks whether its base can still be read. Lifecycle rules and
+	// recursive deletions affect that first.
 	checkEvery = 5 * time.Minute
 	// retryEvery is the pause after a failed upload, which the store's client has already retried.
 	retryEvery = time.Second
@@ -40,6 +40,7 @@ type Options struct {
 	Recipients encryption.Recipients
 	Every      time.Duration // the interval between segments while there are changes
 	Log        *slog.Logger
+	Waiting    func() // called every second while another writer's lease runs out; may be nil
 }
 
 // Writer continues a backup. Its methods block while the store fails with objstore.ErrRemote,
@@ -61,8 +62,11 @@ type Writer struct {
 	open      *openSegment     // nil without pages
 	failure   error            // of the last upload
 	checkedAt time.Time
-	baseLost  bool // an object of the current chain was deleted
-	leasing   bool // new segments have a lease
+	baseLost  bool // an object of the current chain was deleted or archived
+
+	leasing       bool                  // new segments have a lease
+	lease         atomic.Pointer[lease] // the newest one in the store
+	stopExtending func()
 
 	pruneAgain   bool
 	removing     sync.WaitGroup // the deletion of pruned segments
@@ -83,11 +87,14 @@ func OpenWriter(ctx context.Context, store objstore.Store, o Options) (*Writer, 
 	if err != nil {
 		return nil, err
 	}
-	w := &Writer{Options: o, ctx: ctx, store: store, lock: lock, next: 1, checkedAt: time.Now(), pruneAgain: true, stopRemoving: func() {}}
+	w := &Writer{Options: o, ctx: ctx, store: store, lock: lock, next: 1, checkedAt: time.Now(), pruneAgain: true, stopRemoving: func() {}, stopExtending: func() {}}
 	w.leasing = !lock.Exclusive()
 	if err := w.resume(); err != nil {
 		lock.Release()
 		return nil, err
+	}
+	if w.leasing {
+		w.keepLease()
 	}
 	return w, nil
 }
@@ -99,7 +106,7 @@ func listOwn(ctx context.Context, store objstore.Store) (*Catalog, error) {
 		return nil, err
 	}
 	c := NewCatalog(store, objects)
-	if len(c.sizes) > 0 {
+	if len(c.sizes) > 0 || len(c.leases) > 0 {
 		return c, nil
 	}
 	for _, o := range objects {
@@ -204,9 +211,6 @@ func (w *Writer) Append(p *kvpb.BackupPage) (err error) {
 
 // Sync writes a segment if one is due. Call it at least once a second.
 func (w *Writer) Sync() error {
-	if err := w.renewLease(); err != nil {
-		return err
-	}
 	if w.open == nil || time.Since(w.sealedAt) < w.interval() {
 		return nil
 	}
@@ -217,14 +221,14 @@ func (w *Writer) Sync() error {
 	return err
 }
 
-// checkBase sets baseLost. Other failures say nothing about the base.
+// checkBase sets baseLost. Other failures say nothing about the base, and a new base would not
+// restore a missing permission.
 func (w *Writer) checkBase() {
 	w.checkedAt = time.Now()
-	if base, err := w.store.Open(w.ctx, w.sealed.Base); err == nil {
-		_ = base.Close() // it was not read
-	} else if errors.Is(err, fs.ErrNotExist) {
+	err := tryOpen(w.ctx, w.store, w.sealed.Base)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, objstore.ErrUnreadable) && !errors.Is(err, fs.ErrPermission) {
 		w.baseLost = true
-		w.Log.Error("the base of the backup was deleted: starting a new one; check the lifecycle rules of the bucket", "error", err)
+		w.Log.Error("the base of the backup was deleted or archived: starting a new one; check the lifecycle rules of the bucket", "error", err)
 	}
 }
 
@@ -232,7 +236,7 @@ func (w *Writer) interval() time.Duration {
 	if w.open.changes {
 		return w.Every - min(w.Every/10, 100*time.Millisecond) // so that jitter does not skip a call
 	}
-	return w.idleInterval()
+	return max(w.Every, idleEvery)
 }
 
 // Flush saves all pages now.
@@ -255,7 +259,9 @@ func (w *Writer) flush(ctx context.Context) error {
 func (w *Writer) seal(ctx context.Context, h *header, payload []byte) error {
 	h.Number, h.Recipients = w.next, w.Recipients.Fingerprint()
 	h.setEnd(w.last)
-	h.LeaseEndMillis = w.leaseEnd()
+	if w.leasing {
+		h.LeaseEndMillis = w.leaseEnd()
+	}
 	if err := h.encode(); err != nil {
 		return err
 	}
@@ -277,6 +283,7 @@ func (w *Writer) send(ctx context.Context) error {
 		}
 		if err == nil {
 			w.saved, w.unsent, w.failure = w.sealed, nil, nil
+			w.lease.Store(&lease{w.saved.Number + 1, w.saved.LeaseEndMillis})
 			break
 		} else if !errors.Is(err, objstore.ErrRemote) {
 			return err
@@ -302,6 +309,7 @@ func (w *Writer) checkOwn(ctx context.Context) error {
 // Close saves the remaining pages, even if the context has ended, and releases the lock.
 func (w *Writer) Close() error {
 	defer w.lock.Release()
+	w.stopExtending()
 	w.stopRemoving() // the next writer continues that
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.ctx), closeTimeout)
 	defer cancel()

@@ -54,18 +54,22 @@ func rangeRows(r backups.Range) (rows []string) {
 	if r.Gap != nil {
 		rows = append(rows, fmt.Sprintf("gap\t%d\t-\t%d\t-\t-\t-", r.Gap.Revision, r.Gap.LastRevision))
 	}
+	state := "restorable"
+	if r.Unreadable != "" {
+		state = "unreadable"
+	}
 	if r.Revision != 0 {
 		encrypted := "no"
 		if r.Encrypted {
 			encrypted = "yes"
 		}
-		rows = append(rows, fmt.Sprintf("restorable\t%d\t%s\t%d\t%s\t%s\t%s",
-			r.Revision, r.Time.Format(time.RFC3339), r.LastRevision, r.LastTime.Format(time.RFC3339), size(uint64(r.Bytes)), encrypted))
+		rows = append(rows, fmt.Sprintf("%s\t%d\t%s\t%d\t%s\t%s\t%s",
+			state, r.Revision, r.Time.Format(time.RFC3339), r.LastRevision, r.LastTime.Format(time.RFC3339), size(uint64(r.Bytes)), encrypted))
 	}
 	if r.Damage != "" {
 		rows = append(rows, "damaged\t-\t-\t-\t-\t-\t-")
 	}
-	if r.Unreadable != "" {
+	if r.Unreadable != "" && r.Revision == 0 {
 		rows = append(rows, "unreadable\t-\t-\t-\t-\t-\t-")
 	}
 	return rows

@@ -35,8 +35,8 @@ type destination interface {
 	prune(keep int) (removed int, err error)
 }
 
-func openDestination(ctx context.Context, location string, o Options, log *slog.Logger) (destination, error) {
-	w, err := backups.OpenSegments(ctx, location, segments.Options{Recipients: o.Recipients, Every: o.SegmentEvery, Log: log})
+func openDestination(ctx context.Context, location string, o Options, log *slog.Logger, waiting func()) (destination, error) {
+	w, err := backups.OpenSegments(ctx, location, segments.Options{Recipients: o.Recipients, Every: o.SegmentEvery, Log: log, Waiting: waiting})
 	if err != nil || w != nil {
 		return inSegments{w}, err
 	}

@@ -28,6 +28,8 @@ const (
 	restEvery = time.Hour
 	// stalledEvery is how often a backup that hears nothing from the cluster logs an error.
 	stalledEvery = 30 * time.Second
+	// baseLateMax is how long a scheduled base may be overdue while the backup is reported as good.
+	baseLateMax = time.Hour
 	// pendingMax is about how many bytes of events wait to be written.
 	pendingMax = 4 << 20
 	// eventBytes is about what an event takes beside its key and value.
@@ -218,10 +220,16 @@ func (f *following) tick(ctx context.Context) error {
 // report updates the cluster's metric once the backup was up to date, and that state is saved.
 // While bases keep failing it does not, so that the cluster's alert fires even if nobody scrapes this process.
 func (f *following) report(ctx context.Context) {
-	if f.unsaved.reachedBy(f.dir.Saved()) && !f.health.basesFail() {
+	if f.unsaved.reachedBy(f.dir.Saved()) && !f.health.basesFail() && !f.baseOverdue() {
 		f.unsaved, f.reported = confirmation{}, time.Now()
 		ReportSaved(ctx, f.client)
 	}
+}
+
+// baseOverdue reports whether the scheduled base is long overdue. Unlike the count of failures, that
+// survives a restart: a base that stalls, or fills the disk, ends the process.
+func (f *following) baseOverdue() bool {
+	return f.BaseEvery > 0 && f.dir.BaseDue(f.BaseEvery+baseLateMax)
 }
 
 // take gathers what happened.

@@ -24,3 +24,18 @@ func TestUnsavedChangesAreNotReported(t *testing.T) {
 		}
 	}
 }
+
+// baseless is a destination that has saved everything, and whose newest base is two days old.
+type baseless struct{ behind }
+
+func (baseless) BaseDue(every time.Duration) bool { return every <= 48*time.Hour }
+
+// The process is new, and has counted no failures: its predecessors have exited during the base.
+func TestBackupWithAnOverdueBaseIsNotReported(t *testing.T) {
+	dir := baseless{behind{saved: &kvpb.BackupPage{Revision: 9}}}
+	f := &following{Options: Options{BaseEvery: 24 * time.Hour}, dir: dir, health: &health{}, unsaved: confirmation{revision: 9, at: time.Now()}}
+	f.report(t.Context())
+	if !f.reported.IsZero() {
+		t.Error("the cluster was told that the backup is good")
+	}
+}

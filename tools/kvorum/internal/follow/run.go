@@ -69,7 +69,8 @@ func Run(ctx context.Context, c *client.Client, path string, o Options, stderr i
 		return 0, err
 	}
 	defer stopServing()
-	dir, err := openDestination(ctx, path, o, log)
+	// The wait for a crashed writer's lease is bounded, and may be longer than the stall timeout.
+	dir, err := openDestination(ctx, path, o, log, progress)
 	if err != nil && errors.Is(context.Cause(ctx), errStalled) {
 		return 0, fmt.Errorf("%s could not be opened within %v (--stall-timeout)", path, o.StallTimeout)
 	} else if err != nil {
