@@ -11,6 +11,7 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/pelletier/go-toml/v2"
 	"go.yaml.in/yaml/v3"
@@ -43,7 +44,8 @@ func TOMLItems(text []byte) int {
 }
 
 func parseTOML(text []byte) (top map[string]any, err error) {
-	if TOMLItems(text) <= MaxTOMLItems {
+	// Each dot of a key opens a table too, which the library compares with every later key.
+	if TOMLItems(text)+bytes.Count(text, []byte(".")) <= MaxTOMLItems {
 		err = toml.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), &top)
 	}
 	return top, err
@@ -59,7 +61,12 @@ func checkTOML(value []byte) *Error {
 	if err == nil {
 		return nil
 	}
-	e := &Error{Format: TOML, Reason: strings.TrimPrefix(err.Error(), "toml: ")}
+	// The library's message has keys as they are, at any length and with control characters.
+	reason := fmt.Sprintf("%.200s", strings.TrimPrefix(err.Error(), "toml: "))
+	if strings.ContainsFunc(reason, unicode.IsControl) {
+		reason = strconv.Quote(reason)
+	}
+	e := &Error{Format: TOML, Reason: reason}
 	var syntax *toml.DecodeError
 	if errors.As(err, &syntax) {
 		e.Line, e.Column = syntax.Position()

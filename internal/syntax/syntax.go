@@ -28,9 +28,6 @@ type Error struct {
 	Format       Format
 	Line, Column int
 	Reason       string
-	// Guessed means that neither the key's name nor the earlier value proves that the value is
-	// meant to have the format. Much plain text happens to be valid YAML, for example.
-	Guessed bool
 }
 
 func (e *Error) Error() string { return "invalid " + e.Detail() }
@@ -67,13 +64,16 @@ var (
 	likeJSON = regexp.MustCompile(`^[\s\[]*[{\[]\s*"`)
 )
 
+// IsCompoundJSON reports whether a value is a JSON object or array.
+func IsCompoundJSON(value []byte) bool { return compoundJSON.Match(value) && json.Valid(value) }
+
 // Detect returns the format that a key declares, or else the one in which its value is valid.
 // A single line is never taken for YAML or TOML: "error: none" and "a=1" are ordinary text.
 func Detect(key string, value []byte) Format {
 	switch {
 	case Named(key) != Text:
 		return Named(key)
-	case compoundJSON.Match(value) && json.Valid(value):
+	case IsCompoundJSON(value):
 		return JSON
 	case !bytes.Contains(bytes.TrimSpace(value), []byte("\n")):
 		return Text
@@ -111,18 +111,13 @@ func CheckStored(key string, value []byte) *Error {
 }
 
 // CheckEdit checks the value that is about to replace another, in the format that the key
-// declares or the earlier value had. For a new key, before is empty.
+// declares or the earlier value had. For a new key, before is empty. The value may be meant as it
+// is, as a template or a dialect with comments, so editors must offer a way to save it.
 func CheckEdit(key string, before, after []byte) *Error {
 	format := Detect(key, before)
-	guessed := Named(key) == Text && format != JSON
 	wasJSONString := bytes.HasPrefix(bytes.TrimSpace(before), []byte(`"`)) && json.Valid(before)
 	if format == Text && (wasJSONString || likeJSON.Match(after)) {
 		format = JSON
 	}
-	err := Check(format, after)
-	if err != nil {
-		// An earlier value that was invalid too is probably a template, or a dialect with comments.
-		err.Guessed = guessed || len(before) > 0 && Check(format, before) != nil
-	}
-	return err
+	return Check(format, after)
 }

@@ -37,6 +37,20 @@ func TestErrorsNameTheLine(t *testing.T) {
 	}
 }
 
+func TestTOMLWithTooManyTablesIsNotParsed(t *testing.T) {
+	if got := Detect("/a", []byte("b = 1\n"+strings.Repeat("a.", MaxTOMLItems)+"a = 1")); got != Text {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestTOMLErrorsQuoteKeys(t *testing.T) {
+	line := `"\u001b[2J` + strings.Repeat("k", 1000) + "\" = 1\n"
+	err := Check(TOML, []byte(line+line))
+	if err == nil || !strings.Contains(err.Reason, `\x1b[2J`) || len(err.Reason) > 300 {
+		t.Errorf("got %q", err)
+	}
+}
+
 func TestYAMLErrorsNameInvisibleCauses(t *testing.T) {
 	for text, want := range map[string]string{"a:\n\tb: 1": "tab", "a:\n  b:\u00a01\n  c: 2": "line 2 has a no-break space"} {
 		if err := Check(YAML, []byte(text)); err == nil || !strings.Contains(err.Reason, want) {
@@ -52,14 +66,14 @@ func TestCheckEdit(t *testing.T) {
 		{"/a", `{"a":1}`, "{\"a\":1}\u00a0", "JSON"},
 		{"/a", `{"a":1}`, "", "JSON"},
 		{"/a", `[1]`, "\x00", "JSON"},
-		{"/a", `"text"`, `"text`, "JSON, guessed"},
-		{"/a", "", `[{"a":1},]`, "JSON, guessed"},
+		{"/a", `"text"`, `"text`, "JSON"},
+		{"/a", "", `[{"a":1},]`, "JSON"},
 		{"/a.json", "", "\x00", "JSON"},
-		{"/a.json", "// comment\n{}", "// comment\n[]", "JSON, guessed"},
+		{"/a.json", "// comment\n{}", "// comment\n[]", "JSON"},
 		{"/a.YML", "a: 1", "a: b: c", "YAML"},
 		{"/a.toml", "", "a = b", "TOML"},
-		{"/a", "a: 1\nb: 2\n", "a: 1\n b: 2\n", "YAML, guessed"},
-		{"/a", "[a]\nb = 1\n", "[a\nb = 1\n", "TOML, guessed"},
+		{"/a", "a: 1\nb: 2\n", "a: 1\n b: 2\n", "YAML"},
+		{"/a", "[a]\nb = 1\n", "[a\nb = 1\n", "TOML"},
 		{"/a", `{"a":1}`, `[2]`, ""},
 		{"/a", "100", "off", ""},
 		{"/a", "error: none", "error: disk: full", ""},
@@ -71,9 +85,6 @@ func TestCheckEdit(t *testing.T) {
 		got := ""
 		if err := CheckEdit(c.key, []byte(c.before), []byte(c.after)); err != nil {
 			got = string(err.Format)
-			if err.Guessed {
-				got += ", guessed"
-			}
 		}
 		if got != c.want {
 			t.Errorf("%s from %q to %q: got %q, want %q", c.key, c.before, c.after, got, c.want)

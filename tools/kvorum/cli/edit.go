@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -25,7 +26,7 @@ func editCommand() *command {
 			"code is 3. The key keeps its lease or TTL. A final newline that the editor adds is dropped. Text that cannot be\n" +
 			"saved stays in a temporary file.\n\n" +
 			"The value is checked as JSON, YAML or TOML if the key has that extension or the earlier value had that format. On a\n" +
-			"terminal, edit names the line of an error and offers to open the editor again.",
+			"terminal, edit names the line of an error and offers to open the editor again or to save anyway.",
 		run: func(ctx context.Context, s *session, args []string) error {
 			terminal := s.Streams
 			s.detectTerminals()
@@ -84,35 +85,33 @@ func readForEdit(ctx context.Context, s *session, key string, binary bool) (clie
 	return kv, err
 }
 
-// checkEdit returns why a value is not saved without --force. If its format is only a guess,
-// a script gets a warning instead, because it cannot be asked.
-func checkEdit(s *session, kv client.KeyValue, value []byte) error {
-	if len(value) == 0 {
-		return errors.New("not saved without --force, because the value is empty")
-	}
-	invalid := syntax.CheckEdit(kv.Key, kv.Value, value)
-	switch {
-	case invalid == nil:
-		return nil
-	case invalid.Guessed && !s.interactive():
-		s.logf("warning: the value is %v", invalid)
-		return nil
-	}
-	return fmt.Errorf("not saved without --force, because the value is %w", invalid)
-}
-
-// editUntilValid runs the editor. On a terminal, it offers to run it again after a syntax error.
+// editUntilValid runs the editor. After a syntax error, it offers on a terminal to run it again or
+// to save anyway. A script cannot be asked, so it gets a warning, unless it has broken valid JSON.
 func editUntilValid(ctx context.Context, s *session, terminal Streams, file *editor.File, kv client.KeyValue, force bool) ([]byte, error) {
 	for {
 		value, err := file.Edit(terminal.In, terminal.Out, terminal.Err)
 		if err != nil || force || bytes.Equal(value, kv.Value) {
 			return value, err
 		}
-		err = checkEdit(s, kv, value)
-		var invalid *syntax.Error
-		if !errors.As(err, &invalid) || !s.interactive() || !s.confirm(ctx, "The value is %v. Edit it again?", invalid) {
-			return value, err
+		if len(value) == 0 {
+			return value, errors.New("not saved without --force, because the value is empty")
 		}
+		invalid := syntax.CheckEdit(kv.Key, kv.Value, value)
+		switch {
+		case invalid == nil:
+			return value, nil
+		case s.interactive():
+			if s.confirm(ctx, "The value is %v. Edit it again?", invalid) {
+				continue
+			}
+			if s.confirm(ctx, "Save it anyway?") {
+				return value, nil
+			}
+		case !syntax.IsCompoundJSON(kv.Value) || json.Valid(value):
+			s.logf("warning: the value is %v", invalid)
+			return value, nil
+		}
+		return value, fmt.Errorf("not saved without --force, because the value is %w", invalid)
 	}
 }
 

@@ -85,12 +85,12 @@ func TestEditChecksYAMLAndTOML(t *testing.T) {
 	t.Setenv("VISUAL", "sh "+must.TempFile(t, "editor", `if grep -q '!' "$1"; then echo '# repaired' >"$1"; else echo 'x: y: !' >>"$1"; fi`))
 	for key, before := range map[string]string{"/a.yaml": "a: 1\n", "/a.toml": "a = 1\n"} {
 		must.Get(c.Client().Put(t.Context(), key, []byte(before)))
-		if code, _, stderr := run(t, "", "edit", "--server", c.URL(), key); code != cli.ExitError || !strings.Contains(stderr, "at line 2") || value(key) != before {
+		if code, _, stderr := run(t, "", "edit", "--server", c.URL(), key); code != 0 || !strings.Contains(stderr, "at line 2") || value(key) != before+"x: y: !\n" {
 			t.Errorf("%s: exit code %d, value %q: %s", key, code, value(key), stderr)
 		}
 	}
 	const before = "a: 1\nb: 2\n"
-	for answer, want := range map[string]string{"n\n": before, "y\n": "# repaired\n"} {
+	for answer, want := range map[string]string{"n\nn\n": before, "n\ny\n": before + "x: y: !\n", "y\n": "# repaired\n"} {
 		must.Get(c.Client().Put(t.Context(), "/config", []byte(before)))
 		if _, lines := shown(t, 200, answer, c.URL(), "edit", "/config"); value("/config") != want || !strings.Contains(strings.Join(lines, "\n"), "invalid YAML at line 3") {
 			t.Errorf("answer %q: value %q: %q", answer, value("/config"), lines)
