@@ -120,7 +120,7 @@ var setBucketForm = form{
 }
 
 var deleteBucketForm = form{
-	Title: "Delete this bucket?", Text: "Its keys are deleted with their history. Adopted keys, which were not created through the bucket, stay.",
+	Title: "Delete this bucket?", Text: "Its keys are deleted with their history. Adopted keys, which were not created through the bucket, stay. This cannot be undone.",
 	Button: "Delete bucket", Danger: true, Back: "/buckets", About: "name",
 	load: func(v *visit, f *formView) error {
 		b, err := f.bucket(v)

@@ -105,11 +105,12 @@ func (d *deletion) nextPage(revision int64) string {
 // deleted is a key or folder that was deleted, with the page that previews its undo.
 type deleted struct{ Name, Undo string }
 
-// justDeleted reads the URL of nextPage. It returns nil for any other.
+// justDeleted reads the URL of nextPage. It returns nil for any other. The undo of a delete leaves
+// alone what was written after it.
 func justDeleted(v *visit) *deleted {
 	for _, what := range []string{"key", "prefix"} {
 		if name := v.query("deleted-" + what); name != "" {
-			return &deleted{Name: name, Undo: href("/undo", what, name, "revision", v.query("before"))}
+			return &deleted{Name: name, Undo: href("/undo", what, name, "revision", v.query("before"), "only-deleted", "on")}
 		}
 	}
 	return nil

@@ -29,6 +29,8 @@ const (
 	// highlightLinesMax and highlightBytesMax bound a value that has line numbers and highlighting.
 	highlightLinesMax = 10_000
 	highlightBytesMax = 256 << 10
+	// indentRatioMax bounds the spaces that formatting adds to JSON, per byte of the value.
+	indentRatioMax = 32
 	// rowsMax are the lines of a comparison.
 	rowsMax = 3000
 

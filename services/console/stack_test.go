@@ -101,9 +101,10 @@ func (b *browser) read(status int, resp *http.Response) string {
 }
 
 var (
-	formTag  = regexp.MustCompile(`<form [^>]*method="post" action="([^"]*)"`)
-	inputTag = regexp.MustCompile(`<input [^>]*name="([^"]*)" value="([^"]*)"`)
-	areaTag  = regexp.MustCompile(`(?s)<textarea[^>]* name="([^"]*)"[^>]*>\n?(.*?)</textarea>`)
+	formTag    = regexp.MustCompile(`<form [^>]*method="post" action="([^"]*)"`)
+	inputTag   = regexp.MustCompile(`<input [^>]*name="([^"]*)" value="([^"]*)"`)
+	checkedTag = regexp.MustCompile(`<input type="checkbox" name="([^"]*)" checked`)
+	areaTag    = regexp.MustCompile(`(?s)<textarea[^>]* name="([^"]*)"[^>]*>\n?(.*?)</textarea>`)
 )
 
 // lineEnds makes those that browsers send, whatever a page has.
@@ -119,6 +120,9 @@ func (b *browser) submit(page string, changes ...string) *http.Response {
 	form := url.Values{}
 	for _, m := range append(inputTag.FindAllStringSubmatch(page, -1), areaTag.FindAllStringSubmatch(page, -1)...) {
 		form.Set(m[1], lineEnds.Replace(html.UnescapeString(m[2])))
+	}
+	for _, m := range checkedTag.FindAllStringSubmatch(page, -1) {
+		form.Set(m[1], "on")
 	}
 	for i := 0; i < len(changes); i += 2 {
 		form.Set(changes[i], changes[i+1])

@@ -21,6 +21,7 @@ var undoForm = form{
 	Button: "Undo", Danger: true, Previews: true, Back: "/keys", About: "prefix", load: loadUndo,
 	Fields: []field{
 		{Name: "to", Label: "Restore to", Hint: `A revision, "2 hours ago", "yesterday 14:00" or 2026-12-25 14:00.`, Zoned: true},
+		{Name: "only-deleted", Label: "Only restore deleted keys, and leave existing keys as they are", Type: fieldCheckbox},
 		{Name: "include-ephemeral", Label: "Include keys with a lease or TTL", Type: fieldCheckbox},
 		noteField,
 		zoneField,
@@ -32,14 +33,18 @@ var undoForm = form{
 
 // undo restores a span to an earlier moment.
 type undo struct {
-	span      client.Span
-	then      moment.Moment
-	ephemeral bool // keys with a lease or TTL are included
-	skipped   int
+	span        client.Span
+	then        moment.Moment
+	onlyDeleted bool // keys that exist are neither overwritten nor deleted
+	ephemeral   bool // keys with a lease or TTL are included
+	skipped     int
 }
 
 func loadUndo(v *visit, f *formView) error {
-	u := &undo{ephemeral: f.has("include-ephemeral")}
+	if v.query("only-deleted") != "" {
+		f.initial("only-deleted", "on")
+	}
+	u := &undo{onlyDeleted: f.has("only-deleted"), ephemeral: f.has("include-ephemeral")}
 	switch key, prefix := v.query("key"), v.query("prefix"); {
 	case (key == "") == (prefix == ""):
 		return badRequest("The URL is missing a key or prefix.")
@@ -73,7 +78,7 @@ func loadUndo(v *visit, f *formView) error {
 	}
 	state := []any{p.state}
 	if p.inParts { // the hash may not cover all changes, so what selects them must be the same too
-		state = append(state, u.then.Revision, u.then.Time.UnixNano(), u.ephemeral)
+		state = append(state, u.then.Revision, u.then.Time.UnixNano(), u.onlyDeleted, u.ephemeral)
 	}
 	f.confirm(func() error {
 		if p.inParts {
@@ -119,6 +124,9 @@ func (v *visit) prolonged() (context.Context, context.CancelFunc) {
 func (u *undo) changes(ctx context.Context, c *client.Client, revision int64) iter.Seq2[changeset.Change, error] {
 	u.skipped = 0
 	skip := func(versions ...*client.KeyValue) bool {
+		if u.onlyDeleted && versions[0] != nil { // the first version is the current one
+			return true
+		}
 		if u.ephemeral || !slices.ContainsFunc(versions, func(kv *client.KeyValue) bool { return kv != nil && kv.Ephemeral() }) {
 			return false
 		}

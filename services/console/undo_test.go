@@ -68,10 +68,25 @@ func TestUndoInPartsKeepsLaterWrites(t *testing.T) {
 		t.Fatal("the undo has overwritten a write that its preview did not know")
 	}
 	page = b.read(http.StatusOK, b.submit(page, "do", "preview"))
-	has(t, page, ">later<")
 	b.done(page)
-	if s.count("/a/") != 3 {
-		t.Errorf("%d keys", s.count("/a/"))
+	if s.count("/a/") != 3 || s.value("/a/00001") != "later" {
+		t.Errorf("%d keys, or the later write is lost", s.count("/a/"))
+	}
+}
+
+// The preview of a large folder does not list the keys that were written after the delete.
+func TestUndoOfADeleteKeepsNewerKeys(t *testing.T) {
+	s := start(t)
+	b := s.browser()
+	const keys = api.MaxTxnOps + 2
+	s.fill("/a/", keys, "old")
+	deleted := b.done(b.open(http.StatusOK, "/delete?prefix=%2Fa%2F"))
+	rewritten := fmt.Sprintf("/a/%05d", keys-1)
+	s.put(rewritten, "later")
+	s.put("/a/new", "later")
+	b.done(b.follow(deleted, "/undo"))
+	if s.count("/a/") != keys+1 || s.value(rewritten) != "later" {
+		t.Errorf("%d keys, and %s has %q", s.count("/a/"), rewritten, s.value(rewritten))
 	}
 }
 

@@ -65,10 +65,12 @@ func (u *undo) preview(ctx context.Context, c *client.Client, revision int64) (*
 // describe adds the preview to the page.
 func (p *undoPreview) describe(f *formView, u *undo) {
 	if u.skipped > 0 {
-		f.Notes = append(f.Notes, "Skipped: "+many(u.skipped, "key", "keys")+" with a lease or TTL.")
+		f.Notes = append(f.Notes, "Skipped: "+many(u.skipped, "key", "keys")+" with a lease or TTL. To restore such keys, include them above and preview again.")
 	}
 	if len(p.keys) == 0 {
-		f.Notes = append(f.Notes, fmt.Sprintf("There is nothing to undo since %s.", u.then))
+		if u.skipped == 0 {
+			f.Notes = append(f.Notes, fmt.Sprintf("There is nothing to undo since %s. Keys whose lease has ended cannot be restored.", u.then))
+		}
 		return
 	}
 	keys := many(len(p.keys), "key", "keys")
@@ -82,8 +84,11 @@ func (p *undoPreview) describe(f *formView, u *undo) {
 	}
 	f.Keys = p.keys[:min(len(p.keys), entriesMax)]
 	f.Notes = append(f.Notes,
-		fmt.Sprintf("Restoring %s changes %s. That takes several transactions, so readers see the states between them. Keep this page open until it has finished.", u.then, keys),
-		"The first "+many(len(f.Keys), "key", "keys")+":")
+		fmt.Sprintf("Restoring %s changes %s. That takes several transactions, so readers see the states between them. Keep this page open until it has finished.", u.then, keys))
+	if !u.onlyDeleted {
+		f.Notes = append(f.Notes, "Keys that were written since then are overwritten or deleted, also those that are not listed here.")
+	}
+	f.Notes = append(f.Notes, "The first "+many(len(f.Keys), "key", "keys")+":")
 }
 
 func whatUndoDoes(c changeset.Change) string {

@@ -37,11 +37,39 @@ func show(key string, value []byte) displayValue {
 	}
 	s := displayValue{Form: formText, Text: string(value), key: key, value: value}
 	trimmed := bytes.TrimSpace(value)
+	maybeJSON := syntax.Named(key) == syntax.JSON || bytes.IndexAny(trimmed, "{[") == 0
 	var indented bytes.Buffer
-	if (syntax.Named(key) == syntax.JSON || bytes.IndexAny(trimmed, "{[") == 0) && json.Indent(&indented, trimmed, "", "  ") == nil {
+	if maybeJSON && isIndentable(trimmed) && json.Indent(&indented, trimmed, "", "  ") == nil {
 		s.Form, s.Text = formJSON, indented.String()
 	}
 	return s
+}
+
+// isIndentable reports whether the indentation of JSON stays in proportion to its size. It is the
+// product of lines and depth, so a value of one megabyte could need gigabytes.
+func isIndentable(value []byte) bool {
+	var depth, spaces int64
+	quoted := false
+	for i := 0; i < len(value); i++ {
+		switch c := value[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '{' || c == '[':
+			depth++
+			spaces += 4 * depth // for its first and its last line
+		case c == '}' || c == ']':
+			depth--
+		case c == ',':
+			spaces += 2 * depth
+		}
+		if spaces > indentRatioMax*int64(len(value)) {
+			return false
+		}
+	}
+	return true
 }
 
 // valueView is a value with what only its own page shows. That needs a parser, which is too slow

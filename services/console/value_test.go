@@ -28,3 +28,13 @@ func TestForms(t *testing.T) {
 		}
 	}
 }
+
+func TestDeepJSONIsShownAsStored(t *testing.T) {
+	deep := strings.Repeat("[", 1000) + strings.Repeat("1,", 1000) + "1" + strings.Repeat("]", 1000)
+	if got := show("/a", []byte(deep)).view(); got.Text != deep || got.Form != formJSON || got.Wrong != "" {
+		t.Errorf("%d bytes are shown as %d bytes of %s: %s", len(deep), len(got.Text), got.Form, got.Wrong)
+	}
+	if got := show("/a", []byte(`["\"`+deep[:3000]+`"]`)); !strings.HasPrefix(got.Text, "[\n  ") {
+		t.Error("brackets in a string count as depth")
+	}
+}
