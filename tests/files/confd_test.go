@@ -143,3 +143,21 @@ func TestDaemonOfAReloadKeepsItsOutput(t *testing.T) {
 		f.await("the output of the daemon", func() bool { return strings.Contains(f.read("log"), "output of "+name) })
 	}
 }
+
+// A script that reads the output of sync through a pipe must not wait for the daemon, which here
+// ends only after that script.
+func TestDaemonOfAReloadDoesNotHoldAPipe(t *testing.T) {
+	f := single(t)
+	f.put(tree{"/app/a": "1"})
+	f.write(tree{"daemon": `for i in $(seq 3600); do [ -e "$1" ] && echo "output of $1" && break; sleep 0.05; done`})
+	f.resource("a", "reload_cmd = 'sh daemon first &'", "text")
+	for name, args := range (tree{"first": "--confd confd", "second": "/app/ mirror --reload 'sh daemon second &'"}) {
+		script := fmt.Sprintf("TMPDIR=. kvorum --timeout %v sync --once %s 2>&1 | cat >log && touch %s", patience, args, name)
+		f.must(f.command("sh", "-c", script).Run())
+		_, rest, found := strings.Cut(f.read("log"), "whose output goes to ")
+		if !found {
+			t.Fatalf("sync does not name the daemon's output: %s", f.read("log"))
+		}
+		f.awaitFile(strings.Fields(rest)[0], "output of "+name+"\n")
+	}
+}

@@ -74,8 +74,19 @@ func (o *syncOptions) run(ctx context.Context, s *session, args []string) error 
 	if err != nil {
 		return err
 	}
-	config.Logf = s.logf
+	config.Logf, config.Reload.Logf = s.logf, s.logf
 	return o.runDir(ctx, s, config, debounce)
+}
+
+// reloadOutput returns the file that reload commands and their daemons write to, or nil if their
+// output must be captured. A script that reads the stderr of --once through a pipe or socket waits
+// until every writer has closed it, which a daemon would never do.
+func (o *syncOptions) reloadOutput() *os.File {
+	info, err := os.Stderr.Stat()
+	if err != nil || o.once && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0 {
+		return nil
+	}
+	return os.Stderr
 }
 
 func (o *syncOptions) config(args []string) (config filesync.Config, err error) {
@@ -91,7 +102,7 @@ func (o *syncOptions) config(args []string) (config filesync.Config, err error) 
 	}
 	config.AllowEmpty = o.allowEmpty
 	config.Check = hook.Command{Name: "--check", Line: o.check, Timeout: o.hookTimeout}
-	config.Reload = hook.Command{Name: "--reload", Line: o.reload, Timeout: o.hookTimeout, Output: os.Stderr}
+	config.Reload = hook.Command{Name: "--reload", Line: o.reload, Timeout: o.hookTimeout, Output: o.reloadOutput()}
 	if config.Prefix, err = prefixOf(args[0]); err != nil {
 		return config, err
 	}

@@ -23,6 +23,7 @@ func (o *syncOptions) runConfd(ctx context.Context, s *session, args []string, d
 		return usagef("--interval %s: want 0 or more", o.interval)
 	}
 	config := confd.Config{Dir: o.confd, Debounce: debounce, HookTimeout: o.hookTimeout, AllowEmpty: o.allowEmpty, Logf: s.logf}
+	config.ReloadOutput = o.reloadOutput()
 	if len(args) > 0 {
 		config.Prefix = args[0]
 	}

@@ -38,6 +38,8 @@ type Config struct {
 	HookTimeout time.Duration
 	AllowEmpty  bool
 	Logf        func(format string, args ...any)
+
+	ReloadOutput *os.File // as hook.Command.Output
 }
 
 // Resources are the template resources of a directory, in the order of their paths.

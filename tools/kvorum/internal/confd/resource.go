@@ -86,7 +86,7 @@ func readResource(c Config, name string) (r *resource, unknown []string, err err
 }
 
 func (d definition) file(c Config) (f filesync.Single, err error) {
-	f.Reload = hook.Command{Name: "reload_cmd", Line: d.Reload, Timeout: c.HookTimeout, Output: os.Stderr}
+	f.Reload = hook.Command{Name: "reload_cmd", Line: d.Reload, Timeout: c.HookTimeout, Output: c.ReloadOutput, Logf: c.Logf}
 	f.Attributes = keydir.Attributes{UID: cmp.Or(d.UID, new(os.Geteuid())), GID: cmp.Or(d.GID, new(os.Getegid()))}
 	if *f.Attributes.UID < 0 || *f.Attributes.GID < 0 {
 		return f, errors.New("uid and gid must not be negative")

@@ -5,6 +5,7 @@ package hook
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -27,8 +28,10 @@ type Command struct {
 	Timeout time.Duration
 	// Output, if set, becomes the command's stdout and stderr. A daemon that the command starts
 	// inherits it, and can write to it after this process has ended. Otherwise the output is
-	// kept only to be quoted in an error.
+	// captured in a temporary file, to be quoted in an error.
 	Output *os.File
+	// Logf, if set, keeps that temporary file if a daemon still has it open, and reports its name.
+	Logf func(format string, args ...any)
 }
 
 // Run runs the command with additional variables. Its process group is killed after the
@@ -51,10 +54,8 @@ func (c Command) Run(ctx context.Context, env ...string) error {
 	var captured *os.File
 	if c.Output != nil {
 		cmd.Stdout, cmd.Stderr = c.Output, c.Output
-	} else if captured, err = os.CreateTemp("", "kvorum-output"); err == nil {
-		// A file, not a pipe: the command may leave a process behind that keeps writing to it.
-		defer captured.Close()
-		_ = os.Remove(captured.Name()) // it stays readable
+	} else if captured, err = c.capture(); err == nil {
+		defer c.release(captured)
 		cmd.Stdout, cmd.Stderr = captured, captured
 	}
 	err = cmd.Run()
@@ -75,6 +76,41 @@ func (c Command) Run(ctx context.Context, env ...string) error {
 	}
 	return fmt.Errorf("%s failed: %w", c.Name, err)
 }
+
+// capture creates the file for the output. It is not a pipe, because the command may leave a
+// process behind that keeps writing to it.
+func (c Command) capture() (*os.File, error) {
+	f, err := os.CreateTemp("", "kvorum-output")
+	switch {
+	case err != nil:
+	case c.Logf == nil:
+		_ = os.Remove(f.Name()) // it stays readable
+	default:
+		// Every process that inherits the file shares this lock, so it lasts until the last one closes it.
+		_ = tryLock(f) // without locks, release removes the file
+	}
+	return f, err
+}
+
+// release closes the file of capture, and removes it unless a daemon still writes to it.
+func (c Command) release(captured *os.File) {
+	captured.Close()
+	if c.Logf == nil {
+		return
+	}
+	f, err := os.Open(captured.Name())
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	if errors.Is(tryLock(f), syscall.EWOULDBLOCK) {
+		c.Logf("%s has left a process running, whose output goes to %s", c.Name, f.Name())
+		return
+	}
+	_ = os.Remove(f.Name()) // it is only a temporary file
+}
+
+func tryLock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
 
 // tail returns nothing if f is nil or cannot be read.
 func tail(f *os.File) []byte {

@@ -2,9 +2,20 @@ package hook
 
 import (
 	"fmt"
+	"os"
 	"testing"
 	"time"
 )
+
+func TestOutputWithoutADaemonIsRemoved(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	failure := Command{Name: "the reload", Line: "echo why; false", Timeout: time.Hour, Logf: t.Errorf}.Run(t.Context())
+	left, err := os.ReadDir(dir)
+	if fmt.Sprint(failure) != `the reload failed: exit code 1: "why"` || err != nil || len(left) > 0 {
+		t.Errorf("%v; files: %v, %v", failure, left, err)
+	}
+}
 
 func TestRun(t *testing.T) {
 	for _, c := range []struct {
