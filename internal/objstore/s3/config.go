@@ -46,9 +46,12 @@ func loadConfig(ctx context.Context, more ...func(*config.LoadOptions) error) (a
 	if err := adaptEnvironment(); err != nil {
 		return aws.Config{}, err
 	}
+	var files decodedFiles
+	defer files.close()
 	options := []func(*config.LoadOptions) error{
 		config.WithDefaultRegion(defaultRegion),
-		config.WithSharedCredentialsFiles(credentialsFiles(ctx)),
+		config.WithSharedConfigFiles([]string{files.path(configFile())}),
+		config.WithSharedCredentialsFiles(credentialsFiles(ctx, &files)),
 		config.WithHTTPClient(newHTTPClient()),
 		config.WithLogger(logging.Nop{}),
 		config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = renewBefore }),

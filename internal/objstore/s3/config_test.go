@@ -179,6 +179,8 @@ func TestEndpointOfAProfile(t *testing.T) {
 	const right, wrong = "endpoint_url = http://127.0.0.1:1\n", "endpoint_url = http://127.0.0.1:2\n"
 	for _, text := range []string{
 		"[own]\n" + right,
+		"\ufeff[own]\n" + right,
+		"\ufeff[profile own]\n" + right,
 		"[profile own]\n" + right + "[own]\nregion = wrong\n" + wrong,
 		"[profile own]\nrole_arn = role\nsource_profile = user\n" + right + "[own]\nregion = wrong\n",
 		"[profile own]\nservices = all\n[services all]\ns3 =\n  " + right,
