@@ -118,6 +118,21 @@ func TestThousandContenders(t *testing.T) {
 	}
 }
 
+// One transaction can put the holder's key and delete it.
+func TestPutAndDeleteOfTheHolder(t *testing.T) {
+	s := newState()
+	s.put("job", 1)
+	s.wait(2, "job", 2, s.put("job", 2).CreateRevision)
+	s.deliverAll()
+	s.put("job", 1)
+	s.revision--
+	s.delete("job", 1)
+	s.deliverAll()
+	if d := s.done[2]; d.Leader.GetLease() != 2 {
+		t.Errorf("the next contender got %+v", d)
+	}
+}
+
 // Those who give up in the middle cost no look, and are never woken.
 func TestGivingUp(t *testing.T) {
 	s := newState()

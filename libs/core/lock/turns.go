@@ -28,8 +28,11 @@ func (r *Registry) Event(e *kvpb.Event) {
 		return // it will be looked at
 	}
 	mine := bytes.Equal(kv.GetKey(), q.first.GetKey())
+	// One transaction can put a key and then delete it, so a delete is news even at the revision of the last put.
+	seen := kv.GetModRevision() < q.first.GetModRevision() ||
+		kv.GetModRevision() == q.first.GetModRevision() && e.GetType() == kvpb.Event_PUT
 	switch {
-	case mine && kv.GetModRevision() <= q.first.GetModRevision():
+	case mine && seen:
 		// The look that found the first contender has seen this event.
 	case mine && e.GetType() == kvpb.Event_PUT:
 		q.first = kv
