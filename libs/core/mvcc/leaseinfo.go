@@ -55,14 +55,16 @@ func (p *Published) LeaseInfo(principal string, r *kvpb.LeaseInfoRequest) (*kvpb
 		return nil, err
 	}
 	defer done()
-	if err := listLeaseKeys(src.view, r, resp, p.m.limits.answerBytes); err != nil {
-		return nil, err
-	}
 	if r.Revision != 0 {
-		listed := func(int64) ([][]byte, error) { return resp.Keys, nil }
-		if err := p.Judge.Permit(principal, []auth.Need{{Lease: r.Id}}, listed); err != nil {
+		// All keys count, not only those of the page. Otherwise a search with r.After would reveal a forbidden key.
+		then := rows{view: src.view}
+		leased := func(id int64) ([][]byte, error) { return then.leased(id, p.Judge, principal, &p.m.limits) }
+		if err := p.Judge.Permit(principal, []auth.Need{{Lease: r.Id}}, leased); err != nil {
 			return nil, err
 		}
+	}
+	if err := listLeaseKeys(src.view, r, resp, p.m.limits.answerBytes); err != nil {
+		return nil, err
 	}
 	if resp.More && !r.Paged {
 		return nil, api.Errorf(api.KindTooLarge, "the keys of lease %016x have more than %d bytes: ask without keys", uint64(r.Id), p.m.limits.answerBytes)

@@ -55,6 +55,26 @@ func TestTransientPut(t *testing.T) {
 	}
 }
 
+// The put and the delete each drop a retained version of their own, so a quota credits the oldest one only once.
+func TestQuotaJudgesAllChangesOfAKey(t *testing.T) {
+	const limit = 1100
+	rewrite := func(size int) string {
+		return strings.Replace(putThenDelete, "transient", strings.Repeat("v", size), 1)
+	}
+	// What stays besides the value: its key, the marker, and with three versions also the one with the value "2".
+	for versions, rest := range map[int]int{2: 2, 3: 4} {
+		f := newRetentionFixture(t)
+		f.script(fmt.Sprintf(`retain {prefix: "k" versions: %d}`, versions), fmt.Sprintf(`quota_set {prefix: "k" max_bytes: %d}`, limit))
+		f.put("k", []string{strings.Repeat("v", 1000), "1", "2"}[:versions]...)
+		f.script(rewrite(limit-rest+1)+` => quota_exceeded`, rewrite(limit-rest))
+		list, err := f.Published().Quotas(nil)
+		must(t, err)
+		if used := list.Quotas[0].Bytes; used != limit {
+			t.Errorf("with %d versions, the usage is %d bytes", versions, used)
+		}
+	}
+}
+
 func TestRestoredKeyReturnsToItsBucket(t *testing.T) {
 	f := newRetentionFixture(t)
 	f.script(`bucket_set {name: "b" settings {history: 5}}`, `bucket_write {key: "/b/own" value: "1"}`, `put {key: "/b/adopted" value: "1"}`,
@@ -164,8 +184,11 @@ func TestPagesOfLeaseKeys(t *testing.T) {
 	f.script(fmt.Sprintf(`principal: %q put {key: "/secret" lease: 7}`, auth.System))
 	ask.Revision = f.Published().Revision
 	f.script(fmt.Sprintf(`principal: %q delete_range {key: "/secret"}`, auth.System))
-	if page, err := f.Published().LeaseInfo(alice, ask); api.KindOf(err) != api.KindPermissionDenied {
-		t.Errorf("%v, %v", page, err)
+	for _, after := range []string{"", "/s", "/t"} { // different answers would tell where the key is
+		ask.After = []byte(after)
+		if page, err := f.Published().LeaseInfo(alice, ask); api.KindOf(err) != api.KindPermissionDenied {
+			t.Errorf("after %q: %v, %v", after, page, err)
+		}
 	}
 }
 

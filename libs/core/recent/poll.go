@@ -106,9 +106,8 @@ func (p *Poll) complete(s *mvcc.Published) (*kvpb.FeedResponse, error) {
 	return p.answer, nil
 }
 
-// stateBefore is the state of an event's key at the revision before, which is the
-// state before the event, as a revision changes a key once; nil where it is
-// compacted or there was none.
+// stateBefore is the state of an event's key at the revision before, also if the
+// revision changes the key more than once; nil where it is compacted or there was none.
 func stateBefore(s *mvcc.Published, e *kvpb.Event) (*kvpb.KeyValue, error) {
 	resp, err := s.Range(&kvpb.RangeRequest{Key: e.Kv.Key, Revision: e.Kv.ModRevision - 1})
 	switch {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
@@ -105,19 +106,29 @@ func (a *Applier) admit(q *quota) error {
 
 // retainedGrowth is what retention rules would add to a quota's bytes for the current command.
 func (a *Applier) retainedGrowth(q *quota) (total int64, err error) {
-	add := func(key []byte, before, after int64) error {
+	add := func(key []byte, steps ...retained.Step) error {
 		if !bytes.HasPrefix(key, q.prefix) {
 			return nil
 		}
-		growth, err := a.rules.Writer().Growth(key, before, after < 0)
+		growth, err := a.rules.Writer().Growth(key, steps...)
 		total += growth
 		return err
 	}
+	var keys [][]byte
+	steps := map[string][]retained.Step{} // a transaction can put and delete the same key
 	for sub := range a.store.Command().Changes {
-		if err := add(a.store.Sizes(sub)); err != nil {
+		key, before, after := a.store.Sizes(sub)
+		earlier := steps[string(key)]
+		if earlier == nil {
+			keys = append(keys, key)
+		}
+		steps[string(key)] = append(earlier, retained.Step{Replaced: before, Deleted: after < 0})
+	}
+	for _, key := range keys {
+		if err := add(key, steps[string(key)]...); err != nil {
 			return 0, err
 		}
 	}
-	err = a.store.Deferred(func(key []byte, before int64) error { return add(key, before, -1) })
+	err = a.store.Deferred(func(key []byte, before int64) error { return add(key, retained.Step{Replaced: before, Deleted: true}) })
 	return total, err
 }

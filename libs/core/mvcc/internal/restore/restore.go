@@ -20,7 +20,7 @@ type Target interface {
 	Keys(*kvpb.BackupPage) error
 	// Part adds a feature's part of a page, if verify accepts it.
 	Part(number int, p *kvpb.BackupPage, verify func(feature.Keys) error) error
-	// Revisions applies consecutive revisions, each of which changes a key at most once.
+	// Revisions applies consecutive revisions, which change a key at most once unless they have Rewrites.
 	Revisions([]Revision) error
 	// Leases grants leases, and ends those without a time to live.
 	Leases([]*kvpb.BackupLease) error

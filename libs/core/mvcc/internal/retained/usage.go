@@ -7,24 +7,42 @@ import (
 	"github.com/kvorum/kvorum/internal/keyspace"
 )
 
-// Growth returns by how much Record would change the bytes of rows for a put, or for a delete without a
-// marking. replaced is the size of the key's value before it, or negative if it had none.
-func (w *Writer) Growth(key []byte, replaced int64, deleted bool) (growth int64, err error) {
+// Step is a put of a key, or a delete without a marking.
+type Step struct {
+	Replaced int64 // the size of the key's value before it, or negative if it had none
+	Deleted  bool
+}
+
+// Growth returns by how much Record would change the bytes of rows for all changes that a command makes to
+// a key, in their order. A later one drops other rows than the first, possibly some that the command has added.
+func (w *Writer) Growth(key []byte, steps ...Step) (growth int64, err error) {
 	w.covering = w.Rules.Covering(w.covering[:0], key)
 	for _, r := range w.covering {
 		l, err := w.list(r, key)
 		if err != nil {
 			return 0, err
 		}
+		var added []int64 // the bytes of each new row
 		rows, keep := l.rows(), r.Policy.Versions-1
-		if replaced >= 0 && (keep > 0 || rows > dropsPerWrite) {
-			rows, growth = rows+1, growth+int64(len(key))+replaced
+		for _, step := range steps {
+			if step.Replaced >= 0 && (keep > 0 || rows > dropsPerWrite) {
+				rows, added = rows+1, append(added, int64(len(key))+step.Replaced)
+			}
+			rows = max(min(rows, keep), rows-dropsPerWrite)
+			if step.Deleted {
+				rows, added = rows+1, append(added, int64(len(key)))
+			}
 		}
-		dropped, err := w.oldestBytes(l, min(rows-keep, dropsPerWrite))
+		// The list keeps its newest rows.
+		stay := min(rows, int64(len(added)))
+		for _, size := range added[int64(len(added))-stay:] {
+			growth += size
+		}
+		dropped, err := w.oldestBytes(l, l.rows()-(rows-stay))
 		if err != nil {
 			return 0, err
 		}
-		growth += bits(deleted)*int64(len(key)) - dropped
+		growth -= dropped
 	}
 	return growth, nil
 }
