@@ -1,6 +1,7 @@
 package natskv
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -30,6 +31,7 @@ type fakeNode struct {
 	unsupported error
 	revision    int64
 	compacted   int64
+	pageEntries int64 // the limit of a request that has none
 	entries     []*kvpb.Event
 	feeds       chan func(*nats.Msg) // the polls that wait
 }
@@ -62,6 +64,7 @@ func (n *fakeNode) page(ask *kvpb.BucketEntriesRequest) *nats.Msg {
 		e := api.Errorf(api.KindCompacted, "compacted")
 		return &nats.Msg{Header: e.Header(), Data: e.Body()}
 	}
+	ask.Limit = cmp.Or(ask.Limit, n.pageEntries)
 	last := int64(0)
 	for _, e := range n.entries {
 		revision := e.Kv.ModRevision
@@ -156,7 +159,26 @@ func TestEntriesThatSharePositions(t *testing.T) {
 	expectPulls(t, nc, "after", "1:3")
 }
 
+// The revision of each page is compacted before the next one is read.
 func TestCompactionDuringInitialValues(t *testing.T) {
+	node := &fakeNode{pageEntries: 1, compacted: 4}
+	keys := []string{"a", "b", "c"}
+	for i, key := range keys {
+		node.put(key, int64(i+1))
+	}
+	nc := serve(t, node)
+	entries := must.Get(nc.SubscribeSync(nc.NewInbox()))
+	ask(t, nc, "$JS.API.CONSUMER.CREATE.KV_b.c", fmt.Sprintf(`{"stream_name":"KV_b","config":{"deliver_policy":"last_per_subject","deliver_subject":%q}}`, entries.Subject))
+	for _, key := range keys {
+		m := must.Get(entries.NextMsg(patience))
+		if m.Subject != "$KV.b."+key {
+			t.Fatalf("got %s %v, want %s", m.Subject, m.Header, key)
+		}
+	}
+}
+
+// The pending count is 0 only at the last key, although the others were overwritten meanwhile.
+func TestOverwritesDuringPulledInitialValues(t *testing.T) {
 	node := &fakeNode{}
 	for i, key := range []string{"a", "b", "c"} {
 		node.put(key, int64(i+1))
@@ -166,10 +188,7 @@ func TestCompactionDuringInitialValues(t *testing.T) {
 	expectPulls(t, nc, "c", "a:2")
 	node.put("b", 4)
 	node.put("a", 5)
-	node.mu.Lock()
-	node.compacted = 5
-	node.mu.Unlock()
-	expectPulls(t, nc, "c", "c:2 b:1 a:0")
+	expectPulls(t, nc, "c", "c:1 b:1 a:0")
 }
 
 // A node that has installed a snapshot has a gap in its feed.

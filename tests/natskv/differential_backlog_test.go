@@ -56,3 +56,73 @@ func (d *differential) overwrittenUnacknowledged() {
 		d.both("get the new "+key, func(s *side) string { return s.delivered(s.pull(consumers[s])) + s.acknowledged(consumers[s]) })
 	}
 }
+
+// purgedBacklog purges a key while pull consumers are in the middle of their backlog.
+func (d *differential) purgedBacklog() {
+	d.createBucket(jetstream.KeyValueConfig{Bucket: d.bucket.Bucket, History: 5})
+	d.fill("a", "secret", "c", "d")
+	consumers := map[*side][]jetstream.Consumer{}
+	d.both("pull the first entry", func(s *side) (got string) {
+		for _, config := range []jetstream.ConsumerConfig{
+			{},
+			{AckPolicy: jetstream.AckNonePolicy},
+			{DeliverPolicy: jetstream.DeliverLastPerSubjectPolicy, FilterSubject: "$KV." + s.name + ".>"},
+		} {
+			c := must.Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(config)))
+			consumers[s] = append(consumers[s], c)
+			got += s.delivered(s.pull(c))
+		}
+		return got
+	})
+	d.both("purge", func(s *side) string { return s.wrote("secret", 0, s.kv.Purge(s.ctx, "secret")) })
+	d.fill("a", "a")
+	d.both("pull the other five", func(s *side) (got string) {
+		for _, c := range consumers[s] {
+			for left := 5; left > 0 && s.ctx.Err() == nil; {
+				entry := s.pullWithoutWaiting(c)
+				if entry != "" { // JetStream can end a pull at the purged entry
+					got += entry
+					left--
+				}
+			}
+		}
+		return got
+	})
+}
+
+// removedWithoutWaiting replaces an entry that occupies max_ack_pending, directly before a pull with no_wait.
+func (d *differential) removedWithoutWaiting() {
+	d.createBucket(jetstream.KeyValueConfig{Bucket: d.bucket.Bucket})
+	d.fill("a")
+	consumers := map[*side]jetstream.Consumer{}
+	d.both("hold the entry", func(s *side) string {
+		consumers[s] = must.Get(s.stream.CreateConsumer(s.ctx, s.pullConfig(jetstream.ConsumerConfig{MaxAckPending: 1})))
+		return s.delivered(s.pull(consumers[s]))
+	})
+	for range 3 {
+		d.fill("a")
+		d.both("get the new entry", func(s *side) string {
+			got := s.pullWithoutWaiting(consumers[s])
+			for got == "" && s == d.sides[0] && s.ctx.Err() == nil { // JetStream may update its consumers after it has answered the put
+				got = s.pullWithoutWaiting(consumers[s])
+			}
+			return got
+		})
+	}
+}
+
+// pullWithoutWaiting describes the next entry, if there is one.
+func (s *side) pullWithoutWaiting(c jetstream.Consumer) string {
+	subject := "$JS.API.CONSUMER.MSG.NEXT.KV_" + s.name + "." + c.CachedInfo().Name
+	nc := s.js.Conn()
+	replies := must.Get(nc.SubscribeSync(nc.NewInbox()))
+	defer func() { _ = replies.Unsubscribe() }() // fails only if the connection is closed
+	if err := nc.PublishRequest(subject, replies.Subject, []byte(`{"batch":1,"no_wait":true}`)); err != nil {
+		return err.Error()
+	}
+	m := must.Get(replies.NextMsg(patience))
+	if m.Header.Get("Status") != "" {
+		return ""
+	}
+	return fmt.Sprintf("\n%s %s=%q", s.number(must.Get(m.Metadata()).Sequence.Stream), m.Subject, m.Data)
+}

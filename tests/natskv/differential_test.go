@@ -40,6 +40,7 @@ func TestSameAsJetStream(t *testing.T) {
 		"alphabet": (*differential).alphabet, "filters": (*differential).manyFilters, "acks": (*differential).acknowledgements,
 		"durable": (*differential).durable, "subject-pages": (*differential).subjectPages, "clients": (*differential).otherClients,
 		"concurrent": (*differential).concurrently, "backlog": (*differential).backlog, "overwritten": (*differential).overwrittenUnacknowledged,
+		"purged-backlog": (*differential).purgedBacklog, "removed-no-wait": (*differential).removedWithoutWaiting,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -69,7 +69,7 @@ type consumer struct {
 	ack, header []byte
 	recheck     recheck
 	// servable is the last pull that may get the entries at hand. live is the last one that arrived
-	// before the revision of the latest replay was chosen.
+	// before the latest read of the newest state.
 	servable, live int
 
 	mu       sync.Mutex

@@ -13,8 +13,12 @@ import (
 // A bucket removes entries without telling its consumers: by its history limit, a purge or an
 // expiry. So a consumer asks the store which entries exist wherever its client could notice.
 
-// recheckEvery is how often a consumer that has max_ack_pending entries checks whether they still exist.
-const recheckEvery = 500 * time.Millisecond
+const (
+	// recheckEvery is how often a consumer that has max_ack_pending entries checks whether they still exist.
+	recheckEvery = 500 * time.Millisecond
+	// recheckIdleEvery replaces it while the store makes no revision. Trimming a key's history makes none.
+	recheckIdleEvery = 5 * time.Second
+)
 
 // progress is what a consumer has sent, for other goroutines. The consumer's mutex guards it.
 type progress struct {
@@ -41,6 +45,7 @@ func (p *progress) advance(sent api.Position, tied bool) {
 type recheck struct {
 	at       time.Time
 	revision int64 // that the node had applied then
+	pulls    int   // that had arrived by then
 }
 
 // entries reads entries of the consumer's filters without their values.
@@ -104,19 +109,34 @@ func before(p api.Position) api.Position {
 	return api.Position{Revision: p.Revision, Sub: p.Sub - 1}
 }
 
-// makeRoom is called while the client waits, and max_ack_pending keeps entries back. It reports
-// whether there is room now. It asks the store at most every recheckEvery, and only after a change.
-func (c *consumer) makeRoom() (bool, error) {
+// startRecheck reports whether it is time to look for removed entries, and then records that. A pull
+// with no_wait cannot wait for the next check, so it gets one of its own.
+func (c *consumer) startRecheck() bool {
 	_, revision := c.set.Node.BucketID(c.id.Bucket)
-	if revision == c.recheck.revision || time.Since(c.recheck.at) < recheckEvery {
+	every := recheckEvery
+	if revision == c.recheck.revision {
+		every = recheckIdleEvery
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	urgent := slices.ContainsFunc(c.pulls, func(p *pull) bool { return p.NoWait && p.number > c.recheck.pulls })
+	if !urgent && time.Since(c.recheck.at) < every {
+		return false
+	}
+	c.recheck = recheck{at: time.Now(), revision: revision, pulls: c.pullsSeen}
+	return true
+}
+
+// makeRoom is called while the client waits, and max_ack_pending keeps entries back. It reports
+// whether there is room now.
+func (c *consumer) makeRoom() (bool, error) {
+	if !c.startRecheck() {
 		return false, nil
 	}
-	c.recheck.at = time.Now()
 	err := c.dropRemoved()
 	if api.KindOf(err).Retryable() {
 		return false, nil
 	}
-	c.recheck.revision = revision
 	_, room := c.credit()
 	if room != 0 && c.replay == nil { // the window may have more removed entries
 		c.replay = &replay{}

@@ -3,6 +3,7 @@ package consumer
 import (
 	"context"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,7 +29,7 @@ const catchUpTimeout = 3 * time.Second
 // replay is the progress of reading entries from the store.
 type replay struct {
 	lastOnly bool
-	revision int64 // as of which the entries are; 0 before the first page
+	revision int64 // as of which the last page was read; 0 before the first page, which is counted
 	left     int64 // entries that have not been sent
 }
 
@@ -152,6 +153,11 @@ func (c *consumer) patterns() (all [][]byte) {
 	return all
 }
 
+// paced reports whether the consumer sends its backlog at the pace of pulls or acknowledgements, which
+// can take hours. It reads each page from the newest state, because an earlier one has the values that
+// were purged since. Any other consumer reads all pages of a replay at one revision.
+func (c *consumer) paced() bool { return !c.config.Push() || c.config.Acknowledged() }
+
 // read gets the next page, of up to limit entries if that is positive.
 func (c *consumer) read(limit int64) (p page, err error) {
 	if err := c.acquire(); err != nil {
@@ -165,6 +171,9 @@ func (c *consumer) read(limit int64) (p page, err error) {
 	ask := &kvpb.BucketEntriesRequest{
 		Bucket: c.id.Bucket, LastOnly: r.lastOnly, After: feed.Wire(c.after), Revision: r.revision, Count: r.revision == 0,
 		Limit: limit, MaxBytes: pageBytes, KeysOnly: c.config.HeadersOnly, Filters: c.patterns(),
+	}
+	if c.paced() && c.tied == 0 { // c.tied counts entries of the earlier state
+		ask.Revision = 0
 	}
 	var got kvpb.BucketEntriesResponse
 	err = c.set.Store.Call(c.ctx, c.entriesRequest(), ask, &got)
@@ -184,9 +193,11 @@ func (c *consumer) read(limit int64) (p page, err error) {
 	if !c.started.Load() {
 		c.bucketID = got.BucketId
 	}
+	if ask.Revision == 0 {
+		r.revision, c.live = got.Revision, c.servable
+	}
 	if ask.Count {
-		r.revision, r.left, c.tied = got.Revision, got.Count, 0
-		c.live = c.servable
+		r.left, c.tied = got.Count, 0
 		c.mu.Lock()
 		c.pending = got.Count
 		c.mu.Unlock()
@@ -210,6 +221,9 @@ func (c *consumer) continueReplay(limit int64) error {
 	switch kind := api.KindOf(err); {
 	case err == nil:
 		defer c.release()
+		if c.paced() && c.replay.lastOnly {
+			return c.sendInitial(p)
+		}
 		return c.sendPage(p)
 	case kind == api.KindCompacted && c.replay.revision != 0:
 		c.replay.revision = 0 // what has changed since then comes later in the order
@@ -221,6 +235,21 @@ func (c *consumer) continueReplay(limit int64) error {
 	return err
 }
 
+// sendInitial sends a page that has the last entry of each key in the newest state. The client must
+// get every entry that was written after the consumer's start, so another replay takes over there.
+func (c *consumer) sendInitial(p page) error {
+	later := slices.IndexFunc(p.entries, func(e *jsapi.Entry) bool { return e.Position.Revision > c.since })
+	switch {
+	case later == 0:
+		c.endReplay(c.since)
+		c.replay = &replay{}
+		return nil
+	case later > 0:
+		p = page{entries: p.entries[:later], more: true}
+	}
+	return c.sendPage(p)
+}
+
 // sendPage sends what the client takes. The rest is read again later.
 func (c *consumer) sendPage(p page) error {
 	r := c.replay
@@ -229,14 +258,20 @@ func (c *consumer) sendPage(p page) error {
 	}
 	sent, err := c.send(p.entries, r.left)
 	if r.left -= int64(sent); sent == len(p.entries) && !p.more {
-		if end := api.End(r.revision); end.After(c.after) {
-			c.after = end
-		}
-		c.replay, c.tied = nil, 0
-		c.listed.Store(true)
-		c.mu.Lock()
-		c.progress = progress{after: c.after, entries: c.progress.entries}
-		c.mu.Unlock()
+		c.endReplay(r.revision)
 	}
 	return err
+}
+
+// endReplay is called when the replay has sent all entries up to a revision.
+func (c *consumer) endReplay(revision int64) {
+	end := api.End(revision)
+	if end.After(c.after) {
+		c.after = end
+	}
+	c.replay, c.tied = nil, 0
+	c.listed.Store(true)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.progress = progress{after: c.after, entries: c.progress.entries}
 }
