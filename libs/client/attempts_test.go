@@ -6,8 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/must/natstest"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -94,5 +98,21 @@ func TestWritesThatReturnValues(t *testing.T) {
 		if writesAndReturnsValues(txn) != want {
 			t.Errorf("%v: want %v", txn, want)
 		}
+	}
+}
+
+func TestClosingTheConnectionLeavesAWriteUnknown(t *testing.T) {
+	url := natstest.Start(t, &server.Options{}).ClientURL()
+	node := must.Get(nats.Connect(url))
+	defer node.Close()
+	for range 20 { // the client learns of the end in two ways, whose order is random
+		nc := must.Get(nats.Connect(url))
+		received := must.Get(node.Subscribe(api.SubjectPut+">", func(*nats.Msg) { nc.Close() }))
+		must.OK(t, node.Flush())
+		_, err := New(nc).Put(waittest.Context(t), "/a", nil)
+		if !api.KindOf(err).Unknown() {
+			t.Fatalf("a write that a node has received ends with: %v", err)
+		}
+		must.OK(t, received.Unsubscribe())
 	}
 }

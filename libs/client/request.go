@@ -268,7 +268,12 @@ func (c *Client) exchange(ctx context.Context, m *nats.Msg, patience time.Durati
 	defer context.AfterFunc(c.link.current(), cancel)()
 	m.Header[api.HeaderTimeout] = waitHeader(left(ctx, patience))
 	c.nameSender(m)
-	return c.requestMsg(ctx, m)
+	open := !c.nc.IsClosed()
+	reply, err := c.requestMsg(ctx, m)
+	if open && errors.Is(err, nats.ErrConnectionClosed) {
+		return nil, nats.ErrDisconnected // it was closed meanwhile, so the message may have been sent
+	}
+	return reply, err
 }
 
 // transportFailure tells what an error of the NATS client means.
