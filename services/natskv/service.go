@@ -45,7 +45,7 @@ type Node interface {
 	BucketID(name string) (id uint64, revision int64)
 	// AllowsTTL reports whether writes to a bucket may have a time to live of their own.
 	AllowsTTL(bucket string) bool
-	// Term is that of the leader, or 0 while the node knows none that can commit.
+	// Term is that of the leader, or 0 while the node has none to send writes to.
 	Term() uint64
 	// Current reports whether the node follows a leader.
 	Current() bool
@@ -74,7 +74,7 @@ func Start(ctx context.Context, cfg Config) (wait func(), err error) {
 	s := &service{Config: cfg}
 	delegate, err := cfg.Bus.Delegate()
 	if err == nil {
-		s.store, err = backend.New(cfg.Node.Submit, s.leader, delegate)
+		s.store, err = backend.New(cfg.Node.Submit, cfg.Node.Term, delegate)
 	}
 	if err == nil {
 		s.internal, err = cfg.Bus.Internal()
@@ -90,17 +90,6 @@ func Start(ctx context.Context, cfg Config) (wait func(), err error) {
 	wg.Go(func() { s.store.Run(ctx) })
 	wg.Go(func() { s.run(ctx, first) })
 	return wg.Wait, nil
-}
-
-// leader says where writes go. The method Leader is optional for a Node.
-func (s *service) leader() backend.Leader {
-	term := s.Node.Term()
-	lagging, ok := s.Node.(interface{ Leader() (string, uint64) })
-	if term != 0 || !ok {
-		return backend.Leader{Term: term}
-	}
-	name, term := lagging.Leader()
-	return backend.Leader{Term: term, Name: name}
 }
 
 // run opens another route when one ends, as after a change of the CA.

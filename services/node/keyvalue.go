@@ -92,23 +92,8 @@ func (h KeyValueHost) AllowsTTL(bucket string) bool {
 	return h.node.raft.State().Bucket(bucket).GetSettings().GetAllowTtl()
 }
 
-// Term is that of the leader, or 0 while the node knows none that can commit.
-func (h KeyValueHost) Term() uint64 {
-	if role := h.node.raft.Role(); role.Leader != 0 && h.node.raft.State().Term == role.Term {
-		return role.Term
-	}
-	return 0
-}
-
-// Leader returns the name and the term of the leader that Raft knows, if that is another node. A node
-// that lags knows it long before Term does.
-func (h KeyValueHost) Leader() (name string, term uint64) {
-	role := h.node.raft.Role()
-	if role.Leader == 0 || role.Leading {
-		return "", 0
-	}
-	return h.node.server.Data.NameOf(role.Leader), role.Term
-}
+// Term is that of the leader, or 0 while the node has none to send writes to.
+func (h KeyValueHost) Term() uint64 { return h.node.server.WriteTerm() }
 
 // Current reports whether the node follows a leader, and keeps up with it.
 func (h KeyValueHost) Current() bool {

@@ -39,14 +39,6 @@ type Request struct {
 	Timeout time.Duration
 }
 
-// Leader is what the node knows of the leader.
-type Leader struct {
-	// Term is 0 while there is no leader to send writes to.
-	Term uint64
-	// Name is set while the node lags so much that its NATS server does not route writes to the leader.
-	Name string
-}
-
 // Backend may be used from any goroutine.
 type Backend struct {
 	submit    Submit
@@ -54,10 +46,11 @@ type Backend struct {
 }
 
 // New returns a backend whose conn may send requests for principals. It forwards while Run runs.
-func New(submit Submit, leader func() Leader, conn *nats.Conn) (*Backend, error) {
+// term returns that of the leader, or 0 while there is none to send writes to.
+func New(submit Submit, term func() uint64, conn *nats.Conn) (*Backend, error) {
 	b := &Backend{submit: submit}
 	var err error
-	b.forwarder, err = newForwarder(conn, b.local, leader)
+	b.forwarder, err = newForwarder(conn, b.local, term)
 	return b, err
 }
 

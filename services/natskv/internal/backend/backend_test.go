@@ -33,7 +33,7 @@ func start(t *testing.T, submit Submit) (*Backend, <-chan *nats.Msg) {
 	forwarded := make(chan *nats.Msg, 4096)
 	must.OK(t, must.Err(conn.ChanSubscribe(natsbus.As("7")+">", forwarded)))
 	var term atomic.Uint64 // there is always another leader
-	b, err := New(submit, func() Leader { return Leader{Term: term.Add(1)} }, conn)
+	b, err := New(submit, func() uint64 { return term.Add(1) }, conn)
 	must.OK(t, err)
 	return b, forwarded
 }

@@ -37,11 +37,11 @@ var (
 type forwarder struct {
 	conn *nats.Conn
 	// local submits a call to this node, which may answer before local returns. So mu must not be locked.
-	local  func(*call) bool
-	leader func() Leader
-	inbox  string
-	wake   wait.Signal
-	bytes  *fair.Pool // of the calls in streams
+	local func(*call) bool
+	term  func() uint64
+	inbox string
+	wake  wait.Signal
+	bytes *fair.Pool // of the calls in streams
 
 	mu       sync.Mutex
 	streams  map[streamKey]*stream // those of connections that have unanswered writes
@@ -51,11 +51,12 @@ type forwarder struct {
 	lastID   uint64
 	answered time.Time     // when a message was last answered
 	latency  time.Duration // of recent answers
+	led      time.Time     // the last tick at which there was a leader
 }
 
-func newForwarder(conn *nats.Conn, local func(*call) bool, leader func() Leader) (*forwarder, error) {
+func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64) (*forwarder, error) {
 	f := &forwarder{
-		conn: conn, local: local, leader: leader, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), bytes: fair.NewPool(forwardedBytesMax),
+		conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), bytes: fair.NewPool(forwardedBytesMax),
 		streams: map[streamKey]*stream{}, outboxes: map[string]*outbox{}, sent: map[uint64]*message{},
 	}
 	_, err := conn.Subscribe(f.inbox+"*", f.receive)
@@ -102,8 +103,7 @@ func (f *forwarder) streamOf(c *call) *stream {
 func (f *forwarder) submit(s *stream) {
 	for s.mayStart(true) {
 		// A node without a leader takes writes too, but would refuse these.
-		leader := f.leader()
-		if s.waiting[0].ordered() && (leader.Term == 0 || leader.Name != "") {
+		if s.waiting[0].ordered() && f.term() == 0 {
 			return
 		}
 		c := s.start(true)
@@ -209,7 +209,7 @@ func (f *forwarder) run(ctx context.Context) {
 		if tick == nil {
 			tick = time.After(retryPause)
 		}
-		if poll == nil && f.leader().Term == 0 {
+		if poll == nil && f.term() == 0 {
 			poll = time.After(leaderPoll)
 		}
 	}
@@ -229,7 +229,11 @@ func (f *forwarder) resume(now time.Time) {
 		f.schedule(s)
 	}
 	f.paused = nil
-	if now.Sub(f.answered) > patience || f.leader().Term == 0 { // the time in a queue that moves does not count
+	if f.term() != 0 {
+		f.led = now
+	}
+	// The time in a queue that moves does not count, and a short election does not stop the queue.
+	if now.Sub(f.answered) > patience || now.Sub(f.led) > patience {
 		for _, s := range f.streams {
 			failed = append(failed, s.expire(now)...)
 		}

@@ -49,16 +49,15 @@ func (f *forwarder) send(m *message) {
 		}
 	}
 	err := m.encode()
-	leader := f.leader()
 	f.mu.Lock()
 	f.lastID++
 	id := f.lastID
 	m.msg.Reply = f.inbox + strconv.FormatUint(id, 10)
-	m.sent, m.last, m.term = now, now, leader.Term
+	m.sent, m.last, m.term = now, now, f.term()
 	f.sent[id] = m
 	f.mu.Unlock()
 	if err == nil {
-		err = f.conn.PublishMsg(m.to(leader))
+		err = f.conn.PublishMsg(m.msg)
 	}
 	if err != nil {
 		f.settleAll(f.take(id, false), api.Errorf(api.KindUnavailable, "cannot forward the request: %v", err))
@@ -79,15 +78,6 @@ func (m *message) encode() (err error) {
 	}
 	m.msg.Subject = natsbus.As(first.Principal) + m.msg.Subject
 	return err
-}
-
-// to returns an attempt of the message.
-func (m *message) to(leader Leader) *nats.Msg {
-	subject := m.msg.Subject
-	if leader.Name != "" && m.calls[0].ordered() {
-		subject = natsbus.At(leader.Name) + subject
-	}
-	return &nats.Msg{Subject: subject, Reply: m.msg.Reply, Header: m.msg.Header, Data: m.msg.Data}
 }
 
 // take returns the calls of a message, unless it has been answered or given up.
@@ -172,8 +162,7 @@ func (f *forwarder) repeat(now time.Time) {
 	var again []*nats.Msg
 	var lost []uint64
 	f.mu.Lock()
-	leader := f.leader()
-	term, stalled := leader.Term, now.Sub(f.answered) > patience
+	term, stalled := f.term(), now.Sub(f.answered) > patience
 	for _, id := range slices.Sorted(maps.Keys(f.sent)) {
 		switch m := f.sent[id]; {
 		case m.expired(now) && (stalled || now.Sub(m.sent) > busyPatience):
@@ -181,7 +170,7 @@ func (f *forwarder) repeat(now time.Time) {
 		case term != 0 && term != m.term, now.Sub(m.last) > max(repeatAfter, 3*f.latency):
 			m.repeats++
 			m.last, m.term = now, term
-			again = append(again, m.to(leader))
+			again = append(again, m.msg)
 		}
 	}
 	f.mu.Unlock()

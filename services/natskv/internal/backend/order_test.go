@@ -135,3 +135,24 @@ func TestSlowRepliesDelayNoOtherPrincipal(t *testing.T) {
 		t.Errorf("%d messages follow, want that of the other principal", len(next))
 	}
 }
+
+func TestLongQueueOutlastsAnElection(t *testing.T) {
+	b, _ := start(t, elsewhere)
+	f := b.forwarder
+	done := write(b, "/b/1")
+	now := time.Now().Add(2 * patience) // the write has waited behind others
+	f.answered = now
+	f.resume(now)
+
+	f.term = func() uint64 { return 0 }
+	f.resume(now.Add(patience / 2))
+	if len(done) > 0 {
+		t.Fatalf("during the election: %v", <-done)
+	}
+	now = now.Add(2 * patience)
+	f.answered = now // reads can be answered without a leader
+	f.resume(now)
+	if len(done) == 0 {
+		t.Fatal("the write still waits, although no leader was elected")
+	}
+}

@@ -57,7 +57,7 @@ func (f *forwarder) dispatchOutbox(box *outbox) (messages []*message) {
 		s := box.ready[0]
 		box.ready[0] = nil
 		box.ready = box.ready[1:]
-		if len(s.waiting) > 0 && s.waiting[0].ordered() && f.leader().Term == 0 {
+		if len(s.waiting) > 0 && s.waiting[0].ordered() && f.term() == 0 {
 			leaderless = append(leaderless, s) // a node would only refuse the write
 			continue
 		}

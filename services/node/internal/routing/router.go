@@ -33,7 +33,9 @@ const (
 type Standing struct {
 	Role   replica.Role
 	Leader string // its name, once it has shown that it can commit
-	Reads  bool   // this node answers reads
+	// Elected is the leader's name if that is another node. A node that lags knows it long before Leader.
+	Elected string
+	Reads   bool // this node answers reads
 }
 
 // Handler answers the messages that arrive. Its methods must not block.
@@ -68,7 +70,8 @@ type Router struct {
 	// readsAt and writesAt are where its own server's clients are answered, the
 	// name of a node or empty for any.
 	readsAt, writesAt     string
-	readsHere, writesHere atomic.Bool // it is this node
+	readsHere, writesHere atomic.Bool   // it is this node
+	writeTerm             atomic.Uint64 // see WriteTerm
 	leaving               bool
 	writes                []*nats.Subscription // while this node takes writes
 	leads                 []*nats.Subscription // while it serves as leader
@@ -222,17 +225,26 @@ func (s *Router) answerAt(at *string, node string, leader bool) error {
 	return s.clients.AnswerAt(subjects, node)
 }
 
-// direct decides where this server's own clients are answered. A node that knows
-// of no leader, or of one that has not shown yet that it can commit, takes their
-// writes itself, to hold them for it or to pass them on. Reads are better asked
-// of a node that may know a leader.
+// direct decides where this server's own clients are answered. A node that knows of no leader takes
+// their writes itself, to hold them for one. Otherwise they go straight to the leader, even from a
+// node that lags: passing them on would not keep their order. Reads are better asked of a node that
+// may know a leader.
 func (s *Router) direct(now Standing) error {
-	reads, writes := "", cmp.Or(now.Leader, s.name)
+	reads, leader := "", cmp.Or(now.Leader, now.Elected)
 	if now.Reads && now.Role.Leader != 0 && !s.leaving {
 		reads = s.name
 	}
-	return errors.Join(s.answerAt(&s.readsAt, reads, false), s.answerAt(&s.writesAt, writes, true))
+	err := errors.Join(s.answerAt(&s.readsAt, reads, false), s.answerAt(&s.writesAt, cmp.Or(leader, s.name), true))
+	if leader == "" {
+		s.writeTerm.Store(0)
+	} else {
+		s.writeTerm.Store(now.Role.Term)
+	}
+	return err
 }
+
+// WriteTerm returns the term of the leader to which this server sends its clients' writes, or 0 if there is none.
+func (s *Router) WriteTerm() uint64 { return s.writeTerm.Load() }
 
 // unknown answers a request that is on no operation's subject.
 func (s *Router) unknown(m *nats.Msg) {

@@ -30,23 +30,29 @@ func (*node) ServeStatus(*nats.Msg)                   {}
 func (*node) ServeFanout(*nats.Msg)                   {}
 func (*node) ServeGrant(*nats.Msg)                    {}
 
-// The role can change at any moment of the start. In the end the node subscribes to what its last
-// role requires, and to nothing else.
-func TestSubscriptionsFollowTheRole(t *testing.T) {
+func startClients(t *testing.T) *natsbus.ClientBus {
+	t.Helper()
 	clients, err := cluster.NewView(cluster.Options{
 		Name: "one", DataDir: t.TempDir(), Secret: "a-secret-of-this-test", Listen: "127.0.0.1:0", RouteListen: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler),
 	}).StartClients(func(natsbus.Credentials) (natsbus.Client, error) { return natsbus.Client{}, nil })
 	must.OK(t, err)
-	defer clients.Close()
+	t.Cleanup(clients.Close)
+	return clients
+}
+
+// The role can change at any moment of the start. In the end the node subscribes to what its last
+// role requires, and to nothing else.
+func TestSubscriptionsFollowTheRole(t *testing.T) {
+	clients := startClients(t)
 	cases := []struct {
 		Standing
 		writes bool
 	}{
-		{Standing{replica.Role{Leader: 1, Leading: true, Serving: true}, "one", true}, true},
-		{Standing{replica.Role{Leader: 1, Leading: true}, "", true}, true},
-		{Standing{replica.Role{Leader: 2}, "two", false}, false},
-		{Standing{replica.Role{Leader: 2}, "", false}, true},
-		{Standing{replica.Role{}, "", true}, true},
+		{Standing{Role: replica.Role{Leader: 1, Leading: true, Serving: true}, Leader: "one", Reads: true}, true},
+		{Standing{Role: replica.Role{Leader: 1, Leading: true}, Leader: "", Reads: true}, true},
+		{Standing{Role: replica.Role{Leader: 2}, Leader: "two", Reads: false}, false},
+		{Standing{Role: replica.Role{Leader: 2}, Leader: "", Reads: false}, true},
+		{Standing{Role: replica.Role{}, Leader: "", Reads: true}, true},
 	}
 	for seed := range 40 {
 		rng, n := rand.New(rand.NewPCG(uint64(seed), 0)), &node{}
@@ -87,5 +93,27 @@ func TestSubscriptionsFollowTheRole(t *testing.T) {
 		running.Wait()
 		r.conn.Close()
 		r.inner.Close()
+	}
+}
+
+// A node that has not applied an entry of the leader's term would pass writes on in any order, and
+// refuse those that ask for order.
+func TestLaggingNodeSendsWritesToTheLeader(t *testing.T) {
+	clients, n := startClients(t), &node{}
+	n.standing.Store(&Standing{Role: replica.Role{Term: 5, Leader: 2}, Elected: "two"})
+	r := must.Get(New("one", clients, n))
+	must.OK(t, r.Start())
+	if r.WriteTerm() != 5 || r.Local(api.SubjectBucketWrite) != nil {
+		t.Fatalf("writes go to the term %d, or stay at this node", r.WriteTerm())
+	}
+	nc := must.Get(clients.Delegate())
+	atLeader := must.Get(nc.SubscribeSync(natsbus.At("two") + ">"))
+	must.OK(t, nc.Publish(api.SubjectBucketWrite, nil))
+	must.Get(atLeader.NextMsg(3 * time.Minute))
+
+	n.standing.Store(&Standing{Role: replica.Role{Term: 6}})
+	must.OK(t, r.follow())
+	if r.WriteTerm() != 0 || r.Local(api.SubjectBucketWrite) == nil {
+		t.Errorf("without a leader, writes go to the term %d, or leave this node", r.WriteTerm())
 	}
 }

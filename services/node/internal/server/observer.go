@@ -55,8 +55,15 @@ func (s *Server) Standing() routing.Standing {
 	if role.Leader != 0 && p.Term == role.Term {
 		now.Leader = s.Data.NameOf(role.Leader)
 	}
+	leader := s.Data.Find(role.Leader)
+	if leader != nil && !role.Leading {
+		now.Elected = s.Data.NameOf(leader.Id)
+	}
 	return now
 }
+
+// WriteTerm returns the term of the leader that gets the writes of this node's clients, or 0.
+func (s *Server) WriteTerm() uint64 { return s.router.WriteTerm() }
 
 // answersReads reports whether a node takes part in answering reads. One that is
 // behind leaves them to the others, if there is a leader whose other followers
