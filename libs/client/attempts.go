@@ -103,6 +103,16 @@ func (a *attempts) awaitResults(c *Client, r request, repeat *nats.Msg) *nats.Ms
 	return repeat
 }
 
+// skipLast waits for the end of a call that has little time left. A node without a leader holds
+// an attempt for most of that time. Its refusal could then come too late, and a write that is known
+// not to be applied would end with an unknown outcome.
+func (a *attempts) skipLast(began time.Time) {
+	deadline, _ := a.ctx.Deadline()
+	if time.Until(deadline) < min(2*quickAttempt, time.Since(began)/4) {
+		<-a.ctx.Done()
+	}
+}
+
 // mayHaveTakenEffect reports whether an attempt is still open, or has ended with an unknown outcome.
 func (a *attempts) mayHaveTakenEffect() bool { return a.open > 0 || a.unknown }
 

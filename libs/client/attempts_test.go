@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -114,5 +115,25 @@ func TestClosingTheConnectionLeavesAWriteUnknown(t *testing.T) {
 			t.Fatalf("a write that a node has received ends with: %v", err)
 		}
 		must.OK(t, received.Unsubscribe())
+	}
+}
+
+func TestNoAttemptStartsTooLateForItsRefusal(t *testing.T) {
+	for _, c := range []struct {
+		spent, left time.Duration
+		skipped     bool
+	}{
+		{2800 * time.Millisecond, 200 * time.Millisecond, true},
+		{4 * time.Second, time.Second, false},
+		{time.Millisecond, 100 * time.Millisecond, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), c.left)
+			defer cancel()
+			(&attempts{ctx: ctx}).skipLast(time.Now().Add(-c.spent))
+			if skipped := ctx.Err() != nil; skipped != c.skipped {
+				t.Errorf("%v spent and %v left: skipped is %t", c.spent, c.left, skipped)
+			}
+		})
 	}
 }

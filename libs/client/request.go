@@ -146,6 +146,9 @@ func (c *Client) do(ctx context.Context, r request) (*nats.Msg, error) {
 			pause.atLeast(overloadedPause)
 			patience = min(2*patience, longest) // it may have expired in the leader's queue
 		}
+		if r.attempts != nil && !unknown && f.err.Kind == api.KindNoLeader {
+			r.attempts.skipLast(began)
+		}
 		if ctx.Err() != nil || f.pause > 0 && !pause.sleepAfter(ctx, f) {
 			return nil, withCause(expired(r, cause, unknown), ctx)
 		}
