@@ -59,15 +59,21 @@ func (s *Space) Free() uint64 { return s.free.Load() }
 // or a merge has failed in the background, which an idle node would not notice.
 func (s *Space) run(ctx context.Context) {
 	s.checkDisk()
-	for range wait.Every(ctx, wait.Tick) {
+	for wait.Sleep(ctx, s.checkPause()) {
 		if err := s.store.Failure(); err != nil {
 			s.Fail(err)
 			return
 		}
-		for s.check(); s.Free() < s.MinFreeBytes+nearBytes && wait.Sleep(ctx, checkNearEvery); {
-			s.check()
-		}
+		s.check()
 	}
+}
+
+// checkPause returns the time until the next check.
+func (s *Space) checkPause() time.Duration {
+	if s.Free() < s.MinFreeBytes+nearBytes {
+		return checkNearEvery
+	}
+	return wait.Tick
 }
 
 // checkDisk refuses a disk that can hardly ever have the free space that is asked for,
