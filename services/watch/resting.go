@@ -97,6 +97,7 @@ func (r *replica) start(ctx context.Context) {
 		r.told(page)
 	}
 	if r.rules.Start(page, err) {
+		r.log.Warn("events were compacted before the fan-out read them; plain subscribers miss them", "error", err)
 		r.start(ctx)
 	}
 }

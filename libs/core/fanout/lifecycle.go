@@ -54,6 +54,26 @@ func (l *Lifecycle) From() api.Position { return l.from }
 // Resumes reports whether a life begins after From, and not at the end of the store.
 func (l *Lifecycle) Resumes() bool { return l.resumes }
 
+// Ask is Replica.Ask. A replica that has not begun reports where it will resume, so that the nodes
+// keep the history after that position. They take a holder without a position to be up to date.
+func (l *Lifecycle) Ask(now Instant) (request *kvpb.GrantRequest, patience Instant) {
+	request, patience = l.Replica.Ask(now)
+	return l.withResume(request), patience
+}
+
+// Release is Replica.Release, with the position as for Ask.
+func (l *Lifecycle) Release(now Instant) (request *kvpb.GrantRequest, held bool) {
+	request, held = l.Replica.Release(now)
+	return l.withResume(request), held
+}
+
+func (l *Lifecycle) withResume(request *kvpb.GrantRequest) *kvpb.GrantRequest {
+	if request != nil && l.resumes && !l.Begun() {
+		request.Published = position.Wire(l.from)
+	}
+	return request
+}
+
 // Answered is Replica.Answered. A replica that has no position of its own resumes at that of its
 // predecessor, if the leader knows it.
 func (l *Lifecycle) Answered(sent Instant, answer *kvpb.GrantResponse, late bool) (again bool) {

@@ -67,3 +67,15 @@ func TestLifecycleResumesAfterPredecessor(t *testing.T) {
 		t.Error("watchers are told of a compaction that the replica has not reached")
 	}
 }
+
+// A replica that is stopped or delayed before it has begun must not count as up to date.
+func TestLifecycleReportsPositionBeforeItBegins(t *testing.T) {
+	var l fanout.Lifecycle
+	l.Wake("w", fanout.Limits{}, nil)
+	l.Answered(1, &kvpb.GrantResponse{Granted: true, Epoch: &kvpb.Epoch{Term: 1}, ForMillis: 500, Resume: &kvpb.Position{Revision: 4}}, false)
+	renewal, _ := l.Ask(2)
+	release, _ := l.Release(3)
+	if renewal.GetPublished().GetRevision() != 4 || release.GetPublished().GetRevision() != 4 {
+		t.Errorf("it renews with %v, and releases with %v", renewal, release)
+	}
+}

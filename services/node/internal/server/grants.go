@@ -65,7 +65,10 @@ func (s *Server) answerGrant(req *kvpb.GrantRequest) (wire.Answer, error) {
 	}
 	resp := g.rules.Answer(req, g.raft.Now())
 	if resp.GetGranted() || req.GetRelease() {
-		s.recordPublished(req.GetPublished())
+		s.recordPublished(publishedBy(req, s.Raft.State().Revision))
+	}
+	if req.GetRelease() {
+		s.Maintenance.Followers.Exchange.Notify() // another node may lead when the successor starts
 	}
 	after, known := s.Maintenance.Followers.Resume(time.Now())
 	if known && resp.GetGranted() && req.GetPublished() == nil {
@@ -73,4 +76,14 @@ func (s *Server) answerGrant(req *kvpb.GrantRequest) (wire.Answer, error) {
 	}
 	body, err := proto.Marshal(resp)
 	return wire.Answer{Body: body}, err
+}
+
+// publishedBy returns how far a replica has published, or nil if it has not begun. A holder of an
+// earlier release does not say, and counts as up to date: its successor would otherwise repeat all
+// that it has published since the last known position.
+func publishedBy(req *kvpb.GrantRequest, newest int64) *kvpb.Position {
+	if req.GetPublished() == nil && req.GetHeld() != nil {
+		return position.Wire(position.End(newest))
+	}
+	return req.GetPublished()
 }
