@@ -83,6 +83,7 @@ func (h *Hub) Run(ctx context.Context) {
 		}
 		for ctx.Err() == nil && !errors.Is(h.follow(ctx), errUnused) {
 		}
+		h.releaseHistory(ctx)
 	}
 }
 

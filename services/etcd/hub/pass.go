@@ -17,6 +17,20 @@ type Passer interface {
 	FollowPage(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error)
 }
 
+// releaseHistory tells the nodes that the hub has stopped following, by a poll beyond every revision.
+// They would otherwise keep compacted history for it, and delay a defragmentation, until they notice.
+func (h *Hub) releaseHistory(ctx context.Context) {
+	const beyond = 1 << 62
+	source, ok := h.source.(Passer)
+	if !ok {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, pauseMax)
+	defer cancel()
+	// After a failure, the nodes stop waiting for the hub by themselves.
+	_, _ = source.FollowPage(ctx, &kvpb.FeedRequest{After: position.Wire(api.End(beyond))})
+}
+
 // errLarge interrupts the feed inside a revision that is too large to keep.
 var errLarge = errors.New("the revision is large")
 

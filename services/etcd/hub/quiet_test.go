@@ -42,3 +42,40 @@ func TestQuietWatchCatchesUpWithoutWaiting(t *testing.T) {
 		t.Errorf("%d of %d reads may wait", source.waits.Load(), source.pages.Load())
 	}
 }
+
+// positionRecorder passes on the positions that the hub reports with FollowPage.
+type positionRecorder struct {
+	*memory
+	revisions chan int64
+}
+
+func (p positionRecorder) FollowPage(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
+	select {
+	case p.revisions <- r.GetAfter().GetRevision():
+	default:
+	}
+	return nil, ctx.Err()
+}
+
+// A gateway without watches must not delay the removal of compacted history.
+func TestUnusedHubReleasesHistory(t *testing.T) {
+	source := positionRecorder{newMemory(), make(chan int64, 1)}
+	h, ctx := New(source, slog.New(slog.DiscardHandler)), waittest.Context(t)
+	waittest.Run(t, func(ctx context.Context) error { h.Run(ctx); return nil })
+	h.Stream(time.Hour).Close()
+	if err := h.await(ctx); err != nil {
+		t.Fatal(err)
+	}
+	h.mu.Lock()
+	h.unused = time.Now().Add(-2 * idleAfter)
+	h.mu.Unlock()
+	newest := source.write([]string{"a"}, []byte("v"))
+	select {
+	case revision := <-source.revisions:
+		if revision <= newest {
+			t.Errorf("the hub still needs the history after revision %d", revision)
+		}
+	case <-ctx.Done():
+		t.Error("the hub has not told the nodes")
+	}
+}
