@@ -63,6 +63,12 @@ func jsonAPI(conn *grpc.ClientConn) (http.Handler, error) {
 		}
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 1 && r.URL.Path == "/v3/watch" {
+			// With the first response, net/http would discard the requests that are still unread, and
+			// their watches would silently be missing. The connection cannot be reused with a read pending.
+			_ = http.NewResponseController(w).EnableFullDuplex() // the server's own writer supports it
+			w.Header().Set("Connection", "close")
+		}
 		r.Body = convert.LimitJSON(r.Body)
 		mux.ServeHTTP(w, r)
 	}), nil

@@ -1,13 +1,19 @@
 package etcd
 
 import (
+	"context"
+	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -135,6 +141,29 @@ func TestCompactedForNewGateways(t *testing.T) {
 		}
 		if want == nil && (r.Events[0].PrevKv != nil) != (from == last) {
 			t.Errorf("from %d: the state before is %v", from-last, r.Events[0].PrevKv)
+		}
+	}
+}
+
+// Over HTTP/1.1, a request for a watch counts even if it arrives after the first response.
+func TestJSONWatchReadsRequestsAfterResponding(t *testing.T) {
+	const create = `{"create_request":{"key":"YQ=="}}`
+	address, ctx := startStack(t).address, waittest.Context(t)
+	later, send := io.Pipe()
+	context.AfterFunc(ctx, func() { later.CloseWithError(ctx.Err()) })
+	body := io.MultiReader(strings.NewReader(create), later)
+	request := must.Get(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/v3/watch", body))
+	resp, err := http.DefaultClient.Do(request)
+	must.OK(t, err)
+	defer func() { must.OK(t, resp.Body.Close()) }()
+	must.OK(t, must.Err(io.WriteString(send, create)))
+	must.OK(t, send.Close())
+	decoder := json.NewDecoder(resp.Body)
+	for i := range 2 {
+		var message struct{ Result struct{ Created bool } }
+		must.OK(t, decoder.Decode(&message))
+		if !message.Result.Created {
+			t.Fatalf("watch %d was not created", i+1)
 		}
 	}
 }
