@@ -68,6 +68,19 @@ func TestOneDataset(t *testing.T) {
 		expect(t, watch(t, kv, "b", jetstream.ResumeFromRevision(uint64(done.Revision)+1)), "b=1", "current")
 	})
 
+	t.Run("redelivering a put that follows a delete in its transaction", func(t *testing.T) {
+		put(t, bucketOf(t, nc, jetstream.KeyValueConfig{Bucket: "zz", History: 5}), "k", "old")
+		must.Get(native.Txn().Then(client.DeleteRange(client.Interval("/zz/k", "")), client.Put("/zz/k", []byte("new"))).Commit(ctx))
+		c := must.Get(js.CreateConsumer(ctx, "KV_zz", jetstream.ConsumerConfig{Durable: "d", AckWait: time.Hour}))
+		for range 2 {
+			must.OK(t, must.Get(pullOne(c)).DoubleAck(ctx))
+		}
+		must.OK(t, must.Get(pullOne(c)).Nak())
+		if again := must.Get(pullOne(c)); string(again.Data()) != "new" {
+			t.Fatalf("redelivered %q", again.Data())
+		}
+	})
+
 	t.Run("resuming after a compaction", func(t *testing.T) {
 		kv := bucketOf(t, nc, jetstream.KeyValueConfig{Bucket: "old", History: 2})
 		put(t, kv, "gone", "1")

@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/internal/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/feed"
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 )
 
@@ -90,5 +91,19 @@ func (c *consumer) reread(e *jsapi.Entry) (*kvpb.BucketEntry, error) {
 	var got kvpb.BucketGetResponse
 	ask := &kvpb.BucketGetRequest{Bucket: c.id.Bucket, Key: stored, Revision: e.Position.Revision}
 	err := c.set.Store.Call(c.ctx, backend.Request{Principal: c.principal, Subject: api.SubjectBucketGet}, ask, &got)
-	return got.Entry, err
+	if err != nil || got.Entry == nil || c.positionOf(got.Entry) == e.Position {
+		return got.Entry, err
+	}
+	// A transaction has changed the key more than once, and a get finds only the first change.
+	var page kvpb.BucketEntriesResponse
+	next := &kvpb.BucketEntriesRequest{Bucket: c.id.Bucket, Filters: c.patterns(), After: feed.Wire(before(e.Position)), Limit: 1}
+	err = c.set.Store.Call(c.ctx, c.entriesRequest(), next, &page)
+	if err != nil || len(page.Entries) == 0 || c.positionOf(page.Entries[0]) != e.Position {
+		return nil, err
+	}
+	return page.Entries[0], nil
+}
+
+func (c *consumer) positionOf(stored *kvpb.BucketEntry) api.Position {
+	return jsapi.EntryOf(c.id.Bucket, stored.Event).Position
 }

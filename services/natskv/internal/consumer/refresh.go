@@ -86,7 +86,7 @@ func (c *consumer) dropRemoved() error {
 		exists := map[api.Position]bool{}
 		var last api.Position
 		for _, stored := range got.Entries {
-			last = jsapi.EntryOf(c.id.Bucket, stored.Event).Position
+			last = c.positionOf(stored)
 			exists[last] = true
 		}
 		c.mu.Lock()
