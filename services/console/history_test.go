@@ -150,3 +150,31 @@ func TestAgo(t *testing.T) {
 		}
 	}
 }
+
+// A page lists all changes of its last revision, because the next page starts at the revision before.
+func TestHistoryPageEndsWithAWholeRevision(t *testing.T) {
+	s := start(t)
+	first := s.put("/k", "first")
+	remove := client.DeleteRange(client.Interval("/k", ""))
+	must.OK(t, must.Err(s.client.Txn().Then(remove, client.Put("/k", []byte("brief")), remove).Commit(t.Context())))
+	var last int64
+	for range entriesMax - 1 {
+		last = s.put("/k", "later")
+	}
+	page, err := storedPast(t.Context(), s.client, "/k", last)
+	must.OK(t, err)
+	if len(page.Versions) != entriesMax+2 || page.Next != first {
+		t.Fatalf("%d versions and then revision %d, want %d and %d", len(page.Versions), page.Next, entriesMax+2, first)
+	}
+	if got := page.Versions[entriesMax].Value; string(got) != "brief" {
+		t.Errorf("the put between the deletes has the value %q", got)
+	}
+}
+
+func TestHistoryOfAKeyThatItsRevisionCreatedAndDeleted(t *testing.T) {
+	s := start(t)
+	must.OK(t, must.Err(s.client.Txn().Then(client.Put("/k", []byte("brief")), client.DeleteRange(client.Interval("/k", ""))).Commit(t.Context())))
+	if page := s.browser().open(http.StatusOK, "/history?key=%2Fk"); strings.Contains(page, "no longer stored") {
+		t.Error(page)
+	}
+}

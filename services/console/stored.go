@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 
+	"github.com/kvorum/kvorum/internal/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -15,6 +16,9 @@ func storedPast(ctx context.Context, c *client.Client, key string, at int64) (*k
 	} else if err != nil {
 		return nil, err
 	}
+	if err := completeRevision(ctx, c, key, page); err != nil {
+		return nil, err
+	}
 	p := &keyHistory{Compacted: page.Truncated}
 	for _, e := range page.Events {
 		p.Versions = append(p.Versions, versionOf(e))
@@ -23,6 +27,24 @@ func storedPast(ctx context.Context, c *client.Client, key string, at int64) (*k
 		p.Next = p.Versions[n-1].Revision - 1
 	}
 	return p, nil
+}
+
+// completeRevision extends a page that ends inside a revision with the key's earlier changes in that
+// revision, of which there are at most two. The next page can then start at the revision before.
+func completeRevision(ctx context.Context, c *client.Client, key string, page *client.VersionsPage) error {
+	for page.More && len(page.Events) > 0 {
+		last := page.Events[len(page.Events)-1].Position
+		if last.Sub == 0 {
+			return nil
+		}
+		older, err := c.Versions(ctx, client.Key(key), client.VersionsQuery{Before: last, Limit: 1})
+		if err != nil || len(older.Events) == 0 || older.Events[0].Position.Revision != last.Revision {
+			return err
+		}
+		page.Events = append(page.Events, older.Events[0])
+		page.More, page.Truncated = older.More, older.Truncated
+	}
+	return nil
 }
 
 // storedChange returns a key's version as of a revision, and the one before it, which is nil
@@ -38,6 +60,9 @@ func storedChange(ctx context.Context, c *client.Client, key string, at int64) (
 		return of, nil, api.Errorf(api.KindNotFound, "no version of this key is stored for revision %d", at)
 	}
 	e := page.Events[0]
+	if e.Prev, err = changeset.Replaced(ctx, c, e); err != nil {
+		return of, nil, err
+	}
 	if e.Prev != nil {
 		before = &version{KeyValue: *e.Prev, Revision: e.Prev.ModRevision}
 	} else if e.Created() {

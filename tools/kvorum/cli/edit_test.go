@@ -146,3 +146,22 @@ func TestLogSinceWarnsOnlyOfItsOwnRange(t *testing.T) {
 		}
 	}
 }
+
+// The patch of a delete shows the value that the same revision put, also if the page ends before that put.
+func TestLogPatchOfAKeyThatItsRevisionCreated(t *testing.T) {
+	t.Parallel()
+	c := kvorumtest.Start(t)
+	must.OK(t, c.Client().Retain(t.Context(), "/a", 5, 0))
+	must.Get(c.Client().Txn().Then(client.Put("/a", []byte("brief")), client.DeleteRange(client.Interval("/a", ""))).Commit(t.Context()))
+	check := func(when string) {
+		t.Helper()
+		code, stdout, stderr := run(t, "", "log", "--server", c.URL(), "-p", "--limit", "1", "/a")
+		if code != 0 || !strings.Contains(stdout, "\n-brief\n") || strings.Contains(stdout, "no longer stored") {
+			t.Errorf("%s the compaction: exit code %d:\n%s%s", when, code, stdout, stderr)
+		}
+	}
+	check("before")
+	later := must.Get(c.Client().Txn().Then(client.Put("/b", nil)).Commit(t.Context()))
+	must.Get(c.Client().Compact(t.Context(), later.Revision, false))
+	check("after")
+}

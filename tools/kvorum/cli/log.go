@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/changeset"
 	"github.com/kvorum/kvorum/internal/moment"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/changelog"
@@ -47,6 +48,11 @@ func logCommand() *command {
 				if err != nil {
 					return err
 				}
+				if *patch && s.output != "json" {
+					if err := addReplaced(ctx, c, page.Events); err != nil {
+						return err
+					}
+				}
 				if i := slices.IndexFunc(page.Events, older); i >= 0 {
 					if i == 0 && q.Before.Revision == 0 {
 						s.logf("no changes since then are stored")
@@ -86,6 +92,16 @@ func parseSince(s *session, since string, given bool) (client.Moment, error) {
 		since += " ago"
 	}
 	return s.momentOf("--since", since)
+}
+
+// addReplaced sets the previous state of the deletes whose keys the same revision created.
+func addReplaced(ctx context.Context, c *client.Client, events []client.Event) (err error) {
+	for i, e := range events {
+		if events[i].Prev, err = changeset.Replaced(ctx, c, e); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // printLog prints a page. shown is the revision with which the page before ended.
