@@ -111,6 +111,28 @@ func TestEndLargeLeaseWithoutSpace(t *testing.T) {
 	f.wantRoom()
 }
 
+// An expiry has no client that could get the refusal, so the leader logs why the lease stays.
+func TestPostponedExpiryIsLogged(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: smallDiskFlags(t)})
+	f := &retainedFill{t, bounded(t), c, c.Client(), nil}
+	lease := must.Get(f.cl.GrantLease(f.ctx, 10*time.Second))
+	filled := make(chan struct{})
+	go func() {
+		defer close(filled)
+		f.fillWithLongKeys(client.WithLease(lease.ID))
+	}()
+	for {
+		select {
+		case <-time.After(time.Second):
+			_, _ = f.cl.KeepAlive(f.ctx, lease.ID) // the next renewal makes up for a failed one
+		case <-filled:
+			c.Nodes[0].AwaitLog("an expired lease keeps its keys")
+			return
+		}
+	}
+}
+
 // Each of these deletes fits into the space that is left when it arrives, but not all of them do.
 func TestConcurrentDeletesWithoutSpace(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: smallDiskFlags(t)})

@@ -65,6 +65,9 @@ func (s *Space) Fits(c *command.Command) bool {
 	if err == nil {
 		time.AfterFunc(ownReservationFor, func() { s.Release(r, false) })
 	} else if lease != 0 && cost.DeleteBytes > measureAboveBytes {
+		// A large lease can need more space than is free although no alarm is raised, so only this says why it stays.
+		s.Log.Warn("an expired lease keeps its keys, because a voter lacks the space to delete them: add disk space, or delete them in parts",
+			"lease", fmt.Sprintf("%016x", uint64(lease)), "neededBytes", cost.DeleteBytes+cost.RuleBytes)
 		s.postponed.Store(lease, nil)
 		time.AfterFunc(postponeFor, func() { s.postponed.Delete(lease) })
 	}
