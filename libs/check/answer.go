@@ -59,13 +59,13 @@ func changed(resp proto.Message) (made, sure bool) {
 }
 
 // differs holds an answer against what it should be.
-func differs(request, got, want proto.Message, repeated bool) error {
+func differs(request, got, want proto.Message, mayLackResults bool) error {
 	if have, _ := revisionOf(got); true {
 		if should, _ := revisionOf(want); have != should {
 			return fmt.Errorf("revision %d, want %d", have, should)
 		}
 	}
-	if repeated && proto.Size(want) > api.DedupResultBytes {
+	if mayLackResults {
 		return nil // it may be stripped
 	}
 	switch w := want.(type) {

@@ -101,7 +101,8 @@ func (o *owners) claim(c *call) error {
 			return fmt.Errorf("what happened at revision %d is not what was asked for: %w: %s", c.revision, err, c.Op)
 		}
 	}
-	if err := differs(c.Request, c.Response, want, c.Repeated); err != nil {
+	mayLackResults := c.Repeated && (proto.Size(want) > api.DedupResultBytes || o.purgedAfter(want, c.revision))
+	if err := differs(c.Request, c.Response, want, mayLackResults); err != nil {
 		return fmt.Errorf("wrong answer: %w: %s", err, c.Op)
 	}
 	if !made && len(r.events) > 0 {
