@@ -85,6 +85,8 @@ func compaction(s *scene) error {
 	must.OK(s.t, must.Err(s.admin.Delete(s.ctx, watched+"old")))
 	s.put(watched+"new", "1")
 	must.OK(s.t, must.Err(s.admin.Compact(s.ctx, s.put(watched+"new", "2"), true)))
+	s.cluster.Nodes[0].Restart() // It would keep them for the fan-out's return.
+	s.cluster.AwaitPut("the restarted node", s.admin, "/restarted", nil)
 	s.cluster.Fanouts[0].Start()
 	p.setCut(false)
 	return errors.Join(expect("the watch", watch.next(), "compacted"), s.awaitView(d, view))
