@@ -1,6 +1,10 @@
 package replica_test
 
-import "testing"
+import (
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
 
 // Followers apply what a lone writer wrote soon after the leader did: whoever
 // watches there waits for it. Without load, the notice does not wait for an append.
@@ -18,5 +22,28 @@ func TestLoneWriteIsNoticed(t *testing.T) {
 	}
 	if c.run(20 * ms); c.acks != acks+2 {
 		t.Errorf("%d acknowledgements of one entry by two followers", c.acks-acks)
+	}
+}
+
+// If the acknowledgements of all appends in flight are lost, the leader sends only empty appends, with
+// a commit index beyond the follower's log. The follower must answer those, or it never catches up.
+func TestEmptyAppendOfABlockedLeaderIsAcknowledged(t *testing.T) {
+	c := healthy(t, 3)
+	leader := c.leader()
+	leader.propose("last")
+	c.until("the write", func() bool { return c.acked["last"] > 0 })
+	c.run(100 * ms)
+	follower := c.nodes[c.ids[0]]
+	if follower == leader {
+		follower = c.nodes[c.ids[1]]
+	}
+	acks := c.acks
+	follower.Receive(leader.id, []*raftpb.Message{{
+		Type: raftpb.MsgApp.Enum(), From: &leader.id, To: &follower.id, Term: &leader.role.Term,
+		LogTerm: &leader.role.Term, Index: new(follower.applied), Commit: new(follower.applied + 10),
+	}})
+	c.run(20 * ms)
+	if c.acks != acks+1 {
+		t.Errorf("the follower sent %d acknowledgements, want 1", c.acks-acks)
 	}
 }

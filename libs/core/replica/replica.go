@@ -262,7 +262,8 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 			r.silence = 0
 		}
 		if t == raftpb.MsgApp {
-			r.notices.received = len(m.GetEntries()) == 0 && m.GetCommit() > r.Commit()
+			// An append commits only up to its own index. One that commits nothing asks for a lost acknowledgement.
+			r.notices.received = len(m.GetEntries()) == 0 && min(m.GetCommit(), m.GetIndex()) > r.Commit()
 		}
 		switch {
 		case r.deferAck(m):
