@@ -120,7 +120,7 @@ func TestRestoreFlags(t *testing.T) {
 		"b --name a":   "--data-dir",
 		"b --name b --data-dir d --peers a=h:1,b=h:2,c=h:3": "the first in --peers, which is a",
 		"b --name x --data-dir d --peers a=h:1":             "does not list this node",
-		"b --name a --data-dir d --until someday":         "neither a revision nor a time",
+		"b --name a --data-dir d --until someday":           "neither a revision nor a time",
 		"b --name a --data-dir d --bump-revision -1":        "must be from 0",
 	} {
 		if _, err := readRestoreFlags(strings.Fields(args)); err == nil || !strings.Contains(err.Error(), want) {
