@@ -11,8 +11,7 @@ import (
 )
 
 // attempts keeps all attempts of a write open until the call ends, and accepts the first answer to
-// any of them. It is for writes that return results: only the attempt that takes effect is sure to
-// get those, because the store remembers at most api.DedupResultBytes of a reply.
+// any of them.
 //
 // It belongs to the goroutine of the call.
 type attempts struct {
@@ -23,6 +22,14 @@ type attempts struct {
 	started, open int
 	// unknown is set once an attempt has ended that may have taken effect.
 	unknown bool
+}
+
+// keepsAttemptsOpen reports whether a later attempt cannot replace an earlier one. That holds for:
+//   - A write that returns results. Only the attempt that takes effect is sure to get them, because
+//     the store remembers at most api.DedupResultBytes of a reply.
+//   - A change of users. A node hashes its passwords again for each attempt, which can take seconds.
+func (r *request) keepsAttemptsOpen() bool {
+	return r.returnsResults() || r.subject == api.SubjectAuthChange
 }
 
 // numberedOutcome is the outcome of an attempt. The first attempt has the number 1.

@@ -85,6 +85,24 @@ func TestAnswerToAnyAttemptCounts(t *testing.T) {
 	}
 }
 
+// A node hashes the passwords again for each attempt. If that takes longer than the client's
+// patience, a later attempt ends no sooner than the first.
+func TestLateAnswerToAChangeOfUsersCounts(t *testing.T) {
+	t.Parallel()
+	nc := must.Get(nats.Connect(natstest.Start(t, &server.Options{}).ClientURL()))
+	defer nc.Close()
+	var first *nats.Msg
+	must.Get(nc.Subscribe(api.SubjectAuthChange, func(m *nats.Msg) {
+		if first == nil {
+			first = m
+			return
+		}
+		_ = first.Respond(nil) // the call fails if this does
+	}))
+	_, err := New(nc).ChangeUsers(t.Context(), AddUser(&Login{Name: "app", Password: "secret"}))
+	must.OK(t, err)
+}
+
 func TestWritesThatReturnValues(t *testing.T) {
 	put := &kvpb.RequestOp{Request: &kvpb.RequestOp_Put{Put: &kvpb.PutRequest{}}}
 	swap := &kvpb.RequestOp{Request: &kvpb.RequestOp_Put{Put: &kvpb.PutRequest{PrevKv: true}}}

@@ -48,7 +48,7 @@ type request struct {
 	once bool
 	// values is set if the write returns values that it reads, replaces or deletes.
 	values bool
-	// attempts is set while a write that returns results is in progress.
+	// attempts is set while a write that keeps its attempts open is in progress.
 	attempts *attempts
 }
 
@@ -99,7 +99,7 @@ func (c *Client) do(ctx context.Context, r request) (*nats.Msg, error) {
 	if !r.slow && r.wait == 0 {
 		defer func() { pace.took(time.Since(began)) }()
 	}
-	if r.returnsResults() {
+	if r.keepsAttemptsOpen() {
 		call, cancel := withDeadline(ctx, c.timeout-time.Since(began))
 		defer cancel()
 		ctx = call
