@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate docs fuzz sim mutants torture soak race bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-neighbours bench-quick
+.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate docs fuzz sim mutants torture soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-neighbours bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -95,7 +95,13 @@ soak: ## a month in half an hour: scaled-down lifetimes and sizes (make soak TIM
 CONCURRENT = $(shell go list ./... | grep -e /internal -e /libs/ -e /services/ -e /tools/kvorum -e /tests/client | \
 	grep -v -e /libs/api -e /libs/core -e /libs/sim -e /libs/check -e /watchstate)
 
-race: export CGO_ENABLED = 1
+# Instrumented, bcrypt's cipher takes a second for each password, and logins time out.
+race race-compile: export GOFLAGS += -gcflags=golang.org/x/crypto/blowfish=-race=false
+race race-compile: export CGO_ENABLED = 1
+
+race-compile:
+	@go list -race -deps -test -export ./... >/dev/null
+
 race: ## unit tests and a real cluster under load with the race detector; needs a C compiler
 	$(GOTEST) -race -short -vet=off -timeout 30m $(CONCURRENT)
 	go run -race ./tools/torture --soak --race --time 90s --seed $(SEED)

@@ -129,7 +129,7 @@ linux() { [ "$(uname)" = Linux ]; }
 	phase integration "planted bugs" "$make mutants"
 	phase integration "API checker" 'cd tools/apicheck && GOWORK=off $GOTEST ./...'
 	phase integration "release builder" 'cd tools/dist && GOWORK=off $GOTEST ./...'
-	! linux || ! have gcc || phase race "compilation" 'CGO_ENABLED=1 go list -race -deps -test -export ./... >/dev/null'
+	! linux || ! have gcc || phase race "compilation" "$make race-compile"
 } >"$tmp/computing" 2>&1 &
 
 # These phases mostly wait. They end before the other tests with real processes begin.

@@ -188,9 +188,6 @@ func TestRestrictedUser(t *testing.T) {
 	}
 	has(t, b.read(http.StatusForbidden, b.submit(b.open(http.StatusOK, href("/release", "key", key)), "note", "typed")), "typed")
 
-	if testing.Short() {
-		return // under the race detector, hashing a password can take longer than pageTimeout
-	}
 	password := b.open(http.StatusOK, "/set-login?user=alice")
 	b.read(http.StatusForbidden, b.submit(password, "current", "wrong", "password", "new", "repeated", "new"))
 	has(t, b.done(password, "current", "wonder", "password", "new", "repeated", "new"), ">alice<") // still logged in
