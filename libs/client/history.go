@@ -21,7 +21,8 @@ func PageLimit(n int64) HistoryOption { return func(r *kvpb.HistoryRequest) { r.
 // History iterates over the changes of a span from a revision on, that one
 // included, up to now, in order: it contains every write that was acknowledged
 // before the iteration began. It ends after the first error; ErrCompacted if the
-// revision is below the compacted one.
+// revision is below the compacted one. The fan-out learns of a compaction a little
+// later, and returns the complete history until then.
 func (c *Client) History(ctx context.Context, s Span, from int64, opts ...HistoryOption) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		ctx := OneStore(ctx)

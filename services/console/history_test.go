@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/wait/waittest"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -50,6 +51,10 @@ func TestPast(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 	must.OK(t, must.Err(s.client.Compact(t.Context(), 6, false)))
+	waittest.Until(t, "the fan-out to learn of the compaction", func() bool {
+		state, err := s.client.Sync(t.Context(), client.All())
+		return err == nil && state.Compacted == 6
+	})
 	if got, want := described(), "9 true, 7 threefalse, 0 true false"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
