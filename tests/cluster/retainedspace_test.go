@@ -137,7 +137,10 @@ func TestDeleteRetainedWithoutSpace(t *testing.T) {
 			if _, err := f.cl.Put(f.ctx, "/new", f.value); err == nil || !strings.Contains(err.Error(), "wait to be retained") {
 				t.Fatalf("a put while copies wait: %v", err)
 			}
-			if bytes := c.Status(f.ctx, f.cl, full).GetStateBytes(); bytes == 0 || bytes > uint64(max(n+25, n*7/4))*1_000_000 { // all copies would take 2n
+			// The node makes copies whenever it has space, for example after it has truncated its log.
+			// How many it makes depends on timing. All of them would take the space of 2n values.
+			bytes := c.Status(f.ctx, f.cl, full).GetStateBytes()
+			if bytes == 0 || bytes >= uint64(2*n*len(f.value)) {
 				t.Fatalf("%d values take %d bytes after their deletion", n, bytes)
 			}
 			page := &kvpb.VersionsResponse{}
