@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -51,9 +50,10 @@ func statusCommand() *command {
 	}
 }
 
-// noAnswer is the error of a request to one node, which may not exist or not run.
+// noAnswer is the error of a request to one node, which may not exist or not run. The request
+// ends with a timeout if its deadline passes during the last attempt, so only the cause counts.
 func noAnswer(node string, err error) error {
-	if errors.Is(err, client.ErrUnavailable) && strings.Contains(err.Error(), "nothing answers") {
+	if strings.Contains(err.Error(), "nothing answers") {
 		return api.Errorf(api.KindUnavailable, "no response from a node named %q: `kvorum status` shows all members", node)
 	}
 	return err
