@@ -16,11 +16,11 @@ import (
 	"filippo.io/age"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/encryption"
-	"github.com/kvorum/kvorum/internal/must"
-	"github.com/kvorum/kvorum/internal/objstore"
-	"github.com/kvorum/kvorum/internal/objstore/s3test"
-	"github.com/kvorum/kvorum/internal/segments"
+	"github.com/kvorum/kvorum/internal/backups/encryption"
+	"github.com/kvorum/kvorum/internal/backups/objstore"
+	"github.com/kvorum/kvorum/internal/backups/objstore/s3test"
+	"github.com/kvorum/kvorum/internal/backups/segments"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 )

@@ -15,10 +15,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/encryption"
-	"github.com/kvorum/kvorum/internal/objstore"
-	"github.com/kvorum/kvorum/internal/objstore/s3"
-	"github.com/kvorum/kvorum/internal/segments"
+	"github.com/kvorum/kvorum/internal/backups/encryption"
+	"github.com/kvorum/kvorum/internal/backups/objstore"
+	"github.com/kvorum/kvorum/internal/backups/objstore/s3"
+	"github.com/kvorum/kvorum/internal/backups/segments"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 )

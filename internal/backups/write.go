@@ -13,10 +13,10 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/encryption"
-	"github.com/kvorum/kvorum/internal/objstore"
-	"github.com/kvorum/kvorum/internal/objstore/s3"
-	"github.com/kvorum/kvorum/internal/segments"
+	"github.com/kvorum/kvorum/internal/backups/encryption"
+	"github.com/kvorum/kvorum/internal/backups/objstore"
+	"github.com/kvorum/kvorum/internal/backups/objstore/s3"
+	"github.com/kvorum/kvorum/internal/backups/segments"
 	"github.com/kvorum/kvorum/libs/backup"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bufio"
 	"errors"
 
-	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/internal/system/atomicfile"
 )
 
 // File is a new backup that appears under its name once it is whole and on the disk.

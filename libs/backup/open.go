@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/system/archive"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 

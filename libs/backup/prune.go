@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/internal/system/atomicfile"
 )
 
 // BaseDue reports whether the backup extends at least every beyond its newest base, and a

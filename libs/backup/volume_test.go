@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 func TestDirAtTheRootOfAVolume(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/textfile"
+	"github.com/kvorum/kvorum/internal/input/textfile"
 )
 
 // PEM is what a file holds, in its order.

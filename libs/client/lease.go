@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/leaseinfo"
+	"github.com/kvorum/kvorum/internal/protocol/leaseinfo"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )

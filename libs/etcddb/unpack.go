@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/kvorum/kvorum/internal/archive"
+	"github.com/kvorum/kvorum/internal/system/archive"
 )
 
 // unpack returns the path of the database in a file. A gzipped file is decompressed into

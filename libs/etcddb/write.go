@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/internal/system/atomicfile"
 )
 
 // File is a new snapshot of etcd. Add takes the pages of a backup. Etcd is compacted at the

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 // The server retries a route forever, and at most logs that it failed, not why. So this process diagnoses it:

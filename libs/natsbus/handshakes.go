@@ -3,7 +3,7 @@ package natsbus
 import (
 	"log/slog"
 
-	"github.com/kvorum/kvorum/internal/tlslog"
+	"github.com/kvorum/kvorum/internal/system/tlslog"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 

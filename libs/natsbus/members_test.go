@@ -14,7 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 

@@ -3,7 +3,7 @@ package natsbus
 import (
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 func TestReleaseAccounts(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/nats-io/nuid"
 
-	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
 // tally lists the data of the messages that were served and refused.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/kvorum/kvorum/internal/descriptors"
+	"github.com/kvorum/kvorum/internal/system/descriptors"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/internal/flagvalue"
+	"github.com/kvorum/kvorum/internal/input/flagvalue"
 	"github.com/kvorum/kvorum/libs/svc/settings"
 )
 

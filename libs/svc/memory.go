@@ -7,8 +7,8 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/hostmem"
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/system/hostmem"
 )
 
 // MemoryLimitBytes says how large a service may at least become where it is in no

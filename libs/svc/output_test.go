@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 // A reader that stops holds nobody up, and is told what it has missed.

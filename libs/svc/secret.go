@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/kvorum/kvorum/internal/textfile"
+	"github.com/kvorum/kvorum/internal/input/textfile"
 )
 
 // Bounds of a secret, without the white space around it.

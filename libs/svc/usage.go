@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 
-	"github.com/kvorum/kvorum/internal/flaghelp"
+	"github.com/kvorum/kvorum/internal/input/flaghelp"
 	"github.com/kvorum/kvorum/libs/svc/settings"
 	"github.com/kvorum/kvorum/libs/svc/spelling"
 )

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"

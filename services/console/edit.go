@@ -8,9 +8,9 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/moment"
-	"github.com/kvorum/kvorum/internal/syntax"
-	"github.com/kvorum/kvorum/internal/userinput"
+	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/input/syntax"
+	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/client"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 	_ "time/tzdata" // the browser names its zone, and a container may have no zone files
 
-	"github.com/kvorum/kvorum/internal/moment"
-	"github.com/kvorum/kvorum/internal/userinput"
+	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/input/userinput"
 )
 
 // zoneField is filled by the script with the browser's time zone, such as Europe/Berlin. Without

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/keyspace"
-	"github.com/kvorum/kvorum/internal/position"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"

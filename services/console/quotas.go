@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/userinput"
+	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/client"
 )
 

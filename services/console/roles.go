@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/keyspace"
-	"github.com/kvorum/kvorum/internal/userinput"
+	"github.com/kvorum/kvorum/internal/input/userinput"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )

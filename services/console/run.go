@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/tlslog"
+	"github.com/kvorum/kvorum/internal/system/tlslog"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/changeset"
-	"github.com/kvorum/kvorum/internal/moment"
+	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/programs/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/kvorum/kvorum/internal/syntax"
+	"github.com/kvorum/kvorum/internal/input/syntax"
 )
 
 // The forms in which a value is shown: hex, or the name of a syntax.Format.

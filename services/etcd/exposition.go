@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/etcd/api/v3/version"
 
-	"github.com/kvorum/kvorum/internal/etcdstatus"
+	"github.com/kvorum/kvorum/internal/programs/etcdstatus"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/monitor"
 )

@@ -3,7 +3,7 @@ package etcd
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/internal/position"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/services/etcd/hub"

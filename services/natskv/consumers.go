@@ -3,7 +3,7 @@ package natskv
 import (
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/services/natskv/internal/consumer"
 )
 

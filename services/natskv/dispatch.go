@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/fair"
-	"github.com/kvorum/kvorum/internal/natskv/jsapi"
-	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 )

@@ -6,7 +6,7 @@
 // client or leaf node is connected to, and the account that it comes from says who sent it. The
 // service keeps nothing but consumers, which clients recreate. The store authorizes every request.
 //
-// The mapping of keys and JetStream's formats are in the repository's internal/natskv, since the
+// The mapping of keys and JetStream's formats are in the repository's internal/protocol/natskv, since the
 // import uses them too. The other parts:
 //
 //	internal/backend   requests to the store

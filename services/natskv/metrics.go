@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/services/natskv/internal/consumer"
 )

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/natskv/jsapi"
-	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )

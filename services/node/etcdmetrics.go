@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/kvorum/kvorum/internal/etcdstatus"
+	"github.com/kvorum/kvorum/internal/programs/etcdstatus"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/monitor"

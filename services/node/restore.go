@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/moment"
+	"github.com/kvorum/kvorum/internal/input/moment"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"

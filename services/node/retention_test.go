@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 func TestRetention(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	rules "github.com/kvorum/kvorum/libs/core/joining"
 	"github.com/kvorum/kvorum/libs/svc"

@@ -19,8 +19,8 @@ import (
 	"github.com/johannesboyne/gofakes3"
 
 	"github.com/kvorum/kvorum/internal/backups"
-	"github.com/kvorum/kvorum/internal/must"
-	"github.com/kvorum/kvorum/internal/objstore/s3test"
+	"github.com/kvorum/kvorum/internal/backups/objstore/s3test"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/core/roster"

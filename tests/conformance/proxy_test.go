@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 // proxy is the network between one client and the nodes. It understands the frames of NATS, so that

@@ -18,11 +18,11 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/must"
-	"github.com/kvorum/kvorum/internal/must/connect"
-	"github.com/kvorum/kvorum/internal/process"
-	"github.com/kvorum/kvorum/internal/wait"
-	"github.com/kvorum/kvorum/internal/wait/waittest"
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/system/process"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/process"
-	"github.com/kvorum/kvorum/internal/wait/waittest"
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/system/process"
 )
 
 // Process is a member of a cluster or another program, and may be down. It is killed when the test

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/wait/waittest"
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
 )
 
 // Command prepares one of the programs in Bin. It is killed when the test ends or hangs.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 // SlowLine is the address of a line to a server, host:port, by which so many bytes reach

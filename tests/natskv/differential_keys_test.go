@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/kvorum/kvorum/internal/must"
-	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 // counts describes the bucket's state, with the subjects that match a filter.

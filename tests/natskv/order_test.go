@@ -11,7 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/kvorum/kvorum/internal/pipeline"
+	"github.com/kvorum/kvorum/internal/testkit/pipeline"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 

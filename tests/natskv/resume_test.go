@@ -5,7 +5,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/kvorum/kvorum/internal/wait/waittest"
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 

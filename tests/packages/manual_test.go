@@ -3,7 +3,7 @@ package packages
 import (
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 // manual is docs/install/machines.md: the commands below each heading.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/process"
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/system/process"
 	"github.com/kvorum/kvorum/libs/client"
 )
 

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/process"
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/system/process"
 )
 
 // proc is one server process.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 // runner runs the rows of one repeat on one system.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/internal/flaghelp"
+	"github.com/kvorum/kvorum/internal/input/flaghelp"
 	"github.com/kvorum/kvorum/libs/svc"
 )
 

@@ -34,72 +34,52 @@ const (
 // client → feed, all of those → services. The first layer that a file is in
 // counts.
 var layers = []layer{
-	{"internal/ops", []string{"libs/api"}, []string{protobuf}},
-	{"libs/api", []string{"libs/api", "internal/ops"}, []string{protobuf}},
-	{"libs/client", []string{"libs/api", "libs/client", "internal/ops"}, []string{natsClient, "github.com/nats-io/nuid", protobuf}},
+	// These folders are below libs, which may import them. They import nothing of libs but the contract.
+	{"internal/system", nil, nil},
+	{"internal/keys", []string{"internal/keys"}, nil},
+	{"internal/protocol", []string{"libs/api", "internal/protocol/natskv"}, []string{natsClient, protobuf}},
+	{"internal/flow", []string{"libs/api", "internal/flow"}, nil},
+	{"internal/input", nil, []string{pflag, "github.com/dustin/go-humanize", "github.com/pelletier/go-toml/v2", "go.yaml.in/yaml/v3"}},
+	// These folders are above libs, as are internal/backups and internal/hosted.
+	{"internal/programs", []string{"libs/api", "libs/client", "libs/monitor"}, []string{natsClient, "github.com/nats-io/nkeys", pflag}},
+	{"internal/testkit", []string{"internal/testkit", "libs/api", "libs/client"}, []string{natsClient, natsServer}},
+
+	{"libs/api", []string{"libs/api", "internal/protocol/ops"}, []string{protobuf}},
+	{"libs/client", []string{"libs/api", "libs/client", "internal/protocol/ops"}, []string{natsClient, "github.com/nats-io/nuid", protobuf}},
 	{"libs/core", []string{"libs/api", "libs/core"}, []string{raft, protobuf, "github.com/tidwall/btree", "github.com/cespare/xxhash/v2"}},
 	{"libs/badgerstore/internal/testkit", []string{"libs/core", "libs/badgerstore", "tests/testseed"}, []string{badger, unix}},
-	{"libs/badgerstore", []string{"libs/api", "libs/core", "libs/badgerstore", "internal/atomicfile"}, []string{badger, "github.com/dgraph-io/ristretto/v2", "github.com/google/flatbuffers/go", "github.com/tidwall/btree", raft, protobuf, unix}},
-	{"libs/natsbus", []string{"libs/api", "libs/core", "libs/natsbus", "internal/descriptors", "internal/ops", "internal/tlslog"}, []string{natsServer, natsClient, "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys", "github.com/nats-io/nuid", raft, protobuf}},
+	{"libs/badgerstore", []string{"libs/api", "libs/core", "libs/badgerstore", "internal/system/atomicfile"}, []string{badger, "github.com/dgraph-io/ristretto/v2", "github.com/google/flatbuffers/go", "github.com/tidwall/btree", raft, protobuf, unix}},
+	{"libs/natsbus", []string{"libs/api", "libs/core", "libs/natsbus", "internal/system/descriptors", "internal/protocol/ops", "internal/system/tlslog"}, []string{natsServer, natsClient, "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys", "github.com/nats-io/nuid", raft, protobuf}},
 	{"libs/check", []string{"libs/api", "libs/check"}, []string{porcupine, protobuf}},
 	{"libs/sim", []string{"libs/api", "libs/core", "libs/client/watchstate", "libs/feed/feedstate", "libs/check", "libs/sim"}, []string{raft, protobuf}},
 	{"libs/feed", []string{"libs/api", "libs/client", "libs/feed"}, []string{natsClient, protobuf}},
-	{"libs/backup", []string{"libs/api", "libs/backup", "internal/archive", "internal/atomicfile"}, []string{protobuf}},
+	{"libs/backup", []string{"libs/api", "libs/backup", "internal/system/archive", "internal/system/atomicfile"}, []string{protobuf}},
 	{"libs/etcddb/live", []string{"libs/api", "libs/etcddb"}, []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", protobuf, "google.golang.org/grpc"}},
-	{"libs/etcddb", []string{"libs/api", "libs/etcddb", "internal/archive", "internal/atomicfile"}, []string{"go.etcd.io/bbolt", "go.etcd.io/etcd/api/v3", protobuf}},
-	{"internal/objstore/s3test", nil, []string{"github.com/johannesboyne/gofakes3"}},
-	{"internal/objstore/s3", []string{"internal/objstore"}, []string{"github.com/aws/aws-sdk-go-v2", "github.com/aws/smithy-go"}},
-	{"internal/objstore", []string{"internal/atomicfile"}, nil},
-	{"internal/encryption", nil, []string{"filippo.io/age"}},
-	{"internal/segments", []string{"libs/api", "libs/backup", "internal/encryption", "internal/objstore"}, []string{protobuf}},
-	{"internal/backups", []string{"libs/api", "libs/backup", "internal/encryption", "internal/objstore", "internal/segments"}, nil},
-	{"internal/flaghelp", nil, []string{pflag}},
-	{"internal/natskv", []string{"libs/api", "internal/natskv"}, nil},
-	{"internal/archive", nil, nil},
-	{"internal/changeset", []string{"libs/api", "libs/client"}, nil},
-	{"internal/process", nil, nil},
-	{"internal/must", []string{"internal/must", "libs/client"}, []string{natsClient, natsServer}},
-	{"internal/elements", []string{"libs/api"}, []string{protobuf}},
-	{"internal/fair", []string{"libs/api"}, nil},
-	{"internal/feedstream", []string{"libs/api"}, []string{natsClient, protobuf}},
-	{"internal/keyspace", nil, nil},
-	{"internal/keypattern", nil, nil},
-	{"internal/keyblock", nil, nil},
-	{"internal/usage", []string{"libs/api"}, []string{protobuf}},
-	{"internal/position", []string{"libs/api"}, nil},
-	{"internal/leaseinfo", []string{"libs/api"}, []string{protobuf}},
-	{"internal/deleterun", []string{"libs/api"}, nil},
-	{"internal/wait", []string{"internal/wait"}, nil},
-	{"internal/atomicfile", nil, nil},
-	{"internal/tlslog", nil, nil},
-	{"internal/descriptors", nil, nil},
-	{"internal/hostmem", nil, nil},
-	{"internal/textfile", nil, nil},
-	{"internal/moment", nil, nil},
-	{"internal/userinput", nil, []string{"github.com/dustin/go-humanize"}},
-	{"internal/syntax", nil, []string{"github.com/pelletier/go-toml/v2", "go.yaml.in/yaml/v3"}},
-	{"internal/flagvalue", nil, []string{pflag}},
-	{"internal/hubflags", []string{"libs/api", "libs/client"}, []string{natsClient, "github.com/nats-io/nkeys", pflag}},
-	{"libs/certs", []string{"libs/certs", "internal/atomicfile"}, []string{pflag}},
-	{"libs/svc", []string{"libs/svc", "internal/hostmem"}, []string{pflag, unix, "github.com/coreos/go-systemd/v22/daemon"}},
+	{"libs/etcddb", []string{"libs/api", "libs/etcddb", "internal/system/archive", "internal/system/atomicfile"}, []string{"go.etcd.io/bbolt", "go.etcd.io/etcd/api/v3", protobuf}},
+	{"internal/backups/objstore/s3test", nil, []string{"github.com/johannesboyne/gofakes3"}},
+	{"internal/backups/objstore/s3", []string{"internal/backups/objstore"}, []string{"github.com/aws/aws-sdk-go-v2", "github.com/aws/smithy-go"}},
+	{"internal/backups/objstore", []string{"internal/system/atomicfile"}, nil},
+	{"internal/backups/encryption", nil, []string{"filippo.io/age"}},
+	{"internal/backups/segments", []string{"libs/api", "libs/backup", "internal/backups/encryption", "internal/backups/objstore"}, []string{protobuf}},
+	{"internal/backups", []string{"libs/api", "libs/backup", "internal/backups"}, nil},
+	{"libs/certs", []string{"libs/certs", "internal/system/atomicfile"}, []string{pflag}},
+	{"libs/svc", []string{"libs/svc", "internal/system/hostmem"}, []string{pflag, unix, "github.com/coreos/go-systemd/v22/daemon"}},
 	{"libs/monitor", []string{"libs/api", "libs/svc", "libs/monitor"}, []string{prometheus, pflag}},
-	{"internal/pipeline", []string{"libs/api"}, []string{natsClient}},
-	{"internal/etcdstatus", []string{"libs/api", "libs/monitor"}, nil},
 	// Several services in one process: each keeps to its own layer.
 	{"internal/hosted", []string{"services/node", "services/etcd", "services/natskv"}, nil},
 	{"services/node/cmd", []string{"libs/svc", "services/node", "internal/hosted"}, nil},
 	{"libs/kvorumtest", []string{"libs/api", "libs/client", "libs/core/fanout", "libs/core/roster", "libs/svc", "services/node", "services/watch", "internal/hosted"}, []string{natsClient, "golang.org/x/crypto/bcrypt"}},
-	{"services/natskv", []string{"libs/api", "libs/core/auth", "libs/feed", "libs/monitor", "libs/natsbus", "internal/natskv", "services/natskv"}, []string{natsClient, "github.com/nats-io/nuid", prometheus, protobuf}},
-	{"services/node", []string{"libs", "internal/atomicfile", "internal/backups", "internal/encryption", "internal/etcdstatus", "internal/feedstream", "internal/ops", "services/node"}, []string{natsClient, prometheus, raft, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "github.com/nats-io/nkeys", "github.com/golang-jwt/jwt/v5"}},
-	{"services/watch", []string{"libs", "internal/feedstream", "services/watch"}, []string{natsClient, protobuf, pflag, unix}},
-	{"services/etcd", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/monitor", "libs/svc", "libs/certs", "internal/descriptors", "internal/etcdstatus", "internal/hostmem", "internal/tlslog", "services/etcd"}, []string{natsClient, prometheus, protobuf, pflag, unix, "go.etcd.io/etcd", "google.golang.org/grpc", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/tidwall/btree"}},
-	{"services/console", []string{"libs/api", "libs/client", "libs/svc", "libs/certs", "internal/changeset", "internal/natskv", "internal/tlslog", "services/console"}, []string{natsClient}},
+	{"services/natskv", []string{"libs/api", "libs/core/auth", "libs/feed", "libs/monitor", "libs/natsbus", "internal/protocol/natskv", "services/natskv"}, []string{natsClient, "github.com/nats-io/nuid", prometheus, protobuf}},
+	{"services/node", []string{"libs", "internal/system/atomicfile", "internal/backups", "internal/backups/encryption", "internal/programs/etcdstatus", "internal/protocol/feedstream", "internal/protocol/ops", "services/node"}, []string{natsClient, prometheus, raft, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "github.com/nats-io/nkeys", "github.com/golang-jwt/jwt/v5"}},
+	{"services/watch", []string{"libs", "internal/protocol/feedstream", "services/watch"}, []string{natsClient, protobuf, pflag, unix}},
+	{"services/etcd", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/monitor", "libs/svc", "libs/certs", "internal/system/descriptors", "internal/programs/etcdstatus", "internal/system/hostmem", "internal/system/tlslog", "services/etcd"}, []string{natsClient, prometheus, protobuf, pflag, unix, "go.etcd.io/etcd", "google.golang.org/grpc", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/tidwall/btree"}},
+	{"services/console", []string{"libs/api", "libs/client", "libs/svc", "libs/certs", "internal/programs/changeset", "internal/protocol/natskv", "internal/system/tlslog", "services/console"}, []string{natsClient}},
 	{"tools/tidy", []string{"tools/tidy"}, nil},
 	{"tools/apicheck", nil, []string{"golang.org/x/exp/apidiff", "golang.org/x/tools/go/packages"}},
 	{"tools/testreport", nil, nil},
 	{"tools/sim", []string{"libs", "tools/sim"}, []string{pflag}},
 	{"tools/torture/internal/longlived", []string{"libs"}, []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
-	{"tools/torture", []string{"internal/atomicfile", "internal/backups", "internal/objstore/s3test", "internal/pipeline", "libs", "tools/torture"}, []string{fuse, "filippo.io/age", "github.com/johannesboyne/gofakes3", natsClient, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
+	{"tools/torture", []string{"internal/system/atomicfile", "internal/backups", "internal/testkit/pipeline", "libs", "tools/torture"}, []string{fuse, "filippo.io/age", "github.com/johannesboyne/gofakes3", natsClient, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
 	// What it compares with is its own module's to require.
 	{"tools/bench", []string{"libs/api", "libs/client", "libs/svc"}, []string{natsClient, pflag, "github.com/HdrHistogram/hdrhistogram-go", "github.com/google/pprof/profile", "golang.org/x/exp/trace", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc", unix}},
 	{"tools/man", []string{"libs/svc", "services", "tools/kvorum/cli", "tools/man"}, []string{pflag}},
@@ -107,14 +87,14 @@ var layers = []layer{
 	{"tools/kvorum/internal/confd", []string{"libs/api", "libs/client", "tools/kvorum/internal"}, []string{"github.com/pelletier/go-toml/v2"}},
 	{"tools/kvorum/internal/filesync", []string{"libs/client", "tools/kvorum/internal"}, []string{unix, "github.com/moby/sys/mountinfo"}},
 	{"tools/kvorum/internal/natscontext", nil, []string{natsClient, "github.com/nats-io/jsm.go/natscontext"}},
-	{"tools/kvorum/internal/follow", []string{"libs/api", "libs/backup", "libs/client", "libs/feed", "libs/monitor", "internal/backups", "internal/encryption", "internal/objstore", "internal/segments"}, []string{protobuf}},
-	{"tools/kvorum", []string{"internal/backups", "internal/changeset", "internal/encryption", "libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "internal/atomicfile", "internal/natskv", "tools/kvorum", "libs/core/mvcc"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term", "github.com/aymanbagabas/go-udiff", "github.com/pelletier/go-toml/v2", "github.com/magiconair/properties", "github.com/tidwall/jsonc"}},
-	{"tests/hub/hubtest", []string{"tests/harness", "internal/must"}, []string{natsClient, natsServer + "/conf", "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys"}},
-	{"tests", []string{"libs", "tests", "internal/must"}, []string{natsClient, protobuf}},
+	{"tools/kvorum/internal/follow", []string{"libs/api", "libs/backup", "libs/client", "libs/feed", "libs/monitor", "internal/backups"}, []string{protobuf}},
+	{"tools/kvorum", []string{"internal/backups", "internal/programs/changeset", "internal/backups/encryption", "libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "internal/system/atomicfile", "internal/protocol/natskv", "tools/kvorum", "libs/core/mvcc"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term", "github.com/aymanbagabas/go-udiff", "github.com/pelletier/go-toml/v2", "github.com/magiconair/properties", "github.com/tidwall/jsonc"}},
+	{"tests/hub/hubtest", []string{"tests/harness", "internal/testkit/must"}, []string{natsClient, natsServer + "/conf", "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys"}},
+	{"tests", []string{"libs", "tests", "internal/testkit/must"}, []string{natsClient, protobuf}},
 }
 
 // inputPackages read what users type and save. Everything but the client and the core may import them.
-var inputPackages = []string{"internal/hubflags", "internal/flaghelp", "internal/textfile", "internal/flagvalue", "internal/moment", "internal/syntax", "internal/userinput"}
+var inputPackages = []string{"internal/input", "internal/programs/hubflags"}
 
 // deterministic packages have no clock and no processes.
 var deterministic = []string{"libs/api", "libs/core", "libs/sim", "libs/check"}
@@ -133,8 +113,8 @@ func checkLayers(t *tree, report func(string, string, ...any)) {
 			dir, ours := strings.CutPrefix(p, module+"/")
 			switch {
 			case ours && withinAny(dir, inputPackages) && !withinAny(f.path, []string{"libs/api", "libs/client", "libs/core"}):
-			case ours && withinAny(dir, []string{"internal/fair", "internal/usage", "internal/wait", "internal/process"}) && !withinAny(f.path, deterministic):
-			case ours && withinAny(dir, []string{"internal/deleterun", "internal/elements", "internal/keyblock", "internal/keypattern", "internal/keyspace", "internal/leaseinfo", "internal/position"}) && !within(f.path, "libs/check"):
+			case ours && withinAny(dir, []string{"internal/flow", "internal/protocol/usage", "internal/system/process"}) && !withinAny(f.path, deterministic):
+			case ours && withinAny(dir, []string{"internal/protocol/deleterun", "internal/protocol/elements", "internal/keys", "internal/protocol/leaseinfo", "internal/protocol/position"}) && !within(f.path, "libs/check"):
 			case ours && !withinAny(dir, layers[i].internal):
 				report(f.path, "%s must not import %s", layers[i].dir, dir)
 			case !ours && strings.Contains(p, ".") && !withinAny(p, layers[i].external):
@@ -153,7 +133,7 @@ func checkHomes(t *tree, report func(string, string, ...any)) {
 				report(f.path, "imports %s", p)
 			case within(p, badger) && !within(f.path, "libs/badgerstore"):
 				report(f.path, "imports Badger outside libs/badgerstore")
-			case within(p, natsServer) && !withinAny(f.path, []string{"libs/natsbus", "tests/hub/hubtest", "internal/must/natstest"}) && !f.test:
+			case within(p, natsServer) && !withinAny(f.path, []string{"libs/natsbus", "tests/hub/hubtest", "internal/testkit/must/natstest"}) && !f.test:
 				report(f.path, "imports nats-server outside libs/natsbus")
 			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "libs/kvorumtest", "tests/etcd", "tests/limits", "tests/smoke", "tests/hub/clients", "tools/bench", "tools/torture"}):
 				report(f.path, "imports %s: etcd's API stays in its gateway, in libs/etcddb, and in what tests and measures those", p)

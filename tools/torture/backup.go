@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/backups"
-	"github.com/kvorum/kvorum/internal/process"
+	"github.com/kvorum/kvorum/internal/system/process"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/torture/internal/features"

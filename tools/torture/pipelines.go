@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/kvorum/kvorum/internal/pipeline"
+	"github.com/kvorum/kvorum/internal/testkit/pipeline"
 )
 
 const (

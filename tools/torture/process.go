@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/process"
+	"github.com/kvorum/kvorum/internal/system/process"
 )
 
 // member is a member of the cluster, which may be down.

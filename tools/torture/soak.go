@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/objstore/s3test"
+	"github.com/kvorum/kvorum/internal/backups/objstore/s3test"
 	"github.com/kvorum/kvorum/tools/torture/internal/longlived"
 	"github.com/kvorum/kvorum/tools/torture/internal/pki"
 )

@@ -16,8 +16,8 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3afero"
 
 	"github.com/kvorum/kvorum/internal/backups"
-	"github.com/kvorum/kvorum/internal/objstore/s3test"
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/backups/objstore/s3test"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 // The S3 server fails independently of the cluster, for bucketFaultTime in every bucketFaultInterval.

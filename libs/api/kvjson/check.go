@@ -3,7 +3,7 @@ package kvjson
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 

@@ -3,8 +3,8 @@ package watchstate
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/keyspace"
-	"github.com/kvorum/kvorum/internal/position"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )

@@ -1,7 +1,7 @@
 package watchstate
 
 import (
-	"github.com/kvorum/kvorum/internal/position"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/keypattern"
+	"github.com/kvorum/kvorum/internal/keys/keypattern"
 	"github.com/kvorum/kvorum/libs/api"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
 // seekFiltersMax bounds the filters that Span.Seek tries. With more, reading the keys is cheaper.

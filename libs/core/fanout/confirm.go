@@ -3,7 +3,7 @@ package fanout
 import (
 	"bytes"
 
-	"github.com/kvorum/kvorum/internal/position"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )

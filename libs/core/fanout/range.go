@@ -1,6 +1,6 @@
 package fanout
 
-import "github.com/kvorum/kvorum/internal/keyspace"
+import "github.com/kvorum/kvorum/internal/keys/keyspace"
 
 // Range selects keys as the messages do: an empty End is the one key, End "\0"
 // every key >= Key, else [Key, End). Both empty: everything.

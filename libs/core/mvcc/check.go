@@ -3,7 +3,7 @@ package mvcc
 import (
 	"errors"
 
-	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"

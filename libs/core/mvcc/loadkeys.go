@@ -3,7 +3,7 @@ package mvcc
 import (
 	"bytes"
 
-	"github.com/kvorum/kvorum/internal/deleterun"
+	"github.com/kvorum/kvorum/internal/protocol/deleterun"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/restore"

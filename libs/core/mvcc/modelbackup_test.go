@@ -11,7 +11,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/deleterun"
+	"github.com/kvorum/kvorum/internal/protocol/deleterun"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/core/command"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/kvorum/kvorum/internal/keyblock"
-	"github.com/kvorum/kvorum/internal/position"
+	"github.com/kvorum/kvorum/internal/keys/keyblock"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc"

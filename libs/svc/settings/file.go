@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/textfile"
+	"github.com/kvorum/kvorum/internal/input/textfile"
 )
 
 // setting is a value for a flag.

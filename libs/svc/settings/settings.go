@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/internal/flagvalue"
+	"github.com/kvorum/kvorum/internal/input/flagvalue"
 )
 
 // once are the flags that make no sense in a file: they say where it is, or what the

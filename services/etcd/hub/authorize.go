@@ -3,7 +3,7 @@ package hub
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
 // Users is the newest revision of the store's users that the hub has heard of, 0 while

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/keyspace"
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 )
 

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/fair"
-	"github.com/kvorum/kvorum/internal/position"
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )

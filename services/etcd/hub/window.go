@@ -3,7 +3,7 @@ package hub
 import (
 	"sort"
 
-	"github.com/kvorum/kvorum/internal/keyblock"
+	"github.com/kvorum/kvorum/internal/keys/keyblock"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 // Only pods beyond the count are to go, and nobody where the count is 0.

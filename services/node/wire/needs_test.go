@@ -8,8 +8,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/must"
-	"github.com/kvorum/kvorum/internal/ops"
+	"github.com/kvorum/kvorum/internal/protocol/ops"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -123,7 +123,7 @@ func TestNeedsOfEveryOperation(t *testing.T) {
 		_, users := r.Ask.(*kvpb.AuthChangeRequest) // its command is planned later
 		members := strings.HasPrefix(op.Name, "member-") && op.Name != "member-list" || op.Name == "disconnect"
 		if traits := ops.Of(r.Ask); traits.Has(ops.Write) != (r.Command != nil || users) || traits.Has(ops.Once) != members {
-			t.Errorf("%s: Write and Once in its row of internal/ops do not match what it does", op.Name)
+			t.Errorf("%s: Write and Once in its row of internal/protocol/ops do not match what it does", op.Name)
 		}
 		var needs []string
 		for _, n := range r.Needs() {

@@ -8,7 +8,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/kvorum/kvorum/internal/changeset"
+	"github.com/kvorum/kvorum/internal/programs/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/apply"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/internal/moment"
+	"github.com/kvorum/kvorum/internal/input/moment"
 	"github.com/kvorum/kvorum/libs/client"
 )
 

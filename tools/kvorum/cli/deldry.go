@@ -3,7 +3,7 @@ package cli
 import (
 	"context"
 
-	"github.com/kvorum/kvorum/internal/changeset"
+	"github.com/kvorum/kvorum/internal/programs/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"

@@ -9,7 +9,7 @@ import (
 	"os"
 	"unicode/utf8"
 
-	"github.com/kvorum/kvorum/internal/syntax"
+	"github.com/kvorum/kvorum/internal/input/syntax"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/editor"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/flaghelp"
+	"github.com/kvorum/kvorum/internal/input/flaghelp"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
 )
 

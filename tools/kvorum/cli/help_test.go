@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/flagvalue"
+	"github.com/kvorum/kvorum/internal/input/flagvalue"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
 )
 

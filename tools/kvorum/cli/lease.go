@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flagvalue"
-	"github.com/kvorum/kvorum/internal/leaseinfo"
+	"github.com/kvorum/kvorum/internal/input/flagvalue"
+	"github.com/kvorum/kvorum/internal/protocol/leaseinfo"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/changeset"
-	"github.com/kvorum/kvorum/internal/moment"
+	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/programs/changeset"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/changelog"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/internal/hubflags"
+	"github.com/kvorum/kvorum/internal/programs/hubflags"
 	"github.com/kvorum/kvorum/libs/certs"
 )
 

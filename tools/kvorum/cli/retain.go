@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/moment"
-	"github.com/kvorum/kvorum/internal/userinput"
+	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"

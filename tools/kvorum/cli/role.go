@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/kvorum/kvorum/internal/userinput"
+	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/client/watchstate"

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/internal/encryption"
-	"github.com/kvorum/kvorum/internal/moment"
+	"github.com/kvorum/kvorum/internal/backups/encryption"
+	"github.com/kvorum/kvorum/internal/input/moment"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/drill"
 )
 

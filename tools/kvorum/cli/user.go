@@ -11,8 +11,8 @@ import (
 
 	"github.com/nats-io/nkeys"
 
-	"github.com/kvorum/kvorum/internal/atomicfile"
-	"github.com/kvorum/kvorum/internal/userinput"
+	"github.com/kvorum/kvorum/internal/input/userinput"
+	"github.com/kvorum/kvorum/internal/system/atomicfile"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"

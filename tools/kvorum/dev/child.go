@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/kvorum/kvorum/internal/process"
+	"github.com/kvorum/kvorum/internal/system/process"
 )
 
 // child is one process of the cluster, with a log and a pid file in the data

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/process"
+	"github.com/kvorum/kvorum/internal/system/process"
 )
 
 // settings are those of the first n nodes.

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/wait"
-	"github.com/kvorum/kvorum/internal/wait/waittest"
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
 )
 
 func TestUsage(t *testing.T) {

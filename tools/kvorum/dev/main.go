@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/internal/flaghelp"
-	"github.com/kvorum/kvorum/internal/flagvalue"
+	"github.com/kvorum/kvorum/internal/input/flaghelp"
+	"github.com/kvorum/kvorum/internal/input/flagvalue"
 	"github.com/kvorum/kvorum/libs/svc"
 )
 

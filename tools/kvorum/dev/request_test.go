@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 func TestAsk(t *testing.T) {

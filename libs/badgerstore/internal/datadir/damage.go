@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/internal/system/atomicfile"
 	"github.com/kvorum/kvorum/libs/core/joining"
 )
 

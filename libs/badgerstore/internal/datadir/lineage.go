@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/internal/system/atomicfile"
 	"github.com/kvorum/kvorum/libs/core/joining"
 )
 

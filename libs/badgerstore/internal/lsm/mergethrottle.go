@@ -5,7 +5,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4/table"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 )
 

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/sstable"
 )

@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/datadir"
 	"github.com/kvorum/kvorum/libs/badgerstore/wal"
 	"github.com/kvorum/kvorum/libs/core/store"

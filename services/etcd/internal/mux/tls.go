@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"github.com/kvorum/kvorum/internal/tlslog"
+	"github.com/kvorum/kvorum/internal/system/tlslog"
 )
 
 // Protocols are the ALPN protocols in order of preference. A proxy that offers both must

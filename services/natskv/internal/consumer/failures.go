@@ -3,7 +3,7 @@ package consumer
 import (
 	"time"
 
-	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/flow/fair"
 )
 
 // failureKept is how long a client has to ask for the replacement of a failed consumer.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 )
 
 // flowBytes is how much is sent before a flow control request, and how much more before the consumer

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/feed"

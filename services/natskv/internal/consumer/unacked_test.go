@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/fair"
-	"github.com/kvorum/kvorum/internal/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 )
 
 func newUnacked(nodeBytes *fair.Pool) *unacked {

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/kvorum/kvorum/internal/keypattern"
-	"github.com/kvorum/kvorum/internal/natskv/jsapi"
-	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/internal/keys/keypattern"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/natskv/jsapi"
-	"github.com/kvorum/kvorum/internal/natskv/keymap"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )

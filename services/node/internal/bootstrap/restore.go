@@ -16,7 +16,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kvorum/kvorum/internal/backups"
-	"github.com/kvorum/kvorum/internal/encryption"
+	"github.com/kvorum/kvorum/internal/backups/encryption"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/badgerstore"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/usage"
+	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/core/command"
 	rules "github.com/kvorum/kvorum/libs/core/joining"
 	"github.com/kvorum/kvorum/services/node/internal/recovery"

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/internal/system/atomicfile"
 	"github.com/kvorum/kvorum/libs/svc"
 )
 

@@ -5,7 +5,7 @@ import (
 	runtimemetrics "runtime/metrics"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 // collector makes the garbage collector run about once a second under load. It sets GOGC so

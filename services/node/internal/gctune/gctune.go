@@ -7,7 +7,7 @@ import (
 	"os"
 	"runtime/debug"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/keyblock"
+	"github.com/kvorum/kvorum/internal/keys/keyblock"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/keyspace"
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc"

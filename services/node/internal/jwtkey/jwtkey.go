@@ -13,7 +13,7 @@ import (
 	"crypto"
 	"fmt"
 
-	"github.com/kvorum/kvorum/internal/textfile"
+	"github.com/kvorum/kvorum/internal/input/textfile"
 )
 
 const (

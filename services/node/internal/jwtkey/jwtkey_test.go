@@ -23,7 +23,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/text/encoding/unicode"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 func b64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"

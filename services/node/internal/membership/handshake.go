@@ -10,7 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	rules "github.com/kvorum/kvorum/libs/core/joining"
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"

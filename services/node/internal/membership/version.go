@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/core/command"
 	rules "github.com/kvorum/kvorum/libs/core/joining"
 	"github.com/kvorum/kvorum/libs/core/roster"

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 // watchLag refuses reads that wait too long for the state, and notices when the

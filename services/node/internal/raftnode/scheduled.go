@@ -3,7 +3,7 @@ package raftnode
 import (
 	"sync"
 
-	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 

@@ -3,7 +3,7 @@ package server
 import (
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/fair"
+	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/lock"

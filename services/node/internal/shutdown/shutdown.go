@@ -12,7 +12,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 const (

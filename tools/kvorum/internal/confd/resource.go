@@ -15,7 +15,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/kvorum/kvorum/internal/textfile"
+	"github.com/kvorum/kvorum/internal/input/textfile"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/filesync"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/hook"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"

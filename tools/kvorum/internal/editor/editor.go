@@ -15,7 +15,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/kvorum/kvorum/internal/syntax"
+	"github.com/kvorum/kvorum/internal/input/syntax"
 )
 
 // File is a value in a temporary directory that only the user can read.

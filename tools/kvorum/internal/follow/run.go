@@ -9,8 +9,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/encryption"
-	"github.com/kvorum/kvorum/internal/objstore"
+	"github.com/kvorum/kvorum/internal/backups/encryption"
+	"github.com/kvorum/kvorum/internal/backups/objstore"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"

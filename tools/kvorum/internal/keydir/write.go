@@ -9,7 +9,7 @@ import (
 	"os"
 	"path"
 
-	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/internal/system/atomicfile"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/kvorum/kvorum/internal/textfile"
+	"github.com/kvorum/kvorum/internal/input/textfile"
 	"github.com/kvorum/kvorum/libs/api"
 )
 

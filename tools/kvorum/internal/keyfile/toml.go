@@ -12,7 +12,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"github.com/kvorum/kvorum/internal/syntax"
+	"github.com/kvorum/kvorum/internal/input/syntax"
 )
 
 // parseTOML stores numbers in decimal, 1_000 as 1000: TOML defines the value of each spelling.

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/kvorum/kvorum/internal/syntax"
+	"github.com/kvorum/kvorum/internal/input/syntax"
 	"github.com/kvorum/kvorum/libs/api"
 )
 

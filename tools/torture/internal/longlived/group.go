@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/wait"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 // Group runs tasks and tracks their progress.

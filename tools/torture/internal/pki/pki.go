@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/atomicfile"
+	"github.com/kvorum/kvorum/internal/system/atomicfile"
 	"github.com/kvorum/kvorum/libs/certs/authority"
 )
 

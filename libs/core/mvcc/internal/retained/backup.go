@@ -3,7 +3,7 @@ package retained
 import (
 	"encoding/binary"
 
-	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
 // Saved is one item of a rule in a backup: a row of a key's list, or without one, what the rule

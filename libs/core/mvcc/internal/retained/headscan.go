@@ -3,7 +3,7 @@ package retained
 import (
 	"bytes"
 
-	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
 // headScansMax bounds the iterators of a large delete. Further rules use lookups.

@@ -3,7 +3,7 @@ package retained
 import (
 	"bytes"
 
-	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 

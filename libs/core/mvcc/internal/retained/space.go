@@ -1,7 +1,7 @@
 package retained
 
 import (
-	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
 // smallBytes is the size of a value that is copied at once even while space is low. It takes no

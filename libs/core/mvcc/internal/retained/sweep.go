@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/kvorum/kvorum/internal/keyspace"
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
 // Sweep does one step of the work that Rules.Due reports. It records whether space is low, and if

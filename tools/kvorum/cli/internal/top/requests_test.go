@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/must"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 // TestCountsRequests: rates cover all members since the previous sample, also across restarts.

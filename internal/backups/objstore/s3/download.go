@@ -1,0 +1,98 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/kvorum/kvorum/internal/backups/objstore"
+)
+
+// resumesMax is how often in a row a download is resumed without receiving a byte.
+const resumesMax = 3
+
+// Open implements objstore.Store. If the connection breaks, the download resumes where it was.
+func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	d, err := s.open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+func (s *Store) open(ctx context.Context, name string) (*download, error) {
+	object, err := call(ctx, s, s.api.GetObject, &awss3.GetObjectInput{Bucket: &s.bucket, Key: s.key(name)}, nil)
+	if err != nil {
+		return nil, s.openFailed(ctx, name, err)
+	}
+	return &download{ctx: ctx, store: s, name: name, etag: object.ETag, modified: object.LastModified, body: object.Body}, nil
+}
+
+// openFailed tells a missing object, and one that cannot be read, from a failure of the whole store.
+func (s *Store) openFailed(ctx context.Context, name string, err error) error {
+	code := refusalOf(err).code
+	unreadable := code == "InvalidObjectState" || strings.HasPrefix(code, "KMS.")
+	if code == "AccessDenied" {
+		// With the permission to list only a prefix, servers deny requests for missing objects too.
+		listed, listErr := s.isListed(ctx, name)
+		if listErr == nil && !listed {
+			return fmt.Errorf("%s: %w", s.Path(name), fs.ErrNotExist)
+		}
+		unreadable = listed
+	}
+	if unreadable {
+		return fmt.Errorf("%w: %w", s.failed(ctx, name, err), objstore.ErrUnreadable)
+	}
+	return s.failed(ctx, name, err)
+}
+
+type download struct {
+	ctx      context.Context
+	store    *Store
+	name     string
+	etag     *string
+	modified *time.Time
+	body     io.ReadCloser
+	offset   int64
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	for resumes := 0; ; resumes++ {
+		n, err := d.body.Read(p)
+		switch d.offset += int64(n); {
+		case err == nil, err == io.EOF:
+			return n, err
+		case n > 0:
+			return n, nil // the error recurs
+		case resumes == resumesMax:
+			return 0, d.store.failed(d.ctx, d.name, err)
+		}
+		if err := d.resume(); err != nil {
+			return 0, err
+		}
+	}
+}
+
+func (d *download) resume() error {
+	s := d.store
+	in := &awss3.GetObjectInput{Bucket: &s.bucket, Key: s.key(d.name), IfMatch: d.etag, Range: aws.String(fmt.Sprintf("bytes=%d-", d.offset))}
+	object, err := call(d.ctx, s, s.api.GetObject, in, nil)
+	err = s.failed(d.ctx, d.name, err)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%s was replaced while it was being read", s.Path(d.name))
+	} else if err != nil {
+		return err
+	}
+	_ = d.body.Close() // it is broken
+	d.body = object.Body
+	return nil
+}
+
+func (d *download) Close() error { return d.body.Close() }

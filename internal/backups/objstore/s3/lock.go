@@ -1,0 +1,93 @@
+package s3
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/backups/objstore"
+	"github.com/kvorum/kvorum/internal/flow/wait"
+)
+
+// Release 0.4.0 keeps rewriting a lock object while it writes a backup. Later releases only read it.
+const (
+	lockName     = "writer.lock"
+	lockBytesMax = 1024
+	lockTTLMax   = 30 * time.Second
+	lockPollMin  = 10 * time.Millisecond
+	// lockStaleAfter is the age at which a lock is ignored without waiting. A write-once bucket
+	// keeps the object. The age compares two clocks, so it is far above lockTTLMax.
+	lockStaleAfter = time.Hour
+)
+
+// lease is the content of the lock object.
+type lease struct {
+	Owner     string `json:"owner"`
+	Renewals  int64  `json:"renewals"`
+	TTLMillis int64  `json:"ttl_millis"`
+}
+
+// Lock implements objstore.Store. S3 has no locks, so the result is not exclusive: Lock fails only
+// while a writer of release 0.4.0 runs. The caller relies on conditional writes instead, so its
+// next upload checks that the server has them.
+func (s *Store) Lock(ctx context.Context) (objstore.Lock, error) {
+	if err := s.awaitOldWriter(ctx); err != nil {
+		return nil, err
+	}
+	s.probeDue.Store(true)
+	return sharedLock{}, nil
+}
+
+type sharedLock struct{}
+
+func (sharedLock) Exclusive() bool { return false }
+func (sharedLock) Release()        {}
+
+// awaitOldWriter returns once the lock object is gone or has expired, and fails if it is renewed.
+func (s *Store) awaitOldWriter(ctx context.Context) error {
+	first, err := s.readLease(ctx)
+	if err != nil || first == nil {
+		return err
+	}
+	ttl := time.Duration(min(max(first.TTLMillis, 0), lockTTLMax.Milliseconds())) * time.Millisecond
+	s.Log.Info("the backup has a lock of release 0.4.0: waiting to see whether its writer is still running", "for", ttl)
+	for deadline := time.Now().Add(ttl); time.Now().Before(deadline); {
+		if !wait.Sleep(ctx, max(ttl/30, lockPollMin)) {
+			return ctx.Err()
+		}
+		now, err := s.readLease(ctx)
+		if err != nil || now == nil {
+			return err
+		}
+		if *now != *first {
+			return fmt.Errorf("%s: %w", s.Path(""), objstore.ErrLocked)
+		}
+	}
+	_ = s.Remove(ctx, lockName) // if it stays, the next start waits again
+	return nil
+}
+
+// readLease returns nil unless there is a lock object that may be in use. It returns the zero lease
+// if that is malformed.
+func (s *Store) readLease(ctx context.Context) (*lease, error) {
+	body, err := s.open(ctx, lockName)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, objstore.ErrUnreadable) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	if body.modified != nil && time.Since(*body.modified) > lockStaleAfter {
+		return nil, nil
+	}
+	data, err := io.ReadAll(io.LimitReader(body, lockBytesMax))
+	l := &lease{}
+	if json.Unmarshal(data, l) != nil {
+		*l = lease{}
+	}
+	return l, err
+}

@@ -1,0 +1,94 @@
+package s3
+
+// This file keeps settings working that release 0.4.0 accepted, and the SDK refuses or ignores.
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/aws/aws-sdk-go-v2/config"
+
+	"github.com/kvorum/kvorum/internal/input/textfile"
+)
+
+// adaptEnvironment rewrites variables of this process, because the SDK has no options for them.
+func adaptEnvironment() (err error) {
+	// The SDK lets an empty variable hide the endpoint of a profile's services, and then turns to AWS.
+	for _, name := range []string{"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"} {
+		if os.Getenv(name) == "" {
+			err = errors.Join(err, os.Unsetenv(name))
+		}
+	}
+	// A missing profile is an error only if the credentials are to come from it. The SDK tolerates
+	// one that AWS_DEFAULT_PROFILE names.
+	profile := os.Getenv("AWS_PROFILE")
+	hasID, _ := keyVariables()
+	if profile == "default" || profile != "" && (hasID || os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "") {
+		err = errors.Join(err, os.Setenv("AWS_DEFAULT_PROFILE", profile), os.Unsetenv("AWS_PROFILE"))
+	}
+	return err
+}
+
+// keyVariables reports which halves of a key the environment has, under their current or former names.
+func keyVariables() (hasID, hasSecret bool) {
+	return os.Getenv("AWS_ACCESS_KEY_ID")+os.Getenv("AWS_ACCESS_KEY") != "", os.Getenv("AWS_SECRET_ACCESS_KEY")+os.Getenv("AWS_SECRET_KEY") != ""
+}
+
+// credentialsFiles returns the files in which the SDK looks for the section [NAME] of a profile.
+// They include the config file if that has no [profile NAME]. Otherwise the SDK would skip a
+// section [NAME] there, and send the backup to AWS instead of that section's endpoint.
+func credentialsFiles(ctx context.Context, files *decodedFiles) []string {
+	credentialsFile := cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), config.DefaultSharedCredentialsFilename())
+	profile := cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
+	_, err := config.LoadSharedConfigProfile(ctx, profile, func(o *config.LoadSharedConfigOptions) {
+		o.ConfigFiles, o.CredentialsFiles = []string{files.path(configFile())}, []string{}
+	})
+	// The error of a missing source profile wraps this one, and says that the profile itself exists.
+	_, missing := errors.AsType[config.SharedConfigProfileNotExistError](err)
+	_, hasRole := errors.AsType[config.SharedConfigAssumeRoleError](err)
+	if missing && !hasRole {
+		return []string{files.path(configFile()), files.path(credentialsFile)}
+	}
+	return []string{files.path(credentialsFile)}
+}
+
+func configFile() string {
+	return cmp.Or(os.Getenv("AWS_CONFIG_FILE"), config.DefaultSharedConfigFilename())
+}
+
+// decodedFiles lets the SDK read files that have a byte order mark. It would skip their first
+// section, and use another identity or endpoint. The SDK takes only paths, so it gets the path of a
+// pipe, which leaves no copy of a secret on disk.
+type decodedFiles struct{ pipes []*os.File }
+
+// path returns a path from which the text of a file can be read once.
+func (d *decodedFiles) path(file string) string {
+	raw, err := os.ReadFile(file)
+	if err != nil {
+		return file // the SDK decides whether that matters
+	}
+	text, err := textfile.Decode(raw)
+	if err != nil || bytes.Equal(text, raw) {
+		return file
+	}
+	r, w, err := os.Pipe()
+	if err != nil {
+		return file
+	}
+	d.pipes = append(d.pipes, r)
+	go func() {
+		defer w.Close()
+		_, _ = w.Write(text) // fails only after close
+	}()
+	return fmt.Sprint("/dev/fd/", r.Fd())
+}
+
+func (d *decodedFiles) close() {
+	for _, r := range d.pipes {
+		r.Close()
+	}
+}

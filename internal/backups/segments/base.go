@@ -1,0 +1,97 @@
+package segments
+
+import (
+	"bufio"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/backups/objstore"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/backup"
+)
+
+// Base is a full backup that begins a new chain. It counts only once the chain's first segment
+// names it.
+type Base struct {
+	w         *Writer
+	name      string
+	upload    objstore.Upload
+	stored    digest
+	buffer    *bufio.Writer
+	encrypter io.WriteCloser
+	pages     *backup.Writer
+	first     *kvpb.BackupPage
+}
+
+// digest counts and hashes bytes.
+type digest struct {
+	hash.Hash
+	bytes int64
+}
+
+func (d *digest) Write(p []byte) (int, error) {
+	d.bytes += int64(len(p))
+	return d.Hash.Write(p)
+}
+
+// NewBase saves all pages, and begins a base. Append nothing until it is finished or abandoned.
+func (w *Writer) NewBase() (b *Base, err error) {
+	if err := w.Flush(); err != nil {
+		return nil, err
+	}
+	defer w.uploading(w.ctx)()
+	w.abortUploads()
+	b = &Base{w: w, name: newBaseName(w.next), stored: digest{Hash: sha256.New()}}
+	if b.upload, err = w.store.Create(w.ctx, b.name); err != nil {
+		return nil, err
+	}
+	b.buffer = bufio.NewWriter(io.MultiWriter(b.upload, &b.stored))
+	if b.encrypter, err = w.Recipients.Encrypt(b.buffer); err == nil {
+		b.pages, err = backup.NewWriter(b.encrypter)
+	}
+	if err != nil {
+		b.Abandon()
+		return nil, err
+	}
+	return b, nil
+}
+
+// AddEncoded writes a page as protobuf has it.
+func (b *Base) AddEncoded(page []byte) error {
+	if b.first == nil {
+		b.first = &kvpb.BackupPage{}
+		if err := proto.Unmarshal(page, b.first); err != nil {
+			return err
+		}
+	}
+	defer b.w.uploading(b.w.ctx)()
+	return b.pages.AddEncoded(page)
+}
+
+// Finish saves the base, and begins its chain.
+func (b *Base) Finish() error {
+	if b.first == nil {
+		return errors.New("segments: a base without pages")
+	}
+	defer b.w.uploading(b.w.ctx)()
+	if err := errors.Join(b.pages.Close(), b.encrypter.Close(), b.buffer.Flush()); err != nil {
+		return err
+	}
+	if err := b.upload.Commit(); err != nil {
+		return err
+	}
+	w, h := b.w, &header{Base: b.name, Bytes: b.stored.bytes, SHA256: fmt.Sprintf("%x", b.stored.Sum(nil))}
+	h.setEnd(b.first)
+	w.last, w.base = h.end(), Moment{h.Revision, time.UnixMilli(h.TimeMillis)}
+	w.needsBase, w.baseLost, w.pruneAgain = false, false, true
+	return w.seal(w.ctx, h, nil)
+}
+
+// Abandon leaves no upload behind. Call it in the end.
+func (b *Base) Abandon() { b.upload.Abandon() }

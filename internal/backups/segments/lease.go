@@ -1,0 +1,197 @@
+package segments
+
+// This file keeps a second writer out of a store that has no exclusive lock.
+//
+// Safety rests on conditional creation: two writers that continue the same segment need the same
+// name for the next one, so one of them fails with objstore.ErrLocked and the history cannot fork.
+//
+// The lease only decides which writer stays. Each segment says until when its writer expects to add
+// another. If none is saved in time, for example during the upload of a base, an empty object extends
+// the lease. A new writer waits until the lease ends, and gives up if it is renewed in either way. A
+// wrong clock can therefore make the running writer the one that fails, but cannot damage the backup.
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/backups/objstore"
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/backup"
+)
+
+const (
+	// leaseIntervals is how many of its intervals a writer's lease lasts, up to idleEvery.
+	leaseIntervals = 6
+	// leaseGraceMax bounds the time that a lease allows for a late upload.
+	leaseGraceMax = 20 * time.Second
+	// leaseWaitMax bounds the wait for another writer's lease, whatever its clock and interval are.
+	leaseWaitMax = idleEvery + leaseGraceMax
+	// leasePollEvery is how often a waiting writer looks for a new segment, and a running one at its lease.
+	leasePollEvery = time.Second
+	// releaseTimeout bounds the upload of the segment that ends a lease.
+	releaseTimeout = 5 * time.Second
+)
+
+// lease is the right to add the segment with a number, until a Unix time in milliseconds.
+type lease struct{ number, endMillis int64 }
+
+var leasePattern = regexp.MustCompile(`^(\d{20})-(\d{1,18})\.lease$`)
+
+// name returns the name of the object that extends a lease.
+func (l lease) name() string { return fmt.Sprintf("%020d-%d.lease", l.number, l.endMillis) }
+
+// parseLease is the inverse of lease.name.
+func parseLease(name string) (l lease, ok bool) {
+	m := leasePattern.FindStringSubmatch(name)
+	if m == nil {
+		return l, false
+	}
+	l.number, _ = strconv.ParseInt(m[1], 10, 64) // the comparison below detects an overflow
+	l.endMillis, _ = strconv.ParseInt(m[2], 10, 64)
+	return l, l.name() == name
+}
+
+// extendedLeaseEnd returns the latest end to which the lease for a segment was extended, or 0.
+func (c *Catalog) extendedLeaseEnd(number int64) (endMillis int64) {
+	for _, l := range c.leases {
+		if l.number == number {
+			endMillis = max(endMillis, l.endMillis)
+		}
+	}
+	return endMillis
+}
+
+// leaseGrace is the time that a lease allows for a late upload.
+func (o Options) leaseGrace() time.Duration { return min(2*o.Every, leaseGraceMax) }
+
+// leaseEnd returns the end of a lease that begins now.
+func (o Options) leaseEnd() int64 {
+	return time.Now().Add(min(leaseIntervals*o.Every, idleEvery) + o.leaseGrace()).UnixMilli()
+}
+
+// keepLease extends the lease in the background, until stopExtending is called. Without that, two
+// supervised writers with slow bases would keep displacing each other, and never finish a base.
+func (w *Writer) keepLease() {
+	o, store := w.Options, w.store
+	ctx, cancel := context.WithCancel(w.ctx)
+	var running sync.WaitGroup
+	w.stopExtending = func() { cancel(); running.Wait() }
+	w.lease.Store(&lease{w.next, o.leaseEnd()})
+	running.Go(func() {
+		for pause := leasePollEvery; wait.Sleep(ctx, pause); {
+			pause = leasePollEvery
+			held := w.lease.Load()
+			if held.number == 1 {
+				continue // a backup without segments stays empty: of two first writers, the faster one wins
+			}
+			dueIn := time.Until(time.UnixMilli(held.endMillis)) - o.leaseGrace()/2
+			if dueIn > 0 {
+				pause = min(pause, dueIn)
+				continue
+			}
+			extended := &lease{held.number, o.leaseEnd()}
+			err := objstore.Put(ctx, store, extended.name())
+			if err == nil {
+				w.lease.CompareAndSwap(held, extended)
+			} else if ctx.Err() == nil {
+				o.Log.Debug("cannot extend the lease", "error", err) // the uploads that matter fail loudly
+			}
+		}
+	})
+}
+
+// releaseLease writes a segment without a lease, so that the next writer need not wait. If that
+// fails, the lease expires.
+func (w *Writer) releaseLease(ctx context.Context) {
+	if !w.leasing || w.sealedAt.IsZero() || w.NeedsBase() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	w.leasing = false
+	if w.Append(w.sealed.end()) == nil {
+		_ = w.flush(ctx)
+	}
+}
+
+// awaitLease returns the catalog once the newest segment has no lease, or that has expired.
+func (w *Writer) awaitLease() (*Catalog, error) {
+	c, err := listOwn(w.ctx, w.store)
+	if err != nil || !w.leasing {
+		return c, err
+	}
+	chain, err := c.newestWith(w.ctx, func(*Chain) bool { return true })
+	if err != nil || chain == nil || chain.newest == nil {
+		return c, err
+	}
+	extendedTo := c.extendedLeaseEnd(chain.end + 1)
+	left := min(time.Until(time.UnixMilli(max(chain.newest.LeaseEndMillis, extendedTo))), leaseWaitMax)
+	if left <= 0 {
+		return c, nil
+	}
+	w.Log.Info("the previous writer has not stopped cleanly, or is still running: waiting for its lease to end", "for", left.Round(time.Second))
+	for deadline := time.Now().Add(left); time.Now().Before(deadline); {
+		if !wait.Sleep(w.ctx, leasePollEvery) {
+			return nil, w.ctx.Err()
+		}
+		if w.Waiting != nil {
+			w.Waiting()
+		}
+		next, err := c.header(w.ctx, chain.end+1)
+		if errors.Is(err, backup.ErrDamaged) || errors.Is(err, objstore.ErrUnreadable) { // it is missing
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		if next.LeaseEndMillis != 0 {
+			return nil, w.errOtherWriter(next.Number)
+		}
+		return listOwn(w.ctx, w.store)
+	}
+	c, err = listOwn(w.ctx, w.store)
+	if err == nil && c.extendedLeaseEnd(chain.end+1) > extendedTo {
+		return nil, fmt.Errorf("%s: %w: it has extended its lease", w.store.Path(""), objstore.ErrLocked)
+	}
+	return c, err
+}
+
+// checkPredecessor fails if the segment before the sealed one shows that there is another writer.
+// It covers the two cases in which creating the sealed segment would not fail: the store ignores
+// conditions, or this writer was paused until its successor had pruned that name.
+func (w *Writer) checkPredecessor(ctx context.Context) error {
+	if w.lock.Exclusive() || w.saved == nil {
+		return nil
+	}
+	stored, err := (&Catalog{store: w.store}).header(ctx, w.saved.Number)
+	switch {
+	case err == nil && !bytes.Equal(stored.line, w.saved.line):
+		return w.errOtherWriter(stored.Number)
+	case errors.Is(err, objstore.ErrUnreadable):
+		return nil
+	case !errors.Is(err, backup.ErrDamaged):
+		return err
+	}
+	c, err := listOwn(ctx, w.store)
+	if err != nil {
+		return err
+	}
+	if !c.Empty() && slices.Max(c.segments) > w.sealed.Number {
+		return w.errOtherWriter(slices.Max(c.segments))
+	}
+	if w.sealed.Previous != "" && !w.baseLost {
+		w.baseLost = true
+		w.Log.Error("a segment of the backup was deleted or damaged: starting a new base; check the lifecycle rules of the bucket", "segment", w.saved.Number)
+	}
+	return nil
+}
+
+func (w *Writer) errOtherWriter(segment int64) error {
+	return fmt.Errorf("%s: %w: it has written segment %d", w.store.Path(""), objstore.ErrLocked, segment)
+}

@@ -1,0 +1,204 @@
+package segments
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/backups/objstore"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/backup"
+)
+
+// bucket is a directory without an exclusive lock, like S3.
+type bucket struct{ objstore.Dir }
+
+func (b bucket) Lock(context.Context) (objstore.Lock, error) { return b, nil }
+func (bucket) Exclusive() bool                               { return false }
+func (bucket) Release()                                      {}
+
+// writeToBucket returns a writer that has saved the revisions 10 and 11.
+func writeToBucket(t *testing.T) (bucket, *Writer) {
+	b := bucket{objstore.Dir(t.TempDir())}
+	w := must.Get(OpenWriter(t.Context(), b, options(nil)))
+	check(addChain(w, 10, 11))
+	return b, w
+}
+
+// wantRefused starts another writer at the beginning of a lease, and again after several leases.
+func wantRefused(t *testing.T, b bucket) {
+	t.Helper()
+	for range 2 {
+		_, err := OpenWriter(t.Context(), b, options(nil))
+		if !errors.Is(err, objstore.ErrLocked) {
+			t.Fatalf("the second writer: %v", err)
+		}
+		time.Sleep(2 * leaseWaitMax)
+	}
+}
+
+func TestRunningWriterStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, busy := writeToBucket(t)
+		refused := make(chan error, 1)
+		go func() { refused <- must.Err(OpenWriter(t.Context(), b, options(nil))) }()
+		time.Sleep(busy.Every)
+		check(errors.Join(busy.Append(put(12)), busy.Sync()))
+		if err := <-refused; !errors.Is(err, objstore.ErrLocked) {
+			t.Errorf("the second writer: %v", err)
+		}
+	})
+}
+
+func TestWriterWithALongIntervalStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, o := bucket{objstore.Dir(t.TempDir())}, options(nil)
+		o.Every = time.Hour
+		check(addChain(must.Get(OpenWriter(t.Context(), b, o)), 10, 11))
+		wantRefused(t, b)
+	})
+}
+
+func TestWriterStaysDuringASlowBase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, w := writeToBucket(t)
+		base := must.Get(w.NewBase())
+		defer base.Abandon()
+		wantRefused(t, b)
+		check(errors.Join(base.AddEncoded(must.Get(proto.Marshal(mark(11)))), base.Finish(), addChain(w, 20, 21)))
+		prune(w, 1)
+		if leases := must.Get(scan(b)).leases; len(leases) > 0 || ranges(b) != "20-21" {
+			t.Errorf("pruning has left %s, and the leases %v", ranges(b), leases)
+		}
+	})
+}
+
+func TestExtendedLeaseEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, crashed := writeToBucket(t)
+		time.Sleep(2 * leaseWaitMax)
+		crashed.stopExtending()
+		o, waited := options(nil), time.Duration(0)
+		o.Waiting = func() { waited += leasePollEvery }
+		must.Get(OpenWriter(t.Context(), b, o))
+		if waited == 0 || waited > leaseWaitMax {
+			t.Errorf("the successor waited %v", waited)
+		}
+	})
+}
+
+// coldBases is a bucket whose bases cannot be read.
+type coldBases struct {
+	bucket
+	err error
+}
+
+func (c coldBases) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	_, isBase := parseName(name)
+	if isBase {
+		return nil, c.err
+	}
+	return c.bucket.Open(ctx, name)
+}
+
+func TestArchivedBaseStartsANewOne(t *testing.T) {
+	for err, want := range map[error]bool{objstore.ErrUnreadable: true, errors.Join(objstore.ErrUnreadable, fs.ErrPermission): false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := must.Get(OpenWriter(t.Context(), coldBases{bucket{objstore.Dir(t.TempDir())}, err}, options(nil)))
+			check(addChain(w, 10, 11))
+			time.Sleep(checkEvery)
+			check(errors.Join(w.Append(put(12)), w.Sync()))
+			if w.NeedsBase() != want {
+				t.Errorf("%v: NeedsBase is %v", err, w.NeedsBase())
+			}
+		})
+	}
+}
+
+func TestSuccessorWaitsOnlyAfterACrash(t *testing.T) {
+	for stopped, want := range map[bool]time.Duration{true: 0, false: leaseWaitMax} {
+		synctest.Test(t, func(t *testing.T) {
+			b, first := writeToBucket(t)
+			first.stopExtending()
+			if stopped {
+				check(first.Close())
+			}
+			began := time.Now()
+			next := must.Get(OpenWriter(t.Context(), b, options(nil)))
+			waited := time.Since(began)
+			check(errors.Join(next.Append(put(12)), next.Close()))
+			if waited != want || ranges(b) != "10-12" {
+				t.Errorf("stopped: %v; the successor waited %v, and the backup has %s", stopped, waited, ranges(b))
+			}
+		})
+	}
+}
+
+// In these cases, the name of the paused writer's next segment is free.
+func TestPausedWriterNoticesItsSuccessor(t *testing.T) {
+	for name, takeOver := range map[string]func(*testing.T, bucket){
+		"pruned": func(t *testing.T, b bucket) {
+			next := must.Get(OpenWriter(t.Context(), b, options(nil)))
+			check(errors.Join(next.Append(put(12)), addChain(next, 20, 21)))
+			prune(next, 1)
+		},
+		"overwritten": func(t *testing.T, b bucket) {
+			check(os.Remove(b.Path(segmentName(2))))
+			next := must.Get(OpenWriter(t.Context(), b, options(nil)))
+			check(errors.Join(next.Append(mark(10)), next.Flush()))
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, paused := writeToBucket(t)
+			paused.stopExtending()
+			takeOver(t, b)
+			err := errors.Join(paused.Append(put(12)), paused.Flush())
+			if !errors.Is(err, objstore.ErrLocked) || !errors.Is(must.Err(os.Stat(b.Path(segmentName(3)))), fs.ErrNotExist) {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
+func TestDeletedSegmentStartsANewBase(t *testing.T) {
+	b, w := writeToBucket(t)
+	check(errors.Join(os.Remove(b.Path(segmentName(2))), w.Append(put(12)), w.Flush()))
+	lost := w.NeedsBase()
+	check(addChain(w, 12, 13))
+	if !lost || w.NeedsBase() || restore(b, backup.Until{}) != "[12 13]" {
+		t.Errorf("NeedsBase is %v, then %v; %s", lost, w.NeedsBase(), restore(b, backup.Until{}))
+	}
+}
+
+func TestPruneWithinARetentionPeriod(t *testing.T) {
+	dir := twoChains(t, nil)
+	w := must.Get(OpenWriter(t.Context(), faulty{dir, func(name string, do func() error) error {
+		number, _ := parseName(name)
+		if number >= 5 && must.Err(os.Stat(dir.Path(name))) == nil {
+			return fs.ErrPermission
+		}
+		return do()
+	}}, options(nil)))
+	check(addChain(w, 30, 31))
+	if prune(w, 1) != 1 || ranges(dir) != "20-23 30-31" || must.Get(scan(dir)).segments[0] != 5 {
+		t.Errorf("left: %s, with the segments %v", ranges(dir), must.Get(scan(dir)).segments)
+	}
+}
+
+func TestPlaintextInAnEncryptedChain(t *testing.T) {
+	dir := twoChains(t, recipients)
+	w := must.Get(OpenWriter(t.Context(), dir, options(recipients)))
+	w.Recipients = nil
+	check(errors.Join(w.Append(put(24)), w.Close()))
+	if got := restore(dir, backup.Until{}); !strings.Contains(got, "not encrypted") {
+		t.Errorf("restored %s", got)
+	}
+}

@@ -1,0 +1,134 @@
+package segments
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/backups/objstore"
+)
+
+const (
+	// removeAtOnce is how many segments are deleted at a time.
+	removeAtOnce = 16
+	// abandonedAfter is the age at which an unfinished upload is taken for that of a killed writer.
+	abandonedAfter = 24 * time.Hour
+)
+
+// Prune removes what crashes have left behind and, unless keep is 0, the chains before the newest
+// keep undamaged ones. It returns how many chains it removed. Their segments, which can take minutes to
+// delete, go in the background. It does nothing unless a base was added since the last call.
+// Failures, such as deletions that the store denies, are logged: they cost only space.
+func (w *Writer) Prune(keep int) (removed int) {
+	if !w.pruneAgain {
+		return 0
+	}
+	w.pruneAgain = false
+	w.stopRemoving()
+	w.abortUploads()
+	removed, unused, err := w.removeBases(keep)
+	ctx, cancel := context.WithCancel(w.ctx)
+	w.stopRemoving = func() { cancel(); w.removing.Wait() }
+	w.warnUnpruned(ctx, err)
+	w.removing.Go(func() { w.warnUnpruned(ctx, w.removeAll(ctx, unused)) })
+	return removed
+}
+
+func (w *Writer) warnUnpruned(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil {
+		w.Log.Warn("cannot prune old bases: trying again after the next one", "error", err)
+	}
+}
+
+// abortUploads removes the unfinished uploads of earlier writers. Without an exclusive lock, it
+// spares recent ones that can still become part of the backup.
+func (w *Writer) abortUploads() {
+	err := w.store.AbortUploads(w.ctx, func(name string, begun time.Time) bool {
+		number, _ := parseName(name)
+		return number != 0 && (w.lock.Exclusive() || number < w.next || time.Since(begun) > abandonedAfter)
+	})
+	// Listing uploads needs a permission on the whole bucket. Without it, lifecycle rules remove them.
+	optional := errors.Is(err, objstore.ErrRemote) && errors.Is(err, fs.ErrPermission)
+	if err != nil && !optional && w.ctx.Err() == nil {
+		w.Log.Warn("cannot remove unfinished uploads", "error", err)
+	}
+}
+
+// removeBases deletes the oldest first, and returns the segments and leases that are unused then.
+// In this order, an interruption leaves no partial chain.
+func (w *Writer) removeBases(keep int) (removed int, unused []string, err error) {
+	c, err := listOwn(w.ctx, w.store)
+	if err != nil {
+		return 0, nil, err
+	}
+	// An archived chain counts as kept. If all are kept, the scan only looks for orphans: a failed
+	// base is within the chain before the newest.
+	counted := 0
+	oldestKept, err := c.newestWith(w.ctx, func(chain *Chain) bool {
+		if chain.Damage == nil || chain.Unreadable() {
+			counted++
+		}
+		return counted == cmp.Or(keep, 2)
+	})
+	if err != nil {
+		return 0, nil, err
+	}
+	var oldest int64 // the lowest number that stays
+	if keep > 0 && oldestKept != nil {
+		oldest = oldestKept.start
+	}
+	for _, name := range c.bases {
+		number, _ := parseName(name)
+		orphan := isOrphan(name, c.Chains)
+		if number >= oldest && !orphan {
+			continue
+		}
+		err = w.store.Remove(w.ctx, name)
+		if err != nil {
+			// A retention period may protect this base, and have ended for the chains before it.
+			oldest = min(oldest, number)
+			break
+		}
+		if !orphan {
+			removed++
+		}
+	}
+	old, _ := slices.BinarySearch(c.segments, oldest)
+	for _, number := range c.segments[:old] {
+		unused = append(unused, segmentName(number))
+	}
+	for _, l := range c.leases {
+		if l.number < oldest {
+			unused = append(unused, l.name())
+		}
+	}
+	return removed, unused, err
+}
+
+func (w *Writer) removeAll(ctx context.Context, names []string) error {
+	for batch := range slices.Chunk(names, removeAtOnce) {
+		errs := make([]error, len(batch))
+		var wg sync.WaitGroup
+		for i, name := range batch {
+			wg.Go(func() { errs[i] = w.store.Remove(ctx, name) })
+		}
+		wg.Wait()
+		if err := cmp.Or(cmp.Or(errs...), ctx.Err()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isOrphan reports whether a base can never become part of a chain: its number went to a segment
+// that does not name it. Until then, another writer might still commit it.
+func isOrphan(base string, chains []*Chain) bool {
+	number, _ := parseName(base)
+	return slices.ContainsFunc(chains, func(chain *Chain) bool {
+		return chain.Damage == nil && chain.start <= number && number <= chain.end && chain.base != base
+	})
+}

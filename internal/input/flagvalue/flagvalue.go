@@ -1,0 +1,91 @@
+// Package flagvalue lets flags take sizes with units (8GiB), durations in days (30d) and paths
+// that begin with ~/. It rewrites such values to the plain form that pflag parses. The type and
+// the name of a flag say which kind of value it takes.
+package flagvalue
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/internal/input/userinput"
+)
+
+// Parse is fs.Parse with Normalize applied to every value.
+func Parse(fs *pflag.FlagSet, args []string) error {
+	return fs.ParseAll(args, func(f *pflag.Flag, value string) error {
+		value, err := Normalize(f, value)
+		if err != nil {
+			return fmt.Errorf("invalid argument for --%s: %w", f.Name, err)
+		}
+		return fs.Set(f.Name, value)
+	})
+}
+
+// Normalize returns the plain form of a value. Values that have it already are unchanged.
+func Normalize(f *pflag.Flag, value string) (string, error) {
+	switch {
+	case f.Value.Type() == "duration", strings.HasSuffix(f.Name, "-retention"):
+		return duration(value), nil
+	case strings.HasSuffix(f.Name, "-bytes"), f.Name == "write-rate", f.Name == "bytes":
+		return size(value)
+	case strings.HasSuffix(f.Name, "-file"), strings.HasSuffix(f.Name, "-dir"), slices.Contains(otherPaths, f.Name):
+		return expandHome(value)
+	}
+	return value, nil
+}
+
+var otherPaths = []string{"config", "audit-log", "dir", "file", "restore"}
+
+// ParseDuration reads a duration as a flag does: like moment.ParseDuration, or with a sign.
+func ParseDuration(text string) (time.Duration, error) { return time.ParseDuration(duration(text)) }
+
+// duration leaves alone what is plain already, and what is no duration: the flag reports that, or
+// has another use for it, such as a number of revisions.
+func duration(text string) string {
+	if _, err := time.ParseDuration(text); err == nil {
+		return text
+	}
+	d, err := moment.ParseDuration(text)
+	switch {
+	case err != nil:
+		return text
+	case d%time.Hour == 0:
+		return fmt.Sprintf("%dh", d/time.Hour)
+	}
+	return d.String()
+}
+
+func size(text string) (string, error) {
+	if _, err := strconv.ParseUint(text, 0, 64); err == nil {
+		return text, nil
+	}
+	n, err := userinput.ParseSize(text)
+	if err != nil {
+		return "", err
+	}
+	return strconv.FormatUint(n, 10), nil
+}
+
+// expandHome leaves a path alone if it exists below a directory that is literally named "~":
+// earlier releases created one, and a node must find its data there.
+func expandHome(path string) (string, error) {
+	if path != "~" && !strings.HasPrefix(path, "~/") {
+		return path, nil
+	}
+	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
+		return path, nil
+	}
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return "", fmt.Errorf("cannot expand ~: %w", err)
+	}
+	return home + path[1:], nil
+}

@@ -1,0 +1,98 @@
+// Package hubflags has the flags with which a program reaches a store through a NATS hub.
+package hubflags
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// Options say how to reach a store through a NATS hub. The zero value is for a direct connection.
+type Options struct {
+	// Creds is the path of a NATS credentials file. It is read again for every connection.
+	Creds string
+	// InboxPrefix replaces _INBOX in reply subjects.
+	InboxPrefix string
+	// SubjectPrefix selects the store: see client.SubjectPrefix.
+	SubjectPrefix string
+}
+
+// Flags adds the flags, with the current values as defaults.
+func (o *Options) Flags(fs *pflag.FlagSet) {
+	fs.StringVar(&o.Creds, "creds", o.Creds, "NATS credentials `file`, for a hub in operator mode")
+	fs.StringVar(&o.InboxPrefix, "inbox-prefix", o.InboxPrefix, "`prefix` of reply subjects, in place of _INBOX")
+	fs.StringVar(&o.SubjectPrefix, "subject-prefix", o.SubjectPrefix, "`prefix` under which a NATS hub offers the store")
+}
+
+// OnHub reports whether the options can only be meant for a hub. There, the store sees every
+// client as the user of the hub's link.
+func (o Options) OnHub() bool { return o.Creds != "" || o.SubjectPrefix != "" }
+
+// Check validates the options. Errors name the flag.
+func (o Options) Check() error {
+	if err := api.CheckSubjectPrefix(o.SubjectPrefix); err != nil {
+		return fmt.Errorf("--subject-prefix: %w", err)
+	}
+	if o.InboxPrefix != "" && (!literalSubject.MatchString(o.InboxPrefix) || strings.ContainsAny(o.InboxPrefix, "*>")) {
+		return fmt.Errorf("--inbox-prefix %q: want a subject of printable ASCII, without spaces, wildcards or a final dot", o.InboxPrefix)
+	}
+	if o.Creds != "" {
+		if _, _, err := readCreds(o.Creds); err != nil {
+			return fmt.Errorf("--creds: %w", err)
+		}
+	}
+	return nil
+}
+
+// literalSubject matches tokens of printable ASCII with dots between them.
+var literalSubject = regexp.MustCompile(`^[!--/-~]+(\.[!--/-~]+)*$`)
+
+// Client converts options that have passed Check.
+func (o Options) Client() []client.Option {
+	opts := []client.Option{client.SubjectPrefix(o.SubjectPrefix)}
+	if o.InboxPrefix != "" {
+		opts = append(opts, client.NATS(nats.CustomInboxPrefix(o.InboxPrefix)))
+	}
+	if o.Creds != "" {
+		opts = append(opts, client.NATS(userCredentials(o.Creds)))
+	}
+	return opts
+}
+
+// userCredentials is nats.UserCredentials for a file in any encoding that textfile reads.
+func userCredentials(path string) nats.Option {
+	return nats.UserJWT(func() (string, error) {
+		jwt, _, err := readCreds(path)
+		return jwt, err
+	}, func(nonce []byte) ([]byte, error) {
+		_, key, err := readCreds(path)
+		if err != nil {
+			return nil, err
+		}
+		return key.Sign(nonce)
+	})
+}
+
+func readCreds(path string) (jwt string, key nkeys.KeyPair, err error) {
+	text, err := textfile.Read(path)
+	if err != nil {
+		return "", nil, err
+	}
+	// Without the markers, the parser returns the whole text as the JWT. That would send a
+	// bare seed to the server.
+	if jwt, err = nkeys.ParseDecoratedJWT(text); err != nil || !strings.HasPrefix(jwt, "eyJ") || strings.ContainsAny(jwt, " \r\n") {
+		return "", nil, fmt.Errorf("%s is not a NATS credentials file: it has no user JWT", path)
+	}
+	if key, err = nkeys.ParseDecoratedUserNKey(text); err != nil {
+		return "", nil, fmt.Errorf("%s is not a NATS credentials file: it has no user seed", path)
+	}
+	return jwt, key, nil
+}

@@ -1,0 +1,63 @@
+// Package feedstream lets a node answer one poll of the fan-out with several pages, so that an
+// event does not wait a round trip for the next poll.
+//
+// Each page is the reply to the poll that the fan-out would have sent next, and names that poll's
+// position. After a lost page the fan-out polls again. Nodes and fan-outs without streams ignore
+// the headers, and exchange one page per poll.
+package feedstream
+
+import (
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+const (
+	// headerStream marks a poll that accepts several pages.
+	headerStream = "Kv-Stream"
+	// headerAfter is the position that a page continues.
+	headerAfter = "Kv-Stream-After"
+	// headerNext is the headerAfter of the next page, if there will be one.
+	headerNext = "Kv-Stream-Next"
+	// pageOverhead counts toward a stream's bytes for each page, which also bounds their number.
+	pageOverhead = 256
+)
+
+// Sender is the node's side of a stream. The stream ends with an error, with an empty page, or
+// once the poll's MaxBytes or WaitMillis are used up, so a slow or dead fan-out costs little.
+type Sender struct {
+	poll     *kvpb.FeedRequest
+	bytes    int64
+	deadline time.Time
+}
+
+// NewSender returns nil unless the poll's header asks for a stream.
+func NewSender(h nats.Header, poll *kvpb.FeedRequest) *Sender {
+	if h[headerStream] == nil {
+		return nil
+	}
+	return &Sender{poll: poll, deadline: time.Now().Add(time.Duration(poll.WaitMillis) * time.Millisecond)}
+}
+
+// Next completes the header of a page that has size bytes. It returns the poll to answer next, or
+// nil if this page is the last.
+func (s *Sender) Next(h nats.Header, page *kvpb.FeedResponse, size int) *kvpb.FeedRequest {
+	h.Set(headerAfter, text(s.poll.After))
+	s.bytes += int64(size) + pageOverhead
+	if len(page.Events) == 0 || s.bytes >= s.poll.MaxBytes || !time.Now().Before(s.deadline) {
+		return nil
+	}
+	if position.From(page.Through) != position.End(page.Revision) {
+		return nil // the fan-out is catching up, at its own pace
+	}
+	h.Set(headerNext, text(page.Through))
+	s.poll = proto.CloneOf(s.poll)
+	s.poll.After = page.Through
+	return s.poll
+}
+
+func text(p *kvpb.Position) string { return position.Clamped(p).String() }

@@ -1,0 +1,91 @@
+package jsapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
+)
+
+// AckPrefix starts the reply subjects of deliveries that await an acknowledgement. It has the domain,
+// so they differ from those of a JetStream at the other end of a link.
+func AckPrefix(domain string) string { return "$JS.ACK." + cmp.Or(domain, "_") + "." }
+
+// AckWildcards follows AckPrefix in a subscription to all acknowledgements.
+const AckWildcards = "*.*.*.*.*.*.*.*.*"
+
+// Delivery identifies an entry that awaits an acknowledgement.
+type Delivery struct {
+	Bucket, Consumer string
+	Incarnation      string // tells consumers of the same name apart
+	First            int64  // the consumer sequence of the entry's first delivery
+}
+
+// Append appends what follows AckPrefix in JetStream's longer form of a reply subject. Clients
+// ignore its account hash and its last token, which here are Incarnation and First.
+func (d Delivery) Append(b []byte, e *Entry, deliveries, sequence, pending int64) []byte {
+	return fmt.Appendf(b, "%s.%s%s.%s.%d.%d.%d.%d.%d.%d",
+		d.Incarnation, keymap.StreamPrefix, d.Bucket, d.Consumer, deliveries, e.Position.Revision, sequence, e.Nanos, pending, d.First)
+}
+
+// AckKind is what a client says about a delivery.
+type AckKind int
+
+// The kinds of acknowledgements.
+const (
+	AckDone     AckKind = iota // +ACK, or an empty body
+	AckNext                    // +NXT: AckDone and a pull
+	AckNegative                // -NAK: deliver it again
+	AckProgress                // +WPI: restart the wait
+	AckTerm                    // +TERM: do not deliver it again
+)
+
+// Ack is a client's reply to a delivery.
+type Ack struct {
+	Delivery
+	Kind  AckKind
+	Delay time.Duration // of AckNegative
+	Pull  []byte        // of AckNext; a part of the body
+}
+
+// ParseAck reads a message whose subject is given without AckPrefix.
+func ParseAck(subject string, body []byte) (a Ack, ok bool) {
+	tokens := strings.Split(subject, ".")
+	if len(tokens) != strings.Count(AckWildcards, "*") || len(body) > MaxRequestBytes {
+		return a, false
+	}
+	first, err := strconv.ParseInt(tokens[len(tokens)-1], 10, 64)
+	bucket, ok := keymap.BucketOfStream(tokens[1])
+	a.Delivery = Delivery{Bucket: bucket, Consumer: tokens[2], Incarnation: tokens[0], First: first}
+	switch verb, rest, _ := bytes.Cut(bytes.TrimSpace(body), []byte(" ")); string(verb) {
+	case "", "+ACK", "+OK":
+	case "+NXT":
+		a.Kind, a.Pull = AckNext, rest
+	case "-NAK":
+		a.Kind, a.Delay = AckNegative, parseDelay(rest)
+	case "+WPI":
+		a.Kind = AckProgress
+	case "+TERM":
+		a.Kind = AckTerm
+	default:
+		return a, false
+	}
+	return a, ok && err == nil
+}
+
+// parseDelay reads JSON or a duration. As in JetStream, anything else is no delay.
+func parseDelay(text []byte) time.Duration {
+	var options struct {
+		Delay float64 `json:"delay"` // PHP's client sends nanoseconds as a float
+	}
+	if json.Unmarshal(text, &options) != nil {
+		d, _ := time.ParseDuration(string(text))
+		options.Delay = float64(d)
+	}
+	return time.Duration(min(max(0, options.Delay), float64(maxDurableInactive)))
+}
