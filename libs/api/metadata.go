@@ -88,7 +88,8 @@ func AppendTime(b []byte, nanos int64) []byte {
 	pair(17, second)
 	end := 19
 	for i, n := 28, uint(t.Nanosecond()); i > 19; i, n = i-1, n/10 {
-		if text[i] = '0' + byte(n%10); n%10 != 0 {
+		text[i] = '0' + byte(n%10)
+		if n%10 != 0 {
 			end = max(end, i+1)
 		}
 	}

@@ -90,7 +90,8 @@ func (d *Dir) resume() error {
 	if err != nil {
 		return err
 	}
-	if d.last, d.baseMillis = head(first, nil), first.TimeMillis; len(files) == 1 {
+	d.last, d.baseMillis = head(first, nil), first.TimeMillis
+	if len(files) == 1 {
 		return nil
 	}
 	return d.reopen(files[len(files)-1])
@@ -168,7 +169,8 @@ func (d *Dir) makeRoom(f *File, revision int64) error {
 	if d.last.GetRevision() != revision {
 		return nil
 	}
-	if f.replaces = true; d.f == nil || d.after != revision {
+	f.replaces = true
+	if d.f == nil || d.after != revision {
 		return nil
 	}
 	return errors.Join(os.Remove(d.f.Name()), d.end(), atomicfile.SyncDir(d.path))

@@ -226,7 +226,8 @@ func (b *Pages) take(p *kvpb.BackupPage) (_ *kvpb.BackupPage, err error) {
 	if p.Auth != nil {
 		b.until.auth = p.Auth.Revision
 	}
-	if b.last = read; b.until.reached && b.until.final == nil {
+	b.last = read
+	if b.until.reached && b.until.final == nil {
 		b.files = nil
 	}
 	return p, nil

@@ -71,7 +71,8 @@ func (c *truncator) atRevision(p *kvpb.BackupPage) (*kvpb.BackupPage, error) {
 	if c.guesses(p) && c.doubtMillis != 0 && p.TimeMillis <= c.doubtMillis {
 		return nil, c.errUsers(p)
 	}
-	if c.reached = true; c.guesses(p) {
+	c.reached = true
+	if c.guesses(p) {
 		c.final = p
 	}
 	if p.Revision > c.Revision || !p.Entry.GetMadeRevision() {

@@ -90,7 +90,8 @@ func BenchmarkAged(b *testing.B) {
 		var list []*command.Command
 		for i := range keys * versions {
 			put := &kvpb.PutRequest{Key: fmt.Appendf(nil, "%s/%08d", prefix, i%keys), Value: make([]byte, 256)}
-			if list = append(list, &command.Command{Op: &command.Command_Put{Put: put}}); len(list) == 1000 || i == keys*versions-1 {
+			list = append(list, &command.Command{Op: &command.Command_Put{Put: put}})
+			if len(list) == 1000 || i == keys*versions-1 {
 				m.apply(list...)
 				list = nil
 			}

@@ -23,7 +23,8 @@ func BenchmarkBuckets(b *testing.B) {
 	var list []*command.Command
 	for i := range keys * rounds {
 		write := &kvpb.BucketWriteRequest{Key: key(i * 7919), Value: make([]byte, 256)}
-		if list = append(list, &command.Command{Op: &command.Command_BucketWrite{BucketWrite: write}}); len(list) == 64 {
+		list = append(list, &command.Command{Op: &command.Command_BucketWrite{BucketWrite: write}})
+		if len(list) == 64 {
 			took, list = took+m.do(list...), nil
 		}
 	}
@@ -46,7 +47,8 @@ func BenchmarkBuckets(b *testing.B) {
 			ask := &kvpb.BucketEntriesRequest{Bucket: "db", Filters: [][]byte{[]byte(filter)}, LastOnly: true, Count: true, MaxBytes: 256 << 10}
 			for n := 0; ; {
 				page, err := p.BucketEntries(ask)
-				if n += len(page.Entries); err != nil || !page.More && n == want {
+				n += len(page.Entries)
+				if err != nil || !page.More && n == want {
 					return err
 				} else if !page.More {
 					return fmt.Errorf("%s: %d entries", filter, n)

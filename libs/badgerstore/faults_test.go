@@ -124,7 +124,8 @@ func (d *faultyDisk) crashAt(t *testing.T, w *workload, selected func(n int) boo
 	e, ops := newExecution(t, w), map[string]bool{}
 	var checks []func()
 	stop := d.watch(e.dir, func(n int, c intercept.Call) bool {
-		if ops[c.Op] = true; selected(n) {
+		ops[c.Op] = true
+		if selected(n) {
 			last, checkpoint := e.last.Load(), e.checkpoint.Load()
 			dir := testkit.Image(t, e.dir)
 			checks = append(checks, func() {
@@ -139,7 +140,8 @@ func (d *faultyDisk) crashAt(t *testing.T, w *workload, selected func(n int) boo
 		e.checkReads(t)
 	}
 	ok(t, e.s.Close())
-	if calls = stop(); len(ops) != 5 {
+	calls = stop()
+	if len(ops) != 5 {
 		t.Fatalf("intercepted only %v", ops)
 	}
 	for _, check := range checks {
@@ -161,7 +163,8 @@ func (d *faultyDisk) failAt(t *testing.T, w *workload, at int) {
 		return n == at && !fatal && failed.CompareAndSwap(nil, &c)
 	})
 	defer func() {
-		if stop(); t.Failed() {
+		stop()
+		if t.Failed() {
 			t.Logf("after an error at %v", failed.Load())
 		}
 	}()

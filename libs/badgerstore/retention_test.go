@@ -45,7 +45,8 @@ func (m retaining) write(prefix string, keys, versions int) (took time.Duration)
 	var list []*command.Command
 	for i := range keys * versions {
 		put := &kvpb.PutRequest{Key: fmt.Appendf(nil, "%s%08d", prefix, i%keys), Value: make([]byte, 256)}
-		if list = append(list, &command.Command{Op: &command.Command_Put{Put: put}}); len(list) == 64 || i == keys*versions-1 {
+		list = append(list, &command.Command{Op: &command.Command_Put{Put: put}})
+		if len(list) == 64 || i == keys*versions-1 {
 			took, list = took+m.do(list...), nil
 		}
 	}

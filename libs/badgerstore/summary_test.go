@@ -20,7 +20,8 @@ func TestDeleteWritesTheSameRowsFromSummaries(t *testing.T) {
 		s.each(3000, `put { key: "/b/#a" lease: 1 `+value+` }`)
 		s.each(3000, `put { key: "/b/#b" ttl_millis: 5000 `+value+` }`)
 		s.each(4500, `put { key: "/b/#c" value: "small" }`)
-		if s.reopen(); merged {
+		s.reopen()
+		if merged {
 			merge(t, s.node)
 			if n := headsInSummaries(t, s); n < 5000 {
 				t.Errorf("only %d heads come from summaries", n)

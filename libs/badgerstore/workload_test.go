@@ -99,7 +99,8 @@ func (e *execution) do(step string) (err error) {
 		return e.install()
 	case "restart":
 		err = errors.Join(e.s.State().Sync(), e.s.Close())
-		if e.s = nil; err == nil {
+		e.s = nil
+		if err == nil {
 			return e.do("open")
 		}
 	}

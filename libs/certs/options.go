@@ -29,7 +29,8 @@ func (l *loaded) loadOptions() error {
 	}
 	known := append(tls.CipherSuites(), tls.InsecureCipherSuites()...)
 	for name := range strings.SplitSeq(f.CipherSuites, ",") {
-		if name = strings.TrimSpace(name); strings.HasSuffix(name, "_CHACHA20_POLY1305") { // the name before standardization
+		name = strings.TrimSpace(name)
+		if strings.HasSuffix(name, "_CHACHA20_POLY1305") { // the name before standardization
 			name += "_SHA256"
 		}
 		i := slices.IndexFunc(known, func(s *tls.CipherSuite) bool { return s.Name == name })

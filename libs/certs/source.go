@@ -88,7 +88,8 @@ func (s *Source) look(now time.Time) {
 		return
 	}
 	if before := s.newest.Load(); !l.same(before) {
-		if l.removals = before.removals; !l.hasCAsOf(before) || l.revokesMoreThan(before) {
+		l.removals = before.removals
+		if !l.hasCAsOf(before) || l.revokesMoreThan(before) {
 			l.removals++
 		}
 		s.newest.Store(l)

@@ -96,7 +96,8 @@ func TestClientReconnectsWhenCAIsRemoved(t *testing.T) {
 			reconnects int64
 		}{{"unchanged", old, 0}, {"added", slices.Concat(old, next), 0}, {"removed", next, 1}} {
 			must.WriteFile(t, path, step.cas)
-			if time.Sleep(5 * time.Second); c.reconnects.Load() != step.reconnects {
+			time.Sleep(5 * time.Second)
+			if c.reconnects.Load() != step.reconnects {
 				t.Errorf("CA %s: %d reconnects, want %d", step.name, c.reconnects.Load(), step.reconnects)
 			}
 		}

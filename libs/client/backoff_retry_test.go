@@ -18,7 +18,8 @@ func TestPauseHonoursRetryAfter(t *testing.T) {
 		if !newBackoff().sleepAfter(ctx, f) || time.Since(began) < refusal.RetryAfter {
 			t.Errorf("it paused for %v", time.Since(began))
 		}
-		if began = time.Now(); newBackoff().sleepAfter(ctx, f) || time.Since(began) > 0 {
+		began = time.Now()
+		if newBackoff().sleepAfter(ctx, f) || time.Since(began) > 0 {
 			t.Errorf("it paused for %v, although no time is left for another attempt", time.Since(began))
 		}
 	})

@@ -78,7 +78,8 @@ func (c *Client) changeMembers(ctx context.Context, subject string, req proto.Me
 			return &resp, nil
 		}
 		silent := api.KindOf(err) == api.KindTimeout
-		if unanswered = unanswered || silent; !unanswered {
+		unanswered = unanswered || silent
+		if !unanswered {
 			return nil, err
 		}
 		// The first request may also take effect after the members were looked at: then

@@ -158,7 +158,8 @@ func (p *pool) set() {
 			urls = append(urls, at)
 		}
 	}
-	if p.extends = p.extends || len(urls) > len(p.given); !p.extends {
+	p.extends = p.extends || len(urls) > len(p.given)
+	if !p.extends {
 		return
 	}
 	if now := p.c.nc.ConnectedUrl(); now != "" && !slices.Contains(urls, now) {

@@ -32,7 +32,8 @@ func TestOverloadedWriteWaitsLongerNextTime(t *testing.T) {
 	c := &Client{node: leader, timeout: time.Minute, link: &link{ctx: t.Context(), closed: t.Context()}}
 	c.reads, c.writes = newLane(c, api.SubjectBatch), newLane(c, api.SubjectBatchLeader)
 	_, err := c.do(t.Context(), request{subject: api.SubjectPut + "k", write: true, alone: true})
-	if must.OK(t, err); leader.refused != 1 {
+	must.OK(t, err)
+	if leader.refused != 1 {
 		t.Errorf("%d attempts had the first timeout, want 1", leader.refused)
 	}
 }

@@ -52,7 +52,8 @@ func (l *listener) refused(text string) {
 // refusedProgress returns the effect of a progress message on the watches of a topic whose subscription was
 // refused.
 func (t *topic) refusedProgress(p watchstate.Progress) func(*watchstate.State) {
-	if t.refusedPolls++; t.refusedPolls%refusedPollEvery == 0 {
+	t.refusedPolls++
+	if t.refusedPolls%refusedPollEvery == 0 {
 		return (*watchstate.State).Interrupted
 	}
 	return func(s *watchstate.State) { s.Tail(watchstate.Tail{Epoch: p.Epoch, Through: p.Through}) }

@@ -32,7 +32,8 @@ func parseServers(urls string) (servers, error) {
 	var all []*url.URL
 	var user *url.Userinfo
 	for i, at := range strings.Split(urls, ",") {
-		if at = strings.TrimSpace(at); at == "" {
+		at = strings.TrimSpace(at)
+		if at == "" {
 			continue
 		}
 		if !strings.Contains(at, "://") {

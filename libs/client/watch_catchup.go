@@ -135,7 +135,8 @@ func (c *Client) syncRanges(n int, at func(i int) (Span, api.Position)) (ranges 
 	room := min(syncBytes, int(c.nc.MaxPayload())/2)
 	for i := range min(n, api.MaxSyncRanges) {
 		span, since := at(i)
-		if room -= len(span.key) + len(span.end) + rangeOverhead; room < 0 && i > 0 {
+		room -= len(span.key) + len(span.end) + rangeOverhead
+		if room < 0 && i > 0 {
 			break
 		}
 		ranges = append(ranges, &kvpb.SyncRange{Key: span.key, RangeEnd: span.end, Since: position.Wire(since)})
@@ -166,7 +167,8 @@ func (u *catchUp) synced(err error) (suspect bool) {
 		u.noSyncUntil = time.Now().Add(syncRetry)
 	case api.KindTimeout, api.KindUnavailable:
 		if u.syncFailures > 0 && u.historyWorks {
-			if u.strikes++; !u.syncWorked || u.strikes >= syncStrikes {
+			u.strikes++
+			if !u.syncWorked || u.strikes >= syncStrikes {
 				u.noSyncUntil = time.Now().Add(syncRetry)
 			}
 		}

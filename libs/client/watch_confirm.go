@@ -49,7 +49,8 @@ func (f *confirmer) run() {
 		before := heard
 		heard = f.l.heard.Load()
 		f.round(heard == before)
-		if interval = min(2*interval, confirmEvery); f.missed {
+		interval = min(2*interval, confirmEvery)
+		if f.missed {
 			interval = confirmSoon
 		}
 	}

@@ -60,7 +60,8 @@ func (l *listener) receiveProgress(m *nats.Msg) {
 	if follows && !l.crowded && !l.anyRefused {
 		for _, w := range waiting {
 			w.step(func(s *watchstate.State) {
-				if w.awaitsProgress = false; w.accepts(uid) {
+				w.awaitsProgress = false
+				if w.accepts(uid) {
 					progress(s)
 				}
 			})

@@ -31,7 +31,8 @@ func (m *replyMonitor) record(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	kind := api.KindOf(err)
-	if m.failed = kind == api.KindTimeout || kind == api.KindUnavailable; !m.failed {
+	m.failed = kind == api.KindTimeout || kind == api.KindUnavailable
+	if !m.failed {
 		m.rounds = 0
 	}
 }
@@ -40,7 +41,8 @@ func (m *replyMonitor) record(err error) {
 func (m *replyMonitor) lost(silent bool) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.successes++; m.failed {
+	m.successes++
+	if m.failed {
 		m.rounds, m.successes, m.failed = m.rounds+1, 0, false
 	}
 	if silent || m.successes >= successRounds {

@@ -131,7 +131,8 @@ func TestThereAndBack(t *testing.T) {
 		for _, k := range slices.Sorted(maps.Keys(s.keys)) {
 			want.Kvs = append(want.Kvs, s.keys[k])
 		}
-		if got.Subs, got.LastChange = nil, nil; !proto.Equal(got, want) { // see TestLastRevision
+		got.Subs, got.LastChange = nil, nil
+		if !proto.Equal(got, want) { // see TestLastRevision
 			t.Fatalf("seed %d:\ngot  %v\nwant %v", seed, got, want)
 		}
 	}

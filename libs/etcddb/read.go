@@ -107,7 +107,8 @@ func lastChange(tx *bbolt.Tx, revision int64) (last *kvpb.BackupRevision) {
 			return nil
 		}
 		last = cmp.Or(last, &kvpb.BackupRevision{})
-		if last.Events++; deleted {
+		last.Events++
+		if deleted {
 			last.Deletes = append(last.Deletes, &kvpb.Event{
 				Type: kvpb.Event_DELETE, Sub: subOf(k), Kv: &kvpb.KeyValue{Key: slices.Clone(name), ModRevision: revision},
 			})
@@ -141,7 +142,8 @@ func sortAll(tx *bbolt.Tx, s *sorter) error {
 		if !ok || !sound {
 			return ErrDamaged
 		}
-		if record = binary.BigEndian.AppendUint64(record[:0], uint64(subOf(k))); !deleted {
+		record = binary.BigEndian.AppendUint64(record[:0], uint64(subOf(k)))
+		if !deleted {
 			record = append(record, v...)
 		}
 		if err := s.add(append(key[:1], name...), record); err != nil {
@@ -195,7 +197,8 @@ func (r *reader) lease(id uint64, v []byte) error {
 
 // grown ends a page that is full.
 func (r *reader) grown(n int) error {
-	if r.bytes += n; r.bytes < pageBytes {
+	r.bytes += n
+	if r.bytes < pageBytes {
 		return nil
 	}
 	full := r.page

@@ -85,7 +85,8 @@ func field(b []byte, want protowire.Number) (number uint64, content []byte, ok b
 			return 0, nil, false
 		}
 		b = b[n:]
-		if n = protowire.ConsumeFieldValue(num, typ, b); n < 0 {
+		n = protowire.ConsumeFieldValue(num, typ, b)
+		if n < 0 {
 			return 0, nil, false
 		}
 		if num == want {

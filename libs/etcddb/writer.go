@@ -119,7 +119,8 @@ func (w *writer) stop() {
 
 // wrote begins another transaction from time to time.
 func (w *writer) wrote(n int) (err error) {
-	if w.bytes += n; w.bytes < batchBytes {
+	w.bytes += n
+	if w.bytes < batchBytes {
 		return nil
 	}
 	if err := w.commit(); err != nil {

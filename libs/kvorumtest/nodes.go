@@ -90,7 +90,8 @@ func (c *Cluster) Leader() (leader int) {
 		if err != nil {
 			return err
 		}
-		if leader = slices.IndexFunc(c.nodes, func(m *member) bool { return m.running() && m.cfg.Name == status.GetLeader() }); leader < 0 {
+		leader = slices.IndexFunc(c.nodes, func(m *member) bool { return m.running() && m.cfg.Name == status.GetLeader() })
+		if leader < 0 {
 			return errors.New("no running node leads")
 		}
 		return nil

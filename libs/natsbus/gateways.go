@@ -40,7 +40,8 @@ func (g *openGateways) note(srv *server.Server, c server.ClientAuthentication) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.prune(srv); len(g.addresses) < openGatewaysMax {
+	g.prune(srv)
+	if len(g.addresses) < openGatewaysMax {
 		g.addresses[c.GetID()] = netip.AddrPortFrom(ip, listen.Port()).String()
 	}
 }

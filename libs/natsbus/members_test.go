@@ -205,7 +205,8 @@ func TestRemovedNodeIsToldAtOnce(t *testing.T) {
 	configs := peerConfigs(t, 7, 3)
 	buses, heard := map[uint64]*PeerBus{}, &sink{}
 	for id, cfg := range configs {
-		if cfg.Peers = members(configs, 1, 2, 3); id == 3 {
+		cfg.Peers = members(configs, 1, 2, 3)
+		if id == 3 {
 			cfg.Peers = members(configs, 3) // it waits to be called
 		}
 		buses[id] = startPeer(t, cfg, heard)

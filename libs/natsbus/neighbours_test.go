@@ -39,7 +39,8 @@ func TestNamesStay(t *testing.T) {
 	} {
 		r := &url.URL{Host: c.route}
 		opts := &server.Options{Cluster: server.ClusterOpts{Host: c.listen, Port: 7000}, Routes: []*url.URL{r}}
-		if nameNeighbours(opts); r.Host != c.want {
+		nameNeighbours(opts)
+		if r.Host != c.want {
 			t.Errorf("%+v: %s", c, r.Host)
 		}
 	}

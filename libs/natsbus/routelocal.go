@@ -240,7 +240,8 @@ func (m *Outgoing) append(b []byte) []byte {
 	}
 	b = append(append(append(append(append(b, verb...), account...), ' '), m.Inbox...), ' ')
 	if len(m.Reply) > 0 {
-		if b = append(b, m.Reply...); m.Subject != "" {
+		b = append(b, m.Reply...)
+		if m.Subject != "" {
 			b = append(append(b, '@'), m.Subject...)
 		}
 		b = append(b, ' ')
@@ -313,7 +314,8 @@ func (r *LocalRoute) write() error {
 		if err != nil {
 			return err
 		}
-		if spare = out; cap(spare) > 4*routeBacklogBusy {
+		spare = out
+		if cap(spare) > 4*routeBacklogBusy {
 			spare = nil
 		}
 	}
@@ -370,7 +372,8 @@ func (p *routeParser) next() (verb string, err error) {
 			f = append(f, field)
 		}
 	}
-	if p.fields = f; len(f) == 0 {
+	p.fields = f
+	if len(f) == 0 {
 		return "", errRouteProtocol
 	}
 	switch string(f[0]) {

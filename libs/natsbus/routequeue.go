@@ -67,7 +67,8 @@ func (in *routeInput) Message(m *RouteMsg) {
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.waiting.Push(m.Sender, &kept); !in.serving {
+	in.waiting.Push(m.Sender, &kept)
+	if !in.serving {
 		in.serving = true
 		in.start(in.serve)
 	}
@@ -78,13 +79,15 @@ func (in *routeInput) identify(m *RouteMsg) {
 	if Anonymous(user) {
 		user = ""
 	}
-	if m.Sender = fair.Identify(user, nil, m.Reply); !m.Sender.New() {
+	m.Sender = fair.Identify(user, nil, m.Reply)
+	if !m.Sender.New() {
 		return
 	}
 	if now := time.Now(); now.Sub(in.newSince) > time.Second {
 		in.newSenders, in.newSince = 0, now
 	}
-	if in.newSenders++; in.newSenders <= newSendersPerSecond {
+	in.newSenders++
+	if in.newSenders <= newSendersPerSecond {
 		m.Sender = fair.Named(m.Sender.Name)
 	}
 }
@@ -99,7 +102,8 @@ func (in *routeInput) serve() {
 func (in *routeInput) next() *RouteMsg {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.serving = in.waiting.Len() > 0 && !in.closed; !in.serving {
+	in.serving = in.waiting.Len() > 0 && !in.closed
+	if !in.serving {
 		return nil
 	}
 	return in.waiting.Pop()
@@ -140,7 +144,8 @@ func (r *LocalRoute) queueReply(m *Outgoing) bool {
 func (r *LocalRoute) takeReplies(out []byte) (small, large []byte) {
 	for end := len(out) + routeBufferBytes; r.replies.Len() > 0 && len(out) < end; {
 		q := r.replies.Pop()
-		if q.shares.Add(q.sender, -q.size()); len(q.encoded) > routeBufferBytes {
+		q.shares.Add(q.sender, -q.size())
+		if len(q.encoded) > routeBufferBytes {
 			return out, q.encoded
 		}
 		out = append(out, q.encoded...)

@@ -45,7 +45,8 @@ func TestUnrelatedInboxesAreOneSender(t *testing.T) {
 	var m RouteMsg
 	for i := 0; !m.Sender.New(); i++ {
 		m = RouteMsg{Reply: fmt.Sprintf("unrelated.%d.x", i)}
-		if in.identify(&m); m.Sender.New() && i < newSendersPerSecond || i > 100*newSendersPerSecond {
+		in.identify(&m)
+		if m.Sender.New() && i < newSendersPerSecond || i > 100*newSendersPerSecond {
 			t.Fatalf("inbox %d has the sender %v", i, m.Sender)
 		}
 	}

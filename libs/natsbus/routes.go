@@ -31,7 +31,8 @@ func (e *embedded) prepare(opts *server.Options, addresses []string) error {
 			return fmt.Errorf("route %q: want HOST:PORT: %w", a, err)
 		}
 		// With another URL it would be another route: the server would connect again.
-		if next[a] = e.routes[a]; next[a] == nil {
+		next[a] = e.routes[a]
+		if next[a] == nil {
 			next[a] = &url.URL{Scheme: "nats-route", Host: a, User: url.UserPassword(opts.Cluster.Username, opts.Cluster.Password)}
 			opts.Routes = append(opts.Routes, next[a])
 		}

@@ -40,7 +40,8 @@ func TestAcceptedSecrets(t *testing.T) {
 			}
 			for _, principal := range []string{"system", "gateway"} {
 				nc, err := nats.Connect(clients.URL(), nats.Token(SecretToken(principal, secret)), nats.Timeout(patience))
-				if nc.Close(); (err == nil) != want {
+				nc.Close()
+				if (err == nil) != want {
 					t.Errorf("secondary %q, %s token of %q: %v", secondary, principal, secret, err)
 				}
 			}

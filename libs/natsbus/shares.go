@@ -98,7 +98,8 @@ func (s *shares) prune(srv *server.Server) {
 func (s *shares) forget(id uint64) {
 	if o, ok := s.owners[id]; ok {
 		delete(s.owners, id)
-		if s.counts[o]--; s.counts[o] == 0 {
+		s.counts[o]--
+		if s.counts[o] == 0 {
 			delete(s.counts, o)
 		}
 	}

@@ -90,7 +90,8 @@ func TestLeakedInboxesAreRefused(t *testing.T) {
 	}
 	must.OK(t, leaky.FlushTimeout(patience))
 	l.inspect()
-	if add(leaky, api.SubjectWatch+"new", 300); !b.Interest(api.SubjectWatch + "new299") {
+	add(leaky, api.SubjectWatch+"new", 300)
+	if !b.Interest(api.SubjectWatch + "new299") {
 		t.Error("the connection stays restricted")
 	}
 }

@@ -74,7 +74,8 @@ func (b *ClientBus) traffic(account string, subscriptions bool) (all []Traffic) 
 			ID: c.Cid, Address: net.JoinHostPort(c.IP, strconv.Itoa(c.Port)), Name: c.Name, Start: c.Start,
 			Messages: c.InMsgs, ReceivedBytes: c.InBytes, SentBytes: c.OutBytes,
 		}
-		if t.Principal, t.Leaf = AccountPrincipal(c.Account); c.Account == accountKV || Anonymous(t.Principal) {
+		t.Principal, t.Leaf = AccountPrincipal(c.Account)
+		if c.Account == accountKV || Anonymous(t.Principal) {
 			t.Principal = ""
 		}
 		if subscriptions && c.NumSubs > 0 {

@@ -40,7 +40,8 @@ func (c *watcher) askTogether(q watchstate.Question) {
 		if over || c.life != life {
 			return
 		}
-		if over = true; a == nil {
+		over = true
+		if a == nil {
 			c.ask(q, c.w.now+askMillis*ms)
 			return
 		}

@@ -47,7 +47,8 @@ func (w *world) quotaCommand(p *mvcc.Published) *command.Command {
 // quotas compares the usage after an entry with the events of all entries. Digests compare it between nodes.
 func (j *judge) quotas(e mvcc.Entry, a *mvcc.Applied) {
 	for _, ev := range a.Events {
-		if delete(j.sizes, string(ev.Kv.Key)); ev.Type == kvpb.Event_PUT {
+		delete(j.sizes, string(ev.Kv.Key))
+		if ev.Type == kvpb.Event_PUT {
 			j.sizes[string(ev.Kv.Key)] = int64(len(ev.Kv.Key) + len(ev.Kv.Value))
 		}
 	}

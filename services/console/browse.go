@@ -62,7 +62,8 @@ func list(ctx context.Context, c *client.Client, prefix, from string) (*listing,
 			}
 			e := l.entry(kv, values)
 			l.Entries = append(l.Entries, e)
-			if at = after(kv.Key); e.Folder {
+			at = after(kv.Key)
+			if e.Folder {
 				at = endOf(e.Key)
 			}
 			if at == "" { // nothing can follow
@@ -110,7 +111,8 @@ func (l *listing) countAll(ctx context.Context, c *client.Client) error {
 	ask := func(prefix string, n *int64, err *error) {
 		wait.Go(func() {
 			var r *client.RangeResult
-			if r, *err = c.Range(ctx, client.Prefix(prefix), l.asOf(client.CountOnly())...); *err == nil {
+			r, *err = c.Range(ctx, client.Prefix(prefix), l.asOf(client.CountOnly())...)
+			if *err == nil {
 				*n = r.Count
 			}
 		})

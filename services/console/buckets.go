@@ -97,7 +97,8 @@ var setBucketForm = form{
 		if ttl := f.duration("ttl"); ttl != config.MaxAge {
 			config.MaxAge, config.DuplicateWindow = ttl, 0
 		}
-		if config.MaxBytes = f.size("max-bytes"); config.MaxBytes > 0 {
+		config.MaxBytes = f.size("max-bytes")
+		if config.MaxBytes > 0 {
 			config.Discard = "new" // a quota refuses writes
 		}
 		config.History, config.MaxMsgSize = f.number("history"), int32(min(f.size("max-value"), math.MaxInt32))
@@ -110,7 +111,8 @@ var setBucketForm = form{
 			if err != nil {
 				return badRequest(err.Error())
 			}
-			if settings.MarkerMillis = old.GetMarkerMillis(); native {
+			settings.MarkerMillis = old.GetMarkerMillis()
+			if native {
 				settings.Config, settings.ExpiryMarkerMillis = old.GetConfig(), old.GetExpiryMarkerMillis()
 			}
 			return v.Call(v.ctx, api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: b.GetName(), Settings: settings, Update: update}, new(kvpb.BucketResponse))

@@ -53,7 +53,8 @@ func editPage(v *visit) error {
 	if err := v.r.ParseForm(); err != nil {
 		return err
 	}
-	if e.Wrong = e.read(v.r.PostForm); e.Wrong != "" {
+	e.Wrong = e.read(v.r.PostForm)
+	if e.Wrong != "" {
 		v.show(http.StatusBadRequest, "edit", "Edit", e)
 		return nil
 	}

@@ -89,7 +89,8 @@ func TestSomebodyWasFaster(t *testing.T) {
 		review = conflict
 	}
 	// What was typed after the review was not reviewed.
-	if b.read(http.StatusOK, b.submit(review, "do", "save", "value", "unseen")); s.value("/k") != "theirs\n" {
+	b.read(http.StatusOK, b.submit(review, "do", "save", "value", "unseen"))
+	if s.value("/k") != "theirs\n" {
 		t.Errorf("it is %q", s.value("/k"))
 	}
 	for range 2 { // the answer may not have arrived
@@ -132,10 +133,12 @@ func TestDelete(t *testing.T) {
 		t.Error(page)
 	}
 	s.put("/a/3", "new")
-	if page = b.read(http.StatusConflict, b.submit(page)); !strings.Contains(page, "Delete 3 keys?") || s.value("/a/1") != "v" {
+	page = b.read(http.StatusConflict, b.submit(page))
+	if !strings.Contains(page, "Delete 3 keys?") || s.value("/a/1") != "v" {
 		t.Error(page)
 	}
-	if b.read(http.StatusSeeOther, b.submit(page)); s.value("/a/1") != "gone" || s.value("/a/3") != "gone" || s.value("/ab") != "v" {
+	b.read(http.StatusSeeOther, b.submit(page))
+	if s.value("/a/1") != "gone" || s.value("/a/3") != "gone" || s.value("/ab") != "v" {
 		t.Error("it deletes something else")
 	}
 	b.open(http.StatusNotFound, "/delete?prefix=%2Fa%2F")

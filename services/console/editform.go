@@ -23,7 +23,8 @@ func (e *edit) take(kv client.KeyValue) {
 
 func (e *edit) setValue(value []byte) {
 	e.Value, e.Hex, e.CRLF = value, !isText(value), strings.Contains(string(value), "\r\n")
-	if e.Field = string(value); e.Hex {
+	e.Field = string(value)
+	if e.Hex {
 		e.Field = hexField(value)
 	}
 	e.JSON = show(e.Key, value).Form == formJSON
@@ -40,7 +41,8 @@ func hexField(value []byte) string {
 // read takes what the form has, and says what is wrong with it.
 func (e *edit) read(form url.Values) (wrong string) {
 	var err error
-	if e.Name = form.Get("name"); e.Key == "" {
+	e.Name = form.Get("name")
+	if e.Key == "" {
 		e.Key = e.Prefix + e.Name
 	}
 	e.Field, e.Hex, e.CRLF, e.TTL = strings.ReplaceAll(form.Get("value"), "\r\n", "\n"), form.Has("hex"), form.Has("crlf"), strings.TrimSpace(form.Get("ttl"))
@@ -49,7 +51,8 @@ func (e *edit) read(form url.Values) (wrong string) {
 		return "The form is missing the key's revision: reload the page."
 	}
 	lease, err := strconv.ParseUint("0"+form.Get("lease"), 16, 64)
-	if e.Lease = int64(lease); err != nil {
+	e.Lease = int64(lease)
+	if err != nil {
 		return "The form is missing the key's lease: reload the page."
 	}
 	if e.Key == "" {

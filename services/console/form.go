@@ -124,7 +124,8 @@ func (d form) read(v *visit) (*formView, error) {
 	err := v.r.ParseForm()
 	f := &formView{form: d, Subject: v.query(d.About), Values: v.r.PostForm, posted: v.r.Method == http.MethodPost}
 	f.Action, f.Seen = v.r.URL.Path+"?"+v.r.URL.Query().Encode(), f.Values.Get("seen")
-	if f.Fields = slices.Clone(d.Fields); f.Subject != "" {
+	f.Fields = slices.Clone(d.Fields)
+	if f.Subject != "" {
 		f.omit(d.About)
 		f.Values.Set(d.About, f.Subject)
 	}

@@ -59,7 +59,8 @@ func (b *browser) follow(page, path string) string {
 func (b *browser) done(page string, changes ...string) string {
 	b.t.Helper()
 	resp := b.submit(page, changes...)
-	if b.read(http.StatusSeeOther, resp); resp.Header.Get("Set-Cookie") != "" {
+	b.read(http.StatusSeeOther, resp)
+	if resp.Header.Get("Set-Cookie") != "" {
 		b.cookie, _, _ = strings.Cut(resp.Header.Get("Set-Cookie"), ";")
 	}
 	page = b.open(http.StatusOK, resp.Header.Get("Location"))
@@ -205,7 +206,8 @@ func TestBucketsAndRetention(t *testing.T) {
 	}
 	add := b.open(http.StatusOK, "/set-bucket")
 	for _, bad := range [][]string{{"name", odd}, {"history", "65"}, {"history", "-1"}, {"ttl", "soon"}, {"ttl", "1.0005s"}, {"max-value", "much"}} {
-		if b.read(http.StatusBadRequest, b.submit(add, append([]string{"name", "b"}, bad...)...)); settings() != nil {
+		b.read(http.StatusBadRequest, b.submit(add, append([]string{"name", "b"}, bad...)...))
+		if settings() != nil {
 			t.Fatalf("%q made a bucket", bad)
 		}
 	}
@@ -217,7 +219,8 @@ func TestBucketsAndRetention(t *testing.T) {
 		t.Fatal(got)
 	}
 	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketWrite, &kvpb.BucketWriteRequest{Key: []byte("/b/k")}, new(kvpb.BucketWriteResponse)))
-	if b.done(b.read(http.StatusConflict, b.submit(remove))); settings() != nil || s.value("/b/k") != "gone" {
+	b.done(b.read(http.StatusConflict, b.submit(remove)))
+	if settings() != nil || s.value("/b/k") != "gone" {
 		t.Fatal("the bucket is still there")
 	}
 
@@ -257,7 +260,8 @@ func TestBucketKeepsSettingsWithoutAField(t *testing.T) {
 		must.OK(t, s.client.Call(t.Context(), api.SubjectBucketSet, &kvpb.BucketSetRequest{Name: name, Settings: want}, &resp))
 		b.done(b.open(http.StatusOK, "/set-bucket?name="+name), "history", "7")
 		must.OK(t, s.client.Call(t.Context(), api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: name}, &resp))
-		if want.History = 7; !proto.Equal(resp.GetBucket().GetSettings(), want) {
+		want.History = 7
+		if !proto.Equal(resp.GetBucket().GetSettings(), want) {
 			t.Errorf("%s: got %v, want %v", name, resp.GetBucket().GetSettings(), want)
 		}
 	}
@@ -312,7 +316,8 @@ func TestRevoke(t *testing.T) {
 	s.put(first, "again", client.WithLease(lease)) // the same key with another fence
 	b.read(http.StatusConflict, b.submit(holder))
 	has(t, b.read(http.StatusConflict, b.submit(waiter)), "Release this lock?")
-	if b.done(b.follow(b.open(http.StatusOK, "/locks"), "/release"), "note", "stuck"); s.value(second) != "gone" || s.value(first) != "again" {
+	b.done(b.follow(b.open(http.StatusOK, "/locks"), "/release"), "note", "stuck")
+	if s.value(second) != "gone" || s.value(first) != "again" {
 		t.Fatal("it released something else")
 	}
 	has(t, b.open(http.StatusOK, "/live"), "stuck")
@@ -320,7 +325,8 @@ func TestRevoke(t *testing.T) {
 	revoke := b.open(http.StatusOK, href("/revoke-lease", "id", leaseName(lease)))
 	s.put("/unseen", "v", client.WithLease(lease))
 	has(t, b.read(http.StatusBadRequest, b.submit(b.read(http.StatusConflict, b.submit(revoke)), "note", strings.Repeat("n", api.MaxNoteBytes+1))), "nnn", "/unseen")
-	if b.done(b.read(http.StatusConflict, b.submit(revoke))); s.value("/unseen") != "gone" {
+	b.done(b.read(http.StatusConflict, b.submit(revoke)))
+	if s.value("/unseen") != "gone" {
 		t.Fatal("the lease is still there")
 	}
 	b.read(http.StatusNotFound, b.submit(revoke))

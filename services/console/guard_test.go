@@ -26,7 +26,8 @@ func TestOtherSites(t *testing.T) {
 		{"Origin": {"http://example.com"}}, {"Origin": {"null"}}, {"Origin": {"http://127.0.0.1:4281"}},
 	} {
 		b.header = header
-		if b.read(http.StatusForbidden, b.submit(page)); s.value("/k") != "v" {
+		b.read(http.StatusForbidden, b.submit(page))
+		if s.value("/k") != "v" {
 			t.Fatalf("%v: deleted", header)
 		}
 	}
@@ -46,7 +47,8 @@ func TestReadOnly(t *testing.T) {
 	s.cfg.ReadOnly = true
 	b := s.browser()
 	b.open(http.StatusForbidden, "/edit?key=%2Fk")
-	if b.read(http.StatusForbidden, b.submit(page)); s.value("/k") != "v" {
+	b.read(http.StatusForbidden, b.submit(page))
+	if s.value("/k") != "v" {
 		t.Error("deleted")
 	}
 	if page := b.read(http.StatusForbidden, b.submit(page)); strings.Contains(page, "may have taken effect") {
@@ -150,7 +152,8 @@ func TestRedirectsStayOnSite(t *testing.T) {
 			for _, end := range []string{"", "/", "/..", "/%2e%2e", "?a"} {
 				target := start + slashes + "example.invalid" + end
 				resp := b.do(http.MethodPost, "/login?next="+url.QueryEscape(target), url.Values{"user": {"u"}, "password": {"p"}})
-				if check("the login with "+target, resp); resp.StatusCode != http.StatusSeeOther {
+				check("the login with "+target, resp)
+				if resp.StatusCode != http.StatusSeeOther {
 					t.Fatalf("the login with %s: status %d", target, resp.StatusCode)
 				}
 				if target[0] == '/' && !strings.Contains(target, "\t") {

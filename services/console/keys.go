@@ -74,7 +74,8 @@ func keysPage(v *visit) error {
 		return err
 	}
 	l, err := list(v.ctx, v.Client, prefix, from)
-	if view.Denied = errors.Is(err, client.ErrPermissionDenied); view.Denied {
+	view.Denied = errors.Is(err, client.ErrPermissionDenied)
+	if view.Denied {
 		view.Spans = readableBy(view.May)
 		return v.ok("keys", "Keys", view)
 	}

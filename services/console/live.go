@@ -55,7 +55,8 @@ func livePage(v *visit) error {
 	}
 	view.May = r
 	var ranges []keyspace.Range
-	if ranges, view.Limited = r.below(view.Prefix); len(ranges) > rangesMax {
+	ranges, view.Limited = r.below(view.Prefix)
+	if len(ranges) > rangesMax {
 		ranges, view.Ranges = ranges[:rangesMax], rangesMax
 	}
 	if len(ranges) > 0 {
@@ -92,7 +93,8 @@ var errMore = errors.New("there are more changes")
 // follow reads the changes after a position from the fan-out, which costs little for a quiet
 // prefix. It gives up if they do not fit in a page.
 func (view *liveView) follow(v *visit, ranges []keyspace.Range, after, now api.Position) (done bool, err error) {
-	if view.After = after; !now.After(after) {
+	view.After = after
+	if !now.After(after) {
 		return true, nil
 	}
 	lists, through := make([][]change, len(ranges)), make([]api.Position, len(ranges))

@@ -96,7 +96,8 @@ func TestPagesOfAnotherStore(t *testing.T) {
 	s.put("/a/0", "")
 	var page string
 	for deadline := time.Now().Add(patience); !changed.MatchString(page) || !strings.Contains(page, "set up anew"); {
-		if page = b.open(http.StatusOK, "/live?prefix=%2Fa%2F&store=another&after=1"); time.Now().After(deadline) {
+		page = b.open(http.StatusOK, "/live?prefix=%2Fa%2F&store=another&after=1")
+		if time.Now().After(deadline) {
 			t.Fatalf("it does not start again:\n%s", page)
 		}
 	}

@@ -82,7 +82,8 @@ func (view *locksView) listLeases(v *visit) (err error) {
 		if err != nil {
 			return err
 		}
-		if view.More = len(ids) == leasesMax; view.More {
+		view.More = len(ids) == leasesMax
+		if view.More {
 			break
 		}
 		ids = append(ids, id)
@@ -96,7 +97,8 @@ func (view *locksView) scanLeases(v *visit, ranges []keyspace.Range) error {
 	keys, s := map[int64][]string{}, newScan(false)
 	err := s.run(v, ranges, "", func(kv *kvpb.KeyValue) bool {
 		id := kv.GetLease()
-		if view.More = id != 0 && keys[id] == nil && len(keys) == leasesMax; id != 0 && !view.More {
+		view.More = id != 0 && keys[id] == nil && len(keys) == leasesMax
+		if id != 0 && !view.More {
 			keys[id] = append(keys[id], string(kv.GetKey()))
 		}
 		return !view.More
@@ -120,7 +122,8 @@ func parentOf(key string) string { return key[:max(strings.LastIndexByte(key, '/
 // contended is the name that a key contends for, if it does: it ends with its lease. etcd's
 // clients leave out leading zeros.
 func contended(key string, lease int64) (name string, ok bool) {
-	if name = parentOf(key); name == "" || lease == 0 {
+	name = parentOf(key)
+	if name == "" || lease == 0 {
 		return "", false
 	}
 	id := key[len(name)+1:]

@@ -108,7 +108,8 @@ func draw(name string, values []float64, text func(float64) string) curve {
 	for _, f := range values {
 		most = max(most, f)
 	}
-	if c.Now = text(values[len(values)-1]); most > 0 {
+	c.Now = text(values[len(values)-1])
+	if most > 0 {
 		c.Most = text(most)
 	}
 	step := float64(curveWidth) / (samplesMax - 2)

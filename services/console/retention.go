@@ -104,7 +104,8 @@ var purgeForm = form{
 			} else if err != nil {
 				return &pageError{status: troubleOf(err).status, Title: "The purge did not finish", Text: "Some versions may be gone. Repeat it.", Cause: err.Error(), Lasts: true}
 			}
-			if f.Done = "Purged " + many(r.Purged, "version", "versions") + "."; r.CompactTo != 0 {
+			f.Done = "Purged " + many(r.Purged, "version", "versions") + "."
+			if r.CompactTo != 0 {
 				f.Done += fmt.Sprintf(" Earlier values stay readable until the history is compacted. To do that now, for all keys, run: kvorum compact %d", r.CompactTo)
 			}
 			return nil

@@ -102,7 +102,8 @@ func rangeOf(prefix string) keyspace.Range {
 func (r *rights) below(prefix string) (ranges []keyspace.Range, limited bool) {
 	whole := rangeOf(prefix)
 	for _, one := range r.readable {
-		if one = one.Intersect(whole); !one.Empty() {
+		one = one.Intersect(whole)
+		if !one.Empty() {
 			ranges = append(ranges, one)
 		}
 	}

@@ -86,7 +86,8 @@ func (p tab) serve(v *visit) error {
 		query.Set("skip", strconv.Itoa(skip))
 		return v.r.URL.Path + "?" + query.Encode()
 	}
-	if t.Rows = t.Rows[skip:]; skip > 0 {
+	t.Rows = t.Rows[skip:]
+	if skip > 0 {
 		t.Prev = at(max(skip-entriesMax, 0))
 	}
 	if len(t.Rows) > entriesMax {

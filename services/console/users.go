@@ -188,7 +188,8 @@ var setLoginForm = form{
 			return err
 		}
 		own := u.GetName() == v.user
-		if f.initial("nkeys", strings.Join(u.GetNkeys(), " ")); u.GetNoPassword() {
+		f.initial("nkeys", strings.Join(u.GetNkeys(), " "))
+		if u.GetNoPassword() {
 			f.initial("no-password", "on")
 		}
 		if r.root {

@@ -18,7 +18,8 @@ func TestMetricsKeepTheirNames(t *testing.T) {
 	got := samplesOf(metricsOf(t, g))
 	want := must.ReadFile(t, "testdata/metrics")
 	for line := range strings.Lines(string(want)) {
-		if line = strings.TrimSpace(line); !got[line] {
+		line = strings.TrimSpace(line)
+		if !got[line] {
 			t.Errorf("no %s", line)
 		}
 	}

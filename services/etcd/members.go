@@ -100,7 +100,8 @@ func (s *store) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.Respo
 		if refusal != nil && !api.KindOf(refusal).Retryable() {
 			return nil, nil, convert.Error(ctx, c.refused(refusal))
 		}
-		if members, header, refusal = s.askMembers(soon, changeAttempt, c.subject, c.request); refusal == nil {
+		members, header, refusal = s.askMembers(soon, changeAttempt, c.subject, c.request)
+		if refusal == nil {
 			return members, header, nil
 		}
 	}
@@ -109,7 +110,8 @@ func (s *store) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.Respo
 // refused is etcd's error for one of the leader, where the usual one does not fit.
 func (c change) refused(err error) error {
 	var e *api.Error
-	switch errors.As(err, &e); api.KindOf(err) {
+	errors.As(err, &e)
+	switch api.KindOf(err) {
 	case api.KindBadRequest: // the request is right, the members are not such
 		return status.Error(codes.FailedPrecondition, "kvorum: "+e.Message)
 	case api.KindNotFound:

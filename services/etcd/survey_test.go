@@ -46,7 +46,8 @@ func TestStatusBehindHubNamesNodes(t *testing.T) {
 	st.learn(1, []*kvpb.Member{{Name: "hung", Id: 1}, {Name: "healthy", Id: 2}})
 	for { // a busy machine can make the healthy node late
 		n, err := st.status(ctx, "")
-		if must.OK(t, err); n.Node == "healthy" {
+		must.OK(t, err)
+		if n.Node == "healthy" {
 			return
 		}
 	}

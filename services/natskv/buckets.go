@@ -58,7 +58,8 @@ func (r *request) bucketInfo(body []byte) (any, error) {
 	var got kvpb.BucketResponse
 	err := r.store.Call(r.ctx, r.to(api.SubjectBucketInfo, false), &kvpb.BucketInfoRequest{Name: r.bucket}, &got)
 	info := r.infoOf(got.Bucket)
-	if info.Type = r.responseType(); err == nil && ask.SubjectsFilter != "" {
+	info.Type = r.responseType()
+	if err == nil && ask.SubjectsFilter != "" {
 		err = r.addSubjects(&info, ask)
 	}
 	return info, err
@@ -101,7 +102,8 @@ func (r *request) deleteBucket([]byte) (any, error) {
 		if err != nil && (len(ask.From) == 0 || !r.bucketIsGone()) {
 			return nil, err
 		}
-		if ask.From = step.Next; len(step.Next) == 0 {
+		ask.From = step.Next
+		if len(step.Next) == 0 {
 			return jsapi.Success{Type: r.responseType(), Success: true}, nil
 		}
 	}
@@ -145,7 +147,8 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 		if err := r.step(api.SubjectBucketPurge, len(ask.From) > 0, ask, &step); err != nil {
 			return nil, err
 		}
-		if purged, ask.From = purged+step.Purged, step.Next; len(step.Next) == 0 {
+		purged, ask.From = purged+step.Purged, step.Next
+		if len(step.Next) == 0 {
 			return jsapi.Success{Type: r.responseType(), Success: true, Purged: &purged}, nil
 		}
 		// What is written from now on stays, also in a new bucket with this name.
@@ -178,7 +181,8 @@ func (r *request) list(body []byte, limit int64, namesOnly bool) (page jsapi.Pag
 	if !slices.ContainsFunc(got.Buckets, func(b *kvpb.Bucket) bool { return b.Name == only }) {
 		return page, nil, nil
 	}
-	if page.Total = 1; page.Offset > 0 {
+	page.Total = 1
+	if page.Offset > 0 {
 		return page, nil, nil
 	}
 	var one kvpb.BucketResponse

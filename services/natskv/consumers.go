@@ -72,7 +72,8 @@ func (r *request) consumerNames(body []byte) (any, error) {
 // acknowledge does not answer an acknowledgement that has no effect: clients take any reply for success.
 func (r *request) acknowledge(delivery string, body []byte) {
 	a, ok := jsapi.ParseAck(delivery, body)
-	switch r.op, r.bucket, r.rest = opAck, a.Bucket, a.Consumer; {
+	r.op, r.bucket, r.rest = opAck, a.Bucket, a.Consumer
+	switch {
 	case !ok || !r.consumers.Ack(r.account, a):
 		r.Metrics.answered(r.op, jsapi.ConsumerNotFound.Errorf("consumer not found"))
 	case a.Kind == jsapi.AckNext && r.reply != "":

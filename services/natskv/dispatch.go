@@ -126,12 +126,14 @@ func (r *request) find(subject string) error {
 		if !ok || rest != "" && !strings.HasSuffix(op.subject, ".") {
 			continue
 		}
-		if r.op = op; rest == "" && !strings.HasSuffix(op.subject, ".") {
+		r.op = op
+		if rest == "" && !strings.HasSuffix(op.subject, ".") {
 			return nil
 		}
 		var stream string
 		stream, r.rest, _ = strings.Cut(rest, ".")
-		if r.bucket, ok = keymap.BucketOfStream(stream); ok {
+		r.bucket, ok = keymap.BucketOfStream(stream)
+		if ok {
 			return nil
 		}
 		if op.name == "stream_create" {
@@ -203,7 +205,8 @@ func (r *request) succeed(header, body []byte) {
 
 func (r *request) fail(err error) {
 	e := jsapi.ErrorOf(err)
-	if r.Metrics.answered(r.op, e); r.op.status {
+	r.Metrics.answered(r.op, e)
+	if r.op.status {
 		r.send(e.Header(), nil)
 		return
 	}
@@ -217,7 +220,8 @@ var (
 )
 
 func (r *request) refuse() {
-	if r.Metrics.answered(r.op, errExcess); r.op.status {
+	r.Metrics.answered(r.op, errExcess)
+	if r.op.status {
 		r.send(excessHeader, nil)
 		return
 	}

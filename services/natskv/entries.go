@@ -76,7 +76,8 @@ func (r *request) get(body []byte) error {
 		if ok && bucket != r.bucket {
 			return errNoMessage
 		}
-		if get.Key, ok = keymap.Key(bucket, key); !ok || bucket != r.bucket {
+		get.Key, ok = keymap.Key(bucket, key)
+		if !ok || bucket != r.bucket {
 			return jsapi.InvalidKey(ask.LastFor)
 		}
 		if tokens := "." + key + "."; strings.Contains(tokens, ".*.") || strings.Contains(tokens, ".>.") {

@@ -72,7 +72,8 @@ func (n *fakeNode) page(ask *kvpb.BucketEntriesRequest) *nats.Msg {
 			continue
 		}
 		page.Count++
-		if page.More = page.More || ask.Limit > 0 && int64(len(page.Entries)) >= ask.Limit && revision != last; !page.More {
+		page.More = page.More || ask.Limit > 0 && int64(len(page.Entries)) >= ask.Limit && revision != last
+		if !page.More {
 			page.Entries, last = append(page.Entries, &kvpb.BucketEntry{Event: e}), revision
 		}
 	}

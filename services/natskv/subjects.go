@@ -45,7 +45,8 @@ func (r *request) addSubjects(info *jsapi.StreamInfo, ask jsapi.InfoRequest) err
 	}
 	info.State.Counts = map[string]int64{}
 	for _, subject := range slices.Sorted(maps.Keys(counts))[min(info.Offset, info.Total):] {
-		if left -= jsonBytes(subject); len(info.State.Counts) == subjectsPage || left < 0 && len(info.State.Counts) > 0 {
+		left -= jsonBytes(subject)
+		if len(info.State.Counts) == subjectsPage || left < 0 && len(info.State.Counts) > 0 {
 			info.Limit = int64(len(info.State.Counts))
 			break
 		}
@@ -58,7 +59,8 @@ func (r *request) addSubjects(info *jsapi.StreamInfo, ask jsapi.InfoRequest) err
 func jsonBytes(subject string) int {
 	n := len(`"":64,`)
 	for _, c := range []byte(subject) {
-		if n++; c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+		n++
+		if c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
 			n += jsonExpansion - 1
 		}
 	}
@@ -83,7 +85,8 @@ func (r *request) countSubjects(filter keymap.Filter, hideExpired bool) (map[str
 			}
 			// JSON replaces invalid UTF-8 like this, and clients ask for pages until they have the total.
 			subject := string([]rune(keymap.Subject(r.bucket, kv.GetKey())))
-			if counts[subject]++; counts[subject] == 1 {
+			counts[subject]++
+			if counts[subject] == 1 {
 				size += len(subject) + countedOverhead
 			}
 		}

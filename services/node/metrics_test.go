@@ -62,7 +62,8 @@ func TestHangingNodeIsSeen(t *testing.T) {
 		t.Errorf("a scrape gives:\n%s", text)
 	}
 	close(hang)
-	if stop(); <-stopped != nil {
+	stop()
+	if <-stopped != nil {
 		t.Error("it did not stop in order")
 	}
 	if text := scrape(); strings.Contains(text, "kvorum_raft_term") || !strings.Contains(text, `kvorum_alarm{alarm="unavailable"} 1`) {

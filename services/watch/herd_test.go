@@ -34,7 +34,8 @@ func (h *herd) fewRequests(t *testing.T, what string, limit uint64, f func()) {
 	before := h.nc.Stats().OutMsgs
 	f()
 	sent := h.nc.Stats().OutMsgs - before
-	if t.Logf("%s: %d requests", what, sent); sent > limit {
+	t.Logf("%s: %d requests", what, sent)
+	if sent > limit {
 		t.Errorf("%s took %d requests for %d watches", what, sent, herdSize)
 	}
 }
@@ -78,7 +79,8 @@ func TestWatchesCatchUpTogether(t *testing.T) {
 			}
 		}
 		offline.Unlock()
-		if wg.Wait(); t.Failed() {
+		wg.Wait()
+		if t.Failed() {
 			t.FailNow()
 		}
 	})

@@ -35,7 +35,8 @@ func (p *permits) denied(ctx context.Context, principal, token string, ranges []
 		switch err := p.request(ctx, principal, token, api.SubjectTxn, txn, nil); {
 		case err == nil:
 			for _, i := range some {
-				if permitted[i] = true; cached {
+				permitted[i] = true
+				if cached {
 					p.permit(revision, readers[i])
 				}
 			}

@@ -19,7 +19,8 @@ func TestWatchIsConfirmedByOlderFanOut(t *testing.T) {
 	f := newFan(t)
 	w := watch(t, f, client.Key("/a"))
 	for other, ctx := f.commit(true, "/other"), deadline(t); w.Through().Revision < other; time.Sleep(10 * time.Millisecond) {
-		if f.progress(); ctx.Err() != nil {
+		f.progress()
+		if ctx.Err() != nil {
 			t.Fatalf("the quiet watch stays at %v", w.Through())
 		}
 	}
@@ -53,7 +54,8 @@ func TestHistoryWaitsForTheFanOut(t *testing.T) {
 	var last int64
 	for e, err := range f.b.client().History(deadline(t), client.Key("/a"), 1) {
 		must.OK(t, err)
-		if last = e.Position.Revision; last == 2 {
+		last = e.Position.Revision
+		if last == 2 {
 			f.commit(true, "/a")
 		}
 	}

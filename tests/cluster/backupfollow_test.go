@@ -30,7 +30,8 @@ func startBackup(ctx context.Context, t *testing.T, programs, dir, url string, f
 
 func (p backupProcess) interrupt(t *testing.T) {
 	t.Helper()
-	if p.Signal(os.Interrupt); p.Wait() != 0 {
+	p.Signal(os.Interrupt)
+	if p.Wait() != 0 {
 		t.Fatalf("exit code %d after an interrupt", p.Wait())
 	}
 }

@@ -151,7 +151,8 @@ func TestFollowContinuesJournalOfRelease(t *testing.T) {
 		t.Errorf("restored %v, want %v", got, after)
 	}
 	got := restoreAlone(ctx, t, node, cl, dir, "--until", fmt.Sprint(resumed))
-	if got.Leases, got.Subs = nil, nil; !proto.Equal(got, before) { // the release does not tell when leases end
+	got.Leases, got.Subs = nil, nil
+	if !proto.Equal(got, before) { // the release does not tell when leases end
 		t.Errorf("restored %v, want %v", got, before)
 	}
 }

@@ -65,7 +65,8 @@ func TestBucketRights(t *testing.T) {
 		got := string(api.KindOf(users[r.user].Call(ctx, r.subject, r.ask, r.answer)))
 		if got == "" {
 			text, err := kvjson.Marshal(r.answer)
-			if got = string(text); err != nil {
+			got = string(text)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

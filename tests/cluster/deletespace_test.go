@@ -59,7 +59,8 @@ func (f *retainedFill) deleteAtOnce(keys []string) (refusal error) {
 			}
 		})
 	}
-	if wg.Wait(); refused.Load() == nil {
+	wg.Wait()
+	if refused.Load() == nil {
 		return nil
 	}
 	return *refused.Load()

@@ -72,7 +72,8 @@ func TestRevisionMetadata(t *testing.T) {
 	}
 	i := 0
 	for e, err := range root.History(ctx, span, seen[0].Position.Revision) {
-		if must.OK(t, err); !proto.Equal(e.Proto(), seen[i].Proto()) {
+		must.OK(t, err)
+		if !proto.Equal(e.Proto(), seen[i].Proto()) {
 			t.Errorf("the history has %+v, the watch %+v", e, seen[i])
 		}
 		i++

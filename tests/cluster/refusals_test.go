@@ -78,7 +78,8 @@ func TestRefusalsRevealNothing(t *testing.T) {
 		for i, p := range all {
 			for _, msgID := range []string{"", fmt.Sprint(round, i)} {
 				kind, text := p.outcome(t, nobody, msgID)
-				if texts = append(texts, text); kind != api.KindPermissionDenied {
+				texts = append(texts, text)
+				if kind != api.KindPermissionDenied {
 					t.Errorf("%v: %s: %s", p, kind, text)
 				}
 			}

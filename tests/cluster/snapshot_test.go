@@ -79,7 +79,8 @@ func TestBackupUnderWrites(t *testing.T) {
 	all := &kvpb.BackupPage{}
 	pages := 0
 	err := cl.Backup(ctx, nil, func(page []byte) error {
-		if pages++; pages == 1 {
+		pages++
+		if pages == 1 {
 			name := cl.Conn().ConnectedServerName()
 			c.Nodes[slices.IndexFunc(c.Nodes, func(p *harness.Process) bool { return p.Name == name })].Kill()
 		}
@@ -101,7 +102,8 @@ func TestBackupUnderWrites(t *testing.T) {
 				if w.revision > all.Revision {
 					break
 				}
-				if want[key] = w.value; w.value == "" {
+				want[key] = w.value
+				if w.value == "" {
 					delete(want, key)
 				}
 			}
@@ -135,7 +137,8 @@ func replay(path string, until int64) (map[string]string, error) {
 			p.Events = append(p.Events, &kvpb.Event{Kv: kv})
 		}
 		for _, e := range p.Events {
-			if now[string(e.Kv.Key)] = string(e.Kv.Value); e.Type == kvpb.Event_DELETE {
+			now[string(e.Kv.Key)] = string(e.Kv.Value)
+			if e.Type == kvpb.Event_DELETE {
 				delete(now, string(e.Kv.Key))
 			}
 			if e.Kv.Lease != 0 && !leases[e.Kv.Lease] {

@@ -125,7 +125,8 @@ func TestEtcdctlAtNodes(t *testing.T) {
 		ids, leaders := map[uint64]bool{}, 0
 		for _, e := range endpoints {
 			id := e.Status.Header.MemberId
-			if ids[id] = true; id == e.Status.Leader {
+			ids[id] = true
+			if id == e.Status.Leader {
 				leaders++
 			}
 		}

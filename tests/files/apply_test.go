@@ -88,7 +88,8 @@ func TestDumpAndApply(t *testing.T) {
 		f.run(1, why, "dump", "/d/", "out")
 		f.put(nil, "/d/"+key)
 	}
-	if f.equal(f.files("outside"), tree{"kept": ""}); f.read("out/a") != "" {
+	f.equal(f.files("outside"), tree{"kept": ""})
+	if f.read("out/a") != "" {
 		t.Error("a refused dump wrote a file")
 	}
 }
@@ -110,10 +111,12 @@ func (f *fixture) beforeTxn(do func()) string {
 		var seen []byte
 		for buf := make([]byte, 1<<16); ; {
 			n, err := in.Read(buf)
-			if seen = append(seen, buf[:n]...); strings.Contains(string(seen), "kv.txn") {
+			seen = append(seen, buf[:n]...)
+			if strings.Contains(string(seen), "kv.txn") {
 				once()
 			}
-			if out.Write(buf[:n]); err != nil {
+			out.Write(buf[:n])
+			if err != nil {
 				return
 			}
 		}
@@ -138,7 +141,8 @@ func TestApplyIsConditional(t *testing.T) {
 		f.put(tree{prefix + "changed": "1", prefix + "same": "1", prefix + "pruned": "1"})
 		proxy := f.beforeTxn(func() { f.client.Put(f.ctx, prefix+c.meanwhile, []byte("theirs")) })
 		f.run(c.code, "", "apply", "a.json", prefix, "--prune="+c.prune, "--server", proxy)
-		if want[c.meanwhile] = "theirs"; c.code == 0 {
+		want[c.meanwhile] = "theirs"
+		if c.code == 0 {
 			want["changed"], want["new"] = "2", "2"
 		}
 		f.equal(f.keys(prefix), want)
@@ -193,7 +197,8 @@ func TestApplyWithRaisedLimit(t *testing.T) {
 		return f.Status(ctx, own, 2).GetRevision() >= s.Revision()
 	})
 	r, err := own.Range(f.ctx, client.Prefix("/many/"), client.Serializable(), client.ModifiedBetween(s.Revision(), s.Revision()))
-	if f.must(err); len(r.KVs) != len(keys) {
+	f.must(err)
+	if len(r.KVs) != len(keys) {
 		t.Errorf("it has %d keys at revision %d", len(r.KVs), s.Revision())
 	}
 }

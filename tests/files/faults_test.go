@@ -31,7 +31,8 @@ func TestSyncUnderFaults(t *testing.T) {
 		return err
 	}
 	number := func(text string) (n int) {
-		if fmt.Sscan(text, &n); text != strings.Repeat(fmt.Sprint(n, " "), keys) {
+		fmt.Sscan(text, &n)
+		if text != strings.Repeat(fmt.Sprint(n, " "), keys) {
 			t.Errorf("not one whole revision: %q", text)
 		}
 		return n
@@ -65,7 +66,8 @@ func TestSyncUnderFaults(t *testing.T) {
 		if n < seen {
 			t.Errorf("the file went back from %d to %d", seen, n)
 		}
-		if seen = n; t.Failed() {
+		seen = n
+		if t.Failed() {
 			cancel()
 		}
 	})

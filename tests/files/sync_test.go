@@ -66,7 +66,8 @@ func TestSyncOwesReload(t *testing.T) {
 
 	f.must(os.Rename(f.path("out"), f.path("moved")))
 	f.put(tree{"/s/a": "3"})
-	if p.AwaitLog("removed or replaced"); p.Wait() != 1 {
+	p.AwaitLog("removed or replaced")
+	if p.Wait() != 1 {
 		t.Error("sync continues without its directory")
 	}
 }

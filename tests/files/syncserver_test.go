@@ -70,7 +70,8 @@ func TestSyncOnServers(t *testing.T) {
 		f.write(tree{"out/hosts": "", "small/x": ""})
 		p := f.unshared(`mount -t tmpfs -o size=64k tmpfs small; echo old >small/hosts; mount --bind small/hosts out/hosts
 			kvorum $TIMEOUT sync --once /f/ out || head -c 9 out/hosts >after`)
-		if p.Wait(); !strings.Contains(p.Log(), "no space left") || f.read("after") != "old\n" {
+		p.Wait()
+		if !strings.Contains(p.Log(), "no space left") || f.read("after") != "old\n" {
 			f.t.Errorf("the file has %q", f.read("after"))
 		}
 	})

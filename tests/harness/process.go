@@ -43,7 +43,8 @@ func Background(t testing.TB, cmd *exec.Cmd) *Process {
 func newProcess(t testing.TB, name, path string, args []string, dir string) *Process {
 	p := &Process{name, t, &process.Process{Path: path, Args: args, LogFile: filepath.Join(dir, name+".log")}}
 	t.Cleanup(func() {
-		if p.Kill(); t.Failed() {
+		p.Kill()
+		if t.Failed() {
 			t.Logf("%s, last lines of its log:\n%s", name, process.Tail(p.Log(), 25))
 		}
 	})
@@ -138,7 +139,8 @@ func (p *Process) Restart(flags ...string) {
 // Terminate sends SIGTERM. The test fails unless the process then exits with success.
 func (p *Process) Terminate() {
 	p.t.Helper()
-	if p.Signal(syscall.SIGTERM); p.Wait() != 0 {
+	p.Signal(syscall.SIGTERM)
+	if p.Wait() != 0 {
 		p.t.Fatalf("%s ended with exit code %d", p.Name, p.Wait())
 	}
 }

@@ -127,7 +127,8 @@ func onceEach(ctx context.Context, t *testing.T, clients []*client.Client, opera
 			reply, err := nc.Request(c.Subject("kv.put.app.n"), nil, patience)
 			must.OK(t, err)
 			e := api.ParseError(reply.Header, reply.Data)
-			if done = e == nil; !done && e.Kind != api.KindNoLeader {
+			done = e == nil
+			if !done && e.Kind != api.KindNoLeader {
 				t.Fatal(e)
 			}
 		}

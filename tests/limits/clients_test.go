@@ -34,7 +34,8 @@ func TestCulprit(t *testing.T) {
 		return c.Name == "leaks leases" && c.Usage.Leases == 3 && c.Usage.Requests > 0
 	})
 	out := harness.Run(t, "kvorum", "--server", c.URLs[0], "clients")
-	if t.Log(out); !strings.Contains(out, id) || slices.ContainsFunc(strings.Split(out, "\n"), func(line string) bool { return len(line) > 80 }) {
+	t.Log(out)
+	if !strings.Contains(out, id) || slices.ContainsFunc(strings.Split(out, "\n"), func(line string) bool { return len(line) > 80 }) {
 		t.Errorf("kvorum clients does not show %s in 80 columns", id)
 	}
 	stop()

@@ -59,7 +59,8 @@ func TestFromAnotherModule(t *testing.T) {
 	output(t, user, env, "go", "build", "-o", bin, ".")
 	modules := strings.Fields(output(t, user, env, "go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", "."))
 	slices.Sort(modules)
-	if modules = slices.Compact(modules); len(modules) > modulesMax {
+	modules = slices.Compact(modules)
+	if len(modules) > modulesMax {
 		t.Errorf("a program that uses the client has %d modules, at most %d are allowed: %v", len(modules), modulesMax, modules)
 	}
 

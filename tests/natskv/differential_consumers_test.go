@@ -12,7 +12,8 @@ import (
 
 // pullConfig keeps timeouts out of a test.
 func (s *side) pullConfig(c jetstream.ConsumerConfig) jetstream.ConsumerConfig {
-	if c.InactiveThreshold = 10 * time.Minute; c.AckWait == 0 {
+	c.InactiveThreshold = 10 * time.Minute
+	if c.AckWait == 0 {
 		c.AckWait = time.Hour
 	}
 	return c

@@ -200,7 +200,8 @@ func (d *differential) otherClients() {
 			pages := must.Get(nc.SubscribeSync(nc.NewInbox()))
 			for range 2 {
 				must.OK(d.t, nc.PublishRequest("$JS.API.CONSUMER.MSG.NEXT.KV_clients."+name, pages.Subject, []byte(`{"batch":2,"no_wait":true}`)))
-				if read(pages); read(pages).Reply == "" {
+				read(pages)
+				if read(pages).Reply == "" {
 					got += " end"
 				}
 			}

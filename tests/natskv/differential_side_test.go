@@ -138,11 +138,13 @@ func (s *side) watch(api int, o watchOptions) (got string) {
 	}
 	for !o.updatesOnly {
 		e, err := w.next()
-		if got += "\n" + s.entry(e, err); e == nil {
+		got += "\n" + s.entry(e, err)
+		if e == nil {
 			break
 		}
 	}
-	if s.watches = append(s.watches, openWatch{w, o}); len(s.watches) > 3 {
+	s.watches = append(s.watches, openWatch{w, o})
+	if len(s.watches) > 3 {
 		must.OK(s.t, s.watches[0].stop())
 		s.watches = s.watches[1:]
 	}

@@ -224,7 +224,8 @@ func (d *differential) read() {
 func (d *differential) watch() {
 	api, resume := d.IntN(2), 0
 	o := watchOptions{filters: []string{d.filter(), d.filter()}[:d.IntN(3)], history: d.sometimes(), ignoreDeletes: d.sometimes(), metaOnly: d.sometimes()}
-	if o.updatesOnly = !o.history && d.sometimes(); api == 0 && !o.updatesOnly && d.sometimes() {
+	o.updatesOnly = !o.history && d.sometimes()
+	if api == 0 && !o.updatesOnly && d.sometimes() {
 		resume = d.IntN(len(d.written))
 	}
 	if len(o.filters) == 2 && server.SubjectsCollide(o.filters[0], o.filters[1]) { // only Kvorum allows that

@@ -141,7 +141,8 @@ func TestWatcherThatStopsReading(t *testing.T) {
 	w, large := watch(t, kv, "large", jetstream.UpdatesOnly(), jetstream.MetaOnly()), strings.Repeat("v", 1<<20)
 	for i := range 40 {
 		put(t, kv, "large", fmt.Sprint(i, large))
-		if expect(t, w, "large="); i == 3 {
+		expect(t, w, "large=")
+		if i == 3 {
 			must.Get(native.Delete(ctx, "/b/gone", client.WithPrev()))
 		}
 	}

@@ -51,7 +51,8 @@ func retried[T any](t *testing.T, call func(context.Context) (T, error)) T {
 	for all := waittest.Context(t); ; time.Sleep(20 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(all, 5*time.Second)
 		v, err := call(ctx)
-		if cancel(); !unavailable(err) || all.Err() != nil {
+		cancel()
+		if !unavailable(err) || all.Err() != nil {
 			must.OK(t, err)
 			return v
 		}

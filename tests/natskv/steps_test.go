@@ -74,7 +74,8 @@ func TestBucketsOfSeveralSteps(t *testing.T) {
 	t.Run("the leader finishes a deletion", func(t *testing.T) {
 		fill(t, "left")
 		var step kvpb.BucketPurgeResponse
-		if must.OK(t, native.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "left"}, &step)); len(step.Next) == 0 {
+		must.OK(t, native.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "left"}, &step))
+		if len(step.Next) == 0 {
 			t.Fatal("one step deleted everything")
 		}
 		c.Until("a new bucket", func(ctx context.Context) bool {

@@ -190,7 +190,8 @@ func (l *load) history(node int) error {
 			return err
 		}
 		for _, e := range r.Events {
-			if revision++; e.Kv.ModRevision != revision {
+			revision++
+			if e.Kv.ModRevision != revision {
 				return fmt.Errorf("revision %d follows %d", e.Kv.ModRevision, revision-1)
 			}
 			if key, ok := l.acked.Load(revision); ok && key != string(e.Kv.Key) {

@@ -39,7 +39,8 @@ func testRollbackWithSummaries(t *testing.T, released string) {
 	}
 
 	scrubs := released != harness.Released(t)
-	if node.From(released); scrubs {
+	node.From(released)
+	if scrubs {
 		node.With("--scrub-interval", "1s")
 	}
 	node.Start()

@@ -140,7 +140,8 @@ func (c *crowd) await(ctx context.Context, revision int64) error {
 				if w.version >= wanted && w.Through().Revision >= revision {
 					break
 				}
-				if wait.Sleep(ctx, crowdPoll); ctx.Err() != nil {
+				wait.Sleep(ctx, crowdPoll)
+				if ctx.Err() != nil {
 					return fmt.Errorf("watch %d is at version %d of %d, and through %v: %w", at, w.version, wanted, w.Through(), ctx.Err())
 				}
 			}

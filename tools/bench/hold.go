@@ -110,7 +110,8 @@ func (w *holdWatchers) watch(ctx context.Context, client *clientv3.Client, i int
 		}
 		now := time.Now()
 		for _, e := range response.Events {
-			if w.returned(i, now, now, nil); string(e.Kv.Key) == holdLastKey {
+			w.returned(i, now, now, nil)
+			if string(e.Kv.Key) == holdLastKey {
 				return nil
 			}
 		}

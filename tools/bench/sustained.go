@@ -18,7 +18,8 @@ func sustainedRows() []row {
 	long := func(k kind, value []byte) func(context.Context, *bench, system) (result, error) {
 		return func(ctx context.Context, b *bench, s system) (result, error) {
 			longer := *b
-			if longer.time *= sustainedFactor; value != nil {
+			longer.time *= sustainedFactor
+			if value != nil {
 				longer.value, longer.keys = value, b.keys/10
 			}
 			return longer.loop(ctx, s, k, 64)

@@ -151,7 +151,8 @@ func explainTail(activities []activity, timings []timing, window span) (suspects
 	}
 	var requests []span
 	for _, s := range timings {
-		if requests = append(requests, s.span); s.sent.Sub(s.from) >= activityMin {
+		requests = append(requests, s.span)
+		if s.sent.Sub(s.from) >= activityMin {
 			byName["driver: late request"] = append(byName["driver: late request"], span{s.from, s.sent})
 		}
 	}

@@ -98,7 +98,8 @@ func (p *page) flags(fs *pflag.FlagSet) {
 var escapes = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`, ",nats:", `,\:nats:`, "\n.", "\n\\&.")
 
 func escape(s string) string {
-	if s = escapes.Replace(s); strings.HasPrefix(s, ".") {
+	s = escapes.Replace(s)
+	if strings.HasPrefix(s, ".") {
 		return `\&` + s
 	}
 	return s

@@ -106,7 +106,8 @@ func (s *soak) address(h *host, port string) (string, error) {
 func (s *soak) renewal() func(context.Context) error {
 	step := 0
 	return func(context.Context) error {
-		switch step = (step + 1) % renewalsPerCA; step {
+		step = (step + 1) % renewalsPerCA
+		switch step {
 		case renewalsPerCA - 2:
 			return s.pki.AddCA()
 		case 0:

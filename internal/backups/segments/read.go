@@ -155,7 +155,8 @@ type verifying struct {
 func (v *verifying) Read(p []byte) (int, error) {
 	n, err := v.r.Read(p)
 	v.sum.Write(p[:n])
-	switch v.read += int64(n); {
+	v.read += int64(n)
+	switch {
 	case v.read > v.header.Bytes:
 		return 0, damaged("it is longer than the %d bytes that were written", v.header.Bytes)
 	case err == io.EOF && v.read < v.header.Bytes:

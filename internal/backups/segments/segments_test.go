@@ -301,7 +301,8 @@ func TestPrune(t *testing.T) {
 		}
 		return do()
 	}}, o))
-	if denied = true; prune(w, 1) != 0 || ranges(dir) != "10-13 20-23" || !strings.Contains(log.String(), "WARN") {
+	denied = true
+	if prune(w, 1) != 0 || ranges(dir) != "10-13 20-23" || !strings.Contains(log.String(), "WARN") {
 		t.Errorf("denied: %s\n%s", ranges(dir), log)
 	}
 	denied = false
@@ -309,11 +310,13 @@ func TestPrune(t *testing.T) {
 	if prune(w, 2) != 0 || ranges(dir) != "10-13 20-21 damaged 30-31" || len(must.Get(scan(dir)).bases) != 3 {
 		t.Errorf("a damaged chain must not count, and an orphan must go: %s, %v", ranges(dir), must.Get(scan(dir)).bases)
 	}
-	if check(addChain(w, 40, 41)); prune(w, 2) != 2 || ranges(dir) != "30-31 40-41" {
+	check(addChain(w, 40, 41))
+	if prune(w, 2) != 2 || ranges(dir) != "30-31 40-41" {
 		t.Errorf("keeping 2: %s", ranges(dir))
 	}
 	check(errors.Join(os.Remove(baseOf(dir, 9)), addChain(w, 50, 50)))
-	if prune(w, 0); must.Get(scan(dir)).segments[0] != 9 {
+	prune(w, 0)
+	if must.Get(scan(dir)).segments[0] != 9 {
 		t.Error("keeping all has deleted the segments of a lost base")
 	}
 }
@@ -333,7 +336,8 @@ func TestSegmentsAreSavedDuringPruning(t *testing.T) {
 			t.Errorf("meanwhile: %s", ranges(dir))
 		}
 		close(slow)
-		if check(w.Close()); must.Get(scan(dir)).segments[0] != 5 {
+		check(w.Close())
+		if must.Get(scan(dir)).segments[0] != 5 {
 			t.Errorf("left: %v", must.Get(scan(dir)).segments)
 		}
 	})
@@ -397,7 +401,8 @@ func TestScheduleAndRetries(t *testing.T) {
 		idle.TimeMillis++
 		got := []time.Duration{secondsUntilSaved(put(24)), secondsUntilSaved(put(25)), secondsUntilSaved(idle)}
 		outage = time.Now().Add(100 * time.Second)
-		if got = append(got, secondsUntilSaved(put(26))); fmt.Sprintf("%d", got) != "[0 11 59 100]" {
+		got = append(got, secondsUntilSaved(put(26)))
+		if fmt.Sprintf("%d", got) != "[0 11 59 100]" {
 			t.Errorf("saved after %d seconds", got)
 		}
 		check(w.Append(put(27)))

@@ -203,7 +203,8 @@ func (w *Writer) Append(p *kvpb.BackupPage) (err error) {
 	w.open.changes = w.open.changes || p.Revision != w.last.Revision || p.NextEntry != w.last.NextEntry || p.Auth != nil || len(p.Leases) > 0
 	var end header
 	end.setEnd(p)
-	if w.last = end.end(); w.open.stored.Len() >= segmentBytes {
+	w.last = end.end()
+	if w.open.stored.Len() >= segmentBytes {
 		return w.Flush()
 	}
 	return nil

@@ -107,7 +107,8 @@ func TestSemaphore(t *testing.T) {
 	m, admitted := NewSemaphore(1), make(chan uint64)
 	m.Acquire(t.Context(), sender(1))
 	ended, end := context.WithCancel(t.Context())
-	if end(); m.Acquire(ended, sender(3)) {
+	end()
+	if m.Acquire(ended, sender(3)) {
 		t.Fatal("two hold one slot")
 	}
 	for i, n := range []uint64{1, 1, 1, 2} {

@@ -71,7 +71,8 @@ func Revert(ctx context.Context, c *client.Client, span client.Span, now int64, 
 			if err == nil && d.To != nil {
 				if _, known := exists[d.To.Lease]; !known {
 					_, err = c.LeaseInfo(ctx, d.To.Lease, false)
-					if exists[d.To.Lease] = err == nil; errors.Is(err, client.ErrLeaseNotFound) {
+					exists[d.To.Lease] = err == nil
+					if errors.Is(err, client.ErrLeaseNotFound) {
 						err = nil
 					}
 				}

@@ -75,7 +75,8 @@ func (p *Plan) Fit(changes []Change, ops int) int {
 		ops, size = ops-1, 4*len(p.Prefix)
 	}
 	for i, c := range changes {
-		if size += c.Size(); i == ops || size > api.MaxRequestBytes {
+		size += c.Size()
+		if i == ops || size > api.MaxRequestBytes {
 			return i
 		}
 	}
@@ -154,7 +155,8 @@ func (p *Plan) commit(ctx context.Context, c *client.Client, changes []Change, c
 		if !res.Succeeded && !p.onlySkippedChanged(res, changes) {
 			break
 		}
-		if p.Revision = res.Revision; res.Succeeded {
+		p.Revision = res.Revision
+		if res.Succeeded {
 			return committed(res.Revision, changes)
 		}
 	}

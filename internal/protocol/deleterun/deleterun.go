@@ -27,7 +27,8 @@ func Is(e *kvpb.Event) bool {
 // Count returns how many events there are once the runs are unpacked.
 func Count(events []*kvpb.Event) (n int64) {
 	for _, e := range events {
-		if n++; Is(e) {
+		n++
+		if Is(e) {
 			n += e.Kv.Version - 1
 		}
 	}

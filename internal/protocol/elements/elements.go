@@ -43,7 +43,8 @@ func within(b []byte, d protoreflect.MessageDescriptor, left *int, depth int) bo
 			break
 		}
 		field, encoded := fields.ByNumber(number), b[:n]
-		if b = b[n:]; field == nil {
+		b = b[n:]
+		if field == nil {
 			continue
 		}
 		var content []byte
@@ -53,7 +54,8 @@ func within(b []byte, d protoreflect.MessageDescriptor, left *int, depth int) bo
 		}
 		if field.IsList() {
 			n := count(field, content)
-			if own, *left = own+n, *left-n; own > api.MaxListElements || *left < 0 {
+			own, *left = own+n, *left-n
+			if own > api.MaxListElements || *left < 0 {
 				return false
 			}
 		}

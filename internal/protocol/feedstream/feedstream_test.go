@@ -43,7 +43,8 @@ func (n *node) serve(m *nats.Msg) {
 			page.Events = []*kvpb.Event{{}}
 		}
 		reply := &nats.Msg{Header: nats.Header{}, Data: strconv.AppendInt(nil, revision, 10)}
-		if poll = nil; !n.old {
+		poll = nil
+		if !n.old {
 			poll = stream.Next(reply.Header, page, n.pageBytes)
 		}
 		if revision == n.lose {
@@ -100,7 +101,8 @@ func TestStream(t *testing.T) {
 					t.Fatalf("revision %s follows %d", reply.Data, after)
 				}
 			}
-			if r.Close(); streams.Load() != c.streams || nc.NumSubscriptions() != 1 {
+			r.Close()
+			if streams.Load() != c.streams || nc.NumSubscriptions() != 1 {
 				t.Errorf("%d streams, want %d; %d inboxes left", streams.Load(), c.streams, nc.NumSubscriptions()-1)
 			}
 		})

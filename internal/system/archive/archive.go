@@ -45,7 +45,8 @@ func (e *FormatError) Error() string {
 func Open(r io.Reader, own func(header []byte) bool) (contents io.Reader, compressed bool, err error) {
 	b := bufio.NewReader(r)
 	header, _ := b.Peek(headerBytes) // a read error recurs when the contents are read
-	if compressed = bytes.HasPrefix(header, []byte(formats[0].magic)); compressed {
+	compressed = bytes.HasPrefix(header, []byte(formats[0].magic))
+	if compressed {
 		z, err := gzip.NewReader(b)
 		if err != nil {
 			return nil, true, damaged(err)

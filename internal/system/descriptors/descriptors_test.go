@@ -55,7 +55,8 @@ func TestLimit(t *testing.T) {
 	if got := greeting(); got != "hello" {
 		t.Fatalf("after files were closed, a client got %q", got)
 	}
-	if <-accepted; strings.Count(log.String(), "open file limit") != 1 {
+	<-accepted
+	if strings.Count(log.String(), "open file limit") != 1 {
 		t.Errorf("want one warning, the log is %q", log.String())
 	}
 }

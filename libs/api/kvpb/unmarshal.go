@@ -56,7 +56,8 @@ func (f *fields) next() bool {
 			f.bytes = f.bytes[:len(f.bytes):len(f.bytes)]
 		}
 	}
-	if f.wrong = m <= 0; f.wrong {
+	f.wrong = m <= 0
+	if f.wrong {
 		return false
 	}
 	f.rest = f.rest[n+m:]

@@ -30,7 +30,8 @@ func TestRevisionInParts(t *testing.T) {
 			s.Answer(q, a)
 		}
 		r, ok := s.Pop()
-		if got += together; !ok || len(r.Events) != together || r.Events[0].Sub != got-together || r.More != (got < events) {
+		got += together
+		if !ok || len(r.Events) != together || r.Events[0].Sub != got-together || r.More != (got < events) {
 			t.Fatalf("the part up to %d is %+v", got, r)
 		}
 		if want := (api.Position{Revision: 2, Sub: got - 1}); r.More && s.Through() != want {

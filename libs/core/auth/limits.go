@@ -24,7 +24,8 @@ func (s *draft) setLimits(c *kvpb.UserLimits) error {
 		return errNoUser(c.User)
 	}
 	u = proto.CloneOf(u)
-	if u.Limits = c.Limits; proto.Size(c.Limits) == 0 {
+	u.Limits = c.Limits
+	if proto.Size(c.Limits) == 0 {
 		u.Limits = nil
 	}
 	s.putUser(u)

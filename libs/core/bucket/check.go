@@ -140,7 +140,8 @@ func checkEntries(r *kvpb.BucketEntriesRequest) *api.Error {
 		if e := checkKey(r.Bucket, f); e != nil {
 			return e
 		}
-		if size += len(f); size > filterBytesMax {
+		size += len(f)
+		if size > filterBytesMax {
 			return api.Errorf(api.KindTooLarge, "the filters have more than %d bytes together", filterBytesMax)
 		}
 	}

@@ -60,7 +60,8 @@ func (f Filter) Match(key []byte) bool {
 			return true
 		}
 		var segment []byte
-		if segment, rest, more = bytes.Cut(rest, slash); string(want) != "*" && !bytes.Equal(segment, want) {
+		segment, rest, more = bytes.Cut(rest, slash)
+		if string(want) != "*" && !bytes.Equal(segment, want) {
 			return false
 		}
 	}

@@ -46,7 +46,8 @@ func checkFilters(t *testing.T, patterns []string, key string) {
 		raw = append(raw, []byte("/b/"+p))
 		segments := strings.Split(p, "/")
 		for i, s := range segments {
-			if segments[i] = regexp.QuoteMeta(s); s == "*" {
+			segments[i] = regexp.QuoteMeta(s)
+			if s == "*" {
 				segments[i] = "[^/]*"
 			} else if s == ">" && i == len(segments)-1 {
 				segments[i] = "(?s:.*)"

@@ -96,7 +96,8 @@ func (c *Clock) median(own, now int64, voters []uint64) (wall int64, confirmed b
 	if later, expected := len(all)/2, c.recorded.advanced(now); c.recorded.wall != 0 && distance(all[later], expected) < distance(all[i], expected) {
 		i = later
 	}
-	if wall = all[i]; distance(own, wall) <= Tolerance {
+	wall = all[i]
+	if distance(own, wall) <= Tolerance {
 		wall = own
 	}
 	return wall, i < len(all)-1

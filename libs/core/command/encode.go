@@ -21,7 +21,8 @@ func Encode(c *Command, msgID, principal string) ([]byte, error) {
 	if err != nil || msgID+principal == "" {
 		return data, err
 	}
-	if c.Principal = principal; msgID != "" {
+	c.Principal = principal
+	if msgID != "" {
 		c.MsgId, c.RequestHash = msgID, Hash(data)
 	}
 	// Fields may follow in any order, and in several parts.

@@ -58,7 +58,8 @@ func (b *Backfill) Add(page *kvpb.FeedResponse) (done bool, err error) {
 	if !through.After(b.at) {
 		return false, api.Errorf(api.KindUnavailable, "node %s has no events after %v yet", page.Node, b.at)
 	}
-	if b.at = through; b.to.After(b.at) {
+	b.at = through
+	if b.to.After(b.at) {
 		return false, nil
 	}
 	b.seen.extend(b.from)

@@ -80,7 +80,8 @@ func TestCatchUpIsCompleteOrListed(t *testing.T) {
 				}
 			}
 			for _, e := range reply.Events {
-				if withEvents++; !slices.Contains(wanted, e) {
+				withEvents++
+				if !slices.Contains(wanted, e) {
 					t.Fatalf("seed %d: nobody may have %v", seed, e)
 				}
 			}

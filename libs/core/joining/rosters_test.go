@@ -74,7 +74,8 @@ func TestMembersHaveChanged(t *testing.T) {
 		var since Since
 		for i, s := range in.steps {
 			got := Decide(Self{ID: b, Incarnation: 2, Damaged: in.damaged, Roster: three}, s.replies, since)
-			if since = got.Since; got.Outcome != s.want || since.Term != s.after {
+			since = got.Since
+			if got.Outcome != s.want || since.Term != s.after {
 				t.Fatalf("%s, step %d: %d after term %d, want %d after %d", name, i, got.Outcome, since.Term, s.want, s.after)
 			}
 			if got.Outcome == Begin && got.Membership.Roster.GetChanges() < 4 {

@@ -53,7 +53,8 @@ func TestAcrossLeaders(t *testing.T) {
 					c.Set(c.timers[id])
 				} else if alive && id.Lease != 0 && rng.IntN(400) == 0 {
 					c.Renew(id.Lease, c.now)
-					if started[id], leaders[id] = c.now, 0; c.Unrecorded(id.Lease) {
+					started[id], leaders[id] = c.now, 0
+					if c.Unrecorded(id.Lease) {
 						timer.Since = c.recorded
 						c.timers[id] = timer
 						c.RenewalRecorded(id.Lease, c.recorded)

@@ -85,7 +85,8 @@ func (c *Claim) Applied(res mvcc.Result) (err error) {
 	if res.Err != nil {
 		return res.Err
 	}
-	if c.todo = c.todo[1:]; len(c.todo) > 0 {
+	c.todo = c.todo[1:]
+	if len(c.todo) > 0 {
 		return nil
 	}
 	c.again = res.Duplicate

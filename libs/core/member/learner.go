@@ -33,7 +33,8 @@ func (l *learner) observe(now int64, has, commit uint64) {
 		return
 	}
 	took := now - l.began
-	if l.steady++; took > slowRound {
+	l.steady++
+	if took > slowRound {
 		l.steady = 0
 	}
 	switch {

@@ -28,7 +28,8 @@ func TestLearnerCatchesUp(t *testing.T) {
 			}
 			now := int64(commit) * millisecond
 			l.observe(now, has, commit)
-			if promoted = now < l.until; promoted && commit-has > c.lagMax {
+			promoted = now < l.until
+			if promoted && commit-has > c.lagMax {
 				t.Errorf("%s: promoted with a lag of %d ms", name, commit-has)
 			}
 		}
@@ -42,7 +43,8 @@ func TestLearnerMustApplyItsLog(t *testing.T) {
 	const commit = 90_000
 	for applied, want := range map[uint64]bool{0: true, 1: false, commit / 2: false, commit - 100: true} {
 		l := learner{goal: commit}
-		if l.observe(1, usableIndex(replica.Follower{Has: commit, Applied: applied}), commit); l.until > 1 != want {
+		l.observe(1, usableIndex(replica.Follower{Has: commit, Applied: applied}), commit)
+		if l.until > 1 != want {
 			t.Errorf("with the whole log, applied up to %d: caught up: %v", applied, !want)
 		}
 	}
@@ -51,10 +53,12 @@ func TestLearnerMustApplyItsLog(t *testing.T) {
 // A learner that had caught up and then stalls cannot be promoted on request.
 func TestLearnerFallsBehind(t *testing.T) {
 	l := learner{goal: 5}
-	if l.observe(10*slowRound, 5, 5); l.until <= 10*slowRound {
+	l.observe(10*slowRound, 5, 5)
+	if l.until <= 10*slowRound {
 		t.Error("a learner with the whole log has not caught up")
 	}
-	if l.observe(12*slowRound, 5, 900); l.until > 12*slowRound {
+	l.observe(12*slowRound, 5, 900)
+	if l.until > 12*slowRound {
 		t.Error("a learner that has stalled still counts as caught up")
 	}
 }

@@ -27,7 +27,8 @@ func (u *uncompacted) applied(a *Applied) {
 	if a.compacted != u.compacted {
 		u.bytes, u.compacted = 0, a.compacted
 	}
-	if u.bytes += renewalBytes * int64(len(a.renewed)); a.elapsed != u.elapsed {
+	u.bytes += renewalBytes * int64(len(a.renewed))
+	if a.elapsed != u.elapsed {
 		u.bytes, u.elapsed = u.bytes+tickBytes, a.elapsed
 	}
 }

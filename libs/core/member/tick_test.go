@@ -68,10 +68,12 @@ func TestTimersContinue(t *testing.T) {
 	if _, left, _ := s.member.Leases.Left(2); left != 60_000 {
 		t.Errorf("the short lease has %d ms left", left)
 	}
-	if s.pass(9800); s.machine.Published().Keys() != 1 {
+	s.pass(9800)
+	if s.machine.Published().Keys() != 1 {
 		t.Error("the key has expired early")
 	}
-	if s.pass(late + 400); s.machine.Published().Keys() != 0 {
+	s.pass(late + 400)
+	if s.machine.Published().Keys() != 0 {
 		t.Error("the key has not expired")
 	}
 	s.pass(earliest - late - 12_000)
@@ -87,21 +89,25 @@ func TestRenewalIsRecordedFirst(t *testing.T) {
 	s.pass(90_000)
 	s.settle()
 	for range 2 { // the second one must not rely on the first
-		if s.renew(1); s.acknowledged() {
+		s.renew(1)
+		if s.acknowledged() {
 			t.Fatal("a renewal is acknowledged before it is recorded")
 		}
 	}
-	if s.settle(); !s.acknowledged() {
+	s.settle()
+	if !s.acknowledged() {
 		t.Fatalf("the renewal is not acknowledged: %q", s.told)
 	}
-	if s.renew(1); !s.acknowledged() || len(s.log) > 0 {
+	s.renew(1)
+	if !s.acknowledged() || len(s.log) > 0 {
 		t.Error("another renewal before the next tick needs the log")
 	}
 	if n := s.machine.Published().Renewals; n != 2 {
 		t.Errorf("%d renewals are counted", n)
 	}
 	s.propose("put", put("k"))
-	if s.settle(); s.machine.Published().Renewals != 0 {
+	s.settle()
+	if s.machine.Published().Renewals != 0 {
 		t.Error("renewals before the last revision are counted")
 	}
 	s.crash()
@@ -124,10 +130,12 @@ func TestExpiryYieldsToLongerTTL(t *testing.T) {
 	for range 12 {
 		s.step(100)
 	}
-	if s.pass(18_000); s.machine.Published().Keys() != 1 {
+	s.pass(18_000)
+	if s.machine.Published().Keys() != 1 {
 		t.Fatal("the key has expired by the old time to live")
 	}
-	if s.pass(8000); s.machine.Published().Keys() != 0 {
+	s.pass(8000)
+	if s.machine.Published().Keys() != 0 {
 		t.Error("the key has not expired")
 	}
 }
@@ -146,7 +154,8 @@ func TestNoNeedlessTicks(t *testing.T) {
 		s.settle()
 		index := s.machine.Published().Index
 		s.pass(30_000)
-		if s.renew(1); !s.acknowledged() || s.machine.Published().Index != index {
+		s.renew(1)
+		if !s.acknowledged() || s.machine.Published().Index != index {
 			t.Errorf("%s: %d entries; %q", name, s.machine.Published().Index-index, s.told)
 		}
 	}
@@ -162,11 +171,13 @@ func TestTicksPauseUntilCompaction(t *testing.T) {
 	s.settle()
 	paused := s.machine.Published()
 	s.pass(10_000)
-	if s.renew(1); !s.acknowledged() || s.machine.Published().Index != paused.Index {
+	s.renew(1)
+	if !s.acknowledged() || s.machine.Published().Index != paused.Index {
 		t.Errorf("%d more entries; %q", s.machine.Published().Index-paused.Index, s.told)
 	}
 	s.propose("compact", &command.Command{Op: &command.Command_Compact{Compact: &kvpb.CompactRequest{Revision: 2}}})
-	if s.pass(3000); s.machine.Published().ElapsedMillis <= paused.ElapsedMillis {
+	s.pass(3000)
+	if s.machine.Published().ElapsedMillis <= paused.ElapsedMillis {
 		t.Error("ticks do not continue")
 	}
 }

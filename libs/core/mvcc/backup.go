@@ -43,7 +43,8 @@ func (s backupStore) Open(revision int64) (*save.Snapshot, error) {
 	}
 	state := &save.Snapshot{TS: p.TS, Revision: cmp.Or(revision, p.Revision), Roster: p.Roster, Term: p.Term}
 	src, done, err := p.source(view, revision)
-	if state.Newest = state.Revision == p.Revision; !state.Newest {
+	state.Newest = state.Revision == p.Revision
+	if !state.Newest {
 		view.Close()
 		if err != nil {
 			return nil, err
@@ -95,7 +96,8 @@ func (s backupState) Keys(from []byte, more func(key []byte) bool, fn func(kv *k
 		if err != nil {
 			return false, err
 		}
-		if rec.show(&kv, i.key, rec.value); rec.chunks() > 0 {
+		rec.show(&kv, i.key, rec.value)
+		if rec.chunks() > 0 {
 			if kv.Value, err = s.src.value(i.key, rec); err != nil {
 				return false, err
 			}

@@ -25,7 +25,8 @@ func gatherBackup(ask *kvpb.BackupRequest, next func(first bool) *Published, max
 		if err != nil {
 			return nil, err
 		}
-		if all.Next = nil; !first {
+		all.Next = nil
+		if !first {
 			page := &kvpb.BackupPage{}
 			if err := proto.Unmarshal(encoded, page); err != nil || page.Revision != all.Revision || page.Count != all.Count || page.TimeMillis != all.TimeMillis {
 				return nil, fmt.Errorf("a page of %v after one of %v, %w", page, all, err)
@@ -35,7 +36,8 @@ func gatherBackup(ask *kvpb.BackupRequest, next func(first bool) *Published, max
 		if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(encoded, all); err != nil {
 			return nil, err
 		}
-		if ask = (&kvpb.BackupRequest{Revision: all.Revision, Next: all.Next, WithoutKeys: ask.WithoutKeys}); len(ask.Next) == 0 {
+		ask = (&kvpb.BackupRequest{Revision: all.Revision, Next: all.Next, WithoutKeys: ask.WithoutKeys})
+		if len(ask.Next) == 0 {
 			return all, nil
 		}
 	}
@@ -87,7 +89,8 @@ func TestBackupWhileCompacted(t *testing.T) {
 				t.Fatalf("%v, %v", page, err)
 			}
 			ask.Revision, ask.Next = page.Revision, page.Next
-			if held = q.Held; !hold {
+			held = q.Held
+			if !hold {
 				held.Close()
 				held = nil
 			}

@@ -101,7 +101,8 @@ func (b *bucketMachine) purgeAll(ask *kvpb.BucketPurgeRequest, remove bool) (sum
 		}
 		msg, events := b.must(c)
 		for _, e := range events {
-			if deleted = append(deleted, string(e.Kv.Key)); !e.Purged {
+			deleted = append(deleted, string(e.Kv.Key))
+			if !e.Purged {
 				b.t.Errorf("%v is not marked as purged", e)
 			}
 		}
@@ -138,7 +139,8 @@ func TestBucketCommandsTakeEffectOnce(t *testing.T) {
 	for round := range 2 {
 		for i, text := range commands {
 			resp, events := b.must(bucketCommand(t, fmt.Sprintf(`%s msg_id: "%d"`, text, i)))
-			if first = append(first, resp); round > 0 && (len(events) > 0 || !proto.Equal(resp, first[i])) {
+			first = append(first, resp)
+			if round > 0 && (len(events) > 0 || !proto.Equal(resp, first[i])) {
 				t.Errorf("%.40s again: %.100v with events %v", text, resp, events)
 			}
 		}

@@ -38,7 +38,8 @@ func (b *bucketMachine) list(ask *kvpb.BucketEntriesRequest, filters string, pag
 		for _, e := range page.Entries {
 			keys, ask.After = append(keys, string(e.Event.Kv.Key)), &kvpb.Position{Revision: e.Event.Kv.ModRevision, Sub: e.Event.Sub}
 		}
-		if count, ask.Count = max(count, page.Count), false; !page.More {
+		count, ask.Count = max(count, page.Count), false
+		if !page.More {
 			break
 		}
 	}

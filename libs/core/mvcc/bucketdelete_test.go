@@ -80,7 +80,8 @@ func TestBucketIsGoneAfterTheFirstStep(t *testing.T) {
 	b.wantKeys("/a/3x")
 
 	b.run(create, `bucket_write {key: "/a/9"}`)
-	if next = b.deleteStep(next); next != nil || b.m.Published().Bucket("a") == nil {
+	next = b.deleteStep(next)
+	if next != nil || b.m.Published().Bucket("a") == nil {
 		t.Errorf("a late step deleted the new bucket, or goes on at %q", next)
 	}
 	b.wantKeys("/a/3x", "/a/9")

@@ -55,7 +55,8 @@ func TestBucketTTLChanges(t *testing.T) {
 		together, err := open(memstore.New(nil).State(), 0, b.limits)
 		must(t, err)
 		_, err = together.Apply(b.log)
-		if must(t, err); together.Published().Digest != b.m.Published().Digest || ttls(t, together.Published()) != step.want {
+		must(t, err)
+		if together.Published().Digest != b.m.Published().Digest || ttls(t, together.Published()) != step.want {
 			t.Fatalf("in one batch: %s", ttls(t, together.Published()))
 		}
 		b.compactAndRestart()

@@ -26,7 +26,8 @@ func TestExpensiveReadsEndBatch(t *testing.T) {
 	}
 	cost.keys = 0
 	_, err := f.Apply(entries)
-	if must(t, err); cost.keys > 2*batchChangesMax {
+	must(t, err)
+	if cost.keys > 2*batchChangesMax {
 		t.Errorf("%d steps in the store", cost.keys)
 	}
 }

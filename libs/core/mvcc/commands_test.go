@@ -44,7 +44,8 @@ func TestEveryCommandHasItsParts(t *testing.T) {
 	} {
 		c := parse(t, text, &command.Command{})
 		name := c.ProtoReflect().WhichOneof(op).Name()
-		if seen[name] = true; !slices.Contains([]protoreflect.Name{"expire", "sweep", "tick", "quota_step"}, name) { // only nodes propose these
+		seen[name] = true
+		if !slices.Contains([]protoreflect.Name{"expire", "sweep", "tick", "quota_step"}, name) { // only nodes propose these
 			c.MsgId, c.RequestHash = string(name), []byte("hash")
 		}
 		first := *f.applyTimed(proto.CloneOf(c))

@@ -71,7 +71,8 @@ func (s *source) countRest(key, end []byte) (n int64, err error) {
 	default:
 		n = known.keys
 	}
-	if rest.keys = n; err == nil {
+	rest.keys = n
+	if err == nil {
 		s.counts.replace(known, rest)
 	}
 	return n, err

@@ -33,7 +33,8 @@ func TestOldPagesCostWhatTheyReturn(t *testing.T) {
 				var page *kvpb.RangeResponse
 				var err error
 				rows := f.cost(func() { page, err = f.Published().Range(r) })
-				if must(t, err); page.Count != keys-n*r.Limit || n > 2 && rows > 8*limit {
+				must(t, err)
+				if page.Count != keys-n*r.Limit || n > 2 && rows > 8*limit {
 					t.Fatalf("%v: page %d counts %d keys, and reads %d rows", r, n, page.Count, rows)
 				}
 				if last := page.Kvs[len(page.Kvs)-1].Key; order == kvpb.RangeRequest_DESCEND {

@@ -101,7 +101,8 @@ func (d *dedupWriter) purgeRecord(first uint64, r *purgedKeys) error {
 		var s slot
 		if s, rest, err = cutSlot(rest); err == nil && s.mayHaveValues() {
 			err = s.purge(r)
-			if changed = changed || s.omitted; s.omitted && number >= d.tail {
+			changed = changed || s.omitted
+			if s.omitted && number >= d.tail {
 				d.digest.purgedReply(number)
 			}
 		}

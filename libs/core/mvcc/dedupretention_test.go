@@ -111,7 +111,8 @@ func TestRecall(t *testing.T) {
 	m := newIDMachine(t, roster.Version6, 1<<20)
 	m.write()
 	res, found, err := m.Recall(m.writes[0])
-	if must(t, err); !found {
+	must(t, err)
+	if !found {
 		t.Fatal("the id is not found")
 	}
 	sameResult(t, "0", res, m.first["0"])

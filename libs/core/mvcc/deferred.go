@@ -41,7 +41,8 @@ func (b *batch) deleteLater(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeRe
 	unread := int64(keys)
 	err := b.src.scan(r.Key, r.RangeEnd, false, func(i *item) (bool, error) {
 		unread--
-		if b.deferred.keyBytes += len(i.key); b.deferred.keyBytes > l.keyBytes {
+		b.deferred.keyBytes += len(i.key)
+		if b.deferred.keyBytes > l.keyBytes {
 			return false, api.Errorf(api.KindTooLarge, "the keys to delete have more than %d bytes: delete the range in parts", l.keyBytes)
 		}
 		if !r.PrevKv || b.answer.over {
@@ -145,11 +146,13 @@ func (s *source) scanDeferred(r deferredRange, others bool, l *limits, fn func(*
 					return true, nil // an earlier operation has deleted it
 				}
 			}
-			if met++; met > r.keys {
+			met++
+			if met > r.keys {
 				return false, nil
 			}
 			err := fn(i)
-			if valueBytes += int(i.rec.size); before.live == nil || r.keys <= l.listedEvents || valueBytes <= l.liveValueBytes {
+			valueBytes += int(i.rec.size)
+			if before.live == nil || r.keys <= l.listedEvents || valueBytes <= l.liveValueBytes {
 				return true, err
 			}
 			before.live, rest = nil, append([]interval{{keyInterval(i.key).upper, keys.upper}}, rest...)
@@ -258,7 +261,8 @@ func (p *parts) spill() error {
 	for _, m := range b.muts[p.measured:] {
 		p.bytes += len(m.Key) + len(m.Value)
 	}
-	if p.measured = len(b.muts); p.bytes < b.m.limits.spillBytes {
+	p.measured = len(b.muts)
+	if p.bytes < b.m.limits.spillBytes {
 		return nil
 	}
 	b.muts = b.rows.keepFinal(b.muts)

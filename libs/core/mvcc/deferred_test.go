@@ -145,7 +145,8 @@ func TestLargeDeleteSharesTimers(t *testing.T) {
 		deleteCommand("k0001", "l"), parse(t, `put { key: "k0005" ttl_millis: 7000 }`, &command.Command{}),
 	}}})
 	must(t, err)
-	if live.follow(applied); len(applied.Timers) != 4 || len(live) != 2 || !live.same(scanTimers(t, f.Published())) {
+	live.follow(applied)
+	if len(applied.Timers) != 4 || len(live) != 2 || !live.same(scanTimers(t, f.Published())) {
 		t.Errorf("%d timers were reported, and %d are left", len(applied.Timers), len(live))
 	}
 }
@@ -279,7 +280,8 @@ func TestRangesWithinLongTransactions(t *testing.T) {
 				switch op := g.IntN(20); {
 				case op < 9 && !written[from] && !slices.ContainsFunc(deleted, func(d interval) bool { return d.contains([]byte(from)) }):
 					fmt.Fprintf(&text, "success { put { key: %q } }", from)
-					if written[from], results = true, append(results, ""); !found {
+					written[from], results = true, append(results, "")
+					if !found {
 						keys = slices.Insert(keys, i, from)
 					}
 				case op == 9 && !slices.ContainsFunc(keys[i:j], func(key string) bool { return written[key] && within(key) }):
@@ -352,7 +354,8 @@ func TestHeadOfRecord(t *testing.T) {
 		b = appendRecord(nil, key, &want)
 		head := Head(appendUserKey(nil, key), b)
 		got, ok := decodeHead(key, head, true)
-		if want.value = nil; !ok || !reflect.DeepEqual(got, want) || len(head) != len(b)-len(value) {
+		want.value = nil
+		if !ok || !reflect.DeepEqual(got, want) || len(head) != len(b)-len(value) {
 			t.Errorf("a verified head of %d bytes gives %+v, %v", len(head), got, ok)
 		}
 		if _, ok := decodeHead(key, head, false); ok != want.headSum {
@@ -369,7 +372,8 @@ func TestPurgeReadsFewReplies(t *testing.T) {
 		return f.applyTimed(parse(t, fmt.Sprintf(`put { key: "k%03d" prev_kv: true } msg_id: "%d" request_hash: "h"`, i, i), &command.Command{}))
 	}
 	for i := range 200 {
-		if put(i); i == 197 {
+		put(i)
+		if i == 197 {
 			f.applyTimed(purgeCommand([]byte("other"), nil))
 		}
 	}

@@ -42,7 +42,8 @@ func (b *batch) deleteKeys(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeRes
 			n, err = b.src.count(r.Key, r.RangeEnd)
 			return false, err
 		})
-		switch about = int(n); {
+		about = int(n)
+		switch {
 		case err != nil || n == 0:
 			return err
 		case about > room && deferring:
@@ -113,7 +114,8 @@ func (b *batch) deleteOne(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResp
 
 // addPrevious adds a deleted key to the results, if they still fit.
 func (b *batch) addPrevious(resp *kvpb.DeleteRangeResponse, key []byte, rec *record) error {
-	if b.answer.take(len(key) + int(rec.size) + rec.revMeta.textBytes() + kvOverheadBytes); b.answer.over {
+	b.answer.take(len(key) + int(rec.size) + rec.revMeta.textBytes() + kvOverheadBytes)
+	if b.answer.over {
 		return nil
 	}
 	kv, err := b.src.keyValue(key, rec, true)

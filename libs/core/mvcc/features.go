@@ -93,7 +93,8 @@ func (m *Machine) openFeatures(view store.View) (err error) {
 		if err != nil {
 			return err
 		}
-		if f.appliers = append(f.appliers, a); one.Backup != nil {
+		f.appliers = append(f.appliers, a)
+		if one.Backup != nil {
 			f.loaders = append(f.loaders, a)
 		}
 		if o, ok := a.(feature.Observer); ok {

@@ -25,7 +25,8 @@ func TestGrowthOfEveryCommand(t *testing.T) {
 		if err := prototext.Unmarshal([]byte(text), c); err != nil {
 			t.Fatal(err)
 		}
-		if decided[string(c.ProtoReflect().WhichOneof(op).Name())] = true; p.AddsData(c) != want {
+		decided[string(c.ProtoReflect().WhichOneof(op).Name())] = true
+		if p.AddsData(c) != want {
 			t.Errorf("%s grows: %v", text, !want)
 		}
 	}

@@ -65,7 +65,8 @@ func (r *headReader) next() (rec record, found, changed bool, err error) {
 
 // read reads a key from the store.
 func (r *headReader) read(key []byte) (rec record, found bool, err error) {
-	if r.reads++; r.reads == walkMin+1 {
+	r.reads++
+	if r.reads == walkMin+1 {
 		if err := r.walk(key); err != nil {
 			return record{}, false, err
 		}

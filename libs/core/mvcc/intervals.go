@@ -83,7 +83,8 @@ func (s *intervals) remove(key []byte) {
 // split divides an interval into the parts inside and outside the set, each in order.
 func (s *intervals) split(i interval) (inside, outside []interval) {
 	s.uppers.Ascend(s.from(i.lower).lower, func(lower, upper string) bool {
-		if lower, upper = max(lower, i.lower), min(upper, i.upper); lower < upper {
+		lower, upper = max(lower, i.lower), min(upper, i.upper)
+		if lower < upper {
 			if i.lower < lower {
 				outside = append(outside, interval{i.lower, lower})
 			}

@@ -34,7 +34,8 @@ func (o *leaseOwners) add(owner uint64, n int64) {
 	if o.published {
 		o.counts, o.published = maps.Clone(o.counts), false
 	}
-	if o.counts[owner] += n; o.counts[owner] == 0 {
+	o.counts[owner] += n
+	if o.counts[owner] == 0 {
 		delete(o.counts, owner)
 	}
 }

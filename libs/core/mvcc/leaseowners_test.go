@@ -56,7 +56,8 @@ func TestLimitOfLeases(t *testing.T) {
 	want(api.KindOverloaded, third)
 	want("", by("1", revokeCommand(3)))
 	want("", third) // its refusal was not remembered
-	if want("", limit("alice", 0)); f.Published().Auth.Users["alice"].Limits != nil {
+	want("", limit("alice", 0))
+	if f.Published().Auth.Users["alice"].Limits != nil {
 		t.Error("a user without limits has a message for them")
 	}
 	want("", by("2", grantCommand(6)))

@@ -54,7 +54,8 @@ func TestLiveKeysAgainstModel(t *testing.T) {
 				fails := g.chance(10)
 				st.fail = fails
 				applied, err := m.Apply(batch)
-				if readers.Wait(); fails != (err != nil) {
+				readers.Wait()
+				if fails != (err != nil) {
 					t.Fatalf("the write fails: %v, but Apply returns %v", fails, err)
 				}
 				h.rangeChecker(t, m.Published())()
@@ -65,7 +66,8 @@ func TestLiveKeysAgainstModel(t *testing.T) {
 				for i := range batch {
 					h.sameResults(t, index+i, applied.Results[i])
 				}
-				if published = append(published, m.Published()); g.chance(10) {
+				published = append(published, m.Published())
+				if g.chance(10) {
 					st = &flakyState{State: snapshotOf(t, m)}
 					m = h.reopen(t, st, m.Published().Index)
 				}

@@ -28,7 +28,8 @@ func pagesOf(g *generator, m *model, from, to int64) (pages []*kvpb.BackupPage) 
 		}
 	}
 	late := g.chance(50)
-	if add(&kvpb.BackupPage{}); !late {
+	add(&kvpb.BackupPage{})
+	if !late {
 		leases()
 	}
 	for keys := now.keys([]byte{0}, []byte{0}); len(keys) > 0; {

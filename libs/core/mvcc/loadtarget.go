@@ -138,7 +138,8 @@ func (t *loadTarget) Replay(c *command.Command, p *kvpb.BackupPage) (err error) 
 			if err = b.commit(); more {
 				return err
 			}
-			if c = nil; !p.Entry.SweepContinues && t.m.features.store.SweepDue() {
+			c = nil
+			if !p.Entry.SweepContinues && t.m.features.store.SweepDue() {
 				c = restore.Sweep()
 			}
 			return err

@@ -60,7 +60,8 @@ func (t *modelTxn) writeBucket(r *kvpb.BucketWriteRequest) (proto.Message, *api.
 	if s.TtlMillis > 0 && (ttl > s.TtlMillis || ttl == 0 && put) {
 		ttl = s.TtlMillis
 	}
-	if t.owned = true; put {
+	t.owned = true
+	if put {
 		t.put(&kvpb.PutRequest{Key: r.Key, Value: r.Value, TtlMillis: max(ttl, 0)})
 	} else {
 		t.remove(key, false)

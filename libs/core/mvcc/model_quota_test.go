@@ -62,7 +62,8 @@ func (g *generator) someMaxBytes() int64 { return oneOf[int64](g, 0, 60, 200, 50
 func (m *model) setQuota(name ruleName, r *kvpb.QuotaSetRequest) *api.Error {
 	q, found := m.quotas[name]
 	if r.Remove {
-		if delete(m.quotas, name); !found {
+		delete(m.quotas, name)
+		if !found {
 			return &api.Error{Kind: api.KindNotFound}
 		}
 		return nil
@@ -78,7 +79,8 @@ func (t *modelTxn) demand(prefix string) (bytes, keys, history, retained int64, 
 		if !strings.HasPrefix(string(e.Kv.Key), prefix) {
 			continue
 		}
-		if bytes, history = bytes-bytesOf(e.PrevKv), history+bytesOf(e.PrevKv); e.PrevKv != nil {
+		bytes, history = bytes-bytesOf(e.PrevKv), history+bytesOf(e.PrevKv)
+		if e.PrevKv != nil {
 			keys--
 		}
 		if !isDelete(e) {
@@ -132,7 +134,8 @@ func (t *modelTxn) admit() *api.Error {
 		if t.putsOnlyLocks(name.prefix) {
 			history -= api.LockAllowanceBytes
 		}
-		if bytes += retained; puts && (q.maxBytes > 0 && bytes > 0 && q.bytes+bytes > q.maxBytes || q.maxKeys > 0 && keys > 0 && q.keys+keys > q.maxKeys ||
+		bytes += retained
+		if puts && (q.maxBytes > 0 && bytes > 0 && q.bytes+bytes > q.maxBytes || q.maxKeys > 0 && keys > 0 && q.keys+keys > q.maxKeys ||
 			q.maxHistory > 0 && q.historyBytes()+history > q.maxHistory) {
 			return &api.Error{Kind: api.KindQuotaExceeded}
 		}
@@ -151,7 +154,8 @@ func (t *modelTxn) account(c *command.Command) {
 		q.bytes, q.keys, q.history = q.bytes+bytes, q.keys+keys, append(slices.Clone(q.history), modelReplaced{t.ts.Index(), history})
 		q.history = slices.DeleteFunc(q.history, func(r modelReplaced) bool { return r.bytes == 0 || r.entry <= m.entryOf[c.GetCompact().GetRevision()] })
 		q.unknown = q.unknown || !q.plain || c.GetRetain() != nil || c.GetBucketSet() != nil
-		if m.quotas[name] = q; name.bucket && (m.rules[name] == nil || m.rules[name].bucket.Settings.MaxBytes == 0) {
+		m.quotas[name] = q
+		if name.bucket && (m.rules[name] == nil || m.rules[name].bucket.Settings.MaxBytes == 0) {
 			delete(m.quotas, name)
 		}
 	}

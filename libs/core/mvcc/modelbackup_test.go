@@ -91,7 +91,8 @@ func (r *modelRun) follow(events []*kvpb.Event, restorable bool) {
 		add(&kvpb.BackupPage{Revision: p.Revision, NextEntry: p.NextEntry()})
 	}
 	if restorable {
-		if b.candidates++; r.IntN(b.candidates) == 0 {
+		b.candidates++
+		if r.IntN(b.candidates) == 0 {
 			b.then = r.model.clone()
 		}
 	}

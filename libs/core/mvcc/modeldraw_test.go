@@ -230,7 +230,8 @@ func (g *generator) bucketSet() *command.Command {
 		r.Settings.MaxBytes = g.someMaxBytes()
 	}
 	b := g.model.rules[bucketRule(r.Name)]
-	if r.Update = g.chance(90) == (b != nil); b != nil && g.chance(60) {
+	r.Update = g.chance(90) == (b != nil)
+	if b != nil && g.chance(60) {
 		r.Settings.TtlMillis = b.bucket.Settings.TtlMillis
 	}
 	return &command.Command{Op: &command.Command_BucketSet{BucketSet: r}}
@@ -240,7 +241,8 @@ func (g *generator) bucketWrite() *command.Command {
 	name := oneOf(g, someBuckets...)
 	key := g.bucketKey(name)
 	r := &kvpb.BucketWriteRequest{Key: []byte(key), Operation: oneOf[kvpb.BucketWriteRequest_Operation](g, 0, 0, 0, 0, 0, 0, 0, 1, 1, 2), HeaderBytes: oneOf[int64](g, 0, 0, 0, 9)}
-	if r.TtlMillis = oneOf(g, 0, g.someMillis()); r.Operation == kvpb.BucketWriteRequest_PUT {
+	r.TtlMillis = oneOf(g, 0, g.someMillis())
+	if r.Operation == kvpb.BucketWriteRequest_PUT {
 		r.Value, r.TtlMillis = g.someValue(), cmp.Or(r.TtlMillis, oneOf[int64](g, 0, 0, 0, 0, -1))
 	}
 	if b := g.model.rules[bucketRule(name)]; b != nil && g.chance(25) {
@@ -252,7 +254,8 @@ func (g *generator) bucketWrite() *command.Command {
 
 func (g *generator) bucketPurge() *command.Command {
 	r := &kvpb.BucketPurgeRequest{Bucket: oneOf(g, someBuckets...), Keep: oneOf[int64](g, 0, 0, 0, 1, 2)}
-	if r.Filter = oneOf(g, nil, g.filter(r.Bucket)); r.Keep == 0 && g.chance(30) {
+	r.Filter = oneOf(g, nil, g.filter(r.Bucket))
+	if r.Keep == 0 && g.chance(30) {
 		r.Before = max(1, g.revision-g.Int64N(30))
 	}
 	if g.chance(10) {

@@ -159,7 +159,8 @@ func (n *modelNode) checkApplied(before *Published, applied *Applied) {
 	if want := withoutPrev(slices.Concat(m.events[before.Revision+1 : p.Revision+1]...)); !sameEvents(applied.Events, want) {
 		n.r.t.Fatalf("up to entry %d, the events are\n%.300v\nwant\n%.300v", p.Index, applied.Events, want)
 	}
-	if n.timers.follow(applied); p.Index == n.r.last() && !n.timers.same(timersOf(m, m.current())) {
+	n.timers.follow(applied)
+	if p.Index == n.r.last() && !n.timers.same(timersOf(m, m.current())) {
 		n.r.t.Fatalf("up to entry %d, the timers are %v, want %v", p.Index, n.timers, timersOf(m, m.current()))
 	}
 }

@@ -165,7 +165,8 @@ func (r modelReader) rangeAt(key, end []byte) {
 		for _, kv := range page.Kvs {
 			got = append(got, withoutOwner(kv))
 		}
-		if more = page.More; more {
+		more = page.More
+		if more {
 			next = &kvpb.RangeAtRequest{Key: append(slices.Clone(got[len(got)-1].Key), 0), RangeEnd: end, Revision: page.AtRevision, Limit: ask.Limit}
 		}
 	}

@@ -91,7 +91,8 @@ func (r modelReader) events(q EventQuery) {
 			if len(q.Key) > 0 && !contains(q.Key, q.RangeEnd, e.Kv.Key) {
 				continue
 			}
-			if want = append(want, e); !q.PrevKV || rev == r.p.Compacted {
+			want = append(want, e)
+			if !q.PrevKV || rev == r.p.Compacted {
 				want[len(want)-1] = withoutPrev(want[len(want)-1:])[0]
 			}
 		}
@@ -142,7 +143,8 @@ func (r modelReader) leases() {
 	after, limit := oneOf(r.g, 0, r.g.lease()), r.g.Int64N(3)
 	ids = slices.DeleteFunc(ids, func(id int64) bool { return uint64(id) <= uint64(after) })
 	want := &kvpb.LeaseListResponse{Revision: r.p.Revision, Ids: ids}
-	if want.More = limit > 0 && limit < int64(len(ids)); want.More {
+	want.More = limit > 0 && limit < int64(len(ids))
+	if want.More {
 		want.Ids = ids[:limit]
 	}
 	got, err := r.p.Leases(after, limit)

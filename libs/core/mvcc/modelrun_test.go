@@ -38,7 +38,8 @@ const (
 func TestModel(t *testing.T) {
 	var types []protoreflect.Name
 	for i, fields := 0, commandOp().Fields(); i < fields.Len(); i++ {
-		if types = append(types, fields.Get(i).Name()); commandKinds[types[i]].draw == nil {
+		types = append(types, fields.Get(i).Name())
+		if commandKinds[types[i]].draw == nil {
 			t.Fatalf("the command %s cannot be drawn: add it to commandKinds and to the model", types[i])
 		}
 	}
@@ -211,7 +212,8 @@ func (r *modelRun) sweep() {
 
 // drawEntry advances the time, which may also go back, and applies the next step of an operation or new commands.
 func (r *modelRun) drawEntry() {
-	if r.time += oneOf[int64](r.generator, -20, 0, 0, 1, 20, 20, 100, 100, 300) * 1e6; r.IntN(500) == 0 {
+	r.time += oneOf[int64](r.generator, -20, 0, 0, 1, 20, 20, 100, 100, 300) * 1e6
+	if r.IntN(500) == 0 {
 		r.time += int64(100 * 24 * time.Hour) // longer than deleted keys are kept
 	}
 	if n := len(r.operations); n > 0 && r.chance(40) {
@@ -253,7 +255,8 @@ func (r *modelRun) apply(step *modelStep, n int, draw func() *command.Command) {
 		sweeping = sweeping || c.GetSweep() != nil || c.GetBucketSet() != nil
 		r.tell("entry %d at %d ms, revision %d: %v", e.Index, (e.Time-modelEpoch)/1e6, m.revision(), c)
 		m.tick(e.Time)
-		if e.Commands = append(e.Commands, proto.CloneOf(c)); continued(c, nil) != nil {
+		e.Commands = append(e.Commands, proto.CloneOf(c))
+		if continued(c, nil) != nil {
 			last = c
 		} else {
 			want = append(want, m.apply(c, store.At(e.Index, len(want))))

@@ -31,7 +31,8 @@ func TestOverlappingChanges(t *testing.T) {
 				written[string(m.Key)] = true
 				return both.Write([]store.Mutation{m})
 			})
-			if view.Close(); err != nil {
+			view.Close()
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -48,7 +49,8 @@ func TestOverlappingChanges(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got = append(got, page.Events...); !page.More {
+			got = append(got, page.Events...)
+			if !page.More {
 				break
 			}
 			last := got[len(got)-1]

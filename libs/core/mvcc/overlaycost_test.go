@@ -79,7 +79,8 @@ func TestWorkOfRangesInAnEntry(t *testing.T) {
 			f.putMany(n, "k%04d", nil, 0)
 			work = append(work, workOf(f, cost, entry(f.Published().Revision)))
 		}
-		if t.Log(name, work); work[1] > 16*work[0] {
+		t.Log(name, work)
+		if work[1] > 16*work[0] {
 			t.Errorf("%s: %d visits, and %d at eight times the size", name, work[0], work[1])
 		}
 	}

@@ -65,7 +65,8 @@ func (d *deferredKeys) cover(p hiddenPart) {
 		if old.upper <= p.lower || old.lower == p.upper {
 			break
 		}
-		if d.newest.Delete(old.lower); old.lower < p.lower {
+		d.newest.Delete(old.lower)
+		if old.lower < p.lower {
 			d.newest.Set(old.lower, hiddenPart{interval{old.lower, p.lower}, old.of})
 		}
 	}

@@ -78,7 +78,8 @@ func (m *Machine) lookups(entries []Entry) iter.Seq[[]byte] {
 					if _, _, known := m.hot.get(key); known || len(key) == 0 {
 						continue
 					}
-					if buf = appendUserKey(buf[:0], key); !yield(buf) {
+					buf = appendUserKey(buf[:0], key)
+					if !yield(buf) {
 						return
 					}
 				}

@@ -93,7 +93,8 @@ func (s *logSums[T]) block(log []T, from, to int) prefixSums {
 		}
 	}
 	slices.SortFunc(weights, func(a, b keyWeight) int { return bytes.Compare(a.key, b.key) })
-	if s.visits += to - from; s.blocks == nil {
+	s.visits += to - from
+	if s.blocks == nil {
 		s.blocks = map[[2]int]sortedBlock[T]{}
 	}
 	b := sortedBlock[T]{log[to-1], accumulate(weights)}

@@ -112,7 +112,8 @@ func (q *queues) keep(name []byte, queue []contender) {
 // grow counts what is about to be added, and forgets everything else if there is no room.
 func (q *queues) grow(size int) (forgot bool) {
 	q.shown = nil
-	if q.bytes += size; q.bytes <= q.max {
+	q.bytes += size
+	if q.bytes <= q.max {
 		return false
 	}
 	q.tree.Clear()
@@ -137,7 +138,8 @@ func (q *queues) follow(changes []*version) error {
 		if !here {
 			continue
 		}
-		if p.name = head.name; v.deleted { // one copy of the name for all
+		p.name = head.name
+		if v.deleted { // one copy of the name for all
 			p.create = v.ended
 			if _, was := q.tree.Delete(p); !was {
 				return fmt.Errorf("%w: contender %q of revision %d is not in its queue", store.ErrCorrupt, v.key, p.create)

@@ -52,7 +52,8 @@ func (s *featureStore) ReadEntry(index uint64) (store.View, error) {
 
 func (s *featureStore) Sizes(sub int) (key []byte, before, after int64) {
 	v := s.b.changes[sub]
-	if before, after = int64(v.replaced), int64(v.rec.size); v.deleted {
+	before, after = int64(v.replaced), int64(v.rec.size)
+	if v.deleted {
 		after = -1
 	}
 	if v.adds > 0 || v.deleted && v.adds == 0 {

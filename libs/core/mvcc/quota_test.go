@@ -118,7 +118,8 @@ func TestOlderReleasesRefuseQuotasInBackups(t *testing.T) {
 		}
 		page, err := gatherBackup(&kvpb.BackupRequest{Entry: 1}, func(bool) *Published { return f.Published() }, 1000)
 		c := &command.Command{}
-		if must(t, err); proto.Unmarshal(page.Entry.Command, c) != nil || commandKinds[typeOf(c)].version < roster.Version6 {
+		must(t, err)
+		if proto.Unmarshal(page.Entry.Command, c) != nil || commandKinds[typeOf(c)].version < roster.Version6 {
 			t.Errorf("the journal has %v", c)
 		}
 	}

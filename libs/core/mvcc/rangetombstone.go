@@ -23,7 +23,8 @@ func (h *hot) deletedSince(key []byte, mod int64) bool {
 // addTombstones adds range tombstones, the newest last. If they become too many, it evicts all records
 // older than the newest one instead.
 func (h *hot) addTombstones(added []rangeTombstone) {
-	if h.tombstones = append(h.tombstones, added...); len(h.tombstones) <= tombstonesMax {
+	h.tombstones = append(h.tombstones, added...)
+	if len(h.tombstones) <= tombstonesMax {
 		return
 	}
 	last := h.tombstones[len(h.tombstones)-1].revision

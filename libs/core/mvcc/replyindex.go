@@ -35,7 +35,8 @@ func (x *replyIndex) find(d *dedup, view store.View, r *purgedKeys) (records []u
 	for number := x.next; number < d.head; number++ {
 		e, full := d.at(number), x.bytes > d.limits.replyIndexBytes
 		if first := number - uint64(e.place); e.values && first != done {
-			if done = first; full {
+			done = first
+			if full {
 				records = append(records, first)
 			} else if err := x.add(d, view, first); err != nil {
 				return nil, err

@@ -88,7 +88,8 @@ func TestMarkerExpiresOnceItIsOldest(t *testing.T) {
 		b.sweep()
 		b.run(remove)
 		before := savedVersions(t, b.m, "/a/k")
-		if b.sweep(); savedVersions(t, b.m, "/a/k") != before-1 {
+		b.sweep()
+		if savedVersions(t, b.m, "/a/k") != before-1 {
 			t.Errorf("after %s, the marker stays", remove)
 		}
 	}

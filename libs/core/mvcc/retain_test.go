@@ -158,14 +158,16 @@ func TestRemovedRuleLeavesNothing(t *testing.T) {
 	f.limits.retention.StepRows = 1
 	f.do(retainCommand("k", 9, 0))
 	f.put("k", "1", "2", "secret", "4")
-	if f.compact(); !f.stores("secret") {
+	f.compact()
+	if !f.stores("secret") {
 		t.Fatal("the value is not retained")
 	}
 	f.do(retainCommand("k", 0, 0), deleteCommand("k", ""), retainCommand("k", 9, 0))
 	f.compact()
 	f.wantLog("k", "")
 	f.sweep()
-	if f.compact(); f.stores("secret") {
+	f.compact()
+	if f.stores("secret") {
 		t.Error("the value is still stored")
 	}
 }
@@ -195,7 +197,8 @@ func TestPurge(t *testing.T) {
 			t.Errorf("the repeated put %q got %+v", c.MsgId, res)
 		}
 	}
-	if f.compact(); f.stores("secret") || !f.stores("public") {
+	f.compact()
+	if f.stores("secret") || !f.stores("public") {
 		t.Error("the purged value is still stored, or another one is not")
 	}
 }

@@ -140,13 +140,15 @@ func TestLargeDeleteScansHeads(t *testing.T) {
 	f.putMany(keys, "/b/%04d", nil, 0)
 	f.putMany(keys/2, "/b/%04d", nil, 0) // only these have a head
 	s.lookups, s.steps = 0, 0
-	if must(t, f.applyTexts(deleteBucketKeys)); s.lookups > keys/10 || s.steps > keys {
+	must(t, f.applyTexts(deleteBucketKeys))
+	if s.lookups > keys/10 || s.steps > keys {
 		t.Errorf("%d lookups and %d steps", s.lookups, s.steps)
 	}
 	f.putMany(20, "/b/%04d", nil, 0)
 	f.putMany(1, "/b/z%d", nil, 0)
 	s.steps = 0
-	if must(t, f.applyTexts(deleteBucketKeys)); s.steps > keys/10 {
+	must(t, f.applyTexts(deleteBucketKeys))
+	if s.steps > keys/10 {
 		t.Errorf("%d steps over the heads of keys that were deleted before", s.steps)
 	}
 }
@@ -170,7 +172,8 @@ func TestLargeDeleteReadsSmallValuesOnce(t *testing.T) {
 		f.applyTimed(putCommand(fmt.Sprintf("/b/%04d", i), fmt.Appendf(nil, "/b/%04d", i)))
 	}
 	s.lookups = 0
-	if must(t, f.applyTexts(deleteBucketKeys)); s.lookups > keys/4 {
+	must(t, f.applyTexts(deleteBucketKeys))
+	if s.lookups > keys/4 {
 		t.Errorf("%d lookups", s.lookups)
 	}
 	for i := range keys {

@@ -13,7 +13,8 @@ import (
 // It fails with future_revision for a time after both now and p.Time. It fails with
 // compacted if that revision has been compacted, or if the time is before revisions had times.
 func (p *Published) RevisionAt(time, now int64) (int64, error) {
-	if now = max(now, p.Time); time > now {
+	now = max(now, p.Time)
+	if time > now {
 		e := api.Errorf(api.KindFutureRevision, "%s is in the future: the store's time is %s", api.AppendTime(nil, time), api.AppendTime(nil, now))
 		e.Revision = p.Revision
 		return 0, e

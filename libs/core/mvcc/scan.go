@@ -24,7 +24,8 @@ func (s *source) scan(key, end []byte, reverse bool, fn func(*item) (bool, error
 	}
 	c := scanner{src: s, reverse: reverse, it: s.iterator(lower, upper, reverse)}
 	defer func() { c.it.Close() }()
-	if c.stored = c.it.Next(); s.over != nil {
+	c.stored = c.it.Next()
+	if s.over != nil {
 		c.whole = intervalOf(key, end)
 		c.unread = c.whole
 	}
@@ -43,7 +44,8 @@ func (s *source) scan(key, end []byte, reverse bool, fn func(*item) (bool, error
 		if !c.live(order) {
 			continue
 		}
-		if c.endRun(); order > 0 {
+		c.endRun()
+		if order > 0 {
 			current = item{key: c.it.Key()[1:], it: c.it}
 		} else {
 			current = item{key: c.own[0].key, rec: *c.own[0].rec}
@@ -75,7 +77,8 @@ type scanner struct {
 // order compares the overlay's next key with the store's, in the direction of the scan. Of the same
 // key in both places, the overlay's version counts, unless it is too new.
 func (c *scanner) order() (order int) {
-	switch c.fill(); {
+	c.fill()
+	switch {
 	case len(c.own) == 0:
 		return 1
 	case !c.stored:
@@ -167,7 +170,8 @@ func (c *scanner) live(order int) bool {
 
 // passAbsent adds a key to the run, and skips what is known to be empty around it.
 func (c *scanner) passAbsent(key []byte) {
-	if c.run++; c.run == 1 {
+	c.run++
+	if c.run == 1 {
 		c.first = key
 	}
 	c.last = key

@@ -125,7 +125,8 @@ func (p *Published) NextSweep(now int64, s Space) (*command.Command, error) {
 	var err error
 	switch limits := p.m.limits.retention; {
 	case p.Roster.GetVersion() >= roster.Version4:
-		if sweep.LowSpace = (s.Low || s.Busy) && p.rules.Len() > 0; sweep.LowSpace {
+		sweep.LowSpace = (s.Low || s.Busy) && p.rules.Len() > 0
+		if sweep.LowSpace {
 			sweep.CopyBytes = max(s.CopyBytes, 0)
 		}
 		due = due || sweep.LowSpace != p.rules.Low()

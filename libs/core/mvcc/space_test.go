@@ -202,7 +202,8 @@ func TestBucketStepsOfLongKeys(t *testing.T) {
 			if written := rowsPerDelete * 4000 * resp.Purged; written > cost.DeleteBytes || cost.DeleteBytes > DeleteAllowanceBytes {
 				t.Fatalf("%s: a step writes %d bytes, and costs %d", text, written, cost.DeleteBytes)
 			}
-			if purged, c = purged+resp.Purged, continued(c, resp.Next); len(resp.Next) == 0 {
+			purged, c = purged+resp.Purged, continued(c, resp.Next)
+			if len(resp.Next) == 0 {
 				c = nil
 			}
 		}

@@ -174,7 +174,8 @@ func (k *costEstimate) read(fn func(*source) error) {
 		return
 	}
 	p, view, err := k.p.open()
-	if k.err = err; err == nil {
+	k.err = err
+	if err == nil {
 		defer view.Close()
 		k.err = fn(p.current(view))
 	}

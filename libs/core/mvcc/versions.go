@@ -117,7 +117,8 @@ func (v *versionsPage) Add(e *kvpb.Event) error {
 		size += kv.DataBytes() + kvOverheadBytes
 	}
 	if size > v.bytesLeft {
-		if v.bytesLeft = 0; v.Full(api.Position{Revision: e.Kv.ModRevision, Sub: e.Sub}) {
+		v.bytesLeft = 0
+		if v.Full(api.Position{Revision: e.Kv.ModRevision, Sub: e.Sub}) {
 			return nil
 		}
 	}

@@ -70,13 +70,15 @@ func (v *versionsPage) entries(scanner store.WriteScanner) (indexes []uint64, al
 	want, floor, calls := v.limit-len(v.resp.Events)+2, v.p.compactedTS, 0
 	trim := func() {
 		slices.Sort(indexes)
-		if indexes = slices.Compact(indexes); len(indexes) >= want {
+		indexes = slices.Compact(indexes)
+		if len(indexes) >= want {
 			indexes = slices.Delete(indexes, 0, len(indexes)-want)
 			floor = store.EndOf(indexes[0])
 		}
 	}
 	err = scanner.ScanWrites(lower, upper, through, func(ts store.TS) (bool, error) {
-		if calls++; calls%budgetEvery == 0 {
+		calls++
+		if calls%budgetEvery == 0 {
 			if err := v.src.spend(0); err != nil {
 				return false, err
 			}
@@ -84,7 +86,8 @@ func (v *versionsPage) entries(scanner store.WriteScanner) (indexes []uint64, al
 		if ts <= floor {
 			return false, nil
 		}
-		if indexes = append(indexes, ts.Index()); len(indexes) >= 2*want {
+		indexes = append(indexes, ts.Index())
+		if len(indexes) >= 2*want {
 			trim()
 		}
 		return true, nil

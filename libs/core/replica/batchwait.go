@@ -24,7 +24,8 @@ type batchWait struct {
 // begin starts the wait after a batch has completed. expected counts its requests and those that are
 // queued. The wait lasts for least, longer for many requests, and never longer than most.
 func (w *batchWait) begin(expected int, now, least, most int64) {
-	if w.until = 0; most <= 0 {
+	w.until = 0
+	if most <= 0 {
 		return
 	}
 	if w.skip > 0 {
@@ -54,7 +55,8 @@ func (w *batchWait) end(n int) {
 	case n >= w.want:
 		w.misses = 0
 	default:
-		if w.misses++; w.misses > toleratedMisses {
+		w.misses++
+		if w.misses > toleratedMisses {
 			w.skip = 1 << min(w.misses-toleratedMisses, backoffMax)
 		}
 	}

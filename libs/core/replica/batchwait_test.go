@@ -46,7 +46,8 @@ func TestReturningReadersShareRounds(t *testing.T) {
 func TestFewReadersNeverWait(t *testing.T) {
 	c, r, add := readRounds(t)
 	for _, reads := range []int{1, 7, 1, 2} {
-		if readTime(c, add, reads); r.MissingReads() != 0 {
+		readTime(c, add, reads)
+		if r.MissingReads() != 0 {
 			t.Errorf("after %d reads, the next round waits for %d", reads, r.MissingReads())
 		}
 	}

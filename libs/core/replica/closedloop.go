@@ -34,11 +34,13 @@ func (c *closedLoop) observe(completed, queued int, now int64) {
 	case !c.assumed():
 	case completed > 1 && queued <= completed/4:
 		c.credit = min(c.credit+1, trialBatches)
-		if c.passed++; c.passed >= provenBatches {
+		c.passed++
+		if c.passed >= provenBatches {
 			c.backoff = 0
 		}
 	default:
-		if c.credit--; c.credit == 0 {
+		c.credit--
+		if c.credit == 0 {
 			c.retryAt = now + c.backoff
 			c.backoff = min(max(2*c.backoff, trialBackoffMin), trialBackoffMax)
 		}

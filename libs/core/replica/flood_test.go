@@ -108,12 +108,14 @@ func TestQueueIsNoSilentDisk(t *testing.T) {
 	l.propose("waits")
 	for range 50 {
 		c.run(100 * ms)
-		if began = c.now; !l.role.Serving || l.role.Term != term {
+		began = c.now
+		if !l.role.Serving || l.role.Term != term {
 			t.Fatalf("a leader with a queue before its disk is now %+v", l.role)
 		}
 	}
 	began = 0
-	if c.run(5000 * ms); !l.role.Serving {
+	c.run(5000 * ms)
+	if !l.role.Serving {
 		t.Fatal("a leader whose disk has nothing to do gave up")
 	}
 	began = c.now

@@ -30,7 +30,8 @@ func (h *hedge) hold(m *raftpb.Message, due int64) bool {
 		return false
 	}
 	if h.slower == 0 {
-		if h.armed = false; h.probe == nil {
+		h.armed = false
+		if h.probe == nil {
 			h.probe = m.GetContext()
 		}
 	}

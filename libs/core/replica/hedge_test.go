@@ -36,7 +36,8 @@ func TestReadsDoNotWaitForAHungFollower(t *testing.T) {
 		follower := c.nodes[(c.leader().id+i%2)%3+1]
 		follower.asleep = true
 		took := c.readAtLeader()
-		if follower.asleep = false; took > usual+7*ms {
+		follower.asleep = false
+		if took > usual+7*ms {
 			t.Fatalf("a read took %d ms instead of %d", took/ms, usual/ms)
 		} else if took > usual+2*ms {
 			hedged++

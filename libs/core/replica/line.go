@@ -65,7 +65,8 @@ func (l *line) take(n int) []Proposal {
 			delete(l.newest, w.Sender)
 		}
 	}
-	if l.waiting = l.waiting[n:]; len(l.waiting) == 0 {
+	l.waiting = l.waiting[n:]
+	if len(l.waiting) == 0 {
 		l.waiting = nil
 		clear(l.newest)
 	}

@@ -28,7 +28,8 @@ func TestLineServesLargeWrites(t *testing.T) {
 	l := newLine()
 	l.add(Proposal{Command: make([]byte, 100*proposalBytes), Sender: "large"})
 	for range 300 {
-		if l.add(Proposal{Sender: "small"}); l.take(1)[0].Sender == "large" {
+		l.add(Proposal{Sender: "small"})
+		if l.take(1)[0].Sender == "large" {
 			return
 		}
 	}

@@ -41,7 +41,8 @@ func (l *load) advance() (completed int) {
 	l.net.Deliver(l.now + l.stepTime)
 	held, inRound := n.replica.Busy()
 	if !l.puts {
-		if held = max(n.replica.MissingReads()-1, 0); inRound {
+		held = max(n.replica.MissingReads()-1, 0)
+		if inRound {
 			held = len(l.began)
 		}
 	}
@@ -162,11 +163,13 @@ func TestClientsShareEntries(t *testing.T) {
 				for range l.advance() {
 					due = append(due, l.now+ms/5+l.cpu.spend(l.now, requestCost))
 				}
-				if slices.Sort(due); l.now < began+200*ms {
+				slices.Sort(due)
+				if l.now < began+200*ms {
 					writes, entries = len(l.took), len(l.log)
 				}
 			}
-			if writes, entries = len(l.took)-writes, len(l.log)-entries; entries == 0 || writes < entries*min(clients*3/4, 24) {
+			writes, entries = len(l.took)-writes, len(l.log)-entries
+			if entries == 0 || writes < entries*min(clients*3/4, 24) {
 				t.Errorf("slowdown %d: %d writes of %d clients took %d entries", slowdown, writes, clients, entries)
 			}
 		}
@@ -208,7 +211,8 @@ func TestPipelinedReadsDoNotWaitForAHungFollower(t *testing.T) {
 		follower := l.nodes[(l.to.id+i%2)%3+1]
 		follower.asleep = true
 		_, longest := l.poisson(1000, 30)
-		if follower.asleep = false; longest > 8*ms {
+		follower.asleep = false
+		if longest > 8*ms {
 			t.Errorf("a read took %d µs", longest/1000)
 		}
 		hedged = hedged || longest > 5*ms

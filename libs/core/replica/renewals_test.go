@@ -40,7 +40,8 @@ func TestRenewalPassesAStalledApplier(t *testing.T) {
 		before := c.reads
 		leader.read() // an ordinary read waits
 		leader.replica.Read(replica.Read{Deadline: c.now + 1000*ms, Term: leader.role.Term, Tag: c.highest, Renewal: &replica.Renewal{Leases: []int64{6, 7}}})
-		if c.run(100 * ms); c.reads-before != want {
+		c.run(100 * ms)
+		if c.reads-before != want {
 			t.Errorf("behind %s, %d reads were answered, want %d", next, c.reads-before, want)
 		}
 	}

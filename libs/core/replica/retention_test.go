@@ -80,7 +80,8 @@ func TestSnapshotOutlastsItsLeader(t *testing.T) {
 			}
 			c.run(ms)
 			for _, n := range c.nodes {
-				if n.retain = (replica.Retention{Entries: 30, EntryBytes: 1 << 20}); n.replica != nil && i%100 == 15 {
+				n.retain = (replica.Retention{Entries: 30, EntryBytes: 1 << 20})
+				if n.replica != nil && i%100 == 15 {
 					n.checkpoint()
 				}
 			}

@@ -28,7 +28,8 @@ func (c *cluster) failTransfer(duration int64) (waited int64) {
 	c.t.Helper()
 	leader, start := c.leader(), c.now
 	for leader.sending == nil {
-		if c.run(c.stepTime); c.now > start+3_600_000*ms {
+		c.run(c.stepTime)
+		if c.now > start+3_600_000*ms {
 			c.t.Fatal("no snapshot is sent")
 		}
 	}

@@ -78,7 +78,8 @@ func TestChange(t *testing.T) {
 					t.Fatalf("change %d changes the roster that it is given", i)
 				}
 				if err != nil {
-					if got = string(api.KindOf(err)); i < len(c.story)-1 {
+					got = string(api.KindOf(err))
+					if i < len(c.story)-1 {
 						t.Fatalf("change %d: %v", i, err)
 					}
 					break

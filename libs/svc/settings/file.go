@@ -26,7 +26,8 @@ func readFile(path string) ([]setting, error) {
 	var all []setting
 	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))
 	for i, line := range strings.Split(lines, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		from := source{kind: path, exact: fmt.Sprintf("%s:%d", path, i+1)}

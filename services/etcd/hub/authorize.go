@@ -49,7 +49,8 @@ func (w *watch) authorize(ctx context.Context, users uint64) Message {
 		w.wait(ctx)
 		return Message{}
 	}
-	if w.users = users; refusal == "" {
+	w.users = users
+	if refusal == "" {
 		return Message{}
 	}
 	return w.cancel(refusal)

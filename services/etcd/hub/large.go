@@ -153,14 +153,16 @@ func (l *large) encode(ctx context.Context, r *revision) (*Batch, error) {
 	b, size := &Batch{last: r.number}, 0
 	err := r.each(ctx, func(part *Batch, _ bool) error {
 		wire, _ := part.Wire()
-		if size += len(wire); size > l.bytesMax || !l.await(ctx, r.watch, len(wire)) {
+		size += len(wire)
+		if size > l.bytesMax || !l.await(ctx, r.watch, len(wire)) {
 			return errNoMemory
 		}
 		wire = bytes.Clone(wire) // without its spare capacity
 		b.parts, l.held = append(b.parts, wire), append(l.held, heldPart{weak.Make(&wire[0]), len(wire)})
 		return nil
 	})
-	if l.last.of, l.last.batch, l.last.tooMany = key, (weak.Pointer[Batch]{}), size > l.bytesMax; err != nil {
+	l.last.of, l.last.batch, l.last.tooMany = key, (weak.Pointer[Batch]{}), size > l.bytesMax
+	if err != nil {
 		return nil, err
 	}
 	l.last.batch = weak.Make(b)

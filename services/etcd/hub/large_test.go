@@ -85,7 +85,8 @@ func TestLargeRevision(t *testing.T) {
 		var got []string
 		for len(got) <= len(keys) {
 			more, largest := received(t, next(t, s))
-			if got = append(got, more...); len(got) < len(keys) || s == fragments && largest >= 1000 {
+			got = append(got, more...)
+			if len(got) < len(keys) || s == fragments && largest >= 1000 {
 				t.Fatalf("a message of %d events, in responses of up to %d bytes", len(more), largest)
 			}
 		}

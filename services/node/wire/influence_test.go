@@ -40,7 +40,8 @@ func TestOnlyNeededKeysMatter(t *testing.T) {
 			if !reads && !writes {
 				e.gone = g.IntN(2) == 0
 			}
-			if other[i] = e; e != state[i] {
+			other[i] = e
+			if e != state[i] {
 				differ++
 			}
 		}
@@ -132,7 +133,8 @@ func (g *generator) key() []byte { return []byte(someKeys[g.IntN(len(someKeys))]
 func (g *generator) yes() bool   { return g.IntN(2) == 0 }
 
 func (g *generator) bounds() (key, end []byte) {
-	switch key = g.key(); g.IntN(4) {
+	key = g.key()
+	switch g.IntN(4) {
 	case 0:
 		return key, g.key()
 	case 1:
@@ -208,7 +210,8 @@ func (g *generator) txn(depth int) *kvpb.TxnRequest {
 	r := &kvpb.TxnRequest{}
 	for range g.IntN(3) {
 		c := &kvpb.Compare{Target: kvpb.Compare_Target(g.IntN(6)), Result: kvpb.Compare_Result(g.IntN(4)), Number: int64(g.IntN(20)), Value: []byte{1}}
-		if c.Key, c.RangeEnd = g.bounds(); c.Target == kvpb.Compare_LOCK {
+		c.Key, c.RangeEnd = g.bounds()
+		if c.Target == kvpb.Compare_LOCK {
 			c.Key, c.RangeEnd, c.Number = []byte("q"), nil, int64(6+2*g.IntN(2)) // the fences of its contenders
 		}
 		r.Compare = append(r.Compare, c)

@@ -15,7 +15,8 @@ func TestVersionsAreNotCutWithinAPosition(t *testing.T) {
 	if !shorten(page, 0.7) || len(page.Events) != 5 || !page.More || page.Truncated {
 		t.Errorf("shortened to %v", page)
 	}
-	if page.Events = page.Events[1:]; shorten(page, 0.5) {
+	page.Events = page.Events[1:]
+	if shorten(page, 0.5) {
 		t.Errorf("shortened to %v", page)
 	}
 }

@@ -108,7 +108,8 @@ func TestStoresShareNothing(t *testing.T) {
 		}
 		select {
 		case err := <-refused:
-			if waiting = false; err == nil {
+			waiting = false
+			if err == nil {
 				t.Error("a answers without a quorum")
 			}
 		case <-time.After(100 * time.Millisecond): // bounds the load

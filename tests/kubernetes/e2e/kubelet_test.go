@@ -127,7 +127,8 @@ func (k *kubelet) manage(p *pod) {
 func (k *kubelet) schedule(p *pod) bool {
 	for ; p.terminating.Err() == nil; wait.Sleep(p.terminating, time.Second) {
 		var blocked bool
-		if k.locked(func() { blocked = k.unschedulable[p.Name] }); blocked {
+		k.locked(func() { blocked = k.unschedulable[p.Name] })
+		if blocked {
 			continue
 		}
 		args, err := k.createArgs(p)
@@ -232,7 +233,8 @@ func (k *kubelet) locked(f func()) {
 // log is the output of all containers that pods with this name have had.
 func (k *kubelet) log(name string) (log string) {
 	var p *pod
-	if k.locked(func() { log, p = k.logs[name], k.running[name] }); p != nil {
+	k.locked(func() { log, p = k.logs[name], k.running[name] })
+	if p != nil {
 		current, _ := docker("logs", p.container) // it may just have been removed
 		log += current
 	}

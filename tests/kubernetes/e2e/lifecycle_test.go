@@ -132,7 +132,8 @@ func (k *kubelet) awaitVoters(cl *client.Client, n int) {
 				got = append(got, s.Member.GetName())
 			}
 		}
-		if slices.Sort(got); !slices.Equal(got, want) || len(all) != n {
+		slices.Sort(got)
+		if !slices.Equal(got, want) || len(all) != n {
 			return fmt.Errorf("%v of %d members are ready voters", got, len(all))
 		}
 		return nil

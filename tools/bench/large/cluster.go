@@ -94,7 +94,8 @@ func (c *cluster) configure() error {
 		settings := process.Node{Name: name, DataDir: filepath.Join(c.home, name), SecretFile: secret, Listen: at[0], PeerListen: at[1], RouteListen: at[2]}
 		n := &node{name: name, url: "nats://" + settings.Listen}
 		n.Path, n.LogFile = filepath.Join(c.bin, "kvorum-node"), filepath.Join(c.dir, "large-"+name+".log")
-		if n.Args = settings.Args([]process.Node{settings}, nil); i > 0 {
+		n.Args = settings.Args([]process.Node{settings}, nil)
+		if i > 0 {
 			n.Args = settings.JoinArgs([]string{c.nodes[0].url})
 		}
 		n.Exited = func(state *os.ProcessState) {

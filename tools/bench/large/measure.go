@@ -41,7 +41,8 @@ func (c *cluster) measure(ctx context.Context, s step) (result, error) {
 	wg.Go(func() { c.sample(during, &r) })
 	began := time.Now()
 	err := s.run(ctx)
-	if r.took = time.Since(began); err == nil {
+	r.took = time.Since(began)
+	if err == nil {
 		wait.Sleep(ctx, settleFor)
 	}
 	end()

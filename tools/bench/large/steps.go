@@ -157,7 +157,8 @@ func (c *cluster) checkKeys(ctx context.Context) error {
 			return err
 		}
 		res, err := cl.Range(ctx, client.Prefix(prefix), client.CountOnly())
-		if cl.Close(); err != nil {
+		cl.Close()
+		if err != nil {
 			return err
 		}
 		if want := int64(c.keys - c.deleted()); res.Count != want {

@@ -107,7 +107,8 @@ func readSource(ctx context.Context, s *session, source string, format keyfile.F
 		entries, err := keydir.Read(source)
 		return entries, "", err
 	}
-	if format = cmp.Or(format, keyfile.FormatOf(source)); !format.Readable() {
+	format = cmp.Or(format, keyfile.FormatOf(source))
+	if !format.Readable() {
 		return nil, "", usagef("the format of %s is unknown: use --format json, yaml, toml, properties or env", text(source))
 	}
 	if document != 0 && format != keyfile.YAML {

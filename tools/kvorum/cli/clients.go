@@ -83,7 +83,8 @@ func clientLines(resp *kvpb.ClientsResponse, width int) []string {
 	}
 	lines := append(term.Align(term.Cells("USER\tCONNS\t"+usageHeading, users), width), "")
 	for i, line := range term.Align(term.Cells("CONNECTION\t"+usageHeading, connections), 0) { // an id is never cut
-		if lines = append(lines, line); i > 0 {
+		lines = append(lines, line)
+		if i > 0 {
 			lines = append(lines, term.Truncate(connectionText(resp.Connections[i-1]), width))
 		}
 	}

@@ -46,7 +46,8 @@ func complete(ctx context.Context, out io.Writer, args []string) error {
 		}
 	}
 	for _, c := range candidates {
-		if c = flag + c; !strings.HasPrefix(c, typed) {
+		c = flag + c
+		if !strings.HasPrefix(c, typed) {
 			continue
 		}
 		if len(args) > 1 {
@@ -107,7 +108,8 @@ func analyseLine(s *session, before []string, typed string) (candidates []string
 	if name, _, ok := strings.Cut(typed, "="); ok && strings.HasPrefix(name, "--") {
 		valueOf, flag = fs.Lookup(name[2:]), name+"="
 	} else if n := len(before) - 1; n >= 0 && strings.HasPrefix(before[n], "-") && takesNext(fs, before[n]) {
-		if valueOf = fs.Lookup(strings.TrimPrefix(before[n], "--")); valueOf == nil {
+		valueOf = fs.Lookup(strings.TrimPrefix(before[n], "--"))
+		if valueOf == nil {
 			valueOf = fs.ShorthandLookup(before[n][1:])
 		}
 	}

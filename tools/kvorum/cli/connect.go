@@ -83,7 +83,8 @@ func (s *session) connectionOptions(ctx context.Context) ([]client.Option, error
 		if !l.serverGiven {
 			s.server = c.URLs
 		}
-		if opts = c.Options; l.credentialCount() > 0 {
+		opts = c.Options
+		if l.credentialCount() > 0 {
 			opts = append(opts, natscontext.WithoutCredentials)
 		}
 	}

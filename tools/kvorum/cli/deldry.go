@@ -15,7 +15,8 @@ func previewDelete(ctx context.Context, s *session, what selection, parts bool) 
 	res, first, keyBytes := &client.DeleteResult{}, "", 0
 	err := each(s.client.List(ctx, what.Span(), client.KeysOnly()), 0, func(kv client.KeyValue) error {
 		keyBytes += len(kv.Key)
-		if res.Deleted++; first == "" {
+		res.Deleted++
+		if first == "" {
 			first = kv.Key
 		}
 		return s.print(kv.Proto(), keyText(kv.Key))

@@ -75,7 +75,8 @@ func readEntries(ctx context.Context, s *session, prefix string, ephemeral *ephe
 			entries = append(entries, keyfile.Entry{Key: kv.Key[len(prefix):], Value: kv.Value})
 		}
 	}
-	if ephemeral.report(s); len(entries) == 0 {
+	ephemeral.report(s)
+	if len(entries) == 0 {
 		return nil, api.Errorf(api.KindNotFound, "there are no keys below %q%s", prefix, selectionOf(prefix, true).hint(ctx, localKeys(s.client)))
 	}
 	return entries, nil

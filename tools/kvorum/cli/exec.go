@@ -76,7 +76,8 @@ func (e *execution) setArguments(args []string) error {
 	if n := len(prefixes); n == 0 || !slices.Contains(e.session.args, "--") || n > 1 && isProgram(prefixes[1]) {
 		prefixes = args[:1]
 	}
-	if e.Command = args[len(prefixes):]; len(e.Command) == 0 || strings.HasSuffix(e.Command[0], "/") {
+	e.Command = args[len(prefixes):]
+	if len(e.Command) == 0 || strings.HasSuffix(e.Command[0], "/") {
 		return usagef("COMMAND is missing: usage: kvorum exec PREFIX... -- COMMAND [ARGUMENT...]")
 	}
 	for _, arg := range prefixes {

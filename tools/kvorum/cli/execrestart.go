@@ -29,7 +29,8 @@ func (e *execution) restarting(ctx context.Context) error {
 			return err
 		}
 		var changed bool
-		if env, changed = e.awaitChange(ctx, job, env, updates); changed {
+		env, changed = e.awaitChange(ctx, job, env, updates)
+		if changed {
 			e.Logf("the variables have changed: restarting the command")
 			relay.StopForRestart()
 		}

@@ -26,7 +26,8 @@ func TestLoginEnvironment(t *testing.T) {
 	} {
 		t.Setenv(userVariable, c.user)
 		got := c.flags
-		if got.applyEnvironment(c.server); got != c.want {
+		got.applyEnvironment(c.server)
+		if got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
 	}

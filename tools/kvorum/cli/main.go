@@ -43,7 +43,8 @@ func commandNamed(name string) *command {
 func commandNames() []string {
 	names := []string{"help"}
 	for _, c := range commands() {
-		if names = append(names, c.name); c.alias != "" {
+		names = append(names, c.name)
+		if c.alias != "" {
 			names = append(names, c.alias)
 		}
 	}

@@ -81,7 +81,8 @@ func reportingNone(ctx context.Context, s *session, prefix string, list iter.Seq
 	return func(yield func(client.KeyValue, error) bool) {
 		empty := true
 		for kv, err := range list {
-			if empty = false; !yield(kv, err) {
+			empty = false
+			if !yield(kv, err) {
 				return
 			}
 		}

@@ -98,7 +98,8 @@ func (r *revert) undoCommand(what selection, revision int64, ephemeral bool) str
 
 func (r *revert) add(ctx context.Context, d changeset.Change) error {
 	r.undoBytes += changeset.Change{From: d.To, To: d.From}.Size()
-	if r.keys++; r.dry {
+	r.keys++
+	if r.dry {
 		if err := r.printChanges(d); err != nil {
 			return err
 		}

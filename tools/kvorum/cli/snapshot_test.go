@@ -61,7 +61,8 @@ func TestSnapshotSave(t *testing.T) {
 	file := filepath.Join(dir, "a")
 	times := 0
 	url := backedUp(t, 2, func() *api.Error {
-		if times++; times == 1 {
+		times++
+		if times == 1 {
 			return api.Errorf(api.KindCompacted, "gone")
 		}
 		return nil

@@ -93,7 +93,8 @@ func TestSupervisorKilled(t *testing.T) {
 	if _, err := io.Copy(io.Discard, start(t, cmd)); err != nil { // to the end of all that has it
 		t.Fatal(err)
 	}
-	if _ = cmd.Wait(); cmd.ProcessState.ExitCode() != cli.ExitError || !strings.Contains(stderr.String(), "was killed") {
+	_ = cmd.Wait()
+	if cmd.ProcessState.ExitCode() != cli.ExitError || !strings.Contains(stderr.String(), "was killed") {
 		t.Errorf("%v, stderr %q", cmd.ProcessState, stderr.String())
 	}
 }

@@ -124,7 +124,8 @@ func readUntil(t *testing.T, from io.Reader, end string) string {
 		if _, err := from.Read(b); err != nil {
 			t.Fatalf("%v after %q", err, all)
 		}
-		if all = append(all, b[0]); bytes.HasSuffix(all, []byte(ended)) {
+		all = append(all, b[0])
+		if bytes.HasSuffix(all, []byte(ended)) {
 			t.Fatalf("it has ended after %q", all)
 		}
 	}

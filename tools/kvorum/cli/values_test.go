@@ -48,7 +48,8 @@ func newStore(t *testing.T, keys ...string) *store {
 		"kv.range": func(m *nats.Msg) *nats.Msg {
 			req, resp := request(m, &kvpb.RangeRequest{}), &kvpb.RangeResponse{Revision: 20}
 			for _, kv := range s.within(req.GetKey(), req.GetRangeEnd()) {
-				if resp.Count++; !req.GetCountOnly() {
+				resp.Count++
+				if !req.GetCountOnly() {
 					resp.Kvs = append(resp.Kvs, kv)
 				}
 			}

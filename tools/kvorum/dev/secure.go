@@ -182,7 +182,8 @@ func (l *layout) checkPassword(ctx context.Context) error {
 	if err == nil {
 		c.Close()
 	}
-	if l.otherPassword = api.KindOf(err) == api.KindLoginFailed; l.otherPassword {
+	l.otherPassword = api.KindOf(err) == api.KindLoginFailed
+	if l.otherPassword {
 		return nil
 	}
 	return err

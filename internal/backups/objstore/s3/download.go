@@ -66,7 +66,8 @@ type download struct {
 func (d *download) Read(p []byte) (int, error) {
 	for resumes := 0; ; resumes++ {
 		n, err := d.body.Read(p)
-		switch d.offset += int64(n); {
+		d.offset += int64(n)
+		switch {
 		case err == nil, err == io.EOF:
 			return n, err
 		case n > 0:

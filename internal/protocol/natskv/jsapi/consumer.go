@@ -95,7 +95,8 @@ func ParseConsumer(bucket, name string, body []byte) (c ConsumerConfig, filters 
 	case request.Action == "update":
 		return c, nil, ConsumerInvalid.Unsupported("updating a consumer")
 	}
-	if name = cmp.Or(name, c.Name, c.Durable); name != cmp.Or(c.Name, name) || name != cmp.Or(c.Durable, name) {
+	name = cmp.Or(name, c.Name, c.Durable)
+	if name != cmp.Or(c.Name, name) || name != cmp.Or(c.Durable, name) {
 		return c, nil, BadRequest.Errorf("consumer name in subject does not match request")
 	}
 	c.Name, c.DeliverPolicy = name, cmp.Or(c.DeliverPolicy, DeliverAll)

@@ -66,7 +66,8 @@ func (e *Entry) AppendHeader(b []byte, headersOnly bool) []byte {
 	if e.marker == "" && !headersOnly {
 		return b
 	}
-	if b = append(append(b, headerStart...), e.marker...); headersOnly {
+	b = append(append(b, headerStart...), e.marker...)
+	if headersOnly {
 		b = append(strconv.AppendInt(append(b, "Nats-Msg-Size: "...), e.ValueBytes, 10), lineEnd...)
 	}
 	return append(b, lineEnd...)

@@ -107,7 +107,8 @@ func (c *StreamConfig) complete(bucket string) {
 	c.Name, c.Subjects = keymap.StreamPrefix+bucket, Subjects(bucket, c.Subjects)
 	c.Retention, c.MaxConsumers, c.MaxMsgs, c.MaxBytes = "limits", -1, -1, -1
 	c.Discard, c.Storage, c.Compression = cmp.Or(c.Discard, "old"), cmp.Or(c.Storage, "file"), cmp.Or(c.Compression, "none")
-	if c.Replicas = max(1, c.Replicas); c.MaxMsgSize <= 0 {
+	c.Replicas = max(1, c.Replicas)
+	if c.MaxMsgSize <= 0 {
 		c.MaxMsgSize = -1
 	}
 	if c.DuplicateWindow == 0 {

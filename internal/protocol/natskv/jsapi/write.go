@@ -114,7 +114,8 @@ func AppendPubAck(b []byte, bucket, domain string, revision int64, duplicate boo
 	if domain != "" {
 		b = append(append(b, `","domain":"`...), domain...)
 	}
-	if b = strconv.AppendInt(append(b, `","seq":`...), revision, 10); duplicate {
+	b = strconv.AppendInt(append(b, `","seq":`...), revision, 10)
+	if duplicate {
 		b = append(b, `,"duplicate":true`...)
 	}
 	return append(b, '}')

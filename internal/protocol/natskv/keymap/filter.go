@@ -30,14 +30,16 @@ func ParseFilter(bucket, subject string) (Filter, bool) {
 		pattern = append(pattern, '/')
 		start := len(pattern)
 		if token == "*" || token == ">" && i == len(tokens)-3 {
-			if pattern = append(pattern, token...); prefix < 0 {
+			pattern = append(pattern, token...)
+			if prefix < 0 {
 				prefix = start
 			}
 			continue
 		}
 		var ok bool
 		// The store would take an escaped wildcard for a real one.
-		if pattern, ok = appendSegment(pattern, token); !ok || token == ">" || string(pattern[start:]) == "*" || string(pattern[start:]) == ">" {
+		pattern, ok = appendSegment(pattern, token)
+		if !ok || token == ">" || string(pattern[start:]) == "*" || string(pattern[start:]) == ">" {
 			return Filter{}, false
 		}
 	}

@@ -59,7 +59,8 @@ func Split(subject string) (bucket, key string, ok bool) {
 func Key(bucket, key string) (stored []byte, ok bool) {
 	stored = append(append(make([]byte, 0, len(bucket)+len(key)+2), '/'), bucket...)
 	for token := range strings.SplitSeq(key, ".") {
-		if stored, ok = appendSegment(append(stored, '/'), token); !ok {
+		stored, ok = appendSegment(append(stored, '/'), token)
+		if !ok {
 			return nil, false
 		}
 	}

@@ -38,7 +38,8 @@ func appendSegment(b []byte, token string) ([]byte, bool) {
 		b, marks = append(b, strings.ReplaceAll(token, "/", ".")...), 1
 	} else {
 		var ok bool
-		if b, ok = appendUnescaped(b, token); !ok {
+		b, ok = appendUnescaped(b, token)
+		if !ok {
 			return nil, false
 		}
 	}
@@ -52,7 +53,8 @@ func appendSegment(b []byte, token string) ([]byte, bool) {
 // appendToken is the inverse of appendSegment.
 func appendToken(b []byte, segment string) []byte {
 	text, marks := cutMarks(segment)
-	if text = segment[:len(text)+marks/2*len(rawMark)]; marks%2 == 1 {
+	text = segment[:len(text)+marks/2*len(rawMark)]
+	if marks%2 == 1 {
 		return append(b, strings.ReplaceAll(text, ".", "/")...)
 	}
 	return appendEscaped(b, text)

@@ -88,7 +88,8 @@ func TestIdentityFlipped(t *testing.T) {
 		flipped[bit/8] ^= 1 << (bit % 8)
 		ok(t, os.WriteFile(path, flipped, 0o600))
 		got, err := OpenIdentity(dir, testIdentity)
-		if got.Sum, want.Sum = 0, 0; err == nil && !reflect.DeepEqual(got, want) {
+		got.Sum, want.Sum = 0, 0
+		if err == nil && !reflect.DeepEqual(got, want) {
 			t.Errorf("bit %d of %s: taken for %+v", bit, whole, got)
 		}
 	}

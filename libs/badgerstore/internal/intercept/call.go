@@ -32,7 +32,8 @@ func (n *notification) call() Call {
 	case n.number == unix.SYS_MSYNC:
 		c.Path = mappedPath(n.args[0])
 	case c.Op == "rename" || c.Op == "unlink":
-		if c.Path = unix.ByteSliceToString(memory(n.args[1], unix.PathMax)); !filepath.IsAbs(c.Path) {
+		c.Path = unix.ByteSliceToString(memory(n.args[1], unix.PathMax))
+		if !filepath.IsAbs(c.Path) {
 			c.Path = filepath.Join(descriptorPath(n.args[0]), c.Path)
 		}
 	default:

@@ -205,7 +205,8 @@ func (x *Index) AddWrites(writes iter.Seq2[[]byte, store.TS]) {
 	x.writeMu.Lock()
 	defer x.writeMu.Unlock()
 	for key, ts := range writes {
-		if x.newest = max(x.newest, ts); !x.skip(key) {
+		x.newest = max(x.newest, ts)
+		if !x.skip(key) {
 			x.set(x.hash(key), boundSlot(x.newest))
 		}
 	}

@@ -57,7 +57,8 @@ func (l *BulkLoader) Write(muts []store.Mutation) error {
 			return fmt.Errorf("badgerstore: bulk load: key %q is a delete, or is out of order after %q", m.Key, l.last)
 		}
 		l.last = append(l.last[:0], m.Key...)
-		if l.add(m); l.next.Full() {
+		l.add(m)
+		if l.next.Full() {
 			l.cut()
 		}
 	}

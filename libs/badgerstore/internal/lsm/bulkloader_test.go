@@ -53,7 +53,8 @@ func TestBulkLoad(t *testing.T) {
 				ok(t, err)
 				versions := 0
 				ok(t, view.Versions(func(store.Mutation) error { versions++; return nil }))
-				if view.Close(); versions != len(want) {
+				view.Close()
+				if versions != len(want) {
 					t.Fatalf("%d versions, not %d", versions, len(want))
 				}
 				ok(t, s.Close())

@@ -37,7 +37,8 @@ func compactTo(t *testing.T, s *State, want int) {
 	for range 12 {
 		flushTwice(t, s)
 		merge(t, s)
-		if got = testkit.CountVersions(t, s); got == want {
+		got = testkit.CountVersions(t, s)
+		if got == want {
 			return
 		}
 		s.Discard(0) // It never goes back, and is done with every checkpoint.

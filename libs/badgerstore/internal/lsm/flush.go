@@ -40,10 +40,12 @@ func (p *pending) flushLocked(db *badger.DB, pause func()) error {
 	if p.old.bytes < p.ready {
 		bytes *= 2 // in the memtable, and in its table
 	}
-	if p.failed = p.space.Require(datadir.WorkBytes + bytes); p.failed != nil {
+	p.failed = p.space.Require(datadir.WorkBytes + bytes)
+	if p.failed != nil {
 		return p.failed
 	}
-	if p.failed = p.ingest(db, pause); p.failed != nil {
+	p.failed = p.ingest(db, pause)
+	if p.failed != nil {
 		return p.failed
 	}
 	// A late or tied write may have replaced a version. Old entries would also keep the heap fragmented.
@@ -66,7 +68,8 @@ func (p *pending) ingest(db *badger.DB, pause func()) (err error) {
 	// Under sustained load, a checkpoint flushes a small remainder. That becomes a table too: a new
 	// memtable would only be flushed again right away.
 	many, streaming := p.old.bytes >= p.ready, p.many
-	if p.many = many; !many && !streaming {
+	p.many = many
+	if !many && !streaming {
 		p.loaded = true
 		p.compactor.awaitRoom(memtableSlack)
 		err = p.committer.write(func() (err error) {

@@ -73,7 +73,8 @@ func TestScanOnlyKeysAreNotIndexed(t *testing.T) {
 			muts := []store.Mutation{{Key: []byte("k"), Value: want["k"], TS: 10}}
 			for n := range 100_000 {
 				key, value := fmt.Appendf(nil, "x%06d", n), fmt.Append(nil, n)
-				if muts = append(muts, store.Mutation{Key: key, Value: value, TS: 11}); n%100 == 0 {
+				muts = append(muts, store.Mutation{Key: key, Value: value, TS: 11})
+				if n%100 == 0 {
 					want[string(key)] = value
 				}
 			}

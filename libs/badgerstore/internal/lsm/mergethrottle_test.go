@@ -33,15 +33,18 @@ func TestLargeMergePausesUnlessUrgent(t *testing.T) {
 					ok(t, s.Write([]store.Mutation{{Key: []byte{byte(n)}, Value: make([]byte, 500<<10), TS: store.TS(n + 2)}}))
 					ok(t, s.Flush())
 				}
-				if c.sleep = func(time.Duration) { paused.CompareAndSwap(false, len(badgerx.Tables(s.db, 0)) > 0) }; tc.heavy {
+				c.sleep = func(time.Duration) { paused.CompareAndSwap(false, len(badgerx.Tables(s.db, 0)) > 0) }
+				if tc.heavy {
 					c.bufferFull.Store(new(time.Now().Add(time.Hour)))
 				}
 			}()
-			if ok(t, c.merge(0, 0)); paused.Load() != tc.pauses {
+			ok(t, c.merge(0, 0))
+			if paused.Load() != tc.pauses {
 				t.Errorf("paused: %v", paused.Load())
 			}
 			files, err := filepath.Glob(filepath.Join(c.dir, "*.sst"))
-			if ok(t, err); len(files) != len(allTables(s.db)) {
+			ok(t, err)
+			if len(files) != len(allTables(s.db)) {
 				t.Errorf("%d files for %d tables", len(files), len(allTables(s.db)))
 			}
 		})

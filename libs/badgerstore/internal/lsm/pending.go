@@ -161,7 +161,8 @@ func (ws *writes) add(m store.Mutation) {
 func (p *pending) find(key []byte, ts store.TS) (m store.Mutation, ok bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if m, ok = p.young.find(key, ts); !ok {
+	m, ok = p.young.find(key, ts)
+	if !ok {
 		m, ok = p.old.find(key, ts)
 	}
 	return m, ok

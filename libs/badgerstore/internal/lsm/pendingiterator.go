@@ -53,7 +53,8 @@ func (s sortedWrites) over(older countingIterator, lower, upper []byte, reverse 
 func (it *pendingIterator) read() {
 	it.visited++
 	if it.reverse {
-		if it.next = it.writes.last(it.lower, it.upper); it.next != nil {
+		it.next = it.writes.last(it.lower, it.upper)
+		if it.next != nil {
 			it.upper = it.next.Key
 		}
 	} else if it.next = it.writes.first(it.lower, it.upper); it.next != nil {

@@ -56,7 +56,8 @@ func (v *stateView) Prefetch(keys iter.Seq[[]byte]) {
 			missed = true
 			disk.ReadAhead(f, offset, int64(len(buf)))
 		})
-		if n++; n == prefetchKeysMax {
+		n++
+		if n == prefetchKeysMax {
 			break
 		}
 	}

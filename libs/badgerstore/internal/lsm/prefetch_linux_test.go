@@ -123,7 +123,8 @@ func TestColdLookups(t *testing.T) {
 	view.state.cold.Store(coldLookups)
 	for _, n := range []int{204, 404, 604} {
 		value, err := view.Get(coldKey(n))
-		if ok(t, err); !bytes.Equal(value, coldValue(n)) {
+		ok(t, err)
+		if !bytes.Equal(value, coldValue(n)) {
 			t.Fatalf("key %d has another value", n)
 		}
 	}

@@ -42,7 +42,8 @@ func TestReclaim(t *testing.T) {
 	enough := errors.New("enough")
 	steps := 0
 	if err := s.Reclaim(func(time.Duration) error {
-		if steps++; steps == 5 {
+		steps++
+		if steps == 5 {
 			return enough
 		}
 		return nil

@@ -58,7 +58,8 @@ func TestOpenAt(t *testing.T) {
 				got[version{string(m.Key), m.TS}] = string(m.Value)
 				return nil
 			}))
-			if view.Close(); !maps.Equal(got, want) {
+			view.Close()
+			if !maps.Equal(got, want) {
 				t.Fatalf("seed %d, round %d: %d versions differ from the %d up to %d", seed, round, len(got), len(want), last)
 			}
 		}

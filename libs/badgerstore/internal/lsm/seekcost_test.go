@@ -14,7 +14,8 @@ func TestScanSeeksOnlyPastDenseVersions(t *testing.T) {
 		cfg.ReadyBytes = 1
 		s := open(t, cfg)
 		for ts := store.TS(1); ts <= versions; ts++ {
-			if ok(t, s.Write([]store.Mutation{{Key: []byte("k"), TS: ts}})); ts%perTable == 0 {
+			ok(t, s.Write([]store.Mutation{{Key: []byte("k"), TS: ts}}))
+			if ts%perTable == 0 {
 				ok(t, s.Flush())
 			}
 		}

@@ -32,7 +32,8 @@ func (p *pending) sorted() (all [2]sortedWrites, ok bool) {
 	defer p.sorting.Unlock()
 	var more [2][]write
 	p.mu.RLock()
-	if ok = !p.young.late && !p.old.late; ok {
+	ok = !p.young.late && !p.old.late
+	if ok {
 		for i, ws := range [...]*writes{p.young, p.old} {
 			all[i], more[i] = ws.tree, append(more[i], ws.list[ws.inTree:]...)
 			ws.inTree = len(ws.list)

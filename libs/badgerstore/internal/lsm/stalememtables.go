@@ -88,7 +88,8 @@ func (p *progress) addTable(path string) (err error) {
 	}
 	p.version = max(p.version, t.MaxVersion())
 	it, newest := t.NewIterator(table.NOCACHE), y.KeyWithTs([]byte(markKey), math.MaxUint64)
-	if it.Seek(newest); it.Valid() && y.SameKey(it.Key(), newest) {
+	it.Seek(newest)
+	if it.Valid() && y.SameKey(it.Key(), newest) {
 		p.mark = max(p.mark, y.ParseTs(it.Key()))
 	}
 	return it.Close()

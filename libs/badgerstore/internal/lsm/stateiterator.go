@@ -58,7 +58,8 @@ func (it *stateIterator) nextThrough(last []byte) (ok bool) {
 	if it.err != nil {
 		return false
 	}
-	if it.err = it.view.enter(); it.err != nil {
+	it.err = it.view.enter()
+	if it.err != nil {
 		return false
 	}
 	defer it.view.leave()
@@ -66,7 +67,8 @@ func (it *stateIterator) nextThrough(last []byte) (ok bool) {
 	defer it.view.state.guardRead(&it.err)
 	if !it.started {
 		it.started = true
-		if it.entries = badgerx.Entries(it.badger); it.entries != nil {
+		it.entries = badgerx.Entries(it.badger)
+		if it.entries != nil {
 			it.seek(it.lower, it.upper)
 		}
 	}
@@ -75,7 +77,8 @@ func (it *stateIterator) nextThrough(last []byte) (ok bool) {
 		if bytes.Compare(it.key, it.lower) < 0 || bytes.Compare(it.key, it.upper) >= 0 || beyond(it.Key(), last, it.reverse) {
 			return false
 		}
-		if ok, it.err = it.read(); !it.reverse && it.passed >= it.view.state.longScan {
+		ok, it.err = it.read()
+		if !it.reverse && it.passed >= it.view.state.longScan {
 			it.switchIfUnread()
 			it.ahead.advance(it.view.state.db, it.key, it.upper, it.entries == it.summaries)
 		}
@@ -130,7 +133,8 @@ func (it *stateIterator) read() (live bool, err error) {
 			break
 		}
 		it.visited++
-		if passed += passBytes; passed > passBytesMax && passed > it.seekCost() {
+		passed += passBytes
+		if passed > passBytesMax && passed > it.seekCost() {
 			if it.reverse || !found { // what counts may be still to come
 				live, err = it.get()
 			}
@@ -177,7 +181,8 @@ func (it *stateIterator) Value() (value []byte) {
 	if !it.headAsked { // otherwise a summary would have sufficed
 		it.needed = it.passed
 	}
-	if it.copy(wholeValue); it.err == nil {
+	it.copy(wholeValue)
+	if it.err == nil {
 		value, it.err = it.view.state.unseal(it.version, it.Key(), it.copied)
 	}
 	return value
@@ -185,10 +190,12 @@ func (it *stateIterator) Value() (value []byte) {
 
 // Head implements store.HeadIterator.
 func (it *stateIterator) Head(n int) (head []byte, verified bool) {
-	if it.headAsked = true; !it.headOnly && len(it.stored) <= sumBytes+n {
+	it.headAsked = true
+	if !it.headOnly && len(it.stored) <= sumBytes+n {
 		return nil, false
 	}
-	switch it.copy(sumBytes + n); {
+	it.copy(sumBytes + n)
+	switch {
 	case it.err != nil:
 		return nil, false
 	case it.headOnly:
@@ -204,7 +211,8 @@ func (it *stateIterator) copy(n int) {
 	if it.err != nil {
 		return
 	}
-	if it.err = it.view.enter(); it.err != nil {
+	it.err = it.view.enter()
+	if it.err != nil {
 		return
 	}
 	defer it.view.leave()

@@ -113,7 +113,8 @@ func TestSummariesAgainstModel(t *testing.T) {
 		s.pending.compactor.mu.Lock()
 		defer s.pending.compactor.mu.Unlock()
 		files, err := filepath.Glob(filepath.Join(s.dir, "*.sst"))
-		if ok(t, err); len(files) != len(allTables(s.db)) {
+		ok(t, err)
+		if len(files) != len(allTables(s.db)) {
 			t.Errorf("%d files for %d tables: a scan holds merged ones", len(files), len(allTables(s.db)))
 		}
 	})

@@ -24,7 +24,8 @@ func TestFlushPauses(t *testing.T) {
 		}
 		pauses := 0
 		ok(t, s.pending.flushLocked(s.db, func() { pauses++; check() }))
-		if check(); pauses != want {
+		check()
+		if pauses != want {
 			t.Errorf("%d pauses, want %d", pauses, want)
 		}
 	}

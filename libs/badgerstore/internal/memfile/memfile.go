@@ -46,7 +46,8 @@ func decode(b []byte) (r Record, ok bool) {
 	var keyBytes, valueBytes, expiry uint64
 	for _, field := range []*uint64{&keyBytes, &valueBytes, &expiry} {
 		var n int
-		if *field, n = binary.Uvarint(b[at:]); n <= 0 {
+		*field, n = binary.Uvarint(b[at:])
+		if n <= 0 {
 			return r, false
 		}
 		at += n

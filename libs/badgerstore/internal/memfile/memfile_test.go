@@ -53,7 +53,8 @@ func FuzzRecords(f *testing.F) {
 	f.Fuzz(func(t *testing.T, file []byte) {
 		end := headerBytes
 		for r := range Records(file) {
-			if end += r.Size; end > len(file) || len(r.Key) == 0 {
+			end += r.Size
+			if end > len(file) || len(r.Key) == 0 {
 				t.Fatalf("record %+v ends at %d of %d", r, end, len(file))
 			}
 		}

@@ -134,7 +134,8 @@ var errTableTooLarge = errors.New("a table cannot exceed 4 GiB")
 
 // Finish writes the rest of the file.
 func (b *Builder) Finish(to io.Writer) error {
-	if b.end(); int64(b.size()) > math.MaxUint32 {
+	b.end()
+	if int64(b.size()) > math.MaxUint32 {
 		return errTableTooLarge
 	}
 	_, err := to.Write(b.data)

@@ -34,7 +34,8 @@ func ReadAheadKeys(t *table.Table, blockBytes int) {
 	var at fb.BlockOffset
 	var from int64
 	for i := range index.OffsetsLength() {
-		if index.Offsets(&at, i); int(at.Len()) > blockBytes {
+		index.Offsets(&at, i)
+		if int(at.Len()) > blockBytes {
 			readAhead(t, from, int64(at.Offset())+int64(at.KeyLength())+headBytes)
 			from = int64(at.Offset()) + int64(at.Len()) - trailerBytes
 		}

@@ -45,7 +45,8 @@ func (b *Builder) StartSummary(head HeadFunc, entries, bytes int) {
 // AddSummary is StartSummary after the last entry of a table that has not spilled.
 func (b *Builder) AddSummary(head HeadFunc) {
 	b.endBlock()
-	if b.StartSummary(head, len(b.hashes), b.size()); b.summary == nil {
+	b.StartSummary(head, len(b.hashes), b.size())
+	if b.summary == nil {
 		return
 	}
 	var key, encoded []byte
@@ -63,7 +64,8 @@ func (b *Builder) AddSummary(head HeadFunc) {
 // endSummary appends the summary, unless it is too large.
 func (b *Builder) endSummary() {
 	if s := b.summary; s != nil {
-		if s.end(); s.size() <= b.size()/summaryRatio {
+		s.end()
+		if s.size() <= b.size()/summaryRatio {
 			b.data = appendSum(append(b.data, s.data...), s.data)
 		}
 	}
@@ -114,7 +116,8 @@ func NewSummaryIterator(tables []*table.Table) y.Iterator { return &summaryItera
 func (s *summaryIterator) open(at int) bool {
 	if s.current == nil || at != s.at {
 		_ = s.Close() // only dropping the last reference to a table can fail
-		if s.at = at; at < len(s.tables) {
+		s.at = at
+		if at < len(s.tables) {
 			s.current = summaryOf(s.tables[at]).NewIterator(table.NOCACHE)
 		}
 	}

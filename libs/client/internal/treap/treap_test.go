@@ -14,7 +14,8 @@ func TestAgainstMap(t *testing.T) {
 	versions, models := []Map[string]{{}}, []map[string]*string{{}}
 	for i := range 1000 {
 		key, model := fmt.Sprint(r.IntN(60)), maps.Clone(models[i])
-		if model[key] = &key; r.IntN(3) == 0 {
+		model[key] = &key
+		if r.IntN(3) == 0 {
 			delete(model, key)
 		}
 		versions, models = append(versions, versions[i].Set(key, model[key])), append(models, model)

@@ -18,7 +18,8 @@ func (v *view) ScanWrites(lower, upper []byte, through store.TS, fn func(store.T
 		if err != nil {
 			return err
 		}
-		if from = (version{key: got.key + "\x00", ts: through}); older && got.ts > 0 {
+		from = (version{key: got.key + "\x00", ts: through})
+		if older && got.ts > 0 {
 			from = version{key: got.key, ts: got.ts - 1}
 		}
 	}

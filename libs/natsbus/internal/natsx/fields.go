@@ -74,7 +74,8 @@ func FreezeLeafInfo(c server.ClientAuthentication) {
 func ClearInvalidCluster(c server.ClientAuthentication) (invalid bool) {
 	locked(c, func(client reflect.Value) {
 		name := field[string](client.FieldByName("leaf").Elem(), "remoteCluster")
-		if invalid = strings.ContainsAny(*name, " \t\r\n"); invalid {
+		invalid = strings.ContainsAny(*name, " \t\r\n")
+		if invalid {
 			*name = ""
 		}
 	})

@@ -13,7 +13,8 @@ import (
 // RouteClosed reports whether a notice is about a closed route. remote is the name of the other
 // server, or empty if the notice does not give it.
 func RouteClosed(text string) (remote string, ok bool) {
-	if _, text, ok = strings.Cut(text, "Router connection closed"); ok {
+	_, text, ok = strings.Cut(text, "Router connection closed")
+	if ok {
 		_, remote, _ = strings.Cut(text, "Remote: ")
 		remote, _, _ = strings.Cut(remote, ", Host: ")
 	}

@@ -158,7 +158,8 @@ func Gather[T any](ctx context.Context, read func(*Claim) (*T, error)) (*T, erro
 		if err == nil {
 			return resp, nil
 		}
-		if c.shrink(before); err != errNoRoom || !c.awaitTurn() {
+		c.shrink(before)
+		if err != errNoRoom || !c.awaitTurn() {
 			return nil, err
 		}
 	}
@@ -180,7 +181,8 @@ func (c *Claim) Take(bytes, keys int, whole bool) error {
 	}
 	n := int64(copies*bytes + copies/2*keys*keyOverheadBytes)
 	c.held += n
-	if b.used.Add(n); c.fits() {
+	b.used.Add(n)
+	if c.fits() {
 		return nil
 	}
 	if c.held > b.limit {

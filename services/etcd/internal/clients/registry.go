@@ -126,7 +126,8 @@ func (c *Conn) assign(u *user) {
 	if c.user != nil {
 		c.user.connections--
 	}
-	if c.user = u; u != nil {
+	c.user = u
+	if u != nil {
 		u.connections++
 	}
 }

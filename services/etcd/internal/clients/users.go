@@ -115,7 +115,8 @@ func (r *Registry) enter(ctx context.Context, c *Conn, u *user) error {
 		c.assign(nil)
 	default:
 		limit := u.limits.GetConnections()
-		if c.refused = limit > 0 && u.connections >= limit; c.refused {
+		c.refused = limit > 0 && u.connections >= limit
+		if c.refused {
 			u.throttled.Connections++
 			return usage.Exceeded(u.name, limit, "connections to each gateway", usage.Interval)
 		}
@@ -154,7 +155,8 @@ func (s *Stream) Close() {
 	r := s.registry
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if delete(r.streams, s); s.user != nil {
+	delete(r.streams, s)
+	if s.user != nil {
 		delete(s.user.streams, s)
 	}
 }
@@ -171,7 +173,8 @@ func (s *Stream) Create(ctx context.Context, create func()) (refusal string) {
 		s.user, u.streams[s], r.users[u.name] = u, struct{}{}, u
 	}
 	limit := int64(0)
-	if u = s.user; u != nil {
+	u = s.user
+	if u != nil {
 		limit = u.limits.GetWatches()
 	}
 	r.mu.Unlock()

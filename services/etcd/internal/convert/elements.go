@@ -78,7 +78,8 @@ type jsonBody struct {
 
 func (b *jsonBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if b.commas += bytes.Count(p[:n], []byte{','}); b.commas > api.MaxRequestElements {
+	b.commas += bytes.Count(p[:n], []byte{','})
+	if b.commas > api.MaxRequestElements {
 		return 0, rpctypes.ErrTooManyOps
 	}
 	return n, err

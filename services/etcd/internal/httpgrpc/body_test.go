@@ -24,7 +24,8 @@ func TestBodyStaysWithinItsWindow(t *testing.T) {
 			}
 		}()
 		for consumed := int64(0); consumed < 15; consumed += 5 {
-			if synctest.Wait(); read.Load() != consumed+11 {
+			synctest.Wait()
+			if read.Load() != consumed+11 {
 				t.Errorf("read %d bytes after %d were consumed", read.Load(), consumed)
 			}
 			b.consume(5)

@@ -68,7 +68,8 @@ func (t Terminator) accept(c net.Conn) (net.Conn, error) {
 		if _, err := io.ReadFull(c, first); err != nil {
 			return nil, err
 		}
-		if c = (&conn{Conn: c, head: first, bytes: new(Traffic)}); first[0] != handshakeRecord {
+		c = (&conn{Conn: c, head: first, bytes: new(Traffic)})
+		if first[0] != handshakeRecord {
 			return c, nil
 		}
 	}

@@ -64,7 +64,8 @@ func TestLostBatchIsRepeatedWithItsIDs(t *testing.T) {
 	go b.Run(t.Context())
 	lost := <-forwarded
 	var batch kvpb.Batch
-	if proto.Unmarshal(lost.Data, &batch); len(batch.Parts) != 2 || batch.Parts[0].Header()[api.HeaderMsgID] == nil {
+	proto.Unmarshal(lost.Data, &batch)
+	if len(batch.Parts) != 2 || batch.Parts[0].Header()[api.HeaderMsgID] == nil {
 		t.Fatalf("forwarded %v", &batch)
 	}
 	failed := refusal(api.KindCompareFailed)
@@ -136,7 +137,8 @@ func TestRefusalOfARepeatLeavesTheOutcomeUnknown(t *testing.T) {
 	for _, kind := range []api.Kind{api.KindUnauthenticated, api.KindUnknownOperation, api.KindNoSpace, api.KindOverloaded} {
 		var got error
 		c := &call{Request: Request{Write: true, MsgID: "id"}, unknown: true, done: func(_ *nats.Msg, err error) { got = err }}
-		if new(forwarder).settle(c, refusal(kind), nil); !strings.Contains(got.Error(), "may have taken effect") {
+		new(forwarder).settle(c, refusal(kind), nil)
+		if !strings.Contains(got.Error(), "may have taken effect") {
 			t.Errorf("%s: %v", kind, got)
 		}
 	}

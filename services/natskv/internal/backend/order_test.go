@@ -118,7 +118,8 @@ func TestAcknowledgedWritesKeepTheirOrder(t *testing.T) {
 			t.Errorf("connection %d got the revisions %v", conn, all)
 		}
 	}
-	if f.dispatch(); f.bytes.Used() != 0 || len(f.streams) != 0 || len(f.outboxes) != 0 {
+	f.dispatch()
+	if f.bytes.Used() != 0 || len(f.streams) != 0 || len(f.outboxes) != 0 {
 		t.Errorf("%d bytes, %d streams and %d outboxes are left", f.bytes.Used(), len(f.streams), len(f.outboxes))
 	}
 }

@@ -115,7 +115,8 @@ func (c *consumer) run(created func(*jsapi.ConsumerInfo, error)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.unacked.remove(0, len(c.unacked.all))
-	if c.endPulls(context.Cause(c.ctx)); c.bound && !c.config.Ordered() {
+	c.endPulls(context.Cause(c.ctx))
+	if c.bound && !c.config.Ordered() {
 		c.status(c.inbox.Subject, "", statusDeleted)
 	}
 	switch context.Cause(c.ctx) {
@@ -183,7 +184,8 @@ func (c *consumer) deliver() (more bool, err error) {
 	}
 	entries, from, behind := c.window.Read(c.after, c.batch)
 	defer clear(entries)
-	if c.after = from; behind {
+	c.after = from
+	if behind {
 		c.set.Stats.Replays.Add(1)
 		c.replay = &replay{}
 		return true, nil
@@ -261,7 +263,8 @@ func (c *consumer) send(entries []*jsapi.Entry, left int64) (sent int, err error
 		if ok, err := c.sendOne(outgoing{Entry: e, pending: max(0, left-int64(sent)-1), tied: tied}); !ok {
 			return sent, err
 		}
-		if sent++; tied {
+		sent++
+		if tied {
 			c.tied++
 		} else {
 			c.after, c.tied = e.Position, 0
@@ -311,14 +314,16 @@ func (c *consumer) sendOne(o outgoing) (bool, error) {
 	if err := c.fits(e); err != nil {
 		return false, err
 	}
-	if c.saveCursor(e, o.tied); !c.set.Route.Send(&m) {
+	c.saveCursor(e, o.tied)
+	if !c.set.Route.Send(&m) {
 		c.set.cursors.forget(c.series)
 		return false, jsapi.Unavailable.Errorf("this node cannot keep up with its clients")
 	}
 	if o.again == nil {
 		c.progress.advance(e.Position, o.tied)
 	}
-	if c.sent.Consumer++; o.again != nil {
+	c.sent.Consumer++
+	if o.again != nil {
 		c.unacked.redelivered(o.again, time.Now())
 	} else if c.sent.Stream, c.pending = e.Position.Revision, o.pending; c.config.Acknowledged() {
 		c.unacked.add(e, c.sent.Consumer, time.Now())
@@ -358,7 +363,8 @@ func (c *consumer) maintain(now time.Time) (due time.Time, err error) {
 	case len(c.pulls) > 0:
 		due = c.expirePulls(now, due)
 	default:
-		if due = c.active.Add(c.config.Inactive); !due.After(now) {
+		due = c.active.Add(c.config.Inactive)
+		if !due.After(now) {
 			return due, errInactive
 		}
 	}

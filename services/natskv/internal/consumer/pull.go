@@ -113,7 +113,8 @@ func (c *consumer) nextPull(bytes int) string {
 func (c *consumer) pulled(bytes int) {
 	p := c.pulls[0]
 	bounded := p.MaxBytes > 0
-	if c.active = time.Now(); bounded {
+	c.active = time.Now()
+	if bounded {
 		p.MaxBytes -= int64(bytes)
 	}
 	p.Batch, p.served, p.lastActivity = p.Batch-1, true, c.active
@@ -148,7 +149,8 @@ func (c *consumer) expirePulls(now, due time.Time) time.Time {
 			return true
 		}
 		if p.Heartbeat > 0 && now.Sub(p.lastActivity) >= p.Heartbeat {
-			if p.lastActivity = now; c.set.Node.Current() {
+			p.lastActivity = now
+			if c.set.Node.Current() {
 				c.status(p.inbox, "", jsapi.Heartbeat(c.sent, ""))
 			}
 		}

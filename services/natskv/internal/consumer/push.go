@@ -70,7 +70,8 @@ func (c *consumer) heartbeat(now, never time.Time) time.Time {
 		c.lastSent = now
 	}
 	if now.Sub(c.lastSent) >= c.config.Heartbeat {
-		if c.lastSent = now; c.set.Node.Current() {
+		c.lastSent = now
+		if c.set.Node.Current() {
 			stalled := ""
 			if c.stalled() {
 				stalled = c.awaited

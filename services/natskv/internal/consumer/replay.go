@@ -66,9 +66,11 @@ func (c *consumer) skipSeen(p *page) {
 // start reads the first page, which also checks the bucket and the permissions.
 func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
 	c.after, c.replay = c.startPosition(), &replay{lastOnly: c.config.DeliverPolicy == jsapi.DeliverLastPerSubject}
-	if c.series, c.inSeries = c.cursorKey(); c.inSeries {
+	c.series, c.inSeries = c.cursorKey()
+	if c.inSeries {
 		var found bool
-		if c.cursor, found = c.set.cursors.resume(c.series, time.Now()); found {
+		c.cursor, found = c.set.cursors.resume(c.series, time.Now())
+		if found {
 			c.after = c.cursor.from.after
 		}
 	}
@@ -93,7 +95,8 @@ func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
 		c.set.recordFailure(c.sender, failureKey{c.identity, c.config.StartSequence}, err)
 		return err
 	}
-	if c.skipTied(&p); c.tied == 0 {
+	c.skipTied(&p)
+	if c.tied == 0 {
 		c.skipSeen(&p)
 		c.cursor.from = offset{after: c.after}
 	}
@@ -163,7 +166,8 @@ func (c *consumer) read(limit int64) (p page, err error) {
 	if err := c.acquire(); err != nil {
 		return p, err
 	}
-	if limit = max(0, limit); limit > 0 {
+	limit = max(0, limit)
+	if limit > 0 {
 		limit = min(limit, pageBytes) + int64(c.tied)
 	}
 	r := c.replay
@@ -253,11 +257,13 @@ func (c *consumer) sendInitial(p page) error {
 // sendPage sends what the client takes. The rest is read again later.
 func (c *consumer) sendPage(p page) error {
 	r := c.replay
-	if r.left = max(r.left, int64(len(p.entries))+1); !p.more { // clients stop at a pending count of 0
+	r.left = max(r.left, int64(len(p.entries))+1)
+	if !p.more { // clients stop at a pending count of 0
 		r.left = int64(len(p.entries))
 	}
 	sent, err := c.send(p.entries, r.left)
-	if r.left -= int64(sent); sent == len(p.entries) && !p.more {
+	r.left -= int64(sent)
+	if sent == len(p.entries) && !p.more {
 		c.endReplay(r.revision)
 	}
 	return err

@@ -77,7 +77,8 @@ func (cs *cursors) resume(key cursorKey, now time.Time) (next cursor, found bool
 	if last == nil {
 		return next, false
 	}
-	if last.used = now; now.Before(last.prompt) {
+	last.used = now
+	if now.Before(last.prompt) {
 		last.from = last.to
 	}
 	return *last, true

@@ -250,7 +250,8 @@ func (s *Set) add(c *consumer, created func(*jsapi.ConsumerInfo, error)) error {
 		s.usage.charge(c, -1)
 		return err
 	}
-	if s.byID[id] = c; config.Push() {
+	s.byID[id] = c
+	if config.Push() {
 		s.byInbox[c.inbox], c.bound = c, s.subscribed(c.inbox)
 	}
 	if config.Ordered() {
@@ -302,14 +303,16 @@ func (s *Set) inBackground(sender fair.Sender, serve func()) bool {
 
 // remove ends a consumer and frees its name and inbox. s.mu is locked.
 func (s *Set) remove(c *consumer, why error) {
-	if c.cancel(why); s.byID[c.id] != c {
+	c.cancel(why)
+	if s.byID[c.id] != c {
 		return
 	}
 	delete(s.byID, c.id)
 	delete(s.byInbox, c.inbox)
 	s.usage.charge(c, -1)
 	s.uncount(c)
-	if s.byBucket[c.id.Bucket]--; s.byBucket[c.id.Bucket] == 0 {
+	s.byBucket[c.id.Bucket]--
+	if s.byBucket[c.id.Bucket] == 0 {
 		delete(s.byBucket, c.id.Bucket)
 	}
 	s.Stats.Consumers.Add(-1)

@@ -64,7 +64,8 @@ func (u *unacked) add(e *jsapi.Entry, sequence int64, now time.Time) {
 }
 
 func (u *unacked) schedule(d *delivery, deadline time.Time) {
-	if d.deadline = deadline; u.nextScan.IsZero() || deadline.Before(u.nextScan) {
+	d.deadline = deadline
+	if u.nextScan.IsZero() || deadline.Before(u.nextScan) {
 		u.nextScan = deadline
 	}
 }
@@ -149,7 +150,8 @@ func (u *unacked) redelivered(d *delivery, now time.Time) {
 
 // describe adds the unacknowledged entries to an info whose AckFloor is its Delivered.
 func (u *unacked) describe(info *jsapi.ConsumerInfo) {
-	if info.AckPending = len(u.all); len(u.all) > 0 {
+	info.AckPending = len(u.all)
+	if len(u.all) > 0 {
 		info.AckFloor = jsapi.Sequences{Consumer: u.all[0].first - 1, Stream: u.all[0].Position.Revision - 1}
 	}
 	for _, d := range u.all {

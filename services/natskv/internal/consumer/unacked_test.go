@@ -25,13 +25,15 @@ func TestUnackedBytesAreBounded(t *testing.T) {
 		for u.room() > 0 {
 			u.add(e, int64(len(u.all)+1), time.Now())
 		}
-		if all = append(all, u); len(u.all) != want || u.all[0].Value != nil {
+		all = append(all, u)
+		if len(u.all) != want || u.all[0].Value != nil {
 			t.Fatalf("consumer %d has %d entries, want %d without values", i+1, len(u.all), want)
 		}
 	}
 	other := newUnacked(nodeBytes)
 	other.sender = fair.Named("other")
-	if other.add(e, 1, time.Now()); other.room() == 0 {
+	other.add(e, 1, time.Now())
+	if other.room() == 0 {
 		t.Error("another sender's consumer has no room")
 	}
 	for _, u := range append(all, other) {

@@ -78,7 +78,8 @@ func (u usages) admit(c *consumer) error {
 func (u usages) charge(c *consumer, sign int) bool {
 	for _, g := range c.groups() {
 		used := u.byGroup[g]
-		if u.byGroup[g] = (usage{used.consumers + sign, used.configBytes + sign*c.configBytes}); used.consumers+sign == 0 {
+		u.byGroup[g] = (usage{used.consumers + sign, used.configBytes + sign*c.configBytes})
+		if used.consumers+sign == 0 {
 			delete(u.byGroup, g)
 		}
 	}

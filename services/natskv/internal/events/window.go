@@ -88,11 +88,13 @@ func (s *Subscription) Close() {
 	w := s.window
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.buckets[s.bucket]--; w.buckets[s.bucket] == 0 {
+	w.buckets[s.bucket]--
+	if w.buckets[s.bucket] == 0 {
 		delete(w.buckets, s.bucket)
 	}
 	for _, f := range s.filters {
-		if delete(w.byPrefix[f.Prefix], s); len(w.byPrefix[f.Prefix]) == 0 {
+		delete(w.byPrefix[f.Prefix], s)
+		if len(w.byPrefix[f.Prefix]) == 0 {
 			delete(w.byPrefix, f.Prefix)
 		}
 	}
@@ -110,7 +112,8 @@ func (s *Subscription) Read(after api.Position, into []*jsapi.Entry) (entries []
 	if s.skip.After(after) {
 		after = s.skip
 	}
-	if entries = into[:0]; s.idle {
+	entries = into[:0]
+	if s.idle {
 		return entries, after, false
 	}
 	if w.floor.After(after) {
@@ -160,7 +163,8 @@ func (w *Window) add(events []*kvpb.Event, through api.Position) bool {
 func (w *Window) notify(key string) {
 	for end := 1; ; {
 		slash := strings.IndexByte(key[end:], '/')
-		if end += slash + 1; slash < 0 {
+		end += slash + 1
+		if slash < 0 {
 			end = len(key)
 		}
 		for s := range w.byPrefix[key[:end]] {

@@ -144,7 +144,8 @@ func (d *Directory) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-hello:
-			if hellos++; hellos <= hellosMax && !d.answered() {
+			hellos++
+			if hellos <= hellosMax && !d.answered() {
 				d.publish(message{Hello: true})
 				hello = time.After(helloEvery)
 			}
@@ -219,7 +220,8 @@ func (d *Directory) receive(msg *nats.Msg) {
 		return
 	}
 	d.mu.Lock()
-	if d.heard = d.heard || slices.Contains(m.Answered, d.node); m.Hello {
+	d.heard = d.heard || slices.Contains(m.Answered, d.node)
+	if m.Hello {
 		d.asked[m.Node] = true
 		d.wake.Notify()
 	}

@@ -32,10 +32,12 @@ func account(t *testing.T, file []byte, added int64) (lost int64) {
 		if err := json.Unmarshal(line, &r); err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}
-		if lost += r.Lost; r.Operation == "lost" {
+		lost += r.Lost
+		if r.Operation == "lost" {
 			continue
 		}
-		if seen++; r.Revision != seen+lost {
+		seen++
+		if r.Revision != seen+lost {
 			t.Fatalf("record %d follows %d written and %d lost ones", r.Revision, seen-1, lost)
 		}
 	}
@@ -90,7 +92,8 @@ func TestLossIsLoggedAtShutdown(t *testing.T) {
 	l := New(filepath.Join(t.TempDir(), "missing", "audit"), slog.New(slog.NewTextHandler(&messages, nil)))
 	l.Add(Record{})
 	l.Add(Record{})
-	if stop(l); !strings.Contains(messages.String(), "lost=2") {
+	stop(l)
+	if !strings.Contains(messages.String(), "lost=2") {
 		t.Errorf("no count in %s", &messages)
 	}
 }

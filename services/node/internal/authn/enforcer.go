@@ -46,7 +46,8 @@ func NewEnforcer(raft State, view *cluster.View, peers *cluster.Peers, clients C
 // Check must be called after every change of the state. It reports whether users or roles differ
 // from those that the connections comply with.
 func (e *Enforcer) Check() (changed bool) {
-	if changed = !e.current(); changed {
+	changed = !e.current()
+	if changed {
 		e.due.Notify()
 	}
 	return changed

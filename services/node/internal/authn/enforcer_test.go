@@ -34,7 +34,8 @@ func TestBarrierOpensAfterConnectionsClose(t *testing.T) {
 		e := NewEnforcer(n, view, nil, n)
 		var revoked atomic.Bool
 		go e.Run(t.Context(), func() { revoked.Store(true) })
-		if synctest.Wait(); e.Check() || !e.AwaitBarrier(t.Context(), n.State()) {
+		synctest.Wait()
+		if e.Check() || !e.AwaitBarrier(t.Context(), n.State()) {
 			t.Fatal("nothing has changed, but the enforcer has work")
 		}
 		enabled := &auth.State{Settings: &command.AuthSettings{Revision: 3, Enabled: true}}

@@ -58,7 +58,8 @@ func (p *passwords) verify(ctx context.Context, from, name, password string, has
 			slots = p.ofRoot
 		}
 		err = inTurn(ctx, slots, from, func() {
-			if right, known = p.recall(code); !known { // another client may have filled the cache
+			right, known = p.recall(code)
+			if !known { // another client may have filled the cache
 				right = bcrypt.CompareHashAndPassword(hashed, []byte(password)) == nil
 				p.remember(code, right)
 			}

@@ -69,7 +69,8 @@ func join(ctx context.Context, v *cluster.View, o Options) (err error) {
 	}
 	m = v.Annotate(m)
 	if o.Replaces != "" {
-		if m.Replaces = roster.Named(v.Roster(), o.Replaces).GetId(); m.Replaces == 0 {
+		m.Replaces = roster.Named(v.Roster(), o.Replaces).GetId()
+		if m.Replaces == 0 {
 			v.Options.Log.Warn("--replaces matches no member: this node joins, and no member is removed", "replaces", o.Replaces)
 		}
 	}

@@ -234,7 +234,8 @@ func (r *Restore) load(ctx context.Context, loader *mvcc.Loader, p *kvpb.BackupP
 		} else if ctx.Err() != nil {
 			return nil, errors.New("interrupted") // a failure, unlike the shutdown of a node
 		}
-		if keys += len(p.Kvs); time.Since(logged) >= progressEvery {
+		keys += len(p.Kvs)
+		if time.Since(logged) >= progressEvery {
 			logged = time.Now()
 			slog.Info("restoring", "keys", keys, "of", total, "revision", p.Revision)
 		}

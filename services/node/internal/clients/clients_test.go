@@ -123,7 +123,8 @@ func TestRates(t *testing.T) {
 		}
 	}
 	now := start.Add(time.Minute)
-	if f.limit(&kvpb.Limits{Rate: 2, WriteRate: 1000}); f.Admit(app, get, 0, now) == nil {
+	f.limit(&kvpb.Limits{Rate: 2, WriteRate: 1000})
+	if f.Admit(app, get, 0, now) == nil {
 		t.Error("another change of users has filled the bucket")
 	}
 	f.limit(nil)
@@ -161,7 +162,8 @@ func TestLoweredLimits(t *testing.T) {
 		t.Errorf("a consumer beside %d watches: %v", f.watches(), err)
 	}
 	f.connections = append(f.connections, natsbus.Traffic{ID: 9, Principal: app, Leaf: true, Watches: 100})
-	if f.enforceTwice(); len(f.connections) != 3 || len(ended) != 2 {
+	f.enforceTwice()
+	if len(f.connections) != 3 || len(ended) != 2 {
 		t.Errorf("with a leaf link, connections %v are left, and consumers %v have ended", f.connections, ended)
 	}
 	if !f.AdmitConnection(app, 2) || f.AdmitConnection(app, 3) {

@@ -177,7 +177,8 @@ func (l *Ledger) Count(r Answered, connection func() string) {
 			l.leases.add(id, newSender(a.name, connection()))
 		}
 	} else if refused = isRefusal(api.KindOf(r.Err)); refused {
-		if a.refusals.Add(1); mvcc.IsLeaseLimit(r.Err) {
+		a.refusals.Add(1)
+		if mvcc.IsLeaseLimit(r.Err) {
 			a.throttle(limitLeases, 1)
 		}
 	}

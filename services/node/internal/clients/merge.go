@@ -95,7 +95,8 @@ func joinSenders(all []connection, senders bySender, user string, limit int) []*
 		}
 		row, watches := proto.CloneOf(c.ConnectionUsage), sent.Watches+c.GetUsage().GetWatches()
 		usage.Raise(sent, c.Usage)
-		if sent.Watches, row.Usage = watches, sent; row.Kind == usage.KindGateway {
+		sent.Watches, row.Usage = watches, sent
+		if row.Kind == usage.KindGateway {
 			gateways = append(gateways, row)
 		} else {
 			clients = append(clients, row)

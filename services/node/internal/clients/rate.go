@@ -31,7 +31,8 @@ func (l *limiter) take(now time.Time, writeBytes int, release bool) (time.Durati
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if release {
-		if writeBytes = 0; l.releases.Wait(now) == 0 {
+		writeBytes = 0
+		if l.releases.Wait(now) == 0 {
 			l.releases.Take(1)
 			return 0, 0
 		}
@@ -61,7 +62,8 @@ func (l *Ledger) Admit(principal string, ask proto.Message, writeBytes int, now 
 	if wait == 0 {
 		return nil
 	}
-	if a.throttle(by, 1); by == limitWriteRate {
+	a.throttle(by, 1)
+	if by == limitWriteRate {
 		return usage.Exceeded(a.name, a.limits().WriteRate, "bytes of writes per second", wait)
 	}
 	return usage.Exceeded(a.name, a.limits().Rate, "requests per second on each node", wait)

@@ -94,7 +94,8 @@ func (l *Ledger) measure(during func()) (s Sample) {
 	users := userTable{}
 	for _, now := range l.bus.Traffic(true) {
 		c := l.describe(t, now, before[now.ID], period, s.Gateways)
-		if s.Connections = append(s.Connections, c); c.Kind != usage.KindGateway {
+		s.Connections = append(s.Connections, c)
+		if c.Kind != usage.KindGateway {
 			users.add(&kvpb.UserUsage{Name: c.User, Connections: 1, Usage: c.Usage})
 		}
 	}

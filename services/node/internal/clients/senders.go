@@ -52,7 +52,8 @@ func (w *window) count(s sender, refused bool) {
 		}
 		u = w.counts.of(newSender(s.User, s.Connection))
 	}
-	if u.Requests++; refused {
+	u.Requests++
+	if refused {
 		u.Refusals++
 	}
 }

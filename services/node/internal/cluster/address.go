@@ -34,7 +34,8 @@ func (v *View) configured(name string) string {
 // to another member. It is empty if there is neither.
 func (v *View) host() string {
 	host, _, _ := net.SplitHostPort(v.configured(v.Name)) // validated with the flags
-	if host = cmp.Or(v.Options.Advertise, host); host != "" {
+	host = cmp.Or(v.Options.Advertise, host)
+	if host != "" {
 		return host
 	}
 	for _, m := range v.Others() {

@@ -35,7 +35,8 @@ func (p *Peers) Decide(ctx context.Context, self rules.Self, waiting func(d rule
 			return d, nil
 		}
 		reminder.Observe(p.view.Options.Log, time.Now(), recovery.LostMajority(p.view.Roster(), self.ID, replies))
-		if since = d.Since; time.Since(noticed) >= WaitingNotice {
+		since = d.Since
+		if time.Since(noticed) >= WaitingNotice {
 			noticed = time.Now()
 			if err := waiting(d, p.Missing(replies)); err != nil {
 				return d, err

@@ -54,7 +54,8 @@ func parse(data []byte) (Key, error) {
 	}
 	key := Key{Secret: secret}
 	text, err := textfile.Decode(data)
-	if text = bytes.TrimSpace(text); err == nil && len(text) >= minSecretBytes && !bytes.Equal(text, secret) {
+	text = bytes.TrimSpace(text)
+	if err == nil && len(text) >= minSecretBytes && !bytes.Equal(text, secret) {
 		key.Decoded = text
 	}
 	return key, nil

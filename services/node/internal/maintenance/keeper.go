@@ -92,7 +92,8 @@ func (k *housekeeping) run(ctx context.Context) {
 		}
 		err := k.raft.Checkpoint(ctx, history, func() {
 			k.discards.Store(&discarded)
-			if released(); k.space.Alarm() {
+			released()
+			if k.space.Alarm() {
 				k.reclaimer.makeRoom()
 			}
 		}, k.retention)
@@ -125,12 +126,14 @@ func (k *housekeeping) compact(ctx context.Context) {
 	switch {
 	case k.RetainRevisions > 0:
 		// In steps, so that a busy cluster does not compact all the time.
-		if target = p.Revision - k.RetainRevisions; target < p.Compacted+max(k.RetainRevisions/10, 1) {
+		target = p.Revision - k.RetainRevisions
+		if target < p.Compacted+max(k.RetainRevisions/10, 1) {
 			return
 		}
 	case k.RetainAge > 0:
 		now := time.Now()
-		if k.byAge.sample(now, p.Revision); k.raft.Role().Serving {
+		k.byAge.sample(now, p.Revision)
+		if k.raft.Role().Serving {
 			if needsRevision(p) {
 				key := []byte(api.CompactionKey)
 				k.submit(&command.Command{Op: &command.Command_Put{Put: &kvpb.PutRequest{Key: key}}})

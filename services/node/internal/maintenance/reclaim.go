@@ -74,7 +74,8 @@ func (r *reclaimer) run(ctx context.Context) {
 			return ctx.Err()
 		})
 		end()
-		if r.asked.Store(false); err == nil {
+		r.asked.Store(false)
+		if err == nil {
 			r.retries.Store(0)
 		}
 		switch now := r.store.State().Bytes(); {

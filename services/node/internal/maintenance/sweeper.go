@@ -46,7 +46,8 @@ func (s *Space) sweep(ctx context.Context) {
 		if copies {
 			copied = [2]uint64{copied[1], p.Index}
 		}
-		if ahead = max(began.UnixNano()-p.Time, 0); p.SweepDue(0) {
+		ahead = max(began.UnixNano()-p.Time, 0)
+		if p.SweepDue(0) {
 			pause = wait.Awaited.After(time.Since(began))
 		}
 	}
@@ -68,7 +69,8 @@ func (s *Space) nextSweep(ctx context.Context, now int64, copied uint64) (sweep 
 		return nil, false
 	}
 	space := s.least()
-	if _, copies = s.raft.State().Uncopied(); copies && space.CopyBytes > 0 {
+	_, copies = s.raft.State().Uncopied()
+	if copies && space.CopyBytes > 0 {
 		space = s.spaceForCopies(ctx, copied)
 	}
 	sweep, err := s.raft.State().NextSweep(now, space)

@@ -60,7 +60,8 @@ func (s *Space) hear(id uint64, r report) {
 		return
 	}
 	changed := s.others.all()[id].OverQuota != r.OverQuota
-	if s.others.change(func(all map[uint64]report) { all[id] = r }); changed {
+	s.others.change(func(all map[uint64]report) { all[id] = r })
+	if changed {
 		s.sweepDue.Notify()
 	}
 }

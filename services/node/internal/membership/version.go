@@ -25,7 +25,8 @@ const (
 func (j *Manager) upgradeVersion(ctx context.Context) {
 	for pause := upgradeStep; j.raft.State().Roster.GetVersion() < roster.Version && wait.Sleep(ctx, pause); {
 		role := j.raft.Role()
-		if pause = upgradeEvery; !role.Serving && (role.Leading || role.Leader == 0) && j.raft.State().Revision == 1 {
+		pause = upgradeEvery
+		if !role.Serving && (role.Leading || role.Leader == 0) && j.raft.State().Revision == 1 {
 			pause = upgradeStep
 		}
 		if role.Serving {

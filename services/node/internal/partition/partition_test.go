@@ -80,7 +80,8 @@ func TestEvictor(t *testing.T) {
 		t.Errorf("a new client is disconnected at %v s, want 3", got)
 	}
 	exempt := &stubborn{conn: natsbus.Connection{ID: 200, Name: "app " + api.SelfFailover}}
-	if exempt.endure(&e, 100); exempt.disconnected != nil || exempt.notified != 100 {
+	exempt.endure(&e, 100)
+	if exempt.disconnected != nil || exempt.notified != 100 {
 		t.Errorf("a client with its own failover: %+v", exempt)
 	}
 	if len(e.stays)+len(e.evicted) > 0 {

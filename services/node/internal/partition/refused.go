@@ -19,7 +19,8 @@ func Refused(ctx context.Context, addresses ...string) (refused bool) {
 		if err == nil {
 			_ = conn.Close() // nothing was written
 		}
-		if refused = errors.Is(err, syscall.ECONNREFUSED); !refused {
+		refused = errors.Is(err, syscall.ECONNREFUSED)
+		if !refused {
 			break
 		}
 	}

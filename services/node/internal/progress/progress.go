@@ -49,7 +49,8 @@ func (tr *Tracker) Begin(log *slog.Logger, t Task) (end func()) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	tr.tasks = append(tr.tasks, &t)
-	if log = log.With("task", t.Kind); t.Peer != "" {
+	log = log.With("task", t.Kind)
+	if t.Peer != "" {
 		log = log.With("peer", t.Peer)
 	}
 	ctx, cancel := context.WithCancel(context.Background())

@@ -38,7 +38,8 @@ func (n *Node) OnLeader(p replica.Proposal, bytes int, fn func(*member.Member, m
 	r := member.Request{Proposal: p, Bytes: bytes, Lead: func(r member.Request) { fn(n.consensus.member, r) }}
 	full := false
 	n.box.put(func(in *inputs) {
-		if full = p.Priority != replica.Urgent && len(in.Leads) >= leadsMax; !full {
+		full = p.Priority != replica.Urgent && len(in.Leads) >= leadsMax
+		if !full {
 			in.Leads = append(in.Leads, r)
 		}
 	})

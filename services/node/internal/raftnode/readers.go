@@ -143,7 +143,8 @@ func (r *readers) serve(reads []replica.Read) {
 		if batches[p] == nil {
 			batches[p] = make(readBatch, 0, min(len(reads)-i, readBatchMax))
 		}
-		if batches[p] = append(batches[p], rd.Tag.(Reader)); len(batches[p]) == readBatchMax {
+		batches[p] = append(batches[p], rd.Tag.(Reader))
+		if len(batches[p]) == readBatchMax {
 			r.put(r.cheap[p], batches[p])
 			batches[p] = nil
 		}

@@ -48,11 +48,13 @@ func TestCheapReadsPassExpensiveOnes(t *testing.T) {
 			r.serve([]replica.Read{{Tag: &scan{left: time.Hour, serve: func() { begun.Add(1); <-hold }}}})
 		}
 		r.serve([]replica.Read{{Tag: &scan{cheap: true, serve: func() { served.Add(1) }}}})
-		if synctest.Wait(); served.Load() != 1 || begun.Load() != expensiveReaders {
+		synctest.Wait()
+		if served.Load() != 1 || begun.Load() != expensiveReaders {
 			t.Errorf("%d cheap reads were served beside %d expensive ones", served.Load(), begun.Load())
 		}
 		close(hold)
-		if synctest.Wait(); begun.Load() != 2*readersCount {
+		synctest.Wait()
+		if begun.Load() != 2*readersCount {
 			t.Errorf("%d expensive reads were served", begun.Load())
 		}
 	})
@@ -67,7 +69,8 @@ func TestLateReadsAreRefused(t *testing.T) {
 		want error
 	}{{20 * time.Second, nil}, {20 * time.Second, nil}, {20 * time.Second, errReadsWait}, {time.Hour, nil}} {
 		s := &scan{left: c.left}
-		if r.serveExpensive(s); s.err != c.want {
+		r.serveExpensive(s)
+		if s.err != c.want {
 			t.Errorf("read %d: %v, want %v", n, s.err, c.want)
 		}
 	}
@@ -91,7 +94,8 @@ func TestReadsPassBulkReads(t *testing.T) {
 			{Tag: &scan{cheap: true, priority: replica.Light, serve: func() { served.Add(1) }}},
 			{Tag: probe(func(err error) { served.Add(1) })},
 		})
-		if synctest.Wait(); served.Load() != 2 {
+		synctest.Wait()
+		if served.Load() != 2 {
 			t.Errorf("%d of 2 reads were served", served.Load())
 		}
 	})
@@ -106,7 +110,8 @@ func TestExpensiveReadsAreShared(t *testing.T) {
 	if !s.push(other, int64(time.Second)) || flooded != expensiveQueueShare {
 		t.Fatalf("a read is refused after %d of another sender", flooded)
 	}
-	if s.pop(); s.pop() != BudgetedReader(other) {
+	s.pop()
+	if s.pop() != BudgetedReader(other) {
 		t.Error("it is not the second to be served")
 	}
 }

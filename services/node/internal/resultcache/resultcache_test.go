@@ -27,7 +27,8 @@ func completes(c *Cache, cmd *command.Command, revision int64) bool {
 
 func TestOnlyTheSameRequestIsCompleted(t *testing.T) {
 	c, first := new(Cache), &command.Command{Principal: "app", MsgId: "1"}
-	if remember(c, first); !completes(c, first, 2) || completes(c, first, 3) {
+	remember(c, first)
+	if !completes(c, first, 2) || completes(c, first, 3) {
 		t.Error("want the results for revision 2 only")
 	}
 	for _, other := range []*command.Command{{Principal: "other", MsgId: "1"}, {Principal: "app", MsgId: "2"}, {Principal: "app", MsgId: "1", RequestHash: []byte{1}}} {

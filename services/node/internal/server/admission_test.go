@@ -38,7 +38,8 @@ func TestSender(t *testing.T) {
 		{"7", behind, inBatch, "7"},
 	} {
 		r := &request{Request: requestlog.Request{Msg: &nats.Msg{Header: c.header}, ReplyTo: "_INBOX.a.1"}, part: c.part}
-		if r.identify(c.principal); r.sender.Name != c.want {
+		r.identify(c.principal)
+		if r.sender.Name != c.want {
 			t.Errorf("%+v: the sender is %q", c, r.sender.Name)
 		}
 	}
@@ -165,7 +166,8 @@ func TestRefusalDelay(t *testing.T) {
 				}
 				r.Done(mvcc.Result{Response: &kvpb.PutResponse{}, Err: e})
 			}
-			if <-replies; time.Since(began) != c.want {
+			<-replies
+			if time.Since(began) != c.want {
 				t.Errorf("%s: %v, want %v", name, time.Since(began), c.want)
 			}
 		})

@@ -184,7 +184,8 @@ func (f *feed) wait(p *events.Poll, users *auth.State) (*kvpb.FeedResponse, erro
 		case events.Read:
 			return nil, nil
 		}
-		if timeUp = f.current().Auth != users; timeUp { // the reply has AuthRevision
+		timeUp = f.current().Auth != users
+		if timeUp { // the reply has AuthRevision
 			continue
 		}
 		if p.Heeds() {

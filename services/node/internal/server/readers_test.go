@@ -58,7 +58,8 @@ func TestAbandonedReadIsNotBegun(t *testing.T) {
 	all := newTestReads()
 	r := all.read(time.Nanosecond, 0, func() error { t.Error("it is carried out"); return nil })
 	r.Began = r.Began.Add(-time.Second)
-	if r.Run(nil); all.errors() != 1 {
+	r.Run(nil)
+	if all.errors() != 1 {
 		t.Error("it is not answered")
 	}
 }
@@ -78,7 +79,8 @@ func TestReadsShareTheirMemory(t *testing.T) {
 		other.Run(nil)
 		return wire.Answer{}, err
 	}
-	if first.Run(nil); api.KindOf(second) != api.KindOverloaded || all.errors() != 1 {
+	first.Run(nil)
+	if api.KindOf(second) != api.KindOverloaded || all.errors() != 1 {
 		t.Errorf("past the bound: %v, %d errors", second, all.errors())
 	}
 	if n := all.out.gathered.Used(); n != 0 {
@@ -139,10 +141,12 @@ func TestDamagedDataStopsTheNode(t *testing.T) {
 func TestLongReadBecomesExpensive(t *testing.T) {
 	for steps, want := range map[int]bool{cheapSteps - 1: false, 2 * cheapSteps: true} {
 		r := newTestReads().read(time.Hour, steps, func() error { return nil })
-		if r.Run(nil); r.Expensive() != want || r.answered.Load() == want {
+		r.Run(nil)
+		if r.Expensive() != want || r.answered.Load() == want {
 			t.Errorf("%d steps: expensive %t, answered %t", steps, r.Expensive(), r.answered.Load())
 		}
-		if r.Run(nil); !r.answered.Load() {
+		r.Run(nil)
+		if !r.answered.Load() {
 			t.Errorf("%d steps: not answered by the second run", steps)
 		}
 	}

@@ -80,7 +80,8 @@ func (r *readRequest) Spend(bytes int) error {
 		return api.Errorf(api.KindTimeout, "the read did not finish within %v: request less data, or set a longer timeout with %s", r.timeout, api.HeaderTimeout)
 	}
 	if bytes == 0 {
-		if r.steps++; r.steps > cheapSteps && !r.expensive {
+		r.steps++
+		if r.steps > cheapSteps && !r.expensive {
 			return errExpensive
 		}
 		return nil

@@ -28,7 +28,8 @@ func TestWaitingRequestsShareAStatus(t *testing.T) {
 		}
 		for _, want := range []int64{1, 100} {
 			statuses <- &kvpb.StatusResponse{}
-			if synctest.Wait(); out.answered.Load() != want {
+			synctest.Wait()
+			if out.answered.Load() != want {
 				t.Errorf("%d requests are answered, want %d", out.answered.Load(), want)
 			}
 		}

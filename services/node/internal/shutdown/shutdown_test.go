@@ -38,7 +38,8 @@ func TestReasonToWait(t *testing.T) {
 		if got := v.reasonToWait(); got != c.want {
 			t.Errorf("%+v: %q, want %q", v, got, c.want)
 		}
-		if v.Returns = false; v.reasonToWait() != "" {
+		v.Returns = false
+		if v.reasonToWait() != "" {
 			t.Errorf("%+v waits", v)
 		}
 	}

@@ -146,7 +146,8 @@ type worker struct {
 func (w *worker) run(ctx context.Context, c *client.Client) error {
 	for logged := ""; ; {
 		err := w.follow(ctx, c)
-		switch w.attempted(); {
+		w.attempted()
+		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case c.Conn().IsClosed():

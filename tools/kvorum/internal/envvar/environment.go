@@ -52,7 +52,8 @@ func (e *Environment) Of(keys keyset.Set) (env []string, err error) {
 	if len(skipped) > 0 && !slices.Equal(skipped, e.skipped) {
 		e.Logf("%s", SkipNotice(skipped))
 	}
-	if e.skipped = skipped; empty != nil {
+	e.skipped = skipped
+	if empty != nil {
 		return nil, empty
 	}
 	slices.Sort(env)

@@ -61,7 +61,8 @@ func TestLargestEnvironmentCanBePassed(t *testing.T) {
 		}
 		cmd := exec.Command("true")
 		fit := sort.Search(len(all), func(n int) bool { return checkSize(cmd.Args, all[:n+1]) != nil })
-		if cmd.Env = all[:fit]; fit == 0 || fit == len(all) {
+		cmd.Env = all[:fit]
+		if fit == 0 || fit == len(all) {
 			t.Fatalf("%d of %d variables fit", fit, len(all))
 		}
 		if err := cmd.Run(); err != nil {

@@ -77,7 +77,8 @@ func (s *Syncer) Update(ctx context.Context, next keyset.Set) error {
 		return err
 	}
 	err := s.update(ctx, next)
-	if s.installed = next; err != nil {
+	s.installed = next
+	if err != nil {
 		outcome := "the files are unchanged"
 		if s.dir.journal.pending != nil {
 			outcome = "the update is incomplete"

@@ -33,7 +33,8 @@ func ParseDebounce(text string) (d Debounce, err error) {
 	}
 	least, most, both := strings.Cut(text, ":")
 	d.Min, err = time.ParseDuration(least)
-	if d.Max = 4 * d.Min; err == nil && both {
+	d.Max = 4 * d.Min
+	if err == nil && both {
 		d.Max, err = time.ParseDuration(most)
 	}
 	if err != nil || d.Min < 0 || d.Max < d.Min {

@@ -54,7 +54,8 @@ func TestFollowerSchedule(t *testing.T) {
 			source, logged := &script{time.Now(), c.changes}, 0
 			c.Logf = func(string, ...any) { logged++ }
 			err := c.Follow(ctx, source, func(context.Context, keyset.Set) error {
-				if updates = append(updates, time.Since(source.start)); len(updates) <= c.failures {
+				updates = append(updates, time.Since(source.start))
+				if len(updates) <= c.failures {
 					return errors.New("failed")
 				}
 				return nil

@@ -119,7 +119,8 @@ func (d *dir) rename(temp, target string) error {
 func (d *dir) removeEmptyDirs(c *commit) (removed []name) {
 	candidates, needed := parentsOf(c.Delete), parentsOf(c.Write)
 	for _, f := range c.Write {
-		if candidates[f.Name] = true; d.journal.dirs[f.Name] {
+		candidates[f.Name] = true
+		if d.journal.dirs[f.Name] {
 			_ = keydir.Walk(d.root, string(f.Name), func(below string, _ fs.DirEntry) error { // rename reports what is left
 				candidates[name(below)] = true
 				return nil

@@ -76,7 +76,8 @@ func TestCrashAtEveryStep(t *testing.T) {
 		}
 		left := steps
 		d.beforeStep = func() error {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return crashed
 			}
 			return nil
@@ -136,7 +137,8 @@ func TestRandomTrees(t *testing.T) {
 		if err := errors.Join(d.stage(changes, i == 0), update(d, want)); err != nil {
 			t.Fatalf("from %q to %q: %v", staged, want, err)
 		}
-		if staged = read(t, filepath.Join(path, stagedPath)); !maps.Equal(read(t, path), want) || !maps.Equal(staged, want) {
+		staged = read(t, filepath.Join(path, stagedPath))
+		if !maps.Equal(read(t, path), want) || !maps.Equal(staged, want) {
 			t.Fatalf("want %q, got %q, staged %q", want, read(t, path), staged)
 		}
 	}

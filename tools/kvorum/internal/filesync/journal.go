@@ -107,7 +107,8 @@ func (j *journal) apply(r record) {
 			delete(j.files, n)
 		}
 		for _, f := range slices.Concat(c.Write, c.Adopt) {
-			if j.files[f.Name] = f.Sum; f.Sum == "" {
+			j.files[f.Name] = f.Sum
+			if f.Sum == "" {
 				delete(j.files, f.Name)
 			}
 		}

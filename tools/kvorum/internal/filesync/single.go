@@ -51,7 +51,8 @@ func (s *Single) Lock(ctx context.Context, waiting func()) (unlock func(), err e
 			_ = os.Remove(filepath.Join(dir, s.sibling("new"))) // of a killed process
 			return func() { _, _ = os.Remove(path), f.Close() }, nil
 		}
-		if f.Close(); err != nil && !errors.Is(err, syscall.EWOULDBLOCK) {
+		f.Close()
+		if err != nil && !errors.Is(err, syscall.EWOULDBLOCK) {
 			return nil, fmt.Errorf("cannot lock %s: %w", path, err)
 		}
 		waiting()

@@ -44,7 +44,8 @@ func TestFailedBaseIsNotRepeatedAtOnce(t *testing.T) {
 		if err := f.writeBase(t.Context()); !errors.Is(err, objstore.ErrRemote) || due() {
 			t.Errorf("it is due again after %v", err)
 		}
-		if time.Sleep(baseRetryMax); !due() {
+		time.Sleep(baseRetryMax)
+		if !due() {
 			t.Error("it is never due again")
 		}
 	})

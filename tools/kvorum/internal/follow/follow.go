@@ -263,7 +263,8 @@ func (f *following) take(ctx context.Context, p *kvpb.FeedResponse) error {
 		if err := f.write(ctx); err != nil {
 			return err
 		}
-		if f.auth = p.AuthRevision; changed && f.dir.Last().NextEntry == 0 {
+		f.auth = p.AuthRevision
+		if changed && f.dir.Last().NextEntry == 0 {
 			return f.writeRest(ctx)
 		}
 	}

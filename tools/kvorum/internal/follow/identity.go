@@ -106,7 +106,8 @@ func recentKeys(ctx context.Context, path string) (map[string]*kvpb.KeyValue, er
 		if kv.ModRevision <= floor {
 			return
 		}
-		if sample[string(kv.Key)] = kv; len(sample) > sampleKeys {
+		sample[string(kv.Key)] = kv
+		if len(sample) > sampleKeys {
 			oldest := slices.MinFunc(slices.Collect(maps.Values(sample)), func(a, b *kvpb.KeyValue) int { return cmp.Compare(a.ModRevision, b.ModRevision) })
 			delete(sample, string(oldest.Key))
 			floor = oldest.ModRevision
@@ -117,7 +118,8 @@ func recentKeys(ctx context.Context, path string) (map[string]*kvpb.KeyValue, er
 			add(kv)
 		}
 		return deleterun.Each(p.Events, func(e *kvpb.Event) error {
-			if delete(sample, string(e.Kv.GetKey())); e.Type == kvpb.Event_PUT && e.Kv != nil {
+			delete(sample, string(e.Kv.GetKey()))
+			if e.Type == kvpb.Event_PUT && e.Kv != nil {
 				add(e.Kv)
 			}
 			return nil

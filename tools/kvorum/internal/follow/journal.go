@@ -31,7 +31,8 @@ func (f *following) fetch(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	if f.fetched = page.Entries; page.Entry != nil {
+	f.fetched = page.Entries
+	if page.Entry != nil {
 		page.Entry.Auth = page.Auth
 		f.fetched = append(f.fetched, page.Entry)
 	}

@@ -51,7 +51,8 @@ func (f *following) writePage(ctx context.Context, n int, entries []*kvpb.Journa
 	}
 	addEntries(p, entries)
 	f.fetched = f.fetched[len(entries):]
-	if f.events, f.whole = f.events[n:], f.whole-n; f.whole == 0 {
+	f.events, f.whole = f.events[n:], f.whole-n
+	if f.whole == 0 {
 		f.events, f.bytes = slices.Clone(f.events), 0
 	}
 	if err := f.dir.Append(p); err != nil {

@@ -78,7 +78,8 @@ func (r *reader) file(name, key string) error {
 	if err != nil {
 		return fmt.Errorf("%q: %w", place, err)
 	}
-	if r.bytes += len(key) + len(value); r.bytes > keyfile.MaxBytes || len(r.entries) == keyfile.MaxKeys {
+	r.bytes += len(key) + len(value)
+	if r.bytes > keyfile.MaxBytes || len(r.entries) == keyfile.MaxKeys {
 		return api.Errorf(api.KindTooLarge, "%q has more than %d files or %d bytes", r.root.Name(), keyfile.MaxKeys, keyfile.MaxBytes)
 	}
 	r.entries = append(r.entries, keyfile.Entry{Key: key, Value: value, Place: fmt.Sprintf("%q", place)})

@@ -42,7 +42,8 @@ func (v *envValue) quoted(s string) (rest string, err error) {
 		case strings.HasPrefix(s, `\'`):
 			v.text, s = append(v.text, '\''), s[2:]
 		default:
-			if s, rest, _ = strings.Cut(s, "\n"); withoutComment(s) != "" {
+			s, rest, _ = strings.Cut(s, "\n")
+			if withoutComment(s) != "" {
 				return "", errors.New("text follows the closing quote")
 			}
 			return rest, nil

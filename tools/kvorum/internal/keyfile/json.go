@@ -119,7 +119,8 @@ func (j *jsonParser) object(dir string, depth int) error {
 		if first, found := names[name]; found {
 			return j.duplicate(line, first, dir+name)
 		}
-		if names[name] = line; name == base64Name && depth > 1 {
+		names[name] = line
+		if name == base64Name && depth > 1 {
 			err = j.binary(strings.TrimSuffix(dir, "/"), len(names) == 1)
 		} else if err = j.checkMap(line, dir, depth); err == nil {
 			err = j.value(line, dir+name, depth)

@@ -30,8 +30,10 @@ type heapBoundReader struct {
 }
 
 func (r *heapBoundReader) Read(b []byte) (int, error) {
-	if r.unchecked += len(b); r.unchecked >= heapCheckBytes {
-		if r.unchecked = 0; heapBytes() > collectAbove {
+	r.unchecked += len(b)
+	if r.unchecked >= heapCheckBytes {
+		r.unchecked = 0
+		if heapBytes() > collectAbove {
 			runtime.GC()
 			r.full = heapBytes() > maxHeapBytes
 		}

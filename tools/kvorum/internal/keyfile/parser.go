@@ -44,7 +44,8 @@ func (p *parser) decode(f File) (err error) {
 	}
 	line := 0
 	for text := range bytes.Lines(p.text) {
-		if line++; !utf8.Valid(text) {
+		line++
+		if !utf8.Valid(text) {
 			return p.errorf(line, "the line is not valid UTF-8: save the file as UTF-8")
 		}
 	}
@@ -81,7 +82,8 @@ func (p *parser) valueTooLarge(line int, key string) error {
 // count checks the limits for another key.
 func (p *parser) count(line int, key string, valueBytes int) error {
 	p.keys++
-	switch p.bytes += len(key) + valueBytes; {
+	p.bytes += len(key) + valueBytes
+	switch {
 	case len(key) > api.MaxKeyBytes:
 		return p.tooLarge(line, api.MaxKeyBytes, "bytes in a key")
 	case valueBytes > api.MaxRequestBytes:

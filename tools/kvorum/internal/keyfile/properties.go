@@ -55,7 +55,8 @@ func logicalLine(lines []string) (text string, n int) {
 	var out strings.Builder
 	for continued := true; continued && n < len(lines); n++ {
 		part := strings.TrimLeft(lines[n], propertiesSpace)
-		if continued = (len(part)-len(strings.TrimRight(part, `\`)))%2 == 1; continued {
+		continued = (len(part)-len(strings.TrimRight(part, `\`)))%2 == 1
+		if continued {
 			part = part[:len(part)-1]
 		}
 		out.WriteString(part)

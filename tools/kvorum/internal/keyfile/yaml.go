@@ -34,7 +34,8 @@ func (p *parser) document(number int) (top *yaml.Node, err error) {
 			return nil, p.invalidYAML(err)
 		}
 		if n := document.Content[0]; n.ShortTag() != "!!null" || n.Value != "" {
-			if count++; count == max(number, 1) {
+			count++
+			if count == max(number, 1) {
 				top = n
 			}
 		}
@@ -73,7 +74,8 @@ func (p *parser) parseYAML(document int) error {
 
 // resolve follows an alias, counts the visit, and refuses tags whose meaning would be lost.
 func (y *yamlParser) resolve(n *yaml.Node) (*yaml.Node, error) {
-	if y.nodes++; y.nodes > maxNodes {
+	y.nodes++
+	if y.nodes > maxNodes {
 		return nil, y.tooLarge(n.Line, maxNodes, "nodes after expanding aliases")
 	}
 	if n.Kind == yaml.AliasNode {

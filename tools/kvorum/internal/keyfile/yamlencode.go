@@ -83,7 +83,8 @@ func typedNode(value []byte) *yaml.Node {
 func useBlockStyle(n *yaml.Node) {
 	n.Style &^= yaml.FlowStyle
 	for i, child := range n.Content {
-		if useBlockStyle(child); n.Kind == yaml.MappingNode && i%2 == 0 && plainName.MatchString(child.Value) {
+		useBlockStyle(child)
+		if n.Kind == yaml.MappingNode && i%2 == 0 && plainName.MatchString(child.Value) {
 			child.Style = 0
 		}
 	}

@@ -22,7 +22,8 @@ type Set interface {
 
 // Read reads the keys of the prefixes at the newest revision.
 func Read(ctx context.Context, c *client.Client, prefixes []string) (Set, error) {
-	if prefixes = disjoint(prefixes); len(prefixes) == 0 {
+	prefixes = disjoint(prefixes)
+	if len(prefixes) == 0 {
 		return New(0, nil), nil
 	}
 	ctx = client.OneStore(ctx)

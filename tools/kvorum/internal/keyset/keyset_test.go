@@ -34,7 +34,8 @@ func TestSet(t *testing.T) {
 		for _, kv := range kvs {
 			got += kv.Key + " "
 		}
-		if got += fmt.Sprint(err); got != c.want {
+		got += fmt.Sprint(err)
+		if got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}

@@ -47,7 +47,8 @@ func (v *View) Close() {
 // Keys returns the newest keys. Several prefixes are read again: their watches advance
 // independently, so one may have delivered its part of a transaction and another not yet.
 func (v *View) Keys(ctx context.Context) (Set, error) {
-	if v.look(); len(v.views) == 1 {
+	v.look()
+	if len(v.views) == 1 {
 		return v.seen[0], nil
 	}
 	return Read(ctx, v.client, v.prefixes)

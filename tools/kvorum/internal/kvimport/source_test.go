@@ -43,7 +43,8 @@ func TestScanOfChangingBucket(t *testing.T) {
 	_, src, kv := filledSource(t)
 	seen := map[string]int{}
 	err := src.scan(t.Context(), 0, func(e *entry, _ uint64) error {
-		if seen[e.subject]++; e.revision != 1 {
+		seen[e.subject]++
+		if e.revision != 1 {
 			return nil
 		}
 		for i := fetchEntries; i < keys-1; i++ {

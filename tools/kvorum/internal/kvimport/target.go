@@ -69,7 +69,8 @@ func (k *keyState) live() bool { return k.digest != [sha256.Size]byte{} }
 func (t *target) survey(ctx context.Context, wanted *kvpb.BucketSettings, warn func(string)) error {
 	var info kvpb.BucketResponse
 	err := t.c.Call(ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: t.bucket}, &info)
-	if t.settings, t.exists = wanted, err == nil; t.exists {
+	t.settings, t.exists = wanted, err == nil
+	if t.exists {
 		t.settings, t.id = info.Bucket.GetSettings(), info.Bucket.GetId()
 	} else if !errors.Is(err, client.ErrNotFound) {
 		return err

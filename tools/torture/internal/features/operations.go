@@ -84,7 +84,8 @@ func (w Worker) deleteBucket(ctx context.Context) error {
 		if err := w.Client.Call(ctx, api.SubjectBucketDelete, req, &resp); err != nil {
 			return err
 		}
-		if req.From = resp.Next; len(req.From) == 0 {
+		req.From = resp.Next
+		if len(req.From) == 0 {
 			return w.setBucket(ctx)
 		}
 	}

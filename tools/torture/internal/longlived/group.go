@@ -91,7 +91,8 @@ func (g *Group) start(name string, interval time.Duration, run func(ctx context.
 func (g *Group) record(p *Progress, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if p.lastError = err; err != nil {
+	p.lastError = err
+	if err != nil {
 		p.Errors++
 		return
 	}

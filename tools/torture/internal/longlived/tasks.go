@@ -103,7 +103,8 @@ func increment(ctx context.Context, c Client, m mutex, key string) error {
 	}
 	var n int64
 	if len(kvs) > 0 {
-		if n = kvs[0].Version; string(kvs[0].Value) != strconv.FormatInt(n, 10) {
+		n = kvs[0].Version
+		if string(kvs[0].Value) != strconv.FormatInt(n, 10) {
 			return violationf("%s is %s after %d increments", key, kvs[0].Value, n)
 		}
 	}

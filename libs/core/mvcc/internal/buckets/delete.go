@@ -112,7 +112,8 @@ func (a *Applier) nextDeletionStep(rule *retained.Rule, from, end []byte) (next 
 	limit, keys, entries, last := a.stepKeys, 0, 0, true
 	err = a.store.Scan(from, end, func(key []byte, _ Key) (bool, error) {
 		weight := StepWeight(a.store.Command().Roster, key)
-		if keys, last = keys+weight, keys < limit; entries < limit {
+		keys, last = keys+weight, keys < limit
+		if entries < limit {
 			rows, err := a.rules.Writer().Rows(rule, key)
 			entries += weight * (1 + int(rows))
 			return true, err

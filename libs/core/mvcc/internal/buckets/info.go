@@ -69,7 +69,8 @@ func (b *reader) describe(principal string) (*kvpb.Bucket, error) {
 	state := &kvpb.BucketState{}
 	described := &kvpb.Bucket{Name: b.Name, Settings: b.Settings, Id: b.Id, CreatedNanos: b.CreatedNanos, State: state}
 	key, end := bucket.Range(b.Name)
-	if state.Hidden = !b.snapshot.Judge.Allows(principal, auth.Need{Key: key, End: end}); state.Hidden {
+	state.Hidden = !b.snapshot.Judge.Allows(principal, auth.Need{Key: key, End: end})
+	if state.Hidden {
 		return described, nil
 	}
 	counts := b.rule.Counts
@@ -80,7 +81,8 @@ func (b *reader) describe(principal string) (*kvpb.Bucket, error) {
 		state.Bytes -= counts.Expiries.Bytes
 	}
 	state.LastRevision = b.rule.Last
-	if state.Adopting = b.rule.Adopting(); state.Adopting || state.Entries == 0 {
+	state.Adopting = b.rule.Adopting()
+	if state.Adopting || state.Entries == 0 {
 		return described, nil
 	}
 	q := retained.Query{After: b.before(b.oldest.Load())}
@@ -91,7 +93,8 @@ func (b *reader) describe(principal string) (*kvpb.Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	if state.FirstRevision = q.Through + 1; first != nil {
+	state.FirstRevision = q.Through + 1
+	if first != nil {
 		state.FirstRevision, state.FirstNanos = first.Mod, first.Time
 	}
 	b.oldest.Store(&oldestEntry{asOf: b.snapshot.TS, revision: state.FirstRevision})

@@ -40,7 +40,8 @@ func (a *Applier) purgeBucket(r *kvpb.BucketPurgeRequest) (*kvpb.BucketPurgeResp
 	}
 	// Even a step that found nothing is recorded: a restore may have versions that a sweep had removed here.
 	old := a.version() < roster.Version4
-	if resp.Revision = a.store.Command().CurrentRevision(); resp.Purged > 0 || !old {
+	resp.Revision = a.store.Command().CurrentRevision()
+	if resp.Purged > 0 || !old {
 		done := proto.CloneOf(r)
 		if old { // see correctPurge
 			stop = resp.Next
@@ -67,7 +68,8 @@ func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retain
 			resp.Next = bytes.Clone(key)
 			return false, nil
 		}
-		if left -= StepWeight(a.store.Command().Roster, key); !drop.Match(key) {
+		left -= StepWeight(a.store.Command().Roster, key)
+		if !drop.Match(key) {
 			return true, nil
 		}
 		rec, err := k.Record()
@@ -86,7 +88,8 @@ func (a *Applier) deleteOwned(rule *retained.Rule, from, end []byte, drop retain
 // purgeRange returns the filter of a purge and the range of its keys, from r.From on.
 func purgeRange(r *kvpb.BucketPurgeRequest) (filter bucket.Filter, from, end []byte) {
 	filter = bucket.NewFilter(r.Bucket, r.Filter)
-	if from, end = (bucket.Filters{filter}).Range(); bytes.Compare(r.From, from) > 0 {
+	from, end = (bucket.Filters{filter}).Range()
+	if bytes.Compare(r.From, from) > 0 {
 		from = r.From
 	}
 	return filter, from, end

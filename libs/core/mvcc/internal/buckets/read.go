@@ -171,10 +171,12 @@ func (b *reader) page(resp *kvpb.BucketEntriesResponse, r *kvpb.BucketEntriesReq
 		bound.Store(&oldestEntry{asOf: b.snapshot.TS, revision: versions[0].Mod})
 	}
 	err = b.fill(resp, versions, r)
-	if resp.More = p.More || len(resp.Entries) < len(versions); err != nil || !r.Count {
+	resp.More = p.More || len(resp.Entries) < len(versions)
+	if err != nil || !r.Count {
 		return err
 	}
-	if resp.Count = p.Count; p.More && p.Count == 0 {
+	resp.Count = p.Count
+	if p.More && p.Count == 0 {
 		resp.Count, err = b.count(r, q)
 	}
 	return err
@@ -232,7 +234,8 @@ func entryBytes(v *retained.Version, r *kvpb.BucketEntriesRequest) int64 {
 func (b *reader) fill(page *kvpb.BucketEntriesResponse, versions []*retained.Version, r *kvpb.BucketEntriesRequest) error {
 	left := b.pageBytes(r)
 	for i, v := range versions {
-		if left -= entryBytes(v, r); left < 0 && i > 0 && v.Position() != versions[i-1].Position() {
+		left -= entryBytes(v, r)
+		if left < 0 && i > 0 && v.Position() != versions[i-1].Position() {
 			break
 		}
 		e, err := b.entry(v, !r.KeysOnly)

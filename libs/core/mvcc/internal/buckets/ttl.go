@@ -41,7 +41,8 @@ func (a *Applier) changeTTL(in *stored, millis int64) error {
 		if next := followingTTL(rec.TTLMillis, old, millis); rec.Owned && rec.Lease == 0 && next != rec.TTLMillis {
 			changes, size = append(changes, TTL{bytes.Clone(key), next}), size+len(key)+rec.ValueBytes
 		}
-		if keys++; err == nil && !replayed && (keys > ttlChangeKeysMax || size > ttlChangeBytesMax) {
+		keys++
+		if err == nil && !replayed && (keys > ttlChangeKeysMax || size > ttlChangeBytesMax) {
 			err = api.Errorf(api.KindTooLarge, "the bucket %q has more than %d keys or %d MiB: copy it to a bucket with the new time to live",
 				in.Name, ttlChangeKeysMax, ttlChangeBytesMax>>20)
 		}

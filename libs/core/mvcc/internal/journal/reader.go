@@ -79,7 +79,8 @@ func (j *Reader) Batch(number uint64, maxBytes int) (entries []*kvpb.JournalEntr
 		if err != nil {
 			return nil, err
 		}
-		if size += proto.Size(e); size > maxBytes && len(entries) > 0 {
+		size += proto.Size(e)
+		if size > maxBytes && len(entries) > 0 {
 			break
 		}
 		entries = append(entries, e)

@@ -54,7 +54,8 @@ func (f *fixture) toggled(keys ...string) (changes []Change) {
 		}
 		f.write(store.Mutation{Key: []byte(key), Value: fmt.Append(nil, f.now), TS: f.now, Delete: f.live[key]})
 		changes = append(changes, Change{key, f.now, !f.live[key]})
-		if f.live[key] = !f.live[key]; !f.live[key] {
+		f.live[key] = !f.live[key]
+		if !f.live[key] {
 			delete(f.live, key)
 		}
 	}
@@ -127,7 +128,8 @@ type failingIterator struct {
 var errInjected = errors.New("injected")
 
 func (it *failingIterator) Next() bool {
-	if it.left--; it.left == -1 {
+	it.left--
+	if it.left == -1 {
 		it.err = errInjected
 	}
 	return it.err == nil && it.Iterator.Next()
@@ -295,7 +297,8 @@ func TestEvictsLeastRecentlyUsed(t *testing.T) {
 		read(key)
 		read("hot")
 	}
-	if f.checkInvariants(); v.scans != 101 {
+	f.checkInvariants()
+	if v.scans != 101 {
 		t.Errorf("%d scans of the store for 101 ranges", v.scans)
 	}
 }

@@ -113,15 +113,18 @@ func (it *iterator) after(b, part bounds) bounds {
 
 func (it *iterator) nextInGap() bool {
 	if !it.scan.Next() {
-		if it.err = it.scan.Err(); it.err == nil && it.record {
+		it.err = it.scan.Err()
+		if it.err == nil && it.record {
 			it.cache(it.gap)
 		}
 		it.scan.Close()
 		it.scan = nil
 		return false
 	}
-	if it.err = it.scan.Err(); it.err == nil && it.record {
-		if it.scanned = append(it.scanned, it.prefix+string(it.scan.Key())); len(it.scanned) == it.index.limits.SpanKeys {
+	it.err = it.scan.Err()
+	if it.err == nil && it.record {
+		it.scanned = append(it.scanned, it.prefix+string(it.scan.Key()))
+		if len(it.scanned) == it.index.limits.SpanKeys {
 			it.cacheScanned()
 		}
 	}
@@ -146,7 +149,8 @@ func (it *iterator) cache(part bounds) {
 	}
 	if counter, ok := it.scan.(visitCounter); ok {
 		before := it.visited
-		if it.visited = counter.Visited(); it.visited-before < visitsPerKey*len(keys)+visitsMin {
+		it.visited = counter.Visited()
+		if it.visited-before < visitsPerKey*len(keys)+visitsMin {
 			return
 		}
 	}
@@ -157,7 +161,8 @@ func (it *iterator) cache(part bounds) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	changes, ok := it.unseen()
-	if it.record = ok; ok {
+	it.record = ok
+	if ok {
 		it.delta.extend(changes, x.ts)
 		x.spans.insert(&span{bounds: part, keys: it.delta.redo(part, keys)})
 		x.spans.evict(x.limits.Bytes)

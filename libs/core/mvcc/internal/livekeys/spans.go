@@ -130,7 +130,8 @@ func (ss *spans) apply(changes []Change) {
 			s = nil
 		}
 		if s == nil {
-			if s = ss.containing(c.Key); s == nil {
+			s = ss.containing(c.Key)
+			if s == nil {
 				continue
 			}
 		}

@@ -86,7 +86,8 @@ func (a *Applier) Apply(c *command.Command) (proto.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.store.Journal(&command.Command{Op: &command.Command_QuotaSet{QuotaSet: r}}); q != nil {
+	a.store.Journal(&command.Command{Op: &command.Command_QuotaSet{QuotaSet: r}})
+	if q != nil {
 		resp.Quotas = append(resp.Quotas, q.show())
 	}
 	return resp, nil
@@ -178,7 +179,8 @@ func (a *Applier) count(q *quota) error {
 	if err != nil {
 		return err
 	}
-	if q.bytes, q.cursor = q.bytes+kept, next; stop != nil {
+	q.bytes, q.cursor = q.bytes+kept, next
+	if stop != nil {
 		q.cursor = stop
 	}
 	for _, v := range live {

@@ -49,7 +49,8 @@ func put(s *featuretest.Store, a *Applier, key, value string) (refusal error) {
 	s.Run(func() error {
 		before := maps.Clone(s.Keys)
 		s.Set([]byte(key), []byte(value))
-		if refusal = a.Admit(); refusal != nil {
+		refusal = a.Admit()
+		if refusal != nil {
 			s.Keys, s.Changes, s.Current.Changes = before, nil, 0
 		}
 		return nil

@@ -35,7 +35,8 @@ func (a *Applier) touch(q *quota) {
 
 func (a *Applier) add(key []byte, g amounts) {
 	for q := a.all.covering(key); q != nil; q = q.parent {
-		if q.replaced += g.history; q.counts(key) {
+		q.replaced += g.history
+		if q.counts(key) {
 			q.bytes, q.keys = q.bytes+g.bytes, q.keys+g.keys
 		}
 		a.touch(q)
@@ -127,7 +128,8 @@ func (a *Applier) Compact(index uint64) error {
 		if err != nil {
 			return err
 		}
-		if q.compacted = max(q.compacted, inBatch[q]); index == a.store.Command().TS.Index() {
+		q.compacted = max(q.compacted, inBatch[q])
+		if index == a.store.Command().TS.Index() {
 			q.compacted = q.replaced
 		} else if stored.id == q.id {
 			q.compacted = max(q.compacted, stored.replaced)

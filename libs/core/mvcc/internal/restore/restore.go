@@ -130,7 +130,8 @@ func (r *Restore) parts(p *kvpb.BackupPage) error {
 		if !part.In(p) {
 			continue
 		}
-		if r.keysEnded = true; r.Followed || r.loaded != r.count {
+		r.keysEnded = true
+		if r.Followed || r.loaded != r.count {
 			return errors.New("the backup has retention rules, versions or quotas before its last key, or after events")
 		}
 		if err := r.target.Part(i, p, func(keys feature.Keys) error { return r.verifiers[i].Verify(p, r.Revision, keys) }); err != nil {

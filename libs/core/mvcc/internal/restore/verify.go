@@ -133,7 +133,8 @@ func (f *Fingerprints) find(hash uint64) uint64 {
 func (f *Fingerprints) attach(hash uint64, lease int64) error {
 	if old := f.leaseOf[hash]; old != 0 {
 		delete(f.leaseOf, hash)
-		if f.leaseKeys[old]--; f.leaseKeys[old] == 0 {
+		f.leaseKeys[old]--
+		if f.leaseKeys[old] == 0 {
 			delete(f.leaseKeys, old)
 		}
 	}
@@ -141,7 +142,8 @@ func (f *Fingerprints) attach(hash uint64, lease int64) error {
 		return nil
 	}
 	f.leaseOf[hash] = lease
-	if f.leaseKeys[lease]++; f.leaseKeys[lease] > api.MaxLargeLeaseKeys {
+	f.leaseKeys[lease]++
+	if f.leaseKeys[lease] > api.MaxLargeLeaseKeys {
 		return api.Errorf(api.KindTooLarge, "lease %016x has more than %d keys", uint64(lease), api.MaxLargeLeaseKeys)
 	}
 	return nil

@@ -32,7 +32,8 @@ func (w *Writer) Drop(rule *Rule, key, end []byte, d Drop) (dropped int64, next 
 	var ofKey int64 // a version that several rules keep counts once
 	for i, l := range lists {
 		if i > 0 && !bytes.Equal(l.key, lists[i-1].key) {
-			if ofKey = 0; d.WholeKeys && w.left.StepRows <= 0 {
+			ofKey = 0
+			if d.WholeKeys && w.left.StepRows <= 0 {
 				return dropped, l.key, nil
 			}
 		}
@@ -40,7 +41,8 @@ func (w *Writer) Drop(rule *Rule, key, end []byte, d Drop) (dropped int64, next 
 		if err != nil {
 			return 0, nil, err
 		}
-		if dropped, ofKey = dropped+max(n-ofKey, 0), max(ofKey, n); !done {
+		dropped, ofKey = dropped+max(n-ofKey, 0), max(ofKey, n)
+		if !done {
 			return dropped, l.key, nil
 		}
 	}

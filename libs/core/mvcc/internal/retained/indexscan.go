@@ -77,7 +77,8 @@ func (s *indexScan) scan(to []byte) error {
 	s.from = to
 	rows := 0
 	for !s.more && c.next() {
-		if rows++; rows%checkEvery == 0 {
+		rows++
+		if rows%checkEvery == 0 {
 			if err := s.r.live.Check(); err != nil {
 				return err
 			}
@@ -85,7 +86,8 @@ func (s *indexScan) scan(to []byte) error {
 		if err := s.add(c.key); err != nil {
 			return err
 		}
-		if s.budget--; s.budget <= 0 {
+		s.budget--
+		if s.budget <= 0 {
 			s.from = append(bytes.Clone(c.key), 0)
 			break
 		}

@@ -153,7 +153,8 @@ func (c *codec) ints(fields ...*int64) {
 
 func (c *codec) ts(f *store.TS) {
 	v := int64(*f)
-	if c.ints(&v); c.decoding {
+	c.ints(&v)
+	if c.decoding {
 		*f = store.TS(v)
 	}
 }
@@ -166,7 +167,8 @@ func (c *codec) flags(fields ...*bool) {
 			bits |= 1 << i
 		}
 	}
-	if c.ints(&bits); !c.decoding {
+	c.ints(&bits)
+	if !c.decoding {
 		return
 	}
 	for i, f := range fields {
@@ -176,7 +178,8 @@ func (c *codec) flags(fields ...*bool) {
 
 func (c *codec) bytes(f *[]byte) {
 	n := int64(len(*f))
-	switch c.ints(&n); {
+	c.ints(&n)
+	switch {
 	case !c.decoding:
 		c.b = append(c.b, *f...)
 	case n < 0 || n > int64(len(c.b)):
@@ -188,7 +191,8 @@ func (c *codec) bytes(f *[]byte) {
 
 func (c *codec) text(f *string) {
 	b := []byte(*f)
-	if c.bytes(&b); c.decoding {
+	c.bytes(&b)
+	if c.decoding {
 		*f = string(b)
 	}
 }

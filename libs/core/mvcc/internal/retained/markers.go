@@ -49,7 +49,8 @@ func (m *markerReader) last(l *list) (*Version, error) {
 	}
 	stateKey := appendVersion(m.stateKey[:kindBytes], l.key, l.next-1)
 	m.stateKey = stateKey
-	if i.lookups++; i.it == nil && i.lookups > lookupsPerIterator {
+	i.lookups++
+	if i.it == nil && i.lookups > lookupsPerIterator {
 		i.it = m.r.rows.view.Scan(bytes.Clone(stateKey), slices.Concat(stateKey[:kindBytes+2], m.upper), false)
 	}
 	row, err := i.find(stateKey)
@@ -74,7 +75,8 @@ func (i *markerIterator) find(stateKey []byte) ([]byte, error) {
 		return nil, nil
 	}
 	for i.steps = min(i.steps+stepsPerLookup, stepsSavedMax); i.steps > 0 && i.it.Next(); {
-		if i.steps--; bytes.Equal(i.it.Key(), stateKey) {
+		i.steps--
+		if bytes.Equal(i.it.Key(), stateKey) {
 			return i.it.Value(), i.it.Err()
 		}
 	}

@@ -207,12 +207,14 @@ func (s *listScan) advance(budget int64) (done bool, err error) {
 			} else if !s.q.NewestOnly {
 				budget -= listsPerLookup * l.rows()
 			}
-			if budget--; budget <= 0 && s.from == nil {
+			budget--
+			if budget <= 0 && s.from == nil {
 				s.from = append(bytes.Clone(l.key), 0)
 			}
 			return s.from == nil, nil
 		})
-		if markers.close(); s.from == nil {
+		markers.close()
+		if s.from == nil {
 			s.spans = s.spans[1:]
 		}
 		if err == nil && budget%checkEvery == 0 {
@@ -225,7 +227,8 @@ func (s *listScan) advance(budget int64) (done bool, err error) {
 // miss notes a key that is not selected, and returns the key to seek to, or nil. A seek costs as
 // much as many keys, so it waits until the scan has spent that on keys that it would have skipped.
 func (s *listScan) miss(span Span, key []byte) []byte {
-	if s.misses++; span.Seek == nil || s.misses%seekAfter != 0 {
+	s.misses++
+	if span.Seek == nil || s.misses%seekAfter != 0 {
 		return nil
 	}
 	if bytes.Compare(key, s.seekTo) < 0 {
@@ -265,7 +268,8 @@ func (s *listScan) offer(v *Version) bool {
 	if !v.Position().After(s.q.After) || v.Mod > s.q.Through {
 		return false
 	}
-	if s.found++; s.top == nil || s.top.beyond(v) {
+	s.found++
+	if s.top == nil || s.top.beyond(v) {
 		return s.top == nil
 	}
 	kept := *v

@@ -136,7 +136,8 @@ func (r *Reader) newest(l *list, old func(*Version) bool) (found *Version, err e
 // a head. With withLive, it reads the live records, and includes the keys that have only that.
 // Only a Writer may keep a list after the call.
 func (r *Reader) lists(rule *Rule, keys keyspace.Range, withLive bool, fn func(*list) (bool, error)) error {
-	if keys = keys.Intersect(rule.keys()); keys.Empty() {
+	keys = keys.Intersect(rule.keys())
+	if keys.Empty() {
 		return nil
 	}
 	if keys.Single() {
@@ -191,7 +192,8 @@ func (m *listMerger) through(live *Version) (bool, error) {
 		if err := l.decodeHead(m.heads.key, m.heads.row); err != nil {
 			return false, err
 		}
-		if m.more = m.heads.next(); live != nil && bytes.Equal(l.key, live.Key) {
+		m.more = m.heads.next()
+		if live != nil && bytes.Equal(l.key, live.Key) {
 			l.live = live
 			return m.report(l)
 		}
@@ -206,7 +208,8 @@ func (m *listMerger) through(live *Version) (bool, error) {
 }
 
 func (m *listMerger) report(l *list) (bool, error) {
-	if m.calls++; m.calls%checkEvery == 0 {
+	m.calls++
+	if m.calls%checkEvery == 0 {
 		if err := m.r.live.Check(); err != nil {
 			return false, err
 		}

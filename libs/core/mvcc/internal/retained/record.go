@@ -57,7 +57,8 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 			return err
 		}
 	}
-	if r.Last = change.Mod; change.Deleted {
+	r.Last = change.Mod
+	if change.Deleted {
 		change.Replaced = change.Time
 		w.append(l, &change)
 		w.setMarker(l, &change)
@@ -101,7 +102,8 @@ func (w *Writer) archive(l *list, v Version, transient bool) (err error) {
 	case !transient && v.Size > int64(w.left.CopyBytes) && (!w.Rules.low || v.Size > smallBytes):
 		v.at, v.Value = before, nil
 		r := l.rule
-		if r.hold = earliest(r.hold, before); r.requestPass() {
+		r.hold = earliest(r.hold, before)
+		if r.requestPass() {
 			r.holdAgain = earliest(r.holdAgain, before)
 		}
 		w.reshaped = true
@@ -124,7 +126,8 @@ func (w *Writer) append(l *list, v *Version) {
 	v.rule, v.number = r.id, l.next
 	v.Owned = v.Owned && w.Version7
 	v.tallied = v.Expired && r.Bucket && w.Version7
-	if l.next++; v.at == 0 && l.copied == v.number {
+	l.next++
+	if v.at == 0 && l.copied == v.number {
 		l.copied = l.next
 	}
 	w.writeVersion(v)
@@ -245,7 +248,8 @@ func (w *Writer) save(l *list) {
 		}
 	}
 	stateKey := headKey(r.id, l.key)
-	if l.stored = l.head; l.head == (head{}) {
+	l.stored = l.head
+	if l.head == (head{}) {
 		w.write(stateKey, nil)
 		return
 	}

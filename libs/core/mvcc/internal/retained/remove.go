@@ -82,7 +82,8 @@ func (w *Writer) deleteIndex(r *Rule) error {
 	for _, stateKey := range keys {
 		w.write(stateKey, nil)
 	}
-	if r.Keys, r.cursor = r.Keys-int64(len(keys)), next; w.churned(r) {
+	r.Keys, r.cursor = r.Keys-int64(len(keys)), next
+	if w.churned(r) {
 		w.left.StepRows = 0
 	}
 	return err

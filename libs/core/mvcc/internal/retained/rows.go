@@ -91,7 +91,8 @@ func (c *cursor) next() bool {
 		}
 		m := c.own.Item()
 		c.advance = c.stored && bytes.Equal(c.it.Key(), m.Key)
-		if c.owned = c.own.Next(); !m.Delete {
+		c.owned = c.own.Next()
+		if !m.Delete {
 			c.key, c.row = m.Key, m.Value
 			return true
 		}

@@ -63,7 +63,8 @@ func (s *Rules) load(stateKey, row []byte) error {
 	if r.id == 0 {
 		var last int64
 		c.ints(&last)
-		if s.lastID = uint64(last); len(c.b) > 0 {
+		s.lastID = uint64(last)
+		if len(c.b) > 0 {
 			c.flags(&s.low)
 		}
 	} else if r.fields(&c); r.removed {

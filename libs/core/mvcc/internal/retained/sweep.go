@@ -107,7 +107,8 @@ func (w *Writer) trim(l *list) (done bool, err error) {
 		forget = r.expiry(marker, true)
 	}
 	for l.rows() > 0 {
-		if l.due = forget; l.length() > 1 {
+		l.due = forget
+		if l.length() > 1 {
 			if err := w.scheduleOldest(l); err != nil {
 				return false, err
 			}
@@ -159,7 +160,8 @@ func (w *Writer) pass(r *Rule) error {
 			break
 		}
 	}
-	if r.cursor = next; next == nil {
+	r.cursor = next
+	if next == nil {
 		r.passing, r.hold = r.again, r.holdAgain
 		r.again, r.adopting, r.holdAgain = false, false, 0
 	}
@@ -190,7 +192,8 @@ func (w *Writer) visit(l *list) (done bool, err error) {
 			return false, err
 		}
 	}
-	if w.left.StepRows--; l.live != nil {
+	w.left.StepRows--
+	if l.live != nil {
 		w.countLive(l.rule, l.live, 1)
 	}
 	return true, nil

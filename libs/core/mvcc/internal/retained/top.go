@@ -35,7 +35,8 @@ func (t *Top) Add(v *Version) bool {
 		return false
 	}
 	// Sorting at powers of two keeps the amortized cost logarithmic, also with many ties.
-	if t.versions = append(t.versions, v); len(t.versions) >= 2*t.Limit && len(t.versions)&(len(t.versions)-1) == 0 {
+	t.versions = append(t.versions, v)
+	if len(t.versions) >= 2*t.Limit && len(t.versions)&(len(t.versions)-1) == 0 {
 		t.trim()
 	}
 	return true

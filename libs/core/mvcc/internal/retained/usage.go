@@ -98,7 +98,8 @@ func (w *Writer) count(r *Rule, v *Version, n int64) {
 		r.Expiries.Markers += n
 		r.Expiries.Bytes += n * v.bytes()
 	}
-	if r.Bytes += n * v.bytes(); w.Account != nil {
+	r.Bytes += n * v.bytes()
+	if w.Account != nil {
 		w.Account(v.Key, n*v.bytes())
 	}
 }

@@ -48,7 +48,8 @@ func (v *Version) fields(c *codec) {
 	c.ints(&v.Mod, &v.Sub, &v.Create, &v.Version, &v.Lease, &v.TTL, &v.Size, &v.Time, &v.Replaced)
 	c.text(&v.Author)
 	c.text(&v.Note)
-	if c.ts(&v.at); v.at == 0 && v.Size <= InlineBytes {
+	c.ts(&v.at)
+	if v.at == 0 && v.Size <= InlineBytes {
 		c.bytes(&v.Value)
 	}
 }

@@ -74,7 +74,8 @@ func (w *Writer) Begin(ts store.TS, now int64) {
 		w.left.CopyBytes = w.limits.CopyBytes
 	}
 	w.ts, w.now, w.left.StepRows = ts, now, w.limits.StepRows
-	if w.paused = w.Rules.low; w.paused {
+	w.paused = w.Rules.low
+	if w.paused {
 		w.left.CopyBytes = 0
 	}
 }
@@ -197,7 +198,8 @@ func (w *Writer) create(r Rule) *Rule {
 // writeShared writes the row of rule 0, which has what concerns all rules.
 func (w *Writer) writeShared() {
 	last, c, stateKey := int64(w.Rules.lastID), encoder(8), ruleKey(0)
-	if c.ints(&last); w.Rules.low { // absent otherwise, as in cluster version 3
+	c.ints(&last)
+	if w.Rules.low { // absent otherwise, as in cluster version 3
 		c.flags(&w.Rules.low)
 	}
 	w.write(stateKey, c.seal(stateKey))
@@ -228,7 +230,8 @@ func (s *Rules) admit(prefix string, bucket bool) error {
 		if r.Bucket {
 			continue
 		}
-		if count++; len(r.Prefix) > len(prefix) && r.Prefix[:len(prefix)] == prefix {
+		count++
+		if len(r.Prefix) > len(prefix) && r.Prefix[:len(prefix)] == prefix {
 			depth = max(depth, s.depth(r.Prefix))
 		}
 	}

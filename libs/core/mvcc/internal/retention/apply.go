@@ -122,7 +122,8 @@ func (a *Applier) EndCommand(muts []store.Mutation) ([]store.Mutation, error) {
 	if err := a.record(); err != nil {
 		return nil, err
 	}
-	if a.Marking = (retained.Marking{}); a.writer != nil {
+	a.Marking = (retained.Marking{})
+	if a.writer != nil {
 		muts = a.writer.EndCommand(muts)
 	}
 	return muts, nil

@@ -68,7 +68,8 @@ func (h History) RangeAt(r *kvpb.RangeAtRequest, resp *kvpb.RangeAtResponse, max
 			size += int(v.Size)
 		}
 		n := int64(len(resp.Kvs))
-		if left -= int64(size); n > 0 && (left < 0 || n == r.Limit) {
+		left -= int64(size)
+		if n > 0 && (left < 0 || n == r.Limit) {
 			resp.More = true
 			return false, nil
 		}
@@ -149,7 +150,8 @@ func (h History) Versions(records *retained.Reader, r *kvpb.VersionsRequest, bef
 			return err
 		}
 	}
-	if resp.More = more; more {
+	resp.More = more
+	if more {
 		return nil
 	}
 	complete, err := h.Rows.Complete(r.Key, r.RangeEnd, since)

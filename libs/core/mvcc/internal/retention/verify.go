@@ -31,7 +31,8 @@ func (o *verifier) Verify(p *kvpb.BackupPage, revision int64, keys feature.Keys)
 		if err := errors.Join(o.follows(v), checkLoadedVersion(v, revision)); err != nil {
 			return fmt.Errorf("a retained version of the key %q of the backup: %w", v.Key, err)
 		}
-		if o.version, o.unfinished = v, false; v.Event != nil && v.Event.Type == kvpb.Event_PUT {
+		o.version, o.unfinished = v, false
+		if v.Event != nil && v.Event.Type == kvpb.Event_PUT {
 			live, err := keys(v.Key, v.Event.Kv.CreateRevision, v.Event.Kv.Version+1)
 			if err != nil {
 				return err

@@ -40,7 +40,8 @@ func (w *writer) run() error {
 		if err != nil || next != nil {
 			return errors.Join(err, w.end(next))
 		}
-		if q.part, q.from = q.part+1, nil; q.part == partLeases {
+		q.part, q.from = q.part+1, nil
+		if q.part == partLeases {
 			q.from = make([]byte, 8)
 		}
 		if q.ask.Entry != 0 || int(q.part) == int(partFeatures)+len(w.features) { // an entry has only users and roles

@@ -112,7 +112,8 @@ func (s *Source) begin(q *BackupQuery, first *kvpb.BackupPage) error {
 	if err != nil {
 		return err
 	}
-	if q.ts, first.Members = state.TS, roster.IDs(s.Roster); state.Newest {
+	q.ts, first.Members = state.TS, roster.IDs(s.Roster)
+	if state.Newest {
 		q.head.TimeMillis = s.Now
 	}
 	if q.ask.WithoutKeys {
@@ -152,7 +153,8 @@ func (s *Source) beginEntry(q *BackupQuery, first *kvpb.BackupPage) error {
 	}
 	j := journal.Reader{View: q.Held, Last: last, ReadAt: s.Store.ReadAt}
 	defer func() { j.View.Close() }()
-	if q.Held, q.part = nil, partEnd; q.ask.Entry > last {
+	q.Held, q.part = nil, partEnd
+	if q.ask.Entry > last {
 		first.Members = roster.IDs(state.Roster)
 		return nil
 	}

@@ -91,7 +91,8 @@ func (r *Relay) deliver(sig syscall.Signal, received bool) {
 	if r.job == nil && (interrupts || sig == syscall.SIGHUP) || r.restarting && interrupts {
 		r.stop()
 	}
-	if r.interrupted = r.interrupted || interrupts; r.job != nil && !received {
+	r.interrupted = r.interrupted || interrupts
+	if r.job != nil && !received {
 		r.job.signalCommand(sig)
 	}
 }

@@ -144,7 +144,8 @@ func Listen(ctx context.Context) (waiting, running context.Context) {
 		for {
 			select {
 			case sig := <-own:
-				if received[sig]++; sig == syscall.SIGTERM || sig == syscall.SIGHUP {
+				received[sig]++
+				if sig == syscall.SIGTERM || sig == syscall.SIGHUP {
 					return
 				}
 			case sig, ok := <-forwarded:

@@ -66,7 +66,8 @@ func Truncate(text string, width int) string {
 		if used+runeWidth(r) > width {
 			return text[:end] + "…"
 		}
-		if used += runeWidth(r); used < width {
+		used += runeWidth(r)
+		if used < width {
 			end = i + utf8.RuneLen(r)
 		}
 	}

@@ -128,7 +128,8 @@ func prefixesOf(key string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for more := key != "" && yield(key); more; {
 			key = key[:strings.LastIndexByte(key[:max(len(key)-1, 0)], '/')+1]
-			if more = yield(key); key == "" {
+			more = yield(key)
+			if key == "" {
 				return
 			}
 		}

@@ -109,7 +109,8 @@ func (r requestCounters) count(members []memberReport, now []*nodeStats) []opera
 	}
 	list := []operation{}
 	for _, o := range operations {
-		if o.Mean /= o.Requests; slices.Contains(longPolls, o.Name) {
+		o.Mean /= o.Requests
+		if slices.Contains(longPolls, o.Name) {
 			o.Mean = 0
 		}
 		list = append(list, *o)

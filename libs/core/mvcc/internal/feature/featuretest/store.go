@@ -95,7 +95,8 @@ func (s *Store) write() {
 func (s *Store) Set(key, value []byte) *retained.Version {
 	v := &retained.Version{Key: key, Mod: s.Current.Revision + 1, Sub: int64(len(s.Changes)), Time: s.Current.Time, Deleted: value == nil}
 	old := cmp.Or(s.Keys[string(key)], &retained.Version{Create: v.Mod})
-	if delete(s.Keys, string(key)); value != nil {
+	delete(s.Keys, string(key))
+	if value != nil {
 		v.Version, v.Value, v.Size, s.Keys[string(key)] = old.Version+1, value, int64(len(value)), v
 	}
 	v.Create, s.Changes, s.Current.Changes = old.Create, append(s.Changes, v), len(s.Changes)+1
