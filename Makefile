@@ -186,6 +186,7 @@ lint: ## golangci-lint on everything that has changed since the first release
 	cd tools/apicheck && GOWORK=off $(LINT)
 	cd tools/bench && GOWORK=off $(LINT)
 	cd tools/dist && GOWORK=off $(LINT)
+	cd tests/external && GOWORK=off $(LINT)
 	cd tests/kubernetes && GOWORK=off $(LINT)
 
 RELEASE := fcea0fb

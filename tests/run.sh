@@ -112,7 +112,7 @@ linux() { [ "$(uname)" = Linux ]; }
 		unformatted=$(gofmt -l internal libs services tools tests)
 		[ -z "$unformatted" ] || { echo "run gofmt -w on: $unformatted"; exit 1; }'
 	phase lint "vet, each module without the workspace" '
-		for module in . tools/apicheck tools/bench tools/dist tests/kubernetes; do
+		for module in . tools/apicheck tools/bench tools/dist tests/external tests/kubernetes; do
 			(cd $module && GOWORK=off go vet ./...) || status=1
 		done
 		exit ${status:-0}'
@@ -156,6 +156,7 @@ cat "$tmp/waiting" "$tmp/installing"
 
 # -count=1, because Go's test cache does not know the programs that these tests start.
 phase integration "real processes" "\$GOTEST -count=1 -parallel 4 $integration"
+phase integration "browser" 'cd tests/external && GOWORK=off $GOTEST -count=1 ./...'
 # One test for each kind of request and of recovery; all of them would take minutes longer.
 phase integration "real processes with users enabled" 'KVORUM_TEST_USERS=1 $GOTEST -count=1 -parallel 4 ./tests/cluster -run \
 	"^Test(Story|BadInput|Forms|Discovery|Batch|MsgID|Feed|Lease|KeyTTL|LockStory|Election|MoveLeader|GracefulStop|FanoutTakeover|\

@@ -16,7 +16,6 @@ import (
 	"testing"
 
 	"filippo.io/age"
-	"github.com/johannesboyne/gofakes3"
 
 	"github.com/kvorum/kvorum/internal/backups"
 	"github.com/kvorum/kvorum/internal/backups/objstore/s3test"
@@ -114,10 +113,9 @@ func (b *bucketTest) verifies(location string, keys int, revision int64, flags .
 // objects returns the bucket's contents by name.
 func (b *bucketTest) objects() map[string][]byte {
 	all := map[string][]byte{}
-	list, _ := b.s3.Backend.ListBucket(s3test.Bucket, nil, gofakes3.ListBucketPage{})
-	for _, entry := range list.Contents {
-		if object, err := b.s3.Backend.GetObject(s3test.Bucket, entry.Key, nil); err == nil {
-			all[entry.Key], _ = io.ReadAll(object.Contents)
+	for _, key := range must.Get(b.s3.Backend.Keys("")) {
+		if content, err := b.s3.Backend.Get(key); err == nil { // the writer may have removed it
+			all[key] = content
 		}
 	}
 	return all
@@ -234,10 +232,8 @@ func TestFollowToS3(t *testing.T) {
 	}
 	second := "production/00000000000000000002.segment"
 	whole := b.objects()[second]
-	replace := func(with []byte) {
-		b.s3.Backend.PutObject(s3test.Bucket, second, map[string]string{"Last-Modified": "Sun, 01 Feb 2026 00:00:00 GMT"}, bytes.NewReader(with), int64(len(with)), nil)
-	}
-	b.s3.Backend.DeleteObject(s3test.Bucket, second)
+	replace := func(with []byte) { must.OK(t, b.s3.Backend.Put(second, with)) }
+	must.OK(t, b.s3.Backend.Delete(second))
 	refused("the segment is missing")
 	replace(whole[:len(whole)-1])
 	refused("truncated")

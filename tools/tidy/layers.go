@@ -56,7 +56,7 @@ var layers = []layer{
 	{"libs/backup", []string{"libs/api", "libs/backup", "internal/system/archive", "internal/system/atomicfile"}, []string{protobuf}},
 	{"libs/etcddb/live", []string{"libs/api", "libs/etcddb"}, []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", protobuf, "google.golang.org/grpc"}},
 	{"libs/etcddb", []string{"libs/api", "libs/etcddb", "internal/system/archive", "internal/system/atomicfile"}, []string{"go.etcd.io/bbolt", "go.etcd.io/etcd/api/v3", protobuf}},
-	{"internal/backups/objstore/s3test", nil, []string{"github.com/johannesboyne/gofakes3"}},
+	{"internal/backups/objstore/s3test", nil, nil},
 	{"internal/backups/objstore/s3", []string{"internal/backups/objstore"}, []string{"github.com/aws/aws-sdk-go-v2", "github.com/aws/smithy-go"}},
 	{"internal/backups/objstore", []string{"internal/system/atomicfile"}, nil},
 	{"internal/backups/encryption", nil, []string{"filippo.io/age"}},
@@ -79,7 +79,7 @@ var layers = []layer{
 	{"tools/testreport", nil, nil},
 	{"tools/sim", []string{"libs", "tools/sim"}, []string{pflag}},
 	{"tools/torture/internal/longlived", []string{"libs"}, []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
-	{"tools/torture", []string{"internal/system/atomicfile", "internal/backups", "internal/testkit/pipeline", "libs", "tools/torture"}, []string{fuse, "filippo.io/age", "github.com/johannesboyne/gofakes3", natsClient, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
+	{"tools/torture", []string{"internal/system/atomicfile", "internal/backups", "internal/testkit/pipeline", "libs", "tools/torture"}, []string{fuse, "filippo.io/age", natsClient, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
 	// What it compares with is its own module's to require.
 	{"tools/bench", []string{"libs/api", "libs/client", "libs/svc"}, []string{natsClient, pflag, "github.com/HdrHistogram/hdrhistogram-go", "github.com/google/pprof/profile", "golang.org/x/exp/trace", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc", unix}},
 	{"tools/man", []string{"libs/svc", "services", "tools/kvorum/cli", "tools/man"}, []string{pflag}},
@@ -89,6 +89,7 @@ var layers = []layer{
 	{"tools/kvorum/internal/natscontext", nil, []string{natsClient, "github.com/nats-io/jsm.go/natscontext"}},
 	{"tools/kvorum/internal/follow", []string{"libs/api", "libs/backup", "libs/client", "libs/feed", "libs/monitor", "internal/backups"}, []string{protobuf}},
 	{"tools/kvorum", []string{"internal/backups", "internal/programs/changeset", "internal/backups/encryption", "libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "internal/system/atomicfile", "internal/protocol/natskv", "tools/kvorum", "libs/core/mvcc"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term", "github.com/aymanbagabas/go-udiff", "github.com/pelletier/go-toml/v2", "github.com/magiconair/properties", "github.com/tidwall/jsonc"}},
+	{"tests/external/s3server", nil, []string{"github.com/johannesboyne/gofakes3"}},
 	{"tests/hub/hubtest", []string{"tests/harness", "internal/testkit/must"}, []string{natsClient, natsServer + "/conf", "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys"}},
 	{"tests", []string{"libs", "tests", "internal/testkit/must"}, []string{natsClient, protobuf}},
 }

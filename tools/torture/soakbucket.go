@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"filippo.io/age"
-	"github.com/johannesboyne/gofakes3/backend/s3afero"
 
 	"github.com/kvorum/kvorum/internal/backups"
 	"github.com/kvorum/kvorum/internal/backups/objstore/s3test"
@@ -38,15 +37,10 @@ var bucketFaults = []s3test.Fault{
 // startBucket starts an S3 server with its objects in the backup's directory, and points this process
 // and its children at it. It returns the flags of the backup.
 func (s *soak) startBucket() (flags []string, err error) {
-	objects, err := s3afero.FsPath(s.c.backupDir(), s3afero.FsPathCreateAll)
+	s.bucket, err = s3test.Serve(s.c.backupDir())
 	if err != nil {
 		return nil, err
 	}
-	backend, err := s3afero.SingleBucket(s3test.Bucket, objects, nil)
-	if err != nil {
-		return nil, err
-	}
-	s.bucket = s3test.Serve(backend)
 	for _, variable := range s.bucket.Env() {
 		name, value, _ := strings.Cut(variable, "=")
 		err = errors.Join(err, os.Setenv(name, value))

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -89,10 +90,10 @@ func TestListHasAllPages(t *testing.T) {
 	server, s := s3test.Use(t), open()
 	const objects = 2100
 	for i := range objects {
-		must.Get(server.Backend.PutObject(s3test.Bucket, fmt.Sprintf("%s%04d", s.prefix, i), nil, strings.NewReader("x"), 1, nil))
+		must.OK(t, server.Backend.Put(fmt.Sprintf("%s%04d", s.prefix, i), []byte("x")))
 	}
 	for _, other := range []string{s.prefix + "below/x", strings.TrimSuffix(s.prefix, "/") + "2/x"} {
-		must.Get(server.Backend.PutObject(s3test.Bucket, other, nil, strings.NewReader("x"), 1, nil))
+		must.OK(t, server.Backend.Put(other, []byte("x")))
 	}
 	if all := must.Get(s.List(t.Context())); len(all) != objects || all[objects-1].Name != "2099" {
 		t.Fatalf("%d objects, want %d", len(all), objects)
@@ -164,25 +165,33 @@ func TestDownloadResumes(t *testing.T) {
 
 func TestLockOfRelease040(t *testing.T) {
 	server, s, ctx := s3test.Use(t), open(), t.Context()
-	write := func(renewals, ttlMillis int, modified time.Time) {
+	write := func(renewals, ttlMillis int) {
 		text := fmt.Sprintf(`{"owner":"old","renewals":%d,"ttl_millis":%d}`, renewals, ttlMillis)
-		meta := map[string]string{"Last-Modified": modified.UTC().Format(http.TimeFormat)}
-		must.Get(server.Backend.PutObject(s3test.Bucket, s.prefix+lockName, meta, strings.NewReader(text), int64(len(text)), nil))
+		must.OK(t, server.Backend.Put(s.prefix+lockName, []byte(text)))
 	}
 	// The holder renews the lock right after the second writer has first read it.
-	write(1, 30_000, time.Now())
+	write(1, 30_000)
 	server.Inject(s3test.When(once(func(*http.Request) bool { return true }), func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		next.ServeHTTP(w, r)
-		write(2, 30_000, time.Now())
+		write(2, 30_000)
 	}))
 	if _, err := s.Lock(ctx); !errors.Is(err, objstore.ErrLocked) {
 		t.Fatalf("while the holder runs: %v", err)
 	}
-	write(3, 30_000, time.Now().Add(-2*lockStaleAfter))
+	write(3, 30_000)
+	server.Inject(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		response := httptest.NewRecorder()
+		next.ServeHTTP(response, r)
+		maps.Copy(w.Header(), response.Header())
+		w.Header().Set("Last-Modified", time.Now().Add(-2*lockStaleAfter).UTC().Format(http.TimeFormat))
+		w.WriteHeader(response.Code)
+		w.Write(response.Body.Bytes())
+	})
 	if must.Get(s.readLease(ctx)) != nil {
 		t.Error("an old lock is waited for")
 	}
-	write(4, 30, time.Now())
+	server.Inject(nil)
+	write(4, 30)
 	if _, err := s.Lock(ctx); err != nil || must.Get(s.readLease(ctx)) != nil {
 		t.Errorf("an expired lock is not removed: %v", err)
 	}

@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-
-	"github.com/johannesboyne/gofakes3"
 )
 
 // Rule is a mode of the server: a restriction of a real provider that gofakes3 does not have.
@@ -132,8 +130,8 @@ var Rules = []Rule{
 		Source: "observed with SeaweedFS 4.18",
 		enforce: func(s *Server) Fault {
 			return When(func(r *http.Request) bool {
-				below, err := s.Backend.ListBucket(Bucket, &gofakes3.Prefix{HasPrefix: true, Prefix: keyOf(r) + "/"}, gofakes3.ListBucketPage{})
-				return isRead(r) && keyOf(r) != "" && err == nil && len(below.Contents) > 0
+				below, err := s.Backend.Keys(keyOf(r) + "/")
+				return isRead(r) && keyOf(r) != "" && err == nil && len(below) > 0
 			}, func(http.ResponseWriter, *http.Request, http.Handler) {})
 		},
 	},
@@ -193,8 +191,8 @@ func keyOf(r *http.Request) string {
 }
 
 func (s *Server) exists(r *http.Request) bool {
-	_, err := s.Backend.HeadObject(Bucket, keyOf(r))
-	return err == nil
+	_, err := s.Backend.request(http.MethodHead, keyOf(r), nil, nil)
+	return keyOf(r) != "" && err == nil
 }
 
 func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }

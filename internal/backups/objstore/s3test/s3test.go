@@ -13,9 +13,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-
-	"github.com/johannesboyne/gofakes3"
-	"github.com/johannesboyne/gofakes3/backend/s3mem"
 )
 
 // Bucket exists in every server.
@@ -29,7 +26,7 @@ type Fault func(w http.ResponseWriter, r *http.Request, next http.Handler)
 
 // Server is a running server.
 type Server struct {
-	Backend gofakes3.Backend
+	Backend *Backend
 
 	http  *httptest.Server
 	fault atomic.Pointer[Fault]
@@ -37,9 +34,10 @@ type Server struct {
 
 // Start serves from memory, on the loopback interface, until the test ends.
 func Start(t testing.TB) *Server {
-	backend := s3mem.New()
-	_ = backend.CreateBucket(Bucket) // it fails only if the bucket exists
-	s := Serve(backend)
+	s, err := Serve("")
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(s.Close)
 	return s
 }
@@ -59,9 +57,13 @@ func Use(t testing.TB) *Server {
 	return s
 }
 
-// Serve is Start for another backend, which has Bucket.
-func Serve(backend gofakes3.Backend) *Server {
-	s, next := &Server{Backend: backend}, gofakes3.New(backend).Server()
+// Serve starts a server whose objects are files in a directory, or in memory if that is empty.
+func Serve(directory string) (*Server, error) {
+	backend, err := startBackend(directory)
+	if err != nil {
+		return nil, err
+	}
+	s, next := &Server{Backend: backend}, backend.proxy()
 	s.http = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if fault := s.fault.Load(); fault != nil && *fault != nil {
 			(*fault)(w, r, next)
@@ -69,13 +71,14 @@ func Serve(backend gofakes3.Backend) *Server {
 			next.ServeHTTP(w, r)
 		}
 	}))
-	return s
+	return s, nil
 }
 
 // Close stops the server.
 func (s *Server) Close() {
 	s.http.CloseClientConnections()
 	s.http.Close()
+	s.Backend.stop()
 }
 
 // Env returns the variables, as NAME=VALUE, with which a client uses this server and nothing

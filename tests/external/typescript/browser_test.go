@@ -1,4 +1,5 @@
-package conformance
+// Package typescript runs the TypeScript package in a browser. Its other tests are in tests/conformance.
+package typescript
 
 import (
 	"context"
@@ -17,6 +18,8 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
+func TestMain(m *testing.M) { harness.Main(m) }
+
 // page writes a key, follows it, and tries to take a lock. It logs one line with what happened.
 const page = `<!doctype html><meta charset="utf-8"><script type="module">
 import { connect } from "./kvorum.js";
@@ -34,10 +37,11 @@ try {
 }
 </script>`
 
-// TestBrowser runs the bundle that install.sh has made of the TypeScript package.
+// TestBrowser runs the bundle that tests/conformance/install.sh has made of the TypeScript package.
 func TestBrowser(t *testing.T) {
-	t.Parallel()
-	typeScriptLibrary().require(t)
+	if os.Getenv("KVORUM_TEST_NPM_PROJECT") == "" {
+		t.Skip("SKIPPED: the TypeScript package is not installed: see tests/conformance/doc.go")
+	}
 	program, err := exec.LookPath("chromium")
 	if err != nil {
 		t.Skip("SKIPPED: no test in a browser without Chromium (Debian: chromium)")
