@@ -140,16 +140,20 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 	case purge.Keep > 0 && !filter.Single(): // JetStream would count across the keys
 		return nil, jsapi.BadRequest.Unsupported("keep in a purge of more than one key")
 	}
-	var purged int64
-	ask := &kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(filter.Pattern), Keep: purge.Keep, Before: purge.Before}
+	purged, err := r.purge(&kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(filter.Pattern), Keep: purge.Keep, Before: purge.Before})
+	return jsapi.Success{Type: r.responseType(), Success: true, Purged: &purged}, err
+}
+
+// purge makes all steps of a purge, and returns how many entries they have removed.
+func (r *request) purge(ask *kvpb.BucketPurgeRequest) (purged int64, err error) {
 	for {
 		var step kvpb.BucketPurgeResponse
 		if err := r.step(api.SubjectBucketPurge, len(ask.From) > 0, ask, &step); err != nil {
-			return nil, err
+			return purged, err
 		}
 		purged, ask.From = purged+step.Purged, step.Next
 		if len(step.Next) == 0 {
-			return jsapi.Success{Type: r.responseType(), Success: true, Purged: &purged}, nil
+			return purged, nil
 		}
 		// What is written from now on stays, also in a new bucket with this name.
 		if ask.Keep == 0 && (ask.Before == 0 || ask.Before > step.Revision) {

@@ -3,6 +3,7 @@ package natskv
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"strings"
 
 	"github.com/nats-io/nats.go"
@@ -28,6 +29,14 @@ func (r *request) write(subject string, header, data []byte) error {
 	if size := len(w.Request.Key) + len(header) + len(data); size > api.MaxRequestBytes {
 		return jsapi.TooLarge.Errorf("message size exceeds maximum allowed: key, headers and value have %d bytes, more than %d", size, api.MaxRequestBytes)
 	}
+	// JetStream takes the subject of a purge for a filter, and nats-py passes wildcards on.
+	var rollup string
+	if w.Rollup {
+		filter, ok := keymap.ParseFilter(w.Bucket, subject)
+		if ok && !filter.Single() {
+			rollup = filter.Pattern
+		}
+	}
 	to := r.to(api.SubjectBucketWrite, true)
 	r.bucket, to.Note = w.Bucket, w.Note
 	if w.MsgID != "" { // each stream has its own ids, of any length
@@ -45,10 +54,32 @@ func (r *request) write(subject string, header, data []byte) error {
 			r.fail(err)
 			return
 		}
+		duplicate := hasID && reply.Header[api.HeaderDuplicate] != nil
+		if rollup != "" {
+			r.finishRollup(rollup, written.Revision, duplicate)
+			return
+		}
 		var buffer [128]byte
-		r.succeed(nil, jsapi.AppendPubAck(buffer[:0], r.bucket, r.Domain, written.Revision, hasID && reply.Header[api.HeaderDuplicate] != nil))
+		r.succeed(nil, jsapi.AppendPubAck(buffer[:0], r.bucket, r.Domain, written.Revision, duplicate))
 	})
 	return nil
+}
+
+// finishRollup removes the entries that match a pattern and precede the marker at a revision, and
+// then acknowledges the marker. It does not block.
+func (r *request) finishRollup(pattern string, revision int64, duplicate bool) {
+	incomplete := func(cause error) error {
+		return jsapi.Unavailable.Errorf("the purge is incomplete, and may have taken effect in part: %v", cause)
+	}
+	serve := slowly(func(r *request, _ []byte) (any, error) {
+		if _, err := r.purge(&kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(pattern), Before: revision}); err != nil {
+			return nil, incomplete(err)
+		}
+		return json.RawMessage(jsapi.AppendPubAck(nil, r.bucket, r.Domain, revision, duplicate)), nil
+	})
+	if err := serve(r, nil); err != nil {
+		r.fail(incomplete(err))
+	}
 }
 
 // get serves DIRECT.GET and STREAM.MSG.GET. Both are linearizable.

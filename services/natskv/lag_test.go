@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
 )
 
 // replayingNode has applied less than the nodes that answer its reads.
@@ -32,5 +34,33 @@ func TestUpdatesOnlyWatchWaitsForALaggingNode(t *testing.T) {
 	node.speed.Store(1)
 	if got := create(); strings.Contains(got, "err_code") {
 		t.Errorf("while the node catches up: %s", got)
+	}
+}
+
+// isolatedNode can lose its leader, and counts the reads that would then wait for one.
+type isolatedNode struct {
+	fakeNode
+	isolated atomic.Bool
+	waiting  atomic.Int64
+}
+
+func (n *isolatedNode) Current() bool { return !n.isolated.Load() }
+
+func (n *isolatedNode) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) bool {
+	if m.Subject == api.SubjectBucketEntries && n.isolated.Load() {
+		n.waiting.Add(1)
+	}
+	return n.fakeNode.Submit(principal, m, done)
+}
+
+func TestConsumerInfoWithoutALeaderDoesNotAskTheStore(t *testing.T) {
+	node := &isolatedNode{fakeNode: fakeNode{feeds: make(chan func(*nats.Msg), 1000)}}
+	node.put("a", 1)
+	nc := serveNode(t, node, NewMetrics())
+	createPull(t, nc, "c", "")
+	node.isolated.Store(true)
+	got := string(ask(t, nc, "$JS.API.CONSUMER.INFO.KV_b.c", "").Data)
+	if !strings.Contains(got, `"num_pending":1`) || node.waiting.Load() != 0 {
+		t.Errorf("got %s after %d reads, want the last known count without a read", got, node.waiting.Load())
 	}
 }

@@ -64,8 +64,6 @@ func TestOneDataset(t *testing.T) {
 		done := must.Get(native.Txn().Then(client.Put("/txn/a", []byte("1")), client.Put("/txn/b", []byte("1"))).Commit(ctx))
 		put(t, kv, "a", "2") // b is now the only entry of the transaction
 		expect(t, watch(t, kv, ">", jetstream.ResumeFromRevision(uint64(done.Revision)+1)), "b=1", "a=2", "current")
-		// The transaction may also have deleted b first, and the client may have seen only that.
-		expect(t, watch(t, kv, "b", jetstream.ResumeFromRevision(uint64(done.Revision)+1)), "b=1", "current")
 	})
 
 	t.Run("redelivering a put that follows a delete in its transaction", func(t *testing.T) {

@@ -210,3 +210,20 @@ func (d *differential) otherClients() {
 		return got
 	})
 }
+
+// wildcardPurge sends what purge("jobs.*") sends in nats-py, which does not check the key.
+func (d *differential) wildcardPurge() {
+	d.both("purge with wildcards", func(s *side) string {
+		kv := must.Get(s.js.CreateKeyValue(s.ctx, jetstream.KeyValueConfig{Bucket: "rollup", History: 5}))
+		for _, key := range []string{"jobs", "jobs.a", "jobs.a", "jobs.b", "jobs.b.log", "other.a"} {
+			must.Get(kv.PutString(s.ctx, key, "v"))
+		}
+		must.OK(d.t, kv.Delete(s.ctx, "jobs.b"))
+		var got []string
+		for _, pattern := range []string{"jobs.*", "jobs.>"} {
+			_, failure := ask(d.t, s.js.Conn(), message("$KV.rollup."+pattern, "", "KV-Operation", "PURGE", "Nats-Rollup", "sub"))
+			got = append(got, fmt.Sprint(failure, must.Get(kv.Keys(s.ctx)), must.Get(kv.Status(s.ctx)).Values()))
+		}
+		return fmt.Sprint(got)
+	})
+}

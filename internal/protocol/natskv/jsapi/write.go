@@ -16,7 +16,8 @@ type Write struct {
 	Bucket      string
 	Request     kvpb.BucketWriteRequest
 	MsgID, Note string
-	rollup      bool
+	// Rollup says that a purge removes the earlier entries of all keys that its subject matches.
+	Rollup bool
 }
 
 // Parse reads a message. The request keeps data.
@@ -38,7 +39,7 @@ func (w *Write) Parse(subject string, header, data []byte) error {
 			}
 		}
 	}
-	if w.rollup && w.Request.Operation != kvpb.BucketWriteRequest_PURGE {
+	if w.Rollup && w.Request.Operation != kvpb.BucketWriteRequest_PURGE {
 		return BadRequest.Unsupported("Nats-Rollup without KV-Operation: PURGE")
 	}
 	if w.Request.Operation == kvpb.BucketWriteRequest_PUT {
@@ -72,7 +73,7 @@ func (w *Write) header(name, value string) (err error) {
 			return BadRequest.Errorf("%s: %q is neither DEL nor PURGE", name, value)
 		}
 	case is("Nats-Rollup") && value == "sub":
-		w.rollup = true
+		w.Rollup = true
 	case is("Nats-TTL"):
 		w.Request.TtlMillis, err = parseTTL(value)
 	case is("Nats-Expected-Stream"):

@@ -1,9 +1,11 @@
 package consumer
 
 import (
+	"context"
 	"slices"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -18,6 +20,9 @@ const (
 	recheckEvery = 500 * time.Millisecond
 	// recheckIdleEvery replaces it while the store makes no revision. Trimming a key's history makes none.
 	recheckIdleEvery = 5 * time.Second
+	// infoLeaderWait is how long a request for a consumer's info waits for a leader. It is enough for
+	// an election, and below the 2 s after which Java's client gives up.
+	infoLeaderWait = time.Second
 )
 
 // progress is what a consumer has sent, for other goroutines. The consumer's mutex guards it.
@@ -144,10 +149,24 @@ func (c *consumer) makeRoom() (bool, error) {
 	return room != 0, err
 }
 
+// awaitLeader fails if this node does not follow a leader within infoLeaderWait.
+func (c *consumer) awaitLeader() error {
+	ctx, cancel := context.WithTimeout(c.ctx, infoLeaderWait)
+	defer cancel()
+	if !wait.Poll(ctx, infoLeaderWait/20, c.set.Node.Current) {
+		return ctx.Err()
+	}
+	return nil
+}
+
 // currentInfo calls reply with the state of the consumer, after it has asked the store for the
 // counts. If the store does not answer, they are the last ones known. c.mu is locked during reply.
 func (c *consumer) currentInfo(reply func(*jsapi.ConsumerInfo)) {
-	pending, err := c.countPending()
+	var pending func() int64
+	err := c.awaitLeader()
+	if err == nil {
+		pending, err = c.countPending()
+	}
 	if err == nil {
 		_ = c.dropRemoved() // entries that it misses still count
 		c.woken.Notify()

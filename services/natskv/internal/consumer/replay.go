@@ -56,11 +56,37 @@ func (c *consumer) startPosition() api.Position {
 // skipSeen drops the first change of the revision before the start: the client has seen it, or a
 // later one. So a revision with one change is not repeated.
 func (c *consumer) skipSeen(p *page) {
-	first := api.Position{Revision: c.config.StartSequence - 1}
-	if e := p.entries; len(e) > 0 && e[0].Position == first && (len(e) == 1 || e[1].Position != first) {
-		c.after, p.entries = first, e[1:]
+	entries := p.entries
+	if len(entries) == 0 || entries[0].Position.Revision != c.config.StartSequence-1 {
+		return
+	}
+	first := entries[0].Position
+	shared := len(entries) > 1 && entries[1].Position == first
+	if !shared && c.isFirstChange(first) {
+		c.after, p.entries = first, entries[1:]
 		c.replay.left--
 	}
+}
+
+// isFirstChange reports whether a position is known to be the first one of its revision that concerns
+// the consumer. The bucket's entries cannot prove that, because its history limit may have removed an
+// earlier change. For a single key this node's feed decides. If the revision is compacted or not yet
+// applied here, the entry is sent again, which is safe.
+func (c *consumer) isFirstChange(position api.Position) bool {
+	if position.Sub == 0 {
+		return true
+	}
+	if len(c.filters) != 1 || !c.filters[0].Single() {
+		return false
+	}
+	key, _ := c.filters[0].Range()
+	request := backend.Request{Principal: c.principal, Sender: c.sender, Reply: c.reply, Subject: api.SubjectFeed}
+	ask := &kvpb.FeedRequest{Key: key, After: feed.Wire(feed.End(position.Revision - 1)), MaxBytes: 1}
+	var history kvpb.FeedResponse
+	if err := c.set.Store.Call(c.ctx, request, ask, &history); err != nil || len(history.Events) == 0 {
+		return false
+	}
+	return jsapi.EntryOf(c.id.Bucket, history.Events[0]).Position == position
 }
 
 // start reads the first page, which also checks the bucket and the permissions.
