@@ -1,10 +1,13 @@
 package natskv
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -14,6 +17,9 @@ import (
 const (
 	apiPrefix   = "$JS.API."
 	writePrefix = keymap.SubjectPrefix
+	// versionWait is below the 2 s after which jnats gives up, so that it gets the reason.
+	versionWait = 1500 * time.Millisecond
+	versionPoll = 20 * time.Millisecond
 )
 
 // operation is a request below $JS.API.
@@ -25,7 +31,12 @@ type operation struct {
 	ordered bool
 	// serve must not block, nor keep the body. If it returns an error, it has not answered.
 	serve func(r *request, body []byte) error
+	// slow is set instead of serve for a request that runs in its own goroutine.
+	slow slowHandler
 }
+
+// slowHandler may wait for the store, and returns the response.
+type slowHandler func(r *request, body []byte) (any, error)
 
 var (
 	opWrite       = &operation{name: "write"}
@@ -40,17 +51,17 @@ var operations = []*operation{
 	{subject: "STREAM.MSG.GET.", name: "stream_msg_get", serve: (*request).get},
 	{subject: "CONSUMER.CREATE.", name: "consumer_create", ordered: true, serve: (*request).createConsumer},
 	{subject: "CONSUMER.DURABLE.CREATE.", name: "consumer_create", ordered: true, serve: (*request).createConsumer},
-	{subject: "CONSUMER.NAMES.", name: "consumer_names", serve: slowly((*request).consumerNames)},
+	{subject: "CONSUMER.NAMES.", name: "consumer_names", slow: (*request).consumerNames},
 	{subject: "CONSUMER.INFO.", name: "consumer_info", ordered: true, serve: (*request).consumerInfo},
 	{subject: "CONSUMER.DELETE.", name: "consumer_delete", ordered: true, serve: (*request).deleteConsumer},
-	{subject: "INFO", name: "account_info", serve: slowly((*request).accountInfo)},
-	{subject: "STREAM.INFO.", name: "stream_info", serve: slowly((*request).bucketInfo)},
-	{subject: "STREAM.CREATE.", name: "stream_create", serve: slowly((*request).createBucket)},
-	{subject: "STREAM.UPDATE.", name: "stream_update", serve: slowly((*request).updateBucket)},
-	{subject: "STREAM.DELETE.", name: "stream_delete", serve: slowly((*request).deleteBucket)},
-	{subject: "STREAM.PURGE.", name: "stream_purge", serve: slowly((*request).purgeBucket)},
-	{subject: "STREAM.NAMES", name: "stream_names", serve: slowly((*request).bucketNames)},
-	{subject: "STREAM.LIST", name: "stream_list", serve: slowly((*request).listBuckets)},
+	{subject: "INFO", name: "account_info", slow: (*request).accountInfo},
+	{subject: "STREAM.INFO.", name: "stream_info", slow: (*request).bucketInfo},
+	{subject: "STREAM.CREATE.", name: "stream_create", slow: (*request).createBucket},
+	{subject: "STREAM.UPDATE.", name: "stream_update", slow: (*request).updateBucket},
+	{subject: "STREAM.DELETE.", name: "stream_delete", slow: (*request).deleteBucket},
+	{subject: "STREAM.PURGE.", name: "stream_purge", slow: (*request).purgeBucket},
+	{subject: "STREAM.NAMES", name: "stream_names", slow: (*request).bucketNames},
+	{subject: "STREAM.LIST", name: "stream_list", slow: (*request).listBuckets},
 }
 
 // request is a client's request, which is answered once.
@@ -104,13 +115,15 @@ func (s *session) receive(m *natsbus.RouteMsg, withinShare bool) {
 		r.refuse()
 		return
 	}
-	if err == nil {
+	if err == nil && r.op.slow == nil {
 		err = s.Node.Supported()
 	}
 	switch {
 	case err != nil:
 	case write:
 		err = r.write(subject, m.Header, m.Data)
+	case r.op.slow != nil:
+		err = r.slowly(r.op.slow, m.Data)
 	default:
 		err = r.op.serve(r, m.Data)
 	}
@@ -145,22 +158,38 @@ func (r *request) find(subject string) error {
 	return jsapi.BadRequest.Unsupported("%s%s", apiPrefix, subject)
 }
 
-// slowly runs a handler that waits for the store in a goroutine, and answers with its response.
-func slowly(serve func(r *request, body []byte) (any, error)) func(*request, []byte) error {
-	return func(r *request, body []byte) error {
-		if len(body) > jsapi.MaxRequestBytes {
-			return jsapi.BadRequest.Errorf("the request has %d bytes, more than %d", len(body), jsapi.MaxRequestBytes)
+// slowly runs a handler in a goroutine, and answers with its response. If it returns an error, it
+// has not answered.
+func (r *request) slowly(serve slowHandler, body []byte) error {
+	if len(body) > jsapi.MaxRequestBytes {
+		return jsapi.BadRequest.Errorf("the request has %d bytes, more than %d", len(body), jsapi.MaxRequestBytes)
+	}
+	own, ok := r.slow.Take(r.sender, 1)
+	if !ok {
+		return jsapi.Unavailable.Errorf("this client has %d bucket requests in progress on this node, more than its share: try again later", own)
+	}
+	body = append([]byte(nil), body...)
+	go func() {
+		defer r.slow.Add(r.sender, -1)
+		if err := r.awaitSupported(); err != nil {
+			r.fail(err)
+			return
 		}
-		if own, ok := r.slow.Take(r.sender, 1); !ok {
-			return jsapi.Unavailable.Errorf("this client has %d bucket requests in progress on this node, more than its share: try again later", own)
-		}
-		body = append([]byte(nil), body...)
-		go func() {
-			defer r.slow.Add(r.sender, -1)
-			r.respond(serve(r, body))
-		}()
+		r.respond(serve(r, body))
+	}()
+	return nil
+}
+
+// awaitSupported waits briefly for a cluster version that has buckets. A new cluster reports that it
+// is ready a moment before it has raised its version, and clients do not repeat a refused request.
+// Only requests about buckets need to wait, because such a cluster has no bucket yet.
+func (r *request) awaitSupported() error {
+	if r.Node.Supported() == nil {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(r.ctx, versionWait)
+	defer cancel()
+	return wait.Retry(ctx, versionPoll, r.Node.Supported)
 }
 
 // to addresses a request to the store in the client's name.

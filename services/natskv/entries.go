@@ -71,13 +71,13 @@ func (r *request) finishRollup(pattern string, revision int64, duplicate bool) {
 	incomplete := func(cause error) error {
 		return jsapi.Unavailable.Errorf("the purge is incomplete, and may have taken effect in part: %v", cause)
 	}
-	serve := slowly(func(r *request, _ []byte) (any, error) {
+	purge := func(r *request, _ []byte) (any, error) {
 		if _, err := r.purge(&kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(pattern), Before: revision}); err != nil {
 			return nil, incomplete(err)
 		}
 		return json.RawMessage(jsapi.AppendPubAck(nil, r.bucket, r.Domain, revision, duplicate)), nil
-	})
-	if err := serve(r, nil); err != nil {
+	}
+	if err := r.slowly(purge, nil); err != nil {
 		r.fail(incomplete(err))
 	}
 }
