@@ -20,6 +20,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 )
 
 // What cannot be done is refused with the codes and texts that clients know, and
@@ -57,7 +58,7 @@ func TestRefusals(t *testing.T) {
 		{maintenance + "Downgrade", &pb.DowngradeRequest{Action: pb.DowngradeRequest_ENABLE, Version: "3.6.1"}, unimplemented("kvorum: downgrade is not supported")},
 		{maintenance + "Downgrade", &pb.DowngradeRequest{Action: 7}, status.Error(codes.Unknown, "etcdserver: unknown method")},
 
-		{auth + "AuthEnable", &pb.AuthEnableRequest{}, errNoKey},
+		{auth + "AuthEnable", &pb.AuthEnableRequest{}, authn.ErrNoKey},
 		{auth + "Authenticate", &pb.AuthenticateRequest{Name: "root"}, rpctypes.ErrGRPCAuthNotEnabled},
 		{auth + "UserAdd", &pb.AuthUserAddRequest{}, rpctypes.ErrGRPCUserEmpty},
 		{auth + "UserGet", &pb.AuthUserGetRequest{}, rpctypes.ErrGRPCUserNotFound},

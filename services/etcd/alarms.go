@@ -15,9 +15,9 @@ import (
 // Alarm lists the alarms of the nodes, and raises or clears NOSPACE by hand. An alarm that a node
 // has raised itself lasts as long as its cause.
 func (s *maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
-	need := s.store.needRoot
+	need := s.store.authority().NeedRoot
 	if r.Action == pb.AlarmRequest_GET {
-		need = s.store.needLogin
+		need = s.store.authority().NeedLogin
 	}
 	if err := need(ctx); err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ func BenchmarkBare(b *testing.B) {
 	defer cancel()
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := s.Conn().RequestMsgWithContext(ctx, msg); err != nil {
+		if _, err := s.client.Conn().RequestMsgWithContext(ctx, msg); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/clients"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
@@ -33,20 +34,20 @@ func newClients(st *store) *clients.Registry {
 type clientStore struct{ *store }
 
 func (s clientStore) Identify(ctx context.Context, token string) (*kvpb.AuthStatusResponse, error) {
-	if token == noToken || token == "" && !s.onHub {
+	if token == authn.NoToken || token == "" && !s.onHub {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(client.Acting(ctx, token), clientsTimeout)
 	defer cancel()
-	return s.AuthStatus(ctx)
+	return s.client.AuthStatus(ctx)
 }
 
 func (s clientStore) Report(ctx context.Context, r *kvpb.GatewayRequest) (*kvpb.GatewayResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, clientsTimeout)
 	defer cancel()
-	r.Inbox = usage.Clip(s.Conn().NewRespInbox())
+	r.Inbox = usage.Clip(s.client.Conn().NewRespInbox())
 	resp := new(kvpb.GatewayResponse)
-	return resp, s.Call(ctx, api.SubjectGateway, r, resp)
+	return resp, s.client.Call(ctx, api.SubjectGateway, r, resp)
 }
 
 // connectionOf returns the address of the client that makes a call.

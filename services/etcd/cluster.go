@@ -12,6 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
@@ -37,7 +38,7 @@ func (s *clusterServer) MemberList(ctx context.Context, r *pb.MemberListRequest)
 	if err == nil && s.inside {
 		_, _ = s.store.survey(ctx) // who does not tell its URLs now has those of before
 	}
-	if err = convert.Error(ctx, err); err == nil || isRefused(err) || r.Linearizable && !errors.Is(err, errOldLeader) {
+	if err = convert.Error(ctx, err); err == nil || authn.IsRefused(err) || r.Linearizable && !errors.Is(err, errOldLeader) {
 		return &pb.MemberListResponse{Header: header, Members: s.list(ctx, members)}, err
 	}
 	n, err := s.store.status(ctx, "")

@@ -23,14 +23,12 @@
 //	              checks in reconfigure.go
 //	maintenance.go, on survey.go: what the nodes report about themselves
 //	snapshot.go   a database of etcd, made of the store's backup
-//	auth.go, roles.go: the Auth service, on the store's own users and roles
-//	caller.go     who calls: a token, or with logins.go a certificate; permits.go asks
-//	              the nodes what he may do where they are not asked anyway
-//	session.go    session tokens, with which calls outlive their client's token
+//	authority.go  the store as package internal/authn uses it
 //	http.go       version and the JSON form of the API; with health.go and exposition.go
 //
 // Package internal/convert validates and translates requests, responses and errors. Package
-// internal/mux serves gRPC and HTTP on one port, with or without TLS.
+// internal/mux serves gRPC and HTTP on one port, with or without TLS. Package internal/authn finds
+// out who calls, and is the Auth service.
 //
 // # What it guarantees
 //

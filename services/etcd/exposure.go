@@ -24,8 +24,8 @@ func (c *Config) exposedAt(address net.Addr) string {
 func warnIfOpen(ctx context.Context, st *store, address string, log *slog.Logger) {
 	var asked uint64
 	for {
-		if connection := st.Conn().Stats().Reconnects + 1; connection != asked {
-			if auth, err := st.AuthStatus(ctx); err == nil {
+		if connection := st.client.Conn().Stats().Reconnects + 1; connection != asked {
+			if auth, err := st.client.AuthStatus(ctx); err == nil {
 				if !auth.Enabled {
 					log.Warn("anonymous clients can read and write every key: "+api.OpenListenerAdvice, "listeners", "etcd "+address)
 				} else if auth.User != "" {

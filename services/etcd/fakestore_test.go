@@ -65,7 +65,7 @@ func fakeStore(t testing.TB, told answers) *store {
 	if err := nc.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	s := &store{Client: mustconnect.Client(t, url, client.Timeout(requestTimeout))}
+	s := &store{client: mustconnect.Client(t, url, client.Timeout(requestTimeout))}
 	if _, err := s.status(t.Context(), ""); err != nil {
 		t.Fatal(err)
 	}

@@ -55,12 +55,12 @@ var errKeyless = api.Errorf(api.KindUnavailable, "authentication is enabled, and
 func (s *store) askPage(ctx context.Context, r *kvpb.RangeRequest) (*nats.Msg, client.Answerer, error) {
 	revision, compacted := s.Seen()
 	if !r.Serializable || r.MinRevision != 0 { // that of another page
-		reply, from, err := s.Ask(ctx, api.SubjectRange, r)
+		reply, from, err := s.client.Ask(ctx, api.SubjectRange, r)
 		return reply, from, s.refused(err)
 	}
 	if isGone(r, compacted) { // a node authorizes the caller first, and may be of another store
 		count := &kvpb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd, CountOnly: true, Serializable: true}
-		_, from, err := s.Ask(ctx, api.SubjectRange, count)
+		_, from, err := s.client.Ask(ctx, api.SubjectRange, count)
 		if err != nil {
 			return nil, client.Answerer{}, s.refused(err)
 		}
@@ -74,10 +74,10 @@ func (s *store) askPage(ctx context.Context, r *kvpb.RangeRequest) (*nats.Msg, c
 	fresh.MinRevision = revision
 	soon, cancel := context.WithTimeout(ctx, catchUpPatience)
 	defer cancel()
-	reply, from, err := s.Ask(soon, api.SubjectRange, fresh)
+	reply, from, err := s.client.Ask(soon, api.SubjectRange, fresh)
 	if soon.Err() != nil && ctx.Err() == nil {
 		fresh.Serializable, fresh.MinRevision = false, 0
-		reply, from, err = s.Ask(ctx, api.SubjectRange, fresh)
+		reply, from, err = s.client.Ask(ctx, api.SubjectRange, fresh)
 	}
 	return reply, from, s.refused(err)
 }

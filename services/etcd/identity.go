@@ -119,7 +119,7 @@ func (s *store) suspect() {
 
 // verifyAfterReconnect verifies the store if the connection is a new one.
 func (s *store) verifyAfterReconnect(ctx context.Context) {
-	if n := s.Conn().Stats().Reconnects; n != s.id.reconnects.Load() {
+	if n := s.client.Conn().Stats().Reconnects; n != s.id.reconnects.Load() {
 		s.verify(ctx)
 		s.id.reconnects.Store(n)
 	}
@@ -135,7 +135,7 @@ func (s *store) verify(ctx context.Context) {
 	if n, err := s.status(ctx, ""); err != nil || n.ClusterUid != "" || n.Revision >= seen {
 		return
 	}
-	now, err := s.Exchange(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte{0}, CountOnly: true}, new(kvpb.RangeResponse))
+	now, err := s.client.Exchange(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte{0}, CountOnly: true}, new(kvpb.RangeResponse))
 	if err == nil && now.Revision < seen {
 		s.replaced(generation, now.Revision)
 	}

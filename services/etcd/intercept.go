@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/clients"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
@@ -26,7 +27,7 @@ import (
 // is one. It also finds out who calls.
 type interceptor struct {
 	leader    leadership
-	logins    logins
+	logins    *authn.Logins
 	streams   streams
 	metrics   *metrics
 	clients   *clients.Registry
@@ -56,7 +57,7 @@ func (i *interceptor) unary(ctx context.Context, req any, info *grpc.UnaryServer
 			i.metrics.pending.Inc()
 		}
 		call := newCall(traced(ctx))
-		resp, err = i.logins.callUnary(call, req, info, func(ctx context.Context, req any) (any, error) {
+		resp, err = i.logins.CallUnary(call, req, info, func(ctx context.Context, req any) (any, error) {
 			return i.admission.serve(ctx, call, req, handler)
 		})
 		if proposes {
@@ -73,11 +74,11 @@ func (i *interceptor) stream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 	ctx := ss.Context()
 	needsLeader, err := i.admit(ctx, "stream")
 	if err == nil {
-		ctx, err = i.logins.streamContext(newCall(traced(ctx)))
+		ctx, err = i.logins.StreamContext(newCall(traced(ctx)))
 	}
 	if err == nil {
 		identify(ctx, fair.CallOf(ctx))
-		err = i.streams.serve(ctx, srv, i.logins.extending(ss), needsLeader, m, handler)
+		err = i.streams.serve(ctx, srv, i.logins.Extending(ss), needsLeader, m, handler)
 	}
 	c.end(err)
 	return err

@@ -134,7 +134,7 @@ func (s *kvServer) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 
 func (s *kvServer) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
 	if r.Revision < 1 {
-		return nil, cmp.Or(s.store.needRoot(ctx), rpctypes.ErrGRPCCompacted) // the store begins with revision 1
+		return nil, cmp.Or(s.store.authority().NeedRoot(ctx), rpctypes.ErrGRPCCompacted) // the store begins with revision 1
 	}
 	header, err := s.store.call(ctx, api.SubjectCompact, &kvpb.CompactRequest{Revision: r.Revision, Physical: r.Physical}, new(kvpb.CompactResponse))
 	if err != nil {

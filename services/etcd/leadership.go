@@ -86,7 +86,7 @@ func (l *leadership) ask() bool {
 	if err != nil || first.Leader != "" {
 		return err == nil
 	}
-	if l.store.Conn().Opts.InProcessServer != nil {
+	if l.store.client.Conn().Opts.InProcessServer != nil {
 		return false
 	}
 	for _, n := range l.store.others(ctx, first) {

@@ -48,7 +48,7 @@ func (s *leaseServer) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (
 
 func (s *leaseServer) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
 	if r.ID == 0 {
-		return nil, cmp.Or(s.store.needLogin(ctx), rpctypes.ErrGRPCLeaseNotFound) // for the store it is no id
+		return nil, cmp.Or(s.store.authority().NeedLogin(ctx), rpctypes.ErrGRPCLeaseNotFound) // for the store it is no id
 	}
 	header, err := s.store.call(ctx, api.SubjectLeaseRevoke, &kvpb.LeaseRevokeRequest{Id: r.ID}, new(kvpb.LeaseRevokeResponse))
 	if err != nil {

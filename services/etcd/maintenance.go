@@ -33,7 +33,7 @@ type maintenanceServer struct {
 }
 
 func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
-	if err := s.store.needLogin(ctx); err != nil {
+	if err := s.store.authority().NeedLogin(ctx); err != nil {
 		return nil, err
 	}
 	v, err := s.store.survey(ctx)
@@ -62,7 +62,7 @@ func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 // Defragment has one node after the other give disk space back, so that the others are quick
 // meanwhile. It leaves out who cannot be reached, and nodes of a version that does not know how.
 func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	if err := s.store.needRoot(ctx); err != nil {
+	if err := s.store.authority().NeedRoot(ctx); err != nil {
 		return nil, err
 	}
 	v, err := s.store.survey(ctx)
@@ -70,7 +70,7 @@ func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequ
 		return nil, err
 	}
 	for _, n := range v.nodes {
-		if _, err := s.store.Defragment(ctx, n.Node); err != nil && api.KindOf(err) != api.KindUnknownOperation {
+		if _, err := s.store.client.Defragment(ctx, n.Node); err != nil && api.KindOf(err) != api.KindUnknownOperation {
 			return nil, convert.Error(ctx, s.store.refused(err))
 		}
 	}
@@ -80,7 +80,7 @@ func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequ
 // MoveLeader has any member lead that votes. Without a leader no gateway can speak
 // for it.
 func (s *maintenanceServer) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
-	if err := s.store.needRoot(ctx); err != nil {
+	if err := s.store.authority().NeedRoot(ctx); err != nil {
 		return nil, err
 	}
 	n, err := s.store.status(ctx, "")
@@ -102,7 +102,7 @@ func (s *maintenanceServer) MoveLeader(ctx context.Context, r *pb.MoveLeaderRequ
 
 // Downgrade checks what etcd checks. There is no older version to go back to.
 func (s *maintenanceServer) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
-	if err := s.store.needRoot(ctx); err != nil {
+	if err := s.store.authority().NeedRoot(ctx); err != nil {
 		return nil, err
 	}
 	switch r.Action {
@@ -140,7 +140,7 @@ func (s *maintenanceServer) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.Ha
 // HashKV hashes what can be read at a revision, unlike etcd not its history as
 // well. It is the same for the same state, whichever gateway and node answer.
 func (s *maintenanceServer) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
-	if err := s.store.needRoot(ctx); err != nil {
+	if err := s.store.authority().NeedRoot(ctx); err != nil {
 		return nil, err
 	}
 	n, err := s.store.status(ctx, "")

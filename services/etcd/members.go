@@ -15,6 +15,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
@@ -79,7 +80,7 @@ type change struct {
 func (s *store) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.ResponseHeader, error) {
 	soon, cancel := context.WithTimeout(ctx, memberPatience)
 	defer cancel()
-	if err := s.needRoot(soon); isRefused(err) { // the leader authorizes as well, but etcd does it first
+	if err := s.authority().NeedRoot(soon); authn.IsRefused(err) { // the leader authorizes as well, but etcd does it first
 		return nil, nil, err
 	}
 	var refusal error

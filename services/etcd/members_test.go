@@ -205,7 +205,7 @@ func TestMembersOfAnOldLeader(t *testing.T) {
 func TestHeadersOfNewNodes(t *testing.T) {
 	nodes := newFakeNodes(t)
 	c := mustconnect.Client(t, nodes.url)
-	s := &store{Client: c}
+	s := &store{client: c}
 	must.OK(t, must.Err(s.status(t.Context(), "")))
 	nodes.change(func(all []*kvpb.StatusResponse) {
 		all[0].Members = append(all[0].Members[1:], &kvpb.Member{Name: "node-4", Id: 14})

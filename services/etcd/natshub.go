@@ -3,9 +3,6 @@ package etcd
 import (
 	"net"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/svc"
 )
@@ -14,12 +11,8 @@ import (
 // ignores tokens. So the gateway cannot tell its clients apart, and its listener must keep
 // strangers out.
 
-var (
-	errLoginOnHub = status.Error(codes.FailedPrecondition,
-		"kvorum: this gateway is behind a NATS hub, where all clients act as the user of the hub's link: connect without a user name")
-	errAnonymousLink = api.Errorf(api.KindUnavailable,
-		"the NATS hub or the store requires authentication: check --creds or the credentials in --nats, and that the hub's link logs in as a user")
-)
+var errAnonymousLink = api.Errorf(api.KindUnavailable,
+	"the NATS hub or the store requires authentication: check --creds or the credentials in --nats, and that the hub's link logs in as a user")
 
 // checkHub rejects settings that would give the link's rights, or the gateway's key, to others.
 func (c *Config) checkHub() error {

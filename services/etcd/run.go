@@ -24,6 +24,7 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/etcd/hub"
+	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 	"github.com/kvorum/kvorum/services/etcd/internal/httpgrpc"
@@ -85,9 +86,9 @@ func serve(ctx context.Context, cfg Config, l net.Listener) error {
 	if st == nil {
 		return nil // it was stopped before
 	}
-	defer st.Close()
+	defer st.client.Close()
 	if cfg.NATSCerts != nil {
-		go cfg.NATSCerts.WatchClient(st.Conn())
+		go cfg.NATSCerts.WatchClient(st.client.Conn())
 	}
 	if cfg.exposed != "" {
 		go warnIfOpen(ctx, st, cfg.exposed, cfg.Logger)
@@ -129,7 +130,7 @@ func connect(ctx context.Context, cfg Config) *store {
 	for ctx.Err() == nil {
 		c, err := client.Connect(ctx, cfg.NATS, cfg.connection()...)
 		if err == nil {
-			st := &store{Client: c, keyed: cfg.Key != "", onHub: cfg.Hub.OnHub(), extraBytes: max(cfg.MaxRequestBytes-api.MaxRequestBytes, 0)}
+			st := &store{client: c, keyed: cfg.Key != "", onHub: cfg.Hub.OnHub(), extraBytes: max(cfg.MaxRequestBytes-api.MaxRequestBytes, 0)}
 			if cfg.Node != nil {
 				st.node = c.Conn().ConnectedServerName()
 			}
@@ -165,7 +166,8 @@ func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.A
 	st.id.log = cfg.Logger
 	st.id.watches.Store(s.watches)
 	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction
-	s.calls.leader.store, s.calls.logins.store, s.calls.metrics = st, st, m
+	s.calls.leader.store, s.calls.metrics = st, m
+	s.calls.logins = authn.NewLogins(st.authority())
 	s.calls.clients = newClients(st)
 	s.calls.admission = newAdmission(budget.MemoryBytes())
 	s.grpc = grpc.NewServer(s.calls.options()...)
@@ -175,7 +177,7 @@ func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.A
 	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, interval: cfg.ProgressInterval})
 	pb.RegisterClusterServer(s, &clusterServer{store: st, advertise: cfg.Advertise, address: address.String(), tls: cfg.TLS != nil, inside: cfg.Node != nil})
 	pb.RegisterMaintenanceServer(s, &maintenanceServer{store: st, log: cfg.Logger, snapshots: make(chan struct{}, snapshotsMax)})
-	pb.RegisterAuthServer(s, &authServer{store: st, log: cfg.Logger, keyed: cfg.Key != ""})
+	pb.RegisterAuthServer(s, authn.NewServer(st.authority(), cfg.Logger, cfg.Key != ""))
 	v3lockpb.RegisterLockServer(s, &lockServer{client: self.Client})
 	v3electionpb.RegisterElectionServer(s, &electionServer{client: self.Client})
 	grpc_health_v1.RegisterHealthServer(s, s.health)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 )
 
 // metadataSender carries the name of the client's connection when the gateway calls itself. Its
@@ -35,7 +36,7 @@ func newCall(ctx context.Context) *fair.Call {
 // tokens start with the user's id; a JWT stands for itself.
 func identify(ctx context.Context, call *fair.Call) {
 	token := client.TokenOf(ctx)
-	if token == "" || token == noToken {
+	if token == "" || token == authn.NoToken {
 		return
 	}
 	if !strings.HasPrefix(token, "ey") {

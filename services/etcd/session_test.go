@@ -1,13 +1,20 @@
 package etcd
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"log/slog"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/peer"
+
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 )
 
 // A certificate's stream gets a session token, also after a password change has revoked the
@@ -17,12 +24,16 @@ func TestCertificateSessions(t *testing.T) {
 	addUsers(t, s.etcd)
 	enable(t, s.etcd)
 	root := logIn(t, s.address, "root")
-	l := &logins{store: connect(ctx, Config{NATS: s.nats, Key: testKey, Logger: slog.New(slog.DiscardHandler)})}
-	defer l.store.Close()
+	st := connect(ctx, Config{NATS: s.nats, Key: testKey, Logger: slog.New(slog.DiscardHandler)})
+	defer st.client.Close()
+	logins := authn.NewLogins(st.authority())
+	certificate := &x509.Certificate{Subject: pkix.Name{CommonName: "ann"}}
+	state := tls.ConnectionState{PeerCertificates: []*x509.Certificate{certificate}, VerifiedChains: [][]*x509.Certificate{{certificate}}}
+	asAnn := peer.NewContext(ctx, &peer.Peer{AuthInfo: credentials.TLSInfo{State: state}})
 	for changes := range 2 {
-		acting, err := l.enterVerified(ctx, "ann")
+		acting, err := logins.StreamContext(asAnn)
 		if err == nil {
-			err = l.store.needLogin(acting)
+			err = st.authority().NeedLogin(acting)
 		}
 		if err != nil {
 			t.Fatalf("after %d password changes: %v", changes, err)

@@ -33,7 +33,7 @@ const (
 // never fails with Unavailable, which clientv3 would silently retry a hundred times.
 func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
 	ctx := stream.Context()
-	err := s.store.needRoot(ctx)
+	err := s.store.authority().NeedRoot(ctx)
 	var f *etcddb.File
 	if err == nil {
 		f, err = s.writeCurrent(ctx)
@@ -92,7 +92,7 @@ func (s *maintenanceServer) write(ctx context.Context, ask *kvpb.BackupRequest) 
 	if err != nil {
 		return nil, errSnapshot(err)
 	}
-	err = s.store.Backup(bounded(ctx), ask, func(page []byte) error {
+	err = s.store.client.Backup(bounded(ctx), ask, func(page []byte) error {
 		p := &kvpb.BackupPage{}
 		if err := proto.Unmarshal(page, p); err != nil {
 			return err

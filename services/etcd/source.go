@@ -28,18 +28,18 @@ var _ hub.Passer = source{}
 const passTimeout = 5 * time.Second
 
 func newSource(st *store, log *slog.Logger) source {
-	return source{store: st, log: log, following: feed.Named(st.Client, "gateway "+rand.Text())}
+	return source{store: st, log: log, following: feed.Named(st.client, "gateway "+rand.Text())}
 }
 
 // Revision is one that some node has reached.
 func (s source) Revision(ctx context.Context) (revision int64, users uint64, err error) {
 	n := new(kvpb.StatusResponse)
-	if err := s.Call(ctx, api.SubjectStatus, &kvpb.StatusRequest{}, n); err != nil {
+	if err := s.client.Call(ctx, api.SubjectStatus, &kvpb.StatusRequest{}, n); err != nil {
 		return 0, 0, err
 	}
 	s.observe(n.ClusterUid, n.Revision)
 	auth := new(kvpb.AuthStatusResponse)
-	err = s.Call(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, auth)
+	err = s.client.Call(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, auth)
 	switch {
 	case api.KindOf(err) == api.KindUnknownOperation: // a node that knows no users
 		err = nil
@@ -67,7 +67,7 @@ func (s source) Follow(ctx context.Context, after api.Position, handle func(*kvp
 // Page asks for the gateway itself: the hub sees to it that a client may read what it gets.
 func (s source) Page(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
 	resp := new(kvpb.FeedResponse)
-	if err := s.Call(client.Acting(ctx, ""), api.SubjectFeed, r, resp); err != nil {
+	if err := s.client.Call(client.Acting(ctx, ""), api.SubjectFeed, r, resp); err != nil {
 		return nil, err
 	}
 	return s.identified(resp)

@@ -26,10 +26,10 @@ const requestTimeout = 7 * time.Second
 // store is the gateway's connection to Kvorum. Its status is asked for before
 // anything else: headers need to know the members, and no write may fail for that.
 type store struct {
-	*client.Client
-	keyed bool   // see Config.Key
-	onHub bool   // all clients act as the user of the hub's link
-	node  string // the name of the node in whose process the gateway runs; "" if it has its own
+	client *client.Client
+	keyed  bool   // see Config.Key
+	onHub  bool   // all clients act as the user of the hub's link
+	node   string // the name of the node in whose process the gateway runs; "" if it has its own
 	// extraBytes is how far Config.MaxRequestBytes is above its default.
 	extraBytes int
 	// guarded: users count, as somebody was told last. It only tells whether to ask.
@@ -59,7 +59,7 @@ func (s *store) receiveBytes() int { return receiveBytesMax + s.extraBytes }
 // exchange sends a message of the contract. It takes no longer than etcd would,
 // whatever deadline the client has.
 func (s *store) exchange(ctx context.Context, subject string, req, resp proto.Message) (client.Answerer, error) {
-	from, err := s.Exchange(bounded(ctx), subject, req, resp)
+	from, err := s.client.Exchange(bounded(ctx), subject, req, resp)
 	s.observe(from.ClusterUID, from.Revision)
 	s.raiseFor(from.ClusterUID, &s.revision, from.Revision)
 	return from, s.refused(err)
@@ -96,7 +96,7 @@ func (s *store) call(ctx context.Context, subject string, req, resp proto.Messag
 // send is call for a request that has its key in the subject and an answer
 // without a body.
 func (s *store) send(ctx context.Context, m *nats.Msg) (*pb.ResponseHeader, error) {
-	_, from, err := s.Send(bounded(ctx), m)
+	_, from, err := s.client.Send(bounded(ctx), m)
 	if err != nil {
 		return nil, convert.Error(ctx, s.refused(err))
 	}
@@ -134,7 +134,7 @@ func (s *store) status(ctx context.Context, node string) (*kvpb.StatusResponse, 
 		return s.askStatus(ctx, node)
 	}
 	var known []string
-	switch c, near := s.cluster.Load(), s.Conn().ConnectedServerName(); {
+	switch c, near := s.cluster.Load(), s.client.Conn().ConnectedServerName(); {
 	case c == nil || near == "":
 	case c.members[near] != 0:
 		known = []string{near}

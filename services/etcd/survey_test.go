@@ -17,7 +17,7 @@ import (
 func TestHealthAsksNoOtherFollower(t *testing.T) {
 	ctx, nodes := testContext(t), newFakeNodes(t)
 	c := mustconnect.Client(t, nodes.url)
-	st := &store{Client: c, node: "node-3"}
+	st := &store{client: c, node: "node-3"}
 	if reason := st.unhealthy(ctx, nil, false); reason != "" {
 		t.Fatal(reason)
 	}
@@ -42,7 +42,7 @@ func TestStatusBehindHubNamesNodes(t *testing.T) {
 	must.OK(t, nc.Flush())
 	ctx := testContext(t)
 	c := mustconnect.Client(t, url)
-	st := &store{Client: c}
+	st := &store{client: c}
 	st.learn(1, []*kvpb.Member{{Name: "hung", Id: 1}, {Name: "healthy", Id: 2}})
 	for { // a busy machine can make the healthy node late
 		n, err := st.status(ctx, "")

@@ -20,6 +20,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/certs/authority"
+	"github.com/kvorum/kvorum/services/etcd/internal/authn"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
 )
 
@@ -72,7 +73,7 @@ func TestTLS(t *testing.T) {
 		t.Errorf("ann locks: %v", err)
 	}
 	events(t, ann.Watch(ctx, "a", clientv3.WithRev(1)), 1)
-	proxied := metadata.AppendToOutgoingContext(ctx, metadataProxied, "application/json")
+	proxied := metadata.AppendToOutgoingContext(ctx, authn.MetadataProxied, "application/json")
 	if _, err := pb.NewKVClient(conn).Range(proxied, &pb.RangeRequest{Key: []byte("a")}); !same(err, rpctypes.ErrGRPCUserEmpty) {
 		t.Errorf("a proxy with ann's certificate: %v", err)
 	}

@@ -1,4 +1,4 @@
-package etcd
+package authn
 
 import (
 	"cmp"
@@ -19,55 +19,61 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
-// authServer is the Auth service, except for roles: see roles.go. What etcd finds wrong
+// Server is the Auth service, except for roles: see roles.go. What etcd finds wrong
 // with a request by itself, it only tells those who may make it.
-type authServer struct {
-	store *store
-	log   *slog.Logger
-	keyed bool // the nodes know this gateway: see Config.Key
+type Server struct {
+	authority Authority
+	log       *slog.Logger
+	keyed     bool // the nodes know this gateway: see etcd.Config.Key
 	pb.UnsafeAuthServer
 }
 
+// NewServer returns the Auth service of a gateway. keyed says that the gateway has the cluster's key.
+func NewServer(authority Authority, log *slog.Logger, keyed bool) *Server {
+	return &Server{authority: authority, log: log, keyed: keyed}
+}
+
 var (
-	errNoKey = status.Error(codes.FailedPrecondition, "kvorum: this gateway cannot authenticate users: restart all gateways with --secret-file, then enable authentication")
+	// ErrNoKey refuses to enable authentication through a gateway that would then be locked out.
+	ErrNoKey = status.Error(codes.FailedPrecondition, "kvorum: this gateway cannot authenticate users: restart all gateways with --secret-file, then enable authentication")
 	errHash  = status.Error(codes.InvalidArgument, "kvorum: hashedPassword is not the base64 form of a bcrypt hash")
 )
 
 // change changes users and roles.
-func (s *authServer) change(ctx context.Context, changes ...*kvpb.AuthChange) (*pb.ResponseHeader, error) {
+func (s *Server) change(ctx context.Context, changes ...*kvpb.AuthChange) (*pb.ResponseHeader, error) {
 	resp := new(kvpb.AuthChangeResponse)
-	h, err := s.store.call(ctx, api.SubjectAuthChange, &kvpb.AuthChangeRequest{Changes: changes}, resp)
+	h, err := s.authority.Call(ctx, api.SubjectAuthChange, &kvpb.AuthChangeRequest{Changes: changes}, resp)
 	if len(resp.Behind) > 0 {
 		s.log.Warn("some nodes are lagging: until they apply this change of users or roles, they allow reads with the old permissions", "nodes", resp.Behind)
 	}
 	return h, err
 }
 
-func (s *authServer) list(ctx context.Context, user, role string) (*kvpb.AuthListResponse, *pb.ResponseHeader, error) {
+func (s *Server) list(ctx context.Context, user, role string) (*kvpb.AuthListResponse, *pb.ResponseHeader, error) {
 	resp := new(kvpb.AuthListResponse)
-	h, err := s.store.call(ctx, api.SubjectAuthList, &kvpb.AuthListRequest{User: user, Role: role}, resp)
+	h, err := s.authority.Call(ctx, api.SubjectAuthList, &kvpb.AuthListRequest{User: user, Role: role}, resp)
 	return resp, h, err
 }
 
-func (s *authServer) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
+func (s *Server) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
 	resp := new(kvpb.AuthStatusResponse)
-	from, err := s.store.exchange(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, resp)
+	from, err := s.authority.Exchange(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, resp)
 	if api.KindOf(err) == api.KindUnknownOperation { // a node that knows no users
-		h, err := s.store.headerNow(ctx)
+		h, err := s.authority.HeaderNow(ctx)
 		return &pb.AuthStatusResponse{Header: h, AuthRevision: 1}, err
 	}
 	if err != nil {
 		return nil, convert.Error(ctx, err)
 	}
-	return &pb.AuthStatusResponse{Header: s.store.header(from, from.Revision), Enabled: resp.Enabled, AuthRevision: resp.AuthRevision}, nil
+	return &pb.AuthStatusResponse{Header: s.authority.Header(from), Enabled: resp.Enabled, AuthRevision: resp.AuthRevision}, nil
 }
 
 // AuthEnable has the nodes end all connections, also this gateway's. What it asks again
 // then is refused, since nobody has logged in yet. It is done when the nodes know the
 // gateway again.
-func (s *authServer) AuthEnable(ctx context.Context, _ *pb.AuthEnableRequest) (*pb.AuthEnableResponse, error) {
+func (s *Server) AuthEnable(ctx context.Context, _ *pb.AuthEnableRequest) (*pb.AuthEnableResponse, error) {
 	if !s.keyed {
-		return nil, errNoKey
+		return nil, ErrNoKey
 	}
 	before, err := s.AuthStatus(ctx, nil)
 	if err != nil {
@@ -75,8 +81,8 @@ func (s *authServer) AuthEnable(ctx context.Context, _ *pb.AuthEnableRequest) (*
 	}
 	h, err := s.change(ctx, client.EnableUsers())
 	if err == nil || err == convert.ErrNoToken {
-		s.store.guarded.Store(true)
-		_, _ = s.store.loginByCertificate(ctx, "gateway") // whether there is such a user or not, they listen
+		s.authority.ExpectUsers()
+		_, _ = s.authority.loginByCertificate(ctx, "gateway") // whether there is such a user or not, they listen
 	}
 	if err == convert.ErrNoToken && !before.Enabled {
 		now, err := s.AuthStatus(ctx, nil)
@@ -90,7 +96,7 @@ func (s *authServer) AuthEnable(ctx context.Context, _ *pb.AuthEnableRequest) (*
 
 // AuthDisable changes nothing where nothing was ever changed: the nodes may be too old for
 // users, or still find out that all are new enough.
-func (s *authServer) AuthDisable(ctx context.Context, _ *pb.AuthDisableRequest) (*pb.AuthDisableResponse, error) {
+func (s *Server) AuthDisable(ctx context.Context, _ *pb.AuthDisableRequest) (*pb.AuthDisableResponse, error) {
 	if now, err := s.AuthStatus(ctx, nil); err == nil && now.AuthRevision <= 1 {
 		return &pb.AuthDisableResponse{Header: now.Header}, nil
 	}
@@ -99,21 +105,21 @@ func (s *authServer) AuthDisable(ctx context.Context, _ *pb.AuthDisableRequest) 
 }
 
 // Authenticate looks at no token.
-func (s *authServer) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
+func (s *Server) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	resp := new(kvpb.LoginResponse)
-	from, err := s.store.exchange(client.Acting(ctx, ""), api.SubjectLogin, &kvpb.LoginRequest{Name: r.Name, Password: r.Password}, resp)
+	from, err := s.authority.Exchange(client.Acting(ctx, ""), api.SubjectLogin, &kvpb.LoginRequest{Name: r.Name, Password: r.Password}, resp)
 	switch {
 	case api.KindOf(err) == api.KindBadRequest: // no user can have that name or password
 		return nil, rpctypes.ErrGRPCAuthFailed
 	case err != nil:
 		return nil, convert.Error(ctx, err)
 	}
-	return &pb.AuthenticateResponse{Header: s.store.header(from, from.Revision), Token: resp.Token}, nil
+	return &pb.AuthenticateResponse{Header: s.authority.Header(from), Token: resp.Token}, nil
 }
 
-func (s *authServer) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {
+func (s *Server) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {
 	if r.Name == "" {
-		return nil, cmp.Or(s.store.needRoot(ctx), rpctypes.ErrGRPCUserEmpty)
+		return nil, cmp.Or(s.authority.NeedRoot(ctx), rpctypes.ErrGRPCUserEmpty)
 	}
 	login := &client.Login{Name: r.Name}
 	if !r.Options.GetNoPassword() {
@@ -136,13 +142,13 @@ func setPassword(l *client.Login, password, hashed string) (err error) {
 	return nil
 }
 
-func (s *authServer) UserDelete(ctx context.Context, r *pb.AuthUserDeleteRequest) (*pb.AuthUserDeleteResponse, error) {
+func (s *Server) UserDelete(ctx context.Context, r *pb.AuthUserDeleteRequest) (*pb.AuthUserDeleteResponse, error) {
 	h, err := s.change(ctx, client.DeleteUser(r.Name))
 	return &pb.AuthUserDeleteResponse{Header: h}, err
 }
 
 // UserChangePassword keeps the user's other ways to log in, of which etcd knows nothing.
-func (s *authServer) UserChangePassword(ctx context.Context, r *pb.AuthUserChangePasswordRequest) (*pb.AuthUserChangePasswordResponse, error) {
+func (s *Server) UserChangePassword(ctx context.Context, r *pb.AuthUserChangePasswordRequest) (*pb.AuthUserChangePasswordResponse, error) {
 	u, _, err := s.user(ctx, r.Name)
 	if err != nil {
 		return nil, err
@@ -155,9 +161,9 @@ func (s *authServer) UserChangePassword(ctx context.Context, r *pb.AuthUserChang
 	return &pb.AuthUserChangePasswordResponse{Header: h}, err
 }
 
-func (s *authServer) user(ctx context.Context, name string) (*kvpb.User, *pb.ResponseHeader, error) {
+func (s *Server) user(ctx context.Context, name string) (*kvpb.User, *pb.ResponseHeader, error) {
 	if name == "" { // which would mean all
-		return nil, nil, cmp.Or(s.store.needRoot(ctx), rpctypes.ErrGRPCUserNotFound)
+		return nil, nil, cmp.Or(s.authority.NeedRoot(ctx), rpctypes.ErrGRPCUserNotFound)
 	}
 	resp, h, err := s.list(ctx, name, "")
 	if err == nil && len(resp.Users) != 1 {
@@ -169,7 +175,7 @@ func (s *authServer) user(ctx context.Context, name string) (*kvpb.User, *pb.Res
 	return resp.Users[0], h, nil
 }
 
-func (s *authServer) UserGet(ctx context.Context, r *pb.AuthUserGetRequest) (*pb.AuthUserGetResponse, error) {
+func (s *Server) UserGet(ctx context.Context, r *pb.AuthUserGetRequest) (*pb.AuthUserGetResponse, error) {
 	if r.Name == "" && client.TokenOf(ctx) == "" { // everybody may see himself
 		return nil, rpctypes.ErrGRPCUserNotFound
 	}
@@ -177,7 +183,7 @@ func (s *authServer) UserGet(ctx context.Context, r *pb.AuthUserGetRequest) (*pb
 	return &pb.AuthUserGetResponse{Header: h, Roles: u.GetRoles()}, err
 }
 
-func (s *authServer) UserList(ctx context.Context, _ *pb.AuthUserListRequest) (*pb.AuthUserListResponse, error) {
+func (s *Server) UserList(ctx context.Context, _ *pb.AuthUserListRequest) (*pb.AuthUserListResponse, error) {
 	all, h, err := s.list(ctx, "", "")
 	resp := &pb.AuthUserListResponse{Header: h}
 	for _, u := range all.Users {
@@ -186,12 +192,12 @@ func (s *authServer) UserList(ctx context.Context, _ *pb.AuthUserListRequest) (*
 	return resp, err
 }
 
-func (s *authServer) UserGrantRole(ctx context.Context, r *pb.AuthUserGrantRoleRequest) (*pb.AuthUserGrantRoleResponse, error) {
+func (s *Server) UserGrantRole(ctx context.Context, r *pb.AuthUserGrantRoleRequest) (*pb.AuthUserGrantRoleResponse, error) {
 	h, err := s.change(ctx, client.GrantRole(r.User, r.Role))
 	return &pb.AuthUserGrantRoleResponse{Header: h}, err
 }
 
-func (s *authServer) UserRevokeRole(ctx context.Context, r *pb.AuthUserRevokeRoleRequest) (*pb.AuthUserRevokeRoleResponse, error) {
+func (s *Server) UserRevokeRole(ctx context.Context, r *pb.AuthUserRevokeRoleRequest) (*pb.AuthUserRevokeRoleResponse, error) {
 	h, err := s.change(ctx, client.RevokeRole(r.Name, r.Role))
 	return &pb.AuthUserRevokeRoleResponse{Header: h}, err
 }

@@ -1,4 +1,4 @@
-package etcd
+package authn
 
 import (
 	"context"
@@ -15,13 +15,23 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/sessions"
 )
 
-// logins caches the tokens of users with client certificates, at most one for each past or present user.
-type logins struct {
-	store *store
-	mu    sync.Mutex
-	all   map[string]*login
+// Logins finds out who makes a call, and caches the session tokens with which calls act for their
+// users. Its methods may be called from any goroutine.
+type Logins struct {
+	authority Authority
 
-	sessions sessions.Cache // of users with a token
+	// mu guards byUser, which has the logins of users with client certificates. It has at most one
+	// for each past or present user, because a name that the nodes refuse is removed again.
+	mu     sync.Mutex
+	byUser map[string]*login
+
+	// sessions maps the tokens that clients present to their session tokens.
+	sessions sessions.Cache
+}
+
+// NewLogins returns a Logins whose caches are empty.
+func NewLogins(authority Authority) *Logins {
+	return &Logins{authority: authority, byUser: map[string]*login{}}
 }
 
 // login is a user's token. Its lock is held while one is requested, so concurrent calls share the request.
@@ -31,24 +41,22 @@ type login struct {
 	until time.Time
 }
 
-func (l *logins) of(user string) *login {
+// of returns the login of a user, and adds an empty one if there is none.
+func (l *Logins) of(user string) *login {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	one := l.all[user]
+	one := l.byUser[user]
 	if one == nil {
-		if l.all == nil {
-			l.all = map[string]*login{}
-		}
 		one = new(login)
-		l.all[user] = one
+		l.byUser[user] = one
 	}
 	return one
 }
 
-// known is a user's token if there is one.
-func (l *logins) known(user string) string {
+// known returns the cached token of a user, or "" if there is none or it has expired.
+func (l *Logins) known(user string) string {
 	l.mu.Lock()
-	one := l.all[user]
+	one := l.byUser[user]
 	l.mu.Unlock()
 	if one == nil {
 		return ""
@@ -66,7 +74,7 @@ func (l *login) current() string {
 }
 
 // forget forgets a token that the nodes have refused.
-func (l *logins) forget(user, token string) {
+func (l *Logins) forget(user, token string) {
 	one := l.of(user)
 	one.mu.Lock()
 	defer one.mu.Unlock()
@@ -75,24 +83,23 @@ func (l *logins) forget(user, token string) {
 	}
 }
 
-// After users have begun to count, the nodes take a gateway for nobody until it has
-// connected again: that is asked for every settlePause, settleMax times at most.
+// When authentication is enabled, the nodes treat a gateway as anonymous until it has reconnected.
+// A login that they refuse for that reason is repeated every settlePause, at most settleMax times.
 const (
 	settlePause = 50 * time.Millisecond
 	settleMax   = 60
 )
 
-// loginByCertificate has the nodes log in a user whose certificate was seen, as soon as they know the
-// gateway.
-func (s *store) loginByCertificate(ctx context.Context, user string) (*kvpb.LoginResponse, error) {
-	return s.loginAsGateway(client.Acting(ctx, ""), &kvpb.LoginRequest{Name: user, Certificate: true})
+// loginByCertificate asks the nodes to log in a user whose certificate the gateway has verified.
+func (a Authority) loginByCertificate(ctx context.Context, user string) (*kvpb.LoginResponse, error) {
+	return a.loginAsGateway(client.Acting(ctx, ""), &kvpb.LoginRequest{Name: user, Certificate: true})
 }
 
 // loginAsGateway sends a login request that only gateways may make.
-func (s *store) loginAsGateway(ctx context.Context, req *kvpb.LoginRequest) (*kvpb.LoginResponse, error) {
+func (a Authority) loginAsGateway(ctx context.Context, req *kvpb.LoginRequest) (*kvpb.LoginResponse, error) {
 	for tries := 1; ; tries++ {
 		resp := new(kvpb.LoginResponse)
-		_, err := s.exchange(ctx, api.SubjectLogin, req, resp)
+		_, err := a.Exchange(ctx, api.SubjectLogin, req, resp)
 		if api.KindOf(err) != api.KindPermissionDenied || tries == settleMax {
 			return resp, err
 		}
@@ -104,14 +111,14 @@ func (s *store) loginAsGateway(ctx context.Context, req *kvpb.LoginRequest) (*kv
 
 // enter returns a context that acts for a certificate's user, or anonymously while authentication is disabled.
 // The error is for the client.
-func (l *logins) enter(ctx context.Context, user string) (context.Context, error) {
+func (l *Logins) enter(ctx context.Context, user string) (context.Context, error) {
 	one := l.of(user)
 	one.mu.Lock()
 	defer one.mu.Unlock()
 	if token := one.current(); token != "" {
 		return client.Acting(ctx, token), nil
 	}
-	session, err := l.store.certificateSession(ctx, user)
+	session, err := l.authority.certificateSession(ctx, user)
 	switch api.KindOf(err) {
 	case "":
 	case api.KindAuthNotEnabled, api.KindUnknownOperation:
@@ -121,7 +128,7 @@ func (l *logins) enter(ctx context.Context, user string) (context.Context, error
 	}
 	if err != nil {
 		l.mu.Lock()
-		delete(l.all, user)
+		delete(l.byUser, user)
 		l.mu.Unlock()
 		return nil, convert.Error(ctx, err)
 	}
@@ -131,10 +138,10 @@ func (l *logins) enter(ctx context.Context, user string) (context.Context, error
 
 // enterVerified is enter for calls that cannot be repeated with a new token. A password change
 // revokes the cached token, but not the certificate.
-func (l *logins) enterVerified(ctx context.Context, user string) (context.Context, error) {
+func (l *Logins) enterVerified(ctx context.Context, user string) (context.Context, error) {
 	if token := l.known(user); token != "" {
 		acting := client.Acting(ctx, token)
-		if err := l.store.needLogin(acting); !isRefused(err) {
+		if err := l.authority.NeedLogin(acting); !IsRefused(err) {
 			return acting, err
 		}
 		l.forget(user, token)
@@ -143,14 +150,14 @@ func (l *logins) enterVerified(ctx context.Context, user string) (context.Contex
 }
 
 // certificateSession returns a session for the user whom a certificate names.
-func (s *store) certificateSession(ctx context.Context, user string) (sessions.Session, error) {
+func (a Authority) certificateSession(ctx context.Context, user string) (sessions.Session, error) {
 	for tries := 1; ; tries++ {
-		resp, err := s.loginByCertificate(ctx, user)
+		resp, err := a.loginByCertificate(ctx, user)
 		if err != nil {
 			return sessions.Session{}, err
 		}
 		// The token can expire or be revoked between the two requests.
-		session, err := s.session(ctx, resp.Token)
+		session, err := a.session(ctx, resp.Token)
 		if api.KindOf(err) != api.KindUnauthenticated || tries == 3 {
 			return session, err
 		}

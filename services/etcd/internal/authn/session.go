@@ -1,4 +1,4 @@
-package etcd
+package authn
 
 import (
 	"context"
@@ -22,15 +22,15 @@ import (
 // sessionRetry is how long a token is sent as it is after the nodes gave no session token.
 const sessionRetry = time.Second
 
-// metadataSession carries the session token when the gateway calls itself. The name is random
+// MetadataSession carries the session token when the gateway calls itself. The name is random
 // so that clients cannot set it: those of the JSON API use the same in-memory connection.
-var metadataSession = "kvorum-session-" + strings.ToLower(rand.Text())
+var MetadataSession = "kvorum-session-" + strings.ToLower(rand.Text())
 
 // sessionOf returns the session token for the token that a call presents, "" if there is none.
-func (l *logins) sessionOf(ctx context.Context) (string, error) {
+func (l *Logins) sessionOf(ctx context.Context) (string, error) {
 	token := tokenFrom(ctx)
 	if token == "" {
-		if v := metadata.ValueFromIncomingContext(ctx, metadataSession); len(v) > 0 {
+		if v := metadata.ValueFromIncomingContext(ctx, MetadataSession); len(v) > 0 {
 			return v[0], nil
 		}
 		return "", nil
@@ -39,9 +39,9 @@ func (l *logins) sessionOf(ctx context.Context) (string, error) {
 	if session, ok := l.sessions.Use(token, now); ok {
 		return session, nil
 	}
-	s, err := l.store.session(ctx, token)
+	s, err := l.authority.session(ctx, token)
 	if api.KindOf(err) == api.KindUnauthenticated {
-		return noToken, nil // the handler reports it, in etcd's order of errors
+		return NoToken, nil // the handler reports it, in etcd's order of errors
 	}
 	if err != nil {
 		return "", convert.Error(ctx, err)
@@ -51,8 +51,8 @@ func (l *logins) sessionOf(ctx context.Context) (string, error) {
 }
 
 // session exchanges a token for a session token. As in etcd, use does not extend a JWT.
-func (s *store) session(ctx context.Context, token string) (sessions.Session, error) {
-	resp, err := s.loginAsGateway(client.Acting(ctx, token), &kvpb.LoginRequest{})
+func (a Authority) session(ctx context.Context, token string) (sessions.Session, error) {
+	resp, err := a.loginAsGateway(client.Acting(ctx, token), &kvpb.LoginRequest{})
 	switch api.KindOf(err) {
 	case api.KindBadRequest, api.KindUnknownOperation, api.KindAuthNotEnabled: // the first two: an older node
 		return sessions.Session{Token: strings.Clone(token), TTL: sessionRetry}, nil
@@ -61,8 +61,8 @@ func (s *store) session(ctx context.Context, token string) (sessions.Session, er
 	return sessions.Session{Token: resp.Token, TTL: time.Duration(resp.LeftMillis) * time.Millisecond, Sliding: !jwt}, err
 }
 
-// extending makes each request on a stream count as a use of the stream's token.
-func (l *logins) extending(ss grpc.ServerStream) grpc.ServerStream {
+// Extending makes each request on a stream count as a use of the stream's token.
+func (l *Logins) Extending(ss grpc.ServerStream) grpc.ServerStream {
 	if token := tokenFrom(ss.Context()); token != "" {
 		return extendingStream{ss, &l.sessions, token}
 	}

@@ -1,4 +1,4 @@
-package etcd
+package authn
 
 import (
 	"context"
@@ -7,9 +7,11 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
 
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/client"
@@ -20,22 +22,26 @@ import (
 // authorize each request by the token in its context (client.TokenOf).
 
 const (
-	// tokenBytesMax bounds what is passed on as a token: one of the nodes is shorter, and the
-	// beginning of a longer one is not valid.
+	// tokenBytesMax bounds the token that is passed on to the nodes. Valid tokens are shorter, so
+	// cutting a longer one cannot make it valid.
 	tokenBytesMax = 1024
-	// noToken is passed on for an empty one, which is not valid either.
-	noToken = "-"
-	// metadataProxied: the call comes from a proxy that makes it of a JSON one.
-	metadataProxied = "grpcgateway-accept"
+	// NoToken stands for an empty or refused token. The nodes refuse it, whereas they would
+	// take "" for an anonymous call.
+	NoToken = "-"
+	// MetadataProxied is present in a call that a proxy has translated from a JSON request.
+	MetadataProxied = "grpcgateway-accept"
 )
 
-// tokenFrom is the token that a client has shown, "" if there is none.
+var errLoginOnHub = status.Error(codes.FailedPrecondition,
+	"kvorum: this gateway is behind a NATS hub, where all clients act as the user of the hub's link: connect without a user name")
+
+// tokenFrom returns the token that a call presents, or "" if there is none.
 func tokenFrom(ctx context.Context) string {
 	for _, name := range [...]string{rpctypes.TokenFieldNameGRPC, rpctypes.TokenFieldNameSwagger} {
 		if v := metadata.ValueFromIncomingContext(ctx, name); len(v) > 0 {
 			token := strings.TrimPrefix(v[0], "Bearer ")
 			if token == "" {
-				return noToken
+				return NoToken
 			}
 			return token[:min(len(token), tokenBytesMax)]
 		}
@@ -51,20 +57,20 @@ func certified(ctx context.Context) string {
 		return ""
 	}
 	t, ok := p.AuthInfo.(credentials.TLSInfo)
-	if !ok || len(metadata.ValueFromIncomingContext(ctx, metadataProxied)) > 0 {
+	if !ok || len(metadata.ValueFromIncomingContext(ctx, MetadataProxied)) > 0 {
 		return ""
 	}
 	return certs.UserOf(t.State)
 }
 
-// callUnary runs a handler as the caller. A certificate's user is logged in only after the nodes have refused
+// CallUnary runs a handler as the caller. A certificate's user is logged in only after the nodes have refused
 // a request for lack of a token, so never while authentication is disabled. A refused request has no effect,
 // and is repeated.
-func (l *logins) callUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+func (l *Logins) CallUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	switch login := info.FullMethod == pb.Auth_Authenticate_FullMethodName; {
-	case login && l.store.onHub:
+	case login && l.authority.OnHub:
 		return nil, errLoginOnHub
-	case login, l.store.onHub:
+	case login, l.authority.OnHub:
 		return handler(ctx, req) // clients send their expired token along
 	}
 	token, err := l.sessionOf(ctx)
@@ -97,16 +103,18 @@ func (l *logins) callUnary(ctx context.Context, req any, info *grpc.UnaryServerI
 	return handler(ctx, req)
 }
 
-// callsItself: the gateway serves locks and elections as a client of itself, and what is
-// wrong comes in other errors.
+// callsItself reports whether a method belongs to the Lock or Election service. The gateway serves
+// those as a client of itself, and they report a refused token as another error. So such a call
+// cannot be repeated with a new token.
 func callsItself(method string) bool { return !strings.HasPrefix(method, "/etcdserverpb.") }
 
-// streamContext is the context in which a stream serves its caller.
-func (l *logins) streamContext(ctx context.Context) (context.Context, error) {
-	if l.store.onHub {
+// StreamContext returns the context in which a stream acts for its caller.
+func (l *Logins) StreamContext(ctx context.Context) (context.Context, error) {
+	if l.authority.OnHub {
 		return ctx, nil
 	}
-	if token, err := l.sessionOf(ctx); token != "" || err != nil {
+	token, err := l.sessionOf(ctx)
+	if token != "" || err != nil {
 		return client.Acting(ctx, token), err
 	}
 	if user := certified(ctx); user != "" {

@@ -1,4 +1,4 @@
-package etcd
+package authn
 
 import (
 	"cmp"
@@ -12,22 +12,22 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-func (s *authServer) RoleAdd(ctx context.Context, r *pb.AuthRoleAddRequest) (*pb.AuthRoleAddResponse, error) {
+func (s *Server) RoleAdd(ctx context.Context, r *pb.AuthRoleAddRequest) (*pb.AuthRoleAddResponse, error) {
 	if r.Name == "" {
-		return nil, cmp.Or(s.store.needRoot(ctx), rpctypes.ErrGRPCRoleEmpty)
+		return nil, cmp.Or(s.authority.NeedRoot(ctx), rpctypes.ErrGRPCRoleEmpty)
 	}
 	h, err := s.change(ctx, client.AddRole(r.Name))
 	return &pb.AuthRoleAddResponse{Header: h}, err
 }
 
-func (s *authServer) RoleDelete(ctx context.Context, r *pb.AuthRoleDeleteRequest) (*pb.AuthRoleDeleteResponse, error) {
+func (s *Server) RoleDelete(ctx context.Context, r *pb.AuthRoleDeleteRequest) (*pb.AuthRoleDeleteResponse, error) {
 	h, err := s.change(ctx, client.DeleteRole(r.Role))
 	return &pb.AuthRoleDeleteResponse{Header: h}, err
 }
 
-func (s *authServer) role(ctx context.Context, name string) (*kvpb.Role, *pb.ResponseHeader, error) {
+func (s *Server) role(ctx context.Context, name string) (*kvpb.Role, *pb.ResponseHeader, error) {
 	if name == "" { // which would mean all
-		return nil, nil, cmp.Or(s.store.needRoot(ctx), rpctypes.ErrGRPCRoleNotFound)
+		return nil, nil, cmp.Or(s.authority.NeedRoot(ctx), rpctypes.ErrGRPCRoleNotFound)
 	}
 	resp, h, err := s.list(ctx, "", name)
 	if err == nil && len(resp.Roles) != 1 {
@@ -39,7 +39,7 @@ func (s *authServer) role(ctx context.Context, name string) (*kvpb.Role, *pb.Res
 	return resp.Roles[0], h, nil
 }
 
-func (s *authServer) RoleGet(ctx context.Context, r *pb.AuthRoleGetRequest) (*pb.AuthRoleGetResponse, error) {
+func (s *Server) RoleGet(ctx context.Context, r *pb.AuthRoleGetRequest) (*pb.AuthRoleGetResponse, error) {
 	role, h, err := s.role(ctx, r.Role)
 	resp := &pb.AuthRoleGetResponse{Header: h}
 	if role.GetName() == rootRole {
@@ -52,7 +52,7 @@ func (s *authServer) RoleGet(ctx context.Context, r *pb.AuthRoleGetRequest) (*pb
 	return resp, err
 }
 
-func (s *authServer) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (*pb.AuthRoleListResponse, error) {
+func (s *Server) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (*pb.AuthRoleListResponse, error) {
 	all, h, err := s.list(ctx, "", "")
 	resp := &pb.AuthRoleListResponse{Header: h}
 	for _, r := range all.Roles {
@@ -61,21 +61,21 @@ func (s *authServer) RoleList(ctx context.Context, _ *pb.AuthRoleListRequest) (*
 	return resp, err
 }
 
-func (s *authServer) RoleGrantPermission(ctx context.Context, r *pb.AuthRoleGrantPermissionRequest) (*pb.AuthRoleGrantPermissionResponse, error) {
+func (s *Server) RoleGrantPermission(ctx context.Context, r *pb.AuthRoleGrantPermissionRequest) (*pb.AuthRoleGrantPermissionResponse, error) {
 	switch {
 	case r.Perm == nil:
-		return nil, cmp.Or(s.store.needRoot(ctx), rpctypes.ErrGRPCPermissionNotGiven)
+		return nil, cmp.Or(s.authority.NeedRoot(ctx), rpctypes.ErrGRPCPermissionNotGiven)
 	case !isRange(r.Perm.Key, r.Perm.RangeEnd):
-		return nil, cmp.Or(s.store.needRoot(ctx), rpctypes.ErrGRPCInvalidAuthMgmt)
+		return nil, cmp.Or(s.authority.NeedRoot(ctx), rpctypes.ErrGRPCInvalidAuthMgmt)
 	}
 	h, err := s.change(ctx, &kvpb.AuthChange{Change: &kvpb.AuthChange_Grant{Grant: &kvpb.RolePermission{Role: r.Name, Permission: &kvpb.Permission{
 		Access: kvpb.Permission_Access(r.Perm.PermType), Key: r.Perm.Key, RangeEnd: r.Perm.RangeEnd}}}})
 	return &pb.AuthRoleGrantPermissionResponse{Header: h}, err
 }
 
-func (s *authServer) RoleRevokePermission(ctx context.Context, r *pb.AuthRoleRevokePermissionRequest) (*pb.AuthRoleRevokePermissionResponse, error) {
+func (s *Server) RoleRevokePermission(ctx context.Context, r *pb.AuthRoleRevokePermissionRequest) (*pb.AuthRoleRevokePermissionResponse, error) {
 	if !isRange(r.Key, r.RangeEnd) { // no role has that
-		if err := s.store.needRoot(ctx); err != nil {
+		if err := s.authority.NeedRoot(ctx); err != nil {
 			return nil, err
 		}
 		_, _, err := s.role(ctx, r.Role)

@@ -1,4 +1,4 @@
-package etcd
+package authn
 
 import (
 	"context"
@@ -15,11 +15,11 @@ import (
 // The nodes authorize each request made for a user. Where a call needs no such request, or
 // reveals something before it, the gateway checks the caller here. Errors are gRPC errors.
 
-// needLogin refuses anonymous callers while authentication is enabled.
-func (s *store) needLogin(ctx context.Context) error {
+// NeedLogin refuses anonymous callers while authentication is enabled.
+func (a Authority) NeedLogin(ctx context.Context) error {
 	resp := new(kvpb.AuthStatusResponse)
-	err := s.authorize(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, resp)
-	if err == nil && resp.Enabled && !s.onHub && client.TokenOf(ctx) == "" {
+	err := a.authorize(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, resp)
+	if err == nil && resp.Enabled && !a.OnHub && client.TokenOf(ctx) == "" {
 		return convert.ErrNoToken
 	}
 	return err
@@ -28,10 +28,10 @@ func (s *store) needLogin(ctx context.Context) error {
 // rootRole may do everything.
 const rootRole = "root"
 
-// needRoot refuses callers without the role root while authentication is enabled. It reads
+// NeedRoot refuses callers without the role root while authentication is enabled. It reads
 // that role, which only its holders may.
-func (s *store) needRoot(ctx context.Context) error {
-	err := s.authorize(ctx, api.SubjectAuthList, &kvpb.AuthListRequest{Role: rootRole}, new(kvpb.AuthListResponse))
+func (a Authority) NeedRoot(ctx context.Context) error {
+	err := a.authorize(ctx, api.SubjectAuthList, &kvpb.AuthListRequest{Role: rootRole}, new(kvpb.AuthListResponse))
 	if err == rpctypes.ErrGRPCRoleNotFound {
 		return nil
 	}
@@ -40,16 +40,16 @@ func (s *store) needRoot(ctx context.Context) error {
 
 // authorize sends a request as the caller. A node that does not know the operation predates
 // authentication.
-func (s *store) authorize(ctx context.Context, subject string, req, resp proto.Message) error {
-	_, err := s.exchange(ctx, subject, req, resp)
+func (a Authority) authorize(ctx context.Context, subject string, req, resp proto.Message) error {
+	_, err := a.Exchange(ctx, subject, req, resp)
 	if api.KindOf(err) == api.KindUnknownOperation {
 		return nil
 	}
 	return convert.Error(ctx, err)
 }
 
-// isRefused reports whether a client's error is about authentication or authorization.
-func isRefused(err error) bool {
+// IsRefused reports whether a client's error is about authentication or authorization.
+func IsRefused(err error) bool {
 	switch err {
 	case convert.ErrNoToken, rpctypes.ErrGRPCInvalidAuthToken, rpctypes.ErrGRPCPermissionDenied:
 		return true
