@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // entry is a row in a list of keys: a key, or a folder for all keys that continue after the next slash.
@@ -19,7 +20,7 @@ type entry struct {
 	Folder bool
 	Count  int64 // of the keys in a folder
 	KV     client.KeyValue
-	Shown  preview
+	Shown  display.Preview
 }
 
 // listing is a page of the keys that begin with a prefix.
@@ -99,7 +100,7 @@ func (l *listing) entry(kv client.KeyValue, read bool) entry {
 	}
 	e := entry{Name: name, Key: kv.Key, KV: kv}
 	if read {
-		e.Shown = previewOf(kv.Value)
+		e.Shown = display.PreviewOf(kv.Value)
 	}
 	return e
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 func bucketsTable(v *visit, r *rights) (*table, error) {
@@ -31,9 +32,9 @@ func bucketsTable(v *visit, r *rights) (*table, error) {
 		}
 		for _, b := range page.GetBuckets() {
 			name, settings := b.GetName(), b.GetSettings()
-			row := tableRow{Link: href("/keys", "prefix", api.BucketPrefix(name)), Cells: []cell{{name}, {count(max(settings.GetHistory(), 1))}, {durationField(millis(settings.GetTtlMillis()))}, nil, nil}}
+			row := tableRow{Link: href("/keys", "prefix", api.BucketPrefix(name)), Cells: []cell{{name}, {display.Count(max(settings.GetHistory(), 1))}, {durationField(display.Millis(settings.GetTtlMillis()))}, nil, nil}}
 			if state := b.GetState(); !state.GetHidden() {
-				row.Cells[3], row.Cells[4] = cell{count(state.GetEntries())}, cell{size(state.GetBytes())}
+				row.Cells[3], row.Cells[4] = cell{display.Count(state.GetEntries())}, cell{display.Size(state.GetBytes())}
 			}
 			if !b.GetState().GetHidden() && r.MayChangeAll(api.BucketPrefix(name)) {
 				row.Actions = []action{{Name: "Edit", Href: href("/set-bucket", "name", name)}, {"Delete", href("/delete-bucket", "name", name), true}}
@@ -56,11 +57,11 @@ func (f *formView) bucket(v *visit) (*kvpb.Bucket, error) {
 		return nil, err
 	}
 	b := resp.GetBucket()
-	f.figure("History", count(max(b.GetSettings().GetHistory(), 1)))
-	f.figure("Time to live", durationField(millis(b.GetSettings().GetTtlMillis())))
+	f.figure("History", display.Count(max(b.GetSettings().GetHistory(), 1)))
+	f.figure("Time to live", durationField(display.Millis(b.GetSettings().GetTtlMillis())))
 	f.figure("Largest value", sizeField(b.GetSettings().GetMaxValueBytes()))
 	f.figure("Quota", sizeField(b.GetSettings().GetMaxBytes()))
-	f.figure("Entries", count(b.GetState().GetEntries()))
+	f.figure("Entries", display.Count(b.GetState().GetEntries()))
 	return b, nil
 }
 
@@ -84,7 +85,7 @@ var setBucketForm = form{
 		}
 		old := b.GetSettings()
 		f.initial("history", numberField(max(old.GetHistory(), 1)))
-		f.initial("ttl", durationField(millis(old.GetTtlMillis())))
+		f.initial("ttl", durationField(display.Millis(old.GetTtlMillis())))
 		f.initial("max-value", sizeField(old.GetMaxValueBytes()))
 		f.initial("max-bytes", sizeField(old.GetMaxBytes()))
 		// The settings take the KeyValue API's path, so that its clients find the same ones.

@@ -11,12 +11,13 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 var usageColumns = []column{{"Requests/s", "num"}, {"Refused/s", "num"}, {"In/s", "num"}, {"Out/s", "num"}, {"Watches", "num"}, {"Leases", "num"}}
 
 func usageCells(u *kvpb.Usage) []cell {
-	return []cell{{count(u.GetRequests())}, {count(u.GetRefusals())}, {size(u.GetReceivedBytes())}, {size(u.GetSentBytes())}, {count(u.GetWatches())}, {count(u.GetLeases())}}
+	return []cell{{display.Count(u.GetRequests())}, {display.Count(u.GetRefusals())}, {display.Size(u.GetReceivedBytes())}, {display.Size(u.GetSentBytes())}, {display.Count(u.GetWatches())}, {display.Count(u.GetLeases())}}
 }
 
 func userName(name string) string { return cmp.Or(name, "(anonymous)") }
@@ -39,7 +40,7 @@ func usageTable(v *visit, _ *rights) (*table, error) {
 	for _, u := range resp.GetUsers() {
 		t.Rows = append(t.Rows, tableRow{
 			Link:  href("/clients", "user", u.GetName()),
-			Cells: append([]cell{{userName(u.GetName())}, {count(u.GetConnections())}}, usageCells(u.GetUsage())...),
+			Cells: append([]cell{{userName(u.GetName())}, {display.Count(u.GetConnections())}}, usageCells(u.GetUsage())...),
 		})
 	}
 	return t, err
@@ -80,7 +81,7 @@ var closeForm = form{
 		if c.GetKind() == usage.KindConsumer {
 			age = "Without a client for"
 		}
-		f.figure(age, span(millis(c.GetAgeMillis())))
+		f.figure(age, display.Span(display.Millis(c.GetAgeMillis())))
 		f.confirm(func() error {
 			if err := v.Disconnect(v.ctx, c.GetId()); !errors.Is(err, client.ErrNotFound) {
 				return err

@@ -15,7 +15,7 @@
 // form (form.go), and every list that leads to one is a table (table.go).
 //
 // Keys and values are bytes of others. They reach a page through html/template only, and
-// what is no text is shown as escapes (text.go). Keys travel in the queries of URLs, in
+// what is no text is shown as escapes (internal/display). Keys travel in the queries of URLs, in
 // which every byte can be written; forms have them in their action, because what stands
 // in a field comes back as text.
 //

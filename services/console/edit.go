@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/input/syntax"
 	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // edit is a change of a value, saved in two steps: a preview, and a write of exactly that if the key is
@@ -31,8 +32,8 @@ type edit struct {
 	Reviewed string // sum of what was shown last
 	ID       string // under which that is saved once
 
-	Diff     *comparison // of what saving changes
-	Theirs   *comparison // of what somebody else has changed meanwhile
+	Diff     *display.Comparison // of what saving changes
+	Theirs   *display.Comparison // of what somebody else has changed meanwhile
 	Conflict bool
 	Exists   bool // the name of a new key is taken
 	Gone     bool // somebody else has deleted it
@@ -60,9 +61,9 @@ func editPage(v *visit) error {
 	}
 	if v.r.PostForm.Get("do") == "format" {
 		if e.JSON {
-			e.setValue([]byte(show(e.Key, e.Value).Text))
+			e.setValue([]byte(display.Show(e.Key, e.Value).Text))
 		} else if !e.Hex {
-			e.Wrong = invalidValue(syntax.Check(syntax.JSON, e.Value))
+			e.Wrong = display.InvalidValue(syntax.Check(syntax.JSON, e.Value))
 		}
 		return v.ok("edit", "Edit", e)
 	}
@@ -118,7 +119,7 @@ func (e *edit) review(v *visit) error {
 	kv, err := v.Get(v.ctx, e.Key)
 	switch {
 	case err == nil:
-		before = content(kv)
+		before = display.Content(kv)
 	case !errors.Is(err, client.ErrNotFound):
 		return err
 	}
@@ -133,16 +134,16 @@ func (e *edit) review(v *visit) error {
 	if e.TTL != "" { // what was typed wins over a lease that somebody else attached
 		e.Lease = 0
 	}
-	diff := compare(e.Key, before, append([]byte{}, e.Value...))
+	diff := display.Compare(e.Key, before, append([]byte{}, e.Value...))
 	ttl, _ := moment.ParseDuration(e.TTL) // read has checked it
 	e.Diff, e.Unsaved = &diff, !diff.Same || ttl != kv.TTL
-	if was, will := expiry(kv.Lease, kv.TTL), expiry(e.Lease, ttl); was != will || e.Lease != leased {
+	if was, will := display.Expiry(kv.Lease, kv.TTL), display.Expiry(e.Lease, ttl); was != will || e.Lease != leased {
 		e.Expiry = "The key will have " + will + "."
 		if before != nil {
 			e.Expiry += " It now has " + was + "."
 		}
 	}
-	e.Wrong = invalidValue(syntax.CheckEdit(e.Key, before, e.Value))
+	e.Wrong = display.InvalidValue(syntax.CheckEdit(e.Key, before, e.Value))
 	e.Invalid = e.Wrong != ""
 	if before == nil {
 		e.Warning = userinput.NameWarning(e.Key)
@@ -153,7 +154,7 @@ func (e *edit) review(v *visit) error {
 }
 
 // theirs is what changed since the edit began; nil if that is not known any more.
-func (e *edit) theirs(v *visit, now []byte) (*comparison, error) {
+func (e *edit) theirs(v *visit, now []byte) (*display.Comparison, error) {
 	var began []byte
 	if e.Revision > 0 {
 		kv, err := v.Get(v.ctx, e.Key, client.AtRevision(e.Revision))
@@ -163,9 +164,9 @@ func (e *edit) theirs(v *visit, now []byte) (*comparison, error) {
 		if err != nil {
 			return nil, err
 		}
-		began = content(kv)
+		began = display.Content(kv)
 	}
-	c := compare(e.Key, began, now)
+	c := display.Compare(e.Key, began, now)
 	return &c, nil
 }
 

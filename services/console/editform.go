@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/input/moment"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // take bases the edit on a state of the key.
@@ -22,12 +23,12 @@ func (e *edit) take(kv client.KeyValue) {
 }
 
 func (e *edit) setValue(value []byte) {
-	e.Value, e.Hex, e.CRLF = value, !isText(value), strings.Contains(string(value), "\r\n")
+	e.Value, e.Hex, e.CRLF = value, !display.IsText(value), strings.Contains(string(value), "\r\n")
 	e.Field = string(value)
 	if e.Hex {
 		e.Field = hexField(value)
 	}
-	e.JSON = show(e.Key, value).Form == formJSON
+	e.JSON = display.Show(e.Key, value).Form == display.FormJSON
 }
 
 func hexField(value []byte) string {
@@ -76,7 +77,7 @@ func (e *edit) read(form url.Values) (wrong string) {
 	default:
 		e.Value = []byte(e.Field)
 	}
-	e.JSON = !e.Hex && show(e.Key, e.Value).Form == formJSON
+	e.JSON = !e.Hex && display.Show(e.Key, e.Value).Form == display.FormJSON
 	return ""
 }
 

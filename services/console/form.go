@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // form is an action that asks first. A GET shows the state that the action affects. A POST reads
@@ -79,7 +80,7 @@ type fact struct {
 // keyChange is a key that an action affects.
 type keyChange struct {
 	Key, What string
-	Diff      *comparison
+	Diff      *display.Comparison
 }
 
 // serve is the form's page.

@@ -20,6 +20,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // odd is a name with everything that means something in markup or in a URL.
@@ -79,7 +80,7 @@ func (s *stack) contend(name, who string) (key string, lease int64) {
 	s.t.Helper()
 	l, err := s.client.GrantLease(s.t.Context(), time.Hour)
 	must.OK(s.t, err)
-	key = name + "/" + leaseName(l.ID)
+	key = name + "/" + display.LeaseName(l.ID)
 	s.put(key, who, client.WithLease(l.ID))
 	return key, l.ID
 }
@@ -215,7 +216,7 @@ func TestBucketsAndRetention(t *testing.T) {
 	edit, remove := b.follow(list, "/set-bucket"), b.follow(list, "/delete-bucket")
 	b.done(edit, "history", "7")
 	b.read(http.StatusConflict, b.submit(edit, "history", "1"))
-	if got := settings(); got.GetHistory() != 7 || millis(got.GetTtlMillis()) != 30*24*time.Hour || got.GetMaxValueBytes() != 1025 || got.GetMaxBytes() != 1<<20 {
+	if got := settings(); got.GetHistory() != 7 || display.Millis(got.GetTtlMillis()) != 30*24*time.Hour || got.GetMaxValueBytes() != 1025 || got.GetMaxBytes() != 1<<20 {
 		t.Fatal(got)
 	}
 	must.OK(t, s.client.Call(t.Context(), api.SubjectBucketWrite, &kvpb.BucketWriteRequest{Key: []byte("/b/k")}, new(kvpb.BucketWriteResponse)))
@@ -322,7 +323,7 @@ func TestRevoke(t *testing.T) {
 	}
 	has(t, b.open(http.StatusOK, "/live"), "stuck")
 
-	revoke := b.open(http.StatusOK, href("/revoke-lease", "id", leaseName(lease)))
+	revoke := b.open(http.StatusOK, href("/revoke-lease", "id", display.LeaseName(lease)))
 	s.put("/unseen", "v", client.WithLease(lease))
 	has(t, b.read(http.StatusBadRequest, b.submit(b.read(http.StatusConflict, b.submit(revoke)), "note", strings.Repeat("n", api.MaxNoteBytes+1))), "nnn", "/unseen")
 	b.done(b.read(http.StatusConflict, b.submit(revoke)))
@@ -344,7 +345,7 @@ func TestUndo(t *testing.T) {
 	s.put("/ab", "outside")
 	page := b.open(http.StatusOK, "/undo?prefix=%2Fa%2F")
 	b.read(http.StatusBadRequest, b.submit(page, "to", "recently", "do", "preview"))
-	has(t, b.read(http.StatusOK, b.submit(page, "to", thousands("000"+then), "do", "preview")), "changes 3 keys")
+	has(t, b.read(http.StatusOK, b.submit(page, "to", display.Thousands("000"+then), "do", "preview")), "changes 3 keys")
 	b.read(http.StatusConflict, b.submit(page, "to", then)) // not without a preview
 	page = b.read(http.StatusOK, b.submit(page, "to", then, "note", "why", "do", "preview"))
 	has(t, page, "changes 3 keys", "Skipped: 1 key", ">old<")

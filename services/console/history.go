@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 type historyView struct {
@@ -25,9 +26,9 @@ type historyView struct {
 	May       *rights
 	Changed   bool // somebody has written the key since the person looked
 
-	Of      version     // that was chosen
-	Before  *comparison // what it changed; nil if that is not known any more
-	Restore *comparison // what putting it back would change; nil if it is what there is
+	Of      version             // that was chosen
+	Before  *display.Comparison // what it changed; nil if that is not known any more
+	Restore *display.Comparison // what putting it back would change; nil if it is what there is
 }
 
 func historyPage(v *visit) error {
@@ -65,7 +66,7 @@ func historyPage(v *visit) error {
 		return err
 	}
 	if len(view.Versions) == 0 {
-		return v.ok("history", "History of "+flat(view.Key), view)
+		return v.ok("history", "History of "+display.Flat(view.Key), view)
 	}
 	of, err := strconv.ParseInt(v.query("revision"), 10, 64)
 	if err != nil || of < 1 || of > now.Revision {
@@ -74,7 +75,7 @@ func historyPage(v *visit) error {
 	if err := view.choose(v, of, current); err != nil {
 		return err
 	}
-	v.show(status, "history", "History of "+flat(view.Key), view)
+	v.show(status, "history", "History of "+display.Flat(view.Key), view)
 	return nil
 }
 
@@ -85,11 +86,11 @@ func (view *historyView) choose(v *visit, of int64, current version) (err error)
 		return err
 	}
 	if before != nil {
-		c := compare(view.Key, before.content(), view.Of.content())
+		c := display.Compare(view.Key, before.content(), view.Of.content())
 		view.Before = &c
 	}
 	if !view.Of.Deleted && view.Of.Revision != current.Revision {
-		c := compare(view.Key, current.content(), view.Of.content())
+		c := display.Compare(view.Key, current.content(), view.Of.content())
 		view.Restore, view.Ephemeral = &c, current.Ephemeral() || view.Of.Ephemeral()
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // lives writes a key, deletes it and writes it again, with other writes between.
@@ -150,7 +151,7 @@ func TestAgo(t *testing.T) {
 	for at, want := range map[time.Time]string{
 		{}: "", now.Add(-50 * time.Hour): "2d 2h ago", now.Add(time.Hour): "in the future",
 	} {
-		if got := ago(at); got != want {
+		if got := display.Ago(at); got != want {
 			t.Errorf("%v: %q, want %q", at, got, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // crumb is a folder on the way to a key.
@@ -58,7 +59,7 @@ type keysView struct {
 func keysPage(v *visit) error {
 	prefix, from := v.query("prefix"), v.query("from")
 	view := keysView{listing: &listing{Prefix: prefix}, Crumbs: crumbs(prefix), Paged: from != "", Contains: v.query("contains"), Values: v.query("values") != ""}
-	if isText([]byte(prefix)) {
+	if display.IsText([]byte(prefix)) {
 		view.Typed = prefix
 	}
 	view.Deleted = justDeleted(v)
@@ -85,7 +86,7 @@ func keysPage(v *visit) error {
 	view.listing = l
 	title := "Keys"
 	if prefix != "" {
-		title = flat(prefix)
+		title = display.Flat(prefix)
 	}
 	return v.ok("keys", title, view)
 }
@@ -114,7 +115,7 @@ type keyView struct {
 	client.KeyValue
 	Crumbs []crumb
 	Name   string
-	Shown  valueView
+	Shown  display.View
 	May    *rights
 	Left   time.Duration // of the lease, or at most of the time to live
 	Gone   bool          // the key does not exist
@@ -134,12 +135,12 @@ func keyPage(v *visit) error {
 	switch {
 	case errors.Is(err, client.ErrNotFound):
 		view.Gone = true
-		v.show(http.StatusNotFound, "key", flat(key), view)
+		v.show(http.StatusNotFound, "key", display.Flat(key), view)
 		return nil
 	case err != nil:
 		return err
 	}
-	view.KeyValue, view.Shown, view.Left = kv, show(key, kv.Value).view(), kv.TTL
+	view.KeyValue, view.Shown, view.Left = kv, display.Show(key, kv.Value).View(), kv.TTL
 	if kv.Lease != 0 {
 		lease, err := v.LeaseInfo(v.ctx, kv.Lease, false)
 		if err != nil && api.KindOf(err) != api.KindLeaseNotFound { // it ended just now
@@ -147,7 +148,7 @@ func keyPage(v *visit) error {
 		}
 		view.Left = lease.Left
 	}
-	return v.ok("key", flat(key), view)
+	return v.ok("key", display.Flat(key), view)
 }
 
 // valueFile gives a value as it is, to be saved.
@@ -157,7 +158,7 @@ func valueFile(v *visit) error {
 		return err
 	}
 	v.w.Header().Set("Content-Type", "application/octet-stream")
-	named := mime.FormatMediaType("attachment", map[string]string{"filename": flat(nameOf(kv.Key))})
+	named := mime.FormatMediaType("attachment", map[string]string{"filename": display.Flat(nameOf(kv.Key))})
 	v.w.Header().Set("Content-Disposition", cmp.Or(named, "attachment"))
 	_, _ = v.w.Write(kv.Value) // fails only if the client has disconnected
 	return nil

@@ -23,16 +23,6 @@ const (
 	// values have no preview.
 	previewBytes  = 64 << 10
 	previewsBytes = 4 << 20
-	previewRunes  = 120
-	// hexBytesMax of a value are shown. All of it can be downloaded.
-	hexBytesMax = 16 << 10
-	// highlightLinesMax and highlightBytesMax bound a value that has line numbers and highlighting.
-	highlightLinesMax = 10_000
-	highlightBytesMax = 256 << 10
-	// indentRatioMax bounds the spaces that formatting adds to JSON, per byte of the value.
-	indentRatioMax = 32
-	// rowsMax are the lines of a comparison.
-	rowsMax = 3000
 
 	// pastPatience bounds the search for earlier lives of a key.
 	pastPatience = 2 * time.Second

@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // change is a change of a key, as the page of changes shows it.
@@ -19,7 +20,7 @@ type change struct {
 	Key          string
 	Position     api.Position
 	What         string // created, changed, deleted or expired
-	Shown        preview
+	Shown        display.Preview
 	At           time.Time // zero for a revision without a time
 	Author, Note string
 }
@@ -46,7 +47,7 @@ type liveView struct {
 // position of the last page, so nothing is missed and no connection is held open.
 func livePage(v *visit) error {
 	view := liveView{Prefix: v.query("prefix"), Crumbs: crumbs(v.query("prefix")), Folder: strings.HasSuffix(v.query("prefix"), "/")}
-	if isText([]byte(view.Prefix)) {
+	if display.IsText([]byte(view.Prefix)) {
 		view.Typed = view.Prefix
 	}
 	r, err := v.rights()
@@ -173,7 +174,7 @@ func (view *liveView) keep(changes []change, after api.Position) (all bool) {
 func appendChanges(list []change, events []*kvpb.Event) []change {
 	for _, e := range events {
 		kv := e.GetKv()
-		c := change{Key: string(kv.GetKey()), Position: position.Of(e), What: "changed", Shown: previewOf(kv.GetValue()), Author: kv.GetAuthor(), Note: kv.GetNote()}
+		c := change{Key: string(kv.GetKey()), Position: position.Of(e), What: "changed", Shown: display.PreviewOf(kv.GetValue()), Author: kv.GetAuthor(), Note: kv.GetNote()}
 		if kv.GetTimeNanos() != 0 {
 			c.At = time.Unix(0, kv.GetTimeNanos())
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // lockView is a lock or an election: both are a queue of keys below a name, each attached to
@@ -25,7 +26,7 @@ type lockView struct {
 type contender struct {
 	client.KeyValue
 	Lasting client.Lease
-	Shown   preview
+	Shown   display.Preview
 }
 
 type locksView struct {
@@ -127,7 +128,7 @@ func contended(key string, lease int64) (name string, ok bool) {
 		return "", false
 	}
 	id := key[len(name)+1:]
-	return name, id == leaseName(lease) || id == fmt.Sprintf("%x", uint64(lease))
+	return name, id == display.LeaseName(lease) || id == fmt.Sprintf("%x", uint64(lease))
 }
 
 // read finds the holder of the name and its waiters.
@@ -139,7 +140,7 @@ func (l *lockView) read(ctx context.Context, c *client.Client, leases map[int64]
 	l.More = page.More
 	for _, kv := range page.KVs {
 		if name, ok := contended(kv.Key, kv.Lease); ok && name == l.Name {
-			l.Queue = append(l.Queue, contender{kv, leases[kv.Lease], previewOf(kv.Value)})
+			l.Queue = append(l.Queue, contender{kv, leases[kv.Lease], display.PreviewOf(kv.Value)})
 		}
 	}
 	return nil

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // overview is the first page: how the cluster is.
@@ -74,7 +76,7 @@ func curves(samples []sample) []curve {
 		if f > 0 && f < 9.95 {
 			return fmt.Sprintf("%.1f", f)
 		}
-		return count(int64(f + 0.5))
+		return display.Count(int64(f + 0.5))
 	}
 	return []curve{
 		draw("Reads per second", reads, rate),

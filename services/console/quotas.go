@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // usedOf is a usage, with its limit if there is one.
@@ -30,9 +31,9 @@ var quotaColumns = []column{{"Size", "num"}, {"Keys", "num"}, {"History", "num"}
 // quotaUsage has a text for each of quotaColumns.
 func quotaUsage(q client.Quota) []string {
 	if q.Hidden {
-		return []string{limitOnly(q.Limit.Bytes, size), limitOnly(q.Limit.Keys, count), limitOnly(q.Limit.HistoryBytes, size)}
+		return []string{limitOnly(q.Limit.Bytes, display.Size), limitOnly(q.Limit.Keys, display.Count), limitOnly(q.Limit.HistoryBytes, display.Size)}
 	}
-	return []string{usedOf(q.Used.Bytes, q.Limit.Bytes, size), usedOf(q.Used.Keys, q.Limit.Keys, count), usedOf(q.Used.HistoryBytes, q.Limit.HistoryBytes, size)}
+	return []string{usedOf(q.Used.Bytes, q.Limit.Bytes, display.Size), usedOf(q.Used.Keys, q.Limit.Keys, display.Count), usedOf(q.Used.HistoryBytes, q.Limit.HistoryBytes, display.Size)}
 }
 
 func quotasTable(v *visit, r *rights) (*table, error) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/input/userinput"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 func retentionTable(v *visit, r *rights) (*table, error) {
@@ -20,7 +21,7 @@ func retentionTable(v *visit, r *rights) (*table, error) {
 	}
 	for _, rule := range rules {
 		row := tableRow{Link: href("/keys", "prefix", rule.Prefix), Cells: []cell{
-			{rule.Prefix}, {count(rule.Versions)}, {durationField(rule.For)}, {count(rule.Retained)}, {size(rule.RetainedBytes)}, {"rule"},
+			{rule.Prefix}, {display.Count(rule.Versions)}, {durationField(rule.For)}, {display.Count(rule.Retained)}, {display.Size(rule.RetainedBytes)}, {"rule"},
 		}}
 		if rule.Bucket {
 			row.Cells[5] = cell{"bucket"}
@@ -40,8 +41,8 @@ func (f *formView) rule(v *visit) (client.RetentionRule, error) {
 	rules, err := v.RetentionRules(v.ctx)
 	for _, r := range rules {
 		if r.Prefix == f.get("prefix") && !r.Bucket {
-			f.figure("Current rule", many(r.Versions, "version", "versions")+", for "+cmp.Or(durationField(r.For), "unlimited time"))
-			f.figure("Retained", many(r.Retained, "version", "versions")+", "+size(r.RetainedBytes))
+			f.figure("Current rule", display.Many(r.Versions, "version", "versions")+", for "+cmp.Or(durationField(r.For), "unlimited time"))
+			f.figure("Retained", display.Many(r.Retained, "version", "versions")+", "+display.Size(r.RetainedBytes))
 			return r, nil
 		}
 	}
@@ -96,7 +97,7 @@ var purgeForm = form{
 		if err != nil || len(last.Events) == 0 {
 			return cmp.Or(err, notFound("No versions are stored."))
 		}
-		f.figure("Last change", "revision "+count(last.Events[0].Position.Revision))
+		f.figure("Last change", "revision "+display.Count(last.Events[0].Position.Revision))
 		f.confirm(func() error {
 			r, err := v.Purge(v.ctx, keys)
 			if errors.Is(err, client.ErrPermissionDenied) {
@@ -104,7 +105,7 @@ var purgeForm = form{
 			} else if err != nil {
 				return &pageError{status: troubleOf(err).status, Title: "The purge did not finish", Text: "Some versions may be gone. Repeat it.", Cause: err.Error(), Lasts: true}
 			}
-			f.Done = "Purged " + many(r.Purged, "version", "versions") + "."
+			f.Done = "Purged " + display.Many(r.Purged, "version", "versions") + "."
 			if r.CompactTo != 0 {
 				f.Done += fmt.Sprintf(" Earlier values stay readable until the history is compacted. To do that now, for all keys, run: kvorum compact %d", r.CompactTo)
 			}

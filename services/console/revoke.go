@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 var revokeLeaseForm = form{
@@ -23,13 +24,13 @@ var revokeLeaseForm = form{
 		} else if err != nil {
 			return err
 		}
-		f.figure("TTL", span(lease.TTL))
-		f.figure("Keys", count(int64(len(lease.Keys))))
+		f.figure("TTL", display.Span(lease.TTL))
+		f.figure("Keys", display.Count(int64(len(lease.Keys))))
 		for _, key := range lease.Keys[:min(len(lease.Keys), entriesMax)] {
 			f.Keys = append(f.Keys, keyChange{Key: key, What: "delete"})
 		}
 		if len(lease.Keys) > entriesMax {
-			f.Notes = append(f.Notes, "The first "+count(entriesMax)+" keys:")
+			f.Notes = append(f.Notes, "The first "+display.Count(entriesMax)+" keys:")
 		}
 		f.confirm(func() error {
 			_, err := v.RevokeLease(v.ctx, lease.ID)
@@ -57,8 +58,8 @@ var releaseForm = form{
 		}
 		f.Subject = lock.Name
 		f.fact("Value", cmp.Or(c.Shown.Text, "–"))
-		f.fact("Lease", leaseName(c.Lease))
-		f.figure("Fence", count(c.CreateRevision))
+		f.fact("Lease", display.LeaseName(c.Lease))
+		f.figure("Fence", display.Count(c.CreateRevision))
 		f.confirm(func() error {
 			// While the holder's key exists, a waiter has not become the holder.
 			r, err := v.Txn().If(client.CreateRevision(c.Key).Equal(c.CreateRevision), client.CreateRevision(holder.Key).Equal(holder.CreateRevision)).

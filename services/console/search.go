@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // scan reads keys in order, up to a number of keys and of bytes.
@@ -72,7 +73,7 @@ func search(v *visit, s *scan, prefix, from, text string) (*found, error) {
 			return false
 		}
 		key := string(kv.GetKey())
-		f.Entries = append(f.Entries, entry{Name: key, Key: key, KV: client.KeyValue{Lease: kv.GetLease(), TTL: millis(kv.GetTtlMillis())}, Shown: previewOf(kv.GetValue())})
+		f.Entries = append(f.Entries, entry{Name: key, Key: key, KV: client.KeyValue{Lease: kv.GetLease(), TTL: display.Millis(kv.GetTtlMillis())}, Shown: display.PreviewOf(kv.GetValue())})
 		return true
 	})
 }

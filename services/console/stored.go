@@ -6,6 +6,7 @@ import (
 	"github.com/kvorum/kvorum/internal/programs/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // storedPast lists the stored versions of a key up to a revision, retained ones included.
@@ -72,5 +73,5 @@ func storedChange(ctx context.Context, c *client.Client, key string, at int64) (
 }
 
 func versionOf(e client.Event) version {
-	return version{KeyValue: e.KV, Revision: e.Position.Revision, Deleted: e.Delete, Expired: e.Expired, Shown: previewOf(e.KV.Value)}
+	return version{KeyValue: e.KV, Revision: e.Position.Revision, Deleted: e.Delete, Expired: e.Expired, Shown: display.PreviewOf(e.KV.Value)}
 }

@@ -5,13 +5,38 @@ import (
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
+	"fmt"
 	"html/template"
 	"io/fs"
 	"net/http"
 	"path"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
+
+// functions are those of templates.
+var functions = template.FuncMap{
+	"parts":  display.Parts,
+	"size":   display.Size[int],
+	"bytes":  display.Size[uint64],
+	"count":  display.Count,
+	"lease":  display.LeaseName,
+	"wide":   func(n int) int64 { return int64(n) },
+	"span":   display.Span,
+	"ms":     time.Duration.Milliseconds,
+	"many":   display.Many,
+	"crumbs": crumbs,
+	"scanLimits": func() string {
+		return fmt.Sprintf("It stops after %d matches, %s keys or %s.", entriesMax, display.Count(scanKeysMax), display.Size(scanBytesMax))
+	},
+	"serving": serving,
+}
+
+// none stands for a setting that is not made.
+const none = "none"
 
 //go:embed assets
 var assets embed.FS
@@ -38,7 +63,7 @@ func newTemplates(readOnly bool) (*templates, error) {
 	}
 	l.stamp = hex.EncodeToString(sum.Sum(nil)[:8])
 	common, err := template.New("").Funcs(functions).
-		Funcs(template.FuncMap{"readOnly": func() bool { return readOnly }, "formBytesMax": func() int { return formBytesMax }, "ago": ago, "since": since}).ParseFS(assets, "assets/layout.html", "assets/parts.html")
+		Funcs(template.FuncMap{"readOnly": func() bool { return readOnly }, "formBytesMax": func() int { return formBytesMax }, "ago": display.Ago, "since": display.Since}).ParseFS(assets, "assets/layout.html", "assets/parts.html")
 	if err != nil {
 		return nil, err
 	}

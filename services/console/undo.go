@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/internal/programs/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 var undoForm = form{
@@ -172,7 +173,7 @@ func unfinishedUndo(done int, err error) error {
 	}
 	return &pageError{
 		status: troubleOf(undoError(err)).status, Title: "The undo did not finish", Cause: err.Error(), Lasts: true,
-		Text: "It has changed at least " + many(done, "key", "keys") + ". Preview again to continue with the others.",
+		Text: "It has changed at least " + display.Many(done, "key", "keys") + ". Preview again to continue with the others.",
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/programs/changeset"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // undoPreview is the beginning of an undo: at most what one transaction can hold.
@@ -37,14 +38,14 @@ func (u *undo) preview(ctx context.Context, c *client.Client, revision int64) (*
 		var sides [2][]byte
 		for i, kv := range []*client.KeyValue{change.From, change.To} {
 			if kv != nil {
-				sides[i] = content(*kv)
+				sides[i] = display.Content(*kv)
 				fmt.Fprintf(state, "%d %q %d %x\n", i, kv.Key, kv.ModRevision, sha256.Sum256(kv.Value))
 			}
 		}
 		k := keyChange{Key: change.Key(), What: whatUndoDoes(change)}
 		compared += len(sides[0]) + len(sides[1])
-		if compared <= previewsBytes && rows < rowsMax {
-			k.Diff = new(compare(k.Key, sides[0], sides[1]))
+		if compared <= previewsBytes && rows < display.RowsMax {
+			k.Diff = new(display.Compare(k.Key, sides[0], sides[1]))
 			rows += len(k.Diff.Rows)
 		} else {
 			k.What += ", too large to show"
@@ -65,7 +66,7 @@ func (u *undo) preview(ctx context.Context, c *client.Client, revision int64) (*
 // describe adds the preview to the page.
 func (p *undoPreview) describe(f *formView, u *undo) {
 	if u.skipped > 0 {
-		f.Notes = append(f.Notes, "Skipped: "+many(u.skipped, "key", "keys")+" with a lease or TTL. To restore such keys, include them above and preview again.")
+		f.Notes = append(f.Notes, "Skipped: "+display.Many(u.skipped, "key", "keys")+" with a lease or TTL. To restore such keys, include them above and preview again.")
 	}
 	if len(p.keys) == 0 {
 		if u.skipped == 0 {
@@ -73,7 +74,7 @@ func (p *undoPreview) describe(f *formView, u *undo) {
 		}
 		return
 	}
-	keys := many(len(p.keys), "key", "keys")
+	keys := display.Many(len(p.keys), "key", "keys")
 	if p.more {
 		keys = "more than " + keys
 	}
@@ -88,7 +89,7 @@ func (p *undoPreview) describe(f *formView, u *undo) {
 	if !u.onlyDeleted {
 		f.Notes = append(f.Notes, "Keys that were written since then are overwritten or deleted, also those that are not listed here.")
 	}
-	f.Notes = append(f.Notes, "The first "+many(len(f.Keys), "key", "keys")+":")
+	f.Notes = append(f.Notes, "The first "+display.Many(len(f.Keys), "key", "keys")+":")
 }
 
 func whatUndoDoes(c changeset.Change) string {
@@ -96,7 +97,7 @@ func whatUndoDoes(c changeset.Change) string {
 	case c.To == nil:
 		return "delete"
 	case from.Lease != c.To.Lease || from.TTL != c.To.TTL:
-		return "restore, with " + expiry(c.To.Lease, c.To.TTL)
+		return "restore, with " + display.Expiry(c.To.Lease, c.To.TTL)
 	}
 	return "restore"
 }

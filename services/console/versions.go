@@ -6,6 +6,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // version is what a revision made of a key.
@@ -14,7 +15,7 @@ type version struct {
 	Revision        int64
 	Deleted         bool
 	Expired         bool
-	Shown           preview
+	Shown           display.Preview
 }
 
 // content is what to compare; nil for a deletion.
@@ -22,11 +23,11 @@ func (v version) content() []byte {
 	if v.Deleted {
 		return nil
 	}
-	return content(v.KeyValue)
+	return display.Content(v.KeyValue)
 }
 
 // Whole is the value as its page shows it.
-func (v version) Whole() valueView { return show(v.Key, v.Value).view() }
+func (v version) Whole() display.View { return display.Show(v.Key, v.Value).View() }
 
 // keyHistory is what a key was, the newest first.
 type keyHistory struct {
@@ -48,7 +49,7 @@ func pastOf(ctx context.Context, c *client.Client, key string, at int64) (*keyHi
 		kv, err := c.Get(ctx, key, client.AtRevision(at))
 		switch {
 		case err == nil:
-			p.Versions = append(p.Versions, version{KeyValue: kv, Revision: kv.ModRevision, Shown: previewOf(kv.Value)})
+			p.Versions = append(p.Versions, version{KeyValue: kv, Revision: kv.ModRevision, Shown: display.PreviewOf(kv.Value)})
 			at, bytes = kv.ModRevision-1, bytes+len(kv.Value)
 			continue
 		case errors.Is(err, client.ErrCompacted):

@@ -1,9 +1,9 @@
-package console
+package display
 
 import "time"
 
-// ago says how long ago a change was made, or nothing if it has no time.
-func ago(t time.Time) string {
+// Ago says how long ago a change was made, or nothing if it has no time.
+func Ago(t time.Time) string {
 	switch passed := time.Since(t); {
 	case t.IsZero():
 		return ""
@@ -12,8 +12,8 @@ func ago(t time.Time) string {
 	case passed < 2*time.Second:
 		return "just now"
 	}
-	return since(t) + " ago"
+	return Since(t) + " ago"
 }
 
-// since is the time that has passed since t, in whole seconds.
-func since(t time.Time) string { return span(max(time.Since(t), time.Second).Truncate(time.Second)) }
+// Since formats the time that has passed since t, in whole seconds.
+func Since(t time.Time) string { return Span(max(time.Since(t), time.Second).Truncate(time.Second)) }

@@ -1,13 +1,15 @@
-package console
+package display
 
 import (
 	"slices"
 	"sort"
 )
 
-// edits finds which lines stay: for each of a its place in b, or -1. Lines that both sides
-// have once are what it holds on to, in the longest order that both have; equal lines
-// before and after them stay as well.
+// edits returns, for each line of a, its index in b, or -1 if the line was removed or changed.
+//
+// This is a patience diff. It first matches the anchors, and then the equal lines directly after and
+// before each anchor. For a = [x } y] and b = [x } z y], the anchors are x, } and y, and the result is
+// [0 1 3].
 func edits(a, b []string) []int {
 	stay := make([]int, len(a))
 	for i := range stay {
@@ -29,7 +31,8 @@ func edits(a, b []string) []int {
 	return stay
 }
 
-// anchors are pairs of places of lines that both sides have once, ascending in both.
+// anchors returns the indexes in a and b of lines that occur exactly once on each side. Of those, it
+// returns the longest sequence that is in the same order on both sides.
 func anchors(a, b []string) (longest [][2]int) {
 	type places struct{ inA, inB, a, b int }
 	lines := map[string]*places{}

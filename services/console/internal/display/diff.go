@@ -1,4 +1,4 @@
-package console
+package display
 
 import (
 	"encoding/hex"
@@ -11,53 +11,53 @@ import (
 // around is how many equal lines are shown before and after a difference.
 const around = 3
 
-// comparison is two values side by side.
-type comparison struct {
-	Rows []row
+// Comparison is two values side by side.
+type Comparison struct {
+	Rows []Row
 	Same bool // byte for byte
 	// Formatted: they are equal apart from the form of their JSON.
 	Formatted bool
 	Cut       bool // there are more rows
 }
 
-// row has the lines of both sides that belong together. A side without a line has number 0.
-type row struct {
-	Left, Right line
+// Row has the lines of both sides that belong together. A side without a line has number 0.
+type Row struct {
+	Left, Right Line
 	Changed     bool
 	Skipped     int // equal lines that are not shown; the row has nothing else
 }
 
-// line is a line of a value. What differs from the other side is in Mid.
-type line struct {
+// Line is a line of a value. What differs from the other side is in Mid.
+type Line struct {
 	Number          int
 	Begin, Mid, End string
 }
 
-// content is a value to compare: of a key that exists, it is never nil.
-func content(kv client.KeyValue) []byte { return append([]byte{}, kv.Value...) }
+// Content returns the value of an existing key for Compare. It is never nil, even if it is empty.
+func Content(kv client.KeyValue) []byte { return append([]byte{}, kv.Value...) }
 
-// compare puts two versions of a key's value side by side, as the page of the key shows
+// Compare puts two versions of a key's value side by side, as the page of the key shows
 // them. nil stands for a key that does not exist.
-func compare(key string, old, new []byte) comparison {
+func Compare(key string, old, new []byte) Comparison {
 	if string(old) == string(new) && (old == nil) == (new == nil) {
-		return comparison{Same: true}
+		return Comparison{Same: true}
 	}
 	a, b := linesOf(key, old), linesOf(key, new)
-	if isText(old) != isText(new) && old != nil && new != nil {
+	if IsText(old) != IsText(new) && old != nil && new != nil {
 		a, b = hexLines(old), hexLines(new)
 	}
 	rows := fold(pair(a, b, edits(a, b)))
-	return comparison{Rows: rows[:min(len(rows), rowsMax)], Formatted: len(rows) == 0, Cut: len(rows) > rowsMax}
+	return Comparison{Rows: rows[:min(len(rows), RowsMax)], Formatted: len(rows) == 0, Cut: len(rows) > RowsMax}
 }
 
 func linesOf(key string, value []byte) []string {
 	switch {
 	case value == nil:
 		return nil
-	case !isText(value):
+	case !IsText(value):
 		return hexLines(value)
 	}
-	return strings.Split(strings.TrimSuffix(show(key, value).Text, "\n"), "\n")
+	return strings.Split(strings.TrimSuffix(Show(key, value).Text, "\n"), "\n")
 }
 
 func hexLines(value []byte) []string {
@@ -65,7 +65,7 @@ func hexLines(value []byte) []string {
 }
 
 // pair makes rows: lines that stay face each other, and so do those that were replaced.
-func pair(a, b []string, kept []int) (rows []row) {
+func pair(a, b []string, kept []int) (rows []Row) {
 	j := 0
 	for i := 0; i <= len(a); i++ {
 		begin := i
@@ -80,7 +80,7 @@ func pair(a, b []string, kept []int) (rows []row) {
 			rows = append(rows, replaced(a, b, l, i, r, stop))
 		}
 		if i < len(a) {
-			rows = append(rows, row{Left: line{Number: i + 1, Begin: a[i]}, Right: line{Number: stop + 1, Begin: b[stop]}})
+			rows = append(rows, Row{Left: Line{Number: i + 1, Begin: a[i]}, Right: Line{Number: stop + 1, Begin: b[stop]}})
 		}
 		j = stop + 1
 	}
@@ -88,12 +88,12 @@ func pair(a, b []string, kept []int) (rows []row) {
 }
 
 // replaced is a row with line l of a and line r of b, as far as they are before their ends.
-func replaced(a, b []string, l, lEnd, r, rEnd int) row {
+func replaced(a, b []string, l, lEnd, r, rEnd int) Row {
 	switch {
 	case l >= lEnd:
-		return row{Changed: true, Right: line{Number: r + 1, Mid: b[r]}}
+		return Row{Changed: true, Right: Line{Number: r + 1, Mid: b[r]}}
 	case r >= rEnd:
-		return row{Changed: true, Left: line{Number: l + 1, Mid: a[l]}}
+		return Row{Changed: true, Left: Line{Number: l + 1, Mid: a[l]}}
 	}
 	x, y := a[l], b[r]
 	begin, end := 0, 0
@@ -109,14 +109,14 @@ func replaced(a, b []string, l, lEnd, r, rEnd int) row {
 	for end > 0 && !utf8.RuneStart(x[len(x)-end]) {
 		end--
 	}
-	part := func(s string, number int) line {
-		return line{number, s[:begin], s[begin : len(s)-end], s[len(s)-end:]}
+	part := func(s string, number int) Line {
+		return Line{number, s[:begin], s[begin : len(s)-end], s[len(s)-end:]}
 	}
-	return row{Changed: x != y, Left: part(x, l+1), Right: part(y, r+1)}
+	return Row{Changed: x != y, Left: part(x, l+1), Right: part(y, r+1)}
 }
 
 // fold leaves out equal lines that are far from any difference.
-func fold(rows []row) (short []row) {
+func fold(rows []Row) (short []Row) {
 	near := make([]bool, len(rows))
 	for i, r := range rows {
 		if r.Changed {
@@ -135,7 +135,7 @@ func fold(rows []row) (short []row) {
 		case skipped == 1:
 			short = append(short, rows[begin])
 		case skipped > 1:
-			short = append(short, row{Skipped: skipped})
+			short = append(short, Row{Skipped: skipped})
 		}
 		if i < len(rows) {
 			short = append(short, rows[i])

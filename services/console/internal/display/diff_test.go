@@ -1,4 +1,4 @@
-package console
+package display
 
 import (
 	"math/rand/v2"
@@ -55,7 +55,7 @@ func TestCompare(t *testing.T) {
 		{"created", nil, []byte(""), "|"},
 		{"binary", []byte("\x00"), []byte("\x01"), "00000000  0[0]                                                |.||00000000  0[1]                                                |.|"},
 	} {
-		c := compare("/k", tt.old, tt.new)
+		c := Compare("/k", tt.old, tt.new)
 		var rows []string
 		for _, r := range c.Rows {
 			if r.Changed {
@@ -77,7 +77,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-func marked(l line) string {
+func marked(l Line) string {
 	if l.Mid == "" {
 		return l.Begin + l.End
 	}

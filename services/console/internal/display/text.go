@@ -1,8 +1,7 @@
-package console
+package display
 
 import (
 	"fmt"
-	"html/template"
 	"strconv"
 	"strings"
 	"time"
@@ -10,99 +9,82 @@ import (
 	"unicode/utf8"
 )
 
-// functions are those of templates.
-var functions = template.FuncMap{
-	"parts":  parts,
-	"size":   size[int],
-	"bytes":  size[uint64],
-	"count":  count,
-	"lease":  leaseName,
-	"wide":   func(n int) int64 { return int64(n) },
-	"span":   span,
-	"ms":     time.Duration.Milliseconds,
-	"many":   many,
-	"crumbs": crumbs,
-	"scanLimits": func() string {
-		return fmt.Sprintf("It stops after %d matches, %s keys or %s.", entriesMax, count(scanKeysMax), size(scanBytesMax))
-	},
-	"serving": serving,
-}
+// LeaseName formats the id of a lease as etcdctl and the command line do.
+func LeaseName(id int64) string { return fmt.Sprintf("%016x", uint64(id)) }
 
-// none stands for a setting that is not made.
-const none = "none"
-
-func leaseName(id int64) string { return fmt.Sprintf("%016x", uint64(id)) }
-
-// expiry says what ends a key.
-func expiry(lease int64, ttl time.Duration) string {
+// Expiry says what ends a key.
+func Expiry(lease int64, ttl time.Duration) string {
 	switch {
 	case lease != 0:
-		return "the lease " + leaseName(lease)
+		return "the lease " + LeaseName(lease)
 	case ttl != 0:
 		return "a time to live of " + ttl.String()
 	}
 	return "no expiry"
 }
 
-func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+// Millis converts milliseconds to a duration.
+func Millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// many is a number with its noun.
-func many(n any, one, more string) string {
+// Many formats a number with the singular or the plural of its noun.
+func Many(n any, one, more string) string {
 	s := fmt.Sprint(n)
 	if s == "1" {
 		return "1 " + one
 	}
-	return thousands(s) + " " + more
+	return Thousands(s) + " " + more
 }
 
-// part is some of a text: characters as they are, or one that would not be seen, or would
-// change how others are seen, as an escape.
-type part struct {
+// Part is a piece of a text. It has either printable characters, or the escape sequence of one
+// character that is invisible or would change how others are shown.
+type Part struct {
 	Text    string
 	Escaped bool
 }
 
-func parts(s string) (list []part) {
+// Parts splits a text into printable pieces and escape sequences.
+func Parts(s string) (list []Part) {
 	plain := 0
 	for i := 0; i < len(s); {
 		r, n := utf8.DecodeRuneInString(s[i:])
 		if r == utf8.RuneError && n == 1 || !unicode.IsPrint(r) {
 			if plain < i {
-				list = append(list, part{s[plain:i], false})
+				list = append(list, Part{s[plain:i], false})
 			}
 			quoted := strconv.Quote(s[i : i+n])
-			list = append(list, part{quoted[1 : len(quoted)-1], true})
+			list = append(list, Part{quoted[1 : len(quoted)-1], true})
 			plain = i + n
 		}
 		i += n
 	}
 	if plain < len(s) {
-		list = append(list, part{s[plain:], false})
+		list = append(list, Part{s[plain:], false})
 	}
 	return list
 }
 
-// flat is a text for places that have no markup, such as titles.
-func flat(s string) string {
+// Flat escapes a text for places that have no markup, such as titles.
+func Flat(s string) string {
 	var b strings.Builder
-	for _, p := range parts(s) {
+	for _, p := range Parts(s) {
 		b.WriteString(p.Text)
 	}
 	return b.String()
 }
 
-// count is a number with its thousands apart.
-func count(n int64) string { return thousands(strconv.FormatInt(n, 10)) }
+// Count formats a number with thin spaces between its thousands.
+func Count(n int64) string { return Thousands(strconv.FormatInt(n, 10)) }
 
-func thousands(s string) string {
+// Thousands inserts thin spaces between the thousands of a decimal number.
+func Thousands(s string) string {
 	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
 		s = s[:i] + "\u2009" + s[i:]
 	}
 	return s
 }
 
-// size is a number of bytes.
-func size[N int | int64 | uint64](n N) string {
+// Size formats a number of bytes with a binary unit.
+func Size[N int | int64 | uint64](n N) string {
 	if n < 1024 {
 		return fmt.Sprintf("%d\u2009B", n)
 	}
@@ -116,8 +98,8 @@ func size[N int | int64 | uint64](n N) string {
 	return fmt.Sprintf("%.0f\u2009%ciB", f, "KMGTP"[unit])
 }
 
-// span is a time that passes, in its two greatest units.
-func span(d time.Duration) string {
+// Span formats a duration in at most two units, such as "1m 30s".
+func Span(d time.Duration) string {
 	switch {
 	case d < time.Second:
 		return d.Round(time.Millisecond).String()

@@ -1,4 +1,4 @@
-package console
+package display
 
 import (
 	"testing"
@@ -11,7 +11,7 @@ func TestEscapes(t *testing.T) {
 		"/é <b>": "/é <b>", "\xff\x00": `(\xff)(\x00)`, "a\nb": `a(\n)b`, "x\u202ey\u200b": `x(\u202e)y(\u200b)`, `\n`: `\n`, "�": "�",
 	} {
 		got := ""
-		for _, p := range parts(in) {
+		for _, p := range Parts(in) {
 			if p.Escaped {
 				got += "(" + p.Text + ")"
 			} else {
@@ -26,9 +26,9 @@ func TestEscapes(t *testing.T) {
 
 func TestNumbers(t *testing.T) {
 	for got, want := range map[string]string{
-		count(0): "0", count(999): "999", count(1000): "1\u2009000", count(-1234567): "-1\u2009234\u2009567",
-		size(0): "0\u2009B", size(1023): "1023\u2009B", size(1 << 10): "1.0\u2009KiB", size(1000 << 10): "1.0\u2009MiB", size(64 << 30): "64\u2009GiB",
-		span(1500 * time.Millisecond): "1.5s", span(90 * time.Second): "1m 30s", span(26 * time.Hour): "1d 2h",
+		Count(0): "0", Count(999): "999", Count(1000): "1\u2009000", Count(-1234567): "-1\u2009234\u2009567",
+		Size(0): "0\u2009B", Size(1023): "1023\u2009B", Size(1 << 10): "1.0\u2009KiB", Size(1000 << 10): "1.0\u2009MiB", Size(64 << 30): "64\u2009GiB",
+		Span(1500 * time.Millisecond): "1.5s", Span(90 * time.Second): "1m 30s", Span(26 * time.Hour): "1d 2h",
 	} {
 		if got != want {
 			t.Errorf("%q, want %q", got, want)

@@ -1,4 +1,4 @@
-package console
+package display
 
 import (
 	"bytes"
@@ -16,12 +16,12 @@ import (
 // The forms in which a value is shown: hex, or the name of a syntax.Format.
 const (
 	formText = string(syntax.Text)
-	formJSON = string(syntax.JSON)
+	FormJSON = string(syntax.JSON)
 	formHex  = "hex"
 )
 
-// displayValue is a value as a page shows it.
-type displayValue struct {
+// Value is a value as a page shows it.
+type Value struct {
 	Form string
 	Text string
 	Cut  bool // there is more
@@ -30,17 +30,17 @@ type displayValue struct {
 	value []byte
 }
 
-// show formats JSON, and shows binary data in hex.
-func show(key string, value []byte) displayValue {
-	if !isText(value) {
-		return displayValue{Form: formHex, Text: hex.Dump(value[:min(len(value), hexBytesMax)]), Cut: len(value) > hexBytesMax}
+// Show formats JSON, and shows binary data in hex.
+func Show(key string, value []byte) Value {
+	if !IsText(value) {
+		return Value{Form: formHex, Text: hex.Dump(value[:min(len(value), hexBytesMax)]), Cut: len(value) > hexBytesMax}
 	}
-	s := displayValue{Form: formText, Text: string(value), key: key, value: value}
+	s := Value{Form: formText, Text: string(value), key: key, value: value}
 	trimmed := bytes.TrimSpace(value)
 	maybeJSON := syntax.Named(key) == syntax.JSON || bytes.IndexAny(trimmed, "{[") == 0
 	var indented bytes.Buffer
 	if maybeJSON && isIndentable(trimmed) && json.Indent(&indented, trimmed, "", "  ") == nil {
-		s.Form, s.Text = formJSON, indented.String()
+		s.Form, s.Text = FormJSON, indented.String()
 	}
 	return s
 }
@@ -72,25 +72,26 @@ func isIndentable(value []byte) bool {
 	return true
 }
 
-// valueView is a value with what only its own page shows. That needs a parser, which is too slow
+// View is a value with what only its own page shows. That needs a parser, which is too slow
 // for every side of every diff.
-type valueView struct {
-	displayValue
+type View struct {
+	Value
 	Wrong string           // why it is not valid in the format that it is meant to have
 	Lines [][]syntax.Token // nil if it is binary or too large
 	Copy  string           // the stored text in base64, since HTML does not keep every character
 }
 
-func (s displayValue) view() valueView {
-	view := valueView{displayValue: s}
+// View validates and highlights the value.
+func (s Value) View() View {
+	view := View{Value: s}
 	if s.Form == formHex {
 		return view
 	}
 	view.Copy = base64.StdEncoding.EncodeToString(s.value)
 	format := syntax.JSON
-	if s.Form != formJSON {
+	if s.Form != FormJSON {
 		format = syntax.Detect(s.key, s.value)
-		view.Form, view.Wrong = string(format), invalidValue(syntax.CheckStored(s.key, s.value))
+		view.Form, view.Wrong = string(format), InvalidValue(syntax.CheckStored(s.key, s.value))
 	}
 	if len(s.Text) <= highlightBytesMax && strings.Count(s.Text, "\n") <= highlightLinesMax {
 		view.Lines = syntax.Highlight(format, s.Text)
@@ -98,17 +99,17 @@ func (s displayValue) view() valueView {
 	return view
 }
 
-// invalidValue is a syntax error as a sentence; "" for nil.
-func invalidValue(err *syntax.Error) string {
+// InvalidValue is a syntax error as a sentence; "" for nil.
+func InvalidValue(err *syntax.Error) string {
 	if err == nil {
 		return ""
 	}
 	return "Invalid " + err.Detail()
 }
 
-// isText reports whether a value survives a form field: browsers normalize line endings, and drop other
+// IsText reports whether a value survives a form field: browsers normalize line endings, and drop other
 // control characters.
-func isText(value []byte) bool {
+func IsText(value []byte) bool {
 	if !utf8.Valid(value) {
 		return false
 	}
@@ -119,20 +120,21 @@ func isText(value []byte) bool {
 	return !bytes.ContainsFunc(value, func(r rune) bool { return unicode.IsControl(r) && !strings.ContainsRune("\t\r\n", r) })
 }
 
-// preview is the beginning of a value, in a line.
-type preview struct {
+// Preview is the beginning of a value, in a line.
+type Preview struct {
 	Text string
 	Form string // hex, for what is no text; "" otherwise
 }
 
-func previewOf(value []byte) preview {
+// PreviewOf returns the beginning of a value as one line.
+func PreviewOf(value []byte) Preview {
 	begin := value[:min(len(value), 4*previewRunes)]
-	if !isText(value) {
-		return preview{fmt.Sprintf("% x", begin[:min(len(begin), 24)]), formHex}
+	if !IsText(value) {
+		return Preview{fmt.Sprintf("% x", begin[:min(len(begin), 24)]), formHex}
 	}
 	line := []rune(strings.Join(strings.Fields(strings.ToValidUTF8(string(begin), "")), " "))
 	if len(line) > previewRunes {
-		return preview{Text: string(line[:previewRunes]) + "…"}
+		return Preview{Text: string(line[:previewRunes]) + "…"}
 	}
-	return preview{Text: string(line)}
+	return Preview{Text: string(line)}
 }
