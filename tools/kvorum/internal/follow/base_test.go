@@ -27,21 +27,21 @@ func (overdue) Sync() error                { return nil }
 func (overdue) BaseDue(time.Duration) bool { return true }
 
 func TestLostBaseIsReplacedBeforeAnyReport(t *testing.T) {
-	f := &following{dir: overdue{needsBase: true}}
-	if err := f.tick(t.Context()); !errors.Is(err, errBaseDue) {
+	r := &recorder{dest: overdue{needsBase: true}}
+	if err := r.tick(t.Context()); !errors.Is(err, errBaseDue) {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestFailedBaseIsNotRepeatedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &following{Options: Options{BaseEvery: 24 * time.Hour}, dir: overdue{}, baseDue: true, health: &health{}, progress: func() {}}
-		f.save = func(context.Context, Base) (backup.Summary, error) { return backup.Summary{}, objstore.ErrRemote }
+		r := &recorder{Options: Options{BaseEvery: 24 * time.Hour}, dest: overdue{}, baseDue: true, health: &health{}, progress: func() {}}
+		r.save = func(context.Context, Base) (backup.Summary, error) { return backup.Summary{}, objstore.ErrRemote }
 		due := func() bool {
-			f.confirmed, f.reported, f.rested = confirmation{revision: 9, at: time.Now()}, time.Now(), time.Now()
-			return errors.Is(f.tick(t.Context()), errBaseDue)
+			r.unreached, r.reportedAt, r.metadataAt = confirmation{revision: 9, at: time.Now()}, time.Now(), time.Now()
+			return errors.Is(r.tick(t.Context()), errBaseDue)
 		}
-		if err := f.writeBase(t.Context()); !errors.Is(err, objstore.ErrRemote) || due() {
+		if err := r.writeBase(t.Context()); !errors.Is(err, objstore.ErrRemote) || due() {
 			t.Errorf("it is due again after %v", err)
 		}
 		time.Sleep(baseRetryMax)

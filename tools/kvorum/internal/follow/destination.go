@@ -15,11 +15,13 @@ import (
 type Draft interface {
 	AddEncoded(page []byte) error
 	Finish() error
-	// Abandon leaves nothing behind, unless the backup is finished. Call it in the end.
+	// Abandon removes the draft unless it is finished. Always call it last.
 	Abandon()
 }
 
-// destination stores a continuous backup. segments.Writer documents the methods.
+// destination stores a continuous backup. Append adds a page, Sync saves the pages if that is due, and
+// Flush saves them now. Last and Saved return where the appended and the saved pages end, or nil without
+// a base. segments.Writer documents the other methods.
 type destination interface {
 	Last() *kvpb.BackupPage
 	Saved() *kvpb.BackupPage
@@ -71,6 +73,7 @@ func (d inFiles) prune(keep int) (int, error) {
 	return d.Prune(keep)
 }
 
+// baseFile is the Draft of a base in a local directory. Its first page says where the chain begins.
 type baseFile struct {
 	*backup.File
 	dir   *backup.Dir

@@ -1,7 +1,33 @@
-// Package follow keeps a continuous backup: a directory or S3 prefix with a base, which is a full backup, and
-// every change since.
+// Package follow keeps a continuous backup: a directory or S3 prefix with a full backup, and every
+// change since.
 //
-// The backup can be restored to each revision that it has, and never mixes two clusters. If the
-// history that it lacks was compacted, a new base follows the gap. What the cluster committed in
-// the last second, or since the last segment, may be missing after a crash.
+// The backup can be restored to each revision that it has, and never mixes two clusters. After a
+// crash, it may lack what the cluster committed in the last second, or since the last segment.
+//
+// # Terms
+//
+//   - A page (kvpb.BackupPage) is the unit of writing. Each page says where the backup ends with it:
+//     at which revision, at which time, and before which journal entry.
+//   - A base is a full backup as of one revision. A chain is a base and the pages that follow it.
+//   - An event is a put or a delete. The feed delivers events in order. One revision can have many,
+//     and a page always has all of them or none.
+//   - The journal is the cluster's numbered list of the changes that events do not show, such as
+//     those of users, leases and buckets. Clusters have one from version 3 on, and it has leases from
+//     version 4 on. In a page, a NextEntry of 0 means that the chain records no journal.
+//   - The metadata is the state besides the keys: members, leases, users and roles. The backup
+//     copies from it whatever the journal does not have.
+//
+// # How it runs
+//
+// Run repeats attempts until its context ends or an error is final. Each attempt takes these steps:
+//
+//  1. It checks that the cluster is the one that the backup belongs to (identity.go).
+//  2. It writes a base if there is none, if one is due, or if the events that the backup lacks were
+//     compacted (base.go). Only in the last case are revisions missing between two chains.
+//  3. It records changes (record.go). Once a second, it merges the events that have arrived with
+//     the entries of the journal (journal.go, metadata.go), and appends them as pages (write.go).
+//
+// A silent feed does not prove that the backup is up to date, because a partitioned node is silent
+// too. So the backup also reads the cluster's revision linearizably, and counts as idle only when it
+// has reached that revision (progress.go).
 package follow

@@ -10,9 +10,9 @@ import (
 
 func TestStalledBackupKeepsLogging(t *testing.T) {
 	var out strings.Builder
-	f := &following{log: slog.New(slog.NewTextHandler(&out, nil)), advanced: time.Now()}
+	r := &recorder{log: slog.New(slog.NewTextHandler(&out, nil)), advancedAt: time.Now()}
 	for silent := time.Duration(0); silent < 3*stalledEvery; silent += writeEvery {
-		f.warnIfStalled(f.advanced.Add(silent), errors.New("bad certificate"))
+		r.warnIfStalled(r.advancedAt.Add(silent), errors.New("bad certificate"))
 	}
 	if strings.Count(out.String(), "bad certificate") != 2 {
 		t.Errorf("want the cause twice:\n%s", &out)

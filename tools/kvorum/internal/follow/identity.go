@@ -19,11 +19,11 @@ import (
 // sampleKeys is how many keys of a backup without a cluster UID are compared with the cluster.
 const sampleKeys = 64
 
-// errNewUID ends a run when the cluster reports a UID for the first time, as after an upgrade.
+// errNewUID ends an attempt when the cluster reports a UID for the first time, as after an upgrade.
 var errNewUID = errors.New("the cluster has a UID now")
 
-// errNoUID delays an encrypted backup, of which no sample could be compared with the cluster. A new
-// cluster gets its UID shortly after its start.
+// errNoUID delays an encrypted backup until the cluster has a UID, which a new one gets shortly after its
+// start. Without a UID, a restarted backup would have to compare a sample of keys, which it cannot decrypt.
 var errNoUID error = api.Errorf(api.KindUnavailable, "an encrypted continuous backup requires cluster version 2: finish the upgrade of all nodes")
 
 func errOtherCluster(format string, args ...any) error {
@@ -32,59 +32,65 @@ func errOtherCluster(format string, args ...any) error {
 
 // checkUID refuses a reply from another cluster. The client reconnects by itself, possibly
 // to a different cluster at the same address, so every reply is checked.
-func (f *following) checkUID(uid string) error {
+func (r *recorder) checkUID(uid string) error {
 	switch {
-	case uid == f.uid:
+	case uid == r.uid:
 		return nil
-	case f.uid == "":
+	case r.uid == "":
 		return errNewUID
 	case uid == "":
 		// A lagging node may not have applied the upgrade yet; identify asks linearizably.
 		return api.Errorf(api.KindUnavailable, "a node reports no cluster UID")
 	}
-	return errOtherCluster("its UID is %s, the cluster's %s", f.uid, uid)
+	return errOtherCluster("its UID is %s, the cluster's %s", r.uid, uid)
 }
 
-// identify makes sure that the cluster is the one that the directory holds, and sets f.uid.
-func (f *following) identify(ctx context.Context) error {
-	now, err := f.merged(ctx, &kvpb.BackupRequest{WithoutKeys: true})
+// identify fails unless the backup is empty or belongs to the cluster. It sets r.uid and r.identifiedAt.
+//
+// The cluster's id is not enough, because clusters with the same node names share it, and a restore
+// keeps it. The UID tells those apart. A backup that began before the cluster had one is compared by
+// its contents.
+func (r *recorder) identify(ctx context.Context) error {
+	cluster, err := r.askAnyCluster(ctx, &kvpb.BackupRequest{WithoutKeys: true})
 	if err != nil {
 		return err
 	}
-	switch was := f.dir.Last(); {
-	case now.ClusterUid == "" && len(f.Recipients) > 0 && was.GetClusterUid() == "":
+	last := r.dest.Last()
+	switch {
+	case cluster.ClusterUid == "" && len(r.Recipients) > 0 && last.GetClusterUid() == "":
 		return errNoUID
-	case was == nil:
-	case now.ClusterId != was.ClusterId:
-		return errOtherCluster("its id is %016x, the cluster's %016x", was.ClusterId, now.ClusterId)
-	case was.ClusterUid != "" && now.ClusterUid != was.ClusterUid:
-		return errOtherCluster("its UID is %s, the cluster's %s", was.ClusterUid, cmp.Or(now.ClusterUid, "not set"))
-	case now.Revision < was.Revision:
-		return errOtherCluster("it ends at revision %d, the cluster is at %d", was.Revision, now.Revision)
-	case was.ClusterUid == "":
-		if err := f.compareSample(ctx); err != nil {
+	case last == nil: // an empty backup takes any cluster
+	case cluster.ClusterId != last.ClusterId:
+		return errOtherCluster("its id is %016x, the cluster's %016x", last.ClusterId, cluster.ClusterId)
+	case last.ClusterUid != "" && cluster.ClusterUid != last.ClusterUid:
+		return errOtherCluster("its UID is %s, the cluster's %s", last.ClusterUid, cmp.Or(cluster.ClusterUid, "not set"))
+	case cluster.Revision < last.Revision:
+		return errOtherCluster("it ends at revision %d, the cluster is at %d", last.Revision, cluster.Revision)
+	case last.ClusterUid == "":
+		if err := r.compareSample(ctx); err != nil {
 			return err
 		}
 	}
-	f.uid, f.identifiedAt = now.ClusterUid, now.Revision
+	r.uid, r.identifiedAt = cluster.ClusterUid, cluster.Revision
 	return nil
 }
 
 // compareSample identifies the cluster of a backup without a UID by its contents: keys at
 // the backup's last revision must match.
-func (f *following) compareSample(ctx context.Context) error {
-	sample, err := recentKeys(ctx, f.path)
+func (r *recorder) compareSample(ctx context.Context) error {
+	sample, err := recentKeys(ctx, r.path)
 	if err != nil {
 		return err
 	}
-	revision := f.dir.Last().Revision
+	revision := r.dest.Last().Revision
 	for _, key := range slices.Sorted(maps.Keys(sample)) {
 		var resp kvpb.RangeResponse
-		err := f.client.Call(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte(key), Revision: revision}, &resp)
+		err := r.cluster.Call(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte(key), Revision: revision}, &resp)
 		if errors.Is(err, client.ErrCompacted) {
-			f.gap = true // nothing can be compared, so nothing is appended
+			r.gap = true // nothing can be compared, so nothing is appended
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		if len(resp.Kvs) != 1 || !sameVersion(resp.Kvs[0], sample[key]) {
@@ -98,10 +104,10 @@ func sameVersion(a, b *kvpb.KeyValue) bool {
 	return a.CreateRevision == b.CreateRevision && a.ModRevision == b.ModRevision && a.Version == b.Version && bytes.Equal(a.Value, b.Value)
 }
 
-// recentKeys returns the most recently written keys that exist at the end of a backup.
+// recentKeys returns up to sampleKeys of the most recently written keys that exist at the end of a backup.
 func recentKeys(ctx context.Context, path string) (map[string]*kvpb.KeyValue, error) {
 	sample := map[string]*kvpb.KeyValue{}
-	var floor int64 // older versions are not recent enough
+	var floor int64 // the newest revision that was evicted from the sample
 	add := func(kv *kvpb.KeyValue) {
 		if kv.ModRevision <= floor {
 			return

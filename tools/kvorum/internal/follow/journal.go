@@ -3,79 +3,87 @@ package follow
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
-// journal is what a continuous backup knows of the cluster's journal, which has the changes that
-// events do not show.
-type journal struct {
-	nextEntry uint64               // the cluster has the entries before this one
-	fetched   []*kvpb.JournalEntry // that the backup lacks, from the first one on
-	single    bool                 // a node has refused to send a batch: it is of an older release
+// pendingEntries has the entries of the cluster's journal that the backup lacks. The feed does not
+// deliver entries. It only says how many there are, and the backup fetches them.
+type pendingEntries struct {
+	// end is the highest NextEntry that the cluster has reported: all entries before it exist. A page
+	// of the feed raises it before its events become pending, so no event is written ahead of an
+	// entry that precedes it.
+	end uint64
+	// fetched has consecutive entries. Invariant: the first one is number dest.Last().NextEntry.
+	fetched []*kvpb.JournalEntry
+	// oneByOne is set after a node of an older release has refused to send entries in batches.
+	oneByOne bool
 }
 
-// fetch gets the next entries, if the backup lacks any and none are waiting.
-func (f *following) fetch(ctx context.Context) error {
-	last := f.dir.Last()
-	if len(f.fetched) > 0 || last.NextEntry == 0 || last.NextEntry >= f.nextEntry {
+// hasJournal reports whether the chain that ends with a page records the journal.
+func hasJournal(last *kvpb.BackupPage) bool { return last.GetNextEntry() != 0 }
+
+// learnEnd takes the NextEntry of a reply, which may come from a node that lags.
+func (j *pendingEntries) learnEnd(nextEntry uint64) { j.end = max(j.end, nextEntry) }
+
+// due returns the entries for the next page, given the newest revision whose events have all arrived.
+// They are either one entry that needs its own page, or any number of others.
+func (j *pendingEntries) due(arrived int64) []*kvpb.JournalEntry {
+	for n, e := range j.fetched {
+		tooEarly := e.Revision > arrived
+		cannotShare := n > 0 && (needsOwnPage(e) || needsOwnPage(j.fetched[0]))
+		if tooEarly || cannotShare {
+			return j.fetched[:n]
+		}
+	}
+	return j.fetched
+}
+
+// needsOwnPage reports whether a restore must apply an entry between two revisions. Other entries only
+// concern leases and markers, and share a page with each other and with the events around them.
+func needsOwnPage(e *kvpb.JournalEntry) bool { return len(e.Command) > 0 || e.Swept || e.Auth != nil }
+
+// fetchEntries fetches the next entries if the backup lacks some, and none are pending.
+func (r *recorder) fetchEntries(ctx context.Context) error {
+	j, last := &r.journal, r.dest.Last()
+	if len(j.fetched) > 0 || !hasJournal(last) || last.NextEntry >= j.end {
 		return nil
 	}
-	page, err := f.rest(ctx, &kvpb.BackupRequest{Entry: last.NextEntry, Batch: !f.single})
-	if errors.Is(err, client.ErrBadRequest) && !f.single {
-		f.single = true
-		return f.fetch(ctx)
-	} else if err != nil {
+	answer, err := r.ask(ctx, &kvpb.BackupRequest{Entry: last.NextEntry, Batch: !j.oneByOne})
+	if errors.Is(err, client.ErrBadRequest) && !j.oneByOne {
+		j.oneByOne = true
+		return r.fetchEntries(ctx)
+	}
+	if err != nil {
 		return err
 	}
-	f.fetched = page.Entries
-	if page.Entry != nil {
-		page.Entry.Auth = page.Auth
-		f.fetched = append(f.fetched, page.Entry)
+	entries := answer.Entries
+	if answer.Entry != nil { // a single entry has its users and roles beside it
+		answer.Entry.Auth = answer.Auth
+		entries = append(entries, answer.Entry)
 	}
-	if len(f.fetched) == 0 || f.fetched[0].Number != last.NextEntry || f.fetched[0].Revision < last.Revision {
-		f.fetched = nil
+	if len(entries) == 0 || entries[0].Number != last.NextEntry || entries[0].Revision < last.Revision {
 		return api.Errorf(api.KindInternal, "entry %d of the cluster's journal does not follow revision %d of the backup: use a new directory", last.NextEntry, last.Revision)
 	}
+	j.fetched = entries
 	return nil
 }
 
-// dueEntries returns the entries for the next page: those whose preceding events have all arrived.
-func (f *following) dueEntries() []*kvpb.JournalEntry {
-	arrived := f.dir.Last().Revision
-	if f.whole > 0 {
-		arrived = f.events[f.whole-1].Kv.ModRevision
-	}
-	for n, e := range f.fetched {
-		if e.Revision > arrived || n > 0 && (needsPage(e) || needsPage(f.fetched[0])) {
-			return f.fetched[:n]
-		}
-	}
-	return f.fetched
-}
-
-// needsPage reports whether a restore must apply an entry between two revisions. Others only
-// concern leases and markers, and share a page with the events around them.
-func needsPage(e *kvpb.JournalEntry) bool { return len(e.Command) > 0 || e.Swept || e.Auth != nil }
-
-// addEntries adds due entries to a page that has the events before them.
+// addEntries adds the entries that due has returned to a page that has the events before them.
 func addEntries(p *kvpb.BackupPage, entries []*kvpb.JournalEntry) {
 	for _, e := range entries {
-		if needsPage(e) {
-			p.Entry, p.Auth, e.Auth = e, e.Auth, nil
-		} else if p.Entries = append(p.Entries, e); e.Lease.GetTtlMillis() != 0 {
-			p.Leases = append(p.Leases, e.Lease) // for older programs, which ignore Entries
+		if needsOwnPage(e) {
+			p.Entry, p.Auth = e, e.Auth
+			e.Auth = nil // the format has users and roles in the page
+		} else {
+			p.Entries = append(p.Entries, e)
+			if e.Lease.GetTtlMillis() != 0 { // older programs ignore Entries, and find the grant here
+				p.Leases = append(p.Leases, e.Lease)
+			}
 		}
 		p.NextEntry = e.Number + 1
 		advanceTime(p, e.TimeNanos)
 	}
-}
-
-// advanceTime makes a page complete up to the time of a change in it. That is never later than
-// this machine's time, by which new bases are scheduled.
-func advanceTime(p *kvpb.BackupPage, nanos int64) {
-	p.TimeMillis = max(p.TimeMillis, min(time.Unix(0, nanos).UnixMilli(), time.Now().UnixMilli()))
 }

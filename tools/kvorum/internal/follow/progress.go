@@ -1,23 +1,26 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"math"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/client"
 )
 
 const (
-	// confirmEvery is how often a followed backup reads the cluster's revision linearizably.
+	// confirmEvery is how often the backup reads the cluster's revision linearizably.
 	confirmEvery = 5 * time.Second
-	// reportEvery is how often it reports to the cluster that it is up to date.
+	// reportEvery is how often the backup reports to the cluster that it is up to date.
 	reportEvery = time.Minute
 	// reportTimeout bounds such a report.
 	reportTimeout = 2 * time.Second
+	// stalledEvery is how often a backup that makes no progress logs an error.
+	stalledEvery = 30 * time.Second
+	// baseLateMax is how long a scheduled base may be overdue while the backup is reported as good.
+	baseLateMax = time.Hour
 	// StallTimeoutMin leaves room for a confirmation and the write after it.
 	StallTimeoutMin = 3 * writeEvery
 )
@@ -25,13 +28,14 @@ const (
 // errStalled is the cause with which the stall timeout cancels a followed backup.
 var errStalled = errors.New("stalled")
 
-// confirmation says that the cluster's revision was no higher at a time. An empty feed does
-// not prove that: a partitioned node keeps answering it.
+// confirmation is the result of a linearizable read of the cluster's position. A backup that has reached
+// this position has every change that was acknowledged before the read began. An empty page of the feed
+// does not prove that, because a partitioned node keeps sending those.
 type confirmation struct {
+	at        time.Time // when the read began; zero for no confirmation
 	revision  int64
-	nextEntry uint64 // of the journal; 0 if the backup does not record one
-	at        time.Time
-
+	nextEntry uint64 // the end of the journal; 0 if the chain records none
+	// leasesJournaled says that the cluster's journal has leases.
 	leasesJournaled bool
 }
 
@@ -40,8 +44,8 @@ func (c confirmation) reachedBy(last *kvpb.BackupPage) bool {
 	return !c.at.IsZero() && last.GetRevision() >= c.revision && last.GetNextEntry() >= c.nextEntry
 }
 
-// watchdog returns a context that ends with errStalled once progress has not been called
-// for the timeout; never if that is 0.
+// watchdog returns a context that ends with errStalled if progress is not called for the timeout. A
+// timeout of 0 disables that.
 func watchdog(ctx context.Context, timeout time.Duration) (watched context.Context, progress, stop func()) {
 	if timeout == 0 {
 		return ctx, func() {}, func() {}
@@ -51,12 +55,19 @@ func watchdog(ctx context.Context, timeout time.Duration) (watched context.Conte
 	return watched, func() { timer.Reset(timeout) }, func() { timer.Stop(); cancel(nil) }
 }
 
-// confirm sends confirmations until ctx ends. Failed reads show as missing progress.
-func confirm(ctx context.Context, c *client.Client, journal bool, every time.Duration, to chan<- confirmation) {
+// confirmInterval returns the time between confirmations. Several fit into the stall timeout.
+func (r *recorder) confirmInterval() time.Duration {
+	return min(confirmEvery, cmp.Or(r.StallTimeout/4, confirmEvery))
+}
+
+// confirm sends a confirmation at each interval until ctx ends. It ignores failed reads: without
+// confirmations, an idle backup makes no progress, and that is reported.
+func confirm(ctx context.Context, c Cluster, journal bool, every time.Duration, to chan<- confirmation) {
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	for {
-		if now, err := position(ctx, c, journal); err == nil {
+		now, err := position(ctx, c, journal)
+		if err == nil {
 			select {
 			case to <- now:
 			case <-ctx.Done():
@@ -71,11 +82,11 @@ func confirm(ctx context.Context, c *client.Client, journal bool, every time.Dur
 }
 
 // position reads the cluster's revision linearizably, and the end of its journal if it has one.
-func position(ctx context.Context, c *client.Client, journal bool) (confirmation, error) {
+func position(ctx context.Context, c Cluster, journal bool) (confirmation, error) {
 	asked := time.Now()
 	if journal {
 		var page kvpb.BackupPage
-		err := c.Call(ctx, api.SubjectBackup, &kvpb.BackupRequest{Entry: math.MaxUint64}, &page)
+		err := c.Call(ctx, api.SubjectBackup, &kvpb.BackupRequest{Entry: pastLastEntry}, &page)
 		return confirmation{revision: page.Revision, nextEntry: page.NextEntry, at: asked, leasesJournaled: page.LeasesJournaled}, err
 	}
 	var resp kvpb.RangeResponse
@@ -83,9 +94,46 @@ func position(ctx context.Context, c *client.Client, journal bool) (confirmation
 	return confirmation{revision: resp.Revision, at: asked}, err
 }
 
+// partialProgress counts a part of a long write as progress, unless an attempt has failed since the
+// backup was last up to date. The backup might otherwise repeat that part for ever and never stall.
+func (r *recorder) partialProgress() {
+	if r.failure == nil {
+		r.progress()
+	}
+}
+
+// warnIfStalled logs an error every stalledEvery while the backup makes no progress.
+func (r *recorder) warnIfStalled(now time.Time, cause error) {
+	stalledFor := now.Sub(r.advancedAt)
+	if stalledFor >= stalledEvery && now.Sub(r.warnedAt) >= stalledEvery {
+		r.warnedAt = now
+		r.log.Error("the backup is not advancing", "for", stalledFor.Round(time.Second), "error", cause)
+	}
+}
+
+// stallCause returns the best known reason for a lack of progress.
+func (r *recorder) stallCause() error {
+	return cmp.Or(r.dest.Failure(), r.failure, r.cluster.Conn().LastError(), errors.New("no quorum is reachable"))
+}
+
+// reportIfSaved tells the cluster that the backup is good, once everything up to r.unreported is saved.
+// It does not while bases fail, so that the cluster's alert fires even if nobody scrapes this process.
+func (r *recorder) reportIfSaved(ctx context.Context) {
+	if r.unreported.reachedBy(r.dest.Saved()) && !r.health.basesFail() && !r.baseOverdue() {
+		r.unreported, r.reportedAt = confirmation{}, time.Now()
+		ReportSaved(ctx, r.cluster)
+	}
+}
+
+// baseOverdue reports whether the scheduled base is more than baseLateMax late. A base that stalls or
+// fills the disk ends the process, and the count of failures with it. This check survives a restart.
+func (r *recorder) baseOverdue() bool {
+	return r.BaseEvery > 0 && r.dest.BaseDue(r.BaseEvery+baseLateMax)
+}
+
 // ReportSaved updates the cluster's metric of the last backup. A failure does not affect
 // the backup: older nodes refuse the report, and a missing one shows in the alert.
-func ReportSaved(ctx context.Context, c *client.Client) {
+func ReportSaved(ctx context.Context, c Cluster) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	_ = c.BackupSaved(ctx)

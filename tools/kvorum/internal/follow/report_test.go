@@ -18,9 +18,9 @@ func (b behind) Saved() *kvpb.BackupPage { return b.saved }
 
 func TestUnsavedChangesAreNotReported(t *testing.T) {
 	for _, saved := range []*kvpb.BackupPage{nil, {Revision: 8, NextEntry: 9}, {Revision: 9, NextEntry: 8}} {
-		f := &following{dir: behind{saved: saved}, unsaved: confirmation{revision: 9, nextEntry: 9, at: time.Now()}}
-		f.report(t.Context())
-		if !f.reported.IsZero() {
+		r := &recorder{dest: behind{saved: saved}, unreported: confirmation{revision: 9, nextEntry: 9, at: time.Now()}}
+		r.reportIfSaved(t.Context())
+		if !r.reportedAt.IsZero() {
 			t.Errorf("reported with %v saved", saved)
 		}
 	}
@@ -34,9 +34,9 @@ func (baseless) BaseDue(every time.Duration) bool { return every <= 48*time.Hour
 // The process is new, and has counted no failures: its predecessors have exited during the base.
 func TestBackupWithAnOverdueBaseIsNotReported(t *testing.T) {
 	dir := baseless{behind{saved: &kvpb.BackupPage{Revision: 9}}}
-	f := &following{Options: Options{BaseEvery: 24 * time.Hour}, dir: dir, health: &health{}, unsaved: confirmation{revision: 9, at: time.Now()}}
-	f.report(t.Context())
-	if !f.reported.IsZero() {
+	r := &recorder{Options: Options{BaseEvery: 24 * time.Hour}, dest: dir, health: &health{}, unreported: confirmation{revision: 9, at: time.Now()}}
+	r.reportIfSaved(t.Context())
+	if !r.reportedAt.IsZero() {
 		t.Error("the cluster was told that the backup is good")
 	}
 }

@@ -11,9 +11,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/backups/encryption"
 	"github.com/kvorum/kvorum/internal/backups/objstore"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/feed"
 )
@@ -33,33 +32,9 @@ type Options struct {
 // SegmentEveryMin is the interval at which changes are collected.
 const SegmentEveryMin = writeEvery
 
-// baseRetryMax bounds the pause after the upload of a scheduled base has failed. Each attempt reads
-// all keys, and no changes are saved while it does.
-const baseRetryMax = 10 * time.Minute
-
-// Base describes a full backup that a SaveFunc is to write.
-type Base struct {
-	At       *kvpb.BackupPage // its revision and time; nil for the newest
-	Progress func()           // to be called for each page
-	Create   func() (Draft, error)
-	Check    func(*backup.Summary) error // to be called before the draft is finished
-}
-
-// SaveFunc writes a base. It returns ErrInterrupted if ctx ends first.
-type SaveFunc func(ctx context.Context, b Base) (backup.Summary, error)
-
-// ErrInterrupted says that a full backup was not completed.
-var ErrInterrupted = errors.New("interrupted: nothing was saved")
-
-// errBaseDue ends a run when --base-every has passed.
-var errBaseDue = errors.New("a new base is due")
-
-// errBaseTooNew rejects a scheduled base that has changes from after its time.
-var errBaseTooNew = errors.New("the base has journal entries that the backup lacks")
-
 // Run keeps the backup at path, a directory or S3 prefix, up to date until ctx ends, and returns the last
 // revision that it has. It writes its log to stderr.
-func Run(ctx context.Context, c *client.Client, path string, o Options, stderr io.Writer, save SaveFunc) (revision int64, err error) {
+func Run(ctx context.Context, c Cluster, path string, o Options, stderr io.Writer, save SaveFunc) (revision int64, err error) {
 	ctx, progress, stop := watchdog(ctx, o.StallTimeout)
 	defer stop()
 	log := slog.New(slog.NewTextHandler(stderr, nil))
@@ -70,116 +45,79 @@ func Run(ctx context.Context, c *client.Client, path string, o Options, stderr i
 	}
 	defer stopServing()
 	// The wait for a crashed writer's lease is bounded, and may be longer than the stall timeout.
-	dir, err := openDestination(ctx, path, o, log, progress)
+	dest, err := openDestination(ctx, path, o, log, progress)
 	if err != nil && errors.Is(context.Cause(ctx), errStalled) {
 		return 0, fmt.Errorf("%s could not be opened within %v (--stall-timeout)", path, o.StallTimeout)
-	} else if err != nil {
+	}
+	if err != nil {
 		return 0, err
 	}
-	defer func() { err = errors.Join(err, dir.Close()) }()
-	f := &following{Options: o, save: save, stderr: stderr, client: c, path: path, dir: dir, log: log, health: health}
-	f.feed = feed.Named(c, "backup "+rand.Text())
-	f.progress = func() {
-		f.advanced = time.Now()
-		health.advance(f.advanced)
+	defer func() { err = errors.Join(err, dest.Close()) }()
+	r := &recorder{Options: o, save: save, stderr: stderr, cluster: c, path: path, dest: dest, log: log, health: health}
+	r.feed = feed.Named(c, "backup "+rand.Text())
+	r.progress = func() {
+		r.advancedAt = time.Now()
+		health.advance(r.advancedAt)
 		progress()
 	}
-	f.progress()
+	r.progress()
+	return r.keepTrying(ctx)
+}
+
+// keepTrying repeats attempts until ctx ends or an error is final. It returns the backup's last
+// revision, and no error, if ctx ends after a base was saved and nothing has gone wrong for good.
+func (r *recorder) keepTrying(ctx context.Context) (revision int64, err error) {
 	for {
-		err := f.attempt(ctx)
-		// The cluster may be gone for good, so nothing waits for the next segment.
-		if failed := dir.Flush(); failed != nil {
-			err = failed
+		err := r.attempt(ctx)
+		// The cluster may be gone for good, so the appended pages are saved now, not with the next segment.
+		if flushErr := r.dest.Flush(); flushErr != nil {
+			err = flushErr
 		}
 		retryable := api.KindOf(err).Retryable() || errors.Is(err, objstore.ErrRemote)
 		switch {
 		case errors.Is(context.Cause(ctx), errStalled):
 			return 0, fmt.Errorf("the backup in %s has made no progress for %v (--stall-timeout) and has everything up to revision %d: %w",
-				path, o.StallTimeout, dir.Saved().GetRevision(), f.cause())
-		case errors.Is(err, errNewUID), errors.Is(err, feed.ErrReplaced): // the next attempt identifies the cluster
-		case dir.Last() == nil && (err != errNoUID || ctx.Err() != nil):
+				r.path, r.StallTimeout, r.dest.Saved().GetRevision(), r.stallCause())
+		case errors.Is(err, errNewUID), errors.Is(err, feed.ErrReplaced):
+			// The next attempt finds out whether this is still the same cluster.
+		case r.dest.Last() == nil && (err != errNoUID || ctx.Err() != nil):
+			// A backup without a base fails at once, because its settings are probably wrong. It only
+			// waits for a new cluster to get its UID.
 			return 0, err
 		case errors.Is(err, errBaseDue):
-			f.baseDue = true
+			r.baseDue = true
 		case errors.Is(err, client.ErrCompacted):
-			fmt.Fprintf(f.stderr, "kvorum: the history after revision %d was compacted: starting a new base\n", dir.Last().Revision)
-			f.gap = true
+			fmt.Fprintf(r.stderr, "kvorum: the history after revision %d was compacted: starting a new base\n", r.dest.Last().Revision)
+			r.gap = true
 		case ctx.Err() != nil && (retryable || errors.Is(err, ctx.Err()) || errors.Is(err, ErrInterrupted)):
-			return dir.Last().Revision, nil
+			return r.dest.Last().Revision, nil
 		case !retryable:
 			return 0, err
 		default:
-			f.failure = err
-			f.log.Warn("retrying the backup", "error", err)
-			select {
-			case <-time.After(writeEvery):
-			case <-ctx.Done():
-			}
+			r.failure = err
+			r.log.Warn("retrying the backup", "error", err)
+			wait.Sleep(ctx, writeEvery)
 		}
 	}
 }
 
-// attempt checks the cluster's identity, writes a base if one is needed, and records events.
-func (f *following) attempt(ctx context.Context) error {
-	if err := f.identify(ctx); err != nil {
+// attempt checks the cluster's identity, writes a base if one is needed, prunes old chains, and records
+// changes. It never returns nil.
+func (r *recorder) attempt(ctx context.Context) error {
+	if err := r.identify(ctx); err != nil {
 		return err
 	}
-	if f.dir.Last() == nil || f.gap || f.baseDue || f.dir.NeedsBase() {
-		if err := f.writeBase(ctx); err != nil {
+	if r.dest.Last() == nil || r.gap || r.baseDue || r.dest.NeedsBase() {
+		if err := r.writeBase(ctx); err != nil {
 			return err
 		}
 	}
-	removed, err := f.dir.prune(f.KeepBases)
+	removed, err := r.dest.prune(r.KeepBases)
 	if err != nil {
 		return fmt.Errorf("pruning old bases: %w", err)
-	} else if removed > 0 {
-		f.log.Info("pruned old bases", "removed", removed, "kept", f.KeepBases)
 	}
-	return f.run(ctx)
-}
-
-// writeBase starts a new chain of files. A scheduled base is taken at the backup's last
-// revision, so that no revision is missing between the chains.
-func (f *following) writeBase(ctx context.Context) error {
-	base := Base{Progress: f.progress, Create: f.dir.newBase}
-	if errors.Is(f.failure, objstore.ErrRemote) {
-		base.Progress = f.working // the upload might fail at its end for ever
+	if removed > 0 {
+		r.log.Info("pruned old bases", "removed", removed, "kept", r.KeepBases)
 	}
-	if (f.baseDue || f.dir.NeedsBase()) && !f.gap {
-		base.At = f.dir.Last()
-	}
-	progress, hold := base.Progress, f.holdHistory(ctx, base.At)
-	base.Progress = func() { progress(); hold() }
-	base.Check = func(is *backup.Summary) error {
-		if err := f.checkUID(is.ClusterUID); err != nil {
-			return err
-		}
-		if base.At.GetNextEntry() != 0 && is.NextEntry > base.At.NextEntry {
-			return errBaseTooNew
-		}
-		return nil
-	}
-	done, err := f.save(ctx, base)
-	if ctx.Err() == nil && !errors.Is(err, errBaseTooNew) && f.health.recordBase(err) {
-		f.log.Error("new bases keep failing: a restore takes ever longer, and nothing is pruned", "error", err)
-	}
-	switch {
-	case errors.Is(err, errBaseTooNew) && f.dir.NeedsBase():
-		f.gap = true
-		return f.writeBase(ctx)
-	case errors.Is(err, errBaseTooNew):
-		f.baseDue = false // it is due again once the backup has those entries
-		return nil
-	case errors.Is(err, client.ErrCompacted) && base.At != nil && !f.dir.NeedsBase():
-		f.baseDue = false // the nodes may have kept the events, and it is due again after them
-		return nil
-	case errors.Is(err, objstore.ErrRemote):
-		f.baseDue, f.baseAfter = false, time.Now().Add(min(f.BaseEvery, baseRetryMax))
-		return err
-	case err != nil:
-		return err
-	}
-	f.gap, f.baseDue = false, false
-	fmt.Fprintf(f.stderr, "%s begins with %d keys as of revision %d, and records changes continuously\n", f.path, done.Keys, done.Revision)
-	return nil
+	return r.record(ctx)
 }

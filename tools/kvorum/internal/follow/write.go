@@ -2,137 +2,102 @@ package follow
 
 import (
 	"context"
-	"errors"
-	"math"
-	"slices"
-	"sort"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/libs/client"
 )
 
-// write writes whole revisions, and the entries of the journal between them.
-func (f *following) write(ctx context.Context) (err error) {
+// writePending appends the complete revisions that have arrived, and the journal entries between
+// them, and syncs the backup.
+//
+// A restore applies the pages in order, and a page's Entry after its events. So a page ends where an
+// entry needs a page of its own. For example, the revisions 7 to 10 have arrived, and the journal has
+//
+//	entry 3, at revision 7:  a lease was granted
+//	entry 4, at revision 8:  a user was added
+//	entry 5, at revision 11: a lease has ended
+//
+// writePending then appends three pages:
+//
+//	events  entry  Revision  NextEntry
+//	7       3      7         4
+//	8       4      8         5
+//	9, 10          10        5
+//
+// Entry 5 stays pending until revision 11 has arrived.
+func (r *recorder) writePending(ctx context.Context) (err error) {
 	defer func() {
-		if failed := f.dir.Sync(); failed != nil {
-			err = failed // unlike the others, it must not be retried
+		// The error of a sync replaces any other, because the other one might be retried.
+		if syncErr := r.dest.Sync(); syncErr != nil {
+			err = syncErr
 		}
 	}()
 	for {
-		if err := f.fetch(ctx); err != nil {
+		if err := r.fetchEntries(ctx); err != nil {
 			return err
 		}
-		n, entries := f.whole, f.dueEntries()
+		entries := r.journal.due(r.pending.lastComplete(r.dest.Last().Revision))
+		eventCount := r.pending.complete
 		if len(entries) > 0 {
-			n = sort.Search(n, func(i int) bool { return f.events[i].Kv.ModRevision > entries[len(entries)-1].Revision })
-		} else if n == 0 {
+			eventCount = r.pending.countThrough(entries[len(entries)-1].Revision)
+		} else if eventCount == 0 {
 			return nil
 		}
-		if err := f.writePage(ctx, n, entries); err != nil {
+		if err := r.appendChanges(ctx, eventCount, entries); err != nil {
 			return err
 		}
 	}
 }
 
-// writePage writes the first n events, and the journal entries that belong to them.
-func (f *following) writePage(ctx context.Context, n int, entries []*kvpb.JournalEntry) error {
-	p := f.page()
-	p.Events = f.events[:n]
+// appendChanges appends one page with the first pending events and the first pending journal entries,
+// and removes both from what is pending.
+func (r *recorder) appendChanges(ctx context.Context, eventCount int, entries []*kvpb.JournalEntry) error {
+	p := r.nextPage()
+	p.Events = r.pending.events[:eventCount]
 	if !p.LeasesJournaled {
-		if err := f.lookUpLeases(ctx, p); err != nil {
+		if err := r.addLeasesOfEvents(ctx, p); err != nil {
 			return err
 		}
 	}
-	if n > 0 {
-		last := p.Events[n-1].Kv
-		p.Revision, f.timed = last.ModRevision, last.TimeNanos != 0
-		advanceTime(p, last.TimeNanos)
+	if eventCount > 0 {
+		newest := p.Events[eventCount-1].Kv
+		p.Revision = newest.ModRevision
+		advanceTime(p, newest.TimeNanos)
+		r.eventsTimed = newest.TimeNanos != 0
 	}
 	addEntries(p, entries)
-	f.fetched = f.fetched[len(entries):]
-	f.events, f.whole = f.events[n:], f.whole-n
-	if f.whole == 0 {
-		f.events, f.bytes = slices.Clone(f.events), 0
-	}
-	if err := f.dir.Append(p); err != nil {
+	r.journal.fetched = r.journal.fetched[len(entries):]
+	r.pending.remove(eventCount)
+	if err := r.dest.Append(p); err != nil {
 		return err
 	}
-	f.progress()
+	r.progress()
 	return nil
 }
 
-// page goes on where the backup ends.
-func (f *following) page() *kvpb.BackupPage {
-	last := f.dir.Last()
+// nextPage returns a page without changes that ends where the backup ends now.
+func (r *recorder) nextPage() *kvpb.BackupPage {
+	last := r.dest.Last()
 	p := &kvpb.BackupPage{
-		Revision: last.Revision, TimeMillis: last.TimeMillis, ClusterId: last.ClusterId, ClusterUid: f.uid, Term: f.term,
+		Revision: last.Revision, TimeMillis: last.TimeMillis, ClusterId: last.ClusterId, ClusterUid: r.uid, Term: r.term,
 		NextEntry: last.NextEntry, LeasesJournaled: last.LeasesJournaled,
 	}
-	if p.NextEntry == 0 {
-		p.TimeMillis = max(p.TimeMillis, f.heard.UnixMilli())
+	if !hasJournal(p) { // the changes of such a cluster have no times, so their arrival stands in
+		p.TimeMillis = max(p.TimeMillis, r.heardAt.UnixMilli())
 	}
 	return p
 }
 
-// gone stands for the time to live of a lease that ended before anybody asked for it. A
-// restore gives it one.
-const gone = -1
-
-// lookUpLeases adds the leases that a page's events are the first to name. Below cluster version 4,
-// the only way to learn the time to live of a lease that has ended is to fetch all of a revision.
-func (f *following) lookUpLeases(ctx context.Context, p *kvpb.BackupPage) error {
-	for _, e := range slices.Backward(p.Events) {
-		if e.Kv.Lease == 0 || f.leases[e.Kv.Lease] != 0 {
-			continue
-		}
-		there, err := f.rest(ctx, &kvpb.BackupRequest{Revision: e.Kv.ModRevision, WithoutKeys: true})
-		if errors.Is(err, client.ErrCompacted) {
-			there, err = f.rest(ctx, &kvpb.BackupRequest{WithoutKeys: true})
-		}
-		if err != nil {
-			return err
-		}
-		f.leases[e.Kv.Lease] = gone
-		p.Leases = append(p.Leases, f.unknown(there.Leases)...)
-		f.working()
-	}
-	return nil
+// advanceTime raises the time of a page to that of a change in it, but not beyond this machine's time.
+// Bases are scheduled by the times of pages, so a cluster whose clock is ahead must not move those.
+func advanceTime(p *kvpb.BackupPage, changeNanos int64) {
+	p.TimeMillis = max(p.TimeMillis, min(time.Unix(0, changeNanos).UnixMilli(), time.Now().UnixMilli()))
 }
 
-// unknown are the leases that the backup does not have yet, or otherwise.
-func (f *following) unknown(leases []*kvpb.BackupLease) (list []*kvpb.BackupLease) {
-	for _, l := range leases {
-		if f.leases[l.Id] != l.TtlMillis {
-			f.leases[l.Id] = l.TtlMillis
-			list = append(list, l)
-		}
-	}
-	return list
-}
-
-// writeRest writes the members as they are, and what the journal lacks of leases, users and roles.
-func (f *following) writeRest(ctx context.Context) error {
-	p, ask := f.page(), &kvpb.BackupRequest{WithoutKeys: true}
-	if p.LeasesJournaled {
-		ask = &kvpb.BackupRequest{Entry: math.MaxUint64}
-	}
-	there, err := f.rest(ctx, ask)
-	if err != nil {
+// appendAndSync writes a page that has no events.
+func (r *recorder) appendAndSync(p *kvpb.BackupPage) error {
+	if err := r.dest.Append(p); err != nil {
 		return err
 	}
-	f.leases, f.rested, f.single = map[int64]int64{}, time.Now(), false
-	p.Leases, p.Members, f.nextEntry = f.unknown(there.Leases), there.Members, max(f.nextEntry, there.NextEntry)
-	if p.NextEntry == 0 {
-		p.Auth = there.Auth
-	}
-	return f.add(p)
-}
-
-// add writes a page without events.
-func (f *following) add(p *kvpb.BackupPage) error {
-	if err := f.dir.Append(p); err != nil {
-		return err
-	}
-	return f.dir.Sync()
+	return r.dest.Sync()
 }

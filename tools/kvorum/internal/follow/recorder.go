@@ -1,0 +1,114 @@
+package follow
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/feed"
+)
+
+// Cluster has the methods of *client.Client that a continuous backup uses.
+type Cluster interface {
+	feed.Conn
+	Call(ctx context.Context, subject string, req, resp proto.Message) error
+	Backup(ctx context.Context, ask *kvpb.BackupRequest, take func(page []byte) error) error
+	BackupSaved(ctx context.Context) error
+	Conn() *nats.Conn
+}
+
+// recorder is the state of a running continuous backup. The goroutine that calls Run owns it.
+//
+// The recorder does not store where the backup ends: dest.Last() is the only source of that. So an
+// attempt that fails drops what it has not written, and the next one continues from dest.Last().
+type recorder struct {
+	Options
+	cluster Cluster
+	// feed is the connection to the cluster under a follower's name. For a limited time, the nodes
+	// keep the events after its last poll even if they are compacted.
+	feed   feed.Conn
+	path   string // the location of dest, as the user has given it
+	dest   destination
+	save   SaveFunc
+	stderr io.Writer
+	log    *slog.Logger
+	health *health
+
+	// uid is the cluster's UID, which every reply must have. It is empty below cluster version 2.
+	uid string
+	// identifiedAt is the cluster's revision at the start of this attempt. A base of the newest
+	// revision that this attempt writes is at least that new.
+	identifiedAt int64
+
+	// gap is set while the backup cannot be continued without missing revisions. The next attempt
+	// then writes a base of the newest revision.
+	gap bool
+	// baseDue is set when the next attempt is to write a base of the backup's last revision.
+	baseDue bool
+	// baseAfter is the time before which BaseEvery makes no base due, because an upload has failed.
+	baseAfter time.Time
+	// eventsTimed says that the last written event has a time. Times came with the same cluster
+	// version as the journal, so the cluster then has a journal.
+	eventsTimed bool
+	// leasesJournaledAt is a revision at which the cluster's journal had leases although the chain's
+	// has none. It is 0 if the chain has them, or no such revision is known.
+	leasesJournaledAt int64
+
+	// pending and journal have what has arrived and is not written yet.
+	pending pendingEvents
+	journal pendingEntries
+	// packDeletes is set once the cluster is known to have packVersion.
+	packDeletes bool
+	// heardAt, term and authRevision are the arrival time, the Raft term and the revision of the
+	// users and roles of the feed's last page.
+	heardAt      time.Time
+	term         uint64
+	authRevision uint64
+
+	// leaseTTLs maps the id of each lease that was written with or after the last metadata to its
+	// time to live in milliseconds, or to ttlUnknown. No value is 0.
+	leaseTTLs map[int64]int64
+	// metadataAt is when the metadata was last written.
+	metadataAt time.Time
+
+	// progress restarts the stall timeout, and sets advancedAt.
+	progress   func()
+	advancedAt time.Time
+	// failure is the last retryable error since the backup was last up to date, or nil.
+	failure error
+	// A confirmation is in unreached until dest.Last() has everything that it confirms. If a report is
+	// due then, it moves to unreported, until dest.Saved() has that too. Each field is zero while it
+	// has no confirmation, and a newer one never replaces it: a busy backup would never reach that.
+	unreached, unreported confirmation
+	// reportedAt is when the cluster was last told that the backup is good.
+	reportedAt time.Time
+	// warnedAt is when a stall was last logged.
+	warnedAt time.Time
+}
+
+// ask sends a backup request, and returns all pages of the answer merged into one. It fails if
+// the answer is from another cluster.
+func (r *recorder) ask(ctx context.Context, request *kvpb.BackupRequest) (*kvpb.BackupPage, error) {
+	answer, err := r.askAnyCluster(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	return answer, r.checkUID(answer.ClusterUid)
+}
+
+// askAnyCluster is ask without the check of the cluster's UID.
+func (r *recorder) askAnyCluster(ctx context.Context, request *kvpb.BackupRequest) (*kvpb.BackupPage, error) {
+	all := &kvpb.BackupPage{}
+	err := r.cluster.Backup(ctx, request, func(page []byte) error {
+		return proto.UnmarshalOptions{Merge: true}.Unmarshal(page, all)
+	})
+	if all.Auth != nil {
+		all.Auth.Continues = false // the merged pages are the whole list
+	}
+	return all, err
+}
