@@ -16,8 +16,10 @@ import (
 	"github.com/kvorum/kvorum/libs/backup"
 )
 
-// Base is a full backup that begins a new chain. It counts only once the chain's first segment
-// names it.
+// Base is a full backup that begins a new chain. It counts only once the chain's first segment names it.
+//
+// Its pages flow from pages through encrypter and buffer into both upload and stored, so stored has the size
+// and the hash of the object. The first page says where the chain begins.
 type Base struct {
 	w         *Writer
 	name      string
@@ -62,7 +64,7 @@ func (w *Writer) NewBase() (b *Base, err error) {
 	return b, nil
 }
 
-// AddEncoded writes a page as protobuf has it.
+// AddEncoded writes a page that is encoded in protobuf.
 func (b *Base) AddEncoded(page []byte) error {
 	if b.first == nil {
 		b.first = &kvpb.BackupPage{}
@@ -93,5 +95,5 @@ func (b *Base) Finish() error {
 	return w.seal(w.ctx, h, nil)
 }
 
-// Abandon leaves no upload behind. Call it in the end.
+// Abandon removes the upload unless it is finished. Always call it last.
 func (b *Base) Abandon() { b.upload.Abandon() }

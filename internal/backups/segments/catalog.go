@@ -14,31 +14,44 @@ import (
 )
 
 // Catalog is the structure of a backup, as its listing and a few headers show it.
+//
+// A catalog scans chains from the newest backwards, and only as far as its caller needs, because older
+// objects may be archived. With the chains 1-3, 4-8 and 9-12, a search for a revision in the second
+// chain leaves Chains = [4-8, 9-12] and unscanned = [1, 2, 3].
 type Catalog struct {
-	// Chains has those that were scanned so far, the oldest first. A scan goes from the newest chain
-	// backwards, and only as far as its caller needs: older objects may be archived.
+	// Chains has the chains that were scanned so far, the oldest first. They are the newest ones.
 	Chains []*Chain
 
-	store     objstore.Store
-	sizes     map[string]int64 // of all segments and bases
-	segments  []int64          // their numbers, ascending
-	bases     []string         // their names, ascending
-	leases    []lease          // the objects that extend leases
-	unscanned []int64          // the segments before Chains
+	store objstore.Store
+	// sizes maps the name of each listed segment and base to its size.
+	sizes map[string]int64
+	// segments has the numbers of the listed segments, and bases the names of the listed bases. Both
+	// are in ascending order, as the store lists them.
+	segments []int64
+	bases    []string
+	// leases has the listed objects that extend leases.
+	leases []lease
+	// unscanned is the prefix of segments that precedes Chains[0].
+	unscanned []int64
 }
 
 // Chain is a base with the segments that follow it.
 type Chain struct {
-	// Damage says why the chain cannot be restored to its end. Payloads are not checked.
+	// Damage says why the chain cannot be restored to its end, or is nil. Payloads are not checked.
 	Damage error
-	Bytes  int64
+	// Bytes is the size of the base, and of the segments up to the first missing one.
+	Bytes int64
 
-	start, end int64  // the numbers of its segments
-	base       string // the name
-	// The headers of its first segment, and of the last before any damage. Both are nil if
-	// nothing can be restored.
+	// The chain has the segments from start to end, inclusive. Its base has the number start.
+	start, end int64
+	// base is the name of the base.
+	base string
+	// first is the header of segment start, and last that of the newest segment to which the chain can
+	// be restored. Both are nil if nothing can be restored.
 	first, last *header
-	newest      *header // of segment end; nil if that is unreadable
+	// newest is the header of segment end, or nil if that is unreadable.
+	// Invariant: if Damage is nil, then newest is not nil and last == newest.
+	newest *header
 }
 
 // Moment is a revision with its time.
@@ -92,8 +105,8 @@ func (c *Catalog) ScanAll(ctx context.Context) error {
 	return err
 }
 
-// newestWith calls match for the chains, the newest first, and returns the first that matches, or
-// nil. It scans no chain before that.
+// newestWith calls match for each chain, the newest first, and returns the first one that matches, or nil.
+// It scans no chain that is older than the result.
 func (c *Catalog) newestWith(ctx context.Context, match func(*Chain) bool) (*Chain, error) {
 	for _, chain := range slices.Backward(c.Chains) {
 		if match(chain) {
@@ -101,7 +114,7 @@ func (c *Catalog) newestWith(ctx context.Context, match func(*Chain) bool) (*Cha
 		}
 	}
 	for len(c.unscanned) > 0 {
-		// Pruning deletes a base before its segments: those before the oldest base are left over.
+		// Pruning deletes a base before its segments, so segments before the oldest base are leftovers.
 		end := c.unscanned[len(c.unscanned)-1]
 		if len(c.Chains) > 0 && c.baseBefore(end) == "" {
 			break
@@ -110,6 +123,7 @@ func (c *Catalog) newestWith(ctx context.Context, match func(*Chain) bool) (*Cha
 		if err != nil {
 			return nil, err
 		}
+		// A gap before the next chain means that this one has lost its last segments.
 		if len(c.Chains) > 0 && chain.Damage == nil && end+1 < c.Chains[0].start {
 			chain.end++
 			chain.Damage = c.errMissing(chain.end)
@@ -127,40 +141,43 @@ func (c *Catalog) newestWith(ctx context.Context, match func(*Chain) bool) (*Cha
 // baseBefore returns the newest base whose number is at most the given one, or "".
 func (c *Catalog) baseBefore(number int64) string {
 	for _, name := range slices.Backward(c.bases) {
-		if n, _ := parseName(name); n <= number {
+		n, _ := parseName(name)
+		if n <= number {
 			return name
 		}
 	}
 	return ""
 }
 
-func (c *Catalog) chainEndingAt(ctx context.Context, end int64) (chain *Chain, err error) {
-	chain = &Chain{end: end, base: c.baseBefore(end)}
-	// read records damage, and returns only other errors.
-	read := func(number int64) (*header, error) {
-		h, err := c.header(ctx, number)
-		if errors.Is(err, backup.ErrDamaged) || errors.Is(err, objstore.ErrUnreadable) {
-			chain.Damage, err = err, nil
-		}
-		return h, err
-	}
-	if chain.newest, err = read(end); err != nil {
+// chainEndingAt scans the chain whose last listed segment is end. It records damage in the chain, and
+// returns an error only if the store fails.
+func (c *Catalog) chainEndingAt(ctx context.Context, end int64) (*Chain, error) {
+	chain := &Chain{end: end, base: c.baseBefore(end)}
+	var err error
+	chain.newest, err = c.headerOrDamage(ctx, chain, end)
+	if err != nil {
 		return nil, err
-	} else if chain.newest != nil {
-		chain.base = chain.newest.Base
+	}
+	if chain.newest != nil {
+		chain.base = chain.newest.Base // the listing may also have bases that never began a chain
 	}
 	chain.start, _ = parseName(chain.base)
-	size, ok := c.sizes[chain.base]
-	if !ok {
+	baseBytes, listed := c.sizes[chain.base]
+	if !listed {
 		chain.Damage = fmt.Errorf("%s: %w", c.store.Path(chain.base), damaged("the base is missing"))
 		return chain, nil
 	}
-	if chain.first, err = read(chain.start); chain.first == nil {
+
+	first, err := c.headerOrDamage(ctx, chain, chain.start)
+	if first == nil {
 		return chain, err
-	} else if chain.first.Base != chain.base || chain.first.Bytes != size {
-		chain.first, chain.Damage = nil, fmt.Errorf("%s: %w", c.store.Path(chain.base), damaged("the base is truncated, or does not belong to its segments"))
+	}
+	if first.Base != chain.base || first.Bytes != baseBytes {
+		chain.Damage = fmt.Errorf("%s: %w", c.store.Path(chain.base), damaged("the base is truncated, or does not belong to its segments"))
 		return chain, nil
 	}
+	chain.first, chain.Bytes = first, baseBytes
+
 	// Lifecycle rules often archive only large objects, which leaves the segments readable.
 	err = tryOpen(ctx, c.store, chain.base)
 	if errors.Is(err, objstore.ErrUnreadable) {
@@ -168,28 +185,48 @@ func (c *Catalog) chainEndingAt(ctx context.Context, end int64) (chain *Chain, e
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) { // it may have been pruned since the listing
 		return nil, err
 	}
-	chain.Bytes = size
-	present := chain.start - 1
-	for ; present < end; present++ {
-		size, ok := c.sizes[segmentName(present+1)]
-		if !ok {
+	return chain, c.findLast(ctx, chain)
+}
+
+// findLast sets chain.last, and adds the segments to chain.Bytes. It goes forwards through the listing
+// until a segment is missing, and from there backwards until a header is valid. For example, if the
+// chain 4-9 lacks segment 8, and segment 7 is truncated, then chain.last is the header of segment 6.
+func (c *Catalog) findLast(ctx context.Context, chain *Chain) error {
+	present := chain.start - 1 // all segments up to this one are listed
+	for ; present < chain.end; present++ {
+		size, listed := c.sizes[segmentName(present+1)]
+		if !listed {
 			chain.Damage = c.errMissing(present + 1)
 			break
 		}
 		chain.Bytes += size
 	}
-	if present == end {
+	if present == chain.end {
 		chain.last = chain.newest
 	}
+	// An archived chain is not searched, since that could take a request for each of its segments.
 	for ; chain.last == nil && present > chain.start && !chain.Unreadable(); present-- {
-		if chain.last, err = read(present); err != nil {
-			return nil, err
+		var err error
+		chain.last, err = c.headerOrDamage(ctx, chain, present)
+		if err != nil {
+			return err
 		}
 	}
 	if chain.last == nil {
 		chain.last = chain.first
 	}
-	return chain, nil
+	return nil
+}
+
+// headerOrDamage reads the header of one of a chain's segments. If that segment is damaged or archived,
+// it sets chain.Damage, and returns neither a header nor an error.
+func (c *Catalog) headerOrDamage(ctx context.Context, chain *Chain, number int64) (*header, error) {
+	h, err := c.header(ctx, number)
+	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, objstore.ErrUnreadable) {
+		chain.Damage = err
+		return nil, nil
+	}
+	return h, err
 }
 
 // tryOpen finds out whether an object can be read, without reading it.
@@ -216,7 +253,9 @@ func (c *Catalog) header(ctx context.Context, number int64) (*header, error) {
 	}
 	defer r.Close()
 	h, _, err := parseHeader(r, number)
-	if size, listed := c.sizes[name]; err == nil && listed && h.Previous != "" && size != int64(len(h.line))+h.Bytes {
+	size, listed := c.sizes[name]
+	// The first segment of a chain has no Previous, and its Bytes are those of the base.
+	if err == nil && listed && h.Previous != "" && size != int64(len(h.line))+h.Bytes {
 		err = damaged("the segment is truncated or extended: it has %d bytes, expected %d", size, int64(len(h.line))+h.Bytes)
 	}
 	if err != nil {
@@ -225,11 +264,15 @@ func (c *Catalog) header(ctx context.Context, number int64) (*header, error) {
 	return h, nil
 }
 
-// Find returns the chain that leads to a moment: the newest that does not begin after it. If there
-// is none, it returns one whose pages explain that. The catalog must not be empty.
+// Find returns the chain that leads to a moment, which is the newest chain that does not begin after it.
+// The catalog must not be empty.
+//
+// If no readable chain has the moment, Find returns the chain whose pages give the best error: an archived
+// one that may have the moment, or otherwise one that begins too late or ends too early.
 func (c *Catalog) Find(ctx context.Context, until backup.Until) (*Chain, error) {
 	toEnd := until.Revision == 0 && until.Time.IsZero()
-	var unreadable *Chain // the oldest chain so far, if its beginning cannot be read
+	// unreadable is an archived chain that may have the moment, because no older one begins after it.
+	var unreadable *Chain
 	chain, err := c.newestWith(ctx, func(chain *Chain) bool {
 		h := chain.first
 		if h == nil {

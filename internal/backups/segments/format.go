@@ -1,7 +1,3 @@
-// Package segments reads and writes a continuous backup as immutable objects, which may be
-// encrypted. Writing, resuming, listing and pruning need no private key.
-//
-// docs/reference/backup-format.md specifies the format.
 package segments
 
 import (
@@ -44,7 +40,7 @@ type header struct {
 	// if the writer has stopped, or has an exclusive lock. See lease.go.
 	LeaseEndMillis int64 `json:"lease_end_millis,string,omitempty"`
 
-	// Where the backup ends with this segment:
+	// The remaining fields say where the backup ends with this segment, as in its last page.
 	Revision        int64  `json:"revision,string"`
 	TimeMillis      int64  `json:"time_millis,string"`
 	ClusterID       uint64 `json:"cluster_id,string"`
@@ -53,7 +49,7 @@ type header struct {
 	NextEntry       uint64 `json:"next_entry,string"`
 	LeasesJournaled bool   `json:"leases_journaled"`
 
-	line []byte // as stored
+	line []byte // the header as it is stored, with its newline
 }
 
 // setEnd records the last page of the payload.

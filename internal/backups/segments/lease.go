@@ -9,6 +9,16 @@ package segments
 // another. If none is saved in time, for example during the upload of a base, an empty object extends
 // the lease. A new writer waits until the lease ends, and gives up if it is renewed in either way. A
 // wrong clock can therefore make the running writer the one that fails, but cannot damage the backup.
+//
+// For example, with a segment every 10 s, a lease lasts 60 s and a grace of 20 s. Writer A saves
+// segment 7 at 12:00:00, whose header says 12:01:20. Writer B starts at 12:00:05, and polls for
+// segment 8. One of four things happens:
+//
+//   - A saves segment 8 with a new lease. B gives up.
+//   - A is uploading a base, and creates an object that extends the lease at 12:01:10. B finds that
+//     object at 12:01:20, and gives up.
+//   - A stops cleanly, and saves segment 8 without a lease. B continues with segment 9 at once.
+//   - A has crashed. B continues with segment 8 at 12:01:20.
 
 import (
 	"bytes"
@@ -27,13 +37,15 @@ import (
 )
 
 const (
-	// leaseIntervals is how many of its intervals a writer's lease lasts, up to idleEvery.
+	// leaseIntervals is the length of a lease in multiples of Options.Every. It is cut to idleEvery, and
+	// the grace is added.
 	leaseIntervals = 6
 	// leaseGraceMax bounds the time that a lease allows for a late upload.
 	leaseGraceMax = 20 * time.Second
 	// leaseWaitMax bounds the wait for another writer's lease, whatever its clock and interval are.
 	leaseWaitMax = idleEvery + leaseGraceMax
-	// leasePollEvery is how often a waiting writer looks for a new segment, and a running one at its lease.
+	// leasePollEvery is how often a waiting writer looks for a new segment, and how often a running
+	// writer checks whether its lease needs an extension.
 	leasePollEvery = time.Second
 	// releaseTimeout bounds the upload of the segment that ends a lease.
 	releaseTimeout = 5 * time.Second
@@ -145,9 +157,10 @@ func (w *Writer) awaitLease() (*Catalog, error) {
 			w.Waiting()
 		}
 		next, err := c.header(w.ctx, chain.end+1)
-		if errors.Is(err, backup.ErrDamaged) || errors.Is(err, objstore.ErrUnreadable) { // it is missing
-			continue
-		} else if err != nil {
+		if errors.Is(err, backup.ErrDamaged) || errors.Is(err, objstore.ErrUnreadable) {
+			continue // the other writer has not saved the next segment
+		}
+		if err != nil {
 			return nil, err
 		}
 		if next.LeaseEndMillis != 0 {
@@ -162,9 +175,15 @@ func (w *Writer) awaitLease() (*Catalog, error) {
 	return c, err
 }
 
-// checkPredecessor fails if the segment before the sealed one shows that there is another writer.
-// It covers the two cases in which creating the sealed segment would not fail: the store ignores
-// conditions, or this writer was paused until its successor had pruned that name.
+// checkPredecessor reads the last saved segment before the sealed one is uploaded, and fails if there is
+// another writer. It covers the two cases in which creating the sealed segment would not fail:
+//
+//   - The store ignores conditions, and another writer has replaced the saved segment.
+//   - This writer was paused until its successor had pruned both names. The saved segment is then
+//     missing, and the store has later ones.
+//
+// If the saved segment is missing and there are no later ones, somebody has deleted it, and the chain
+// needs a new base.
 func (w *Writer) checkPredecessor(ctx context.Context) error {
 	if w.lock.Exclusive() || w.saved == nil {
 		return nil

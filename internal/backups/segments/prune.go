@@ -19,10 +19,12 @@ const (
 	abandonedAfter = 24 * time.Hour
 )
 
-// Prune removes what crashes have left behind and, unless keep is 0, the chains before the newest
-// keep undamaged ones. It returns how many chains it removed. Their segments, which can take minutes to
-// delete, go in the background. It does nothing unless a base was added since the last call.
-// Failures, such as deletions that the store denies, are logged: they cost only space.
+// Prune removes what crashes have left behind. Unless keep is 0, it also removes all chains that are older
+// than the newest keep undamaged ones, and returns their number. It does nothing if it has run since the
+// last base was added.
+//
+// Prune deletes the bases itself. The segments can take minutes, so they are deleted in the background.
+// Failures, such as deletions that the store denies, are only logged, because they cost only space.
 func (w *Writer) Prune(keep int) (removed int) {
 	if !w.pruneAgain {
 		return 0
@@ -58,15 +60,18 @@ func (w *Writer) abortUploads() {
 	}
 }
 
-// removeBases deletes the oldest first, and returns the segments and leases that are unused then.
-// In this order, an interruption leaves no partial chain.
+// removeBases deletes the bases of old chains, and orphans. It returns the segments and leases that no
+// chain uses afterwards. Bases go first, and the oldest first, so an interruption leaves no partial chain.
+//
+// For example, the chains begin at 1, 5, 9 and 14, the one at 9 is damaged, and keep is 2. The chains at
+// 14 and 5 count, so everything from number 5 on stays. Base 1 is deleted, and segments 1 to 4 are unused.
 func (w *Writer) removeBases(keep int) (removed int, unused []string, err error) {
 	c, err := listOwn(w.ctx, w.store)
 	if err != nil {
 		return 0, nil, err
 	}
-	// An archived chain counts as kept. If all are kept, the scan only looks for orphans: a failed
-	// base is within the chain before the newest.
+	// An archived chain counts as undamaged. With a keep of 0, the scan only serves to find orphans. Two
+	// chains are enough for that: the number of a failed base is in the chain before the newest.
 	counted := 0
 	oldestKept, err := c.newestWith(w.ctx, func(chain *Chain) bool {
 		if chain.Damage == nil || chain.Unreadable() {
@@ -109,6 +114,7 @@ func (w *Writer) removeBases(keep int) (removed int, unused []string, err error)
 	return removed, unused, err
 }
 
+// removeAll deletes objects, removeAtOnce at a time, and stops after the first batch with a failure.
 func (w *Writer) removeAll(ctx context.Context, names []string) error {
 	for batch := range slices.Chunk(names, removeAtOnce) {
 		errs := make([]error, len(batch))

@@ -23,7 +23,7 @@ const (
 )
 
 // Pages returns the pages of a chain up to a moment. Damage after that moment is not an error.
-// Cancel ctx in the end.
+// The caller must cancel ctx when it has finished, which ends the downloads that run ahead.
 func (c *Catalog) Pages(ctx context.Context, chain *Chain, ids encryption.Identities, until backup.Until) (*backup.Pages, error) {
 	if chain.first == nil || chain.Damage != nil && until.Revision == 0 && until.Time.IsZero() {
 		return nil, chain.Damage
@@ -33,8 +33,9 @@ func (c *Catalog) Pages(ctx context.Context, chain *Chain, ids encryption.Identi
 	for number := chain.start + 1; number <= chain.end; number++ {
 		name := segmentName(number)
 		parts = append(parts, backup.Part{Name: c.store.Path(name), Open: func() (io.ReadCloser, error) { return r.openSegment(number) }})
-		if _, ok := c.sizes[name]; !ok {
-			break // reading it reports that
+		_, listed := c.sizes[name]
+		if !listed {
+			break // opening this part reports the damage, if the restore gets that far
 		}
 	}
 	return backup.OpenParts(parts, until), nil
@@ -43,12 +44,16 @@ func (c *Catalog) Pages(ctx context.Context, chain *Chain, ids encryption.Identi
 // reader opens the payloads of a chain in their order.
 type reader struct {
 	*Catalog
-	ctx       context.Context
-	ids       encryption.Identities
-	encrypted bool // according to the chain's first header
-	previous  *header
-	end       int64
-	fetching  map[int64]chan fetched
+	ctx context.Context
+	ids encryption.Identities
+	// encrypted is what the chain's first header says. Every payload must then be encrypted.
+	encrypted bool
+	// previous is the header of the last opened segment, whose hash the next header must have.
+	previous *header
+	// end is the number of the chain's last segment.
+	end int64
+	// fetching has the downloads of segments that are not opened yet, at most readAhead.
+	fetching map[int64]chan fetched
 }
 
 type fetched struct {
@@ -85,7 +90,8 @@ func (r *reader) openSegment(number int64) (io.ReadCloser, error) {
 // fetch opens a segment, and starts to download the next ones.
 func (r *reader) fetch(number int64) (io.ReadCloser, error) {
 	for n := number; n < number+readAhead && n <= r.end; n++ {
-		if size, ok := r.sizes[segmentName(n)]; ok && size <= readAheadBytes && r.fetching[n] == nil {
+		size, listed := r.sizes[segmentName(n)]
+		if listed && size <= readAheadBytes && r.fetching[n] == nil {
 			done := make(chan fetched, 1)
 			r.fetching[n] = done
 			go func() { done <- r.download(n) }()

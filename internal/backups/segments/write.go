@@ -15,7 +15,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/backups/encryption"
 	"github.com/kvorum/kvorum/internal/backups/objstore"
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 )
@@ -43,42 +42,72 @@ type Options struct {
 	Waiting    func() // called every second while another writer's lease runs out; may be nil
 }
 
-// Writer continues a backup. Its methods block while the store fails with objstore.ErrRemote,
-// until the context of OpenWriter ends.
+// Writer continues a backup. It is not safe for concurrent use. Its methods block while the store fails
+// with objstore.ErrRemote, until the context of OpenWriter ends.
+//
+// A page passes through three states:
+//
+//   - open: Append has added it to the segment that is being collected in memory.
+//   - sealed: that segment has got its number and header, and its bytes never change again.
+//   - saved: the store has the segment.
+//
+// For example, segment 4 is saved and ends at revision 20. After Append of revision 21, Last says 21
+// and Saved says 20. Flush seals segment 5 and uploads it. While the upload fails, sealed is 5 and
+// saved is 4, and each attempt sends the same bytes. After it has succeeded, Saved says 21 too.
 type Writer struct {
 	Options
 	ctx   context.Context
 	store objstore.Store
 	lock  objstore.Lock
 
-	next      int64   // the number of the next segment
-	sealed    *header // of the newest segment; nil if there is none
-	saved     *header // of the newest one in the store
-	unsent    []byte  // the payload of sealed, while that is not saved
-	sealedAt  time.Time
-	base      Moment           // of the current chain
-	needsBase bool             // the chain must not be continued
-	last      *kvpb.BackupPage // where the backup ends, including open
-	open      *openSegment     // nil without pages
-	failure   error            // of the last upload
-	checkedAt time.Time
-	baseLost  bool // an object of the current chain was deleted or archived
+	// open has the pages that are not sealed yet, and is nil if there are none.
+	open *openSegment
+	// sealed is the header of the newest segment, and saved that of the newest one in the store. Both
+	// are nil in an empty backup. Invariant: they are the same pointer, or sealed is the only segment
+	// that the store lacks, and unsent is its payload.
+	sealed, saved *header
+	unsent        []byte
+	// next is the number of the next segment to seal. No segment that the writer knows of has it.
+	next int64
+	// sealedAt is when this writer last sealed a segment, or zero if it has sealed none.
+	sealedAt time.Time
+	// last says where the backup ends, including the pages in open. It is nil without a base.
+	last *kvpb.BackupPage
+	// failure is the result of Failure.
+	failure error
 
-	leasing       bool                  // new segments have a lease
-	lease         atomic.Pointer[lease] // the newest one in the store
+	// base is the revision and time at which the current chain begins.
+	base Moment
+	// needsBase says that the writer has found the chain damaged, or encrypted to other recipients,
+	// when it was opened. Append refuses pages until there is a new base.
+	needsBase bool
+	// baseLost says that an object of the chain was deleted or archived since then. Append still
+	// takes pages, so that the caller can finish its write before it starts a base.
+	baseLost bool
+	// checkedAt is when the writer last tried to open the base.
+	checkedAt time.Time
+
+	// leasing says that new segments have a lease, because the store has no exclusive lock.
+	leasing bool
+	// lease is this writer's newest lease. The goroutine of keepLease extends it until stopExtending
+	// is called, and touches no other field.
+	lease         atomic.Pointer[lease]
 	stopExtending func()
 
-	pruneAgain   bool
-	removing     sync.WaitGroup // the deletion of pruned segments
+	// pruneAgain says that Prune has not run since the writer was opened, or since the last base.
+	pruneAgain bool
+	// removing counts the goroutine that deletes pruned segments. stopRemoving ends it and waits.
+	removing     sync.WaitGroup
 	stopRemoving func()
 }
 
-// openSegment collects pages.
+// openSegment collects pages. They flow from Writer through encrypter into stored.
 type openSegment struct {
 	*backup.Writer
 	encrypter io.WriteCloser
 	stored    bytes.Buffer
-	changes   bool // it has more than the passing of time
+	// changes says that some page does more than advance the backup's time.
+	changes bool
 }
 
 // OpenWriter locks a store, and finds where its backup ends.
@@ -87,8 +116,11 @@ func OpenWriter(ctx context.Context, store objstore.Store, o Options) (*Writer, 
 	if err != nil {
 		return nil, err
 	}
-	w := &Writer{Options: o, ctx: ctx, store: store, lock: lock, next: 1, checkedAt: time.Now(), pruneAgain: true, stopRemoving: func() {}, stopExtending: func() {}}
-	w.leasing = !lock.Exclusive()
+	w := &Writer{
+		Options: o, ctx: ctx, store: store, lock: lock, next: 1, checkedAt: time.Now(),
+		leasing: !lock.Exclusive(), stopExtending: func() {},
+		pruneAgain: true, stopRemoving: func() {},
+	}
 	if err := w.resume(); err != nil {
 		lock.Release()
 		return nil, err
@@ -153,17 +185,18 @@ func (c *Chain) continuesWith(recipients string) bool {
 	return c.Damage == nil && c.newest.Recipients == recipients
 }
 
-// Last is the revision, time, term and cluster with which the backup ends; nil: it has no base.
+// Last returns a page without contents that says where the appended pages end, or nil without a base.
 func (w *Writer) Last() *kvpb.BackupPage { return w.last }
 
-// Saved is Last for what is in the store.
+// Saved is like Last, but covers only the pages that the store has.
 func (w *Writer) Saved() *kvpb.BackupPage { return w.saved.end() }
 
-// Failure is the error of the last upload of a segment, if that failed, or says that the context
-// ended during an upload.
+// Failure explains why the writer is stalled, or returns nil. It is the error of the last upload of a
+// segment, or says that the context ended during an upload.
 func (w *Writer) Failure() error { return w.failure }
 
-// uploading is called before work that may wait for the store, and its result afterwards.
+// uploading brackets work that may wait for the store: defer w.uploading(ctx)(). If ctx ends during that
+// work, the store is recorded as the failure, because an upload that hangs returns no error of its own.
 func (w *Writer) uploading(ctx context.Context) (done func()) {
 	live := ctx.Err() == nil
 	return func() {
@@ -177,7 +210,8 @@ func (w *Writer) uploading(ctx context.Context) (done func()) {
 // or is encrypted to other recipients. That can change with every Sync.
 func (w *Writer) NeedsBase() bool { return w.needsBase || w.baseLost }
 
-// BaseDue reports whether the backup extends at least every, and a revision, beyond its newest base.
+// BaseDue reports whether the backup has a revision after its newest base, and its last page is at least
+// the given time later than that base.
 func (w *Writer) BaseDue(every time.Duration) bool {
 	return w.last.Revision > w.base.Revision && time.UnixMilli(w.last.TimeMillis).Sub(w.base.Time) >= every
 }
@@ -200,7 +234,9 @@ func (w *Writer) Append(p *kvpb.BackupPage) (err error) {
 	if err := w.open.Add(p); err != nil {
 		return err
 	}
-	w.open.changes = w.open.changes || p.Revision != w.last.Revision || p.NextEntry != w.last.NextEntry || p.Auth != nil || len(p.Leases) > 0
+	if p.Revision != w.last.Revision || p.NextEntry != w.last.NextEntry || p.Auth != nil || len(p.Leases) > 0 {
+		w.open.changes = true
+	}
 	var end header
 	end.setEnd(p)
 	w.last = end.end()
@@ -222,8 +258,8 @@ func (w *Writer) Sync() error {
 	return err
 }
 
-// checkBase sets baseLost. Other failures say nothing about the base, and a new base would not
-// restore a missing permission.
+// checkBase sets baseLost if the base was deleted or archived. Other failures say nothing about the
+// base, and a new base would not bring back a missing permission.
 func (w *Writer) checkBase() {
 	w.checkedAt = time.Now()
 	err := tryOpen(w.ctx, w.store, w.sealed.Base)
@@ -233,6 +269,7 @@ func (w *Writer) checkBase() {
 	}
 }
 
+// interval returns how long after the previous segment the open one is due.
 func (w *Writer) interval() time.Duration {
 	if w.open.changes {
 		return w.Every - min(w.Every/10, 100*time.Millisecond) // so that jitter does not skip a call
@@ -243,6 +280,7 @@ func (w *Writer) interval() time.Duration {
 // Flush saves all pages now.
 func (w *Writer) Flush() error { return w.flush(w.ctx) }
 
+// flush first saves a segment that an earlier call has left sealed, and then the open one.
 func (w *Writer) flush(ctx context.Context) error {
 	if err := w.send(ctx); err != nil || w.open == nil {
 		return err
@@ -256,62 +294,11 @@ func (w *Writer) flush(ctx context.Context) error {
 	return w.seal(ctx, h, payload)
 }
 
-// seal makes a header the next segment's, and saves that.
-func (w *Writer) seal(ctx context.Context, h *header, payload []byte) error {
-	h.Number, h.Recipients = w.next, w.Recipients.Fingerprint()
-	h.setEnd(w.last)
-	if w.leasing {
-		h.LeaseEndMillis = w.leaseEnd()
-	}
-	if err := h.encode(); err != nil {
-		return err
-	}
-	w.next, w.sealed, w.unsent, w.sealedAt = w.next+1, h, payload, time.Now()
-	return w.send(ctx)
-}
-
-// send saves the sealed segment. Every attempt sends the same bytes, so it is harmless if one that
-// seemed to fail takes effect later.
-func (w *Writer) send(ctx context.Context) error {
-	defer w.uploading(ctx)()
-	for w.saved != w.sealed {
-		err := w.checkPredecessor(ctx)
-		if err == nil {
-			err = objstore.Put(ctx, w.store, segmentName(w.sealed.Number), w.sealed.line, w.unsent)
-		}
-		if errors.Is(err, fs.ErrExist) {
-			err = w.checkOwn(ctx)
-		}
-		if err == nil {
-			w.saved, w.unsent, w.failure = w.sealed, nil, nil
-			w.lease.Store(&lease{w.saved.Number + 1, w.saved.LeaseEndMillis})
-			break
-		} else if !errors.Is(err, objstore.ErrRemote) {
-			return err
-		}
-		w.failure = err
-		w.Log.Warn("retrying the upload of a segment", "error", err, "savedRevision", w.saved.end().GetRevision())
-		if !wait.Sleep(ctx, retryEvery) {
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
-// checkOwn succeeds if the existing object with the sealed segment's name is that segment.
-func (w *Writer) checkOwn(ctx context.Context) error {
-	h, err := (&Catalog{store: w.store}).header(ctx, w.sealed.Number)
-	if err == nil && !bytes.Equal(h.line, w.sealed.line) {
-		return w.errOtherWriter(h.Number)
-	}
-	return err
-}
-
 // Close saves the remaining pages, even if the context has ended, and releases the lock.
 func (w *Writer) Close() error {
 	defer w.lock.Release()
 	w.stopExtending()
-	w.stopRemoving() // the next writer continues that
+	w.stopRemoving() // the next writer deletes the rest
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.ctx), closeTimeout)
 	defer cancel()
 	err := w.flush(ctx)

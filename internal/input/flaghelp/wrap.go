@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// Width is that of help which is not printed on a terminal.
+// Width is the number of columns to which help is wrapped when the output is not a terminal.
 const Width = 80
 
 // row matches an indented term with its description, such as a flag.
@@ -16,7 +16,8 @@ var row = regexp.MustCompile(`^( +\S.*?  +)(\S.*)$`)
 // indented rows. Other indented lines are examples, and stay as they are.
 func Wrap(text string, width int) string {
 	var out strings.Builder
-	var term, body string // of the paragraph or row that the next line may continue
+	// term and body collect the current row, which the next line may continue. A paragraph has no term.
+	var term, body string
 	flush := func() {
 		if body != "" {
 			fill(&out, term, body, width)
@@ -31,11 +32,13 @@ func Wrap(text string, width int) string {
 			continue
 		}
 		flush()
-		if m := row.FindStringSubmatch(line); m != nil {
-			term, body = m[1], m[2]
-		} else if indent == 0 && words != "" {
+		match := row.FindStringSubmatch(line)
+		switch {
+		case match != nil:
+			term, body = match[1], match[2]
+		case indent == 0 && words != "":
 			body = words
-		} else {
+		default:
 			out.WriteString(line + "\n")
 		}
 	}
