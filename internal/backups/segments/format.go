@@ -101,7 +101,9 @@ func parseHeader(r io.Reader, number int64) (*header, io.Reader, error) {
 	if h.Number != number {
 		return nil, nil, damaged("it contains segment %d: objects were swapped or renamed", h.Number)
 	}
-	if start, isBase := parseName(h.Base); !isBase || start == 0 || start > number || (start == number) != (h.Previous == "") {
+	// The first segment of a chain, and no other, has the number of its base and no previous segment.
+	start, isBase := parseName(h.Base)
+	if !isBase || start == 0 || start > number || (start == number) != (h.Previous == "") {
 		return nil, nil, damaged("the header of the segment names an invalid base")
 	}
 	return h, rest, nil

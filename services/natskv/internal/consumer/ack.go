@@ -20,23 +20,24 @@ func (s *Set) Ack(account string, a jsapi.Ack) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.active = time.Now()
-	c.unacked.apply(a, c.active)
+	c.activeAt = time.Now()
+	c.unacked.apply(a, c.activeAt)
 	c.woken.Notify()
 	return true
 }
 
-// replySubject returns that of the next delivery. again is nil for an entry's first one. c.mu is locked.
+// replySubject returns the reply subject of the next delivery, from which the client reads the entry's
+// revision and the counts. again is nil for an entry's first delivery. c.mu is locked.
 func (c *consumer) replySubject(e *jsapi.Entry, again *delivery, pending int64) []byte {
 	sequence := c.sent.Consumer + 1
 	if !c.config.Acknowledged() {
-		return e.AppendAck(c.ack[:0], c.id.Bucket, c.id.Name, sequence, pending)
+		return e.AppendAck(c.replyBuffer[:0], c.id.Bucket, c.id.Name, sequence, pending)
 	}
 	d, count := jsapi.Delivery{Bucket: c.id.Bucket, Consumer: c.id.Name, Incarnation: c.incarnation, First: sequence}, int64(1)
 	if again != nil {
 		d.First, count = again.first, again.count+1
 	}
-	return d.Append(append(c.ack[:0], c.set.AckPrefix...), e, count, sequence, pending)
+	return d.Append(append(c.replyBuffer[:0], c.set.AckPrefix...), e, count, sequence, pending)
 }
 
 // overdue returns the next entry to deliver again, or nil.
@@ -49,15 +50,16 @@ func (c *consumer) overdue() *delivery {
 	return c.unacked.next(time.Now())
 }
 
-// redeliver sends an entry again. As in JetStream, a value that the bucket no longer has is dropped.
+// redeliver sends an unacknowledged entry again, after it has read its value from the store. As in JetStream,
+// an entry whose value the bucket no longer has is dropped instead.
 func (c *consumer) redeliver(d *delivery) error {
 	e := d.Entry
 	c.beginRead()
 	if e.ValueBytes > 0 && !c.config.HeadersOnly {
-		if err := c.acquire(); err != nil {
+		if err := c.acquirePage(); err != nil {
 			return err
 		}
-		defer c.release()
+		defer c.releasePage()
 		stored, err := c.reread(&e)
 		switch {
 		case api.KindOf(err).Retryable():
@@ -73,7 +75,7 @@ func (c *consumer) redeliver(d *delivery) error {
 		}
 		e.Value = stored.GetEvent().GetKv().GetValue()
 	}
-	if err := c.valid(); err != nil {
+	if err := c.checkAccess(); err != nil {
 		return err
 	}
 	c.set.Route.AwaitRoom()

@@ -12,94 +12,120 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/natskv/internal/events"
 	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 
-const (
-	// liveBatch is how many entries are taken from the window at once.
-	liveBatch = 64
-	// retryPause precedes another read of a store that is unavailable.
-	retryPause = 250 * time.Millisecond
-)
-
-// Why a consumer ends without a fault.
+// These errors are the causes with which a consumer ends without a fault.
 var (
 	errDeleted      = errors.New("the consumer was deleted")
 	errUnsubscribed = errors.New("the client has unsubscribed")
 	errInactive     = errors.New("the consumer was inactive")
 )
 
+// consumer is one JetStream consumer. Its fields are grouped by who may use them.
 type consumer struct {
-	watchCount
-	set         *Set
-	id          ID
-	principal   string
-	config      jsapi.ConsumerConfig
-	filters     []keymap.Filter
-	enclosing   keymap.Filter
-	sender      fair.Sender
-	reply       string // of the request that created it
-	connection  string // empty if it is unknown
-	identity    digest // what it has in common with its replacement
+	watchCount // see limits.go
+
+	// These fields do not change once the consumer is in its set.
+
+	set       *Set
+	id        ID
+	principal string // the user as whom the consumer reads
+	config    jsapi.ConsumerConfig
+	// An entry is delivered if one of the filters matches its key. enclosing covers all of them.
+	filters   []keymap.Filter
+	enclosing keymap.Filter
+	// sender is the client whose shares of the node's resources the consumer uses.
+	sender fair.Sender
+	// reply is the reply subject of the request that created the consumer.
+	reply string
+	// connection identifies the client's connection, and is empty if that is unknown.
+	connection string
+	// identity is the same for a consumer and for the one with which its client replaces it.
+	identity digest
+	// incarnation differs between consumers of the same name, so that an acknowledgement for an
+	// earlier one is not applied to this one.
 	incarnation string
 	configBytes int
-	inbox       failover.Inbox
-	created     time.Time
-	ctx         context.Context
-	cancel      context.CancelCauseFunc
-	woken       wait.Signal
+	// inbox is where a push consumer delivers. Its subject is empty for a pull consumer.
+	inbox   failover.Inbox
+	created time.Time
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	// woken tells the consumer's goroutine that there may be something new to send.
+	woken wait.Signal
+
+	// These fields are set once, by start, and may then be read by any goroutine.
 
 	// starting is closed when the consumer has started, or has failed with startErr.
 	starting chan struct{}
 	startErr error
+	// started is set after bucketID and startRevision: the bucket had this id at the revision of the
+	// first page. A bucket that is deleted and created again has another id.
+	started       atomic.Bool
+	bucketID      uint64
+	startRevision int64
 
-	// started is set after these, which then stay: the bucket had this id at this revision.
-	started  atomic.Bool
-	bucketID uint64
-	since    int64
+	// These fields belong to the consumer's goroutine.
 
-	// Owned by the consumer's goroutine.
-	after       api.Position // all up to here has been sent
-	tied        int          // and so many entries of the next position, which restored keys can share
-	replay      *replay      // nil while it follows the window
-	window      *events.Subscription
-	batch       []*jsapi.Entry
-	ack, header []byte
-	recheck     recheck
-	// servable is the last pull that may get the entries at hand. live is the last one that arrived
-	// before the latest read of the newest state.
-	servable, live int
+	// after and tied say where the next new entry is. Invariant: every entry up to and including after
+	// has been sent or is not wanted, and so have the first tied entries of the next position.
+	after api.Position
+	tied  int
+	// replay is nil while the consumer follows the window.
+	replay *replay
+	window *events.Subscription
+	// servablePull is the number of the newest pull that may get the entries at hand. livePull is that
+	// of the newest pull that may get entries from the window. Invariant: livePull <= servablePull <=
+	// pullsSeen. pull.go explains why later pulls must wait.
+	servablePull, livePull int
+	recheck                recheck
+	// These buffers are reused for each delivery.
+	batch                     []*jsapi.Entry
+	replyBuffer, headerBuffer []byte
 
-	mu       sync.Mutex
-	sent     jsapi.Sequences
+	// mu guards the remaining fields. It is held while an entry is sent, so the counts always agree
+	// with what the client gets.
+	mu sync.Mutex
+	// sent has the number of deliveries, repeated ones included, and the revision of the last new entry.
+	sent jsapi.Sequences
+	// pending is the number of entries that were last known to be left to send.
 	pending  int64
 	progress progress
-	active   time.Time // when it last had a client
+	// activeAt is when the consumer last had a client. It ends config.Inactive after that.
+	activeAt time.Time
 	push
+	// pulls has the waiting pulls in the order of their arrival. Only the first one gets entries.
+	// pullsSeen counts all that have arrived, and so is the number of the newest.
 	pulls     []*pull
 	pullsSeen int
 	unacked   unacked
-	// A consumer that may be one of a series starts at a cursor.
+	// inSeries is set while the consumer records its deliveries in the cursor with the key series.
+	// cursor is what that was when the consumer started. See resume.go.
 	inSeries bool
 	series   cursorKey
 	cursor   cursor
 }
 
-func (c *consumer) watch() failover.Watch {
+// asWatch describes an ordered consumer to the other nodes.
+func (c *consumer) asWatch() failover.Watch {
 	return failover.Watch{Inbox: c.inbox, Bucket: c.id.Bucket, Consumer: c.id.Name}
 }
 
+// run is the consumer's goroutine. It calls created exactly once.
 func (c *consumer) run(created func(*jsapi.ConsumerInfo, error)) {
-	// First, so that the window has all that follows the revision of the replay.
+	// The subscription precedes the first read, so the window gets every entry that the replay lacks.
 	c.window = c.set.Window.Subscribe(c.id.Bucket, c.filters, c.woken.Notify)
 	defer c.window.Close()
-	defer c.list()()
+	unlist := c.listIfDurable()
+	defer unlist()
+
 	err := c.start(created)
 	if err == nil {
 		err = c.serve()
 	}
+
 	if c.started.Load() && c.config.Ordered() && jsapi.ErrorOf(err).Has(jsapi.TooLarge) {
 		c.set.recordFailure(c.sender, failureKey{identity: c.identity}, err)
 	}
@@ -112,27 +138,36 @@ func (c *consumer) run(created func(*jsapi.ConsumerInfo, error)) {
 		created(nil, err)
 		return
 	}
+	c.announceEnd()
+}
+
+// announceEnd frees the unacknowledged entries of a consumer that has ended, and tells its client.
+func (c *consumer) announceEnd() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	cause := context.Cause(c.ctx)
 	c.unacked.remove(0, len(c.unacked.all))
-	c.endPulls(context.Cause(c.ctx))
+	c.endPulls(cause)
 	if c.bound && !c.config.Ordered() {
-		c.status(c.inbox.Subject, "", statusDeleted)
+		c.sendStatus(c.inbox.Subject, "", statusDeleted)
 	}
-	switch context.Cause(c.ctx) {
+	switch cause {
 	case errDeleted, errUnsubscribed, errInactive, context.Cause(c.set.ctx):
+		// The client knows, or is about to lose its connection to this node.
 	default:
-		if c.config.Ordered() { // the client asks for another one, and so learns the reason
-			c.set.reset(c.watch())
+		// The client of a watch learns the reason when it asks for a replacement.
+		if c.config.Ordered() {
+			c.set.reset(c.asWatch())
 		}
 	}
 }
 
-// serve sends entries while the client takes them, and otherwise waits.
+// serve sends entries while the client takes them, and otherwise waits until it is woken or a timeout is
+// due. It returns why the consumer has ended.
 func (c *consumer) serve() error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	armed := time.Now() // when the timer fires
+	firesAt := time.Now() // zero after the timer has fired; it is reset only to fire earlier
 	for c.ctx.Err() == nil {
 		more, err := c.deliver()
 		if err != nil {
@@ -145,84 +180,30 @@ func (c *consumer) serve() error {
 		if err != nil {
 			return err
 		}
-		if armed.IsZero() || due.Before(armed) {
-			armed = due
+		if firesAt.IsZero() || due.Before(firesAt) {
+			firesAt = due
 			timer.Reset(time.Until(due))
 		}
 		select {
 		case <-c.ctx.Done():
 		case <-c.woken:
 		case <-timer.C:
-			armed = time.Time{}
+			firesAt = time.Time{}
 		}
 	}
 	return context.Cause(c.ctx)
 }
 
-// deliver sends the next entries, and reports whether there may be more to send now.
-func (c *consumer) deliver() (more bool, err error) {
-	again := c.overdue()
-	limit, room := c.credit()
-	switch {
-	case limit == 0:
-		return false, nil
-	case again != nil:
-		return true, c.redeliver(again)
-	case room == 0:
-		return c.makeRoom()
-	case room > 0 && (limit < 0 || room < limit):
-		limit = room
-	}
-	if c.replay == nil && !c.beginLive() {
-		c.replay = &replay{}
-	}
-	if c.replay != nil {
-		return true, c.continueReplay(limit)
-	}
-	if c.batch == nil {
-		c.batch = make([]*jsapi.Entry, liveBatch)
-	}
-	entries, from, behind := c.window.Read(c.after, c.batch)
-	defer clear(entries)
-	c.after = from
-	if behind {
-		c.set.Stats.Replays.Add(1)
-		c.replay = &replay{}
-		return true, nil
-	}
-	if len(entries) == 0 {
-		return false, nil
-	}
-	if len(entries) == liveBatch && c.config.Acknowledged() { // only the store can count the backlog
-		c.replay = &replay{}
-		return true, nil
-	}
-	_, err = c.send(entries, int64(len(entries)))
-	return true, err
-}
-
-// credit returns how many entries the client takes now, and how many of them may be new ones.
-// Each is 0, a number, or -1 for any.
-func (c *consumer) credit() (limit, room int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch {
-	case c.config.Push() && c.bound && !c.stalled():
-		limit = -1
-	case len(c.pulls) > 0:
-		limit = c.pulls[0].Batch
-	}
-	return limit, c.unacked.room()
-}
-
-// valid fails if the user may no longer read the keys, or the bucket is gone.
-func (c *consumer) valid() error {
+// checkAccess fails if the user may no longer read the keys, or the bucket is gone. It precedes each batch
+// of deliveries, because the window serves all users alike.
+func (c *consumer) checkAccess() error {
 	if !c.started.Load() {
 		return nil
 	}
-	// A node that is behind the start may know neither the bucket nor the permission yet.
+	// Another node may have answered the first read. Until this one has applied that revision, it may
+	// know neither the bucket nor the permission.
 	id, revision := c.set.Node.BucketID(c.id.Bucket)
-	if revision < c.since {
+	if revision < c.startRevision {
 		return nil
 	}
 	if err := c.permitted(); err != nil {
@@ -236,8 +217,9 @@ func (c *consumer) valid() error {
 
 // permitted fails if this node's state does not let the user read the keys.
 func (c *consumer) permitted() error {
-	if len(c.filters) > 1 { // usually spares the check of each filter
-		if key, end := c.enclosing.Range(); c.set.Node.MayRead(c.principal, key, end) == nil {
+	if len(c.filters) > 1 { // one check of the enclosing range is usually enough
+		key, end := c.enclosing.Range()
+		if c.set.Node.MayRead(c.principal, key, end) == nil {
 			return nil
 		}
 	}
@@ -250,109 +232,9 @@ func (c *consumer) permitted() error {
 	return nil
 }
 
-// send delivers entries for as long as the client takes them, and returns their number. left counts
-// them and all that are known to follow.
-func (c *consumer) send(entries []*jsapi.Entry, left int64) (sent int, err error) {
-	if err := c.valid(); err != nil {
-		return 0, err
-	}
-	defer func() { c.set.Stats.Delivered.Add(int64(sent)) }()
-	for _, e := range entries {
-		c.set.Route.AwaitRoom()
-		tied := sent+1 < len(entries) && entries[sent+1].Position == e.Position
-		if ok, err := c.sendOne(outgoing{Entry: e, pending: max(0, left-int64(sent)-1), tied: tied}); !ok {
-			return sent, err
-		}
-		sent++
-		if tied {
-			c.tied++
-		} else {
-			c.after, c.tied = e.Position, 0
-		}
-	}
-	return sent, nil
-}
-
-// outgoing is an entry to deliver: again, or for the first time.
-type outgoing struct {
-	*jsapi.Entry
-	again   *delivery
-	pending int64 // entries known to follow a new one
-	tied    bool  // the next one has the same position
-}
-
-func (c *consumer) sendOne(o outgoing) (bool, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	e := o.Entry
-	if c.config.Acknowledged() {
-		e = e.ExpiryAsDelete()
-	}
-	if o.again == nil {
-		c.pending = o.pending + 1
-	} else if o.pending = c.pending; o.again.removed {
-		return false, nil
-	}
-	if o.again == nil && c.unacked.room() == 0 {
-		return false, nil
-	}
-	c.header = e.AppendHeader(c.header[:0], c.config.HeadersOnly)
-	c.ack = c.replySubject(e, o.again, o.pending)
-	m := natsbus.Outgoing{Account: c.id.Account, Inbox: c.inbox.Subject, Reply: c.ack, Subject: e.Subject, Header: c.header}
-	if !c.config.HeadersOnly {
-		m.Data = e.Value
-	}
-	size := len(m.Subject) + len(m.Reply) + len(m.Header) + len(m.Data)
-	if !c.config.Push() {
-		m.Inbox = c.nextPull(size)
-	} else if !c.bound || c.stalled() {
-		m.Inbox = ""
-	}
-	if m.Inbox == "" {
-		return false, nil
-	}
-	if err := c.fits(e); err != nil {
-		return false, err
-	}
-	c.saveCursor(e, o.tied)
-	if !c.set.Route.Send(&m) {
-		c.set.cursors.forget(c.series)
-		return false, jsapi.Unavailable.Errorf("this node cannot keep up with its clients")
-	}
-	if o.again == nil {
-		c.progress.advance(e.Position, o.tied)
-	}
-	c.sent.Consumer++
-	if o.again != nil {
-		c.unacked.redelivered(o.again, time.Now())
-	} else if c.sent.Stream, c.pending = e.Position.Revision, o.pending; c.config.Acknowledged() {
-		c.unacked.add(e, c.sent.Consumer, time.Now())
-	}
-	if c.config.Push() {
-		c.pushed(size)
-	} else {
-		c.pulled(size)
-	}
-	return true, nil
-}
-
-// fits fails for an entry that would make a leaf node close its link.
-func (c *consumer) fits(e *jsapi.Entry) error {
-	if c.config.HeadersOnly {
-		return nil
-	}
-	if limit := c.set.Node.Exceeded(c.id.Account, len(e.Value)); limit > 0 {
-		return jsapi.TooLarge.Errorf("the value of %s has %d bytes, more than the link's max_payload of %d", e.Subject, len(e.Value), limit)
-	}
-	return nil
-}
-
-// status sends a message that has only a header.
-func (c *consumer) status(inbox, reply string, header []byte) {
-	c.set.Route.Send(&natsbus.Outgoing{Account: c.id.Account, Inbox: inbox, Reply: []byte(reply), Header: header})
-}
-
-// maintain sends the heartbeats and timeouts that are due, and returns when the next one is.
+// maintain is called when there is nothing to send. It sends the heartbeats and the timeouts of pulls that
+// are due, and returns when the goroutine must wake up next. It fails if the consumer has been without a
+// client for too long.
 func (c *consumer) maintain(now time.Time) (due time.Time, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -363,14 +245,16 @@ func (c *consumer) maintain(now time.Time) (due time.Time, err error) {
 	case len(c.pulls) > 0:
 		due = c.expirePulls(now, due)
 	default:
-		due = c.active.Add(c.config.Inactive)
+		due = c.activeAt.Add(c.config.Inactive)
 		if !due.After(now) {
 			return due, errInactive
 		}
 	}
-	if scan := c.unacked.nextScan; !scan.IsZero() && scan.Before(due) {
+	scan := c.unacked.nextScan
+	if !scan.IsZero() && scan.Before(due) {
 		due = scan
 	}
+	// Nothing wakes a consumer when the bucket removes an unacknowledged entry, so it polls: see makeRoom.
 	waiting := c.bound || len(c.pulls) > 0
 	if waiting && c.unacked.room() == 0 && due.Sub(now) > recheckEvery {
 		due = now.Add(recheckEvery)

@@ -9,8 +9,8 @@ type Lister interface {
 	ListDurable(principal, name string, idle func() time.Duration, remove func()) (unlist func())
 }
 
-// list tells the node of a consumer that is durable.
-func (c *consumer) list() (unlist func()) {
+// listIfDurable makes a durable consumer visible to operators until unlist is called.
+func (c *consumer) listIfDurable() (unlist func()) {
 	lister, ok := c.set.Node.(Lister)
 	if !ok || c.config.Durable == "" {
 		return func() {}
@@ -29,5 +29,5 @@ func (c *consumer) idle() time.Duration {
 	if !c.started.Load() || c.bound || len(c.pulls) > 0 {
 		return 0
 	}
-	return time.Since(c.active)
+	return time.Since(c.activeAt)
 }

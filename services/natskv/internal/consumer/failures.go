@@ -9,38 +9,47 @@ import (
 // failureKept is how long a client has to ask for the replacement of a failed consumer.
 const failureKept = 30 * time.Second
 
-// failureKey selects the consumers that fail because an earlier one did. They could not detect the
-// cause themselves:
+// afterLimit is the start of a failureKey for a watch that its user's limit has ended.
+const afterLimit = -1
+
+// failureKey selects the requests that must fail because an earlier one did. The protocol has no message
+// that tells a watch why it ends, and its replacement may be unable to detect the cause itself. There are
+// four kinds of key:
 //
-//   - Without start, the next replacement of a watch that met an entry too large for its link. Its
-//     first page may end before that entry.
-//   - With start, every retry of a watch that resumed after a revision of another store. This store
-//     may have reached that revision meanwhile.
-//   - With the digest of an ID, the deletion of a consumer that a pull has missed.
-//   - With a start of -1, the replacements of a watch that its user's limit has ended, while there is no room.
+//   - A consumer's identity and a start of 0 select the next replacement of a watch that met an entry too
+//     large for its link. The first page of the replacement may end before that entry.
+//   - An identity and a start sequence select every retry of a watch that resumed after a revision of
+//     another store. This store may reach that revision meanwhile.
+//   - An identity and afterLimit select the replacements of a watch that its user's limit has ended. They
+//     are refused while there is no room.
+//   - The digest of an ID selects the deletion of a consumer that a pull has not found: see Set.Delete.
 type failureKey struct {
 	identity digest
 	start    int64
 }
 
+// failure is a recorded error. It is forgotten failureKept after at, and counts for sender until then.
 type failure struct {
 	err    error
 	at     time.Time
 	sender fair.Sender
 }
 
+// recordFailure remembers an error for a key, unless the sender has used up its share of such records.
 func (s *Set) recordFailure(sender fair.Sender, key failureKey, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.forgetFailure(key)
-	if _, ok := s.failures.Take(sender, 1); ok {
+	_, ok := s.failures.Take(sender, 1)
+	if ok {
 		s.failed[key] = failure{err, time.Now(), sender}
 	}
 }
 
-// forgetFailure needs s.mu locked.
+// forgetFailure removes the record for a key, if there is one. s.mu is locked.
 func (s *Set) forgetFailure(key failureKey) {
-	if f, ok := s.failed[key]; ok {
+	f, ok := s.failed[key]
+	if ok {
 		s.failures.Add(f.sender, -1)
 		delete(s.failed, key)
 	}
@@ -52,11 +61,12 @@ func (s *Set) earlierFailure(c *consumer) error {
 		return nil
 	}
 	key := failureKey{c.identity, c.config.StartSequence}
-	if f, ok := s.failed[key]; ok {
-		s.failed[key] = failure{f.err, time.Now(), f.sender}
+	f, ok := s.failed[key]
+	if ok {
+		s.failed[key] = failure{f.err, time.Now(), f.sender} // the record stays while the client retries
 		return f.err
 	}
 	key.start = 0
-	defer s.forgetFailure(key)
+	defer s.forgetFailure(key) // only one replacement inherits this kind
 	return s.failed[key].err
 }

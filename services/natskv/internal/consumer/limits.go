@@ -30,14 +30,20 @@ type Limits interface {
 // limit. It takes a place as soon as there is one, and otherwise ends graceAudits after it has sent
 // its initial entries.
 type watchCount struct {
-	listed atomic.Bool // it has sent its initial entries
+	// listed is set once the consumer has sent its initial entries. Ending it then cuts no listing short.
+	listed atomic.Bool
 
-	// Guarded by the set's mutex.
-	leave  func() // nil while it has no place
-	audits int    // for which it has had no place, and was no listing
+	// The set's mutex guards the remaining fields.
+
+	// releasePlace gives the consumer's place back. Invariant: it is nil exactly while the consumer
+	// counts in Set.overLimit.
+	releasePlace func()
+	// auditsWithoutPlace counts the audits that have found no place for a consumer that may be ended.
+	auditsWithoutPlace int
 }
 
-// countAsWatch gives a new consumer a place, or lets it run above the limit, or refuses it. s.mu is locked.
+// countAsWatch gives a new consumer a place. If there is none, it lets a replacement run above the limit, and
+// refuses any other consumer. A replacement is recognized by its start sequence. s.mu is locked.
 func (s *Set) countAsWatch(c *consumer) error {
 	err := s.takePlace(c)
 	_, wasEnded := s.failed[c.overLimitKey()]
@@ -57,14 +63,14 @@ func (s *Set) countAsWatch(c *consumer) error {
 func (s *Set) takePlace(c *consumer) error {
 	limits, ok := s.Node.(Limits)
 	if !ok {
-		c.leave = func() {}
+		c.releasePlace = func() {}
 		return nil
 	}
 	release, err := limits.AdmitWatch(c.principal, fair.Inbox(c.reply), func(error) { s.losePlace(c) })
 	if err != nil {
 		return jsapi.TooManyConsumers.Errorf("maximum consumers limit reached: %v", err)
 	}
-	c.leave, c.audits = release, 0
+	c.releasePlace, c.auditsWithoutPlace = release, 0
 	return nil
 }
 
@@ -73,15 +79,15 @@ func (s *Set) losePlace(c *consumer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byID[c.id] == c {
-		c.leave = nil
+		c.releasePlace = nil
 		s.overLimit[c.id.Account]++
 	}
 }
 
-// uncount is called when a consumer ends. s.mu is locked.
-func (s *Set) uncount(c *consumer) {
-	if c.leave != nil {
-		c.leave()
+// uncountWatch undoes countAsWatch for a consumer that ends. s.mu is locked.
+func (s *Set) uncountWatch(c *consumer) {
+	if c.releasePlace != nil {
+		c.releasePlace()
 		return
 	}
 	s.leaveOverLimit(c)
@@ -103,10 +109,12 @@ func (s *Set) auditPlace(c *consumer) error {
 	return err
 }
 
+// retryPlace asks again for the place of a consumer that has none. It returns the refusal once the
+// consumer's grace has run out.
 func (s *Set) retryPlace(c *consumer) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.leave != nil || s.byID[c.id] != c {
+	if c.releasePlace != nil || s.byID[c.id] != c {
 		return nil
 	}
 	err := s.takePlace(c)
@@ -114,13 +122,15 @@ func (s *Set) retryPlace(c *consumer) error {
 	case err == nil:
 		s.leaveOverLimit(c)
 	case c.config.Durable != "" || c.listed.Load():
-		c.audits++
+		c.auditsWithoutPlace++
 	}
-	if c.audits < graceAudits {
+	if c.auditsWithoutPlace < graceAudits {
 		return nil
 	}
 	return err
 }
 
 // overLimitKey selects the replacements of a consumer that the limit has ended.
-func (c *consumer) overLimitKey() failureKey { return failureKey{identity: c.identity, start: -1} }
+func (c *consumer) overLimitKey() failureKey {
+	return failureKey{identity: c.identity, start: afterLimit}
+}

@@ -58,7 +58,7 @@ func TestLowerLimitLetsAListingFinish(t *testing.T) {
 	if s.survives(c) {
 		t.Fatal("the watch goes on above the limit")
 	}
-	s.uncount(c)
+	s.uncountWatch(c)
 	if _, err := s.count("a", 7); !jsapi.ErrorOf(err).Has(jsapi.TooManyConsumers) || len(s.overLimit) > 0 {
 		t.Errorf("its replacement: %v, with %v above the limit", err, s.overLimit)
 	}

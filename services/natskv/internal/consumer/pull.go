@@ -10,15 +10,28 @@ import (
 	"github.com/kvorum/kvorum/services/natskv/internal/failover"
 )
 
-// pull is a waiting request for entries. Batch and MaxBytes count down.
+// A pull must not get an entry that was purged before the pull arrived. The window does not learn of
+// purges, and a page in memory does not either, so pulls are numbered, and compared with the reads:
+//
+//  1. Pull 1 arrives, and the consumer reads the store, which has nothing new. Pull 1 waits.
+//  2. Entry 7 is written. Pull 1 was waiting by then, so it gets the entry from the window.
+//  3. Entry 8 is written, and purged. No pull is waiting.
+//  4. Pull 2 arrives. It is newer than the last read, so the consumer asks the store instead of the
+//     window, and entry 8 is not delivered.
+
+// pull is a waiting request for entries. Its Batch and MaxBytes are what it still takes.
 type pull struct {
 	jsapi.Pull
-	number       int // of the consumer's pulls, from 1 on
-	inbox        string
-	served       bool
-	subscribed   bool // the inbox had a subscription of its own when the pull arrived
-	received     time.Time
-	expires      time.Time
+	// number counts the pulls of a consumer, from 1 on.
+	number int
+	inbox  string
+	// served says that the pull has got at least one entry.
+	served bool
+	// subscribed says that the inbox had a subscription of its own when the pull arrived. Only then does
+	// the consumer notice when the client stops waiting.
+	subscribed        bool
+	received, expires time.Time
+	// lastActivity is when the pull arrived, or last got an entry or a heartbeat.
 	lastActivity time.Time
 }
 
@@ -31,7 +44,7 @@ func (s *Set) Pull(id ID, sender fair.Sender, reply string, body []byte) (refusa
 		return jsapi.ErrorOf(err).Header()
 	}
 	c := s.find(id)
-	if c == nil || !c.started.Load() { // as after a change of node: the client makes another one
+	if c == nil || !c.started.Load() { // the client may have moved here from another node, and creates a new one
 		s.recordFailure(sender, id.failureKey(), errNotFound)
 		return statusDeleted
 	}
@@ -48,7 +61,10 @@ func (s *Set) Pull(id ID, sender fair.Sender, reply string, body []byte) (refusa
 	}
 	now := time.Now()
 	c.pullsSeen++
-	c.pulls = append(c.pulls, &pull{Pull: request, number: c.pullsSeen, inbox: reply, subscribed: c.subscribed(reply), received: now, expires: now.Add(request.Expires), lastActivity: now})
+	c.pulls = append(c.pulls, &pull{
+		Pull: request, number: c.pullsSeen, inbox: reply, subscribed: c.subscribed(reply),
+		received: now, expires: now.Add(request.Expires), lastActivity: now,
+	})
 	if c.inSeries && c.pullsSeen > 1 {
 		c.inSeries = false
 		s.cursors.forget(c.series)
@@ -57,21 +73,21 @@ func (s *Set) Pull(id ID, sender fair.Sender, reply string, body []byte) (refusa
 	return nil
 }
 
-// beginRead is called before a linearizable read of entries. They may go to the pulls that have
-// arrived by then, and to no later one: a purge could precede that.
+// beginRead is called before a linearizable read of entries. They may go to the pulls that have arrived by
+// now. A later pull must wait for another read, because a purge could come between this read and that pull.
 func (c *consumer) beginRead() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.servable = c.pullsSeen
+	c.servablePull = c.pullsSeen
 }
 
-// beginLive reports whether the first pull may get entries from the window. That has purged entries
-// too, so it serves only a pull that was waiting when they were written.
+// beginLive is called before a read of the window, and reports whether the first pull may get entries from
+// there. That holds only if the pull was already waiting when they were written.
 func (c *consumer) beginLive() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.servable = c.live
-	return len(c.pulls) == 0 || c.pulls[0].number <= c.live
+	c.servablePull = c.livePull
+	return len(c.pulls) == 0 || c.pulls[0].number <= c.livePull
 }
 
 func (c *consumer) subscribed(inbox string) bool {
@@ -85,23 +101,26 @@ func (c *consumer) abandoned(p *pull) bool { return p.subscribed && !c.subscribe
 // entry. PHP's client takes a timeout for the end of a listing, and waits longer than its pulls.
 func (c *consumer) deliversLate(p *pull) bool { return p.subscribed && c.config.Acknowledged() }
 
-// finish ends a pull with a status that tells what it did not get.
-func (c *consumer) finish(p *pull, code int, description string) {
-	c.active = time.Now()
-	c.status(p.inbox, "", jsapi.Status(code, description, fmt.Sprint("Nats-Pending-Messages: ", p.Batch), fmt.Sprint("Nats-Pending-Bytes: ", p.MaxBytes)))
+// endPull sends the status that ends a pull, with the messages and bytes that it did not get. The caller
+// removes the pull. c.mu is locked.
+func (c *consumer) endPull(p *pull, code int, description string) {
+	c.activeAt = time.Now()
+	c.sendStatus(p.inbox, "", jsapi.Status(code, description, fmt.Sprint("Nats-Pending-Messages: ", p.Batch), fmt.Sprint("Nats-Pending-Bytes: ", p.MaxBytes)))
 }
 
-// nextPull returns the inbox of the first pull that takes an entry of a size, or "".
+// nextPull returns the inbox of the pull that gets an entry of a size, or "" if none may get it now. It ends
+// and removes the pulls before that one, so that it is the first. c.mu is locked.
 func (c *consumer) nextPull(bytes int) string {
 	for ; len(c.pulls) > 0; c.pulls = c.pulls[1:] {
-		switch p := c.pulls[0]; {
+		p := c.pulls[0]
+		switch {
 		case c.abandoned(p):
 		case !p.NoWait && time.Now().After(p.expires) && !c.deliversLate(p): // its client has stopped listening
-			c.finish(p, 408, "Request Timeout")
-		case p.number > c.servable:
+			c.endPull(p, 408, "Request Timeout")
+		case p.number > c.servablePull:
 			return ""
 		case p.MaxBytes > 0 && int64(bytes) > p.MaxBytes:
-			c.finish(p, 409, "Message Size Exceeds MaxBytes")
+			c.endPull(p, 409, "Message Size Exceeds MaxBytes")
 		default:
 			return p.inbox
 		}
@@ -109,52 +128,57 @@ func (c *consumer) nextPull(bytes int) string {
 	return ""
 }
 
-// pulled charges an entry to the first pull.
-func (c *consumer) pulled(bytes int) {
+// chargePull subtracts a delivered entry from the first pull, and removes the pull if it takes no more. A
+// pull that has got all that it asked for needs no status. c.mu is locked.
+func (c *consumer) chargePull(bytes int) {
 	p := c.pulls[0]
 	bounded := p.MaxBytes > 0
-	c.active = time.Now()
+	c.activeAt = time.Now()
 	if bounded {
 		p.MaxBytes -= int64(bytes)
 	}
-	p.Batch, p.served, p.lastActivity = p.Batch-1, true, c.active
+	p.Batch--
+	p.served, p.lastActivity = true, c.activeAt
 	switch {
 	case p.Batch == 0 && p.MaxBytes > 0:
-		c.finish(p, 409, "Batch Completed")
+		c.endPull(p, 409, "Batch Completed")
 	case p.Batch > 0 && bounded && p.MaxBytes == 0:
-		c.finish(p, 409, "Message Size Exceeds MaxBytes")
+		c.endPull(p, 409, "Message Size Exceeds MaxBytes")
 	case p.Batch > 0:
 		return
 	}
 	c.pulls = c.pulls[1:]
 }
 
-// expirePulls is called when there is nothing to send. It returns when it is due again.
+// expirePulls is called when there is nothing to send. It ends the pulls that wait no longer, and sends the
+// heartbeats of the others. It returns the time of the next expiry or heartbeat, or due if that is earlier.
+// c.mu is locked.
 func (c *consumer) expirePulls(now, due time.Time) time.Time {
 	if len(c.woken) > 0 { // a pull may have arrived since the consumer looked for entries
 		return due
 	}
-	// Clients take the end of a pull with no_wait for the end of a listing.
+	// Clients take the end of a pull with no_wait for the end of a listing, so it must not end during a replay.
 	complete := c.replay == nil
 	c.pulls = slices.DeleteFunc(c.pulls, func(p *pull) bool {
 		switch {
 		case c.abandoned(p):
-			c.active = now
+			c.activeAt = now
 			return true
 		case p.NoWait && complete && !p.served, p.OneShot && complete && p.served:
-			c.finish(p, 404, "No Messages")
+			c.endPull(p, 404, "No Messages")
 			return true
 		case p.NoWait && complete, !p.expires.After(now):
-			c.finish(p, 408, "Request Timeout")
+			c.endPull(p, 408, "Request Timeout")
 			return true
 		}
 		if p.Heartbeat > 0 && now.Sub(p.lastActivity) >= p.Heartbeat {
 			p.lastActivity = now
 			if c.set.Node.Current() {
-				c.status(p.inbox, "", jsapi.Heartbeat(c.sent, ""))
+				c.sendStatus(p.inbox, "", jsapi.Heartbeat(c.sent, ""))
 			}
 		}
-		if beat := p.lastActivity.Add(p.Heartbeat); p.Heartbeat > 0 && beat.Before(due) {
+		beat := p.lastActivity.Add(p.Heartbeat)
+		if p.Heartbeat > 0 && beat.Before(due) {
 			due = beat
 		}
 		if p.expires.Before(due) {
@@ -168,11 +192,12 @@ func (c *consumer) expirePulls(now, due time.Time) time.Time {
 // endPulls answers the waiting pulls of a consumer that has ended.
 func (c *consumer) endPulls(why error) {
 	status := statusDeleted
-	if e := jsapi.ErrorOf(why); e.Has(jsapi.TooLarge) || e.Has(jsapi.Forbidden) {
+	e := jsapi.ErrorOf(why)
+	if e.Has(jsapi.TooLarge) || e.Has(jsapi.Forbidden) {
 		status = e.Header()
 	}
 	for _, p := range c.pulls {
-		c.status(p.inbox, "", status)
+		c.sendStatus(p.inbox, "", status)
 	}
 	c.pulls = nil
 }

@@ -12,34 +12,52 @@ import (
 // waits for its answer.
 const flowBytes = 1 << 20
 
-// push is the state of a push consumer, guarded by its mutex.
+// push is the state of a push consumer. The consumer's mutex guards it.
+//
+// Flow control keeps a slow client at most about twice flowBytes behind. After the first megabyte, the
+// consumer sends a request, which the client answers once it has processed everything before it. The
+// consumer sends a second megabyte meanwhile, and then stalls until the answer arrives. That answer
+// triggers the next request at once.
 type push struct {
-	bound     bool // the inbox has a subscriber
-	lastSent  time.Time
-	unchecked int    // bytes since the last flow control request
-	awaited   string // the subject of its answer, while that is missing
-	requests  int64
+	// bound says that the inbox has a subscriber.
+	bound bool
+	// lastSent is when the last entry or heartbeat was sent. A delivery sets it to zero, and heartbeat
+	// then fills in the time. That saves reading the clock for each entry.
+	lastSent time.Time
+	// bytesSinceRequest counts the bytes that were sent after the last flow control request.
+	bytesSinceRequest int
+	// awaitedReply is the reply subject of that request until the client has answered, and otherwise empty.
+	// At most one request is unanswered.
+	awaitedReply string
+	// flowRequests counts the requests, which makes their reply subjects unique.
+	flowRequests int64
 }
 
-func (p *push) stalled() bool { return p.awaited != "" && p.unchecked >= flowBytes }
+// stalled reports whether the consumer must wait for the answer to its flow control request.
+func (p *push) stalled() bool { return p.awaitedReply != "" && p.bytesSinceRequest >= flowBytes }
 
+// bind records whether the inbox has a subscriber.
 func (c *consumer) bind(present bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.bound, c.active = present, time.Now()
+	c.bound, c.activeAt = present, time.Now()
 	c.woken.Notify()
 }
 
-func (c *consumer) pushed(bytes int) {
-	c.lastSent, c.unchecked = time.Time{}, c.unchecked+bytes // heartbeat reads the clock, once per batch
+// chargePush counts a delivered entry. c.mu is locked.
+func (c *consumer) chargePush(bytes int) {
+	c.lastSent = time.Time{}
+	c.bytesSinceRequest += bytes
 	c.controlFlow()
 }
 
+// controlFlow sends a flow control request if one is due. c.mu is locked.
 func (c *consumer) controlFlow() {
-	if c.config.FlowControl && c.awaited == "" && c.unchecked >= flowBytes {
-		c.requests++
-		c.unchecked, c.awaited = 0, c.set.FlowPrefix+c.id.Bucket+"."+c.id.Name+"."+strconv.FormatInt(c.requests, 10)
-		c.status(c.inbox.Subject, c.awaited, jsapi.Status(100, "FlowControl Request"))
+	if c.config.FlowControl && c.awaitedReply == "" && c.bytesSinceRequest >= flowBytes {
+		c.flowRequests++
+		c.bytesSinceRequest = 0
+		c.awaitedReply = c.set.FlowPrefix + c.id.Bucket + "." + c.id.Name + "." + strconv.FormatInt(c.flowRequests, 10)
+		c.sendStatus(c.inbox.Subject, c.awaitedReply, jsapi.Status(100, "FlowControl Request"))
 	}
 }
 
@@ -53,15 +71,16 @@ func (s *Set) FlowControl(account, subject string) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.awaited == subject {
-		c.awaited = ""
+	if c.awaitedReply == subject {
+		c.awaitedReply = ""
 		c.controlFlow()
 		c.woken.Notify()
 	}
 }
 
-// heartbeat sends one if it is due, and returns when the next one is. A node that has lost its
-// leader sends none, so that the client notices that the watch may be behind.
+// heartbeat sends a heartbeat if one is due. It returns the time of the next one, or never for a consumer
+// without heartbeats. A node that has lost its leader sends none, so that the client notices that the watch
+// may be behind. c.mu is locked.
 func (c *consumer) heartbeat(now, never time.Time) time.Time {
 	if c.config.Heartbeat == 0 {
 		return never
@@ -74,9 +93,9 @@ func (c *consumer) heartbeat(now, never time.Time) time.Time {
 		if c.set.Node.Current() {
 			stalled := ""
 			if c.stalled() {
-				stalled = c.awaited
+				stalled = c.awaitedReply
 			}
-			c.status(c.inbox.Subject, "", jsapi.Heartbeat(c.sent, stalled))
+			c.sendStatus(c.inbox.Subject, "", jsapi.Heartbeat(c.sent, stalled))
 		}
 	}
 	return c.lastSent.Add(c.config.Heartbeat)

@@ -16,16 +16,18 @@ import (
 // expiry. So a consumer asks the store which entries exist wherever its client could notice.
 
 const (
-	// recheckEvery is how often a consumer that has max_ack_pending entries checks whether they still exist.
+	// recheckEvery is how often a consumer that has reached max_ack_pending checks whether its
+	// unacknowledged entries still exist.
 	recheckEvery = 500 * time.Millisecond
-	// recheckIdleEvery replaces it while the store makes no revision. Trimming a key's history makes none.
+	// recheckIdleEvery is that interval while the store's revision does not change. Checks must go on
+	// then, because a purge of a key's older entries makes no revision.
 	recheckIdleEvery = 5 * time.Second
 	// infoLeaderWait is how long a request for a consumer's info waits for a leader. It is enough for
 	// an election, and below the 2 s after which Java's client gives up.
 	infoLeaderWait = time.Second
 )
 
-// progress is what a consumer has sent, for other goroutines. The consumer's mutex guards it.
+// progress is a copy of a consumer's position that other goroutines may read under the consumer's mutex.
 type progress struct {
 	// after and tied are as in the consumer.
 	after api.Position
@@ -49,28 +51,29 @@ func (p *progress) advance(sent api.Position, tied bool) {
 // recheck says when a consumer last looked for removed entries. The consumer's goroutine owns it.
 type recheck struct {
 	at       time.Time
-	revision int64 // that the node had applied then
-	pulls    int   // that had arrived by then
+	revision int64 // the revision that the node had applied then
+	pulls    int   // the number of pulls that had arrived by then
 }
 
-// entries reads entries of the consumer's filters without their values.
-func (c *consumer) entries(ask *kvpb.BucketEntriesRequest) (*kvpb.BucketEntriesResponse, error) {
-	if err := c.acquire(); err != nil {
+// readWithoutValues reads entries of the consumer's filters without their values.
+func (c *consumer) readWithoutValues(ask *kvpb.BucketEntriesRequest) (*kvpb.BucketEntriesResponse, error) {
+	if err := c.acquirePage(); err != nil {
 		return nil, err
 	}
-	defer c.release()
+	defer c.releasePage()
 	ask.Bucket, ask.Filters, ask.KeysOnly, ask.MaxBytes = c.id.Bucket, c.patterns(), true, pageBytes
 	var got kvpb.BucketEntriesResponse
 	return &got, c.set.Store.Call(c.ctx, c.entriesRequest(), ask, &got)
 }
 
-// countPending asks the store how many entries have not been sent. The returned function must be
-// called with c.mu locked, and subtracts those that were sent meanwhile.
+// countPending asks the store how many entries have not been sent. The consumer goes on sending meanwhile,
+// so the result is a function, which must be called with c.mu locked. If the store counts 10 entries, and 3
+// have been sent since the question, it returns 7.
 func (c *consumer) countPending() (pending func() int64, err error) {
 	c.mu.Lock()
 	from := c.progress
 	c.mu.Unlock()
-	got, err := c.entries(&kvpb.BucketEntriesRequest{After: feed.Wire(from.after), LastOnly: from.lastOnly, Count: true, Limit: 1})
+	got, err := c.readWithoutValues(&kvpb.BucketEntriesRequest{After: feed.Wire(from.after), LastOnly: from.lastOnly, Count: true, Limit: 1})
 	if err != nil {
 		return nil, err
 	}
@@ -78,13 +81,16 @@ func (c *consumer) countPending() (pending func() int64, err error) {
 }
 
 // dropRemoved forgets the unacknowledged entries that the bucket no longer has, as JetStream does.
+//
+// For example, 3, 5 and 90 are unacknowledged. The first read asks for three entries from 3 on, and gets 3,
+// 4 and 6. So 5 is dropped, and 90 is still unchecked. The second read asks for one entry from 90 on.
 func (c *consumer) dropRemoved() error {
 	c.mu.Lock()
 	unchecked := slices.Clone(c.unacked.all) // in the order of their positions
 	c.mu.Unlock()
 	for len(unchecked) > 0 {
 		// Each page starts at the first unchecked entry, and so skips acknowledged ones.
-		got, err := c.entries(&kvpb.BucketEntriesRequest{After: feed.Wire(before(unchecked[0].Position)), Limit: int64(len(unchecked))})
+		got, err := c.readWithoutValues(&kvpb.BucketEntriesRequest{After: feed.Wire(before(unchecked[0].Position)), Limit: int64(len(unchecked))})
 		if err != nil {
 			return err
 		}
@@ -132,8 +138,8 @@ func (c *consumer) startRecheck() bool {
 	return true
 }
 
-// makeRoom is called while the client waits, and max_ack_pending keeps entries back. It reports
-// whether there is room now.
+// makeRoom is called while a client waits for entries that max_ack_pending keeps back. If a check is due, it
+// drops the unacknowledged entries that no longer exist. It reports whether there is room now.
 func (c *consumer) makeRoom() (bool, error) {
 	if !c.startRecheck() {
 		return false, nil
@@ -168,7 +174,7 @@ func (c *consumer) currentInfo(reply func(*jsapi.ConsumerInfo)) {
 		pending, err = c.countPending()
 	}
 	if err == nil {
-		_ = c.dropRemoved() // entries that it misses still count
+		_ = c.dropRemoved() // after a failure, removed entries still count as unacknowledged
 		c.woken.Notify()
 	}
 	c.mu.Lock()

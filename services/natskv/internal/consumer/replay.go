@@ -2,7 +2,6 @@ package consumer
 
 import (
 	"context"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -15,160 +14,58 @@ import (
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 )
 
-// earlierFilterLimit is part of the error with which earlier releases refuse many filters. Such a
-// node may answer while this one cannot.
-const earlierFilterLimit = "filters, more than 256"
+const (
+	// retryPause is the time before another read of a store that is unavailable.
+	retryPause = 250 * time.Millisecond
+	// pageTimeout bounds the read of a page, which may have to visit every key of its filters. It is long,
+	// because a repeated read would start over, and nats.go waits for a watch as long as its context allows.
+	pageTimeout = 30 * time.Second
+	// catchUpTimeout bounds awaitCatchUp. It is below the 5 s for which clients wait by default.
+	catchUpTimeout = 3 * time.Second
+	// earlierFilterLimit is part of the error with which earlier releases refuse many filters. A node of
+	// such a release may answer a read while this node cannot.
+	earlierFilterLimit = "filters, more than 256"
+)
 
-// pageTimeout bounds the read of a page, which may have to visit every key of its filters. A repeated
-// read would start over, and nats.go waits for the start of a watch as long as its context allows.
-const pageTimeout = 30 * time.Second
-
-// catchUpTimeout is below the 5 s for which clients wait by default.
-const catchUpTimeout = 3 * time.Second
-
-// replay is the progress of reading entries from the store.
+// replay is the state of a consumer that reads from the store. The zero value begins a replay of all
+// entries after the consumer's position.
+//
+// The first read also counts the entries, and fixes the revision of the further reads. For example, the
+// store is at revision 9, has the entries 3, 5 and 8, and a page has room for two:
+//
+//	request                      answer                           deliveries
+//	after 0, newest, and count   3 and 5; more; revision 9; 3     3 (2 pending), 5 (1 pending)
+//	after 5, as of revision 9    8                                8 (0 pending)
+//
+// The consumer then follows the window from the end of revision 9. Clients take the delivery with 0
+// pending for the end of the initial values, so no earlier one may say 0, and the last one must.
 type replay struct {
+	// lastOnly selects only the last entry of each key. Only a consumer's first replay can have it.
 	lastOnly bool
-	revision int64 // as of which the last page was read; 0 before the first page, which is counted
-	left     int64 // entries that have not been sent
+	// revision is the one as of which the last page was read. If it is 0, the next read is of the newest
+	// state, and counts the entries.
+	revision int64
+	// left is the number of entries that have not been sent. sendPage corrects it where the bucket has
+	// changed since they were counted.
+	left int64
 }
 
-// page is a part of a replay. It takes one of the set's places until it is released.
+// page is the result of one read. It counts against pagesMax until releasePage is called.
 type page struct {
 	entries []*jsapi.Entry
-	more    bool
+	// more says that the replay has entries after these.
+	more bool
 }
 
-// startPosition returns the position after which a consumer starts. A client resumes at its last
-// revision plus one, and may have seen only a part of that revision. So that is read again,
-// also for a single key, which one transaction can both put and delete.
-func (c *consumer) startPosition() api.Position {
-	switch start := c.config.StartSequence; {
-	case c.config.DeliverPolicy == jsapi.DeliverNew:
-		return api.End(math.MaxInt64)
-	case start <= 1:
-		return api.Position{}
-	default:
-		return feed.End(start - 2)
-	}
-}
-
-// skipSeen drops the first change of the revision before the start: the client has seen it, or a
-// later one. So a revision with one change is not repeated.
-func (c *consumer) skipSeen(p *page) {
-	entries := p.entries
-	if len(entries) == 0 || entries[0].Position.Revision != c.config.StartSequence-1 {
-		return
-	}
-	first := entries[0].Position
-	shared := len(entries) > 1 && entries[1].Position == first
-	if !shared && c.isFirstChange(first) {
-		c.after, p.entries = first, entries[1:]
-		c.replay.left--
-	}
-}
-
-// isFirstChange reports whether a position is known to be the first one of its revision that concerns
-// the consumer. The bucket's entries cannot prove that, because its history limit may have removed an
-// earlier change. For a single key this node's feed decides. If the revision is compacted or not yet
-// applied here, the entry is sent again, which is safe.
-func (c *consumer) isFirstChange(position api.Position) bool {
-	if position.Sub == 0 {
-		return true
-	}
-	if len(c.filters) != 1 || !c.filters[0].Single() {
-		return false
-	}
-	key, _ := c.filters[0].Range()
-	request := backend.Request{Principal: c.principal, Sender: c.sender, Reply: c.reply, Subject: api.SubjectFeed}
-	ask := &kvpb.FeedRequest{Key: key, After: feed.Wire(feed.End(position.Revision - 1)), MaxBytes: 1}
-	var history kvpb.FeedResponse
-	if err := c.set.Store.Call(c.ctx, request, ask, &history); err != nil || len(history.Events) == 0 {
-		return false
-	}
-	return jsapi.EntryOf(c.id.Bucket, history.Events[0]).Position == position
-}
-
-// start reads the first page, which also checks the bucket and the permissions.
-func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
-	c.after, c.replay = c.startPosition(), &replay{lastOnly: c.config.DeliverPolicy == jsapi.DeliverLastPerSubject}
-	c.series, c.inSeries = c.cursorKey()
-	if c.inSeries {
-		var found bool
-		c.cursor, found = c.set.cursors.resume(c.series, time.Now())
-		if found {
-			c.after = c.cursor.from.after
-		}
-	}
-	limit := int64(-1)
-	if !c.config.Push() {
-		limit = 1 // no pull waits yet
-	}
-	p, err := c.read(limit)
-	if err != nil {
-		return err
-	}
-	if c.config.DeliverPolicy == jsapi.DeliverNew {
-		c.release() // the page is empty
-		if err := c.awaitCatchUp(); err != nil {
-			return err
-		}
-	} else {
-		defer c.release()
-	}
-	if seen := c.config.StartSequence - 1; seen > c.replay.revision || c.set.Node.Lost(seen) {
-		err := jsapi.ConsumerInvalid.Errorf("this store never had revision %d, so it was set up anew or restored: start a new watch", seen)
-		c.set.recordFailure(c.sender, failureKey{c.identity, c.config.StartSequence}, err)
-		return err
-	}
-	c.skipTied(&p)
-	if c.tied == 0 {
-		c.skipSeen(&p)
-		c.cursor.from = offset{after: c.after}
-	}
-	for _, e := range p.entries {
-		if err := c.fits(e); err != nil {
-			return err
-		}
-	}
-	c.since = c.replay.revision
-	c.mu.Lock()
-	c.sent.Stream, c.active = max(0, c.config.StartSequence-1), time.Now()
-	if c.config.DeliverPolicy == jsapi.DeliverNew {
-		c.after, c.sent.Stream = api.End(c.since), c.since
-	}
-	c.lastSent, c.pending = c.active, c.replay.left
-	c.progress = progress{after: c.after, tied: c.tied, lastOnly: c.replay.lastOnly}
-	c.started.Store(true)
-	close(c.starting)
-	created(c.info(), nil)
-	c.mu.Unlock()
-	return c.sendPage(p)
-}
-
-// awaitCatchUp waits until this node has applied the revision of the first page. A lagging node sends
-// no heartbeats, and nats.go then replaces an updates-only watch with one that starts at the first entry.
-func (c *consumer) awaitCatchUp() error {
-	ctx, cancel := context.WithDeadline(c.ctx, c.created.Add(catchUpTimeout))
-	defer cancel()
-	if !wait.Poll(ctx, retryPause, func() bool {
-		_, applied := c.set.Node.BucketID(c.id.Bucket)
-		return applied >= c.replay.revision
-	}) {
-		return jsapi.Unavailable.Errorf("this node is catching up: try again, or use another node")
-	}
-	return nil
-}
-
-// acquire waits for one of the set's places for pages.
-func (c *consumer) acquire() error {
+// acquirePage waits until the consumer may have a page in memory. Senders take turns.
+func (c *consumer) acquirePage() error {
 	if !c.set.pages.Acquire(c.ctx, c.sender) {
 		return context.Cause(c.ctx)
 	}
 	return nil
 }
 
-func (c *consumer) release() { c.set.pages.Release() }
+func (c *consumer) releasePage() { c.set.pages.Release() }
 
 func (c *consumer) entriesRequest() backend.Request {
 	return backend.Request{Principal: c.principal, Sender: c.sender, Reply: c.reply, Subject: api.SubjectBucketEntries, Timeout: pageTimeout}
@@ -187,14 +84,15 @@ func (c *consumer) patterns() (all [][]byte) {
 // were purged since. Any other consumer reads all pages of a replay at one revision.
 func (c *consumer) paced() bool { return !c.config.Push() || c.config.Acknowledged() }
 
-// read gets the next page, of up to limit entries if that is positive.
-func (c *consumer) read(limit int64) (p page, err error) {
-	if err := c.acquire(); err != nil {
+// readPage reads the entries after the consumer's position: at most limit, if that is positive. Unless it
+// fails, the caller must call releasePage.
+func (c *consumer) readPage(limit int64) (p page, err error) {
+	if err := c.acquirePage(); err != nil {
 		return p, err
 	}
 	limit = max(0, limit)
 	if limit > 0 {
-		limit = min(limit, pageBytes) + int64(c.tied)
+		limit = min(limit, pageBytes) + int64(c.tied) // the answer repeats the tied entries that were sent
 	}
 	r := c.replay
 	c.beginRead()
@@ -202,7 +100,8 @@ func (c *consumer) read(limit int64) (p page, err error) {
 		Bucket: c.id.Bucket, LastOnly: r.lastOnly, After: feed.Wire(c.after), Revision: r.revision, Count: r.revision == 0,
 		Limit: limit, MaxBytes: pageBytes, KeysOnly: c.config.HeadersOnly, Filters: c.patterns(),
 	}
-	if c.paced() && c.tied == 0 { // c.tied counts entries of the earlier state
+	// c.tied counts entries of the previous page's revision, and could be wrong in a newer one.
+	if c.paced() && c.tied == 0 {
 		ask.Revision = 0
 	}
 	var got kvpb.BucketEntriesResponse
@@ -217,14 +116,15 @@ func (c *consumer) read(limit int64) (p page, err error) {
 		err = jsapi.StreamNotFound.Errorf("stream not found")
 	}
 	if err != nil {
-		c.release()
+		c.releasePage()
 		return p, err
 	}
 	if !c.started.Load() {
 		c.bucketID = got.BucketId
 	}
 	if ask.Revision == 0 {
-		r.revision, c.live = got.Revision, c.servable
+		r.revision = got.Revision
+		c.livePull = c.servablePull // these pulls were waiting before any later entry was written
 	}
 	if ask.Count {
 		r.left, c.tied = got.Count, 0
@@ -247,16 +147,19 @@ func (c *consumer) continueReplay(limit int64) error {
 	if c.config.Acknowledged() && !c.replay.lastOnly && c.tied == 0 && c.replay.left <= limit {
 		c.replay.revision = 0 // count again, or the last entry would say that none is pending
 	}
-	p, err := c.read(limit)
-	switch kind := api.KindOf(err); {
+	p, err := c.readPage(limit)
+	kind := api.KindOf(err)
+	switch {
 	case err == nil:
-		defer c.release()
+		defer c.releasePage()
 		if c.paced() && c.replay.lastOnly {
 			return c.sendInitial(p)
 		}
 		return c.sendPage(p)
 	case kind == api.KindCompacted && c.replay.revision != 0:
-		c.replay.revision = 0 // what has changed since then comes later in the order
+		// The replay goes on in the newest state. A key that has changed since has a later position,
+		// so it is not missed.
+		c.replay.revision = 0
 		return nil
 	case kind.Retryable():
 		wait.Sleep(c.ctx, retryPause)
@@ -265,13 +168,16 @@ func (c *consumer) continueReplay(limit int64) error {
 	return err
 }
 
-// sendInitial sends a page that has the last entry of each key in the newest state. The client must
-// get every entry that was written after the consumer's start, so another replay takes over there.
+// sendInitial sends a page of a paced consumer's first replay, which has the last entry of each key in the
+// newest state. It stops before the first entry that was written after the consumer's start.
+//
+// For example, a consumer starts at revision 9, and key a is then written at 10 and 11. The page has only
+// entry 11, but the client must get both. So a replay of all entries takes over after revision 9.
 func (c *consumer) sendInitial(p page) error {
-	later := slices.IndexFunc(p.entries, func(e *jsapi.Entry) bool { return e.Position.Revision > c.since })
+	later := slices.IndexFunc(p.entries, func(e *jsapi.Entry) bool { return e.Position.Revision > c.startRevision })
 	switch {
 	case later == 0:
-		c.endReplay(c.since)
+		c.endReplay(c.startRevision)
 		c.replay = &replay{}
 		return nil
 	case later > 0:
@@ -280,11 +186,12 @@ func (c *consumer) sendInitial(p page) error {
 	return c.sendPage(p)
 }
 
-// sendPage sends what the client takes. The rest is read again later.
+// sendPage sends as much of a page as the client takes. The rest is dropped, and read again later.
 func (c *consumer) sendPage(p page) error {
 	r := c.replay
-	r.left = max(r.left, int64(len(p.entries))+1)
-	if !p.more { // clients stop at a pending count of 0
+	if p.more {
+		r.left = max(r.left, int64(len(p.entries))+1) // no entry of this page may say that none is pending
+	} else {
 		r.left = int64(len(p.entries))
 	}
 	sent, err := c.send(p.entries, r.left)
@@ -295,7 +202,8 @@ func (c *consumer) sendPage(p page) error {
 	return err
 }
 
-// endReplay is called when the replay has sent all entries up to a revision.
+// endReplay is called when the replay has sent all entries up to a revision. The consumer follows the
+// window from there.
 func (c *consumer) endReplay(revision int64) {
 	end := api.End(revision)
 	if end.After(c.after) {

@@ -20,47 +20,68 @@ const (
 	noWaitTimeout = time.Second
 )
 
-// digest stands for text of any length.
+// digest is a hash that stands for text of any length, so that a client cannot make a map key large.
 type digest [sha256.Size]byte
 
 func digestOf(parts ...string) digest { return sha256.Sum256([]byte(strings.Join(parts, " "))) }
 
-// offset is a place inside a revision.
+// offset says how far a consumer has got, even among tied entries.
 type offset struct {
+	// after is the position up to which all entries were sent.
 	after api.Position
-	tied  digest // unless zero, the subject of the last entry sent of those that share the next position
+	// tied is the digest of the subject of the last sent entry with the next position, or zero for none.
+	tied digest
 }
 
-// A cursor lets a client get through a revision with more entries than it pulls at once.
+// A cursor lets a client get through a revision that has more entries than it pulls at once.
 //
-// Next and Fetch of an ordered consumer create a consumer for each pull, named PREFIX_1, PREFIX_2 and
-// so on. Inside a revision, all have the same start sequence. The cursor tells each where its
-// predecessor stopped. No client confirms receipt, so the predecessor's entries are sent a second
-// time unless the client has come back before its pull could time out. A client that reconnects or
-// pulls twice from one consumer has no cursor, and gets the revision from its beginning.
+// Next and Fetch of nats.go's ordered consumer create a new consumer for each pull: a series named
+// PREFIX_1, PREFIX_2 and so on. Each starts at the revision after the last one that the client has seen,
+// and so repeats that revision (see startPosition). Without a cursor, the client would get the same
+// entries for ever. For example, revision 7 has four entries, and the client calls Next:
+//
+//	consumer  start sequence  starts after  sends  cursor afterwards
+//	PREFIX_1  7               revision 5    7.0    none
+//	PREFIX_2  8               7.0           7.1    from 7.0, to 7.1
+//	PREFIX_3  8               7.1           7.2    from 7.1, to 7.2
+//
+// No client confirms that it has received an entry. But if PREFIX_3 is created before the pull of PREFIX_2
+// could have timed out, the client must have received 7.1. If it is created later, it starts at from, and
+// sends 7.1 once more. That second delivery counts as received, so a slow client still advances.
+//
+// A client that reconnects, or pulls twice from one consumer, loses its cursor. It gets the revision from
+// the beginning again.
 type cursor struct {
-	from   offset // where the next consumer starts
-	to     offset // the last entry that was sent
+	// from is where the next consumer starts. Invariant: from is not after to.
+	from offset
+	// to is the last entry that was sent.
+	to offset
+	// confirmBy is the time before which a new consumer proves that the client has received everything up
+	// to and including to. It is zero if no time proves that.
+	confirmBy time.Time
+	// inbox is the reply subject of the pull to which that entry was sent.
 	inbox  failover.Inbox
-	prompt time.Time // a client that is back before this has received all up to to
 	used   time.Time
 	sender fair.Sender
 }
 
+// cursorKey is what the consumers of a series have in common while they are inside one revision.
 type cursorKey struct {
-	series digest
+	series digest // of the consumers' identity and the prefix of their names
 	start  int64
 }
 
-// cursors may be used from any goroutine. A single sender can have MaxPerNode.
+// cursors has the cursors of a node, and may be used from any goroutine. Each cursor takes one unit of its
+// sender's share.
 type cursors struct {
-	shares  *fair.Pool
-	mu      sync.Mutex
-	byKey   map[cursorKey]*cursor
+	shares *fair.Pool
+	mu     sync.Mutex
+	byKey  map[cursorKey]*cursor
+	// byInbox finds a cursor by its inbox.
 	byInbox map[failover.Inbox]cursorKey
 }
 
-// cursorKey reports false for a consumer that cannot be one of a series.
+// cursorKey returns the key of the consumer's series, or false if it cannot belong to one.
 func (c *consumer) cursorKey() (cursorKey, bool) {
 	prefix := strings.TrimRight(c.id.Name, "0123456789")
 	if c.config.StartSequence <= 1 || c.config.Push() || c.config.Acknowledged() || c.config.Durable != "" || !strings.HasSuffix(prefix, "_") {
@@ -78,24 +99,27 @@ func (cs *cursors) resume(key cursorKey, now time.Time) (next cursor, found bool
 		return next, false
 	}
 	last.used = now
-	if now.Before(last.prompt) {
+	if now.Before(last.confirmBy) {
 		last.from = last.to
 	}
 	return *last, true
 }
 
+// save replaces the cursor of a series. A sender that has used up its share is left without a cursor.
 func (cs *cursors) save(key cursorKey, c cursor) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cs.delete(key)
-	if _, ok := cs.shares.Take(c.sender, 1); ok {
+	_, ok := cs.shares.Take(c.sender, 1)
+	if ok {
 		cs.byKey[key], cs.byInbox[c.inbox] = &c, key
 	}
 }
 
 // delete forgets a cursor. cs.mu is locked.
 func (cs *cursors) delete(key cursorKey) {
-	if c := cs.byKey[key]; c != nil {
+	c := cs.byKey[key]
+	if c != nil {
 		cs.shares.Add(c.sender, -1)
 		delete(cs.byInbox, c.inbox)
 		delete(cs.byKey, key)
@@ -112,7 +136,8 @@ func (cs *cursors) forget(key cursorKey) {
 func (cs *cursors) subscribed(inbox failover.Inbox) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if key, ok := cs.byInbox[inbox]; ok {
+	key, ok := cs.byInbox[inbox]
+	if ok {
 		cs.delete(key)
 	}
 }
@@ -127,13 +152,13 @@ func (cs *cursors) expire(now time.Time) {
 	}
 }
 
-// saveCursor records an entry for the first pull. It precedes the delivery, after which the client
-// may be back at once. c.mu is locked.
+// saveCursor records that an entry goes to the first waiting pull. It precedes the delivery, because the
+// client may create the next consumer as soon as it has the entry. c.mu is locked.
 func (c *consumer) saveCursor(e *jsapi.Entry, tied bool) {
 	if !c.inSeries {
 		return
 	}
-	if e.Position.Revision >= c.config.StartSequence {
+	if e.Position.Revision >= c.config.StartSequence { // the next consumer will have another start sequence
 		c.inSeries = false
 		c.set.cursors.forget(c.series)
 		return
@@ -142,17 +167,18 @@ func (c *consumer) saveCursor(e *jsapi.Entry, tied bool) {
 	if tied {
 		here = offset{c.after, digestOf(e.Subject)}
 	}
-	if c.cursor.from != c.cursor.to && !here.after.After(c.cursor.to.after) { // it is sent for the second time
+	sentBefore := c.cursor.from != c.cursor.to && !here.after.After(c.cursor.to.after)
+	if sentBefore {
 		c.cursor.from = here
 	}
 	next := cursor{from: c.cursor.from, to: here, inbox: failover.Inbox{Account: c.id.Account, Subject: p.inbox}, used: time.Now(), sender: c.sender}
 	if p.subscribed && p.Batch == 1 { // the entry completes the pull
-		next.prompt = p.received.Add(p.timeout() / 2)
+		next.confirmBy = p.received.Add(p.timeout() / 2)
 	}
 	c.set.cursors.save(c.series, next)
 }
 
-// timeout is how soon a client can give up on a pull.
+// timeout returns the shortest time after which a client may give up on a pull.
 func (p *pull) timeout() time.Duration {
 	switch {
 	case p.NoWait:
@@ -163,7 +189,8 @@ func (p *pull) timeout() time.Duration {
 	return p.Expires
 }
 
-// skipTied drops the entries of a first page that a cursor has passed, though they share a position with the next one.
+// skipTied drops the tied entries at the beginning of the first page, up to the one that the cursor names.
+// If the page lacks that entry, it drops none.
 func (c *consumer) skipTied(p *page) {
 	if c.cursor.from.tied == (digest{}) {
 		return
@@ -171,6 +198,7 @@ func (c *consumer) skipTied(p *page) {
 	at := slices.IndexFunc(p.entries, func(e *jsapi.Entry) bool {
 		return e.Position == p.entries[0].Position && e.Position.Revision < c.config.StartSequence && digestOf(e.Subject) == c.cursor.from.tied
 	})
-	c.tied, p.entries = at+1, p.entries[at+1:]
+	c.tied = at + 1
+	p.entries = p.entries[c.tied:]
 	c.replay.left -= int64(c.tied)
 }

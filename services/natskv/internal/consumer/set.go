@@ -1,32 +1,20 @@
-// Package consumer runs the JetStream consumers behind watches, key listings and histories.
-//
-// A consumer first replays entries from the store, page by page and as of one revision. Then it
-// follows the shared window of events from that revision on, and goes back to the store if it falls
-// out of the window. It holds no values while it waits for its client. All consumers, durable ones
-// too, exist only in this node's memory.
 package consumer
 
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
-	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nuid"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
-	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 	"github.com/kvorum/kvorum/services/natskv/internal/events"
@@ -34,13 +22,12 @@ import (
 )
 
 const (
-	// pagesMax pages of pageBytes, or of one larger entry, bound the memory for initial values.
+	// pagesMax pages of entries may be in memory at a time, for all consumers together. Each has at
+	// most pageBytes, or one larger entry.
 	pagesMax  = 64
 	pageBytes = 256 << 10
 	// auditEvery is how often idle consumers are checked against permissions and buckets.
 	auditEvery = time.Second
-	// importedReply starts the reply subject of a request that has passed an import of a NATS server.
-	importedReply = "_R_."
 )
 
 // Node is the state of the node in this process. Its methods do not block.
@@ -69,7 +56,7 @@ type Store interface {
 	Go(r backend.Request, ask proto.Message, done func(*nats.Msg, error))
 }
 
-// Stats outlive a Set.
+// Stats are the counters behind the metrics. They outlive a Set.
 type Stats struct{ Consumers, Resumable, Delivered, Replays, Resets atomic.Int64 }
 
 // Options are what consumers use.
@@ -79,16 +66,16 @@ type Options struct {
 	Store  Store
 	Window *events.Window
 	Stats  *Stats
-	// Internal reaches the other nodes, to which this one is NodeName.
+	// Internal is the connection to the other nodes, which know this one as NodeName.
 	Internal *nats.Conn
 	NodeName string
 	// FlowPrefix starts the subjects on which clients answer flow control requests.
 	FlowPrefix string
-	// AckPrefix starts those on which they acknowledge entries.
+	// AckPrefix starts the subjects on which clients acknowledge entries.
 	AckPrefix string
 }
 
-// ID names a consumer. Accounts do not see each other's.
+// ID names a consumer. An account sees only its own consumers.
 type ID struct{ Account, Bucket, Name string }
 
 func (id ID) failureKey() failureKey {
@@ -100,33 +87,54 @@ var errNotFound = jsapi.ConsumerNotFound.Errorf("consumer not found")
 // Set has the consumers of one node. Its methods may be called from any goroutine, and do not block.
 type Set struct {
 	Options
-	ctx          context.Context
-	directory    *failover.Directory
-	pages        *fair.Semaphore // for the pages in memory
-	running      sync.WaitGroup
-	cursors      cursors
+	ctx       context.Context
+	directory *failover.Directory
+	// running counts the set's goroutines. Consumers and requests add to it only under mu, and only
+	// before ctx has ended.
+	running sync.WaitGroup
+	cursors cursors
+	// These pools share the node's resources fairly among senders: the pages in memory, the bytes of
+	// unacknowledged entries, and the requests in inBackground.
+	pages        *fair.Semaphore
 	unackedBytes *fair.Pool
-	waiting      *fair.Pool // of the requests in inBackground
-	interest     sync.Map   // has each failover.Inbox with a subscription on this server; changed under mu
+	waiting      *fair.Pool
+	// interest has a key for each failover.Inbox with a subscription on this server. It changes only
+	// under mu, but consumers read it without that.
+	interest sync.Map
 
-	mu        sync.Mutex // before that of a consumer
+	// mu guards the remaining fields. It is locked before the mutex of a consumer.
+	mu sync.Mutex
+	// byID has every consumer from add until remove. Invariant: usage and byBucket count exactly those,
+	// byInbox has the push consumers among them, and overLimit counts, by account, those that have no
+	// place among the watches of their user. No count is stored as 0.
 	byID      map[ID]*consumer
 	byInbox   map[failover.Inbox]*consumer
 	usage     usages
 	byBucket  map[string]int
-	overLimit map[string]int // consumers without a place among their user's watches, by account
-	failed    map[failureKey]failure
-	failures  *fair.Pool // of failed
+	overLimit map[string]int
+	// failed has the errors that later requests inherit (failures.go). Each takes one unit of failures.
+	failed   map[failureKey]failure
+	failures *fair.Pool
 }
 
 // NewSet returns a set whose consumers end with ctx.
 func NewSet(ctx context.Context, o Options) *Set {
 	s := &Set{
-		Options: o, ctx: ctx, pages: fair.NewSemaphore(pagesMax), byID: map[ID]*consumer{}, byInbox: map[failover.Inbox]*consumer{},
-		usage: newUsages(), overLimit: map[string]int{}, byBucket: map[string]int{}, failed: map[failureKey]failure{}, failures: fair.NewPool(MaxPerNode), unackedBytes: fair.NewPool(unackedBytesPerNode),
-		waiting: fair.NewPool(MaxPerNode),
-		cursors: cursors{byKey: map[cursorKey]*cursor{}, byInbox: map[failover.Inbox]cursorKey{}, shares: fair.NewPool(MaxPerNode)},
+		Options:      o,
+		ctx:          ctx,
+		cursors:      cursors{byKey: map[cursorKey]*cursor{}, byInbox: map[failover.Inbox]cursorKey{}, shares: fair.NewPool(MaxPerNode)},
+		pages:        fair.NewSemaphore(pagesMax),
+		unackedBytes: fair.NewPool(unackedBytesPerNode),
+		waiting:      fair.NewPool(MaxPerNode),
+		byID:         map[ID]*consumer{},
+		byInbox:      map[failover.Inbox]*consumer{},
+		usage:        newUsages(),
+		byBucket:     map[string]int{},
+		overLimit:    map[string]int{},
+		failed:       map[failureKey]failure{},
+		failures:     fair.NewPool(MaxPerNode),
 	}
+	// After a restart, a client may be back before the other nodes have said which watches this one had.
 	s.directory = failover.New(o.Internal, o.NodeName, func(w failover.Watch) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -145,13 +153,16 @@ func (s *Set) Run() error {
 
 // Wait returns when all consumers have ended. The set's context must have ended.
 func (s *Set) Wait() {
-	func() { // no consumer starts after this
+	// A request that has not seen the end of the context holds the mutex until its goroutine is counted.
+	func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 	}()
 	s.running.Wait()
 }
 
+// audit expires cursors and failures, and ends the consumers that have lost their permission, their bucket
+// or their place. An idle consumer would not notice that itself.
 func (s *Set) audit() {
 	for range wait.Every(s.ctx, auditEvery) {
 		s.Stats.Resumable.Store(int64(s.directory.Known()))
@@ -165,133 +176,21 @@ func (s *Set) audit() {
 		all := slices.Collect(maps.Values(s.byID))
 		s.mu.Unlock()
 		for _, c := range all {
-			if err := cmp.Or(c.valid(), s.auditPlace(c)); err != nil {
+			if err := cmp.Or(c.checkAccess(), s.auditPlace(c)); err != nil {
 				c.cancel(err)
 			}
 		}
 	}
 }
 
-// connectionOf identifies a consumer's connection by an inbox, since a route tells no more. A hub that
-// imports the API gives all reply subjects one prefix. Then only a push consumer has an inbox of its
-// client, and the connection of any other is unknown: "".
-func connectionOf(account, reply, deliver string) string {
-	if strings.HasPrefix(reply, importedReply) {
-		reply = deliver
-	}
-	if reply == "" {
-		return ""
-	}
-	return account + " " + fair.Inbox(reply)
-}
-
-// Create starts a consumer for a request with a reply subject. Unless it fails at once, it calls
-// created when the store has answered, before any entry is sent.
-func (s *Set) Create(id ID, sender fair.Sender, reply string, body []byte, created func(*jsapi.ConsumerInfo, error)) error {
-	config, filters, err := jsapi.ParseConsumer(id.Bucket, id.Name, body)
-	if err != nil {
-		return err
-	}
-	if config.Push() && !natsbus.ValidInbox(id.Account, config.DeliverSubject) {
-		return jsapi.ConsumerInvalid.Errorf("the deliver subject must be an inbox, not %q", config.DeliverSubject)
-	}
-	if config.Name == "" {
-		config.Name = nuid.Next()
-	}
-	id.Name = config.Name
-	c := &consumer{
-		set: s, id: id, config: config, filters: filters, sender: sender, reply: reply, connection: connectionOf(id.Account, reply, config.DeliverSubject),
-		inbox: failover.Inbox{Account: id.Account, Subject: config.DeliverSubject}, created: time.Now(), woken: wait.NewSignal(),
-		starting: make(chan struct{}),
-	}
-	c.enclosing, c.incarnation, c.configBytes = keymap.Enclosing(filters), nuid.Next(), len(body)
-	c.identity = digestOf(id.Account, fair.Inbox(reply), fmt.Sprint(filters, config.HeadersOnly))
-	c.unacked = unacked{config: &c.config, sender: sender, nodeBytes: s.unackedBytes}
-	c.principal, _ = natsbus.AccountPrincipal(id.Account)
-	if c.permitted() == nil {
-		return s.add(c, created)
-	}
-	// The consumer takes no slot before it is authorized. This node may not know the right yet, so
-	// a linearizable read decides.
-	ask := &kvpb.BucketEntriesRequest{Bucket: id.Bucket, Filters: c.patterns(), Limit: 1, KeysOnly: true}
-	s.Store.Go(c.entriesRequest(), ask, func(_ *nats.Msg, err error) {
-		if err == nil {
-			err = s.add(c, created)
-		}
-		if err != nil {
-			created(nil, err)
-		}
-	})
-	return nil
-}
-
-// add registers and starts a consumer.
-func (s *Set) add(c *consumer, created func(*jsapi.ConsumerInfo, error)) error {
-	id, config := c.id, &c.config
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.earlierFailure(c); err != nil {
-		return err
-	}
-	switch {
-	case s.ctx.Err() != nil:
-		return jsapi.Unavailable.Errorf("this node is stopping: try another node")
-	case s.byID[id] != nil:
-		return s.byID[id].createAgain(config, c.sender, created)
-	case s.byInbox[c.inbox] != nil:
-		return jsapi.ConsumerInvalid.Errorf("another consumer delivers to %q", config.DeliverSubject)
-	}
-	if err := s.usage.admit(c); err != nil {
-		return err
-	}
-	c.ctx, c.cancel = context.WithCancelCause(s.ctx)
-	if err := s.countAsWatch(c); err != nil {
-		c.cancel(err)
-		s.usage.charge(c, -1)
-		return err
-	}
-	s.byID[id] = c
-	if config.Push() {
-		s.byInbox[c.inbox], c.bound = c, s.subscribed(c.inbox)
-	}
-	if config.Ordered() {
-		s.directory.Add(c.watch())
-	}
-	s.byBucket[id.Bucket]++
-	s.Stats.Consumers.Add(1)
-	s.running.Go(func() { c.run(created) })
-	return nil
-}
-
-// createAgain answers a request to create a consumer that exists, or that another request is creating.
-// s.mu is locked.
-func (c *consumer) createAgain(config *jsapi.ConsumerConfig, sender fair.Sender, created func(*jsapi.ConsumerInfo, error)) error {
-	if !reflect.DeepEqual(config, &c.config) {
-		return jsapi.ConsumerExists.Errorf("consumer already exists")
-	}
-	if !c.set.inBackground(sender, func() {
-		<-c.starting
-		if c.startErr != nil {
-			created(nil, c.startErr)
-			return
-		}
-		c.currentInfo(func(info *jsapi.ConsumerInfo) {
-			c.active = time.Now()
-			created(info, nil)
-		})
-	}) {
-		return jsapi.Unavailable.Errorf("this client has too many consumer requests in progress on this node: try again later")
-	}
-	return nil
-}
-
-// inBackground runs a request that waits, unless the sender has its share of them or the set has
-// ended. s.mu is locked.
+// inBackground serves a request that has to wait in a goroutine of its own. It reports false if the sender
+// has used up its share of such requests, or the set has ended. s.mu is locked.
 func (s *Set) inBackground(sender fair.Sender, serve func()) bool {
 	if s.ctx.Err() != nil {
 		return false
 	}
-	if _, ok := s.waiting.Take(sender, 1); !ok {
+	_, ok := s.waiting.Take(sender, 1)
+	if !ok {
 		return false
 	}
 	s.running.Go(func() {
@@ -301,7 +200,8 @@ func (s *Set) inBackground(sender fair.Sender, serve func()) bool {
 	return true
 }
 
-// remove ends a consumer and frees its name and inbox. s.mu is locked.
+// remove ends a consumer and frees its name and inbox. A second call does nothing, even if another
+// consumer has the name by then. s.mu is locked.
 func (s *Set) remove(c *consumer, why error) {
 	c.cancel(why)
 	if s.byID[c.id] != c {
@@ -310,13 +210,15 @@ func (s *Set) remove(c *consumer, why error) {
 	delete(s.byID, c.id)
 	delete(s.byInbox, c.inbox)
 	s.usage.charge(c, -1)
-	s.uncount(c)
+	s.uncountWatch(c)
 	s.byBucket[c.id.Bucket]--
 	if s.byBucket[c.id.Bucket] == 0 {
 		delete(s.byBucket, c.id.Bucket)
 	}
 	s.Stats.Consumers.Add(-1)
-	s.directory.Remove(c.inbox, why == errUnsubscribed || s.ctx.Err() != nil)
+	// A lost connection looks like an unsubscription, and its client may come back to any node.
+	mayReturn := why == errUnsubscribed || s.ctx.Err() != nil
+	s.directory.Remove(c.inbox, mayReturn)
 }
 
 func (s *Set) find(id ID) *consumer {
@@ -331,7 +233,8 @@ func (s *Set) find(id ID) *consumer {
 func (s *Set) Delete(id ID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c := s.byID[id]; c != nil {
+	c := s.byID[id]
+	if c != nil {
 		s.remove(c, errDeleted)
 		return nil
 	}
@@ -377,53 +280,4 @@ func (s *Set) Info(id ID, sender fair.Sender, reply func(*jsapi.ConsumerInfo)) e
 	defer c.mu.Unlock()
 	reply(c.info())
 	return nil
-}
-
-// Interest takes a change of the subscriptions on this server.
-func (s *Set) Interest(account, subject string, present bool) {
-	if !natsbus.ValidInbox(account, subject) {
-		return
-	}
-	inbox := failover.Inbox{Account: account, Subject: subject}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if present {
-		s.interest.Store(inbox, true)
-		s.cursors.subscribed(inbox)
-	} else {
-		s.interest.Delete(inbox)
-	}
-	switch c := s.byInbox[inbox]; {
-	case c == nil && present:
-		s.resetOrphan(inbox)
-	case c == nil:
-	case !present && c.config.Ordered():
-		s.remove(c, errUnsubscribed)
-	default:
-		c.bind(present)
-	}
-}
-
-func (s *Set) subscribed(inbox failover.Inbox) bool {
-	_, ok := s.interest.Load(inbox)
-	return ok
-}
-
-func (s *Set) resetOrphan(inbox failover.Inbox) {
-	if w, ok := s.directory.Take(inbox); ok {
-		s.reset(w)
-	}
-}
-
-// wrongSequence is a count that no client expects.
-const wrongSequence = 1 << 50
-
-// reset makes a client replace its ordered consumer. It sends an entry with a wrong count, which
-// clients discard; not all of them act on a heartbeat with one.
-func (s *Set) reset(w failover.Watch) {
-	s.Stats.Resets.Add(1)
-	s.Route.Send(&natsbus.Outgoing{
-		Account: w.Account, Inbox: w.Subject, Subject: keymap.SubjectPrefix + w.Bucket,
-		Reply: new(jsapi.Entry).AppendAck(nil, w.Bucket, w.Consumer, wrongSequence, 1),
-	})
 }

@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// unackedBytesMax bounds a consumer's unacknowledged entries, and unackedBytesPerNode those of
-	// a single sender. Each counts as its subject and unackedOverhead. A consumer can always have one.
+	// unackedBytesMax bounds the unacknowledged entries of a consumer, and unackedBytesPerNode those of all
+	// consumers of one sender. An entry counts as the length of its subject plus unackedOverhead. A consumer
+	// can always have one entry, so that it never stops altogether.
 	unackedBytesMax     = 8 << 20
 	unackedBytesPerNode = 128 << 20
 	unackedOverhead     = 192
@@ -22,32 +23,48 @@ const (
 // delivery is an entry that awaits an acknowledgement. It has no value: a redelivery reads that again.
 type delivery struct {
 	jsapi.Entry
-	first    int64 // the consumer sequence of its first delivery
-	count    int64
+	// first is the consumer sequence of the entry's first delivery. Acknowledgements name the entry by it.
+	first int64
+	// count is the number of its deliveries so far.
+	count int64
+	// deadline is when the entry is due for another delivery.
 	deadline time.Time
-	queued   bool // for redelivery
-	removed  bool
+	// queued says that the entry is in unacked.overdue, and removed that it is no longer in unacked.all.
+	queued, removed bool
 }
 
 func (d *delivery) size() int64 { return int64(len(d.Subject) + unackedOverhead) }
 
-// unacked has a consumer's unacknowledged entries, and is guarded by its mutex.
+// unacked has a consumer's unacknowledged entries. The consumer's mutex guards it.
+//
+// There is no timer for each entry. Instead, one scan at the earliest deadline queues all that are overdue.
+// For example, with an ack_wait of 30 s, A is delivered at 0 s and B at 10 s:
+//
+//	30 s  The scan queues A, and sets nextScan to 40 s. A is delivered again, with a deadline of 60 s.
+//	35 s  The client acknowledges B. nextScan stays as it is.
+//	40 s  The scan finds nothing overdue, and sets nextScan to 60 s.
 type unacked struct {
-	config    *jsapi.ConsumerConfig
-	sender    fair.Sender
+	config *jsapi.ConsumerConfig
+	sender fair.Sender
+	// bytes is the sum of the sizes of all. The same amount is charged to sender in nodeBytes.
+	bytes     int64
 	nodeBytes *fair.Pool
 
-	all      []*delivery // ordered by first
-	overdue  []*delivery // may have removed ones
-	bytes    int64
-	nextScan time.Time // zero while no entry has a deadline
+	// all has the entries in the order of their first deliveries, which is also that of their positions.
+	all []*delivery
+	// overdue is the queue for redelivery. It may still have entries that were removed or have got a
+	// later deadline, which next skips.
+	overdue []*delivery
+	// nextScan is at most scanEvery after the earliest deadline that no scan has seen pass. It is zero
+	// if there is no such deadline.
+	nextScan time.Time
 }
 
-// room returns how many more entries may be delivered, or -1 for any number.
+// room returns how many more entries may be delivered, or unlimited.
 func (u *unacked) room() int64 {
 	switch {
 	case !u.config.Acknowledged():
-		return -1
+		return unlimited
 	case len(u.all) > 0 && (u.bytes >= unackedBytesMax || !u.nodeBytes.Add(u.sender, 0)):
 		return 0
 	}
@@ -58,11 +75,13 @@ func (u *unacked) room() int64 {
 func (u *unacked) add(e *jsapi.Entry, sequence int64, now time.Time) {
 	d := &delivery{Entry: *e, first: sequence, count: 1}
 	d.Value = nil
-	u.all, u.bytes = append(u.all, d), u.bytes+d.size()
+	u.all = append(u.all, d)
+	u.bytes += d.size()
 	u.nodeBytes.Add(u.sender, d.size())
 	u.schedule(d, now.Add(u.config.AckWait))
 }
 
+// schedule sets the deadline of an entry, and makes sure that a scan follows it.
 func (u *unacked) schedule(d *delivery, deadline time.Time) {
 	d.deadline = deadline
 	if u.nextScan.IsZero() || deadline.Before(u.nextScan) {
@@ -73,7 +92,8 @@ func (u *unacked) schedule(d *delivery, deadline time.Time) {
 // remove forgets all[from:to].
 func (u *unacked) remove(from, to int) {
 	for _, d := range u.all[from:to] {
-		d.removed, u.bytes = true, u.bytes-d.size()
+		d.removed = true
+		u.bytes -= d.size()
 		u.nodeBytes.Add(u.sender, -d.size())
 	}
 	u.all = slices.Delete(u.all, from, to)
@@ -85,7 +105,8 @@ func (u *unacked) find(first int64) (at int, found bool) {
 
 // drop forgets one entry.
 func (u *unacked) drop(first int64) {
-	if at, found := u.find(first); found {
+	at, found := u.find(first)
+	if found {
 		u.remove(at, at+1)
 	}
 }
@@ -112,7 +133,8 @@ func (u *unacked) next(now time.Time) *delivery {
 		u.scan(now)
 	}
 	for len(u.overdue) > 0 && (u.overdue[0].removed || u.overdue[0].deadline.After(now)) {
-		u.overdue[0].queued, u.overdue = false, u.overdue[1:]
+		u.overdue[0].queued = false
+		u.overdue = u.overdue[1:]
 	}
 	if len(u.overdue) == 0 {
 		u.overdue = nil
@@ -121,9 +143,12 @@ func (u *unacked) next(now time.Time) *delivery {
 	return u.overdue[0]
 }
 
+// scan queues the entries whose deadline has passed, drops those that have reached max_deliver instead, and
+// schedules the next scan.
 func (u *unacked) scan(now time.Time) {
 	var exhausted []int64
-	u.nextScan, u.overdue = time.Time{}, slices.DeleteFunc(u.overdue, func(d *delivery) bool { return d.removed })
+	u.nextScan = time.Time{}
+	u.overdue = slices.DeleteFunc(u.overdue, func(d *delivery) bool { return d.removed })
 	for _, d := range u.all {
 		switch {
 		case d.deadline.After(now):
@@ -131,13 +156,15 @@ func (u *unacked) scan(now time.Time) {
 		case u.config.MaxDeliver > 0 && d.count >= u.config.MaxDeliver:
 			exhausted = append(exhausted, d.first)
 		case !d.queued:
-			d.queued, u.overdue = true, append(u.overdue, d)
+			d.queued = true
+			u.overdue = append(u.overdue, d)
 		}
 	}
 	for _, first := range slices.Backward(exhausted) {
 		u.drop(first)
 	}
-	if soonest := now.Add(scanEvery); !u.nextScan.IsZero() && u.nextScan.Before(soonest) {
+	soonest := now.Add(scanEvery)
+	if !u.nextScan.IsZero() && u.nextScan.Before(soonest) {
 		u.nextScan = soonest
 	}
 }
@@ -148,7 +175,8 @@ func (u *unacked) redelivered(d *delivery, now time.Time) {
 	u.schedule(d, now.Add(u.config.AckWait))
 }
 
-// describe adds the unacknowledged entries to an info whose AckFloor is its Delivered.
+// describe adds the unacknowledged entries to an info. The caller has set AckFloor to Delivered, which is
+// right if there are none.
 func (u *unacked) describe(info *jsapi.ConsumerInfo) {
 	info.AckPending = len(u.all)
 	if len(u.all) > 0 {

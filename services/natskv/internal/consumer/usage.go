@@ -14,7 +14,7 @@ const (
 	configBytesPerNode       = 256 << 20
 )
 
-// usage is what some consumers take, or may take.
+// usage is an amount of consumers, and of bytes of their settings: either what a group has, or its limit.
 type usage struct{ consumers, configBytes int }
 
 // scope is a kind of group of consumers that has a limit.
@@ -31,11 +31,13 @@ var (
 	durableOfNode = &scope{"durable consumers of a node", usage{MaxPerNode / 2, configBytesPerNode / 2}}
 )
 
+// group is a set of consumers with a common limit, such as those of one connection.
 type group struct {
 	*scope
 	owner string // "" for the node
 }
 
+// groups returns the groups whose limits a consumer counts against.
 func (c *consumer) groups() (all []group) {
 	if c.connection != "" {
 		all = append(all, group{ofConnection, c.connection})
@@ -46,7 +48,8 @@ func (c *consumer) groups() (all []group) {
 	return all
 }
 
-// usages are guarded by the set's mutex.
+// usages counts a node's consumers by group, and in two pools by sender. byGroup has no empty group. The
+// set's mutex guards it.
 type usages struct {
 	byGroup                map[group]usage
 	consumers, configBytes *fair.Pool
@@ -59,7 +62,8 @@ func newUsages() usages {
 // admit charges a new consumer, unless that exceeds a limit.
 func (u usages) admit(c *consumer) error {
 	for _, g := range c.groups() {
-		switch used := u.byGroup[g]; {
+		used := u.byGroup[g]
+		switch {
 		case used.consumers < g.limit.consumers && used.configBytes+c.configBytes <= g.limit.configBytes:
 		case g.scope == durableOfNode:
 			return jsapi.Unavailable.Errorf("the %s are limited to %d, with %d bytes of settings: try another node, or try again later", g.name, g.limit.consumers, g.limit.configBytes)
@@ -78,11 +82,12 @@ func (u usages) admit(c *consumer) error {
 func (u usages) charge(c *consumer, sign int) bool {
 	for _, g := range c.groups() {
 		used := u.byGroup[g]
-		u.byGroup[g] = (usage{used.consumers + sign, used.configBytes + sign*c.configBytes})
+		u.byGroup[g] = usage{used.consumers + sign, used.configBytes + sign*c.configBytes}
 		if used.consumers+sign == 0 {
 			delete(u.byGroup, g)
 		}
 	}
-	consumers, configBytes := u.consumers.Add(c.sender, int64(sign)), u.configBytes.Add(c.sender, int64(sign*c.configBytes))
-	return consumers && configBytes
+	consumersFit := u.consumers.Add(c.sender, int64(sign))
+	bytesFit := u.configBytes.Add(c.sender, int64(sign*c.configBytes))
+	return consumersFit && bytesFit
 }

@@ -1,0 +1,140 @@
+package consumer
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+)
+
+const heartbeatEvery = 5 * time.Second
+
+// watch subscribes, and creates an ordered consumer as the clients' Watch does. A start sequence of 0
+// asks for the last value of each key.
+func (n *fakeNode) watch(start int64) (*jsapi.ConsumerInfo, error) {
+	config := jsapi.ConsumerConfig{DeliverSubject: watchInbox, DeliverPolicy: jsapi.DeliverLastPerSubject, FlowControl: true, Heartbeat: heartbeatEvery, MaxDeliver: 1}
+	if start > 0 {
+		config.DeliverPolicy, config.StartSequence = jsapi.DeliverFromSequence, start
+	}
+	n.set.Interest("", watchInbox, true)
+	return n.create("watch", config)
+}
+
+func TestWatchSendsLastValuesAndThenChanges(t *testing.T) {
+	withNode(t, func(t *testing.T, n *fakeNode) {
+		n.put("a=old")
+		n.put("a=1", "b=1")
+		n.put("c=1")
+		info := must.Get(n.watch(0))
+		if info.Pending != 3 {
+			t.Errorf("%d entries are pending, want 3", info.Pending)
+		}
+		n.expect("a@3/2", "b@3/1", "c@4/0")
+		n.put("a=2")
+		sent := n.expect("a@5/0")
+		if string(sent[0].Data) != "2" || sent[0].Inbox != watchInbox {
+			t.Errorf("the change is %+v", sent[0])
+		}
+
+		n.set.Interest("", watchInbox, false)
+		n.put("a=3")
+		n.expect()
+		if n.set.Count("b") != 0 {
+			t.Error("the watch has outlived its subscription")
+		}
+	})
+}
+
+func TestInitialValuesAreOfOneRevision(t *testing.T) {
+	withNode(t, func(t *testing.T, n *fakeNode) {
+		n.put("a=1", "b=1", "c=1")
+		n.afterRead = func() { n.put("c=2") }
+		must.Get(n.watch(0))
+		n.expect("a@2/2", "b@2/1", "c@2/0", "c@3/0")
+	})
+}
+
+func TestStalledWatchCatchesUpFromTheStore(t *testing.T) {
+	withNode(t, func(t *testing.T, n *fakeNode) {
+		large := strings.Repeat("x", flowBytes)
+		n.put("a="+large, "b="+large)
+		must.Get(n.watch(0))
+		request := n.expect("a@2/1", "FlowControl Request", "b@2/0")[1]
+		n.put("c=" + large[:fakeWindowBytes])
+		n.put("c=1")
+		n.expect()
+
+		n.set.FlowControl("", string(request.Reply)+"0")
+		n.expect()
+		n.set.FlowControl("", string(request.Reply))
+		n.expect("FlowControl Request", "c@3/1", "c@4/0")
+		if n.set.Stats.Replays.Load() != 1 {
+			t.Error("the watch has not fallen out of the window")
+		}
+	})
+}
+
+func TestResumedWatchRepeatsOnlyWhatItsClientMayLack(t *testing.T) {
+	for start, want := range map[int64][]string{
+		3: {"b@3/2", "c@3/1", "d@4/0"}, // revision 2 has one change, which the client has seen
+		4: {"c@3/1", "d@4/0"},          // it may have seen only the first change of revision 3
+		5: nil,
+	} {
+		withNode(t, func(t *testing.T, n *fakeNode) {
+			n.put("a=1")
+			n.put("b=1", "c=1")
+			n.put("d=1")
+			must.Get(n.watch(start))
+			n.expect(want...)
+		})
+	}
+}
+
+func TestWatchOfAnotherStoreStaysRefused(t *testing.T) {
+	withNode(t, func(t *testing.T, n *fakeNode) {
+		for range 3 { // the store reaches the client's revision between the attempts
+			_, err := n.watch(3)
+			if !jsapi.ErrorOf(err).Has(jsapi.ConsumerInvalid) {
+				t.Fatalf("at revision %d: %v", n.revision, err)
+			}
+			n.put("a=1")
+		}
+	})
+}
+
+func TestWatchEndsWithItsPermissionOrBucket(t *testing.T) {
+	for name, end := range map[string]func(*fakeNode){
+		"revoked":           func(n *fakeNode) { n.denied = true },
+		"bucket made again": func(n *fakeNode) { n.bucketID++ },
+	} {
+		t.Run(name+", then a write", func(t *testing.T) {
+			withNode(t, func(t *testing.T, n *fakeNode) {
+				must.Get(n.watch(0))
+				n.change(func() { end(n) })
+				n.put("secret=1")
+				n.expect("reset")
+			})
+		})
+		t.Run(name+" while idle", func(t *testing.T) {
+			withNode(t, func(t *testing.T, n *fakeNode) {
+				must.Get(n.watch(0))
+				n.change(func() { end(n) })
+				time.Sleep(auditEvery)
+				n.expect("reset")
+			})
+		})
+	}
+}
+
+func TestNodeWithoutLeaderSendsNoHeartbeats(t *testing.T) {
+	withNode(t, func(t *testing.T, n *fakeNode) {
+		must.Get(n.watch(0))
+		time.Sleep(heartbeatEvery)
+		n.expect("Idle Heartbeat")
+		n.change(func() { n.cutOff = true })
+		time.Sleep(3 * heartbeatEvery)
+		n.expect()
+	})
+}
