@@ -66,7 +66,7 @@ func confirm(ctx context.Context, c Cluster, journal bool, every time.Duration, 
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	for {
-		now, err := position(ctx, c, journal)
+		now, err := readPosition(ctx, c, journal)
 		if err == nil {
 			select {
 			case to <- now:
@@ -81,8 +81,8 @@ func confirm(ctx context.Context, c Cluster, journal bool, every time.Duration, 
 	}
 }
 
-// position reads the cluster's revision linearizably, and the end of its journal if it has one.
-func position(ctx context.Context, c Cluster, journal bool) (confirmation, error) {
+// readPosition reads the cluster's revision linearizably, and the end of its journal if it has one.
+func readPosition(ctx context.Context, c Cluster, journal bool) (confirmation, error) {
 	asked := time.Now()
 	if journal {
 		var page kvpb.BackupPage
