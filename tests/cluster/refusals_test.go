@@ -131,35 +131,12 @@ func TestRefusalsAreCurrent(t *testing.T) {
 	t.Parallel()
 	c := startWithUsers(t, harness.Options{})
 	ctx := bounded(t)
-	status, err := clientAs(t, c, 0, "root").Status(ctx)
-	must.OK(t, err)
-	follower := 0
-	if status.Leader == c.Nodes[0].Name {
-		follower = 1
-	}
-	root, nc := clientAs(t, c, 2, "root"), clientAs(t, c, follower, "nobody").Conn()
-	replies, err := nc.SubscribeSync(nc.NewInbox())
-	if err != nil || nc.Flush() != nil {
-		t.Fatal(err)
-	}
-	c.Nodes[follower].Signal(syscall.SIGSTOP)
-	for range 20 { // entries to apply before the grant
-		must.OK(t, must.Err(root.Put(ctx, "/a/x", make([]byte, 100_000))))
-	}
-	must.OK(t, must.Err(root.ChangeUsers(ctx, client.GrantRole("nobody", "reader"))))
-	reads := []string{api.SubjectRange, api.SubjectVersions, api.SubjectRangeAt, api.SubjectLeader, api.SubjectFeed}
-	for _, subject := range reads {
-		must.OK(t, nc.PublishRequest(subject, replies.Subject, []byte(everyOperation[subject].body)))
-	}
-	c.Nodes[follower].Signal(syscall.SIGCONT)
-	for range reads {
-		m, err := replies.NextMsg(10 * time.Second)
-		if err != nil {
-			break // a node that was stopped may send its clients elsewhere
+	root := clientAs(t, c, 2, "root")
+	for attempt := 1; !readAfterGrant(t, c, root); attempt++ {
+		if attempt == 5 {
+			t.Fatal("the follower has never answered all reads")
 		}
-		if api.Kind(m.Header.Get(api.HeaderError)) == api.KindPermissionDenied {
-			t.Errorf("after the grant: %s", m.Data)
-		}
+		must.OK(t, must.Err(root.ChangeUsers(ctx, client.RevokeRole("nobody", "reader"))))
 	}
 
 	writer, put := clientAs(t, c, 2, "writer").Conn(), probe{subject: api.SubjectPut + "a.once"}
@@ -170,4 +147,45 @@ func TestRefusalsAreCurrent(t *testing.T) {
 			t.Errorf("message id %q after the revocation: %q %s", msgID, kind, text)
 		}
 	}
+}
+
+// readAfterGrant grants a role while a follower is stopped, and checks the reads that the follower finds
+// when it continues. It reports false if one of them got no decision: a node that was stopped may send
+// its clients elsewhere, or know no leader.
+func readAfterGrant(t *testing.T, c *harness.Cluster, root *client.Client) (conclusive bool) {
+	ctx := bounded(t)
+	follower := 0
+	if must.Get(root.Status(ctx)).Leader == c.Nodes[0].Name {
+		follower = 1
+	}
+	nc := clientAs(t, c, follower, "nobody").Conn()
+	replies := must.Get(nc.SubscribeSync(nc.NewInbox()))
+	must.OK(t, nc.Flush())
+	c.Nodes[follower].Signal(syscall.SIGSTOP)
+	for range 20 { // entries to apply before the grant
+		must.OK(t, must.Err(root.Put(ctx, "/a/x", make([]byte, 100_000))))
+	}
+	must.OK(t, must.Err(root.ChangeUsers(ctx, client.GrantRole("nobody", "reader"))))
+	reads := []string{api.SubjectRange, api.SubjectVersions, api.SubjectRangeAt, api.SubjectLeader, api.SubjectFeed}
+	for _, subject := range reads {
+		must.OK(t, nc.PublishRequest(subject, replies.Subject, []byte(everyOperation[subject].body)))
+	}
+	c.Nodes[follower].Signal(syscall.SIGCONT)
+	conclusive = true
+	for range reads {
+		m, err := replies.NextMsg(10 * time.Second)
+		if err != nil {
+			t.Log("a read got no answer: ", err)
+			return false
+		}
+		kind := api.Kind(m.Header.Get(api.HeaderError))
+		if kind == api.KindPermissionDenied {
+			t.Errorf("after the grant: %s", m.Data)
+		}
+		if kind.Retryable() {
+			t.Logf("a read got no decision: %s", m.Data)
+			conclusive = false
+		}
+	}
+	return conclusive
 }
