@@ -87,7 +87,7 @@ var layers = []layer{
 	{"tools/kvorum/internal/confd", []string{"libs/api", "libs/client", "tools/kvorum/internal"}, []string{"github.com/pelletier/go-toml/v2"}},
 	{"tools/kvorum/internal/filesync", []string{"libs/client", "tools/kvorum/internal"}, []string{unix, "github.com/moby/sys/mountinfo"}},
 	{"tools/kvorum/internal/natscontext", nil, []string{natsClient, "github.com/nats-io/jsm.go/natscontext"}},
-	{"tools/kvorum/internal/follow", []string{"libs/api", "libs/backup", "libs/client", "libs/feed", "libs/monitor", "internal/backups"}, []string{protobuf}},
+	{"tools/kvorum/internal/follow", []string{"libs/api", "libs/backup", "libs/client", "libs/feed", "libs/monitor", "internal/backups"}, []string{natsClient, protobuf}},
 	{"tools/kvorum", []string{"internal/backups", "internal/programs/changeset", "internal/backups/encryption", "libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "internal/system/atomicfile", "internal/protocol/natskv", "tools/kvorum", "libs/core/mvcc"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term", "github.com/aymanbagabas/go-udiff", "github.com/pelletier/go-toml/v2", "github.com/magiconair/properties", "github.com/tidwall/jsonc"}},
 	{"tests/external/s3server", nil, []string{"github.com/johannesboyne/gofakes3"}},
 	{"tests/hub/hubtest", []string{"tests/harness", "internal/testkit/must"}, []string{natsClient, natsServer + "/conf", "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys"}},
