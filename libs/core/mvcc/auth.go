@@ -1,10 +1,8 @@
 package mvcc
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
-	"sort"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,7 +10,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -25,12 +25,12 @@ const (
 	authRole     = 'r'
 )
 
-func authKey(kind byte, name string) []byte { return append([]byte{prefixAuth, kind}, name...) }
+func authKey(kind byte, name string) []byte { return append([]byte{stored.PrefixAuth, kind}, name...) }
 
 func readAuth(view store.View) (*auth.State, error) {
 	s := auth.NewState()
 	var encoded []byte
-	err := row.Scan(view, []byte{prefixAuth}, []byte{prefixAuth + 1}, nil, &encoded, func(key []byte) (bool, error) {
+	err := row.Scan(view, []byte{stored.PrefixAuth}, []byte{stored.PrefixAuth + 1}, nil, &encoded, func(key []byte) (bool, error) {
 		var err error
 		switch name := string(key[min(2, len(key)):]); {
 		case len(key) < 2:
@@ -105,16 +105,16 @@ func (b *batch) setAuth(next *auth.State, changed auth.Changed) {
 
 // writeAuth writes a row, or deletes that of what is nil.
 func (b *batch) writeAuth(key []byte, m proto.Message) {
-	mut, encoded := deletion(key, b.src.ts), []byte(nil)
+	mut, encoded := stored.Deletion(key, b.Src.TS), []byte(nil)
 	if m.ProtoReflect().IsValid() {
 		var err error
 		if encoded, err = (proto.MarshalOptions{Deterministic: true}).Marshal(m); err != nil {
 			panic("mvcc: encode users and roles: " + err.Error()) // they came in a message
 		}
-		mut = b.row(key, encoded)
+		mut = b.Row(key, encoded)
 	}
-	b.muts = append(b.muts, mut)
-	b.m.digest.auth(key, encoded)
+	b.Muts = append(b.Muts, mut)
+	b.m.digest.Auth(key, encoded)
 }
 
 // permit refuses a command that its sender may not have carried out, as of now. That time
@@ -135,65 +135,20 @@ func (b *batch) permit(c *command.Command) error {
 			return err
 		}
 	}
-	return b.judge.Permit(c.Principal, needs, func(id int64) ([][]byte, error) { return b.rows.leased(id, b.judge, c.Principal, &b.m.limits) })
+	return b.judge.Permit(c.Principal, needs, func(id int64) ([][]byte, error) { return leasedKeys(&b.Rows, id, b.judge, c.Principal, &b.m.limits) })
 }
 
-// leased lists the keys by which a principal's access to a lease is judged, none if there is no such lease.
+// leasedKeys lists the keys by which a principal's access to a lease is judged, none if there is no such lease.
 // Every put with a lease needs this. So for a large lease, the list has only a sample that gives the same verdict.
-func (r *rows) leased(id int64, judge *auth.View, principal string, limit *limits) ([][]byte, error) {
-	l, found, err := r.lease(id)
+func leasedKeys(r *pending.Rows, id int64, judge *auth.View, principal string, limit *limits) ([][]byte, error) {
+	l, found, err := r.Lease(id)
 	if err != nil || !found {
 		return nil, err
 	}
-	if l.keys <= int64(limit.sampledLeaseKeys) {
-		return r.attached(id, &l)
+	if l.Keys <= int64(limit.sampledLeaseKeys) {
+		return r.Attached(id, &l)
 	}
-	return r.sample(id, &l, judge.Boundaries(principal))
-}
-
-// sample returns keys of a lease, among them at least one of each interval between two boundaries that has any.
-// The boundaries are sorted. It costs one seek for each such interval.
-func (r *rows) sample(id int64, l *lease, boundaries [][]byte) (keys [][]byte, err error) {
-	if len(l.inline) > 0 {
-		keys = append(keys, l.inline)
-	}
-	if !r.detached[id] {
-		stored, err := r.sampleStored(id, boundaries)
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, stored...)
-	}
-	lower, upper := attachmentBounds(id)
-	r.written(lower, upper, func(v *rowVersion) {
-		if !v.Delete {
-			keys = append(keys, v.Key[attachmentHeaderBytes:])
-		}
-	})
-	return keys, nil
-}
-
-// sampleStored is sample for the attachments in the view that the batch has not changed.
-func (r *rows) sampleStored(id int64, boundaries [][]byte) (keys [][]byte, err error) {
-	lower, upper := attachmentBounds(id)
-	for {
-		var first []byte
-		err := row.Scan(r.view, lower, upper, nil, nil, func(stateKey []byte) (bool, error) {
-			if r.find(stateKey) == nil {
-				first = bytes.Clone(stateKey[attachmentHeaderBytes:])
-			}
-			return first == nil, nil
-		})
-		if err != nil || first == nil {
-			return keys, err
-		}
-		keys = append(keys, first)
-		next := sort.Search(len(boundaries), func(i int) bool { return bytes.Compare(boundaries[i], first) > 0 })
-		if next == len(boundaries) {
-			return keys, nil
-		}
-		lower = appendAttachmentKey(nil, id, boundaries[next])
-	}
+	return r.Sample(id, &l, judge.Boundaries(principal))
 }
 
 // Permit refuses, with an *api.Error, a read that a principal may not do as of p.
@@ -207,7 +162,7 @@ func (p *Published) Permit(principal string, needs []auth.Need) error {
 			return nil, err
 		}
 		defer view.Close()
-		r := rows{view: view}
-		return r.leased(id, p.Judge, principal, &p.m.limits)
+		r := pending.Rows{View: view}
+		return leasedKeys(&r, id, p.Judge, principal, &p.m.limits)
 	})
 }

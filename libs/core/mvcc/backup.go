@@ -8,7 +8,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/journal"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/save"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -49,13 +51,13 @@ func (s backupStore) Open(revision int64) (*save.Snapshot, error) {
 		if err != nil {
 			return nil, err
 		}
-		state.TS = src.ts
-		if state.Roster, err = readRoster(src.view); err != nil {
+		state.TS = src.TS
+		if state.Roster, err = readRoster(src.View); err != nil {
 			done()
 			return nil, err
 		}
 	}
-	state.View, state.Count = src.view, func() (int64, error) { return src.count([]byte{0}, []byte{0}) }
+	state.View, state.Count = src.View, func() (int64, error) { return src.Count([]byte{0}, []byte{0}) }
 	return state, nil
 }
 
@@ -64,7 +66,7 @@ func (s backupStore) ReadAt(ts store.TS, revision int64) (store.View, error) {
 }
 
 func (s backupStore) Read(view store.View, ts store.TS) save.State {
-	return backupState{s.p.state(&source{view: view, ts: ts, budget: s.p.budget})}
+	return backupState{s.p.state(&pending.Source{Reader: stored.Reader{View: view, TS: ts, Budget: s.p.budget}})}
 }
 
 func (s backupStore) Events(revision int64) ([]*kvpb.Event, bool, error) {
@@ -80,29 +82,29 @@ func (s backupStore) Events(revision int64) ([]*kvpb.Event, bool, error) {
 // backupState implements save.State.
 type backupState struct{ *featureState }
 
-func (s backupState) Auth() (*auth.State, error) { return readAuth(s.src.view) }
+func (s backupState) Auth() (*auth.State, error) { return readAuth(s.src.View) }
 
 func (s backupState) Leases(after int64, fn func(id, ttlMillis int64) (bool, error)) error {
-	return scanLeases(s.src.view, after, func(id int64, l *lease) (bool, error) { return fn(id, l.ttlMillis) })
+	return stored.ScanLeases(s.src.View, after, func(id int64, l *stored.Lease) (bool, error) { return fn(id, l.TTLMillis) })
 }
 
 func (s backupState) Keys(from []byte, more func(key []byte) bool, fn func(kv *kvpb.KeyValue, sub int64)) error {
 	var kv kvpb.KeyValue
-	return s.src.scan(from, []byte{0}, false, func(i *item) (bool, error) {
-		if !more(i.key) {
+	return s.src.Scan(from, []byte{0}, false, func(i *stored.Item) (bool, error) {
+		if !more(i.Key) {
 			return false, nil
 		}
-		rec, err := i.record()
+		rec, err := i.Record()
 		if err != nil {
 			return false, err
 		}
-		rec.show(&kv, i.key, rec.value)
-		if rec.chunks() > 0 {
-			if kv.Value, err = s.src.value(i.key, rec); err != nil {
+		rec.Show(&kv, i.Key, rec.Value)
+		if rec.Chunks() > 0 {
+			if kv.Value, err = s.src.Value(i.Key, rec); err != nil {
 				return false, err
 			}
 		}
-		fn(&kv, int64(rec.sub))
+		fn(&kv, int64(rec.Sub))
 		return true, nil
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -46,7 +47,7 @@ func gatherBackup(ask *kvpb.BackupRequest, next func(first bool) *Published, max
 // Large values, and users in several pages, which make the same ones again.
 func TestBackupOfUsers(t *testing.T) {
 	f := withUsers(t)
-	want := make([]byte, 2*chunkBytes+5)
+	want := make([]byte, 2*stored.ChunkBytes+5)
 	f.apply(putCommand("large", want), enableUsers)
 	all, err := gatherBackup(&kvpb.BackupRequest{}, func(bool) *Published { return f.Published() }, 20)
 	if err != nil || len(all.Kvs) != 1 || len(all.Kvs[0].Value) != len(want) {

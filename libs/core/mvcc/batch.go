@@ -4,76 +4,68 @@ import (
 	"errors"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/core/mvcc/internal/buckets"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/conflict"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/livekeys"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/lockqueue"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/query"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
-	"google.golang.org/protobuf/proto"
 )
 
-// batch is what one call of Apply is about to write. It is used for one write to the store.
+// batch applies the commands of one write to the store. Its rows and changes of keys are in the pending.Batch.
 type batch struct {
-	m   *Machine
-	src source // the state before the batch and the batch's own writes; TS of the current command
+	m *Machine
+	pending.Batch
+	queues lockqueue.View // the contenders of locks, with the batch's changes
 
 	// The state after the last committed command. Machine.write publishes it.
-	meta   meta
+	meta   stored.Meta
 	roster *command.Roster // replaced, never changed, and only by a command that can no longer fail
 	auth   *auth.State     // likewise
 	judge  *auth.View      // of auth
 
-	// What the committed commands and the current one have written. rollback removes the current one's part.
-	output
-	rows   rows    // of leases; commit moves the current command's to muts
-	timers []Timer // in the order in which they were set
+	// timers are in the order in which the committed commands and the current one have set them.
+	timers []Timer
 
-	ids dedupWriter // is used only between commands, so nothing of it is rolled back
+	ids dedup.Writer // is used only between commands, so nothing of it is rolled back
 
 	// What the committed commands have done.
-	events      []*kvpb.Event     // in the order of their positions
-	renewed     []Timer           // see Applied
-	firstRev    int64             // the first revision that the batch makes
-	revisions   []store.TS        // revisions[i] made the revision firstRev+i
-	open        openChanges       // the current entry's revisions that are not in muts yet
-	liveChanges []livekeys.Change // creations and deletions of keys, in the order of their TS
-	liveClears  []livekeys.Clear  // the deletes that are too large for liveChanges
-	tombstones  []rangeTombstone  // in the order of their revisions
+	events      []*kvpb.Event            // in the order of their positions
+	renewed     []Timer                  // see Applied
+	firstRev    int64                    // the first revision that the batch makes
+	revisions   []store.TS               // revisions[i] made the revision firstRev+i
+	liveChanges []livekeys.Change        // creations and deletions of keys, in the order of their TS
+	liveClears  []livekeys.Clear         // the deletes that are too large for liveChanges
+	tombstones  []pending.RangeTombstone // in the order of their revisions
 	unlisted    Unlisted
 	spilled     []store.View // of the rows that the store already has, one for each spill
 
 	entryChanges int // of the current entry
 
 	// Memory that is never used again, so that events and results can refer to it.
-	versions slab[version]
-	records  slab[record]
-	told     slab[toldEvent]
-	puts     slab[putAnswer]
-	deleted  *record // has only metadata, and is shared by the deletions with that metadata
+	told pending.Slab[toldEvent]
+	puts pending.Slab[putAnswer]
 
 	lookups   int  // keys that prefetch has left to be read one by one
 	replaying bool // the batch is one step of a restore's command from the journal
 
 	// Of the current command; begin and entry set them:
-	revMeta       revisionMeta // of its revision; zero before cluster version 3
-	changes       []*version   // in the order of their subs; at most one per key, unless rewrites is set
-	rewrites      bool         // it may put and delete the same key: see rewrite.go
-	firstSub      int          // of changes; 0 unless they are a part
+	rewrites      bool // it may put and delete the same key: see package conflict
 	deferred      deferred
-	mark          int              // len(muts) before it
-	timed         int              // len(timers) before it
-	newTombstones []rangeTombstone // commit adds them to tombstones
-	replay        *command.Command // what a restore replays for it; nil if its events show everything
-	answer        answer           // the bytes that its results may still take
-}
-
-// output is what a batch gives to the store.
-type output struct {
-	muts  []store.Mutation // at most one per state key and TS
-	arena arena            // never used again, so that muts, events and results can refer to it
+	timed         int                      // len(timers) before it
+	newTombstones []pending.RangeTombstone // commit adds them to tombstones
+	replay        *command.Command         // what a restore replays for it; nil if its events show everything
+	observed      *pending.Version         // the change that a feature has asked for last
+	answer        query.Answer             // the bytes that its results may still take
 }
 
 // What every put takes of memory, each in one piece.
@@ -89,27 +81,26 @@ type (
 )
 
 func newBatch(m *Machine, view store.View, commands int) *batch {
+	before := stored.Reader{View: view, Segments: m.segments.Show(), Live: m.live, ViewTS: store.EndOf(m.meta.Index)}
 	b := &batch{
-		output:   output{muts: make([]store.Mutation, 0, commands+4)},
-		events:   make([]*kvpb.Event, 0, commands),
 		m:        m,
-		src:      source{view: view, over: newOverlay(), hot: m.hot, segments: m.segments.show(), sums: new(segmentSums), queues: m.queues.live(), live: m.live, viewTS: store.EndOf(m.meta.index)},
-		rows:     rows{view: view},
+		Batch:    pending.NewBatch(before, m.hot, commands),
+		queues:   m.queues.Live(),
+		events:   make([]*kvpb.Event, 0, commands),
 		meta:     m.meta,
 		roster:   m.roster,
 		auth:     m.auth,
 		judge:    m.judge,
-		deleted:  noRecord,
 		unlisted: m.unlisted,
-		firstRev: m.meta.revision + 1,
+		firstRev: m.meta.Revision + 1,
 	}
-	b.ids = dedupWriter{dedup: m.dedup, out: &b.output, src: &b.src, digest: &m.digest}
+	b.ids = m.dedup.NewWriter(&b.Batch, &m.digest)
 	m.features.store.b = b
 	return b
 }
 
 func (b *batch) entry(e *Entry) ([]Result, error) {
-	b.m.digest.begin(b.meta.digest, e.Index)
+	b.m.digest.Begin(b.meta.Digest, e.Index)
 	b.entryChanges = 0
 	var results []Result
 	if len(e.Commands) > 0 {
@@ -117,65 +108,66 @@ func (b *batch) entry(e *Entry) ([]Result, error) {
 	}
 	for n, c := range e.Commands {
 		b.begin(store.At(e.Index, n))
-		b.meta.advanceTime(e.Time, b.roster)
-		b.revMeta = b.revisionMetaFor(c)
+		advanceTime(&b.meta, e.Time, b.roster)
+		b.RevMeta = b.revisionMetaFor(c)
 		if err := b.command(c, &results[n]); err != nil {
 			return nil, err
 		}
 	}
-	b.meta.advanceTime(e.Time, b.roster) // the entry may have raised the cluster version
+	advanceTime(&b.meta, e.Time, b.roster) // the entry may have raised the cluster version
 	return results, b.end(e.Index, e.Term)
 }
 
 // end writes what an entry writes once.
 func (b *batch) end(index, term uint64) error {
-	b.closeChanges(0, true)
-	b.ids.closeSlots(b.roster)
-	b.meta.dedupTail, b.meta.dedupHead = b.ids.tail, b.ids.head
+	b.CloseChanges(0, true)
+	b.ids.CloseSlots(b.roster)
+	ids := b.ids.Extent()
+	b.meta.DedupTail, b.meta.DedupHead = ids.Tail, ids.Head
 	b.m.features.endEntry(b, index)
-	b.m.digest.time(&b.meta)
-	b.meta.index, b.meta.term, b.meta.digest = index, term, b.m.digest.end()
-	b.muts = append(b.muts, store.Mutation{
-		Key: metaKey, Value: appendMeta(b.arena.alloc(metaBytesTimed), &b.meta), TS: store.EndOf(index),
+	b.m.digest.Time(&b.meta)
+	b.meta.Index, b.meta.Term, b.meta.Digest = index, term, b.m.digest.End()
+	b.Muts = append(b.Muts, store.Mutation{
+		Key: stored.MetaKey, Value: stored.AppendMeta(b.Arena.Alloc(stored.MetaBytesTimed), &b.meta), TS: store.EndOf(index),
 	})
-	return b.writeSegments(index)
+	return b.WriteSegments(&b.m.segments, index, b.m.limits.segmentKeys)
 }
 
 func (b *batch) begin(ts store.TS) {
-	b.src.ts, b.mark, b.changes = ts, len(b.muts), b.changes[:0]
+	b.Batch.Begin(ts)
 	b.timed, b.newTombstones, b.replay = len(b.timers), nil, nil
-	b.firstSub, b.deferred, b.rewrites = 0, deferred{}, false
-	b.answer = answer{limits: &b.m.limits, left: b.m.limits.answerBytes}
+	b.deferred, b.rewrites = deferred{}, false
+	b.answer = query.Answer{SegmentKeys: b.m.limits.segmentKeys, Left: b.m.limits.answerBytes}
 }
 
 // command applies one command. The error is of the store: what is wrong with
 // the command is in res.
 func (b *batch) command(c *command.Command, res *Result) error {
 	if e := checkWithin(c, LimitsOf(b.roster)); e != nil {
-		res.fail(e, b.meta.revision)
+		res.fail(e, b.meta.Revision)
 		return nil
 	}
 	if c.Note != "" && b.roster.GetVersion() < roster.Version3 {
-		res.fail(ErrNoNotesYet, b.meta.revision)
+		res.fail(ErrNoNotesYet, b.meta.Revision)
 		return nil
 	}
 	if e, unsupported := errors.AsType[*api.Error](RequireVersion7(b.roster, c)); unsupported {
-		res.fail(e, b.meta.revision)
+		res.fail(e, b.meta.Revision)
 		return nil
 	}
 	var hash uint64
 	if c.MsgId != "" {
-		hash = b.ids.hash(c.MsgId)
-		if old, found, err := b.ids.recall(b.src.view, hash, c, len(b.auth.Users) > 0); err != nil {
+		hash = b.ids.Hash(c.MsgId)
+		if old, found, err := b.ids.Recall(b.Src.View, hash, c, len(b.auth.Users) > 0); err != nil {
 			return err
 		} else if found {
-			if *res = old; !old.Duplicate {
-				res.fail(old.Err, b.meta.revision)
+			if *res = Result(old); !old.Duplicate {
+				res.fail(old.Err, b.meta.Revision)
 			}
 			return nil
 		}
-		if b.ids.full(b.roster) {
-			res.fail(errIDsFull, b.meta.revision)
+		if b.ids.Full(b.roster) {
+			res.fail(dedup.ErrFull, b.meta.Revision)
 			return nil
 		}
 	}
@@ -189,7 +181,7 @@ func (b *batch) command(c *command.Command, res *Result) error {
 			return err
 		}
 		b.rollback()
-		res.fail(e, b.meta.revision)
+		res.fail(e, b.meta.Revision)
 		if err := b.m.features.endCommand(b); err != nil {
 			return err
 		}
@@ -197,10 +189,10 @@ func (b *batch) command(c *command.Command, res *Result) error {
 		if err := b.commitAndJournal(c); err != nil {
 			return err
 		}
-		res.Revision = b.meta.revision
+		res.Revision = b.meta.Revision
 	}
-	if c.MsgId != "" && err != buckets.ErrBeingDeleted && !IsLeaseLimit(err) {
-		if err := b.ids.remember(hash, c, res, b.roster); err != nil {
+	if c.MsgId != "" && !temporary(err) {
+		if err := b.ids.Remember(hash, c, (*dedup.Reply)(res), b.roster); err != nil {
 			return err
 		}
 	}
@@ -208,15 +200,15 @@ func (b *batch) command(c *command.Command, res *Result) error {
 	if !purges {
 		return nil
 	}
-	return b.ids.purgeReplies(&keys, &b.m.replies)
+	return b.ids.PurgeReplies(&keys)
 }
 
 // expect makes room for so many deletions of keys by the current command, beside which it
 // writes so many rows. Without it large commands spend most of their time on growing.
 func (b *batch) expect(keys, rows int) {
-	b.muts = slices.Grow(b.muts, keys+rows+keys/8)
-	b.changes, b.events = slices.Grow(b.changes, keys), slices.Grow(b.events, keys)
-	b.src.over.all = slices.Grow(b.src.over.all, keys)
+	b.Muts = slices.Grow(b.Muts, keys+rows+keys/8)
+	b.Changes, b.events = slices.Grow(b.Changes, keys), slices.Grow(b.events, keys)
+	b.Src.Overlay.All = slices.Grow(b.Src.Overlay.All, keys)
 }
 
 // fail makes e the result, a copy: some errors are shared.
@@ -228,7 +220,7 @@ func (r *Result) fail(e *api.Error, revision int64) {
 
 func (b *batch) execute(c *command.Command, res *Result) error {
 	resp, err := b.run(c)
-	if err == nil && len(b.changes) > 0 {
+	if err == nil && len(b.Changes) > 0 {
 		err = b.m.features.admit()
 	}
 	if err != nil {
@@ -237,10 +229,10 @@ func (b *batch) execute(c *command.Command, res *Result) error {
 	dryRun := c.GetTxn().GetDryRun()
 	if dryRun {
 		b.rollback()
-		resp.(*kvpb.TxnResponse).Revision = b.meta.revision
+		resp.(*kvpb.TxnResponse).Revision = b.meta.Revision
 	}
-	if res.Response = resp; b.answer.over || dryRun {
-		res.Response, res.Omitted = withoutResults(resp), true
+	if res.Response = resp; b.answer.Over || dryRun {
+		res.Response, res.Omitted = dedup.WithoutResults(resp), true
 	}
 	return nil
 }
@@ -250,21 +242,21 @@ func (b *batch) run(c *command.Command) (proto.Message, error) {
 	case *command.Command_Put:
 		return b.putOwned(op.Put, c.IfRevision, false)
 	case *command.Command_DeleteRange:
-		if err := b.src.holds(op.DeleteRange.Key, c.IfRevision); err != nil {
+		if err := checkModRevision(&b.Src, op.DeleteRange.Key, c.IfRevision); err != nil {
 			return nil, err
 		}
 		b.deferred.single = true
-		return b.deleteRange(op.DeleteRange)
+		return b.DeleteRange(op.DeleteRange)
 	case *command.Command_Txn:
-		b.rewrites = mayRewrite(op.Txn)
-		path, err := branches(&b.src, op.Txn, nil)
+		b.rewrites = conflict.MayRewrite(op.Txn)
+		path, err := query.Branches(&b.Src, &b.queues, op.Txn, nil)
 		if err == nil {
-			err = b.prefetch(branch(op.Txn, path[0]))
+			err = b.prefetch(query.Branch(op.Txn, path[0]))
 		}
 		if err != nil {
 			return nil, err
 		}
-		return runTxn(b, op.Txn, &path)
+		return query.RunTxn(b, op.Txn, &path)
 	case *command.Command_Compact:
 		return b.compact(op.Compact)
 	case *command.Command_LeaseGrant:
@@ -285,26 +277,26 @@ func (b *batch) run(c *command.Command) (proto.Message, error) {
 
 // commit gives the command's changes, if there are any, a revision.
 func (b *batch) commit() error {
-	b.src.over.keep()
+	b.Src.Overlay.Keep()
 	if b.deferred.keys > 0 {
 		return b.commitInParts()
 	}
 	if b.rewrites {
-		if err := b.settleRewrites(); err != nil {
+		if err := b.SettleRewrites(); err != nil {
 			return err
 		}
 	}
-	b.muts = b.rows.keep(b.muts)
-	if err := b.m.features.endCommand(b); err != nil || len(b.changes) == 0 {
+	b.Muts = b.Rows.Keep(b.Muts)
+	if err := b.m.features.endCommand(b); err != nil || len(b.Changes) == 0 {
 		return err
 	}
-	b.m.digest.revision(b.meta.revision+1, uint64(b.src.ts), len(b.changes))
-	b.liveChanges = appendLiveChanges(b.liveChanges, b.changes)
-	if err := b.record(len(b.changes)); err != nil {
+	b.m.digest.Revision(b.meta.Revision+1, uint64(b.Src.TS), len(b.Changes))
+	b.liveChanges = pending.AppendLiveChanges(b.liveChanges, b.Changes)
+	if err := b.record(len(b.Changes)); err != nil {
 		return err
 	}
-	for sub, v := range b.changes {
-		b.listEvent(v, sub, len(b.changes))
+	for sub, v := range b.Changes {
+		b.listEvent(v, sub, len(b.Changes))
 	}
 	b.endRevision()
 	return nil
@@ -312,38 +304,59 @@ func (b *batch) commit() error {
 
 // record accounts for b.changes, which belong to the next revision. That has total changes.
 func (b *batch) record(total int) error {
-	b.m.segments.count(b.changes)
-	b.m.digest.changes(b.changes)
-	b.keepChanges(b.meta.revision+1, total)
-	b.entryChanges += len(b.changes)
-	return b.m.queues.follow(b.changes)
+	b.m.segments.Count(b.Changes)
+	b.m.digest.Changes(b.Changes)
+	b.KeepChanges(b.meta.Revision+1, total, b.m.limits.changeBytes)
+	b.entryChanges += len(b.Changes)
+	return b.m.queues.Follow(b.Changes)
 }
 
 // listEvent adds the event of a change of the next revision.
-func (b *batch) listEvent(v *version, sub, total int) {
-	e := b.told.one()
+func (b *batch) listEvent(v *pending.Version, sub, total int) {
+	e := b.told.One()
 	e.event.Sub, e.event.Last, e.event.Kv = int64(sub), sub == total-1, &e.kv
-	if v.deleted {
-		e.event.Type, e.event.Expired, e.event.Purged = kvpb.Event_DELETE, v.expired, v.purged
-		e.kv.Key, e.kv.ModRevision = v.key, b.meta.revision+1
-		b.revMeta.show(&e.kv)
+	if v.Deleted {
+		e.event.Type, e.event.Expired, e.event.Purged = kvpb.Event_DELETE, v.Expired, v.Purged
+		e.kv.Key, e.kv.ModRevision = v.Key, b.meta.Revision+1
+		b.RevMeta.Show(&e.kv)
 	} else {
-		v.rec.show(&e.kv, v.key, v.rec.value)
+		v.Rec.Show(&e.kv, v.Key, v.Rec.Value)
 	}
 	b.events = append(b.events, &e.event)
 }
 
 func (b *batch) endRevision() {
-	b.meta.revision++
-	b.revisions, b.tombstones = append(b.revisions, b.src.ts), append(b.tombstones, b.newTombstones...)
-	if b.revMeta.textBytes() > 0 || b.revMeta.time != b.meta.time { // the state's time is added once per entry
-		b.m.digest.revMeta(&b.revMeta)
+	b.meta.Revision++
+	b.revisions, b.tombstones = append(b.revisions, b.Src.TS), append(b.tombstones, b.newTombstones...)
+	if b.RevMeta.TextBytes() > 0 || b.RevMeta.Time != b.meta.Time { // the state's time is added once per entry
+		b.m.digest.RevMeta(&b.RevMeta)
 	}
 }
 
 // rollback undoes what the command wrote.
 func (b *batch) rollback() {
-	b.src.over.rollback(b.src.ts)
-	b.rows.rollback()
-	b.muts, b.changes, b.timers, b.deferred = b.muts[:b.mark], b.changes[:0], b.timers[:b.timed], deferred{}
+	b.Batch.Rollback()
+	b.timers, b.deferred = b.timers[:b.timed], deferred{}
 }
+
+// advanceTime moves the state's time to that of an entry, but never back.
+func advanceTime(m *stored.Meta, time int64, r *command.Roster) {
+	if time <= 0 || r.GetVersion() < roster.Version3 {
+		return
+	}
+	m.Time = max(m.Time, time)
+	if m.TimedSince == 0 {
+		m.TimedSince = m.Time
+	}
+}
+
+// revisionMetaFor returns the metadata of a command of the current entry.
+func (b *batch) revisionMetaFor(c *command.Command) stored.RevisionMeta {
+	if b.meta.Time == 0 {
+		return stored.RevisionMeta{}
+	}
+	return stored.RevisionMeta{Time: b.meta.Time, Author: b.judge.User(c.GetPrincipal()).GetName(), Note: c.GetNote()}
+}
+
+// ErrNoNotesYet refuses a note while the cluster version is too low for it.
+var ErrNoNotesYet = api.Errorf(api.KindUnavailable, "a note needs cluster version %d: upgrade all nodes", roster.Version3)

@@ -9,13 +9,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
 
 // foundCommand begins the cluster version that has brief slots.
 var foundCommand = &command.Command{Op: &command.Command_Change{Change: &command.Change{Change: &command.Change_Found{Found: &command.Roster{
-	Version: versionBriefSlots, Members: []*command.Member{{Id: 1, Name: "n"}}, Voters: []uint64{1},
+	Version: dedup.VersionBriefSlots, Members: []*command.Member{{Id: 1, Name: "n"}}, Voters: []uint64{1},
 }}}}}
 
 // withID is c under a message id, as a client sends it.
@@ -36,7 +38,7 @@ func (f *fixture) slotsHave(part []byte) (has bool) {
 		f.t.Fatal(err)
 	}
 	defer view.Close()
-	it := view.Scan([]byte{prefixDedup}, []byte{prefixDedup + 1}, false)
+	it := view.Scan([]byte{stored.PrefixDedup}, []byte{stored.PrefixDedup + 1}, false)
 	defer it.Close()
 	for it.Next() {
 		has = has || bytes.Contains(it.Value(), part)
@@ -150,7 +152,8 @@ func TestBriefSlotsTellTheSame(t *testing.T) {
 		g.model = newModel(modelWindow, modelLeaseKeys)
 		plain, brief := newFixture(t), newFixture(t)
 		for _, f := range []*fixture{plain, brief} {
-			f.dedup.limits.dedupBytes, f.dedup.limits.dedupResult = 2000, 100
+			f.limits.dedup.Bytes, f.limits.dedup.ResultBytes = 2000, 100
+			f.reopenEmpty()
 		}
 		plain.apply(&command.Command{})
 		brief.apply(foundCommand)
@@ -175,8 +178,8 @@ func TestBriefSlotsTellTheSame(t *testing.T) {
 					t.Fatalf("seed %d, entry %d, %v:\n got %+v\nwant %+v", seed, index, commands[n], got[n], want[n])
 				}
 			}
-			if plain.dedup.tail != brief.dedup.tail || plain.dedup.bytes != brief.dedup.bytes {
-				t.Fatalf("seed %d, entry %d: ids from %d on, not %d", seed, index, brief.dedup.tail, plain.dedup.tail)
+			if plain.dedup.Extent().Tail != brief.dedup.Extent().Tail || plain.dedup.Extent().Bytes != brief.dedup.Extent().Bytes {
+				t.Fatalf("seed %d, entry %d: ids from %d on, not %d", seed, index, brief.dedup.Extent().Tail, plain.dedup.Extent().Tail)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
 
@@ -33,7 +34,7 @@ func TestBucketTTLChanges(t *testing.T) {
 	set := func(ttl int) string {
 		return fmt.Sprintf(`bucket_set {name: "a" update: true settings {history: 2 allow_ttl: true ttl_millis: %d}}`, ttl)
 	}
-	large := strings.Repeat("v", chunkBytes+1)
+	large := strings.Repeat("v", stored.ChunkBytes+1)
 	for _, step := range []struct{ commands, want string }{
 		{`put {key: "/a/adopted"}; bucket_set {name: "a" settings {allow_ttl: true}}; tick {elapsed_millis: 1};` +
 			`bucket_write {key: "/a/k" value: "` + large + `"}; bucket_write {key: "/a/own" ttl_millis: 7000}`,

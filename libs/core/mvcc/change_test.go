@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
@@ -69,7 +70,7 @@ func (p *packed) apply(t *testing.T, entries, commands int) {
 	t.Helper()
 	batch := make([]Entry, entries)
 	for i := range batch {
-		batch[i] = Entry{Index: p.meta.index + 1 + uint64(i), Term: 1}
+		batch[i] = Entry{Index: p.meta.Index + 1 + uint64(i), Term: 1}
 		for range 1 + p.IntN(commands) {
 			batch[i].Commands = append(batch[i].Commands, p.command())
 		}
@@ -102,7 +103,7 @@ func (p *packed) check(t *testing.T, m *Machine) {
 	}
 	defer view.Close()
 	for revision := max(now.Compacted, 2); revision <= now.Revision; revision += 1 + p.Int64N(40) {
-		if ts, err := revisionTS(view, revision); err != nil || ts != p.times[revision-2] {
+		if ts, err := stored.RevisionTS(view, revision); err != nil || ts != p.times[revision-2] {
 			t.Fatalf("revision %d at %d: %v, want %d", revision, ts, err, p.times[revision-2])
 		}
 	}
@@ -178,7 +179,7 @@ func TestPackedChanges(t *testing.T) {
 			p.check(t, p.Machine)
 		}
 		// Any index can be opened.
-		for index := range p.meta.index {
+		for index := range p.meta.Index {
 			m, err := Open(p.node.State(), index)
 			if err != nil || m.Published().Revision != p.revisions[index] {
 				t.Fatalf("open at %d: %+v %v", index, m, err)
@@ -186,20 +187,20 @@ func TestPackedChanges(t *testing.T) {
 			p.check(t, m)
 		}
 		// Somewhere in a record, or at the first revision of an entry.
-		compactions := []int64{2, p.meta.revision}
+		compactions := []int64{2, p.meta.Revision}
 		for _, last := range p.revisions[1:] {
 			compactions = append(compactions, last+1-p.Int64N(2)*p.Int64N(last))
 		}
 		slices.Sort(compactions)
 		for _, compacted := range compactions {
-			if compacted <= p.meta.compacted || compacted > p.meta.revision {
+			if compacted <= p.meta.Compacted || compacted > p.meta.Revision {
 				continue
 			}
 			compact := &command.Command{Op: &command.Command_Compact{Compact: &kvpb.CompactRequest{Revision: compacted}}}
-			if _, err := p.Apply([]Entry{{Index: p.meta.index + 1, Term: 1, Commands: []*command.Command{compact}}}); err != nil {
+			if _, err := p.Apply([]Entry{{Index: p.meta.Index + 1, Term: 1, Commands: []*command.Command{compact}}}); err != nil {
 				t.Fatal(err)
 			}
-			p.revisions = append(p.revisions, p.meta.revision)
+			p.revisions = append(p.revisions, p.meta.Revision)
 			p.node.State().Discard(p.Published().DiscardTS)
 			if compacted%2 == 0 {
 				p.trimmed = 0
@@ -233,19 +234,19 @@ func (p *packed) trimmedTo(t *testing.T, revision int64) {
 		t.Fatal(err)
 	}
 	defer view.Close()
-	it := view.Scan([]byte{prefixChange}, []byte{prefixChange + 1}, false)
+	it := view.Scan([]byte{stored.PrefixChange}, []byte{stored.PrefixChange + 1}, false)
 	defer it.Close()
 	records := map[uint64]int{}
 	for it.Next() {
-		r, err := changeRecordAt(it)
-		if err != nil || r.last < revision {
-			t.Fatalf("record of revisions %d to %d is left, %d is compacted: %v", r.first, r.last, revision+1, err)
+		r, err := stored.ChangeRecordAt(it)
+		if err != nil || r.Last < revision {
+			t.Fatalf("record of revisions %d to %d is left, %d is compacted: %v", r.First, r.Last, revision+1, err)
 		}
-		if size := len(it.Value()); r.first < r.last && size > changeHeaderBytes+recordBytes {
-			t.Errorf("record of revisions %d to %d has %d bytes", r.first, r.last, size)
+		if size := len(it.Value()); r.First < r.Last && size > stored.ChangeHeaderBytes+stored.RecordBytes {
+			t.Errorf("record of revisions %d to %d has %d bytes", r.First, r.Last, size)
 		}
-		if r.first < r.last || r.complete && r.block == 0 {
-			records[r.index]++
+		if r.First < r.Last || r.Complete && r.Block == 0 {
+			records[r.Index]++
 		}
 	}
 	for index, n := range records {
@@ -267,7 +268,7 @@ func (p *packed) copied(t *testing.T) *Machine {
 	if err := view.Versions(func(mut store.Mutation) error { return other.State().Write([]store.Mutation{mut}) }); err != nil {
 		t.Fatal(err)
 	}
-	m, err := Open(other.State(), p.meta.index)
+	m, err := Open(other.State(), p.meta.Index)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -282,7 +283,7 @@ func TestMissingChanges(t *testing.T) {
 		f.apply(putCommand("a", nil), putCommand("b", nil))
 		f.apply(putCommand("a", nil), putCommand("b", nil))
 		f.apply(putCommand("a", nil))
-		if err := f.node.State().Write([]store.Mutation{deletion(appendChangeKey(nil, last, 0), f.Published().TS)}); err != nil {
+		if err := f.node.State().Write([]store.Mutation{stored.Deletion(stored.AppendChangeKey(nil, last, 0), f.Published().TS)}); err != nil {
 			t.Fatal(err)
 		}
 		for after := range int64(6) {

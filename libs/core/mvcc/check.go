@@ -2,13 +2,15 @@ package mvcc
 
 import (
 	"errors"
+	"slices"
 
-	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/conflict"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
@@ -223,13 +225,7 @@ func checkTxn(r *kvpb.TxnRequest, l Limits, size *int) *api.Error {
 		return errRequestTooLarge(*size, l)
 	}
 	for _, ops := range [...][]*kvpb.RequestOp{r.GetSuccess(), r.GetFailure()} {
-		if !puts(ops) {
-			continue // deletes may overlap
-		}
-		if _, _, conflict := writesOf(ops); conflict == nil {
-			continue // the usual case, and the cheaper check
-		}
-		if _, err := checkRewrites(ops); err != nil {
+		if err := conflict.Check(ops); err != nil {
 			return err
 		}
 	}
@@ -276,7 +272,7 @@ func checkOp(op *kvpb.RequestOp, budget opsBudget, size *int) *api.Error {
 	case *kvpb.RequestOp_Txn:
 		return checkOps(op.Txn, budget, size)
 	}
-	return errNoOperation
+	return query.ErrNoOperation
 }
 
 func checkCompare(c *kvpb.Compare, size *int) *api.Error {
@@ -293,5 +289,29 @@ func checkCompare(c *kvpb.Compare, size *int) *api.Error {
 	return nil
 }
 
-// contains tells whether key is in a request's range.
-func contains(lower, end, key []byte) bool { return keyspace.Contains(lower, end, key) }
+// ReadOnly tells whether no branch of a transaction, nested ones included, can
+// write. Such a transaction needs no log entry.
+func ReadOnly(r *kvpb.TxnRequest) bool {
+	for _, ops := range [2][]*kvpb.RequestOp{r.GetSuccess(), r.GetFailure()} {
+		for _, op := range ops {
+			switch op := op.GetRequest().(type) {
+			case *kvpb.RequestOp_Put, *kvpb.RequestOp_DeleteRange:
+				return false
+			case *kvpb.RequestOp_Txn:
+				if !ReadOnly(op.Txn) {
+					return false
+				}
+			}
+		}
+	}
+	return true
+}
+
+// Serializable tells whether a transaction that ReadOnly holds for may be answered
+// from any state: it reads, and every range of it says so.
+func Serializable(r *kvpb.TxnRequest) bool {
+	ops := slices.Concat(r.GetSuccess(), r.GetFailure())
+	return len(ops) > 0 && !slices.ContainsFunc(ops, func(op *kvpb.RequestOp) bool {
+		return !op.GetRange().GetSerializable() && (op.GetTxn() == nil || !Serializable(op.GetTxn()))
+	})
+}

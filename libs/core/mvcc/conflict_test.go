@@ -4,7 +4,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/conflict"
 )
 
 // TestConflictsAgainstPairs compares with looking at every pair of operations.
@@ -13,7 +15,7 @@ func TestConflictsAgainstPairs(t *testing.T) {
 	refused := 0
 	for range 20_000 {
 		ops := g.ops(2)
-		_, _, err := writesOf(ops)
+		_, _, err := conflict.WritesOf(ops)
 		if want := pairConflict(ops); (err != nil) != want {
 			t.Fatalf("%v: %v, want a conflict: %v", ops, err, want)
 		}
@@ -51,7 +53,7 @@ func touched(op *kvpb.RequestOp) (puts, deletes map[string]bool) {
 		puts[string(put.Key)] = true
 	}
 	for _, key := range someKeys {
-		if d := op.GetDeleteRange(); d != nil && contains(d.Key, d.RangeEnd, []byte(key)) {
+		if d := op.GetDeleteRange(); d != nil && keyspace.Contains(d.Key, d.RangeEnd, []byte(key)) {
 			deletes[key] = true
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
@@ -75,7 +76,7 @@ func (h *history) sameSegments(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Fatalf("other versions of segments in other batches:\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
-	again, err := open(m.st, m.meta.index, h.limits)
+	again, err := open(m.st, m.meta.Index, h.limits)
 	if err != nil || !maps.Equal(segmentsOf(again), segmentsOf(m)) {
 		t.Fatalf("segments after opening again: %v %v, want %v", segmentsOf(again), err, segmentsOf(m))
 	}
@@ -83,8 +84,8 @@ func (h *history) sameSegments(t *testing.T) {
 
 func segmentsOf(m *Machine) map[string]int64 {
 	found := map[string]int64{}
-	m.segments.tree.Scan(func(g *segment) bool {
-		found[g.first] = g.keys
+	m.segments.Tree.Scan(func(g *stored.Segment) bool {
+		found[g.First] = g.Keys
 		return true
 	})
 	return found
@@ -98,7 +99,7 @@ func segmentVersions(t *testing.T, m *Machine) (found []string) {
 	}
 	defer view.Close()
 	err = view.Versions(func(mut store.Mutation) error {
-		if mut.Key[0] == prefixSegment {
+		if mut.Key[0] == stored.PrefixSegment {
 			found = append(found, fmt.Sprintf("%q at %d.%d: %x %v", mut.Key, mut.TS.Index(), mut.TS%store.MaxCommands, mut.Value, mut.Delete))
 		}
 		return nil
@@ -112,7 +113,7 @@ func segmentVersions(t *testing.T, m *Machine) (found []string) {
 // checkSegments: the segments have the keys that they say, and sizes within bounds.
 func (h *history) checkSegments(t *testing.T, m *Machine) {
 	t.Helper()
-	segments, now := segmentsOf(m), h.model.states[m.meta.revision]
+	segments, now := segmentsOf(m), h.model.states[m.meta.Revision]
 	firsts := slices.Sorted(maps.Keys(segments))
 	for i, first := range firsts {
 		end := "\x00"
@@ -120,11 +121,11 @@ func (h *history) checkSegments(t *testing.T, m *Machine) {
 			end = firsts[i+1]
 		}
 		if want := len(now.keys([]byte(first), []byte(end))); segments[first] != int64(want) {
-			t.Fatalf("entry %d: segment %q has %d keys, should be %d", m.meta.index, first, segments[first], want)
+			t.Fatalf("entry %d: segment %q has %d keys, should be %d", m.meta.Index, first, segments[first], want)
 		}
 		most := int64(h.limits.segmentKeys)
 		if segments[first] > most || i > 0 && segments[firsts[i-1]]+segments[first] < most/4 {
-			t.Fatalf("entry %d: segment %q has %d keys, of at most %d: %v", m.meta.index, first, segments[first], most, segments)
+			t.Fatalf("entry %d: segment %q has %d keys, of at most %d: %v", m.meta.Index, first, segments[first], most, segments)
 		}
 	}
 }
@@ -136,7 +137,7 @@ func TestWrongSegment(t *testing.T) {
 	l := defaultLimits
 	l.segmentKeys = 8
 	put := func(m *Machine, from, to int) error {
-		e := Entry{Index: m.meta.index + 1}
+		e := Entry{Index: m.meta.Index + 1}
 		for i := from; i < to; i++ {
 			e.Commands = append(e.Commands, putCommand(fmt.Sprintf("k%02d", i), nil))
 		}
@@ -144,12 +145,12 @@ func TestWrongSegment(t *testing.T) {
 		return err
 	}
 	for name, row := range map[string]func(b *batch, key []byte) store.Mutation{
-		"wrong": func(b *batch, key []byte) store.Mutation { return b.row(key, nil, 1, 7) },
-		"none":  func(b *batch, key []byte) store.Mutation { return b.row(key, nil, 1, 0) },
+		"wrong": func(b *batch, key []byte) store.Mutation { return b.Row(key, nil, 1, 7) },
+		"none":  func(b *batch, key []byte) store.Mutation { return b.Row(key, nil, 1, 0) },
 		"damaged": func(b *batch, key []byte) store.Mutation {
-			return store.Mutation{Key: key, Value: []byte("?"), TS: b.src.ts}
+			return store.Mutation{Key: key, Value: []byte("?"), TS: b.Src.TS}
 		},
-		"missing": func(b *batch, key []byte) store.Mutation { return deletion(key, b.src.ts) },
+		"missing": func(b *batch, key []byte) store.Mutation { return stored.Deletion(key, b.Src.TS) },
 	} {
 		st := memstore.New(nil).State()
 		m, err := open(st, 0, l)
@@ -160,8 +161,8 @@ func TestWrongSegment(t *testing.T) {
 			t.Fatal(err)
 		}
 		b := newBatch(m, nil, 0)
-		b.src.ts = store.EndOf(1)
-		if err := st.Write([]store.Mutation{row(b, []byte{prefixSegment})}); err != nil {
+		b.Src.TS = store.EndOf(1)
+		if err := st.Write([]store.Mutation{row(b, []byte{stored.PrefixSegment})}); err != nil {
 			t.Fatal(err)
 		}
 		m, err = open(st, 1, l)
@@ -259,7 +260,7 @@ func TestCountsInsideEntry(t *testing.T) {
 		for _, n := range sizes {
 			batch := slices.Clone(entries[:n])
 			for i := range batch {
-				batch[i].Index = m.meta.index + 1 + uint64(i)
+				batch[i].Index = m.meta.Index + 1 + uint64(i)
 			}
 			if last, err = m.Apply(batch); err != nil {
 				t.Fatal(err)
@@ -314,18 +315,4 @@ func TestCountsWhileApplying(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-}
-
-// FuzzSegmentSteps: whatever stands where steps should, it is read or refused.
-func FuzzSegmentSteps(f *testing.F) {
-	f.Add(appendSteps(nil, []segmentStep{{1, 3}, {2, -1}, {1023, 100_000}}), int64(100_002))
-	f.Add([]byte{0x80}, int64(1))
-	f.Add([]byte{5, 0x80}, int64(1))
-	f.Fuzz(func(t *testing.T, tail []byte, keys int64) {
-		for _, ts := range []store.TS{0, store.At(7, 0), store.At(7, 2), store.EndOf(7), store.EndOf(8)} {
-			if n, err := segmentKeys([2]uint64{7, uint64(keys)}, tail, ts); n < 0 || err != nil && !errors.Is(err, store.ErrCorrupt) {
-				t.Errorf("%x as of %d: %d %v", tail, ts, n, err)
-			}
-		}
-	})
 }

@@ -5,14 +5,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
-	"strconv"
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
-	"google.golang.org/protobuf/proto"
 )
 
 // remembers is a random command with an id: a put, one with a large result, one
@@ -43,7 +44,7 @@ func TestPackedSlots(t *testing.T) {
 	for seed := range uint64(4) {
 		rng := rand.New(rand.NewPCG(seed, 4))
 		l := defaultLimits
-		l.dedupIDs, l.dedupBytes = 2+rng.IntN(900), 1+rng.IntN(400_000)
+		l.dedup.IDs, l.dedup.Bytes = 2+rng.IntN(900), 1+rng.IntN(400_000)
 		st := memstore.New(nil).State()
 		m, err := open(st, 0, l)
 		if err != nil {
@@ -54,7 +55,7 @@ func TestPackedSlots(t *testing.T) {
 		for n := range 8 {
 			batch := make([]Entry, 1+rng.IntN(4))
 			for i := range batch {
-				batch[i] = Entry{Index: m.meta.index + 1 + uint64(i), Term: 1}
+				batch[i] = Entry{Index: m.meta.Index + 1 + uint64(i), Term: 1}
 				if n == 4 && i == 0 {
 					batch[i].Commands = append(batch[i].Commands, foundCommand)
 				}
@@ -80,12 +81,12 @@ func TestPackedSlots(t *testing.T) {
 					}
 				}
 			}
-			again, err := open(st, m.meta.index, l)
+			again, err := open(st, m.meta.Index, l)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if d, was := again.dedup, m.dedup; d.tail != was.tail || d.head != was.head || d.bytes != was.bytes {
-				t.Fatalf("opened at %d: %d ids from %d on, not %d from %d on", m.meta.index, d.len(), d.tail, was.len(), was.tail)
+			if got, want := again.dedup.Extent(), m.dedup.Extent(); !reflect.DeepEqual(got, want) {
+				t.Fatalf("opened at %d with the window %+v, not %+v", m.meta.Index, got, want)
 			}
 			again.sameSlots(t, all, first)
 			m.sameSlots(t, all, first)
@@ -104,76 +105,22 @@ func sameResult(t *testing.T, id string, got, want Result) {
 	}
 }
 
-// sameSlots checks that the window's results are those of then, and that the
-// state has their records and no others. The id of a command is its place.
+// sameSlots checks that every id of the window is found, with the result of then.
 func (m *Machine) sameSlots(t *testing.T, commands []*command.Command, then map[string]Result) {
 	t.Helper()
-	view, err := m.st.Read(m.Published().TS)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer view.Close()
-	records := map[uint64]bool{}
-	for number := m.dedup.tail; number < m.dedup.head; number++ {
-		s, err := m.dedup.slot(view, number)
+	remembered := 0
+	for _, c := range commands {
+		res, found, err := m.Recall(c)
 		if err != nil {
 			t.Fatal(err)
 		}
-		place, err := strconv.Atoi(s.msgID)
-		if err != nil {
-			t.Fatal(err)
+		if found {
+			remembered++
+			sameResult(t, c.MsgId, res, then[c.MsgId])
 		}
-		c := commands[place]
-		if found, ok, err := m.dedup.find(view, m.dedup.hash(c.MsgId), c, false); !ok || err != nil || found.number != number {
-			t.Fatalf("id %s has number %d, found %d: %v", c.MsgId, number, found.number, err)
-		}
-		res, err := s.result(c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		sameResult(t, s.msgID, res, then[s.msgID])
-		records[number-uint64(m.dedup.at(number).place)] = true
 	}
-	it := view.Scan([]byte{prefixDedup}, []byte{prefixDedup + 1}, false)
-	defer it.Close()
-	for it.Next() {
-		first, err := decodeSlotKey(it.Key())
-		if err != nil || !records[first] {
-			t.Fatalf("a record with slots from %d on is left: %v", first, err)
-		}
-		if size := len(it.Value()); size > slotHeaderBytes+recordBytes {
-			t.Errorf("a record has %d bytes", size)
-		}
-		delete(records, first)
-	}
-	if len(records) > 0 {
-		t.Fatalf("records with slots from %v on are missing", records)
-	}
-}
-
-// TestSameHash: ids with the same hash are told apart by what the state has of them.
-func TestSameHash(t *testing.T) {
-	f := newFixture(t)
-	var commands []*command.Command
-	for i := range 4 {
-		c := putCommand("k", nil)
-		c.MsgId, c.Principal = fmt.Sprint(i%2), fmt.Sprint(i/2)
-		commands = append(commands, c)
-	}
-	f.apply(commands[:3]...)
-	view, err := f.node.State().Read(f.Published().TS)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer view.Close()
-	d := &dedup{limits: defaultLimits}
-	for place := range uint32(3) {
-		d.add(7, 0, place)
-	}
-	for i, c := range commands {
-		if s, found, err := d.find(view, 7, c, false); err != nil || found != (i < 3) || found && s.number != uint64(i) {
-			t.Errorf("%v: number %d, found %v, %v", c, s.number, found, err)
-		}
+	if want := m.dedup.Extent().Len(); remembered != want {
+		t.Fatalf("%d ids are found, but the window has %d", remembered, want)
 	}
 }
 
@@ -186,7 +133,7 @@ func TestMissingSlots(t *testing.T) {
 			a.MsgId, b.MsgId = fmt.Sprint(i, "a"), fmt.Sprint(i, "b")
 			f.apply(a, b)
 		}
-		if err := f.node.State().Write([]store.Mutation{deletion(appendSlotKey(nil, missing), f.Published().TS)}); err != nil {
+		if err := f.node.State().Write([]store.Mutation{stored.Deletion(stored.AppendSlotKey(nil, missing), f.Published().TS)}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := Open(f.node.State(), 3); !errors.Is(err, store.ErrCorrupt) {

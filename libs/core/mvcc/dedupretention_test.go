@@ -23,7 +23,7 @@ type idMachine struct {
 
 func newIDMachine(t *testing.T, version uint32, bytes int) *idMachine {
 	l := defaultLimits
-	l.dedupIDs, l.dedupBytes = 16, bytes
+	l.dedup.IDs, l.dedup.Bytes = 16, bytes
 	m, err := open(memstore.New(nil).State(), 0, l)
 	must(t, err)
 	im := &idMachine{Machine: m, t: t, first: map[string]Result{}}
@@ -37,7 +37,7 @@ func newIDMachine(t *testing.T, version uint32, bytes int) *idMachine {
 }
 
 func (m *idMachine) apply(commands ...*command.Command) Result {
-	applied, err := m.Apply([]Entry{{Index: m.meta.index + 1, Term: 1, Commands: commands}})
+	applied, err := m.Apply([]Entry{{Index: m.meta.Index + 1, Term: 1, Commands: commands}})
 	must(m.t, err)
 	return applied.Results[0][0]
 }
@@ -54,10 +54,10 @@ func (m *idMachine) write(more ...*command.Command) Result {
 // expect checks the number of the oldest id, also after reopening the state.
 func (m *idMachine) expect(oldest uint64) {
 	m.t.Helper()
-	again, err := open(m.st, m.meta.index, m.limits)
+	again, err := open(m.st, m.meta.Index, m.limits)
 	must(m.t, err)
 	for _, one := range []*Machine{m.Machine, again} {
-		if w := one.Published().ids; w.tail != oldest || w != m.dedup.window() {
+		if w := one.Published().ids; w.Tail != oldest || w != m.dedup.Extent() {
 			m.t.Fatalf("the window is %+v, want it to start at %d", w, oldest)
 		}
 		one.sameSlots(m.t, m.writes, m.first)
@@ -73,7 +73,7 @@ func TestFloodEvictsNoID(t *testing.T) {
 	for _, bytes := range []int{1 << 20, 4000} {
 		m := newIDMachine(t, roster.Version6, bytes)
 		for m.Published().IDRoom() > 0 {
-			if res := m.write(); res.Err != nil || len(m.writes) > m.limits.idsMax() {
+			if res := m.write(); res.Err != nil || len(m.writes) > m.limits.dedup.IDs*m.limits.dedup.Growth {
 				t.Fatalf("write %d: %v", len(m.writes), res.Err)
 			}
 		}
@@ -92,7 +92,7 @@ func TestFloodEvictsNoID(t *testing.T) {
 		if res := m.write(forget(math.MaxUint64)); res.Err != nil {
 			t.Fatal(res.Err)
 		}
-		m.expect(m.dedup.head - uint64(min(16, bytes/1100)))
+		m.expect(m.dedup.Extent().Head - uint64(min(16, bytes/1100)))
 		if m.Published().ForgetIDs(math.MaxUint64) != nil {
 			t.Error("a tick is due although the window has its size")
 		}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/keyrange"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
@@ -211,7 +211,7 @@ func TestLargeDeleteLeavesCacheAfterSomeValues(t *testing.T) {
 		if cost.keys > keys-cached+5 || cost.values > (cached+20)*(valueBytes+100) || f.Published().Keys() > 0 {
 			t.Errorf("with room for %d values: %d steps, %d bytes of values, %d keys left", cached, cost.keys, cost.values, f.Published().Keys())
 		}
-		digests[f.meta.digest] = true
+		digests[f.meta.Digest] = true
 	}
 	if len(digests) != 1 {
 		t.Errorf("%d different digests", len(digests))
@@ -268,7 +268,7 @@ func TestRangesWithinLongTransactions(t *testing.T) {
 			var text strings.Builder
 			var results []string
 			keys, written := slices.Clone(live), map[string]bool{}
-			var deleted []interval
+			var deleted []keyrange.Interval
 			for range 80 {
 				from, to := key(), key()
 				if g.IntN(3) > 0 {
@@ -278,7 +278,7 @@ func TestRangesWithinLongTransactions(t *testing.T) {
 				j, _ := slices.BinarySearch(keys, max(from, to))
 				within := func(key string) bool { return from <= key && key < to }
 				switch op := g.IntN(20); {
-				case op < 9 && !written[from] && !slices.ContainsFunc(deleted, func(d interval) bool { return d.contains([]byte(from)) }):
+				case op < 9 && !written[from] && !slices.ContainsFunc(deleted, func(d keyrange.Interval) bool { return d.Contains([]byte(from)) }):
 					fmt.Fprintf(&text, "success { put { key: %q } }", from)
 					written[from], results = true, append(results, "")
 					if !found {
@@ -286,7 +286,7 @@ func TestRangesWithinLongTransactions(t *testing.T) {
 					}
 				case op == 9 && !slices.ContainsFunc(keys[i:j], func(key string) bool { return written[key] && within(key) }):
 					fmt.Fprintf(&text, "success { delete_range { key: %q range_end: %q } }", from, to)
-					keys, deleted, results = slices.Delete(keys, i, j), append(deleted, interval{from, to}), append(results, fmt.Sprint(j-i))
+					keys, deleted, results = slices.Delete(keys, i, j), append(deleted, keyrange.Interval{Lower: from, Upper: to}), append(results, fmt.Sprint(j-i))
 				case op > 9:
 					page, order := slices.Clone(keys[i:j]), "ASCEND"
 					if op%2 == 0 {
@@ -328,40 +328,6 @@ func shownResults(resp proto.Message) (results []string) {
 		}
 	}
 	return results
-}
-
-func TestHeadOfRecord(t *testing.T) {
-	key, value := []byte("key"), make([]byte, 2*recordHeadBytes)
-	want := record{mod: 9, create: 8, version: 2, lease: 7, ttl: 100, size: uint32(len(value)), value: value, headSum: true, revMeta: revisionMeta{1, "author", "note"}}
-	b := appendRecord(nil, key, &want)
-	if got, ok := decodeHead(key, b[:recordHeadBytes], false); !ok || got.value != nil || got.lease != 7 || got.size != want.size || got.revMeta != want.revMeta {
-		t.Fatalf("got %+v, %v", got, ok)
-	}
-	for i := 4; i < len(b)-len(value); i++ {
-		for bit := range 8 {
-			damaged := bytes.Clone(b[:recordHeadBytes])
-			damaged[i] ^= 1 << bit
-			if _, ok := decodeHead(key, damaged, false); ok {
-				t.Errorf("bit %d of byte %d is not verified", bit, i)
-			}
-		}
-	}
-	if _, ok := decodeHead([]byte("kez"), b, false); ok {
-		t.Error("the key is not verified")
-	}
-	for _, want.headSum = range []bool{true, false} {
-		want.value = value
-		b = appendRecord(nil, key, &want)
-		head := Head(appendUserKey(nil, key), b)
-		got, ok := decodeHead(key, head, true)
-		want.value = nil
-		if !ok || !reflect.DeepEqual(got, want) || len(head) != len(b)-len(value) {
-			t.Errorf("a verified head of %d bytes gives %+v, %v", len(head), got, ok)
-		}
-		if _, ok := decodeHead(key, head, false); ok != want.headSum {
-			t.Errorf("second checksum: %v, but an unverified head is accepted: %v", want.headSum, ok)
-		}
-	}
 }
 
 // A purge reads only the remembered replies that concern it, or that are new since the last one.

@@ -6,10 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
-	"google.golang.org/protobuf/proto"
 )
 
 // digestEntries have every kind of effect.
@@ -47,7 +50,7 @@ func digestOf(t *testing.T, l limits, lines ...string) [32]byte {
 // this one never changes.
 func TestDigestIsStable(t *testing.T) {
 	l := defaultLimits
-	l.dedupBytes = 100 // evicts
+	l.dedup.Bytes = 100 // evicts
 	got := fmt.Sprintf("%x", digestOf(t, l, lines(digestEntries)...))
 	if want := "4483b816780b2793753bb47d6966be7ce596a1bb53e3254d46097d8a5ed131a8"; got != want {
 		t.Errorf("digest %s, want %s", got, want)
@@ -61,7 +64,7 @@ func TestDigestIsStable(t *testing.T) {
 // TestEvictionIsStable: which ids are evicted is in the digest, so what an id
 // counts never changes either.
 func TestEvictionIsStable(t *testing.T) {
-	m, err := open(memstore.New(nil).State(), 0, limits{dedupIDs: 40, dedupBytes: 3000, dedupResult: 60, deleteKeys: 100, leaseKeys: 9, answerBytes: 1 << 20, segmentKeys: 8, prefetchKeys: 1})
+	m, err := open(memstore.New(nil).State(), 0, limits{dedup: dedup.Limits{IDs: 40, Bytes: 3000, ResultBytes: 60}, deleteKeys: 100, leaseKeys: 9, answerBytes: 1 << 20, segmentKeys: 8, prefetchKeys: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +126,7 @@ func TestDigestCoversEffects(t *testing.T) {
 		{7, `expire{lease:8 granted:4096} msg_id:"3"`, false},
 	})
 	l := defaultLimits
-	l.dedupBytes = 100
+	l.dedup.Bytes = 100
 	if digestOf(t, l, lines(digestEntries)...) == digestOf(t, defaultLimits, lines(digestEntries)...) {
 		t.Error("the digest does not cover what was evicted")
 	}
@@ -153,19 +156,20 @@ func changedDigests(t *testing.T, entries string, cases []changedLine) {
 	}
 }
 
-// The state keeps no slot outside the window, and memory none that the state has.
+// The state keeps no slot outside the window.
 func TestDedupLeavesNothingBehind(t *testing.T) {
 	f := newFixture(t)
-	f.dedup.limits.dedupBytes = 200
+	f.limits.dedup.Bytes = 200
+	f.reopenEmpty()
 	for i := range 20 {
 		c := putCommand("k", nil)
 		c.MsgId = fmt.Sprint(i)
 		f.apply(c, proto.Clone(c).(*command.Command))
-		if n := f.stateKeys(prefixDedup); n != f.dedup.len() || len(f.dedup.fresh) > 0 {
-			t.Fatalf("%d slots, %d remembered, %d not cleared", n, f.dedup.len(), len(f.dedup.fresh))
+		if n := f.stateKeys(stored.PrefixDedup); n != f.dedup.Extent().Len() {
+			t.Fatalf("%d slots, %d remembered", n, f.dedup.Extent().Len())
 		}
 	}
-	if n := f.dedup.len(); n < 2 || n > 5 {
+	if n := f.dedup.Extent().Len(); n < 2 || n > 5 {
 		t.Errorf("%d ids are remembered", n)
 	}
 }

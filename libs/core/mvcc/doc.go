@@ -3,6 +3,37 @@
 // and writes through a store.State, does no other I/O, reads no clock and
 // starts no goroutine.
 //
+// # Layers
+//
+// The state machine has three layers, and each imports only those below it:
+//
+//   - This package applies commands, and answers reads of a Published state.
+//   - Package pending holds the changes of a batch until the store has them.
+//   - Package stored has the formats of the rows, and reads them at a revision.
+//
+// Package query evaluates ranges and comparisons, package dedup remembers replies, and packages conflict and
+// lockqueue each answer one question about transactions and locks.
+//
+// # One put
+//
+// Log entry 1 has one command, which puts the key "a" with the value "1" into an empty store:
+//
+//  1. Machine.Apply opens a view of the store and begins a batch.
+//  2. batch.command checks the command, looks for a remembered reply, and checks the sender's permissions.
+//  3. batch.putOwned reads the previous record of "a", finds none, and gives the new one to the pending.Batch.
+//  4. batch.commit shows the change to the features, gives it revision 2, and lists its event. Had the command failed,
+//     batch.rollback would have removed the change instead.
+//  5. batch.end adds the rows that each entry writes once.
+//  6. Machine.write gives all rows to the store, and then publishes the new state.
+//
+// These are the rows, as Example_rows prints them. 1024 is the timestamp of the command, and 2047 that of the end of
+// its entry:
+//
+//	'k' "a"               at 1024   the key's record, with its value
+//	'r' revision 2 | 0    at 1024   the change record, from which watches get their events
+//	'm'                   at 2047   the applied index, the revision and the digest
+//	'n' ""                at 1024   the number of keys in the first segment
+//
 // # What it guarantees
 //
 //   - It is deterministic. The same entries give the same state, results and
@@ -13,7 +44,7 @@
 //   - A command that fails changes nothing but the window of remembered message
 //     ids.
 //   - The count of a range is exact for its revision, without visiting each
-//     key; type segment explains how.
+//     key; type stored.Segment explains how.
 //   - A range with many old versions or deleted keys is scanned once, and then
 //     read without visiting them; package livekeys explains how.
 //   - Whatever is read has passed a checksum. Otherwise the error wraps
@@ -39,7 +70,9 @@
 //
 // This package has keys, revisions, transactions, leases, users and the roster. Retention rules,
 // buckets and quotas are features, each in an internal package; package feature has the contract, and features.go
-// the list. Package journal records commands for continuous backups, package save writes backups, and
+// the list. The code that applies commands knows features only by the roles in that contract. The files
+// feature*.go, quota.go, space*.go, rangeat.go and versions.go connect them to it and to Published.
+// Package journal records commands for continuous backups, package save writes backups, and
 // package restore checks them.
 //
 // Retention rules keep earlier versions in rows of their own, which compaction does not
@@ -57,7 +90,7 @@
 // TestSemanticsAreEtcds).
 //
 //   - A transaction that may both put and delete a key deletes at most
-//     api.MaxDeleteKeys keys of ranges: see rewrite.go.
+//     api.MaxDeleteKeys keys of ranges: see package conflict.
 //   - A sort by something other than the key covers the whole range, even if no
 //     order is given. etcd applies the limit first in that case, which answers
 //     a question that nobody asks.

@@ -4,9 +4,13 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mutant"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -25,7 +29,7 @@ type EventQuery struct {
 
 // Matches tells whether events of a key are asked for.
 func (q *EventQuery) Matches(key []byte) bool {
-	return (len(q.Key) == 0 && len(q.RangeEnd) == 0 || contains(q.Key, q.RangeEnd, key)) &&
+	return (len(q.Key) == 0 && len(q.RangeEnd) == 0 || keyspace.Contains(q.Key, q.RangeEnd, key)) &&
 		(q.Heeded == nil || q.Heeded(key))
 }
 
@@ -88,12 +92,12 @@ func (p *Published) reachable(view store.View, after api.Position) error {
 	if after.Revision == p.Compacted-1 {
 		recorded := after.Revision <= 1
 		if !recorded {
-			first, err := findChange(view, api.Position{Revision: after.Revision})
+			first, err := stored.FindChange(view, api.Position{Revision: after.Revision})
 			if recorded = first != nil; err != nil {
 				return err
 			}
 		}
-		next, err := findChange(view, api.Position{Revision: after.Revision, Sub: after.Sub + 1})
+		next, err := stored.FindChange(view, api.Position{Revision: after.Revision, Sub: after.Sub + 1})
 		if err != nil {
 			return err
 		}
@@ -105,7 +109,7 @@ func (p *Published) reachable(view store.View, after api.Position) error {
 			return err
 		}
 	}
-	return errCompacted(after.Revision+1, p.Compacted)
+	return stored.ErrCompacted(after.Revision+1, p.Compacted)
 }
 
 // eventScan gathers one page.
@@ -122,80 +126,76 @@ func (s *eventScan) run(view store.View) error {
 	if after.Revision > s.p.Revision {
 		return nil
 	}
-	from := int((after.Sub + 1) / blockChanges)
-	it := view.Scan(appendChangeKey(nil, after.Revision, from), appendChangeKey(nil, s.p.Revision+1, 0), false)
+	from := int((after.Sub + 1) / stored.BlockChanges)
+	it := view.Scan(stored.AppendChangeKey(nil, after.Revision, from), stored.AppendChangeKey(nil, s.p.Revision+1, 0), false)
 	defer it.Close()
 	// The record that must come: the first one may have the rest of a revision.
 	next, block := max(after.Revision+1, 2), 0
 	for first := true; !s.page.More && it.Next(); first = false {
-		r, err := changeRecordAt(it)
+		r, err := stored.ChangeRecordAt(it)
 		if err != nil {
 			return err
 		}
-		continues := r.first <= next && next <= r.last && r.block == block
-		resumes := first && r.first <= after.Revision && r.block <= from
+		continues := r.First <= next && next <= r.Last && r.Block == block
+		resumes := first && r.First <= after.Revision && r.Block <= from
 		if !continues && !resumes {
-			return errMissingChanges(next, block)
+			return stored.ErrMissingChanges(next, block)
 		}
 		if err := s.record(&r); err != nil {
 			return err
 		}
-		if next, block = r.last+1, 0; !r.complete {
-			next, block = r.last, r.block+1
+		if next, block = r.Last+1, 0; !r.Complete {
+			next, block = r.Last, r.Block+1
 		}
 	}
 	if err := it.Err(); err != nil || s.page.More || next > s.p.Revision {
 		return err
 	}
-	return errMissingChanges(next, block)
+	return stored.ErrMissingChanges(next, block)
 }
 
-func errMissingChanges(revision int64, block int) error {
-	return fmt.Errorf("%w: the history lacks block %d of revision %d", store.ErrCorrupt, block, revision)
-}
-
-func (s *eventScan) record(r *changeRecord) error {
+func (s *eventScan) record(r *stored.ChangeRecord) error {
 	var values valueReader
 	defer func() { values.close() }()
 	for {
-		if ok, err := r.next(); err != nil || !ok {
+		if ok, err := r.Next(); err != nil || !ok {
 			return err
 		}
-		if !r.at.After(s.page.Through) {
+		if !r.At.After(s.page.Through) {
 			continue
 		}
 		if s.seen++; s.seen > s.q.Changes {
 			s.page.More = true
 			return nil
 		}
-		if mutant.Is(mutant.SkipCompactedDeletes) && r.deleted && r.at.Revision == s.p.Compacted {
+		if mutant.Is(mutant.SkipCompactedDeletes) && r.Deleted && r.At.Revision == s.p.Compacted {
 			continue
 		}
-		if len(r.key) > 0 && s.q.Matches(r.key) { // see noChanges
-			if values.revision != r.at.Revision {
+		if len(r.Key) > 0 && s.q.Matches(r.Key) { // see noChanges
+			if values.revision != r.At.Revision {
 				values.close()
-				values = valueReader{p: s.p, revision: r.at.Revision, ts: r.ts, revMeta: r.revMeta}
+				values = valueReader{p: s.p, revision: r.At.Revision, ts: r.TS, revMeta: r.RevMeta}
 			}
 			e, err := values.event(r, s.q.PrevKV)
 			if err != nil {
 				return err
 			}
-			e.Sub, e.Last = r.at.Sub, r.end
+			e.Sub, e.Last = r.At.Sub, r.End
 			if !s.add(e) {
 				return nil
 			}
 		}
-		if s.page.Through = r.at; r.end {
-			s.page.Through = api.End(r.at.Revision)
+		if s.page.Through = r.At; r.End {
+			s.page.Through = api.End(r.At.Revision)
 		}
 	}
 }
 
 // add gives an event, or says that it must wait for the next page.
 func (s *eventScan) add(e *kvpb.Event) bool {
-	size := e.Kv.DataBytes() + kvOverheadBytes
+	size := e.Kv.DataBytes() + feature.KeyOverheadBytes
 	if e.PrevKv != nil {
-		size += e.PrevKv.DataBytes() + kvOverheadBytes
+		size += e.PrevKv.DataBytes() + feature.KeyOverheadBytes
 	}
 	if n := len(s.page.Events); n >= s.q.Limit || n > 0 && s.bytes+size > s.q.MaxBytes {
 		s.page.More = true
@@ -211,31 +211,31 @@ type valueReader struct {
 	p             *Published
 	revision      int64
 	ts            store.TS
-	revMeta       revisionMeta
-	before, after *source // opened when needed
+	revMeta       stored.RevisionMeta
+	before, after *pending.Source // opened when needed
 }
 
 func (v *valueReader) close() {
-	for _, src := range [...]*source{v.before, v.after} {
+	for _, src := range [...]*pending.Source{v.before, v.after} {
 		if src != nil {
-			src.view.Close()
+			src.View.Close()
 		}
 	}
 }
 
 // event returns the event of a record's current change. As in etcd, its previous state is the one before the
 // revision, and a put that creates its key has none.
-func (v *valueReader) event(c *changeRecord, prevKV bool) (*kvpb.Event, error) {
-	e := &kvpb.Event{Type: kvpb.Event_DELETE, Expired: c.expired, Purged: c.purged, Kv: &kvpb.KeyValue{Key: append([]byte(nil), c.key...), ModRevision: v.revision}}
-	v.revMeta.show(e.Kv)
+func (v *valueReader) event(c *stored.ChangeRecord, prevKV bool) (*kvpb.Event, error) {
+	e := &kvpb.Event{Type: kvpb.Event_DELETE, Expired: c.Expired, Purged: c.Purged, Kv: &kvpb.KeyValue{Key: append([]byte(nil), c.Key...), ModRevision: v.revision}}
+	v.revMeta.Show(e.Kv)
 	var err error
-	if !c.deleted {
+	if !c.Deleted {
 		e.Type = kvpb.Event_PUT
 		if e.Kv, err = v.put(c); err != nil {
 			return nil, err
 		}
 		if e.Kv == nil || e.Kv.ModRevision != v.revision {
-			return nil, fmt.Errorf("%w: the change record of revision %d does not match key %q", store.ErrCorrupt, v.revision, c.key)
+			return nil, fmt.Errorf("%w: the change record of revision %d does not match key %q", store.ErrCorrupt, v.revision, c.Key)
 		}
 	}
 	// The state before the compacted revision is gone, or may be.
@@ -244,7 +244,7 @@ func (v *valueReader) event(c *changeRecord, prevKV bool) (*kvpb.Event, error) {
 		if mutant.Is(mutant.PrevFromEntry) {
 			before = store.EndOf(v.ts.Index() - 1)
 		}
-		e.PrevKv, err = v.read(&v.before, before, c.key)
+		e.PrevKv, err = v.read(&v.before, before, c.Key)
 		if gone, ok := errors.AsType[*api.Error](err); ok && gone.Compacted == v.revision { // since p
 			err = nil
 		}
@@ -253,39 +253,39 @@ func (v *valueReader) event(c *changeRecord, prevKV bool) (*kvpb.Event, error) {
 }
 
 // put returns the state that a put has written.
-func (v *valueReader) put(c *changeRecord) (*kvpb.KeyValue, error) {
-	if !c.transient {
-		return v.read(&v.after, v.ts, c.key)
+func (v *valueReader) put(c *stored.ChangeRecord) (*kvpb.KeyValue, error) {
+	if !c.Transient {
+		return v.read(&v.after, v.ts, c.Key)
 	}
 	if err := v.open(&v.after, v.ts); err != nil {
 		return nil, err
 	}
-	return readTransient(v.after.view, v.revision, c.at.Sub)
+	return stored.ReadTransient(v.after.View, v.revision, c.At.Sub)
 }
 
 // open opens *src as of ts, unless it is open.
-func (v *valueReader) open(src **source, ts store.TS) error {
+func (v *valueReader) open(src **pending.Source, ts store.TS) error {
 	if *src != nil {
 		return nil
 	}
 	view, err := v.p.m.st.Read(ts)
 	if errors.Is(err, store.ErrDiscarded) {
-		return errCompacted(v.revision, v.p.m.Published().Compacted)
+		return stored.ErrCompacted(v.revision, v.p.m.Published().Compacted)
 	} else if err != nil {
 		return err
 	}
-	*src = &source{view: view}
+	*src = pending.SourceOf(view)
 	return nil
 }
 
 // read is the key's state as of ts, nil where it does not exist.
-func (v *valueReader) read(src **source, ts store.TS, key []byte) (*kvpb.KeyValue, error) {
+func (v *valueReader) read(src **pending.Source, ts store.TS, key []byte) (*kvpb.KeyValue, error) {
 	if err := v.open(src, ts); err != nil {
 		return nil, err
 	}
-	rec, found, err := (*src).get(key)
+	rec, found, err := (*src).Get(key)
 	if err != nil || !found {
 		return nil, err
 	}
-	return (*src).keyValue(key, &rec, true)
+	return (*src).KeyValue(key, &rec, true)
 }

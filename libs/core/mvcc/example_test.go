@@ -6,6 +6,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
 
@@ -34,4 +35,32 @@ func Example() {
 	// Output:
 	// revision 2
 	// /db/primary = 10.0.0.6
+}
+
+// These are the rows of the put in the package comment.
+func Example_rows() {
+	m, err := mvcc.Open(printedState{memstore.New(nil).State()}, 0)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	put := &command.Command{Op: &command.Command_Put{Put: &kvpb.PutRequest{Key: []byte("a"), Value: []byte("1")}}}
+	if _, err := m.Apply([]mvcc.Entry{{Index: 1, Term: 1, Commands: []*command.Command{put}}}); err != nil {
+		fmt.Println(err)
+	}
+	// Output:
+	// k [61] at 1024
+	// r [000000000000000200000000] at 1024
+	// m [] at 2047
+	// n [] at 1024
+}
+
+// printedState prints the keys of the rows that are written.
+type printedState struct{ store.State }
+
+func (s printedState) Write(muts []store.Mutation) error {
+	for _, m := range muts {
+		fmt.Printf("%c [%x] at %d\n", m.Key[0], m.Key[1:], m.TS)
+	}
+	return s.State.Write(muts)
 }

@@ -1,14 +1,18 @@
 package mvcc
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/buckets"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/journal"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/quotas"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -68,21 +72,76 @@ func replayable(c *command.Command) bool {
 	return i >= 0 && allFeatures[i].Replayable(c)
 }
 
-var _, _ feature.Observer = (*retention.Applier)(nil), (*quotas.Applier)(nil)
+// temporary reports whether an error of a command ends by itself, so that it must not be remembered.
+func temporary(err error) bool {
+	if err == nil {
+		return false
+	}
+	for i := range allFeatures {
+		isTemporary := allFeatures[i].Temporary
+		if isTemporary != nil && isTemporary(err) {
+			return true
+		}
+	}
+	return IsLeaseLimit(err)
+}
+
+// purgedBy returns the keys whose values a command has purged, or false. resp is nil if the command has failed.
+func purgedBy(c *command.Command, resp proto.Message, members *command.Roster) (feature.Purged, bool) {
+	i := featureOf(c)
+	if resp == nil || i < 0 || allFeatures[i].Purges == nil {
+		return feature.Purged{}, false
+	}
+	return allFeatures[i].Purges(c, resp, members)
+}
+
+// The roles of an Applier are found by type assertions, so the compiler checks them here.
+var (
+	_, _ feature.Observer           = (*retention.Applier)(nil), (*quotas.Applier)(nil)
+	_    feature.Guard              = (*quotas.Applier)(nil)
+	_    feature.Retainer           = (*retention.Applier)(nil)
+	_    feature.CompactionObserver = (*quotas.Applier)(nil)
+	_    feature.Owner              = (*buckets.Applier)(nil)
+)
 
 // features are the open features of a Machine.
 type features struct {
-	store     *featureStore
-	journal   journal.Writer
-	appliers  []feature.Applier // of allFeatures
-	loaders   []feature.Applier // of backupParts
-	observers []feature.Observer
-	guards    []feature.Guard
+	store               *featureStore
+	journal             journal.Writer
+	appliers            []feature.Applier // of allFeatures
+	loaders             []feature.Applier // of backupParts
+	observers           []feature.Observer
+	guards              []feature.Guard
+	retainers           []feature.Retainer
+	compactionObservers []feature.CompactionObserver
+	owners              []feature.Owner
 
 	// Those that have snapshots for Published:
 	retention *retention.Applier
 	buckets   *buckets.Applier
 	quotas    *quotas.Applier
+}
+
+// featureSnapshots are the immutable states of the features in a Published.
+type featureSnapshots struct {
+	rules     *retained.Rules
+	buckets   buckets.Set
+	quotas    []*kvpb.Quota
+	journaled uint64 // entries of the journal so far
+}
+
+func (f *features) snapshots() featureSnapshots {
+	return featureSnapshots{rules: f.retention.Rules(), buckets: f.buckets.Set(), quotas: f.quotas.List(), journaled: f.journal.Last}
+}
+
+// withRole returns the appliers that implement an interface.
+func withRole[Role any](appliers []feature.Applier) (found []Role) {
+	for _, a := range appliers {
+		if role, ok := a.(Role); ok {
+			found = append(found, role)
+		}
+	}
+	return found
 }
 
 func (m *Machine) openFeatures(view store.View) (err error) {
@@ -97,13 +156,12 @@ func (m *Machine) openFeatures(view store.View) (err error) {
 		if one.Backup != nil {
 			f.loaders = append(f.loaders, a)
 		}
-		if o, ok := a.(feature.Observer); ok {
-			f.observers = append(f.observers, o)
-		}
-		if g, ok := a.(feature.Guard); ok {
-			f.guards = append(f.guards, g)
-		}
 	}
+	f.observers = withRole[feature.Observer](f.appliers)
+	f.guards = withRole[feature.Guard](f.appliers)
+	f.retainers = withRole[feature.Retainer](f.appliers)
+	f.compactionObservers = withRole[feature.CompactionObserver](f.appliers)
+	f.owners = withRole[feature.Owner](f.appliers)
 	f.journal.Store = f.store
 	f.journal.Last, err = journal.Last(view)
 	return err
@@ -126,9 +184,55 @@ func (f *features) admit() error {
 	return nil
 }
 
+// claims reports whether a feature owns a key that a put with bucket_owned creates.
+func (f *features) claims(key []byte) bool {
+	return slices.ContainsFunc(f.owners, func(o feature.Owner) bool { return o.Claims(key) })
+}
+
+// compacted reports a compaction to a revision of the entry with this index.
+func (f *features) compacted(index uint64) error {
+	for _, o := range f.compactionObservers {
+		if err := o.Compact(index); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// wantValues reports whether a feature may read the values that the current command deletes.
+func (f *features) wantValues() bool {
+	return slices.ContainsFunc(f.retainers, feature.Retainer.WantsValues)
+}
+
+// retainedBytes returns about how many bytes of replaced values the features have added to the batch.
+func (f *features) retainedBytes() (n int) {
+	for _, r := range f.retainers {
+		n += r.Written()
+	}
+	return n
+}
+
+// discardTS returns the TS below which the store may discard versions, given that of the compacted revision.
+func (f *features) discardTS(compacted store.TS) store.TS {
+	discard := compacted
+	for _, r := range f.retainers {
+		hold := r.Hold()
+		if hold != 0 {
+			discard = min(discard, hold)
+		}
+	}
+	return discard
+}
+
+func (f *features) closeBatch() {
+	for _, r := range f.retainers {
+		r.Close()
+	}
+}
+
 func (f *features) endCommand(b *batch) (err error) {
 	for _, o := range f.observers {
-		if b.muts, err = o.EndCommand(b.muts); err != nil {
+		if b.Muts, err = o.EndCommand(b.Muts); err != nil {
 			return err
 		}
 	}
@@ -137,7 +241,7 @@ func (f *features) endCommand(b *batch) (err error) {
 
 func (f *features) endPart(b *batch) (err error) {
 	for _, o := range f.observers {
-		if b.muts, err = o.EndPart(b.muts); err != nil {
+		if b.Muts, err = o.EndPart(b.Muts); err != nil {
 			return err
 		}
 	}
@@ -146,7 +250,7 @@ func (f *features) endPart(b *batch) (err error) {
 
 func (f *features) endEntry(b *batch, index uint64) {
 	for _, o := range f.observers {
-		b.muts = o.EndEntry(index, b.muts)
+		b.Muts = o.EndEntry(index, b.Muts)
 	}
 }
 

@@ -6,7 +6,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/buckets"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
 // featureStore lets features change the current batch. It implements the Store of each.
@@ -17,52 +18,46 @@ type featureStore struct {
 func (s *featureStore) Command() feature.Command {
 	b := s.b
 	return feature.Command{
-		TS: b.src.ts, Time: b.revMeta.time, Revision: b.meta.revision, Compacted: b.meta.compacted,
-		Changes: len(b.changes), Roster: b.roster, Replayed: b.replaying,
+		TS: b.Src.TS, Time: b.RevMeta.Time, Revision: b.meta.Revision, Compacted: b.meta.Compacted,
+		Changes: len(b.Changes), Roster: b.roster, Replayed: b.replaying,
 	}
 }
 
-func (s *featureStore) Digest(effect []byte) {
-	d := &s.b.m.digest
-	if len(d.buf)+len(effect) > digestBufBytes {
-		d.flush()
-	}
-	d.buf = append(d.buf, effect...)
-}
+func (s *featureStore) Digest(effect []byte) { s.b.m.digest.Effect(effect) }
 
 func (s *featureStore) Journal(c *command.Command) { s.b.replay = c }
 
 func (s *featureStore) SweepDue() bool {
-	return s.b.m.features.retention.Rules().Due(s.b.revMeta.time, false)
+	return s.b.m.features.retention.Rules().Due(s.b.RevMeta.Time, false)
 }
 
 func (s *featureStore) PutRow(stateKey, tail []byte, words ...uint64) {
-	s.b.muts = append(s.b.muts, s.b.row(stateKey, tail, words...))
+	s.b.Muts = append(s.b.Muts, s.b.Row(stateKey, tail, words...))
 }
 
 func (s *featureStore) DeleteRow(stateKey []byte) {
-	s.b.muts = append(s.b.muts, deletion(stateKey, s.b.src.ts))
+	s.b.Muts = append(s.b.Muts, stored.Deletion(stateKey, s.b.Src.TS))
 }
 
-func (s *featureStore) Read() feature.State { return &featureState{src: &s.b.src, m: s.b.m} }
+func (s *featureStore) Read() feature.State { return &featureState{src: &s.b.Src, m: s.b.m, b: s.b} }
 
-func (s *featureStore) ChangedKey(sub int) []byte { return s.b.changes[sub].key }
+func (s *featureStore) ChangedKey(sub int) []byte { return s.b.Changes[sub].Key }
 
-func (s *featureStore) Change(sub int) *retained.Version {
-	v := s.b.changes[sub]
-	change := versionOf(v.key, v.rec)
-	s.b.src.change = v
-	if v.deleted {
-		change.Mod, change.Sub, change.Create = s.b.meta.revision+1, int64(s.b.firstSub+sub), v.ended
-		change.Deleted, change.Expired, change.Purged = true, v.expired, v.purged
+func (s *featureStore) Change(sub int) feature.Record {
+	v := s.b.Changes[sub]
+	change := featureRecord(v.Key, v.Rec)
+	s.b.observed = v
+	if v.Deleted {
+		change.Mod, change.Sub, change.Create = s.b.meta.Revision+1, int64(s.b.FirstSub+sub), v.Ended
+		change.Deleted, change.Expired, change.Purged = true, v.Expired, v.Purged
 	}
 	return change
 }
 
 func (s *featureStore) RestOfRange() keyspace.Range {
-	last := s.ChangedKey(len(s.b.changes) - 1)
+	last := s.ChangedKey(len(s.b.Changes) - 1)
 	for _, t := range s.b.newTombstones {
-		if keys := keyspace.Of(t.key, t.end); keys.Contains(last) {
+		if keys := keyspace.Of(t.Key, t.End); keys.Contains(last) {
 			return keyspace.Range{Lower: last, Upper: keys.Upper}
 		}
 	}
@@ -70,8 +65,8 @@ func (s *featureStore) RestOfRange() keyspace.Range {
 }
 
 func (s *featureStore) ModRevision(key []byte) (int64, error) {
-	rec, _, err := s.b.src.head(key)
-	return rec.mod, err
+	rec, _, err := s.b.Src.Head(key)
+	return rec.Mod, err
 }
 
 func (s *featureStore) Put(r *kvpb.PutRequest) error {
@@ -80,32 +75,32 @@ func (s *featureStore) Put(r *kvpb.PutRequest) error {
 }
 
 func (s *featureStore) Delete(key []byte, purged bool) error {
-	prev, exists, err := s.b.src.head(key)
+	prev, exists, err := s.b.Src.Head(key)
 	if err != nil {
 		return err
 	}
 	if exists {
 		return s.b.removeAs(key, &prev, false, purged)
 	}
-	v := s.b.delete(key, noRecord, false)
-	v.adds, v.purged = 0, purged
+	v := s.b.Delete(key, pending.NoRecord, false)
+	v.Adds, v.Purged = 0, purged
 	return nil
 }
 
 // removeAs is remove, and can mark the event as a purge.
-func (b *batch) removeAs(key []byte, prev *record, expired, purged bool) error {
+func (b *batch) removeAs(key []byte, prev *stored.Record, expired, purged bool) error {
 	err := b.remove(key, prev, expired)
 	if err == nil {
-		b.changes[len(b.changes)-1].purged = purged
+		b.Changes[len(b.Changes)-1].Purged = purged
 	}
 	return err
 }
 
 func (s *featureStore) Scan(key, end []byte, fn func([]byte, buckets.Key) (bool, error)) error {
 	k := &scannedKey{b: s.b}
-	return s.b.src.scan(key, end, false, func(i *item) (bool, error) {
+	return s.b.Src.Scan(key, end, false, func(i *stored.Item) (bool, error) {
 		k.item = i
-		return fn(i.key, k)
+		return fn(i.Key, k)
 	})
 }
 
@@ -119,27 +114,27 @@ func (s *featureStore) SetTTLs(changes []buckets.TTL) error {
 		started[string(t.Key)] = t.Since
 	}
 	for _, c := range changes {
-		prev, _, err := b.src.get(c.Key)
+		prev, _, err := b.Src.Get(c.Key)
 		if err != nil {
 			return err
 		}
-		v, rec := b.versions.one(), prev
-		if rec.value, err = b.src.value(c.Key, &prev); err != nil {
+		v, rec := b.Versions.One(), prev
+		if rec.Value, err = b.Src.Value(c.Key, &prev); err != nil {
 			return err
 		}
 		since, known := started[string(c.Key)]
-		if prev.ttl == 0 {
+		if prev.TTL == 0 {
 			since = b.m.elapsed
 		} else if !known {
-			if since, err = readTTLSince(b.src.view, c.Key); err != nil {
+			if since, err = stored.ReadTTLSince(b.Src.View, c.Key); err != nil {
 				return err
 			}
 		}
-		rec.ttl, v.key, v.ts, v.rec = c.Millis, c.Key, b.src.ts, &rec
+		rec.TTL, v.Key, v.TS, v.Rec = c.Millis, c.Key, b.Src.TS, &rec
 		keepTTLSince(b, c.Key, &prev, &rec, since)
-		b.writeRecord(v, prev.chunks())
-		b.src.over.put(v)
-		b.m.digest.loaded(v)
+		b.WriteRecord(v, prev.Chunks())
+		b.Src.Overlay.Put(v)
+		b.m.digest.Loaded(v)
 	}
 	return nil
 }
@@ -147,21 +142,21 @@ func (s *featureStore) SetTTLs(changes []buckets.TTL) error {
 // scannedKey implements buckets.Key.
 type scannedKey struct {
 	b    *batch
-	item *item
+	item *stored.Item
 }
 
 func (k *scannedKey) Record() (buckets.Record, error) {
-	rec, err := k.item.record()
+	rec, err := k.item.Record()
 	if err != nil {
 		return buckets.Record{}, err
 	}
-	return buckets.Record{Create: rec.create, Mod: rec.mod, Lease: rec.lease, TTLMillis: rec.ttl, ValueBytes: int(rec.size), Owned: rec.owned}, nil
+	return buckets.Record{Create: rec.Create, Mod: rec.Mod, Lease: rec.Lease, TTLMillis: rec.TTL, ValueBytes: int(rec.Size), Owned: rec.Owned}, nil
 }
 
 func (k *scannedKey) Purge() error {
-	rec, err := k.item.record()
+	rec, err := k.item.Record()
 	if err != nil {
 		return err
 	}
-	return k.b.removeAs(k.b.arena.clone(k.item.key), rec, false, true)
+	return k.b.removeAs(k.b.Arena.Clone(k.item.Key), rec, false, true)
 }

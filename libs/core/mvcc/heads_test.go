@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
@@ -25,7 +26,7 @@ func TestEndOfManyKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			list := []*command.Command{grantCommand(1), leasedPut("large", 1)}
-			list[1].GetPut().Value = make([]byte, chunkBytes+1)
+			list[1].GetPut().Value = make([]byte, stored.ChunkBytes+1)
 			for n := range 900 {
 				key := fmt.Sprintf("key/%04d", n)
 				if n%(others+1) == 0 {
@@ -58,7 +59,7 @@ func TestWalkFindsDamage(t *testing.T) {
 			list = append(list, leasedPut(fmt.Sprintf("key/%04d", n), 1))
 		}
 		f.apply(list...)
-		if err := f.node.State().Write([]store.Mutation{{Key: appendUserKey(nil, []byte(missing)), TS: store.EndOf(1), Delete: true}}); err != nil {
+		if err := f.node.State().Write([]store.Mutation{{Key: stored.AppendUserKey(nil, []byte(missing)), TS: store.EndOf(1), Delete: true}}); err != nil {
 			t.Fatal(err)
 		}
 		var err error

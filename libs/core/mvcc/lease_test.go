@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
-	"google.golang.org/protobuf/proto"
 )
 
 func grantCommand(id int64) *command.Command {
@@ -41,7 +44,7 @@ func TestLeasesLeaveNothingBehind(t *testing.T) {
 		for _, c := range []struct {
 			prefix byte
 			want   int
-		}{{prefixLease, leases}, {prefixAttachment, attachments}, {prefixTTL, ttls}} {
+		}{{stored.PrefixLease, leases}, {stored.PrefixAttachment, attachments}, {stored.PrefixTTL, ttls}} {
 			if n := f.stateKeys(c.prefix); n != c.want {
 				t.Errorf("%d state keys of %c, want %d", n, c.prefix, c.want)
 			}
@@ -69,7 +72,7 @@ func TestLeaseBeginsAnewInABatch(t *testing.T) {
 			t.Errorf("command %d deleted %d keys, want %d", n, got, want)
 		}
 	}
-	if n := f.stateKeys(prefixKey) + f.stateKeys(prefixAttachment); n != 0 {
+	if n := f.stateKeys(stored.PrefixKey) + f.stateKeys(stored.PrefixAttachment); n != 0 {
 		t.Errorf("%d records of keys and attachments are left", n)
 	}
 }
@@ -186,8 +189,8 @@ func (s *uniqueState) Write(muts []store.Mutation) error {
 
 // A state that contradicts itself stops the machine.
 func TestCorruptLeases(t *testing.T) {
-	leaseKey, longKey, ttlKey := appendLeaseKey(nil, 1), append(appendLeaseKey(nil, 1), 0), appendTTLKey(nil, []byte("t"))
-	attachment := appendAttachmentKey(nil, 1, []byte("b")) // that of a is inline
+	leaseKey, longKey, ttlKey := stored.AppendLeaseKey(nil, 1), append(stored.AppendLeaseKey(nil, 1), 0), stored.AppendTTLKey(nil, []byte("t"))
+	attachment := stored.AppendAttachmentKey(nil, 1, []byte("b")) // that of a is inline
 	leaseRow := func(id []byte, keys uint64, inline string) []byte {
 		return row.Append(nil, id, []byte(inline), 1000, 1024, keys)
 	}
@@ -198,15 +201,15 @@ func TestCorruptLeases(t *testing.T) {
 		"attachment is missing":      {attachment, nil, revokeCommand(1)},
 		"attachment is damaged":      {attachment, row.Append(nil, leaseKey, nil), revokeCommand(1)},
 		"attachment has a tail":      {attachment, row.Append(nil, attachment, []byte("x")), revokeCommand(1)},
-		"attachment of no key":       {appendUserKey(nil, []byte("b")), nil, revokeCommand(1)},
-		"inline key is missing":      {appendUserKey(nil, []byte("a")), nil, revokeCommand(1)},
+		"attachment of no key":       {stored.AppendUserKey(nil, []byte("b")), nil, revokeCommand(1)},
+		"inline key is missing":      {stored.AppendUserKey(nil, []byte("a")), nil, revokeCommand(1)},
 		"inline key is lost":         {leaseKey, leaseRow(leaseKey, 2, ""), revokeCommand(1)},
 		"inline key is another":      {leaseKey, leaseRow(leaseKey, 2, "c"), revokeCommand(1)},
 		"lease counts too many":      {leaseKey, leaseRow(leaseKey, 3, "a"), revokeCommand(1)},
 		"lease of a key is missing":  {leaseKey, nil, putCommand("a", nil)},
 		"lease of a key is gone too": {leaseKey, nil, deleteCommand("a", "b")},
 		"lease is damaged":           {leaseKey, leaseRow(attachment, 2, "a"), revokeCommand(1)},
-		"key of another lease":       {appendUserKey(nil, []byte("a")), appendRecord(nil, []byte("a"), &record{mod: 2, create: 2, version: 1, lease: 2}), revokeCommand(1)},
+		"key of another lease":       {stored.AppendUserKey(nil, []byte("a")), stored.AppendRecord(nil, []byte("a"), &stored.Record{Mod: 2, Create: 2, Version: 1, Lease: 2}), revokeCommand(1)},
 		"lease is cut":               {leaseKey, row.Append(nil, leaseKey, nil, 1), nil},
 		"lease of a long id":         {longKey, leaseRow(longKey, 0, ""), nil},
 		"time to live is cut":        {ttlKey, row.Append(nil, ttlKey, nil, 1), nil},
@@ -285,7 +288,7 @@ func TestTimersStop(t *testing.T) {
 // A committed put whose results were omitted still tells its time to live.
 func TestOmittedTTL(t *testing.T) {
 	kv := &kvpb.KeyValue{Key: []byte("k"), CreateRevision: 2, ModRevision: 2, Version: 1, TtlMillis: 100}
-	got := withoutResults(&kvpb.PutResponse{Revision: 2, Kv: kv}).(*kvpb.PutResponse)
+	got := dedup.WithoutResults(&kvpb.PutResponse{Revision: 2, Kv: kv}).(*kvpb.PutResponse)
 	if kv.Key = nil; !proto.Equal(got.Kv, kv) {
 		t.Errorf("%v, want %v", got.Kv, kv)
 	}

@@ -7,7 +7,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -36,8 +38,8 @@ func (p *Published) LeaseInfo(principal string, r *kvpb.LeaseInfoRequest) (*kvpb
 		return nil, err
 	}
 	defer view.Close()
-	newest := rows{view: view}
-	l, found, err := newest.lease(r.Id)
+	newest := pending.Rows{View: view}
+	l, found, err := newest.Lease(r.Id)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +48,7 @@ func (p *Published) LeaseInfo(principal string, r *kvpb.LeaseInfoRequest) (*kvpb
 		e.Revision = p.Revision
 		return nil, e
 	}
-	resp := &kvpb.LeaseInfoResponse{Revision: p.Revision, Id: r.Id, TtlMillis: l.ttlMillis}
+	resp := &kvpb.LeaseInfoResponse{Revision: p.Revision, Id: r.Id, TtlMillis: l.TTLMillis}
 	if !r.Keys {
 		return resp, nil
 	}
@@ -57,13 +59,13 @@ func (p *Published) LeaseInfo(principal string, r *kvpb.LeaseInfoRequest) (*kvpb
 	defer done()
 	if r.Revision != 0 {
 		// All keys count, not only those of the page. Otherwise a search with r.After would reveal a forbidden key.
-		then := rows{view: src.view}
-		leased := func(id int64) ([][]byte, error) { return then.leased(id, p.Judge, principal, &p.m.limits) }
+		then := pending.Rows{View: src.View}
+		leased := func(id int64) ([][]byte, error) { return leasedKeys(&then, id, p.Judge, principal, &p.m.limits) }
 		if err := p.Judge.Permit(principal, []auth.Need{{Lease: r.Id}}, leased); err != nil {
 			return nil, err
 		}
 	}
-	if err := listLeaseKeys(src.view, r, resp, p.m.limits.answerBytes); err != nil {
+	if err := listLeaseKeys(src.View, r, resp, p.m.limits.answerBytes); err != nil {
 		return nil, err
 	}
 	if resp.More && !r.Paged {
@@ -74,12 +76,12 @@ func (p *Published) LeaseInfo(principal string, r *kvpb.LeaseInfoRequest) (*kvpb
 
 // listLeaseKeys adds the keys after r.After to resp, until they exceed maxBytes.
 func listLeaseKeys(view store.View, r *kvpb.LeaseInfoRequest, resp *kvpb.LeaseInfoResponse, maxBytes int) error {
-	then := rows{view: view}
-	l, _, err := then.lease(r.Id)
+	then := pending.Rows{View: view}
+	l, _, err := then.Lease(r.Id)
 	if err != nil {
 		return err
 	}
-	var copies arena
+	var copies pending.Arena
 	add := func(key []byte) bool {
 		maxBytes -= len(key)
 		if r.Paged {
@@ -87,17 +89,17 @@ func listLeaseKeys(view store.View, r *kvpb.LeaseInfoRequest, resp *kvpb.LeaseIn
 		}
 		resp.More = maxBytes < 0 && (len(resp.Keys) > 0 || !r.Paged)
 		if !resp.More {
-			resp.Keys = append(resp.Keys, copies.clone(key))
+			resp.Keys = append(resp.Keys, copies.Clone(key))
 		}
 		return !resp.More
 	}
-	inline := l.inline // until it has been added; it has no attachment row
+	inline := l.Inline // until it has been added; it has no attachment row
 	if bytes.Compare(inline, r.After) <= 0 {
 		inline = nil
 	}
-	lower, upper := attachmentBounds(r.Id)
+	lower, upper := stored.AttachmentBounds(r.Id)
 	err = row.Scan(view, slices.Concat(lower, r.After, []byte{0}), upper, nil, nil, func(stateKey []byte) (bool, error) {
-		key := stateKey[attachmentHeaderBytes:]
+		key := stateKey[stored.AttachmentHeaderBytes:]
 		if inline != nil && bytes.Compare(inline, key) < 0 {
 			if !add(inline) {
 				return false, nil

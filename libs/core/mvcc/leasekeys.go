@@ -5,22 +5,24 @@ import (
 	"fmt"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // checkLeaseRoom refuses one more key for a lease that is full. The end of a lease has all its keys in memory, so
 // a large lease takes only short ones. These errors are remembered with message ids.
-func (b *batch) checkLeaseRoom(id int64, l *lease, key []byte) error {
+func (b *batch) checkLeaseRoom(id int64, l *stored.Lease, key []byte) error {
 	limits := &b.m.limits
 	switch {
-	case l.keys < int64(limits.leaseKeys):
+	case l.Keys < int64(limits.leaseKeys):
 		return nil
-	case b.roster.GetVersion() < roster.Version7, l.keys >= int64(limits.largeLeaseKeys):
-		return api.Errorf(api.KindTooLarge, "lease %016x has %d keys already: grant another", uint64(id), l.keys)
+	case b.roster.GetVersion() < roster.Version7, l.Keys >= int64(limits.largeLeaseKeys):
+		return api.Errorf(api.KindTooLarge, "lease %016x has %d keys already: grant another", uint64(id), l.Keys)
 	case len(key) > api.MaxLargeLeaseKeyBytes:
 		return api.Errorf(api.KindTooLarge, "lease %016x has %d keys already, and takes only keys of up to %d bytes: grant another",
-			uint64(id), l.keys, api.MaxLargeLeaseKeyBytes)
+			uint64(id), l.Keys, api.MaxLargeLeaseKeyBytes)
 	}
 	return nil
 }
@@ -36,8 +38,8 @@ type leaseKeys struct {
 // deleteLeaseKeys adds the deletes of a lease's keys to the current command.
 func (b *batch) deleteLeaseKeys(l *leaseKeys) error {
 	b.expect(len(l.keys), len(l.keys))
-	return b.eachLeaseKey(l, func(v *version) error {
-		b.changes = append(b.changes, v)
+	return b.eachLeaseKey(l, func(v *pending.Version) error {
+		b.Changes = append(b.Changes, v)
 		return nil
 	})
 }
@@ -46,39 +48,39 @@ func (b *batch) deleteLeaseKeys(l *leaseKeys) error {
 // memory at once. Its keys are not a range that the overlay could hide, so each of them still gets a version there.
 func (p *parts) deleteLease(l *leaseKeys) error {
 	b := p.b
-	err := b.eachLeaseKey(l, func(v *version) error {
-		p.noteContender(v.key)
+	err := b.eachLeaseKey(l, func(v *pending.Version) error {
+		p.noteContender(v.Key)
 		return p.add(v, p.listed)
 	})
-	b.liveChanges = appendLiveChanges(b.liveChanges, b.src.over.all[b.src.over.kept.versions:])
-	b.src.over.keep()
+	b.liveChanges = pending.AppendLiveChanges(b.liveChanges, b.Src.Overlay.Current())
+	b.Src.Overlay.Keep()
 	return err
 }
 
 // eachLeaseKey writes the delete of each key and of its attachment, and passes the change to add.
-func (b *batch) eachLeaseKey(l *leaseKeys, add func(*version) error) error {
-	read := newHeadReader(&b.src, l.keys)
-	defer read.close()
+func (b *batch) eachLeaseKey(l *leaseKeys, add func(*pending.Version) error) error {
+	read := pending.NewHeadReader(&b.Src, l.keys)
+	defer read.Close()
 	for _, key := range l.keys {
-		rec, found, changed, err := read.next()
+		rec, found, changed, err := read.Next()
 		if err != nil {
 			return err
 		}
-		if !found || rec.lease != l.id {
+		if !found || rec.Lease != l.id {
 			return fmt.Errorf("%w: key %q is not attached to lease %016x as the lease says", store.ErrCorrupt, key, uint64(l.id))
 		}
 		if !bytes.Equal(key, l.inline) {
-			b.muts = append(b.muts, deletion(b.arena.attachmentKey(l.id, key), b.src.ts))
+			b.Muts = append(b.Muts, stored.Deletion(b.Arena.AttachmentKey(l.id, key), b.Src.TS))
 		}
-		v := b.versions.one()
-		*v = b.deletion(key, &rec, l.expired)
-		v.forgotten = !changed
-		b.writeRecord(v, rec.chunks())
-		b.src.over.put(v)
+		v := b.Versions.One()
+		*v = b.Deletion(key, &rec, l.expired)
+		v.Forgotten = !changed
+		b.WriteRecord(v, rec.Chunks())
+		b.Src.Overlay.Put(v)
 		if err := add(v); err != nil {
 			return err
 		}
 	}
-	b.rows.detach(l.id)
+	b.Rows.Detach(l.id)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -50,8 +51,8 @@ func (m *Machine) openOwners(view store.View) error {
 	if m.auth.Settings.LastUser == 0 || m.roster.GetVersion() < roster.Version6 {
 		return nil
 	}
-	return scanLeases(view, 0, func(_ int64, l *lease) (bool, error) {
-		m.owners.add(l.owner, 1)
+	return stored.ScanLeases(view, 0, func(_ int64, l *stored.Lease) (bool, error) {
+		m.owners.add(l.Owner, 1)
 		return true, nil
 	})
 }
@@ -72,7 +73,7 @@ func IsLeaseLimit(err error) bool {
 }
 
 // own makes a new lease the principal's. The grant must not fail afterwards.
-func (b *batch) own(l *lease, principal string) error {
+func (b *batch) own(l *stored.Lease, principal string) error {
 	u := b.judge.User(principal)
 	if u == nil || b.roster.GetVersion() < roster.Version6 {
 		return nil
@@ -80,7 +81,7 @@ func (b *batch) own(l *lease, principal string) error {
 	if limit := u.Limits.GetLeases(); limit > 0 && b.m.owners.counts[u.Id] >= limit {
 		return errLeaseLimit
 	}
-	l.owner = u.Id
+	l.Owner = u.Id
 	b.m.owners.add(u.Id, 1)
 	return nil
 }

@@ -2,8 +2,10 @@ package mvcc
 
 import (
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/livekeys"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
 // MaxExpireKeys bounds the keys of one command.Expire: bad_request. Together they
@@ -12,9 +14,6 @@ const MaxExpireKeys = 1000
 
 // Bounds of what one call does or takes, beyond those of package api.
 const (
-	// sortBytesMax bounds the keys and values gathered to sort a range by
-	// something other than its keys: too_large.
-	sortBytesMax = 64 << 20
 	// eventScanMax is how many changes one call of Events looks at.
 	eventScanMax = 20_000
 	// eventPageMax is how many events one call of Events gives by default.
@@ -71,10 +70,7 @@ const (
 // change what an entry does: they are the same on every node, and a version of the program
 // that changes one must tell old entries from new ones.
 type limits struct {
-	dedupIDs       int // remembered ids, at least 2
-	dedupBytes     int // slot.counted of all of them together
-	dedupGrowth    int // factor by which recent ids may exceed both; 0: they are evicted at any cluster version
-	dedupResult    int // largest remembered answer
+	dedup          dedup.Limits
 	deleteKeys     int // keys deleted by one command below cluster version 6
 	large          largeLimits
 	leaseKeys      int // keys attached to one lease; not more than deleteKeys
@@ -95,7 +91,6 @@ type limits struct {
 	spillBytes       int
 	listedEvents     int
 	liveValueBytes   int
-	replyIndexBytes  int
 	sampledLeaseKeys int
 
 	live livekeys.Limits
@@ -105,10 +100,10 @@ type limits struct {
 type largeLimits struct{ keys, keyBytes, entryChanges, partChanges int }
 
 var defaultLimits = limits{
-	dedupIDs:       api.DedupWindowIDs,
-	dedupBytes:     api.DedupWindowBytes,
-	dedupGrowth:    dedupGrowth,
-	dedupResult:    api.DedupResultBytes,
+	dedup: dedup.Limits{
+		IDs: api.DedupWindowIDs, Bytes: api.DedupWindowBytes, Growth: dedup.DefaultGrowth,
+		ResultBytes: api.DedupResultBytes, IndexBytes: replyIndexBytes,
+	},
 	deleteKeys:     api.MaxDeleteKeys,
 	large:          largeLimits{api.MaxLargeDeleteKeys, api.MaxLargeDeleteBytes, entryChangesMax, partChanges},
 	leaseKeys:      api.MaxLeaseKeys,
@@ -117,7 +112,7 @@ var defaultLimits = limits{
 	retention:      retained.Limits{StepRows: retentionStepRows, CopyBytes: retentionCopyBytes, ScanRows: 16 * retentionStepRows},
 	purgeKeys:      bucketPurgeKeysMax,
 	events:         eventScanMax,
-	changeBytes:    recordBytes,
+	changeBytes:    stored.RecordBytes,
 	segmentKeys:    segmentKeysMax,
 	queueBytes:     queueBytesMax,
 	tombstoneKeys:  tombstoneKeysMin,
@@ -129,6 +124,5 @@ var defaultLimits = limits{
 	spillBytes:         spillBytes,
 	listedEvents:       listedEventsMax,
 	liveValueBytes:     liveValueBytesMax,
-	replyIndexBytes:    replyIndexBytes,
 	sampledLeaseKeys:   sampledLeaseKeys,
 }

@@ -39,7 +39,7 @@ func newLoader(st store.State, sorted Sorted, l limits) (*Loader, error) {
 }
 
 // Revision is the backup's as far as it was loaded.
-func (l *Loader) Revision() int64 { return l.target.m.meta.revision }
+func (l *Loader) Revision() int64 { return l.target.m.meta.Revision }
 
 // Keys counts the keys that there are after Finish.
 func (l *Loader) Keys() (int64, error) {

@@ -5,11 +5,13 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
-	"google.golang.org/protobuf/proto"
 )
 
 // pagesOf is a backup of what a model says: the keys as of one revision, then events up to
@@ -208,7 +210,7 @@ func (h *history) goOn(t *testing.T, m *Machine) {
 // A backup of what was loaded from a backup is the same again.
 func TestBackupOfLoaded(t *testing.T) {
 	f := withUsers(t)
-	f.apply(putCommand("large", make([]byte, 2*chunkBytes+5)), enableUsers)
+	f.apply(putCommand("large", make([]byte, 2*stored.ChunkBytes+5)), enableUsers)
 	states := []*Published{f.Published()}
 	for seed := range uint64(10) {
 		states = append(states, newHistory(t, &generator{Rand: rand.New(rand.NewPCG(seed, 4)), revision: 1}, 60).first.Published())

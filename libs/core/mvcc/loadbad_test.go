@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
 
@@ -71,7 +72,7 @@ func TestLoadUsersAndLargeValue(t *testing.T) {
 		{Change: &kvpb.AuthChange_Enable{Enable: &kvpb.Switch{TokenKey: []byte("old")}}},
 	}
 	large := loadKV("a", 2, 2, 1)
-	large.Value = bytes.Repeat([]byte("v"), chunkBytes+1)
+	large.Value = bytes.Repeat([]byte("v"), stored.ChunkBytes+1)
 	page := keysPage(large, loadKV("b", 9, 9, 1))
 	page.Auth = &kvpb.BackupAuth{Revision: 40, Changes: changes}
 	before, _, err := auth.Change(auth.NewState(), &kvpb.AuthChangeRequest{Changes: changes})
@@ -119,7 +120,7 @@ func TestLoadUsersAndLargeValue(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer view.Close()
-	if it := view.Scan([]byte{prefixChunk}, []byte{prefixChunk + 1}, false); it.Next() {
+	if it := view.Scan([]byte{stored.PrefixChunk}, []byte{stored.PrefixChunk + 1}, false); it.Next() {
 		t.Error("a part of the large value was left")
 	}
 }

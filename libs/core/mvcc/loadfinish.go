@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
@@ -33,8 +34,8 @@ func (l *Loader) Finish(to Begin) error {
 	if err := l.restore.Complete(); err != nil {
 		return err
 	}
-	if to.Revision < revision || to.Index <= t.m.meta.index {
-		return fmt.Errorf("mvcc: a state at revision %d and index %d cannot continue at revision %d and index %d", revision, t.m.meta.index, to.Revision, to.Index)
+	if to.Revision < revision || to.Index <= t.m.meta.Index {
+		return fmt.Errorf("mvcc: a state at revision %d and index %d cannot continue at revision %d and index %d", revision, t.m.meta.Index, to.Revision, to.Index)
 	}
 	if err := t.st.end(); err != nil {
 		return err
@@ -43,7 +44,7 @@ func (l *Loader) Finish(to Begin) error {
 	recorded := to.Revision == revision && (l.restore.Followed || revision == 1)
 	changes, s := t.base.changes()
 	if to.Revision > revision {
-		changes, s = noChanges, revisionMeta{}
+		changes, s = noChanges, stored.RevisionMeta{}
 	}
 	return t.entry(to.Index, to.Term, func(b *batch) error {
 		if !recorded {

@@ -6,7 +6,9 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/deleterun"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/keyrange"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/restore"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
 // subOf returns the place of a page's key inside its revision. Older backups do not have it.
@@ -22,19 +24,19 @@ func loadKey(b *batch, kv *kvpb.KeyValue, sub int64) error {
 	if err := ensureLease(b, kv.Lease); err != nil {
 		return err
 	}
-	v := b.versions.one()
-	v.key, v.ts = kv.Key, b.src.ts
-	v.rec = &record{
-		mod: kv.ModRevision, create: kv.CreateRevision, version: kv.Version, lease: kv.Lease, ttl: kv.TtlMillis,
-		sub: uint32(sub), size: uint32(len(kv.Value)), value: kv.Value, revMeta: revisionMetaOf(kv), owned: kv.BucketOwned,
+	v := b.Versions.One()
+	v.Key, v.TS = kv.Key, b.Src.TS
+	v.Rec = &stored.Record{
+		Mod: kv.ModRevision, Create: kv.CreateRevision, Version: kv.Version, Lease: kv.Lease, TTL: kv.TtlMillis,
+		Sub: uint32(sub), Size: uint32(len(kv.Value)), Value: kv.Value, RevMeta: stored.RevisionMetaOf(kv), Owned: kv.BucketOwned,
 	}
-	b.meta.time = max(b.meta.time, kv.TimeNanos)
+	b.meta.Time = max(b.meta.Time, kv.TimeNanos)
 	if err := b.attach(kv.Key, 0, kv.Lease); err != nil {
 		return err
 	}
-	b.keepTTL(kv.Key, &record{}, v.rec)
-	b.writeRecord(v, 0)
-	b.m.digest.loaded(v)
+	b.keepTTL(kv.Key, &stored.Record{}, v.Rec)
+	b.WriteRecord(v, 0)
+	b.m.digest.Loaded(v)
 	return nil
 }
 
@@ -43,7 +45,7 @@ func ensureLease(b *batch, id int64) error {
 	if id == 0 {
 		return nil
 	}
-	if _, found, err := b.rows.lease(id); found || err != nil {
+	if _, found, err := b.Rows.Lease(id); found || err != nil {
 		return err
 	}
 	return loadLease(b, id, LoadedLeaseMillis)
@@ -51,16 +53,16 @@ func ensureLease(b *batch, id int64) error {
 
 // loadLease grants a lease or changes its time to live. A time to live of 0 ends it.
 func loadLease(b *batch, id, ttlMillis int64) error {
-	l, found, err := b.rows.lease(id)
+	l, found, err := b.Rows.Lease(id)
 	switch {
 	case err != nil, !found && ttlMillis == 0:
 	case !found:
 		_, err = b.grant(&kvpb.LeaseGrantRequest{Id: id, TtlMillis: ttlMillis}, auth.Anonymous)
 	case ttlMillis != 0:
-		l.ttlMillis = ttlMillis
-		b.putLease(id, &l)
-		b.m.digest.granted(id, &l)
-	case l.keys > 0:
+		l.TTLMillis = ttlMillis
+		b.PutLease(id, &l)
+		b.m.digest.Granted(id, &l)
+	case l.Keys > 0:
 		err = restore.LeaseError(id)
 	default:
 		_, err = b.endLease(id, &l, false)
@@ -68,23 +70,10 @@ func loadLease(b *batch, id, ttlMillis int64) error {
 	return err
 }
 
-// fill makes segments of keys that come after all others.
-func (s *segments) fill(kvs []*kvpb.KeyValue, first bool, full int) {
-	for size := full * 3 / 4; len(kvs) > 0; first = false {
-		n := min(size, len(kvs))
-		g := &segment{first: string(kvs[0].Key)}
-		if first {
-			g = s.of(nil)
-		}
-		s.reshape(g, int64(n))
-		kvs = kvs[n:]
-	}
-}
-
 // loadRevision makes a revision from its events.
 func loadRevision(b *batch, r restore.Revision) error {
-	b.revMeta, b.m.features.retention.Marking = revisionMetaOf(r.Events[0].Kv), r.Marking
-	b.meta.time = max(b.meta.time, b.revMeta.time)
+	b.RevMeta, b.m.features.retention.Marking = stored.RevisionMetaOf(r.Events[0].Kv), r.Marking
+	b.meta.Time = max(b.meta.Time, b.RevMeta.Time)
 	b.rewrites = r.Rewrites
 	for _, e := range r.Events {
 		if err := loadEvent(b, e); err != nil {
@@ -99,8 +88,8 @@ func loadRun(b *batch, run *kvpb.Event) error {
 	keys, err := deleterun.Keys(run)
 	for err == nil && len(keys) > 0 {
 		n := 0
-		err = b.src.scan(keys[0], []byte{0}, false, func(i *item) (bool, error) {
-			if !bytes.Equal(i.key, keys[n]) {
+		err = b.Src.Scan(keys[0], []byte{0}, false, func(i *stored.Item) (bool, error) {
+			if !bytes.Equal(i.Key, keys[n]) {
 				return false, nil
 			}
 			n++
@@ -111,7 +100,7 @@ func loadRun(b *batch, run *kvpb.Event) error {
 		} else if n == 0 {
 			return restore.MismatchError(&kvpb.KeyValue{Key: keys[0], ModRevision: run.Kv.ModRevision})
 		}
-		b.deferRange(interval{string(keys[0]), keyInterval(keys[n-1]).upper}, n)
+		b.deferRange(keyrange.Interval{Lower: string(keys[0]), Upper: keyrange.OfKey(keys[n-1]).Upper}, n)
 		keys = keys[n:]
 	}
 	return err
@@ -122,7 +111,7 @@ func loadEvent(b *batch, e *kvpb.Event) error {
 		return loadRun(b, e)
 	}
 	kv := e.Kv
-	prev, found, err := b.src.head(kv.Key)
+	prev, found, err := b.Src.Head(kv.Key)
 	switch {
 	case err != nil:
 		return err

@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/restore"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -14,24 +16,24 @@ import (
 // record cannot be empty, so where that revision has no known events, it has one of these.
 var (
 	// noChanges is for a revision that the restore has made. No key is empty, and Events skips it.
-	noChanges = []change{{deleted: true}}
+	noChanges = []stored.Change{{Deleted: true}}
 	// unknownChanges is for the revision of a backup that does not describe it. Earlier releases
 	// wrote it in both cases, with more zero bytes if the key existed.
-	unknownChanges = []change{{deleted: true, key: []byte{0}}}
+	unknownChanges = []stored.Change{{Deleted: true, Key: []byte{0}}}
 )
 
 // eventsKnown reports whether the change record of a revision has its real events.
 func eventsKnown(view store.View, revision int64) (bool, error) {
-	it := view.Scan(appendChangeKey(nil, revision, 0), appendChangeKey(nil, revision+1, 0), false)
+	it := view.Scan(stored.AppendChangeKey(nil, revision, 0), stored.AppendChangeKey(nil, revision+1, 0), false)
 	defer it.Close()
 	if !it.Next() { // it shares a record with later revisions, which a placeholder never does
 		return true, it.Err()
 	}
-	r, err := changeRecordAt(it)
+	r, err := stored.ChangeRecordAt(it)
 	if err == nil {
-		_, err = r.next()
+		_, err = r.Next()
 	}
-	placeholder := r.first == revision && r.end && r.deleted && r.revMeta.time == 0 && len(r.key) > 0 && len(bytes.Trim(r.key, "\x00")) == 0
+	placeholder := r.First == revision && r.End && r.Deleted && r.RevMeta.Time == 0 && len(r.Key) > 0 && len(bytes.Trim(r.Key, "\x00")) == 0
 	return !placeholder, err
 }
 
@@ -46,35 +48,35 @@ func (r *baseRevision) addPut(kv *kvpb.KeyValue, sub int64) {
 }
 
 // changes returns the events in their order, or unknownChanges unless the backup has them all.
-func (r *baseRevision) changes() (all []change, s revisionMeta) {
+func (r *baseRevision) changes() (all []stored.Change, s stored.RevisionMeta) {
 	events := slices.Concat(r.puts, r.described.GetDeletes())
 	if r.described == nil || int64(len(events)) != r.described.Events {
-		return unknownChanges, revisionMeta{}
+		return unknownChanges, stored.RevisionMeta{}
 	} else if len(events) == 0 {
-		return noChanges, revisionMeta{}
+		return noChanges, stored.RevisionMeta{}
 	}
 	for _, e := range r.described.Deletes {
 		if e.Type != kvpb.Event_DELETE || checkKeys(e.Kv.GetKey(), nil, new(int)) != nil || restore.CheckMetadata(e.Kv) != nil {
-			return unknownChanges, revisionMeta{}
+			return unknownChanges, stored.RevisionMeta{}
 		}
 	}
 	slices.SortFunc(events, func(a, b *kvpb.Event) int { return cmp.Compare(a.Sub, b.Sub) })
 	for sub, e := range events {
 		if e.Sub != int64(sub) {
-			return unknownChanges, revisionMeta{}
+			return unknownChanges, stored.RevisionMeta{}
 		}
-		all = append(all, change{key: e.Kv.Key, deleted: e.Type == kvpb.Event_DELETE, expired: e.Expired, purged: e.Purged})
+		all = append(all, stored.Change{Key: e.Kv.Key, Deleted: e.Type == kvpb.Event_DELETE, Expired: e.Expired, Purged: e.Purged})
 	}
-	return all, revisionMetaOf(events[0].Kv)
+	return all, stored.RevisionMetaOf(events[0].Kv)
 }
 
 // recordRevision moves the store to a revision and writes its change record. It changes no key.
-func recordRevision(b *batch, revision int64, changes []change, s revisionMeta) {
+func recordRevision(b *batch, revision int64, changes []stored.Change, s stored.RevisionMeta) {
 	for _, c := range changes {
-		b.changes = append(b.changes, &version{key: c.key, deleted: c.deleted, expired: c.expired, purged: c.purged})
+		b.Changes = append(b.Changes, &pending.Version{Key: c.Key, Deleted: c.Deleted, Expired: c.Expired, Purged: c.Purged})
 	}
-	b.meta.revision, b.meta.time, b.revMeta = revision, max(b.meta.time, s.time), s
-	b.firstRev, b.revisions = revision, []store.TS{b.src.ts}
-	b.keepChanges(revision, len(b.changes))
-	b.changes = nil
+	b.meta.Revision, b.meta.Time, b.RevMeta = revision, max(b.meta.Time, s.Time), s
+	b.firstRev, b.revisions = revision, []store.TS{b.Src.TS}
+	b.KeepChanges(revision, len(b.Changes), b.m.limits.changeBytes)
+	b.Changes = nil
 }

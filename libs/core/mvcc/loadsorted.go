@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -25,7 +26,7 @@ func (s *loadState) Write(muts []store.Mutation) error {
 	}
 	records, others := make([]store.Mutation, 0, len(muts)), []store.Mutation(nil)
 	for _, m := range muts {
-		if m.Key[0] == prefixKey {
+		if m.Key[0] == stored.PrefixKey {
 			records = append(records, m)
 		} else {
 			// The state may keep these for long, and with them the memory that they share

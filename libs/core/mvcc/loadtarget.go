@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/restore"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -26,14 +27,14 @@ type loadTarget struct {
 // entry writes a log entry, whose first command has begun when fill is called.
 func (t *loadTarget) entry(index, term uint64, fill func(b *batch) error) error {
 	m := t.m
-	view, err := m.st.Read(store.EndOf(m.meta.index))
+	view, err := m.st.Read(store.EndOf(m.meta.Index))
 	if err != nil {
 		return err
 	}
 	defer view.Close()
 	b := newBatch(m, view, 0)
 	defer b.close()
-	m.digest.begin(b.meta.digest, index)
+	m.digest.Begin(b.meta.Digest, index)
 	b.begin(store.At(index, 0))
 	if err := fill(b); err != nil {
 		return err
@@ -49,13 +50,13 @@ func (t *loadTarget) nextEntry(fill func(b *batch) error) error {
 	if err := t.st.end(); err != nil {
 		return err
 	}
-	return t.entry(t.m.meta.index+1, 0, fill)
+	return t.entry(t.m.meta.Index+1, 0, fill)
 }
 
-func (t *loadTarget) Begin(revision int64) { t.m.meta.revision = revision }
+func (t *loadTarget) Begin(revision int64) { t.m.meta.Revision = revision }
 
 func (t *loadTarget) Keys(p *kvpb.BackupPage) error {
-	return t.entry(t.m.meta.index+1, 0, func(b *batch) error {
+	return t.entry(t.m.meta.Index+1, 0, func(b *batch) error {
 		for _, l := range p.Leases {
 			if err := loadLease(b, l.Id, l.TtlMillis); err != nil {
 				return err
@@ -63,14 +64,14 @@ func (t *loadTarget) Keys(p *kvpb.BackupPage) error {
 		}
 		b.expect(0, len(p.Kvs))
 		for i, kv := range p.Kvs {
-			if kv.ModRevision == b.meta.revision {
+			if kv.ModRevision == b.meta.Revision {
 				t.base.addPut(kv, subOf(p, i))
 			}
 			if err := loadKey(b, kv, subOf(p, i)); err != nil {
 				return restore.KeyError(kv, err)
 			}
 		}
-		b.m.segments.fill(p.Kvs, !t.hasKeys, b.m.limits.segmentKeys)
+		b.m.segments.Fill(p.Kvs, !t.hasKeys, b.m.limits.segmentKeys)
 		t.hasKeys = t.hasKeys || len(p.Kvs) > 0
 		return b.commit()
 	})
@@ -79,8 +80,8 @@ func (t *loadTarget) Keys(p *kvpb.BackupPage) error {
 func (t *loadTarget) Part(number int, p *kvpb.BackupPage, verify func(feature.Keys) error) error {
 	return t.nextEntry(func(b *batch) error {
 		err := verify(func(key []byte, create, version int64) (bool, error) {
-			rec, found, err := b.src.head(key)
-			return found && rec.create == create && rec.version == version, err
+			rec, found, err := b.Src.Head(key)
+			return found && rec.Create == create && rec.Version == version, err
 		})
 		if err == nil {
 			err = t.m.features.loaders[number].Load(p)
@@ -96,7 +97,7 @@ func (t *loadTarget) Revisions(all []restore.Revision) error {
 	for revisions := range slices.Chunk(all, store.MaxCommands) {
 		err := t.nextEntry(func(b *batch) error {
 			for n, r := range revisions {
-				b.begin(store.At(b.src.ts.Index(), n))
+				b.begin(store.At(b.Src.TS.Index(), n))
 				if err := loadRevision(b, r); err != nil {
 					return err
 				}
@@ -111,7 +112,7 @@ func (t *loadTarget) Revisions(all []restore.Revision) error {
 }
 
 func (t *loadTarget) Leases(leases []*kvpb.BackupLease) error {
-	return t.entry(t.m.meta.index+1, 0, func(b *batch) error {
+	return t.entry(t.m.meta.Index+1, 0, func(b *batch) error {
 		for _, l := range leases {
 			if err := loadLease(b, l.Id, l.TtlMillis); err != nil {
 				return err
@@ -127,12 +128,12 @@ func (t *loadTarget) Replay(c *command.Command, p *kvpb.BackupPage) (err error) 
 		err = t.nextEntry(func(b *batch) error {
 			defer func(loading *command.Roster) { b.roster = loading }(b.roster)
 			b.roster = &command.Roster{Version: roster.Version3}
-			b.meta.time = max(b.meta.time, p.Entry.TimeNanos) // not timedSince: the restored cluster has no history before its own
-			b.revMeta, b.replaying = revisionMeta{time: b.meta.time}, true
+			b.meta.Time = max(b.meta.Time, p.Entry.TimeNanos) // not TimedSince: the restored cluster has no history before its own
+			b.RevMeta, b.replaying = stored.RevisionMeta{Time: b.meta.Time}, true
 			more, err := t.m.features.appliers[featureOf(c)].Replay(c, p)
 			if err != nil {
 				return err
-			} else if len(b.changes) > 0 {
+			} else if len(b.Changes) > 0 {
 				return errors.New("it changes keys")
 			}
 			if err = b.commit(); more {

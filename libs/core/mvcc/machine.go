@@ -5,26 +5,30 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mutant"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/livekeys"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/lockqueue"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
-	"google.golang.org/protobuf/proto"
 )
 
 // Machine is the state machine of one replica.
 type Machine struct {
 	st        store.State
 	limits    limits
-	meta      meta // as of the last applied entry
-	dedup     *dedup
-	replies   replyIndex
-	segments  segments
+	meta      stored.Meta // as of the last applied entry
+	dedup     *dedup.Window
+	segments  pending.Segments
 	live      *livekeys.Index // nil while a backup is loaded
-	queues    *queues
+	queues    *lockqueue.Queues
 	roster    *command.Roster // never changed, but exchanged
 	auth      *auth.State
 	judge     *auth.View // by auth
@@ -33,12 +37,12 @@ type Machine struct {
 	owners    leaseOwners
 	unlisted  Unlisted
 	features  features
-	digest    digest
-	hot       *hot
-	revisions revisionCache
-	counts    *countCache // nil while a backup is loaded
-	trimmed   int64       // there are no change records below this revision
-	failed    error       // why nothing can be applied any more
+	digest    pending.Digest
+	hot       *pending.Hot
+	revisions stored.RevisionCache
+	counts    *stored.CountCache // nil while a backup is loaded
+	trimmed   int64              // there are no change records below this revision
+	failed    error              // why nothing can be applied any more
 	published atomic.Pointer[Published]
 }
 
@@ -100,14 +104,14 @@ func open(st store.State, index uint64, l limits) (*Machine, error) {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	defer view.Close()
-	m := &Machine{st: st, limits: l, digest: newDigest(), hot: newHot(), queues: newQueues(l.queueBytes)}
+	m := &Machine{st: st, limits: l, digest: pending.NewDigest(), hot: pending.NewHot(), queues: lockqueue.New(l.queueBytes)}
 	if m.meta, err = readMeta(view, index); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
-	if m.dedup, err = openDedup(view, &m.meta, l); err != nil {
+	if m.dedup, err = dedup.Open(view, &m.meta, l.dedup); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
-	if m.segments, err = openSegments(view); err != nil {
+	if m.segments, err = pending.OpenSegments(view); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	if m.roster, err = readRoster(view); err != nil {
@@ -119,47 +123,47 @@ func open(st store.State, index uint64, l limits) (*Machine, error) {
 	if err = m.openOwners(view); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
-	if m.elapsed, err = readElapsed(view); err != nil {
+	if m.elapsed, err = stored.ReadElapsed(view); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	if err = m.openFeatures(view); err != nil {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	m.judge = auth.NewView(m.auth)
-	m.live, m.counts = livekeys.New(store.EndOf(index), l.live), &countCache{}
+	m.live, m.counts = livekeys.New(store.EndOf(index), l.live), &stored.CountCache{}
 	m.publish()
 	return m, nil
 }
 
-func readMeta(view store.View, index uint64) (meta, error) {
-	b, err := view.Get(metaKey)
+func readMeta(view store.View, index uint64) (stored.Meta, error) {
+	b, err := view.Get(stored.MetaKey)
 	if err == nil {
-		m, err := decodeMeta(b)
+		m, err := stored.DecodeMeta(b)
 		if mutant.Is(mutant.ApplyTwice) {
-			m.index = index
+			m.Index = index
 		}
 		if mutant.Is(mutant.DedupForgotten) {
-			m.dedupTail = m.dedupHead
+			m.DedupTail = m.DedupHead
 		}
 		if mutant.Is(mutant.RevisionFromKeys) {
-			if newest, _ := findChange(view, api.Position{Revision: m.revision}); newest != nil && newest.deleted {
-				m.revision--
+			if newest, _ := stored.FindChange(view, api.Position{Revision: m.Revision}); newest != nil && newest.Deleted {
+				m.Revision--
 			}
 		}
-		if err == nil && m.index != index {
-			err = fmt.Errorf("%w: the state is at index %d", store.ErrCorrupt, m.index)
+		if err == nil && m.Index != index {
+			err = fmt.Errorf("%w: the state is at index %d", store.ErrCorrupt, m.Index)
 		}
 		return m, err
 	}
 	if !errors.Is(err, store.ErrNotFound) {
-		return meta{}, err
+		return stored.Meta{}, err
 	}
 	it := view.Scan(nil, nil, false)
 	defer it.Close()
 	if it.Next() {
-		return meta{}, fmt.Errorf("%w: the meta record is missing", store.ErrCorrupt)
+		return stored.Meta{}, fmt.Errorf("%w: the meta record is missing", store.ErrCorrupt)
 	}
-	return meta{index: index, revision: 1}, it.Err()
+	return stored.Meta{Index: index, Revision: 1}, it.Err()
 }
 
 // Apply applies consecutive entries, the first of which follows the last one
@@ -175,7 +179,7 @@ func (m *Machine) Apply(entries []Entry) (*Applied, error) {
 		return nil, fmt.Errorf("mvcc: failed earlier: %w", m.failed)
 	}
 	for i, e := range entries {
-		if want := m.meta.index + 1 + uint64(i); e.Index != want {
+		if want := m.meta.Index + 1 + uint64(i); e.Index != want {
 			return nil, fmt.Errorf("mvcc: got entry %d, expected entry %d", e.Index, want)
 		}
 		if len(e.Commands) > store.MaxCommands {
@@ -205,7 +209,7 @@ func (m *Machine) apply(entries []Entry) (*Applied, error) {
 
 // applyBatch applies as many of the entries as make one write, and adds them to applied.
 func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
-	view, err := m.st.Read(store.EndOf(m.meta.index))
+	view, err := m.st.Read(store.EndOf(m.meta.Index))
 	if err != nil {
 		return err
 	}
@@ -222,7 +226,7 @@ func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
 	if applied.Events != nil {
 		b.events, b.timers = applied.Events, applied.Timers
 	}
-	if err := m.queues.answer(&b.src); err != nil {
+	if err := m.queues.Answer(&b.Src); err != nil {
 		return err
 	}
 	for i := range entries {
@@ -231,7 +235,7 @@ func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
 			return err
 		}
 		applied.Results = append(applied.Results, results)
-		if m.features.retention.Written() > m.limits.retainedBatchBytes || len(b.src.over.deferred) > 0 || max(len(b.src.over.all), b.src.over.visits) > batchChangesMax {
+		if m.features.retainedBytes() > m.limits.retainedBatchBytes || b.Src.Overlay.Costly(batchChangesMax) {
 			break
 		}
 	}
@@ -242,16 +246,16 @@ func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
 
 // write has the store take what a batch has made, and publishes it.
 func (m *Machine) write(b *batch) error {
-	if err := m.st.Write(b.muts); err != nil {
+	if err := m.st.Write(b.Muts); err != nil {
 		return err
 	}
-	clear(m.dedup.fresh)
-	b.src.over.newest(m.hot.set)
-	m.hot.addTombstones(b.tombstones)
-	m.live.Advance(store.EndOf(b.meta.index), b.liveChanges, b.liveClears...)
+	m.dedup.EndBatch()
+	b.Src.Overlay.Newest(m.hot.Set)
+	m.hot.AddTombstones(b.tombstones)
+	m.live.Advance(store.EndOf(b.meta.Index), b.liveChanges, b.liveClears...)
 	m.unlisted = b.unlisted
 	m.features.endBatch()
-	if m.renewals += uint64(len(b.renewed)); b.meta.revision != m.meta.revision {
+	if m.renewals += uint64(len(b.renewed)); b.meta.Revision != m.meta.Revision {
 		m.renewals = 0
 	}
 	m.meta, m.roster, m.auth, m.judge = b.meta, b.roster, b.auth, b.judge
@@ -260,23 +264,26 @@ func (m *Machine) write(b *batch) error {
 }
 
 func (m *Machine) publish() {
-	ts := store.EndOf(m.meta.index)
+	ts := store.EndOf(m.meta.Index)
 	if mutant.Is(mutant.PublishEarly) {
-		ts = store.EndOf(m.meta.index - 1)
-	}
-	discard, rules := m.meta.compactedTS, m.features.retention.Rules()
-	if hold := rules.Hold(); hold != 0 {
-		discard = min(discard, hold)
+		ts = store.EndOf(m.meta.Index - 1)
 	}
 	m.published.Store(&Published{
-		Index: m.meta.index, Term: m.meta.term, TS: ts,
-		Revision: m.meta.revision, Compacted: m.meta.compacted, Digest: m.meta.digest,
-		Time: m.meta.time, TimedSince: m.meta.timedSince, ElapsedMillis: m.elapsed, Renewals: m.renewals,
-		DiscardTS: discard, compactedTS: m.meta.compactedTS, rules: rules, buckets: m.features.buckets.Set(),
-		Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.show(), queues: m.queues.show(),
-		Unlisted: m.unlisted, journaled: m.features.journal.Last, quotas: m.features.quotas.List(), owned: m.owners.publish(), ids: m.dedup.window(),
+		Index: m.meta.Index, Term: m.meta.Term, TS: ts,
+		Revision: m.meta.Revision, Compacted: m.meta.Compacted, Digest: m.meta.Digest,
+		Time: m.meta.Time, TimedSince: m.meta.TimedSince, ElapsedMillis: m.elapsed, Renewals: m.renewals,
+		DiscardTS: m.features.discardTS(m.meta.CompactedTS), compactedTS: m.meta.CompactedTS, featureSnapshots: m.features.snapshots(),
+		Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.Show(), queues: m.queues.Show(),
+		Unlisted: m.unlisted, owned: m.owners.publish(), ids: m.dedup.Extent(),
 	})
 }
 
 // Published is the state as of the last applied entry.
 func (m *Machine) Published() *Published { return m.published.Load() }
+
+// Outcome is what a command that succeeded did, without what it read.
+func (r *Result) Outcome() proto.Message { return dedup.WithoutResults(r.Response) }
+
+// Head returns what scans need of a state value if they leave out users' values: the beginning of a
+// key's record, and nothing of other rows.
+func Head(stateKey, value []byte) []byte { return stored.RecordHead(stateKey, value) }

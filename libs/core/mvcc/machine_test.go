@@ -8,12 +8,14 @@ import (
 	"sync"
 	"testing"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
-	"go.etcd.io/raft/v3/raftpb"
 )
 
 func putCommand(key string, value []byte) *command.Command {
@@ -50,6 +52,13 @@ func newFixture(t *testing.T) *fixture {
 		t.Fatal(err)
 	}
 	return &fixture{m, t, node}
+}
+
+// reopenEmpty opens a machine that has applied nothing anew, for limits that it reads only when it is opened.
+func (f *fixture) reopenEmpty() {
+	var err error
+	f.Machine, err = open(f.st, 0, f.limits)
+	must(f.t, err)
 }
 
 // apply applies one entry.
@@ -91,18 +100,18 @@ func (f *fixture) stateKeys(prefix byte) (n int) {
 
 func TestLargeValues(t *testing.T) {
 	f := newFixture(t)
-	values := [][]byte{2: bytes.Repeat([]byte("abc"), 500_000), 3: bytes.Repeat([]byte("d"), chunkBytes+1), 4: bytes.Repeat([]byte("e"), chunkBytes), 5: []byte("small")}
+	values := [][]byte{2: bytes.Repeat([]byte("abc"), 500_000), 3: bytes.Repeat([]byte("d"), stored.ChunkBytes+1), 4: bytes.Repeat([]byte("e"), stored.ChunkBytes), 5: []byte("small")}
 	// In one batch, so that the overlay's copy is read as well.
 	f.apply(putCommand("k", values[2]), putCommand("k", values[3]), putCommand("k", values[4]), putCommand("k", values[5]), deleteCommand("k", ""))
-	if n := f.stateKeys(prefixChunk); n != 0 {
+	if n := f.stateKeys(stored.PrefixChunk); n != 0 {
 		t.Errorf("%d chunks are left after the delete", n)
 	}
 	f.apply(putCommand("k", values[2]))
-	if n := f.stateKeys(prefixChunk); n != 3 {
+	if n := f.stateKeys(stored.PrefixChunk); n != 3 {
 		t.Errorf("%d chunks for %d bytes", n, len(values[2]))
 	}
 	f.apply(putCommand("k", values[3]))
-	if n := f.stateKeys(prefixChunk); n != 2 {
+	if n := f.stateKeys(stored.PrefixChunk); n != 2 {
 		t.Errorf("%d chunks for %d bytes", n, len(values[3]))
 	}
 	values = append(values, nil, values[2], values[3])
@@ -125,7 +134,7 @@ func TestLargeValues(t *testing.T) {
 
 func TestCorruptionIsNoticed(t *testing.T) {
 	f := newFixture(t)
-	f.apply(putCommand("a", []byte("1")), putCommand("b", bytes.Repeat([]byte("x"), chunkBytes+1)))
+	f.apply(putCommand("a", []byte("1")), putCommand("b", bytes.Repeat([]byte("x"), stored.ChunkBytes+1)))
 	damageAt := func(ts store.TS, key, value []byte) {
 		t.Helper()
 		mut := store.Mutation{Key: key, Value: value, TS: ts, Delete: value == nil}
@@ -141,14 +150,14 @@ func TestCorruptionIsNoticed(t *testing.T) {
 	if err := errors.Join(read("a"), read("b")); err != nil {
 		t.Fatal(err)
 	}
-	damage(appendUserKey(nil, []byte("a")), appendRecord(nil, []byte("b"), &record{size: 1, value: []byte("1")}))
-	damage(appendChunkKey(nil, []byte("b"), 1), nil)
+	damage(stored.AppendUserKey(nil, []byte("a")), stored.AppendRecord(nil, []byte("b"), &stored.Record{Size: 1, Value: []byte("1")}))
+	damage(stored.AppendChunkKey(nil, []byte("b"), 1), nil)
 	for _, key := range []string{"a", "b"} {
 		if err := read(key); !errors.Is(err, store.ErrCorrupt) {
 			t.Errorf("read of %q: %v", key, err)
 		}
 	}
-	damage(appendChangeKey(nil, 3, 0), nil)
+	damage(stored.AppendChangeKey(nil, 3, 0), nil)
 	if _, err := f.Published().Range(&kvpb.RangeRequest{Key: []byte("a"), Revision: 2}); !errors.Is(err, store.ErrCorrupt) {
 		t.Errorf("read of a revision without a change record: %v", err)
 	}
@@ -163,7 +172,7 @@ func TestCorruptionIsNoticed(t *testing.T) {
 	if _, err := Open(f.node.State(), 1); err != nil {
 		t.Error(err)
 	}
-	damageAt(store.EndOf(5), metaKey, nil)
+	damageAt(store.EndOf(5), stored.MetaKey, nil)
 	if _, err := Open(f.node.State(), 5); !errors.Is(err, store.ErrCorrupt) {
 		t.Errorf("opened without a meta record: %v", err)
 	}
@@ -203,7 +212,7 @@ func TestOpenBehindBootstrap(t *testing.T) {
 // A revision of many changes takes several blocks, and Events cuts inside it.
 func TestManyChangesInOneRevision(t *testing.T) {
 	f := newFixture(t)
-	const keys = 3*blockChanges + 5
+	const keys = 3*stored.BlockChanges + 5
 	var puts []*command.Command
 	for i := range keys {
 		puts = append(puts, putCommand(fmt.Sprintf("k%04d", i), nil))

@@ -11,6 +11,8 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/conflict"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
@@ -169,14 +171,14 @@ func (m *model) usageUnknown(c *command.Command) bool {
 	unknown := func(key []byte) bool {
 		for name, q := range m.quotas {
 			// The model does not follow the versions that rules add and drop within one transaction.
-			if (q.unknown || !q.plain && mayRewrite(c.GetTxn())) && strings.HasPrefix(string(key), name.prefix) {
+			if (q.unknown || !q.plain && conflict.MayRewrite(c.GetTxn())) && strings.HasPrefix(string(key), name.prefix) {
 				return true
 			}
 		}
 		return false
 	}
 	return unknown(c.GetPut().GetKey()) || unknown(c.GetBucketWrite().GetKey()) ||
-		anyOp(c.GetTxn(), func(op *kvpb.RequestOp) bool { return unknown(op.GetPut().GetKey()) })
+		query.AnyOp(c.GetTxn(), func(op *kvpb.RequestOp) bool { return unknown(op.GetPut().GetKey()) })
 }
 
 // observeQuotas checks the usage of each quota. The model must know which versions the rules have.

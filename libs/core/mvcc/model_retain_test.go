@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
@@ -174,7 +175,7 @@ func (t *modelTxn) retain(r *kvpb.RetainRequest) *api.Error {
 func (t *modelTxn) purge(r *kvpb.PurgeRequest) {
 	for _, rule := range t.m.rules {
 		t.drop(rule, r.Key, func(key string, all []modelVersion) int {
-			if !contains(t.step.first, r.RangeEnd, []byte(key)) {
+			if !keyspace.Contains(t.step.first, r.RangeEnd, []byte(key)) {
 				return 0
 			}
 			return max(len(all)-1, 0)
@@ -201,7 +202,7 @@ func (t *modelTxn) drop(r *modelRule, from []byte, selected func(key string, all
 
 // keysEver are those that ever existed in a range, in order.
 func (m *model) keysEver(lower, end []byte) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.history)), func(key string) bool { return !contains(lower, end, []byte(key)) })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.history)), func(key string) bool { return !keyspace.Contains(lower, end, []byte(key)) })
 }
 
 // timeOf returns the time of a revision, 0 if it has none.

@@ -6,13 +6,15 @@ import (
 	"maps"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
-	"google.golang.org/protobuf/proto"
 )
 
 // model is the state machine as naively as it can be: the whole state of every
@@ -103,7 +105,7 @@ func (m *model) applyStep(c *command.Command, ts store.TS, step *modelStep) Resu
 	}
 	t := &modelTxn{m: m, ts: ts, now: maps.Clone(m.current()), step: step}
 	if m.now != 0 {
-		t.revMeta = revisionMeta{time: m.now, author: auth.NewView(m.users).User(c.Principal).GetName(), note: c.Note}
+		t.revMeta = stored.RevisionMeta{Time: m.now, Author: auth.NewView(m.users).User(c.Principal).GetName(), Note: c.Note}
 	}
 	var res Result
 	if resp, err := t.command(c); err != nil {
@@ -148,7 +150,7 @@ type modelTxn struct {
 	ts      store.TS
 	now     state
 	events  []*kvpb.Event
-	revMeta revisionMeta
+	revMeta stored.RevisionMeta
 	step    *modelStep
 	// Of a command about a bucket:
 	owned     bool
@@ -280,7 +282,7 @@ func (t *modelTxn) put(r *kvpb.PutRequest) (*kvpb.PutResponse, *api.Error) {
 	t.events = append(t.events, &kvpb.Event{Kv: kv, PrevKv: old, Sub: int64(len(t.events))})
 	after := proto.Clone(kv).(*kvpb.KeyValue)
 	after.Value, after.BucketOwned = nil, false
-	t.revMeta.show(kv)
+	t.revMeta.Show(kv)
 	resp := &kvpb.PutResponse{Revision: rev, Kv: after}
 	if r.PrevKv {
 		resp.PrevKv = old
@@ -316,7 +318,7 @@ func (t *modelTxn) remove(k string, expired bool) (old *kvpb.KeyValue) {
 	old = t.now[k]
 	delete(t.now, k)
 	kv := &kvpb.KeyValue{Key: []byte(k), ModRevision: t.m.revision() + 1}
-	t.revMeta.show(kv)
+	t.revMeta.Show(kv)
 	t.events = append(t.events, &kvpb.Event{Type: kvpb.Event_DELETE, Kv: kv, PrevKv: old, Sub: int64(len(t.events)), Expired: expired})
 	return old
 }

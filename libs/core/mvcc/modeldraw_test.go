@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/restore"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
@@ -75,7 +76,7 @@ var (
 	somePrefixes = []string{"a", "a/", "a/1", "b", "\xff", "/", "/a/", "/a/x", "k00"}
 	// manyKeys are more than a block of a change record holds.
 	manyKeys = func() (keys []string) {
-		for i := range blockChanges + 30 {
+		for i := range stored.BlockChanges + 30 {
 			keys = append(keys, fmt.Sprintf("k%03d", i))
 		}
 		return keys
@@ -155,7 +156,7 @@ var filler = []byte("0123456789abcdef")
 func (g *generator) someValue() []byte {
 	size := g.IntN(12)
 	if n := g.IntN(1000); n < 2 {
-		size = chunkBytes - 1 + g.IntN(3)
+		size = stored.ChunkBytes - 1 + g.IntN(3)
 	} else if n < 100 {
 		size = retained.InlineBytes - 1 + g.IntN(3)
 	}

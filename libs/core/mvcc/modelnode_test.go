@@ -12,6 +12,8 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/badgerstore"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/lockqueue"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/snapshot"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -71,10 +73,10 @@ func (n *modelNode) open() {
 // someLimits draws those limits anew that may differ between nodes and between releases.
 func (r *modelRun) someLimits() limits {
 	g, l := r.generator, r.limits
-	l.events, l.queueBytes, l.retainedBatchBytes = oneOf(g, 7, 200), oneOf(g, 0, placeBytes, queueBytesMax), oneOf(g, 100, retainedBatchBytesMax)
+	l.events, l.queueBytes, l.retainedBatchBytes = oneOf(g, 7, 200), oneOf(g, 0, lockqueue.PlaceBytes, queueBytesMax), oneOf(g, 100, retainedBatchBytesMax)
 	l.segmentKeys, l.tombstoneKeys, l.prefetchKeys, l.prefetchAfter = 4+g.IntN(20), 4+g.IntN(20), 2, g.IntN(3)
-	l.changeBytes = oneOf(g, 1, 30+g.IntN(300), recordBytes)
-	l.spillBytes, l.replyIndexBytes = oneOf(g, 0, 0, 500, spillBytes), oneOf(g, 0, 200, replyIndexBytes)
+	l.changeBytes = oneOf(g, 1, 30+g.IntN(300), stored.RecordBytes)
+	l.spillBytes, l.dedup.IndexBytes = oneOf(g, 0, 0, 500, spillBytes), oneOf(g, 0, 200, replyIndexBytes)
 	l.sampledLeaseKeys = oneOf(g, 0, sampledLeaseKeys)
 	l.live = randomLiveLimits(g.Rand)
 	return l

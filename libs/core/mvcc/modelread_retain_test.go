@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -178,7 +179,7 @@ func (r modelReader) rangeAt(key, end []byte) {
 // mayRefuse is false if the revision is not compacted, or if a rule of the whole range that is
 // older than it keeps the version that each of its keys had then.
 func (m *model) mayRefuse(ask *kvpb.RangeAtRequest, revision int64) bool {
-	empty := ask.RangeEnd != nil && !contains(ask.Key, ask.RangeEnd, ask.Key)
+	empty := ask.RangeEnd != nil && !keyspace.Contains(ask.Key, ask.RangeEnd, ask.Key)
 	if ask.TimeNanos != 0 && (ask.TimeNanos < m.since && (m.timeOf(revision) == 0 || revision == m.restored) || empty) {
 		return true
 	}

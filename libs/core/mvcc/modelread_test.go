@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -88,7 +89,7 @@ func (r modelReader) events(q EventQuery) {
 	var want, got []*kvpb.Event
 	for rev := start; rev <= r.p.Revision; rev++ {
 		for _, e := range r.m.events[rev] {
-			if len(q.Key) > 0 && !contains(q.Key, q.RangeEnd, e.Kv.Key) {
+			if len(q.Key) > 0 && !keyspace.Contains(q.Key, q.RangeEnd, e.Kv.Key) {
 				continue
 			}
 			want = append(want, e)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
 func (r *modelRun) nextSweep() *command.Command {
@@ -59,7 +60,7 @@ func (r *modelRun) checkGrowth(commands []*command.Command, applied *Applied) {
 	mayCopy := 0
 	for _, c := range commands {
 		if c.GetSweep() != nil && r.space.CopyBytes > 0 { // the last value may exceed the budget
-			mayCopy += int(r.space.CopyBytes) + chunkBytes + 1
+			mayCopy += int(r.space.CopyBytes) + stored.ChunkBytes + 1
 		}
 	}
 	const perRow = 1 << 10

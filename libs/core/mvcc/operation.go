@@ -4,35 +4,38 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mutant"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// currentRevision counts the command's own revision once it has one.
-func (b *batch) currentRevision() int64 {
+// CurrentRevision counts the command's own revision once it has one.
+func (b *batch) CurrentRevision() int64 {
 	if b.changed() > 0 {
-		return b.meta.revision + 1
+		return b.meta.Revision + 1
 	}
-	return b.meta.revision
+	return b.meta.Revision
 }
 
-func (b *batch) put(r *kvpb.PutRequest) (*kvpb.PutResponse, error) {
+func (b *batch) Put(r *kvpb.PutRequest) (*kvpb.PutResponse, error) {
 	return b.putOwned(r, nil, false)
 }
 
 // putOwned puts a key, if its mod revision is as wanted. If it creates the key, owned says whether it
 // does so through a bucket.
 func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, owned bool) (*kvpb.PutResponse, error) {
-	prev, exists, err := b.src.headOr(r.Key, r.PrevKv || r.IgnoreValue)
+	prev, exists, err := b.Src.HeadOr(r.Key, r.PrevKv || r.IgnoreValue)
 	if err != nil {
 		return nil, err
 	}
-	if ifRevision != nil && prev.mod != *ifRevision {
-		return nil, errCompareFailed(r.Key, prev.mod, *ifRevision)
+	if ifRevision != nil && prev.Mod != *ifRevision {
+		return nil, errCompareFailed(r.Key, prev.Mod, *ifRevision)
 	}
 	if (r.IgnoreValue || r.IgnoreLease) && !exists {
 		if r.Lease != 0 { // of both mistakes a missing lease is told, as etcd does
-			if _, found, err := b.rows.lease(r.Lease); err != nil {
+			if _, found, err := b.Rows.Lease(r.Lease); err != nil {
 				return nil, err
 			} else if !found {
 				return nil, errLeaseNotFound(r.Lease)
@@ -40,48 +43,47 @@ func (b *batch) putOwned(r *kvpb.PutRequest, ifRevision *int64, owned bool) (*kv
 		}
 		return nil, api.Errorf(api.KindNotFound, "key %q does not exist: it has no value or lease to keep", r.Key)
 	}
-	rec := record{
-		mod: b.meta.revision + 1, create: prev.create, version: prev.version + 1,
-		lease: r.Lease, ttl: r.TtlMillis, sub: uint32(b.changed()), value: r.Value,
+	rec := stored.Record{
+		Mod: b.meta.Revision + 1, Create: prev.Create, Version: prev.Version + 1,
+		Lease: r.Lease, TTL: r.TtlMillis, Sub: uint32(b.changed()), Value: r.Value,
 	}
 	var adds int8
 	if !exists {
-		rec.create, adds = rec.mod, 1
+		rec.Create, adds = rec.Mod, 1
 	}
 	if r.IgnoreLease {
-		rec.lease, rec.ttl = prev.lease, prev.ttl
+		rec.Lease, rec.TTL = prev.Lease, prev.TTL
 	}
 	if r.IgnoreValue {
-		if rec.value, err = b.src.value(r.Key, &prev); err != nil {
+		if rec.Value, err = b.Src.Value(r.Key, &prev); err != nil {
 			return nil, err
 		}
 	}
-	rec.size = uint32(len(rec.value))
-	rec.headSum = rec.size > recordHeadBytes && rec.chunks() == 0 && b.roster.GetVersion() >= roster.Version6
-	one := b.puts.one()
+	rec.Size = uint32(len(rec.Value))
+	rec.HeadSum = rec.Size > stored.RecordHeadBytes && rec.Chunks() == 0 && b.roster.GetVersion() >= roster.Version6
+	one := b.puts.One()
 	resp := &one.resp
 	if r.PrevKv && exists {
-		if b.answer.take(len(r.Key) + int(prev.size) + prev.revMeta.textBytes() + kvOverheadBytes); !b.answer.over {
-			if resp.PrevKv, err = b.src.keyValue(r.Key, &prev, true); err != nil {
+		if b.answer.Take(len(r.Key) + int(prev.Size) + prev.RevMeta.TextBytes() + feature.KeyOverheadBytes); !b.answer.Over {
+			if resp.PrevKv, err = b.Src.KeyValue(r.Key, &prev, true); err != nil {
 				return nil, err
 			}
 		}
 	}
-	if err := b.attach(r.Key, prev.lease, rec.lease); err != nil {
+	if err := b.attach(r.Key, prev.Lease, rec.Lease); err != nil {
 		return nil, err
 	}
 	b.keepTTL(r.Key, &prev, &rec)
-	v := b.versions.one()
-	v.key, v.ts, v.rec, v.adds = r.Key, b.src.ts, b.records.one(), adds
-	*v.rec, v.replaced = rec, prev.size
+	v := b.Versions.One()
+	v.Key, v.TS, v.Rec, v.Adds = r.Key, b.Src.TS, b.Records.One(), adds
+	*v.Rec, v.Replaced = rec, prev.Size
 	if r.BucketOwned {
-		// Without a bucket, the key stays an ordinary one: a bucket that is created later adopts it.
-		owned = b.m.features.buckets.Set().Find(string(api.BucketOf(r.Key))) != nil
+		owned = b.m.features.claims(r.Key)
 	}
-	v.rec.revMeta, v.rec.owned = b.revMeta, prev.owned || owned && !exists
-	b.write(v, prev.chunks())
-	resp.Revision, resp.Kv = b.currentRevision(), &one.kv
-	rec.show(&one.kv, r.Key, nil) // without the metadata and the owner, which remembered results would have to keep
+	v.Rec.RevMeta, v.Rec.Owned = b.RevMeta, prev.Owned || owned && !exists
+	b.Write(v, prev.Chunks())
+	resp.Revision, resp.Kv = b.CurrentRevision(), &one.kv
+	rec.Show(&one.kv, r.Key, nil) // without the metadata and the owner, which remembered results would have to keep
 	return resp, nil
 }
 
@@ -91,121 +93,86 @@ func errCompareFailed(key []byte, is, want int64) *api.Error {
 	return e
 }
 
-// holds checks the mod revision that a command asks a key to have, if it does.
-func (s *source) holds(key []byte, ifRevision *int64) error {
+// checkModRevision checks the mod revision that a command asks a key to have, if it does.
+func checkModRevision(s *pending.Source, key []byte, ifRevision *int64) error {
 	if ifRevision == nil {
 		return nil
 	}
-	prev, _, err := s.head(key)
-	if err == nil && prev.mod != *ifRevision {
-		return errCompareFailed(key, prev.mod, *ifRevision)
+	prev, _, err := s.Head(key)
+	if err == nil && prev.Mod != *ifRevision {
+		return errCompareFailed(key, prev.Mod, *ifRevision)
 	}
 	return err
 }
 
 // remove deletes a key that exists.
-func (b *batch) remove(key []byte, prev *record, expired bool) error {
-	if err := b.attach(key, prev.lease, 0); err != nil {
+func (b *batch) remove(key []byte, prev *stored.Record, expired bool) error {
+	if err := b.attach(key, prev.Lease, 0); err != nil {
 		return err
 	}
-	b.keepTTL(key, prev, &record{})
-	b.delete(key, prev, expired)
+	b.keepTTL(key, prev, &stored.Record{})
+	b.Delete(key, prev, expired)
 	return nil
 }
 
-func (b *batch) delete(key []byte, prev *record, expired bool) *version {
-	v := b.versions.one()
-	*v = b.deletion(key, prev, expired)
-	b.write(v, prev.chunks())
-	return v
-}
-
-func (b *batch) deletion(key []byte, prev *record, expired bool) version {
-	return version{key: key, ts: b.src.ts, deleted: true, expired: expired, ended: prev.create, adds: -1, rec: b.deletedRecord(), replaced: prev.size}
-}
-
-// write adds a change to the command: v takes the place of a record whose value
-// had so many chunks.
-func (b *batch) write(v *version, oldChunks int) {
-	b.writeRecord(v, oldChunks)
-	b.src.over.put(v)
-	b.changes = append(b.changes, v)
-}
-
-func (b *batch) writeRecord(v *version, oldChunks int) {
-	key := appendUserKey(b.arena.alloc(1+len(v.key)), v.key)
-	mut := store.Mutation{Key: key, TS: v.ts, Delete: v.deleted}
-	if !v.deleted {
-		mut.Value = appendRecord(b.arena.alloc(v.rec.encodedBytes()), v.key, v.rec)
-	}
-	b.muts = append(b.muts, mut)
-	chunks := v.rec.chunks()
-	for n := range max(chunks, oldChunks) {
-		key := appendChunkKey(nil, v.key, n)
-		mut := store.Mutation{Key: key, TS: v.ts, Delete: n >= chunks}
-		if !mut.Delete {
-			data := v.rec.value[n*chunkBytes : min((n+1)*chunkBytes, len(v.rec.value))]
-			mut.Value = appendChunk(b.arena.alloc(chunkHeaderBytes+len(data)), key, v.rec.mod, data)
-		}
-		b.muts = append(b.muts, mut)
-	}
-}
-
-// getRange reads as of the transaction's own writes, or as of a revision from
+// Range reads as of the transaction's own writes, or as of a revision from
 // before the transaction.
-func (b *batch) getRange(r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
-	src := &b.src
+func (b *batch) Range(r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
+	src := &b.Src
 	if r.Revision != 0 {
 		ts, err := b.at(r.Revision)
 		if err != nil {
 			return nil, err
 		}
-		src = &source{view: b.src.view, over: b.src.over, ts: ts, segments: b.src.segments, sums: b.src.sums, live: b.src.live, viewTS: b.src.viewTS}
-		if before := store.EndOf(b.m.meta.index); ts < before {
+		src = &pending.Source{
+			Reader:  stored.Reader{View: b.Src.View, TS: ts, Segments: b.Src.Segments, Sums: b.Src.Sums, Live: b.Src.Live, ViewTS: b.Src.ViewTS},
+			Overlay: b.Src.Overlay,
+		}
+		if before := store.EndOf(b.m.meta.Index); ts < before {
 			view, err := b.m.st.Read(ts)
 			if err != nil {
 				return nil, err
 			}
 			defer view.Close()
 			src = b.m.Published().earlier(view, ts)
-			src.counts, src.revision = b.m.counts, r.Revision
-			if src.segments == b.src.segments {
-				src.sums = b.src.sums
+			src.Counts, src.Revision = b.m.counts, r.Revision
+			if src.Segments == b.Src.Segments {
+				src.Sums = b.Src.Sums
 			}
 		}
 	}
-	resp, err := b.answer.page(src, r)
+	resp, err := b.answer.Page(src, r)
 	if err != nil {
 		return nil, err
 	}
-	resp.Revision = b.currentRevision()
+	resp.Revision = b.CurrentRevision()
 	return resp, nil
 }
 
 // at is the TS as of which a revision is read.
 func (b *batch) at(revision int64) (store.TS, error) {
-	compacted := b.meta.compacted
+	compacted := b.meta.Compacted
 	if mutant.Is(mutant.ReadCompactedInTxn) {
 		compacted = 0
 	}
-	if err := readable(revision, b.meta.revision, compacted); err != nil {
+	if err := stored.Readable(revision, b.meta.Revision, compacted); err != nil {
 		return 0, err
 	}
 	if revision >= b.firstRev {
 		return b.revisions[revision-b.firstRev], nil
 	}
-	return revisionTS(b.src.view, revision)
+	return stored.RevisionTS(b.Src.View, revision)
 }
 
 func (b *batch) compact(r *kvpb.CompactRequest) (*kvpb.CompactResponse, error) {
-	if r.Revision <= b.meta.compacted {
-		return nil, errCompacted(r.Revision, b.meta.compacted)
+	if r.Revision <= b.meta.Compacted {
+		return nil, stored.ErrCompacted(r.Revision, b.meta.Compacted)
 	}
 	ts, err := b.at(r.Revision)
 	if err != nil {
 		return nil, err
 	}
-	b.meta.compacted, b.meta.compactedTS = r.Revision, ts
-	b.m.digest.compacted(r.Revision)
-	return &kvpb.CompactResponse{Revision: b.meta.revision, Compacted: r.Revision}, b.m.features.quotas.Compact(ts.Index())
+	b.meta.Compacted, b.meta.CompactedTS = r.Revision, ts
+	b.m.digest.Compacted(r.Revision)
+	return &kvpb.CompactResponse{Revision: b.meta.Revision, Compacted: r.Revision}, b.m.features.compacted(ts.Index())
 }

@@ -2,10 +2,10 @@ package mvcc
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
@@ -25,7 +25,7 @@ func TestOverlappingChanges(t *testing.T) {
 				t.Fatal(err)
 			}
 			err = view.Versions(func(m store.Mutation) error {
-				if m.Key[0] == prefixChange && written[string(m.Key)] {
+				if m.Key[0] == stored.PrefixChange && written[string(m.Key)] {
 					return nil
 				}
 				written[string(m.Key)] = true
@@ -36,7 +36,7 @@ func TestOverlappingChanges(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		m, err := Open(both, p.meta.index)
+		m, err := Open(both, p.meta.Index)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -59,29 +59,6 @@ func TestOverlappingChanges(t *testing.T) {
 		slices.Reverse(got)
 		if !slices.EqualFunc(got, p.events, func(a, b *kvpb.Event) bool { return a.Kv.ModRevision == b.Kv.ModRevision && a.Sub == b.Sub }) {
 			t.Errorf("seed %d: %d versions differ from the %d events", seed, len(got), len(p.events))
-		}
-	}
-}
-
-// After a rollback, a release replays entries over this program's records, so both must split them
-// at the same revisions.
-func TestChangesAreSplitAsByTheReleases(t *testing.T) {
-	for _, c := range []struct {
-		release  string
-		revMeta  revisionMeta
-		keyBytes int
-		want     int64 // revisions in the first record
-	}{
-		{"2669586", revisionMeta{}, 1017, 32},
-		{"152edad", revisionMeta{time: 1}, 3268, 9},
-	} {
-		b := &batch{m: &Machine{limits: defaultLimits}, revMeta: c.revMeta, changes: []*version{{key: []byte(strings.Repeat("k", c.keyBytes))}}}
-		for len(b.muts) == 0 {
-			b.meta.revision++
-			b.keepChanges(b.meta.revision, len(b.changes))
-		}
-		if got := b.meta.revision - 1; got != c.want {
-			t.Errorf("%d revisions in a record, %s has %d", got, c.release, c.want)
 		}
 	}
 }

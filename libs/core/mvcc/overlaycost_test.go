@@ -19,12 +19,12 @@ func workOf(f *fixture, cost *costState, text string) (work int) {
 	for line := range strings.Lines(text) {
 		e.Commands = append(e.Commands, parse(f.t, line, &command.Command{}))
 	}
-	view, err := f.st.Read(store.EndOf(f.meta.index))
+	view, err := f.st.Read(store.EndOf(f.meta.Index))
 	must(f.t, err)
 	defer view.Close()
 	b := newBatch(f.Machine, view, 0)
 	defer b.close()
-	cost.keys, b.src.live = 0, nil
+	cost.keys, b.Src.Live = 0, nil
 	results, err := b.entry(&e)
 	must(f.t, err)
 	for i, res := range results {
@@ -32,8 +32,7 @@ func workOf(f *fixture, cost *costState, text string) (work int) {
 			f.t.Fatalf("command %d: %v", i, res.Err)
 		}
 	}
-	o := b.src.over
-	return cost.keys + o.visits + o.versionSums.visits + o.hideSums.visits + b.src.sums.visits
+	return cost.keys + b.Src.Overlay.Work() + b.Src.Sums.Visits
 }
 
 // Eight times the size must take far less than 64 times the work.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
 // prefetch loads the records of the single keys that a transaction deletes into the cache of recent writes.
@@ -25,11 +27,11 @@ func (b *batch) prefetch(ops []*kvpb.RequestOp) error {
 	}
 	slices.SortFunc(keys, bytes.Compare)
 	first, end := keys[0], append(bytes.Clone(keys[len(keys)-1]), 0)
-	if between, err := b.src.about(first, end); err != nil || between > walkMax*len(keys) {
+	if between, err := b.Src.About(first, end); err != nil || between > pending.WalkMax*len(keys) {
 		return err
 	}
-	lower, upper := userBounds(first, end)
-	it := b.src.iterator(lower, upper, false)
+	lower, upper := stored.UserBounds(first, end)
+	it := b.Src.Iterator(lower, upper, false)
 	defer it.Close()
 	for it.Next() {
 		key := it.Key()[1:]
@@ -39,11 +41,11 @@ func (b *batch) prefetch(ops []*kvpb.RequestOp) error {
 		if len(keys) == 0 || !bytes.Equal(keys[0], key) {
 			continue
 		}
-		rec, err := decodeRecord(key, it.Value())
+		rec, err := stored.DecodeRecord(key, it.Value())
 		if err != nil {
 			return err
 		}
-		b.m.hot.set(&version{key: key, rec: &rec})
+		b.m.hot.Set(&pending.Version{Key: key, Rec: &rec})
 	}
 	return it.Err()
 }
@@ -53,12 +55,12 @@ func (b *batch) prefetch(ops []*kvpb.RequestOp) error {
 func (b *batch) uncached(ops []*kvpb.RequestOp) [][]byte {
 	keys := make([][]byte, 0, len(ops))
 	for _, op := range ops {
-		if r := op.GetDeleteRange(); r != nil && len(r.RangeEnd) == 0 && !r.PrevKv && b.src.over.find(r.Key, b.src.ts) == nil {
+		if r := op.GetDeleteRange(); r != nil && len(r.RangeEnd) == 0 && !r.PrevKv && b.Src.Overlay.Find(r.Key, b.Src.TS) == nil {
 			keys = append(keys, r.Key)
 		}
 	}
 	n := 0
-	for i, place := range b.m.hot.findAll(keys) {
+	for i, place := range b.m.hot.FindAll(keys) {
 		if place == nil {
 			keys[n] = keys[i]
 			n++
@@ -75,10 +77,10 @@ func (m *Machine) lookups(entries []Entry) iter.Seq[[]byte] {
 		for _, e := range entries {
 			for _, c := range e.Commands {
 				for _, key := range keysOf(c) {
-					if _, _, known := m.hot.get(key); known || len(key) == 0 {
+					if _, _, known := m.hot.Get(key); known || len(key) == 0 {
 						continue
 					}
-					buf = appendUserKey(buf[:0], key)
+					buf = stored.AppendUserKey(buf[:0], key)
 					if !yield(buf) {
 						return
 					}

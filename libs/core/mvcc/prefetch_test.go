@@ -9,6 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
 )
@@ -29,7 +30,7 @@ func TestDeletesOfManyKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			txn := &kvpb.TxnRequest{}
-			list := []*command.Command{grantCommand(1), grantCommand(2), putCommand("large", make([]byte, chunkBytes+1))}
+			list := []*command.Command{grantCommand(1), grantCommand(2), putCommand("large", make([]byte, stored.ChunkBytes+1))}
 			for n := range 900 {
 				key := fmt.Sprintf("key/%04d", 899-n)
 				if lease := int64(n % 3); lease > 0 {

@@ -5,12 +5,13 @@ import (
 	"slices"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
-	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -56,8 +57,8 @@ type history struct {
 
 func newHistory(t *testing.T, g *generator, count int) *history {
 	h := &history{g: g, limits: defaultLimits, model: newModel(modelWindow, modelLeaseKeys)}
-	h.limits.dedupIDs, h.limits.leaseKeys, h.limits.events = modelWindow, modelLeaseKeys, 7
-	h.limits.dedupGrowth = 0 // the model evicts at once
+	h.limits.dedup.IDs, h.limits.leaseKeys, h.limits.events = modelWindow, modelLeaseKeys, 7
+	h.limits.dedup.Growth = 0 // the model evicts at once
 	h.limits.segmentKeys = 4 + g.IntN(8+g.bulk/4)
 	h.limits.tombstoneKeys = h.limits.segmentKeys
 	h.limits.prefetchKeys, h.limits.prefetchAfter = 2, 0

@@ -3,14 +3,18 @@ package mvcc
 import (
 	"errors"
 
+	"github.com/tidwall/btree"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/core/mvcc/internal/buckets"
-	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/lockqueue"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/query"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
-	"github.com/tidwall/btree"
 )
 
 // Published is the state as of one applied entry. It does not change and may be
@@ -49,18 +53,16 @@ type Published struct {
 	Judge *auth.View
 
 	m        *Machine
-	segments *btree.BTreeG[*segment]
-	queues   queue
+	segments *btree.BTreeG[*stored.Segment]
+	queues   lockqueue.View
 	budget   Budget
 
-	journaled uint64           // entries of the journal so far
-	owned     map[uint64]int64 // leases by the id of their owner
-	ids       idWindow
+	owned map[uint64]int64 // leases by the id of their owner
+	ids   dedup.Extent
 
-	rules       *retained.Rules
-	buckets     buckets.Set
-	quotas      []*kvpb.Quota
 	compactedTS store.TS // of the compacted revision
+
+	featureSnapshots
 }
 
 // Within is p for one read, or several, that share a budget.
@@ -85,16 +87,16 @@ func (p *Published) open() (*Published, store.View, error) {
 
 // source reads as of a revision, 0 being the newest. The caller runs done at
 // the end, if there was no error. view is p's own, for looking up the revision.
-func (p *Published) source(view store.View, revision int64) (src *source, done func(), err error) {
+func (p *Published) source(view store.View, revision int64) (src *pending.Source, done func(), err error) {
 	if revision == 0 || revision == p.Revision {
 		src = p.current(view)
-		src.counts, src.revision = p.m.counts, p.Revision
+		src.Counts, src.Revision = p.m.counts, p.Revision
 		return src, func() {}, nil
 	}
-	if err := readable(revision, p.Revision, p.Compacted); err != nil {
+	if err := stored.Readable(revision, p.Revision, p.Compacted); err != nil {
 		return nil, nil, err
 	}
-	ts, err := p.m.revisions.ts(view, revision)
+	ts, err := p.m.revisions.TS(view, revision)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -103,7 +105,7 @@ func (p *Published) source(view store.View, revision int64) (src *source, done f
 		return nil, nil, err
 	}
 	src = p.earlier(old, ts)
-	src.counts, src.revision = p.m.counts, revision
+	src.Counts, src.Revision = p.m.counts, revision
 	return src, old.Close, nil
 }
 
@@ -112,7 +114,7 @@ func (p *Published) source(view store.View, revision int64) (src *source, done f
 func (p *Published) readAt(ts store.TS, revision int64) (store.View, error) {
 	view, err := p.m.st.Read(ts)
 	if errors.Is(err, store.ErrDiscarded) {
-		return nil, errCompacted(revision, p.m.Published().Compacted)
+		return nil, stored.ErrCompacted(revision, p.m.Published().Compacted)
 	}
 	return view, err
 }
@@ -138,12 +140,12 @@ func (p *Published) Range(r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
 	if r.MaxBytes > 0 {
 		bytesMax = int(min(r.MaxBytes, int64(bytesMax)))
 	}
-	page, err := pageOf(src, r, &p.m.limits, bytesMax, false)
+	page, err := query.PageOf(src, r, p.m.limits.segmentKeys, bytesMax, false)
 	if err != nil {
 		return nil, err
 	}
-	page.resp.Revision = p.Revision
-	return page.resp, nil
+	page.Resp.Revision = p.Revision
+	return page.Resp, nil
 }
 
 // Txn answers a transaction that ReadOnly holds for; another is bad_request.
@@ -160,13 +162,13 @@ func (p *Published) Txn(r *kvpb.TxnRequest) (*kvpb.TxnResponse, error) {
 		return nil, err
 	}
 	defer view.Close()
-	path, err := branches(p.current(view), r, nil)
+	path, err := query.Branches(p.current(view), &p.queues, r, nil)
 	if err != nil {
 		return nil, err
 	}
-	o := &reader{p: p, view: view, answer: answer{limits: &p.m.limits, left: p.m.limits.answerBytes, reads: true}}
-	resp, err := runTxn(o, r, &path)
-	if err == nil && o.answer.over {
+	o := &reader{p: p, view: view, answer: query.Answer{SegmentKeys: p.m.limits.segmentKeys, Left: p.m.limits.answerBytes, Reads: true}}
+	resp, err := query.RunTxn(o, r, &path)
+	if err == nil && o.answer.Over {
 		err = api.Errorf(api.KindTooLarge, "the results have more than %d bytes: give the ranges a limit or max_bytes", p.m.limits.answerBytes)
 	}
 	if err != nil {
@@ -181,18 +183,18 @@ var errReadOnly = api.Errorf(api.KindBadRequest, "the transaction can write: it 
 type reader struct {
 	p      *Published
 	view   store.View
-	answer answer
+	answer query.Answer
 }
 
-func (o *reader) currentRevision() int64 { return o.p.Revision }
+func (o *reader) CurrentRevision() int64 { return o.p.Revision }
 
-func (o *reader) getRange(r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
+func (o *reader) Range(r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
 	src, done, err := o.p.source(o.view, r.Revision)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	resp, err := o.answer.page(src, r)
+	resp, err := o.answer.Page(src, r)
 	if err != nil {
 		return nil, err
 	}
@@ -200,8 +202,60 @@ func (o *reader) getRange(r *kvpb.RangeRequest) (*kvpb.RangeResponse, error) {
 	return resp, nil
 }
 
-func (o *reader) put(*kvpb.PutRequest) (*kvpb.PutResponse, error) { return nil, errReadOnly }
+func (o *reader) Put(*kvpb.PutRequest) (*kvpb.PutResponse, error) { return nil, errReadOnly }
 
-func (o *reader) deleteRange(*kvpb.DeleteRangeRequest) (*kvpb.DeleteRangeResponse, error) {
+func (o *reader) DeleteRange(*kvpb.DeleteRangeRequest) (*kvpb.DeleteRangeResponse, error) {
 	return nil, errReadOnly
 }
+
+// Keys is how many live keys there are. It looks at one number for about a hundred of them.
+func (p *Published) Keys() (n int64) {
+	p.segments.Scan(func(s *stored.Segment) bool {
+		n += s.Keys
+		return true
+	})
+	return n
+}
+
+// DigestAt reads the digest as of an earlier index, as far as the store still
+// has it: else it fails with store.ErrNotFound.
+func (p *Published) DigestAt(index uint64) ([32]byte, error) {
+	if index > p.Index {
+		return [32]byte{}, store.ErrNotFound
+	}
+	view, err := p.m.st.Read(store.EndOf(index))
+	if errors.Is(err, store.ErrDiscarded) {
+		return [32]byte{}, store.ErrNotFound
+	} else if err != nil {
+		return [32]byte{}, err
+	}
+	defer view.Close()
+	b, err := view.Get(stored.MetaKey)
+	if err != nil {
+		return [32]byte{}, err
+	}
+	m, err := stored.DecodeMeta(b)
+	if err == nil && m.Index != index { // an older one, which happens to be left
+		err = store.ErrNotFound
+	}
+	return m.Digest, err
+}
+
+// current returns a source for p's own revision. view is as of p.TS.
+func (p *Published) current(view store.View) *pending.Source {
+	return &pending.Source{Reader: stored.Reader{View: view, Segments: p.segments, Budget: p.budget, Live: p.m.live, ViewTS: p.TS}}
+}
+
+// earlier returns a source for a view as of ts, which is before p.TS. If the changes since then are
+// known, it counts with p's segments instead of reading their rows.
+func (p *Published) earlier(view store.View, ts store.TS) *pending.Source {
+	src := &pending.Source{Reader: stored.Reader{View: view, TS: ts, Budget: p.budget, Live: p.m.live, ViewTS: ts}}
+	if later, ok := p.m.live.Changes(ts, p.TS); ok {
+		src.Segments, src.Later = p.segments, later
+	}
+	return src
+}
+
+// Budget is asked by a read now and then whether it may go on, and before it keeps
+// more keys and values in memory, for how many bytes. Its error ends the read.
+type Budget func(bytes int) error

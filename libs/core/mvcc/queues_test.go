@@ -6,11 +6,13 @@ import (
 	"slices"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/lockqueue"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
-	"google.golang.org/protobuf/proto"
 )
 
 // TestQueuesAgainstReading runs the same random commands with queues in memory, with
@@ -19,9 +21,9 @@ func TestQueuesAgainstReading(t *testing.T) {
 	for seed := range uint64(10) {
 		g := &generator{Rand: rand.New(rand.NewPCG(seed, 8)), revision: 1, keys: contenderKeys(9), model: newModel(8, 100), bulk: 12}
 		var machines []*Machine
-		for _, room := range []int{0, 15 * placeBytes, queueBytesMax} {
+		for _, room := range []int{0, 15 * lockqueue.PlaceBytes, queueBytesMax} {
 			l := defaultLimits
-			l.dedupIDs, l.leaseKeys, l.queueBytes = 8, 100, room
+			l.dedup.IDs, l.leaseKeys, l.queueBytes = 8, 100, room
 			m, err := open(memstore.New(nil).State(), 0, l)
 			if err != nil {
 				t.Fatal(err)
@@ -53,7 +55,7 @@ func TestQueuesAgainstReading(t *testing.T) {
 				}
 			}
 		}
-		if with := machines[2].queues.tree.Len(); with == 0 {
+		if with := machines[2].queues.Tree.Len(); with == 0 {
 			t.Fatal("no queue was kept in memory")
 		}
 	}

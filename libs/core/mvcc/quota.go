@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/quotas"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -47,31 +48,31 @@ func (p *Published) QuotaStep() *command.Command {
 }
 
 func (s *featureStore) ReadEntry(index uint64) (store.View, error) {
-	return s.b.m.st.Read(store.EndOf(min(index, s.b.m.meta.index)))
+	return s.b.m.st.Read(store.EndOf(min(index, s.b.m.meta.Index)))
 }
 
 func (s *featureStore) Sizes(sub int) (key []byte, before, after int64) {
-	v := s.b.changes[sub]
-	before, after = int64(v.replaced), int64(v.rec.size)
-	if v.deleted {
+	v := s.b.Changes[sub]
+	before, after = int64(v.Replaced), int64(v.Rec.Size)
+	if v.Deleted {
 		after = -1
 	}
-	if v.adds > 0 || v.deleted && v.adds == 0 {
+	if v.Adds > 0 || v.Deleted && v.Adds == 0 {
 		before = -1
 	}
-	return v.key, before, after
+	return v.Key, before, after
 }
 
-func (s *featureStore) Lease(sub int) int64 { return s.b.changes[sub].rec.lease }
+func (s *featureStore) Lease(sub int) int64 { return s.b.Changes[sub].Rec.Lease }
 
 func (s *featureStore) Deferred(fn func(key []byte, before int64) error) error {
 	for _, r := range s.b.deferred.ranges {
-		err := s.b.src.scanDeferred(r, true, &s.b.m.limits, func(i *item) error {
-			rec, err := i.head()
+		err := scanDeferred(&s.b.Src, r, true, &s.b.m.limits, func(i *stored.Item) error {
+			rec, err := i.Head()
 			if err != nil {
 				return err
 			}
-			return fn(i.key, int64(rec.size))
+			return fn(i.Key, int64(rec.Size))
 		})
 		if err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retention"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
 // CheckRangeAt is Check for a read as of a revision or a time.
@@ -49,7 +50,7 @@ func (p *Published) RangeAt(r *kvpb.RangeAtRequest, now int64) (*kvpb.RangeAtRes
 		}
 	}
 	if len(r.Key) == 0 {
-		err = readable(resp.AtRevision, p.Revision, p.Compacted)
+		err = stored.Readable(resp.AtRevision, p.Revision, p.Compacted)
 	} else if err = p.rangeUncompacted(r, resp); api.KindOf(err) == api.KindCompacted {
 		err = history.RangeAt(r, resp, p.m.limits.answerBytes, state.Spend)
 	}

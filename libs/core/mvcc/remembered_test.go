@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/query"
 )
 
 const whyResultsAreStable = `A result that is remembered with a message id must not change, not even its error text.
@@ -45,8 +46,8 @@ func TestRememberedResultsAreStable(t *testing.T) {
 		})
 	}
 	// Provoking this one takes 64 MiB of values.
-	if want := "sorting takes more than 67108864 bytes of keys and values: narrow the range or sort by key"; errSortTooLarge.Message != want {
-		t.Errorf("\n got: %s\nwant: %s", errSortTooLarge.Message, want)
+	if want := "sorting takes more than 67108864 bytes of keys and values: narrow the range or sort by key"; query.ErrSortTooLarge.Message != want {
+		t.Errorf("\n got: %s\nwant: %s", query.ErrSortTooLarge.Message, want)
 	}
 	if want := "a user or role would exceed 768 KiB: use shorter or fewer permissions and roles"; errAuthRowTooLarge.Message != want {
 		t.Errorf("\n got: %s\nwant: %s", errAuthRowTooLarge.Message, want)
@@ -67,13 +68,13 @@ func (f *fixture) applyTimed(c *command.Command) *Result {
 
 // remembered applies a command with a new message id, and describes what is remembered.
 func (f *fixture) remembered(c *command.Command) string {
-	c.MsgId, c.RequestHash = fmt.Sprintf("%04d", f.dedup.head), []byte("hash")
-	before := f.dedup.bytes
+	c.MsgId, c.RequestHash = fmt.Sprintf("%04d", f.dedup.Extent().Head), []byte("hash")
+	before := f.dedup.Extent().Bytes
 	res := f.applyTimed(c)
 	if res.Err != nil {
-		return fmt.Sprint(f.dedup.bytes-before, " ", res.Err)
+		return fmt.Sprint(f.dedup.Extent().Bytes-before, " ", res.Err)
 	}
-	return fmt.Sprint(f.dedup.bytes - before)
+	return fmt.Sprint(f.dedup.Extent().Bytes - before)
 }
 
 // setUp applies a line "N x COMMAND".

@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/restore"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -34,7 +35,7 @@ func newRetentionFixture(t *testing.T) *retentionFixture {
 // custom applies an entry that does what no single command does.
 func (f *fixture) custom(fill func(*batch) error) {
 	must(f.t, (&loadTarget{m: f.Machine}).entry(f.Published().Index+1, 1, func(b *batch) error {
-		b.revMeta = b.revisionMetaFor(&command.Command{})
+		b.RevMeta = b.revisionMetaFor(&command.Command{})
 		if err := fill(b); err != nil {
 			return err
 		}
@@ -311,7 +312,7 @@ func TestLargeDeleteIsRetained(t *testing.T) {
 	f := newRetentionFixture(t)
 	f.limits.retention.CopyBytes = 1 << 20
 	f.do(retainCommand("k", 2, 0))
-	value := func(i int) string { return strings.Repeat(fmt.Sprint(i), chunkBytes+1) }
+	value := func(i int) string { return strings.Repeat(fmt.Sprint(i), stored.ChunkBytes+1) }
 	for i := range 6 {
 		f.put(fmt.Sprint("k", i), value(i))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/restore"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -121,11 +122,11 @@ func TestCompactedVersionsReadOneVersionPerKey(t *testing.T) {
 func TestVersionsOfALargeRevision(t *testing.T) {
 	f := newRetentionFixture(t)
 	var puts []*command.Command
-	for i := range 3*blockChanges + 1 {
+	for i := range 3*stored.BlockChanges + 1 {
 		puts = append(puts, putCommand(fmt.Sprintf("k%03d", i), nil))
 	}
 	f.do(append(puts, deleteCommand("k", "l"), putCommand("z", nil))...)
-	for _, limit := range []int64{blockChanges - 1, blockChanges, 1 + blockChanges/2} {
+	for _, limit := range []int64{stored.BlockChanges - 1, stored.BlockChanges, 1 + stored.BlockChanges/2} {
 		all, _ := allVersions(t, f.Published(), &kvpb.VersionsRequest{Key: []byte("k"), RangeEnd: []byte("l"), Limit: limit})
 		for i, e := range all {
 			if want := fmt.Sprintf("k%03d", len(puts)-1-i%len(puts)); string(e.Kv.Key) != want || isDelete(e) != (i < len(puts)) {

@@ -1,10 +1,8 @@
 package mvcc
 
 import (
-	"fmt"
-
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
 // RevisionAt returns the revision that was current at a time: the newest one whose time is
@@ -26,7 +24,7 @@ func (p *Published) RevisionAt(time, now int64) (int64, error) {
 	defer view.Close()
 	// Binary search: low is not after the time, and all revisions above high are.
 	low, high := max(p.Compacted, 1), p.Revision
-	lowTime, err := revisionTime(view, low)
+	lowTime, err := stored.RevisionTime(view, low)
 	if err != nil {
 		return 0, err
 	}
@@ -35,7 +33,7 @@ func (p *Published) RevisionAt(time, now int64) (int64, error) {
 	}
 	for low < high {
 		middle := high - (high-low)/2
-		at, err := revisionTime(view, middle)
+		at, err := stored.RevisionTime(view, middle)
 		switch {
 		case err != nil:
 			return 0, err
@@ -59,19 +57,4 @@ func (p *Published) errBeforeHistory(time, first int64) *api.Error {
 	}
 	e.Compacted = p.Compacted
 	return e
-}
-
-// revisionTime returns the time of a readable revision, 0 if it has none.
-func revisionTime(view store.View, revision int64) (int64, error) {
-	if revision <= 1 {
-		return 0, nil
-	}
-	r, err := findChange(view, api.Position{Revision: revision})
-	if err != nil {
-		return 0, err
-	}
-	if r == nil {
-		return 0, fmt.Errorf("%w: revision %d has no change record", store.ErrCorrupt, revision)
-	}
-	return r.revMeta.time, nil
 }

@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
 // TestRevisionCache: only the first read at a revision looks for its change record, and revisions
 // that share a slot stay apart.
 func TestRevisionCache(t *testing.T) {
 	f := newFixture(t)
-	for revision := 2; revision < 3*len(revisionCache{}); revision++ {
+	for revision := 2; revision < 3*len(stored.RevisionCache{}); revision++ {
 		f.apply(putCommand("k", []byte(strconv.Itoa(revision))))
 	}
 	st := &countingState{State: f.st}

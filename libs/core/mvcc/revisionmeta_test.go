@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
-	"google.golang.org/protobuf/proto"
 )
 
 // at applies commands in an entry with a time.
@@ -50,12 +52,12 @@ func TestAuthorsAndRefusedNotes(t *testing.T) {
 	put := noted("why", putCommand("k", nil))
 	put.GetPut().TtlMillis = 1000
 	kv := f.at(10, by("1", put)).Events[0].Kv
-	if got := revisionMetaOf(kv); got != (revisionMeta{10, "root", "why"}) {
+	if got := stored.RevisionMetaOf(kv); got != (stored.RevisionMeta{Time: 10, Author: "root", Note: "why"}) {
 		t.Errorf("a put by root: %+v", got)
 	}
 	expire := &command.Expire{Keys: []*command.ExpireKey{{Key: kv.Key, ModRevision: kv.ModRevision}}}
 	e := f.at(20, &command.Command{Op: &command.Command_Expire{Expire: expire}}).Events[0]
-	if !e.Expired || revisionMetaOf(e.Kv) != (revisionMeta{time: 20}) {
+	if !e.Expired || stored.RevisionMetaOf(e.Kv) != (stored.RevisionMeta{Time: 20}) {
 		t.Errorf("an expiry: %v", e)
 	}
 }
@@ -74,7 +76,7 @@ func TestRepeatedTxnKeepsItsMetadata(t *testing.T) {
 	}}}}), "id")
 	first, again := f.at(10, c).Results[0][0], f.at(20, c).Results[0][0]
 	kv := first.Response.(*kvpb.TxnResponse).Responses[1].GetRange().Kvs[0]
-	if revisionMetaOf(kv) != (revisionMeta{time: 10, note: "why"}) || !again.Duplicate || !proto.Equal(first.Response, again.Response) {
+	if stored.RevisionMetaOf(kv) != (stored.RevisionMeta{Time: 10, Note: "why"}) || !again.Duplicate || !proto.Equal(first.Response, again.Response) {
 		t.Errorf("%v, then %v", first.Response, again.Response)
 	}
 }

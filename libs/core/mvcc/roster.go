@@ -8,12 +8,13 @@ import (
 
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // The roster is one row, which a cluster of version 0 does not have.
-var rosterKey = []byte{prefixRoster}
+var rosterKey = []byte{stored.PrefixRoster}
 
 func readRoster(view store.View) (*command.Roster, error) {
 	b, err := view.Get(rosterKey)
@@ -28,7 +29,7 @@ func readRoster(view store.View) (*command.Roster, error) {
 // RosterIn finds the roster among the rows of a state; nil where it is not.
 func RosterIn(rows []store.Mutation) (*command.Roster, error) {
 	for _, m := range rows {
-		if len(m.Key) == 1 && m.Key[0] == prefixRoster {
+		if len(m.Key) == 1 && m.Key[0] == stored.PrefixRoster {
 			return decodeRoster(m.Value)
 		}
 	}
@@ -65,7 +66,7 @@ func (b *batch) setRoster(next *command.Roster) error {
 		return err
 	}
 	b.roster = next
-	b.muts = append(b.muts, b.row(rosterKey, encoded))
-	b.m.digest.roster(encoded)
+	b.Muts = append(b.Muts, b.Row(rosterKey, encoded))
+	b.m.digest.Roster(encoded)
 	return nil
 }

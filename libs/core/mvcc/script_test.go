@@ -10,13 +10,15 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
-	"google.golang.org/protobuf/encoding/prototext"
-	"google.golang.org/protobuf/proto"
 )
 
 // TestScripts runs testdata/scripts. Requests are written as prototext, one a line.
@@ -59,7 +61,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "new":
 		l := defaultLimits
 		for name, to := range map[string]*int{
-			"dedup-ids": &l.dedupIDs, "dedup-bytes": &l.dedupBytes, "dedup-result": &l.dedupResult,
+			"dedup-ids": &l.dedup.IDs, "dedup-bytes": &l.dedup.Bytes, "dedup-result": &l.dedup.ResultBytes,
 			"delete-keys": &l.deleteKeys, "lease-keys": &l.leaseKeys, "answer-bytes": &l.answerBytes, "events": &l.events,
 		} {
 			d.MaybeScanArgs(t, name, to)
@@ -116,10 +118,10 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "changes":
 		view, _ := s.node.State().Read(s.m.Published().TS)
 		defer view.Close()
-		it := view.Scan([]byte{prefixChange}, []byte{prefixChange + 1}, false)
+		it := view.Scan([]byte{stored.PrefixChange}, []byte{stored.PrefixChange + 1}, false)
 		for it.Next() {
-			r, _ := changeRecordAt(it)
-			fmt.Fprintf(&out, "%d-%d/%d ", r.first, r.last, r.block)
+			r, _ := stored.ChangeRecordAt(it)
+			fmt.Fprintf(&out, "%d-%d/%d ", r.First, r.Last, r.Block)
 		}
 		fmt.Fprintln(&out)
 	default:

@@ -1,86 +1,23 @@
 package mvcc
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"slices"
 	"testing"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/query"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
-
-// sortWhole is what a sorted range is: everything, sorted, cut at the page's end.
-func sortWhole(p *page, all []*kvpb.KeyValue) {
-	slices.SortStableFunc(all, func(a, b *kvpb.KeyValue) int {
-		if p.r.SortOrder == kvpb.RangeRequest_DESCEND {
-			a, b = b, a
-		}
-		ra, rb := record{version: a.Version, create: a.CreateRevision, mod: a.ModRevision, value: a.Value},
-			record{version: b.Version, create: b.CreateRevision, mod: b.ModRevision, value: b.Value}
-		return compareBy(p.r.SortTarget, &ra, &rb)
-	})
-	p.resp.Count = int64(len(all))
-	for _, kv := range all {
-		if p.r.KeysOnly {
-			kv.Value = nil
-		}
-		size := len(kv.Key) + len(kv.Value) + kvOverheadBytes
-		p.cut = len(p.resp.Kvs) > 0 && p.bytes+size > p.bytesMax
-		if p.cut || p.limit > 0 && int64(len(p.resp.Kvs)) == p.limit {
-			p.resp.More = true
-			return
-		}
-		p.bytes += size
-		p.resp.Kvs = append(p.resp.Kvs, kv)
-	}
-}
-
-// However a page ends, and whoever asks, a log entry included, it is the beginning
-// of the whole, sorted.
-func TestSortedPageIsTheFirstOfAll(t *testing.T) {
-	g := rand.New(rand.NewPCG(15, 2))
-	f := newFixture(t)
-	for range 150 {
-		f.apply(putCommand(fmt.Sprint("k", g.IntN(60)), bytes.Repeat([]byte{byte('a' + g.IntN(3))}, g.IntN(200))))
-	}
-	f.apply(putCommand("k", bytes.Repeat([]byte("b"), chunkBytes+1)))
-	view, err := f.node.State().Read(f.Published().TS)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer view.Close()
-	whole, err := f.Published().Range(&kvpb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")})
-	if err != nil || whole.More {
-		t.Fatal(err)
-	}
-	for range 500 {
-		r := &kvpb.RangeRequest{
-			Key: []byte("k"), RangeEnd: []byte("l"), KeysOnly: g.IntN(3) == 0, Limit: max(0, g.Int64N(40)-10),
-			SortOrder: kvpb.RangeRequest_SortOrder(g.IntN(3)), SortTarget: kvpb.RangeRequest_SortTarget(1 + g.IntN(4)),
-		}
-		bytesMax := 1 + g.IntN(8000)
-		want := &page{r: r, resp: &kvpb.RangeResponse{}, limit: r.Limit, bytesMax: bytesMax}
-		sortWhole(want, proto.CloneOf(whole).Kvs)
-		got, err := pageOf(&source{view: view}, r, &f.limits, bytesMax, g.IntN(2) == 0)
-		if err != nil || !proto.Equal(got.resp, want.resp) || got.cut != want.cut || got.bytes != want.bytes {
-			t.Fatalf("%v in %d bytes:\ngot  %d keys, cut %v, %d bytes, %v\nwant %d keys, cut %v, %d bytes",
-				r, bytesMax, len(got.resp.Kvs), got.cut, got.bytes, err, len(want.resp.Kvs), want.cut, want.bytes)
-		}
-	}
-}
 
 // A sorted read keeps a page in memory, however large the range is. Only a log
 // entry is refused for the size of the range, as entries always were.
 func TestSortedReadKeepsAPage(t *testing.T) {
 	f := newFixture(t)
 	value := make([]byte, api.MaxRequestBytes-100)
-	count := sortBytesMax/len(value) + 1
+	count := query.SortBytesMax/len(value) + 1
 	for i := range count {
 		f.apply(putCommand(fmt.Sprintf("k%03d", i), value))
 	}
@@ -110,7 +47,7 @@ func TestSortedReadKeepsAPage(t *testing.T) {
 // and before it takes memory.
 func TestBudgetEndsReads(t *testing.T) {
 	f := newFixture(t)
-	for i := range 3 * budgetEvery {
+	for i := range 3 * stored.BudgetEvery {
 		f.apply(putCommand(fmt.Sprintf("k%04d", i), []byte("v")))
 	}
 	over := errors.New("over")

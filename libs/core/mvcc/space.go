@@ -4,6 +4,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
@@ -57,19 +58,7 @@ func (p *Published) AddsData(c *command.Command) bool {
 		old := p.rules.Find(string(op.Retain.Prefix), false)
 		return op.Retain.Versions > 0 && (old == nil || op.Retain.Versions > old.Policy.Versions)
 	case *command.Command_Txn:
-		return anyOp(op.Txn, func(op *kvpb.RequestOp) bool { return op.GetPut() != nil })
-	}
-	return false
-}
-
-// anyOp reports whether fn is true for an operation in any branch of a transaction.
-func anyOp(t *kvpb.TxnRequest, fn func(*kvpb.RequestOp) bool) bool {
-	for _, ops := range [][]*kvpb.RequestOp{t.GetSuccess(), t.GetFailure()} {
-		for _, op := range ops {
-			if fn(op) || anyOp(op.GetTxn(), fn) {
-				return true
-			}
-		}
+		return query.AnyOp(op.Txn, func(op *kvpb.RequestOp) bool { return op.GetPut() != nil })
 	}
 	return false
 }
@@ -98,7 +87,7 @@ func (p *Published) helps(c *command.Command) bool {
 	case *command.Command_DeleteRange:
 		return p.hasKeys(op.DeleteRange)
 	case *command.Command_Txn:
-		return anyOp(op.Txn, func(op *kvpb.RequestOp) bool { return op.GetDeleteRange() != nil && p.hasKeys(op.GetDeleteRange()) })
+		return query.AnyOp(op.Txn, func(op *kvpb.RequestOp) bool { return op.GetDeleteRange() != nil && p.hasKeys(op.GetDeleteRange()) })
 	case *command.Command_LeaseRevoke:
 		exists, err := p.HasLeases([]int64{op.LeaseRevoke.Id})
 		return err == nil && exists[0]

@@ -6,7 +6,10 @@ import (
 	"github.com/kvorum/kvorum/libs/core/bucket"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/buckets"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
@@ -60,7 +63,7 @@ func (p *Published) Cost(c *command.Command, scan bool) (Cost, error) {
 	case *command.Command_DeleteRange:
 		k.deleteRange(op.DeleteRange)
 	case *command.Command_Txn:
-		anyOp(op.Txn, func(op *kvpb.RequestOp) bool {
+		query.AnyOp(op.Txn, func(op *kvpb.RequestOp) bool {
 			if r := op.GetDeleteRange(); r != nil {
 				k.deleteRange(r)
 			}
@@ -118,8 +121,8 @@ func (k *costEstimate) deleteRange(r *kvpb.DeleteRangeRequest) {
 	}
 	k.keys(r.Key, r.RangeEnd, plainDelete, func([]byte) int { return 1 })
 	if src := k.p.current(nil); !k.scan && k.p.Roster.GetVersion() >= roster.Version6 {
-		if about, _ := src.about(r.Key, r.RangeEnd); about > k.p.m.limits.large.entryChanges {
-			k.err = src.segmentsFrom(r.Key, r.RangeEnd, k.segment)
+		if about, _ := src.About(r.Key, r.RangeEnd); about > k.p.m.limits.large.entryChanges {
+			k.err = src.SegmentsFrom(r.Key, r.RangeEnd, k.segment)
 		}
 	}
 }
@@ -144,23 +147,23 @@ func (k *costEstimate) keys(key, end []byte, kind deletionKind, weight func(key 
 	if !k.scan && k.p.rules.Overlaps(key, end) {
 		k.CopyBytes += int64(k.p.m.limits.retention.CopyBytes)
 	}
-	k.read(func(src *source) error {
-		return src.scan(key, end, false, func(i *item) (bool, error) {
-			k.key(i.key, kind)
-			k.left -= weight(i.key)
+	k.read(func(src *pending.Source) error {
+		return src.Scan(key, end, false, func(i *stored.Item) (bool, error) {
+			k.key(i.Key, kind)
+			k.left -= weight(i.Key)
 			return k.left > 0, nil
 		})
 	})
 }
 
 func (k *costEstimate) lease(id int64, kind deletionKind) {
-	k.read(func(src *source) error {
-		r := rows{view: src.view}
-		l, found, err := r.lease(id)
+	k.read(func(src *pending.Source) error {
+		r := pending.Rows{View: src.View}
+		l, found, err := r.Lease(id)
 		if err != nil || !found {
 			return err
 		}
-		keys, err := r.attached(id, &l)
+		keys, err := r.Attached(id, &l)
 		for _, key := range keys {
 			k.key(key, kind)
 		}
@@ -169,7 +172,7 @@ func (k *costEstimate) lease(id int64, kind deletionKind) {
 }
 
 // read calls fn with the newest state, if it may scan.
-func (k *costEstimate) read(fn func(*source) error) {
+func (k *costEstimate) read(fn func(*pending.Source) error) {
 	if !k.scan || k.left <= 0 || k.err != nil {
 		return
 	}

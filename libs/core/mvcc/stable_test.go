@@ -11,10 +11,11 @@ import (
 	"slices"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/core/store/memstore"
-	"google.golang.org/protobuf/proto"
 )
 
 // hashedState hashes what is written, whatever the order inside one write.
@@ -53,7 +54,7 @@ func TestRowsAreStable(t *testing.T) {
 		g := &generator{Rand: rand.New(rand.NewPCG(seed, 7)), revision: 1, keys: contenderKeys(60), bulk: 90}
 		g.model = newModel(8, 100)
 		l := defaultLimits
-		l.dedupIDs, l.leaseKeys, l.segmentKeys = 8, 100, 4+int(seed)
+		l.dedup.IDs, l.leaseKeys, l.segmentKeys = 8, 100, 4+int(seed)
 		s.State = memstore.New(nil).State()
 		m, err := open(s, 0, l)
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mutant"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
 // Timer tells whoever keeps time of a lease or of a key with a time to live of
@@ -28,49 +29,51 @@ type Timer struct {
 }
 
 // keepTTL brings the index of times to live in line with a change of one key.
-func (b *batch) keepTTL(key []byte, prev, now *record) { keepTTLSince(b, key, prev, now, b.m.elapsed) }
+func (b *batch) keepTTL(key []byte, prev, now *stored.Record) {
+	keepTTLSince(b, key, prev, now, b.m.elapsed)
+}
 
-func keepTTLSince(b *batch, key []byte, prev, now *record, since int64) {
-	if now.ttl == 0 && prev.ttl == 0 {
+func keepTTLSince(b *batch, key []byte, prev, now *stored.Record, since int64) {
+	if now.TTL == 0 && prev.TTL == 0 {
 		return
 	}
-	stateKey := appendTTLKey(b.arena.alloc(1+len(key)), key)
-	if now.ttl == 0 {
-		b.muts = append(b.muts, deletion(stateKey, b.src.ts))
-		b.timers = append(b.timers, Timer{Key: key, Generation: uint64(prev.mod), Gone: true})
+	stateKey := stored.AppendTTLKey(b.Arena.Alloc(1+len(key)), key)
+	if now.TTL == 0 {
+		b.Muts = append(b.Muts, stored.Deletion(stateKey, b.Src.TS))
+		b.timers = append(b.timers, Timer{Key: key, Generation: uint64(prev.Mod), Gone: true})
 		return
 	}
-	b.muts = append(b.muts, b.row(stateKey, appendSince(make([]byte, 0, 8), since), uint64(now.ttl), uint64(now.mod)))
-	b.timers = append(b.timers, Timer{Key: key, TTLMillis: now.ttl, Generation: uint64(now.mod), Since: since})
+	b.Muts = append(b.Muts, b.Row(stateKey, stored.AppendSince(make([]byte, 0, 8), since), uint64(now.TTL), uint64(now.Mod)))
+	b.timers = append(b.timers, Timer{Key: key, TTLMillis: now.TTL, Generation: uint64(now.Mod), Since: since})
 }
 
 // expire deletes what has run out and is still what the proposer saw.
 func (b *batch) expire(r *command.Expire) (*kvpb.LeaseRevokeResponse, error) {
 	if r.Lease != 0 {
-		l, found, err := b.rows.lease(r.Lease)
+		l, found, err := b.Rows.Lease(r.Lease)
 		if mutant.Is(mutant.ExpireAnyGeneration) {
-			r = &command.Expire{Lease: r.Lease, Granted: uint64(l.granted)}
+			r = &command.Expire{Lease: r.Lease, Granted: uint64(l.Granted)}
 		}
-		if err != nil || !found || uint64(l.granted) != r.Granted {
-			return &kvpb.LeaseRevokeResponse{Revision: b.currentRevision()}, err
+		if err != nil || !found || uint64(l.Granted) != r.Granted {
+			return &kvpb.LeaseRevokeResponse{Revision: b.CurrentRevision()}, err
 		}
 		return b.endLease(r.Lease, &l, true)
 	}
 	resp := &kvpb.LeaseRevokeResponse{}
 	for _, k := range r.Keys {
-		prev, found, err := b.src.head(k.Key)
+		prev, found, err := b.Src.Head(k.Key)
 		if err != nil {
 			return nil, err
 		}
-		same := prev.mod == k.ModRevision && (k.TtlMillis == 0 || k.TtlMillis == prev.ttl)
-		if found && prev.ttl > 0 && (same || mutant.Is(mutant.ExpireAnyGeneration)) {
+		same := prev.Mod == k.ModRevision && (k.TtlMillis == 0 || k.TtlMillis == prev.TTL)
+		if found && prev.TTL > 0 && (same || mutant.Is(mutant.ExpireAnyGeneration)) {
 			if err := b.remove(k.Key, &prev, true); err != nil {
 				return nil, err
 			}
 			resp.Deleted++
 		}
 	}
-	resp.Revision = b.currentRevision()
+	resp.Revision = b.CurrentRevision()
 	return resp, nil
 }
 
@@ -84,16 +87,16 @@ func (p *Published) Timers(fn func(Timer) error) error {
 		return err
 	}
 	defer view.Close()
-	err = scanLeases(view, 0, func(id int64, l *lease) (bool, error) {
-		return true, fn(l.timer(id))
+	err = stored.ScanLeases(view, 0, func(id int64, l *stored.Lease) (bool, error) {
+		return true, fn(timerOfLease(id, l))
 	})
 	if err != nil {
 		return err
 	}
 	var words [2]uint64
 	var tail []byte
-	return row.Scan(view, []byte{prefixTTL}, []byte{prefixTTL + 1}, words[:], &tail, func(stateKey []byte) (bool, error) {
-		since, err := ttlSince(stateKey, tail)
+	return row.Scan(view, []byte{stored.PrefixTTL}, []byte{stored.PrefixTTL + 1}, words[:], &tail, func(stateKey []byte) (bool, error) {
+		since, err := stored.TTLSince(stateKey, tail)
 		if err != nil {
 			return false, err
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/kvorum/kvorum/libs/core/mutant"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -16,14 +17,14 @@ import (
 //
 // The records of the compacted revision stay, its events can be asked for, and
 // those of the revision before it, which Events needs.
-func (m *Machine) Trim(max int) (more bool, err error) { return m.TrimUpTo(m.meta.compacted, max) }
+func (m *Machine) Trim(max int) (more bool, err error) { return m.TrimUpTo(m.meta.Compacted, max) }
 
 // TrimUpTo is Trim for a replica that keeps the history of the compactions after a revision.
 func (m *Machine) TrimUpTo(compacted int64, max int) (more bool, err error) {
 	if m.failed != nil {
 		return false, fmt.Errorf("mvcc: failed earlier: %w", m.failed)
 	}
-	compacted = min(compacted, m.meta.compacted)
+	compacted = min(compacted, m.meta.Compacted)
 	bound := compacted - 1
 	if mutant.Is(mutant.TrimCompacted) {
 		bound = compacted + 1
@@ -52,10 +53,10 @@ func (m *Machine) PrepareTrim() error {
 	}
 	defer view.Close()
 	oldest := p.Compacted - 1
-	it := view.Scan(appendChangeKey(nil, 0, 0), appendChangeKey(nil, oldest, 0), false)
+	it := view.Scan(stored.AppendChangeKey(nil, 0, 0), stored.AppendChangeKey(nil, oldest, 0), false)
 	defer it.Close()
 	if it.Next() {
-		oldest, _, err = decodeChangeKey(it.Key())
+		oldest, _, err = stored.DecodeChangeKey(it.Key())
 	}
 	if err = errors.Join(err, it.Err()); err == nil {
 		m.trimmed = oldest
@@ -66,18 +67,18 @@ func (m *Machine) PrepareTrim() error {
 func (m *Machine) trim(max int, bound int64) (more bool, err error) {
 	// No entry writes at this TS to a key that is removed here: what an entry
 	// compacts, an earlier command has made.
-	ts := store.EndOf(m.meta.index)
+	ts := store.EndOf(m.meta.Index)
 	view, err := m.st.Read(ts)
 	if err != nil {
 		return false, err
 	}
 	defer view.Close()
-	it := view.Scan(appendChangeKey(nil, m.trimmed, 0), appendChangeKey(nil, bound, 0), false)
+	it := view.Scan(stored.AppendChangeKey(nil, m.trimmed, 0), stored.AppendChangeKey(nil, bound, 0), false)
 	defer it.Close()
 	var muts []store.Mutation
 	trimmed := bound
 	for it.Next() {
-		revision, _, err := decodeChangeKey(it.Key())
+		revision, _, err := stored.DecodeChangeKey(it.Key())
 		if err != nil {
 			return false, err
 		}
@@ -92,7 +93,7 @@ func (m *Machine) trim(max int, bound int64) (more bool, err error) {
 	}
 	// A change record has the key of its last revision, so PrepareTrim can skip the earlier ones of that entry.
 	from := m.trimmed - min(m.trimmed, store.MaxCommands)
-	if muts, err = trimTransients(muts, view, from, trimmed, ts); err != nil {
+	if muts, err = stored.TrimTransients(muts, view, from, trimmed, ts); err != nil {
 		return false, err
 	}
 	if len(muts) > 0 {

@@ -3,6 +3,8 @@ package mvcc
 import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/conflict"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/query"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
@@ -15,11 +17,11 @@ func RequireVersion7(members *command.Roster, c *command.Command) error {
 	}
 	txn := c.GetTxn()
 	switch {
-	case c.GetPut().GetBucketOwned(), anyOp(txn, func(op *kvpb.RequestOp) bool { return op.GetPut().GetBucketOwned() }):
+	case c.GetPut().GetBucketOwned(), query.AnyOp(txn, func(op *kvpb.RequestOp) bool { return op.GetPut().GetBucketOwned() }):
 		return roster.Require(members, roster.Version7, "a put with bucket_owned")
 	case txn.GetDryRun():
 		return roster.Require(members, roster.Version7, "a dry run")
-	case mayRewrite(txn):
+	case conflict.MayRewrite(txn):
 		return roster.Require(members, roster.Version7, "a transaction that puts and deletes the same key")
 	}
 	return nil

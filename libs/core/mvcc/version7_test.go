@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
@@ -31,7 +32,7 @@ func TestVersion7IsRefusedBefore(t *testing.T) {
 // The event of a put that its own revision deletes has the whole value, until the revision is compacted.
 func TestTransientPut(t *testing.T) {
 	f := newRetentionFixture(t)
-	value := strings.Repeat("transient", chunkBytes/8)
+	value := strings.Repeat("transient", stored.ChunkBytes/8)
 	f.script(`put {key: "other"}`, `put {key: "k" value: "before"}`)
 	c := parse(t, strings.Replace(putThenDelete, "transient", value, 1), &command.Command{})
 	f.do(c, putCommand("other", nil)) // the revisions share a change record
@@ -50,7 +51,7 @@ func TestTransientPut(t *testing.T) {
 	for more := true; more; must(t, err) {
 		more, err = f.Trim(1)
 	}
-	if n := f.stateKeys(prefixTransient); n > 0 {
+	if n := f.stateKeys(stored.PrefixTransient); n > 0 {
 		t.Errorf("%d rows of the put are left after its compaction", n)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retention"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
@@ -88,8 +89,8 @@ func (p *Published) openHistory() (_ *Published, view, compacted store.View, err
 type versionsPage struct {
 	p         *Published
 	r         *kvpb.VersionsRequest
-	src       *source      // as of p
-	before    api.Position // what is at or after it has been looked at
+	src       *pending.Source // as of p
+	before    api.Position    // what is at or after it has been looked at
 	limit     int
 	bytesLeft int
 	resp      *kvpb.VersionsResponse
@@ -114,7 +115,7 @@ func (v *versionsPage) Add(e *kvpb.Event) error {
 		if v.r.KeysOnly {
 			kv.Value = nil
 		}
-		size += kv.DataBytes() + kvOverheadBytes
+		size += kv.DataBytes() + feature.KeyOverheadBytes
 	}
 	if size > v.bytesLeft {
 		v.bytesLeft = 0
@@ -124,11 +125,11 @@ func (v *versionsPage) Add(e *kvpb.Event) error {
 	}
 	v.bytesLeft -= size
 	v.resp.Events = append(v.resp.Events, e)
-	return v.src.spend(size)
+	return v.src.Spend(size)
 }
 
 // compacted adds the versions up to the compacted revision. src is as of that.
-func (v *versionsPage) compacted(src *source) error {
+func (v *versionsPage) compacted(src *pending.Source) error {
 	h := retention.History{Rows: retention.Reader(v.p.state(v.src), v.p.rules), Compacted: v.p.Compacted}
 	return h.Versions(retention.Reader(v.p.state(src), v.p.rules), v.r, v.before, max(v.limit-len(v.resp.Events), 1), v.resp, v)
 }

@@ -5,7 +5,9 @@ import (
 	"math"
 	"slices"
 
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -18,17 +20,17 @@ const changesPerKey = 8
 // the range's keys, it asks the store which entries wrote to the range, and reads only theirs.
 func (v *versionsPage) uncompacted() error {
 	budget := 0
-	scanner, indexed := v.src.view.(store.WriteScanner)
+	scanner, indexed := v.src.View.(store.WriteScanner)
 	if !indexed {
 		budget = math.MaxInt
 	} else if len(v.r.RangeEnd) > 0 {
-		keys, err := v.src.about(v.r.Key, v.r.RangeEnd)
+		keys, err := v.src.About(v.r.Key, v.r.RangeEnd)
 		if err != nil {
 			return err
 		}
 		budget = changesPerKey * (keys + v.limit)
 	}
-	if err := v.walk(func(r *changeRecord, changes int) bool { budget -= changes; return budget >= 0 }); err != nil {
+	if err := v.walk(func(r *stored.ChangeRecord, changes int) bool { budget -= changes; return budget >= 0 }); err != nil {
 		return err
 	}
 	for !v.uncompactedDone() {
@@ -58,11 +60,11 @@ func (v *versionsPage) lastRevision() int64 {
 // entries returns the newest entries that wrote to the range up to lastRevision, newest first:
 // enough to fill the page, or all.
 func (v *versionsPage) entries(scanner store.WriteScanner) (indexes []uint64, all bool, err error) {
-	through, err := revisionTS(v.src.view, v.lastRevision())
+	through, err := stored.RevisionTS(v.src.View, v.lastRevision())
 	if err != nil {
 		return nil, false, err
 	}
-	lower, upper := userBounds(v.r.Key, v.r.RangeEnd)
+	lower, upper := stored.UserBounds(v.r.Key, v.r.RangeEnd)
 	if len(v.r.RangeEnd) == 0 {
 		upper = append(slices.Clone(lower), 0)
 	}
@@ -78,8 +80,8 @@ func (v *versionsPage) entries(scanner store.WriteScanner) (indexes []uint64, al
 	}
 	err = scanner.ScanWrites(lower, upper, through, func(ts store.TS) (bool, error) {
 		calls++
-		if calls%budgetEvery == 0 {
-			if err := v.src.spend(0); err != nil {
+		if calls%stored.BudgetEvery == 0 {
+			if err := v.src.Spend(0); err != nil {
 				return false, err
 			}
 		}
@@ -104,22 +106,22 @@ func (v *versionsPage) walkEntry(index uint64) error {
 		return err
 	}
 	defer view.Close()
-	row, err := view.Get(metaKey)
+	row, err := view.Get(stored.MetaKey)
 	if err != nil {
 		return fmt.Errorf("mvcc: meta record of entry %d: %w", index, err)
 	}
-	m, err := decodeMeta(row)
+	m, err := stored.DecodeMeta(row)
 	if err != nil {
 		return err
 	}
-	if end := (api.Position{Revision: m.revision + 1}); v.before.After(end) {
+	if end := (api.Position{Revision: m.Revision + 1}); v.before.After(end) {
 		v.before = end
 	}
-	return v.walk(func(r *changeRecord, _ int) bool { return r.index == index })
+	return v.walk(func(r *stored.ChangeRecord, _ int) bool { return r.Index == index })
 }
 
 // walk adds the changes before v.before, for as long as take accepts their records.
-func (v *versionsPage) walk(take func(r *changeRecord, changes int) bool) error {
+func (v *versionsPage) walk(take func(r *stored.ChangeRecord, changes int) bool) error {
 	if v.uncompactedDone() {
 		return nil
 	}
@@ -128,24 +130,24 @@ func (v *versionsPage) walk(take func(r *changeRecord, changes int) bool) error 
 	if err != nil {
 		return err
 	}
-	it := v.src.view.Scan(appendChangeKey(nil, v.p.Compacted+1, 0), upper, true)
+	it := v.src.View.Scan(stored.AppendChangeKey(nil, v.p.Compacted+1, 0), upper, true)
 	defer it.Close()
-	var matches []changeRecord
+	var matches []stored.ChangeRecord
 	for !v.uncompactedDone() {
 		if !it.Next() {
 			if err := it.Err(); err != nil {
 				return err
 			}
-			return errMissingChanges(v.lastRevision(), 0)
+			return stored.ErrMissingChanges(v.lastRevision(), 0)
 		}
-		r, err := changeRecordAt(it)
+		r, err := stored.ChangeRecordAt(it)
 		if err != nil {
 			return err
 		}
-		if r.last < v.lastRevision() {
-			return errMissingChanges(v.lastRevision(), 0)
+		if r.Last < v.lastRevision() {
+			return stored.ErrMissingChanges(v.lastRevision(), 0)
 		}
-		first := api.Position{Revision: r.first, Sub: int64(r.block * blockChanges)}
+		first := api.Position{Revision: r.First, Sub: int64(r.Block * stored.BlockChanges)}
 		var changes int
 		if matches, changes, err = v.matches(&r, matches[:0]); err != nil || !take(&r, changes) {
 			return err
@@ -164,49 +166,49 @@ func (v *versionsPage) walk(take func(r *changeRecord, changes int) bool) error 
 // before v.before.
 func (v *versionsPage) recordAfter() ([]byte, error) {
 	revision := v.lastRevision()
-	r, err := findChange(v.src.view, api.Position{Revision: revision})
+	r, err := stored.FindChange(v.src.View, api.Position{Revision: revision})
 	switch {
 	case err != nil:
 		return nil, err
 	case r == nil:
-		return nil, errMissingChanges(revision, 0)
-	case revision == v.before.Revision && !r.complete:
-		return appendChangeKey(nil, revision, int((min(v.before.Sub, math.MaxInt32)-1)/blockChanges)+1), nil
+		return nil, stored.ErrMissingChanges(revision, 0)
+	case revision == v.before.Revision && !r.Complete:
+		return stored.AppendChangeKey(nil, revision, int((min(v.before.Sub, math.MaxInt32)-1)/stored.BlockChanges)+1), nil
 	}
-	return appendChangeKey(nil, r.last+1, 0), nil
+	return stored.AppendChangeKey(nil, r.Last+1, 0), nil
 }
 
 // matches appends the record as it is at each of its changes that the page needs.
-func (v *versionsPage) matches(r *changeRecord, matches []changeRecord) (_ []changeRecord, changes int, err error) {
+func (v *versionsPage) matches(r *stored.ChangeRecord, matches []stored.ChangeRecord) (_ []stored.ChangeRecord, changes int, err error) {
 	for ; ; changes++ {
-		if ok, err := r.next(); err != nil {
+		if ok, err := r.Next(); err != nil {
 			return nil, 0, err
 		} else if !ok {
-			return matches, changes, v.src.spend(0)
+			return matches, changes, v.src.Spend(0)
 		}
-		if v.before.After(r.at) && r.at.Revision > v.p.Compacted && contains(v.r.Key, v.r.RangeEnd, r.key) {
+		if v.before.After(r.At) && r.At.Revision > v.p.Compacted && keyspace.Contains(v.r.Key, v.r.RangeEnd, r.Key) {
 			matches = append(matches, *r)
 		}
 	}
 }
 
 // addChanges adds changes, the last one first.
-func (v *versionsPage) addChanges(changes []changeRecord) error {
+func (v *versionsPage) addChanges(changes []stored.ChangeRecord) error {
 	var values valueReader
 	defer func() { values.close() }()
 	for _, r := range slices.Backward(changes) {
-		if v.Full(r.at) {
+		if v.Full(r.At) {
 			return nil
 		}
-		if values.revision != r.at.Revision {
+		if values.revision != r.At.Revision {
 			values.close()
-			values = valueReader{p: v.p, revision: r.at.Revision, ts: r.ts, revMeta: r.revMeta}
+			values = valueReader{p: v.p, revision: r.At.Revision, ts: r.TS, revMeta: r.RevMeta}
 		}
 		e, err := values.event(&r, v.r.PrevKv)
 		if err != nil {
 			return err
 		}
-		e.Sub = r.at.Sub
+		e.Sub = r.At.Sub
 		if err := v.Add(e); err != nil || v.resp.More {
 			return err
 		}

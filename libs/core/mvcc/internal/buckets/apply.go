@@ -71,6 +71,10 @@ func Open(view store.View, s Store, rules *retention.Applier, stepKeys int) (*Ap
 // Set returns the buckets.
 func (a *Applier) Set() Set { return a.buckets }
 
+// Claims implements feature.Owner. Without a bucket, the key stays an ordinary one: a bucket that is created
+// later adopts it.
+func (a *Applier) Claims(key []byte) bool { return a.buckets.Find(string(api.BucketOf(key))) != nil }
+
 func (a *Applier) version() uint32 { return a.store.Command().Roster.GetVersion() }
 
 // Apply implements feature.Applier.
@@ -105,7 +109,7 @@ func (a *Applier) setBucket(r *kvpb.BucketSetRequest, id uint64) (*kvpb.BucketRe
 	case (old == nil || old.deleting()) && r.Update:
 		return nil, errNoBucket(r.Name)
 	case old.deleting():
-		return nil, ErrBeingDeleted
+		return nil, errBeingDeleted
 	case old == nil && len(a.buckets) >= api.MaxBuckets:
 		return nil, api.Errorf(api.KindTooLarge, "there are %d buckets already: delete one first", len(a.buckets))
 	case old == nil:

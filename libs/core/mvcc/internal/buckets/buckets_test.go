@@ -18,14 +18,13 @@ import (
 
 type testState struct{ *featuretest.Store }
 
-func (s testState) Record(key []byte) (*retained.Version, error) { return s.Get(key) }
-func (s testState) LastAt(int64) (feature.State, error)          { return nil, errors.ErrUnsupported }
+func (s testState) LastAt(int64) (feature.State, error) { return nil, errors.ErrUnsupported }
 
 // testKeys implements Store. Buckets own all its keys.
 type testKeys struct{ *featuretest.Store }
 
 func (s testKeys) ModRevision(key []byte) (int64, error) {
-	return cmp.Or(s.Keys[string(key)], &retained.Version{}).Mod, nil
+	return cmp.Or(s.Keys[string(key)], &feature.Record{}).Mod, nil
 }
 
 func (s testKeys) Put(r *kvpb.PutRequest) error {
@@ -36,14 +35,14 @@ func (s testKeys) Put(r *kvpb.PutRequest) error {
 func (s testKeys) Delete(key []byte, purged bool) error { s.Set(key, nil).Purged = purged; return nil }
 
 func (s testKeys) Scan(key, end []byte, fn func([]byte, Key) (bool, error)) error {
-	return s.Store.Scan(key, end, func(v *retained.Version) (bool, error) { return fn(v.Key, testKey{s, v}) })
+	return s.Store.Scan(key, end, func(v feature.Record) (bool, error) { return fn(v.Key, testKey{s, v}) })
 }
 
 func (testKeys) SetTTLs([]TTL) error { return errors.ErrUnsupported }
 
 type testKey struct {
 	testKeys
-	v *retained.Version
+	v feature.Record
 }
 
 func (k testKey) Record() (Record, error) {

@@ -13,8 +13,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
-// ErrBeingDeleted is not remembered with a message id, so that a retry can succeed.
-var ErrBeingDeleted = api.Errorf(api.KindUnavailable, "the keys of a deleted bucket with that name are still being removed: try again")
+// errBeingDeleted is not remembered with a message id, so that a retry can succeed.
+var errBeingDeleted = api.Errorf(api.KindUnavailable, "the keys of a deleted bucket with that name are still being removed: try again")
 
 // cursor is the key at which the bucket's deletion continues, or nil.
 func (b *stored) cursor() []byte {

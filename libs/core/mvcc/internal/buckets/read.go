@@ -20,8 +20,6 @@ const pageEntries = 4096
 // State is what a read needs of the state machine.
 type State interface {
 	feature.State
-	// Record is Get, but keeps a value that is stored in the record.
-	Record(key []byte) (*retained.Version, error)
 	// LastAt opens the last state with an earlier revision. The caller closes its view.
 	LastAt(revision int64) (feature.State, error)
 }
@@ -121,7 +119,7 @@ func (b *reader) find(principal string, r *kvpb.BucketGetRequest) (*retained.Ver
 		}
 		return b.first(q)
 	}
-	if v, err := b.snapshot.State.Record(r.Key); err != nil || v != nil {
+	if v, err := retention.LiveVersion(b.snapshot.State, r.Key); err != nil || v != nil {
 		return v, err
 	}
 	marker, err := b.Marker(b.rule, r.Key)

@@ -11,7 +11,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
-	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
@@ -23,6 +22,12 @@ type Definition struct {
 	Check func(*command.Command) *api.Error
 	// Replayable reports whether a restore accepts a command of the feature from the journal.
 	Replayable func(*command.Command) bool
+	// Temporary, if not nil, reports whether one of the feature's errors ends by itself. Such an error is not
+	// remembered with a message id, so that a retry can succeed.
+	Temporary func(error) bool
+	// Purges, if not nil, returns the keys whose values a successful command of the feature has purged, or
+	// false. The state machine then removes those values from the remembered replies.
+	Purges func(c *command.Command, resp proto.Message, members *command.Roster) (Purged, bool)
 	// Backup is the feature's own part of a backup, after the keys. It is nil if there is none.
 	Backup Backup
 }
@@ -66,6 +71,32 @@ type Guard interface {
 	Admit() error
 }
 
+// Retainer is an Observer that keeps the values that commands replace.
+type Retainer interface {
+	// WantsValues reports whether it may read the values that the current command deletes. A large delete
+	// then passes on the small values that its scan has read anyway.
+	WantsValues() bool
+	// Written returns about how many bytes of rows it has added to the batch. Too many end the batch.
+	Written() int
+	// Hold returns the oldest TS as of which it has yet to read values, or 0. The store must keep that state,
+	// even if it has been compacted.
+	Hold() store.TS
+	// Close is called at the end of every batch, also of one that has failed.
+	Close()
+}
+
+// CompactionObserver is an Applier that follows compactions.
+type CompactionObserver interface {
+	// Compact is called for a compaction to a revision that the log entry with this index has made.
+	Compact(index uint64) error
+}
+
+// Owner is an Applier that can own keys.
+type Owner interface {
+	// Claims reports whether the feature owns a key that a put with bucket_owned creates now.
+	Claims(key []byte) bool
+}
+
 // Command describes the command that is being applied.
 type Command struct {
 	TS        store.TS
@@ -94,14 +125,6 @@ type Store interface {
 type Rows interface {
 	PutRow(stateKey, tail []byte, words ...uint64)
 	DeleteRow(stateKey []byte)
-}
-
-// State is a read of the state as of one moment.
-type State interface {
-	retained.Live
-	View() store.View
-	// Spend charges bytes of an answer to the read's budget. Its error ends the read.
-	Spend(bytes int) error
 }
 
 // Backup writes and verifies one part of a backup.

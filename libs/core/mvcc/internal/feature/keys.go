@@ -1,6 +1,9 @@
 package feature
 
-import "github.com/kvorum/kvorum/libs/api"
+import (
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/libs/api"
+)
 
 // KeyOverheadBytes is about what a key-value adds to an answer beside its key, value, author and note.
 const KeyOverheadBytes = 40
@@ -19,4 +22,15 @@ func CheckKeys(key, end []byte) *api.Error {
 		return api.Errorf(api.KindBadKey, "the key has %d bytes, more than %d", max(len(key), len(end)), api.MaxKeyBytes)
 	}
 	return nil
+}
+
+// Purged selects the keys whose values a command has purged.
+type Purged struct {
+	Key, End []byte                // a range, as in a request
+	Match    func(key []byte) bool // selects keys of the range; nil selects all of them
+}
+
+// Contains reports whether a key is selected.
+func (p *Purged) Contains(key []byte) bool {
+	return keyspace.Contains(p.Key, p.End, key) && (p.Match == nil || p.Match(key))
 }

@@ -161,10 +161,10 @@ func (a *Applier) count(q *quota) error {
 		return nil
 	}
 	keys := keyspace.Range{Lower: q.cursor, Upper: keyspace.Prefix(q.prefix).Upper}
-	var live []*retained.Version
+	var live []feature.Record
 	var next []byte
 	left := int64(a.stepKeys)
-	err := a.store.Read().Scan(keys.Lower, keys.End(), func(v *retained.Version) (bool, error) {
+	err := a.store.Read().Scan(keys.Lower, keys.End(), func(v feature.Record) (bool, error) {
 		if left <= 0 {
 			next, keys.Upper = v.Key, v.Key
 			return false, nil

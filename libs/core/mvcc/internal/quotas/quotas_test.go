@@ -25,7 +25,7 @@ func (s testStore) ReadEntry(index uint64) (store.View, error) {
 func (s testStore) Sizes(sub int) (key []byte, before, after int64) {
 	v := s.Changes[sub]
 	before, after = -1, -1
-	if old, _ := s.Replaced(v.Key, false); old != nil {
+	if old, found, _ := s.Replaced(v.Key, false); found {
 		before = old.Size
 	}
 	if !v.Deleted {

@@ -19,7 +19,7 @@ type Store interface {
 	Read() feature.State
 	// ChangedKey and Change return a change of the current command.
 	ChangedKey(sub int) []byte
-	Change(sub int) *retained.Version
+	Change(sub int) feature.Record
 	// RestOfRange returns the keys from the last change to the end of the large delete that covers it, if any.
 	RestOfRange() keyspace.Range
 }
@@ -54,7 +54,7 @@ func (a *Applier) Rules() *retained.Rules { return a.rules }
 func (a *Applier) Writer() *retained.Writer {
 	if a.writer == nil {
 		s := a.store.Read()
-		a.writer = retained.NewWriter(s.View(), a.rules, s, *a.limits, a.digest)
+		a.writer = retained.NewWriter(s.View(), a.rules, liveRecords{s}, *a.limits, a.digest)
 		a.rules, a.writer.Account = a.writer.Rules, a.Account
 	}
 	c := a.store.Command()
@@ -66,7 +66,13 @@ func (a *Applier) Writer() *retained.Writer {
 	return a.writer
 }
 
-// Written is about how many bytes of rows the batch has written.
+// WantsValues implements feature.Retainer.
+func (a *Applier) WantsValues() bool { return a.rules.Len() > 0 }
+
+// Hold implements feature.Retainer.
+func (a *Applier) Hold() store.TS { return a.rules.Hold() }
+
+// Written implements feature.Retainer.
 func (a *Applier) Written() int {
 	if a.writer == nil {
 		return 0
@@ -95,7 +101,8 @@ func (a *Applier) record() error {
 		if len(a.rules.Covering(buf[:0], a.store.ChangedKey(sub))) == 0 {
 			continue
 		}
-		if err := a.Writer().Record(a.store.Change(sub), a.Marking); err != nil {
+		change := a.store.Change(sub)
+		if err := a.Writer().Record(versionOf(&change), a.Marking); err != nil {
 			return err
 		}
 	}
@@ -137,7 +144,7 @@ func (a *Applier) EndEntry(index uint64, muts []store.Mutation) []store.Mutation
 	return a.writer.EndEntry(index, muts)
 }
 
-// Close releases what a failed batch has left open.
+// Close implements feature.Retainer. It releases what a failed batch has left open.
 func (a *Applier) Close() {
 	if a.writer != nil {
 		a.writer.Close()

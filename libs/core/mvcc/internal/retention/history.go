@@ -11,7 +11,7 @@ import (
 
 // Reader returns a reader of the retained versions of a state, which has these rules.
 func Reader(s feature.State, rules *retained.Rules) *retained.Reader {
-	return retained.NewReader(s.View(), rules, s)
+	return retained.NewReader(s.View(), rules, liveRecords{s})
 }
 
 // Event converts a version, without its value.

@@ -3,6 +3,8 @@
 package retention
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -16,8 +18,14 @@ func Feature(owner Owner) feature.Definition {
 		Owns:       owns,
 		Check:      check,
 		Replayable: replayable,
+		Purges:     purges,
 		Backup:     backup{owner},
 	}
+}
+
+func purges(c *command.Command, _ proto.Message, _ *command.Roster) (feature.Purged, bool) {
+	r := c.GetPurge()
+	return feature.Purged{Key: r.GetKey(), End: r.GetRangeEnd()}, r != nil
 }
 
 func owns(c *command.Command) bool {

@@ -14,7 +14,6 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/feature"
-	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
 	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
@@ -26,19 +25,19 @@ type Store struct {
 	Current   feature.Command
 	State     store.State
 	Observers []feature.Observer
-	Keys      map[string]*retained.Version
-	Changes   []*retained.Version // of the current command
+	Keys      map[string]*feature.Record
+	Changes   []*feature.Record // of the current command
 	Journaled []*command.Command
 
 	t      *testing.T
 	view   store.View
-	before map[string]*retained.Version // Keys before the current command
+	before map[string]*feature.Record // Keys before the current command
 	muts   []store.Mutation
 }
 
 // New returns an empty store of the newest cluster version.
 func New(t *testing.T) *Store {
-	s := &Store{t: t, State: memstore.New(nil).State(), Keys: map[string]*retained.Version{}}
+	s := &Store{t: t, State: memstore.New(nil).State(), Keys: map[string]*feature.Record{}}
 	s.Current = feature.Command{Time: 1e18, Revision: 1, Roster: &command.Roster{Version: roster.Version}}
 	s.write()
 	return s
@@ -92,9 +91,9 @@ func (s *Store) write() {
 }
 
 // Set puts a key, or deletes it if value is nil.
-func (s *Store) Set(key, value []byte) *retained.Version {
-	v := &retained.Version{Key: key, Mod: s.Current.Revision + 1, Sub: int64(len(s.Changes)), Time: s.Current.Time, Deleted: value == nil}
-	old := cmp.Or(s.Keys[string(key)], &retained.Version{Create: v.Mod})
+func (s *Store) Set(key, value []byte) *feature.Record {
+	v := &feature.Record{Key: key, Mod: s.Current.Revision + 1, Sub: int64(len(s.Changes)), Time: s.Current.Time, Deleted: value == nil}
+	old := cmp.Or(s.Keys[string(key)], &feature.Record{Create: v.Mod})
 	delete(s.Keys, string(key))
 	if value != nil {
 		v.Version, v.Value, v.Size, s.Keys[string(key)] = old.Version+1, value, int64(len(value)), v
@@ -103,19 +102,18 @@ func (s *Store) Set(key, value []byte) *retained.Version {
 	return v
 }
 
-func (s *Store) Command() feature.Command         { return s.Current }
-func (s *Store) Digest([]byte)                    {}
-func (s *Store) Journal(c *command.Command)       { s.Journaled = append(s.Journaled, c) }
-func (s *Store) ChangedKey(sub int) []byte        { return s.Changes[sub].Key }
-func (s *Store) RestOfRange() keyspace.Range      { return keyspace.Range{Upper: []byte{}} }
-func (s *Store) Change(sub int) *retained.Version { return clone(s.Changes[sub]) }
-func (s *Store) Read() feature.State              { return s }
-func (s *Store) View() store.View                 { return s.view }
-func (s *Store) Spend(int) error                  { return nil }
-func (s *Store) Check() error                     { return nil }
+func (s *Store) Command() feature.Command      { return s.Current }
+func (s *Store) Digest([]byte)                 {}
+func (s *Store) Journal(c *command.Command)    { s.Journaled = append(s.Journaled, c) }
+func (s *Store) ChangedKey(sub int) []byte     { return s.Changes[sub].Key }
+func (s *Store) RestOfRange() keyspace.Range   { return keyspace.Range{Upper: []byte{}} }
+func (s *Store) Change(sub int) feature.Record { return *s.Changes[sub] }
+func (s *Store) Read() feature.State           { return s }
+func (s *Store) View() store.View              { return s.view }
+func (s *Store) Spend(int) error               { return nil }
 
 func (s *Store) Count(key, end []byte) (n int64, err error) {
-	err = s.Scan(key, end, func(*retained.Version) (bool, error) {
+	err = s.Scan(key, end, func(feature.Record) (bool, error) {
 		n++
 		return true, nil
 	})
@@ -130,18 +128,18 @@ func (s *Store) DeleteRow(key []byte) {
 	s.muts = append(s.muts, store.Mutation{Key: key, TS: s.Current.TS, Delete: true})
 }
 
-func (s *Store) Get(key []byte) (*retained.Version, error) { return clone(s.Keys[string(key)]), nil }
+func (s *Store) Record(key []byte) (feature.Record, bool, error) { return find(s.Keys, key) }
 
-func (s *Store) Replaced(key []byte, _ bool) (*retained.Version, error) {
-	return clone(s.before[string(key)]), nil
+func (s *Store) Replaced(key []byte, _ bool) (feature.Record, bool, error) {
+	return find(s.before, key)
 }
 
 func (s *Store) Value(key []byte, _ store.TS) ([]byte, error) { return s.Keys[string(key)].Value, nil }
 
-func (s *Store) Scan(key, end []byte, fn func(*retained.Version) (bool, error)) error {
+func (s *Store) Scan(key, end []byte, fn func(feature.Record) (bool, error)) error {
 	for _, k := range slices.Sorted(maps.Keys(s.Keys)) {
 		if k >= string(key) && (k < string(end) || string(end) == "\x00") {
-			if more, err := fn(clone(s.Keys[k])); err != nil || !more {
+			if more, err := fn(*s.Keys[k]); err != nil || !more {
 				return err
 			}
 		}
@@ -149,9 +147,10 @@ func (s *Store) Scan(key, end []byte, fn func(*retained.Version) (bool, error)) 
 	return nil
 }
 
-func clone(v *retained.Version) *retained.Version {
-	if v == nil {
-		return nil
+func find(records map[string]*feature.Record, key []byte) (feature.Record, bool, error) {
+	r := records[string(key)]
+	if r == nil {
+		return feature.Record{}, false, nil
 	}
-	return new(*v)
+	return *r, true, nil
 }

@@ -1,0 +1,290 @@
+package dedup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/maphash"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// Window is the window of remembered message ids. Ids are numbered as they come.
+// Those that one entry remembers share records, in the order of their numbers; a
+// record is deleted with the last id in it.
+//
+// In memory is a hash of each, by which it is found; the ids themselves are compared
+// with the slot.
+type Window struct {
+	limits Limits
+	seed   maphash.Seed
+	ring   []dedupEntry // of number n at n mod its length
+	tail   uint64       // number of the oldest id
+	head   uint64       // number of the next one
+	bytes  int          // counted of all
+	open   openSlots    // of the entry being applied
+	// fresh has the slots of the records that the store does not have yet, by
+	// the number of the first one.
+	fresh   map[uint64][]byte
+	bodyBuf []byte
+	index   replyIndex
+}
+
+// dedupEntry is what is known of an id. Ids whose hashes are the same modulo the
+// length of the ring form a list, which ends where they are no longer remembered.
+type dedupEntry struct {
+	newest uint64 // of the list that belongs to this place of the ring: its number + 1
+	older  uint64 // the next id of the list that this one is in: its number + 1
+	hash   uint64
+	size   uint32 // counted
+	place  uint16 // slots before it in its record
+	values bool   // slot.mayHaveValues
+}
+
+// openSlots is the record that the entry being applied fills.
+type openSlots struct {
+	data  []byte
+	first uint64
+	count int
+	ts    store.TS // of the last slot
+}
+
+func (d *Window) len() int { return int(d.head - d.tail) }
+
+func (d *Window) at(number uint64) *dedupEntry { return &d.ring[number%uint64(len(d.ring))] }
+
+// Hash returns the hash by which a message id is found. It differs between processes.
+func (d *Window) Hash(msgID string) uint64 { return maphash.String(d.seed, msgID) }
+
+// fromSame tells whether a command that is repeated may have come from one principal
+// before and from another now. users: there are some, and so they may have begun to count
+// in between, or ceased to.
+func fromSame(before, now string, users bool) bool {
+	return before == now || users && (before == auth.Anonymous || now == auth.Anonymous)
+}
+
+// Open reads the window from a view of the state that m describes.
+func Open(view store.View, m *stored.Meta, l Limits) (*Window, error) {
+	d := &Window{limits: l, seed: maphash.MakeSeed(), tail: m.DedupTail, head: m.DedupTail, fresh: map[uint64][]byte{}}
+	if n := m.DedupHead - m.DedupTail; n > uint64(l.idsMax()) {
+		return nil, fmt.Errorf("%w: meta record with %d remembered ids, more than %d", store.ErrCorrupt, n, l.idsMax())
+	} else if n == 0 {
+		return d, nil
+	}
+	// The oldest id has at most the others of one entry before it in its record.
+	lower := d.tail - min(d.tail, store.MaxCommands-1)
+	it := view.Scan(stored.AppendSlotKey(nil, lower), stored.AppendSlotKey(nil, m.DedupHead), false)
+	defer it.Close()
+	for it.Next() {
+		b := it.Value()
+		if err := it.Err(); err != nil {
+			return nil, err
+		}
+		if err := d.load(it.Key(), b); err != nil {
+			return nil, err
+		}
+	}
+	if err := it.Err(); err != nil {
+		return nil, err
+	}
+	if d.head != m.DedupHead {
+		return nil, fmt.Errorf("%w: dedup slots end at number %d, not %d", store.ErrCorrupt, d.head, m.DedupHead)
+	}
+	return d, nil
+}
+
+// load adds the slots of a record, those evicted left out.
+func (d *Window) load(recordKey, b []byte) error {
+	first, err := stored.DecodeSlotKey(recordKey)
+	if err != nil {
+		return err
+	}
+	slots, err := decodeSlotRecord(recordKey, b)
+	for place := uint64(0); err == nil && len(slots) > 0; place++ {
+		var s slot
+		if s, slots, err = cutSlot(slots); err != nil || first+place < d.tail {
+			continue
+		}
+		if first+place != d.head {
+			return fmt.Errorf("%w: found dedup slot %d, expected %d", store.ErrCorrupt, first+place, d.head)
+		}
+		d.add(d.Hash(s.msgID), uint32(s.counted()), uint32(place))
+		d.at(d.head - 1).values = s.mayHaveValues()
+	}
+	return err
+}
+
+func (d *Window) add(hash uint64, size, place uint32) {
+	if d.len() == len(d.ring) {
+		d.resize(min(max(64, 2*len(d.ring)), d.limits.idsMax()))
+	}
+	d.link(hash, size, place)
+	d.bytes += int(size)
+}
+
+// resize moves the ids into a ring of n entries.
+func (d *Window) resize(n int) {
+	was := *d
+	d.ring = make([]dedupEntry, n)
+	for d.head = d.tail; d.head < was.head; {
+		e := was.at(d.head)
+		d.link(e.hash, e.size, uint32(e.place))
+		d.at(d.head - 1).values = e.values
+	}
+}
+
+func (d *Window) link(hash uint64, size, place uint32) {
+	e, list := d.at(d.head), d.at(hash)
+	e.older, e.hash, e.size, e.place = list.newest, hash, size, uint16(place)
+	d.head++
+	list.newest = d.head
+}
+
+// Writer changes the window on behalf of one batch.
+type Writer struct {
+	*Window
+	out    *pending.Output
+	src    *pending.Source // has the TS of the current command
+	digest *pending.Digest
+}
+
+// NewWriter returns a writer that adds the window's rows to a batch, and its effects to a digest.
+func (d *Window) NewWriter(b *pending.Batch, sum *pending.Digest) Writer {
+	return Writer{Window: d, out: &b.Output, src: &b.Src, digest: sum}
+}
+
+// EndBatch is called when the store has the records of the batch.
+func (d *Window) EndBatch() { clear(d.fresh) }
+
+// evict forgets the oldest id, and its record if no other id is in it.
+func (d *Writer) evict() {
+	oldest := d.at(d.tail)
+	if d.at(d.tail+1).place == 0 {
+		first := d.tail - uint64(oldest.place)
+		d.out.Muts = append(d.out.Muts, stored.Deletion(stored.AppendSlotKey(d.out.Arena.Alloc(stored.SlotKeyBytes), first), d.src.TS))
+	}
+	d.bytes, d.tail = d.bytes-int(oldest.size), d.tail+1
+}
+
+// Recall looks for the result of a command that was applied before.
+func (d *Window) Recall(view store.View, hash uint64, c *command.Command, users bool) (res Reply, found bool, err error) {
+	s, found, err := d.find(view, hash, c, users)
+	if !found {
+		return Reply{}, false, err
+	}
+	if !bytes.Equal(s.hash, c.RequestHash) {
+		e := api.Errorf(api.KindBadRequest, "the message id %q was used for another request: use a new one for each request", c.MsgId)
+		return Reply{Err: e}, true, nil
+	}
+	res, err = s.result(c)
+	return res, err == nil, err
+}
+
+// find reads the slot of a command's id, if it is in the window.
+func (d *Window) find(view store.View, hash uint64, c *command.Command, users bool) (s slot, found bool, err error) {
+	if len(d.ring) == 0 {
+		return slot{}, false, nil
+	}
+	for next := d.at(hash).newest; next > d.tail; next = d.at(next - 1).older {
+		if d.at(next-1).hash != hash {
+			continue
+		}
+		if s, err = d.slot(view, next-1); err != nil || s.msgID == c.MsgId && fromSame(s.principal, c.Principal, users) {
+			return s, err == nil, err
+		}
+	}
+	return slot{}, false, nil
+}
+
+// slot reads the slot of a number in the window.
+func (d *Window) slot(view store.View, number uint64) (s slot, err error) {
+	place := uint64(d.at(number).place)
+	slots, err := d.record(view, number-place)
+	if err != nil {
+		return slot{}, err
+	}
+	for range place + 1 {
+		if s, slots, err = cutSlot(slots); err != nil {
+			return slot{}, err
+		}
+	}
+	s.number = number
+	return s, nil
+}
+
+// record returns the slots of the record that begins with a number.
+func (d *Window) record(view store.View, first uint64) ([]byte, error) {
+	if d.open.count > 0 && d.open.first == first {
+		return d.open.data, nil
+	}
+	if slots, fresh := d.fresh[first]; fresh {
+		return slots, nil
+	}
+	recordKey := stored.AppendSlotKey(nil, first)
+	b, err := view.Get(recordKey)
+	if errors.Is(err, store.ErrNotFound) {
+		return nil, fmt.Errorf("%w: dedup record %x is missing", store.ErrCorrupt, recordKey)
+	} else if err != nil {
+		return nil, err
+	}
+	return decodeSlotRecord(recordKey, b)
+}
+
+// Remember adds a command's result to the window and evicts what then is too old.
+func (d *Writer) Remember(hash uint64, c *command.Command, res *Reply, r *command.Roster) error {
+	s := slot{number: d.head, principal: c.Principal, msgID: c.MsgId, hash: c.RequestHash}
+	if err := s.setResult(c, res, briefSlots(r), d.limits.ResultBytes, d.bodyBuf[:0]); err != nil {
+		return err
+	}
+	d.bodyBuf = s.body
+	o := &d.open
+	if len(o.data)+s.counted() > stored.RecordBytes {
+		d.CloseSlots(r)
+	}
+	if o.count == 0 {
+		o.first = s.number
+	}
+	evicts := !d.limits.retainsIDs(r)
+	if evicts && d.len() == d.limits.IDs {
+		d.evict()
+	}
+	d.add(hash, uint32(s.counted()), uint32(o.count))
+	d.at(s.number).values = s.mayHaveValues()
+	o.data, o.count, o.ts = appendSlot(o.data, &s), o.count+1, d.src.TS
+	for evicts && d.bytes > d.limits.Bytes && d.len() > 1 {
+		d.evict()
+	}
+	digestRemembered(d.digest, &s, d.tail)
+	return nil
+}
+
+// CloseSlots writes the open record, if there is one.
+func (d *Writer) CloseSlots(r *command.Roster) {
+	o := &d.open
+	if o.count == 0 {
+		return
+	}
+	key := stored.AppendSlotKey(d.out.Arena.Alloc(stored.SlotKeyBytes), o.first)
+	format := byte(slotFormat)
+	if briefSlots(r) {
+		format = slotFormatBrief
+	}
+	value := appendSlotRecord(d.out.Arena.Alloc(slotHeaderBytes+len(o.data)), key, format, o.data)
+	d.out.Muts = append(d.out.Muts, store.Mutation{Key: key, Value: value, TS: o.ts})
+	d.fresh[o.first] = value[slotHeaderBytes:]
+	o.data, o.count = o.data[:0], 0
+}
+
+func digestRemembered(d *pending.Digest, s *slot, oldest uint64) {
+	d.Tag('I')
+	d.Words(s.number, oldest, uint64(s.revision))
+	d.Tag(byte(s.outcome))
+	d.Text(s.principal)
+	d.Text(s.msgID)
+	d.Bytes(s.hash)
+}

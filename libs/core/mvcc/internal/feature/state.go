@@ -1,0 +1,43 @@
+package feature
+
+import "github.com/kvorum/kvorum/libs/core/store"
+
+// Record is the state of a key after a put, or the deletion of a key.
+type Record struct {
+	Key []byte
+	// Mod and Sub are the position of the change. Create is the key's create revision, also in a deletion.
+	Mod, Sub, Create int64
+	Version, Lease   int64
+	TTL              int64 // the key's own time to live in milliseconds
+	Size             int64 // the length of the value
+	// Value is set if the read had it at hand. State.Value always returns it.
+	Value []byte
+
+	Time         int64 // Unix time in nanoseconds; 0 before cluster version 3
+	Author, Note string
+
+	// Deleted is set in a deletion. Expired and Purged give its cause.
+	Deleted, Expired, Purged bool
+	// Owned says that the key was created for an Owner.
+	Owned bool
+}
+
+// State is a read of the state as of one moment. Ranges are given as in requests.
+type State interface {
+	// View reads the rows of features.
+	View() store.View
+	// Record returns the record of a live key.
+	Record(key []byte) (r Record, found bool, err error)
+	// Replaced is Record as of before the current command. With brief, the record may lack its value, time,
+	// author and note. Only an Applier may call it.
+	Replaced(key []byte, brief bool) (r Record, found bool, err error)
+	// Scan calls fn with the records of a range in key order and without their values, until fn returns false.
+	Scan(key, end []byte, fn func(Record) (bool, error)) error
+	// Count returns the number of live keys in a range, without reading them all.
+	Count(key, end []byte) (int64, error)
+	// Value reads the value of a key as of a TS that Retainer.Hold protects. For 0, it reads the live value.
+	Value(key []byte, at store.TS) ([]byte, error)
+	// Spend charges bytes of an answer to the read's budget. A long read also calls it with 0 at intervals.
+	// Its error ends the read.
+	Spend(bytes int) error
+}

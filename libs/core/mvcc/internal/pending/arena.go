@@ -1,0 +1,58 @@
+package pending
+
+import "github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
+
+// Arena hands out byte slices for the mutations of one Apply with few
+// allocations. They are never reused.
+type Arena struct{ block []byte }
+
+// The first block of an arena is of the former size, each next one of twice the
+// last one's up to the latter: most applies are of few small commands.
+const (
+	arenaFirstBytes = 1 << 10
+	arenaBlockBytes = 64 << 10
+	// arenaOwnBytes is the most that shares a block with others.
+	arenaOwnBytes = stored.SharedBytesMax
+)
+
+// Alloc returns an empty slice with room for n bytes.
+func (a *Arena) Alloc(n int) []byte {
+	if n > arenaOwnBytes {
+		return make([]byte, 0, n)
+	}
+	if cap(a.block)-len(a.block) < n {
+		a.block = make([]byte, 0, min(max(arenaFirstBytes, 2*cap(a.block), 4*n), arenaBlockBytes))
+	}
+	start := len(a.block)
+	a.block = a.block[:start+n]
+	return a.block[start : start : start+n]
+}
+
+// Clone copies b.
+func (a *Arena) Clone(b []byte) []byte { return append(a.Alloc(len(b)), b...) }
+
+// Slab hands out values of one type with few allocations. They are never reused.
+type Slab[T any] struct {
+	free []T
+	size int // of the last allocation
+}
+
+// slabMax is how many values are allocated at once at most: each keeps the
+// others in memory.
+const slabMax = 64
+
+// One returns a new zero value.
+func (s *Slab[T]) One() *T {
+	if len(s.free) == 0 {
+		s.size = min(2*s.size+1, slabMax)
+		s.free = make([]T, s.size)
+	}
+	v := &s.free[0]
+	s.free = s.free[1:]
+	return v
+}
+
+// AttachmentKey returns the state key of an attachment in the arena's memory.
+func (a *Arena) AttachmentKey(id int64, key []byte) []byte {
+	return stored.AppendAttachmentKey(a.Alloc(stored.AttachmentHeaderBytes+len(key)), id, key)
+}

@@ -1,0 +1,48 @@
+package pending
+
+import (
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// KeepChanges gives b.changes to the change records of their entry. Their revision has total changes.
+// A record of several revisions ends at about recordBytesMax.
+func (b *Batch) KeepChanges(revision int64, total, recordBytesMax int) {
+	o := &b.open
+	if b.FirstSub == 0 {
+		// A release that replays this entry after a rollback must split it at the same revisions. 0.2.0
+		// has no metadata, and 0.3.0 counts one for every revision.
+		size := 4
+		if b.RevMeta.Time != 0 {
+			size += stored.RevisionMetaFixedBytes + b.RevMeta.TextBytes()
+		}
+		for _, v := range b.Changes {
+			size += 3 + len(v.Key)
+		}
+		if total > stored.BlockChanges || len(o.Data)+size > recordBytesMax {
+			b.CloseChanges(0, true)
+		}
+	}
+	for i, v := range b.Changes {
+		sub := b.FirstSub + i
+		if sub%stored.BlockChanges == 0 {
+			o.Begin(revision, b.Src.TS, min(stored.BlockChanges, total-sub), &b.RevMeta)
+		}
+		o.Add(stored.Change{Deleted: v.Deleted, Expired: v.Expired, Purged: v.Purged, Transient: v.transient, Key: v.Key})
+		if last := sub == total-1; total > stored.BlockChanges && (last || (sub+1)%stored.BlockChanges == 0) {
+			b.CloseChanges(sub/stored.BlockChanges, last)
+		}
+	}
+}
+
+// CloseChanges writes the open change record, if there is one.
+func (b *Batch) CloseChanges(block int, last bool) {
+	o := &b.open
+	if o.Changes == 0 {
+		return
+	}
+	key := stored.AppendChangeKey(b.Arena.Alloc(stored.ChangeKeyBytes), o.Last, block)
+	value := o.AppendTo(b.Arena.Alloc(stored.ChangeHeaderBytes+len(o.Data)), key, last)
+	b.Muts = append(b.Muts, store.Mutation{Key: key, Value: value, TS: o.TS})
+	o.Reset()
+}

@@ -1,0 +1,244 @@
+package pending
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/btree"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// Segments are all of them, as of the last entry applied and what has been
+// applied since.
+type Segments struct {
+	Tree    *btree.BTreeG[*stored.Segment]
+	shown   *btree.BTreeG[*stored.Segment] // a copy of tree to publish; nil: another has to be made
+	touched []*stored.Segment              // that have an entry
+	pivot   stored.Segment
+}
+
+// Show is the segments as they are, for readers.
+func (s *Segments) Show() *btree.BTreeG[*stored.Segment] {
+	if s.shown == nil {
+		s.shown = s.Tree.Copy()
+	}
+	return s.shown
+}
+
+// OpenSegments reads the segments of a view as of the end of an entry.
+func OpenSegments(view store.View) (Segments, error) {
+	less := func(a, b *stored.Segment) bool { return a.First < b.First }
+	s := Segments{Tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+	var words [2]uint64
+	var tail []byte
+	err := row.Scan(view, []byte{stored.PrefixSegment}, []byte{stored.PrefixSegment + 1}, words[:], &tail, func(stateKey []byte) (bool, error) {
+		keys, err := stored.SegmentKeys(words, tail, 0)
+		s.Tree.Set(&stored.Segment{First: string(stateKey[1:]), Keys: keys})
+		return true, err
+	})
+	if err != nil {
+		return s, err
+	}
+	if first, _ := s.Tree.Min(); first != nil && first.First != "" {
+		return s, fmt.Errorf("%w: the first segment is missing", store.ErrCorrupt)
+	} else if first != nil {
+		return s, nil
+	}
+	s.Tree.Set(&stored.Segment{})
+	it := view.Scan([]byte{stored.PrefixKey}, []byte{stored.PrefixKey + 1}, false)
+	defer it.Close()
+	if it.Next() {
+		return s, errors.New("the data was written by an earlier version, which did not count keys: keep it and use that version; in a rolling upgrade, nodes copy their data from the others automatically")
+	}
+	return s, it.Err()
+}
+
+// of is the segment of a key.
+func (s *Segments) of(key []byte) (found *stored.Segment) {
+	s.pivot.First = string(key)
+	s.Tree.Descend(&s.pivot, func(g *stored.Segment) bool {
+		found = g
+		return false
+	})
+	return found
+}
+
+// around are the segments before and after one; nil for none.
+func (s *Segments) around(g *stored.Segment) (before, after *stored.Segment) {
+	s.Tree.Descend(g, func(other *stored.Segment) bool {
+		before = other
+		return other == g
+	})
+	s.Tree.Ascend(g, func(other *stored.Segment) bool {
+		after = other
+		return other == g
+	})
+	if before == g {
+		before = nil
+	}
+	if after == g {
+		after = nil
+	}
+	return before, after
+}
+
+// touch gives a segment a part in the entry, and returns the one to change.
+func (s *Segments) touch(g *stored.Segment) *stored.Segment {
+	if g.Entry == nil {
+		g = &stored.Segment{First: g.First, Keys: g.Keys, Entry: &stored.SegmentEntry{}}
+		s.Tree.Set(g)
+		s.shown, s.touched = nil, append(s.touched, g)
+	}
+	return g
+}
+
+// reshape sets a segment's number of keys for the end of the entry.
+func (s *Segments) reshape(g *stored.Segment, keys int64) *stored.Segment {
+	g = s.touch(g)
+	g.Keys, g.Entry.Shaped = keys, true
+	return g
+}
+
+// Count brings the segments in line with the changes of a command that stays.
+func (s *Segments) Count(changes []*Version) {
+	var g, next *stored.Segment // of the last key, and the one after it
+	for _, v := range changes {
+		if v.Adds == 0 {
+			continue
+		}
+		if g == nil || string(v.Key) < g.First || next != nil && string(v.Key) >= next.First {
+			g = s.touch(s.of(v.Key))
+			if next = nil; len(changes) > 1 {
+				_, next = s.around(g)
+			}
+		}
+		g.Keys += int64(v.Adds)
+		e, command := g.Entry, uint64(v.TS%store.MaxCommands)
+		if n := len(e.Steps); n > 0 && e.Steps[n-1].Command == command {
+			e.Steps[n-1].Change += int64(v.Adds)
+		} else {
+			e.Steps = append(e.Steps, stored.SegmentStep{Command: command, Change: int64(v.Adds)})
+		}
+	}
+}
+
+// WriteSegments ends the part that the segments have in the entry at index, after
+// all else of it was written. A segment of more than full keys is split.
+func (b *Batch) WriteSegments(s *Segments, index uint64, full int) error {
+	if len(s.touched) == 0 {
+		return nil
+	}
+	b.Src.TS = store.EndOf(index)
+	slices.SortFunc(s.touched, func(x, y *stored.Segment) int { return strings.Compare(x.First, y.First) })
+	counted := s.touched
+	for _, g := range counted {
+		if g.Entry.Keys = g.Keys; g.Keys < 0 {
+			return fmt.Errorf("%w: segment %q has %d keys", store.ErrCorrupt, g.First, g.Keys)
+		}
+	}
+	for _, g := range counted {
+		if err := s.shape(g, &b.Src, int64(full)); err != nil {
+			return err
+		}
+	}
+	for _, g := range s.touched {
+		b.writeSegment(g, index)
+		g.Entry = nil
+	}
+	s.touched = s.touched[:0]
+	return nil
+}
+
+func (b *Batch) writeSegment(g *stored.Segment, index uint64) {
+	e, end := g.Entry, b.Src.TS
+	key := stored.AppendSegmentKey(b.Arena.Alloc(1+len(g.First)), g.First)
+	if len(e.Steps) > 0 {
+		// A version at the end of the entry takes the place of one with the same TS.
+		if ts := store.At(index, int(e.Steps[0].Command)); ts < end || !e.Shaped {
+			row := b.Row(key, stored.AppendSteps(nil, e.Steps), index, uint64(e.Keys))
+			row.TS = ts
+			b.Muts = append(b.Muts, row)
+		}
+	}
+	if e.Gone {
+		b.Muts = append(b.Muts, stored.Deletion(key, end))
+	} else if e.Shaped {
+		b.Muts = append(b.Muts, b.Row(key, nil, index, uint64(g.Keys)))
+	}
+}
+
+// shape splits a segment, or joins it to a neighbour, if its size asks for it.
+// Any two neighbours together have at least a quarter of what one may have.
+func (s *Segments) shape(g *stored.Segment, src *Source, full int64) error {
+	if g.Keys > full {
+		return s.split(g, src, full)
+	}
+	if g.Entry.Gone || g.Keys >= full/4 {
+		return nil
+	}
+	before, after := s.around(g)
+	if before != nil && before.Keys+g.Keys <= full/2 {
+		return s.shape(s.join(before, g), src, full)
+	} else if after != nil && g.Keys+after.Keys <= full/2 {
+		return s.shape(s.join(g, after), src, full)
+	}
+	return nil
+}
+
+func (s *Segments) join(g, after *stored.Segment) *stored.Segment {
+	g = s.reshape(g, g.Keys+after.Keys)
+	after = s.reshape(after, 0)
+	after.Entry.Gone = true
+	s.Tree.Delete(after)
+	return g
+}
+
+// split divides a segment into equal parts of at least half a full one.
+func (s *Segments) split(g *stored.Segment, src *Source, full int64) error {
+	parts := g.Keys / (full / 2)
+	end := []byte{0}
+	if _, after := s.around(g); after != nil {
+		end = []byte(after.First)
+	}
+	var met int64
+	bounds := make([]string, 1, parts)
+	err := src.Scan([]byte(g.First), end, false, func(i *stored.Item) (bool, error) {
+		if at := g.Keys * int64(len(bounds)) / parts; met == at && met < g.Keys {
+			bounds = append(bounds, string(i.Key))
+		}
+		met++
+		return true, nil
+	})
+	if err != nil {
+		return err
+	}
+	if met != g.Keys {
+		return fmt.Errorf("%w: segment %q has %d keys, not %d", store.ErrCorrupt, g.First, met, g.Keys)
+	}
+	for n := int64(1); n <= parts; n++ {
+		if n > 1 {
+			g = &stored.Segment{First: bounds[n-1]}
+		}
+		s.reshape(g, met*n/parts-met*(n-1)/parts)
+	}
+	return nil
+}
+
+// Fill makes segments of keys that come after all others.
+func (s *Segments) Fill(kvs []*kvpb.KeyValue, first bool, full int) {
+	for size := full * 3 / 4; len(kvs) > 0; first = false {
+		n := min(size, len(kvs))
+		g := &stored.Segment{First: string(kvs[0].Key)}
+		if first {
+			g = s.of(nil)
+		}
+		s.reshape(g, int64(n))
+		kvs = kvs[n:]
+	}
+}

@@ -1,0 +1,110 @@
+package pending
+
+import (
+	"bytes"
+
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// HeadReader is Source.Head for many sorted keys, and evicts them from the cache of recent writes. If the
+// uncached keys are close together, it scans the store, which takes a fraction of the time of lookups.
+type HeadReader struct {
+	src   *Source
+	keys  [][]byte   // not read yet
+	own   []*Version // of the batch, from the next key on
+	ahead []*hotPlace
+	it    store.Iterator
+	here  bool // the iterator is at a key
+	reads int  // keys that were not cached
+}
+
+// A scan begins after walkMin lookups, if the range has at most WalkMax keys for each one that is wanted.
+const (
+	walkMin = 64
+	WalkMax = 4
+)
+
+// headsAhead is how many keys are looked up in the cache at once, so that their memory loads overlap.
+const headsAhead = 64
+
+// NewHeadReader returns a reader of sorted keys. The source must have an overlay and a cache of recent writes.
+func NewHeadReader(src *Source, keys [][]byte) *HeadReader {
+	r := &HeadReader{src: src, keys: keys}
+	if len(keys) > 0 {
+		r.own = src.Overlay.between(keys[0], append(bytes.Clone(keys[len(keys)-1]), 0), src.TS)
+	}
+	return r
+}
+
+// Close ends the reader's scan, if it has begun one.
+func (r *HeadReader) Close() {
+	if r.it != nil {
+		r.it.Close()
+	}
+}
+
+// Next reads the next key. changed says that the batch has changed it, in which case it is not evicted.
+func (r *HeadReader) Next() (rec stored.Record, found, changed bool, err error) {
+	key := r.keys[0]
+	if len(r.ahead) == 0 {
+		r.ahead = r.src.hot.FindAll(r.keys[:min(headsAhead, len(r.keys))])
+	}
+	hot := r.ahead[0]
+	r.keys, r.ahead = r.keys[1:], r.ahead[1:]
+	for len(r.own) > 0 && bytes.Compare(r.own[0].Key, key) < 0 {
+		r.own = r.own[1:]
+	}
+	if len(r.own) > 0 && bytes.Equal(r.own[0].Key, key) {
+		return *r.own[0].Rec, !r.own[0].Deleted, true, nil
+	}
+	if hot != nil {
+		rec, found = hot.take()
+		return rec, found, false, nil
+	}
+	rec, found, err = r.read(key)
+	return rec, found, false, err
+}
+
+// read reads a key from the store.
+func (r *HeadReader) read(key []byte) (rec stored.Record, found bool, err error) {
+	r.reads++
+	if r.reads == walkMin+1 {
+		if err := r.walk(key); err != nil {
+			return stored.Record{}, false, err
+		}
+	}
+	if r.it == nil {
+		return r.src.Get(key)
+	}
+	for r.here && bytes.Compare(r.it.Key()[1:], key) < 0 {
+		r.here = r.it.Next()
+	}
+	if !r.here || !bytes.Equal(r.it.Key()[1:], key) {
+		return stored.Record{}, false, r.it.Err()
+	}
+	i := stored.Item{Key: key, It: r.it}
+	is, err := i.Head()
+	if err != nil {
+		return stored.Record{}, false, err
+	}
+	is.Value = nil // it is valid for a moment only
+	return *is, true, nil
+}
+
+// walk begins a scan from a key to the last one, if they are close enough.
+func (r *HeadReader) walk(key []byte) error {
+	last := key
+	if n := len(r.keys); n > 0 {
+		last = r.keys[n-1]
+	}
+	last = append(bytes.Clone(last), 0)
+	between, err := r.src.About(key, last)
+	if err != nil || between > WalkMax*(1+len(r.keys)) {
+		return err
+	}
+	lower, upper := stored.UserBounds(key, last)
+	r.it = r.src.Iterator(lower, upper, false)
+	r.here = r.it.Next()
+	return r.it.Err()
+}

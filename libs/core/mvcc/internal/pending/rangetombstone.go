@@ -1,0 +1,39 @@
+package pending
+
+import "github.com/kvorum/kvorum/internal/keys/keyspace"
+
+// RangeTombstone says that a revision deleted all keys of a range, and so invalidates their older records in
+// the cache of recent writes. Removing 100,000 keys from it one by one would add a quarter to their deletion.
+type RangeTombstone struct {
+	Key, End []byte
+	Revision int64
+}
+
+// tombstonesMax bounds the range tombstones, which every lookup in the cache checks.
+const tombstonesMax = 16
+
+// deletedSince reports whether a range tombstone covers a key's record with this mod revision.
+func (h *Hot) deletedSince(key []byte, mod int64) bool {
+	for i := range h.tombstones {
+		if t := &h.tombstones[i]; mod < t.Revision && keyspace.Contains(t.Key, t.End, key) {
+			return true
+		}
+	}
+	return false
+}
+
+// AddTombstones adds range tombstones, the newest last. If they become too many, it evicts all records
+// older than the newest one instead.
+func (h *Hot) AddTombstones(added []RangeTombstone) {
+	h.tombstones = append(h.tombstones, added...)
+	if len(h.tombstones) <= tombstonesMax {
+		return
+	}
+	last := h.tombstones[len(h.tombstones)-1].Revision
+	for i := range h.places {
+		if p := &h.places[i]; p.id != (hotID{}) && p.mod < last {
+			*p = hotPlace{id: hotNobody}
+		}
+	}
+	h.tombstones = nil
+}

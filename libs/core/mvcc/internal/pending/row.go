@@ -1,0 +1,166 @@
+package pending
+
+import (
+	"bytes"
+
+	"github.com/tidwall/btree"
+
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// Row is the mutation that writes a row with the TS of the current command. The words and tails of rows:
+//
+//	lease       ttl in milliseconds | TS of the grant | attached keys | [since] | [owner] | stored.Lease.Inline
+//	attachment  none
+//	ttl         ttl in milliseconds | mod revision of the key | [since]
+//	segment     index of the entry | live keys at its end | stored.AppendSteps
+func (b *Batch) Row(stateKey, tail []byte, words ...uint64) store.Mutation {
+	value := row.Append(b.Arena.Alloc(row.HeaderBytes+8*len(words)+len(tail)), stateKey, tail, words...)
+	return store.Mutation{Key: stateKey, Value: value, TS: b.Src.TS}
+}
+
+// Rows are the rows of leases and attachments as the batch being applied has
+// them: its own writes in front of the store. Only the newest version counts, no
+// command reads an older one.
+type Rows struct {
+	View store.View
+	tree *btree.BTreeG[*rowVersion] // nil before the first write
+	undo []*rowVersion              // one for each row that the current command has written
+	// leases is how many of undo KeepFinal has left.
+	leases int
+	// detached are leases whose attachments in view are gone.
+	detached map[int64]bool
+}
+
+// rowVersion is a row's newest version, and the one before the current command.
+type rowVersion struct {
+	store.Mutation
+	older *rowVersion
+}
+
+func (r *Rows) find(key []byte) *rowVersion {
+	if r.tree == nil {
+		return nil
+	}
+	v, _ := r.tree.Get(&rowVersion{Mutation: store.Mutation{Key: key}})
+	return v
+}
+
+// get reads a row as row.Decode does.
+func (r *Rows) get(key []byte, words []uint64, tail *[]byte) (found bool, err error) {
+	v := r.find(key)
+	if v == nil {
+		return row.Get(r.View, key, words, tail)
+	}
+	if v.Delete {
+		return false, nil
+	}
+	return true, row.Decode(key, v.Value, words, tail)
+}
+
+// Put writes a row. Of several writes of a command to one row the last counts.
+func (r *Rows) Put(mut store.Mutation) {
+	if r.tree == nil {
+		less := func(a, b *rowVersion) bool { return bytes.Compare(a.Key, b.Key) < 0 }
+		r.tree = btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
+	}
+	if v := r.find(mut.Key); v != nil && v.TS == mut.TS {
+		v.Mutation = mut
+		return
+	}
+	v := &rowVersion{Mutation: mut}
+	v.older, _ = r.tree.Set(v)
+	r.undo = append(r.undo, v)
+}
+
+// Keep ends a command whose writes stay and appends them to muts, rollback one
+// whose writes go.
+func (r *Rows) Keep(muts []store.Mutation) []store.Mutation {
+	for _, v := range r.undo {
+		muts = append(muts, v.Mutation)
+		v.older = nil
+	}
+	r.undo, r.leases = r.undo[:0], 0
+	return muts
+}
+
+// KeepFinal is keep for a command that stays but has not ended, before the store gets muts and
+// view is replaced. Rows of leases that still have keys remain, because a command writes one version of each.
+func (r *Rows) KeepFinal(muts []store.Mutation) []store.Mutation {
+	for _, v := range r.undo[r.leases:] {
+		if v.Key[0] == stored.PrefixAttachment || stored.IsEmptyLease(&v.Mutation) {
+			muts = append(muts, v.Mutation)
+			r.tree.Delete(v)
+		} else {
+			r.undo[r.leases] = v
+			r.leases++
+		}
+	}
+	r.undo, r.detached = r.undo[:r.leases], nil
+	return muts
+}
+
+func (r *Rows) rollback() {
+	for _, v := range r.undo {
+		if v.older != nil {
+			r.tree.Set(v.older)
+		} else {
+			r.tree.Delete(v)
+		}
+	}
+	r.undo = r.undo[:0]
+}
+
+// attachments calls fn with the keys that have an attachment to a lease, in no order.
+func (r *Rows) attachments(id int64, fn func(key []byte)) error {
+	lower, upper := stored.AttachmentBounds(id)
+	if !r.detached[id] {
+		var keys Arena
+		err := row.Scan(r.View, lower, upper, nil, nil, func(stateKey []byte) (bool, error) {
+			if r.find(stateKey) == nil {
+				fn(keys.Clone(stateKey[stored.AttachmentHeaderBytes:]))
+			}
+			return true, nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	r.written(lower, upper, func(v *rowVersion) {
+		if !v.Delete {
+			fn(v.Key[stored.AttachmentHeaderBytes:])
+		}
+	})
+	return nil
+}
+
+// Detach has attachments know that a lease has none any more: the command, which stays,
+// deletes their rows itself. There may be very many, and nobody else reads them.
+func (r *Rows) Detach(id int64) {
+	if r.detached == nil {
+		r.detached = map[int64]bool{}
+	}
+	r.detached[id] = true
+	lower, upper := stored.AttachmentBounds(id)
+	var gone []*rowVersion
+	r.written(lower, upper, func(v *rowVersion) { gone = append(gone, v) })
+	for _, v := range gone {
+		r.tree.Delete(v)
+	}
+}
+
+// written calls fn with the rows in [lower, upper) that the batch has written.
+func (r *Rows) written(lower, upper []byte, fn func(*rowVersion)) {
+	if r.tree == nil {
+		return
+	}
+	r.tree.Ascend(&rowVersion{Mutation: store.Mutation{Key: lower}}, func(v *rowVersion) bool {
+		in := bytes.Compare(v.Key, upper) < 0
+		if in {
+			fn(v)
+		}
+		return in
+	})
+}

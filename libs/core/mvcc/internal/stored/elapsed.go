@@ -1,0 +1,50 @@
+package stored
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/row"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// ElapsedKey is the key of the row with the elapsed time of package lease, which exists from the first tick on. The
+// rows of leases and of times to live have its value at their start, unless that is 0. The digest has a tick as
+//
+//	'E' | elapsed 8 | for each lease that exists: 'N' | id 8
+var ElapsedKey = []byte{PrefixElapsed}
+
+// ReadElapsed returns the elapsed time in milliseconds, which is 0 before the first tick.
+func ReadElapsed(view store.View) (int64, error) {
+	var millis [1]uint64
+	_, err := row.Get(view, ElapsedKey, millis[:], nil)
+	return int64(millis[0]), err
+}
+
+// AppendSince appends the start of a timer to the tail of a row.
+func AppendSince(tail []byte, since int64) []byte {
+	if since == 0 {
+		return tail
+	}
+	return binary.BigEndian.AppendUint64(tail, uint64(since))
+}
+
+// TTLSince decodes the tail of the row of a time to live.
+func TTLSince(stateKey, tail []byte) (int64, error) {
+	switch len(tail) {
+	case 0:
+		return 0, nil
+	case 8:
+		return int64(binary.BigEndian.Uint64(tail)), nil
+	}
+	return 0, fmt.Errorf("%w: row %q has a tail of %d bytes", store.ErrCorrupt, stateKey, len(tail))
+}
+
+// ReadTTLSince returns the start of a key's timer.
+func ReadTTLSince(view store.View, key []byte) (int64, error) {
+	stateKey, tail := AppendTTLKey(nil, key), []byte(nil)
+	if _, err := row.Get(view, stateKey, make([]uint64, 2), &tail); err != nil {
+		return 0, err
+	}
+	return TTLSince(stateKey, tail)
+}

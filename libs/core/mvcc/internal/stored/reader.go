@@ -1,0 +1,182 @@
+package stored
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/tidwall/btree"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/livekeys"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// Iterator scans records of user keys in the source's view. The bounds are state keys.
+func (s *Reader) Iterator(lower, upper []byte, reverse bool) store.Iterator {
+	return s.Live.Scan(s.View, s.ViewTS, lower, upper, reverse)
+}
+
+// Reader reads user keys from one view of the store. Only View is required; the other fields make
+// reads cheaper or bound them.
+type Reader struct {
+	View store.View
+	// TS is the TS that is read, if that can be inside a log entry. It may be 0 for a view as of the end of one.
+	TS store.TS
+	// Budget is asked before a read keeps more bytes in memory, and at intervals for 0. Its error ends the
+	// read. It may be nil.
+	Budget func(bytes int) error
+
+	// Segments are those of the view, or of a newer state. If they are nil, a count reads their rows.
+	Segments *btree.BTreeG[*Segment]
+	Later    []livekeys.Change // the creations and deletions between the view and newer segments
+	Sums     *SegmentSums      // speeds up repeated counts over segments; nil outside a batch
+
+	Live   *livekeys.Index // nil: ranges are scanned in the store
+	ViewTS store.TS        // the TS of the view, which the index of live keys needs
+
+	Counts   *CountCache // nil: the rest of a list is counted again for each page
+	Revision int64       // the revision of the view, under which the cache keeps its counts
+
+	buf []byte // is reused for state keys
+}
+
+// BudgetEvery is how many keys a scan passes without asking.
+const BudgetEvery = 64
+
+// Spend asks the budget, if there is one, for more bytes.
+func (s *Reader) Spend(bytes int) error {
+	if s.Budget == nil {
+		return nil
+	}
+	return s.Budget(bytes)
+}
+
+// Get reads the record of a key, without the chunks of its value.
+func (s *Reader) Get(key []byte) (rec Record, found bool, err error) {
+	s.buf = AppendUserKey(s.buf[:0], key)
+	b, err := s.View.Get(s.buf)
+	if err != nil {
+		if errors.Is(err, store.ErrNotFound) {
+			return Record{}, false, nil
+		}
+		return Record{}, false, err
+	}
+	rec, err = DecodeRecord(key, b)
+	return rec, err == nil, err
+}
+
+// SharedBytesMax is the size up to which a value may share a block of memory with others.
+const SharedBytesMax = 16 << 10
+
+// Value reads the value of a record, which stays as it is. A small one is copied: it may be
+// part of an arena's block, which would stay with it.
+func (s *Reader) Value(key []byte, rec *Record) ([]byte, error) {
+	if int(rec.Size) == len(rec.Value) {
+		if rec.Lent || len(rec.Value) <= SharedBytesMax {
+			return bytes.Clone(rec.Value), nil
+		}
+		return rec.Value, nil
+	}
+	chunks := make([][]byte, rec.Chunks())
+	for n := range chunks {
+		s.buf = AppendChunkKey(s.buf[:0], key, n)
+		b, err := s.View.Get(s.buf)
+		if errors.Is(err, store.ErrNotFound) {
+			return nil, fmt.Errorf("%w: chunk %d of key %q is missing", store.ErrCorrupt, n, key)
+		} else if err != nil {
+			return nil, err
+		}
+		if chunks[n], err = decodeChunk(s.buf, rec.Mod, b); err != nil {
+			return nil, err
+		}
+	}
+	value := bytes.Join(chunks, nil) // which does not clear the memory first
+	if len(value) != int(rec.Size) {
+		return nil, fmt.Errorf("%w: chunks of key %q have %d bytes, not %d", store.ErrCorrupt, key, len(value), rec.Size)
+	}
+	return value, nil
+}
+
+// KeyValue is a record as the API shows it, with its value if asked.
+func (s *Reader) KeyValue(key []byte, rec *Record, withValue bool) (*kvpb.KeyValue, error) {
+	kv := rec.KeyValue(bytes.Clone(key), nil)
+	if withValue {
+		value, err := s.Value(key, rec)
+		if err != nil {
+			return nil, err
+		}
+		kv.Value = value
+	}
+	return kv, nil
+}
+
+// Scan calls fn for the live keys of a request's range in their order, or in the opposite order, until fn
+// returns false or fails.
+func (s *Reader) Scan(key, end []byte, reverse bool, fn func(*Item) (bool, error)) error {
+	lower, upper := UserBounds(key, end)
+	if bytes.Compare(lower, upper) >= 0 {
+		return nil
+	}
+	it := s.Iterator(lower, upper, reverse)
+	defer it.Close()
+	var current Item
+	for n := 1; ; n++ {
+		found := it.Next()
+		if n%BudgetEvery == 0 {
+			if err := s.Spend(0); err != nil {
+				return err
+			}
+		}
+		if err := it.Err(); err != nil || !found {
+			return err
+		}
+		current = Item{Key: it.Key()[1:], It: it}
+		goOn, err := fn(&current)
+		if err != nil || !goOn {
+			return err
+		}
+	}
+}
+
+// Item is a key met by scan. It is valid during the call only.
+type Item struct {
+	Key []byte
+	Rec Record
+	It  store.Iterator // where the record still is; nil if rec has it
+}
+
+// Record reads the key's record, without the chunks of its value.
+func (i *Item) Record() (*Record, error) {
+	if i.It == nil {
+		return &i.Rec, nil
+	}
+	b := i.It.Value()
+	if err := i.It.Err(); err != nil {
+		return nil, err
+	}
+	rec, err := DecodeRecord(i.Key, b)
+	rec.Lent = !livekeys.Stable(i.It)
+	i.Rec, i.It = rec, nil
+	return &i.Rec, err
+}
+
+// Head is record, but it may leave out the value.
+func (i *Item) Head() (*Record, error) {
+	if it, ok := i.It.(store.HeadIterator); ok {
+		head, verified := it.Head(RecordHeadBytes)
+		if rec, ok := decodeHead(i.Key, head, verified); ok {
+			i.Rec = rec
+			return &i.Rec, nil
+		}
+	}
+	return i.Record()
+}
+
+// HeadOr is head, or record where the value is wanted.
+func (i *Item) HeadOr(withValue bool) (*Record, error) {
+	if withValue {
+		return i.Record()
+	}
+	return i.Head()
+}

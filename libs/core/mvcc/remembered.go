@@ -1,0 +1,44 @@
+package mvcc
+
+import (
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// These constants describe the window of message ids to those who propose commands.
+const (
+	// IDRoomMax is Published.IDRoom of an empty window, and IDBytesMin the least that an id takes of it.
+	IDRoomMax  = dedup.RoomMax
+	IDBytesMin = dedup.IDBytesMin
+)
+
+// NextID returns the number that the next message id will have.
+func (p *Published) NextID() uint64 { return p.ids.Head }
+
+// IDRoom returns the bytes that new message ids may take before writes are refused.
+func (p *Published) IDRoom() int64 { return p.ids.Room(p.Roster) }
+
+// ForgetIDs returns the command that evicts message ids below a number, or nil if that is not due.
+func (p *Published) ForgetIDs(before uint64) *command.Command {
+	if !p.ids.ShouldForget(before, p.Roster) {
+		return nil
+	}
+	return &command.Command{Op: &command.Command_Tick{Tick: &command.Tick{ForgetIdsBefore: before}}}
+}
+
+// Recall returns the result of a command that has been applied under its message id, and changes
+// nothing. It must not run concurrently with Apply.
+func (m *Machine) Recall(c *command.Command) (Result, bool, error) {
+	view, err := m.st.Read(store.EndOf(m.meta.Index))
+	if err != nil {
+		return Result{}, false, err
+	}
+	defer view.Close()
+	old, found, err := m.dedup.Recall(view, m.dedup.Hash(c.MsgId), c, len(m.auth.Users) > 0)
+	res := Result(old)
+	if found && !res.Duplicate {
+		res.fail(res.Err, m.meta.Revision)
+	}
+	return res, found, err
+}
