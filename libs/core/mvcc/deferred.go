@@ -14,44 +14,74 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// deferred are the large deletes that the current command carries out when it commits.
+// A delete takes about a kilobyte of memory per key until its batch is written, which is too much for millions of
+// keys. So from cluster version 6 on, a large delete is deferred, and runs in two phases:
 //
-// A delete takes about a kilobyte per key until its batch is written. So from cluster version 6 on, a
-// large one at first only hides its range in the overlay, which is easy to roll back. Once the command
-// cannot fail, its changes are made in parts, whose rows go to the store right away. Nobody reads at
-// their TS before the entry is published, and recovery removes them like any others.
+//  1. While the command runs, deleteLater only counts the keys and hides their range in the overlay. Later
+//     operations of the command see the keys as deleted, and a rollback is cheap.
+//  2. When the command commits, it can no longer be refused. commitInParts then scans the range and makes the
+//     changes in parts of a fixed size. Whenever the rows so far are large, it spills them: it writes them to the
+//     store before the batch has ended.
+//
+// A spill does not break atomicity. Nobody reads at the command's TS before its entry is published, and after a
+// crash, recovery removes the spilled rows like those of any other unfinished entry.
+//
+// For example, a transaction puts x, deletes a range with the keys a, b and c, and puts y. Parts have two changes.
+// After the first phase, batch.Changes has x and y, and the deferred range has keys = 3 and after = 1. The second
+// phase restores the order of the operations, and all changes get the same revision:
+//
+//	part  subs  changes              then
+//	1     0, 1  put x, delete a      the features get EndPart, and the rows may be spilled
+//	2     2, 3  delete b, delete c   the same
+//	3     4     put y                the features get EndCommand
+
+// deferred describes the large deletes of the current command. The zero value means that it has none.
 type deferred struct {
-	ranges         []deferredRange
-	lease          *leaseKeys // of a large lease that the command ends; then it has no other changes
-	keys, keyBytes int
-	single         bool // the command is one delete, so no later one needs keyBytes
+	// ranges are in the order of the command's operations.
+	ranges []deferredRange
+	// lease is set if the command ends a large lease. Such a command has no ranges and no other changes.
+	lease *leaseKeys
+	// keys is the exact number of keys in the ranges, or of the lease.
+	keys int
+	// keyBytes is the total length of the keys that deleteLater has scanned. Unless single is set, it has scanned all
+	// keys of the ranges.
+	keyBytes int
+	// single says that the command is one delete and not a transaction, so no later delete needs keyBytes.
+	single bool
 }
 
+// deferredRange is the range of one deferred delete.
 type deferredRange struct {
-	intervals []keyrange.Interval // without what the command had hidden before
-	keys      int
-	after     int // so many of batch.changes precede it
+	// intervals is the range without the parts that earlier deletes of the same command have hidden.
+	intervals []keyrange.Interval
+	// keys is the number of live keys that the delete has found.
+	keys int
+	// after is the length that batch.Changes had when the delete ran. Those changes get lower subs than its own.
+	after int
 }
 
-// changed is the number of keys that the current command has changed.
+// changed returns the number of changes that the current command has made, the deferred ones included.
 func (b *batch) changed() int { return len(b.Changes) + b.deferred.keys }
 
-// deleteLater defers the delete of a range with so many keys. It reads values only for the results.
+// deleteLater is the first phase of the delete of a range, which has exactly the given number of keys. It checks the
+// limits, fills the response and hides the range. It reads values only if the response needs them.
 func (b *batch) deleteLater(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResponse, keys int) error {
-	l := b.m.limits.large
-	if b.changed()+keys > l.keys {
-		return errTooManyKeys(l.keys)
+	limit := b.m.limits.large
+	if b.changed()+keys > limit.keys {
+		return errTooManyKeys(limit.keys)
 	}
 	unread := int64(keys)
 	err := b.Src.Scan(r.Key, r.RangeEnd, false, func(i *stored.Item) (bool, error) {
 		unread--
 		b.deferred.keyBytes += len(i.Key)
-		if b.deferred.keyBytes > l.keyBytes {
-			return false, api.Errorf(api.KindTooLarge, "the keys to delete have more than %d bytes: delete the range in parts", l.keyBytes)
+		if b.deferred.keyBytes > limit.keyBytes {
+			return false, api.Errorf(api.KindTooLarge, "the keys to delete have more than %d bytes: delete the range in parts", limit.keyBytes)
 		}
 		if !r.PrevKv || b.answer.Over {
-			// The scan ends once the rest cannot exceed the limit.
-			return !b.deferred.single || unread*api.MaxKeyBytes > int64(l.keyBytes-b.deferred.keyBytes), nil
+			// The scan now only adds up lengths. A single delete can stop once even keys of the greatest length would
+			// stay within the limit.
+			mayExceed := unread*api.MaxKeyBytes > int64(limit.keyBytes-b.deferred.keyBytes)
+			return mayExceed || !b.deferred.single, nil
 		}
 		rec, err := i.Record()
 		if err != nil {
@@ -59,124 +89,165 @@ func (b *batch) deleteLater(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeRe
 		}
 		return true, b.addPrevious(resp, i.Key, rec)
 	})
-	if err == nil {
-		resp.Deleted = int64(keys)
-		b.deferRange(keyrange.Of(r.Key, r.RangeEnd), keys)
+	if err != nil {
+		return err
 	}
-	return err
+	resp.Deleted = int64(keys)
+	b.deferRange(keyrange.Of(r.Key, r.RangeEnd), keys)
+	return nil
 }
 
+// deferRange hides an interval that has the given number of live keys, and schedules their deletion for the commit.
 func (b *batch) deferRange(i keyrange.Interval, keys int) {
-	d := &b.deferred
-	d.ranges, d.keys = append(d.ranges, deferredRange{b.Src.Overlay.Hide(i, keys, b.Src.TS), keys, len(b.Changes)}), d.keys+keys
+	newlyHidden := b.Src.Overlay.Hide(i, keys, b.Src.TS)
+	b.deferred.ranges = append(b.deferred.ranges, deferredRange{intervals: newlyHidden, keys: keys, after: len(b.Changes)})
+	b.deferred.keys += keys
 	key, end := i.Request()
 	b.newTombstones = append(b.newTombstones, pending.RangeTombstone{Key: key, End: end, Revision: b.meta.Revision + 1})
 }
 
-// shortDeleteBytes is about what the delete of a short key writes.
+// shortDeleteBytes is about how many bytes the delete of a short key writes. It serves to estimate how many mutations
+// precede a spill.
 const shortDeleteBytes = 24
 
-// commitInParts is commit for a command with deferred deletes. b.changes has one part at a time.
+// commitInParts is the second phase: it commits a command that has deferred deletes. While it runs, b.Changes holds
+// only the current part.
 func (b *batch) commitInParts() error {
-	p := parts{b: b, total: b.changed(), carriesValues: b.m.features.wantValues()}
-	p.deleted = make([]deletedKey, min(p.total, b.m.limits.large.partChanges))
-	p.listed = len(b.events)+p.total <= b.m.limits.listedEvents
-	// Unlike listed, this does not depend on how many entries are applied together: a node that is behind
-	// needs the cache of live keys most.
-	p.logged = b.entryChanges+p.total <= b.m.limits.listedEvents
-	b.liveChanges = pending.AppendLiveChanges(b.liveChanges, b.Changes)
-	ranges, lease, made, next := b.deferred.ranges, b.deferred.lease, b.Changes, 0
+	limit := &b.m.limits
+	total := b.changed()
+	p := parts{
+		b:             b,
+		total:         total,
+		listsEvents:   len(b.events)+total <= limit.listedEvents,
+		logsKeys:      b.entryChanges+total <= limit.listedEvents,
+		carriesValues: b.m.features.wantValues(),
+		deleted:       make([]deletedKey, min(total, limit.large.partChanges)),
+	}
+	// The command has made its immediate changes already, with their rows. They only lack their subs.
+	immediate, large := b.Changes, b.deferred
+	b.liveChanges = pending.AppendLiveChanges(b.liveChanges, immediate)
 	b.Changes, b.deferred = nil, deferred{}
-	b.Muts = slices.Grow(b.Muts, min(p.total+p.total/16, b.m.limits.spillBytes/shortDeleteBytes))
-	b.m.digest.Revision(b.meta.Revision+1, uint64(b.Src.TS), p.total)
-	for _, r := range append(ranges, deferredRange{after: len(made)}) {
-		for ; next < r.after; next++ {
-			if err := p.add(made[next], true); err != nil {
-				return err
-			}
+	b.Muts = slices.Grow(b.Muts, min(total+total/16, limit.spillBytes/shortDeleteBytes))
+	b.m.digest.Revision(b.meta.Revision+1, uint64(b.Src.TS), total)
+
+	added := 0 // of the immediate changes
+	for _, r := range large.ranges {
+		if err := p.addImmediate(immediate[added:r.after]); err != nil {
+			return err
 		}
-		if !p.logged {
+		added = r.after
+		if !p.logsKeys {
 			b.liveClears = pending.AppendLiveClears(b.liveClears, r.intervals, b.Src.TS)
 		}
-		if err := scanDeferred(&b.Src, r, len(made) > 0, &b.m.limits, p.deleteKey); err != nil {
+		if err := scanDeferred(&b.Src, r, len(immediate) > 0, limit, p.deleteKey); err != nil {
 			return err
 		}
 	}
-	if lease != nil {
-		if err := p.deleteLease(lease); err != nil {
+	if err := p.addImmediate(immediate[added:]); err != nil {
+		return err
+	}
+	if large.lease != nil {
+		if err := p.deleteLease(large.lease); err != nil {
 			return err
 		}
 	}
-	if !p.listed {
+	if !p.listsEvents {
 		b.unlisted.Revision = b.meta.Revision + 1
 	}
 	b.endRevision()
 	return nil
 }
 
-// parts makes the changes of a command part by part.
+// parts is the state of commitInParts. Invariant: it has added b.FirstSub + len(b.Changes) changes so far.
 type parts struct {
-	b      *batch
-	total  int
-	listed bool // the deferred deletes get events too
-	logged bool // the cache of live keys gets each of their keys, not only their ranges
+	b *batch
+	// total is the number of changes in the revision. It is known in advance, because change records and the digest
+	// have it before the changes.
+	total int
 
-	carriesValues   bool
-	measured, bytes int // so many of b.muts have so many bytes
-	timers          int // ended so far
+	// listsEvents says that the deferred deletes are few enough for Applied.Events. See Unlisted.
+	listsEvents bool
+	// logsKeys says that the cache of live keys is told each deleted key, and not only the ranges. Unlike
+	// listsEvents, it does not depend on how many entries are applied together, because a node that is catching up
+	// needs that cache most.
+	logsKeys bool
+	// carriesValues says that a feature may read the deleted values. See carriedValueBytes.
+	carriesValues bool
 
-	deleted []deletedKey // by their place in the part; each part overwrites those of the last
+	// Invariant: the keys and values of b.Muts[:measuredMuts] have measuredBytes together.
+	measuredMuts, measuredBytes int
+	// endedTimers counts the deleted keys that had a time to live.
+	endedTimers int
+
+	// deleted is the memory for the deletes of one part, indexed by their place in it. Each part overwrites that of
+	// the previous one, so nothing may keep a pointer into it.
+	deleted []deletedKey
 }
 
+// deletedKey is the deletion of a key, together with the record that the key had.
 type deletedKey struct {
 	change pending.Version
 	was    stored.Record
 }
 
-// scanDeferred calls fn for the keys that a range deletes. others says that the command has other changes.
-func scanDeferred(s *pending.Source, r deferredRange, others bool, l *limits, fn func(*stored.Item) error) error {
-	before, met := &pending.Source{Reader: stored.Reader{View: s.View, TS: s.TS - 1, ViewTS: s.ViewTS}, Overlay: s.Overlay}, 0
-	// The cache of live keys skips old versions, but reads whole values. So a long scan leaves it after some of those.
-	if r.keys <= max(l.listedEvents, l.deleteKeys) {
-		before.Live = s.Live
+// scanDeferred calls fn for each key that a deferred range deletes, in key order. src is the batch's source.
+// hasImmediate says that the command also has immediate changes, which may have deleted keys of the range.
+func scanDeferred(src *pending.Source, r deferredRange, hasImmediate bool, limit *limits, fn func(*stored.Item) error) error {
+	// The range is hidden as of the command, so the scan reads the state just before it.
+	before := &pending.Source{Reader: stored.Reader{View: src.View, TS: src.TS - 1, ViewTS: src.ViewTS}, Overlay: src.Overlay}
+	// The cache of live keys lets a scan skip old versions, but such a scan reads whole values. So a very large
+	// delete does not use the cache, and a large one stops using it after limit.liveValueBytes of values.
+	if r.keys <= max(limit.listedEvents, limit.deleteKeys) {
+		before.Live = src.Live
 	}
-	valueBytes := 0
-	for rest := r.intervals; len(rest) > 0; {
-		keys := rest[0]
-		rest = rest[1:]
-		key, end := keys.Request()
+	mayLeaveCache := r.keys > limit.listedEvents
+	found, valueBytes := 0, 0
+	unscanned := r.intervals
+	for len(unscanned) > 0 {
+		current := unscanned[0]
+		unscanned = unscanned[1:]
+		key, end := current.Request()
 		err := before.Scan(key, end, false, func(i *stored.Item) (bool, error) {
-			if others {
-				if v := s.Overlay.Own(i.Key, s.TS); v != nil && v.TS == s.TS {
-					return true, nil // an earlier operation has deleted it
+			if hasImmediate {
+				own := src.Overlay.Own(i.Key, src.TS)
+				if own != nil && own.TS == src.TS {
+					return true, nil // an earlier operation of the command has deleted the key
 				}
 			}
-			met++
-			if met > r.keys {
-				return false, nil
+			found++
+			if found > r.keys {
+				return false, nil // reported below
 			}
-			err := fn(i)
+			if err := fn(i); err != nil {
+				return false, err
+			}
 			valueBytes += int(i.Rec.Size)
-			if before.Live == nil || r.keys <= l.listedEvents || valueBytes <= l.liveValueBytes {
-				return true, err
+			if before.Live == nil || !mayLeaveCache || valueBytes <= limit.liveValueBytes {
+				return true, nil
 			}
-			before.Live, rest = nil, append([]keyrange.Interval{{Lower: keyrange.OfKey(i.Key).Upper, Upper: keys.Upper}}, rest...)
-			return false, err
+			// This scan ends, and one without the cache continues after the current key.
+			before.Live = nil
+			rest := keyrange.Interval{Lower: keyrange.OfKey(i.Key).Upper, Upper: current.Upper}
+			unscanned = append([]keyrange.Interval{rest}, unscanned...)
+			return false, nil
 		})
 		if err != nil {
 			return err
 		}
 	}
-	if met != r.keys {
-		return fmt.Errorf("%w: a range that is counted as %d keys has %d, or more", store.ErrCorrupt, r.keys, met)
+	if found != r.keys {
+		return fmt.Errorf("%w: a range that is counted as %d keys has %d, or more", store.ErrCorrupt, r.keys, found)
 	}
 	return nil
 }
 
-// carriedValueBytes is the largest value that a delete passes from its scan to retention rules. They look
-// up larger ones, of which far fewer fit into retentionCopyBytes.
+// carriedValueBytes is the size of the largest value that a delete passes from its scan to a feature.Retainer, which
+// saves the feature a lookup. The feature looks up larger values itself. It copies a bounded number of bytes per
+// entry, so those lookups are few.
 const carriedValueBytes = 32
 
+// deleteKey writes the rows that delete one key of a deferred range, and adds the change. The overlay gets no version
+// of the key, because the range is hidden there.
 func (p *parts) deleteKey(i *stored.Item) error {
 	b := p.b
 	rec, err := i.Head()
@@ -184,31 +255,33 @@ func (p *parts) deleteKey(i *stored.Item) error {
 		return err
 	}
 	key := b.Arena.Clone(i.Key)
-	if err := b.attach(key, rec.Lease, 0); err != nil {
+	if err := b.attach(key, rec.Lease, 0); err != nil { // detaches the key from its lease, if it has one
 		return err
 	}
 	if rec.TTL > 0 {
 		p.endTimer(key, rec)
 	}
-	d := &p.deleted[len(b.Changes)%len(p.deleted)]
-	d.change, d.was = b.Deletion(key, rec, false), rec.WithoutValue()
-	v := &d.change
-	v.Was = &d.was
-	if rec.Size <= carriedValueBytes && p.carriesValues {
-		v.Was.Value = b.Arena.Clone(rec.Value)
+	// If the current part is full, add begins the next one, and this change has place 0 in it.
+	memory := &p.deleted[len(b.Changes)%len(p.deleted)]
+	memory.change = b.Deletion(key, rec, false)
+	memory.was = rec.WithoutValue()
+	change := &memory.change
+	change.Was = &memory.was
+	if p.carriesValues && rec.Size <= carriedValueBytes {
+		change.Was.Value = b.Arena.Clone(rec.Value)
 	}
-	b.WriteRecord(v, rec.Chunks())
+	b.WriteRecord(change, rec.Chunks())
 	p.noteContender(key)
-	if p.logged {
-		b.liveChanges = pending.AppendLiveChanges(b.liveChanges, []*pending.Version{v})
+	if p.logsKeys {
+		b.liveChanges = pending.AppendLiveChanges(b.liveChanges, []*pending.Version{change})
 	}
-	return p.add(v, p.listed)
+	return p.add(change, p.listsEvents)
 }
 
-// noteContender records that a lock may have lost a contender, if no event will say so.
+// noteContender records that a lock has lost a contender, if the key is one and no event will say so.
 func (p *parts) noteContender(key []byte) {
 	_, contender := lockqueue.PlaceOf(key, 0)
-	if contender && !p.listed {
+	if contender && !p.listsEvents {
 		p.b.unlisted.Contenders = p.b.meta.Revision + 1
 	}
 }
@@ -216,38 +289,53 @@ func (p *parts) noteContender(key []byte) {
 // alsoGoneMax bounds Timer.AlsoGone.
 const alsoGoneMax = 512
 
-// endTimer copies the key, because timers outlive the part. Unlisted keys share Timers to save memory.
+// endTimer deletes the row of a key's time to live, and reports that its timer has ended. It copies the key, because
+// the Timer outlives the batch's memory. If the keys get no events, one Timer stands for up to 1 + alsoGoneMax of
+// them, which saves memory.
 func (p *parts) endTimer(key []byte, rec *stored.Record) {
 	b := p.b
-	if p.listed || p.timers%(1+alsoGoneMax) == 0 {
+	if p.listsEvents || p.endedTimers%(1+alsoGoneMax) == 0 {
 		b.keepTTL(bytes.Clone(key), rec, pending.NoRecord)
 	} else {
 		b.Muts = append(b.Muts, stored.Deletion(stored.AppendTTLKey(b.Arena.Alloc(1+len(key)), key), b.Src.TS))
 		last := &b.timers[len(b.timers)-1]
 		last.AlsoGone = append(last.AlsoGone, string(key))
 	}
-	p.timers++
+	p.endedTimers++
 }
 
-// add adds the next change, and ends the part if that is full.
-func (p *parts) add(v *pending.Version, listed bool) error {
+// addImmediate adds changes that the command has made before its commit. They always get events.
+func (p *parts) addImmediate(changes []*pending.Version) error {
+	for _, change := range changes {
+		if err := p.add(change, true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add gives a change the next sub. If that fills the part or is the last change, add passes the part to the features,
+// and then to the digest, the change records and the segments.
+func (p *parts) add(change *pending.Version, withEvent bool) error {
 	b := p.b
-	if len(b.Changes) == b.m.limits.large.partChanges {
-		b.FirstSub, b.Changes = b.FirstSub+len(b.Changes), b.Changes[:0]
+	partSize := b.m.limits.large.partChanges
+	if len(b.Changes) == partSize { // the previous call has ended this part
+		b.FirstSub += partSize
+		b.Changes = b.Changes[:0]
 	}
-	b.Changes = append(b.Changes, v)
-	done := b.FirstSub + len(b.Changes)
-	if listed {
-		b.listEvent(v, done-1, p.total)
+	sub := b.FirstSub + len(b.Changes)
+	b.Changes = append(b.Changes, change)
+	if withEvent {
+		b.listEvent(change, sub, p.total)
 	}
-	switch {
-	case done == p.total:
+	if sub == p.total-1 {
 		b.Muts = b.Rows.Keep(b.Muts)
 		if err := b.m.features.endCommand(b); err != nil {
 			return err
 		}
 		return b.record(p.total)
-	case len(b.Changes) < b.m.limits.large.partChanges:
+	}
+	if len(b.Changes) < partSize {
 		return nil
 	}
 	if err := b.m.features.endPart(b); err != nil {
@@ -259,35 +347,38 @@ func (p *parts) add(v *pending.Version, listed bool) error {
 	return p.spill()
 }
 
-// spill writes the batch's rows so far, if they are many. Those of leases and features are then read
-// from the store. User keys still come from the batch's first view and its overlay.
+// spill writes the batch's rows to the store if they have reached limits.spillBytes. Afterwards the rows of leases
+// and features are read from a new view, which has them. User keys are still read from the batch's first view and its
+// overlay.
 func (p *parts) spill() error {
 	b := p.b
-	for _, m := range b.Muts[p.measured:] {
-		p.bytes += len(m.Key) + len(m.Value)
+	for _, m := range b.Muts[p.measuredMuts:] {
+		p.measuredBytes += len(m.Key) + len(m.Value)
 	}
-	p.measured = len(b.Muts)
-	if p.bytes < b.m.limits.spillBytes {
+	p.measuredMuts = len(b.Muts)
+	if p.measuredBytes < b.m.limits.spillBytes {
 		return nil
 	}
 	b.Muts = b.Rows.KeepFinal(b.Muts)
 	if err := b.m.st.Write(b.Muts); err != nil {
 		return err
 	}
-	clear(b.Muts)
-	b.Muts, p.measured, p.bytes = b.Muts[:0], 0, 0
+	clear(b.Muts) // releases their keys and values
+	b.Muts = b.Muts[:0]
+	p.measuredMuts, p.measuredBytes = 0, 0
 	view, err := b.m.st.Read(b.Src.TS)
 	if err != nil {
 		return err
 	}
-	b.spilled, b.Rows.View = append(b.spilled, view), view
+	b.spilled = append(b.spilled, view)
+	b.Rows.View = view
 	for _, o := range b.m.features.observers {
 		o.Spilled(view)
 	}
 	return nil
 }
 
-// close releases what the batch has opened.
+// close releases what the features have opened for the batch, and the views of its spills.
 func (b *batch) close() {
 	b.m.features.closeBatch()
 	for _, view := range b.spilled {
@@ -295,9 +386,9 @@ func (b *batch) close() {
 	}
 }
 
-// Unlisted has the last revisions, since the machine was opened, whose deletes were too many for
-// Applied.Events. Published.Events has them.
+// Unlisted tells the consumer of Applied.Events that deletes were left out of that list, because they were too many.
+// Published.Events has them. Both fields are 0 when the machine is opened.
 type Unlisted struct {
-	Revision   int64
-	Contenders int64 // the last one that deleted contenders for a lock
+	Revision   int64 // the last revision with deletes that were left out
+	Contenders int64 // the last such revision that deleted a contender for a lock; never above Revision
 }

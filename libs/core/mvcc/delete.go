@@ -11,82 +11,118 @@ import (
 	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
+// DeleteRange deletes one key or a range. It implements query.Operator.
 func (b *batch) DeleteRange(r *kvpb.DeleteRangeRequest) (*kvpb.DeleteRangeResponse, error) {
 	resp := &kvpb.DeleteRangeResponse{}
+	var err error
 	if len(r.RangeEnd) > 0 {
-		if err := b.deleteKeys(r, resp); err != nil {
-			return nil, err
-		}
-	} else if rec, exists, err := b.Src.HeadOr(r.Key, r.PrevKv); err != nil {
+		err = b.deleteKeys(r, resp)
+	} else {
+		err = b.deleteIfExists(r, resp)
+	}
+	if err != nil {
 		return nil, err
-	} else if exists {
-		if err := b.deleteOne(r, resp, r.Key, &rec); err != nil {
-			return nil, err
-		}
 	}
 	resp.Revision = b.CurrentRevision()
 	return resp, nil
 }
 
-// deleteKeys deletes a range. If that may be large, it counts the keys first, to refuse or defer it.
+// deleteIfExists applies a request that names a single key.
+func (b *batch) deleteIfExists(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResponse) error {
+	rec, exists, err := b.Src.HeadOr(r.Key, r.PrevKv)
+	if err != nil || !exists {
+		return err
+	}
+	return b.deleteOne(r, resp, r.Key, &rec)
+}
+
+// deleteKeys applies a request that names a range. A range whose keys fit into the command's room is deleted at once.
+// A larger one is deferred (see deferred.go) or, where that is not possible, refused.
+//
+// An exact count costs reads, so a cheap upper bound is tried first. For example, with room for 10,000 keys, a range
+// whose bound is 300 is deleted without being counted. One whose bound is 10,100 is counted: with 9,990 keys it is
+// deleted at once, and with 10,050 it is deferred. The bound can differ between nodes, but the outcome depends only
+// on the exact count.
 func (b *batch) deleteKeys(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResponse) error {
-	about, err := b.Src.About(r.Key, r.RangeEnd)
+	limit := &b.m.limits
+	mayDefer := b.roster.GetVersion() >= roster.Version6 && !b.rewrites
+	// room is how many more keys the command may delete at once. It can be negative.
+	room := limit.deleteKeys - len(b.Changes)
+	if mayDefer {
+		room = min(limit.large.entryChanges-b.entryChanges, limit.large.keys) - b.changed()
+	}
+
+	// The estimate covers the segments that begin in the range. The range can also have keys of the segment before
+	// those, and keys that the batch has created.
+	estimate, err := b.Src.About(r.Key, r.RangeEnd)
 	if err != nil {
 		return err
 	}
-	l, deferring := &b.m.limits, b.roster.GetVersion() >= roster.Version6 && !b.rewrites
-	room := l.deleteKeys - len(b.Changes)
-	if deferring {
-		room = min(l.large.entryChanges-b.entryChanges, l.large.keys) - b.changed()
+	atMost := estimate + b.Src.FirstSegmentKeys(r.Key) + len(b.Src.Overlay.All)
+	if atMost <= room {
+		return b.deleteNow(r, resp, estimate)
 	}
-	if atMost := about + b.Src.FirstSegmentKeys(r.Key) + len(b.Src.Overlay.All); atMost > room {
-		var n int64 // finding a range empty is cheaper than counting it
-		err := b.Src.Scan(r.Key, r.RangeEnd, false, func(*stored.Item) (_ bool, err error) {
-			n, err = b.Src.Count(r.Key, r.RangeEnd)
-			return false, err
-		})
-		about = int(n)
-		switch {
-		case err != nil || n == 0:
-			return err
-		case about > room && deferring:
-			return b.deleteLater(r, resp, about)
-		case about > room && b.rewrites:
-			return errRewriteTooLarge(l.deleteKeys)
-		case about > room && room >= 0: // see deleteOne
-			return errTooManyKeys(l.deleteKeys)
-		}
+
+	keys, err := b.countUnlessEmpty(r.Key, r.RangeEnd)
+	switch {
+	case err != nil || keys == 0:
+		return err
+	case keys <= room:
+		return b.deleteNow(r, resp, keys)
+	case mayDefer:
+		return b.deleteLater(r, resp, keys)
+	case b.rewrites:
+		return errRewriteTooLarge(limit.deleteKeys)
+	case room < 0: // the limit has no effect any more: see deleteOne
+		return b.deleteNow(r, resp, keys)
 	}
-	return b.deleteNow(r, resp, about)
+	return errTooManyKeys(limit.deleteKeys)
+}
+
+// countUnlessEmpty returns the number of keys in a range. It first looks for any key, because finding a range empty
+// is cheaper than counting it.
+func (b *batch) countUnlessEmpty(key, end []byte) (int, error) {
+	var keys int64
+	err := b.Src.Scan(key, end, false, func(*stored.Item) (_ bool, err error) {
+		keys, err = b.Src.Count(key, end)
+		return false, err
+	})
+	return int(keys), err
 }
 
 func errTooManyKeys(limit int) *api.Error {
 	return api.Errorf(api.KindTooLarge, "the range has more than %d keys to delete: delete it in parts", limit)
 }
 
-// deleteNow deletes a range of about so many keys.
-func (b *batch) deleteNow(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResponse, about int) error {
-	b.expect(about, 0)
-	tombstone := about >= b.m.limits.tombstoneKeys
+// deleteNow deletes each key of a range as an immediate change. estimate is about their number, and affects only
+// speed: many keys are removed from the cache of recent writes by one range tombstone.
+func (b *batch) deleteNow(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResponse, estimate int) error {
+	b.expect(estimate, 0)
+	tombstone := estimate >= b.m.limits.tombstoneKeys
 	if tombstone {
 		b.newTombstones = append(b.newTombstones, pending.RangeTombstone{Key: bytes.Clone(r.Key), End: bytes.Clone(r.RangeEnd), Revision: b.meta.Revision + 1})
 	}
 	return b.Src.Scan(r.Key, r.RangeEnd, false, func(i *stored.Item) (bool, error) {
 		rec, err := i.HeadOr(r.PrevKv && !b.answer.Over)
-		if err == nil {
-			err = b.deleteOne(r, resp, b.Arena.Clone(i.Key), rec)
+		if err != nil {
+			return false, err
 		}
-		if err == nil {
-			v := b.Changes[len(b.Changes)-1]
-			v.Forgotten, v.Was = tombstone, b.Records.One()
-			*v.Was = rec.WithoutValue()
+		if err := b.deleteOne(r, resp, b.Arena.Clone(i.Key), rec); err != nil {
+			return false, err
 		}
-		return true, err
+		change := b.Changes[len(b.Changes)-1]
+		change.Forgotten = tombstone
+		change.Was = b.Records.One() // saves the features a lookup of the deleted record
+		*change.Was = rec.WithoutValue()
+		return true, nil
 	})
 }
 
+// deleteOne deletes a key that exists with the record rec, and adds it to the response.
 func (b *batch) deleteOne(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResponse, key []byte, rec *stored.Record) error {
-	// Puts can pass this limit, and then it has no effect. Entries below version 6 keep that meaning.
+	// Below cluster version 6, a delete is refused only when the command has exactly as many changes as the limit.
+	// Puts can take the command past that number, and then the limit has no effect. Old entries must keep that
+	// result.
 	if len(b.Changes) == b.m.limits.deleteKeys && b.roster.GetVersion() < roster.Version6 {
 		return errTooManyKeys(b.m.limits.deleteKeys)
 	}
@@ -99,7 +135,7 @@ func (b *batch) deleteOne(r *kvpb.DeleteRangeRequest, resp *kvpb.DeleteRangeResp
 	return b.remove(key, rec, false)
 }
 
-// addPrevious adds a deleted key to the results, if they still fit.
+// addPrevious adds the last state of a deleted key to the response, unless the results have become too large.
 func (b *batch) addPrevious(resp *kvpb.DeleteRangeResponse, key []byte, rec *stored.Record) error {
 	b.answer.Take(len(key) + int(rec.Size) + rec.RevMeta.TextBytes() + feature.KeyOverheadBytes)
 	if b.answer.Over {

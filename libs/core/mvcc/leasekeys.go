@@ -27,12 +27,12 @@ func (b *batch) checkLeaseRoom(id int64, l *stored.Lease, key []byte) error {
 	return nil
 }
 
-// leaseKeys are the keys that the end of a lease deletes.
+// leaseKeys describes the keys that the end of a lease deletes.
 type leaseKeys struct {
-	id      int64
-	keys    [][]byte // in order
-	inline  []byte   // the one that has no attachment row
-	expired bool
+	id      int64    // the id of the lease
+	keys    [][]byte // all keys that are attached to the lease, sorted
+	inline  []byte   // the one of them that is stored in the lease's row and has no attachment row; may be empty
+	expired bool     // the lease has expired, and was not revoked
 }
 
 // deleteLeaseKeys adds the deletes of a lease's keys to the current command.
@@ -50,7 +50,7 @@ func (p *parts) deleteLease(l *leaseKeys) error {
 	b := p.b
 	err := b.eachLeaseKey(l, func(v *pending.Version) error {
 		p.noteContender(v.Key)
-		return p.add(v, p.listed)
+		return p.add(v, p.listsEvents)
 	})
 	b.liveChanges = pending.AppendLiveChanges(b.liveChanges, b.Src.Overlay.Current())
 	b.Src.Overlay.Keep()

@@ -15,24 +15,33 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// The body of a brief slot leaves out what the request says, keys and values above
-// all: a command that is repeated has the same request, or its hash would differ.
+// A brief slot leaves out what the request already says, above all keys and values. That is safe because a repeated
+// command has the same request: the slot has a hash of it, and a command with another hash is refused. The body is
 //
-//	of a put:          state
-//	of a transaction:  succeeded 1 | results of the branch that ran | [metadata]
-//	  result of a put:                                   state
-//	  result of the range of a key put before:      place of that put in the branch
-//	state:             create | version | lease | time to live in milliseconds
+//	for a put:            state
+//	for a transaction:    succeeded 1 | one result for each operation of the branch that ran | [metadata]
 //
-// The metadata is that of the ranges' results, if they have one.
-// Everything else has no brief slot: previous values, and what was there before.
+//	result of a put:      state
+//	result of a range:    the index in the branch of an earlier put, whose key and value the range has returned
+//	state:                create revision | version | lease | time to live in milliseconds
+//
+// Numbers without a size are unsigned varints. The metadata is that of the transaction's revision. It is present if
+// the results of the ranges have it.
+//
+// For example, a transaction puts a new key with a large value at revision 5, and then reads that key. Its body is
+// the six bytes 1 | 5 1 0 0 | 0, followed by the metadata. A repeated command gets the key and the value from its own
+// request.
+//
+// Any other response needs a full slot, because it has data that the request lacks, such as a previous value.
 
-// VersionBriefSlots is the cluster version that began brief slots.
+// VersionBriefSlots is the first cluster version that writes brief slots.
 const VersionBriefSlots = 1
 
+// briefSlots reports whether the cluster's version allows brief slots.
 func briefSlots(r *command.Roster) bool { return r.GetVersion() >= VersionBriefSlots }
 
-// appendBrief appends the body of a brief slot for the response to c, if it can.
+// appendBrief appends the body of a brief slot for the response to c. It returns false if the response
+// needs a full slot.
 func appendBrief(b []byte, c *command.Command, msg proto.Message) (body []byte, ok bool) {
 	switch r := msg.(type) {
 	case *kvpb.PutResponse:
@@ -40,9 +49,10 @@ func appendBrief(b []byte, c *command.Command, msg proto.Message) (body []byte, 
 	case *kvpb.TxnResponse:
 		b = append(b, stored.Bit(r.Succeeded))
 		ops := query.Branch(c.GetTxn(), r.Succeeded)
-		var made stored.RevisionMeta
+		var made stored.RevisionMeta // the metadata that the ranges have returned
 		for i, one := range r.Responses {
-			if put := one.GetPut(); put != nil && put.PrevKv == nil {
+			put := one.GetPut()
+			if put != nil && put.PrevKv == nil {
 				b = appendPutState(b, put.Kv)
 				continue
 			}
@@ -60,7 +70,7 @@ func appendBrief(b []byte, c *command.Command, msg proto.Message) (body []byte, 
 	return nil, false
 }
 
-// hasPut tells whether a range of one key returned what p put at the revision.
+// hasPut reports whether a range has returned exactly one key, in the state that the put p gave it at the revision.
 func hasPut(p *kvpb.PutRequest, r *kvpb.RangeResponse, revision int64) bool {
 	if p == nil || r.GetCount() != 1 || len(r.Kvs) != 1 {
 		return false
@@ -85,6 +95,7 @@ func (s *slot) briefResult(c *command.Command) (proto.Message, error) {
 	return msg, nil
 }
 
+// briefTxn rebuilds the response to a transaction. If the body does not fit the request, it sets cut.short.
 func (s *slot) briefTxn(cut *cutter, r *kvpb.TxnRequest) *kvpb.TxnResponse {
 	succeeded := cut.uvarint() == 1
 	ops := query.Branch(r, succeeded)
@@ -106,7 +117,8 @@ func (s *slot) briefTxn(cut *cutter, r *kvpb.TxnRequest) *kvpb.TxnResponse {
 		found := &kvpb.RangeResponse{Revision: s.revision, Kvs: []*kvpb.KeyValue{kv}, Count: 1}
 		resp.Responses[i] = &kvpb.ResponseOp{Response: &kvpb.ResponseOp_Range{Range: found}}
 	}
-	if made, rest, ok := stored.CutRevisionMeta(cut.rest); ok {
+	made, rest, hasMetadata := stored.CutRevisionMeta(cut.rest)
+	if hasMetadata {
 		cut.rest = rest
 		for _, one := range resp.Responses {
 			for _, kv := range one.GetRange().GetKvs() {

@@ -11,77 +11,116 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// mayHaveValues reports whether the slot's body can contain values of keys.
+// A purge promises that the purged values can no longer be read. But a remembered reply can contain values: the
+// previous value of a put or a delete, or the results of a transaction's ranges. A client could read them by
+// repeating its command. So a purge also rewrites the records with such replies. A rewritten reply keeps its outcome
+// and loses all its results, like a reply that was too large to remember.
+//
+// For example, the window has the ids B, C and D, and A has been evicted. The reply to each id has the previous value
+// of a key with the same name:
+//
+//	before                     'd' 0: A B                    'd' 2: C D
+//	after a purge of key A     'd' 0: A(no results) B        'd' 2: C D
+//	after a purge of key D     'd' 0: A(no results) B        'd' 2: C D(no results)
+//
+// No command can get the reply to A any more, but its value was still stored, so it is removed too.
+
+// mayHaveValues reports whether the slot's body can contain values of keys. A plain or brief body never does, nor
+// does one whose results are omitted.
 func (s *slot) mayHaveValues() bool {
-	return !s.plain && !s.brief && !s.omitted && (s.outcome == outcomePut || s.outcome == outcomeDelete || s.outcome == outcomeTxn)
+	if s.plain || s.brief || s.omitted {
+		return false
+	}
+	return s.outcome == outcomePut || s.outcome == outcomeDelete || s.outcome == outcomeTxn
 }
 
-// PurgeReplies removes the results from remembered replies that have values of a purged range.
-// A command that is repeated then gets its outcome alone, as if the results had been too large.
-// It runs after the purge's own id has been remembered, which may delete records.
-func (d *Writer) PurgeReplies(r *feature.Purged) error {
+// PurgeReplies removes the results from all stored replies that have a value of a purged key.
+//
+// The caller must remember the purge's own id first. Remember may delete the oldest record, and a command must not
+// both rewrite and delete a row.
+func (d *Writer) PurgeReplies(purged *feature.Purged) error {
 	if d.len() == 0 {
 		return nil
 	}
-	records, err := d.index.find(d.Window, d.src.View, r)
+	records, err := d.index.find(d.Window, d.src.View, purged)
 	if err != nil {
 		return err
 	}
-	// The oldest record can also have slots that are no longer in the window.
-	records = append(records, d.tail-uint64(d.at(d.tail).place))
+	// The oldest record can begin with evicted slots, which the index does not cover, so it is always read.
+	oldest := d.tail - uint64(d.at(d.tail).place)
+	records = append(records, oldest)
 	slices.Sort(records)
 	for _, first := range slices.Compact(records) {
-		if err := d.purgeRecord(first, r); err != nil {
+		if err := d.purgeRecord(first, purged); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (d *Writer) purgeRecord(first uint64, r *feature.Purged) error {
+// purgeRecord rewrites the record whose first slot has the number first, if one of its replies has a purged value.
+// For each such reply that is still in the window, the digest gets
+//
+//	'Q' | number 8
+//
+// Evicted slots are not part of the replicated state, so they do not affect the digest.
+func (d *Writer) purgeRecord(first uint64, purged *feature.Purged) error {
 	rest, err := d.record(d.src.View, first)
-	var slots []byte
-	changed := false
-	for number := first; err == nil && len(rest) > 0; number++ {
-		var s slot
-		if s, rest, err = cutSlot(rest); err == nil && s.mayHaveValues() {
-			err = s.purge(r)
-			changed = changed || s.omitted
-			if s.omitted && number >= d.tail {
-				d.purgedReply(number)
-			}
-		}
-		slots = appendSlot(slots, &s)
-	}
-	switch {
-	case err != nil || !changed:
+	if err != nil {
 		return err
-	case d.open.count > 0 && d.open.first == first:
-		d.open.data = slots
-	default:
-		key := stored.AppendSlotKey(nil, first)
-		d.out.Muts = append(d.out.Muts, store.Mutation{Key: key, Value: appendSlotRecord(nil, key, slotFormatBrief, slots), TS: d.src.TS})
-		d.fresh[first] = slots
+	}
+	var rewritten []byte
+	changed := false
+	for number := first; len(rest) > 0; number++ {
+		var s slot
+		s, rest, err = cutSlot(rest)
+		if err != nil {
+			return err
+		}
+		lostResults, err := s.purge(purged)
+		if err != nil {
+			return err
+		}
+		if lostResults && number >= d.tail {
+			d.digest.Tagged('Q', int64(number))
+		}
+		changed = changed || lostResults
+		rewritten = appendSlot(rewritten, &s)
+	}
+	if changed {
+		d.replaceRecord(first, rewritten)
 	}
 	return nil
 }
 
-// purge omits the slot's results if they have a value of the range. Its counted size stays.
-func (s *slot) purge(r *feature.Purged) error {
-	res, err := s.result(nil)
-	if err != nil || !hasValues(res.Response, r) {
-		return err
+// replaceRecord gives a record other slots. The open record has no row yet: CloseSlots writes it.
+func (d *Writer) replaceRecord(first uint64, slots []byte) {
+	if d.open.count > 0 && d.open.first == first {
+		d.open.data = slots
+		return
+	}
+	key := stored.AppendSlotKey(nil, first)
+	d.out.Muts = append(d.out.Muts, store.Mutation{Key: key, Value: appendSlotRecord(nil, key, slotFormatBrief, slots), TS: d.src.TS})
+	d.fresh[first] = slots
+}
+
+// purge omits the slot's results if they have a value of a purged key, and reports whether it did. The slot's counted
+// size stays the same, so a purge does not change when ids are evicted.
+func (s *slot) purge(purged *feature.Purged) (lostResults bool, err error) {
+	if !s.mayHaveValues() {
+		return false, nil
+	}
+	reply, err := s.result(nil) // only a brief slot needs the command
+	if err != nil || !anyValue(reply.Response, purged.Contains) {
+		return false, err
 	}
 	s.omitted = true
-	s.body, err = proto.Marshal(WithoutResults(res.Response))
-	return err
+	s.body, err = proto.Marshal(WithoutResults(reply.Response))
+	return true, err
 }
 
-func hasValues(resp proto.Message, r *feature.Purged) bool {
-	return anyValue(resp, r.Contains)
-}
-
-// anyValue reports whether fn is true for a key whose value is in a reply.
+// anyValue calls fn with each key that has a non-empty value in a response, until fn returns true. It reports whether
+// fn did.
 func anyValue(resp proto.Message, fn func(key []byte) bool) bool {
 	some := func(kvs ...*kvpb.KeyValue) bool {
 		return slices.ContainsFunc(kvs, func(kv *kvpb.KeyValue) bool { return len(kv.GetValue()) > 0 && fn(kv.Key) })
@@ -98,8 +137,3 @@ func anyValue(resp proto.Message, fn func(key []byte) bool) bool {
 	}
 	return false
 }
-
-// purgedReply adds that a remembered reply has lost its results:
-//
-//	'Q' | number 8
-func (d *Writer) purgedReply(number uint64) { d.digest.Tagged('Q', int64(number)) }

@@ -10,69 +10,110 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// replyIndex finds the records of remembered replies that have values of a range. Only purges fill
-// it, each with the replies since the last one, so other commands pay nothing. It decides nothing but speed.
+// replyIndex lets a purge find the records with values of its keys, without reading all records. Only purges fill it,
+// each with the replies that were remembered since the last one, so other commands pay nothing for it. It exists only
+// in memory and may differ between nodes. That is harmless, because it can only name too many records, and a purge
+// leaves a record without purged values unchanged.
+//
+// For example, a purge finds the ids 0 to 99 in the window. It reads their records, indexes them, and sets next to
+// 100. When the second purge runs, the window ends at 120. That purge reads only the records of the ids 100 to 119,
+// and those that the index names for its keys.
 type replyIndex struct {
-	tree       *btree.BTreeG[replyKey]
-	from, next uint64 // it has the replies with these numbers
-	bytes      int
+	// tree is nil before the first purge. Entries are never removed: when half of the indexed ids have been evicted,
+	// the index starts anew.
+	tree *btree.BTreeG[replyKey]
+	// Invariant: the tree has the keys of all values in the replies with the numbers in [from, next) that are still
+	// in the window.
+	from, next uint64
+	// bytes estimates the memory of the tree. Once it exceeds Limits.IndexBytes, next stops advancing.
+	bytes int
 }
 
-// replyKey is a key whose value is in the record that begins with a number.
+// replyKey says that a record has, or once had, a value of a key.
 type replyKey struct {
 	key   string
-	first uint64
+	first uint64 // the number of the record's first slot
 }
 
 // replyKeyBytes is about what a replyKey takes besides its key.
 const replyKeyBytes = 48
 
-// find returns the first numbers of records, in any order, some of which may have no such value.
-func (x *replyIndex) find(d *Window, view store.View, r *feature.Purged) (records []uint64, err error) {
-	if x.tree == nil || d.tail > x.from+(x.next-x.from)/2 { // half of it has been evicted
+// find returns the records that may have values of the purged keys, each as the number of its first slot. The result
+// is unsorted and can have duplicates. It can lack the oldest record if that begins with evicted slots.
+func (x *replyIndex) find(d *Window, view store.View, purged *feature.Purged) ([]uint64, error) {
+	halfEvicted := d.tail > x.from+(x.next-x.from)/2
+	if x.tree == nil || halfEvicted {
 		less := func(a, b replyKey) bool { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.first, b.first)) < 0 }
 		*x = replyIndex{tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}), from: d.tail, next: d.tail}
 	}
-	done := d.head // no record begins there
-	for number := x.next; number < d.head; number++ {
-		e, full := d.at(number), x.bytes > d.limits.IndexBytes
-		if first := number - uint64(e.place); e.values && first != done {
-			done = first
-			if full {
-				records = append(records, first)
-			} else if err := x.add(d, view, first); err != nil {
-				return nil, err
-			}
-		}
-		if !full {
-			x.next = number + 1
-		}
+	records, err := x.catchUp(d, view)
+	if err != nil {
+		return nil, err
 	}
-	x.tree.Ascend(replyKey{key: string(r.Key)}, func(k replyKey) bool {
-		inside := keyspace.Contains(r.Key, r.End, []byte(k.key))
-		if inside && k.first >= d.tail {
+	x.tree.Ascend(replyKey{key: string(purged.Key)}, func(k replyKey) bool {
+		if !keyspace.Contains(purged.Key, purged.End, []byte(k.key)) {
+			return false
+		}
+		if k.first >= d.tail {
 			records = append(records, k.first)
 		}
-		return inside
+		return true
 	})
 	return records, nil
 }
 
-func (x *replyIndex) add(d *Window, view store.View, first uint64) error {
-	rest, err := d.record(view, first)
-	for err == nil && len(rest) > 0 {
-		var s slot
-		if s, rest, err = cutSlot(rest); err != nil || !s.mayHaveValues() {
+// catchUp indexes the replies from x.next on. If the index becomes full, it returns the remaining records that may
+// have values, which the purge must all read.
+func (x *replyIndex) catchUp(d *Window, view store.View) (unindexed []uint64, err error) {
+	previous := d.head // the record that was handled last; no record begins at the head
+	for number := x.next; number < d.head; number++ {
+		full := x.bytes > d.limits.IndexBytes
+		if !full {
+			x.next = number + 1
+		}
+		entry := d.at(number)
+		first := number - uint64(entry.place)
+		if !entry.values || first == previous {
 			continue
 		}
-		var res Reply
-		res, err = s.result(nil)
-		anyValue(res.Response, func(key []byte) bool {
-			if _, had := x.tree.Set(replyKey{string(key), first}); !had {
+		previous = first
+		if full {
+			unindexed = append(unindexed, first)
+			continue
+		}
+		if err := x.add(d, view, first); err != nil {
+			return nil, err
+		}
+	}
+	return unindexed, nil
+}
+
+// add indexes all values in the record whose first slot has the number first.
+func (x *replyIndex) add(d *Window, view store.View, first uint64) error {
+	rest, err := d.record(view, first)
+	if err != nil {
+		return err
+	}
+	for len(rest) > 0 {
+		var s slot
+		s, rest, err = cutSlot(rest)
+		if err != nil {
+			return err
+		}
+		if !s.mayHaveValues() {
+			continue
+		}
+		reply, err := s.result(nil)
+		if err != nil {
+			return err
+		}
+		anyValue(reply.Response, func(key []byte) bool {
+			_, known := x.tree.Set(replyKey{string(key), first})
+			if !known {
 				x.bytes += len(key) + replyKeyBytes
 			}
-			return false
+			return false // go on to the other values
 		})
 	}
-	return err
+	return nil
 }

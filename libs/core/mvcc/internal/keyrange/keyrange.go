@@ -11,13 +11,14 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Interval is the user keys in [lower, upper).
+// Interval is the user keys in [Lower, Upper). It is empty unless Lower < Upper.
 type Interval struct{ Lower, Upper string }
 
-// afterAllKeys is the upper bound of an interval without an end.
+// afterAllKeys is greater than every key, because it is longer than a key may be. It is the upper bound of an
+// interval without an end.
 var afterAllKeys = strings.Repeat("\xff", api.MaxKeyBytes+1)
 
-// Of converts a request's range that has an end.
+// Of converts the range of a request. end must not be empty; "\x00" means that the range has no end.
 func Of(key, end []byte) Interval {
 	if keyspace.Unbounded(end) {
 		return Interval{string(key), afterAllKeys}
@@ -33,14 +34,17 @@ func (i Interval) Request() (key, end []byte) {
 	return []byte(i.Lower), []byte(i.Upper)
 }
 
+// Contains reports whether a key is in the interval.
 func (i Interval) Contains(key []byte) bool { return i.Lower <= string(key) && string(key) < i.Upper }
 
-// Set is a set of keys. The zero value is empty.
+// Set is a set of keys, stored as intervals. The zero value is empty.
 type Set struct {
-	uppers btree.Map[string, string] // by lower bound; they neither overlap nor touch
+	// uppers maps the lower bound of each interval to its upper bound.
+	// Invariant: the intervals neither overlap nor touch.
+	uppers btree.Map[string, string]
 }
 
-// Find returns the interval that contains a key.
+// Find returns the interval of the set that contains a key, or false if the key is not in the set.
 func (s *Set) Find(key []byte) (found Interval, ok bool) {
 	if s.uppers.Len() == 0 {
 		return Interval{}, false
@@ -58,6 +62,8 @@ func (s *Set) from(key string) (found Interval) {
 	return found
 }
 
+// Add adds an interval, and merges it with all that it overlaps or touches. For example, adding [c, f) to [a, c) and
+// [e, h) gives the one interval [a, h).
 func (s *Set) Add(i Interval) {
 	for s.uppers.Len() > 0 {
 		other := s.from(i.Upper)
@@ -70,35 +76,41 @@ func (s *Set) Add(i Interval) {
 	s.uppers.Set(i.Lower, i.Upper)
 }
 
+// Remove takes one key out of the set. For example, removing c from [a, h) leaves [a, c) and [c\x00, h).
 func (s *Set) Remove(key []byte) {
-	i, ok := s.Find(key)
-	if !ok {
+	around, found := s.Find(key)
+	if !found {
 		return
 	}
-	s.uppers.Delete(i.Lower)
-	for _, rest := range [...]Interval{{i.Lower, string(key)}, {string(key) + "\x00", i.Upper}} {
+	s.uppers.Delete(around.Lower)
+	removed := OfKey(key)
+	for _, rest := range [...]Interval{{around.Lower, removed.Lower}, {removed.Upper, around.Upper}} {
 		if rest.Lower < rest.Upper {
 			s.uppers.Set(rest.Lower, rest.Upper)
 		}
 	}
 }
 
-// Split divides an interval into the parts inside and outside the set, each in order.
+// Split divides an interval into the parts inside the set and those outside it, each in key order. For example, if
+// the set is [c, e), then [a, h) has [c, e) inside, and [a, c) and [e, h) outside.
 func (s *Set) Split(i Interval) (inside, outside []Interval) {
+	rest := i // the part of i that is in neither result yet
 	s.uppers.Ascend(s.from(i.Lower).Lower, func(lower, upper string) bool {
-		lower, upper = max(lower, i.Lower), min(upper, i.Upper)
-		if lower < upper {
-			if i.Lower < lower {
-				outside = append(outside, Interval{i.Lower, lower})
+		common := Interval{max(lower, rest.Lower), min(upper, rest.Upper)}
+		if common.Lower < common.Upper {
+			if rest.Lower < common.Lower {
+				outside = append(outside, Interval{rest.Lower, common.Lower})
 			}
-			inside, i.Lower = append(inside, Interval{lower, upper}), upper
+			inside = append(inside, common)
+			rest.Lower = common.Upper
 		}
-		return lower < i.Upper
+		return common.Lower < rest.Upper
 	})
-	if i.Lower < i.Upper {
-		outside = append(outside, i)
+	if rest.Lower < rest.Upper {
+		outside = append(outside, rest)
 	}
 	return inside, outside
 }
 
+// OfKey returns the interval that contains only this key.
 func OfKey(key []byte) Interval { return Interval{string(key), string(key) + "\x00"} }

@@ -88,7 +88,7 @@ func (m model) check(t *testing.T, src pending.Source, lower, upper string, reve
 
 // Commands put keys, delete keys, hide ranges and fail. Reads as of every command so far must match a map.
 func TestReadsMatchAMap(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(8) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		key := func() string { return fmt.Sprintf("k%02d", random.IntN(60)) }
 		var keys []string

@@ -43,8 +43,8 @@ type Overlay struct {
 	kept  logSize    // before the current command
 	ts    store.TS   // of the last write: from there on, a read sees the newest state
 
-	hides    []*hiddenRange  // in the order in which they were deleted
-	deferred []*deferredKeys // in the order of their commands
+	hides    []*hiddenRange     // in the order in which they were deleted
+	deferred []*hiddenByCommand // in the order of their commands
 
 	// Caches that keep ranges from visiting all of the batch's writes:
 	empty       keyrange.Set               // where scans have found no live key in the newest state

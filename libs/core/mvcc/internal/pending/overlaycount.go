@@ -7,32 +7,67 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// rank is the number of live keys before some key: those that the store has before anchor, plus offset.
-// The anchor is the key itself unless that is hidden. Anchors are in the order of their keys.
+// This file counts the live keys of a range while a batch is pending, without visiting its keys or the batch's
+// writes.
+//
+// The rank of a key is the number of live keys that are less than it, so [lower, upper) has rank(upper) - rank(lower)
+// keys. A rank is the store's count, corrected by two logs that the overlay keeps in the order of time:
+//
+//   - Overlay.All has the versions. A creation weighs +1, a deletion -1, and an update 0.
+//   - Overlay.hides has the hidden ranges (see overlayhide.go). A range with n keys weighs -n at its lower bound.
+//
+// The correction is the sum of the weights at lesser keys. That is wrong for a key inside a hidden range, because
+// only some of that range's keys were less than it. But right after the delete, the range is empty, so all keys in it
+// have the rank of its lower bound. Hide saves that rank. The rank of a key in the range then starts from the saved
+// one, and adds only the weights that were logged later.
+//
+// For example, the store has the keys a, c, e and g. Three commands put b, hide [c, f) with its 2 keys, and put d.
+// Here stored(k) is the number of keys in the store that are less than k:
+//
+//	rank(c) = stored(c) + 1           saved by Hide; +1 is for b
+//	rank(e) = stored(c) + 1 + 1       e is hidden, so it starts from the saved rank; +1 is for d
+//	rank(h) = stored(h) + 1 - 2 + 1   h is not hidden; the weights are those of b, [c, f) and d
+//
+// So [e, h) has stored(h) - stored(c) - 2 keys. The store has 3 keys in [c, h), which gives 1: the key g.
+
+// rank is the number of live keys that are less than some key. Its value is stored(anchor) + offset. The first term
+// is never computed alone: Count asks the store for the difference between two of them.
 type rank struct {
+	// anchor is the key itself, or for a hidden key the anchor of the hidden range's lower bound.
+	// Invariant: a greater key never has a lesser anchor.
 	anchor string
+	// offset is the correction for the batch's changes. It can be negative.
 	offset int64
 }
 
-// logSize is a point in the batch, as the lengths of the overlay's logs.
-type logSize struct{ versions, hides int }
+// logSize names a moment in the batch by the lengths that the overlay's two logs had then.
+type logSize struct {
+	versions int // the length of Overlay.All
+	hides    int // the length of Overlay.hides
+}
 
+// size returns the present lengths of the logs.
 func (o *Overlay) size() logSize { return logSize{len(o.All), len(o.hides)} }
 
-// Count returns the number of live keys in a request's range.
-func (s *Source) Count(key, end []byte) (n int64, err error) {
+// Count returns the number of live keys in a request's range as of the source's TS.
+func (s *Source) Count(key, end []byte) (int64, error) {
 	if s.Overlay == nil {
 		return s.Reader.Count(key, end)
 	}
-	i := keyrange.Of(key, end)
-	if i.Lower >= i.Upper {
+	keys := keyrange.Of(key, end)
+	if keys.Lower >= keys.Upper {
 		return 0, nil
 	}
-	lower, upper := s.Overlay.rank(i.Lower, s.TS), s.Overlay.rank(i.Upper, s.TS)
-	if max(lower.anchor, "\x00") < upper.anchor { // as an end, the first key would mean no end
-		n, err = s.Reader.Count(keyrange.Interval{Lower: lower.anchor, Upper: upper.anchor}.Request())
+	lower := s.Overlay.rank(keys.Lower, s.TS)
+	upper := s.Overlay.rank(keys.Upper, s.TS)
+	correction := upper.offset - lower.offset
+	// The store has no key between equal anchors. Nor does it have one below "\x00", and it must not be asked: as the
+	// end of a request's range, "\x00" means that there is no end.
+	if upper.anchor <= max(lower.anchor, "\x00") {
+		return correction, nil
 	}
-	return n + upper.offset - lower.offset, err
+	inStore, err := s.Reader.Count(keyrange.Interval{Lower: lower.anchor, Upper: upper.anchor}.Request())
+	return inStore + correction, err
 }
 
 // CountRest is Count for the keys that follow a page. Only counts of published revisions are cached.
@@ -43,19 +78,27 @@ func (s *Source) CountRest(key, end []byte) (int64, error) {
 	return s.Count(key, end)
 }
 
-// rank returns that of a key at ts. It begins at the last hidden range that covers the key, so each later
-// one is on one side of the key, and counts as a whole or not at all.
+// rank returns the rank of a key as of ts.
+//
+// If hidden ranges cover the key, the sum starts after the last of them. Every later hidden range then lies wholly
+// below or wholly above the key, so its weight counts in full or not at all.
 func (o *Overlay) rank(key string, ts store.TS) rank {
-	r, from, k := rank{anchor: key}, logSize{}, []byte(key)
-	if p, hidden := o.hidden(k, 0, ts); hidden {
-		r, from = p.of.rank, p.of.after
+	keyBytes := []byte(key)
+	result, from := rank{anchor: key}, logSize{}
+	part, hidden := o.hidden(keyBytes, 0, ts)
+	if hidden {
+		result, from = part.of.rank, part.of.after
 	}
+	// Both logs are sorted by TS, so the entries that a read at ts sees are at their beginning.
 	versions := sort.Search(len(o.All), func(i int) bool { return o.All[i].TS > ts })
 	hides := sort.Search(len(o.hides), func(i int) bool { return o.hides[i].ts > ts })
-	r.offset += o.versionSums.Before(k, o.All[:versions], from.versions, o.kept.versions)
-	r.offset += o.hideSums.Before(k, o.hides[:hides], from.hides, o.kept.hides)
-	return r
+	result.offset += o.versionSums.Before(keyBytes, o.All[:versions], from.versions, o.kept.versions)
+	result.offset += o.hideSums.Before(keyBytes, o.hides[:hides], from.hides, o.kept.hides)
+	return result
 }
 
-func (v *Version) Weight() (key []byte, n int64)     { return v.Key, int64(v.Adds) }
+// Weight returns the version's key, and by how much the version changes the number of live keys.
+func (v *Version) Weight() (key []byte, n int64) { return v.Key, int64(v.Adds) }
+
+// Weight returns the range's lower bound, and by how much its delete changes the number of live keys.
 func (h *hiddenRange) Weight() (key []byte, n int64) { return h.lower, -h.keys }

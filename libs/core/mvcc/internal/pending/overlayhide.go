@@ -9,87 +9,134 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// hiddenRange is a range that a command has deleted without a version for each key.
+// A large delete does not add a version to the overlay for each of its keys. It hides its range instead: every key in
+// the range that was written before the delete then reads as deleted, whether it is in the store or in the overlay. A
+// key that a later command puts is visible again.
+//
+// To tell whether a key is hidden, a read needs the last delete that covers the key. So each command that hides
+// ranges has a map of disjoint parts, in which later deletes replace earlier ones. For example, command 1 hides [b,
+// m), and command 2 hides [e, g):
+//
+//	the map of command 1:   [b, m) by 1
+//	the map of command 2:   [b, e) by 1,   [e, g) by 2,   [g, m) by 1
+//
+// A read as of command 1 uses the first map, and a later read the second. A rollback of command 2 drops its map. The
+// maps are copy-on-write trees, so they share most of their memory.
+
+// hiddenRange is one delete of a range. It never changes after Hide has returned.
 type hiddenRange struct {
-	lower []byte
-	ts    store.TS
-	keys  int64
-	rank  rank    // of lower, and right after the delete of all keys in the range
-	after logSize // right after the delete
+	lower []byte   // the lower bound of the range
+	ts    store.TS // the TS of the command that has deleted it
+	keys  int64    // the number of live keys that it had
+	// rank is the rank of lower before the delete. Right after the delete, every key in the range has that rank.
+	rank rank
+	// after has the lengths of the overlay's logs right after the delete. rank accounts for all entries up to there.
+	after logSize
 }
 
-// deferredKeys are the hidden ranges of one command.
-type deferredKeys struct {
-	keyrange.Set
-	ts store.TS
-	// newest has the last range that covers each key, also of earlier commands, by lower bound.
-	newest *btree.Map[string, hiddenPart]
+// hiddenByCommand describes the hidden ranges as of one command that has hidden some. Overlay.deferred has one for
+// each such command, in the order of their TS.
+type hiddenByCommand struct {
+	ts store.TS // the TS of the command
+	// own is the union of the ranges that this command has hidden.
+	own keyrange.Set
+	// parts has the ranges of this command and of all earlier ones, by their lower bounds.
+	// Invariant: the parts are disjoint, and each belongs to the last delete that covers its keys.
+	parts *btree.Map[string, hiddenPart]
 }
 
-// hiddenPart is a part of a hidden range that no later one covers.
+// hiddenPart is a part of a hidden range that no later delete covers.
 type hiddenPart struct {
 	keyrange.Interval
-	of *hiddenRange
+	of *hiddenRange // the delete; its range contains the interval
 }
 
-// deletedVersion stands for any key among deferredKeys. It is never changed.
+// deletedVersion is what Overlay.Find returns for any hidden key. It is never changed.
 var deletedVersion = &Version{Deleted: true, Rec: NoRecord}
 
-// Hide deletes an interval with so many keys, and returns the parts that the command had not yet hidden.
+// Hide deletes an interval for the command at ts. keys must be the number of live keys in it. Hide returns the parts
+// of the interval that the same command had not hidden before, in key order.
 func (o *Overlay) Hide(i keyrange.Interval, keys int, ts store.TS) []keyrange.Interval {
-	h := &hiddenRange{lower: []byte(i.Lower), ts: ts, keys: int64(keys), rank: o.rank(i.Lower, ts)}
-	o.hides, o.ts = append(o.hides, h), ts
-	h.after = o.size()
-	if n := len(o.deferred); n == 0 {
-		o.deferred = append(o.deferred, &deferredKeys{ts: ts, newest: new(btree.Map[string, hiddenPart])})
-	} else if last := o.deferred[n-1]; last.ts != ts {
-		o.deferred = append(o.deferred, &deferredKeys{ts: ts, newest: last.newest.Copy()})
-	}
-	d := o.deferred[len(o.deferred)-1]
-	_, added := d.Split(i)
-	d.Add(i)
-	d.cover(hiddenPart{i, h})
+	deleted := &hiddenRange{lower: []byte(i.Lower), ts: ts, keys: int64(keys), rank: o.rank(i.Lower, ts)}
+	o.hides = append(o.hides, deleted)
+	o.ts = ts
+	deleted.after = o.size()
+
+	command := o.hiddenBy(ts)
+	_, added := command.own.Split(i)
+	command.own.Add(i)
+	command.cover(hiddenPart{i, deleted})
 	return added
 }
 
-// cover adds a part, and removes what it overlaps from the others.
-func (d *deferredKeys) cover(p hiddenPart) {
-	if old := d.partFrom(p.Upper); old.Upper > p.Upper {
-		d.newest.Set(p.Upper, hiddenPart{keyrange.Interval{Lower: p.Upper, Upper: old.Upper}, old.of})
-	}
-	for {
-		var old hiddenPart
-		d.newest.Descend(p.Upper, func(lower string, part hiddenPart) bool {
-			old = part
-			return lower == p.Upper
-		})
-		if old.Upper <= p.Lower || old.Lower == p.Upper {
-			break
+// hiddenBy returns the entry of the current command. The command's first delete creates it, with a copy of the parts
+// so far.
+func (o *Overlay) hiddenBy(ts store.TS) *hiddenByCommand {
+	var parts *btree.Map[string, hiddenPart]
+	if len(o.deferred) == 0 {
+		parts = new(btree.Map[string, hiddenPart])
+	} else {
+		last := o.deferred[len(o.deferred)-1]
+		if last.ts == ts {
+			return last
 		}
-		d.newest.Delete(old.Lower)
-		if old.Lower < p.Lower {
-			d.newest.Set(old.Lower, hiddenPart{keyrange.Interval{Lower: old.Lower, Upper: p.Lower}, old.of})
-		}
+		parts = last.parts.Copy()
 	}
-	d.newest.Set(p.Lower, p)
+	command := &hiddenByCommand{ts: ts, parts: parts}
+	o.deferred = append(o.deferred, command)
+	return command
 }
 
-// partFrom returns the last part that begins at or before a key, or the zero part.
-func (d *deferredKeys) partFrom(key string) (found hiddenPart) {
-	d.newest.Descend(key, func(_ string, p hiddenPart) bool {
-		found = p
+// cover adds a part, and cuts its keys out of the existing parts.
+func (c *hiddenByCommand) cover(added hiddenPart) {
+	// A part that reaches beyond the new one keeps its upper end.
+	crossing := c.partFrom(added.Upper)
+	if crossing.Upper > added.Upper {
+		c.parts.Set(added.Upper, hiddenPart{keyrange.Interval{Lower: added.Upper, Upper: crossing.Upper}, crossing.of})
+	}
+	// The overlapping parts are removed from the last to the first. The first one may keep its lower end.
+	for {
+		old := c.partBelow(added.Upper)
+		if old.Upper <= added.Lower {
+			break
+		}
+		c.parts.Delete(old.Lower)
+		if old.Lower < added.Lower {
+			c.parts.Set(old.Lower, hiddenPart{keyrange.Interval{Lower: old.Lower, Upper: added.Lower}, old.of})
+		}
+	}
+	c.parts.Set(added.Lower, added)
+}
+
+// partFrom returns the last part that begins at or before a key, or the zero part if there is none.
+func (c *hiddenByCommand) partFrom(key string) (found hiddenPart) {
+	c.parts.Descend(key, func(_ string, part hiddenPart) bool {
+		found = part
 		return false
 	})
 	return found
 }
 
-// hidden returns the part in which a key, as it was written at since, has been deleted by ts.
-func (o *Overlay) hidden(key []byte, since, ts store.TS) (hiddenPart, bool) {
-	n := sort.Search(len(o.deferred), func(i int) bool { return o.deferred[i].ts > ts })
-	if n == 0 {
+// partBelow returns the last part that begins before a key, or the zero part if there is none.
+func (c *hiddenByCommand) partBelow(key string) (found hiddenPart) {
+	c.parts.Descend(key, func(lower string, part hiddenPart) bool {
+		if lower == key {
+			return true
+		}
+		found = part
+		return false
+	})
+	return found
+}
+
+// hidden reports whether a read at ts finds a key hidden, and if so returns the part that hides it. written is the TS
+// of the key's version in the overlay, or 0 for a key in the store. Only a later delete hides a version.
+func (o *Overlay) hidden(key []byte, written, ts store.TS) (hiddenPart, bool) {
+	visible := sort.Search(len(o.deferred), func(i int) bool { return o.deferred[i].ts > ts })
+	if visible == 0 {
 		return hiddenPart{}, false
 	}
 	o.visits++
-	p := o.deferred[n-1].partFrom(string(key))
-	return p, p.Contains(key) && since < p.of.ts
+	part := o.deferred[visible-1].partFrom(string(key))
+	return part, part.Contains(key) && written < part.of.ts
 }

@@ -2,11 +2,15 @@ package pending
 
 import "github.com/kvorum/kvorum/internal/keys/keyspace"
 
-// RangeTombstone says that a revision deleted all keys of a range, and so invalidates their older records in
-// the cache of recent writes. Removing 100,000 keys from it one by one would add a quarter to their deletion.
+// RangeTombstone records that a revision has deleted all keys of a range. It invalidates the older records of those
+// keys in Hot, the cache of recent writes. Removing 100,000 keys from the cache one by one would make their delete
+// take a quarter longer.
+//
+// For example, after revision 9 has deleted [a, c), a cached record of b with mod revision 7 means that b does not
+// exist. A record of b with mod revision 10 is valid.
 type RangeTombstone struct {
-	Key, End []byte
-	Revision int64
+	Key, End []byte // the range, as in a request
+	Revision int64  // the revision of the delete
 }
 
 // tombstonesMax bounds the range tombstones, which every lookup in the cache checks.

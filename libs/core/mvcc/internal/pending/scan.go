@@ -10,15 +10,32 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
+// A scan inside a batch merges two sorted sequences: the keys of the store, and the versions of the overlay. If both
+// have a key, the overlay's version counts. A key is absent if that version is a deletion, or if a hidden range
+// covers it.
+//
+// For example, the store has the keys a, b, d, e and g. The batch has deleted b, put c and hidden [d, f):
+//
+//	key   store   overlay   the scan
+//	a     yes               returns the stored record
+//	b     yes     deleted   passes an absent key
+//	c             put       returns the overlay's record
+//	d     yes     hidden    passes an absent key, and moves the store's iterator to f without reading e
+//	g     yes               returns the stored record
+//
+// A transaction that deletes many keys and then asks many times for the first remaining one would pass the deleted
+// keys each time. So a scan records a long run of absent keys in the overlay as an empty interval, and later scans
+// jump over that.
+
 const (
-	// ownAhead bounds the versions that a scan takes from the overlay at once.
-	ownAhead = 256
-	// emptyRunMin is how many absent keys in a row a scan passes before it remembers them.
+	// fetchMax bounds the versions that a scan takes from the overlay at once.
+	fetchMax = 256
+	// emptyRunMin is the number of consecutive absent keys from which on a scan records them as an empty interval.
 	emptyRunMin = 4
 )
 
-// Scan calls fn for the live keys of a request's range in their order, or in
-// the opposite order, until fn returns false or fails. fn may change only the key that it is given.
+// Scan calls fn for the live keys of a request's range in their order, or in the opposite order, until fn returns
+// false or fails. fn may change the key that it is given, but no other.
 func (s *Source) Scan(key, end []byte, reverse bool, fn func(*stored.Item) (bool, error)) error {
 	if s.Overlay == nil {
 		return s.Reader.Scan(key, end, reverse, fn)
@@ -27,11 +44,10 @@ func (s *Source) Scan(key, end []byte, reverse bool, fn func(*stored.Item) (bool
 	if bytes.Compare(lower, upper) >= 0 {
 		return nil
 	}
-	c := scanner{src: s, reverse: reverse, it: s.Iterator(lower, upper, reverse)}
-	defer func() { c.it.Close() }()
-	c.stored = c.it.Next()
-	c.whole = keyrange.Of(key, end)
-	c.unread = c.whole
+	whole := keyrange.Of(key, end)
+	c := scanner{src: s, reverse: reverse, whole: whole, unfetched: whole, it: s.Iterator(lower, upper, reverse)}
+	defer func() { c.it.Close() }() // skipStored replaces the iterator
+	c.atStoredKey = c.it.Next()
 	var current stored.Item
 	for n := 1; ; n++ {
 		if n%stored.BudgetEvery == 0 {
@@ -39,96 +55,122 @@ func (s *Source) Scan(key, end []byte, reverse bool, fn func(*stored.Item) (bool
 				return err
 			}
 		}
-		order := c.order()
-		if err := c.it.Err(); err != nil || !c.stored && len(c.own) == 0 {
+		from := c.nextOrigin()
+		if err := c.it.Err(); err != nil || !c.atStoredKey && len(c.fetched) == 0 {
 			c.endRun()
 			return err
 		}
-		if !c.live(order) {
+		if c.passIfAbsent(from) {
 			continue
 		}
 		c.endRun()
-		if order > 0 {
-			current = stored.Item{Key: c.it.Key()[1:], It: c.it}
+		if from == inStore {
+			current = stored.Item{Key: c.storedKey(), It: c.it}
 		} else {
-			current = stored.Item{Key: c.own[0].Key, Rec: *c.own[0].Rec}
+			current = stored.Item{Key: c.fetched[0].Key, Rec: *c.fetched[0].Rec}
 		}
-		if goOn, err := fn(&current); err != nil || !goOn {
+		goOn, err := fn(&current)
+		if err != nil || !goOn {
 			return err
 		}
-		c.advance(order)
+		c.advance(from)
 	}
 }
 
-// scanner merges the keys of the store with the versions of the overlay.
+// scanner is the state of one scan. "Next" and "after" are meant in the direction of the scan.
 type scanner struct {
 	src     *Source
 	reverse bool
-	it      store.Iterator
-	stored  bool // it is at a key
+	whole   keyrange.Interval // the range of the scan; it never changes
 
-	// Only with an overlay:
-	whole, unread keyrange.Interval // the range, and its part after own
-	own           []*Version        // the next ones; one after the source's TS stands for a key without a version by then
-	ahead         int               // how many own had when it was filled
+	// If atStoredKey is set, the iterator is at the store's next key. Otherwise the store has no more keys.
+	it          store.Iterator
+	atStoredKey bool
 
-	// The absent keys since the last live one:
-	run         int
-	first, last []byte
+	// fetched has the overlay's next keys, each with its version as of the source's TS. A key that the batch first
+	// wrote after that TS has a later version here, which the scan ignores.
+	fetched []*Version
+	// unfetched is the rest of the range. Invariant: it comes after all keys of fetched.
+	unfetched keyrange.Interval
+	// fetchSize is how many versions the last fetch was allowed to take.
+	fetchSize int
+
+	// The current run consists of the absent keys that the scan has passed since the last live one. runFirst and
+	// runLast are valid if runLength > 0.
+	runLength         int
+	runFirst, runLast []byte
 }
 
-// order compares the overlay's next key with the store's, in the direction of the scan. Of the same
-// key in both places, the overlay's version counts, unless it is too new.
-func (c *scanner) order() (order int) {
-	c.fill()
+// origin says which of the two sequences has the next key.
+type origin int
+
+const (
+	inOverlay origin = iota
+	inBoth           // the overlay's version replaces the stored record
+	inStore
+)
+
+// storedKey returns the user key at the store's iterator, without the prefix of its state key.
+func (c *scanner) storedKey() []byte { return c.it.Key()[1:] }
+
+// nextOrigin compares the overlay's next key with the store's. It returns inStore if neither has a key.
+func (c *scanner) nextOrigin() origin {
+	c.fetch()
+	if len(c.fetched) == 0 {
+		return inStore
+	}
+	if !c.atStoredKey {
+		return inOverlay
+	}
+	order := bytes.Compare(c.fetched[0].Key, c.storedKey())
+	if c.reverse {
+		order = -order
+	}
 	switch {
-	case len(c.own) == 0:
-		return 1
-	case !c.stored:
-		return -1
-	case c.reverse:
-		order = bytes.Compare(c.it.Key()[1:], c.own[0].Key)
-	default:
-		order = bytes.Compare(c.own[0].Key, c.it.Key()[1:])
+	case order < 0:
+		return inOverlay
+	case order > 0:
+		return inStore
+	case c.fetched[0].TS > c.src.TS: // the version is too new for this read, so the stored record counts
+		c.fetched = c.fetched[1:]
+		return inStore
 	}
-	if order == 0 && c.own[0].TS > c.src.TS {
-		c.own = c.own[1:]
-		return 1
-	}
-	return order
+	return inBoth
 }
 
-// fill takes more versions each time, because most scans end early.
-func (c *scanner) fill() {
-	if len(c.own) > 0 || c.unread.Lower >= c.unread.Upper {
+// fetch takes the next versions from the overlay if none are left. Most scans end early, so it takes 2 at first, and
+// about twice as many each time.
+func (c *scanner) fetch() {
+	if len(c.fetched) > 0 || c.unfetched.Lower >= c.unfetched.Upper {
 		return
 	}
-	o, rest := c.src.Overlay, c.unread
-	c.ahead, c.unread = min(2*c.ahead+2, ownAhead), keyrange.Interval{}
-	take := func(v *Version) bool {
+	overlay, rest := c.src.Overlay, c.unfetched
+	c.fetchSize = min(2*c.fetchSize+2, fetchMax)
+	c.unfetched = keyrange.Interval{} // unless take stops early
+	take := func(newest *Version) bool {
 		switch {
-		case string(v.Key) >= rest.Upper:
-			return c.reverse
-		case string(v.Key) < rest.Lower:
+		case string(newest.Key) >= rest.Upper:
+			return c.reverse // a reverse walk begins at the upper bound, which is not part of the range
+		case string(newest.Key) < rest.Lower:
 			return false
-		case len(c.own) == c.ahead:
-			c.unread = c.after(rest, keyrange.OfKey(c.own[c.ahead-1].Key))
+		case len(c.fetched) == c.fetchSize:
+			c.unfetched = c.after(rest, keyrange.OfKey(c.fetched[c.fetchSize-1].Key))
 			return false
 		}
-		o.visits++
-		c.own = append(c.own, cmp.Or(v.asOf(c.src.TS), v))
+		overlay.visits++
+		c.fetched = append(c.fetched, cmp.Or(newest.asOf(c.src.TS), newest))
 		return true
 	}
 	if c.reverse {
-		o.pivot.Key = []byte(rest.Upper)
-		o.tree.Descend(&o.pivot, take)
+		overlay.pivot.Key = []byte(rest.Upper)
+		overlay.tree.Descend(&overlay.pivot, take)
 	} else {
-		o.pivot.Key = []byte(rest.Lower)
-		o.tree.Ascend(&o.pivot, take)
+		overlay.pivot.Key = []byte(rest.Lower)
+		overlay.tree.Ascend(&overlay.pivot, take)
 	}
 }
 
-// after returns the part of i that the scan reaches after another interval.
+// after returns the part of i that the scan reaches after another interval. The result may be empty.
 func (c *scanner) after(i, passed keyrange.Interval) keyrange.Interval {
 	if c.reverse {
 		return keyrange.Interval{Lower: i.Lower, Upper: min(i.Upper, passed.Lower)}
@@ -136,71 +178,82 @@ func (c *scanner) after(i, passed keyrange.Interval) keyrange.Interval {
 	return keyrange.Interval{Lower: max(i.Lower, passed.Upper), Upper: i.Upper}
 }
 
-func (c *scanner) advance(order int) {
-	if order <= 0 {
-		c.own = c.own[1:]
+// advance moves past the next key in each sequence that has it.
+func (c *scanner) advance(from origin) {
+	if from != inStore {
+		c.fetched = c.fetched[1:]
 	}
-	if order >= 0 {
-		c.stored = c.it.Next()
+	if from != inOverlay {
+		c.atStoredKey = c.it.Next()
 	}
 }
 
-// live reports whether the next key exists. If not, it advances.
-func (c *scanner) live(order int) bool {
-	o, ts := c.src.Overlay, c.src.TS
-	if order > 0 {
-		part, hidden := o.hidden(c.it.Key()[1:], 0, ts)
-		if hidden {
-			key := bytes.Clone(c.it.Key()[1:])
-			c.skipStored(part.Interval)
-			c.passAbsent(key)
+// passIfAbsent moves past the next key and returns true if that key does not exist as of the source's TS.
+func (c *scanner) passIfAbsent(from origin) bool {
+	overlay, ts := c.src.Overlay, c.src.TS
+	if from == inStore {
+		part, hidden := overlay.hidden(c.storedKey(), 0, ts)
+		if !hidden {
+			return false
 		}
-		return !hidden
-	}
-	v := c.own[0]
-	if _, hidden := o.hidden(v.Key, v.TS, ts); !hidden && !v.Deleted && v.TS <= ts {
+		key := bytes.Clone(c.storedKey())
+		c.skipStored(part.Interval)
+		c.extendRun(key)
 		return true
 	}
-	c.advance(order)
-	c.passAbsent(v.Key)
-	return false
+	v := c.fetched[0]
+	_, hidden := overlay.hidden(v.Key, v.TS, ts)
+	if !hidden && !v.Deleted && v.TS <= ts {
+		return false
+	}
+	c.advance(from)
+	c.extendRun(v.Key)
+	return true
 }
 
-// passAbsent adds a key to the run, and skips what is known to be empty around it.
-func (c *scanner) passAbsent(key []byte) {
-	c.run++
-	if c.run == 1 {
-		c.first = key
+// extendRun adds an absent key to the current run. If an earlier scan has found an empty interval around the key,
+// both sequences jump over that interval.
+func (c *scanner) extendRun(key []byte) {
+	if c.runLength == 0 {
+		c.runFirst = key
 	}
-	c.last = key
-	if empty, ok := c.src.Overlay.emptyAt(c.src.TS).Find(key); ok {
-		c.own = slices.DeleteFunc(c.own, func(v *Version) bool { return empty.Contains(v.Key) })
-		c.unread = c.after(c.unread, empty)
-		c.skipStored(empty)
-	}
-}
+	c.runLast = key
+	c.runLength++
 
-// skipStored moves the store's iterator beyond an interval, if it is inside.
-func (c *scanner) skipStored(i keyrange.Interval) {
-	if !c.stored || !i.Contains(c.it.Key()[1:]) {
+	empty, known := c.src.Overlay.emptyAt(c.src.TS).Find(key)
+	if !known {
 		return
 	}
-	if rest := c.after(c.whole, i); rest.Lower < rest.Upper {
-		c.it.Close()
-		c.it = c.src.Iterator(stored.AppendUserKey(nil, []byte(rest.Lower)), stored.AppendUserKey(nil, []byte(rest.Upper)), c.reverse)
-		c.stored = c.it.Next()
-	} else {
-		c.stored = false
-	}
+	c.fetched = slices.DeleteFunc(c.fetched, func(v *Version) bool { return empty.Contains(v.Key) })
+	c.unfetched = c.after(c.unfetched, empty)
+	c.skipStored(empty)
 }
 
-// endRun lets later scans skip the absent keys that this one has just passed.
-func (c *scanner) endRun() {
-	if c.run >= emptyRunMin && c.it.Err() == nil {
-		if c.reverse {
-			c.first, c.last = c.last, c.first
-		}
-		c.src.Overlay.emptyAt(c.src.TS).Add(keyrange.Interval{Lower: string(c.first), Upper: keyrange.OfKey(c.last).Upper})
+// skipStored moves the store's iterator beyond an interval, if it is inside. An iterator cannot seek, so it is
+// replaced.
+func (c *scanner) skipStored(i keyrange.Interval) {
+	if !c.atStoredKey || !i.Contains(c.storedKey()) {
+		return
 	}
-	c.run = 0
+	rest := c.after(c.whole, i)
+	if rest.Lower >= rest.Upper {
+		c.atStoredKey = false
+		return
+	}
+	c.it.Close()
+	c.it = c.src.Iterator(stored.AppendUserKey(nil, []byte(rest.Lower)), stored.AppendUserKey(nil, []byte(rest.Upper)), c.reverse)
+	c.atStoredKey = c.it.Next()
+}
+
+// endRun ends the current run, and records a long one as an empty interval. It records nothing after an error of the
+// store, which may have made the scan miss live keys.
+func (c *scanner) endRun() {
+	if c.runLength >= emptyRunMin && c.it.Err() == nil {
+		least, greatest := c.runFirst, c.runLast
+		if c.reverse {
+			least, greatest = greatest, least
+		}
+		c.src.Overlay.emptyAt(c.src.TS).Add(keyrange.Interval{Lower: string(least), Upper: keyrange.OfKey(greatest).Upper})
+	}
+	c.runLength = 0
 }

@@ -15,7 +15,9 @@ type Weight struct {
 	N   int64
 }
 
-// Sums has sorted keys, each with the sum of the weights up to and including its own.
+// Sums is a list that is sorted by key. The N of each element is the sum of the weights up to and including its own.
+// For example, the weights a:1, c:-1, d:5 have the sums a:1, c:0, d:5. The sum of the weights before d is
+// First(Index(d)), which is First(2), or 0.
 type Sums []Weight
 
 // Accumulate turns sorted weights into their sums, in place.
@@ -26,7 +28,7 @@ func Accumulate(weights []Weight) Sums {
 	return weights
 }
 
-// Index returns the number of keys before one.
+// Index returns the number of elements whose keys are less than key.
 func (p Sums) Index(key []byte) int {
 	return sort.Search(len(p), func(i int) bool { return bytes.Compare(p[i].Key, key) >= 0 })
 }
@@ -39,56 +41,83 @@ func (p Sums) First(n int) int64 {
 	return p[n-1].N
 }
 
-// Weighted is an element of a log. No element is added twice.
+// Weighted is an element of a log. It is usually a pointer: LogSums tells elements apart by comparing them, so an
+// element that has been removed from a log must never be added again.
 type Weighted interface {
 	comparable
 	Weight() (key []byte, n int64)
 }
 
-// LogSums sums the weights before a key in any part of a log, in O(log² n). It divides the part into
-// aligned blocks whose sizes are powers of two, and sorts each block when it is first needed.
+// LogSums sums the weights of a log's elements whose keys are less than some key. The log is in the order of time,
+// not of keys. Its owner appends to it, and may cut off its end in a rollback. The zero value is ready to use.
+//
+// A sum divides its part of the log into blocks. The size of a block is a power of two, and its start is a multiple
+// of its size, so different sums mostly need the same blocks. Each block is sorted once, when it is first needed, and
+// then costs one binary search. A sum over n elements thus takes O(log² n) steps.
+//
+// For example, the elements from 16 to 100 are divided into [16, 32), [32, 64), [64, 96) and [96, 100). The last
+// block is too small to be worth sorting, so its four elements are read one by one.
 type LogSums[T Weighted] struct {
-	blocks map[[2]int]sortedBlock[T] // by their bounds in the log
-	Visits int                       // of elements, for tests
+	blocks map[[2]int]sortedBlock[T] // the blocks that have been sorted, by their bounds in the log
+	Visits int                       // how many elements have been read; tests use it as a measure of cost
 }
 
+// sortedBlock has the sums of one block.
 type sortedBlock[T Weighted] struct {
-	last T // the block is stale if the log has another element there
+	// last is the block's last element in the log. A rollback that changes any element of the block also replaces
+	// this one, so the block is valid exactly as long as the log has this element there.
+	last T
 	sums Sums
 }
 
 // sortedBlockMin is the size below which blocks are not worth sorting.
 const sortedBlockMin = 16
 
-// Before sums log[from:]. No block spans kept, so a rollback to there does not waste a large one.
+// Before returns the sum of the weights in log[from:] whose keys are less than key. kept is the length to which a
+// rollback would cut the log. No block crosses that length, so a rollback does not waste a large one.
 func (s *LogSums[T]) Before(key []byte, log []T, from, kept int) (sum int64) {
 	for from < len(log) {
-		to := len(log)
+		limit := len(log)
 		if from < kept {
-			to = min(to, kept)
+			limit = min(limit, kept)
 		}
-		to = from + 1<<min(bits.Len(uint(to-from))-1, bits.TrailingZeros(uint(from)))
+		// The block has the largest power of two as its size that ends within the limit and divides from.
+		fits, divides := bits.Len(uint(limit-from))-1, bits.TrailingZeros(uint(from))
+		to := from + 1<<min(fits, divides)
 		if to-from >= sortedBlockMin {
 			sums := s.block(log, from, to)
-			sum, from = sum+sums.First(sums.Index(key)), to
+			sum += sums.First(sums.Index(key))
+		} else {
+			s.Visits += to - from
+			sum += sumUnsorted(key, log[from:to])
 		}
-		for ; from < to; from++ {
-			s.Visits++
-			if k, n := log[from].Weight(); bytes.Compare(k, key) < 0 {
-				sum += n
-			}
+		from = to
+	}
+	return sum
+}
+
+// sumUnsorted reads all elements, and returns the sum of the weights whose keys are less than key.
+func sumUnsorted[T Weighted](key []byte, elements []T) (sum int64) {
+	for _, e := range elements {
+		elementKey, n := e.Weight()
+		if bytes.Compare(elementKey, key) < 0 {
+			sum += n
 		}
 	}
 	return sum
 }
 
+// block returns the sums of log[from:to]. It sorts the block unless it has a valid result from before.
 func (s *LogSums[T]) block(log []T, from, to int) Sums {
-	if b := s.blocks[[2]int{from, to}]; b.last == log[to-1] {
-		return b.sums
+	bounds, last := [2]int{from, to}, log[to-1]
+	cached := s.blocks[bounds]
+	if cached.last == last {
+		return cached.sums
 	}
 	weights := make([]Weight, 0, to-from)
 	for _, e := range log[from:to] {
-		if key, n := e.Weight(); n != 0 {
+		key, n := e.Weight()
+		if n != 0 {
 			weights = append(weights, Weight{key, n})
 		}
 	}
@@ -97,7 +126,7 @@ func (s *LogSums[T]) block(log []T, from, to int) Sums {
 	if s.blocks == nil {
 		s.blocks = map[[2]int]sortedBlock[T]{}
 	}
-	b := sortedBlock[T]{log[to-1], Accumulate(weights)}
-	s.blocks[[2]int{from, to}] = b
-	return b.sums
+	sums := Accumulate(weights)
+	s.blocks[bounds] = sortedBlock[T]{last, sums}
+	return sums
 }

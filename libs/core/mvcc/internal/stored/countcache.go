@@ -10,27 +10,42 @@ import (
 // countCacheRanges is about how many lists can be paged through at the same time without counting their rest again.
 const countCacheRanges = 256
 
-// CountCache keeps the number of keys in the rest of recent lists, so that the next page counts only the keys
-// that it has passed. The count of a range at a published revision never changes. A nil cache keeps nothing.
+// CountCache makes paging through a long list cheap. Every page reports how many keys its whole range has, so without
+// the cache each page would count all keys that follow it. The cache keeps that number, and the next page subtracts
+// the keys that it has passed. The count of a range at a published revision never changes, so no entry becomes stale.
+// The cache is safe for concurrent use.
+//
+// For example, the first page of [a, z) at revision 9 leaves the rest [f, z), which is counted as 900 keys. The
+// second page leaves [k, z). It counts only [f, k), finds 100 keys, and replaces the entry by [k, z) with 800.
 type CountCache struct {
-	mu     sync.Mutex
-	ranges []*countedRange // the least recently used first
+	mu sync.Mutex
+	// ranges has at most countCacheRanges entries, the least recently used one first.
+	ranges []*countedRange
 }
 
-// countedRange is a request's range at a revision. It never changes.
+// countedRange is the number of keys that a range had at a revision. It never changes once it is in the cache.
 type countedRange struct {
 	revision int64
-	key, end string
+	key, end string // as in a request
 	keys     int64
 }
 
-// leadsTo reports whether a range is what remains of r after some pages, ascending or descending.
+// leadsTo reports whether rest is what remains of r after some pages. Ascending pages raise the key of a range, and
+// descending pages lower its end.
 func (r *countedRange) leadsTo(rest *countedRange) bool {
-	return r.revision == rest.revision && (r.end == rest.end && r.key <= rest.key ||
-		r.key == rest.key && !keyspace.Unbounded([]byte(rest.end)) && (r.end > rest.end || keyspace.Unbounded([]byte(r.end))))
+	if r.revision != rest.revision {
+		return false
+	}
+	if r.end == rest.end {
+		return r.key <= rest.key
+	}
+	if r.key != rest.key || keyspace.Unbounded([]byte(rest.end)) {
+		return false
+	}
+	return r.end > rest.end || keyspace.Unbounded([]byte(r.end))
 }
 
-// nearest returns the smallest range that leads to rest, or nil.
+// nearest returns the cached range with the fewest keys that leads to rest, or nil.
 func (c *CountCache) nearest(rest *countedRange) (found *countedRange) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -42,19 +57,21 @@ func (c *CountCache) nearest(rest *countedRange) (found *countedRange) {
 	return found
 }
 
-// replace keeps rest instead of old, which may be nil.
+// replace adds rest and removes old. If old is nil or has been removed, a full cache loses its oldest entry instead.
 func (c *CountCache) replace(old, rest *countedRange) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if i := slices.Index(c.ranges, old); i >= 0 {
+	i := slices.Index(c.ranges, old)
+	if i < 0 && len(c.ranges) == countCacheRanges {
+		i = 0
+	}
+	if i >= 0 {
 		c.ranges = slices.Delete(c.ranges, i, i+1)
-	} else if len(c.ranges) == countCacheRanges {
-		c.ranges = slices.Delete(c.ranges, 0, 1)
 	}
 	c.ranges = append(c.ranges, rest)
 }
 
-// CountRest is count for what follows a page.
+// CountRest is Count for the keys that follow a page. It uses the reader's CountCache, if it has one.
 func (s *Reader) CountRest(key, end []byte) (n int64, err error) {
 	if s.Counts == nil {
 		return s.Count(key, end)
@@ -64,10 +81,10 @@ func (s *Reader) CountRest(key, end []byte) (n int64, err error) {
 	switch {
 	case known == nil:
 		n, err = s.Count(key, end)
-	case known.end != rest.end:
+	case known.end != rest.end: // descending pages have passed the keys from end on
 		n, err = s.Count(end, []byte(known.end))
 		n = known.keys - n
-	case known.key != rest.key:
+	case known.key != rest.key: // ascending pages have passed the keys before key
 		n, err = s.Count([]byte(known.key), key)
 		n = known.keys - n
 	default:

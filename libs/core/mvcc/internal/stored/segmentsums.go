@@ -9,17 +9,22 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/prefixsum"
 )
 
-// SegmentSums replaces a batch's walks over the segments, once they have cost more than building it.
+// SegmentSums makes repeated counts within one batch cheap. A count normally walks over all segments of its range.
+// Once the walks of a batch have cost more than a few passes over all segments, SegmentSums builds their prefix sums,
+// and each further count takes two binary searches. It must always be used with the same segments.
 type SegmentSums struct {
-	Visits int
-	sums   prefixsum.Sums
+	Visits int            // the number of segments that walks have visited so far
+	sums   prefixsum.Sums // the numbers of keys by each segment's first key; nil until they are needed
 }
 
-// segmentWalksMax is how many times a batch walks over all segments before it sums them.
+// segmentWalksMax is how many passes over all segments the walks of a batch may cost before the sums are built.
 const segmentWalksMax = 4
 
-// merged is source.segmentsFrom with all but the last segment merged. It returns false if the caller
-// has to walk. A nil SegmentSums always does.
+// merged does the work of Reader.SegmentsFrom with at most two calls of fn. The first call reports all segments but
+// the last as if they were one, and the second reports the last, of which the range may have only a part. For
+// example, segments that begin at a, f and p with 3, 4 and 5 keys are reported as (a, 7) and (p, 5).
+//
+// It returns false, without calling fn, if the caller has to walk. For a nil SegmentSums it always does.
 func (s *SegmentSums) merged(tree *btree.BTreeG[*Segment], key, end []byte, fn func(first string, keys int64)) bool {
 	if s == nil || s.Visits <= segmentWalksMax*tree.Len() {
 		return false
