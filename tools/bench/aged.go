@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 )
 
 const (
@@ -17,7 +18,8 @@ const (
 	agedFactor = 3
 )
 
-// aging is the history of the keys below agedPrefix.
+// aging describes the history that is written below agedPrefix: a number of live keys with a number of versions
+// each, and a number of deleted keys.
 type aging struct {
 	live, versions int
 	deleted        int // keys that sort before the live ones
@@ -42,29 +44,29 @@ func agedRows(keys int) (rows []row) {
 		{"deleted/count", emptied, agedList(0, clientv3.WithCountOnly())},
 		{"deleted/lock", aging{deleted: emptied.deleted}, agedLock},
 	} {
-		rows = append(rows, row{name: "aged-" + r.name, needs: asKubernetes, fresh: true, run: func(ctx context.Context, b *bench, s system) (result, error) {
-			opened, err := s.open(ctx, 1, atLeader)
+		rows = append(rows, row{name: "aged-" + r.name, needs: drivers.AsKubernetes, fresh: true, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+			opened, err := s.Open(ctx, 1, drivers.AtLeader)
 			if err != nil {
 				return result{}, err
 			}
-			defer opened.close()
-			session := opened.(*etcdSession)
+			defer opened.Close()
+			session := opened.(*drivers.EtcdSession)
 			if err := b.age(ctx, session, r.aging); err != nil {
 				return result{}, fmt.Errorf("aging the store: %w", err)
 			}
-			do, err := r.op(ctx, session.of(0))
+			do, err := r.op(ctx, session.Of(0))
 			if err != nil {
 				return result{}, err
 			}
 			longer := *b
 			longer.time *= agedFactor
-			return longer.closedLoop(ctx, s.servers(), 1, func(ctx context.Context, _, _ int) error { return do(ctx) })
+			return longer.closedLoop(ctx, s.Servers(), 1, func(ctx context.Context, _, _ int) error { return do(ctx) })
 		}})
 	}
 	return rows
 }
 
-// agedGoals: the history of a range makes no read more expensive than etcd's.
+// agedGoals require that no read of an aged range takes more CPU time than on etcd.
 func agedGoals() (all []goal) {
 	for _, r := range agedRows(0) {
 		all = append(all, goal{r.name + ": CPU", "x etcd", false, 1, between("gateway-inside", r.name, "etcd", r.name, result.cpuPer10k)})
@@ -73,10 +75,10 @@ func agedGoals() (all []goal) {
 }
 
 // age writes a history, compacts it, and waits for the quiet time.
-func (b *bench) age(ctx context.Context, session *etcdSession, a aging) error {
+func (b *bench) age(ctx context.Context, session *drivers.EtcdSession, a aging) error {
 	const writers, deletedPerGroup = 8, 50_000 // a group is within the limit of one deletion
-	putAll := func(n int, batch []string) error { return session.putAll(ctx, n, batch, b.value) }
-	client := session.of(0)
+	putAll := func(n int, batch []string) error { return session.PutAll(ctx, n, batch, b.value) }
+	client := session.Of(0)
 	for done := 0; done < a.deleted; done += deletedPerGroup {
 		if err := shareKeys(writers, min(deletedPerGroup, a.deleted-done), func(i int) string { return fmt.Sprintf(agedPrefix+"%08d", done+i) }, putAll); err != nil {
 			return err
@@ -88,7 +90,7 @@ func (b *bench) age(ctx context.Context, session *etcdSession, a aging) error {
 	if err := shareKeys(writers, a.live*a.versions, func(i int) string { return fmt.Sprintf(agedPrefix+"live/%08d", i%a.live) }, putAll); err != nil {
 		return err
 	}
-	err := session.compact(ctx)
+	err := session.Compact(ctx)
 	wait.Sleep(ctx, b.quiet)
 	return err
 }
@@ -99,7 +101,7 @@ type agedOp func(ctx context.Context, c *clientv3.Client) (func(context.Context)
 func agedList(want int, opts ...clientv3.OpOption) agedOp {
 	opts = append(opts, clientv3.WithPrefix(), clientv3.WithLimit(agedPage))
 	return func(_ context.Context, c *clientv3.Client) (func(context.Context) error, error) {
-		return func(ctx context.Context) error { return found(want)(c.Get(ctx, agedPrefix, opts...)) }, nil
+		return func(ctx context.Context) error { return drivers.Found(want)(c.Get(ctx, agedPrefix, opts...)) }, nil
 	}
 }
 

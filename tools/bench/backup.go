@@ -11,47 +11,49 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
-// backupRows are what the commands of a system need for all keys of the load. The last one
-// deletes most of these.
+// backupRows measure the backup commands of a system on the keys of the load. The last row deletes most of those
+// keys.
 func backupRows() []row {
-	rows := []row{{name: "backup/puts", needs: saving, run: func(ctx context.Context, b *bench, s system) (result, error) {
+	rows := []row{{name: "backup/puts", needs: drivers.Saving, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 		return b.beside(ctx, s, func() (result, error) {
-			m := measureFrom(s.servers())
+			m := measureFrom(s.Servers())
 			wait.Sleep(ctx, b.time)
 			return m.result(), ctx.Err()
 		})
 	}}}
 	for _, x := range []struct {
 		what  string
-		needs kind
-		// online: the servers have a part in it. The others work on what save wrote.
+		needs drivers.Kind
+		// online is set if the command reads from the running servers. The other commands read a saved backup.
 		online bool
-	}{{"save", saving, true}, {"verify", saving, false}, {"restore", saving, false}, {"to-etcd", exporting, true}, {"to-kvorum", importing, false}} {
-		rows = append(rows, row{name: "backup/" + x.what, needs: x.needs, run: func(ctx context.Context, b *bench, s system) (result, error) {
-			return b.backup(ctx, s.(commanded), x.what, x.online)
+	}{{"save", drivers.Saving, true}, {"verify", drivers.Saving, false}, {"restore", drivers.Saving, false}, {"to-etcd", drivers.Exporting, true}, {"to-kvorum", drivers.Importing, false}} {
+		rows = append(rows, row{name: "backup/" + x.what, needs: x.needs, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+			return b.backup(ctx, s.(drivers.Commanded), x.what, x.online)
 		}})
 	}
-	return append(rows, row{name: "backup/delete", needs: saving, breaks: true, run: func(ctx context.Context, b *bench, s system) (result, error) {
-		return b.shrink(ctx, s.(commanded))
+	return append(rows, row{name: "backup/delete", needs: drivers.Saving, breaks: true, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+		return b.shrink(ctx, s.(drivers.Commanded))
 	}})
 }
 
 // backup measures a command that writes a file or folder, or only verifies one. A save is
 // then repeated beside steady puts.
-func (b *bench) backup(ctx context.Context, s commanded, what string, online bool) (r result, err error) {
-	dir := b.home + "-files" // not what the servers take
+func (b *bench) backup(ctx context.Context, s drivers.Commanded, what string, online bool) (r result, err error) {
+	dir := b.home + "-files" // outside b.home, whose size counts as the servers' disk usage
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return r, err
 	}
 	defer os.RemoveAll(dir)
 	saved, target := filepath.Join(dir, "saved"), filepath.Join(dir, "target")
-	commands, err := s.commands(ctx, saved, target, 0)
+	commands, err := s.Commands(ctx, saved, target, 0)
 	if err != nil {
 		return r, err
 	}
-	none, servers := &group{}, s.servers()
+	none, servers := &procs.Group{}, s.Servers()
 	if !online {
 		servers = none
 		if _, err := spend(ctx, none, commands["save"]); err != nil {
@@ -64,7 +66,7 @@ func (b *bench) backup(ctx context.Context, s commanded, what string, online boo
 	if r, err = spend(ctx, servers, commands[what]); err != nil || what == "verify" {
 		return r, err
 	}
-	r.Command.Disk = diskBytes(target)
+	r.Command.Disk = procs.DiskBytes(target)
 	if least := int64(b.keys * len(b.value)); r.Command.Disk < least {
 		return r, fmt.Errorf("%s wrote %d bytes: the values alone have %d", what, r.Command.Disk, least)
 	}
@@ -79,43 +81,43 @@ func (b *bench) backup(ctx context.Context, s commanded, what string, online boo
 		}
 		return r, err
 	})
-	r.Ops, r.latency, r.Errors, r.ErrorTexts = puts.Ops, puts.latency, puts.Errors, puts.ErrorTexts
+	r.Ops, r.Latency, r.Errors, r.ErrorTexts = puts.Ops, puts.Latency, puts.Errors, puts.ErrorTexts
 	return r, err
 }
 
-// shrink deletes nine of ten keys, and has the system forget them and give their space back.
-// The CPU time of that is not told apart from that of the puts beside it.
-func (b *bench) shrink(ctx context.Context, s commanded) (all result, err error) {
-	disk := func() int64 { return diskBytes(b.home) / 3 }
-	before, m := disk(), measureFrom(s.servers())
+// shrink deletes nine of ten keys, and then compacts and defragments the store to reclaim their space. The
+// servers' CPU time is not reported for the last two steps, because it includes the concurrent puts.
+func (b *bench) shrink(ctx context.Context, s drivers.Commanded) (all result, err error) {
+	disk := func() int64 { return procs.DiskBytes(b.home) / 3 }
+	before, m := disk(), measureFrom(s.Servers())
 	revision, err := b.thin(ctx, s)
 	if err != nil {
 		return all, err
 	}
 	all = m.result()
 	all.Command = &spent{DiskBefore: before, Disk: disk()}
-	commands, err := s.commands(ctx, "", "", revision)
+	commands, err := s.Commands(ctx, "", "", revision)
 	if err != nil {
 		return all, err
 	}
 	for _, what := range []string{"compact", "defrag"} {
 		before := disk()
-		r, err := b.beside(ctx, s, func() (result, error) { return spend(ctx, &group{}, commands[what]) })
+		r, err := b.beside(ctx, s, func() (result, error) { return spend(ctx, &procs.Group{}, commands[what]) })
 		if err != nil {
 			return all, err
 		}
-		r.Command = &spent{DiskBefore: before, Disk: disk()} // the work is the servers'
+		r.Command = &spent{DiskBefore: before, Disk: disk()} // the command only waits, so its CPU time is left out
 		all.parts = append(all.parts, part{what, r})
 	}
 	return all, nil
 }
 
-// thin deletes all keys but every tenth, and gives the revision of the last deletion.
-func (b *bench) thin(ctx context.Context, s system) (revision int64, err error) {
+// thin deletes all keys except every tenth, and returns the revision of the last deletion.
+func (b *bench) thin(ctx context.Context, s drivers.System) (revision int64, err error) {
 	var mu sync.Mutex
-	err = b.inBatches(ctx, s, b.keys, func(ctx context.Context, session session, client int, keys []string) error {
+	err = b.inBatches(ctx, s, b.keys, func(ctx context.Context, session drivers.Session, client int, keys []string) error {
 		keys = slices.DeleteFunc(keys, func(key string) bool { return strings.HasSuffix(key, "0") })
-		at, err := session.(thinning).deleteAll(ctx, client, keys)
+		at, err := session.(drivers.Thinning).DeleteAll(ctx, client, keys)
 		mu.Lock()
 		defer mu.Unlock()
 		revision = max(revision, at)

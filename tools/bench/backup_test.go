@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
 // stalling is a system that answers nothing until a moment.
@@ -17,7 +19,7 @@ type stalling struct {
 	until atomic.Int64 // Unix time, nanoseconds
 }
 
-func (s *stalling) do(context.Context, kind, int, string, []byte) error {
+func (s *stalling) Do(context.Context, drivers.Kind, int, string, []byte) error {
 	time.Sleep(max(time.Millisecond, time.Until(time.Unix(0, s.until.Load()))))
 	return nil
 }
@@ -27,7 +29,9 @@ type stallingSystem struct {
 	session stalling
 }
 
-func (s *stallingSystem) open(context.Context, int, place) (session, error) { return &s.session, nil }
+func (s *stallingSystem) Open(context.Context, int, drivers.Place) (drivers.Session, error) {
+	return &s.session, nil
+}
 
 // TestBeside: all puts that were due while a system stood still count with their delay.
 func TestBeside(t *testing.T) {
@@ -53,11 +57,11 @@ func TestBeside(t *testing.T) {
 
 func TestSpend(t *testing.T) {
 	script := `x=$(head -c 3000000 /dev/zero | tr "\0" x); i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done`
-	r, err := spend(t.Context(), &group{}, []string{"sh", "-c", script})
+	r, err := spend(t.Context(), &procs.Group{}, []string{"sh", "-c", script})
 	if err != nil || r.Elapsed <= 0 || r.Command.CPUSeconds < 0.01 || r.Command.Anonymous < 3e6 || r.Command.Anonymous > 1e8 {
 		t.Errorf("%v, %v, %+v", err, r.Elapsed, r.Command)
 	}
-	if _, err := spend(t.Context(), &group{}, []string{"sh", "-c", "echo full >&2; exit 3"}); err == nil || !strings.Contains(err.Error(), "exit status 3: full") {
+	if _, err := spend(t.Context(), &procs.Group{}, []string{"sh", "-c", "echo full >&2; exit 3"}); err == nil || !strings.Contains(err.Error(), "exit status 3: full") {
 		t.Errorf("a command that fails: %v", err)
 	}
 }

@@ -2,19 +2,22 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/chart"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
-// panel is one figure of a curve: a chart, and columns of its table.
+// panel is one quantity of a curve, such as puts per second. It becomes one chart, and one table column for each
+// system.
 type panel struct {
 	head string
-	part string // of the rows, as their names end
+	part string // the suffix of the row that holds the quantity, such as "/get"
 	of   func(result) float64
-	log  bool // the chart's figures
+	log  bool // whether the y axis is logarithmic
 }
 
 var (
@@ -27,10 +30,10 @@ func (p panel) logarithmic() panel {
 	return p
 }
 
-// drawn are the systems in the charts, and what they are called there.
+// drawn lists the systems that the charts show, with their names in the legend.
 var drawn = []struct{ system, name string }{{"kvorum", "Kvorum"}, {"etcd", "etcd"}}
 
-// measured are the values of a curve in a report.
+// measured returns the values of the curve's parameter for which the report has results, in ascending order.
 func (c curve) measured(r *report) (values []int) {
 	for row := range r.Results {
 		if v, ok := strings.CutPrefix(row, "curve-"+c.name+"/"); ok {
@@ -43,11 +46,12 @@ func (c curve) measured(r *report) (values []int) {
 	return values
 }
 
-// figure is what a system reached at a value.
-func (c curve) figure(r *report, p panel, system string, value int) (f figure, ok bool) {
+// figure returns a system's result for one panel at one value of the parameter. ok is false if it was not
+// measured.
+func (c curve) figure(r *report, p panel, system string, value int) (f stats.Figure, ok bool) {
 	list := r.Results[fmt.Sprintf("curve-%s/%d%s", c.name, value, p.part)][system]
 	if len(list) == 0 {
-		return figure{}, false
+		return stats.Figure{}, false
 	}
 	return figureIn(list, p.of), true
 }
@@ -80,19 +84,19 @@ func (c curve) grid(r *report) (lines [][]string) {
 	return append([][]string{head}, lines...)
 }
 
-// charts are the panels as they are drawn.
-func (c curve) charts(r *report) (charts []chart) {
+// charts returns one chart for each panel of the curve.
+func (c curve) charts(r *report) (charts []chart.Chart) {
 	values := c.measured(r)
 	for _, p := range c.panels {
-		ch := chart{title: p.head, axis: c.parameter, show: c.show, log: p.log}
+		ch := chart.Chart{Title: p.head, XLabel: c.parameter, FormatX: c.show, LogY: p.log}
 		for _, s := range drawn {
-			l := line{name: s.name}
+			l := chart.Line{Name: s.name}
 			for _, v := range values {
 				if f, ok := c.figure(r, p, s.system, v); ok && f.Low > 0 { // zero has no place on a logarithmic scale
-					l.points = append(l.points, point{float64(v), f})
+					l.Points = append(l.Points, chart.Point{X: float64(v), Y: f})
 				}
 			}
-			ch.lines = append(ch.lines, l)
+			ch.Lines = append(ch.Lines, l)
 		}
 		charts = append(charts, ch)
 	}
@@ -107,7 +111,7 @@ func (r *report) saveCurves(dir string) error {
 		if len(c.measured(r)) == 0 {
 			continue
 		}
-		if err := os.WriteFile(filepath.Join(dir, c.file()), drawSVG(c.title, c.charts(r)), 0o644); err != nil {
+		if err := chart.Save(filepath.Join(dir, c.file()), c.title, c.charts(r)); err != nil {
 			return err
 		}
 	}

@@ -12,16 +12,18 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
-// crowd is the watches of a scale row. They have no goroutine each, which a million could
-// not afford: a reader for each connection takes them in turn.
+// crowd holds the watches of a scale row. A million goroutines would be too expensive, so one reader for each
+// connection polls that connection's watches in turn.
 type crowd struct {
 	b        *bench
 	layout   layout
 	clients  []*client.Client
 	watches  []member
-	versions []atomic.Int64 // of each key, as acknowledged
+	versions []atomic.Int64 // the last acknowledged version of each key
 	puts     atomic.Int64
 	// Deliveries that skipped a version, and those that repeated one.
 	skipped, repeated atomic.Int64
@@ -34,7 +36,8 @@ type member struct {
 }
 
 const (
-	// crowdConnecting connections create their watches at a time, each crowdCreators at once.
+	// crowdConnecting is the number of connections that create watches concurrently, and crowdCreators is the number
+	// of goroutines that do so on each connection.
 	crowdConnecting = 16
 	crowdCreators   = 32
 	// crowdPoll is how often a reader looks at a watch that is behind.
@@ -58,14 +61,14 @@ func (c *crowd) watchesOf(connection int) (first, end int) {
 	return first, min(first+c.layout.perConnection, len(c.watches))
 }
 
-// connect opens one connection. Behind leaf servers it is the program's own, which the client
-// never closes: with a million watches, this process is too slow to read a ping's answer in time,
-// and every connection would reconnect over and over.
+// connect opens one connection. Behind leaf servers, the benchmark dials it and passes it to the client, which
+// then never reconnects it. With a million watches, this process is too slow to read the answer to a ping in time,
+// and connections that the client manages would reconnect over and over.
 func (c *crowd) connect(ctx context.Context, urls string) (*client.Client, error) {
 	if c.layout.leaves == 0 {
-		return client.Connect(ctx, urls, client.NATS(dontRandomize), client.Timeout(scalePatience))
+		return client.Connect(ctx, urls, client.NATS(drivers.DontRandomize), client.Timeout(scalePatience))
 	}
-	nc, err := nats.Connect(urls, dontRandomize, nats.Timeout(scalePatience), nats.ReconnectBufSize(-1))
+	nc, err := nats.Connect(urls, drivers.DontRandomize, nats.Timeout(scalePatience), nats.ReconnectBufSize(-1))
 	if err != nil {
 		return nil, err
 	}
@@ -74,15 +77,15 @@ func (c *crowd) connect(ctx context.Context, urls string) (*client.Client, error
 
 // watch connects and creates all watches.
 func (c *crowd) watch(ctx context.Context, urls []string) error {
-	return inParallel(crowdConnecting, func(worker int) error {
+	return procs.InParallel(crowdConnecting, func(worker int) error {
 		for i := worker; i < len(c.clients); i += crowdConnecting {
-			cl, err := c.connect(ctx, strings.Join(from(urls, i), ","))
+			cl, err := c.connect(ctx, strings.Join(drivers.Rotate(urls, i), ","))
 			if err != nil {
 				return err
 			}
 			c.clients[i] = cl
 			first, end := c.watchesOf(i)
-			err = inParallel(crowdCreators, func(creator int) (err error) {
+			err = procs.InParallel(crowdCreators, func(creator int) (err error) {
 				for at := first + creator; at < end && err == nil; at += crowdCreators {
 					key := c.keyOf(at)
 					c.watches[at].version = c.versions[key].Load()
@@ -130,7 +133,7 @@ func (c *crowd) await(ctx context.Context, revision int64) error {
 	defer cancel()
 	noWait, stop := context.WithCancel(ctx)
 	stop()
-	return inParallel(len(c.clients), func(i int) error {
+	return procs.InParallel(len(c.clients), func(i int) error {
 		for at, end := c.watchesOf(i); at < end; at++ {
 			w, wanted := &c.watches[at], c.versions[c.keyOf(at)].Load()
 			for {
@@ -150,7 +153,8 @@ func (c *crowd) await(ctx context.Context, revision int64) error {
 	})
 }
 
-// read takes what a watch has ready. noWait has ended.
+// read consumes the events that a watch has already received. noWait is a cancelled context, so Next does not
+// block.
 func (c *crowd) read(noWait context.Context, w *member) error {
 	for {
 		r, err := w.Next(noWait)
@@ -179,7 +183,7 @@ func (c *crowd) counts() *watched {
 	return counts
 }
 
-// sent is how many messages the watches' connections have published: all are requests.
+// sent returns the number of messages that the watches' connections have published. All of them are requests.
 func (c *crowd) sent() (n int64) {
 	for _, cl := range c.clients {
 		n += int64(cl.Conn().Stats().OutMsgs)

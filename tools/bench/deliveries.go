@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // counter is what one watcher saw. last is its own goroutine's.
@@ -45,7 +48,7 @@ type watchers struct {
 
 type lockedLatencies struct {
 	mu sync.Mutex
-	latencies
+	stats.Latencies
 }
 
 // watchCreators is how many watches are begun at the same time.
@@ -53,21 +56,21 @@ const watchCreators = 100
 
 // start begins the watches, one after the other on each connection. The time of
 // each is recorded.
-func (w *watchers) start(ctx context.Context, session session) (latencies, error) {
+func (w *watchers) start(ctx context.Context, session drivers.Session) (stats.Latencies, error) {
 	n, connections := len(w.counters), watchConnections(len(w.counters))
-	all, mu := newLatencies(), sync.Mutex{}
+	all, mu := stats.NewLatencies(), sync.Mutex{}
 	one := func(watcher, connection int) error {
 		began := time.Now()
-		if err := session.watch(ctx, watcher, w.key, w.event(watcher, connection)); err != nil {
+		if err := session.Watch(ctx, watcher, w.key, w.event(watcher, connection)); err != nil {
 			return fmt.Errorf("watch %d of %d: %w", watcher+1, n, err)
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		all.record(time.Since(began))
+		all.Record(time.Since(began))
 		return nil
 	}
 	creators := min(connections, watchCreators)
-	err := inParallel(creators, func(creator int) error {
+	err := procs.InParallel(creators, func(creator int) error {
 		for c := creator; c < connections; c += creators {
 			for i := c; i < n; i += connections {
 				if err := one(i, c); err != nil {
@@ -94,7 +97,7 @@ func (w *watchers) event(watcher, connection int) func(revision int64, value []b
 			took := time.Since(w.origin) - time.Duration(binary.BigEndian.Uint64(value))
 			l := &w.latencies[connection]
 			l.mu.Lock()
-			l.record(took)
+			l.Record(took)
 			l.mu.Unlock()
 		}
 	}

@@ -20,8 +20,30 @@
 // The command is a module of its own because of its dependencies: etcd's server
 // (go.etcd.io/etcd/server/v3) and nats-server, which it builds and starts
 // unchanged, their clients, github.com/HdrHistogram/hdrhistogram-go for
-// latencies, and github.com/google/pprof/profile and golang.org/x/exp/trace for
-// reading CPU profiles and execution traces.
+// latencies, and gonum.org/v1/plot for charts.
+//
+// # Packages
+//
+// This package has the rows, the order in which they run, and the report. The
+// packages below internal are:
+//
+//   - drivers starts each system and sends it requests through its client.
+//   - procs runs server processes and reads their use of CPU, memory and disk.
+//   - relay simulates the network between servers.
+//   - stats records latencies and errors, and computes medians.
+//   - chart and page write SVG files and Markdown pages.
+//   - pattern matches the names of rows.
+//   - neighbours is the command "bench neighbours".
+//
+// # Profiles and traces
+//
+// With --profiles DIR, each row that --profile-rows selects runs once more, and
+// a CPU profile of each Kvorum process is saved. With --traces DIR, the nodes
+// record execution traces during the latency rows. Go's tools read both:
+//
+//	go tool pprof -top DIR/kvorum/put-64.leader.pprof
+//	go tool pprof -top DIR/kvorum/put-64.*.pprof    # all processes together
+//	go tool trace DIR/kvorum/latency-put-2ms-all-300.leader.trace
 //
 // # How it measures
 //
@@ -88,9 +110,7 @@
 //     the event of a put reaches the watcher of its key, on any of the connections. The
 //     rate lone has one request at a time, and /sustained runs for ten times --time.
 //     A TCP relay in this program delays all traffic between servers, fan-outs
-//     included, by half the round trip; clients have no delay. With --traces, our nodes
-//     record execution traces, and a table shows which of their activities coincide
-//     with the slowest 1% of the requests.
+//     included, by half the round trip; clients have no delay.
 //   - scale-direct/N, scale-distinct/N, scale-shared/N: N watches of Kvorum's Go
 //     client in a new cluster. In direct and distinct, each has its own key, 100 on
 //     a connection. In shared, every connection watches the same 1,000 keys.

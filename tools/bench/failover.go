@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // failedOver is what 16 writers saw of a leader's end, milliseconds.
@@ -37,12 +40,12 @@ func failoverRows() (rows []row) {
 		name   string
 		signal syscall.Signal
 	}{{"graceful", syscall.SIGTERM}, {"kill", syscall.SIGKILL}, {"hang", syscall.SIGSTOP}} {
-		rows = append(rows, row{name: "failover-" + f.name, needs: outliving, breaks: true, run: func(ctx context.Context, b *bench, s system) (result, error) {
+		rows = append(rows, row{name: "failover-" + f.name, needs: drivers.Outliving, breaks: true, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 			return b.failover(ctx, s, f.signal)
 		}})
 	}
-	return append(rows, row{name: "failover-replace", needs: replacing, breaks: true, run: func(ctx context.Context, b *bench, s system) (result, error) {
-		return b.replaceAll(ctx, s.(renewable))
+	return append(rows, row{name: "failover-replace", needs: drivers.Replacing, breaks: true, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+		return b.replaceAll(ctx, s.(drivers.Renewable))
 	}})
 }
 
@@ -121,13 +124,13 @@ func millis(d time.Duration) float64 { return d.Seconds() * 1000 }
 // writers are clients that each write one key after the other, until stop.
 type writers struct {
 	gaps
-	errs tally
+	errs stats.Tally
 	stop func()
 }
 
 // startWriters returns when they have written for a while, which does not count.
-func (b *bench) startWriters(ctx context.Context, s system, to place) (*writers, error) {
-	session, err := s.open(ctx, failoverWriters, to)
+func (b *bench) startWriters(ctx context.Context, s drivers.System, to drivers.Place) (*writers, error) {
+	session, err := s.Open(ctx, failoverWriters, to)
 	if err != nil {
 		return nil, err
 	}
@@ -140,14 +143,14 @@ func (b *bench) startWriters(ctx context.Context, s system, to place) (*writers,
 			for writing.Err() == nil {
 				began := time.Now()
 				once, stop := context.WithTimeout(writing, failoverCall)
-				err := session.do(once, put, c, b.key(c), b.value)
+				err := session.Do(once, drivers.Put, c, b.key(c), b.value)
 				stop()
 				if writing.Err() != nil {
 					return
 				}
 				w.returned(c, began, time.Now(), err)
 				if err != nil {
-					w.errs.add(err)
+					w.errs.Add(err)
 					wait.Sleep(writing, errorPause)
 				}
 			}
@@ -156,10 +159,10 @@ func (b *bench) startWriters(ctx context.Context, s system, to place) (*writers,
 	w.stop = sync.OnceFunc(func() {
 		cancel()
 		wg.Wait()
-		session.close()
+		session.Close()
 	})
 	wait.Sleep(ctx, 2*time.Second)
-	w.errs.into(&result{}) // what was before is not the failover's
+	w.errs.Take() // what was before is not the failover's
 	w.reset(time.Now())
 	return w, nil
 }
@@ -173,18 +176,18 @@ func (w *writers) since(ctx context.Context, began time.Time) (r result) {
 	}
 	r.Elapsed = time.Since(began)
 	w.into(&r, time.Now())
-	w.errs.into(&r)
+	r.Errors, r.ErrorTexts = w.errs.Take()
 	w.stop()
 	return r
 }
 
-func (b *bench) failover(ctx context.Context, s system, signal syscall.Signal) (r result, err error) {
-	i, err := s.leader(ctx)
+func (b *bench) failover(ctx context.Context, s drivers.System, signal syscall.Signal) (r result, err error) {
+	i, err := s.Leader(ctx)
 	if err != nil {
 		return r, err
 	}
-	leader := s.servers().procs[i]
-	w, err := b.startWriters(ctx, s, movable)
+	leader := s.Servers().Procs[i]
+	w, err := b.startWriters(ctx, s, drivers.Movable)
 	if err != nil {
 		return r, err
 	}
@@ -195,16 +198,16 @@ func (b *bench) failover(ctx context.Context, s system, signal syscall.Signal) (
 }
 
 // restore has an ended leader run again, and waits for all.
-func restore(ctx context.Context, s system, p *proc, signal syscall.Signal) error {
+func restore(ctx context.Context, s drivers.System, p *procs.Proc, signal syscall.Signal) error {
 	if signal == syscall.SIGSTOP {
 		_ = p.Signal(syscall.SIGCONT)
-		return s.ready(ctx)
+		return s.Ready(ctx)
 	}
 	if !p.Wait(30 * time.Second) {
-		return fmt.Errorf("%s did not end", p.name)
+		return fmt.Errorf("%s did not end", p.Name)
 	}
 	if err := p.Start(); err != nil {
 		return err
 	}
-	return s.ready(ctx)
+	return s.Ready(ctx)
 }

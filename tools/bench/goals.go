@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"slices"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // goal is something that a figure of a run is held against.
@@ -18,7 +20,6 @@ type goal struct {
 // gauge finds a figure of one of our systems.
 type gauge struct {
 	system string
-	row    string // whose profile explains the figure; empty: none
 	figure func(r *report) (v float64, ok bool)
 }
 
@@ -36,7 +37,7 @@ func (g goal) reached(v float64) (ok bool, near float64) {
 
 // own is a median of ours.
 func own(row string, of func(result) float64) gauge {
-	return gauge{"kvorum", row, func(r *report) (float64, bool) { return r.median(row, "kvorum", of) }}
+	return gauge{"kvorum", func(r *report) (float64, bool) { return r.median(row, "kvorum", of) }}
 }
 
 // against is the ratio of a row of ours to a row of another system.
@@ -45,7 +46,7 @@ func against(row, other, system string, of func(result) float64) gauge {
 }
 
 func between(ours, row, system, other string, of func(result) float64) gauge {
-	return gauge{ours, row, func(r *report) (float64, bool) {
+	return gauge{ours, func(r *report) (float64, bool) {
 		f, ok := ratio(r.Results[row][ours], r.Results[other][system], of)
 		return f.Median, ok
 	}}
@@ -78,7 +79,7 @@ func goals() (all []goal) {
 	}
 	const most, least = false, true
 	add("put, 1 client: p50", "x etcd", most, 0.5, against("put/1", "put/1", "etcd", result.p50))
-	add("put, 1 client: p50", "x (disk sync + bus round trip)", most, 2.5, gauge{"kvorum", "put/1", putLimit})
+	add("put, 1 client: p50", "x (disk sync + bus round trip)", most, 2.5, gauge{"kvorum", putLimit})
 	for _, n := range []int{64, 256} {
 		row := fmt.Sprintf("put/%d", n)
 		name := fmt.Sprintf("put, %d clients", n)
@@ -149,7 +150,7 @@ const notMeasured = "not measured"
 
 // goalGrid is a line for each goal of the systems that ran.
 func goalGrid(r *report) [][]string {
-	lines := [][]string{{"goal", "wanted", "measured", "unit", "reached", "how near", "most CPU time, if missed"}}
+	lines := [][]string{{"goal", "wanted", "measured", "unit", "reached", "how near"}}
 	for _, g := range goals() {
 		if !slices.Contains(r.Systems, g.system) {
 			continue
@@ -158,14 +159,12 @@ func goalGrid(r *report) [][]string {
 		if g.least {
 			sign = ">="
 		}
-		line := []string{g.name, sign + " " + short(g.bound), notMeasured, g.unit, "", "", ""}
+		line := []string{g.name, sign + " " + stats.Short(g.bound), notMeasured, g.unit, "", ""}
 		if v, ok := g.figure(r); ok {
 			yes, near := g.reached(v)
-			line[2], line[4], line[5] = short(v), "no", fmt.Sprintf("%.0f%%", near*100)
+			line[2], line[4], line[5] = stats.Short(v), "no", fmt.Sprintf("%.0f%%", near*100)
 			if yes {
 				line[4] = "yes"
-			} else {
-				line[6] = r.Profiled[g.row][g.system].largest()
 			}
 		}
 		lines = append(lines, line)

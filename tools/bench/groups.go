@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // tableOf is some rows that are shown as one table.
@@ -27,7 +30,7 @@ type cell struct {
 
 // median is a column with medians, spread one with low-high beside them.
 func median(head string, of func(result) float64) column {
-	return column{head, func(c cell) string { return short(figureIn(c.list, of).Median) }}
+	return column{head, func(c cell) string { return stats.Short(figureIn(c.list, of).Median) }}
 }
 
 func spread(head string, of func(result) float64) column {
@@ -38,7 +41,7 @@ func spread(head string, of func(result) float64) column {
 func taken(head string, of func(result) float64) column {
 	return column{head, func(c cell) string {
 		if f := figureIn(c.list, of); f.High > 0 {
-			return short(f.Median)
+			return stats.Short(f.Median)
 		}
 		return ""
 	}}
@@ -117,8 +120,8 @@ var (
 	clientGap     = failoverOf(func(f *failedOver) float64 { return f.ClientGap })
 	callMillis    = failoverOf(func(f *failedOver) float64 { return f.Call })
 	stuck         = failoverOf(func(f *failedOver) float64 { return float64(f.Stuck) })
-	restartTime   = loadOf(func(l *loaded) float64 { return figureOf(l.Restarts).Median })
-	restartMost   = loadOf(func(l *loaded) float64 { return figureOf(l.Restarts).High })
+	restartTime   = loadOf(func(l *loaded) float64 { return stats.FigureOf(l.Restarts).Median })
+	restartMost   = loadOf(func(l *loaded) float64 { return stats.FigureOf(l.Restarts).High })
 	watchTime     = loadOf(func(l *loaded) float64 { return l.Watch })
 	diskPerNode   = loadOf(func(l *loaded) float64 { return float64(l.DiskBytes) / 3 / mega })
 	memoryAfter   = loadOf(func(l *loaded) float64 { return float64(l.After) / mega })
@@ -151,11 +154,8 @@ func tables() (all []table) {
 	for _, c := range curves {
 		all = append(all, table{c.title, c.grid, c.file()})
 	}
-	return append(all, profileTable)
+	return all
 }
-
-// profileTable is the table of CPU shares.
-var profileTable = table{title: "Where Kvorum's CPU time goes", grid: profiledGrid}
 
 // groups are the tables with a line for each row and system.
 func groups() []tableOf {
@@ -216,7 +216,7 @@ func (t tableOf) grid(r *report) (lines [][]string) {
 		head = append(head, c.head)
 	}
 	for _, row := range r.withRow(t.rows...) {
-		for _, system := range append([]string{limitSystem}, systemNames...) {
+		for _, system := range append([]string{limitSystem}, drivers.Names...) {
 			list := r.Results[row][system]
 			if len(list) == 0 {
 				continue

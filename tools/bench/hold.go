@@ -9,37 +9,39 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 )
 
 const (
 	holdPrefix  = "/hold/"
-	holdLastKey = prefix + "last"
+	holdLastKey = drivers.Prefix + "last"
 	holdClients = 8
 	// holdTxnBytes bounds the values of one transaction, because etcd keeps thousands of log entries in memory.
 	holdTxnBytes = 200 << 10
 )
 
-// holdRows measure how long one command that touches very many keys holds up the writes of
-// others: the end of a lease, and the deletion of a range.
+// holdRows measure for how long one command that changes very many keys blocks the writes of other clients. The
+// commands are the revocation of a lease and the deletion of a range.
 func holdRows(o options) (rows []row) {
 	for _, of := range []string{"lease", "range"} {
-		rows = append(rows, row{name: "hold-" + of, needs: asKubernetes, run: func(ctx context.Context, b *bench, s system) (result, error) {
+		rows = append(rows, row{name: "hold-" + of, needs: drivers.AsKubernetes, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 			return b.hold(ctx, s, o, of == "lease")
 		}})
 	}
 	return rows
 }
 
-func (b *bench) hold(ctx context.Context, s system, o options, leased bool) (r result, err error) {
-	opened, err := s.open(ctx, holdClients, everywhere)
+func (b *bench) hold(ctx context.Context, s drivers.System, o options, leased bool) (r result, err error) {
+	opened, err := s.Open(ctx, holdClients, drivers.Everywhere)
 	if err != nil {
 		return r, err
 	}
-	defer opened.close()
-	session := opened.(*etcdSession)
-	client, lease := session.of(0), clientv3.NoLease
+	defer opened.Close()
+	session := opened.(*drivers.EtcdSession)
+	client, lease := session.Of(0), clientv3.NoLease
 	if leased {
-		granted, err := client.Grant(ctx, leaseTTLSeconds)
+		granted, err := client.Grant(ctx, drivers.LeaseTTLSeconds)
 		if err != nil {
 			return r, err
 		}
@@ -49,15 +51,15 @@ func (b *bench) hold(ctx context.Context, s system, o options, leased bool) (r r
 		return r, err
 	}
 	if o.holdCold {
-		if err := s.servers().evict(ctx, b.home); err != nil {
+		if err := s.Servers().Evict(ctx, b.home); err != nil {
 			return r, err
 		}
 	}
 	var watchers *holdWatchers
 	if o.holdWatch {
-		watchers = startHoldWatchers(ctx, session, len(s.servers().nodes().procs))
+		watchers = startHoldWatchers(ctx, session, len(s.Servers().Nodes().Procs))
 	}
-	w, err := b.startWriters(ctx, s, everywhere)
+	w, err := b.startWriters(ctx, s, drivers.Everywhere)
 	if err != nil {
 		return r, err
 	}
@@ -95,16 +97,16 @@ type holdWatchers struct {
 	ended chan error
 }
 
-func startHoldWatchers(ctx context.Context, session *etcdSession, n int) *holdWatchers {
+func startHoldWatchers(ctx context.Context, session *drivers.EtcdSession, n int) *holdWatchers {
 	w := &holdWatchers{gaps{each: make([]gap, n)}, make(chan error, n)}
 	for i := range n {
-		go func() { w.ended <- w.watch(ctx, session.of(i), i) }()
+		go func() { w.ended <- w.watch(ctx, session.Of(i), i) }()
 	}
 	return w
 }
 
 func (w *holdWatchers) watch(ctx context.Context, client *clientv3.Client, i int) error {
-	for response := range client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithPrevKV()) {
+	for response := range client.Watch(ctx, drivers.Prefix, clientv3.WithPrefix(), clientv3.WithPrevKV()) {
 		if err := response.Err(); err != nil {
 			return err
 		}
@@ -119,7 +121,7 @@ func (w *holdWatchers) watch(ctx context.Context, client *clientv3.Client, i int
 	return errors.New("a watch ended early")
 }
 
-// finish waits until all have caught up, and returns the longest gap of any of them.
+// finish waits until all watchers have caught up, and returns the longest gap of any of them.
 func (w *holdWatchers) finish(ctx context.Context, client *clientv3.Client) (r result, err error) {
 	if _, err := client.Put(ctx, holdLastKey, ""); err != nil {
 		return r, err
@@ -133,14 +135,14 @@ func (w *holdWatchers) finish(ctx context.Context, client *clientv3.Client) (r r
 	return r, errors.Join(err, deleted)
 }
 
-func (b *bench) fillHold(ctx context.Context, session *etcdSession, keys int, lease clientv3.LeaseID) error {
+func (b *bench) fillHold(ctx context.Context, session *drivers.EtcdSession, keys int, lease clientv3.LeaseID) error {
 	return shareKeys(holdClients, keys, func(i int) string { return fmt.Sprintf("%s%08d", holdPrefix, i) }, func(n int, batch []string) error {
 		var puts []clientv3.Op
 		for _, key := range batch {
 			puts = append(puts, clientv3.OpPut(key, string(b.value), clientv3.WithLease(lease)))
 		}
 		for puts := range slices.Chunk(puts, max(1, holdTxnBytes/(1+len(b.value)))) {
-			if _, err := session.of(n).Txn(ctx).Then(puts...).Commit(); err != nil {
+			if _, err := session.Of(n).Txn(ctx).Then(puts...).Commit(); err != nil {
 				return err
 			}
 		}

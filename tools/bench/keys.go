@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
 // loaded is what a store with many keys needs. The memory is the result's usage.
@@ -37,21 +39,21 @@ const coldRestarts = 3
 // keysRow fills an empty store and starts it again. An operation is one key
 // written; the time is that of the writing.
 func keysRow(keys int) row {
-	return row{name: fmt.Sprintf("keys-%d", keys), fresh: true, breaks: true, run: func(ctx context.Context, b *bench, s system) (result, error) {
-		m := measureFrom(s.servers())
+	return row{name: fmt.Sprintf("keys-%d", keys), fresh: true, breaks: true, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+		m := measureFrom(s.Servers())
 		if err := b.fill(ctx, s, keys); err != nil {
 			return result{}, err
 		}
 		r := m.result()
 		r.Ops = int64(keys)
 		wait.Sleep(ctx, restAfterLoad)
-		now := s.servers().usage()
+		now := s.Servers().Usage()
 		now.CPUSeconds, now.Written = r.CPUSeconds, now.Written-m.before.Written // with what was written in the background
-		r.usage = now
-		l := &loaded{DiskBytes: diskBytes(b.home), Nodes: map[string]memory{}}
-		for _, p := range s.servers().procs {
-			_, _, resident, anonymous := p.usage()
-			l.Nodes[p.name] = memory{resident, anonymous}
+		r.Usage = now
+		l := &loaded{DiskBytes: procs.DiskBytes(b.home), Nodes: map[string]memory{}}
+		for _, p := range s.Servers().Procs {
+			_, _, resident, anonymous := p.Usage()
+			l.Nodes[p.Name] = memory{resident, anonymous}
 		}
 		r.Load = l
 		for range coldRestarts {
@@ -64,34 +66,34 @@ func keysRow(keys int) row {
 }
 
 // restart kills all and measures how long the system needs to be there again.
-func restart(ctx context.Context, b *bench, s system, keys int, l *loaded) error {
-	s.servers().kill()
+func restart(ctx context.Context, b *bench, s drivers.System, keys int, l *loaded) error {
+	s.Servers().Kill()
 	began := time.Now()
-	if err := s.servers().start(); err != nil {
+	if err := s.Servers().Start(); err != nil {
 		return err
 	}
-	if err := s.ready(ctx); err != nil {
+	if err := s.Ready(ctx); err != nil {
 		return err
 	}
 	l.Restarts = append(l.Restarts, time.Since(began).Seconds())
-	session, err := s.open(ctx, 1, everywhere)
+	session, err := s.Open(ctx, 1, drivers.Everywhere)
 	if err != nil {
 		return err
 	}
-	defer session.close()
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer session.Close()
+	ctx, cancel := context.WithTimeout(ctx, drivers.StartTimeout)
 	defer cancel()
-	if err := session.watch(ctx, 0, b.key(0), func(int64, []byte) {}); err != nil {
+	if err := session.Watch(ctx, 0, b.key(0), func(int64, []byte) {}); err != nil {
 		return err
 	}
 	l.Watch = time.Since(began).Seconds()
-	l.After = s.servers().usage().NodeAnonymous
-	k := get
-	if !s.has(k) {
-		k = getSerializable
+	l.After = s.Servers().Usage().NodeAnonymous
+	k := drivers.Get
+	if !s.Has(k) {
+		k = drivers.GetSerializable
 	}
 	for _, i := range []int{0, keys / 2, keys - 1} {
-		if err := session.do(ctx, k, 0, b.key(i), nil); err != nil {
+		if err := session.Do(ctx, k, 0, b.key(i), nil); err != nil {
 			return fmt.Errorf("after the restart, %s: %w", b.key(i), err)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/kubernetes"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // progressPeriod is how often an apiserver asks for progress while somebody waits
@@ -26,7 +28,7 @@ type cache struct {
 	watching context.Context
 
 	mu      sync.Mutex
-	took    latencies         // from the call of a put to its delivery
+	took    stats.Latencies   // from the call of a put to its delivery
 	objects map[string]*int64 // by key, 0 for those that do not exist
 	at      int64             // all events up to here came
 	err     error             // why there are no more
@@ -67,7 +69,7 @@ func (c *cache) take(r clientv3.WatchResponse) {
 			c.err = c.apply(e)
 		}
 		if e.Type == clientv3.EventTypePut && c.of.counting.Load() {
-			c.took.record(now - time.Duration(binary.BigEndian.Uint64(e.Kv.Value)))
+			c.took.Record(now - time.Duration(binary.BigEndian.Uint64(e.Kv.Value)))
 		}
 		c.at = max(c.at, e.Kv.ModRevision)
 	}

@@ -6,6 +6,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // TestCacheTellsOfMistakes: what a watch does wrong is found at once.
@@ -32,7 +34,7 @@ func TestCacheTellsOfMistakes(t *testing.T) {
 		"without the former": {events: []*clientv3.Event{put(5, 2, 0)}, wrong: true},
 	} {
 		was := int64(2)
-		c := &cache{of: &apiservers{origin: time.Now()}, objects: map[string]*int64{"/a": &was}, at: 4, changed: make(chan struct{}), took: newLatencies()}
+		c := &cache{of: &apiservers{origin: time.Now()}, objects: map[string]*int64{"/a": &was}, at: 4, changed: make(chan struct{}), took: stats.NewLatencies()}
 		for _, e := range x.events {
 			c.take(clientv3.WatchResponse{Events: []*clientv3.Event{e}})
 		}

@@ -14,6 +14,8 @@ import (
 	"go.etcd.io/etcd/client/v3/kubernetes"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // callMix is what a caller does, by how often of a hundred times.
@@ -40,7 +42,7 @@ type caller struct {
 	n       int
 	noise   []byte
 	objects []*object // its own
-	took    map[string]latencies
+	took    map[string]stats.Latencies
 	events  int
 	lease   clientv3.LeaseID // of the last events
 }
@@ -68,9 +70,9 @@ func (c *caller) timed(kind string, do func() error) error {
 	}
 	if c.counting.Load() {
 		if c.took[kind].Histogram == nil {
-			c.took[kind] = newLatencies()
+			c.took[kind] = stats.NewLatencies()
 		}
-		c.took[kind].record(time.Since(began))
+		c.took[kind].Record(time.Since(began))
 	}
 	return nil
 }
@@ -153,7 +155,7 @@ func (c *caller) get(ctx context.Context) error {
 func (c *caller) event(ctx context.Context) error {
 	if c.events%kubernetesLeaseShare == 0 {
 		err := c.timed("lease-grant", func() error {
-			res, err := c.client(0).Grant(ctx, leaseTTLSeconds)
+			res, err := c.client(0).Grant(ctx, drivers.LeaseTTLSeconds)
 			if err == nil {
 				c.lease = res.ID
 			}

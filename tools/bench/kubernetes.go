@@ -10,6 +10,10 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/client/v3/kubernetes"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // The kubernetes row is what kube-apiservers ask of their store: some of them, each
@@ -26,7 +30,7 @@ const (
 )
 
 func kubernetesRow() row {
-	return row{name: "kubernetes", needs: asKubernetes, fresh: true, run: func(ctx context.Context, b *bench, s system) (result, error) {
+	return row{name: "kubernetes", needs: drivers.AsKubernetes, fresh: true, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 		return b.kubernetes(ctx, s)
 	}}
 }
@@ -41,15 +45,15 @@ type apiservers struct {
 	stopping  atomic.Bool
 }
 
-func (b *bench) kubernetes(ctx context.Context, s system) (r result, err error) {
+func (b *bench) kubernetes(ctx context.Context, s drivers.System) (r result, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	session, err := s.open(ctx, kubernetesServers*kubernetesResources, everywhere)
+	session, err := s.Open(ctx, kubernetesServers*kubernetesResources, drivers.Everywhere)
 	if err != nil {
 		return r, err
 	}
-	defer session.close()
-	a := newAPIServers(session.(*etcdSession))
+	defer session.Close()
+	a := newAPIServers(session.(*drivers.EtcdSession))
 	callers := a.callers(b.objects)
 	if err := a.fill(ctx, callers); err != nil {
 		return r, err
@@ -58,9 +62,9 @@ func (b *bench) kubernetes(ctx context.Context, s system) (r result, err error) 
 		return r, err
 	}
 	errs := make(chan error, 2)
-	go func() { errs <- inParallel(len(callers), func(i int) error { return callers[i].run(ctx) }) }()
+	go func() { errs <- procs.InParallel(len(callers), func(i int) error { return callers[i].run(ctx) }) }()
 	go func() { errs <- a.compact(ctx) }()
-	r = b.window(ctx, s.servers(), b.time, func() { a.counting.Store(true) }, func() { a.counting.Store(false) })
+	r = b.window(ctx, s.Servers(), b.time, func() { a.counting.Store(true) }, func() { a.counting.Store(false) })
 	a.stopping.Store(true)
 	for range 2 {
 		if err := <-errs; err != nil {
@@ -74,16 +78,16 @@ func (b *bench) kubernetes(ctx context.Context, s system) (r result, err error) 
 	return r, ctx.Err()
 }
 
-func newAPIServers(s *etcdSession) *apiservers {
+func newAPIServers(s *drivers.EtcdSession) *apiservers {
 	a := &apiservers{origin: time.Now()}
 	for i := range kubernetesResources {
 		a.resources = append(a.resources, fmt.Sprintf("/registry/resource%02d/", i))
 	}
-	for server := range slices.Chunk(s.clients, kubernetesResources) {
+	for server := range slices.Chunk(s.Clients, kubernetesResources) {
 		clients, caches := make([]*kubernetes.Client, len(server)), make([]*cache, len(server))
 		for i, c := range server {
 			clients[i] = &kubernetes.Client{Client: c}
-			caches[i] = &cache{of: a, client: clients[i], prefix: a.resources[i], took: newLatencies()}
+			caches[i] = &cache{of: a, client: clients[i], prefix: a.resources[i], took: stats.NewLatencies()}
 		}
 		a.clients, a.caches = append(a.clients, clients), append(a.caches, caches)
 	}
@@ -98,7 +102,7 @@ func (a *apiservers) callers(objects int) []*caller {
 		for at := 0; at < len(noise); at += 8 {
 			binary.BigEndian.PutUint64(noise[at:], rand.Uint64())
 		}
-		callers[i] = &caller{apiservers: a, n: i, noise: noise, took: map[string]latencies{}}
+		callers[i] = &caller{apiservers: a, n: i, noise: noise, took: map[string]stats.Latencies{}}
 	}
 	for i := range objects {
 		resource := i % kubernetesResources
@@ -111,7 +115,7 @@ func (a *apiservers) callers(objects int) []*caller {
 
 // fill creates all objects. Few do it at a time: their transactions are large.
 func (a *apiservers) fill(ctx context.Context, callers []*caller) error {
-	return inParallel(len(a.clients), func(server int) error {
+	return procs.InParallel(len(a.clients), func(server int) error {
 		for i := server; i < len(callers); i += len(a.clients) {
 			if err := callers[i].fill(ctx, a.clients[server][0]); err != nil {
 				return err
@@ -124,27 +128,27 @@ func (a *apiservers) fill(ctx context.Context, callers []*caller) error {
 // each does something with all caches at the same time.
 func (a *apiservers) each(do func(*cache) error) error {
 	all := slices.Concat(a.caches...)
-	return inParallel(len(all), func(i int) error { return do(all[i]) })
+	return procs.InParallel(len(all), func(i int) error { return do(all[i]) })
 }
 
 // sum has the result tell of all calls together, and of each kind of them.
 func (a *apiservers) sum(r *result, callers []*caller) {
-	all, delivered := newLatencies(), newLatencies()
+	all, delivered := stats.NewLatencies(), stats.NewLatencies()
 	for _, kind := range callKinds {
-		one := newLatencies()
+		one := stats.NewLatencies()
 		for _, c := range callers {
 			if l, ok := c.took[kind]; ok {
 				one.Merge(l.Histogram)
 			}
 		}
 		all.Merge(one.Histogram)
-		r.parts = append(r.parts, part{kind, result{Elapsed: r.Elapsed, Ops: one.TotalCount(), latency: one.summary()}})
+		r.parts = append(r.parts, part{kind, result{Elapsed: r.Elapsed, Ops: one.TotalCount(), Latency: one.Summary()}})
 	}
 	for _, c := range slices.Concat(a.caches...) {
 		c.mu.Lock()
 		delivered.Merge(c.took.Histogram)
 		c.mu.Unlock()
 	}
-	r.Ops, r.latency = all.TotalCount(), all.summary()
-	r.parts = append(r.parts, part{"delivery", result{Elapsed: r.Elapsed, Ops: delivered.TotalCount(), latency: delivered.summary()}})
+	r.Ops, r.Latency = all.TotalCount(), all.Summary()
+	r.parts = append(r.parts, part{"delivery", result{Elapsed: r.Elapsed, Ops: delivered.TotalCount(), Latency: delivered.Summary()}})
 }

@@ -12,28 +12,30 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // latencyCase is the parameters of a latency row.
 type latencyCase struct {
 	op        string
 	roundTrip time.Duration // between servers
-	to        place
+	to        drivers.Place
 	rate      int // per second; 0: one request at a time
 }
 
 var (
 	latencyOps    = []string{"put", "get", "watch"}
-	latencyPlaces = []place{everywhere, atLeader}
+	latencyPlaces = []drivers.Place{drivers.Everywhere, drivers.AtLeader}
 	// headlineLatency is also measured for sustainedFactor times --time.
-	headlineLatency = latencyCase{roundTrip: 2 * time.Millisecond, to: everywhere, rate: 1000}
+	headlineLatency = latencyCase{roundTrip: 2 * time.Millisecond, to: drivers.Everywhere, rate: 1000}
 )
 
 const (
 	latencyConnections = 6
-	// loneRate is the rate of requests that never overlap.
+	// loneRate determines the pauses in the rows that have one request at a time: their mean is 1/loneRate seconds.
 	loneRate = 100
-	// inFlightMax requests may be unanswered. Later ones wait, and that time counts.
+	// inFlightMax limits the unanswered requests. Further requests wait, and the wait counts toward their latency.
 	inFlightMax = 4096
 	latencyCall = 10 * time.Second
 )
@@ -43,7 +45,7 @@ func (c latencyCase) name() string {
 }
 
 func (c latencyCase) placeName() string {
-	if c.to == atLeader {
+	if c.to == drivers.AtLeader {
 		return "leader"
 	}
 	return "all"
@@ -56,15 +58,16 @@ func (c latencyCase) rateName() string {
 	return strconv.Itoa(c.rate)
 }
 
-// latencyRows share a cluster behind a relay.
+// latencyRows returns a row for each combination of operation, round trip, place and rate. The rows share one
+// cluster whose servers communicate through a relay.
 func latencyRows(roundTrips []time.Duration, rates []int) (rows []row) {
 	add := func(name string, c latencyCase, factor int) {
-		needs := put
+		needs := drivers.Put
 		if c.op == "watch" {
-			needs = watching
+			needs = drivers.Watching
 		}
 		rows = append(rows, row{name: name, needs: needs, relayed: true, long: factor > 1,
-			run: func(ctx context.Context, b *bench, s system) (result, error) {
+			run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 				return b.latency(ctx, s, c, name, time.Duration(factor)*b.time)
 			}})
 	}
@@ -86,7 +89,7 @@ func latencyRows(roundTrips []time.Duration, rates []int) (rows []row) {
 	return rows
 }
 
-// request does the nth request, and returns when it was complete.
+// request sends request number n, and returns the time at which it was complete.
 type request func(ctx context.Context, n int) (time.Time, error)
 
 // span is a period of time.
@@ -94,23 +97,17 @@ type span struct{ from, to time.Time }
 
 func (s span) length() time.Duration { return s.to.Sub(s.from) }
 
-// timing is a request, from its due time to its completion.
-type timing struct {
-	span
-	sent time.Time
-}
-
-func (b *bench) latency(ctx context.Context, s system, c latencyCase, name string, d time.Duration) (r result, err error) {
+func (b *bench) latency(ctx context.Context, s drivers.System, c latencyCase, name string, d time.Duration) (r result, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if b.relay.setRoundTrip(c.roundTrip) {
+	if b.relay.SetRoundTrip(c.roundTrip) {
 		wait.Sleep(ctx, time.Second) // real distances do not change under load
 	}
-	session, err := s.open(ctx, latencyConnections, c.to)
+	session, err := s.Open(ctx, latencyConnections, c.to)
 	if err != nil {
 		return r, err
 	}
-	defer session.close()
+	defer session.Close()
 	do, err := b.requestOf(ctx, session, c.op)
 	if err != nil {
 		return r, err
@@ -120,43 +117,41 @@ func (b *bench) latency(ctx context.Context, s system, c latencyCase, name strin
 		return r, err
 	}
 	var window span
-	var traces func() ([]activity, error)
-	r = b.window(ctx, s.servers(), d, func() {
-		traces = b.trace(ctx, s, name, d)
+	var tracesSaved func() error
+	r = b.window(ctx, s.Servers(), d, func() {
+		tracesSaved = b.trace(ctx, s, name, d)
 		window.from = time.Now()
 	}, func() { window.to = time.Now() })
 	timings := load.stop(window)
-	all := newLatencies()
+	all := stats.NewLatencies()
 	for _, s := range timings {
-		all.record(s.length())
+		all.Record(s.length())
 	}
-	r.Ops, r.latency = all.TotalCount(), all.summary()
-	load.errs.into(&r)
-	activities, err := traces()
-	r.Tail = explainTail(activities, timings, window)
-	return r, errors.Join(err, b.relay.checkBypass(), ctx.Err())
+	r.Ops, r.Latency = all.TotalCount(), all.Summary()
+	r.Errors, r.ErrorTexts = load.errs.Take()
+	return r, errors.Join(tracesSaved(), b.relay.CheckBypass(), ctx.Err())
 }
 
-func (b *bench) requestOf(ctx context.Context, session session, op string) (request, error) {
+func (b *bench) requestOf(ctx context.Context, session drivers.Session, op string) (request, error) {
 	if op == "watch" {
 		return b.putToWatcher(ctx, session)
 	}
-	k := put
+	k := drivers.Put
 	if op == "get" {
-		k = get
+		k = drivers.Get
 	}
 	return func(ctx context.Context, n int) (time.Time, error) {
-		err := session.do(ctx, k, n, b.key(rand.IntN(b.keys)), b.value)
+		err := session.Do(ctx, k, n, b.key(rand.IntN(b.keys)), b.value)
 		return time.Now(), err
 	}, nil
 }
 
 // putToWatcher has each connection watch one key. A request puts one of them, and is complete
 // when the watcher has the event.
-func (b *bench) putToWatcher(ctx context.Context, session session) (request, error) {
+func (b *bench) putToWatcher(ctx context.Context, session drivers.Session) (request, error) {
 	var waiting sync.Map // by the id in the value
 	for c := range latencyConnections {
-		err := session.watch(ctx, c, b.key(c), func(_ int64, value []byte) {
+		err := session.Watch(ctx, c, b.key(c), func(_ int64, value []byte) {
 			if delivered, ok := waiting.LoadAndDelete(binary.BigEndian.Uint64(value)); ok {
 				delivered.(chan time.Time) <- time.Now()
 			}
@@ -169,7 +164,7 @@ func (b *bench) putToWatcher(ctx context.Context, session session) (request, err
 		id, delivered := rand.Uint64(), make(chan time.Time, 1)
 		waiting.Store(id, delivered)
 		value := append(binary.BigEndian.AppendUint64(nil, id), b.value[8:]...)
-		if err := session.do(ctx, put, n, b.key(rand.IntN(latencyConnections)), value); err != nil {
+		if err := session.Do(ctx, drivers.Put, n, b.key(rand.IntN(latencyConnections)), value); err != nil {
 			return time.Now(), err
 		}
 		select {
@@ -185,13 +180,14 @@ func (b *bench) putToWatcher(ctx context.Context, session session) (request, err
 type openLoop struct {
 	stopping atomic.Bool
 	wg       sync.WaitGroup
-	errs     tally
+	errs     stats.Tally
 
 	mu      sync.Mutex
-	timings []timing
+	timings []span // each from the due time of a request to its completion
 }
 
-// startOpenLoop starts requests at a rate per second. With 0, each follows a pause after the previous one.
+// startOpenLoop starts requests at the given mean rate per second. With a rate of 0, each request starts a random
+// pause after the previous one has ended.
 func startOpenLoop(ctx context.Context, rate int, do request) (*openLoop, error) {
 	timer, err := newPreciseTimer()
 	if err != nil {
@@ -201,12 +197,11 @@ func startOpenLoop(ctx context.Context, rate int, do request) (*openLoop, error)
 	one := func(n int, due time.Time) {
 		ctx, cancel := context.WithTimeout(ctx, latencyCall)
 		defer cancel()
-		sent := time.Now()
 		done, err := do(ctx, n)
 		if err != nil {
-			l.errs.add(err)
+			l.errs.Add(err)
 		}
-		l.record(timing{span{due, done}, sent})
+		l.record(span{due, done})
 		<-slots
 	}
 	arrivals := rand.New(rand.NewPCG(1, uint64(rate))) // the same for all systems
@@ -228,22 +223,23 @@ func startOpenLoop(ctx context.Context, rate int, do request) (*openLoop, error)
 				due = due.Add(pause(rate))
 			}
 		}
-		// An overloaded system has not even been sent these. They count with their time so far.
+		// If the system is overloaded, some requests are due but were never sent. They count with the time that they have
+		// waited so far.
 		for now := time.Now(); rate > 0 && due.Before(now); due = due.Add(pause(rate)) {
-			l.record(timing{span{due, now}, now})
+			l.record(span{due, now})
 		}
 	})
 	return l, nil
 }
 
-func (l *openLoop) record(s timing) {
+func (l *openLoop) record(s span) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.timings = append(l.timings, s)
 }
 
 // stop waits for the requests in flight, and returns those that were due in a window.
-func (l *openLoop) stop(window span) (timings []timing) {
+func (l *openLoop) stop(window span) (timings []span) {
 	l.stopping.Store(true)
 	l.wg.Wait()
 	for _, s := range l.timings {

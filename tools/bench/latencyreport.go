@@ -3,11 +3,14 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/chart"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 var (
@@ -15,14 +18,14 @@ var (
 	latencyPanels = []panel{{head: "p50 ms", of: result.p50}, {head: "p99 ms", of: p99}}
 )
 
-// latencyRow is a measured row, by the parts of its name.
+// latencyRow is the name of a measured latency row, split into its parameters.
 type latencyRow struct {
 	name, roundTrip, place, load string
 	millis                       float64
 	rate                         int // 0 unless the row is a point of a chart
 }
 
-// measuredLatencies are the rows of an operation, by round trip, place and rate.
+// measuredLatencies returns the measured rows of an operation, sorted by round trip, place and rate.
 func measuredLatencies(r *report, op string) (rows []latencyRow) {
 	for _, name := range r.withRow("latency-" + op + "/") {
 		if parts := strings.SplitN(name, "/", 4); len(r.Results[name]) > 0 {
@@ -42,7 +45,7 @@ func latencyTables() (all []table) {
 	for _, op := range latencyOps {
 		all = append(all, table{latencyTitles[op], func(r *report) [][]string { return latencyGrid(r, op) }, latencyFile(op)})
 	}
-	return append(all, table{title: "What the slowest requests coincide with", grid: tailGrid})
+	return all
 }
 
 func latencyFile(op string) string { return "latency-" + op + ".svg" }
@@ -53,7 +56,7 @@ func latencyGrid(r *report, op string) [][]string {
 	if rows == nil {
 		return nil
 	}
-	systems := slices.DeleteFunc(slices.Clone(systemNames), func(s string) bool {
+	systems := slices.DeleteFunc(slices.Clone(drivers.Names), func(s string) bool {
 		return !slices.ContainsFunc(rows, func(x latencyRow) bool { return r.Results[x.name][s] != nil })
 	})
 	panels := append(slices.Clone(latencyPanels), panel{head: "CPU % of a core", of: result.cpuPercent})
@@ -86,7 +89,7 @@ func latencyCell(list []result, p panel) string {
 }
 
 // latencyCharts are p50 and p99 against the rate, for each round trip and place.
-func latencyCharts(r *report, op string) (charts []chart) {
+func latencyCharts(r *report, op string) (charts []chart.Chart) {
 	rows := slices.DeleteFunc(measuredLatencies(r, op), func(x latencyRow) bool { return x.rate == 0 })
 	for len(rows) > 0 {
 		first, n := rows[0], 1
@@ -95,15 +98,15 @@ func latencyCharts(r *report, op string) (charts []chart) {
 		}
 		where := map[string]string{"all": "all nodes", "leader": "the leader"}[first.place]
 		for _, p := range latencyPanels {
-			c := chart{title: fmt.Sprintf("%s: %s apart, at %s", p.head, first.roundTrip, where), axis: "requests per second", show: thousands, log: true}
+			c := chart.Chart{Title: fmt.Sprintf("%s: %s apart, at %s", p.head, first.roundTrip, where), XLabel: "requests per second", FormatX: chart.Thousands, LogY: true}
 			for _, s := range drawn {
-				l := line{name: s.name}
+				l := chart.Line{Name: s.name}
 				for _, x := range rows[:n] {
 					if list := r.Results[x.name][s.system]; list != nil && figureIn(list, p.of).Low > 0 {
-						l.points = append(l.points, point{float64(x.rate), figureIn(list, p.of)})
+						l.Points = append(l.Points, chart.Point{X: float64(x.rate), Y: figureIn(list, p.of)})
 					}
 				}
-				c.lines = append(c.lines, l)
+				c.Lines = append(c.Lines, l)
 			}
 			charts = append(charts, c)
 		}
@@ -115,7 +118,7 @@ func latencyCharts(r *report, op string) (charts []chart) {
 func (r *report) saveLatencyCharts(dir string) error {
 	for _, op := range latencyOps {
 		if charts := latencyCharts(r, op); charts != nil {
-			if err := os.WriteFile(filepath.Join(dir, latencyFile(op)), drawSVG(latencyTitles[op], charts), 0o644); err != nil {
+			if err := chart.Save(filepath.Join(dir, latencyFile(op)), latencyTitles[op], charts); err != nil {
 				return err
 			}
 		}
@@ -123,10 +126,10 @@ func (r *report) saveLatencyCharts(dir string) error {
 	return nil
 }
 
-// latencyGoals judge the worst row of each operation.
+// latencyGoals returns the goals of each operation. Each is compared with the operation's worst row.
 func latencyGoals() (all []goal) {
 	for _, op := range latencyOps {
-		worstOf := func(of func(r *report, x latencyRow) (figure, bool)) gauge {
+		worstOf := func(of func(r *report, x latencyRow) (stats.Figure, bool)) gauge {
 			return gauge{system: "kvorum", figure: func(r *report) (most float64, found bool) {
 				for _, x := range measuredLatencies(r, op) {
 					if f, ok := of(r, x); ok && x.load != "lone" {
@@ -138,11 +141,11 @@ func latencyGoals() (all []goal) {
 		}
 		name := "random arrivals, " + op + ": "
 		for _, p := range latencyPanels {
-			all = append(all, goal{name + "worst " + strings.TrimSuffix(p.head, " ms"), "x etcd", false, 1, worstOf(func(r *report, x latencyRow) (figure, bool) {
+			all = append(all, goal{name + "worst " + strings.TrimSuffix(p.head, " ms"), "x etcd", false, 1, worstOf(func(r *report, x latencyRow) (stats.Figure, bool) {
 				return ratio(r.Results[x.name]["kvorum"], r.Results[x.name]["etcd"], p.of)
 			})})
 		}
-		all = append(all, goal{name + "worst p50 up to 1,000/s", "x a lone request", false, 1.2, worstOf(func(r *report, x latencyRow) (figure, bool) {
+		all = append(all, goal{name + "worst p50 up to 1,000/s", "x a lone request", false, 1.2, worstOf(func(r *report, x latencyRow) (stats.Figure, bool) {
 			f, ok := ratio(r.Results[x.name]["kvorum"], r.Results[strings.TrimSuffix(x.name, x.load)+"lone"]["kvorum"], result.p50)
 			return f, ok && x.rate <= 1000
 		})})

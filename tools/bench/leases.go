@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 )
 
 // leaseClients is how many clients the lease rows have, each with a connection.
@@ -10,32 +12,32 @@ const leaseClients = 64
 
 // leaseRows grant leases and renew them; an operation is one lease.
 func leaseRows() []row {
-	rows := []row{{name: fmt.Sprintf("lease-grant/%d", leaseClients), needs: leasing, run: func(ctx context.Context, b *bench, s system) (result, error) {
-		return b.loop(ctx, s, leaseGrant, leaseClients)
+	rows := []row{{name: fmt.Sprintf("lease-grant/%d", leaseClients), needs: drivers.Leasing, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+		return b.loop(ctx, s, drivers.LeaseGrant, leaseClients)
 	}}}
 	for _, l := range []struct {
 		name string
-		to   place
-	}{{"lease-keepalive", everywhere}, {"lease-keepalive-leader", atLeader}, {"lease-keepalive-follower", atFollower}} {
-		rows = append(rows, row{name: fmt.Sprintf("%s/%d", l.name, leaseClients), needs: leasing, run: func(ctx context.Context, b *bench, s system) (result, error) {
+		to   drivers.Place
+	}{{"lease-keepalive", drivers.Everywhere}, {"lease-keepalive-leader", drivers.AtLeader}, {"lease-keepalive-follower", drivers.AtFollower}} {
+		rows = append(rows, row{name: fmt.Sprintf("%s/%d", l.name, leaseClients), needs: drivers.Leasing, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 			return b.keepAlive(ctx, s, l.to)
 		}})
 	}
 	return rows
 }
 
-func (b *bench) keepAlive(ctx context.Context, s system, to place) (result, error) {
-	session, err := s.open(ctx, leaseClients, to)
+func (b *bench) keepAlive(ctx context.Context, s drivers.System, to drivers.Place) (result, error) {
+	session, err := s.Open(ctx, leaseClients, to)
 	if err != nil {
 		return result{}, err
 	}
-	defer session.close()
-	if err := session.leases(ctx, leaseClients); err != nil {
+	defer session.Close()
+	if err := session.Leases(ctx, leaseClients); err != nil {
 		return result{}, fmt.Errorf("granting leases: %w", err)
 	}
-	r, err := b.closedLoop(ctx, s.servers(), leaseClients, func(ctx context.Context, client, _ int) error {
-		return session.keep(ctx, client)
+	r, err := b.closedLoop(ctx, s.Servers(), leaseClients, func(ctx context.Context, client, _ int) error {
+		return session.Keep(ctx, client)
 	})
-	r.Ops *= leasesPerClient
+	r.Ops *= drivers.LeasesPerClient
 	return r, err
 }

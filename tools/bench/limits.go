@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
 // limits measure the machine: what no store built on this disk and on NATS can
@@ -17,7 +20,7 @@ import (
 type limits struct {
 	*bench
 	bin   string
-	group group
+	group procs.Group
 	urls  []string
 }
 
@@ -39,7 +42,7 @@ func limitRows(clients, watchers []int) []limitRow {
 }
 
 func (l *limits) start(dir string) error {
-	ports, err := freePorts(6)
+	ports, err := procs.FreePorts(6)
 	if err != nil {
 		return err
 	}
@@ -50,14 +53,14 @@ func (l *limits) start(dir string) error {
 				routes = append(routes, "nats://"+ports[3+r])
 			}
 		}
-		l.group.add(dir, fmt.Sprintf("nats-%d", i), filepath.Join(l.bin, "nats-server"), "-a", "127.0.0.1", "-p", port(ports[i]),
+		l.group.Add(dir, fmt.Sprintf("nats-%d", i), filepath.Join(l.bin, "nats-server"), "-a", "127.0.0.1", "-p", port(ports[i]),
 			"--cluster_name", "c", "--cluster", "nats://"+ports[3+i], "--routes", strings.Join(routes, ","))
 		l.urls = append(l.urls, "nats://"+ports[i])
 	}
-	if err := l.group.start(); err != nil {
+	if err := l.group.Start(); err != nil {
 		return err
 	}
-	return poll(startTimeout, "nats-server to listen", func() bool {
+	return procs.Poll(drivers.StartTimeout, "nats-server to listen", func() bool {
 		for _, u := range l.urls {
 			nc, err := nats.Connect(u)
 			if err != nil {
@@ -83,7 +86,7 @@ func (l *limits) disk(ctx context.Context) (result, error) {
 		return result{}, err
 	}
 	data := make([]byte, block)
-	return l.closedLoop(ctx, &group{}, 1, func(_ context.Context, _, i int) error {
+	return l.closedLoop(ctx, &procs.Group{}, 1, func(_ context.Context, _, i int) error {
 		if _, err := f.WriteAt(data, int64(i*block%size)); err != nil {
 			return err
 		}

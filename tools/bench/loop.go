@@ -9,6 +9,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
+	"github.com/kvorum/kvorum/tools/bench/internal/relay"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // bench holds what all rows share.
@@ -19,8 +23,8 @@ type bench struct {
 	keys    int           // how many keys the load writes and reads
 	objects int           // of the kubernetes row
 	value   []byte
-	relay   *relay // between the servers, if the rows need one
-	traces  string // see --traces
+	relay   *relay.Relay // between the servers, if the rows need one
+	traces  string       // see --traces
 	// profile is called when a measurement begins and gives what waits for it to
 	// be saved.
 	profile func(ctx context.Context, d time.Duration) (wait func())
@@ -33,11 +37,11 @@ func newBench(o options) *bench {
 	}
 }
 
-func (b *bench) key(i int) string { return fmt.Sprintf("%s%08d", prefix, i) }
+func (b *bench) key(i int) string { return fmt.Sprintf("%s%08d", drivers.Prefix, i) }
 
 // window measures for a time what goes on meanwhile, after a lead-in. begin and
 // end are called at its ends.
-func (b *bench) window(ctx context.Context, servers *group, d time.Duration, begin, end func()) result {
+func (b *bench) window(ctx context.Context, servers *procs.Group, d time.Duration, begin, end func()) result {
 	wait.Sleep(ctx, d/5)
 	m := measureFrom(servers)
 	begin()
@@ -51,43 +55,43 @@ func (b *bench) window(ctx context.Context, servers *group, d time.Duration, beg
 
 // measure is a measurement that has begun.
 type measure struct {
-	servers *group
-	before  usage
+	servers *procs.Group
+	before  procs.Usage
 	driver  float64
 	began   time.Time
 }
 
-func measureFrom(servers *group) measure {
-	return measure{servers, servers.usage(), driverCPU(), time.Now()}
+func measureFrom(servers *procs.Group) measure {
+	return measure{servers, servers.Usage(), procs.DriverCPU(), time.Now()}
 }
 
 func (m measure) result() result {
-	return result{Elapsed: time.Since(m.began), DriverCPU: driverCPU() - m.driver, usage: m.servers.usage().since(m.before)}
+	return result{Elapsed: time.Since(m.began), DriverCPU: procs.DriverCPU() - m.driver, Usage: m.servers.Usage().Since(m.before)}
 }
 
 // closedLoop has clients do one operation after the other, and counts those that
 // end in the window. It fails if more than one in a hundred does.
-func (b *bench) closedLoop(ctx context.Context, servers *group, clients int, do func(ctx context.Context, client, i int) error) (result, error) {
+func (b *bench) closedLoop(ctx context.Context, servers *procs.Group, clients int, do func(ctx context.Context, client, i int) error) (result, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var counting atomic.Bool
-	var errs tally
-	all := newLatencies()
+	var errs stats.Tally
+	all := stats.NewLatencies()
 	var mu sync.Mutex // over all
 	var wg sync.WaitGroup
 	for c := range clients {
 		wg.Go(func() {
-			mine := newLatencies()
+			mine := stats.NewLatencies()
 			for i := 0; ctx.Err() == nil; i++ {
 				began := time.Now()
 				err := do(ctx, c, i)
 				switch {
 				case ctx.Err() != nil:
 				case err != nil:
-					errs.add(err) // in the lead-in too: it should have none
+					errs.Add(err) // in the lead-in too: it should have none
 					wait.Sleep(ctx, errorPause)
 				case counting.Load():
-					mine.record(time.Since(began))
+					mine.Record(time.Since(began))
 				}
 			}
 			mu.Lock()
@@ -98,9 +102,10 @@ func (b *bench) closedLoop(ctx context.Context, servers *group, clients int, do 
 	r := b.window(ctx, servers, b.time, func() { counting.Store(true) }, func() { counting.Store(false) })
 	cancel()
 	wg.Wait()
-	r.Ops, r.latency = all.TotalCount(), all.summary()
-	first := errs.first
-	if errs.into(&r); r.Errors*100 > r.Ops {
+	r.Ops, r.Latency = all.TotalCount(), all.Summary()
+	first := errs.First
+	r.Errors, r.ErrorTexts = errs.Take()
+	if r.Errors*100 > r.Ops {
 		return r, fmt.Errorf("%d errors beside %d operations: %w", r.Errors, r.Ops, first)
 	}
 	return r, nil

@@ -9,13 +9,15 @@ import (
 	"syscall"
 
 	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/neighbours"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if len(os.Args) > 1 && os.Args[1] == "neighbours" {
-		if err := runNeighbours(ctx, os.Args[2:]); err != nil && !errors.Is(err, pflag.ErrHelp) {
+		if err := neighbours.Run(ctx, os.Args[2:]); err != nil && !errors.Is(err, pflag.ErrHelp) {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			os.Exit(1)
 		}

@@ -3,12 +3,14 @@ package main
 import (
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/pattern"
 )
 
 type options struct {
@@ -66,12 +68,12 @@ type usualRows struct {
 func flags(args []string) (o options, err error) {
 	f := pflag.NewFlagSet("bench", pflag.ContinueOnError)
 	f.StringSliceVar(&o.rows, "rows", nil, "rows to measure, as patterns: 'put/*', get/64, 'watch-*', '*'; a usual choice if empty")
-	f.StringSliceVar(&o.systems, "systems", systemNames, "systems to compare; stock is Kvorum with plain nats.go, gateway and gateway-inside with etcd's client")
+	f.StringSliceVar(&o.systems, "systems", drivers.Names, "systems to compare; stock is Kvorum with plain nats.go, gateway and gateway-inside with etcd's client")
 	f.IntSliceVar(&o.clients, "clients", []int{1, 16, 64, 256}, "clients of the closed loops")
 	f.IntSliceVar(&o.watchers, "watchers", []int{1, 100, 1000, 10_000, 100_000}, "watchers of the watch rows")
 	f.IntSliceVar(&o.rates, "rates", []int{100, 300, 1000, 3000, 10_000}, "requests per second of the latency rows")
 	f.DurationSliceVar(&o.roundTrips, "round-trips", []time.Duration{500 * time.Microsecond, 2 * time.Millisecond, 30 * time.Millisecond}, "round trips between servers in the latency rows")
-	f.StringVar(&o.traces, "traces", "", "folder for execution traces of our nodes in the latency rows; tracing slows them down")
+	f.StringVar(&o.traces, "traces", "", "folder for execution traces of our nodes in the latency rows, for go tool trace; tracing slows them down")
 	f.DurationVar(&o.time, "time", 3*time.Second, "time of each measurement")
 	f.IntVar(&o.repeat, "repeat", 3, "repeats of everything, systems in turn")
 	f.DurationVar(&o.limit, "limit", 0, "begin no repeat that would not end in this time; 0: no limit")
@@ -90,7 +92,7 @@ func flags(args []string) (o options, err error) {
 	f.StringVar(&o.bin, "bin", "", "folder with the servers' programs; built if empty")
 	f.StringVar(&o.json, "json", "", "file for all measurements as JSON")
 	f.StringVar(&o.markdown, "markdown", "", "page to write the report into; what is written above it by hand stays")
-	f.StringVar(&o.goals, "goals", "", "with --markdown: a separate page for the goals and the CPU profiles")
+	f.StringVar(&o.goals, "goals", "", "with --markdown: a separate page for the goals")
 	f.StringVar(&o.charts, "charts", "", "folder for the charts of the curve and latency rows, as curves-NAME.svg and latency-NAME.svg")
 	o.curves = map[string]*[]int{}
 	for _, c := range curves {
@@ -100,7 +102,7 @@ func flags(args []string) (o options, err error) {
 	f.StringVar(&o.with, "with", "", "JSON file of an earlier run, whose other rows are shown beside those of this one")
 	f.StringVar(&o.record, "record", "", "file for the ratios to etcd of this run")
 	f.StringVar(&o.compare, "compare", "", "file with recorded ratios to print beside those of this run")
-	f.StringVar(&o.profiles, "profiles", "", "folder for CPU profiles of our processes, from another run of the row that does not count")
+	f.StringVar(&o.profiles, "profiles", "", "folder for CPU profiles of our processes, for go tool pprof, from another run of the row that does not count")
 	f.StringSliceVar(&o.profileRows, "profile-rows", []string{"*"}, "rows to profile, of those that are measured")
 	if err := f.Parse(args); err != nil {
 		return o, err
@@ -119,8 +121,8 @@ func (o options) check() error {
 		}
 	}
 	for _, n := range o.clients {
-		if n >= clientsMax {
-			return fmt.Errorf("%d clients: must be fewer than %d", n, clientsMax)
+		if n >= drivers.ClientsMax {
+			return fmt.Errorf("%d clients: must be fewer than %d", n, drivers.ClientsMax)
 		}
 	}
 	if slices.ContainsFunc(o.rates, func(n int) bool { return n < 1 || n > 1_000_000 }) {
@@ -157,7 +159,7 @@ func (o options) check() error {
 		return errors.New("--systems is empty")
 	}
 	for _, name := range o.systems {
-		if _, err := systemOf(name, ""); err != nil {
+		if _, err := drivers.New(name, ""); err != nil {
 			return err
 		}
 	}
@@ -168,10 +170,10 @@ func (o options) check() error {
 func (o options) checkPatterns(flag string, patterns []string) error {
 	all := o.names()
 	for _, p := range patterns {
-		if _, err := path.Match(flat(p), ""); err != nil {
+		if err := pattern.Check(p); err != nil {
 			return fmt.Errorf("%s %s: %w", flag, p, err)
 		}
-		if !slices.ContainsFunc(all, func(name string) bool { return matches(p, name) }) {
+		if !slices.ContainsFunc(all, func(name string) bool { return pattern.Matches(p, name) }) {
 			return fmt.Errorf("%s %s matches no row; with these --clients, --watchers and --load-keys there are %s", flag, p, strings.Join(all, " "))
 		}
 	}
@@ -192,21 +194,9 @@ func (o options) names() (names []string) {
 // wanted tells whether a row is to be measured on a system in a repeat, from 0.
 func (o options) wanted(row, system string, repeat int) bool {
 	if o.rows != nil {
-		return matchesAny(o.rows, row)
+		return pattern.MatchesAny(o.rows, row)
 	}
 	return slices.ContainsFunc(usual, func(u usualRows) bool {
-		return matchesAny(strings.Fields(u.rows), row) && (u.systems == nil || slices.Contains(u.systems, system)) && (repeat == 0 || !u.once)
+		return pattern.MatchesAny(strings.Fields(u.rows), row) && (u.systems == nil || slices.Contains(u.systems, system)) && (repeat == 0 || !u.once)
 	})
 }
-
-func matchesAny(patterns []string, row string) bool {
-	return slices.ContainsFunc(patterns, func(p string) bool { return matches(p, row) })
-}
-
-// matches: a * stands for anything, slashes included.
-func matches(pattern, row string) bool {
-	ok, _ := path.Match(flat(pattern), flat(row))
-	return ok
-}
-
-func flat(name string) string { return strings.ReplaceAll(name, "/", ":") }

@@ -3,6 +3,10 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 func TestWrongInput(t *testing.T) {
@@ -33,21 +37,6 @@ func TestWrongInput(t *testing.T) {
 	}
 }
 
-func TestPatterns(t *testing.T) {
-	for _, x := range []struct {
-		pattern, row string
-		want         bool
-	}{
-		{"put/64", "put/64", true}, {"put/64", "put/640", false}, {"put/*", "put/64", true}, {"put/*", "compare-and-put/64", false},
-		{"*put/64", "compare-and-put/64", true}, {"watch-*", "watch-max/100", true}, {"*", "watch-max/100", true}, {"get*", "get-serializable/1", true},
-		{"*/64", "put/64", true}, {"put/?", "put/64", false},
-	} {
-		if got := matches(x.pattern, x.row); got != x.want {
-			t.Errorf("%s matches %s: %v", x.pattern, x.row, got)
-		}
-	}
-}
-
 // TestUsualRows: a run that names no rows measures every goal, and names none
 // that there is not.
 func TestUsualRows(t *testing.T) {
@@ -62,9 +51,9 @@ func TestUsualRows(t *testing.T) {
 	}
 	r := &report{Systems: o.systems}
 	for _, row := range o.names() {
-		for _, system := range append([]string{limitSystem}, systemNames...) {
+		for _, system := range append([]string{limitSystem}, drivers.Names...) {
 			if o.wanted(row, system, 0) {
-				res := result{Ops: 1, Elapsed: 1, latency: latency{P50: 1, P99: 1}, usage: usage{CPUSeconds: 1, Written: 1, NodeAnonymous: 1}}
+				res := result{Ops: 1, Elapsed: 1, Latency: stats.Latency{P50: 1, P99: 1}, Usage: procs.Usage{CPUSeconds: 1, Written: 1, NodeAnonymous: 1}}
 				r.Rows = append(r.Rows, row)
 				r.add(row, system, res)
 			}

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"text/tabwriter"
 	"time"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // recorded is what a later run is held against: our ratios to etcd, which depend
@@ -20,8 +22,8 @@ type recorded struct {
 
 // recordedRatios are ours : etcd's.
 type recordedRatios struct {
-	Throughput figure `json:"throughput"`
-	CPU        figure `json:"cpuPerOperation"`
+	Throughput stats.Figure `json:"throughput"`
+	CPU        stats.Figure `json:"cpuPerOperation"`
 }
 
 // ratiosOf are of all rows that both systems have.
@@ -80,7 +82,7 @@ func compare(w io.Writer, path string, r *report) error {
 
 // difference is how much the median changed, and whether that is more than the
 // repeats differ among themselves.
-func difference(was, now figure) string {
+func difference(was, now stats.Figure) string {
 	text := fmt.Sprintf("%+.0f%%", (over(now.Median, was.Median)-1)*100)
 	if now.High < was.Low || now.Low > was.High {
 		text += ", beyond the spread"

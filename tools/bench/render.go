@@ -12,6 +12,9 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/page"
 )
 
 // print writes the tables for a terminal.
@@ -63,7 +66,7 @@ func (r *report) troubles() (lines []string) {
 		lines = append(lines, "FAILED "+f)
 	}
 	for _, row := range r.Rows {
-		for _, system := range systemNames {
+		for _, system := range drivers.Names {
 			texts := map[string]int64{}
 			for _, res := range r.Results[row][system] {
 				for text, n := range res.ErrorTexts {
@@ -78,11 +81,7 @@ func (r *report) troubles() (lines []string) {
 	return lines
 }
 
-// measured is the line of a page after which the report stands. What is before it
-// is written by hand and stays.
-const measured = "<!-- A run replaces everything below this line. -->"
-
-// saveMarkdown writes the report into a page. The goals and the CPU profiles go into
+// saveMarkdown writes the report into a page. The goals go into
 // goalsPath instead, unless that is empty.
 func (r *report) saveMarkdown(path, goalsPath string) error {
 	results := tables()
@@ -93,23 +92,13 @@ func (r *report) saveMarkdown(path, goalsPath string) error {
 	if goalsPath == "" {
 		return r.savePage(path, slices.Concat(goals, results))
 	}
-	results = slices.DeleteFunc(results, func(t table) bool { return t.title == profileTable.title })
-	return errors.Join(r.savePage(path, results), r.savePage(goalsPath, append(goals, profileTable)))
+	return errors.Join(r.savePage(path, results), r.savePage(goalsPath, goals))
 }
 
 // savePage writes tables into a page, which it begins if there is none. The
 // pictures are those beside the page.
 func (r *report) savePage(path string, tables []table) error {
-	page, err := os.ReadFile(path)
-	if err != nil && !os.IsNotExist(err) {
-		return err
-	}
-	text, _, _ := strings.Cut(string(page), measured)
-	if text == "" {
-		text = "# Performance\n\n"
-	}
 	var w bytes.Buffer
-	fmt.Fprintf(&w, "%s%s\n\n", text, measured)
 	for _, line := range r.head() {
 		fmt.Fprintf(&w, "- %s\n", line)
 	}
@@ -133,5 +122,5 @@ func (r *report) savePage(path string, tables []table) error {
 	if r.Failed != nil { // the tables count the errors of the other rows
 		fmt.Fprintf(&w, "\n## Failed rows\n\n```\n%s\n```\n", strings.Join(r.Failed, "\n"))
 	}
-	return os.WriteFile(path, w.Bytes(), 0o644)
+	return page.Replace(path, "Performance", w.String())
 }

@@ -21,8 +21,6 @@ type report struct {
 	Rows []string `json:"rows"`
 	// Results are by row and system, one for each repeat.
 	Results map[string]map[string][]result `json:"results"`
-	// Profiled is where the CPU time of our processes went, by row and system.
-	Profiled map[string]map[string]shares `json:"profiled,omitempty"`
 	// Others say which runs the rows of earlier reports are from.
 	Others []string `json:"others,omitempty"`
 	// Failed says which row of which system gave no result, and why.
@@ -98,18 +96,4 @@ func (r *report) withRow(prefixes ...string) (rows []string) {
 		}
 	}
 	return rows
-}
-
-// machine describes this one.
-func machine() string {
-	b, _ := os.ReadFile("/proc/cpuinfo")
-	model, cores := "", 0
-	for line := range strings.Lines(string(b)) {
-		if name, v, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(name) == "model name" {
-			model = strings.TrimSpace(v)
-			cores++
-		}
-	}
-	release, _ := os.ReadFile("/proc/sys/kernel/osrelease")
-	return fmt.Sprintf("%d x %s, Linux %s, %.0f GiB", cores, model, strings.TrimSpace(string(release)), float64(field("/proc/meminfo", "MemTotal:", 1024))/(1<<30))
 }

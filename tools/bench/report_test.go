@@ -8,13 +8,18 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/page"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // sample is a report of two repeats in which ours does three times etcd's puts.
 func sample() *report {
 	r := &report{
 		Date: time.Date(2026, 11, 23, 10, 0, 0, 0, time.UTC), Took: time.Minute, Command: "bench --rows x", Machine: "2 x CPU",
-		Versions: []string{"etcd 3.7.3"}, Systems: systemNames,
+		Versions: []string{"etcd 3.7.3"}, Systems: drivers.Names,
 		Rows:   []string{"limit-sync", "limit-request/1", "limit-fanout/1000", "put/1", "put/64", "watch-create/100000", "watch-max/1000", "failover-hang", "keys-1000000", "idle-nodes"},
 		Failed: []string{"etcd range-100/64: too slow"},
 	}
@@ -25,17 +30,17 @@ func sample() *report {
 		r.add(row, system, res)
 	}
 	for range 2 {
-		add("limit-sync", limitSystem, result{Ops: 10, latency: latency{P50: 0.2}})
-		add("limit-request/1", limitSystem, result{Ops: 10, latency: latency{P50: 0.2}})
+		add("limit-sync", limitSystem, result{Ops: 10, Latency: stats.Latency{P50: 0.2}})
+		add("limit-request/1", limitSystem, result{Ops: 10, Latency: stats.Latency{P50: 0.2}})
 		add("limit-fanout/1000", limitSystem, result{Ops: 1000})
-		add("put/1", "kvorum", result{Ops: 10, latency: latency{P50: 0.9}})
-		add("put/1", "etcd", result{Ops: 10, latency: latency{P50: 2}})
-		add("put/64", "kvorum", result{Ops: 30_000, usage: usage{CPUSeconds: 3}})
-		add("put/64", "etcd", result{Ops: 10_000, usage: usage{CPUSeconds: 2}, Errors: 1, ErrorTexts: map[string]int64{"no leader": 1}})
+		add("put/1", "kvorum", result{Ops: 10, Latency: stats.Latency{P50: 0.9}})
+		add("put/1", "etcd", result{Ops: 10, Latency: stats.Latency{P50: 2}})
+		add("put/64", "kvorum", result{Ops: 30_000, Usage: procs.Usage{CPUSeconds: 3}})
+		add("put/64", "etcd", result{Ops: 10_000, Usage: procs.Usage{CPUSeconds: 2}, Errors: 1, ErrorTexts: map[string]int64{"no leader": 1}})
 		add("watch-max/1000", "kvorum", result{Ops: 790, Watch: &watched{Puts: 1, Late: 3}})
 		add("failover-hang", "kvorum", result{Ops: 1, Failover: &failedOver{Gap: 1500, ClientGap: 9000, Call: 10_000, Stuck: 5}})
-		add("keys-1000000", "kvorum", result{Ops: 1_000_000, usage: usage{NodeAnonymous: 90e6}, Load: &loaded{Restarts: []float64{3, 1, 2}, DiskBytes: 3e6, Nodes: map[string]memory{"node-1": {1, 2}}}})
-		add("idle-nodes", "kvorum", result{usage: usage{CPUSeconds: 0.005}})
+		add("keys-1000000", "kvorum", result{Ops: 1_000_000, Usage: procs.Usage{NodeAnonymous: 90e6}, Load: &loaded{Restarts: []float64{3, 1, 2}, DiskBytes: 3e6, Nodes: map[string]memory{"node-1": {1, 2}}}})
+		add("idle-nodes", "kvorum", result{Usage: procs.Usage{CPUSeconds: 0.005}})
 	}
 	add("watch-create/100000", "kvorum", result{Ops: 100_000, Watch: &watched{Lost: 7}})
 	return r
@@ -68,17 +73,16 @@ func TestGoals(t *testing.T) {
 	}
 }
 
-// A run has the goals of its own systems, and says of those that it misses where the time goes.
+// A run has the goals of its own systems.
 func TestGatewayGoals(t *testing.T) {
-	profiled := map[string]shares{"gateway-inside": {"log": 1, "gRPC": 4, "NATS": 2, "requests": 3}}
-	r := &report{Systems: []string{"gateway-inside", "etcd"}, Profiled: map[string]map[string]shares{"put/64": profiled, "get/64": profiled}}
+	r := &report{Systems: []string{"gateway-inside", "etcd"}}
 	for row, ops := range map[string]int64{"put/64": 18, "get/64": 12} {
 		r.add(row, "gateway-inside", result{Ops: ops, Elapsed: time.Second})
 		r.add(row, "etcd", result{Ops: 10, Elapsed: time.Second})
 	}
 	want := [][]string{
-		{"etcd's API: put, 64 clients", ">= 1.50", "1.80", "x etcd", "yes", "120%", ""},
-		{"etcd's API: linearizable get, 64 clients", ">= 1.50", "1.20", "x etcd", "no", "80%", "gRPC 40%, requests 30%, NATS 20%"},
+		{"etcd's API: put, 64 clients", ">= 1.50", "1.80", "x etcd", "yes", "120%"},
+		{"etcd's API: linearizable get, 64 clients", ">= 1.50", "1.20", "x etcd", "no", "80%"},
 	}
 	if !reflect.DeepEqual(measuredGoals(r)[1:], want) || slices.ContainsFunc(goalGrid(r), func(line []string) bool { return strings.HasPrefix(line[0], "put, ") }) {
 		t.Errorf("%q", goalGrid(r))
@@ -92,8 +96,8 @@ func TestKeyValueGoals(t *testing.T) {
 	r.add("watch-max/1000", "nats-kv", result{Watch: &watched{}})
 	r.add("watch-max/1000", "nats-kv", result{Watch: &watched{Lost: 3}})
 	want := [][]string{
-		{"KeyValue API: linearizable get, 64 clients", ">= 1.00", "0.90", "x JetStream's direct get", "no", "90%", ""},
-		{"KeyValue API: 1,000 watchers, deliveries lost", "<= 0", "3.00", "events", "no", "0%", ""},
+		{"KeyValue API: linearizable get, 64 clients", ">= 1.00", "0.90", "x JetStream's direct get", "no", "90%"},
+		{"KeyValue API: 1,000 watchers, deliveries lost", "<= 0", "3.00", "events", "no", "0%"},
 	}
 	if got := measuredGoals(r)[1:]; !reflect.DeepEqual(got, want) {
 		t.Errorf("%q", got)
@@ -149,7 +153,7 @@ func TestPrint(t *testing.T) {
 
 func TestMarkdown(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "performance.md")
-	page := func() string {
+	save := func() string {
 		t.Helper()
 		if err := sample().saveMarkdown(path, ""); err != nil {
 			t.Fatal(err)
@@ -160,7 +164,7 @@ func TestMarkdown(t *testing.T) {
 		}
 		return string(b)
 	}
-	first := page()
+	first := save()
 	for _, want := range []string{
 		"# Performance\n", "- Machine: 2 x CPU\n", "- Command: `bench --rows x`\n", "- Date: 2026-11-23 10:00 UTC, 2 repeats in 1m0s", "etcd 3.7.3",
 		"| goal | wanted |", "| put/64 | kvorum | 30000 |", "## Failed rows\n\n```\netcd range-100/64",
@@ -174,14 +178,14 @@ func TestMarkdown(t *testing.T) {
 			t.Errorf("a cell with a tab: %s", line)
 		}
 	}
-	if again := page(); again != first {
+	if again := save(); again != first {
 		t.Errorf("the second page differs:\n%s", again)
 	}
 	const words = "# Ours\n\nWhat would take it further: less work.\n\n"
-	if err := os.WriteFile(path, []byte(words+measured+"\na previous report"), 0o644); err != nil {
+	if err := os.WriteFile(path, []byte(words+page.Marker+"\na previous report"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if again := page(); !strings.HasPrefix(again, words+measured) || strings.Contains(again, "a previous report") {
+	if again := save(); !strings.HasPrefix(again, words+page.Marker) || strings.Contains(again, "a previous report") {
 		t.Errorf("what is written by hand must stay, and only that:\n%s", again)
 	}
 }
@@ -189,7 +193,6 @@ func TestMarkdown(t *testing.T) {
 func TestGoalsOnTheirOwnPage(t *testing.T) {
 	results, goals := filepath.Join(t.TempDir(), "results.md"), filepath.Join(t.TempDir(), "goals.md")
 	r := sample()
-	r.Profiled = map[string]map[string]shares{"put/64": {"kvorum": {scheduler: 1}}}
 	if err := r.saveMarkdown(results, goals); err != nil {
 		t.Fatal(err)
 	}
@@ -198,7 +201,7 @@ func TestGoalsOnTheirOwnPage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for title, home := range map[string]string{"Writes": results, "Goals": goals, profileTable.title: goals} {
+		for title, home := range map[string]string{"Writes": results, "Goals": goals} {
 			if got, want := strings.Contains(string(page), "\n## "+title+"\n"), path == home; got != want {
 				t.Errorf("%s has %q: %v, want %v", filepath.Base(path), title, got, want)
 			}
@@ -233,12 +236,12 @@ func TestRecord(t *testing.T) {
 
 func TestDifference(t *testing.T) {
 	for _, x := range []struct {
-		was, now figure
+		was, now stats.Figure
 		want     string
 	}{
-		{figure{2, 1.9, 2.1}, figure{2.05, 2, 2.2}, "+2%"},
-		{figure{2, 1.9, 2.1}, figure{1, 0.9, 1.1}, "-50%, beyond the spread"},
-		{figure{2, 1.9, 2.1}, figure{3, 2.9, 3.1}, "+50%, beyond the spread"},
+		{stats.Figure{Median: 2, Low: 1.9, High: 2.1}, stats.Figure{Median: 2.05, Low: 2, High: 2.2}, "+2%"},
+		{stats.Figure{Median: 2, Low: 1.9, High: 2.1}, stats.Figure{Median: 1, Low: 0.9, High: 1.1}, "-50%, beyond the spread"},
+		{stats.Figure{Median: 2, Low: 1.9, High: 2.1}, stats.Figure{Median: 3, Low: 2.9, High: 3.1}, "+50%, beyond the spread"},
 	} {
 		if got := difference(x.was, x.now); got != x.want {
 			t.Errorf("%v to %v: %s, not %s", x.was, x.now, got, x.want)

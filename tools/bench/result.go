@@ -1,11 +1,10 @@
 package main
 
 import (
-	"regexp"
-	"sync"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // result is what one measurement gave. Watch, Failover, Load, Scale and Command
@@ -14,9 +13,9 @@ type result struct {
 	Ops     int64         `json:"ops"`
 	Errors  int64         `json:"errors"`
 	Elapsed time.Duration `json:"elapsedNanos"`
-	latency
+	stats.Latency
 	// usage is the servers': CPU and bytes of the measurement, memory at its end.
-	usage
+	procs.Usage
 	DriverCPU  float64          `json:"driverCpuSeconds"`
 	ErrorTexts map[string]int64 `json:"errorTexts,omitempty"`
 	Watch      *watched         `json:"watch,omitempty"`
@@ -24,7 +23,6 @@ type result struct {
 	Load       *loaded          `json:"load,omitempty"`
 	Scale      *scaled          `json:"scale,omitempty"`
 	Command    *spent           `json:"command,omitempty"`
-	Tail       []suspect        `json:"tail,omitempty"`
 	// parts are shown as rows of their own, below this one.
 	parts []part
 }
@@ -33,14 +31,6 @@ type result struct {
 type part struct {
 	name string
 	result
-}
-
-// latency is of operations, milliseconds.
-type latency struct {
-	P50  float64 `json:"p50Millis"`
-	P99  float64 `json:"p99Millis"`
-	P999 float64 `json:"p999Millis"`
-	Max  float64 `json:"maxMillis"`
 }
 
 // perSecond is the throughput.
@@ -62,59 +52,4 @@ func over(a, b float64) float64 {
 		return 0
 	}
 	return a / b
-}
-
-// latencies are recorded by one goroutine.
-type latencies struct{ *hdrhistogram.Histogram }
-
-// newLatencies takes nanoseconds up to a minute, with three digits.
-func newLatencies() latencies {
-	return latencies{hdrhistogram.New(1000, int64(time.Minute), 3)}
-}
-
-// record counts what is longer than a minute as a minute.
-func (l latencies) record(d time.Duration) {
-	_ = l.RecordValue(min(int64(d), int64(time.Minute))) // in range by construction
-}
-
-func (l latencies) summary() latency {
-	at := func(quantile float64) float64 { return float64(l.ValueAtQuantile(quantile)) / 1e6 }
-	return latency{P50: at(50), P99: at(99), P999: at(99.9), Max: float64(l.Max()) / 1e6}
-}
-
-// tally counts errors by their texts.
-type tally struct {
-	mu    sync.Mutex
-	count int64
-	texts map[string]int64
-	first error
-}
-
-const (
-	tallyTexts     = 6
-	tallyTextBytes = 120
-)
-
-var digits = regexp.MustCompile(`[0-9]+`)
-
-func (t *tally) add(err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	text := digits.ReplaceAllString(err.Error(), "N") // keys and times are not the kind of error
-	text = text[:min(len(text), tallyTextBytes)]
-	if t.count++; t.first == nil {
-		t.first, t.texts = err, map[string]int64{}
-	}
-	if _, known := t.texts[text]; !known && len(t.texts) >= tallyTexts {
-		text = "others"
-	}
-	t.texts[text]++
-}
-
-// into puts what was counted into a result, and starts again.
-func (t *tally) into(r *result) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	r.Errors, r.ErrorTexts = t.count, t.texts
-	t.count, t.texts, t.first = 0, nil, nil
 }

@@ -7,13 +7,16 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"time"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
 // row is some work, measured on a system that runs.
 type row struct {
 	name string
 	// needs: systems without it have a dash.
-	needs kind
+	needs drivers.Kind
 	// fresh: it has an empty cluster of its own.
 	fresh bool
 	// relayed: it shares a cluster whose servers reach each other through a relay.
@@ -24,12 +27,12 @@ type row struct {
 	breaks bool
 	// long: it measures for sustainedFactor times --time.
 	long bool
-	run  func(ctx context.Context, b *bench, s system) (result, error)
+	run  func(ctx context.Context, b *bench, s drivers.System) (result, error)
 }
 
 // rowsOf are all rows, in the order in which they run and are shown.
 func rowsOf(o options) (rows []row) {
-	rows = append(rows, idleRow("idle", put, (*group).all), idleRow("idle-nodes", fanOut, (*group).nodes))
+	rows = append(rows, idleRow("idle", drivers.Put, (*procs.Group).All), idleRow("idle-nodes", drivers.FanOut, (*procs.Group).Nodes))
 	rows = append(rows, loadRows(o.clients)...)
 	rows = append(rows, leaseRows()...)
 	rows = append(rows, watchRows(o.watchers)...)
@@ -51,14 +54,16 @@ func rowsOf(o options) (rows []row) {
 func loadRows(clients []int) (rows []row) {
 	for _, l := range []struct {
 		name string
-		kind kind
+		kind drivers.Kind
 	}{
-		{"put", put}, {"compare-and-put", compareAndPut}, {"get", get}, {"get-serializable", getSerializable},
-		{"range-100", rangeOf100}, {"txn-4", txnOf4},
+		{"put", drivers.Put}, {"compare-and-put", drivers.CompareAndPut}, {"get", drivers.Get}, {"get-serializable", drivers.GetSerializable},
+		{"range-100", drivers.RangeOf100}, {"txn-4", drivers.TxnOf4},
 	} {
 		for _, n := range clients {
 			rows = append(rows, row{name: fmt.Sprintf("%s/%d", l.name, n), needs: l.kind,
-				run: func(ctx context.Context, b *bench, s system) (result, error) { return b.loop(ctx, s, l.kind, n) }})
+				run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+					return b.loop(ctx, s, l.kind, n)
+				}})
 		}
 	}
 	return rows
@@ -67,42 +72,42 @@ func loadRows(clients []int) (rows []row) {
 // connectionsFor is how many connections so many clients share.
 func connectionsFor(clients int) int { return max(1, clients/8) }
 
-func (b *bench) loop(ctx context.Context, s system, k kind, clients int) (result, error) {
-	to := everywhere
+func (b *bench) loop(ctx context.Context, s drivers.System, k drivers.Kind, clients int) (result, error) {
+	to := drivers.Everywhere
 	if clients == 1 {
-		to = atLeader
+		to = drivers.AtLeader
 	}
-	session, err := s.open(ctx, connectionsFor(clients), to)
+	session, err := s.Open(ctx, connectionsFor(clients), to)
 	if err != nil {
 		return result{}, err
 	}
-	defer session.close()
+	defer session.Close()
 	key := func(int) string { return b.key(rand.IntN(b.keys)) }
 	switch k {
-	case rangeOf100:
+	case drivers.RangeOf100:
 		key = func(int) string { return b.key(rand.IntN(b.keys - 99)) }
-	case compareAndPut:
-		own := prefix + strconv.FormatUint(rand.Uint64(), 36) + "/" // nobody has written these
+	case drivers.CompareAndPut:
+		own := drivers.Prefix + strconv.FormatUint(rand.Uint64(), 36) + "/" // nobody has written these
 		key = func(client int) string { return own + strconv.Itoa(client) }
 		if err := compares(ctx, session, own); err != nil {
 			return result{}, err
 		}
 	}
-	return b.closedLoop(ctx, s.servers(), clients, func(ctx context.Context, client, _ int) error {
-		return session.do(ctx, k, client, key(client), b.value)
+	return b.closedLoop(ctx, s.Servers(), clients, func(ctx context.Context, client, _ int) error {
+		return session.Do(ctx, k, client, key(client), b.value)
 	})
 }
 
 // compares proves that a compare-and-put is refused after another's put.
-func compares(ctx context.Context, session session, own string) error {
-	const client = clientsMax - 1
+func compares(ctx context.Context, session drivers.Session, own string) error {
+	const client = drivers.ClientsMax - 1
 	key := own + "proof"
-	for _, k := range []kind{compareAndPut, compareAndPut, put} {
-		if err := session.do(ctx, k, client, key, nil); err != nil {
+	for _, k := range []drivers.Kind{drivers.CompareAndPut, drivers.CompareAndPut, drivers.Put} {
+		if err := session.Do(ctx, k, client, key, nil); err != nil {
 			return err
 		}
 	}
-	if session.do(ctx, compareAndPut, client, key, nil) == nil {
+	if session.Do(ctx, drivers.CompareAndPut, client, key, nil) == nil {
 		return errors.New("a compare-and-put with an old revision succeeded")
 	}
 	return nil
@@ -115,19 +120,19 @@ const (
 )
 
 // fill writes the first keys.
-func (b *bench) fill(ctx context.Context, s system, keys int) error {
-	return b.inBatches(ctx, s, keys, func(ctx context.Context, session session, client int, batch []string) error {
-		return session.putAll(ctx, client, batch, b.value)
+func (b *bench) fill(ctx context.Context, s drivers.System, keys int) error {
+	return b.inBatches(ctx, s, keys, func(ctx context.Context, session drivers.Session, client int, batch []string) error {
+		return session.PutAll(ctx, client, batch, b.value)
 	})
 }
 
 // inBatches has many clients do something with the first keys, up to fillBatch at a time.
-func (b *bench) inBatches(ctx context.Context, s system, keys int, do func(ctx context.Context, session session, client int, batch []string) error) error {
-	session, err := s.open(ctx, connectionsFor(fillClients), everywhere)
+func (b *bench) inBatches(ctx context.Context, s drivers.System, keys int, do func(ctx context.Context, session drivers.Session, client int, batch []string) error) error {
+	session, err := s.Open(ctx, connectionsFor(fillClients), drivers.Everywhere)
 	if err != nil {
 		return err
 	}
-	defer session.close()
+	defer session.Close()
 	return shareKeys(fillClients, keys, b.key, func(client int, batch []string) error {
 		once, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
@@ -140,7 +145,7 @@ func (b *bench) inBatches(ctx context.Context, s system, keys int, do func(ctx c
 
 // shareKeys shares the first keys among parallel clients, in batches of up to fillBatch.
 func shareKeys(clients, keys int, key func(i int) string, do func(client int, batch []string) error) error {
-	return inParallel(clients, func(client int) (err error) {
+	return procs.InParallel(clients, func(client int) (err error) {
 		for at := client * fillBatch; at < keys && err == nil; at += clients * fillBatch {
 			var batch []string
 			for i := at; i < min(at+fillBatch, keys); i++ {
@@ -155,8 +160,8 @@ func shareKeys(clients, keys int, key func(i int) string, do func(client int, ba
 // idleTime is the least time of the idle rows.
 const idleTime = 10 * time.Second
 
-func idleRow(name string, needs kind, of func(*group) *group) row {
-	return row{name: name, needs: needs, run: func(ctx context.Context, b *bench, s system) (result, error) {
-		return b.window(ctx, of(s.servers()), max(b.time, idleTime), func() {}, func() {}), nil
+func idleRow(name string, needs drivers.Kind, of func(*procs.Group) *procs.Group) row {
+	return row{name: name, needs: needs, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+		return b.window(ctx, of(s.Servers()), max(b.time, idleTime), func() {}, func() {}), nil
 	}}
 }

@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc/grpclog"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
 // run measures or reads what was measured, and shows it.
@@ -66,12 +69,12 @@ func measureAll(ctx context.Context, o options) (*report, error) {
 	}
 	defer os.RemoveAll(dir)
 	if o.bin == "" {
-		if o.bin, err = build(ctx, dir); err != nil {
+		if o.bin, err = drivers.Build(ctx, dir); err != nil {
 			return nil, err
 		}
 	}
-	rep := &report{Date: time.Now(), Command: "bench " + strings.Join(os.Args[1:], " "), Machine: machine(), Systems: o.systems}
-	if rep.Versions, err = versions(ctx, o.bin); err != nil {
+	rep := &report{Date: time.Now(), Command: "bench " + strings.Join(os.Args[1:], " "), Machine: procs.Machine(), Systems: o.systems}
+	if rep.Versions, err = drivers.Versions(ctx, o.bin); err != nil {
 		return nil, err
 	}
 	rep.Rows = slices.DeleteFunc(o.names(), func(name string) bool {
@@ -87,8 +90,8 @@ func measureAll(ctx context.Context, o options) (*report, error) {
 		fmt.Fprintf(os.Stderr, "repeat %d of %d\n", n+1, o.repeat)
 		measureLimits(ctx, o, dir, n, rep)
 		for _, rows := range turns(rowsOf(o)) {
-			for _, name := range from(o.systems, n) {
-				s, err := systemOf(name, o.bin)
+			for _, name := range drivers.Rotate(o.systems, n) {
+				s, err := drivers.New(name, o.bin)
 				if err != nil {
 					return rep, err
 				}
@@ -130,7 +133,7 @@ func measureLimits(ctx context.Context, o options, dir string, repeat int, rep *
 	l := &limits{bench: newBench(o), bin: o.bin}
 	l.home = filepath.Join(dir, limitSystem)
 	defer os.RemoveAll(l.home)
-	defer l.group.kill()
+	defer l.group.Kill()
 	if err := errors.Join(os.MkdirAll(l.home, 0o700), l.start(l.home)); err != nil {
 		rep.fail(rows[0].name, limitSystem, err)
 		return

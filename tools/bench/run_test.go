@@ -7,40 +7,45 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
 // fake is a system without servers, whose operations take a millisecond.
 type fake struct {
 	session fakeSession
 	starts  int
-	group   group
+	group   procs.Group
 }
 
-func (f *fake) name() string                                      { return "kvorum" }
-func (f *fake) start(context.Context, string) error               { f.starts++; return nil }
-func (f *fake) ready(context.Context) error                       { return nil }
-func (f *fake) stop()                                             {}
-func (f *fake) servers() *group                                   { return &f.group }
-func (f *fake) leader(context.Context) (int, error)               { return 0, nil }
-func (f *fake) has(kind) bool                                     { return true }
-func (f *fake) open(context.Context, int, place) (session, error) { return &f.session, nil }
+func (f *fake) Name() string                        { return "kvorum" }
+func (f *fake) Start(context.Context, string) error { f.starts++; return nil }
+func (f *fake) Ready(context.Context) error         { return nil }
+func (f *fake) Stop()                               {}
+func (f *fake) Servers() *procs.Group               { return &f.group }
+func (f *fake) Leader(context.Context) (int, error) { return 0, nil }
+func (f *fake) Has(drivers.Kind) bool               { return true }
+func (f *fake) Open(context.Context, int, drivers.Place) (drivers.Session, error) {
+	return &f.session, nil
+}
 
 type fakeSession struct {
-	broken   kind // fails always; put for none
+	broken   drivers.Kind // fails always; put for none
 	compares bool
 	lose     int // of a put's deliveries
 	events   []func(int64, []byte)
 	revision int64
 }
 
-func (s *fakeSession) do(_ context.Context, k kind, _ int, key string, value []byte) error {
+func (s *fakeSession) Do(_ context.Context, k drivers.Kind, _ int, key string, value []byte) error {
 	time.Sleep(time.Millisecond)
 	switch {
-	case k == s.broken && k != put:
+	case k == s.broken && k != drivers.Put:
 		return errors.New("broken")
-	case k == compareAndPut && s.compares && s.revision > 0:
+	case k == drivers.CompareAndPut && s.compares && s.revision > 0:
 		return errors.New("not that revision")
-	case k == put:
+	case k == drivers.Put:
 		s.revision++
 		for _, event := range s.events[min(s.lose, len(s.events)):] {
 			event(s.revision, value)
@@ -49,14 +54,14 @@ func (s *fakeSession) do(_ context.Context, k kind, _ int, key string, value []b
 	return nil
 }
 
-func (s *fakeSession) putAll(context.Context, int, []string, []byte) error { return nil }
-func (s *fakeSession) watch(_ context.Context, _ int, _ string, event func(int64, []byte)) error {
+func (s *fakeSession) PutAll(context.Context, int, []string, []byte) error { return nil }
+func (s *fakeSession) Watch(_ context.Context, _ int, _ string, event func(int64, []byte)) error {
 	s.events = append(s.events, event)
 	return nil
 }
-func (s *fakeSession) leases(context.Context, int) error { return nil }
-func (s *fakeSession) keep(context.Context, int) error   { time.Sleep(time.Millisecond); return nil }
-func (s *fakeSession) close()                            { s.events = nil }
+func (s *fakeSession) Leases(context.Context, int) error { return nil }
+func (s *fakeSession) Keep(context.Context, int) error   { time.Sleep(time.Millisecond); return nil }
+func (s *fakeSession) Close()                            { s.events = nil }
 
 // runFake runs rows on a fake for a second each.
 func runFake(t *testing.T, f *fake, rows string) *report {
@@ -85,7 +90,7 @@ func TestClosedLoop(t *testing.T) {
 // TestFailedRow: it is told, and the rows after it have a new cluster.
 func TestFailedRow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fake{session: fakeSession{broken: rangeOf100}}
+		f := &fake{session: fakeSession{broken: drivers.RangeOf100}}
 		rep := runFake(t, f, "get/8,range-100/8,txn-4/8")
 		if len(rep.Failed) != 1 || !strings.HasPrefix(rep.Failed[0], "kvorum range-100/8: ") || !strings.HasSuffix(rep.Failed[0], ": broken") {
 			t.Errorf("failed: %q", rep.Failed)

@@ -10,13 +10,16 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/pattern"
+	"github.com/kvorum/kvorum/tools/bench/internal/relay"
 )
 
 // runner runs the rows of one repeat on one system.
 type runner struct {
 	options
 	report *report
-	system system
+	system drivers.System
 	dir    string
 	turn   int // the repeat, from 0
 
@@ -28,8 +31,8 @@ type runner struct {
 // all runs those of the rows that are wanted on this system.
 func (r *runner) all(ctx context.Context, rows []row) {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(x row) bool {
-		_, relays := r.system.(distant)
-		return !r.wanted(x.name, r.system.name(), r.turn) || !r.system.has(x.needs) || x.relayed && !relays
+		_, relays := r.system.(drivers.Distant)
+		return !r.wanted(x.name, r.system.Name(), r.turn) || !r.system.Has(x.needs) || x.relayed && !relays
 	})
 	defer r.end()
 	for _, x := range rows {
@@ -40,18 +43,18 @@ func (r *runner) all(ctx context.Context, rows []row) {
 			if ctx.Err() != nil {
 				return
 			}
-			r.report.fail(x.name, r.system.name(), fmt.Errorf("starting: %w", err))
+			r.report.fail(x.name, r.system.Name(), fmt.Errorf("starting: %w", err))
 			return
 		}
-		fmt.Fprintln(os.Stderr, r.system.name(), x.name)
+		fmt.Fprintln(os.Stderr, r.system.Name(), x.name)
 		res, err := r.one(ctx, x)
 		if ctx.Err() != nil {
 			return
 		}
 		if err != nil {
-			r.report.fail(x.name, r.system.name(), err)
+			r.report.fail(x.name, r.system.Name(), err)
 		} else {
-			r.report.add(x.name, r.system.name(), res)
+			r.report.add(x.name, r.system.Name(), res)
 			r.profileOf(ctx, x)
 		}
 		if err != nil || x.fresh {
@@ -68,23 +71,23 @@ func (r *runner) prepare(ctx context.Context, x row) (err error) {
 	r.end()
 	r.bench = newBench(r.options)
 	r.clusters++
-	r.home = filepath.Join(r.dir, fmt.Sprint(r.system.name(), r.clusters))
+	r.home = filepath.Join(r.dir, fmt.Sprint(r.system.Name(), r.clusters))
 	if err := os.MkdirAll(r.home, 0o700); err != nil {
 		return err
 	}
 	r.running = true
-	if s, ok := r.system.(resizable); ok {
-		s.resize(x.nodes)
+	if s, ok := r.system.(drivers.Resizable); ok {
+		s.Resize(x.nodes)
 	}
 	if x.relayed {
-		if r.relay, err = newRelay(); err != nil {
+		if r.relay, err = relay.New(); err != nil {
 			return err
 		}
 	}
-	if s, ok := r.system.(distant); ok {
-		s.through(r.relay)
+	if s, ok := r.system.(drivers.Distant); ok {
+		s.Through(r.relay)
 	}
-	if err := r.system.start(ctx, r.home); err != nil || x.fresh {
+	if err := r.system.Start(ctx, r.home); err != nil || x.fresh {
 		return err
 	}
 	if err := r.fill(ctx, r.system, r.bench.keys); err != nil {
@@ -100,8 +103,8 @@ func (r *runner) prepare(ctx context.Context, x row) (err error) {
 // end kills the cluster and removes its data.
 func (r *runner) end() {
 	if r.running {
-		r.system.stop()
-		r.relay.close()
+		r.system.Stop()
+		r.relay.Close()
 		os.RemoveAll(r.home)
 		r.running = false
 	}
@@ -125,19 +128,18 @@ func (r *runner) one(ctx context.Context, x row) (result, error) {
 
 // profileOf runs a row of ours once more, for its profiles.
 func (r *runner) profileOf(ctx context.Context, x row) {
-	ours := oursIn(r.system)
-	if ours == nil || r.turn > 0 || r.profiles == "" || x.breaks || !matchesAny(r.profileRows, x.name) {
+	ours := drivers.OursIn(r.system)
+	if ours == nil || r.turn > 0 || r.profiles == "" || x.breaks || !pattern.MatchesAny(r.profileRows, x.name) {
 		return
 	}
-	p := profiler{filepath.Join(r.profiles, r.system.name())}
+	p := profiler{filepath.Join(r.profiles, r.system.Name())}
 	plain := r.profile
 	r.profile = func(ctx context.Context, d time.Duration) func() { return p.begin(ctx, ours, x.name, d) }
 	_, err := r.one(ctx, x)
 	r.profile = plain
-	if err == nil {
-		err = r.report.addProfiles(x.name, r.system.name(), p)
-	}
 	if err != nil {
-		r.report.fail(x.name+", profiled", r.system.name(), err)
+		r.report.fail(x.name+", profiled", r.system.Name(), err)
+		return
 	}
+	fmt.Fprintln(os.Stderr, "saved profiles: go tool pprof -top", p.path(x.name, "leader"))
 }

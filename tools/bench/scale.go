@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,6 +16,8 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
 // scaled is what a scale row measures. Times are in seconds.
@@ -41,7 +42,7 @@ type scaled struct {
 type layout struct {
 	name   string
 	leaves int // 0: clients connect to the nodes
-	// perConnection watches share a connection, each with a key of its own.
+	// perConnection is the number of watches on one connection. Each of them watches a different key.
 	perConnection int
 	shared        bool // all connections watch the same keys
 }
@@ -62,23 +63,25 @@ const (
 func scaleRows(counts []int) (rows []row) {
 	for _, l := range layouts {
 		for _, n := range counts {
-			rows = append(rows, row{name: fmt.Sprintf("scale-%s/%d", l.name, n), needs: withLeaves, fresh: true, breaks: true,
-				run: func(ctx context.Context, b *bench, s system) (result, error) { return b.scale(ctx, s.(*kvorum), l, n) }})
+			rows = append(rows, row{name: fmt.Sprintf("scale-%s/%d", l.name, n), needs: drivers.WithLeaves, fresh: true, breaks: true,
+				run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+					return b.scale(ctx, s.(*drivers.Kvorum), l, n)
+				}})
 		}
 	}
 	return rows
 }
 
-func (b *bench) scale(ctx context.Context, k *kvorum, l layout, n int) (r result, err error) {
-	leaves := &group{}
-	defer leaves.kill()
-	urls := k.urls
+func (b *bench) scale(ctx context.Context, k *drivers.Kvorum, l layout, n int) (r result, err error) {
+	leaves := &procs.Group{}
+	defer leaves.Kill()
+	urls := k.URLs
 	if l.leaves > 0 {
-		if urls, err = k.startLeaves(ctx, b.home, leaves, l.leaves); err != nil {
+		if urls, err = k.StartLeaves(ctx, b.home, leaves, l.leaves); err != nil {
 			return r, err
 		}
 	}
-	writer, err := client.Connect(ctx, strings.Join(k.urls, ","), client.Timeout(scalePatience))
+	writer, err := client.Connect(ctx, strings.Join(k.URLs, ","), client.Timeout(scalePatience))
 	if err != nil {
 		return r, err
 	}
@@ -89,7 +92,7 @@ func (b *bench) scale(ctx context.Context, k *kvorum, l layout, n int) (r result
 		return r, err
 	}
 	wait.Sleep(ctx, b.quiet)
-	s, before, m := &scaled{Watches: int64(n)}, memoryOf(k.servers(), leaves), measureFrom(k.servers())
+	s, before, m := &scaled{Watches: int64(n)}, memoryOf(k.Servers(), leaves), measureFrom(k.Servers())
 	if err := c.watch(ctx, urls); err != nil {
 		return r, err
 	}
@@ -102,7 +105,7 @@ func (b *bench) scale(ctx context.Context, k *kvorum, l layout, n int) (r result
 		return r, err
 	}
 	s.Reach = time.Since(began).Seconds()
-	s.grown(before, k.servers(), leaves)
+	s.grown(before, k.Servers(), leaves)
 	fmt.Fprintf(os.Stderr, "created in %.0f s, reached in %.1f s\n", s.Create, s.Reach) // a large row takes minutes
 
 	if err := c.failover(ctx, k, writer, s); err != nil {
@@ -113,44 +116,20 @@ func (b *bench) scale(ctx context.Context, k *kvorum, l layout, n int) (r result
 	return r, err
 }
 
-// startLeaves starts stock NATS servers as leaf nodes, and returns their URLs once each
-// reaches the store.
-func (k *kvorum) startLeaves(ctx context.Context, dir string, g *group, n int) (urls []string, err error) {
-	ports, err := freePorts(n)
-	if err != nil {
-		return nil, err
-	}
-	for i, listen := range ports {
-		name := fmt.Sprintf("leaf-%d", i+1)
-		file := filepath.Join(dir, name+".conf")
-		conf := fmt.Sprintf("listen: %q\nserver_name: %s\nleafnodes { remotes: [{ no_randomize: true, urls: [\"nats://%s\"] }] }\n",
-			listen, name, strings.Join(from(k.leafPorts, i), `", "nats://`))
-		if err := os.WriteFile(file, []byte(conf), 0o600); err != nil {
-			return nil, err
-		}
-		g.add(dir, name, filepath.Join(k.bin, "nats-server"), "-c", file)
-		urls = append(urls, "nats://"+listen)
-	}
-	if err := g.start(); err != nil {
-		return nil, err
-	}
-	return urls, inParallel(n, func(i int) error { return reachFanOut(ctx, urls[i], client.Timeout(startTimeout)) })
-}
-
-func memoryOf(groups ...*group) map[*proc]int64 {
-	all := map[*proc]int64{}
+func memoryOf(groups ...*procs.Group) map[*procs.Proc]int64 {
+	all := map[*procs.Proc]int64{}
 	for _, g := range groups {
-		for _, p := range g.procs {
-			_, _, _, all[p] = p.usage()
+		for _, p := range g.Procs {
+			_, _, _, all[p] = p.Usage()
 		}
 	}
 	return all
 }
 
-func (s *scaled) grown(before map[*proc]int64, servers, leaves *group) {
+func (s *scaled) grown(before map[*procs.Proc]int64, servers, leaves *procs.Group) {
 	for p, now := range memoryOf(servers) {
 		most := &s.NodeBytes
-		if p.stateless {
+		if p.Stateless {
 			most = &s.FanOutBytes
 		}
 		*most = max(*most, now-before[p])
@@ -160,11 +139,11 @@ func (s *scaled) grown(before map[*proc]int64, servers, leaves *group) {
 	}
 }
 
-// failover kills the leader while watched keys are written. The watches are current when
-// a write has succeeded again, each has delivered all writes of its key, and each has
-// reached the last revision before the kill, which a quiet watch does only by asking.
-func (c *crowd) failover(ctx context.Context, k *kvorum, writer *client.Client, s *scaled) error {
-	leader, err := k.leader(ctx)
+// failover kills the leader while watched keys are written, and measures the time until the watches are current.
+// They are current when a write has succeeded again, and each watch has delivered all writes of its key and has
+// reached the last revision before the kill. A watch without events reaches it only by a request.
+func (c *crowd) failover(ctx context.Context, k *drivers.Kvorum, writer *client.Client, s *scaled) error {
+	leader, err := k.Leader(ctx)
 	if err != nil {
 		return err
 	}
@@ -185,7 +164,7 @@ func (c *crowd) failover(ctx context.Context, k *kvorum, writer *client.Client, 
 		}
 	}
 	sent, began := c.sent(), time.Now()
-	_ = k.group.procs[leader].Signal(syscall.SIGKILL)
+	_ = k.Servers().Procs[leader].Signal(syscall.SIGKILL)
 	if _, err := put(); err != nil {
 		return err
 	}

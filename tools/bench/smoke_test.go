@@ -3,16 +3,14 @@ package main
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 )
 
 // TestRows runs rows of every kind on clusters of ours, for a moment each. It says
@@ -24,7 +22,7 @@ func TestRows(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	bin := t.TempDir()
-	if err := buildOurs(ctx, bin); err != nil {
+	if err := drivers.BuildOurs(ctx, bin); err != nil {
 		t.Fatal(err)
 	}
 	for name, rows := range map[string]string{
@@ -47,7 +45,7 @@ func testRows(ctx context.Context, t *testing.T, bin, system, rows string) {
 	}
 	o.bin = bin
 	rep := &report{Rows: o.names()}
-	s, err := systemOf(system, bin)
+	s, err := drivers.New(system, bin)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,47 +82,9 @@ func testRows(ctx context.Context, t *testing.T, bin, system, rows string) {
 	}
 }
 
-func TestProcessUsage(t *testing.T) {
-	g := &group{}
-	dir := t.TempDir()
-	node := g.add(dir, "node", "sleep", "600")
-	g.add(dir, "fan-out", "sh", "-c", `x=$(head -c 3000000 /dev/zero | tr "\0" x); while :; do :; done`).stateless = true
-	if err := g.start(); err != nil {
-		t.Fatal(err)
-	}
-	defer g.kill()
-	busy := func() bool { u := g.usage(); return u.CPUSeconds > 0.02 && u.Anonymous > 3e6 }
-	if err := poll(time.Minute, "CPU time and memory", busy); err != nil {
-		t.Fatal(err)
-	}
-	all, nodes := g.usage(), g.nodes().usage()
-	if all.Anonymous == 0 || all.NodeAnonymous == 0 || all.NodeAnonymous > 2e6 || all.NodeResident != nodes.Resident || nodes.Resident >= all.Resident {
-		t.Errorf("all %+v, nodes %+v", all, nodes)
-	}
-	if driverCPU() <= 0 {
-		t.Error("this program used no CPU")
-	}
-	_ = node.Signal(syscall.SIGKILL)
-	if !node.Wait(time.Minute) || cpuOf(node.Pid()) != 0 {
-		t.Error("a process that has ended has CPU time")
-	}
-}
-
-func TestDiskBytes(t *testing.T) {
-	dir := t.TempDir()
-	for _, name := range []string{"a", "b"} {
-		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, 10_000), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if n := diskBytes(dir); n < 20_000 || n > 100_000 {
-		t.Errorf("%d bytes", n)
-	}
-}
-
 func TestPlaces(t *testing.T) {
 	urls := []string{"a", "b", "c"}
-	if got := from(urls, 4); !slices.Equal(got, []string{"b", "c", "a"}) {
+	if got := drivers.Rotate(urls, 4); !slices.Equal(got, []string{"b", "c", "a"}) {
 		t.Errorf("%v", got)
 	}
 	for connections, want := range map[int]int{1: 1, 7: 1, 64: 8, 256: 32} {
@@ -140,14 +100,14 @@ func testAging(ctx context.Context, t *testing.T, bin string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &kvorum{bin: bin}
+	s := &drivers.Kvorum{Bin: bin}
 	r := &runner{options: o, system: s, dir: t.TempDir()}
 	defer r.end()
 	if err := r.prepare(ctx, row{}); err != nil {
 		t.Fatal(err)
 	}
-	c := connect.Client(t, s.urls[0])
-	all, err := c.Range(ctx, client.Prefix(prefix))
+	c := connect.Client(t, s.URLs[0])
+	all, err := c.Range(ctx, client.Prefix(drivers.Prefix))
 	if err != nil || len(all.KVs) != o.keys || all.KVs[0].Version != 3 {
 		t.Fatalf("%.300v, %v", all, err)
 	}

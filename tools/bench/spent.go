@@ -5,28 +5,27 @@ import (
 	"fmt"
 	"os/exec"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
-// spent is what a command needed, besides its time.
+// spent holds the resources that a command, such as a backup, has used.
 type spent struct {
 	CPUSeconds float64 `json:"cpuSeconds"`
-	// Anonymous is the most memory that it had, without mapped files.
+	// Anonymous is the command's peak memory, without mapped files.
 	Anonymous int64 `json:"anonymousBytes"`
-	// Disk is what it has written, or what a node takes after it; DiskBefore is what
-	// the node took before it, where that matters.
+	// Disk is the size of the command's output. For a command that reclaims space, Disk and DiskBefore are the size of
+	// one node's data after and before it.
 	Disk       int64 `json:"diskBytes"`
 	DiskBefore int64 `json:"diskBytesBefore,omitempty"`
 }
 
-// memoryEvery is how often a command's memory is looked at.
+// memoryEvery is the interval at which a command's memory is sampled.
 const memoryEvery = 5 * time.Millisecond
 
-// spend runs a command and measures it, together with what the servers do meanwhile.
-func spend(ctx context.Context, servers *group, argv []string) (r result, err error) {
+// spend runs a command, and measures the resources that it and the servers use until it ends.
+func spend(ctx context.Context, servers *procs.Group, argv []string) (r result, err error) {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
@@ -34,7 +33,7 @@ func spend(ctx context.Context, servers *group, argv []string) (r result, err er
 	if err := cmd.Start(); err != nil {
 		return r, err
 	}
-	peak := peakMemory(ctx, memoryEvery, cmd.Process.Pid)
+	peak := procs.PeakMemory(ctx, memoryEvery, cmd.Process.Pid)
 	if err = cmd.Wait(); err != nil {
 		err = fmt.Errorf("%s: %w: %s", strings.Join(argv, " "), err, out.String())
 	}
@@ -43,22 +42,7 @@ func spend(ctx context.Context, servers *group, argv []string) (r result, err er
 	return r, err
 }
 
-// peakMemory samples the anonymous memory of each process until the result is asked for.
-func peakMemory(ctx context.Context, every time.Duration, pids ...int) func() []int64 {
-	ctx, cancel := context.WithCancel(ctx)
-	peaks := make([]int64, len(pids))
-	var sampling sync.WaitGroup
-	sampling.Go(func() {
-		for range wait.Every(ctx, every) {
-			for i, pid := range pids {
-				peaks[i] = max(peaks[i], field(fmt.Sprintf("/proc/%d/status", pid), "RssAnon:", 1024))
-			}
-		}
-	})
-	return func() []int64 { cancel(); sampling.Wait(); return peaks }
-}
-
-// spentColumns show what commands needed, and how long puts took beside them.
+// spentColumns returns the columns for the resources of a command, and for the latency of concurrent puts.
 func spentColumns() []column {
 	spentOf := func(get func(*spent) float64) func(result) float64 {
 		return of(func(r result) *spent { return r.Command }, get)

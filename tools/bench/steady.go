@@ -3,72 +3,50 @@ package main
 import (
 	"context"
 	"math/rand/v2"
-	"sync"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 const (
-	// steadyRate is how many puts a second go on beside a command: far from what any
-	// system can do.
+	// steadyRate is the number of puts per second that run concurrently with a command. It is far below what any of
+	// the systems can serve.
 	steadyRate        = 200
 	steadyConnections = 6
-	// steadyCall bounds a put.
+	// steadyCall is the timeout of a put.
 	steadyCall = 30 * time.Second
-	// kept: every tenth key, which ends in 0, outlives the deletion of the others, and the
-	// steady puts go to these alone.
+	// kept is the distance between the keys that the steady puts write. These keys end in 0, and backup/delete deletes
+	// all others.
 	kept = 10
 )
 
-// beside has puts go on at a steady rate while work runs, and adds to its result how long
-// they took. Each is timed from when it was due, so a server that stops for a while delays
-// all that were due meanwhile. One that fails counts with its time, and as an error.
-func (b *bench) beside(ctx context.Context, s system, work func() (result, error)) (r result, err error) {
-	session, err := s.open(ctx, steadyConnections, everywhere)
+// beside sends puts at a steady rate while work runs, and adds their latencies to the result of work. A put is
+// timed from when it was due, so a stalled server delays all puts that were due during the stall. A put that fails
+// counts both with its latency and as an error.
+func (b *bench) beside(ctx context.Context, s drivers.System, work func() (result, error)) (r result, err error) {
+	session, err := s.Open(ctx, steadyConnections, drivers.Everywhere)
 	if err != nil {
 		return r, err
 	}
-	defer session.close()
+	defer session.Close()
 	one := func(n int) error {
 		once, cancel := context.WithTimeout(ctx, steadyCall)
 		defer cancel()
-		return session.do(once, put, n, b.key(rand.IntN(b.keys/kept)*kept), b.value)
+		return session.Do(once, drivers.Put, n, b.key(rand.IntN(b.keys/kept)*kept), b.value)
 	}
-	for n := range steadyConnections { // to begin with, all are connected
+	for n := range steadyConnections { // opens every connection before the measurement
 		if err := one(n); err != nil {
 			return r, err
 		}
 	}
-	var errs tally
-	all := steadily(time.Second/steadyRate, func(n int) {
+	var errs stats.Tally
+	all := stats.Steadily(time.Second/steadyRate, func(n int) {
 		if err := one(n); err != nil {
-			errs.add(err)
+			errs.Add(err)
 		}
 	}, func() { r, err = work() })
-	r.Ops, r.latency = all.TotalCount(), all.summary()
-	errs.into(&r)
+	r.Ops, r.Latency = all.TotalCount(), all.Summary()
+	r.Errors, r.ErrorTexts = errs.Take()
 	return r, err
-}
-
-// steadily starts a request at every interval while during runs, without waiting for earlier ones.
-// It returns when all are complete, with their times from when they were due.
-func steadily(interval time.Duration, do func(n int), during func()) latencies {
-	ctx, end := context.WithCancel(context.Background())
-	go func() {
-		defer end()
-		during()
-	}()
-	all := lockedLatencies{latencies: newLatencies()}
-	var requests sync.WaitGroup
-	for n, due := 0, time.Now().Add(interval); wait.Sleep(ctx, time.Until(due)); n, due = n+1, due.Add(interval) {
-		requests.Go(func() {
-			do(n)
-			all.mu.Lock()
-			defer all.mu.Unlock()
-			all.record(time.Since(due))
-		})
-	}
-	requests.Wait()
-	return all.latencies
 }

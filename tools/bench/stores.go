@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
-	"strings"
 
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
 // storeWriters is the number of closed-loop writers per store. They share one connection.
@@ -17,11 +17,11 @@ const storeWriters = 16
 // storesRows measure puts to several stores behind one hub.
 func storesRows() (rows []row) {
 	for _, n := range []int{1, 2, 4} {
-		rows = append(rows, row{name: fmt.Sprintf("stores/%d", n), needs: fanOut, fresh: true,
-			run: func(ctx context.Context, b *bench, s system) (result, error) {
-				k, ok := s.(*kvorum)
+		rows = append(rows, row{name: fmt.Sprintf("stores/%d", n), needs: drivers.FanOut, fresh: true,
+			run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+				k, ok := s.(*drivers.Kvorum)
 				if !ok {
-					return result{}, errUnsupported
+					return result{}, drivers.ErrUnsupported
 				}
 				return b.putToStores(ctx, k, n)
 			}})
@@ -30,30 +30,30 @@ func storesRows() (rows []row) {
 }
 
 // putToStores adds n-1 stores and a hub to the first store. The result counts all of them.
-func (b *bench) putToStores(ctx context.Context, first *kvorum, n int) (result, error) {
-	stores := []*kvorum{first}
+func (b *bench) putToStores(ctx context.Context, first *drivers.Kvorum, n int) (result, error) {
+	stores := []*drivers.Kvorum{first}
 	for len(stores) < n {
 		dir, err := os.MkdirTemp(b.home, "store")
 		if err != nil {
 			return result{}, err
 		}
-		k := &kvorum{bin: first.bin, fanOuts: first.fanOuts}
-		defer k.stop()
-		if err := k.start(ctx, dir); err != nil {
+		k := &drivers.Kvorum{Bin: first.Bin, FanOuts: first.FanOuts}
+		defer k.Stop()
+		if err := k.Start(ctx, dir); err != nil {
 			return result{}, err
 		}
 		stores = append(stores, k)
 	}
-	var hub group
-	defer hub.kill()
-	url, err := startHub(&hub, b.home, stores)
+	var hub procs.Group
+	defer hub.Kill()
+	url, err := drivers.StartHub(&hub, b.home, stores)
 	if err != nil {
 		return result{}, err
 	}
-	all := group{procs: hub.procs}
+	all := procs.Group{Procs: hub.Procs}
 	var clients []*client.Client
 	for i, k := range stores {
-		c, err := client.Connect(ctx, url, client.SubjectPrefix(storeName(i)), client.Timeout(startTimeout))
+		c, err := client.Connect(ctx, url, client.SubjectPrefix(drivers.StoreName(i)), client.Timeout(drivers.StartTimeout))
 		if err != nil {
 			return result{}, err
 		}
@@ -61,36 +61,10 @@ func (b *bench) putToStores(ctx context.Context, first *kvorum, n int) (result, 
 		if _, err := c.Put(ctx, b.key(0), b.value); err != nil { // waits for the link
 			return result{}, err
 		}
-		clients, all.procs = append(clients, c), append(all.procs, k.group.procs...)
+		clients, all.Procs = append(clients, c), append(all.Procs, k.Servers().Procs...)
 	}
 	return b.closedLoop(ctx, &all, n*storeWriters, func(ctx context.Context, writer, _ int) error {
 		_, err := clients[writer%n].Put(ctx, b.key(rand.IntN(b.keys)), b.value)
 		return err
 	})
-}
-
-// storeName is a store's account on the hub, and its subject prefix.
-func storeName(i int) string { return fmt.Sprintf("store%d", i+1) }
-
-// startHub starts a stock nats-server whose clients import the requests of every store.
-func startHub(hub *group, dir string, stores []*kvorum) (url string, err error) {
-	ports, err := freePorts(1)
-	if err != nil {
-		return "", err
-	}
-	var remotes, accounts, imports strings.Builder
-	for i, k := range stores {
-		name := storeName(i)
-		fmt.Fprintf(&remotes, "{ urls: [\"nats://%s\"], account: %s }\n", k.leafPorts[0], name)
-		fmt.Fprintf(&accounts, "%s: { exports: [{ service: \"kv.>\" }] }\n", name)
-		fmt.Fprintf(&imports, "{ service: { account: %s, subject: \"kv.>\" }, to: \"%[1]s.kv.>\" }\n", name)
-	}
-	config := filepath.Join(dir, "hub.conf")
-	text := fmt.Sprintf("listen: %s\nleafnodes { remotes: [\n%s] }\nno_auth_user: app\naccounts {\n%sapp: { users: [{ user: app }], imports: [\n%s] }\n}\n",
-		ports[0], &remotes, &accounts, &imports)
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-		return "", err
-	}
-	hub.add(dir, "hub", filepath.Join(stores[0].bin, "nats-server"), "-c", config).stateless = true
-	return "nats://" + ports[0], hub.start()
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 )
 
 const (
@@ -15,8 +17,8 @@ const (
 
 // sustainedRows are the headline rows: 64 clients for a long time.
 func sustainedRows() []row {
-	long := func(k kind, value []byte) func(context.Context, *bench, system) (result, error) {
-		return func(ctx context.Context, b *bench, s system) (result, error) {
+	long := func(k drivers.Kind, value []byte) func(context.Context, *bench, drivers.System) (result, error) {
+		return func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 			longer := *b
 			longer.time *= sustainedFactor
 			if value != nil {
@@ -26,13 +28,13 @@ func sustainedRows() []row {
 		}
 	}
 	return []row{
-		{name: "sustained-put/64", needs: put, long: true, run: long(put, nil)},
-		{name: "sustained-get/64", needs: get, long: true, run: long(get, nil)},
-		{name: "sustained-put-4k/64", needs: put, long: true, fresh: true, run: long(put, bytes.Repeat([]byte("x"), sustainedLargeBytes))},
+		{name: "sustained-put/64", needs: drivers.Put, long: true, run: long(drivers.Put, nil)},
+		{name: "sustained-get/64", needs: drivers.Get, long: true, run: long(drivers.Get, nil)},
+		{name: "sustained-put-4k/64", needs: drivers.Put, long: true, fresh: true, run: long(drivers.Put, bytes.Repeat([]byte("x"), sustainedLargeBytes))},
 	}
 }
 
-// sustainedGoals are for each kind of client.
+// sustainedGoals returns the throughput goals of each kind of client, and the goals for disk writes and memory.
 func sustainedGoals() (all []goal) {
 	for _, c := range []struct {
 		name, system string
@@ -50,42 +52,35 @@ func sustainedGoals() (all []goal) {
 		goal{"sustained put: anonymous memory of a node", "x etcd", false, 1.5, against(small, small, "etcd", nodeMemory)})
 }
 
-// versioned is a session of a store that keeps old versions until they are compacted.
-type versioned interface {
-	thinning
-	// compact compacts the whole history.
-	compact(ctx context.Context) error
-}
-
-// use gives a filled store a history. Each round overwrites every key, and creates and deletes
-// another key beside it. A store without versions has no such history, and is left as it is.
-func (b *bench) use(ctx context.Context, s system, rounds int) error {
-	opened, err := s.open(ctx, 1, everywhere)
+// use ages a filled store, and then compacts it. Each round overwrites every key, and creates and deletes one
+// temporary key for each. A store that keeps no old versions is left unchanged.
+func (b *bench) use(ctx context.Context, s drivers.System, rounds int) error {
+	opened, err := s.Open(ctx, 1, drivers.Everywhere)
 	if err != nil {
 		return err
 	}
-	defer opened.close()
-	store, ok := opened.(versioned)
+	defer opened.Close()
+	store, ok := opened.(drivers.Versioned)
 	if !ok || rounds == 0 {
 		return nil
 	}
 	for round := range rounds {
-		err := b.inBatches(ctx, s, b.keys, func(ctx context.Context, session session, client int, batch []string) error {
+		err := b.inBatches(ctx, s, b.keys, func(ctx context.Context, session drivers.Session, client int, batch []string) error {
 			temporary := make([]string, len(batch))
 			for i, key := range batch {
 				temporary[i] = fmt.Sprintf("%s/%d", key, round)
 			}
 			for _, keys := range [][]string{batch, temporary} {
-				if err := session.putAll(ctx, client, keys, b.value); err != nil {
+				if err := session.PutAll(ctx, client, keys, b.value); err != nil {
 					return err
 				}
 			}
-			_, err := session.(versioned).deleteAll(ctx, client, temporary)
+			_, err := session.(drivers.Versioned).DeleteAll(ctx, client, temporary)
 			return err
 		})
 		if err != nil {
 			return fmt.Errorf("aging the store: %w", err)
 		}
 	}
-	return store.compact(ctx)
+	return store.Compact(ctx)
 }

@@ -6,6 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
 
 // watched is what the watch rows count besides deliveries.
@@ -25,7 +28,7 @@ func watchRows(counts []int) (rows []row) {
 		if n <= 100 {
 			writers = 64 // fewer would not keep so few watchers busy
 		}
-		rows = append(rows, row{name: fmt.Sprintf("watch-max/%d", n), needs: watching, run: func(ctx context.Context, b *bench, s system) (result, error) {
+		rows = append(rows, row{name: fmt.Sprintf("watch-max/%d", n), needs: drivers.Watching, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 			return b.watch(ctx, s, n, writers, 0)
 		}})
 	}
@@ -34,12 +37,12 @@ func watchRows(counts []int) (rows []row) {
 		if n >= 1000 {
 			pause = time.Second
 		}
-		rows = append(rows, row{name: fmt.Sprintf("watch-latency/%d", n), needs: watching, run: func(ctx context.Context, b *bench, s system) (result, error) {
+		rows = append(rows, row{name: fmt.Sprintf("watch-latency/%d", n), needs: drivers.Watching, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 			return b.watch(ctx, s, n, 1, pause)
 		}})
 	}
 	for _, n := range counts {
-		rows = append(rows, row{name: fmt.Sprintf("watch-create/%d", n), needs: watching, run: func(ctx context.Context, b *bench, s system) (result, error) {
+		rows = append(rows, row{name: fmt.Sprintf("watch-create/%d", n), needs: drivers.Watching, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 			return b.createWatches(ctx, s, n)
 		}})
 	}
@@ -49,24 +52,24 @@ func watchRows(counts []int) (rows []row) {
 // watchConnections is how many connections so many watches share.
 func watchConnections(watchers int) int { return max(1, watchers/100) }
 
-func (b *bench) createWatches(ctx context.Context, s system, n int) (result, error) {
+func (b *bench) createWatches(ctx context.Context, s drivers.System, n int) (result, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	session, err := s.open(ctx, watchConnections(n), everywhere)
+	session, err := s.Open(ctx, watchConnections(n), drivers.Everywhere)
 	if err != nil {
 		return result{}, err
 	}
-	defer session.close()
+	defer session.Close()
 	w := &watchers{counters: make(counters, n), key: b.key(0)}
 	defer b.profile(ctx, time.Second)() // about as long as 10,000 watches take
-	m := measureFrom(s.servers())
+	m := measureFrom(s.Servers())
 	took, err := w.start(ctx, session)
 	if err != nil {
 		return result{}, err
 	}
 	r := m.result()
-	r.Ops, r.latency = int64(n), took.summary()
-	if err := session.do(ctx, put, 0, w.key, b.value); err != nil {
+	r.Ops, r.Latency = int64(n), took.Summary()
+	if err := session.Do(ctx, drivers.Put, 0, w.key, b.value); err != nil {
 		return r, err
 	}
 	r.Watch = &watched{Puts: 1, Lost: w.drain(ctx, int64(n)), Repeated: w.repeated()}
@@ -74,40 +77,40 @@ func (b *bench) createWatches(ctx context.Context, s system, n int) (result, err
 }
 
 // watch has writers put one key, with a pause between puts.
-func (b *bench) watch(ctx context.Context, s system, n, writers int, pause time.Duration) (r result, err error) {
+func (b *bench) watch(ctx context.Context, s drivers.System, n, writers int, pause time.Duration) (r result, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	session, err := s.open(ctx, watchConnections(n), everywhere)
+	session, err := s.Open(ctx, watchConnections(n), drivers.Everywhere)
 	if err != nil {
 		return r, err
 	}
-	defer session.close()
-	writing, err := s.open(ctx, connectionsFor(writers), everywhere)
+	defer session.Close()
+	writing, err := s.Open(ctx, connectionsFor(writers), drivers.Everywhere)
 	if err != nil {
 		return r, err
 	}
-	defer writing.close()
+	defer writing.Close()
 	w := &watchers{counters: make(counters, n), key: b.key(0), origin: time.Now()}
 	if pause > 0 {
 		w.latencies = make([]lockedLatencies, watchConnections(n))
 		for i := range w.latencies {
-			w.latencies[i].latencies = newLatencies()
+			w.latencies[i].Latencies = stats.NewLatencies()
 		}
 	}
 	if _, err := w.start(ctx, session); err != nil {
 		return r, err
 	}
 	var written atomic.Int64
-	var errs tally
+	var errs stats.Tally
 	var wg sync.WaitGroup
 	stopping := make(chan struct{})
 	for c := range writers {
 		wg.Go(func() {
 			for {
-				if err := writing.do(ctx, put, c, w.key, w.value(len(b.value))); err == nil {
+				if err := writing.Do(ctx, drivers.Put, c, w.key, w.value(len(b.value))); err == nil {
 					written.Add(1)
 				} else {
-					errs.add(err)
+					errs.Add(err)
 				}
 				select {
 				case <-stopping:
@@ -118,25 +121,25 @@ func (b *bench) watch(ctx context.Context, s system, n, writers int, pause time.
 		})
 	}
 	var events, puts [2]int64
-	r = b.window(ctx, s.servers(), max(b.time, 5*pause),
+	r = b.window(ctx, s.Servers(), max(b.time, 5*pause),
 		func() { events[0], puts[0] = w.sum(), written.Load() },
 		func() { events[1], puts[1] = w.sum(), written.Load() })
 	close(stopping)
 	wg.Wait() // the writers' last puts are acknowledged
-	errs.into(&r)
+	r.Errors, r.ErrorTexts = errs.Take()
 	wanted := written.Load() * int64(n)
 	r.Ops = events[1] - events[0]
 	r.Watch = &watched{Puts: puts[1] - puts[0], Late: max(0, wanted-w.sum())}
 	r.Watch.Lost = w.drain(ctx, wanted)
 	r.Watch.Late -= r.Watch.Lost
 	r.Watch.Repeated = w.repeated()
-	all := newLatencies()
+	all := stats.NewLatencies()
 	for i := range w.latencies {
 		l := &w.latencies[i]
 		l.mu.Lock()
 		all.Merge(l.Histogram)
 		l.mu.Unlock()
 	}
-	r.latency = all.summary()
+	r.Latency = all.Summary()
 	return r, ctx.Err()
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// with adds the rows that only an earlier report has. A row is from one run as a whole,
-// since a ratio between two runs says little.
+// with adds the rows that only the earlier report has. It never mixes two runs in one row, because a ratio between
+// different runs says little.
 func (r *report) with(earlier *report) {
 	kept := slices.DeleteFunc(slices.Clone(earlier.Rows), func(row string) bool { return slices.Contains(r.Rows, row) })
 	if len(kept) == 0 {

@@ -19,9 +19,10 @@ import (
 
 const (
 	nodes = 3
-	// memoryBytes is what a node may use. Its soft limit is three quarters of that, as in a container.
+	// memoryBytes is the most memory that a node may use. GOMEMLIMIT is set to three quarters of it, as in a
+	// container.
 	memoryBytes = 512 << 20
-	// patience bounds a request, and the first start.
+	// patience is the timeout of a request, and of the first start.
 	patience  = 10 * time.Minute
 	pollEvery = 100 * time.Millisecond
 )
@@ -132,7 +133,7 @@ func (c *cluster) urls() string {
 	return strings.Join(urls, ",")
 }
 
-// command is the command line, connected to the cluster.
+// command returns an invocation of the kvorum program that connects to the cluster.
 func (c *cluster) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, filepath.Join(c.bin, "kvorum"), append([]string{"--server", c.urls(), "--timeout", patience.String()}, args...)...)
 	cmd.Stderr = os.Stderr

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// settleFor is how long the measurement goes on after a step, for what it has left to the background.
+	// settleFor is how long the measurement continues after a step, so that it includes the step's background work.
 	settleFor   = 3 * time.Second
 	memoryEvery = 20 * time.Millisecond
 )

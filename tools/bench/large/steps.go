@@ -15,7 +15,8 @@ import (
 const (
 	prefix  = "/large/"
 	keysMax = 1_000_000_000
-	// The load has that many clients. A transaction has txnKeys keys, or fewer within txnBytes.
+	// These constants set the clients and transactions of the load. A transaction has txnKeys keys, or fewer if their
+	// size would exceed txnBytes.
 	loaders  = 8
 	txnKeys  = 100
 	txnBytes = 256 << 10
@@ -23,13 +24,14 @@ const (
 
 func key(i int) string { return fmt.Sprintf("%s%010d", prefix, i) }
 
-// deleted is how many keys the delete removes: the first ones. The steady load overwrites the others.
+// deleted returns the number of keys that the delete step removes from the start of the key range. The steady load
+// overwrites only the remaining keys.
 func (o options) deleted() int { return min(o.keys/10, 1_000_000) }
 
 type step struct {
 	name string
 	run  func(context.Context) error
-	// bounded: no write may wait for longer than waitMax.
+	// bounded is set if no write may wait for longer than waitMax during the step.
 	bounded bool
 }
 

@@ -1,0 +1,84 @@
+package drivers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// stock is Kvorum driven by nats.go alone, as the recipes for other languages do: one message for
+// each request, without batches, retries or message ids.
+type stock struct{ Kvorum }
+
+func (s *stock) Name() string { return "stock" }
+
+func (s *stock) Has(k Kind) bool {
+	return k == Put || k == Get || k == GetSerializable || k == CompareAndPut
+}
+
+func (s *stock) Open(ctx context.Context, connections int, to Place) (Session, error) {
+	urls, err := to.Of(ctx, s, s.URLs)
+	if err != nil {
+		return nil, err
+	}
+	native, err := s.Kvorum.Open(ctx, connections, to)
+	if err != nil {
+		return nil, err
+	}
+	opened := &stockSession{KvorumSession: native.(*KvorumSession)}
+	for i := range connections {
+		nc, err := nats.Connect(Rotate(urls, i)[0])
+		if err != nil {
+			opened.Close()
+			return nil, err
+		}
+		opened.conns = append(opened.conns, nc)
+	}
+	return opened, nil
+}
+
+// stockSession sends the measured requests with nats.go. It uses the Go client only to fill and age the store.
+type stockSession struct {
+	*KvorumSession
+	conns   []*nats.Conn
+	written [ClientsMax]string // the revision of each client's last compare-and-put
+}
+
+func (s *stockSession) Do(ctx context.Context, k Kind, n int, key string, value []byte) error {
+	tokens := strings.ReplaceAll(key[1:], "/", ".")
+	m := &nats.Msg{Subject: api.SubjectPut + tokens, Data: value}
+	switch k {
+	case Put:
+	case CompareAndPut:
+		m.Header = nats.Header{api.HeaderIfRevision: {cmp.Or(s.written[n], "0")}}
+	case Get:
+		m = &nats.Msg{Subject: api.SubjectGet + tokens}
+	case GetSerializable:
+		m = &nats.Msg{Subject: api.SubjectGet + tokens, Header: nats.Header{api.HeaderConsistency: {api.ConsistencySerializable}}}
+	default:
+		return ErrUnsupported
+	}
+	reply, err := s.conns[n%len(s.conns)].RequestMsgWithContext(ctx, m)
+	if err != nil {
+		return err
+	}
+	if err := api.ParseError(reply.Header, reply.Data); err != nil {
+		return fmt.Errorf("%s: %w", m.Subject, err)
+	}
+	if k == CompareAndPut {
+		s.written[n] = reply.Header.Get(api.HeaderRevision)
+	}
+	return nil
+}
+
+func (s *stockSession) Close() {
+	s.KvorumSession.Close()
+	for _, nc := range s.conns {
+		nc.Close()
+	}
+}

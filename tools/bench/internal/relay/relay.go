@@ -1,0 +1,226 @@
+// Package relay simulates the network between the servers of a cluster on one machine.
+package relay
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// relayIP is where the relay listens, on the ports that the servers have on 127.0.0.1. It also connects
+// from there, so a server that derives another's address from a connection finds the relay.
+var relayIP = net.IPv4(127, 0, 0, 2)
+
+// Relay is a TCP proxy that delays the traffic between servers. It needs no privileges. One goroutine
+// serves all connections with epoll, which costs far fewer context switches than Go's network poller.
+type Relay struct {
+	oneWay  atomic.Int64 // nanoseconds
+	epoll   int          // an event has the socket to read in Fd, and its counterpart in Pad
+	closing atomic.Bool
+	closed  chan struct{}
+
+	mu        sync.Mutex
+	listeners map[int]net.Listener // by port
+}
+
+// chunk is data from one socket for another. With nil, both are to be closed.
+type chunk struct {
+	from, to int
+	data     []byte
+	due      time.Time
+}
+
+const (
+	relayChunkBytes = 64 << 10
+	// relayIdle is how often an idle relay checks whether it is closed.
+	relayIdle = 100 * time.Millisecond
+	// timerSlack is how late the kernel ends a wait.
+	timerSlack = 50 * time.Microsecond
+)
+
+func New() (*Relay, error) {
+	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
+		return nil, fmt.Errorf("start the relay: %w", err)
+	}
+	r := &Relay{epoll: epoll, closed: make(chan struct{}), listeners: map[int]net.Listener{}}
+	if _, err := r.wait(0); err != nil {
+		return nil, errors.Join(fmt.Errorf("the relay needs Linux 5.11: %w", err), unix.Close(epoll))
+	}
+	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1) // see wait
+	go r.run()
+	return r, nil
+}
+
+func (r *Relay) SetRoundTrip(d time.Duration) (changed bool) {
+	return r.oneWay.Swap(int64(d/2)) != int64(d/2)
+}
+
+// Front returns the addresses at which other servers reach the given ones: the same without a relay.
+func (r *Relay) Front(addresses []string) (fronts []string, err error) {
+	if r == nil {
+		return addresses, nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, address := range addresses {
+		to, err := net.ResolveTCPAddr("tcp", address)
+		if err != nil {
+			return nil, err
+		}
+		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: relayIP, Port: to.Port})
+		if err != nil {
+			return nil, err
+		}
+		r.listeners[to.Port] = l
+		fronts = append(fronts, l.Addr().String())
+		go r.accept(l, to)
+	}
+	return fronts, nil
+}
+
+func (r *Relay) accept(l *net.TCPListener, to *net.TCPAddr) {
+	for {
+		client, err := l.AcceptTCP()
+		if err != nil {
+			return
+		}
+		if server, err := net.DialTCP("tcp", &net.TCPAddr{IP: relayIP}, to); err == nil { // unless it has not started yet
+			r.join(detach(client), detach(server))
+			server.Close()
+		}
+		client.Close()
+	}
+}
+
+// detach returns a blocking copy of a connection's socket.
+func detach(c *net.TCPConn) (socket int) {
+	raw, err := c.SyscallConn()
+	mustRelay(err)
+	mustRelay(raw.Control(func(fd uintptr) { socket, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) }))
+	mustRelay(errors.Join(err, unix.SetNonblock(socket, false)))
+	return socket
+}
+
+// mustRelay ends the program: a relay without file descriptors would distort the results.
+func mustRelay(err error) {
+	if err != nil {
+		panic(fmt.Errorf("relay: %w", err))
+	}
+}
+
+func (r *Relay) join(a, b int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range []unix.EpollEvent{{Fd: int32(a), Pad: int32(b)}, {Fd: int32(b), Pad: int32(a)}} {
+		e.Events = unix.EPOLLIN
+		mustRelay(unix.EpollCtl(r.epoll, unix.EPOLL_CTL_ADD, int(e.Fd), &e))
+	}
+}
+
+func (r *Relay) run() {
+	defer close(r.closed)
+	var queue []chunk // by due time, as all have the same delay
+	buf := make([]byte, relayChunkBytes)
+	for {
+		timeout := relayIdle
+		if len(queue) > 0 {
+			timeout = time.Until(queue[0].due) - timerSlack
+		}
+		if timeout <= 0 {
+			queue[0].deliver()
+			queue[0], queue = chunk{}, queue[1:]
+			continue
+		}
+		e, err := r.wait(timeout)
+		mustRelay(err)
+		if e.Events != 0 {
+			queue = append(queue, r.read(int(e.Fd), int(e.Pad), buf))
+		} else if len(queue) == 0 && r.closing.Load() {
+			return
+		}
+	}
+}
+
+// wait returns the next event, if there is one in time. As a raw system call it keeps its processor,
+// so that the scheduler does not pass that between threads for each message.
+func (r *Relay) wait(timeout time.Duration) (e unix.EpollEvent, err error) {
+	t := unix.NsecToTimespec(int64(timeout))
+	_, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT2, uintptr(r.epoll), uintptr(unsafe.Pointer(&e)), 1, uintptr(unsafe.Pointer(&t)), 0, 0)
+	if errno != 0 && errno != unix.EINTR {
+		return e, errno
+	}
+	return e, nil
+}
+
+func (r *Relay) read(from, to int, buf []byte) chunk {
+	c := chunk{from: from, to: to, due: time.Now().Add(time.Duration(r.oneWay.Load()))}
+	if n, _ := unix.Read(from, buf); n > 0 {
+		c.data = bytes.Clone(buf[:n])
+		return c
+	}
+	r.mu.Lock() // join has added both
+	defer r.mu.Unlock()
+	mustRelay(errors.Join(unix.EpollCtl(r.epoll, unix.EPOLL_CTL_DEL, from, nil), unix.EpollCtl(r.epoll, unix.EPOLL_CTL_DEL, to, nil)))
+	return c
+}
+
+func (c chunk) deliver() {
+	if c.data == nil {
+		mustRelay(errors.Join(unix.Close(c.from), unix.Close(c.to)))
+	}
+	for data := c.data; len(data) > 0; {
+		n, err := unix.Write(c.to, data)
+		if err != nil && !errors.Is(err, unix.EINTR) {
+			return // the next read fails too
+		}
+		data = data[max(n, 0):]
+	}
+}
+
+// Close is called when the servers have stopped, which ends their connections.
+func (r *Relay) Close() {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	for _, l := range r.listeners {
+		l.Close()
+	}
+	r.mu.Unlock()
+	r.closing.Store(true)
+	<-r.closed
+	mustRelay(unix.Close(r.epoll))
+	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) - 1)
+}
+
+// CheckBypass fails if a server has a connection to a relayed port that did not come from the relay.
+func (r *Relay) CheckBypass() error {
+	table, err := os.ReadFile("/proc/net/tcp")
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	const loopback, established = "0100007F:", "01" // little-endian
+	for line := range strings.Lines(string(table)) {
+		f := strings.Fields(line)
+		hex, local := strings.CutPrefix(f[1], loopback)
+		port, _ := strconv.ParseUint(hex, 16, 16)
+		if local && r.listeners[int(port)] != nil && strings.HasPrefix(f[2], loopback) && f[3] == established {
+			return fmt.Errorf("a connection to port %d bypasses the relay", port)
+		}
+	}
+	return nil
+}
