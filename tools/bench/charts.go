@@ -30,8 +30,11 @@ func (p panel) logarithmic() panel {
 	return p
 }
 
-// drawn lists the systems that the charts show, with their names in the legend.
-var drawn = []struct{ system, name string }{{"kvorum", "Kvorum"}, {"etcd", "etcd"}}
+// drawnSystem is a system and its name in a legend.
+type drawnSystem struct{ system, name string }
+
+// drawn lists the systems in the charts of the curves.
+var drawn = []drawnSystem{{"kvorum", "Kvorum"}, {"etcd", "etcd"}}
 
 // measured returns the values of the curve's parameter for which the report has results, in ascending order.
 func (c curve) measured(r *report) (values []int) {

@@ -11,11 +11,18 @@
 //
 // The system stock is Kvorum driven by nats.go alone, without the Go client's batches.
 //
+// The system kvorum-zones has one fan-out in the zone of each node, whereas the two
+// fan-outs of kvorum are in a zone of their own. It runs only the latency rows.
+//
 // The system gateway is Kvorum behind three gateways for etcd's API, driven by
 // the same code as etcd; in gateway-inside, they are in the processes of the nodes.
 //
 // The system nats-kv is Kvorum with --nats-kv, driven by the same KeyValue client as
 // JetStream. Its compare-and-put is Update, and its get is linearizable.
+//
+// With --baseline DIR, each of Kvorum's systems also runs with the programs in DIR,
+// such as those of an earlier release, under the name SYSTEM-baseline. A table shows
+// the ratios between the two. The clients are those of this source tree in both.
 //
 // The command is a module of its own because of its dependencies: etcd's server
 // (go.etcd.io/etcd/server/v3) and nats-server, which it builds and starts
@@ -29,7 +36,7 @@
 //
 //   - drivers starts each system and sends it requests through its client.
 //   - procs runs server processes and reads their use of CPU, memory and disk.
-//   - relay simulates the network between servers.
+//   - relay delays or drops the traffic between servers.
 //   - stats records latencies and errors, and computes medians.
 //   - chart and page write SVG files and Markdown pages.
 //   - pattern matches the names of rows.
@@ -81,6 +88,10 @@
 //     gets. compare-and-put compares the revision of the client's own key,
 //     after a check that a wrong revision is refused. JetStream's get may be
 //     stale, so it is compared with the serializable ones.
+//   - connections-put, connections-get, each /CALLERS/CONNECTIONS: the same loops
+//     with the numbers of connections that --connections gives. limit-connections
+//     is request/reply on bare NATS with the same connections, spread over three
+//     servers, and with the responder at one of them.
 //   - sustained-put/64, sustained-get/64: the same for ten times --time, so that
 //     merges are included. sustained-put-4k/64 has a new cluster, values of 4 KiB
 //     and a tenth of the keys.
@@ -109,8 +120,9 @@
 //     from when it was due, and counts if that was in the measured time. watch ends when
 //     the event of a put reaches the watcher of its key, on any of the connections. The
 //     rate lone has one request at a time, and /sustained runs for ten times --time.
-//     A TCP relay in this program delays all traffic between servers, fan-outs
-//     included, by half the round trip; clients have no delay.
+//     A TCP relay in this program delays all traffic between zones by half the
+//     round trip, and forwards traffic within a zone at once. Each node is in a zone
+//     of its own. Clients have no delay.
 //   - scale-direct/N, scale-distinct/N, scale-shared/N: N watches of Kvorum's Go
 //     client in a new cluster. In direct and distinct, each has its own key, 100 on
 //     a connection. In shared, every connection watches the same 1,000 keys.
@@ -134,6 +146,8 @@
 //     whose calls wait for up to 10 s. The result is what they see: the longest
 //     gap between acknowledged writes, for all writers and for the worst
 //     client, errors, and the longest call.
+//   - failover-isolate: the same when the relay drops all traffic between the leader
+//     and the other servers. The leader keeps running, and its clients still reach it.
 //   - failover-replace: the same for the time in which all three members are
 //     replaced while they run, one after the other, the leader first. A new one
 //     joins at a new address, copies the data and gets a vote; then an old one

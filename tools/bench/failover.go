@@ -44,7 +44,7 @@ func failoverRows() (rows []row) {
 			return b.failover(ctx, s, f.signal)
 		}})
 	}
-	return append(rows, row{name: "failover-replace", needs: drivers.Replacing, breaks: true, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
+	return append(rows, isolateRow(), row{name: "failover-replace", needs: drivers.Replacing, breaks: true, run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 		return b.replaceAll(ctx, s.(drivers.Renewable))
 	}})
 }

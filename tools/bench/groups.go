@@ -63,6 +63,8 @@ func limitOf(row string) (limit string, ok bool) {
 	switch name {
 	case "get", "get-serializable":
 		return "limit-request/" + n, true
+	case "connections-put", "connections-get":
+		return "limit-connections/" + n, true
 	case "watch-max":
 		return "limit-fanout/" + n, true
 	}
@@ -154,7 +156,7 @@ func tables() (all []table) {
 	for _, c := range curves {
 		all = append(all, table{c.title, c.grid, c.file()})
 	}
-	return all
+	return append(all, table{title: "Ratios to the baseline", grid: baselineGrid})
 }
 
 // groups are the tables with a line for each row and system.
@@ -164,6 +166,7 @@ func groups() []tableOf {
 	return []tableOf{
 		{"The machine's limits", []string{"limit-"}, throughput},
 		{"Sustained load", []string{"sustained-"}, slices.Concat(throughput, operations, ratios)},
+		{"Callers and connections", []string{"connections-"}, slices.Concat(throughput, operations, ratios, []column{ofLimit})},
 		{"Writes", []string{"put/", "compare-and-put/", "txn-4/"}, slices.Concat(throughput, operations, ratios)},
 		{"Reads", []string{"get/", "get-serializable/", "range-100/"}, slices.Concat(throughput, operations, ratios, []column{ofLimit})},
 		{"Reads and locks in an aged store", []string{"aged-"}, slices.Concat(throughput, operations, ratios)},
@@ -216,7 +219,7 @@ func (t tableOf) grid(r *report) (lines [][]string) {
 		head = append(head, c.head)
 	}
 	for _, row := range r.withRow(t.rows...) {
-		for _, system := range append([]string{limitSystem}, drivers.Names...) {
+		for _, system := range append([]string{limitSystem}, withBaselines(drivers.Names)...) {
 			list := r.Results[row][system]
 			if len(list) == 0 {
 				continue

@@ -101,7 +101,8 @@ func (b *bench) latency(ctx context.Context, s drivers.System, c latencyCase, na
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if b.relay.SetRoundTrip(c.roundTrip) {
-		wait.Sleep(ctx, time.Second) // real distances do not change under load
+		// Real distances do not change under load, so the servers get time to adapt to the new one.
+		wait.Sleep(ctx, max(time.Second, b.quiet))
 	}
 	session, err := s.Open(ctx, latencyConnections, c.to)
 	if err != nil {

@@ -16,6 +16,8 @@ import (
 var (
 	latencyTitles = map[string]string{"put": "Latency of puts", "get": "Latency of linearizable gets", "watch": "Latency from put to watcher"}
 	latencyPanels = []panel{{head: "p50 ms", of: result.p50}, {head: "p99 ms", of: p99}}
+	// drawnLatencies lists the systems in the latency charts.
+	drawnLatencies = slices.Concat(drawn, []drawnSystem{{drivers.Zoned, "Kvorum, a fan-out per zone"}})
 )
 
 // latencyRow is the name of a measured latency row, split into its parameters.
@@ -56,7 +58,7 @@ func latencyGrid(r *report, op string) [][]string {
 	if rows == nil {
 		return nil
 	}
-	systems := slices.DeleteFunc(slices.Clone(drivers.Names), func(s string) bool {
+	systems := slices.DeleteFunc(withBaselines(drivers.Names), func(s string) bool {
 		return !slices.ContainsFunc(rows, func(x latencyRow) bool { return r.Results[x.name][s] != nil })
 	})
 	panels := append(slices.Clone(latencyPanels), panel{head: "CPU % of a core", of: result.cpuPercent})
@@ -99,7 +101,7 @@ func latencyCharts(r *report, op string) (charts []chart.Chart) {
 		where := map[string]string{"all": "all nodes", "leader": "the leader"}[first.place]
 		for _, p := range latencyPanels {
 			c := chart.Chart{Title: fmt.Sprintf("%s: %s apart, at %s", p.head, first.roundTrip, where), XLabel: "requests per second", FormatX: chart.Thousands, LogY: true}
-			for _, s := range drawn {
+			for _, s := range drawnLatencies {
 				l := chart.Line{Name: s.name}
 				for _, x := range rows[:n] {
 					if list := r.Results[x.name][s.system]; list != nil && figureIn(list, p.of).Low > 0 {
@@ -129,26 +131,34 @@ func (r *report) saveLatencyCharts(dir string) error {
 // latencyGoals returns the goals of each operation. Each is compared with the operation's worst row.
 func latencyGoals() (all []goal) {
 	for _, op := range latencyOps {
-		worstOf := func(of func(r *report, x latencyRow) (stats.Figure, bool)) gauge {
-			return gauge{system: "kvorum", figure: func(r *report) (most float64, found bool) {
-				for _, x := range measuredLatencies(r, op) {
-					if f, ok := of(r, x); ok && x.load != "lone" {
-						most, found = max(most, f.Median), true
-					}
-				}
-				return most, found
-			}}
-		}
 		name := "random arrivals, " + op + ": "
 		for _, p := range latencyPanels {
-			all = append(all, goal{name + "worst " + strings.TrimSuffix(p.head, " ms"), "x etcd", false, 1, worstOf(func(r *report, x latencyRow) (stats.Figure, bool) {
-				return ratio(r.Results[x.name]["kvorum"], r.Results[x.name]["etcd"], p.of)
-			})})
+			all = append(all, goal{name + "worst " + strings.TrimSuffix(p.head, " ms"), "x etcd", false, 1, worstAgainstEtcd("kvorum", op, p.of)})
 		}
-		all = append(all, goal{name + "worst p50 up to 1,000/s", "x a lone request", false, 1.2, worstOf(func(r *report, x latencyRow) (stats.Figure, bool) {
+		all = append(all, goal{name + "worst p50 up to 1,000/s", "x a lone request", false, 1.2, worstLatency("kvorum", op, func(r *report, x latencyRow) (stats.Figure, bool) {
 			f, ok := ratio(r.Results[x.name]["kvorum"], r.Results[strings.TrimSuffix(x.name, x.load)+"lone"]["kvorum"], result.p50)
 			return f, ok && x.rate <= 1000
 		})})
 	}
-	return all
+	return append(all, goal{"random arrivals, watch with a fan-out per zone: worst p50", "x etcd", false, 1.1, worstAgainstEtcd(drivers.Zoned, "watch", result.p50)})
+}
+
+// worstAgainstEtcd finds a system's highest ratio to etcd among the rows of an operation.
+func worstAgainstEtcd(system, op string, of func(result) float64) gauge {
+	return worstLatency(system, op, func(r *report, x latencyRow) (stats.Figure, bool) {
+		return ratio(r.Results[x.name][system], r.Results[x.name]["etcd"], of)
+	})
+}
+
+// worstLatency finds the highest median of a figure among the rows of an operation, except those of lone requests.
+func worstLatency(system, op string, of func(r *report, x latencyRow) (stats.Figure, bool)) gauge {
+	return gauge{system: system, figure: func(r *report) (most float64, found bool) {
+		for _, x := range measuredLatencies(r, op) {
+			f, ok := of(r, x)
+			if ok && x.load != "lone" {
+				most, found = max(most, f.Median), true
+			}
+		}
+		return most, found
+	}}
 }

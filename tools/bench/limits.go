@@ -30,10 +30,17 @@ type limitRow struct {
 	run  func(ctx context.Context, l *limits) (result, error)
 }
 
-func limitRows(clients, watchers []int) []limitRow {
+func limitRows(clients, watchers []int, sharings []sharing) []limitRow {
 	rows := []limitRow{{"limit-sync", func(ctx context.Context, l *limits) (result, error) { return l.disk(ctx) }}}
 	for _, n := range clients {
-		rows = append(rows, limitRow{fmt.Sprintf("limit-request/%d", n), func(ctx context.Context, l *limits) (result, error) { return l.request(ctx, n) }})
+		rows = append(rows, limitRow{fmt.Sprintf("limit-request/%d", n), func(ctx context.Context, l *limits) (result, error) {
+			return l.request(ctx, n, connectionsFor(n), l.urls[:1])
+		}})
+	}
+	for _, s := range sharings {
+		rows = append(rows, limitRow{"limit-connections/" + s.String(), func(ctx context.Context, l *limits) (result, error) {
+			return l.request(ctx, s.callers, s.connections, l.urls)
+		}})
 	}
 	for _, n := range watchers {
 		rows = append(rows, limitRow{fmt.Sprintf("limit-fanout/%d", n), func(ctx context.Context, l *limits) (result, error) { return l.fan(ctx, n) }})
@@ -94,8 +101,8 @@ func (l *limits) disk(ctx context.Context) (result, error) {
 	})
 }
 
-// request asks a responder on another server.
-func (l *limits) request(ctx context.Context, clients int) (result, error) {
+// request asks a responder on the second server, over connections that are spread over urls.
+func (l *limits) request(ctx context.Context, clients, connections int, urls []string) (result, error) {
 	responder, err := nats.Connect(l.urls[1])
 	if err != nil {
 		return result{}, err
@@ -108,8 +115,8 @@ func (l *limits) request(ctx context.Context, clients int) (result, error) {
 		return result{}, err
 	}
 	var conns []*nats.Conn
-	for range connectionsFor(clients) {
-		nc, err := nats.Connect(l.urls[0])
+	for i := range connections {
+		nc, err := nats.Connect(urls[i%len(urls)])
 		if err != nil {
 			return result{}, err
 		}

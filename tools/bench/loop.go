@@ -24,7 +24,7 @@ type bench struct {
 	objects int           // of the kubernetes row
 	value   []byte
 	relay   *relay.Relay // between the servers, if the rows need one
-	traces  string       // see --traces
+	traces  string       // the folder for this system's traces; see --traces
 	// profile is called when a measurement begins and gives what waits for it to
 	// be saved.
 	profile func(ctx context.Context, d time.Duration) (wait func())

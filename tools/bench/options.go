@@ -16,6 +16,8 @@ import (
 type options struct {
 	rows, systems           []string
 	clients, watchers       []int
+	sharings                []sharing
+	baseline                string
 	rates                   []int
 	roundTrips              []time.Duration
 	traces                  string
@@ -50,6 +52,8 @@ var usual = []usualRows{
 	{rows: "kubernetes", systems: []string{"gateway", "gateway-inside", "etcd"}},
 	{rows: "sustained-put/64 sustained-get/64", systems: []string{"kvorum", "stock", "gateway-inside", "etcd"}, once: true},
 	{rows: "latency-*/all/lone latency-*/all/*00 latency-*/2ms/leader/* latency-*/sustained", systems: []string{"kvorum", "etcd"}, once: true},
+	{rows: "latency-watch/*/all/300", systems: []string{drivers.Zoned}, once: true},
+	{rows: "limit-connections/* connections-*", systems: []string{limitSystem, "stock", "gateway-inside", "etcd"}, once: true},
 	{rows: "aged-*", systems: []string{"gateway-inside", "etcd"}, once: true},
 	{rows: "idle idle-nodes lease-* sustained-put-4k/64 keys-*", systems: []string{"kvorum", "etcd"}, once: true},
 	// JetStream stops at 1000 watchers by default.
@@ -68,8 +72,9 @@ type usualRows struct {
 func flags(args []string) (o options, err error) {
 	f := pflag.NewFlagSet("bench", pflag.ContinueOnError)
 	f.StringSliceVar(&o.rows, "rows", nil, "rows to measure, as patterns: 'put/*', get/64, 'watch-*', '*'; a usual choice if empty")
-	f.StringSliceVar(&o.systems, "systems", drivers.Names, "systems to compare; stock is Kvorum with plain nats.go, gateway and gateway-inside with etcd's client")
+	f.StringSliceVar(&o.systems, "systems", drivers.Names, "systems to compare; stock is Kvorum with plain nats.go, gateway and gateway-inside with etcd's client, kvorum-zones with a fan-out per zone")
 	f.IntSliceVar(&o.clients, "clients", []int{1, 16, 64, 256}, "clients of the closed loops")
+	sharings := f.StringSlice("connections", []string{"64/8", "64/64", "1000/1000"}, "CALLERS/CONNECTIONS of the connections rows")
 	f.IntSliceVar(&o.watchers, "watchers", []int{1, 100, 1000, 10_000, 100_000}, "watchers of the watch rows")
 	f.IntSliceVar(&o.rates, "rates", []int{100, 300, 1000, 3000, 10_000}, "requests per second of the latency rows")
 	f.DurationSliceVar(&o.roundTrips, "round-trips", []time.Duration{500 * time.Microsecond, 2 * time.Millisecond, 30 * time.Millisecond}, "round trips between servers in the latency rows")
@@ -77,7 +82,7 @@ func flags(args []string) (o options, err error) {
 	f.DurationVar(&o.time, "time", 3*time.Second, "time of each measurement")
 	f.IntVar(&o.repeat, "repeat", 3, "repeats of everything, systems in turn")
 	f.DurationVar(&o.limit, "limit", 0, "begin no repeat that would not end in this time; 0: no limit")
-	f.DurationVar(&o.quiet, "quiet", 3*time.Second, "time for the background work of a fill to end before anything is measured")
+	f.DurationVar(&o.quiet, "quiet", 3*time.Second, "time for the background work of a fill to end, and for servers to adapt to a new round trip, before anything is measured")
 	f.IntVar(&o.keys, "keys", 100_000, "keys that the loops write and read")
 	f.IntVar(&o.aging, "aging", 2, "rounds of overwrites and deletions, followed by a compaction, before the rows that share a cluster")
 	f.IntVar(&o.loadKeys, "load-keys", 1_000_000, "keys of the keys row")
@@ -90,6 +95,7 @@ func flags(args []string) (o options, err error) {
 	f.DurationVar(&o.loadTimeout, "load-timeout", 20*time.Minute, "bound for the keys row")
 	f.StringVar(&o.dir, "dir", "", "folder for the data; a temporary one if empty")
 	f.StringVar(&o.bin, "bin", "", "folder with the servers' programs; built if empty")
+	f.StringVar(&o.baseline, "baseline", "", "folder with another version of Kvorum's programs, which is measured too, as SYSTEM"+baselineSuffix)
 	f.StringVar(&o.json, "json", "", "file for all measurements as JSON")
 	f.StringVar(&o.markdown, "markdown", "", "page to write the report into; what is written above it by hand stays")
 	f.StringVar(&o.goals, "goals", "", "with --markdown: a separate page for the goals")
@@ -110,7 +116,11 @@ func flags(args []string) (o options, err error) {
 	if f.NArg() > 0 {
 		return o, fmt.Errorf("arguments that are no flags: %s", strings.Join(f.Args(), " "))
 	}
-	return o, o.check()
+	o.sharings, err = parseSharings(*sharings)
+	if err != nil {
+		return o, err
+	}
+	return o, errors.Join(o.check(), checkBaseline(o.baseline))
 }
 
 // check says what makes no sense, before anything is built or started.
@@ -182,7 +192,7 @@ func (o options) checkPatterns(flag string, patterns []string) error {
 
 // names are the names of all rows that there are.
 func (o options) names() (names []string) {
-	for _, l := range limitRows(o.clients, o.watchers) {
+	for _, l := range limitRows(o.clients, o.watchers, o.sharings) {
 		names = append(names, l.name)
 	}
 	for _, r := range rowsOf(o) {

@@ -29,6 +29,12 @@ func TestWrongInput(t *testing.T) {
 		{"--value-bytes 4", "--value-bytes"},
 		{"--curve-nodes 3,8", "--curve-nodes 8: must be from 1 to 7"},
 		{"--curve-keys 1", "--curve-keys 1: must be from 100"},
+		{"--connections 64", "--connections 64: must be CALLERS/CONNECTIONS"},
+		{"--connections 8/64", "--connections 8/64"},
+		{"--connections 8/0", "--connections 8/0"},
+		{"--connections 8/4x", "--connections 8/4x"},
+		{"--connections 20000/1", "--connections 20000/1"},
+		{"--baseline testdata/none", "--baseline: stat testdata/none/kvorum"},
 		{"put/64", "no flags: put/64"},
 	} {
 		if _, err := flags(strings.Fields(x.args)); err == nil || !strings.Contains(err.Error(), x.want) {

@@ -66,7 +66,7 @@ func (r *report) troubles() (lines []string) {
 		lines = append(lines, "FAILED "+f)
 	}
 	for _, row := range r.Rows {
-		for _, system := range drivers.Names {
+		for _, system := range withBaselines(drivers.Names) {
 			texts := map[string]int64{}
 			for _, res := range r.Results[row][system] {
 				for text, n := range res.ErrorTexts {

@@ -34,6 +34,7 @@ type row struct {
 func rowsOf(o options) (rows []row) {
 	rows = append(rows, idleRow("idle", drivers.Put, (*procs.Group).All), idleRow("idle-nodes", drivers.FanOut, (*procs.Group).Nodes))
 	rows = append(rows, loadRows(o.clients)...)
+	rows = append(rows, connectionRows(o.sharings)...)
 	rows = append(rows, leaseRows()...)
 	rows = append(rows, watchRows(o.watchers)...)
 	rows = append(rows, sustainedRows()...)
@@ -73,11 +74,16 @@ func loadRows(clients []int) (rows []row) {
 func connectionsFor(clients int) int { return max(1, clients/8) }
 
 func (b *bench) loop(ctx context.Context, s drivers.System, k drivers.Kind, clients int) (result, error) {
+	return b.loopOver(ctx, s, k, clients, connectionsFor(clients))
+}
+
+// loopOver measures a closed loop of clients that share the given number of connections.
+func (b *bench) loopOver(ctx context.Context, s drivers.System, k drivers.Kind, clients, connections int) (result, error) {
 	to := drivers.Everywhere
 	if clients == 1 {
 		to = drivers.AtLeader
 	}
-	session, err := s.Open(ctx, connectionsFor(clients), to)
+	session, err := s.Open(ctx, connections, to)
 	if err != nil {
 		return result{}, err
 	}

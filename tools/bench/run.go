@@ -77,6 +77,18 @@ func measureAll(ctx context.Context, o options) (*report, error) {
 	if rep.Versions, err = drivers.Versions(ctx, o.bin); err != nil {
 		return nil, err
 	}
+	systems, baselineBin := o.systems, ""
+	if o.baseline != "" {
+		systems = withBaselines(o.systems)
+		if baselineBin, err = o.linkBaseline(dir); err != nil {
+			return nil, err
+		}
+		versions, err := drivers.Versions(ctx, baselineBin)
+		if err != nil {
+			return nil, err
+		}
+		rep.Versions = append(rep.Versions, "baseline "+versions[0])
+	}
 	rep.Rows = slices.DeleteFunc(o.names(), func(name string) bool {
 		return !slices.ContainsFunc(slices.Concat(o.systems, []string{limitSystem}), func(s string) bool { return o.wanted(name, s, 0) })
 	})
@@ -90,12 +102,17 @@ func measureAll(ctx context.Context, o options) (*report, error) {
 		fmt.Fprintf(os.Stderr, "repeat %d of %d\n", n+1, o.repeat)
 		measureLimits(ctx, o, dir, n, rep)
 		for _, rows := range turns(rowsOf(o)) {
-			for _, name := range drivers.Rotate(o.systems, n) {
-				s, err := drivers.New(name, o.bin)
+			for _, name := range drivers.Rotate(systems, n) {
+				bin := o.bin
+				name, isBaseline := strings.CutSuffix(name, baselineSuffix)
+				if isBaseline {
+					bin = baselineBin
+				}
+				s, err := drivers.New(name, bin)
 				if err != nil {
 					return rep, err
 				}
-				r := &runner{options: o, report: rep, system: s, dir: dir, turn: n}
+				r := &runner{options: o, report: rep, system: s, dir: dir, turn: n, isBaseline: isBaseline}
 				r.all(ctx, rows)
 			}
 		}
@@ -126,7 +143,7 @@ func turns(rows []row) [][]row {
 }
 
 func measureLimits(ctx context.Context, o options, dir string, repeat int, rep *report) {
-	rows := slices.DeleteFunc(limitRows(o.clients, o.watchers), func(l limitRow) bool { return !o.wanted(l.name, limitSystem, repeat) })
+	rows := slices.DeleteFunc(limitRows(o.clients, o.watchers, o.sharings), func(l limitRow) bool { return !o.wanted(l.name, limitSystem, repeat) })
 	if len(rows) == 0 {
 		return
 	}

@@ -22,17 +22,28 @@ type runner struct {
 	system drivers.System
 	dir    string
 	turn   int // the repeat, from 0
+	// isBaseline is set if the system runs the programs of --baseline.
+	isBaseline bool
 
 	*bench
 	running  bool
 	clusters int
 }
 
+// name returns the name under which the system's results are reported.
+func (r *runner) name() string {
+	if r.isBaseline {
+		return r.system.Name() + baselineSuffix
+	}
+	return r.system.Name()
+}
+
 // all runs those of the rows that are wanted on this system.
 func (r *runner) all(ctx context.Context, rows []row) {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(x row) bool {
 		_, relays := r.system.(drivers.Distant)
-		return !r.wanted(x.name, r.system.Name(), r.turn) || !r.system.Has(x.needs) || x.relayed && !relays
+		return !r.wanted(x.name, r.system.Name(), r.turn) || !r.system.Has(x.needs) || x.relayed && !relays ||
+			!x.relayed && r.system.Name() == drivers.Zoned
 	})
 	defer r.end()
 	for _, x := range rows {
@@ -43,18 +54,18 @@ func (r *runner) all(ctx context.Context, rows []row) {
 			if ctx.Err() != nil {
 				return
 			}
-			r.report.fail(x.name, r.system.Name(), fmt.Errorf("starting: %w", err))
+			r.report.fail(x.name, r.name(), fmt.Errorf("starting: %w", err))
 			return
 		}
-		fmt.Fprintln(os.Stderr, r.system.Name(), x.name)
+		fmt.Fprintln(os.Stderr, r.name(), x.name)
 		res, err := r.one(ctx, x)
 		if ctx.Err() != nil {
 			return
 		}
 		if err != nil {
-			r.report.fail(x.name, r.system.Name(), err)
+			r.report.fail(x.name, r.name(), err)
 		} else {
-			r.report.add(x.name, r.system.Name(), res)
+			r.report.add(x.name, r.name(), res)
 			r.profileOf(ctx, x)
 		}
 		if err != nil || x.fresh {
@@ -70,8 +81,11 @@ func (r *runner) prepare(ctx context.Context, x row) (err error) {
 	}
 	r.end()
 	r.bench = newBench(r.options)
+	if r.options.traces != "" {
+		r.bench.traces = filepath.Join(r.options.traces, r.name())
+	}
 	r.clusters++
-	r.home = filepath.Join(r.dir, fmt.Sprint(r.system.Name(), r.clusters))
+	r.home = filepath.Join(r.dir, fmt.Sprint(r.name(), r.clusters))
 	if err := os.MkdirAll(r.home, 0o700); err != nil {
 		return err
 	}
@@ -132,13 +146,13 @@ func (r *runner) profileOf(ctx context.Context, x row) {
 	if ours == nil || r.turn > 0 || r.profiles == "" || x.breaks || !pattern.MatchesAny(r.profileRows, x.name) {
 		return
 	}
-	p := profiler{filepath.Join(r.profiles, r.system.Name())}
+	p := profiler{filepath.Join(r.profiles, r.name())}
 	plain := r.profile
 	r.profile = func(ctx context.Context, d time.Duration) func() { return p.begin(ctx, ours, x.name, d) }
 	_, err := r.one(ctx, x)
 	r.profile = plain
 	if err != nil {
-		r.report.fail(x.name+", profiled", r.system.Name(), err)
+		r.report.fail(x.name+", profiled", r.name(), err)
 		return
 	}
 	fmt.Fprintln(os.Stderr, "saved profiles: go tool pprof -top", p.path(x.name, "leader"))

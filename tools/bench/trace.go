@@ -24,7 +24,7 @@ func (b *bench) trace(ctx context.Context, s drivers.System, row string, d time.
 		return func() error { return err }
 	}
 	path := func(role string) string {
-		return filepath.Join(b.traces, s.Name(), strings.ReplaceAll(row, "/", "-")+"."+role+".trace")
+		return filepath.Join(b.traces, strings.ReplaceAll(row, "/", "-")+"."+role+".trace")
 	}
 	nodes := k.Servers().Nodes().Procs
 	done := make(chan error, 1)

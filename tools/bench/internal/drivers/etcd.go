@@ -58,7 +58,8 @@ func (e *Etcd) Start(ctx context.Context, dir string) error {
 		peer, url := "http://"+peers[i], "http://"+ports[n+i]
 		args := e.command(dir, name, peer, url, members, "new")
 		args[slices.Index(args, "--listen-peer-urls")+1] = "http://" + ports[i]
-		e.group.Add(dir, name, args...)
+		p := e.group.Add(dir, name, args...)
+		e.relay.Locate(i, p.Pid)
 		e.URLs = append(e.URLs, url)
 	}
 	if err := e.group.Start(); err != nil {

@@ -35,6 +35,8 @@ type Kvorum struct {
 	// leafPorts is where the nodes accept leaf nodes.
 	leafPorts []string
 	relay     *relay.Relay
+	// fanOutPerZone places fan-out i in the zone of node i. Otherwise the fan-outs are far from all nodes.
+	fanOutPerZone bool
 }
 
 func (k *Kvorum) Name() string          { return "kvorum" }
@@ -55,14 +57,18 @@ func (k *Kvorum) Start(ctx context.Context, dir string) error {
 	}
 	clients, profiles := ports[2*n:3*n], ports[5*n:]
 	k.etcd, k.leafPorts = ports[3*n:4*n], ports[4*n:5*n]
-	fronts, err := k.relay.Front(ports[:2*n])
+	peers, err := k.relay.Front(ports[:n])
+	if err != nil {
+		return err
+	}
+	routes, err := k.relay.Front(ports[n : 2*n])
 	if err != nil {
 		return err
 	}
 	var nodes []process.Node // as the others reach them
 	for i := range n {
 		name := fmt.Sprintf("node-%d", i+1)
-		nodes = append(nodes, process.Node{Name: name, DataDir: filepath.Join(dir, name), SecretFile: secret, PeerListen: fronts[i], RouteListen: fronts[n+i], Listen: clients[i]})
+		nodes = append(nodes, process.Node{Name: name, DataDir: filepath.Join(dir, name), SecretFile: secret, PeerListen: peers[i], RouteListen: routes[i], Listen: clients[i]})
 	}
 	for i, node := range nodes {
 		name := node.Name
@@ -75,7 +81,8 @@ func (k *Kvorum) Start(ctx context.Context, dir string) error {
 		if k.inside {
 			args = append(args, "--etcd-listen", k.etcd[i])
 		}
-		k.group.Add(dir, name, append(args, k.Flags...)...)
+		p := k.group.Add(dir, name, append(args, k.Flags...)...)
+		k.relay.Locate(i, p.Pid)
 		k.Profiled[name] = profiles[i]
 		k.URLs = append(k.URLs, "nats://"+clients[i])
 	}
@@ -83,6 +90,9 @@ func (k *Kvorum) Start(ctx context.Context, dir string) error {
 		name := fmt.Sprintf("watch-%d", i+1)
 		p := k.group.Add(dir, name, append([]string{filepath.Join(k.Bin, "kvorum-watch"), "--pprof-listen", profiles[n+i]}, process.FanoutArgs(name, nodes)...)...)
 		p.Stateless = true
+		if k.fanOutPerZone {
+			k.relay.Locate(i, p.Pid)
+		}
 		k.Profiled[name] = profiles[n+i]
 	}
 	if err := k.group.Start(); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
 )
 
 // stock is Kvorum driven by nats.go alone, as the recipes for other languages do: one message for
@@ -26,11 +27,7 @@ func (s *stock) Open(ctx context.Context, connections int, to Place) (Session, e
 	if err != nil {
 		return nil, err
 	}
-	native, err := s.Kvorum.Open(ctx, connections, to)
-	if err != nil {
-		return nil, err
-	}
-	opened := &stockSession{KvorumSession: native.(*KvorumSession)}
+	opened := &stockSession{KvorumSession: &KvorumSession{}}
 	for i := range connections {
 		nc, err := nats.Connect(Rotate(urls, i)[0])
 		if err != nil {
@@ -38,6 +35,8 @@ func (s *stock) Open(ctx context.Context, connections int, to Place) (Session, e
 			return nil, err
 		}
 		opened.conns = append(opened.conns, nc)
+		// The Go client shares the connection, so that the servers see no more connections than the row states.
+		opened.Clients = append(opened.Clients, client.New(nc))
 	}
 	return opened, nil
 }

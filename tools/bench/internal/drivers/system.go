@@ -125,12 +125,14 @@ const (
 var ErrUnsupported = errors.New("this system has no such operation")
 
 // Names are all systems, in the order of the tables.
-var Names = []string{"kvorum", "stock", "gateway", "gateway-inside", "nats-kv", "etcd", "js-always", "js-default"}
+var Names = []string{"kvorum", Zoned, "stock", "gateway", "gateway-inside", "nats-kv", "etcd", "js-always", "js-default"}
 
 func New(name, bin string) (System, error) {
 	switch name {
 	case "kvorum":
 		return &Kvorum{Bin: bin, FanOuts: 2}, nil
+	case Zoned:
+		return &zoned{Kvorum{Bin: bin, FanOuts: 3, fanOutPerZone: true}}, nil
 	case "stock":
 		return &stock{Kvorum{Bin: bin, FanOuts: 2}}, nil
 	case "gateway":

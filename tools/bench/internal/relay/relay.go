@@ -22,8 +22,11 @@ import (
 // from there, so a server that derives another's address from a connection finds the relay.
 var relayIP = net.IPv4(127, 0, 0, 2)
 
-// Relay is a TCP proxy that delays the traffic between servers. It needs no privileges. One goroutine
-// serves all connections with epoll, which costs far fewer context switches than Go's network poller.
+// Relay is a TCP proxy that delays or drops the traffic between zones. Each node of a cluster is in a
+// zone of its own, and zones are numbered like the nodes, from 0. Traffic within a zone is not delayed.
+//
+// The relay needs no privileges. One goroutine serves all connections with epoll, which costs far fewer
+// context switches than Go's network poller.
 type Relay struct {
 	oneWay  atomic.Int64 // nanoseconds
 	epoll   int          // an event has the socket to read in Fd, and its counterpart in Pad
@@ -32,9 +35,13 @@ type Relay struct {
 
 	mu        sync.Mutex
 	listeners map[int]net.Listener // by port
+	residents []resident
+	links     map[int]link // by socket; both sockets of a connection have the same link
+	isolated  map[int]bool // by zone
+	parked    []int        // sockets that are no longer read, because their link is cut
 }
 
-// chunk is data from one socket for another. With nil, both are to be closed.
+// chunk is data that was read from one socket and is due at another. If data is nil, both sockets are to be closed.
 type chunk struct {
 	from, to int
 	data     []byte
@@ -49,12 +56,13 @@ const (
 	timerSlack = 50 * time.Microsecond
 )
 
+// New starts a relay without any delay.
 func New() (*Relay, error) {
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("start the relay: %w", err)
 	}
-	r := &Relay{epoll: epoll, closed: make(chan struct{}), listeners: map[int]net.Listener{}}
+	r := &Relay{epoll: epoll, closed: make(chan struct{}), listeners: map[int]net.Listener{}, links: map[int]link{}, isolated: map[int]bool{}}
 	if _, err := r.wait(0); err != nil {
 		return nil, errors.Join(fmt.Errorf("the relay needs Linux 5.11: %w", err), unix.Close(epoll))
 	}
@@ -63,18 +71,20 @@ func New() (*Relay, error) {
 	return r, nil
 }
 
+// SetRoundTrip sets the round-trip time between any two zones.
 func (r *Relay) SetRoundTrip(d time.Duration) (changed bool) {
 	return r.oneWay.Swap(int64(d/2)) != int64(d/2)
 }
 
-// Front returns the addresses at which other servers reach the given ones: the same without a relay.
+// Front returns the addresses at which other servers reach the given listeners, the i-th of which is in
+// zone i. A nil relay returns the addresses unchanged.
 func (r *Relay) Front(addresses []string) (fronts []string, err error) {
 	if r == nil {
 		return addresses, nil
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, address := range addresses {
+	for zone, address := range addresses {
 		to, err := net.ResolveTCPAddr("tcp", address)
 		if err != nil {
 			return nil, err
@@ -85,19 +95,21 @@ func (r *Relay) Front(addresses []string) (fronts []string, err error) {
 		}
 		r.listeners[to.Port] = l
 		fronts = append(fronts, l.Addr().String())
-		go r.accept(l, to)
+		go r.accept(l, to, zone)
 	}
 	return fronts, nil
 }
 
-func (r *Relay) accept(l *net.TCPListener, to *net.TCPAddr) {
+func (r *Relay) accept(l *net.TCPListener, to *net.TCPAddr, zone int) {
 	for {
 		client, err := l.AcceptTCP()
 		if err != nil {
 			return
 		}
-		if server, err := net.DialTCP("tcp", &net.TCPAddr{IP: relayIP}, to); err == nil { // unless it has not started yet
-			r.join(detach(client), detach(server))
+		zones := link{from: r.zoneOf(client), to: zone}
+		server, err := net.DialTCP("tcp", &net.TCPAddr{IP: relayIP}, to)
+		if err == nil { // otherwise the server has not started yet, and the client will try again
+			r.join(detach(client), detach(server), zones)
 			server.Close()
 		}
 		client.Close()
@@ -120,9 +132,10 @@ func mustRelay(err error) {
 	}
 }
 
-func (r *Relay) join(a, b int) {
+func (r *Relay) join(a, b int, zones link) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.links[a], r.links[b] = zones, zones
 	for _, e := range []unix.EpollEvent{{Fd: int32(a), Pad: int32(b)}, {Fd: int32(b), Pad: int32(a)}} {
 		e.Events = unix.EPOLLIN
 		mustRelay(unix.EpollCtl(r.epoll, unix.EPOLL_CTL_ADD, int(e.Fd), &e))
@@ -146,7 +159,7 @@ func (r *Relay) run() {
 		e, err := r.wait(timeout)
 		mustRelay(err)
 		if e.Events != 0 {
-			queue = append(queue, r.read(int(e.Fd), int(e.Pad), buf))
+			queue = r.receive(queue, int(e.Fd), int(e.Pad), buf)
 		} else if len(queue) == 0 && r.closing.Load() {
 			return
 		}
@@ -164,6 +177,21 @@ func (r *Relay) wait(timeout time.Duration) (e unix.EpollEvent, err error) {
 	return e, nil
 }
 
+// receive handles a readable socket. It returns the queue, to which it appends data that must be delayed.
+func (r *Relay) receive(queue []chunk, from, to int, buf []byte) []chunk {
+	zones, cut := r.linkOf(from)
+	switch {
+	case cut:
+		r.park(from)
+	case zones.from == zones.to:
+		r.read(from, to, buf).deliver()
+	default:
+		queue = append(queue, r.read(from, to, buf))
+	}
+	return queue
+}
+
+// read reads what a socket has received. If its peer has closed it, both sockets leave the epoll set.
 func (r *Relay) read(from, to int, buf []byte) chunk {
 	c := chunk{from: from, to: to, due: time.Now().Add(time.Duration(r.oneWay.Load()))}
 	if n, _ := unix.Read(from, buf); n > 0 {
@@ -201,6 +229,9 @@ func (r *Relay) Close() {
 	r.mu.Unlock()
 	r.closing.Store(true)
 	<-r.closed
+	for _, socket := range r.parked {
+		mustRelay(unix.Close(socket))
+	}
 	mustRelay(unix.Close(r.epoll))
 	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) - 1)
 }
