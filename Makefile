@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate docs fuzz sim mutants torture soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-neighbours bench-quick
+.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate docs fuzz sim mutants torture soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-failover bench-neighbours bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -159,11 +159,32 @@ bench-curves: ## charts beside etcd, in docs/benchmarks/curves.md, in 12 minutes
 	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),curve-*)' --systems $(SYSTEMS) --keys 10000 --time 4s --quiet 2s \
 		--repeat $(REPEAT) --json $(RESULTS)/curves.json --charts ../../docs/benchmarks --markdown ../../docs/benchmarks/curves.md $(FLAGS)
 
+bench-latency bench-tail: SYSTEMS = kvorum,kvorum-zones,etcd
 bench-latency: REPEAT = 1
-bench-latency: ## random arrivals at simulated distances beside etcd, in docs/benchmarks/latency.md, in 17 minutes (FLAGS='--traces DIR')
+bench-latency: ## random arrivals at simulated distances beside etcd, in docs/benchmarks/latency.md, in 25 minutes (FLAGS='--traces DIR')
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),latency-*)' --systems $(SYSTEMS) --keys 10000 --quiet 2s \
 		--repeat $(REPEAT) --json $(RESULTS)/latency.json --charts ../../docs/benchmarks --markdown ../../docs/benchmarks/latency.md $(FLAGS)
+
+TAIL_ROWS := latency-*/2ms/all/300,latency-*/2ms/all/1000,latency-*/2ms/all/3000
+
+bench-tail: ## p99 at a distance of 2 ms beside etcd, as the median of three runs of 30 s, in 55 minutes
+	mkdir -p bin/bench
+	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(TAIL_ROWS))' --systems $(SYSTEMS) --keys 10000 --time 30s \
+		--repeat $(REPEAT) --json $(RESULTS)/tail.json --markdown $(RESULTS)/tail.md $(FLAGS)
+
+bench-connections: SYSTEMS = stock,gateway-inside,etcd
+bench-connections: ## stock clients with 8 to 1,000 connections beside etcd and bare NATS (FLAGS='--baseline DIR' adds another release)
+	mkdir -p bin/bench
+	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),*connections*)' --systems $(SYSTEMS) --time 15s \
+		--repeat $(REPEAT) --json $(RESULTS)/connections.json --markdown $(RESULTS)/connections.md $(FLAGS)
+
+FAILOVER_ROWS := failover-graceful,failover-kill,failover-hang,failover-isolate
+
+bench-failover: ## what writers see of a stopped, killed, hung or isolated leader, beside etcd
+	mkdir -p bin/bench
+	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(FAILOVER_ROWS))' --systems $(SYSTEMS) --keys 10000 \
+		--repeat $(REPEAT) --json $(RESULTS)/failover.json --markdown $(RESULTS)/failover.md $(FLAGS)
 
 bench-neighbours: ## a quiet client beside misbehaving ones, also on etcd, in docs/benchmarks/neighbours.md, in 4 minutes (ROWS='large*')
 	cd tools/bench && GOWORK=off go run . neighbours --systems $(SYSTEMS) \
