@@ -122,7 +122,7 @@
 //     rate lone has one request at a time, and /sustained runs for ten times --time.
 //     A TCP relay in this program delays all traffic between zones by half the
 //     round trip, and forwards traffic within a zone at once. Each node is in a zone
-//     of its own. Clients have no delay.
+//     of its own. Clients have no delay. Each round trip has a new cluster.
 //   - scale-direct/N, scale-distinct/N, scale-shared/N: N watches of Kvorum's Go
 //     client in a new cluster. In direct and distinct, each has its own key, 100 on
 //     a connection. In shared, every connection watches the same 1,000 keys.

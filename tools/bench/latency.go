@@ -1,17 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
@@ -58,15 +59,15 @@ func (c latencyCase) rateName() string {
 	return strconv.Itoa(c.rate)
 }
 
-// latencyRows returns a row for each combination of operation, round trip, place and rate. The rows share one
-// cluster whose servers communicate through a relay.
+// latencyRows returns a row for each combination of operation, round trip, place and rate. The rows are sorted by
+// round trip, because rows with the same one share a cluster.
 func latencyRows(roundTrips []time.Duration, rates []int) (rows []row) {
 	add := func(name string, c latencyCase, factor int) {
 		needs := drivers.Put
 		if c.op == "watch" {
 			needs = drivers.Watching
 		}
-		rows = append(rows, row{name: name, needs: needs, relayed: true, long: factor > 1,
+		rows = append(rows, row{name: name, needs: needs, relayed: true, roundTrip: c.roundTrip, long: factor > 1,
 			run: func(ctx context.Context, b *bench, s drivers.System) (result, error) {
 				return b.latency(ctx, s, c, name, time.Duration(factor)*b.time)
 			}})
@@ -86,6 +87,7 @@ func latencyRows(roundTrips []time.Duration, rates []int) (rows []row) {
 			}
 		}
 	}
+	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.roundTrip, b.roundTrip) })
 	return rows
 }
 
@@ -100,10 +102,6 @@ func (s span) length() time.Duration { return s.to.Sub(s.from) }
 func (b *bench) latency(ctx context.Context, s drivers.System, c latencyCase, name string, d time.Duration) (r result, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if b.relay.SetRoundTrip(c.roundTrip) {
-		// Real distances do not change under load, so the servers get time to adapt to the new one.
-		wait.Sleep(ctx, max(time.Second, b.quiet))
-	}
 	session, err := s.Open(ctx, latencyConnections, c.to)
 	if err != nil {
 		return r, err

@@ -123,6 +123,16 @@ func (l *limits) request(ctx context.Context, clients, connections int, urls []s
 		defer nc.Close()
 		conns = append(conns, nc)
 	}
+	// The servers may still be connecting to each other, or may not have learned of the responder yet.
+	for _, nc := range conns[:min(len(conns), len(urls))] {
+		err := procs.Poll(drivers.StartTimeout, "the responder", func() bool {
+			_, err := nc.Request("q", nil, time.Second)
+			return err == nil
+		})
+		if err != nil {
+			return result{}, err
+		}
+	}
 	return l.closedLoop(ctx, &l.group, clients, func(ctx context.Context, c, _ int) error {
 		_, err := conns[c%len(conns)].RequestWithContext(ctx, "q", l.value)
 		return err

@@ -82,7 +82,7 @@ func flags(args []string) (o options, err error) {
 	f.DurationVar(&o.time, "time", 3*time.Second, "time of each measurement")
 	f.IntVar(&o.repeat, "repeat", 3, "repeats of everything, systems in turn")
 	f.DurationVar(&o.limit, "limit", 0, "begin no repeat that would not end in this time; 0: no limit")
-	f.DurationVar(&o.quiet, "quiet", 3*time.Second, "time for the background work of a fill to end, and for servers to adapt to a new round trip, before anything is measured")
+	f.DurationVar(&o.quiet, "quiet", 3*time.Second, "time for the background work of a fill to end before anything is measured")
 	f.IntVar(&o.keys, "keys", 100_000, "keys that the loops write and read")
 	f.IntVar(&o.aging, "aging", 2, "rounds of overwrites and deletions, followed by a compaction, before the rows that share a cluster")
 	f.IntVar(&o.loadKeys, "load-keys", 1_000_000, "keys of the keys row")

@@ -21,6 +21,9 @@ type row struct {
 	fresh bool
 	// relayed: it shares a cluster whose servers reach each other through a relay.
 	relayed bool
+	// roundTrip is the relay's delay between zones. It is the same for the whole life of a cluster, because
+	// fan-outs remember the shortest round trip that they have seen.
+	roundTrip time.Duration
 	// nodes are how many storage nodes that cluster has, 0 for three.
 	nodes int
 	// breaks: it ends servers, and a profile of it would say nothing.

@@ -26,8 +26,9 @@ type runner struct {
 	isBaseline bool
 
 	*bench
-	running  bool
-	clusters int
+	running   bool
+	clusters  int
+	roundTrip time.Duration // of the running cluster
 }
 
 // name returns the name under which the system's results are reported.
@@ -76,7 +77,7 @@ func (r *runner) all(ctx context.Context, rows []row) {
 
 // prepare has a cluster run that the row can use.
 func (r *runner) prepare(ctx context.Context, x row) (err error) {
-	if r.running && !x.fresh && x.relayed == (r.relay != nil) {
+	if r.running && !x.fresh && x.relayed == (r.relay != nil) && x.roundTrip == r.roundTrip {
 		return nil
 	}
 	r.end()
@@ -89,12 +90,12 @@ func (r *runner) prepare(ctx context.Context, x row) (err error) {
 	if err := os.MkdirAll(r.home, 0o700); err != nil {
 		return err
 	}
-	r.running = true
+	r.running, r.roundTrip = true, x.roundTrip
 	if s, ok := r.system.(drivers.Resizable); ok {
 		s.Resize(x.nodes)
 	}
 	if x.relayed {
-		if r.relay, err = relay.New(); err != nil {
+		if r.relay, err = relay.New(x.roundTrip); err != nil {
 			return err
 		}
 	}

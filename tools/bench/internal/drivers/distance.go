@@ -1,6 +1,12 @@
 package drivers
 
-import "github.com/kvorum/kvorum/tools/bench/internal/relay"
+import (
+	"context"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/bench/internal/relay"
+)
 
 // Distant is a system whose servers can communicate through a relay. Through takes effect at the next start.
 // With a nil relay, the servers connect to each other directly.
@@ -13,7 +19,19 @@ func (e *Etcd) Through(r *relay.Relay) { e.relay = r }
 // Zoned is the name of Kvorum with one fan-out in the zone of each node. Zones exist only behind a relay.
 const Zoned = "kvorum-zones"
 
+// handoverTime is how long after the start the fan-out in the leader's zone has become the publisher. It covers
+// the hold-down of 5 s, a standby's next request to the leader, and the handover.
+const handoverTime = 8 * time.Second
+
 type zoned struct{ Kvorum }
+
+func (z *zoned) Start(ctx context.Context, dir string) error {
+	if err := z.Kvorum.Start(ctx, dir); err != nil {
+		return err
+	}
+	wait.Sleep(ctx, handoverTime)
+	return ctx.Err()
+}
 
 func (z *zoned) Name() string { return Zoned }
 

@@ -28,8 +28,8 @@ var relayIP = net.IPv4(127, 0, 0, 2)
 // The relay needs no privileges. One goroutine serves all connections with epoll, which costs far fewer
 // context switches than Go's network poller.
 type Relay struct {
-	oneWay  atomic.Int64 // nanoseconds
-	epoll   int          // an event has the socket to read in Fd, and its counterpart in Pad
+	oneWay  time.Duration // the delay between zones
+	epoll   int           // an event has the socket to read in Fd, and its counterpart in Pad
 	closing atomic.Bool
 	closed  chan struct{}
 
@@ -56,24 +56,19 @@ const (
 	timerSlack = 50 * time.Microsecond
 )
 
-// New starts a relay without any delay.
-func New() (*Relay, error) {
+// New starts a relay with the given round-trip time between any two zones.
+func New(roundTrip time.Duration) (*Relay, error) {
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("start the relay: %w", err)
 	}
-	r := &Relay{epoll: epoll, closed: make(chan struct{}), listeners: map[int]net.Listener{}, links: map[int]link{}, isolated: map[int]bool{}}
+	r := &Relay{oneWay: roundTrip / 2, epoll: epoll, closed: make(chan struct{}), listeners: map[int]net.Listener{}, links: map[int]link{}, isolated: map[int]bool{}}
 	if _, err := r.wait(0); err != nil {
 		return nil, errors.Join(fmt.Errorf("the relay needs Linux 5.11: %w", err), unix.Close(epoll))
 	}
 	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1) // see wait
 	go r.run()
 	return r, nil
-}
-
-// SetRoundTrip sets the round-trip time between any two zones.
-func (r *Relay) SetRoundTrip(d time.Duration) (changed bool) {
-	return r.oneWay.Swap(int64(d/2)) != int64(d/2)
 }
 
 // Front returns the addresses at which other servers reach the given listeners, the i-th of which is in
@@ -193,7 +188,7 @@ func (r *Relay) receive(queue []chunk, from, to int, buf []byte) []chunk {
 
 // read reads what a socket has received. If its peer has closed it, both sockets leave the epoll set.
 func (r *Relay) read(from, to int, buf []byte) chunk {
-	c := chunk{from: from, to: to, due: time.Now().Add(time.Duration(r.oneWay.Load()))}
+	c := chunk{from: from, to: to, due: time.Now().Add(r.oneWay)}
 	if n, _ := unix.Read(from, buf); n > 0 {
 		c.data = bytes.Clone(buf[:n])
 		return c

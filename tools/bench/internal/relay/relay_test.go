@@ -13,7 +13,8 @@ import (
 )
 
 func TestRelay(t *testing.T) {
-	r, err := New()
+	const roundTrip = 20 * time.Millisecond
+	r, err := New(roundTrip)
 	if err != nil {
 		t.Skip(err)
 	}
@@ -29,8 +30,6 @@ func TestRelay(t *testing.T) {
 	}()
 	fronts, err := r.Front([]string{server.Addr().String()})
 	must.OK(t, err)
-	const roundTrip = 20 * time.Millisecond
-	r.SetRoundTrip(roundTrip)
 	c, err := net.Dial("tcp", fronts[0])
 	must.OK(t, err)
 	defer c.Close()

@@ -13,8 +13,8 @@ import (
 )
 
 // echoes returns a relay in front of an echo server in each of three zones. The test's process is in zone 0.
-func echoes(t *testing.T) (r *Relay, fronts []string) {
-	r, err := New()
+func echoes(t *testing.T, roundTrip time.Duration) (r *Relay, fronts []string) {
+	r, err := New(roundTrip)
 	if err != nil {
 		t.Skip(err)
 	}
@@ -61,8 +61,7 @@ func ping(c net.Conn, timeout time.Duration) error {
 }
 
 func TestNoDelayWithinAZone(t *testing.T) {
-	r, fronts := echoes(t)
-	r.SetRoundTrip(3 * time.Minute)
+	_, fronts := echoes(t, 3*time.Minute)
 	must.OK(t, ping(dial(t, fronts[0]), time.Minute))
 }
 
@@ -70,7 +69,7 @@ func TestIsolate(t *testing.T) {
 	// The test connects from zone 0, so isolating that zone cuts its connections to both other zones.
 	for isolated, silent := range [][]bool{{false, true, true}, {false, true, false}} {
 		t.Run(fmt.Sprint("zone ", isolated), func(t *testing.T) {
-			r, fronts := echoes(t)
+			r, fronts := echoes(t, 0)
 			var conns []net.Conn
 			for _, front := range fronts {
 				c := dial(t, front)
