@@ -11,6 +11,11 @@
 //	go test ./tests/conformance
 //	go test ./tests/conformance -run TestFaults -faults.time 10m -timeout 0
 //
+// install-examples.sh does the same for the projects in the directory examples. They offer less than
+// the packages, and examples_test.go lists the scenarios that each has to pass:
+//
+//	eval "$(sh tests/conformance/install-examples.sh /tmp/examples c java rust)"
+//
 // # The protocol of a driver
 //
 // A driver reads one JSON command per line, runs commands concurrently, and writes JSON replies with
@@ -23,6 +28,8 @@
 //	swap      a transaction: puts value into all keys if the first has mod revision "revision"
 //	watch     follows the prefix key after "revision": replies once it is open, and for each change
 //	view      opens a view of the prefix key; snapshot returns the entries of the view "target"
+//	follow    only in C: replies with the state of key, and again when that has changed
+//	close     only in C: closes the connection
 //	lock      waits for the lock key, up to timeout if that is set; replies with the fence
 //	lease     grants a lease, and puts key with it; replies once that is done
 //	fenced    puts key under the lock of the command "target", even if that has ended

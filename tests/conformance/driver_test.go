@@ -93,18 +93,19 @@ type library struct {
 	name     string
 	argv     []string
 	env      []string
-	missing  string // why it cannot be tested here
-	threaded bool   // it renews leases while the application is blocked, and supports fork
+	missing  string   // why it cannot be tested here
+	threaded bool     // it renews leases while the application is blocked, and supports fork
+	example  *example // nil for a package
 }
 
 // libraries returns all libraries, including those that are not installed.
 func libraries() []library {
-	return []library{
+	return append([]library{
 		{name: "go", argv: []string{must.Get(os.Executable())}, env: []string{goDriverVariable + "=1"}},
 		pythonLibrary("python", "blocking.py"),
 		pythonLibrary("python-asyncio", "aio.py"),
 		typeScriptLibrary(),
-	}
+	}, exampleLibraries()...)
 }
 
 func typeScriptLibrary() library {

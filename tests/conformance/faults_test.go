@@ -32,6 +32,7 @@ const (
 // worker is a driver with a workload, a watch and a contender, and with what they have recorded.
 type worker struct {
 	*driver
+	library library
 	number  int
 	proxy   *proxy
 	watch   *call
@@ -59,13 +60,16 @@ func TestFaults(t *testing.T) {
 			continue
 		}
 		s.library = l
-		w := &worker{number: len(workers) + 1, proxy: startProxy(t, c.URLs)}
+		w := &worker{library: l, number: len(workers) + 1, proxy: startProxy(t, c.URLs)}
 		w.driver = s.connectTo(command{Servers: strings.Join(w.proxy.urls, ","), Timeout: 10})
+		workers = append(workers, w)
+		if !l.watchesPrefixes() {
+			continue
+		}
 		waittest.Until(t, "the watch", func() bool {
 			w.watch = w.send(command{Op: "watch", Key: []byte(watched), Revision: start})
 			return w.watch.next().Error == ""
 		})
-		workers = append(workers, w)
 	}
 
 	ctx, stop := context.WithCancel(t.Context())
@@ -101,11 +105,15 @@ func TestFaults(t *testing.T) {
 	var holds []check.Hold
 	defer harness.Verdict(t)()
 	for _, w := range workers {
-		changes, failure := changesUpTo(w.watch, last)
+		var changes []reply
+		var failure reply
+		if w.watch != nil {
+			changes, failure = changesUpTo(w.watch, last)
+			watches = append(watches, recordedWatch(h, w.name, watched, start, changes))
+		}
 		if err := errors.Join(w.failure[0], w.failure[1], expect("the watch", failure, "")); err != nil {
 			t.Errorf("%s: %v", w.name, err)
 		}
-		watches = append(watches, recordedWatch(h, w.name, watched, start, changes))
 		h.Ops = append(h.Ops, w.ops...)
 		holds = append(holds, w.holds...)
 		t.Logf("client %d is %s: %d requests, %d changes, %d holds of which %d were lost",
@@ -120,7 +128,11 @@ func (w *worker) request(random *rand.Rand, newest *atomic.Int64) error {
 	value := fmt.Appendf(nil, "%d-%d", w.number, len(w.ops))
 	var cmd command
 	op := check.Op{Client: w.number}
-	switch random.IntN(4) {
+	kinds := 4
+	if w.library.example != nil { // The examples have neither lists nor transactions.
+		kinds = 2
+	}
+	switch random.IntN(kinds) {
 	case 0:
 		cmd = command{Op: "put", Key: key, Value: value}
 		op.Request = &kvpb.PutRequest{Key: key, Value: value}

@@ -64,7 +64,7 @@ func TestScenarios(t *testing.T) {
 			slots := make(chan struct{}, concurrentScenarios)
 			var running sync.WaitGroup
 			defer running.Wait()
-			for name, run := range scenarios {
+			for name, run := range l.scenarios() {
 				if !l.threaded && (name == "blocked" || name == "fork") {
 					continue
 				}

@@ -18,7 +18,7 @@ func buildGo(t testing.TB, source string) string {
 	return program
 }
 
-// The programs around the first example of a recipe.
+// The programs around the KeyValue example of a recipe.
 const (
 	cProgram = `#include <stdio.h>
 #include <nats/nats.h>
@@ -32,7 +32,7 @@ func main() { ctx, url := context.Background(), os.Args[1]
 }`
 )
 
-// The example that opens a recipe writes a key, and watches it.
+// The KeyValue example of a recipe writes a key, and watches it.
 func TestRecipes(t *testing.T) {
 	t.Parallel()
 	for language, r := range map[string]struct {
@@ -42,7 +42,8 @@ func TestRecipes(t *testing.T) {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
 			page := must.ReadFile(t, "../../docs/use/recipes/"+language+".md")
-			_, code, _ := strings.Cut(string(page), "\n```"+language+"\n")
+			_, section, _ := strings.Cut(string(page), "\n## The KeyValue API\n")
+			_, code, _ := strings.Cut(section, "\n```"+language+"\n")
 			code, _, _ = strings.Cut(code, "\n```")
 			source := filepath.Join(t.TempDir(), "main."+language)
 			must.WriteFile(t, source, fmt.Appendf(nil, r.program, strings.Replace(code, `"nats://127.0.0.1:4222"`, "url", 1)))

@@ -1,4 +1,4 @@
-package recipes
+package hub
 
 import (
 	"context"
@@ -18,10 +18,6 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
-
-func TestMain(m *testing.M) { harness.Main(m) }
-
-const patience = 3 * time.Minute
 
 // page is a page of the documentation with the cluster's addresses in the place of those that
 // it shows.
