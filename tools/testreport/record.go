@@ -14,12 +14,13 @@ import (
 // an event with the action pass, flaky, fail or skip, and with all output of a test that did not pass.
 type event struct {
 	Action, Package, Test, Output string
+	Elapsed                       float64 // in seconds
 }
 
 // record reads the events of one go test, returns the results, and prints what go test prints without -json.
 func record(events io.Reader, log io.Writer) (results []event, _ error) {
 	running := map[string]map[string][]string{} // output by package and test; "" is the package itself
-	finish := func(action, pkg, test string) {
+	finish := func(action, pkg, test string, elapsed float64) {
 		output := strings.Join(running[pkg][test], "")
 		delete(running[pkg], test)
 		switch action {
@@ -28,7 +29,7 @@ func record(events io.Reader, log io.Writer) (results []event, _ error) {
 		case "pass":
 			output = ""
 		}
-		results = append(results, event{action, pkg, test, output})
+		results = append(results, event{action, pkg, test, output, elapsed})
 	}
 	for decoder := json.NewDecoder(events); ; {
 		var e event
@@ -52,13 +53,13 @@ func record(events io.Reader, log io.Writer) (results []event, _ error) {
 				tests[e.Test] = append(tests[e.Test], e.Output)
 			}
 		case e.Test != "" && (e.Action == "pass" || e.Action == "fail" || e.Action == "skip"):
-			finish(e.Action, e.Package, e.Test)
+			finish(e.Action, e.Package, e.Test, e.Elapsed)
 		case e.Action == "pass" && len(tests[""]) > 0:
 			fmt.Fprint(log, tests[""][len(tests[""])-1]) // ok, the package and its duration
 		case e.Action == "fail":
 			// A timeout or a crash leaves tests without a result. The package comes last.
 			for _, test := range slices.Backward(slices.Sorted(maps.Keys(tests))) {
-				finish("fail", e.Package, test)
+				finish("fail", e.Package, test, 0)
 			}
 		}
 	}

@@ -113,3 +113,17 @@ func TestReportOfRealRuns(t *testing.T) {
 		t.Error("go test failed, and run returned no error")
 	}
 }
+
+func TestSlowTestsAreListed(t *testing.T) {
+	events := `{"Action":"pass","Package":"p","Test":"TestSlow/part","Elapsed":40}
+		{"Action":"pass","Package":"p","Test":"TestSlow","Elapsed":41.2}
+		{"Action":"pass","Package":"p","Test":"TestQuick","Elapsed":29}`
+	var results, summary bytes.Buffer
+	for _, e := range must.Get(record(strings.NewReader(events), &summary)) {
+		must.OK(t, json.NewEncoder(&results).Encode(e))
+	}
+	must.OK(t, summarize(&results, &summary))
+	if want := "SLOW p TestSlow: 41 s\n3 passed, 0 failed, 0 skipped\n"; summary.String() != want {
+		t.Errorf("the summary is %q, want %q", &summary, want)
+	}
+}
