@@ -19,14 +19,14 @@ event put moved
 event delete 
 `
 
+func TestMain(m *testing.M) { harness.Main(m) }
+
 func TestClientInC(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
 	dir := t.TempDir()
 	client := harness.CompileC(t, filepath.Join("testdata", "client.c"))
-	harness.Output(t, exec.Command("go", "build", "-o", dir+string(filepath.Separator), "../../tools/kvorum",
-		"../../services/node/cmd/kvorum-node", "../../services/watch/cmd/kvorum-watch"))
 	got := harness.Output(t, exec.Command(client, startCluster(t, dir)))
 	if got != want {
 		t.Errorf("the client prints\n%s\nwant\n%s", got, want)
@@ -39,7 +39,7 @@ var nodeURL = regexp.MustCompile(`(?m)^node-1\s+(nats://\S+)`)
 // first node once it is ready.
 func startCluster(t *testing.T, dir string) (url string) {
 	t.Helper()
-	cmd := exec.Command(filepath.Join(dir, "kvorum"), "dev", "--nodes", "3", "--client-port", "0", "--etcd-port", "0", "--data-dir", filepath.Join(dir, "data"))
+	cmd := exec.Command(filepath.Join(harness.Bin(), "kvorum"), "dev", "--nodes", "3", "--client-port", "0", "--etcd-port", "0", "--data-dir", filepath.Join(dir, "data"))
 	dev := harness.Background(t, cmd)
 	t.Cleanup(func() {
 		if code := dev.Stop(syscall.SIGTERM); code != 0 {

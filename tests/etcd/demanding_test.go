@@ -34,12 +34,14 @@ type target struct {
 	node, front *harness.Process // what stores the keys, and what etcd's clients connect to
 }
 
-// demands are clients that ask for much, and do nothing wrong. Each returns what was refused or cut short.
-var demands = []struct {
+// demand is a client that asks for much, and does nothing wrong.
+type demand struct {
 	name   string
-	native bool
-	run    func(*testing.T, target) error
-}{
+	native bool                           // it uses Kvorum's own protocol
+	run    func(*testing.T, target) error // returns what was refused or cut short
+}
+
+var demands = []demand{
 	{"a bulk import", false, bulkImport},
 	{"20,000 concurrent reads", false, concurrentReads},
 	{"a paused node", false, pausedNode},
@@ -53,31 +55,18 @@ func TestDemandingClients(t *testing.T) {
 		c := harness.StartFrom(t, programs, harness.Options{Nodes: 1, Gateways: 1, OwnUsers: true})
 		return target{c.Etcd[0], c.URLs[0], c.Nodes[0], c.Gateways[0]}
 	}
-	served := map[string]bool{}
-	for _, reference := range []struct {
-		name  string
-		start func(*testing.T) target
-	}{
-		{"etcd", singleEtcd},
-		{"0.3.0", func(t *testing.T) target { return kvorum(t, harness.ThirdRelease(t)) }},
-	} {
-		t.Run(reference.name, func(t *testing.T) {
-			to := reference.start(t)
-			for _, d := range demands {
-				if d.native && to.url == "" {
-					continue
-				}
-				err := d.run(t, to)
-				served[d.name] = served[d.name] || err == nil
-				t.Logf("%s: %v", d.name, err)
-			}
-		})
+	// The references only decide whether a failure counts, so they run only after one.
+	servedByReference := func(t *testing.T, d demand) bool {
+		if !d.native && d.run(t, singleEtcd(t)) == nil {
+			return true
+		}
+		return d.run(t, kvorum(t, harness.ThirdRelease(t))) == nil
 	}
 	to := kvorum(t, harness.Bin())
 	for _, d := range demands {
 		t.Run(d.name, func(t *testing.T) {
 			err := d.run(t, to)
-			if err != nil && !served[d.name] {
+			if err != nil && !servedByReference(t, d) {
 				t.Skipf("this machine is too slow for etcd and 0.3.0 too: %v", err)
 			}
 			must.OK(t, err)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -28,7 +29,7 @@ func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
 }
 
 // Released is a folder with the programs of the first release, built from the
-// repository's history once and kept beside today's. Where the history is not
+// repository's history once and kept in the user's cache directory. Where the history is not
 // there, as in a shallow clone, the test is skipped.
 func Released(t testing.TB) string { return release(t, firstRelease) }
 
@@ -41,9 +42,23 @@ func ThirdRelease(t testing.TB) string { return release(t, thirdRelease) }
 // FourthRelease is Released for the first release that has quotas.
 func FourthRelease(t testing.TB) string { return release(t, fourthRelease) }
 
+// releasesDir keeps the programs of the releases between runs, because only the toolchain can change
+// them. Without a cache directory, they are kept beside today's programs.
+func releasesDir() string {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return bin
+	}
+	dir := filepath.Join(cache, "kvorum-tests", runtime.Version()+"-"+runtime.GOARCH)
+	if os.MkdirAll(dir, 0o755) != nil {
+		return bin
+	}
+	return dir
+}
+
 func release(t testing.TB, commit string) string {
 	t.Helper()
-	programs := filepath.Join(bin, "released-"+commit)
+	programs := filepath.Join(releasesDir(), "released-"+commit)
 	// The tests of other packages wait for the one that builds.
 	lock, err := os.Create(programs + ".lock")
 	must.OK(t, err)
@@ -65,10 +80,10 @@ func release(t testing.TB, commit string) string {
 		t.Fatalf("unpacking %s: %v", commit, err)
 	}
 	building := programs + ".new"
-	build := exec.Command("go", "build", "-trimpath", "-o", building+"/",
+	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", building+"/",
 		"./services/node/cmd/kvorum-node", "./services/watch/cmd/kvorum-watch", "./services/etcd/cmd/kvorum-etcd", "./tools/kvorum")
 	build.Dir = source
-	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as "make build" does, which has compiled the dependencies
+	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=") // as "make build" does, which has compiled the dependencies
 	Output(t, build)
 	must.OK(t, os.Rename(building, programs))
 	return programs

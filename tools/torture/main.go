@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/backups/objstore/s3test"
 	"github.com/kvorum/kvorum/libs/svc"
 )
 
@@ -68,6 +69,11 @@ func run(ctx context.Context, args []string) error {
 	args = append(args, "--dir", dir)
 	if o.hub {
 		if err := provideHub(ctx, dir, o); err != nil {
+			return err
+		}
+	}
+	if o.soak {
+		if err := s3test.Build(); err != nil {
 			return err
 		}
 	}
@@ -138,7 +144,8 @@ func build(ctx context.Context, dir string, o options) error {
 	if o.race {
 		mode, cgo = "-race", "CGO_ENABLED=1"
 	}
-	args := []string{"build", mode, "-tags", tags, "-o", dir + "/"}
+	// Stack traces and race reports need no DWARF, and linking is much faster without it.
+	args := []string{"build", mode, "-ldflags=-w", "-tags", tags, "-o", dir + "/"}
 	if o.soak {
 		overlay, err := scaledSources(ctx, dir)
 		if err != nil {

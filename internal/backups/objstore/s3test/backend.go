@@ -36,6 +36,13 @@ var program = sync.OnceValues(func() (string, error) {
 	return goCommand("-C", filepath.Join(root, "tests", "external"), "tool", "-n", "s3server")
 })
 
+// Build compiles the server ahead of its first start, for a caller that will then have no network
+// to download its modules.
+func Build() error {
+	_, err := program()
+	return err
+}
+
 func goCommand(args ...string) (string, error) {
 	cmd := exec.Command("go", args...)
 	// With the settings of "make build", the program shares its compiled packages.
