@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all run up down lint api tidy stale generate docs fuzz sim mutants torture soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-failover bench-neighbours bench-quick
+.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs fuzz sim mutants torture soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-failover bench-neighbours bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -37,7 +37,7 @@ up: ## the stack in containers
 down: ## stop the containers; the data stays
 	$(COMPOSE) down
 
-TESTS := FUZZTIME=$(FUZZTIME) sh tests/run.sh
+TESTS = FUZZTIME=$(FUZZTIME) sh tests/run.sh
 
 test: ## unit tests, a short simulation and one real cluster; needs only Go
 	@$(TESTS) unit
@@ -45,10 +45,10 @@ test: ## unit tests, a short simulation and one real cluster; needs only Go
 test-lint: ## format, vet, linter, API compatibility and the repository's rules
 	@$(TESTS) lint
 
-test-integration: ## clusters of real processes, etcd conformance, upgrades, simulation and fuzzing
+test-integration: ## clusters of real processes, etcd conformance, upgrades and simulation
 	@$(TESTS) integration
 
-test-system: ## containers, the rendered chart, packages, torture and soak; needs root and Docker
+test-system: ## containers, the rendered chart, torture and soak; needs root and Docker
 	@$(TESTS) system
 
 test-kubernetes: build ## the chart with a real API server, controllers and Helm; needs Docker; not in CI
@@ -57,8 +57,14 @@ test-kubernetes: build ## the chart with a real API server, controllers and Helm
 test-race: ## make race with a fixed seed
 	@$(TESTS) race
 
-test-all: ## all tiers, as in CI (make test-all EXCEPT='system race')
-	@$(TESTS) $(filter-out $(EXCEPT),unit lint integration system race)
+TIERS := unit lint integration system race
+
+test-all: ## as in CI: all tiers, and the release checks whose inputs have changed (make test-all EXCEPT='system race')
+	@$(TESTS) $(filter-out $(EXCEPT),$(TIERS) changed)
+
+test-release: FUZZTIME = 5s
+test-release: ## before a release: all tiers, system packages, macOS, the benchmark's tests, fuzzing, the Java and Rust examples
+	@$(TESTS) $(TIERS) release
 
 fuzz: ## every fuzz target for FUZZTIME (make fuzz FUZZTIME=1m)
 	@FUZZTIME=$(FUZZTIME) sh tests/fuzz.sh
@@ -91,19 +97,31 @@ soak: TIME = 30m
 soak: ## a month in half an hour: scaled-down lifetimes and sizes (make soak TIME=2m)
 	go run ./tools/torture --soak --time $(TIME) --seed $(SEED) --faults "$(FAULTS)"
 
-# The packages with goroutines: the core and the simulator have none.
-CONCURRENT = $(shell go list ./... | grep -e /internal -e /libs/ -e /services/ -e /tools/kvorum -e /tests/client | \
+# The race detector runs the packages that use goroutines, channels, locks or unsafe pointers, in
+# their code or their tests. The core and the simulator are left out, because they run in one
+# goroutine. The longest two come first.
+CONCURRENCY := ^[[:space:]]*go [a-z]|\.Go\(|chan[ <]|AfterFunc|"sync|"unsafe"
+CONCURRENT = ./libs/natsbus ./services/watch $(shell grep -rlE --include='*.go' --exclude-dir=testdata '$(CONCURRENCY)' \
+	internal libs services tools/kvorum tools/torture/internal tests/client | sed 's|^|./|; s|/[^/]*$$||' | sort -u | \
 	grep -v -e /libs/api -e /libs/core -e /libs/sim -e /libs/check -e /watchstate)
+# These suites run against programs that are built with the race detector too. Those are about ten
+# times slower, so the test that needs a long log to replay is left to the integration tier.
+RACE_SUITES := ./tests/natskv ./tests/limits
+RACE_FLAGS  := -race -short -count=1 -vet=off -timeout 30m -p 1 -skip TestRestartedNodeAnswersDuringItsReplay
 
 # Instrumented, bcrypt's cipher takes a second for each password, and logins time out.
 race race-compile: export GOFLAGS += -gcflags=golang.org/x/crypto/blowfish=-race=false
 race race-compile: export CGO_ENABLED = 1
 
 race-compile:
-	@go list -race -deps -test -export ./... >/dev/null
+	@go list -race -deps -test -export $(CONCURRENT) $(RACE_SUITES) $(PROGRAMS) ./tools/torture >/dev/null
 
-race: ## unit tests and a real cluster under load with the race detector; needs a C compiler
-	$(GOTEST) -race -short -vet=off -timeout 30m $(CONCURRENT)
+# A program that finds a race keeps running, and writes its report to a file.
+race: ## unit tests and real clusters with the race detector; needs a C compiler
+	@$(GOTEST) -race -short -vet=off -timeout 30m -p 3 $(CONCURRENT)
+	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && go build -race -ldflags=-w -o "$$tmp/" $(PROGRAMS) && { \
+		KVORUM_BIN="$$tmp" GORACE="log_path=$$tmp/race" $(GOTEST) $(RACE_FLAGS) $(RACE_SUITES); status=$$?; \
+		for report in "$$tmp"/race.*; do [ ! -e "$$report" ] || { cat "$$report"; status=1; }; done; exit $$status; }
 	go run -race ./tools/torture --soak --race --time 90s --seed $(SEED)
 
 # ROWS are patterns, for example put/* or watch-*, REPEAT is how often all of it,

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Runs every fuzz target of the repository for FUZZTIME (1s), one on each
-# processor at a time. A failing input is left in the package's testdata.
+# Runs every fuzz target of the repository, or of the files that are the arguments, for FUZZTIME (1s),
+# one on each processor at a time. A failing input is left in the package's testdata.
 # With QUICK the programs are built as all others are: they do not learn from what
 # an input reaches, and the dependencies need not be built once more for that.
 #
@@ -16,7 +16,8 @@ trap 'rm -rf "$BIN"' EXIT
 guided="-fuzz ."
 [ -z "${QUICK:-}" ] || guided=""
 
-targets=$(grep -ro --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' internal libs services tools tests |
+[ $# -gt 0 ] || set -- internal libs services tools tests
+targets=$(grep -rHo --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' "$@" |
 	sed 's|^\(.*\)/[^/]*:func \(.*\)|\2 \1|' | sort -k 2)
 processors=$(getconf _NPROCESSORS_ONLN)
 # One program for all targets of a package; linking them leaves processors idle.

@@ -1,8 +1,11 @@
 #!/bin/sh
 # Runs the test tiers that are named as arguments: unit, lint, integration, system and
-# race (see CONTRIBUTING.md). It installs nothing outside its temporary directory. Every
-# phase runs even if an earlier one has failed, and the output ends with the durations, the
-# skips and the failures.
+# race (see CONTRIBUTING.md). Apart from caches, it installs nothing outside its temporary
+# directory. Every phase runs even if an earlier one has failed, and the output ends with the
+# durations, the skips and the failures.
+#
+# Two more arguments add the release checks to these tiers: "release" adds all of them, and
+# "changed" those for which tests/changed.sh finds a changed input.
 #
 # Several runs share one summary if KVORUM_TEST_RESULTS names a directory.
 set -eu
@@ -10,7 +13,7 @@ cd "$(dirname "$0")/.."
 tiers=" ${*:?usage: tests/run.sh TIER...} "
 for tier; do
 	case $tier in
-	unit | lint | integration | system | race) ;;
+	unit | lint | integration | system | race | release | changed) ;;
 	*) echo "unknown tier: $tier" && exit 2 ;;
 	esac
 done
@@ -27,7 +30,7 @@ seed=$KVORUM_TEST_SEED
 GOFLAGS="$(go env GOFLAGS) -trimpath"
 export GOFLAGS CGO_ENABLED=0
 # These packages start servers, which a busy machine can stall past their timeouts. Torture gets no rerun.
-export KVORUM_TEST_RERUN="^$(go list -m)/(tests/[a-z]+(/clients)?$|tools/(kvorum|bench)|services/)"
+export KVORUM_TEST_RERUN="^$(go list -m)/(tests/(external/)?[a-z]+(/clients)?$|tools/(kvorum|bench)|services/)"
 go build -o "$tmp/testreport" ./tools/testreport
 # The timeout ends a test that hangs, and leaves room for a busy machine. The lint tier runs vet.
 export GOTEST="$tmp/testreport $results/tests -timeout 30m -vet=off"
@@ -52,17 +55,32 @@ phase() {
 	[ -e "$log.ok" ] || printf 'FAILED %s: %s\n%s\n' "$1" "$2" "$(grep -v '^ok ' "$log" | tail -n 15 | sed 's/^/    /')" >>"$results/failed"
 }
 
+# A release check that is due is selected like a tier.
+for check in packages macos bench fuzz java rust; do
+	# If the comparison fails, as it does outside a clone, the check runs.
+	if selected release || { selected changed && [ -n "$(sh tests/changed.sh $check || echo unknown)" ]; }; then
+		tiers="$tiers$check "
+	else
+		skip changed "the release check $check: its inputs have not changed; make test-release runs it"
+	fi
+done
+
 # Every package belongs to one tier, by its path.
 go list -e ./... | sed "s|^$(go list -m)|.|" >"$tmp/packages"
-system='^./tests/(containers|packages)|^./tools/torture(/powerfs|/diskerror)?$'
+system='^./tests/containers|^./tools/torture(/powerfs|/diskerror)?$'
 quick='^./tests/(smoke|testseed)$'
 unit=$({ grep -Ev "^./tests/|$system" "$tmp/packages"; grep -E "$quick" "$tmp/packages"; } | xargs)
-integration=$(grep '^./tests/' "$tmp/packages" | grep -Ev "$system|$quick" | xargs)
-# The unit tier runs only part of these packages' tests.
-shortened=$(for p in $unit; do ! grep -qsE 'testing\.Short|harness\.SmallDisk' "$p"/*_test.go || echo "$p"; done | xargs)
+# tests/etcd and tests/packages have phases of their own.
+integration=$(grep '^./tests/' "$tmp/packages" | grep -Ev "$system|$quick|^./tests/(etcd|packages)$" | xargs)
 
-# Many tests wait more than they compute, so more packages run at once than there are cores.
-phase unit "tests" "KVORUM_TEST_NO_MOUNT=1 \$GOTEST -short -p 4 $unit"
+# The unit tier shortens or skips some tests. The integration tier repeats the tests of their files.
+shortened=$(for p in $unit; do grep -lsE 'testing\.Short|harness\.SmallDisk' "$p"/*_test.go || true; done)
+shortened_packages=$(echo "$shortened" | sed 's|/[^/]*$||' | uniq | xargs)
+shortened_tests=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(.*/\1/p' $shortened | paste -s -d '|' -)
+
+# Many tests wait more than they compute, so more packages run at once than there are cores. go test
+# starts packages in the order of their first mention, and the longest ones must not be the last.
+phase unit "tests" "KVORUM_TEST_NO_MOUNT=1 \$GOTEST -short -p 4 ./libs/natsbus ./services/watch $unit"
 
 # Installing the client packages mostly downloads, so it runs beside the other phases. The variables
 # in clients.env say which packages are there.
@@ -94,20 +112,21 @@ if selected integration || selected system; then
 	tiers="$tiers build "
 	export KVORUM_BIN="$tmp/bin" KVORUM_TEST_NATS_SERVER="$tmp/bin/nats-server"
 	phase build "programs" "$make build && mkdir $tmp/bin && cp bin/kvorum* $tmp/bin"
-	phase build "nats-server" 'go build -o "$KVORUM_TEST_NATS_SERVER" github.com/nats-io/nats-server/v2'
+	phase build "nats-server" 'go build -ldflags=-w -o "$KVORUM_TEST_NATS_SERVER" github.com/nats-io/nats-server/v2'
 fi
 if selected system; then
 	if docker info >/dev/null 2>&1 && { docker compose version || docker-compose version; } >/dev/null 2>&1; then
 		export KVORUM_TEST_CONTAINERS=1
 	fi
-	[ "$(id -u)" != 0 ] || ! have mmdebstrap systemd-nspawn ip || export KVORUM_TEST_PACKAGES=1
 fi
+[ "$(id -u)" != 0 ] || ! have mmdebstrap systemd-nspawn ip || export KVORUM_TEST_PACKAGES=1
 linux() { [ "$(uname)" = Linux ]; }
 
 # These phases only compute and have no timeouts that matter. They get the CPU that the others
-# leave, and their output follows at the end.
+# leave, and their output follows at the end. With a larger heap, compilers and linters collect less garbage.
 {
 	niceness=19
+	export GOGC=300
 	phase lint "format" '
 		unformatted=$(gofmt -l internal libs services tools tests)
 		[ -z "$unformatted" ] || { echo "run gofmt -w on: $unformatted"; exit 1; }'
@@ -116,7 +135,7 @@ linux() { [ "$(uname)" = Linux ]; }
 			(cd $module && GOWORK=off go vet ./...) || status=1
 		done
 		exit ${status:-0}'
-	phase lint "programs and tests compile for macOS" 'GOOS=darwin GOARCH=arm64 go vet ./...'
+	phase macos "programs and tests compile for macOS" 'GOOS=darwin GOARCH=arm64 go vet ./...'
 	if [ "$(git rev-parse --is-shallow-repository 2>/dev/null)" = false ]; then
 		phase lint "golangci-lint" "$make lint"
 		phase lint "API compatibility" "$make api"
@@ -132,50 +151,55 @@ linux() { [ "$(uname)" = Linux ]; }
 	! linux || ! have gcc || phase race "compilation" "$make race-compile"
 } >"$tmp/computing" 2>&1 &
 
-# These phases mostly wait. They end before the other tests with real processes begin.
+# The fault tests use about half of the CPU. They get no rerun, so they end before the other tests
+# with real processes begin.
 {
 	if linux; then
 		[ "$(id -u)" = 0 ] && have ip iptables && [ -e /dev/fuse ] ||
 			skip system "partitions and disk faults in the torture run: need root, ip, iptables and /dev/fuse"
-		phase system "torture" "go run ./tools/torture --bin \"\$KVORUM_BIN\" --seed $seed --time 60s --phase 60s --rate 300 \
-			--faults kill-leader,kill-all,pause-leader,isolate-leader,deaf-leader,power-all,power-one,flip-state,failing-disk,lost-disk,kill-fanout,combined"
+		# A run injects each kind once before it repeats any, and two minutes are enough for about all of these.
+		nodes=kill-leader,kill-follower,kill-all,stop-leader,pause-leader,pause-follower,isolate-leader,deaf-leader,combined
+		disks=power-all,power-one,flip-state,failing-disk,lost-disk
+		services=kill-fanout,kill-gateway,kill-gateways,stop-gateway,pause-gateway
+		phase system "torture" "go run ./tools/torture --bin \"\$KVORUM_BIN\" --seed $seed --time 2m --phase 2m --rate 300 \
+			--faults $nodes,$disks,$services"
 		phase system "torture behind a hub" "go run ./tools/torture --hub --bin \"\$KVORUM_BIN\" --seed $seed --time 20s --rate 200 \
 			--faults kill-hub,kill-all-hubs,kill-leader"
+	else
+		skip system "the torture run and the soak test: need Linux"
 	fi
-	phase system "containers, packages and fault injection" "\$GOTEST -count=1 -p 1 $(grep -E "$system" "$tmp/packages" | xargs)"
-} >"$tmp/waiting" 2>&1 &
-waiting=$!
+	phase system "containers and fault injection" "\$GOTEST -count=1 -p 1 $(grep -E "$system" "$tmp/packages" | xargs)"
+	phase packages "system packages" '$GOTEST -count=1 ./tests/packages'
+} >"$tmp/faults" 2>&1 &
+faults=$!
 
-phase integration "unit tests at full length" "\$GOTEST $shortened"
-phase integration "fuzzing" "GODEBUG=fuzzseed=$seed QUICK=1 sh tests/fuzz.sh"
-phase integration "benchmark tool" 'cd tools/bench && GOWORK=off $GOTEST ./...'
+phase integration "unit tests at full length" "\$GOTEST -run '^($shortened_tests)\$' $shortened_packages"
 phase system "Kubernetes" 'cd tests/kubernetes && GOWORK=off $GOTEST -count=1 .'
-wait $waiting $installing
-cat "$tmp/waiting" "$tmp/installing"
+phase bench "benchmark tool" 'cd tools/bench && GOWORK=off $GOTEST ./...'
+if selected release; then
+	phase fuzz "guided fuzzing" "$make fuzz"
+else
+	phase fuzz "changed fuzz targets" "GODEBUG=fuzzseed=$seed QUICK=1 sh tests/fuzz.sh \$(sh tests/changed.sh fuzz)"
+fi
+wait $faults $installing
+cat "$tmp/faults" "$tmp/installing"
 . "$tmp/clients.env"
+! linux || phase system "soak" "$make soak TIME=2m SEED=$seed"
 
-# -count=1, because Go's test cache does not know the programs that these tests start.
-phase integration "real processes" "\$GOTEST -count=1 -parallel 4 $integration"
-phase integration "browser" 'cd tests/external && GOWORK=off $GOTEST -count=1 ./...'
-# One test for each kind of request and of recovery; all of them would take minutes longer.
-phase integration "real processes with users enabled" 'KVORUM_TEST_USERS=1 $GOTEST -count=1 -parallel 4 ./tests/cluster -run \
-	"^Test(Story|BadInput|Forms|Discovery|Batch|MsgID|Feed|Lease|KeyTTL|LockStory|Election|MoveLeader|GracefulStop|FanoutTakeover|\
+# Two sequences of about the same length run side by side. They need -count=1, because Go's test
+# cache does not know the programs that these tests start.
+{
+	phase integration "etcd conformance" '$GOTEST -count=1 ./tests/etcd'
+	phase integration "etcd conformance of a gateway in a node" '$GOTEST -count=1 -run TestConformance ./tests/etcd -inside'
+	# One test for each kind of request and of recovery; all of them would take minutes longer.
+	phase integration "real processes with users enabled" 'KVORUM_TEST_USERS=1 $GOTEST -count=1 -parallel 4 ./tests/cluster -run \
+		"^Test(Story|BadInput|Forms|Discovery|Batch|MsgID|Feed|Lease|KeyTTL|LockStory|Election|MoveLeader|GracefulStop|FanoutTakeover|\
 SnapshotToFollower|AllKilledAtOnce|GrowFromOne|LostDisk|DamagedWhileRunning|BackupUnderWrites|Restore)\$"'
-phase integration "etcd conformance of a gateway in a node" '$GOTEST -count=1 -run TestConformance ./tests/etcd -inside'
-if linux; then
-	phase integration "faults of gateways, alone and in the nodes" "go run ./tools/torture --bin \"\$KVORUM_BIN\" --seed $seed --time 70s --rate 300 --disk host \
-		--faults kill-gateway,kill-gateways,stop-gateway,pause-gateway,kill-leader,stop-leader,pause-leader,kill-follower,pause-follower,kill-all"
-else
-	skip integration "faults of gateways: need Linux"
-fi
-
-if linux; then
-	phase system "soak" "$make soak TIME=2m SEED=$seed"
-else
-	skip system "the torture run and the soak test: need Linux"
-fi
+	phase integration "browser" 'cd tests/external && GOWORK=off $GOTEST -count=1 -p 1 ./...'
+} >"$tmp/beside" 2>&1 &
+phase integration "real processes" "\$GOTEST -count=1 -parallel 4 ./tests/cluster ./tests/upgrade $integration"
 wait
-cat "$tmp/computing"
+cat "$tmp/beside" "$tmp/computing"
 if linux && have gcc; then
 	phase race "race detector" "$make race SEED=$((seed + 1))"
 else

@@ -26,7 +26,11 @@ func TestSameAsJetStream(t *testing.T) {
 	t.Parallel()
 	c := start(t, harness.Options{Nodes: 1})
 	urls := [2]string{startJetStream(t), c.URLs[0]}
-	for seed := range *differentialSeeds {
+	seeds := *differentialSeeds
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			d := newDifferential(t, urls, fmt.Sprint("random", seed), seed)
 			d.createBucket(d.config())

@@ -22,6 +22,10 @@ func TestPipelinedWritesKeepTheirOrder(t *testing.T) {
 	c := start(t, harness.Options{})
 	bucketOf(t, connect(t, c.URLs[0]), jetstream.KeyValueConfig{Bucket: "b"})
 
+	burst := 300
+	if testing.Short() { // nodes that are built with the race detector cannot keep up with more
+		burst = 20
+	}
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	running, stop := context.WithCancel(t.Context())
@@ -38,7 +42,7 @@ func TestPipelinedWritesKeepTheirOrder(t *testing.T) {
 			clients.Go(func() {
 				for running.Err() == nil {
 					ctx, cancel := context.WithTimeout(running, 5*time.Second)
-					err := client.Burst(ctx, 300)
+					err := client.Burst(ctx, burst)
 					cancel()
 					if err != nil {
 						t.Errorf("API %d at node %d: %v", api, node, err)

@@ -25,7 +25,7 @@ func TestPackages(t *testing.T) {
 	t.Run("machines", func(t *testing.T) {
 		t.Parallel()
 		if !withMachines {
-			t.Skip("needs root, mmdebstrap, systemd-nspawn and ip: set KVORUM_TEST_PACKAGES=1, as make test-system does where they are")
+			t.Skip("needs root, mmdebstrap, systemd-nspawn and ip: set KVORUM_TEST_PACKAGES=1, as make test-release does where they are")
 		}
 		old := build(t, "_"+runtime.GOARCH+".deb", "--version", "v0.0.0-0")
 		must.OK(t, <-installed)
