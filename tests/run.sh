@@ -105,6 +105,12 @@ if selected lint || selected integration; then
 	else
 		skip lint "tsc and ESLint: need Node 20 with npm, and its package registry"
 	fi
+	if selected integration; then
+		examples="c"
+		! selected java || examples="$examples java"
+		! selected rust || examples="$examples rust"
+		phase build "examples: $examples" "sh tests/conformance/install-examples.sh $tmp/examples $examples >>$tmp/clients.env"
+	fi
 fi >"$tmp/installing" 2>&1 &
 installing=$!
 
