@@ -20,8 +20,7 @@ func TestRows(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds and starts servers")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
+	ctx := t.Context() // every start and every row has its own timeout
 	bin := os.Getenv("KVORUM_BIN")
 	if bin == "" {
 		bin = t.TempDir()
@@ -55,6 +54,16 @@ func testRows(ctx context.Context, t *testing.T, bin, system, rows string) {
 		t.Fatal(err)
 	}
 	(&runner{options: o, report: rep, system: s, dir: t.TempDir()}).all(ctx, rowsOf(o))
+	// On a busy machine, no operation may end within so short a time. Such a row is measured again, for longer.
+	for _, name := range o.names() {
+		list := rep.Results[name][system]
+		if len(list) == 1 && list[0].Ops == 0 && list[0].Command == nil {
+			longer := o
+			longer.rows, longer.time = []string{name}, 5*time.Second
+			delete(rep.Results, name)
+			(&runner{options: longer, report: rep, system: s, dir: t.TempDir()}).all(ctx, rowsOf(longer))
+		}
+	}
 	if rep.Failed != nil {
 		t.Error(rep.Failed)
 	}

@@ -77,7 +77,7 @@ func Save(path, title string, charts []Chart) error {
 	picture := draw.New(canvas)
 	// The background is opaque, so that the texts can also be read on a dark page.
 	picture.SetColor(color.White)
-	picture.Fill(picture.Rectangle.Path())
+	picture.Fill(picture.Path())
 	drawLegend(picture, charts)
 	grid := draw.Tiles{Rows: rows, Cols: columns, PadTop: legendHeight + padding, PadBottom: padding, PadLeft: padding, PadRight: padding, PadX: 2 * padding, PadY: 2 * padding}
 	for i, c := range charts {

@@ -75,7 +75,7 @@ func (e *Etcd) command(dir, name, peer, url string, members []string, state stri
 		"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", state, "--log-level", "error", "--quota-backend-bytes", strconv.Itoa(cmp.Or(e.Quota, 32<<30))}
 }
 
-// Ready: a linearizable read from each member.
+// Ready waits for a linearizable read from each member.
 func (e *Etcd) Ready(ctx context.Context) error { return etcdReady(ctx, e.URLs) }
 
 func etcdReady(ctx context.Context, urls []string) error {

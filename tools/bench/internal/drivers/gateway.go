@@ -44,7 +44,7 @@ func (g *gateway) Start(ctx context.Context, dir string) error {
 	}
 	for i := range 3 {
 		name := fmt.Sprintf("gateway-%d", i+1)
-		p := g.group.Add(dir, name, filepath.Join(g.Bin, "kvorum-etcd"), "--nats", g.Kvorum.URLs[i], "--secret-file", filepath.Join(dir, "secret"),
+		p := g.group.Add(dir, name, filepath.Join(g.Bin, "kvorum-etcd"), "--nats", g.URLs[i], "--secret-file", filepath.Join(dir, "secret"),
 			"--listen", ports[i], "--pprof-listen", ports[3+i])
 		p.Stateless = true
 		g.Profiled[name] = ports[3+i]

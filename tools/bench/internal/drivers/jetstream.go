@@ -99,7 +99,7 @@ func createBucket(ctx context.Context, urls []string) (err error) {
 	})
 }
 
-// Ready: the newest value of a key through each server, from the stream's
+// Ready reads the newest value of a key through each server, from the stream's
 // leader, which is the nearest to a linearizable read that it has.
 func (j *jetstream) Ready(ctx context.Context) error {
 	return allReady(ctx, len(j.urls), func(ctx context.Context, i int) error {

@@ -117,8 +117,7 @@ func reachFanOut(ctx context.Context, urls string, opts ...client.Option) error 
 	return err
 }
 
-// Ready: a linearizable read through each node, and each says of itself that it
-// serves.
+// Ready waits until each node answers a linearizable read and reports that it is ready.
 func (k *Kvorum) Ready(ctx context.Context) error {
 	return allReady(ctx, len(k.URLs), func(ctx context.Context, i int) error {
 		c, err := client.Connect(ctx, k.URLs[i])
@@ -237,7 +236,10 @@ func (s *KvorumSession) Watch(ctx context.Context, n int, key string, event func
 		return err
 	}
 	go func() {
-		for r := range w.Revisions() { // to the end of ctx
+		for r, err := range w.Revisions() {
+			if err != nil {
+				return // ctx has ended, or the row will count the missing events as lost
+			}
 			for _, e := range r.Events {
 				event(e.KV.ModRevision, e.KV.Value)
 			}
