@@ -1,8 +1,10 @@
 """Fixtures for the package's own tests. tests/conformance runs them, and has the tests with faults."""
 
 import asyncio
+import json
 import os
 import shutil
+import socket
 import subprocess
 import threading
 import time
@@ -15,6 +17,7 @@ import kvorum
 
 # This only ends a wait that would never finish.
 PATIENCE = 120
+NONCE = b"nonce"
 
 
 def until(condition: Callable[[], object]) -> None:
@@ -32,6 +35,26 @@ def program() -> str:
 
 def command(*arguments: str) -> str:
     return subprocess.run([program(), *arguments], check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def accept(listener: socket.socket) -> tuple[socket.socket, dict[str, Any]]:
+    """Lets a client log in, and then reads no more. Returns the connection and the client's CONNECT."""
+    listener.settimeout(PATIENCE)
+    connection, _ = listener.accept()
+    connection.settimeout(PATIENCE)
+    connection.sendall(b'INFO {"headers": true, "max_payload": 67108864, "nonce": "%s"}\r\n' % NONCE)
+    with connection.makefile("rb") as lines:
+        login = json.loads(lines.readline().removeprefix(b"CONNECT "))
+        assert lines.readline() == b"PING\r\n"
+    connection.sendall(b"PONG\r\n")
+    return connection, login
+
+
+@pytest.fixture
+def patient_link(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keeps a client on its first connection, since `accept` serves no second one."""
+    monkeypatch.setattr("kvorum._link.CONNECT_TIMEOUT", PATIENCE)
+    monkeypatch.setattr("kvorum._link.PING_TIMEOUT", PATIENCE)
 
 
 class Awaited:

@@ -18,7 +18,8 @@ from ._encoding import Json, Span, key_text, read_field
 from ._errors import TEMPORARY, Closed, Compacted, Error, FutureRevision, Timeout, fresh
 from ._link import log
 from ._model import Change, Entry, Event, entry_of, parse_event
-from ._session import SLOW_PATIENCE, Reply, Session, StorePin
+from ._sender import SLOW_PATIENCE, Reply
+from ._session import Session, StorePin
 from ._store import read_span
 
 # A follower fetches at least this often, in case hints are lost or its subscriptions were refused.

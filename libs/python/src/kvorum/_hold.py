@@ -28,7 +28,8 @@ from ._encoding import (
 from ._errors import TEMPORARY, Error, LeaseLost, LeaseNotFound, LockLost, LockTimeout, Unavailable, fresh
 from ._link import log
 from ._model import Entry, parse_entry
-from ._session import FIRST_PATIENCE, Reply, Session, StorePin
+from ._sender import FIRST_PATIENCE, Reply
+from ._session import Session, StorePin
 from ._txn import Condition, Held, TxnResult, is_write, messages
 
 # A holder relies on its lease for this part of the TTL. The rest allows for clock drift and for stopping the work.

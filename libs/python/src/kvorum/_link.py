@@ -3,6 +3,9 @@
 The link reconnects by itself, with a new nats-py client each time. The reconnection of nats-py does not fit: it
 gives up after an error from the server, waits for a hung server to close the connection, and buffers requests
 while it is disconnected, which would make the outcome of every write during an outage unknown.
+
+`_Client` and `_discard` use private members of nats-py. So pyproject.toml allows only the minor version that
+tests/test_nats_py.py has passed with.
 """
 
 import asyncio
@@ -196,7 +199,7 @@ class Link:
 
 async def _discard(client: Nats) -> None:
     """Closes a client without waiting for its server, which may hang. nats-py has no public way to do that."""
-    writer = getattr(getattr(client, "_transport", None), "_bare_io_writer", None)
+    writer = getattr(client._transport, "_bare_io_writer", None)
     if writer is not None:
         with contextlib.suppress(OSError):  # A forked child may have a copy of the socket, which must end too.
             writer.get_extra_info("socket").shutdown(socket.SHUT_RDWR)

@@ -5,12 +5,12 @@ import concurrent.futures
 import contextlib
 import os
 import threading
-from collections import deque
 from collections.abc import Callable, Coroutine
 from typing import Any, Generic, TypeVar
 
 from ._errors import Closed
 from ._follow import SyncBatcher
+from ._mailbox import Mailboxes
 from ._options import Settings
 from ._session import Session
 
@@ -19,33 +19,6 @@ Work = Callable[[Session], Coroutine[Any, Any, T]]
 
 # How long an interrupted caller waits for its work to clean up, for example to leave the queue of a lock.
 CLEANUP_WAIT = 2.0
-
-
-class _Mailbox:
-    """Passes functions to an event loop, and wakes it only once for a burst of them."""
-
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
-        self.loop = loop
-        self._functions: deque[Callable[[], object]] = deque()
-        self._scheduled = False
-
-    def post(self, function: Callable[[], object]) -> None:
-        self._functions.append(function)
-        if self._scheduled:
-            return
-        try:
-            self._scheduled = True
-            self.loop.call_soon_threadsafe(self._drain)
-        except RuntimeError:  # The loop is closed, so nobody waits for the function.
-            pass
-        except BaseException:  # A KeyboardInterrupt must not leave the mailbox asleep for ever.
-            self._scheduled = False
-            raise
-
-    def _drain(self) -> None:
-        self._scheduled = False
-        for _ in range(len(self._functions)):
-            self._functions.popleft()()
 
 
 class _Job(Generic[T]):
@@ -100,18 +73,18 @@ class Runtime:
     """A thread with an event loop and a session. Any thread of the process that created it may call it."""
 
     def __init__(self, settings: Settings) -> None:
-        self.session = Session(settings)
-        self.batcher = SyncBatcher(self.session)
         self.loop = asyncio.SelectorEventLoop()
+        self._mailboxes = Mailboxes(self.loop)
+        self.session = Session(settings, self._mailboxes)
+        self.batcher = SyncBatcher(self.session)
         self.jobs: set[_Job[Any]] = set()
         self._pid = os.getpid()
-        self._inbox = _Mailbox(self.loop)
-        self._outbox: _Mailbox | None = None
+        self._inbox = self._mailboxes.own
         self._closed = False
         self._stop = asyncio.Event()
         self._stopped: concurrent.futures.Future[None] = concurrent.futures.Future()
         self._stopped.set_running_or_notify_cancel()  # A caller that is cancelled cannot cancel it now.
-        self._inbox.post(self.session.link.start)
+        self._inbox.post(self.session.sender.start)
         self._thread = threading.Thread(target=self._main, name="kvorum", daemon=True)
         self._thread.start()
 
@@ -134,7 +107,7 @@ class Runtime:
     async def _serve(self) -> None:
         await self._stop.wait()
         await self.session.close()
-        # Requests now end by themselves, with errors that say whether they may have been applied.
+        # The requests have now ended, and their tasks pass on whether they may have been applied.
         tasks = asyncio.all_tasks() - {asyncio.current_task()}
         if tasks:
             await asyncio.wait(tasks, timeout=0.1)
@@ -170,11 +143,8 @@ class Runtime:
 
     async def run_async(self, work: Work[T], *, opens: bool = False) -> T:
         """Like run, but suspends the calling task."""
-        loop = asyncio.get_running_loop()
-        outbox = self._outbox
-        if outbox is None or outbox.loop is not loop:
-            outbox = self._outbox = _Mailbox(loop)
-        done = loop.create_future()
+        outbox = self._mailboxes.current()
+        done = outbox.loop.create_future()
 
         def resolve() -> None:
             if not done.done():
@@ -187,7 +157,7 @@ class Runtime:
         except asyncio.CancelledError:
             self.post(job.abandon)
             if opens and job in self.jobs:
-                done = loop.create_future()
+                done = outbox.loop.create_future()
                 await asyncio.wait([done], timeout=CLEANUP_WAIT)
             raise
         return job.result()

@@ -18,7 +18,8 @@ from ._encoding import (
 )
 from ._errors import Compacted, CompareFailed, Error
 from ._model import Entry, Listing, entry_from_headers, parse_entry
-from ._session import SLOW_PATIENCE, Session, StorePin
+from ._sender import SLOW_PATIENCE
+from ._session import Session, StorePin
 from ._txn import Compare, Delete, Get, LeaseRef, Operation, Put, TxnResult, is_write, lifetime, txn_message
 
 # A list whose revision is compacted before its last page is read starts again, this many times at most.

@@ -6,7 +6,7 @@ The connection is not on the caller's event loop, so leases are renewed even whi
 import asyncio
 import contextlib
 import itertools
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable
 from contextlib import AbstractAsyncContextManager
 from functools import partial
 from types import TracebackType
@@ -209,8 +209,10 @@ class Client:
     def __init__(self, settings: Settings) -> None:
         self._runtimes = Runtimes(settings)
 
-    def _run(self, work: Work[T]) -> Awaitable[T]:
-        return self._runtimes.current().run_async(work)
+    @property
+    def _session(self) -> Session:
+        """Calls that only send requests run in the caller's task. That saves a task in the client's thread."""
+        return self._runtimes.current().session
 
     async def _open(self, handle: Callable[[Runtime, T], C], work: Callable[[Runtime], Work[T]]) -> C:
         runtime = self._runtimes.current()
@@ -218,7 +220,7 @@ class Client:
 
     async def get(self, key: Data, *, revision: int | None = None) -> Entry | None:
         """Returns a key, now or at an earlier revision. Returns None if the key does not exist."""
-        return await self._run(lambda session: _store.get(session, key, revision))
+        return await _store.get(self._session, key, revision)
 
     async def list(
         self,
@@ -230,7 +232,7 @@ class Client:
         keys_only: bool = False,
     ) -> Listing:
         """Returns the keys that start with a prefix and sort after `after`, all as of one revision."""
-        return await self._run(lambda session: _store.list_prefix(session, prefix, after, limit, revision, keys_only))
+        return await _store.list_prefix(self._session, prefix, after, limit, revision, keys_only)
 
     async def put(
         self,
@@ -246,7 +248,7 @@ class Client:
 
         With `if_revision`, raises CompareFailed unless that is the key's mod revision, or 0 for a missing key.
         """
-        return await self._run(lambda session: _store.put(session, key, value, ttl, lease, if_revision, note))
+        return await _store.put(self._session, key, value, ttl, lease, if_revision, note)
 
     async def update(
         self,
@@ -273,11 +275,11 @@ class Client:
 
     async def delete(self, key: Data, *, if_revision: int | None = None, note: str | None = None) -> bool:
         """Deletes a key, and returns whether it existed."""
-        return await self._run(lambda session: _store.delete(session, key, if_revision, note))
+        return await _store.delete(self._session, key, if_revision, note)
 
     async def delete_prefix(self, prefix: Data, *, note: str | None = None) -> int:
         """Deletes all keys that start with a prefix, which must not be empty. Returns their number."""
-        return await self._run(lambda session: _store.delete_prefix(session, prefix, note))
+        return await _store.delete_prefix(self._session, prefix, note)
 
     async def txn(
         self,
@@ -289,7 +291,7 @@ class Client:
     ) -> TxnResult:
         """Runs `then` if all conditions hold, and `otherwise` if not, atomically."""
         message = txn_message(when, then, otherwise)
-        return await self._run(lambda session: _store.txn(session, message, note))
+        return await _store.txn(self._session, message, note)
 
     def watch(
         self, prefix: Data, *, exact: bool = False, initial: bool = False, after: int | None = None
@@ -325,7 +327,7 @@ class Client:
 
     async def leader(self, name: Data) -> Entry | None:
         """Returns the entry of an election's leader, whose create revision is its fence, or None."""
-        return await self._run(lambda session: _hold.leader(session, name))
+        return await _hold.leader(self._session, name)
 
     async def observe(self, name: Data) -> AsyncIterator[Entry | None]:
         """Yields the leader now, and the newest one after each change, until the client is closed."""
@@ -333,7 +335,7 @@ class Client:
         while True:
             yield leader
             try:
-                leader = await self._run(partial(_hold.next_leader, name=name, known=leader))
+                leader = await _hold.next_leader(self._session, name, leader)
             except Closed:
                 return
 
@@ -357,7 +359,7 @@ def connect(servers: str | Iterable[str] = DEFAULT_SERVERS, **options: Unpack[Op
 
 async def _connect(client: Client) -> Client:
     try:
-        await client._run(Session.connected)
+        await client._runtimes.current().run_async(Session.connected)
     except BaseException:
         await client.close()
         raise

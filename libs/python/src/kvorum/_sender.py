@@ -1,0 +1,278 @@
+"""The attempts of requests, which are repeated until they are answered.
+
+A request has no task and no timer of its own, because those would cost more than sending it. One task sends all
+attempts, and looks at all requests when the earliest of them is due.
+"""
+
+import asyncio
+import contextlib
+import itertools
+import json
+import math
+from collections import deque
+from collections.abc import Callable
+from typing import NamedTuple
+
+from nats.aio.client import Client as Nats
+from nats.aio.msg import Msg
+
+from ._clock import LONGEST_SLEEP, backoff, now
+from ._encoding import Json, duration_text, parse_duration
+from ._errors import TEMPORARY, Closed, Error, Overloaded, Timeout, TooLarge, Unavailable, fresh, from_reply
+from ._link import Link
+from ._mailbox import Mailbox
+from ._options import Settings
+
+# An unanswered request is sent again after this time, which doubles up to the longest.
+FIRST_PATIENCE = 0.5
+LONGEST_PATIENCE = 4.0
+# The patience for a request whose reply may be large or slow.
+SLOW_PATIENCE = 2.0
+# At most this many calls are in flight. Further ones wait, so that retries cannot multiply a large burst.
+WINDOW = 256
+# A node replies within this time unless the request names another.
+NODE_TIMEOUT = 4.0
+# A node's own limit for a message. Only a lower limit, that of a hub, needs to be sent with requests.
+NODE_MAX_PAYLOAD = 8 << 20
+# Requests that are due within this time of each other share one scan.
+SCAN_INTERVAL = 0.01
+
+# All attempts of a write get the same of these errors, because the store remembers it or the request is invalid.
+# Any other error says nothing about an attempt that is still unanswered.
+_FINAL_KINDS = frozenset(
+    {"compare_failed", "lease_not_found", "not_held", "already_held", "lease_exists"}
+    | {"bad_request", "bad_key", "duplicate_key", "too_large", "too_many_ops"}
+)
+
+
+class Reply(NamedTuple):
+    data: bytes
+    headers: dict[str, str]
+    sent: float  # When the attempt that got this reply was sent.
+
+    def json(self) -> Json:
+        message: Json = json.loads(self.data)
+        return message
+
+
+class Call:
+    """One request. A late reply to any of its attempts is accepted.
+
+    After it is submitted, the caller's thread only waits for `future` and may cancel it.
+    """
+
+    outcome: Reply | Exception | None = None
+    queued = False  # It had to wait for a place in the window.
+    unknown = False  # An attempt was answered, but with an unknown outcome.
+    cause: Error | None = None  # The last temporary error.
+    failures = 0
+    connection: Nats | None = None  # The connection of the latest attempt.
+    latest = ""  # Its reply subject.
+    due = 0.0  # When to send the next attempt.
+
+    def __init__(
+        self,
+        subject: str,
+        body: bytes,
+        headers: dict[str, str],
+        write: bool,
+        patience: float,
+        deadline: float,
+        windowed: bool,
+        caller: Mailbox,
+    ) -> None:
+        self.subject = subject
+        self.body = body
+        self.headers = headers
+        self.write = write
+        self.patience = patience
+        self.deadline = deadline
+        self.windowed = windowed
+        self.caller = caller
+        self.future: asyncio.Future[None] = caller.loop.create_future()
+        self.unanswered: dict[str, float] = {}  # The time of sending, by reply subject.
+
+    @property
+    def in_doubt(self) -> bool:
+        return self.unknown or bool(self.unanswered)
+
+    def resume_caller(self) -> None:
+        if not self.future.done():
+            self.future.set_result(None)
+
+
+class Sender:
+    """Takes each call to its outcome. Any thread may call `submit`; the rest runs in the client's thread."""
+
+    def __init__(self, settings: Settings, mailbox: Mailbox, on_connect: Callable[[], None]) -> None:
+        self.link = Link(settings, self._on_reply, self._on_connect)
+        self._mailbox = mailbox
+        self._notify_connect = on_connect
+        self._closed = False
+        self._submitted: deque[Call] = deque()
+        self._queued: deque[Call] = deque()  # These wait for a place in the window.
+        self._active: dict[Call, None] = {}  # An ordered set, so that calls are repeated in their order.
+        self._ready: deque[Call] = deque()  # The active calls that may have to be sent or ended now.
+        self._attempts: dict[str, Call] = {}
+        self._free = WINDOW
+        self._next_scan = math.inf
+        self._wake = asyncio.Event()
+        self._numbers = itertools.count()
+
+    def start(self) -> None:
+        self.link.start()
+        self._task = asyncio.create_task(self._run())
+
+    async def close(self) -> None:
+        self._closed = True
+        self._wake.set()
+        self._refuse_submitted()
+        while self._active:  # Each call that ends makes a queued one active.
+            for call in list(self._active):
+                self._finish(call, Closed("the client is closed"))
+        await self.link.close()
+        await self._task
+
+    def submit(self, call: Call) -> None:
+        self._submitted.append(call)
+        # close sets the flag before it empties the queue, so one of the two threads ends the call.
+        if self._closed:
+            self._refuse_submitted()
+        else:
+            self._mailbox.post(self._wake.set)
+
+    def _refuse_submitted(self) -> None:
+        with contextlib.suppress(IndexError):
+            while True:
+                call = self._submitted.popleft()
+                call.outcome = Closed("the client is closed")
+                call.caller.post(call.resume_caller)
+
+    async def _run(self) -> None:
+        while not self._closed:
+            timer = self._mailbox.loop.call_later(min(self._next_scan - now(), LONGEST_SLEEP), self._wake.set)
+            await self._wake.wait()
+            timer.cancel()
+            self._wake.clear()
+            if now() >= self._next_scan:
+                self._next_scan = math.inf
+                self._ready.extend(self._active)
+            while self._submitted and not self._closed:
+                self._admit(self._submitted.popleft())
+            while self._ready:
+                call = self._ready.popleft()
+                try:
+                    if call.outcome is None:
+                        await self._step(call)
+                except Exception as error:
+                    self._finish(call, error)
+
+    def _admit(self, call: Call) -> None:
+        """A queued call needs no timer: the calls before it have earlier deadlines, and make room by then."""
+        if call.windowed and self._free == 0:
+            call.queued = True
+            self._queued.append(call)
+        else:
+            self._free -= call.windowed
+            self._active[call] = None
+            self._ready.append(call)
+
+    def _finish(self, call: Call, outcome: Reply | Exception) -> None:
+        if isinstance(outcome, Error):
+            outcome.maybe_applied = call.write and call.in_doubt and outcome.kind not in _FINAL_KINDS
+            if outcome.maybe_applied:
+                outcome.args = (f"{outcome}; the write may have been applied",)
+        call.outcome = outcome
+        call.caller.post_from(self._mailbox.loop, call.resume_caller)
+        del self._active[call]
+        for inbox in call.unanswered:
+            del self._attempts[inbox]
+        self._free += call.windowed
+        if self._queued and self._free:
+            self._admit(self._queued.popleft())
+            self._wake.set()
+
+    async def _step(self, call: Call) -> None:
+        """Sends an attempt if one is due, and raises if the call has to end. This never suspends."""
+        if call.future.cancelled():
+            raise Closed("the call was interrupted")
+        moment = now()
+        connection = self.link.connection
+        if connection is call.connection and call.latest in call.unanswered and moment >= min(call.due, call.deadline):
+            self.link.suspect()
+            call.patience = max(call.patience, min(2 * call.patience, LONGEST_PATIENCE))
+        if moment >= call.deadline:
+            raise self._expired(call)
+        if connection is not None and (connection is not call.connection or moment >= call.due):
+            await self._send(call, connection, moment)
+        due = call.deadline if connection is None else min(call.due, call.deadline)
+        if due < self._next_scan:
+            self._next_scan = min(self._next_scan, max(due, moment + SCAN_INTERVAL))
+
+    async def _send(self, call: Call, connection: Nats, moment: float) -> None:
+        headers = call.headers
+        if call.patience >= SLOW_PATIENCE or call.deadline - moment < NODE_TIMEOUT:  # Each header costs time.
+            headers["Request-Timeout"] = duration_text(min(call.deadline - moment, 60))
+        limit = connection.max_payload
+        if limit < NODE_MAX_PAYLOAD:
+            headers["Reply-Max-Bytes"] = str(limit)
+        # nats-py does not count the headers, and the server closes the connection for a message above its limit.
+        size = len(call.body) + len("NATS/1.0\r\n\r\n")
+        for name, value in headers.items():
+            size += len(name) + len(value) + len(": \r\n")
+        if size > limit:
+            raise TooLarge(f"the request has {size} bytes; the server accepts messages of {limit}")
+        inbox = f"{self.link.inbox}{next(self._numbers)}"
+        call.connection, call.latest, call.due = connection, inbox, moment + call.patience
+        call.unanswered[inbox] = moment
+        self._attempts[inbox] = call
+        await connection.publish(call.subject, call.body, inbox, headers or None)
+
+    def _expired(self, call: Call) -> Error:
+        cause = self.link.error if self.link.connection is None else call.cause
+        if cause is not None and not (call.in_doubt and isinstance(cause, TEMPORARY)):
+            return fresh(cause)
+        if call.queued and call.connection is None:
+            return Overloaded(f"the request was not sent: {WINDOW} others of this client are unanswered")
+        reason = cause or self.link.refusal
+        return Timeout(f"no reply to {call.subject}" + (f" (last known cause: {reason})" if reason else ""))
+
+    async def _on_reply(self, message: Msg) -> None:
+        call = self._attempts.pop(message.subject, None)
+        if call is None:
+            return
+        reply = Reply(message.data, message.headers or {}, call.unanswered.pop(message.subject))
+        error = _error_in(reply, call.subject)
+        if error is None:
+            self._finish(call, reply)
+            return
+        call.unknown = call.unknown or error.maybe_applied
+        if not isinstance(error, TEMPORARY):
+            self._finish(call, error)
+            return
+        call.cause = error
+        call.failures += 1
+        if message.subject == call.latest:
+            pause = backoff(call.failures, min(call.patience, 1.0))
+            call.due = now() + max(pause, parse_duration(reply.headers.get("Kv-Retry-After", "")))
+            self._ready.append(call)
+            self._wake.set()
+
+    def _on_connect(self) -> None:
+        self._next_scan = 0
+        self._wake.set()
+        self._notify_connect()
+
+
+def _error_in(reply: Reply, subject: str) -> Error | None:
+    kind = reply.headers.get("Kv-Error")
+    if kind is not None:
+        try:
+            return from_reply(kind, reply.json())
+        except (ValueError, AttributeError):  # Whatever has answered does not speak the protocol.
+            return from_reply("internal", {"message": f"the reply to {subject} has the error {kind} and no valid body"})
+    if reply.headers.get("Status") != "503":
+        return None
+    if subject.endswith(("kv.sync", "kv.history")):
+        return Unavailable(f"nothing answers {subject}: check that the watch fan-out, kvorum-watch, is running")
+    return Unavailable(f"nothing answers {subject}: check that the cluster has a leader, and the subject prefix")

@@ -1,0 +1,59 @@
+"""What the package does with private members of nats-py. These tests must pass before its version bound is raised."""
+
+import asyncio
+import base64
+import os
+import socket
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import nkeys
+import pytest
+from conftest import NONCE, PATIENCE, accept
+
+import kvorum
+from kvorum import _link
+
+pytestmark = pytest.mark.usefixtures("patient_link")
+
+SEED = nkeys.encode_seed(bytes(32), nkeys.PREFIX_BYTE_USER)
+
+
+def test_signatures_are_in_url_safe_base64(tmp_path: Path) -> None:
+    signature = nkeys.from_seed(bytearray(SEED)).sign(NONCE)
+    assert base64.b64encode(signature) != base64.urlsafe_b64encode(signature)
+    (tmp_path / "seed").write_bytes(SEED)
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
+        accepted = pool.submit(accept, listener)
+        kvorum.connect(f"127.0.0.1:{listener.getsockname()[1]}", timeout=PATIENCE, nkey_file=tmp_path / "seed").close()
+        connection, login = accepted.result()
+        connection.close()
+    assert login["sig"] == base64.urlsafe_b64encode(signature).decode().rstrip("=")
+
+
+def test_a_hung_connection_leaves_no_socket_or_task() -> None:
+    async def ignore(_: object) -> None:
+        pass
+
+    async def main(listener: socket.socket) -> None:
+        accepted = asyncio.get_running_loop().run_in_executor(None, accept, listener)
+        client = _link._Client()
+        await client.connect(f"127.0.0.1:{listener.getsockname()[1]}", pending_size=0, connect_timeout=PATIENCE)
+        connection, _ = await accepted
+        await client.subscribe("replies", cb=ignore)
+        await client.publish("large", bytes(32 << 20))  # This is more than the buffers of the sockets take.
+        await asyncio.sleep(0)  # The flusher of nats-py takes the message, and waits for the socket.
+        assert client.pending_data_size == 0
+        await client.publish("unsent")
+        # A forked child has such a copy of the socket.
+        with connection, socket.socket(fileno=os.dup(client._transport._io_writer.get_extra_info("socket").fileno())):
+            await _link._discard(client)
+            received = 0
+            while chunk := connection.recv(1 << 20):
+                received += len(chunk)
+        assert received < 32 << 20
+        others = asyncio.all_tasks() - {asyncio.current_task()}
+        assert all(task.cancelling() for task in others)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        asyncio.run(main(listener))

@@ -1,0 +1,93 @@
+"""Many calls at once, and what becomes of them without replies."""
+
+import asyncio
+import socket
+from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from conftest import PATIENCE, accept
+
+import kvorum
+from kvorum import _sender
+
+
+def test_more_calls_than_the_window_from_several_loops(kvorum_url: str) -> None:
+    async def write(kv: kvorum.aio.Client) -> list[int]:
+        return await asyncio.gather(*(kv.put("/k", "") for _ in range(_sender.WINDOW)))
+
+    async def main() -> None:
+        async with kvorum.aio.connect(kvorum_url, timeout=PATIENCE) as kv:
+            first, second = await asyncio.gather(write(kv), asyncio.to_thread(asyncio.run, write(kv)))
+            assert len({*first, *second}) == (await kv.get("/k")).version == 2 * _sender.WINDOW
+
+    asyncio.run(main())
+
+
+Scenario = Callable[[kvorum.aio.Client, Callable[[], Awaitable[str]]], Awaitable[None]]
+
+
+@pytest.fixture
+def without_replies(monkeypatch: pytest.MonkeyPatch, patient_link: None) -> Callable[[Scenario], None]:
+    """Runs a scenario with a window of two calls. Its second argument waits for the subject of the next attempt."""
+    monkeypatch.setattr(_sender, "WINDOW", 2)
+
+    async def run(scenario: Scenario) -> None:
+        with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
+            accepted = pool.submit(accept, listener)
+            async with kvorum.aio.connect(f"127.0.0.1:{listener.getsockname()[1]}", timeout=PATIENCE) as kv:
+                connection, _ = accepted.result()
+                with connection, connection.makefile() as lines:
+                    subjects = (line.split()[1] for line in lines if line.startswith("HPUB "))
+                    await scenario(kv, lambda: asyncio.to_thread(next, subjects))
+
+    return lambda scenario: asyncio.run(run(scenario))
+
+
+def test_close_tells_sent_writes_from_queued_ones(without_replies: Callable[[Scenario], None]) -> None:
+    async def scenario(kv: kvorum.aio.Client, attempt: Callable[[], Awaitable[str]]) -> None:
+        writes = asyncio.gather(*(kv.put(f"/{name}", "") for name in "abcde"), return_exceptions=True)
+        while await attempt() != "kv.put.b":
+            pass
+        assert await attempt() in ("kv.put.a", "kv.put.b")
+        await kv.close()
+        assert {type(error) for error in await writes} == {kvorum.Closed}
+        assert [error.maybe_applied for error in await writes] == [True, True, False, False, False]
+        with pytest.raises(kvorum.Closed):
+            await kv.get("/a")
+
+    without_replies(scenario)
+
+
+def test_a_cancelled_write_is_not_sent_again(without_replies: Callable[[Scenario], None]) -> None:
+    async def scenario(kv: kvorum.aio.Client, attempt: Callable[[], Awaitable[str]]) -> None:
+        writes = [asyncio.create_task(kv.put(f"/{name}", "")) for name in "abcd"]
+        await attempt()
+        for write in writes[2], writes[0]:
+            write.cancel()
+        before = set()
+        while (subject := await attempt()) != "kv.put.d":
+            before.add(subject)
+        assert "kv.put.c" not in before
+        assert {await attempt(), await attempt()} <= {"kv.put.b", "kv.put.d"}
+        for write in writes:
+            write.cancel()
+
+    without_replies(scenario)
+
+
+def test_a_queued_call_that_expires_was_not_sent(without_replies: Callable[[Scenario], None]) -> None:
+    async def scenario(kv: kvorum.aio.Client, attempt: Callable[[], Awaitable[str]]) -> None:
+        sent = [asyncio.create_task(kv.put(f"/{name}", "")) for name in "ab"]
+        await attempt()
+        kv._session.timeout = 0  # Only the queued call gets a short timeout.
+        queued = asyncio.create_task(kv.put("/c", ""))
+        await asyncio.sleep(0)
+        await kv._runtimes.current().run_async(lambda _: asyncio.sleep(0))  # The client's thread has queued it now.
+        for write in sent:
+            write.cancel()
+        with pytest.raises(kvorum.Overloaded, match="not sent") as refused:
+            await queued
+        assert not refused.value.maybe_applied
+
+    without_replies(scenario)
