@@ -14,7 +14,7 @@ const PING_TIMEOUT = 500;
 const CONNECT_TIMEOUT = 2000;
 const LONGEST_TIMEOUT = 16_000;
 
-export type Dial = (options: ConnectionOptions) => Promise<NatsConnection>;
+export type Dial = (options: ConnectionOptions, signal: AbortSignal) => Promise<NatsConnection>;
 type Handler = (message: Msg) => void;
 
 interface Listener {
@@ -55,7 +55,7 @@ export class Link {
     this.#suspect.raise();
   }
 
-  /** nats.js cannot abort an attempt to connect. This does not wait for one, which is closed when it ends. */
+  /** This does not wait for an attempt to connect, because a DNS lookup cannot be aborted, nor a WebSocket of nats.js. */
   async close(): Promise<void> {
     const connected = this.#nats !== undefined;
     this.#stop.abort();
@@ -93,7 +93,7 @@ export class Link {
       try {
         if (attempts >= servers.length) await sleep(backoff(attempts / servers.length, 1000), signal);
         attempts++;
-        nats = await this.dial({ ...server.nats, timeout, reconnect: false, ignoreClusterUpdates: true, pingInterval: 10_000 });
+        nats = await this.dial({ ...server.nats, timeout, reconnect: false, ignoreClusterUpdates: true, pingInterval: 10_000 }, signal);
         signal.throwIfAborted();
         failures.clear();
         const connectedAt = now();

@@ -1,7 +1,7 @@
 // The entry point for Node.
 
-import { connect as dial } from "@nats-io/transport-node";
 import { Kvorum } from "./client.js";
+import { dial } from "./dial.js";
 import { type ConnectOptions, parseSettings } from "./options.js";
 import { Session } from "./session.js";
 

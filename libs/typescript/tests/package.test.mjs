@@ -166,6 +166,14 @@ test("a wrong address names its cause", async () => {
   await assert.rejects(connect(url, { tls: {}, timeout: PATIENCE }), { kind: "tls" });
 });
 
+test("a server that hangs is left with no connection", async () => {
+  const server = createServer((socket) => socket.resume().on("error", () => undefined)).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  // The first attempt times out, and the second is aborted.
+  await assert.rejects(connect(`127.0.0.1:${server.address().port}`, { timeout: 2300 }), { kind: "unavailable", message: /does not answer/ });
+  await once(server.close(), "close");
+});
+
 test("every login, with TLS", async (t) => {
   const flags = ["--nodes=1", "--fanouts=0", "--client-port=0", "--etcd-port=0", "--console-port=0", "--secure", "--data-dir=secure"];
   const node = spawn(program, ["dev", ...flags], { stdio: ["ignore", "pipe", "inherit"] });
