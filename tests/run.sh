@@ -93,7 +93,7 @@ if selected lint || selected integration; then
 		phase lint "Python: ruff and mypy" '
 			cd libs/python
 			for check in check "format --check"; do
-				"$KVORUM_TEST_PYTHON" -m ruff $check --no-cache --config pyproject.toml src tests ../../tests/conformance/drivers
+				"$KVORUM_TEST_PYTHON" -m ruff $check --no-cache --config pyproject.toml src tests bench ../../tests/conformance/drivers
 			done
 			"$KVORUM_TEST_PYTHON" -m mypy --strict --cache-dir /dev/null src'
 	else

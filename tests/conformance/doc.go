@@ -16,6 +16,8 @@
 //
 //	eval "$(sh tests/conformance/install-examples.sh /tmp/examples c java rust)"
 //
+// bench.sh measures the installed packages, for "make bench-clients".
+//
 // # The protocol of a driver
 //
 // A driver reads one JSON command per line, runs commands concurrently, and writes JSON replies with
