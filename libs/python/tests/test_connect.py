@@ -15,6 +15,7 @@ import pytest
 from conftest import PATIENCE, command, program, until
 
 import kvorum
+from kvorum import _link
 
 
 class Secure:
@@ -125,3 +126,9 @@ def test_bad_options(kvorum_url: str, options: dict[str, Any]) -> None:
     with pytest.raises(kvorum.BadRequest) as refused:
         kvorum.connect(**{"servers": kvorum_url, **options})
     assert "secret" not in str(refused.value)
+
+
+def test_a_quick_server_resets_the_patience_with_pings(kvorum_client: kvorum.Client) -> None:
+    link = kvorum_client._runtimes.current().session.link
+    link._ping_timeout = _link.LONGEST_TIMEOUT  # Several servers in a row have hung.
+    until(lambda: link._ping_timeout == _link.PING_TIMEOUT)

@@ -141,23 +141,31 @@ export class Link {
 
   /** Returns when the connection is broken, or the server hangs. */
   async #monitor(nats: NatsConnection): Promise<void> {
-    const connectedAt = now();
-    do {
-      await this.#suspect.wait(Infinity, this.#stop.signal);
-      if (now() - connectedAt > 2 * LONGEST_TIMEOUT) this.#pingTimeout = PING_TIMEOUT;
-    } while (!nats.isClosed() && (await this.#responds(nats)));
+    while (!nats.isClosed()) {
+      const probeAt = this.#pingTimeout > PING_TIMEOUT ? now() + 1000 : Infinity;
+      if (await this.#suspect.wait(probeAt, this.#stop.signal)) {
+        if (!(await this.#responds(nats))) break;
+      } else if (await this.#ping(nats, PING_TIMEOUT)) {
+        // The network is not slow. Without this, a few hung servers in a row would cost the client its locks.
+        this.#pingTimeout = PING_TIMEOUT;
+      }
+    }
     if (!nats.isClosed()) this.#pingTimeout = Math.min(2 * this.#pingTimeout, LONGEST_TIMEOUT);
   }
 
   /** The second ping keeps a stall of this process from being blamed on the server. */
   async #responds(nats: NatsConnection): Promise<boolean> {
     const received = nats.stats().inMsgs;
-    const pong = new Wakeup();
     for (let ping = 0; ping < 2 && !nats.isClosed(); ping++) {
-      nats.flush().then(pong.raise, pong.raise);
-      if (await pong.wait(now() + this.#pingTimeout, this.#stop.signal)) return !nats.isClosed();
+      if (await this.#ping(nats, this.#pingTimeout)) return true;
     }
     return !nats.isClosed() && nats.stats().inMsgs !== received;
+  }
+
+  async #ping(nats: NatsConnection, timeout: number): Promise<boolean> {
+    const pong = new Wakeup();
+    nats.flush().then(pong.raise, pong.raise);
+    return (await pong.wait(now() + timeout, this.#stop.signal)) && !nats.isClosed();
   }
 }
 

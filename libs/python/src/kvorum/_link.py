@@ -176,25 +176,33 @@ class Link:
 
     async def _monitor(self, client: Nats) -> None:
         """Returns when the connection is broken, or the server hangs."""
-        connected_at = now()
+        self._suspect.clear()
         while client.is_connected:
-            self._suspect.clear()
-            if await wait_until(self._suspect, now() + 1) and not await self._responds(client):
-                if client.is_connected:
-                    self._ping_timeout = min(2 * self._ping_timeout, LONGEST_TIMEOUT)
-                return
-            if now() - connected_at > 2 * LONGEST_TIMEOUT:
+            if await wait_until(self._suspect, now() + 1):
+                self._suspect.clear()
+                if not await self._responds(client):
+                    if client.is_connected:
+                        self._ping_timeout = min(2 * self._ping_timeout, LONGEST_TIMEOUT)
+                    return
+            elif self._ping_timeout > PING_TIMEOUT and await _ping(client, PING_TIMEOUT):
+                # The network is not slow. Without this, a few hung servers in a row would cost the client its locks.
                 self._ping_timeout = PING_TIMEOUT
 
     async def _responds(self, client: Nats) -> bool:
         """The second ping keeps a stall of this process from being blamed on the server."""
         received = client.stats["in_msgs"]
         for _ in range(2):
-            with contextlib.suppress(TimeoutError, nats.errors.Error):
-                async with asyncio.timeout(self._ping_timeout):
-                    await client.flush(2 * int(LONGEST_TIMEOUT))
+            if await _ping(client, self._ping_timeout):
                 return True
         return bool(client.stats["in_msgs"] != received)
+
+
+async def _ping(client: Nats, timeout: float) -> bool:
+    with contextlib.suppress(TimeoutError, nats.errors.Error):
+        async with asyncio.timeout(timeout):
+            await client.flush(2 * int(LONGEST_TIMEOUT))
+        return True
+    return False
 
 
 async def _discard(client: Nats) -> None:
