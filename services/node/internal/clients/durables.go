@@ -13,19 +13,23 @@ import (
 // by up to a day, and count as watches meanwhile. So those without a client are listed like
 // connections, and an operator removes one by closing it.
 type durables struct {
-	mu       sync.Mutex
-	last     uint64 // the number of the newest
+	mu sync.Mutex
+	// last is the highest number that a consumer has had. Numbers are not reused, so an id from an
+	// old list cannot remove another consumer.
+	last     uint64
 	byNumber map[uint64]durable
 }
 
+// durable has the arguments of ListDurable.
 type durable struct {
 	principal, name string
 	idle            func() time.Duration
 	remove          func()
 }
 
-// ListDurable has a durable consumer listed until unlist is called. idle returns for how long it has
-// had no client, or 0. remove deletes it.
+// ListDurable includes a durable consumer in the list of clients until unlist is called. idle returns
+// for how long the consumer has had no client, or 0 if it has one. remove deletes the consumer. The
+// ledger holds no lock while it calls them.
 func (l *Ledger) ListDurable(principal, name string, idle func() time.Duration, remove func()) (unlist func()) {
 	d := &l.durables
 	d.mu.Lock()

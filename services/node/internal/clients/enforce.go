@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/protocol/usage"
-	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
@@ -17,23 +16,24 @@ const administratorVisit = 10 * time.Second
 
 // enforcement is what Run remembers of a user between two inspections.
 type enforcement struct {
-	// admitted has the subscriptions to events of each connection, as of the last time that the user
-	// was within its limits. A connection with more has caused the excess.
+	// admitted has the number of watches of each connection, by its id, as of the last time that the
+	// user was within its limits. A connection that now has more has caused the excess. It is nil
+	// until the user has been within its limits once.
 	admitted map[uint64]int64
-	// silence is the check that began when the user was found above a limit.
+	// silence is the search for dead connections that began when the user was found above a limit.
+	// It is nil while the user is within its limits.
 	silence natsbus.SilenceCheck
 }
 
-func (a *account) administrator() bool { return slices.Contains(a.user.GetRoles(), auth.Root) }
-
-// AdmitConnection is for natsbus.ClientBus.LimitConnections.
+// AdmitConnection reports whether a principal with so many open connections may have another. An
+// administrator always may, and Run closes that connection after administratorVisit.
 func (l *Ledger) AdmitConnection(principal string, open int) bool {
 	a := l.current().of(principal)
 	limit := a.limits().GetConnections()
 	return limit == 0 || int64(open) < limit || a.administrator()
 }
 
-// RefusedConnection is for natsbus.ClientBus.OnConnectionLimit.
+// RefusedConnection counts a connection that the NATS server has refused for its user's limit.
 func (l *Ledger) RefusedConnection(principal string) {
 	a := l.current().of(principal)
 	a.throttle(limitConnections, 1)
@@ -59,16 +59,26 @@ func (l *Ledger) Run(ctx context.Context) {
 	}
 }
 
-// enforce ends what exceeds a limit, and reports whether any user has one. It ends nothing before the
-// user's dead connections are gone, because they may be the whole excess.
+// enforce inspects each user that has a limit of connections or watches, and reports whether there is any.
+//
+// Dead connections may be the whole excess, so it ends nothing before they are gone. For example, a
+// user has a limit of 10 watches, and reconnects with 8 after a network outage:
+//
+//  1. An inspection finds 16 watches on the old and the new connection, and starts a silence check.
+//  2. The next inspections do nothing, because the check is running.
+//  3. The check closes the old connection. The next inspection finds 8 watches, and settles.
+//
+// If both connections had answered, step 3 would have found 16 watches and closed the new connection.
 func (l *Ledger) enforce() bool {
+	// checked is determined before the connections are listed, so the list has none that a finished check has closed.
 	limited, checked := map[string]*account{}, map[string]bool{}
 	for principal, a := range l.current().accounts {
 		if a.limits().GetConnections() == 0 && a.limits().GetWatches() == 0 {
 			a.enforcement = enforcement{}
 			continue
 		}
-		limited[principal], checked[principal] = a, a.silence != nil && a.silence.Done()
+		limited[principal] = a
+		checked[principal] = a.silence != nil && a.silence.Done()
 	}
 	if len(limited) == 0 {
 		return false
@@ -103,14 +113,16 @@ func (a *account) settle(all []natsbus.Traffic) {
 	a.watches.subscriptions.Store(subscriptions(all))
 }
 
-// fitConnections separates the newest connections above the limit from the others.
+// fitConnections separates the newest connections above the user's limit from the others. all has
+// the oldest client first. Leaf links do not count.
 func (a *account) fitConnections(all []natsbus.Traffic) (kept, closing []natsbus.Traffic) {
 	limit, open := a.limits().GetConnections(), int64(0)
 	for _, c := range all {
 		if !c.Leaf {
 			open++
 		}
-		if c.Leaf || limit == 0 || open <= limit || a.administrator() && time.Since(c.Start) < administratorVisit {
+		visiting := a.administrator() && time.Since(c.Start) < administratorVisit
+		if c.Leaf || limit == 0 || open <= limit || visiting {
 			kept = append(kept, c)
 		} else {
 			closing = append(closing, c)
@@ -141,6 +153,11 @@ func (a *account) excessWatches(all []natsbus.Traffic) int64 {
 // The NATS server cannot refuse a subscription, so the connections that have added some are closed first.
 // An excess remains only if the limit was lowered. That is taken from whoever has the most watches: a
 // connection, or the consumers.
+//
+// For example, connections A and B have 6 and 3 watches, and the user has 4 consumers and a limit of 13.
+// If B adds 2 watches, B is closed, although A has more. If instead the limit is lowered to 11, A is
+// closed, because it has more watches than there are consumers. With 8 consumers and a limit of 15,
+// both connections would stay, and the 2 newest consumers would end.
 func (l *Ledger) enforceWatches(a *account, all []natsbus.Traffic) (kept []natsbus.Traffic) {
 	added := func(c natsbus.Traffic) int64 {
 		if a.admitted == nil { // the limit is new
@@ -153,7 +170,9 @@ func (l *Ledger) enforceWatches(a *account, all []natsbus.Traffic) (kept []natsb
 		return cmp.Or(cmp.Compare(added(y), added(x)), cmp.Compare(y.Watches, x.Watches), cmp.Compare(y.ID, x.ID))
 	})
 	for _, c := range all {
-		if c.Leaf || excess <= 0 || added(c) == 0 && c.Watches <= a.watches.consumerCount() && excess <= a.watches.consumerCount() {
+		consumers := a.watches.consumerCount()
+		consumersPay := added(c) == 0 && c.Watches <= consumers && excess <= consumers
+		if c.Leaf || excess <= 0 || consumersPay {
 			kept = append(kept, c)
 			continue
 		}

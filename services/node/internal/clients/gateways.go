@@ -15,28 +15,40 @@ import (
 )
 
 const (
-	// reportKept is how long the report of a gateway counts.
+	// reportKept is how long the report of a gateway counts. A gateway sends one every usage.Interval.
 	reportKept = 3 * usage.Interval
-	// trustedMax and untrustedMax bound the reports of each kind, and perUserMax the untrusted ones of one user.
+	// A node keeps at most trustedMax trusted reports and untrustedMax others. Of the latter, one user
+	// can have perUserMax.
 	trustedMax, untrustedMax, perUserMax = 128, 32, 8
 )
 
-// report is the last one of a gateway.
+// report is the last report of a gateway. Nodes exchange its exported fields as part of a Sample.
 type report struct {
 	Report *kvpb.GatewayRequest
-	// Trusted: the sender may speak for all users. Otherwise it is a user, such as that of a hub's link.
+	// Trusted is set if the sender may speak for all users. Otherwise the sender is a user, such as
+	// that of a hub's link, and all rows of the report have that user's name.
 	Trusted bool
-	Age     time.Duration // in a Sample
+	// Age is set only in a Sample, because the clocks of nodes differ.
+	Age time.Duration
 
-	from string
-	at   time.Time
+	from string    // the principal that sent the report
+	at   time.Time // when it arrived
 }
 
-// gateways has what etcd gateways report. They are ordinary clients, so a node cannot ask them.
+// gateways has what etcd gateways report. They are ordinary clients, so a node cannot ask them, and
+// can only put a request into the reply to a report. For example, an operator closes a connection:
+//
+//  1. disconnect enters the connection's id in closing, and waits.
+//  2. take puts the id into the reply to each report of that gateway.
+//  3. The gateway closes the connection, and lists its id as closed in the next report.
+//  4. take removes the id from closing, and passes the outcome to disconnect.
 type gateways struct {
-	mu      sync.Mutex
-	reports map[string]report     // by id
-	closing map[string]chan error // by the id of a connection; each has room for the outcome
+	mu sync.Mutex
+	// reports is indexed by the id of the gateway. It may have old entries until expire is called.
+	reports map[string]report
+	// closing is indexed by the id of a connection. Each channel has room for one outcome, and is
+	// removed from the map when it gets that, so sending never blocks.
+	closing map[string]chan error
 }
 
 // expire drops old reports. g.mu is locked.
@@ -44,6 +56,7 @@ func (g *gateways) expire(now time.Time) {
 	maps.DeleteFunc(g.reports, func(_ string, r report) bool { return now.Sub(r.at) > reportKept })
 }
 
+// current returns the reports that still count, with their ages.
 func (g *gateways) current(now time.Time) (all []report) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -55,11 +68,13 @@ func (g *gateways) current(now time.Time) (all []report) {
 	return all
 }
 
-// Report takes the report of a gateway that has logged in as a principal, and keeps it.
+// Report takes the report of a gateway that has logged in as the principal from. The ledger keeps ask,
+// so the caller must not change it afterwards.
 func (l *Ledger) Report(from string, ask *kvpb.GatewayRequest) (*kvpb.GatewayResponse, error) {
 	t := l.current()
 	r := report{Report: ask, Trusted: t.users == nil || from == auth.Gateway, from: from, at: time.Now()}
-	if name := t.of(from).name; !r.Trusted {
+	if !r.Trusted {
+		name := t.of(from).name
 		for _, u := range ask.Users {
 			u.Name = name
 		}
@@ -73,16 +88,18 @@ func (l *Ledger) Report(from string, ask *kvpb.GatewayRequest) (*kvpb.GatewayRes
 	for _, c := range ask.Connections {
 		c.Kind = usage.KindEtcd
 	}
-	resp := new(kvpb.GatewayResponse)
-	var err error
-	if resp.Close, err = l.gateways.take(r); err != nil || t.users == nil {
+	closing, err := l.gateways.take(r)
+	resp := &kvpb.GatewayResponse{Close: closing}
+	if err != nil || t.users == nil {
 		return resp, err
 	}
 	resp.AuthRevision = t.users.Settings.Revision
 	for _, n := range ask.Throttled {
-		if u := t.users.Users[n.User]; u != nil {
-			t.of(auth.ID(u)).throttle(limitConnections, n.Connections)
-			t.of(auth.ID(u)).throttle(limitWatches, n.Watches)
+		user := t.users.Users[n.User]
+		if user != nil {
+			a := t.of(auth.ID(user))
+			a.throttle(limitConnections, n.Connections)
+			a.throttle(limitWatches, n.Watches)
 		}
 	}
 	return resp, nil
@@ -94,14 +111,17 @@ func (g *gateways) take(r report) (closing []string, err error) {
 	defer g.mu.Unlock()
 	g.expire(r.at)
 	id := r.Report.Id
-	if old, known := g.reports[id]; known && !r.Trusted && old.from != r.from {
+	old, known := g.reports[id]
+	if known && !r.Trusted && old.from != r.from {
 		return nil, api.Errorf(api.KindBadRequest, "another gateway has the id %q", id)
-	} else if !known && !g.hasRoom(r) {
+	}
+	if !known && !g.hasRoom(r) {
 		return nil, api.Errorf(api.KindOverloaded, "too many gateways report to this node")
 	}
 	for connection, outcome := range g.closing {
-		switch host, _, _ := usage.SplitID(connection); {
-		case host != id:
+		host, _, _ := usage.SplitID(connection)
+		switch {
+		case host != id: // the connection belongs to another gateway
 		case slices.Contains(r.Report.Closed, connection):
 			outcome <- nil
 			delete(g.closing, connection)
@@ -112,11 +132,13 @@ func (g *gateways) take(r report) (closing []string, err error) {
 			closing = append(closing, connection)
 		}
 	}
+	// The other fields of the report have been dealt with, and would only take memory.
 	r.Report = &kvpb.GatewayRequest{Id: id, Inbox: r.Report.Inbox, Users: r.Report.Users, Connections: r.Report.Connections}
 	g.reports[id] = r
 	return closing, nil
 }
 
+// hasRoom reports whether the first report of a gateway may be stored. g.mu is locked.
 func (g *gateways) hasRoom(r report) bool {
 	alike, own := 0, 0
 	for _, other := range g.reports {
@@ -148,7 +170,7 @@ func (l *Ledger) Disconnect(ctx context.Context, id string) error {
 		return nil
 	}
 	if host == l.node {
-		for _, c := range l.bus.Traffic(false) { // which has no connection of this process
+		for _, c := range l.bus.Traffic(false) { // the list leaves out the node's own connections
 			if c.ID == number {
 				l.bus.Disconnect(number)
 				return nil
@@ -158,6 +180,7 @@ func (l *Ledger) Disconnect(ctx context.Context, id string) error {
 	return ErrNoConnection(id)
 }
 
+// disconnect asks a gateway to close a connection, and waits until the gateway confirms that or ctx ends.
 func (g *gateways) disconnect(ctx context.Context, gateway, id string) error {
 	outcome := make(chan error, 1)
 	g.mu.Lock()

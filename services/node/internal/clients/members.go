@@ -20,17 +20,19 @@ import (
 // SubjectPeer is where members ask each other about their clients, from cluster version 6 on.
 const SubjectPeer = "clients"
 
-// call asks a member for a sample or, with Close, to close a connection.
+// call is what one member asks another: to close a connection if Close is set, and otherwise for a sample.
 type call struct {
-	User    string        `json:",omitempty"`
-	Close   string        `json:",omitempty"`
-	Timeout time.Duration `json:",omitempty"`
+	User    string        `json:",omitempty"` // limits the sample to one user
+	Close   string        `json:",omitempty"` // the id of the connection
+	Timeout time.Duration `json:",omitempty"` // how long to wait for a gateway to close it
 }
 
+// reply answers a call.
 type reply struct {
 	Sample Sample
-	Err    *api.Error `json:",omitempty"`
+	Err    *api.Error `json:",omitempty"` // why the connection was not closed
 
+	// The caller sets these fields. If lost is set, the member did not answer, and the others are empty.
 	member string
 	lost   bool
 }
@@ -42,13 +44,15 @@ type Members struct {
 	Peers *cluster.Peers
 }
 
-// List returns what the clients of all members that answer before ctx ends cost.
+// List returns the costs of the clients of all members. The response names the members that did not
+// answer before ctx ended.
 func (m Members) List(ctx context.Context, ask *kvpb.ClientsRequest) *kvpb.ClientsResponse {
 	var samples []Sample
 	var unanswered []string
 	replies, n := m.ask(ctx, call{User: ask.User}, m.View.Others())
 	for range n {
-		if r := <-replies; r.lost {
+		r := <-replies
+		if r.lost {
 			unanswered = append(unanswered, r.member)
 		} else {
 			samples = append(samples, r.Sample)
@@ -59,9 +63,10 @@ func (m Members) List(ctx context.Context, ask *kvpb.ClientsRequest) *kvpb.Clien
 	return resp
 }
 
-// Close closes a connection of any member or gateway.
+// Close closes a connection of any member or gateway. The id names the member that has the connection.
+// A gateway may report to any member, so all are asked about its connections.
 func (m Members) Close(ctx context.Context, id string) error {
-	host, _, _ := usage.SplitID(id) // it has been checked
+	host, _, _ := usage.SplitID(id) // the id was validated when the request was parsed
 	others := slices.DeleteFunc(m.View.Others(), func(o *command.Member) bool {
 		return o.Name != strings.TrimSuffix(host, usage.ConsumerSuffix) && !strings.HasSuffix(host, usage.GatewaySuffix)
 	})
@@ -69,7 +74,8 @@ func (m Members) Close(ctx context.Context, id string) error {
 	replies, n := m.ask(ctx, call{Close: id, Timeout: time.Until(deadline)}, others)
 	err := ErrNoConnection(id)
 	for range n {
-		switch r := <-replies; {
+		r := <-replies
+		switch {
 		case r.lost:
 			err = api.Errorf(api.KindTimeout, "%s did not answer, so the connection may still be open", r.member)
 		case r.Err == nil:
@@ -81,12 +87,13 @@ func (m Members) Close(ctx context.Context, id string) error {
 	return err
 }
 
-// ask calls this member and others. The channel gets n replies, and has room for them.
+// ask sends a call to this member and to others at the same time. The channel gets exactly n replies.
+// It has room for all, so the caller may stop reading.
 func (m Members) ask(ctx context.Context, c call, others []*command.Member) (replies chan reply, n int) {
 	replies, n = make(chan reply, len(others)+1), 1
 	go func() { replies <- m.answer(ctx, c) }()
 	for _, other := range others {
-		if other.Name == "" { // a place that is kept for a node
+		if other.Name == "" { // the member has been added, but has not started yet
 			continue
 		}
 		n++
@@ -108,7 +115,7 @@ func (m Members) answer(ctx context.Context, c call) (r reply) {
 	return r
 }
 
-// Answer answers another member. It blocks.
+// Answer answers the call of another member. It blocks for as long as the call takes.
 func (m Members) Answer(ctx context.Context, msg *nats.Msg) {
 	var c call
 	if json.Unmarshal(msg.Data, &c) != nil {

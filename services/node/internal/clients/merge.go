@@ -9,9 +9,10 @@ import (
 
 	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// userTable sums up users by name.
+// userTable has the sum of each user, by name. The Usage of an entry is never nil.
 type userTable map[string]*kvpb.UserUsage
 
 func (t userTable) of(name string) *kvpb.UserUsage {
@@ -29,7 +30,7 @@ func (t userTable) add(rows ...*kvpb.UserUsage) {
 	}
 }
 
-// rows returns the users by name.
+// rows returns the users, sorted by name.
 func (t userTable) rows() []*kvpb.UserUsage {
 	return slices.SortedFunc(maps.Values(t), func(a, b *kvpb.UserUsage) int { return cmp.Compare(a.Name, b.Name) })
 }
@@ -38,6 +39,10 @@ func (t userTable) rows() []*kvpb.UserUsage {
 //
 // Requests are counted twice: by the NATS server or the gateway, which see a batch as one, and by the
 // node that answers, which sees neither events nor what the fan-out answers. The higher count is shown.
+//
+// For example, a client of node 1 sends 10 batches of 20 puts in a second, and node 2 leads. The sample
+// of node 1 has 10 requests for the connection, and that of node 2 has 200 for the sender with the
+// connection's inbox. The list shows 200 requests for the connection and for its user.
 func (l *Ledger) Merge(ask *kvpb.ClientsRequest, samples []Sample) *kvpb.ClientsResponse {
 	users, served, senders := userTable{}, userTable{}, bySender{}
 	var connections []connection
@@ -49,8 +54,9 @@ func (l *Ledger) Merge(ask *kvpb.ClientsRequest, samples []Sample) *kvpb.Clients
 		for _, u := range s.Senders {
 			usage.Add(senders.of(u.Sender), u.Usage)
 		}
-		for _, r := range s.Gateways { // behind a hub, a gateway reports to any node
-			if other, ok := gateways[r.Report.Id]; !ok || r.Trusted && !other.Trusted || r.Trusted == other.Trusted && r.Age < other.Age {
+		for _, r := range s.Gateways {
+			other, known := gateways[r.Report.Id]
+			if !known || r.supersedes(other) {
 				gateways[r.Report.Id] = r
 			}
 		}
@@ -64,21 +70,41 @@ func (l *Ledger) Merge(ask *kvpb.ClientsRequest, samples []Sample) *kvpb.Clients
 	for name, u := range served {
 		usage.Raise(users.of(name).Usage, u.Usage)
 	}
-	if p := l.state(); p.Judge != nil {
-		for name, u := range p.Judge.Users {
-			if leases := p.LeasesOf(u); leases > 0 || users[name] != nil {
-				row := users.of(name)
-				row.Usage.Leases, row.Limits = leases, u.Limits
-			}
-		}
-	}
+	users.setLeasesAndLimits(l.state())
 	limit := int(cmp.Or(ask.Limit, usage.RowsDefault))
 	rows := slices.DeleteFunc(users.rows(), func(u *kvpb.UserUsage) bool { return ask.User != "" && u.Name != ask.User })
 	return &kvpb.ClientsResponse{Users: usage.Costliest(rows, limit), Connections: joinSenders(connections, senders, ask.User, limit)}
 }
 
-// joinSenders gives connections the figures of their senders, and returns the most expensive ones.
-// Those of gateways come last: their clients have rows of their own.
+// supersedes reports whether r is a better report of a gateway than other. Several nodes can have one,
+// because a gateway behind a hub reports to any node. A trusted report wins, and then the newer one.
+func (r report) supersedes(other report) bool {
+	if r.Trusted != other.Trusted {
+		return r.Trusted
+	}
+	return r.Age < other.Age
+}
+
+// setLeasesAndLimits adds what the state knows of users. Its number of leases is exact, whereas the
+// nodes remember only those that they have granted. A user that has nothing but leases gets a row too.
+func (t userTable) setLeasesAndLimits(p *mvcc.Published) {
+	if p.Judge == nil {
+		return
+	}
+	for name, u := range p.Judge.Users {
+		leases := p.LeasesOf(u)
+		if leases > 0 || t[name] != nil {
+			row := t.of(name)
+			row.Usage.Leases, row.Limits = leases, u.Limits
+		}
+	}
+}
+
+// joinSenders gives connections the figures of their senders, and returns up to limit of the most
+// expensive ones. The gateways' own connections come last, because their clients have rows of their own.
+//
+// Several connections of a process can match the name of one sender. The oldest gets its figures, so
+// that they are counted once.
 func joinSenders(all []connection, senders bySender, user string, limit int) []*kvpb.ConnectionUsage {
 	slices.SortFunc(all, func(a, b connection) int {
 		return cmp.Or(cmp.Compare(b.AgeMillis, a.AgeMillis), cmp.Compare(a.Id, b.Id))
@@ -91,11 +117,14 @@ func joinSenders(all []connection, senders bySender, user string, limit int) []*
 		sent := new(kvpb.Usage)
 		for _, name := range c.Senders {
 			usage.Add(sent, senders[sender{c.User, name}])
-			delete(senders, sender{c.User, name}) // several connections of a process can have the name
+			delete(senders, sender{c.User, name})
 		}
-		row, watches := proto.CloneOf(c.ConnectionUsage), sent.Watches+c.GetUsage().GetWatches()
+		// The sender's watches are consumers, and those of the connection are subscriptions, so they add up.
+		watches := sent.Watches + c.GetUsage().GetWatches()
 		usage.Raise(sent, c.Usage)
-		sent.Watches, row.Usage = watches, sent
+		sent.Watches = watches
+		row := proto.CloneOf(c.ConnectionUsage)
+		row.Usage = sent
 		if row.Kind == usage.KindGateway {
 			gateways = append(gateways, row)
 		} else {

@@ -12,13 +12,20 @@ import (
 	"github.com/kvorum/kvorum/libs/core/auth"
 )
 
-// limiter has the rate limits of a user.
+// limiter has a token bucket for each rate limit of a user. A bucket holds one second of its rate.
+//
+// For example, a user may make 100 requests and write 1,000 bytes per second. After a quiet second, a put
+// of 3,000 bytes passes, and leaves writes 2,000 bytes in debt. The next put is told to wait two
+// seconds, and is charged nothing. Meanwhile gets pass, because they need only a token of requests.
 type limiter struct {
 	mu               sync.Mutex
 	requests, writes usage.Bucket
-	releases         usage.Bucket // for requests that may release a lock of etcd's recipes
+	// releases is a second allowance at the rate of requests. It is for requests that may release a
+	// lock of etcd's recipes, which cannot be exempt because they look like ordinary deletes.
+	releases usage.Bucket
 }
 
+// newLimiter returns nil if the limits have no rate.
 func newLimiter(l *kvpb.Limits) *limiter {
 	if l.GetRate() == 0 && l.GetWriteRate() == 0 {
 		return nil
@@ -26,7 +33,8 @@ func newLimiter(l *kvpb.Limits) *limiter {
 	return &limiter{requests: usage.NewBucket(l.Rate), writes: usage.NewBucket(l.WriteRate), releases: usage.NewBucket(l.Rate)}
 }
 
-// take charges a request, or returns how long to wait for which limit.
+// take charges a request and returns 0. If a bucket is empty, it charges nothing, and returns how long
+// the client has to wait and for which limit.
 func (l *limiter) take(now time.Time, writeBytes int, release bool) (time.Duration, limit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -38,7 +46,8 @@ func (l *limiter) take(now time.Time, writeBytes int, release bool) (time.Durati
 		}
 	}
 	wait := l.requests.Wait(now)
-	if writes := l.writes.Wait(now); writeBytes > 0 && writes > wait {
+	writes := l.writes.Wait(now)
+	if writeBytes > 0 && writes > wait {
 		return writes, limitWriteRate
 	}
 	if wait == 0 {
@@ -86,7 +95,8 @@ func exempt(ask proto.Message, a *account) bool {
 // which ends with a slash and a lease id.
 func mayRelease(ask proto.Message) bool {
 	del, _ := ask.(*kvpb.DeleteRangeRequest)
-	if txn, ok := ask.(*kvpb.TxnRequest); ok && len(txn.Compare) <= 1 && len(txn.Success) == 1 && len(txn.Failure) == 0 {
+	txn, ok := ask.(*kvpb.TxnRequest)
+	if ok && len(txn.Compare) <= 1 && len(txn.Success) == 1 && len(txn.Failure) == 0 {
 		del = txn.Success[0].GetDeleteRange()
 	}
 	name := bytes.TrimRight(del.GetKey(), "0123456789abcdef")

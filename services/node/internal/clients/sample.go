@@ -11,19 +11,25 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// Sample is what the clients of one node cost. Nodes exchange it as JSON.
+// Sample is what the clients of one node cost during one usage.Interval. Its figures of requests and
+// bytes are per second. Nodes exchange it as JSON, so the names of its fields must not change.
 type Sample struct {
-	// Served is what the node has answered, for each user. Connected is what the NATS server has
-	// counted for their connections.
+	// Served has the requests that this node has answered, by user, wherever their connections are.
+	// Connected has what the NATS server has counted for the connections to this node, by user.
 	Served, Connected []*kvpb.UserUsage
-	Connections       []connection
-	Senders           []senderUsage
-	Gateways          []report
+	// Connections has the connections to this node, and its abandoned durable consumers.
+	Connections []connection
+	// Senders has the requests that this node has answered, by the connection that they name.
+	Senders  []senderUsage
+	Gateways []report
 }
 
+// connection is a row of the list of connections.
 type connection struct {
 	*kvpb.ConnectionUsage
-	Senders []string // the names that its requests may have
+	// Senders are the names under which nodes may have counted the connection's requests. They come
+	// from its inboxes, or from its address if it is connected to a gateway.
+	Senders []string
 }
 
 type senderUsage struct {
@@ -33,13 +39,14 @@ type senderUsage struct {
 
 func (s senderUsage) GetUsage() *kvpb.Usage { return s.Usage }
 
-// sampling is a sample in progress, which all who ask meanwhile share.
+// sampling is a sample in progress. All callers that ask meanwhile share it.
 type sampling struct {
-	done   chan struct{}
+	done   chan struct{} // closed when sample is set
 	sample Sample
 }
 
-// Sample measures for usage.Interval. Unless user is empty, the result has only that user. It must not be changed.
+// Sample measures the node's clients for up to usage.Interval, and returns the most expensive ones.
+// Unless user is empty, the result has only that user. The caller must not change the result.
 func (l *Ledger) Sample(user string) Sample {
 	l.mu.Lock()
 	s, first := l.sampling, l.sampling == nil
@@ -65,12 +72,15 @@ func (l *Ledger) Sample(user string) Sample {
 	}
 }
 
+// costliestOf returns the most expensive rows of a user, or of all users if user is empty.
 func costliestOf[T interface{ GetUsage() *kvpb.Usage }](all []T, user string, userOf func(T) string) []T {
 	all = slices.DeleteFunc(slices.Clone(all), func(row T) bool { return user != "" && userOf(row) != user })
 	return usage.Costliest(all, usage.RowsMax)
 }
 
-// measure returns what happens while during runs.
+// measure reads all counters before and after it calls during, and returns the differences as rates.
+// For example, if a user's total grows from 1,000 to 1,300 requests in 1.5 s, the sample has 200 per
+// second. A connection that opens meanwhile is compared with zero, and one that closes is left out.
 func (l *Ledger) measure(during func()) (s Sample) {
 	before, totals := map[uint64]natsbus.Traffic{}, map[*counters]*kvpb.Usage{}
 	for _, c := range l.bus.Traffic(false) {
@@ -86,7 +96,8 @@ func (l *Ledger) measure(during func()) (s Sample) {
 	senders, period, t := w.close(), time.Since(began), l.current()
 
 	for _, a := range t.accounts {
-		if u := usage.Rates(a.total(), totals[a.counters], period); u.Requests+u.Refusals > 0 {
+		u := usage.Rates(a.total(), totals[a.counters], period)
+		if u.Requests+u.Refusals > 0 {
 			s.Served = append(s.Served, &kvpb.UserUsage{Name: a.name, Usage: u})
 		}
 	}
@@ -112,7 +123,7 @@ func usageOf(t natsbus.Traffic) *kvpb.Usage {
 	return &kvpb.Usage{Requests: t.Messages, ReceivedBytes: t.ReceivedBytes, SentBytes: t.SentBytes, Watches: t.Watches}
 }
 
-// describe returns a connection with what has happened on it during a period.
+// describe returns the row of a connection, given its counters at both ends of a period.
 func (l *Ledger) describe(t *table, now, before natsbus.Traffic, period time.Duration, gateways []report) connection {
 	c := connection{ConnectionUsage: &kvpb.ConnectionUsage{
 		Id: usage.ID(l.node, now.ID), User: t.of(now.Principal).name, Kind: usage.KindNATS,
@@ -122,6 +133,7 @@ func (l *Ledger) describe(t *table, now, before natsbus.Traffic, period time.Dur
 	for _, inbox := range now.Inboxes {
 		c.Senders = append(c.Senders, usage.Clip(fair.Inbox(inbox)))
 	}
+	// Without authentication, a gateway's connection is recognised by the inbox in its report.
 	own := func(r report) bool { return r.Trusted && slices.Contains(c.Senders, fair.Inbox(r.Report.Inbox)) }
 	switch {
 	case now.Leaf:

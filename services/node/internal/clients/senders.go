@@ -26,7 +26,7 @@ type sender struct{ User, Connection string }
 
 func newSender(user, connection string) sender { return sender{user, usage.Clip(connection)} }
 
-// bySender is what senders cost.
+// bySender has the cost of each sender.
 type bySender map[sender]*kvpb.Usage
 
 func (b bySender) of(s sender) *kvpb.Usage {
@@ -38,8 +38,10 @@ func (b bySender) of(s sender) *kvpb.Usage {
 
 // window counts requests by sender while a sample is taken.
 type window struct {
-	mu     sync.Mutex
-	counts bySender // nil once it is closed
+	mu sync.Mutex
+	// counts has at most sendersMax entries. It is nil once the window is closed, because a request
+	// that has loaded the window may be counted after that.
+	counts bySender
 }
 
 func (w *window) count(s sender, refused bool) {
@@ -58,6 +60,7 @@ func (w *window) count(s sender, refused bool) {
 	}
 }
 
+// close ends the counting, and hands the counts to the caller.
 func (w *window) close() (counts bySender) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -69,11 +72,14 @@ func (w *window) close() (counts bySender) {
 type leaseSenders struct {
 	state func() *mvcc.Published
 
-	mu       sync.Mutex
+	mu sync.Mutex
+	// by has at most leaseSendersMax entries, by the id of the lease. It includes leases that have
+	// ended since the last call of prune.
 	by       map[int64]sender
-	prunedAt time.Time
+	prunedAt time.Time // when add last started prune
 }
 
+// add remembers the sender of a lease. If there is no room, the lease is shown without a connection.
 func (l *leaseSenders) add(id int64, s sender) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -93,7 +99,7 @@ func (l *leaseSenders) prune() map[int64]sender {
 	if len(ids) == 0 {
 		return nil
 	}
-	alive, _ := l.state().HasLeases(ids) // none after a storage error, which stops the node
+	alive, _ := l.state().HasLeases(ids) // a storage error gives no results, and stops the node
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i, exists := range alive {

@@ -11,17 +11,21 @@ import (
 // seriesMax bounds the users that have metrics.
 const seriesMax = 100
 
-// Series are the metrics of one user on this node.
+// Series has the metrics of one user on this node.
 type Series struct {
-	Name        string
-	Usage       *kvpb.Usage // totals since the node started, instead of rates
+	Name string // empty for anonymous clients
+	// Usage has the totals of requests and bytes since the node started, and the current numbers of
+	// watches and leases.
+	Usage       *kvpb.Usage
 	Connections int64
-	Throttled   map[string]int64 // by the name of the limit
+	// Throttled has an entry for the name of each limit: how often it has refused or ended something.
+	Throttled map[string]int64
 }
 
 // Series returns the metrics of up to seriesMax users: those that were throttled last, and then
 // those with the most requests.
 func (l *Ledger) Series() (all []Series) {
+	// The counters are copied, because they must not change while they are sorted.
 	type ranked struct {
 		*account
 		principal             string
@@ -29,8 +33,8 @@ func (l *Ledger) Series() (all []Series) {
 	}
 	var users []ranked
 	for principal, a := range l.current().accounts {
-		if r := (ranked{a, principal, a.throttledAt.Load(), a.requests.Load()}); a.user != nil || principal == auth.Anonymous {
-			users = append(users, r)
+		if a.user != nil || principal == auth.Anonymous {
+			users = append(users, ranked{a, principal, a.throttledAt.Load(), a.requests.Load()})
 		}
 	}
 	slices.SortFunc(users, func(a, b ranked) int {
@@ -47,7 +51,8 @@ func (l *Ledger) Series() (all []Series) {
 	}
 	for _, u := range users {
 		s := Series{Name: u.name, Usage: u.total(), Connections: int64(len(connected[u.principal])), Throttled: map[string]int64{}}
-		s.Usage.Watches, s.Usage.Leases = subscriptions(connected[u.principal])+u.watches.consumerCount(), l.state().LeasesOf(u.user)
+		s.Usage.Watches = subscriptions(connected[u.principal]) + u.watches.consumerCount()
+		s.Usage.Leases = l.state().LeasesOf(u.user)
 		for i, name := range limitNames {
 			s.Throttled[name] = u.throttled[i].Load()
 		}

@@ -15,16 +15,21 @@ import (
 // KeyValue API. The NATS server cannot refuse a subscription for a user's limit. So the Go client
 // asks how many there are, and connections that exceed the limit are closed.
 type watches struct {
+	// mu guards consumers, which has a *consumer for each that is admitted and has not ended, the oldest first.
 	mu        sync.Mutex
-	consumers list.List // of *consumer, the oldest first
+	consumers list.List
 
-	subscriptions atomic.Int64 // when they were last counted
+	// subscriptions is the number of subscriptions to events when they were last counted. While the user
+	// has a limit, that was at most about usage.Interval ago.
+	subscriptions atomic.Int64
 
-	counting    sync.Mutex // guards the rest
+	// counting is held during a count. connections is the result of the count that began at countedAt.
+	counting    sync.Mutex
 	connections []natsbus.Traffic
-	countedAt   time.Time // when the count of connections began
+	countedAt   time.Time
 }
 
+// consumer has the arguments of AdmitConsumer.
 type consumer struct {
 	connection string
 	end        func(error)
@@ -36,7 +41,7 @@ func (w *watches) consumerCount() int64 {
 	return int64(w.consumers.Len())
 }
 
-// endNewest ends up to n consumers.
+// endNewest ends up to n consumers, the newest first. It calls their functions without the lock, which they may need.
 func (w *watches) endNewest(n int64, why error) {
 	var ends []func(error)
 	w.mu.Lock()
@@ -64,14 +69,14 @@ func (l *Ledger) AdmitConsumer(principal, connection string, end func(error)) (r
 	if limit > 0 && int64(w.consumers.Len())+w.subscriptions.Load() >= limit {
 		a.throttle(limitWatches, 1)
 		a.refusals.Add(1)
-		l.bus.CheckSilence(principal) // which may make room for the next attempt
+		l.bus.CheckSilence(principal) // closing dead connections may make room for the next attempt
 		return nil, a.errWatches()
 	}
 	e := w.consumers.PushBack(&consumer{usage.Clip(connection), end})
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.consumers.Remove(e) // no effect after endNewest
+		w.consumers.Remove(e) // this has no effect if endNewest has removed it
 	}, nil
 }
 
@@ -103,7 +108,8 @@ func (l *Ledger) Held(principal string) (connections, watches int64) {
 }
 
 // connectionsOf lists a principal's connections. Callers that wait at the same time share the next
-// count, so many clients that reconnect cause few counts.
+// count, so many clients that reconnect cause few counts. For example, if B and C call during the count
+// of A, then B counts again, because A may have missed its subscriptions. C takes the result of B.
 func (l *Ledger) connectionsOf(principal string, w *watches) []natsbus.Traffic {
 	asked := time.Now()
 	w.counting.Lock()
@@ -116,6 +122,7 @@ func (l *Ledger) connectionsOf(principal string, w *watches) []natsbus.Traffic {
 	return slices.Clone(w.connections)
 }
 
+// subscriptions returns the number of subscriptions to events that the connections have together.
 func subscriptions(connections []natsbus.Traffic) (n int64) {
 	for _, c := range connections {
 		n += c.Watches

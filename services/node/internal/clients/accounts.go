@@ -1,0 +1,123 @@
+package clients
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/core/command"
+)
+
+// Lists of clients show these names for the principals of Kvorum's own services.
+const (
+	nameSystem  = "(system)"
+	nameGateway = "(gateway)"
+)
+
+// table has the accounts for one version of the users. It never changes, so readers need no lock.
+type table struct {
+	// users is nil while authentication is disabled.
+	users *auth.View
+	// accounts has an entry for the principal of each user, and always for the anonymous principal,
+	// the system and the gateways.
+	accounts map[string]*account
+}
+
+// account describes a principal as of one table.
+type account struct {
+	// counters is shared with the accounts of the same principal in earlier and later tables.
+	*counters
+	name    string            // empty for the anonymous principal
+	user    *command.AuthUser // nil if the principal is not a user
+	limiter *limiter          // nil exactly if the user has no rate limit
+}
+
+// limits returns the user's limits, of which 0 means none. It returns nil if there are none at all.
+func (a *account) limits() *kvpb.Limits { return a.user.GetLimits() }
+
+func (a *account) administrator() bool { return slices.Contains(a.user.GetRoles(), auth.Root) }
+
+// counters is the part of an account that lasts until its user is deleted or the node stops.
+type counters struct {
+	// These totals never decrease. received and sent are bytes, as seen from the node.
+	requests, refusals, received, sent atomic.Int64
+	// throttled counts how often each limit has refused or ended something. throttledAt is the last
+	// time that any has, in Unix seconds, or 0.
+	throttled   [len(limitNames)]atomic.Int64
+	throttledAt atomic.Int64
+
+	watches watches
+	// Only the goroutine of Ledger.Run uses enforcement.
+	enforcement
+}
+
+// limit names a field of kvpb.Limits. It is an index of limitNames.
+type limit int
+
+const (
+	limitConnections limit = iota
+	limitWatches
+	limitLeases
+	limitRate
+	limitWriteRate
+)
+
+// limitNames are the labels of the limits in metrics.
+var limitNames = [...]string{"connections", "watches", "leases", "rate", "write_rate"}
+
+// throttle records that a limit has refused or ended n things.
+func (c *counters) throttle(by limit, n int64) {
+	if n > 0 {
+		c.throttled[by].Add(n)
+		c.throttledAt.Store(time.Now().Unix())
+	}
+}
+
+func (c *counters) total() *kvpb.Usage {
+	return &kvpb.Usage{Requests: c.requests.Load(), Refusals: c.refusals.Load(), ReceivedBytes: c.received.Load(), SentBytes: c.sent.Load()}
+}
+
+// newTable returns the table for a version of the users. Principals that the old table has keep their
+// counters. They also keep their limiter unless their limits have changed, because a new limiter
+// would grant another burst whenever any user changes.
+func newTable(users *auth.View, old *table) *table {
+	t := &table{users: users, accounts: map[string]*account{}}
+	add := func(principal, name string, u *command.AuthUser) {
+		a := &account{name: name, user: u}
+		before := old.accounts[principal]
+		if before == nil {
+			a.counters = new(counters)
+		} else {
+			a.counters = before.counters
+		}
+		if before != nil && proto.Equal(before.limits(), a.limits()) {
+			a.limiter = before.limiter
+		} else {
+			a.limiter = newLimiter(a.limits())
+		}
+		t.accounts[principal] = a
+	}
+	add(auth.Anonymous, "", nil)
+	add(auth.System, nameSystem, nil)
+	add(auth.Gateway, nameGateway, nil)
+	if users != nil {
+		for _, u := range users.Users {
+			add(auth.ID(u), u.Name, u)
+		}
+	}
+	return t
+}
+
+// of returns the account of a principal. An unknown principal, such as that of a user who has just
+// been deleted, gets the anonymous account.
+func (t *table) of(principal string) *account {
+	a := t.accounts[principal]
+	if a == nil {
+		return t.accounts[auth.Anonymous]
+	}
+	return a
+}
