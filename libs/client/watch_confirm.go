@@ -45,13 +45,13 @@ type quietRange struct {
 // run confirms until nobody listens.
 func (f *confirmer) run() {
 	var heard uint64
-	for interval := confirmSoon; wait.Sleep(f.l.running, jittered(interval)); {
+	intervals := wait.Backoff{First: confirmSoon, Max: confirmEvery}
+	for wait.Sleep(f.l.running, jittered(intervals.Next())) {
 		before := heard
 		heard = f.l.heard.Load()
 		f.round(heard == before)
-		interval = min(2*interval, confirmEvery)
 		if f.missed {
-			interval = confirmSoon
+			intervals.Reset()
 		}
 	}
 }

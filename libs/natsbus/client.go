@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
 )
 
 // The accounts and users of the client bus. Clients without a principal are
@@ -79,7 +80,6 @@ type ClientConfig struct {
 type ClientBus struct {
 	server *embedded
 	logins *logins
-	counts subscriptionCounts
 
 	mu    sync.Mutex // held while the server's options change
 	cfg   ClientConfig
@@ -124,9 +124,7 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 	}
 	if cfg.Listen != "" {
 		limit := cmp.Or(cfg.MaxSubscriptions, MaxSubscriptions)
-		l := &inboxLimiter{srv: b.server.srv, shares: &b.logins.shares, subscriptionsMax: limit, share: max(limit, MaxSubscriptions) / inboxesPart}
-		go l.run()
-		go (&flowControl{srv: b.server.srv, shares: &b.logins.shares}).run()
+		go flowcontrol.Run(b.server.srv, &b.logins.owners, limit, max(limit, MaxSubscriptions)/inboxesPart)
 	}
 	if cfg.SecondarySecret != "" {
 		b.server.log.Warn("accepting two cluster secrets: remove the second line of --secret-file to complete the rotation")
@@ -207,7 +205,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 // connectionsMax keeps descriptors for the rest of the process: a client that is refused
 // tries another server, and a store that cannot open its files ends the node.
 func connectionsMax(cfg *ClientConfig) int {
-	const withReserve = MaxConnections + MaxConnections/(reservedPart-1)
+	const withReserve = MaxConnections + MaxConnections/(flowcontrol.ReservedPart-1)
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return withReserve

@@ -52,17 +52,12 @@ const (
 
 // Bounds of the client bus.
 const (
-	// MaxConnections bounds the client connections of one server, apart from its reserve, which is
-	// one in reservedPart of all: see shares.admit. There are fewer where
-	// the limit of open files is low: half of it, or keptDescriptors, are not for them.
+	// MaxConnections bounds the client connections of one server, apart from its reserve.
+	// There are fewer where the limit of open files is low: half of it, or keptDescriptors, are not for them.
 	MaxConnections  = 65_536
-	reservedPart    = 9
 	keptDescriptors = 4096
-	// An owner may have a part of MaxSubscriptions, or of a higher limit, for inboxes; each of its
-	// connections has freeInboxes besides. A subject counts once more for every inboxBytes.
+	// A user or a program may have this part of MaxSubscriptions, or of a higher limit, for inboxes.
 	inboxesPart = 16
-	freeInboxes = 64
-	inboxBytes  = 256
 	// MaxSubscriptions is the default limit of subscriptions on one connection or leaf link.
 	// A watched key or prefix takes two. The node's own connections need FewestSubscriptions.
 	MaxSubscriptions    = 1 << 20

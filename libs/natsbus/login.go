@@ -1,16 +1,19 @@
 package natsbus
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"crypto/x509"
 	"encoding/base64"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nkeys"
@@ -20,13 +23,14 @@ import (
 // server has its account and permissions.
 type logins struct {
 	cfg      *ClientConfig
+	max      int    // connections
 	password string // of the internal users
 	operator string // the public key of nobody: see ClientBus.addAccounts
 	srv      *server.Server
 	reloader natsx.Reloader
 	leafs    leafGuard
 	gateways openGateways
-	shares   shares
+	owners   flowcontrol.Owners
 	silence  silenceChecks
 	prepared chan struct{}              // closed when clients may enter: see ClientBus.prepareForClients
 	route    atomic.Pointer[LocalRoute] // stored under mu
@@ -52,8 +56,8 @@ func newLogins(cfg *ClientConfig, password string, connectionsMax int) (*logins,
 	return &logins{
 		cfg: cfg, password: password, operator: key, accounts: map[string]*server.Account{}, granted: map[string][]Client{},
 		own: map[uint64]bool{}, gateways: openGateways{addresses: map[uint64]string{}}, prepared: make(chan struct{}),
-		leafs:  leafGuard{pending: map[uint64]server.ClientAuthentication{}},
-		shares: shares{connectionsMax: connectionsMax, owners: map[uint64]owner{}, counts: map[owner]int{}},
+		leafs: leafGuard{pending: map[uint64]server.ClientAuthentication{}},
+		max:   connectionsMax,
 	}, err
 }
 
@@ -116,7 +120,7 @@ func (l *logins) enter(c server.ClientAuthentication, client Client, proof Crede
 	if c.Kind() == server.LEAF {
 		client = atLeaf(client)
 	}
-	if l.shares.admit(l.srv, c, client, proof) {
+	if l.withinShare(c, client, proof) {
 		in, err = l.admitWithinLimit(c, client, revision)
 	} else {
 		err = errNodeFull
@@ -125,6 +129,24 @@ func (l *logins) enter(c server.ClientAuthentication, client Client, proof Crede
 		report(err)
 	}
 	return in, err
+}
+
+// withinShare reports whether the owner of a connection may have another, and otherwise tells the client why not.
+func (l *logins) withinShare(c server.ClientAuthentication, client Client, proof Credentials) bool {
+	if proof.Address == "pipe" { // this process takes no descriptor
+		return true
+	}
+	owner, rank := flowcontrol.Owner{User: cmp.Or(proof.Proven, client.Name, client.Principal)}, flowcontrol.Ordinary
+	if proof.Proven != "" {
+		rank = flowcontrol.Service
+	} else if client.Administrator {
+		rank = flowcontrol.Administrator
+	}
+	if Anonymous(client.Principal) || rank != flowcontrol.Ordinary {
+		owner.Host, _, _ = net.SplitHostPort(proof.Address)
+		owner.Name = fmt.Sprintf("%.64s", c.GetOpts().Name)
+	}
+	return l.owners.Admit(l.srv, c, owner, rank, l.max)
 }
 
 // reload changes the server's options.

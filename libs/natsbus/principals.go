@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats-server/v2/server"
 )
@@ -101,7 +102,7 @@ func (l *logins) release(name string) {
 	delete(l.accounts, name)
 	route := l.route.Load()
 	if route != nil {
-		route.unsubscribe(name)
+		localroute.Unsubscribe(route, name)
 	}
 	l.srv.UpdateAccountClaims(acc, jwt.NewAccountClaims(name))
 }

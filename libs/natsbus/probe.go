@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 // Whether a peer lives. Its connections close at once when its process dies,
@@ -116,20 +118,18 @@ func (b *PeerBus) watch(p *peer) {
 // confirmLost asks until it is certain that the peer answers or that nothing
 // does.
 func (b *PeerBus) confirmLost(p *peer) bool {
-	timeout := confirmFirst
+	timeouts := wait.Backoff{First: confirmFirst, Max: probeTimeout}
 	for end := time.Now().Add(confirmWithin); time.Now().Before(end); {
+		timeout := timeouts.Next()
 		switch b.probe(p, timeout) {
 		case probeAnswered:
 			return false
 		case probeNobody:
 			return true
 		}
-		select { // a probe may fail at once
-		case <-p.ctx.Done():
+		if !wait.Sleep(p.ctx, timeout/2) { // a probe may fail at once
 			return false
-		case <-time.After(timeout / 2):
 		}
-		timeout = min(2*timeout, probeTimeout)
 	}
 	return false
 }

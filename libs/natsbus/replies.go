@@ -1,7 +1,6 @@
 package natsbus
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,12 +35,6 @@ func WithValidReply(h nats.MsgHandler) nats.MsgHandler {
 			h(m)
 		}
 	}
-}
-
-// IsReply reports whether a message is one of Kvorum's own replies. A principal can direct one to a
-// subject of requests, to get around a hub's permissions: it must not be executed.
-func (m *RouteMsg) IsReply() bool {
-	return m.Reply == "" && bytes.Contains(m.Header, []byte("\r\n"+api.HeaderNode+":"))
 }
 
 // CheckInboxPrefix validates an element of ClientConfig.InboxPrefixes.

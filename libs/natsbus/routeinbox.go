@@ -1,9 +1,6 @@
 package natsbus
 
-import (
-	"bytes"
-	"strings"
-)
+import "strings"
 
 // MaxInboxBytes bounds a subject that ValidInbox accepts.
 const MaxInboxBytes = 512
@@ -31,6 +28,3 @@ func ValidInbox(account, subject string) bool {
 	// has crossed a gateway of a supercluster. A hub does not offer its link there, so none is meant for it.
 	return CheckReply(subject) == nil && first != "_GR_" && (first != "_R_" || account != "")
 }
-
-// literal reports whether a subject has no wildcard characters.
-func literal(subject []byte) bool { return !bytes.ContainsAny(subject, "*>") }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -49,7 +50,7 @@ func checkRoute(t *testing.T, r *LocalRoute, got recorder, nc *nats.Conn, accoun
 	if line := first(t, got.interest); line != "+"+account+" _INBOX.watch" {
 		t.Fatalf("interest: %q", line)
 	}
-	large := bytes.Repeat([]byte("\r\n"), routeBufferBytes)
+	large := bytes.Repeat([]byte("\r\n"), 128<<10) // more than the read buffer
 	for _, m := range []*nats.Msg{
 		{Subject: "$KV.b.plain"},
 		{Subject: "$KV.b.request", Reply: "_INBOX.watch", Data: []byte("v")},
@@ -146,28 +147,6 @@ func TestValidInbox(t *testing.T) {
 	}
 }
 
-type subjectCheck struct{ t *testing.T }
-
-func (subjectCheck) Interest(string, string, bool) {}
-
-func (c subjectCheck) Message(m *RouteMsg) {
-	if m.Subject == "" || strings.ContainsAny(m.Subject+m.Reply, " \n") {
-		c.t.Fatalf("subject %q, reply %q", m.Subject, m.Reply)
-	}
-}
-
-func FuzzRouteParser(f *testing.F) {
-	f.Add([]byte("INFO {}\r\nRS+ KV a\r\nRS- KV a q 1\r\nPING\r\nRMSG KV a + b q 1\r\nv\r\nHMSG 7 a | q 2 3\r\nhhv\r\n"))
-	f.Fuzz(func(t *testing.T, in []byte) {
-		p := routeParser{in: bufio.NewReaderSize(bytes.NewReader(in), 64), handler: subjectCheck{t}}
-		for {
-			if _, err := p.next(); err != nil {
-				return
-			}
-		}
-	})
-}
-
 // awaitRoutePings returns when the server has pinged a new route so many times.
 func awaitRoutePings(t *testing.T, b *ClientBus, pings int) {
 	t.Helper()
@@ -191,11 +170,16 @@ func TestLocalRouteSurvivesStall(t *testing.T) {
 	t.Parallel()
 	b := startClient(t, clientConfig("a", "127.0.0.1:0"))
 	r, got := openRoute(t, b)
-	func() {
-		r.mu.Lock() // no PONG can be written
-		defer r.mu.Unlock()
-		awaitRoutePings(t, b, routePingsMax+2)
-	}()
+	// The handler blocks when its channel is full, so the route reads no PING until that is drained.
+	nc, blocking := dial(t, b), cap(got.interest)+1
+	for i := range blocking {
+		must.Get(nc.SubscribeSync(fmt.Sprint("_INBOX.watch", i)))
+	}
+	must.OK(t, nc.FlushTimeout(patience))
+	awaitRoutePings(t, b, routePingsMax+2)
+	for range blocking {
+		first(t, got.interest)
+	}
 	must.OK(t, r.Flush(t.Context()))
 	checkRoute(t, r, got, dial(t, b), "")
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -101,9 +102,9 @@ func ping(srv *server.Server, account string) unanswered {
 			continue
 		}
 		natsx.RequestPing(c)
-		messages := natsx.Messages(c)
+		count := natsx.Counters(c)
 		waiting[info.Cid] = func() bool {
-			received, _ := messages()
+			received, _, _ := count()
 			return received != info.InMsgs || natsx.Answered(c)
 		}
 	}
@@ -114,9 +115,11 @@ func ping(srv *server.Server, account string) unanswered {
 // await removes the connections that answer or close within a time. It counts its own pauses instead
 // of reading the clock, so that a stall of this process is not held against the clients.
 func (u unanswered) await(srv *server.Server, within time.Duration) {
-	const poll = answerWithin / 100
-	for ; within > 0 && len(u) > 0; within -= poll {
-		time.Sleep(poll)
+	polls := wait.Backoff{First: wait.PauseMin, Max: wait.Tick}
+	for within > 0 && len(u) > 0 {
+		pause := min(polls.Next(), within)
+		time.Sleep(pause)
+		within -= pause
 		maps.DeleteFunc(u, func(id uint64, alive func() bool) bool { return alive() || srv.GetClient(id) == nil })
 	}
 }

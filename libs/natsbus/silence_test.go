@@ -93,7 +93,7 @@ func TestDeadConnectionsMakeRoom(t *testing.T) {
 func TestTrafficCountsInPieces(t *testing.T) {
 	b := startClient(t, users("7").config("a"))
 	nc := dial(t, b, as("7"))
-	const watches = 2 * manySubscriptions
+	const watches = 32 * natsx.SubjectsPerLock
 	messages := make(chan *nats.Msg, 1)
 	for i := range watches {
 		must.Get(nc.ChanSubscribe(fmt.Sprint("kvwatch.k", i), messages))

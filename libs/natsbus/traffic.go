@@ -6,7 +6,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -15,14 +14,8 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
-const (
-	// inboxesMax bounds Traffic.Inboxes.
-	inboxesMax = 8
-	// The subscriptions of a connection with more than manySubscriptions are counted again only if their
-	// number has changed, or after recountAfter.
-	manySubscriptions = 4096
-	recountAfter      = 30 * time.Second
-)
+// inboxesMax bounds Traffic.Inboxes.
+const inboxesMax = 8
 
 // Traffic is what a network connection of a client or a leaf node has caused since it was opened.
 type Traffic struct {
@@ -79,7 +72,7 @@ func (b *ClientBus) traffic(account string, subscriptions bool) (all []Traffic) 
 			t.Principal = ""
 		}
 		if subscriptions && c.NumSubs > 0 {
-			t.Watches, t.Inboxes = b.subscriptionsOf(c.Cid, int(c.NumSubs))
+			t.Watches, t.Inboxes = b.subscriptionsOf(c.Cid)
 		}
 		all = append(all, t)
 	}
@@ -88,21 +81,12 @@ func (b *ClientBus) traffic(account string, subscriptions bool) (all []Traffic) 
 
 // subscriptionCount classifies the subscriptions of a connection.
 type subscriptionCount struct {
-	total   int
 	watches int64
 	inboxes []string
 }
 
-// subscriptionCounts has the recent counts of connections with many subscriptions, by connection id.
-type subscriptionCounts struct{ sync.Map }
-
-// subscriptionsOf returns Traffic.Watches and Traffic.Inboxes of a connection with so many subscriptions.
-func (b *ClientBus) subscriptionsOf(id uint64, total int) (watches int64, inboxes []string) {
-	cached, _ := b.counts.Load(id)
-	count, _ := cached.(*subscriptionCount)
-	if count != nil && count.total == total {
-		return count.watches, slices.Clone(count.inboxes)
-	}
+// subscriptionsOf returns Traffic.Watches and Traffic.Inboxes of a connection.
+func (b *ClientBus) subscriptionsOf(id uint64) (watches int64, inboxes []string) {
 	c := b.server.srv.GetClient(id)
 	if c == nil {
 		c = b.server.srv.GetLeafNode(id)
@@ -110,15 +94,11 @@ func (b *ClientBus) subscriptionsOf(id uint64, total int) (watches int64, inboxe
 	if c == nil {
 		return 0, nil
 	}
-	count = &subscriptionCount{total: total}
+	var count subscriptionCount
 	for subject := range natsx.Subjects(c) {
 		count.add(subject)
 	}
-	if total > manySubscriptions {
-		b.counts.Store(id, count)
-		time.AfterFunc(recountAfter, func() { b.counts.CompareAndDelete(id, count) })
-	}
-	return count.watches, slices.Clone(count.inboxes)
+	return count.watches, count.inboxes
 }
 
 func (c *subscriptionCount) add(subject []byte) {

@@ -19,18 +19,14 @@ import (
 const (
 	// callBytes is the overhead charged for each call.
 	callBytes = 4 << 10
-	// busyBytes is what a sender holds of a pool before its further calls are batched apart from others.
-	busyBytes = 128 * callBytes
 
 	// windowBytes is how much of a busy sender's calls is passed on to the nodes at a time. It is below
 	// the sender's share of a node, which would refuse the excess.
 	windowBytes = 16 << 20
 
-	// What a single sender can take of each pool. For keys, that is a third of the heap's limit, within these bounds.
-	keyBytesShare    = 64 << 20
-	keyBytesShareMax = 2 << 30
-	waitBytesShare   = 48 << 20
-	otherBytesShare  = 48 << 20
+	// bytesShare is what a single sender can take of each pool. For keys, it can take a third of the
+	// heap's limit if that is more.
+	bytesShare = 64 << 20
 )
 
 // admission bounds the unary calls in progress, in bytes.
@@ -51,7 +47,7 @@ type admission struct {
 func newAdmission(memory int64) admission {
 	heap := min(memory/4*3, debug.SetMemoryLimit(-1))
 	return admission{
-		keys: fair.NewPool(min(max(heap/3, keyBytesShare), keyBytesShareMax)), waits: fair.NewPool(waitBytesShare), other: fair.NewPool(otherBytesShare),
+		keys: fair.NewPool(max(heap/3, bytesShare)), waits: fair.NewPool(bytesShare), other: fair.NewPool(bytesShare),
 		window:    fair.NewGate(func(own, _, n int64) bool { return own == 0 || own+n <= windowBytes }),
 		responses: budget.New(memory, requestTimeout),
 	}
@@ -66,7 +62,7 @@ func (a *admission) serve(ctx context.Context, call *fair.Call, req any, handler
 		return nil, rpctypes.ErrGRPCRequestTooManyRequests
 	}
 	defer pool.Add(sender, -size)
-	call.Busy = own > busyBytes
+	call.Busy = own > fair.Busy*callBytes
 	if call.Busy && pool == a.keys {
 		if !a.window.Enter(ctx, sender, size) {
 			return nil, status.FromContextError(ctx.Err()).Err()

@@ -39,8 +39,8 @@ func TestConnectionOfACall(t *testing.T) {
 
 // A user whose puts fill its share is refused on any connection, but can release a lock.
 func TestCallsAreShared(t *testing.T) {
-	a := newAdmission(4 * keyBytesShare)
-	a.keys.Add(fair.Named("7"), keyBytesShare)
+	a := newAdmission(4 * bytesShare)
+	a.keys.Add(fair.Named("7"), bytesShare)
 	for _, c := range []struct {
 		token   string
 		request any
@@ -56,7 +56,7 @@ func TestCallsAreShared(t *testing.T) {
 			t.Errorf("%T of %s: %v", c.request, c.token, err)
 		}
 	}
-	if a.keys.Used() != keyBytesShare || a.other.Used() != 0 {
+	if a.keys.Used() != bytesShare || a.other.Used() != 0 {
 		t.Errorf("%d and %d bytes are in use", a.keys.Used(), a.other.Used())
 	}
 }
@@ -80,7 +80,7 @@ func TestCallsWaitForTheirWindow(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		if bytes := running.Load() * 100_000; bytes < windowBytes/2 || bytes > windowBytes+busyBytes {
+		if bytes := running.Load() * 100_000; bytes < windowBytes/2 || bytes > windowBytes+fair.Busy*callBytes {
 			t.Errorf("%d bytes are passed on", bytes)
 		}
 		serve("8.1", func(context.Context, any) (any, error) { return put, nil })

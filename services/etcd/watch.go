@@ -188,10 +188,18 @@ func (w *watchStream) events(ctx context.Context, r *pb.WatchResponse, m hub.Mes
 	var unsent error
 	err := m.Batch.Send(ctx, fragmentBytes, func(wire [][]byte, fragment bool) error {
 		r.Fragment = fragment
-		head, err := proto.Marshal(r)
-		if unsent = err; err == nil {
-			unsent = w.rpc.SendMsg(new(append(convert.Encoded{head}, wire...)))
+		var head []byte
+		head, unsent = proto.Marshal(r)
+		if unsent != nil {
+			return unsent
 		}
+		parts := append(convert.Encoded{head}, wire...)
+		var response any = &parts
+		if m.Batch.Counted() && !fragment {
+			last := len(parts) - 1
+			response = &convert.Tracked{Head: parts[:last], Data: parts[last], Sent: m.Batch.Sent}
+		}
+		unsent = w.rpc.SendMsg(response)
 		return unsent
 	})
 	if err != nil && unsent == nil { // the client drops the fragments, and resumes before their revision

@@ -128,9 +128,7 @@ func (n *Node) startWorkers(wg *sync.WaitGroup) {
 	wg.Go(func() { n.usage.Run(n.ctx) })
 	wg.Go(func() { n.maintenance.Run(n.ctx) })
 	if n.cfg.tuneGC {
-		wg.Go(func() {
-			gctune.Run(n.ctx, func() uint64 { return n.raft.State().Index + uint64(n.server.Load().Taken) + n.raft.TransferredBytes() })
-		})
+		wg.Go(func() { gctune.Run(n.ctx) })
 	}
 	if n.audit != nil {
 		n.clients.OnRefusal(n.audit.Refused)

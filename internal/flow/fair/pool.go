@@ -5,6 +5,8 @@ import "sync/atomic"
 const (
 	// shareFactor is how many times as much a sender may hold as it leaves for all others.
 	shareFactor = 3
+	// Busy is the number of small requests in progress from which a sender counts as bulk traffic.
+	Busy = 128
 	// columns is the width of a Usage.
 	columns = 1024
 )
@@ -48,6 +50,9 @@ type Pool struct {
 
 // NewPool returns a pool of which a single sender can take share. Its size is a third more.
 func NewPool(share int64) *Pool { return &Pool{size: share + (share+shareFactor-1)/shareFactor} }
+
+// NewPoolOfSize returns a pool for all of a bounded resource. A single sender can take three quarters of it.
+func NewPoolOfSize(size int64) *Pool { return &Pool{size: size} }
 
 // Take takes n for a sender, unless that exceeds its share. own is what the sender then holds. An
 // empty pool admits any n.

@@ -39,10 +39,28 @@ const (
 	Awaited Throttle = 1
 )
 
-// throttleMax bounds a pause. A step that seems to take longer has usually included a stall of the process.
-const throttleMax = time.Second
+const (
+	// PauseMin is the shortest pause that is worth a timer.
+	PauseMin = time.Millisecond
+	// PauseMax bounds a pause, because requests can come to wait for the work meanwhile. A step that
+	// would deserve more has usually included a stall of the process.
+	PauseMax = 500 * time.Millisecond
+)
 
 // After returns the pause that follows a step of work.
 func (t Throttle) After(work time.Duration) time.Duration {
-	return min(time.Duration(t)*min(max(work, 0), throttleMax), throttleMax)
+	return min(time.Duration(t)*min(max(work, 0), PauseMax), PauseMax)
+}
+
+// Pacer returns a function for work to call after each of many small steps. It calls sleep whenever
+// the work since the last pause deserves one of at least PauseMin.
+func (t Throttle) Pacer(sleep func(time.Duration)) func() {
+	resumed := time.Now()
+	return func() {
+		pause := t.After(time.Since(resumed))
+		if pause >= PauseMin {
+			sleep(pause)
+			resumed = time.Now()
+		}
+	}
 }

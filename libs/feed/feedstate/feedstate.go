@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -24,9 +25,9 @@ var ErrDiscontinuous = errors.New("feed: a page does not continue the previous o
 const (
 	// pageBytes is how much one page is asked to hold.
 	pageBytes = 1 << 20
-	// wait is how long a node waits for something new. A request to a node that
+	// pollWait is how long a node waits for something new. A request to a node that
 	// dies is given up after it, unless Again comes before.
-	wait = 2 * time.Second
+	pollWait = 2 * time.Second
 	// graceMin and graceMax bound how much longer than the wait an answer may
 	// take; it doubles each time it was too short.
 	graceMin = 200 * time.Millisecond
@@ -38,17 +39,20 @@ const (
 
 // State is one following. It is not safe for concurrent use.
 type State struct {
-	after api.Position
-	other bool          // the first choice did not answer: the second is next
-	grace time.Duration // see graceMin
-	pause time.Duration // the next one, when nobody has answered
-	owed  time.Duration // the least pause before the next question
-	spent bool          // nobody has answered
+	after          api.Position
+	other          bool          // the first choice did not answer: the second is next
+	grace          time.Duration // see graceMin
+	pause          time.Duration // the next one, when nobody has answered
+	graces, pauses wait.Backoff  // what grace and pause become next
+	owed           time.Duration // the least pause before the next question
+	spent          bool          // nobody has answered
 }
 
 // New follows what comes after a position.
 func New(after api.Position) *State {
-	return &State{after: after, grace: graceMin, pause: pauseMin}
+	s := &State{after: after}
+	s.Again()
+	return s
 }
 
 // Question is what to ask next.
@@ -62,12 +66,12 @@ type Question struct {
 // Next gives the next question, one at a time. After it comes Failed or Take.
 // jitter gives a number from 0 to below n.
 func (s *State) Next(jitter func(n int64) int64) Question {
-	q := Question{Pause: s.owed, First: !s.other, Patience: wait + s.grace, Request: &kvpb.FeedRequest{
-		After: position.Wire(s.after), MaxBytes: pageBytes, WaitMillis: wait.Milliseconds(),
+	q := Question{Pause: s.owed, First: !s.other, Patience: pollWait + s.grace, Request: &kvpb.FeedRequest{
+		After: position.Wire(s.after), MaxBytes: pageBytes, WaitMillis: pollWait.Milliseconds(),
 	}}
 	if s.spent {
 		q.Pause = s.pause/2 + time.Duration(jitter(int64(s.pause)))
-		s.pause = min(2*s.pause, pauseMax)
+		s.pause = s.pauses.Next()
 	}
 	s.owed, s.spent = 0, false
 	return q
@@ -77,14 +81,17 @@ func (s *State) Next(jitter func(n int64) int64) Question {
 // refusal other than compacted, which ends the following.
 func (s *State) Failed(late bool) {
 	if late {
-		s.grace = min(2*s.grace, graceMax)
+		s.grace = s.graces.Next()
 	}
 	s.spent = s.other
 	s.other = !s.other
 }
 
 // Again takes that the question under way was given up.
-func (s *State) Again() { s.other, s.grace, s.pause = false, graceMin, pauseMin }
+func (s *State) Again() {
+	s.graces, s.pauses = wait.Backoff{First: graceMin, Max: graceMax}, wait.Backoff{First: pauseMin, Max: pauseMax}
+	s.other, s.grace, s.pause = false, s.graces.Next(), s.pauses.Next()
+}
 
 // Restart goes on from another position: what followed is compacted.
 func (s *State) Restart(after api.Position) { *s = *New(after) }
@@ -96,8 +103,8 @@ func (s *State) Lost() bool { return s.pause >= pauseMax }
 // taken, and makes its through good for a page that brings nothing. The error is
 // ErrDiscontinuous, which is a bug of the node that answered.
 func (s *State) Take(page *kvpb.FeedResponse, took time.Duration) error {
-	s.other, s.grace, s.pause = false, graceMin, pauseMin
-	if len(page.Events) == 0 && took < wait/4 {
+	s.Again()
+	if len(page.Events) == 0 && took < pollWait/4 {
 		s.owed = pauseMin // the node did not wait, perhaps because it stops
 	}
 	at := s.after

@@ -5,6 +5,7 @@ import (
 	"context"
 	"sort"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -21,6 +22,9 @@ type Batch struct {
 	// A large revision has no events, but one of these:
 	parts  [][]byte  // its encoding
 	unread *revision // Send reads it
+
+	// unsent counts the watches that have got parts and whose responses have not been sent.
+	unsent *atomic.Int32
 
 	encode sync.Once
 	wire   []byte
@@ -92,6 +96,13 @@ func (b *Batch) Send(ctx context.Context, fragmentBytes int, send func(wire [][]
 	}
 	return b.fragments(fragmentBytes, false, send)
 }
+
+// Counted reports whether the batch counts against the memory for large revisions. It does until Sent
+// has been called for each Message that has it, or until it is garbage collected.
+func (b *Batch) Counted() bool { return b.unsent != nil }
+
+// Sent reports that the response for one Message with a Counted batch no longer needs its memory.
+func (b *Batch) Sent() { b.unsent.Add(-1) }
 
 // fragments is Send for events in memory. more says that their revision goes on.
 func (b *Batch) fragments(size int, more bool, send func([][]byte, bool) error) error {

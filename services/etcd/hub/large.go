@@ -5,23 +5,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
+	"sync/atomic"
+	"time"
 	"weak"
 
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 )
 
 // large bounds the memory of revisions that take more than one page of a late watch.
 //
 // A client resumes after the last revision of which it has an event, so a revision must be one response.
 // A client that accepts fragments gets it page by page. For others it is encoded whole, for one watch at
-// a time. gRPC keeps such a response until its client has read it, and does not tell when that is. So
-// its memory counts until it has been garbage collected.
+// a time. gRPC keeps such a response until its client has read it, and its memory counts until then.
 type large struct {
-	revisionBytes, bytesMax, waits int
+	revisionBytes, bytesMax int
+	patience                time.Duration
+	garbage                 budget.Garbage
 
 	gathers  chan struct{} // one for each watch that gathers events
 	encoding chan struct{} // holds one while a watch encodes; guards the rest
@@ -37,6 +40,7 @@ type large struct {
 type heldPart struct {
 	memory weak.Pointer[byte]
 	bytes  int
+	unsent *atomic.Int32 // of its batch
 }
 
 type largeKey struct {
@@ -46,7 +50,7 @@ type largeKey struct {
 }
 
 func newLarge() large {
-	return large{revisionBytes: revisionBytes, bytesMax: largeBytes, waits: largeWaits, gathers: make(chan struct{}, gathersMax), encoding: make(chan struct{}, 1)}
+	return large{revisionBytes: revisionBytes, bytesMax: largeBytes, patience: largePatience, gathers: make(chan struct{}, gathersMax), encoding: make(chan struct{}, 1)}
 }
 
 var errNoMemory = errors.New("the revision does not fit into memory")
@@ -146,46 +150,38 @@ func (l *large) encode(ctx context.Context, r *revision) (*Batch, error) {
 	}
 	key := largeKey{r.watch.scope, r.number, r.generation}
 	if b := l.last.batch.Value(); l.last.of == key && b != nil {
+		b.unsent.Add(1)
 		return b, nil
 	} else if l.last.of == key && l.last.tooMany {
 		return nil, errNoMemory
 	}
-	b, size := &Batch{last: r.number}, 0
+	b, size := &Batch{last: r.number, unsent: new(atomic.Int32)}, 0
+	b.unsent.Store(1)
 	err := r.each(ctx, func(part *Batch, _ bool) error {
 		wire, _ := part.Wire()
 		size += len(wire)
-		if size > l.bytesMax || !l.await(ctx, r.watch, len(wire)) {
+		if size > l.bytesMax || !l.garbage.Await(ctx, l.patience, func() bool { return l.fits(len(wire)) }, nil) {
 			return errNoMemory
 		}
 		wire = bytes.Clone(wire) // without its spare capacity
-		b.parts, l.held = append(b.parts, wire), append(l.held, heldPart{weak.Make(&wire[0]), len(wire)})
+		b.parts, l.held = append(b.parts, wire), append(l.held, heldPart{weak.Make(&wire[0]), len(wire), b.unsent})
 		return nil
 	})
 	l.last.of, l.last.batch, l.last.tooMany = key, (weak.Pointer[Batch]{}), size > l.bytesMax
 	if err != nil {
+		b.Sent()
 		return nil, err
 	}
 	l.last.batch = weak.Make(b)
 	return b, nil
 }
 
-// await waits until so many more bytes fit, and reports whether they do.
-func (l *large) await(ctx context.Context, w *watch, size int) bool {
-	for waits := 0; !l.fits(size); waits++ {
-		if waits > l.waits || ctx.Err() != nil {
-			return false
-		} else if waits > 0 {
-			w.wait(ctx)
-		}
-		runtime.GC()
-	}
-	return true
-}
-
 func (l *large) fits(size int) bool {
 	l.held = slices.DeleteFunc(l.held, func(p heldPart) bool { return p.memory.Value() == nil })
 	for _, p := range l.held {
-		size += p.bytes
+		if p.unsent.Load() > 0 {
+			size += p.bytes
+		}
 	}
 	return size <= l.bytesMax
 }

@@ -20,7 +20,7 @@ func deleteMany(t *testing.T, largeBytes int) (h *Hub, m *memory, keys []string,
 	}
 	m.write(keys, make([]byte, 100))
 	h = start(t, m)
-	h.large.revisionBytes, h.large.bytesMax, h.large.waits = 10*messageBytes, largeBytes, 1
+	h.large.revisionBytes, h.large.bytesMax, h.large.patience = 10*messageBytes, largeBytes, 0
 	return h, m, keys, func() int64 { return m.write(keys, nil) }
 }
 
@@ -119,4 +119,23 @@ func TestLargeResponsesShareTheirMemory(t *testing.T) {
 	if got, _ := received(t, next(t, later)); !slices.Equal(got, keys) {
 		t.Errorf("got %q", got)
 	}
+}
+
+// A response that has been sent to all of its watches makes room without being collected.
+func TestSentResponseMakesRoom(t *testing.T) {
+	h, _, _, deleteAll := deleteMany(t, 4000)
+	first, same := watching(t, h, Spec{Key: "k", End: "l"}), watching(t, h, Spec{Key: "k", End: "l"})
+	early, later := watching(t, h, Spec{Key: "k", End: "m"}), watching(t, h, Spec{Key: "k", End: "n"})
+	deleteAll()
+	shared := next(t, first).Batch
+	next(t, same)
+	shared.Sent()
+	if got := next(t, early); got.Kind != Canceled {
+		t.Errorf("beside an unsent response: %+v", got)
+	}
+	shared.Sent()
+	if got := next(t, later); got.Kind != Events {
+		t.Errorf("after all were sent: %+v", got)
+	}
+	runtime.KeepAlive(shared)
 }

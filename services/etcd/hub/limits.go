@@ -25,10 +25,10 @@ const (
 	// watches gather one from several pages at once. See large.go for larger ones.
 	revisionBytes = 2 << 20
 	gathersMax    = 16
-	// largeBytes bounds the encodings of all larger revisions in memory. A watch waits largeWaits
-	// times, about ten seconds, for the clients of others to take theirs.
-	largeBytes = 128 << 20
-	largeWaits = 16
+	// largeBytes bounds the encodings of all larger revisions in memory. A watch waits up to
+	// largePatience for the clients of others to take theirs.
+	largeBytes    = 128 << 20
+	largePatience = 10 * time.Second
 	// handoutsMax is how many of them are kept for others.
 	handoutsMax = 32
 	// messageBytes is what a message takes besides its events.

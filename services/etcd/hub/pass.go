@@ -63,7 +63,8 @@ func (h *Hub) passRange(ctx context.Context, after api.Position, keys scope) err
 	if ok {
 		read = source.FollowPage
 	}
-	for revision, pause := after.Revision, pauseMin; wholeUpTo(after) < revision; {
+	retry := wait.Backoff{First: pauseMin, Max: pauseMax}
+	for revision := after.Revision; wholeUpTo(after) < revision; {
 		// A long poll would wait for later events of the range.
 		page, err := read(ctx, &kvpb.FeedRequest{After: position.Wire(after), Key: []byte(keys.key), RangeEnd: []byte(keys.end), MaxBytes: pageBytes})
 		switch through := position.From(page.GetThrough()); {
@@ -73,11 +74,12 @@ func (h *Hub) passRange(ctx context.Context, after api.Position, keys scope) err
 			if err := h.passed(revision, page.Events, false); err != nil {
 				return err
 			}
-			after, pause = through, pauseMin
-		case !wait.Sleep(ctx, pause):
+			after = through
+			retry.Reset()
+		case !retry.Sleep(ctx):
 			return ctx.Err()
-		case err != nil: // otherwise the node is about to apply the revision
-			pause = min(2*pause, pauseMax)
+		case err == nil: // the node is about to apply the revision
+			retry.Reset()
 		}
 	}
 	return nil

@@ -48,8 +48,6 @@ type compactor struct {
 	progress  *sync.Cond // see awaitRoom
 	exited    bool       // guarded by progress.L
 	sleep     func(time.Duration)
-
-	bufferFull atomic.Pointer[time.Time] // when a full write buffer was last flushed
 }
 
 func newCompactor(committer *committer, opts Options, index *keyindex.Index) *compactor {
@@ -142,7 +140,7 @@ func (c *compactor) merge(level int, keep uint64) (err error) {
 		return nil
 	}
 	// Below level 0, Reclaim pauses between its merges instead.
-	job.throttled = job.bytes() >= throttledMergeBytes && (level == 0 || keep > 0)
+	job.throttled = level == 0 || keep > 0
 	return c.runJob(job, keep)
 }
 

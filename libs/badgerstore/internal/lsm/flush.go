@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"runtime/trace"
-	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
@@ -62,22 +61,19 @@ func (p *pending) flushLocked(db *badger.DB, pause func()) error {
 func (p *pending) ingest(db *badger.DB, pause func()) (err error) {
 	defer trace.StartRegion(context.Background(), "flush").End()
 	defer p.compactor.notify()
-	if p.old.full() {
-		p.compactor.bufferFull.Store(new(time.Now()))
-	}
 	// Under sustained load, a checkpoint flushes a small remainder. That becomes a table too: a new
 	// memtable would only be flushed again right away.
 	many, streaming := p.old.bytes >= p.ready, p.many
 	p.many = many
 	if !many && !streaming {
 		p.loaded = true
-		p.compactor.awaitRoom(memtableSlack)
+		p.compactor.awaitRoom()
 		err = p.committer.write(func() (err error) {
-			for from := 0; from < len(p.old.list) && err == nil; from += memtableSlice {
+			for from := 0; from < len(p.old.list) && err == nil; from += flushSlice {
 				if from > 0 {
 					pause()
 				}
-				p.room, err = load(db, p.old.list[from:min(from+memtableSlice, len(p.old.list))], p.room[:0])
+				p.room, err = load(db, p.old.list[from:min(from+flushSlice, len(p.old.list))], p.room[:0])
 			}
 			return err
 		})
@@ -90,7 +86,7 @@ func (p *pending) ingest(db *badger.DB, pause func()) (err error) {
 		}
 		p.loaded = false
 	}
-	p.compactor.awaitRoom(0)
+	p.compactor.awaitRoom()
 	made, err := newTable(db, p.old, p.compactor.summaryHead(), pause)
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ func (s *State) flushSentinels() error {
 
 // rotateMemtable starts a new memtable, and returns when the previous one is a table.
 func (p *pending) rotateMemtable() error {
-	p.compactor.awaitRoom(0)
+	p.compactor.awaitRoom()
 	if err := p.committer.write(func() error {
 		badgerx.MarkMemtableFull(p.committer.db)
 		return writeSentinel(p.committer.db, sentinelKeys[0])

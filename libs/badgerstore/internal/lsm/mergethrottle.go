@@ -9,20 +9,13 @@ import (
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 )
 
-// A large merge at full speed takes two processors and the disk from requests for seconds, and all nodes
-// reach it at about the same time. So it pauses after each table, unless writes would come to wait for it.
-const (
-	throttledMergeBytes = 16 << 20
-	// mergePauseMax is short, because writes can come to wait for the merge during a pause.
-	mergePauseMax = 200 * time.Millisecond
-	// heavyWritesFor is how long merges run at full speed after the write buffer was full.
-	heavyWritesFor = time.Second
-)
-
 // pause is called after work on one table of a job, which began at that time.
+//
+// A merge at full speed takes two processors and the disk from requests for seconds, and all nodes
+// reach it at about the same time. So it pauses after each table, unless writes would come to wait for it.
 func (c *compactor) pause(job *mergeJob, began time.Time) {
 	if job.throttled && !c.urgent() {
-		c.sleep(min(wait.Unhurried.After(time.Since(began)), mergePauseMax))
+		c.sleep(wait.Unhurried.After(time.Since(began)))
 	}
 }
 
@@ -49,8 +42,5 @@ func (c *compactor) urgent() bool {
 		return true
 	}
 	c.space.Merges.RUnlock()
-	if at := c.bufferFull.Load(); at != nil && time.Since(*at) < heavyWritesFor {
-		return true
-	}
 	return c.stopped() || len(badgerx.Tables(c.db, 0)) > c.db.Opts().NumLevelZeroTables*5/4
 }

@@ -10,15 +10,13 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-func TestLargeMergePausesUnlessUrgent(t *testing.T) {
+func TestMergePausesUnlessUrgent(t *testing.T) {
 	for name, tc := range map[string]struct {
-		tables        int
-		heavy, pauses bool
+		tables int
+		pauses bool
 	}{
-		"small":        {tables: 4},
-		"large":        {tables: DefaultNewTables, pauses: true},
-		"heavy writes": {tables: DefaultNewTables, heavy: true},
-		"a backlog":    {tables: DefaultNewTables * 3 / 2},
+		"in time":   {tables: DefaultNewTables, pauses: true},
+		"a backlog": {tables: DefaultNewTables * 3 / 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := config(t.TempDir(), nil)
@@ -34,9 +32,6 @@ func TestLargeMergePausesUnlessUrgent(t *testing.T) {
 					ok(t, s.Flush())
 				}
 				c.sleep = func(time.Duration) { paused.CompareAndSwap(false, len(badgerx.Tables(s.db, 0)) > 0) }
-				if tc.heavy {
-					c.bufferFull.Store(new(time.Now().Add(time.Hour)))
-				}
 			}()
 			ok(t, c.merge(0, 0))
 			if paused.Load() != tc.pauses {

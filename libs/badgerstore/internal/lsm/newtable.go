@@ -21,7 +21,7 @@ func newTable(db *badger.DB, ws *writes, head sstable.HeadFunc, pause func()) (*
 	return sstable.Create(db, func(to io.Writer) error {
 		var buf []byte
 		for n, i := range ws.sorted() {
-			if (n+1)%tableSlice == 0 {
+			if (n+1)%flushSlice == 0 {
 				pause()
 			}
 			buf = addTo(builder, &ws.list[i].Mutation, buf)

@@ -3,22 +3,16 @@ package lsm
 import (
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 )
 
 // Writes stall here while level 0 is full, and not in Badger: there they would block the committer,
 // which the merge needs, and would wait forever for a compactor that has failed.
 
-// memtableSlack is how many more tables level 0 takes from memtables that fill up.
-const memtableSlack = 3
-
-const (
-	// slowdownBytes of writes are delayed by a microsecond, times the square of the number of tables in
-	// level 0 beyond those that start a merge. That allows about 6 MB/s just before a stall.
-	slowdownBytes = 32 << 10
-	// slowdownMax bounds the delay of one write.
-	slowdownMax = 500 * time.Millisecond
-)
+// slowdownBytes of writes are delayed by a microsecond, times the square of the number of tables in
+// level 0 beyond those that start a merge. That allows about 6 MB/s just before a stall.
+const slowdownBytes = 32 << 10
 
 // slowDown delays a large write while merges lag. A stall would block all requests for a whole merge of
 // level 0, which can take longer than a lease.
@@ -26,10 +20,10 @@ func (c *compactor) slowDown(bytes int) {
 	if bytes < slowdownBytes {
 		return
 	}
-	if excess := len(badgerx.Tables(c.db, 0)) - c.db.Opts().NumLevelZeroTables; excess > 0 {
-		if delay := time.Duration(bytes/slowdownBytes*excess*excess) * time.Microsecond; delay >= time.Millisecond {
-			c.sleep(min(delay, slowdownMax))
-		}
+	excess := max(len(badgerx.Tables(c.db, 0))-c.db.Opts().NumLevelZeroTables, 0)
+	delay := time.Duration(bytes/slowdownBytes*excess*excess) * time.Microsecond
+	if delay >= wait.PauseMin {
+		c.sleep(min(delay, wait.PauseMax))
 	}
 }
 
@@ -38,11 +32,11 @@ func (c *compactor) hasRoom(slack int) bool {
 	return len(badgerx.Tables(c.db, 0)) < 3*(c.db.Opts().NumLevelZeroTables+1)+slack
 }
 
-// awaitRoom returns when hasRoom is true or the compactor has exited.
-func (c *compactor) awaitRoom(slack int) {
+// awaitRoom returns when level 0 has room or the compactor has exited.
+func (c *compactor) awaitRoom() {
 	c.progress.L.Lock()
 	defer c.progress.L.Unlock()
-	for !c.exited && !c.hasRoom(slack) {
+	for !c.exited && !c.hasRoom(0) {
 		c.notify()
 		c.progress.Wait()
 	}

@@ -9,8 +9,8 @@ import (
 
 // A flush pauses after each slice, and every write stays readable meanwhile.
 func TestFlushPauses(t *testing.T) {
-	const keys = 2*tableSlice + 1
-	for readyBytes, want := range map[int]int{1: keys / tableSlice, defaultReadyBytes: keys / memtableSlice} {
+	const keys = 4*flushSlice + 1
+	for _, readyBytes := range []int{1, defaultReadyBytes} {
 		cfg := config(t.TempDir(), nil)
 		cfg.ReadyBytes = readyBytes
 		s := open(t, cfg)
@@ -25,8 +25,8 @@ func TestFlushPauses(t *testing.T) {
 		pauses := 0
 		ok(t, s.pending.flushLocked(s.db, func() { pauses++; check() }))
 		check()
-		if pauses != want {
-			t.Errorf("%d pauses, want %d", pauses, want)
+		if pauses != keys/flushSlice {
+			t.Errorf("%d pauses, want %d", pauses, keys/flushSlice)
 		}
 	}
 }

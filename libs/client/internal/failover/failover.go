@@ -81,14 +81,15 @@ func (m *Monitor) Run(ctx context.Context, nc *nats.Conn, dial Dial) {
 // resolve returns when the connected node serves, or its health is unknown.
 func (m *Monitor) resolve(ctx context.Context, nc *nats.Conn, dial Dial) {
 	began, previous := time.Now(), unknown
-	for interval := checkInterval; sleep(ctx, interval); {
+	intervals := wait.Backoff{First: checkInterval, Max: maxInterval}
+	for interval := intervals.Next(); sleep(ctx, interval); {
 		server, now := nc.ConnectedServerId(), check(ctx, nc)
 		if now == serving || now == unknown {
 			return
 		}
 		// One late heartbeat can make a node report a minority once.
 		if now == minority && previous == minority || time.Since(began) >= electionTime {
-			interval = min(2*interval, maxInterval)
+			interval = intervals.Next()
 			// The election that gave the target a leader may have given this node one too.
 			if target := search(ctx, nc, dial); target != nil && check(ctx, nc) != serving && nc.ConnectedServerId() == server {
 				m.target.Store(target)

@@ -17,13 +17,13 @@
 //
 //   - client.out.mp, at three quarters of which a route stalls its producers: ThrottleProducers.
 //   - client.out.wdl, and client.ping.tmr, which only its own function sets after the handshake: DisableTimeouts.
-//   - client.subs and msubs, and subscription.subject: Subjects, NumSubscriptions and SetMaxSubscriptions.
+//   - client.subs and msubs, and subscription.subject: Subjects, Counters and SetMaxSubscriptions.
 //   - client.out.nb and pb: QueueError.
 //   - client.rtt, which a PONG sets, and without which Connz and the timer send a PING: RequestPing and Answered.
 //
 // # Unexported fields (flow.go)
 //
-//   - stats.inClientMsgs of the server, and stats.inMsgs and outMsgs of a client: ClientMessages and Messages.
+//   - stats.inClientMsgs of the server, and stats.inMsgs and outMsgs of a client: ClientMessages and Counters.
 //   - client.in.subs and msgs, which are reset after each read: LastRead.
 //   - A client's goroutine holds no lock while it reads from client.nc: PauseReading.
 //
@@ -41,7 +41,7 @@
 //
 // # The route protocol (in natsbus)
 //
-//   - routelocal.go speaks it: CONNECT, INFO with gossip_mode, RS+, RS-, RMSG, HMSG, and the reply
+//   - Package localroute speaks it: CONNECT, INFO with gossip_mode, RS+, RS-, RMSG, HMSG, and the reply
 //     suffix @SUBJECT that JetStream uses to deliver under another subject.
 //   - examine.go reads a route's INFO, sends CONNECT, and interprets the text of -ERR.
 //

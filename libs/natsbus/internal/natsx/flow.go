@@ -15,16 +15,16 @@ func ClientMessages(srv *server.Server) func() int64 {
 	return func() int64 { return atomic.LoadInt64(in) }
 }
 
-// Messages returns a function that counts the messages from and to a connection. Unlike the
-// server's reports, it is cheap enough to be called for every connection many times a second.
-func Messages(c server.ClientAuthentication) func() (received, delivered int64) {
+// Counters returns a function that counts the messages from and to a connection, and its subscriptions.
+// Unlike the server's reports, it is cheap enough to be called for every connection many times a second.
+func Counters(c server.ClientAuthentication) func() (received, delivered int64, subscriptions int) {
 	client := reflect.ValueOf(c).Elem()
-	mu, stats := field[sync.RWMutex](client, "mu"), client.FieldByName("stats")
+	mu, stats, subs := field[sync.RWMutex](client, "mu"), client.FieldByName("stats"), client.FieldByName("subs")
 	in, out := field[int64](stats, "inMsgs"), field[int64](stats, "outMsgs")
-	return func() (int64, int64) {
+	return func() (int64, int64, int) {
 		mu.RLock()
 		defer mu.RUnlock()
-		return atomic.LoadInt64(in), *out
+		return atomic.LoadInt64(in), *out, subs.Len()
 	}
 }
 

@@ -52,8 +52,8 @@ func eachRoute(srv *server.Server, remoteID string, f func(client reflect.Value)
 	}
 }
 
-// subjectsPerLock bounds the work that Subjects does under a connection's lock.
-const subjectsPerLock = 256
+// SubjectsPerLock bounds the work that Subjects does under a connection's lock.
+const SubjectsPerLock = 256
 
 // Subjects yields the subjects of a connection's subscriptions in random order. They must not be
 // changed. Unlike Connz, it releases the connection's lock after every few, so that the connection
@@ -61,17 +61,17 @@ const subjectsPerLock = 256
 func Subjects(c server.ClientAuthentication) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		var subs *reflect.MapIter
-		chunk := make([][]byte, 0, subjectsPerLock)
+		chunk := make([][]byte, 0, SubjectsPerLock)
 		for more := true; more; chunk = chunk[:0] {
 			locked(c, func(client reflect.Value) {
 				if subs == nil {
 					subs = client.FieldByName("subs").MapRange()
 				}
-				for len(chunk) < subjectsPerLock && subs.Next() {
+				for len(chunk) < SubjectsPerLock && subs.Next() {
 					chunk = append(chunk, subs.Value().Elem().FieldByIndex(subjectField()).Bytes())
 				}
 			})
-			more = len(chunk) == subjectsPerLock
+			more = len(chunk) == SubjectsPerLock
 			for _, subject := range chunk {
 				if !yield(subject) {
 					return
@@ -91,12 +91,6 @@ var subjectField = sync.OnceValue(func() []int {
 // clientType returns the server's struct of a connection.
 func clientType() reflect.Type {
 	return reflect.TypeOf((*server.Server).GetClient).Out(0).Elem()
-}
-
-// NumSubscriptions returns the number of a connection's subscriptions.
-func NumSubscriptions(c server.ClientAuthentication) (n int) {
-	locked(c, func(client reflect.Value) { n = client.FieldByName("subs").Len() })
-	return n
 }
 
 // SetMaxSubscriptions sets the limit of one connection. Those that it has stay.

@@ -20,7 +20,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/system/hostmem"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
@@ -36,9 +35,6 @@ const (
 	metadataJSON = "kvorum-json-request"
 	// A sender whose unread responses exceed 1/unreadShare of the budget waits for its next one.
 	unreadShare = 8
-	turnTimeout = time.Minute
-	// pollEvery is how often a call that waits for room looks for it.
-	pollEvery = 10 * time.Millisecond
 )
 
 // errNoRoom means that other calls hold the budget.
@@ -55,9 +51,7 @@ type Budget struct {
 	unread   fair.Usage // the part of used whose calls have returned
 	turn     *fair.Semaphore
 	requests sync.Map // contexts of HTTP requests, by metadataJSON
-
-	collecting sync.Mutex // guards collectAt
-	collectAt  time.Time  // when the next garbage collection may be forced
+	garbage  Garbage
 }
 
 // New returns the budget of a process with so much memory. A call waits for room for up to patience.
@@ -189,7 +183,9 @@ func (c *Claim) Take(bytes, keys int, whole bool) error {
 		return api.Errorf(api.KindTooLarge, "the response needs more than %d bytes of memory: set a limit, use RangeStream, or give the server more memory", b.limit)
 	}
 	// The budget stays overdrawn during the wait, so other calls drop their pages.
-	if !c.acquireTurn(0) || !c.await(c.fits) {
+	before := b.used.Load()
+	allReleased := func() bool { return before > c.held && b.used.Load() == c.held }
+	if !c.acquireTurn(false) || !b.garbage.Await(c, b.patience, c.fits, allReleased) {
 		return errNoRoom
 	}
 	return nil
@@ -213,8 +209,7 @@ func (c *Claim) awaitTurn() bool {
 	if c.hasTurn || c.held > 0 {
 		return false
 	}
-	deadline := time.Now().Add(turnTimeout)
-	for time.Now().Before(deadline) && c.await(c.withinShare) && c.acquireTurn(time.Until(deadline)) {
+	for c.budget.garbage.Await(c, c.budget.patience, c.withinShare, nil) && c.acquireTurn(true) {
 		if c.withinShare() {
 			return true
 		}
@@ -224,55 +219,15 @@ func (c *Claim) awaitTurn() bool {
 	return false
 }
 
-func (c *Claim) acquireTurn(timeout time.Duration) bool {
-	ctx, cancel := context.WithTimeout(c, timeout)
+// acquireTurn takes the turn if it is free. With queue, it waits for as long as the call lasts.
+func (c *Claim) acquireTurn(queue bool) bool {
+	ctx, cancel := context.WithCancel(c)
 	defer cancel()
+	if !queue {
+		cancel()
+	}
 	c.hasTurn = c.hasTurn || c.budget.turn.Acquire(ctx, fair.SenderOf(c))
 	return c.hasTurn
-}
-
-// await waits for up to the budget's patience until ok is true.
-//
-// Responses leave the budget when they have been sent, so waiting needs no garbage collection. One is
-// forced only to learn what nothing else tells: at the start and halfway, which responses were
-// abandoned; and after a release that has made room in the budget, the size of the live heap.
-func (c *Claim) await(ok func() bool) bool {
-	b := c.budget
-	for range 2 {
-		due, used := true, b.used.Load()
-		ctx, cancel := context.WithTimeout(c, b.patience/2)
-		fits := wait.Poll(ctx, pollEvery, func() bool {
-			if ok() {
-				return true
-			}
-			now := b.used.Load()
-			if due || c.hasTurn && now < used && now <= b.limit {
-				due, used = !b.collect(), now
-			}
-			return ok()
-		})
-		cancel()
-		if fits || c.Err() != nil {
-			return fits
-		}
-	}
-	return false
-}
-
-// collect forces a garbage collection, unless the throttle for background work forbids one now. It
-// reports whether it has.
-func (b *Budget) collect() bool {
-	if !b.collecting.TryLock() {
-		return false
-	}
-	defer b.collecting.Unlock()
-	began := time.Now()
-	if began.Before(b.collectAt) {
-		return false
-	}
-	runtime.GC()
-	b.collectAt = time.Now().Add(wait.Unhurried.After(time.Since(began)))
-	return true
 }
 
 // detach keeps n bytes charged after the end of the call, until release.

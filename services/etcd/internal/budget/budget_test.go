@@ -24,7 +24,6 @@ import (
 )
 
 const (
-	// A range is above the size from which gRPC reports that it has sent a response.
 	rangeKeys, pageKeys, valueBytes = 50, 10, 16
 	keyBytes                        = 10 + valueBytes
 	// oneRangeBytes fits a whole range, but not an unread response besides.
@@ -93,7 +92,7 @@ func TestWaitingForOwnClientLeavesTheTurn(t *testing.T) {
 		go read(stalled, 0)
 		synctest.Wait()
 		other := &Claim{Context: t.Context(), budget: b}
-		if !other.acquireTurn(0) {
+		if !other.acquireTurn(false) {
 			t.Error("a call that waits for its own client has the turn")
 		}
 	})

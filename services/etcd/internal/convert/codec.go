@@ -18,9 +18,10 @@ type Encoded [][]byte
 
 // Tracked is an encoded message whose owner wants to know when it has been sent.
 type Tracked struct {
+	Head Encoded // the parts before Data, if any
 	Data []byte
-	// Sent is called when gRPC no longer needs Data. It is not called for a message of up to 1 KiB,
-	// and not always if the stream is canceled or the connection closes.
+	// Sent is called when gRPC no longer needs the message. It is not always called if the stream is
+	// canceled or the connection closes.
 	Sent func()
 }
 
@@ -33,15 +34,22 @@ type sentHook struct {
 func (h sentHook) Put(*[]byte) { h.sent() }
 
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
-	if m, ok := v.(*Tracked); ok {
-		return mem.BufferSlice{mem.NewBuffer(&m.Data, sentHook{sent: m.Sent})}, nil
-	}
-	if m, ok := v.(*Encoded); ok {
-		parts := make(mem.BufferSlice, len(*m))
-		for i, part := range *m {
-			parts[i] = mem.SliceBuffer(part)
+	switch m := v.(type) {
+	case *Tracked:
+		for mem.IsBelowBufferPoolingThreshold(cap(m.Data)) { // gRPC does not return such a buffer
+			m.Data = append(make([]byte, 0, 2*cap(m.Data)+1), m.Data...)
 		}
-		return parts, nil
+		return append(m.Head.buffers(), mem.NewBuffer(&m.Data, sentHook{sent: m.Sent})), nil
+	case *Encoded:
+		return m.buffers(), nil
 	}
 	return c.CodecV2.Marshal(v)
+}
+
+func (e Encoded) buffers() mem.BufferSlice {
+	parts := make(mem.BufferSlice, len(e))
+	for i, part := range e {
+		parts[i] = mem.SliceBuffer(part)
+	}
+	return parts
 }

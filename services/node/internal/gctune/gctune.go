@@ -1,5 +1,5 @@
 // Package gctune adapts Go's garbage collector to the node's load, unless the environment
-// sets GOGC, and returns memory to the system when the node is idle.
+// sets GOGC. Package svc sets the memory limit, and returns memory to the system after a load.
 package gctune
 
 import (
@@ -16,10 +16,6 @@ const (
 	gcPercent = 30
 	// gcPercentBusy is the most under load: see collector.
 	gcPercentBusy = 200
-	// A node that was asked for nothing for quietLooks gives memory back, if it is
-	// surplusBytes or more, and again after as many: the store may still be at work.
-	quietLooks   = 4
-	surplusBytes = 16 << 20
 )
 
 func overridden() bool { return os.Getenv("GOGC") != "" }
@@ -31,15 +27,14 @@ func Init() {
 	}
 }
 
-// Run tunes until ctx ends. activity must return a number that grows while the node works.
-func Run(ctx context.Context, activity func() uint64) {
-	var h heap
+// Run tunes until ctx ends.
+func Run(ctx context.Context) {
+	if overridden() {
+		return
+	}
 	var gc collector
 	gc.allocated, _ = heapBytes()
 	for range wait.Every(ctx, wait.Tick) {
-		h.look(activity())
-		if !overridden() {
-			gc.look(heapBytes())
-		}
+		gc.look(heapBytes())
 	}
 }

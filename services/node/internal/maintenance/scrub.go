@@ -13,16 +13,6 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-const (
-	// scrubBytesPerSecond is how fast a scrub reads at most: slow enough to be
-	// hardly noticed beside the node's work.
-	scrubBytesPerSecond = 32 << 20
-	// verifyBytesPerSecond is the same of the verification behind a start, which
-	// begins verifyDelay after it: what is asked first then costs nothing more.
-	verifyBytesPerSecond = 64 << 20
-	verifyDelay          = 2 * time.Second
-)
-
 // scrubber verifies the checksums of the data.
 type scrubber struct {
 	*env
@@ -34,8 +24,8 @@ type scrubber struct {
 // turns: each has its own share of the interval, by the clock on the wall. What
 // the start left unverified comes first.
 func (s *scrubber) run(ctx context.Context) {
-	if s.store.Unverified() && !s.verify(ctx, verifyDelay, "the verification behind the start", func() (int64, error) {
-		p := pacer{ctx: ctx, perSecond: verifyBytesPerSecond, began: time.Now()}
+	if s.store.Unverified() && !s.verify(ctx, 0, "the verification behind the start", func() (int64, error) {
+		p := newPacer(ctx)
 		err := s.store.Scrub(p.pace)
 		return p.bytes, err
 	}) {
@@ -77,19 +67,20 @@ func (s *scrubber) verify(ctx context.Context, delay time.Duration, what string,
 	return true
 }
 
-// pacer holds up whoever reads faster than perSecond.
+// pacer throttles a verification, and counts what it reads.
 type pacer struct {
-	ctx              context.Context
-	perSecond, bytes int64
-	began            time.Time
+	ctx   context.Context
+	pause func()
+	bytes int64
+}
+
+func newPacer(ctx context.Context) *pacer {
+	return &pacer{ctx: ctx, pause: wait.Unhurried.Pacer(func(d time.Duration) { wait.Sleep(ctx, d) })}
 }
 
 func (p *pacer) pace(read int) error {
 	p.bytes += int64(read)
-	ahead := time.Duration(float64(p.bytes)/float64(p.perSecond)*float64(time.Second)) - time.Since(p.began)
-	if ahead >= 10*time.Millisecond {
-		wait.Sleep(p.ctx, ahead)
-	}
+	p.pause()
 	return p.ctx.Err()
 }
 
@@ -107,7 +98,7 @@ func untilTurn(now time.Time, interval, turn time.Duration) time.Duration {
 // state, and returns how many bytes it has read. If much of that is of no use any more, its
 // disk space is given back.
 func (s *scrubber) scrubOnce(ctx context.Context) (int64, error) {
-	p := pacer{ctx: ctx, perSecond: scrubBytesPerSecond, began: time.Now()}
+	p := newPacer(ctx)
 	if err := s.store.Scrub(p.pace); err != nil {
 		return p.bytes, err
 	}

@@ -30,7 +30,7 @@ func (s *Space) countQuotas(ctx context.Context) {
 func (s *Space) proposeSteps(ctx context.Context, failed string, next func(*mvcc.Published) *command.Command) {
 	var pause time.Duration
 	for ; ctx.Err() == nil; wait.Sleep(ctx, pause) {
-		pause = sweepEvery
+		pause = wait.Tick
 		c := next(s.raft.State())
 		if c == nil || !s.raft.Role().Serving || !s.Fits(c) {
 			continue

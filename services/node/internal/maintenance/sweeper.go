@@ -11,12 +11,8 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
-const (
-	// sweepEvery is how often a leader checks whether retention rules have work to do.
-	sweepEvery = 200 * time.Millisecond
-	// ampleBytes is more than sweeps copy between two comparisons of digests, which report space too.
-	ampleBytes = 4 << 30
-)
+// ampleBytes is more than sweeps copy between two comparisons of digests, which report space too.
+const ampleBytes = 4 << 30
 
 // sweep proposes the work of retention rules while this node leads, until ctx ends. It proposes
 // one step at a time, and then pauses for as long as the step took.
@@ -26,7 +22,7 @@ func (s *Space) sweep(ctx context.Context) {
 	var ahead int64
 	var copied [2]uint64 // the indexes after the last two sweeps that may have copied
 	for pause := time.Duration(0); s.awaitSweep(ctx, pause); {
-		pause = sweepEvery
+		pause = wait.Tick
 		began := time.Now()
 		sweep, copies := s.nextSweep(ctx, began.UnixNano()-ahead, copied[0])
 		if sweep == nil {

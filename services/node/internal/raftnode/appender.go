@@ -23,7 +23,6 @@ type appender struct {
 	clock   func() int64
 	metrics *Metrics
 	began   logWrite // the write that is under way
-	spikes  spikes
 }
 
 func (a *appender) put(it member.LogItem) { a.queue.Put(it) }
@@ -51,7 +50,6 @@ func (a *appender) run(ctx context.Context) {
 				return
 			}
 			ended := a.clock()
-			a.spikes.observe(began, ended)
 			a.metrics.wrote(&w, time.Duration(ended-began))
 			items = items[w.Len():]
 		}

@@ -18,7 +18,6 @@ type applier struct {
 	queue         *wait.Queue[member.ApplyItem]
 	bytes         int // applied since checkpointDue was last notified
 	checkpointDue wait.Signal
-	spikes        spikes
 
 	resultcache.Cache // for member.Apply
 }
@@ -53,10 +52,9 @@ func (a *applier) run(ctx context.Context) {
 				continue
 			}
 			items = items[len(tasks):]
-			began, region := a.node.Now(), trace.StartRegion(ctx, "apply")
+			region := trace.StartRegion(ctx, "apply")
 			bytes, err := member.Apply(a.node.machine.Load(), tasks, a)
 			region.End()
-			a.spikes.observe(began, a.node.Now())
 			if err != nil {
 				a.node.opts.Fail(err)
 				return

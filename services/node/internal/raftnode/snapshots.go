@@ -30,8 +30,7 @@ type snapshots struct {
 	// busy while a state is received, until raft has taken or refused it.
 	busy atomic.Bool
 
-	tasks       progress.Tracker
-	transferred atomic.Uint64 // bytes
+	tasks progress.Tracker
 }
 
 // send streams the state that m describes, in a goroutine of its own.

@@ -13,26 +13,20 @@ type transfer struct {
 	io.Reader
 	done  atomic.Uint64
 	total uint64
-	all   *atomic.Uint64 // of all transfers
 }
 
 // Read implements io.Reader.
 func (t *transfer) Read(p []byte) (int, error) {
 	n, err := t.Reader.Read(p)
 	t.done.Add(uint64(n))
-	t.all.Add(uint64(n))
 	return n, err
 }
 
 // track reports the progress of a transfer until end is called.
 func (s *snapshots) track(kind string, peer uint64, t *transfer) (end func()) {
 	o := &s.node.opts
-	t.all = &s.transferred
 	return s.tasks.Begin(o.Log, progress.Task{Kind: kind, Peer: o.Cluster.NameOf(peer), Bytes: func() (uint64, uint64) { return t.done.Load(), t.total }})
 }
-
-// TransferredBytes returns the bytes of all snapshots that the node has sent or received.
-func (n *Node) TransferredBytes() uint64 { return n.snapshots.transferred.Load() }
 
 // Transfers returns the progress of the snapshots that the node is sending or receiving.
 func (n *Node) Transfers() []*kvpb.Task { return n.snapshots.tasks.Status() }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/lock"
@@ -12,19 +13,25 @@ import (
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
+// Every request takes one path of admission, whether it comes from the bus, from another node, from a
+// batch or from a service in this process. The checks are ordered by their cost:
+//
+//  1. admit, before parsing: the sender's share of the memory for unanswered requests.
+//  2. admitParsed: the user's rate limits.
+//  3. admitPermitted: the sender's share of message ids, disk space, and its share of waiting requests.
+//
+// finish releases all that the request holds. Reads and polls also charge the memory of their
+// replies while they run, because it is not known in advance.
+
 const (
 	// requestBytes is the overhead charged for each request.
 	requestBytes = 2 << 10
-	// busyBytes is what a sender holds of a pool before its further requests count as bulk traffic.
-	busyBytes = 128 * requestBytes
 
-	// What a single sender can take of each pool.
+	// A single sender can take writeBytesShare of the pool of writes, and readBytesShare of those of reads
+	// and of batches. It can take reservedBytesShare of each pool that others cannot fill with bulk traffic.
 	writeBytesShare    = 24 << 20
 	readBytesShare     = 48 << 20
-	batchBytesShare    = 32 << 20
-	waitBytesShare     = lock.WaitersMax * 3 / 4 * requestBytes
 	reservedBytesShare = 4 << 20
-	adminBytesShare    = 2 << 20
 )
 
 // pools bound the unanswered requests of a node, in bytes. A request is in one of them.
@@ -41,8 +48,8 @@ type pools struct {
 
 func newPools() pools {
 	return pools{
-		writes: fair.NewPool(writeBytesShare), reads: fair.NewPool(readBytesShare), batches: fair.NewPool(batchBytesShare),
-		waits: fair.NewPool(waitBytesShare), reserved: fair.NewPool(reservedBytesShare), admin: fair.NewPool(adminBytesShare),
+		writes: fair.NewPool(writeBytesShare), reads: fair.NewPool(readBytesShare), batches: fair.NewPool(readBytesShare),
+		waits: fair.NewPoolOfSize(lock.WaitersMax * requestBytes), reserved: fair.NewPool(reservedBytesShare), admin: fair.NewPool(reservedBytesShare),
 		penalties: new(fair.Usage),
 	}
 }
@@ -75,7 +82,7 @@ func (r *request) admit(op *wire.Operation, principal string, users *auth.View) 
 	p, size := &r.out.pools, int64(len(r.Msg.Data)+requestBytes)
 	if r.reserved(op) && r.take(p.reserved, size) {
 		// The rest of a sender's share is for its renewals.
-		if r.admitted.own <= busyBytes || op.Name == "lease-keepalive" {
+		if r.admitted.own <= fair.Busy*requestBytes || op.Name == "lease-keepalive" {
 			r.admitted.priority = replica.Urgent
 			return nil
 		}
@@ -91,10 +98,47 @@ func (r *request) admit(op *wire.Operation, principal string, users *auth.View) 
 	if !r.overPenalty(op) && r.take(pool, size) {
 		return nil
 	}
-	if size <= busyBytes && r.privileged(principal, users) && r.take(p.admin, size) {
+	if size <= fair.Busy*requestBytes && r.privileged(principal, users) && r.take(p.admin, size) {
 		return nil
 	}
 	return errShare(what)
+}
+
+// admitParsed charges a request to the rate limits of its user.
+func (s *Server) admitParsed(r *request) error {
+	if r.From == auth.Gateway && r.connection() == usage.Reauthorization {
+		return nil
+	}
+	q := r.Parsed
+	written := len(q.Entry)
+	if q.Claim != nil {
+		written = len(r.Msg.Data)
+	}
+	return s.Usage.Admit(q.Principal, q.Ask, written, r.Began)
+}
+
+// admitPermitted reserves what a request's command adds to the state. It moves a request that may wait
+// for a lock or an election to a pool of its own, so that it does not hold up writes for minutes. It
+// reports whether the request may go on, and otherwise fails it.
+func (s *Server) admitPermitted(r *request, users *auth.View) bool {
+	q := r.Parsed
+	if q.MsgID != "" && q.Command != nil {
+		if err := r.admitID(s.Raft.State().IDRoom()); err != nil {
+			r.Fail(err)
+			return false
+		}
+	}
+	permitted := func() bool { return users == nil || users.PermitKeys(q.Principal, auth.OfCommand(q.Command)) == nil }
+	var err error
+	if r.reservation, err = s.Maintenance.Space.Admit(q.Command, len(q.Entry), permitted); err != nil {
+		s.authorize(r, func() { r.Fail(err) }) // the error reveals keys and rules, and precheck lets some writes pass
+		return false
+	}
+	if q.Operation.Leader && q.Wait() > 0 && !r.take(s.out.pools.waits, int64(max(len(r.Msg.Data), requestBytes))) {
+		r.Fail(errShare("waits for locks and elections"))
+		return false
+	}
+	return true
 }
 
 func errShare(what string) error {
@@ -130,7 +174,7 @@ func (r *request) take(pool *fair.Pool, bytes int64) bool {
 	}
 	r.leave()
 	r.admitted = admission{pool: pool, bytes: bytes, own: own}
-	if own <= max(busyBytes, bytes) {
+	if own <= max(fair.Busy*requestBytes, bytes) {
 		r.admitted.priority = replica.Light
 	}
 	return true

@@ -25,20 +25,9 @@ func (s *Server) screen(r *request) {
 		s.refuse(r, err, func() { s.screen(r) })
 		return
 	}
-	if r.Parsed.MsgID != "" && r.Parsed.Command != nil {
-		if err := r.admitID(s.Raft.State().IDRoom()); err != nil {
-			r.Fail(err)
-			return
-		}
+	if s.admitPermitted(r, users) {
+		s.handlers[r.Parsed.Operation.Name](s, r)
 	}
-	permitted := func() bool {
-		return users == nil || users.PermitKeys(r.Parsed.Principal, auth.OfCommand(r.Parsed.Command)) == nil
-	}
-	if r.reservation, err = s.Maintenance.Space.Admit(r.Parsed.Command, len(r.Parsed.Entry), permitted); err != nil {
-		s.authorize(r, func() { r.Fail(err) }) // the error reveals keys and rules, and precheck lets some writes pass
-		return
-	}
-	s.handlers[r.Parsed.Operation.Name](s, r)
 }
 
 // refuse fails a request that this node's state does not permit. If that state may lack a right

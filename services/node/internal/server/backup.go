@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/member"
@@ -65,8 +66,8 @@ func (s *Server) backup(r *request) {
 	index, revision := q.Awaits()
 	// The client chose the position, so waiting for it does not mean that this node is behind.
 	awaited := member.Awaited{Since: r.deadline, Index: index, Revision: revision, Reads: []replica.Read{{Deadline: r.deadline, Tag: rd}}}
-	// A backup takes all spare processor time, which writes need to catch up.
-	if pause := min(s.Raft.Backoff(), r.Left()/4); pause > 0 && len(ask.Next) > 0 {
+	pause := min(s.backups.pauseLeft(s.Raft.Now()), r.Left()/4)
+	if pause > 0 && len(ask.Next) > 0 {
 		time.AfterFunc(pause, func() { s.Raft.Await(awaited) })
 		return
 	}
@@ -79,6 +80,8 @@ func (s *Server) backupPage(r *request, p *mvcc.Published, size int) (wire.Answe
 	if err != nil {
 		return wire.Answer{}, err
 	}
+	began := s.Raft.Now()
+	defer func() { s.backups.worked(began, s.Raft.Now(), s.Raft.State().Revision) }()
 	q.Held = s.backups.take(q.Moment())
 	page, err := p.Backup(q, time.Now().UnixMilli(), s.Data.ClusterID, size)
 	if q.Held != nil {
@@ -109,11 +112,24 @@ const (
 
 // backups keeps the state of each backup in progress readable, whatever is compacted meanwhile.
 type backups struct {
-	saved atomic.Int64 // see LastBackup
+	saved    atomic.Int64 // see LastBackup
+	revision atomic.Int64 // of the store after the last page
+	resumeAt atomic.Int64 // on the node's clock; no further page begins before it
 
 	mu   sync.Mutex
 	held map[store.TS]*heldView
 }
+
+// worked throttles backups after a page, unless nothing was written since the page before. A backup
+// would otherwise take all spare processor time, which writes need to catch up after a stall.
+func (b *backups) worked(began, ended, revision int64) {
+	if b.revision.Swap(revision) != revision {
+		b.resumeAt.Store(ended + int64(wait.Awaited.After(time.Duration(ended-began))))
+	}
+}
+
+// pauseLeft returns how long the next page has to wait. The client's own time for a page is part of the pause.
+func (b *backups) pauseLeft(now int64) time.Duration { return time.Duration(b.resumeAt.Load() - now) }
 
 type heldView struct{ store.View }
 

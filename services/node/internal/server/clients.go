@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
-	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -16,19 +15,6 @@ import (
 
 // clientsTimeoutMax bounds the wait for other members and gateways.
 const clientsTimeoutMax = 4 * time.Second
-
-// throttle refuses a parsed request that exceeds a rate limit of its user.
-func (s *Server) throttle(r *request) error {
-	q := r.Parsed
-	if r.From == auth.Gateway && r.connection() == usage.Reauthorization {
-		return nil
-	}
-	written := len(q.Entry)
-	if q.Claim != nil {
-		written = len(r.Msg.Data)
-	}
-	return s.Usage.Admit(q.Principal, q.Ask, written, r.Began)
-}
 
 // count adds an answered request to the figures of its user and connection. It leaves out a batch,
 // whose parts count, what the forwarding node counts, and the routine of Kvorum's own services.

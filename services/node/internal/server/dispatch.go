@@ -115,7 +115,7 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 		err = s.checkReplyPrivate(r)
 	}
 	if err == nil {
-		err = s.throttle(r)
+		err = s.admitParsed(r)
 	}
 	if err != nil {
 		r.Fail(err)

@@ -24,10 +24,6 @@ type leading struct {
 // and which members answer.
 func onLeader(serve func(*Server, leading)) handler {
 	return func(s *Server, r *request) {
-		if r.Parsed.Wait() > 0 && !r.take(s.out.pools.waits, int64(max(len(r.Msg.Data), requestBytes))) {
-			r.Fail(errShare("waits for locks and elections"))
-			return
-		}
 		s.Audit.Submitted(&r.Request)
 		s.lead(r, serve, false)
 	}

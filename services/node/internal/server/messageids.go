@@ -17,8 +17,6 @@ import (
 const (
 	// idRetention is how long a message id is remembered at least.
 	idRetention = api.DedupMinMillis * time.Millisecond
-	// idSampleEvery is the resolution of the ages of message ids.
-	idSampleEvery = time.Second
 	// idReserveBytes of the window are for urgent writes.
 	idReserveBytes = mvcc.IDRoomMax / 64
 	// idSharedBelow is the room in the window below which senders' usage is tracked.
@@ -52,7 +50,7 @@ func (a *idAges) sample(now int64, next uint64) (before uint64) {
 func (s *Server) forgetIDs(ctx context.Context) {
 	var ages idAges
 	var halved int64
-	for range wait.Every(ctx, idSampleEvery) {
+	for range wait.Every(ctx, wait.Tick) {
 		p := s.Raft.State()
 		now := s.Raft.Now() // after the state
 		if c := p.ForgetIDs(ages.sample(now, p.NextID())); c != nil && s.Raft.Role().Serving {

@@ -3,7 +3,6 @@ package keyfile
 import (
 	"errors"
 	"io"
-	"runtime"
 	"runtime/metrics"
 )
 
@@ -11,41 +10,37 @@ import (
 // up to 170 times the memory of its text. So its input ends when the heap is full.
 const (
 	// maxHeapBytes bounds the live heap while a YAML file is read.
-	maxHeapBytes = 180 << 20
-	// collectAbove is the size of the heap, garbage included, at which the live heap is measured.
-	collectAbove = 195 << 20
-	// softMemoryLimit has garbage collected before it doubles the heap.
+	maxHeapBytes = 195 << 20
+	// softMemoryLimit makes the garbage collector run, and so measure the live heap, when that is near maxHeapBytes.
 	softMemoryLimit = 210 << 20
-	// heapCheckBytes is the input between two checks of the heap.
-	heapCheckBytes = 16 << 10
 )
 
 var errHeapFull = errors.New("the heap is full")
 
 // heapBoundReader fails once the live heap exceeds maxHeapBytes.
 type heapBoundReader struct {
-	in        io.Reader
-	unchecked int
-	full      bool
+	in     io.Reader
+	cycles uint64 // of the garbage collector, at the start; its measurements until then are of other work
+	full   bool
+}
+
+func newHeapBoundReader(in io.Reader) *heapBoundReader {
+	cycles, _ := lastCollection()
+	return &heapBoundReader{in: in, cycles: cycles + 1} // one may be running
 }
 
 func (r *heapBoundReader) Read(b []byte) (int, error) {
-	r.unchecked += len(b)
-	if r.unchecked >= heapCheckBytes {
-		r.unchecked = 0
-		if heapBytes() > collectAbove {
-			runtime.GC()
-			r.full = heapBytes() > maxHeapBytes
-		}
-	}
+	cycles, live := lastCollection()
+	r.full = r.full || cycles > r.cycles && live > maxHeapBytes
 	if r.full {
 		return 0, errHeapFull
 	}
 	return r.in.Read(b)
 }
 
-func heapBytes() uint64 {
-	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	metrics.Read(sample)
-	return sample[0].Value.Uint64()
+// lastCollection returns the number of completed garbage collections, and the live heap after the last.
+func lastCollection() (cycles, liveBytes uint64) {
+	samples := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64(), samples[1].Value.Uint64()
 }

@@ -22,7 +22,7 @@ type yamlParser struct {
 // document returns the document with a number, or for 0 the only one; nil if the file has none.
 // Documents with nothing but comments are not counted.
 func (p *parser) document(number int) (top *yaml.Node, err error) {
-	text := &heapBoundReader{in: bytes.NewReader(p.text)}
+	text := newHeapBoundReader(bytes.NewReader(p.text))
 	count := 0
 	for in := yaml.NewDecoder(text); number == 0 || count < number; {
 		var document yaml.Node

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 const (
@@ -107,8 +109,8 @@ func (j *Job) stop(grace time.Duration) {
 		fmt.Fprintln(j.log, "kvorum: cannot terminate a process that the command started: waiting for it to exit")
 	})
 	defer stuck.Stop()
-	pause := pollInterval
-	for kill := time.Now().Add(grace); !j.finished(); pause = min(2*pause, 5*pollInterval) {
+	pauses := wait.Backoff{First: pollInterval, Max: 5 * pollInterval}
+	for kill := time.Now().Add(grace); !j.finished(); {
 		if time.Now().Before(kill) && (len(j.terminated) == 0 || j.Urgent == nil || !j.Urgent()) {
 			j.terminate()
 		} else {
@@ -116,7 +118,7 @@ func (j *Job) stop(grace time.Duration) {
 		}
 		select {
 		case <-j.childless:
-		case <-time.After(min(pause, max(time.Until(kill), pollInterval))):
+		case <-time.After(min(pauses.Next(), max(time.Until(kill), pollInterval))):
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package natsbus
+package localroute
 
 import (
 	"bytes"
@@ -11,21 +11,23 @@ import (
 
 // tally lists the data of the messages that were served and refused.
 type tally struct {
-	RouteHandler
+	Handler
 	served, refused []string
 }
 
-func (h *tally) Message(m *RouteMsg) { h.served = append(h.served, string(m.Data)) }
-func (h *tally) Refuse(m *RouteMsg)  { h.refused = append(h.refused, string(m.Data)) }
+func (h *tally) Message(m *Msg) { h.served = append(h.served, string(m.Data)) }
+func (h *tally) Refuse(m *Msg)  { h.refused = append(h.refused, string(m.Data)) }
+
+func sameName(account string) string { return account }
 
 func TestSendersTakeTurnsOnABusyRoute(t *testing.T) {
 	var h tally
 	var serve func()
 	behind, buffer := false, []byte{0}
-	in := &routeInput{RouteHandler: &h, behind: func() bool { return behind }, start: func(f func()) { serve = f }, shares: fair.NewPool(4 * routeMessageBytes)}
+	in := &input{user: sameName, Handler: &h, behind: func() bool { return behind }, start: func(f func()) { serve = f }, shares: fair.NewPool(4 * messageBytes)}
 	send := func(account, inbox, messages string) {
 		for _, buffer[0] = range []byte(messages) {
-			in.Message(&RouteMsg{Account: account, Reply: inbox + ".x." + string(buffer), Data: buffer})
+			in.Message(&Msg{Account: account, Reply: inbox + ".x." + string(buffer), Data: buffer})
 		}
 	}
 	send("", "flood", "a")
@@ -41,10 +43,10 @@ func TestSendersTakeTurnsOnABusyRoute(t *testing.T) {
 }
 
 func TestUnrelatedInboxesAreOneSender(t *testing.T) {
-	var in routeInput
-	var m RouteMsg
+	in := input{user: sameName}
+	var m Msg
 	for i := 0; !m.Sender.New(); i++ {
-		m = RouteMsg{Reply: fmt.Sprintf("unrelated.%d.x", i)}
+		m = Msg{Reply: fmt.Sprintf("unrelated.%d.x", i)}
 		in.identify(&m)
 		if m.Sender.New() && i < newSendersPerSecond || i > 100*newSendersPerSecond {
 			t.Fatalf("inbox %d has the sender %v", i, m.Sender)
@@ -53,8 +55,8 @@ func TestUnrelatedInboxesAreOneSender(t *testing.T) {
 }
 
 func TestRepliesTakeTurnsOnABusyRoute(t *testing.T) {
-	const size = 2 * routeBufferBytes
-	r := &LocalRoute{largeReplies: fair.NewPool(4 * size), smallReplies: fair.NewPool(size), out: make([]byte, routeBacklogBusy+1)}
+	const size = 2 * bufferBytes
+	r := &Route{cfg: Config{DefaultAccount: "KV"}, largeReplies: fair.NewPool(4 * size), smallReplies: fair.NewPool(size), out: make([]byte, backlogBusy+1)}
 	r.pending = sync.NewCond(&r.mu)
 	send := func(sender string, size int) bool {
 		return r.Send(&Outgoing{Inbox: sender, Data: make([]byte, size), Sender: fair.Named(sender)})

@@ -1,4 +1,4 @@
-package natsbus
+package localroute
 
 import (
 	"slices"
@@ -9,25 +9,25 @@ import (
 )
 
 const (
-	// routeBehindBytes is how much unread input shows that the handler does not keep up.
-	routeBehindBytes = 32 << 10
-	// routeQueueShare bounds the waiting requests of a single sender, each with routeMessageBytes of overhead.
-	routeQueueShare   = 64 << 20
-	routeMessageBytes = 256
+	// behindBytes is how much unread input shows that the handler does not keep up.
+	behindBytes = 32 << 10
+	// messageBytes is the overhead that is charged for a waiting request.
+	messageBytes = 256
 	// newSendersPerSecond bounds the connections whose first request keeps its order with their later
 	// ones. Further first requests count for one sender: see fair.Sender.New.
 	newSendersPerSecond = 1000
 )
 
-// RouteRefuser is a RouteHandler that answers the requests beyond their sender's share. Refuse must
+// Refuser is a Handler that answers the requests beyond their sender's share. Refuse must
 // be much cheaper than Message, and may run at the same time.
-type RouteRefuser interface{ Refuse(*RouteMsg) }
+type Refuser interface{ Refuse(*Msg) }
 
-// routeInput passes messages to the handler on the reading goroutine, as long as that keeps up.
+// input passes messages to the handler on the reading goroutine, as long as that keeps up.
 // Otherwise it queues them by sender, so that the route is drained at once: the server has one
 // queue for all clients.
-type routeInput struct {
-	RouteHandler
+type input struct {
+	Handler
+	user   func(account string) string // see Config.User
 	behind func() bool
 	start  func(func()) // runs a goroutine
 	shares *fair.Pool
@@ -37,26 +37,26 @@ type routeInput struct {
 	newSince   time.Time
 
 	mu              sync.Mutex
-	waiting         fair.Queue[*RouteMsg]
+	waiting         fair.Queue[*Msg]
 	serving, closed bool
 }
 
-func (m *RouteMsg) size() int64 {
-	return int64(routeMessageBytes + len(m.Subject) + len(m.Reply) + len(m.Header) + len(m.Data))
+func (m *Msg) size() int64 {
+	return int64(messageBytes + len(m.Subject) + len(m.Reply) + len(m.Header) + len(m.Data))
 }
 
-// Message implements RouteHandler.
-func (in *routeInput) Message(m *RouteMsg) {
+// Message implements Handler.
+func (in *input) Message(m *Msg) {
 	in.identify(m)
 	in.mu.Lock()
 	serving := in.serving
 	in.mu.Unlock()
 	if !serving && !in.behind() {
-		in.RouteHandler.Message(m)
+		in.Handler.Message(m)
 		return
 	}
 	if _, ok := in.shares.Take(m.Sender, m.size()); !ok {
-		if h, ok := in.RouteHandler.(RouteRefuser); ok {
+		if h, ok := in.Handler.(Refuser); ok {
 			h.Refuse(m)
 		}
 		return
@@ -74,12 +74,8 @@ func (in *routeInput) Message(m *RouteMsg) {
 	}
 }
 
-func (in *routeInput) identify(m *RouteMsg) {
-	user, _ := AccountPrincipal(m.Account)
-	if Anonymous(user) {
-		user = ""
-	}
-	m.Sender = fair.Identify(user, nil, m.Reply)
+func (in *input) identify(m *Msg) {
+	m.Sender = fair.Identify(in.user(m.Account), nil, m.Reply)
 	if !m.Sender.New() {
 		return
 	}
@@ -92,14 +88,14 @@ func (in *routeInput) identify(m *RouteMsg) {
 	}
 }
 
-func (in *routeInput) serve() {
+func (in *input) serve() {
 	for m := in.next(); m != nil; m = in.next() {
-		in.RouteHandler.Message(m)
+		in.Handler.Message(m)
 		in.shares.Add(m.Sender, -m.size())
 	}
 }
 
-func (in *routeInput) next() *RouteMsg {
+func (in *input) next() *Msg {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.serving = in.waiting.Len() > 0 && !in.closed
@@ -110,7 +106,7 @@ func (in *routeInput) next() *RouteMsg {
 }
 
 // close drops what waits.
-func (in *routeInput) close() {
+func (in *input) close() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.closed = true
@@ -123,15 +119,15 @@ type queuedReply struct {
 	shares  *fair.Pool
 }
 
-func (q queuedReply) size() int64 { return int64(len(q.encoded) + routeMessageBytes/4) }
+func (q queuedReply) size() int64 { return int64(len(q.encoded) + messageBytes/4) }
 
 // queueReply reports false if the sender has its share of the backlog. r.mu is locked.
-func (r *LocalRoute) queueReply(m *Outgoing) bool {
+func (r *Route) queueReply(m *Outgoing) bool {
 	q := queuedReply{sender: m.Sender, shares: r.largeReplies}
-	if len(m.Data) <= routeSmallBytes {
+	if len(m.Data) <= smallBytes {
 		q.shares = r.smallReplies
 	}
-	q.encoded = m.append(make([]byte, 0, 64+len(m.Account)+len(m.Inbox)+len(m.Header)+len(m.Data)))
+	q.encoded = m.append(make([]byte, 0, 64+len(m.Account)+len(m.Inbox)+len(m.Header)+len(m.Data)), r.cfg.DefaultAccount)
 	_, ok := q.shares.Take(q.sender, q.size())
 	if ok {
 		r.replies.Push(q.sender, q)
@@ -141,11 +137,11 @@ func (r *LocalRoute) queueReply(m *Outgoing) bool {
 
 // takeReplies appends the next queued replies to a buffer. It returns a large one by itself, to
 // save the copy. r.mu is locked.
-func (r *LocalRoute) takeReplies(out []byte) (small, large []byte) {
-	for end := len(out) + routeBufferBytes; r.replies.Len() > 0 && len(out) < end; {
+func (r *Route) takeReplies(out []byte) (small, large []byte) {
+	for end := len(out) + bufferBytes; r.replies.Len() > 0 && len(out) < end; {
 		q := r.replies.Pop()
 		q.shares.Add(q.sender, -q.size())
-		if len(q.encoded) > routeBufferBytes {
+		if len(q.encoded) > bufferBytes {
 			return out, q.encoded
 		}
 		out = append(out, q.encoded...)

@@ -1,0 +1,145 @@
+package flowcontrol
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/system/descriptors"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// Owner is whose share a connection takes: a user's, or a program's where many have the same
+// identity. A program is known by its host and the name of its connections.
+type Owner struct{ User, Host, Name string }
+
+func (o Owner) String() string {
+	if o.Host == "" {
+		return fmt.Sprintf("user %q", o.User)
+	}
+	return fmt.Sprintf("client %q at %s (user %q)", o.Name, o.Host, o.User)
+}
+
+// Rank is the number of quarters of the reserve of connections that a client cannot use.
+type Rank int
+
+// The ranks of those who know the cluster's secret, of administrators, and of all others.
+const (
+	Service Rank = iota
+	Administrator
+	Ordinary
+)
+
+// Owners knows the owners of a server's network connections. The server does not report that one
+// has closed, so they are pruned when the numbers matter. The zero value is empty.
+type Owners struct {
+	mu          sync.Mutex
+	connections map[uint64]*connection // by id
+	counts      map[Owner]int          // of connections; it has no zeros
+	pruneAt     time.Time              // when the throttle lets a login search for closed connections again
+}
+
+// connection is a client or a leaf node that has logged in.
+type connection struct {
+	owner  Owner // guarded by Owners.mu
+	client server.ClientAuthentication
+	count  func() (received, delivered int64, subscriptions int) // nil for a leaf node
+
+	paused, pausing atomic.Bool // see setPaused
+
+	// The other fields belong to the loop, and are as of its last inspection.
+	received, delivered    int64
+	window                 window
+	subscriptions, inboxes int // inboxes leaves out freeInboxes
+	restricted             bool
+}
+
+// Admit reports whether a connection that has logged in may stay, and otherwise tells it why not.
+//
+// The last of connectionsMax are a reserve. An owner gets one of those only while it has fewer than
+// are left for its rank.
+func (o *Owners) Admit(srv *server.Server, c server.ClientAuthentication, owner Owner, rank Rank, connectionsMax int) bool {
+	used := srv.NumClients() + srv.NumLeafNodes()
+	free, reserve := connectionsMax-used, connectionsMax/ReservedPart
+	files, kept := descriptors.Free(natsx.Socket(c))
+	if files-kept < free-reserve { // the store or the gateway has many
+		free, reserve = files, kept
+	}
+	scarce, left := free < reserve, free-reserve*int(rank)/4
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.connections == nil {
+		o.connections, o.counts = map[uint64]*connection{}, map[Owner]int{}
+	}
+	if len(o.connections) > 2*used || scarce && time.Now().After(o.pruneAt) {
+		o.prune(srv)
+	}
+	conn := o.connections[c.GetID()]
+	if conn != nil { // it logs in again
+		o.forget(conn)
+	} else {
+		conn = &connection{client: c}
+		if c.Kind() == server.CLIENT {
+			conn.count = natsx.Counters(c)
+		}
+	}
+	if scarce && o.counts[owner] > left {
+		srv.Warnf("refusing connections of %s, which has more than its share: this node is near its limit of %d", owner, used+max(free, 0))
+		natsx.QueueError(c, server.ErrTooManyConnections)
+		return false
+	}
+	conn.owner, o.connections[c.GetID()] = owner, conn
+	o.counts[owner]++
+	return true
+}
+
+// prune forgets closed connections. o.mu is locked.
+func (o *Owners) prune(srv *server.Server) {
+	began := time.Now()
+	for id, conn := range o.connections {
+		if srv.GetClient(id) == nil && srv.GetLeafNode(id) == nil {
+			o.forget(conn)
+		}
+	}
+	o.pruneAt = time.Now().Add(wait.Unhurried.After(time.Since(began)))
+}
+
+func (o *Owners) forget(conn *connection) {
+	delete(o.connections, conn.client.GetID())
+	o.counts[conn.owner]--
+	if o.counts[conn.owner] == 0 {
+		delete(o.counts, conn.owner)
+	}
+}
+
+// clients returns the open connections other than leaf nodes.
+func (o *Owners) clients(srv *server.Server) []*connection {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	all := make([]*connection, 0, len(o.connections))
+	for id, conn := range o.connections {
+		switch {
+		case conn.count == nil:
+		case srv.GetClient(id) == nil:
+			o.forget(conn)
+		default:
+			all = append(all, conn)
+		}
+	}
+	return all
+}
+
+func (o *Owners) group(connections []*connection) map[Owner][]*connection {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	groups := map[Owner][]*connection{}
+	for _, conn := range connections {
+		groups[conn.owner] = append(groups[conn.owner], conn)
+	}
+	return groups
+}

@@ -1,0 +1,57 @@
+package flowcontrol
+
+import "time"
+
+const (
+	// A connection is fast if it sends more than windowMessages in a second. It is paused when that many
+	// are unanswered, until half as many are.
+	windowMessages = 4096
+	// Messages may have no reply at all. So they are forgotten if the replies to a paused connection
+	// are not fast for the time of patience.
+	patience = 250 * time.Millisecond
+)
+
+// window decides when a connection is paused. Without it, the server would read all requests of a
+// client that does not wait for replies, and queue them on the route that every client needs to reach
+// the leader. Instead, they wait in the client's own socket.
+type window struct {
+	unanswered int64
+	full       bool
+	// While the window is full, waited is the time since the rate of replies was last judged, and
+	// replies is their number in that time.
+	waited  time.Duration
+	replies int64
+}
+
+// traffic is what has happened on a connection since the last inspection.
+type traffic struct {
+	elapsed       time.Duration
+	sent, replies int64 // every message to the connection counts as a reply
+	fast          bool  // it sends more than a window per second
+	subscribing   bool  // it subscribes in a loop
+}
+
+func fast(messages int64, in time.Duration) bool {
+	return float64(messages) > windowMessages*in.Seconds()
+}
+
+// update sets w.full, and reports whether that may change again soon.
+func (w *window) update(t traffic) (soon bool) {
+	w.unanswered = max(w.unanswered+t.sent-t.replies, 0)
+	if !w.full {
+		w.full, w.waited, w.replies = t.fast && w.unanswered > windowMessages, 0, 0
+		if t.subscribing && !w.full { // it gets no replies, so this pauses it for one slow poll
+			w.full, w.unanswered, w.waited = true, max(w.unanswered, windowMessages), patience-pollMax
+		}
+		return t.fast
+	}
+	w.waited, w.replies = w.waited+t.elapsed, w.replies+t.replies
+	if w.waited >= patience {
+		if !fast(w.replies, w.waited) {
+			w.unanswered = 0
+		}
+		w.waited, w.replies = 0, 0
+	}
+	w.full = w.unanswered > windowMessages/2
+	return !w.full || t.replies > 0
+}
