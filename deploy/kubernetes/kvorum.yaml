@@ -192,6 +192,14 @@ spec:
               app.kubernetes.io/name: kvorum
               app.kubernetes.io/instance: kvorum
               app.kubernetes.io/component: watch
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvorum
+              app.kubernetes.io/instance: kvorum
+              app.kubernetes.io/component: watch
       containers:
         - name: watch
           image: kvorum:dev
@@ -264,6 +272,14 @@ spec:
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvorum
+              app.kubernetes.io/instance: kvorum
+              app.kubernetes.io/component: etcd
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels:

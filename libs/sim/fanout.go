@@ -320,12 +320,16 @@ func (f *fan) ask() {
 	f.call(true, int64(patience), func(n *node, reply func(any, error)) { f.b.feeds[n].grant(request, reply) }, func(a any, err error) {
 		answer, _ := a.(*kvpb.GrantResponse)
 		f.input(func() {
+			if request.GetYielded() != nil && answer.GetHolder() != "" && answer.GetEpoch().GetN() == request.GetYielded().GetN() {
+				f.w.report.Handovers++
+			}
+			f.rules.Measured(sent, f.now(), answer)
 			if f.rules.Answered(sent, answer, err == errLate) {
 				f.again()
 			}
 		})
 		switch {
-		case answer == nil:
+		case answer == nil, f.rules.HandingOver():
 			f.later(int64(fanout.RetryAfter), f.ask)
 		case f.rules.Begun():
 			f.later(int64(fanout.RenewEvery), f.ask)

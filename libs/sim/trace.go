@@ -29,12 +29,14 @@ type Report struct {
 	// CaughtUp counts the questions that kv.sync answered, Backfills those that were completed.
 	CaughtUp, Backfills             int
 	Leaders, Snapshots, Checkpoints int
-	Compactions                     int
-	Retained                        int // compacted versions that the judge has checked
-	OverQuota                       int // writes that a quota has refused
-	Steps, Messages, Entries        int
-	Checks                          int
-	SimulatedMillis                 int64
+	// PreferredCrashes counts the kills of PriorityCrashing, and Handovers the grants that went to a nearer fan-out.
+	PreferredCrashes, Handovers int
+	Compactions                 int
+	Retained                    int // compacted versions that the judge has checked
+	OverQuota                   int // writes that a quota has refused
+	Steps, Messages, Entries    int
+	Checks                      int
+	SimulatedMillis             int64
 	// Faults counts by kind, in the order of the fields of Weights.
 	Faults [faultKinds]int
 	// Trace is a digest of everything that happened, in order: it is equal for

@@ -15,9 +15,9 @@ import (
 
 // grantAnswer is the outcome of one request for the grant.
 type grantAnswer struct {
-	sent     fanout.Instant
-	response *kvpb.GrantResponse // nil: nobody answered
-	err      error
+	sent, arrived fanout.Instant
+	response      *kvpb.GrantResponse // nil: nobody answered
+	err           error
 }
 
 // ask asks for the grant without waiting for the answer.
@@ -35,12 +35,13 @@ func (r *replica) ask(ctx context.Context) {
 		if err != nil {
 			response = nil
 		}
-		answers <- grantAnswer{sent, response, err} // has room for the one
+		answers <- grantAnswer{sent, r.now(), response, err} // has room for the one
 	}()
 }
 
 // answered takes the outcome of ask.
 func (r *replica) answered(a grantAnswer) {
+	r.rules.Measured(a.sent, a.arrived, a.response)
 	if r.rules.Answered(a.sent, a.response, errors.Is(a.err, context.DeadlineExceeded)) && r.feed != nil {
 		r.pollAgain()
 	}

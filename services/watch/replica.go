@@ -200,7 +200,7 @@ func (r *replica) loop(ctx context.Context) error {
 		case a := <-r.answers:
 			r.answered(a)
 			r.show()
-			if a.err != nil {
+			if a.err != nil || r.rules.HandingOver() {
 				renew.Reset(time.Duration(fanout.RetryAfter))
 			}
 		case <-renew.C:

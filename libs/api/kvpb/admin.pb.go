@@ -220,9 +220,13 @@ type GrantRequest struct {
 	Held    *Epoch                 `protobuf:"bytes,2,opt,name=held,proto3" json:"held,omitempty"`        // the grant that it still holds, if any
 	Release bool                   `protobuf:"varint,3,opt,name=release,proto3" json:"release,omitempty"` // give it up now
 	// How far the replica has published; absent before it has begun to follow the store.
-	Published     *Position `protobuf:"bytes,4,opt,name=published,proto3" json:"published,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Published *Position `protobuf:"bytes,4,opt,name=published,proto3" json:"published,omitempty"`
+	// The shortest round trip of these requests to the leader of a term. The nearest replica gets the grant.
+	RoundTripMicros int64  `protobuf:"varint,5,opt,name=round_trip_micros,json=roundTripMicros,proto3" json:"round_trip_micros,omitempty"`
+	RoundTripTerm   uint64 `protobuf:"varint,6,opt,name=round_trip_term,json=roundTripTerm,proto3" json:"round_trip_term,omitempty"`
+	Yielded         *Epoch `protobuf:"bytes,7,opt,name=yielded,proto3" json:"yielded,omitempty"` // a grant whose renewal was refused, and under which it publishes no more
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GrantRequest) Reset() {
@@ -283,13 +287,34 @@ func (x *GrantRequest) GetPublished() *Position {
 	return nil
 }
 
+func (x *GrantRequest) GetRoundTripMicros() int64 {
+	if x != nil {
+		return x.RoundTripMicros
+	}
+	return 0
+}
+
+func (x *GrantRequest) GetRoundTripTerm() uint64 {
+	if x != nil {
+		return x.RoundTripTerm
+	}
+	return 0
+}
+
+func (x *GrantRequest) GetYielded() *Epoch {
+	if x != nil {
+		return x.Yielded
+	}
+	return nil
+}
+
 type GrantResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Granted   bool                   `protobuf:"varint,1,opt,name=granted,proto3" json:"granted,omitempty"`
 	Epoch     *Epoch                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	ForMillis int64                  `protobuf:"varint,3,opt,name=for_millis,json=forMillis,proto3" json:"for_millis,omitempty"` // from the moment the request was sent
-	Holder    string                 `protobuf:"bytes,4,opt,name=holder,proto3" json:"holder,omitempty"`                         // who holds it, if not the asker
-	// For a replica that has not begun: how far its predecessors have published, if that is known.
+	Holder    string                 `protobuf:"bytes,4,opt,name=holder,proto3" json:"holder,omitempty"`                         // who holds it, if not the asker; during a handover, who gets it next
+	// For a replica that has not begun, or after a handover: how far its predecessors have published, if that is known.
 	Resume        *Position `protobuf:"bytes,5,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -374,12 +399,15 @@ const file_libs_api_kvpb_admin_proto_rawDesc = "" +
 	"\x12DefragmentResponse\x12\x1f\n" +
 	"\vstate_bytes\x18\x01 \x01(\x04R\n" +
 	"stateBytes\x12\x13\n" +
-	"\x05up_to\x18\x02 \x01(\x04R\x04upTo\"\x9b\x01\n" +
+	"\x05up_to\x18\x02 \x01(\x04R\x04upTo\"\x9b\x02\n" +
 	"\fGrantRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12$\n" +
 	"\x04held\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x04held\x12\x18\n" +
 	"\arelease\x18\x03 \x01(\bR\arelease\x121\n" +
-	"\tpublished\x18\x04 \x01(\v2\x13.kvorum.v1.PositionR\tpublished\"\xb5\x01\n" +
+	"\tpublished\x18\x04 \x01(\v2\x13.kvorum.v1.PositionR\tpublished\x12*\n" +
+	"\x11round_trip_micros\x18\x05 \x01(\x03R\x0froundTripMicros\x12&\n" +
+	"\x0fround_trip_term\x18\x06 \x01(\x04R\rroundTripTerm\x12*\n" +
+	"\ayielded\x18\a \x01(\v2\x10.kvorum.v1.EpochR\ayielded\"\xb5\x01\n" +
 	"\rGrantResponse\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12&\n" +
 	"\x05epoch\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\x12\x1d\n" +
@@ -414,13 +442,14 @@ var file_libs_api_kvpb_admin_proto_goTypes = []any{
 var file_libs_api_kvpb_admin_proto_depIdxs = []int32{
 	6, // 0: kvorum.v1.GrantRequest.held:type_name -> kvorum.v1.Epoch
 	7, // 1: kvorum.v1.GrantRequest.published:type_name -> kvorum.v1.Position
-	6, // 2: kvorum.v1.GrantResponse.epoch:type_name -> kvorum.v1.Epoch
-	7, // 3: kvorum.v1.GrantResponse.resume:type_name -> kvorum.v1.Position
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	6, // 2: kvorum.v1.GrantRequest.yielded:type_name -> kvorum.v1.Epoch
+	6, // 3: kvorum.v1.GrantResponse.epoch:type_name -> kvorum.v1.Epoch
+	7, // 4: kvorum.v1.GrantResponse.resume:type_name -> kvorum.v1.Position
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_admin_proto_init() }

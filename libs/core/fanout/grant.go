@@ -24,6 +24,8 @@ type Grant struct {
 	until    Instant
 	sent     Instant // when the request behind the newest answer was sent
 	released bool
+	// yielded: the newest answer has ended a grant that the replica held. next: it has named the replica as the next holder.
+	yielded, next bool
 }
 
 // NewGrant makes the state of a replica, whose name is unique per process start.
@@ -40,6 +42,9 @@ func (g *Grant) Request(now Instant) *kvpb.GrantRequest {
 	r := &kvpb.GrantRequest{Replica: g.replica}
 	if now < g.until {
 		r.Held = &kvpb.Epoch{Term: g.epoch.Term, N: g.epoch.N}
+	}
+	if g.yielded {
+		r.Yielded = &kvpb.Epoch{Term: g.epoch.Term, N: g.epoch.N}
 	}
 	return r
 }
@@ -62,6 +67,7 @@ func (g *Grant) Answer(sent Instant, r *kvpb.GrantResponse) {
 	}
 	if !r.Granted {
 		if sent > g.sent {
+			g.yielded, g.next = g.until != 0, r.GetHolder() == g.replica
 			g.sent, g.until = sent, 0
 		}
 		return
@@ -73,7 +79,7 @@ func (g *Grant) Answer(sent Instant, r *kvpb.GrantResponse) {
 	if epoch.Compare(g.epoch) == 0 && sent < g.sent {
 		return
 	}
-	g.epoch = epoch
+	g.epoch, g.yielded, g.next = epoch, false, false
 	g.sent = max(g.sent, sent)
 	g.until = sent + Instant(r.ForMillis)*millisecond
 }

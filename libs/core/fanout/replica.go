@@ -45,6 +45,9 @@ type Replica struct {
 	// only because the replica is.
 	compacted, announced int64
 
+	distance distance
+
+	askedAt  Instant // when the newest request for the grant was sent
 	asking   bool    // a request for the grant is under way
 	patience Instant // with it
 	heard    Instant // when progress of another holder came last; 0: never
@@ -59,20 +62,22 @@ func NewReplica(name string, l Limits) *Replica {
 }
 
 // Ask gives the request for the grant to send now, and how long its answer may
-// take; nil while one is under way, and for a standby while it hears of another
-// holder.
+// take; nil while one is under way. A standby that hears of another holder asks only
+// every probeEvery, to measure its distance.
 func (r *Replica) Ask(now Instant) (request *kvpb.GrantRequest, patience Instant) {
 	if r.asking {
 		return nil, 0
 	}
-	if _, held := r.grant.Held(now); !held && r.heard > 0 && now < r.heard+silence || r.publisher != nil && r.Rests(now) {
+	_, held := r.grant.Held(now)
+	standsBy := !held && r.heard > 0 && now < r.heard+silence && !r.HandingOver()
+	if standsBy && now < r.askedAt+probeEvery || r.publisher != nil && r.Rests(now) {
 		return nil, 0
 	}
-	r.asking = true
+	r.asking, r.askedAt = true, now
 	if r.publisher == nil {
 		r.patience = GrantPatience
 	}
-	return r.withPosition(r.grant.Request(now)), r.patience
+	return r.withDistance(r.withPosition(r.grant.Request(now)), now), r.patience
 }
 
 // withPosition tells the leader how far the replica has published. The nodes keep the history after
@@ -96,6 +101,9 @@ func (r *Replica) Answered(sent Instant, answer *kvpb.GrantResponse, late bool) 
 		return false
 	}
 	r.grant.Answer(sent, answer)
+	if answer.GetResume() != nil && r.publisher != nil {
+		r.publisher.Skip(position.Clamped(answer.GetResume()))
+	}
 	term := answer.GetEpoch().GetTerm()
 	again = r.term != term
 	r.term = term

@@ -1,5 +1,6 @@
 // Package grant is the leader's side of choosing which fan-out replica
-// publishes: one at a time, for Period, as long as it renews the grant in time.
+// publishes: one at a time, for Period, as long as it renews the grant in time and no other
+// replica is nearer to the leader.
 //
 // Grants only keep duplicates rare. Watchers do not rely on them: their
 // guarantees follow from positions and epochs. A grant is therefore kept in the
@@ -10,6 +11,8 @@
 package grant
 
 import (
+	"cmp"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mutant"
@@ -27,6 +30,8 @@ type Leader struct {
 	n      uint64
 	holder string
 	until  int64
+
+	handover handover
 }
 
 // Lead begins a term at a time. Calling it again with the same term does nothing.
@@ -44,8 +49,13 @@ func (l *Leader) Answer(r *kvpb.GrantRequest, now int64) *kvpb.GrantResponse {
 		l.Release(r.Replica)
 		return answer
 	}
+	l.advanceHandover(r, now)
+	published := l.handover.published
 	epoch, granted := l.Ask(r.Replica, api.Epoch{Term: r.Held.GetTerm(), N: r.Held.GetN()}, now)
-	answer.Granted, answer.Holder = granted, l.Holder(now)
+	answer.Granted, answer.Holder = granted, cmp.Or(l.handover.successor, l.Holder(now))
+	if granted {
+		answer.Resume = published
+	}
 	answer.Epoch = &kvpb.Epoch{Term: epoch.Term, N: epoch.N}
 	return answer
 }
@@ -57,7 +67,7 @@ func (l *Leader) Ask(replica string, held api.Epoch, now int64) (epoch api.Epoch
 	switch {
 	case l.term == 0:
 		return api.Epoch{}, false
-	case replica == l.holder:
+	case replica == l.holder && l.handover.successor == "":
 		// It keeps its epoch even if it is late: nobody else has had the grant, and a
 		// new epoch would make every watcher ask.
 	case l.holder != "" && now <= l.until:
@@ -67,9 +77,11 @@ func (l *Leader) Ask(replica string, held api.Epoch, now int64) (epoch api.Epoch
 		return l.epoch(), false
 	case l.holder == "" && held.Term == 0 && now-l.since < Period:
 		return l.epoch(), false // a predecessor's grant may still run
+	case l.handover.successor != "" && l.handover.successor != replica && now <= l.handover.reservedUntil:
+		return l.epoch(), false
 	default:
 		l.n++
-		l.holder = replica
+		l.holder, l.handover = replica, handover{notBefore: l.handover.notBefore}
 	}
 	l.until = now + Period
 	return l.epoch(), true

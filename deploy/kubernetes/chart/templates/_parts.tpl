@@ -195,15 +195,17 @@ readinessProbe:
 {{- end }}
 {{- end }}
 
-{{/* Spreads stateless replicas over machines where possible. */}}
+{{/* Spreads stateless replicas over machines and zones where possible. */}}
 {{- define "kvorum.apart" -}}
 topologySpreadConstraints:
+  {{- range $key := list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
   - maxSkew: 1
-    topologyKey: kubernetes.io/hostname
+    topologyKey: {{ $key }}
     whenUnsatisfiable: ScheduleAnyway
     labelSelector:
       matchLabels:
-        {{- include "kvorum.selector" . | nindent 8 }}
+        {{- include "kvorum.selector" $ | nindent 8 }}
+  {{- end }}
 {{- end }}
 
 {{/* Connection flags of a Job, which authenticates with the cluster secret. */}}

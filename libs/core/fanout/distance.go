@@ -1,0 +1,43 @@
+package fanout
+
+import (
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/grant"
+)
+
+// probeEvery is how often a standby asks for the grant although another replica publishes.
+const probeEvery = 1000 * millisecond
+
+// distance is how far a replica is from the leader, which gives the grant to the nearest one. It is the
+// shortest round trip of a request for the grant. That includes a quorum round, which is the same for all.
+type distance struct {
+	term     uint64  // of the leader that was measured
+	since    Instant // the first measurement in that term
+	shortest Instant
+}
+
+// Measured takes the answer to a request for the grant, with the times at which the request was sent and
+// the answer arrived. The answer is nil if there was none.
+func (r *Replica) Measured(sent, arrived Instant, answer *kvpb.GrantResponse) {
+	d, term := &r.distance, answer.GetEpoch().GetTerm()
+	switch {
+	case term > d.term:
+		*d = distance{term: term, since: arrived, shortest: arrived - sent}
+	case term == d.term:
+		d.shortest = min(d.shortest, arrived-sent)
+	}
+}
+
+// withDistance adds the distance to a request. A replica that has only just started does not report it,
+// nor does a standby that is behind the holder, so neither takes the grant from a working holder.
+func (r *Replica) withDistance(request *kvpb.GrantRequest, now Instant) *kvpb.GrantRequest {
+	d, p := &r.distance, r.publisher
+	if d.term != 0 && now-d.since >= Instant(grant.HoldDown) && p != nil && !p.covered.After(p.queue.fed) {
+		request.RoundTripTerm, request.RoundTripMicros = d.term, max(int64(d.shortest)/1000, 1)
+	}
+	return request
+}
+
+// HandingOver reports whether the grant is moving from or to this replica. Nobody publishes until that is
+// done, so the replica should ask again after RetryAfter.
+func (r *Replica) HandingOver() bool { return r.grant.yielded || r.grant.next }

@@ -1,0 +1,53 @@
+package grant
+
+import (
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+const (
+	// HoldDown is how long a replica measures its round trip to a leader before it reports it, and the
+	// shortest time between two handovers. It is in nanoseconds.
+	HoldDown = 10 * Period
+	// nearerMicros is by how much a replica's round trip must be shorter than the holder's.
+	nearerMicros = 500
+)
+
+// handover moves the grant to a replica that is nearer to the leader than the holder is, because every
+// event travels from the leader to the holder before it is published.
+//
+// The leader refuses the holder's next renewal. The holder stops publishing, and confirms that in its next
+// request. The successor then gets the grant, and continues after the holder's last event. If the holder
+// does not confirm, its grant expires. If the successor does not ask, any replica may have the grant.
+//
+// Replicas report the shortest round trip of the whole term, which can only fall. So the grant does not
+// move back and forth with the load.
+type handover struct {
+	// holderMicros is the holder's round trip, or 0 if it has reported none.
+	holderMicros int64
+	// successor is the replica that gets the grant next, or "" if no handover is in progress. The grant is
+	// reserved for it until reservedUntil.
+	successor     string
+	reservedUntil int64
+	// published is how far the holder had published when it stopped, or nil before it has confirmed that.
+	published *kvpb.Position
+	// notBefore is the earliest start of the next handover.
+	notBefore int64
+}
+
+// advanceHandover starts or continues a handover, as a request allows.
+func (l *Leader) advanceHandover(r *kvpb.GrantRequest, now int64) {
+	h := &l.handover
+	var micros int64
+	if r.GetRoundTripTerm() == l.term {
+		micros = r.GetRoundTripMicros()
+	}
+	switch {
+	case r.GetReplica() == l.holder:
+		h.holderMicros = micros
+		if h.successor != "" && r.GetYielded().GetTerm() == l.term && r.GetYielded().GetN() == l.n {
+			l.until, h.published = 0, r.GetPublished()
+		}
+	case micros > 0 && micros+nearerMicros < h.holderMicros && h.successor == "" && now >= h.notBefore:
+		h.successor, h.reservedUntil, h.notBefore = r.GetReplica(), now+2*Period, now+HoldDown
+	}
+}
