@@ -71,6 +71,9 @@ func (w *world) startNemesis() {
 			w.after(0, w.quotas)
 		}
 	}
+	if w.o.Priority == PriorityCrashing {
+		w.after(0, m.crashPreferred)
+	}
 	w.after(w.between(200, 1000), w.inspect)
 	if w.o.KeepRevisions > 0 {
 		w.after(w.between(200, 2000), w.compact)

@@ -73,10 +73,11 @@ func (n *node) start() {
 	n.member, err = member.New(replica.Config{
 		ID: n.id, Nonce: n.w.rng.Uint64(), Log: watchedLog{n.store.Log(), n}, Applied: at,
 		Rand: n.w.rng.Uint64, WallClock: func() int64 { return n.time.wall(n.w.now) }, Logger: quiet{},
-		Tuning: n.w.o.tuning(), Replaced: n.membership.State == joining.StateReplaced, MinTerm: n.membership.MinTerm,
+		Tuning: n.w.o.tuning(), Replaced: n.membership.State == joining.StateReplaced, MinTerm: n.membership.MinTerm, Priority: n.priority(),
 	}, opened, n.now())
 	n.must(err)
 	n.replica, n.clock, n.machine = n.member.Replica, n.member.Leases, machine
+	n.replica.SetFitness(len(n.w.nodes))                                                                     // whatever it reaches, so that transfers also fail
 	n.clock.SetTiming(lease.Timing{TickMillis: 60, SlackMillis: 90, GraceMillis: 100, LongLeaseMillis: 700}) // the TTLs are about a second
 	n.up, n.paused, n.role = true, false, replica.Role{}
 	n.in, n.waiting, n.socket, n.held = member.Inputs{}, member.Waiting{}, nil, nil

@@ -53,6 +53,8 @@ type Options struct {
 	Retention int64
 	// Quotas, if not 0, has quotas set and exceeded after the upgrade.
 	Quotas int64
+	// Priority says which leader priorities the nodes have, by one of the constants; 0: none.
+	Priority int64
 	// ThinkMillis is how long a client of the store rests between two requests,
 	// at most.
 	ThinkMillis int64
@@ -134,6 +136,7 @@ func Draw(seed uint64, millis int64) Options {
 	o.Upgrade = pick(0, UpgradeAnyClock, UpgradeOneClock)
 	o.Retention = pick(0, 1)
 	o.Quotas = pick(0, 1)
+	o.Priority = pick(0, 0, 0, 0, PriorityByID, PriorityCrashing)
 	return o
 }
 
@@ -145,7 +148,7 @@ func (o *Options) tuning() replica.Tuning {
 		UncommittedBytes: uint64(o.UncommittedBytes), ApplyBytes: uint64(o.ApplyBytes),
 		ApplyStall:    1, // no simulated entry is slow enough for the default
 		ElectionTicks: int(o.ElectionTicks), QuorumSilence: o.QuorumSilenceMillis * ms, DiskSilence: o.DiskSilenceMillis * ms,
-		GatherDelay: o.GatherMicros * ms / 1000, NoticeDelay: o.NoticeMicros * ms / 1000,
+		GatherDelay: o.GatherMicros * ms / 1000, NoticeDelay: o.NoticeMicros * ms / 1000, PriorityWait: priorityWait,
 	}
 }
 

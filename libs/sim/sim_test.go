@@ -31,7 +31,7 @@ func TestSeeds(t *testing.T) {
 	for _, s := range seeds {
 		o := sim.Draw(s.seed, s.millis)
 		if s.found != "" {
-			o.Upgrade = 0 // as when it was found
+			o.Upgrade, o.Priority = 0, 0 // as when it was found
 		}
 		r, err := sim.Run(o)
 		if err != nil {

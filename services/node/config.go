@@ -34,6 +34,8 @@ type Config struct {
 	Join string
 	// Replaces is the name of a member that is removed once this node votes.
 	Replaces string
+	// LeaderPriority makes a leader with a lower one hand over to this node, while the node is healthy.
+	LeaderPriority uint64
 	// LeaveOnStop has the node leave the cluster when it is told to stop, and join it anew
 	// when it starts again.
 	LeaveOnStop bool

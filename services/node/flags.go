@@ -55,6 +55,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	peers := fs.String("peers", "", "the initial members and their peer addresses: NAME=HOST:PORT,...")
 	fs.StringVar(&cfg.Join, "join", "", "client URLs of an existing cluster to join, instead of --peers; needed only at the first start")
 	fs.StringVar(&cfg.Replaces, "replaces", "", "member to remove once this node has joined and is a voter")
+	fs.Uint64Var(&cfg.LeaderPriority, "leader-priority", 0, "a leader with a lower priority than `N` hands over to this node, once it has been healthy for 10 s")
 	fs.BoolVar(&cfg.LeaveOnStop, "leave-on-stop", false, "leave the cluster at shutdown, and rejoin at the next start; for clusters that scale down by stopping nodes")
 	set := fs.String("statefulset", "", "this node's Kubernetes StatefulSet. The node leaves the cluster when it is scaled down; with one replica, it bootstraps without the other --peers")
 	fs.StringVar(&cfg.DataDir, "data-dir", "", "data directory")

@@ -44,7 +44,7 @@ type Node struct {
 // when starting ends. Logins wait until admitted is closed.
 func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *metrics) (err error) {
 	cfg, data := n.cfg, n.data
-	n.raft, err = raftnode.Open(n.ctx, raftnode.Options{ID: data.NodeID, Store: data.Store, Cluster: data, Metrics: m.raft, Log: cfg.Logger, Fail: n.fail})
+	n.raft, err = raftnode.Open(n.ctx, raftnode.Options{ID: data.NodeID, Store: data.Store, Cluster: data, Metrics: m.raft, Log: cfg.Logger, Fail: n.fail, LeaderPriority: cfg.LeaderPriority})
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,8 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	}, n.raft, data, n.peers)
 	n.server, err = server.New(n.ctx, server.Options{
 		Version: cfg.Version, EtcdURLs: cfg.etcdURLs(data.Advertised(cfg.EtcdListen)), Exposed: cfg.exposedListeners(), Log: cfg.Logger, Fail: n.fail,
-		Limits: mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
+		Limits:         mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
+		LeaderPriority: cfg.LeaderPriority,
 
 		Raft: n.raft, Data: data, Peers: n.peers, Clients: n.clients,
 		Auth: authenticator, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,

@@ -3583,6 +3583,7 @@ type StatusResponse struct {
 	ClusterVersion uint64   `protobuf:"varint,29,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`  // as of applied_index
 	MinFreeBytes   uint64   `protobuf:"varint,30,opt,name=min_free_bytes,json=minFreeBytes,proto3" json:"min_free_bytes,omitempty"`      // the part of free_bytes that is kept in reserve
 	RaisedAlarms   []uint64 `protobuf:"varint,31,rep,packed,name=raised_alarms,json=raisedAlarms,proto3" json:"raised_alarms,omitempty"` // the ids whose no_space alarm was raised by hand
+	LeaderPriority uint64   `protobuf:"varint,32,opt,name=leader_priority,json=leaderPriority,proto3" json:"leader_priority,omitempty"`  // a leader hands over to a healthy voter with a higher one
 	Tasks          []*Task  `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"`                                           // in progress
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -3833,6 +3834,13 @@ func (x *StatusResponse) GetRaisedAlarms() []uint64 {
 		return x.RaisedAlarms
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetLeaderPriority() uint64 {
+	if x != nil {
+		return x.LeaderPriority
+	}
+	return 0
 }
 
 func (x *StatusResponse) GetTasks() []*Task {
@@ -4711,7 +4719,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\atrouble\x18\a \x01(\tR\atrouble\x12%\n" +
 	"\x0eclient_address\x18\b \x01(\tR\rclientAddress\x12#\n" +
 	"\rroute_address\x18\t \x01(\tR\frouteAddress\"\x0f\n" +
-	"\rStatusRequest\"\x81\b\n" +
+	"\rStatusRequest\"\xaa\b\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x1d\n" +
@@ -4751,7 +4759,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"clusterUid\x12'\n" +
 	"\x0fcluster_version\x18\x1d \x01(\x04R\x0eclusterVersion\x12$\n" +
 	"\x0emin_free_bytes\x18\x1e \x01(\x04R\fminFreeBytes\x12#\n" +
-	"\rraised_alarms\x18\x1f \x03(\x04R\fraisedAlarms\x12%\n" +
+	"\rraised_alarms\x18\x1f \x03(\x04R\fraisedAlarms\x12'\n" +
+	"\x0fleader_priority\x18  \x01(\x04R\x0eleaderPriority\x12%\n" +
 	"\x05tasks\x18< \x03(\v2\x0f.kvorum.v1.TaskR\x05tasks\"\x13\n" +
 	"\x11MemberListRequest\"\xdc\x01\n" +
 	"\x10MemberAddRequest\x12\x12\n" +

@@ -49,6 +49,8 @@ type cluster struct {
 
 // node is one member; replica is nil while it is down.
 type node struct {
+	priority uint64
+
 	c       *cluster
 	id      uint64
 	store   *memstore.Store
@@ -110,6 +112,7 @@ func (n *node) start() {
 	r, err := replica.New(replica.Config{
 		ID: n.id, Nonce: n.c.rng.Uint64(), Log: n.store.Log(), Applied: n.applied,
 		Replaced: n.replaced, MinTerm: n.minTerm, Rand: n.c.rng.Uint64, WallClock: func() int64 { return n.c.now }, Logger: quiet{}, DiskBusy: n.busy,
+		Priority: n.priority, Tuning: replica.Tuning{PriorityWait: priorityWait},
 	}, n.c.now)
 	if err != nil {
 		n.c.t.Fatalf("node %d: %v", n.id, err)

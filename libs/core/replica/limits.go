@@ -79,6 +79,9 @@ const (
 	snapshotBackoffMin       = 1000 * millisecond
 	snapshotBackoffMax       = 300_000 * millisecond
 
+	// priorityWait is how long a node must be fit to lead before it offers to.
+	priorityWait = 10_000 * millisecond
+
 	// campaignStep spaces the survivors' first campaigns after a leader's
 	// death by their rank; later ones come after campaignStep to twice that,
 	// for campaignFor altogether.
@@ -121,6 +124,8 @@ type Tuning struct {
 	QuorumSilence, DiskSilence    int64
 	// ApplyStall is after how many nanoseconds renewals pass an entry that is not applied.
 	ApplyStall int64
+	// PriorityWait is for how many nanoseconds a node must be fit to lead before it offers to.
+	PriorityWait int64
 }
 
 // filled has what is shipped in the place of what is 0.
@@ -144,6 +149,7 @@ func (t Tuning) filled() Tuning {
 	fill(&t.QuorumSilence, quorumSilence)
 	fill(&t.DiskSilence, diskSilence)
 	fill(&t.ApplyStall, applyStall)
+	fill(&t.PriorityWait, priorityWait)
 	return t
 }
 

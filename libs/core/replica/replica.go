@@ -35,6 +35,8 @@ type Config struct {
 	// MinTerm is also the last term in which the node gives no vote, since it
 	// may have given one before.
 	MinTerm uint64
+	// Priority makes a leader with a lower one hand over to this node: see SetFitness.
+	Priority uint64
 	// Rand draws a random number; it need not be secret.
 	Rand func() uint64
 	// WallClock is this machine's time in nanoseconds since 1970: see Time.
@@ -76,6 +78,9 @@ type Replica struct {
 	settling   confChangeBarrier
 	invitation pendingTransfer
 	holds      logHolds
+	candidacy  candidacy
+	succession succession
+	commitMark commitMark
 	sending    *raftpb.Message // the snapshot under way to a follower
 	offered    bool            // raft has asked for one since the last Ready
 
@@ -103,6 +108,7 @@ func New(cfg Config, now int64) (*Replica, error) {
 	r := &Replica{cfg: cfg, now: now, nextTick: now + TickNanos, appliedBy: map[uint64]uint64{}}
 	r.proposals = newProposals(cfg)
 	r.reads = newReads(cfg)
+	r.succession.offers = map[uint64]offer{}
 	r.configure(conf)
 	term, err := cfg.Log.Term(cfg.Applied)
 	if err != nil {
@@ -190,6 +196,9 @@ func (r *Replica) tick() {
 	r.announceHold()
 	r.retrySnapshots()
 	r.rn.Tick()
+	if r.beat == 0 {
+		r.checkPriorities()
+	}
 }
 
 // spare is how many ticks may pass at once. With nothing under way only a leader's
@@ -257,6 +266,7 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 		r.readClock(m)
 		r.readHold(m)
 		r.readApplied(m)
+		r.readPriority(m)
 		r.noteResponse(m)
 		if (t == raftpb.MsgHeartbeat || t == raftpb.MsgApp) && m.GetTerm() >= r.role.Term {
 			r.silence = 0
@@ -339,7 +349,7 @@ func (r *Replica) HandOver(except uint64) bool {
 	}
 	to := r.bestFollower(except)
 	if to != 0 {
-		r.rn.TransferLeader(to)
+		r.transfer(to, false)
 	}
 	return to != 0
 }
@@ -353,11 +363,11 @@ func (r *Replica) resign() {
 
 // HandOverTo asks raft to make one follower the leader. It does nothing, and
 // returns false, on a node that does not lead, and where the other is no voter or
-// has not been heard lately: writes would wait for it in vain.
+// has not been heard lately: writes would wait for it in vain. The new leader is pinned: see Pin.
 func (r *Replica) HandOverTo(id uint64) bool {
 	ok := r.role.Leading && id != r.cfg.ID && slices.Contains(r.voters, id) && r.heardWithin(id, r.cfg.Tuning.QuorumSilence)
 	if ok {
-		r.rn.TransferLeader(id)
+		r.transfer(id, true)
 	}
 	return ok
 }
@@ -416,6 +426,7 @@ func (r *Replica) take(rd raft.Ready) {
 			r.addClock(m)
 			r.addHold(m)
 			r.addApplied(m)
+			r.addPriority(m)
 			r.post(m)
 		}
 	}

@@ -26,7 +26,7 @@ func statusCommand() *command {
 			"APPLIED and different digests have diverged.\n\n" +
 			"ROLE is leader, follower, learner (catching up, without a vote), damaged (serves no requests until it is\n" +
 			"rebuilt) or rebuilding (copying its data from other members). The cause of the last two is printed below the\n" +
-			"table, and so is the progress of snapshot transfers and of defragmentation.",
+			"table, and so is the progress of snapshot transfers and of defragmentation. A terminal also shows leader priorities there.",
 		run: connected(func(ctx context.Context, s *session, c *client.Client, _ []string) error {
 			switch {
 			case *check:
@@ -114,6 +114,9 @@ func (s *session) statusTable(all []client.NodeStatus) error {
 			reasons = append(reasons, taskLine(n.Status.GetNode(), t))
 		}
 	}
+	if s.width > 0 {
+		reasons = append(reasons, priorityLines(all)...)
+	}
 	// Numbers cannot be cut: what is too wide for a terminal gets a column for each node.
 	lines := term.Align(term.Cells(statusHeading, rows), 0)
 	if s.width > 0 && slices.ContainsFunc(lines, func(l string) bool { return term.TextWidth(l) > s.width }) {
@@ -124,6 +127,16 @@ func (s *session) statusTable(all []client.NodeStatus) error {
 	}
 	s.warnOpen(all)
 	return nil
+}
+
+// priorityLines names the nodes that have a leader priority.
+func priorityLines(all []client.NodeStatus) (lines []string) {
+	for _, n := range all {
+		if priority := n.Status.GetLeaderPriority(); priority > 0 {
+			lines = append(lines, fmt.Sprintf("%s has leader priority %d", n.Status.GetNode(), priority))
+		}
+	}
+	return lines
 }
 
 // taskLine describes the progress of a node's task.

@@ -39,6 +39,8 @@ type Options struct {
 	Metrics *Metrics
 	Log     *slog.Logger
 	Fail    func(error) // stops the node after an error that allows no further acknowledgement
+
+	LeaderPriority uint64
 }
 
 // Cluster is told of membership changes.
@@ -110,7 +112,7 @@ func (n *Node) Start(m rules.Membership, transport bus.Transport, network Networ
 	c := n.consensus
 	c.member, err = member.New(replica.Config{
 		ID: n.opts.ID, Nonce: binary.BigEndian.Uint64(nonce[:]), Log: watchedLog{n.opts.Store.Log(), n.damaged}, Applied: n.State().Index,
-		Replaced: m.State == rules.StateReplaced, MinTerm: m.MinTerm,
+		Replaced: m.State == rules.StateReplaced, MinTerm: m.MinTerm, Priority: n.opts.LeaderPriority,
 		Rand: rand.Uint64, WallClock: func() int64 { return time.Now().UnixNano() },
 		Logger: raftLogger{n.opts.Log}, DiskBusy: n.appender.began.Load,
 	}, c.opened, n.Now())

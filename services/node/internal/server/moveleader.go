@@ -38,6 +38,7 @@ func (v *moves) begin(rep *replica.Replica, r *request, name string) {
 	}
 	m := move{r, to}
 	if to.Id == v.view.NodeID {
+		rep.Pin()
 		v.done(m)
 		return
 	}

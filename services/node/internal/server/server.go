@@ -34,6 +34,8 @@ type Options struct {
 	Fail     func(error) // stops the node
 	// Limits bound the writes that this node admits. They have no effect on applying entries.
 	Limits mvcc.Limits
+	// LeaderPriority is reported in the status.
+	LeaderPriority uint64
 
 	Raft        *raftnode.Node
 	Data        *cluster.Metadata

@@ -83,6 +83,7 @@ func (s *Server) status(r *replica.Replica) *kvpb.StatusResponse {
 		LocksWaiting:    uint64(s.locks.count.Load()),
 		EtcdUrls:        s.EtcdURLs,
 		RaisedAlarms:    p.Roster.GetAlarms(),
+		LeaderPriority:  s.LeaderPriority,
 		Alarms:          s.Alarms(),
 	}
 	resp.Ready = readiness(resp.Alarms) == nil
