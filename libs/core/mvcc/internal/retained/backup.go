@@ -6,18 +6,21 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// Saved is one item of a rule in a backup: a row of a key's list, or without one, what the rule
-// knows about the versions that it has removed from the list.
+// Saved is one item of a rule in a backup. The items of a key are numbered: item 0 says what its list has lost, and
+// is left out if that is nothing. Item i + 1 is row i of the list.
 type Saved struct {
-	Key           []byte
-	Row           *Version
+	Key []byte
+	// Row is nil in item 0.
+	Row *Version
+	// Gone and Created are set only in item 0. They are the newest marker and the newest creation that were removed
+	// from the list.
 	Gone, Created Moment
 }
 
 // Place is where a backup of a rule continues. The zero Place is the beginning.
 type Place struct {
 	Key  []byte
-	Item uint64 // items of Key that have been saved
+	Item uint64 // the number of the next item of Key
 }
 
 // Append encodes the place.
@@ -33,13 +36,14 @@ func PlaceOf(b []byte) Place {
 	return Place{Key: b[8:], Item: binary.BigEndian.Uint64(b)}
 }
 
-// Save calls fn with a rule's items in order. If fn declines one, Save returns its place.
+// Save calls fn with a rule's items in order, beginning at a place. If fn declines an item, Save returns that item's
+// place. At the end it returns nil.
 func (r *Reader) Save(rule *Rule, from Place, fn func(Saved) (taken bool, err error)) (next *Place, err error) {
 	err = r.lists(rule, keyspace.Range{Lower: from.Key}, false, func(l *list) (bool, error) {
 		for i := from.Item; i <= uint64(l.rows()); i++ {
 			item := Saved{Key: l.key, Gone: l.gone, Created: l.created}
 			if i > 0 {
-				v, err := r.at(l, int64(i-1))
+				v, err := r.versionAt(l, int64(i-1))
 				if err != nil {
 					return false, err
 				}
@@ -47,7 +51,8 @@ func (r *Reader) Save(rule *Rule, from Place, fn func(Saved) (taken bool, err er
 			} else if l.gone == (Moment{}) && l.created == (Moment{}) {
 				continue
 			}
-			if taken, err := fn(item); err != nil || !taken {
+			taken, err := fn(item)
+			if err != nil || !taken {
 				next = &Place{l.key, i}
 				return false, err
 			}
@@ -58,7 +63,8 @@ func (r *Reader) Save(rule *Rule, from Place, fn func(Saved) (taken bool, err er
 	return next, err
 }
 
-// LoadRule adds a rule of a backup, without its counts, to a state that has all keys.
+// LoadRule adds a rule of a backup to a state that already has all keys. It ignores the saved counts, because loading
+// computes them again.
 func (w *Writer) LoadRule(saved Rule) error {
 	r := w.create(Rule{
 		Prefix: saved.Prefix, Bucket: saved.Bucket, Policy: saved.Policy, Since: saved.Since, Forgotten: saved.Forgotten, Last: saved.Last,

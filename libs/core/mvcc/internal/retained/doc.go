@@ -1,32 +1,54 @@
-// Package retained keeps earlier versions of keys beyond compaction, as retention rules
-// specify. It is a part of the state machine: a Writer is deterministic, however the commands
-// are batched.
+// Package retained keeps earlier versions of keys beyond compaction, as retention rules specify. It is a part of the
+// state machine: a Writer is deterministic, however the commands are batched. A Reader answers questions about the
+// versions.
+//
+// A rule covers the keys with a prefix. An administrator sets a rule directly, and each bucket of the KeyValue API
+// has one for its history. Every rule has its own rows, so rules never affect each other.
 //
 // # Lists
 //
-// Every rule has its own rows, so rules never affect each other. For each key under its prefix,
-// a rule has a list of versions: the newest part of the key's history, without gaps. The last
-// element is the key's live record, which is not copied, or the marker of its deletion. A
-// version gets a row when it is replaced, and rows are removed from the old end only.
+// For each key that it covers, a rule has a list of versions. The list is the newest part of the key's history,
+// without gaps. If the key exists, the last element is its live record, which belongs to the state machine and is not
+// copied. If the key has been deleted, the last element is a marker. A put gets a row in the rule when a later change
+// replaces it, and a marker gets one at once. Rows are removed from the old end only.
 //
-// The rows of a list are numbered, and a head row has the range of numbers. A write therefore
-// needs only point lookups, however many rows were deleted before it. A large delete scans the
+// The rows of a list have consecutive numbers, and the list's head is a row with the range of these numbers. For
+// example, with a rule that keeps 3 versions:
+//
+//	revision  change     head     rows                                  live record
+//	2         put "v1"   none                                           v1
+//	3         put "v2"   [0, 1)   0: v1                                 v2
+//	4         put "v3"   [0, 2)   0: v1, 1: v2                          v3
+//	5         delete     [1, 4)   1: v2, 2: v3, 3: marker               none
+//	6         put "v4"   [2, 4)   2: v3, 3: marker                      v4
+//
+// A write therefore needs only point lookups, however many rows were deleted before it. A large delete scans the
 // heads of its range instead.
+//
+// A bucket's rule also has a revision index, with an entry for each row and each live record, so that its versions
+// can be read in the order of revisions. layout.go has the keys of all rows.
 //
 // # Bounded work
 //
-// A write adds at most two rows to a list and removes a bounded number. All other work is done
-// by Sweep, in steps of bounded size:
+// A write adds at most two rows to a list and removes a bounded number. All other work is done by Sweep, which the
+// leader proposes as a command, in steps of bounded size:
 //
-//   - expiring versions, in the order of a queue that has at most one entry per key;
-//   - a pass over the keys of a rule that is new or has changed;
-//   - deleting the rows of a removed rule, which no read sees any more;
-//   - copying values that a large delete has left in the store's own history. Until then,
-//     Rules.Hold keeps the store from discarding them.
+//   - It expires versions, in the order of a queue that has at most one entry per key.
+//   - It makes a pass over the keys of a rule that is new or has changed. The pass trims their lists. For a new
+//     bucket, it also adopts the keys that exist already: it counts and indexes their live records.
+//   - It deletes the rows of a removed rule, which no read sees any more.
+//   - It copies the values that writes have left uncopied.
+//
+// # Uncopied values and holds
+//
+// A log entry may copy only a bounded amount of values, but one delete can replace gigabytes. Beyond the bound, a row
+// gets no value. It has the TS as of which the store's own history still has the value. The rule then has a hold:
+// Rules.Hold keeps the store from discarding that history, even after a compaction. A pass copies the values, and the
+// hold ends with it.
 //
 // # Low space
 //
-// A Sweep can announce that space is low. From then on, writes copy only small values, and sweeps
-// only as much as they are told. A pass that may copy nothing skips those values, so that it still
-// trims all lists. Its rule keeps a hold until a later pass has copied them or finds them removed.
+// A Sweep can announce that space is low. From then on, writes copy only small values, and sweeps only as much as
+// they are told. A pass that may copy nothing skips those values, so that it still trims all lists. Its rule keeps a
+// hold until a later pass has copied them or finds them removed.
 package retained

@@ -9,17 +9,23 @@ import (
 
 // Drop says which versions of each key Writer.Drop removes. It never removes a live record.
 type Drop struct {
-	Keep    int64 // so many of the newest stay, the live record or marker included
-	Before  int64 // if not 0, versions from this revision on stay
-	Markers bool  // the marker of a deleted key can go too; otherwise it stays like a live record
-	// WholeKeys ends a step only between keys, even if one has more rows than a step removes.
+	// Keep is how many of the newest versions stay, the live record or marker included.
+	Keep int64
+	// Before, if it is not 0, is the revision from which on versions stay.
+	Before int64
+	// Markers says that the marker of a deleted key can be removed too. Otherwise it stays like a live record.
+	Markers bool
+	// WholeKeys says that a step ends only between keys, even if one has more rows than a step may remove.
 	WholeKeys bool
-	// Match, if not nil, says which keys of the range are meant.
+	// Match, if it is not nil, selects keys of the range.
 	Match func(key []byte) bool
 }
 
-// Drop removes versions of a range from one rule, or from all if rule is nil. It returns their
-// number, and the key at which another command must continue, or nil.
+// Drop does one step of removing versions of a range from one rule, or from all rules if rule is nil. It returns the
+// number of removed versions, and the key at which another command must continue, or nil.
+//
+// A version that several rules keep counts once. For example, if one rule loses 2 versions of a key and another loses
+// 5, the key counts for 5.
 func (w *Writer) Drop(rule *Rule, key, end []byte, d Drop) (dropped int64, next []byte, err error) {
 	keys, rules := keyspace.Of(key, end), []*Rule{rule}
 	if rule == nil {
@@ -29,19 +35,22 @@ func (w *Writer) Drop(rule *Rule, key, end []byte, d Drop) (dropped int64, next 
 	if err != nil {
 		return 0, nil, err
 	}
-	var ofKey int64 // a version that several rules keep counts once
+	var counted int64 // what the current key has added to dropped
 	for i, l := range lists {
 		if i > 0 && !bytes.Equal(l.key, lists[i-1].key) {
-			ofKey = 0
-			if d.WholeKeys && w.left.StepRows <= 0 {
+			if d.WholeKeys && w.budget.StepRows <= 0 {
 				return dropped, l.key, nil
 			}
+			counted = 0
 		}
 		n, done, err := w.dropFrom(l, d)
 		if err != nil {
 			return 0, nil, err
 		}
-		dropped, ofKey = dropped+max(n-ofKey, 0), max(ofKey, n)
+		if n > counted {
+			dropped += n - counted
+			counted = n
+		}
 		if !done {
 			return dropped, l.key, nil
 		}
@@ -49,8 +58,12 @@ func (w *Writer) Drop(rule *Rule, key, end []byte, d Drop) (dropped int64, next 
 	return dropped, next, nil
 }
 
-// firstLists returns, in key order, all lists of the rules before next, which it chooses so that
-// they are of at most about StepRows keys. The rules are sorted by prefix.
+// firstLists returns the first lists of a range in several rules, sorted by key. It chooses next so that there are
+// about Limits.StepRows of them, and returns every list whose key is less than next. next is nil if the lists reach
+// the end of the range.
+//
+// For example, with a limit of 3, one rule has lists for a, c and e, and another for a, b and c. Merged, they are a,
+// a, b, c, c, e. The result is a, a, b, and next is c. The lists of one key are never separated.
 func (w *Writer) firstLists(rules []*Rule, keys keyspace.Range) (lists []*list, next []byte, err error) {
 	for _, r := range rules {
 		some, stop, err := w.collect(r, keys, false, w.limits.StepRows)
@@ -75,7 +88,8 @@ func (w *Writer) firstLists(rules []*Rule, keys keyspace.Range) (lists []*list, 
 	return lists, next, nil
 }
 
-// dropFrom returns false if the budget ran out before the list was finished.
+// dropFrom removes the rows that d selects from one list. It returns false if the budget ran out before the list was
+// finished.
 func (w *Writer) dropFrom(l *list, d Drop) (dropped int64, done bool, err error) {
 	if d.Match != nil && !d.Match(l.key) {
 		return 0, true, nil
@@ -91,14 +105,15 @@ func (w *Writer) dropFrom(l *list, d Drop) (dropped int64, done bool, err error)
 	}(l.first)
 	for ; l.rows() > 0 && l.length() > d.Keep; dropped++ {
 		if d.Before > 0 {
-			if v, err := w.at(l, 0); err != nil || v.Mod >= d.Before {
+			v, err := w.versionAt(l, 0)
+			if err != nil || v.Mod >= d.Before {
 				return dropped, true, err
 			}
 		}
-		if w.left.StepRows <= 0 && !d.WholeKeys {
+		if w.budget.StepRows <= 0 && !d.WholeKeys {
 			return dropped, false, nil
 		}
-		w.left.StepRows--
+		w.budget.StepRows--
 		l.rule = w.edit(l.rule)
 		if err := w.dropOldest(l); err != nil {
 			return 0, false, err

@@ -7,38 +7,53 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// The index is scanned in windows of revisions, between which its cost is checked: its deleted
-// rows stay in the store until after the next compaction. A window grows while it is cheap.
+// The index keeps its deleted rows in the store until after the next compaction, and one step of an iterator can pass
+// any number of them. So the index is scanned in windows of revisions, between which the cost is checked. A window
+// grows while it is cheap. For example, a scan from revision 100 that finds nothing reads [100, 104), [104, 120),
+// [120, 184), and so on.
+//
+// Costs are in index rows: the unit is the cost of reading one.
 const (
+	// windowGrowth is the size of the first window, and the factor by which a window grows.
 	windowGrowth = 4
-	// A window has at most windowRevisions, or that part of all revisions which makes windowsMax windows.
+	// A window has at most windowRevisions, unless the scan would then need more than windowsMax windows.
 	windowRevisions = 4096
 	windowsMax      = 64
-	// rowsPerWindow is the cost of opening a window, in index rows.
+	// rowsPerWindow is the cost of opening a window.
 	rowsPerWindow = 16
-	// rowsPerResult is what a version of a page adds to the budget: about the cost of returning it.
+	// rowsPerResult is what each version of a page adds to the budget. It is about the cost of returning it.
 	rowsPerResult = 16
 	// rowsPerSearch is the cost of finding that a deleted key has a newer version.
 	rowsPerSearch = 12
-	// skippedPerRow deleted rows cost as much as one that is read.
+	// skippedPerRow is how many deleted rows cost as much as one that is read.
 	skippedPerRow = 4
 )
 
-// indexScan answers a query from a bucket's revision index, in steps.
+// indexScan answers a query by reading a bucket's revision index in the order of positions. It can be paused and
+// continued.
 type indexScan struct {
-	r        *Reader
-	rule     *Rule
-	q        *Query
+	r    *Reader
+	rule *Rule
+	q    *Query
+	// counting says that the scan only counts, and builds no page.
 	counting bool
 
-	from              []byte // the next state key
-	last              int64  // revision
+	// from is the state key at which the scan continues. Invariant: all earlier index rows have been handled.
+	from []byte
+	// last is the last revision that the scan covers.
+	last int64
+	// window is the number of revisions in the next window. It never exceeds windowMax.
 	window, windowMax int64
-	budget            int64 // in index rows
+	// budget is the cost that the scan may still spend. A negative rest is carried over to the next turn.
+	budget int64
 
-	found      int64
-	replaced   int64 // rows that were passed because their key has a newer version
-	versions   []*Version
+	// found counts the selected versions so far. Unless the scan is counting, versions has them in order.
+	found    int64
+	versions []*Version
+	// replaced counts the rows that were passed because their key has a newer version.
+	replaced int64
+	// full says that the page takes only versions with the same position as its last one. more says that a later
+	// version was found, which ends the scan.
 	full, more bool
 }
 
@@ -51,26 +66,33 @@ func newIndexScan(s *listScan) *indexScan {
 	}
 }
 
+// indexRevision returns the revision in the state key of an index row.
 func indexRevision(stateKey []byte) int64 {
 	return int64(binary.BigEndian.Uint64(stateKey[kindBytes:]))
 }
 
-// advance passes about so many rows that yield nothing.
-func (s *indexScan) advance(rows int64) (done bool, err error) {
-	for s.budget += rows; err == nil && !s.more && indexRevision(s.from) <= s.last; {
+// advance adds to the budget and continues the scan. It reports whether the scan has ended. Versions that go into the
+// page earn their own cost, so the budget limits only the work that yields nothing.
+func (s *indexScan) advance(budget int64) (done bool, err error) {
+	s.budget += budget
+	for !s.more && indexRevision(s.from) <= s.last {
 		if s.budget <= 0 {
 			return false, nil
 		}
 		before := s.budget
-		err = s.scan(indexKey(s.rule.id, api.Position{Revision: min(indexRevision(s.from)+s.window, s.last+1)}, nil))
-		if before-s.budget < rows/2 {
+		windowEnd := min(indexRevision(s.from)+s.window, s.last+1)
+		if err := s.scan(indexKey(s.rule.id, api.Position{Revision: windowEnd}, nil)); err != nil {
+			return true, err
+		}
+		spent := before - s.budget
+		if spent < budget/2 {
 			s.window = min(s.window*windowGrowth, s.windowMax)
 		}
 	}
-	return true, err
+	return true, nil
 }
 
-// scan reads the index up to a state key, or until the budget is used.
+// scan reads one window, which ends before the state key to. It stops earlier if the budget is used up.
 func (s *indexScan) scan(to []byte) error {
 	c := s.r.rows.scan(s.from, to)
 	defer c.close()
@@ -93,12 +115,16 @@ func (s *indexScan) scan(to []byte) error {
 		}
 	}
 	s.budget -= rowsPerWindow
-	if counting, ok := c.it.(interface{ Visited() int }); ok {
+	// An iterator may tell how many rows it has visited, the deleted ones included.
+	counting, ok := c.it.(interface{ Visited() int })
+	if ok {
 		s.budget -= int64(max(0, counting.Visited()-rows)) / skippedPerRow
 	}
 	return c.err()
 }
 
+// add handles one index row. A count reads the row's version only if it has to know whether that is its key's newest,
+// and some key has several.
 func (s *indexScan) add(stateKey []byte) error {
 	if len(stateKey) <= indexKeyBytes {
 		return corrupt(stateKey, "has a malformed key")
@@ -121,13 +147,15 @@ func (s *indexScan) add(stateKey []byte) error {
 		s.more = true
 	default:
 		s.found++
-		s.versions, s.budget = append(s.versions, s.q.trim(v)), s.budget+rowsPerList+rowsPerResult
+		s.versions = append(s.versions, s.q.trim(v))
+		s.budget += rowsPerList + rowsPerResult
 		s.full = s.full || len(s.versions) >= s.q.Limit || s.q.Full != nil && s.q.Full(v)
 	}
 	return err
 }
 
-// version reads the version of an index row. It is nil if only the newest is selected, and that is another.
+// version reads the version that an index row names. It returns nil if the query selects only newest versions, and
+// the key has a newer one.
 func (s *indexScan) version(stateKey []byte) (*Version, error) {
 	key := bytes.Clone(stateKey[indexKeyBytes:])
 	at := api.Position{Revision: indexRevision(stateKey), Sub: int64(binary.BigEndian.Uint32(stateKey[kindBytes+8:]))}

@@ -99,13 +99,15 @@ func ScanOnly(stateKey []byte) bool {
 
 func checksum(stateKey, b []byte) uint32 { return row.Checksum(stateKey, b) }
 
-// codec encodes or decodes the fields of a row, so that each row lists them once.
+// codec encodes or decodes the fields of a row. Its methods take pointers, and either append the fields or fill them.
+// So each kind of row lists its fields once, in a method that serves both directions.
 type codec struct {
 	b        []byte // encoding: the row so far; decoding: the rest
 	decoding bool
 	short    bool // a field was missing
 }
 
+// encoder returns a codec that encodes a row, with room for size bytes of fields.
 func encoder(size int) codec {
 	return codec{b: append(make([]byte, 0, rowHeaderBytes+size), 0, 0, 0, 0, rowFormat)}
 }
@@ -139,15 +141,19 @@ func corrupt(stateKey []byte, what string) error {
 	return fmt.Errorf("%w: retention row %q %s", store.ErrCorrupt, stateKey, what)
 }
 
+// ints encodes or decodes each number as an unsigned varint.
 func (c *codec) ints(fields ...*int64) {
 	for _, f := range fields {
 		if !c.decoding {
 			c.b = binary.AppendUvarint(c.b, uint64(*f))
-		} else if v, n := binary.Uvarint(c.b); n > 0 {
-			*f, c.b = int64(v), c.b[n:]
-		} else {
-			c.short = true
+			continue
 		}
+		v, n := binary.Uvarint(c.b)
+		if n <= 0 {
+			c.short = true
+			continue
+		}
+		*f, c.b = int64(v), c.b[n:]
 	}
 }
 

@@ -16,14 +16,14 @@ func someRows() []encodable {
 	return []encodable{
 		&Rule{
 			Prefix: "/p", Bucket: true, Policy: Policy{1, 2, 3, 4, 5}, Counts: Counts{6, 7, 8, 9, 10, Expiries{}}, Since: Moment{11, 12}, Forgotten: Moment{13, 14},
-			Last: 15, due: 16, queued: 1, churn: 2, passing: true, cursor: []byte("c"), hold: 17, holdAgain: 18,
+			Last: 15, due: 16, queued: 1, deletedRows: 2, passing: true, cursor: []byte("c"), hold: 17, nextHold: 18,
 		},
-		&head{first: 1, next: 2, deleted: true, gone: Moment{3, 4}, created: Moment{5, 6}, due: 7, copied: 8},
+		&head{first: 1, next: 2, deleted: true, gone: Moment{3, 4}, created: Moment{5, 6}, due: 7, firstUncopied: 8},
 		&Version{Mod: 1, Sub: 2, Create: 3, Version: 4, Lease: -5, TTL: 6, Size: 1, Value: []byte("v"), Time: 7, Author: "a", Note: "n", Replaced: 8, Expired: true},
 		// From cluster version 7 on:
 		&Rule{Prefix: "/p", Counts: Counts{Expiries: Expiries{1, 2, 3}}, cursor: []byte("c")},
 		&head{deleted: true, expired: true},
-		&Version{Owned: true, tallied: true, Size: 1, Value: []byte("v")},
+		&Version{Owned: true, inExpiries: true, Size: 1, Value: []byte("v")},
 	}
 }
 

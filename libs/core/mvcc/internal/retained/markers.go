@@ -8,9 +8,10 @@ import (
 )
 
 const (
-	// So many lookups precede the opening of an iterator, so that one that is of no use adds little.
+	// lookupsPerIterator is how many lookups precede the opening of an iterator, so that an iterator that turns out
+	// to be useless adds little to the cost.
 	lookupsPerIterator = 64
-	// stepsPerLookup steps of an iterator cost about as much as a lookup that misses the key index.
+	// stepsPerLookup is about how many steps of an iterator cost as much as a lookup that misses the key index.
 	stepsPerLookup = 16
 	// stepsSavedMax bounds the steps that an iterator saves up for passing the rows of other keys.
 	stepsSavedMax = 256
@@ -18,27 +19,36 @@ const (
 	lengthsMax = 128
 )
 
-// markerReader reads the markers of deleted keys in key order: with iterators where they are close
-// together, and otherwise with lookups. Version rows are sorted by the length of their key first,
-// so each length has its own iterator. It does not see the writes of a batch.
+// markerReader reads the markers of deleted keys in key order. After a large delete, the markers are close together,
+// and an iterator reads them faster than lookups. Where they are far apart, lookups are faster, so the reader
+// switches between the two. It does not see the writes of a batch.
+//
+// For example, 1,000 adjacent keys have been deleted. The first 64 markers are looked up, and an iterator reads the
+// others. Each marker allows it 16 more steps, of which it needs only a few. If the next marker is 10,000 rows away,
+// the iterator uses up its saved steps and is closed, and lookups begin again.
 type markerReader struct {
-	r        *Reader
-	upper    []byte // of the keys
+	r *Reader
+	// upper is the end of the range of user keys that is being read.
+	upper []byte
+	// byLength has an iterator for each length of key, because rows are sorted by the length of their key first.
 	byLength map[int]*markerIterator
+	// stateKey and marker are reused for each marker.
 	stateKey []byte
 	marker   Version
 }
 
+// markerIterator reads the markers of the keys of one length.
 type markerIterator struct {
-	it             store.Iterator // nil while lookups are used
-	lookups, steps int
+	it      store.Iterator // nil while lookups are used
+	lookups int            // the markers that were asked for since an iterator was last closed
+	steps   int            // the steps that the iterator may still take; at most stepsSavedMax
 }
 
 // last returns the newest version of a list that is not empty. It is valid until the next call.
 func (m *markerReader) last(l *list) (*Version, error) {
 	i := m.byLength[len(l.key)]
 	if !l.deleted || l.rows() > stepsPerLookup || i == nil && len(m.byLength) == lengthsMax {
-		return m.r.at(l, l.len()-1)
+		return m.r.versionAt(l, l.readable()-1)
 	}
 	if m.byLength == nil {
 		m.byLength, m.stateKey = map[int]*markerIterator{}, rowsOf(l.rule.id, kindVersion, 0)
@@ -58,7 +68,7 @@ func (m *markerReader) last(l *list) (*Version, error) {
 		return nil, err
 	}
 	if row == nil {
-		return m.r.at(l, l.len()-1)
+		return m.r.versionAt(l, l.readable()-1)
 	}
 	c, err := decoder(stateKey, row)
 	if err != nil {
@@ -69,12 +79,14 @@ func (m *markerReader) last(l *list) (*Version, error) {
 	return &m.marker, c.done(stateKey)
 }
 
-// find advances to a row. If that is too far, it closes the iterator and returns nil.
+// find advances to a row and returns it. It returns nil if there is no iterator, or if the row is too far away, in
+// which case it closes the iterator.
 func (i *markerIterator) find(stateKey []byte) ([]byte, error) {
 	if i.it == nil {
 		return nil, nil
 	}
-	for i.steps = min(i.steps+stepsPerLookup, stepsSavedMax); i.steps > 0 && i.it.Next(); {
+	i.steps = min(i.steps+stepsPerLookup, stepsSavedMax)
+	for i.steps > 0 && i.it.Next() {
 		i.steps--
 		if bytes.Equal(i.it.Key(), stateKey) {
 			return i.it.Value(), i.it.Err()

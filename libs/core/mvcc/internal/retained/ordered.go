@@ -10,16 +10,18 @@ import (
 
 // Query selects versions of a rule.
 type Query struct {
-	// Match, if not nil, selects keys. Spans, if any, contain all that it selects; they are sorted and disjoint.
-	Match      func(key []byte) bool
-	Spans      []Span
-	After      api.Position // exclusive
-	Through    int64        // the last revision; 0: no bound
-	Limit      int          // at least 1
-	NewestOnly bool         // only the newest version of each key
+	// Match, if it is not nil, selects keys.
+	Match func(key []byte) bool
+	// Spans, if there are any, contain all keys that Match selects. They are sorted and disjoint.
+	Spans []Span
+
+	After      api.Position // only versions after this position are selected
+	Through    int64        // only versions up to this revision are selected; 0 means no bound
+	Limit      int          // the size of a page; at least 1
+	NewestOnly bool         // only the newest version of each key is selected
 	KeysOnly   bool         // the caller needs no values
-	First      bool         // the first page of a listing, which can afford to read all lists
-	// Full, if not nil, may be called with the versions in order, and reports whether they are enough.
+	First      bool         // this is the first page of a listing, which can afford to read all lists
+	// Full, if it is not nil, may be called with the versions in order, and reports whether they are enough.
 	Full func(*Version) bool
 }
 
@@ -33,13 +35,13 @@ type Span struct {
 const (
 	// rowsPerList is about how many index rows cost as much as reading one list.
 	rowsPerList = 4
-	// A query starts with firstLists, or with that part of its limit.
-	firstLists = 16
+	// A query's first budget is firstBudget lists, or 1/firstBudget of its limit if that is more.
+	firstBudget = 16
 	// seekAfter is the number of unselected keys after which a scan considers a seek.
 	seekAfter = 32
 	// listsPerLookup is about how many lists cost as much as looking up one version.
 	listsPerLookup = 4
-	// The index is given up if it yields nothing for the cost of this part of a bucket's lists.
+	// A first page gives up the index if that yields nothing for the cost of 1/giveUpShare of a bucket's lists.
 	giveUpShare = 32
 )
 
@@ -51,16 +53,19 @@ type Page struct {
 	Count int64
 }
 
-// Ordered returns versions in the order of their positions. It exceeds the limit only by versions
-// with the same position as the last one.
+// Ordered returns a page of the selected versions in the order of their positions. It exceeds the limit only by
+// versions with the same position as the last one.
 func (r *Reader) Ordered(rule *Rule, q Query) (p Page, err error) {
 	s := r.newScan(rule, q)
 	s.top = &Top{Limit: s.q.Limit}
 	index, err := s.run()
 	if index != nil {
 		p.Versions, p.More = index.versions, index.more
-	} else if p.Versions, p.More = s.top.Result(); q.NewestOnly {
-		p.Count = s.found
+	} else {
+		p.Versions, p.More = s.top.Result()
+		if q.NewestOnly { // the scan has then counted every selected version
+			p.Count = s.found
+		}
 	}
 	if !p.More {
 		p.Count = int64(len(p.Versions))
@@ -79,6 +84,7 @@ func (r *Reader) Count(rule *Rule, q Query) (n int64, err error) {
 		}
 		return s.found, err
 	}
+	// All revisions of a bucket are counted. Only spans with unselected keys, and single keys, need a scan.
 	spans := s.spans
 	s.spans, s.unbounded = nil, true
 	for _, span := range spans {
@@ -96,7 +102,7 @@ func (r *Reader) Count(rule *Rule, q Query) (n int64, err error) {
 	return n + s.found, err
 }
 
-// countAll counts the versions in a range of a bucket without reading its live records.
+// countAll counts the versions of all revisions in a range of a bucket, without reading its live records.
 func (r *Reader) countAll(rule *Rule, keys keyspace.Range, newestOnly bool) (n int64, err error) {
 	all := rule.Counts.Versions
 	if newestOnly {
@@ -110,7 +116,7 @@ func (r *Reader) countAll(rule *Rule, keys keyspace.Range, newestOnly bool) (n i
 	}
 	err = r.lists(rule, keys, false, func(l *list) (bool, error) {
 		if newestOnly {
-			n += bits(l.deleted)
+			n += packBits(l.deleted)
 		} else {
 			n += l.rows()
 		}
@@ -119,79 +125,100 @@ func (r *Reader) countAll(rule *Rule, keys keyspace.Range, newestOnly bool) (n i
 	return n, err
 }
 
-// listScan answers a query from the lists of its spans, in steps.
+// listScan answers a query by reading the lists of its spans in key order. It can be paused and continued.
 type listScan struct {
-	r         *Reader
-	rule      *Rule
-	q         Query
-	top       *Top // nil: only count
-	unbounded bool // all revisions are counted
-	found     int64
+	r    *Reader
+	rule *Rule
+	q    Query
+	// top collects the page. It is nil if the scan only counts.
+	top *Top
+	// unbounded says that all revisions are counted, so the heads suffice and no row is read.
+	unbounded bool
+	// found counts the selected versions that the scan has seen. For a page that is not NewestOnly, it sees only
+	// some.
+	found int64
 
-	spans  []Span // that are left
-	from   []byte // the first of them continues here
+	// spans are those that are not finished. The first of them continues at the key from, or at its beginning if from
+	// is nil.
+	spans []Span
+	from  []byte
+
+	// misses counts the keys that Match has rejected, and seekTo is the last result of Span.Seek. See miss.
 	misses int
 	seekTo []byte
 }
 
+// newScan returns a scan that only counts. A query without spans gets one for all keys of the rule.
 func (r *Reader) newScan(rule *Rule, q Query) *listScan {
 	if q.Through == 0 {
 		q.Through = math.MaxInt64
 	}
-	q.Limit, q.After.Sub = max(q.Limit, 1), min(q.After.Sub, math.MaxInt32)
+	q.Limit = max(q.Limit, 1)
+	q.After.Sub = min(q.After.Sub, math.MaxInt32) // the index has 4 bytes for the next sub
 	s := &listScan{r: r, rule: rule, q: q, spans: q.Spans}
-	if all := rule.keys(); len(s.spans) == 0 {
+	if len(s.spans) == 0 {
+		all := rule.keys()
 		s.spans = []Span{{Key: all.Lower, End: all.End()}}
-		if q.Match != nil {
+		if q.Match != nil { // a span without Seek would say that all its keys are selected
 			s.spans[0].Seek = func(key []byte) []byte { return key }
 		}
 	}
 	return s
 }
 
+// keys returns the keys of a span that the rule covers.
 func (s *listScan) keys(span Span) keyspace.Range {
 	return s.rule.keys().Intersect(keyspace.Of(span.Key, span.End))
 }
 
-// run answers the query, and returns the index scan if that has the result.
+// run answers the query. It returns the index scan if that has the result, and nil if s has it.
 //
-// The lists cost what the spans contain. The index costs what lies between the selected versions,
-// which is not known in advance. So both get the same, doubling budget until one has finished: a
-// query costs at most a small multiple of the cheaper one. After most keys were deleted or rewritten,
-// the index has a long run of replaced versions, and the lists finish a first page alone.
+// A bucket offers two ways. Reading the lists costs as much as the spans contain. Reading the index costs as much as
+// lies between the selected versions, which is not known in advance. So the two take turns with the same budget,
+// which doubles each round, until one has finished. A query thus costs at most a small multiple of the cheaper way.
+//
+// For example, a bucket has a million keys. A query for a span of 40 keys gets budgets of 16 and then 32 lists, and
+// the lists finish in the second round. A query for the first 10 versions of all keys is finished by the index in its
+// first turn.
 func (s *listScan) run() (*indexScan, error) {
 	if s.q.After.Revision > s.q.Through {
 		return nil, nil
 	}
-	if !s.rule.Bucket || s.rule.adopting {
+	if !s.rule.Bucket || s.rule.adopting { // there is no complete index
 		_, err := s.advance(math.MaxInt64)
 		return nil, err
 	}
 	index := newIndexScan(s)
-	lists := int64(max(s.q.Limit/firstLists, firstLists))
-	if s.keys(s.spans[0]).Covers(s.rule.keys()) { // then the index is usually the cheaper one
-		if done, err := index.advance(lists * rowsPerList); err != nil || done {
+	budget := int64(max(s.q.Limit/firstBudget, firstBudget)) // in lists
+	if s.keys(s.spans[0]).Covers(s.rule.keys()) {            // then the index is usually cheaper, so it begins
+		done, err := index.advance(budget * rowsPerList)
+		if err != nil || done {
 			return index, err
 		}
 	}
+	// After most keys were deleted or rewritten, the index begins with a long run of replaced versions. A first page
+	// then stops spending on the index.
 	keys := s.rule.Keys + s.rule.Deleted
 	mayGiveUp := s.q.First && s.rule.Counts.Versions-keys >= keys/2
-	for ; ; lists *= 2 {
-		if done, err := s.advance(lists); err != nil || done {
+	for ; ; budget *= 2 {
+		done, err := s.advance(budget)
+		if err != nil || done {
 			return nil, err
 		}
-		found, replaced := index.found, index.replaced
-		if done, err := index.advance(lists * rowsPerList); err != nil || done {
+		foundBefore, replacedBefore := index.found, index.replaced
+		done, err = index.advance(budget * rowsPerList)
+		if err != nil || done {
 			return index, err
 		}
-		if mayGiveUp && index.found == found && index.replaced > replaced && lists*giveUpShare >= keys {
+		onlyReplaced := index.found == foundBefore && index.replaced > replacedBefore
+		if mayGiveUp && onlyReplaced && budget*giveUpShare >= keys {
 			_, err := s.advance(math.MaxInt64)
 			return nil, err
 		}
 	}
 }
 
-// advance reads up to so many lists.
+// advance continues the scan for about the cost of reading budget lists. It reports whether all spans are finished.
 func (s *listScan) advance(budget int64) (done bool, err error) {
 	for len(s.spans) > 0 && budget > 0 && err == nil {
 		span := s.spans[0]
@@ -202,16 +229,19 @@ func (s *listScan) advance(budget int64) (done bool, err error) {
 		err = s.r.lists(s.rule, keys, true, func(l *list) (bool, error) {
 			if s.q.Match != nil && !s.q.Match(l.key) {
 				s.from = s.miss(span, l.key)
-			} else if err := s.add(l, &markers); err != nil {
-				return false, err
-			} else if !s.q.NewestOnly {
-				budget -= listsPerLookup * l.rows()
+			} else {
+				if err := s.add(l, &markers); err != nil {
+					return false, err
+				}
+				if !s.q.NewestOnly {
+					budget -= listsPerLookup * l.rows()
+				}
 			}
 			budget--
 			if budget <= 0 && s.from == nil {
 				s.from = append(bytes.Clone(l.key), 0)
 			}
-			return s.from == nil, nil
+			return s.from == nil, nil // a seek or the end of the budget ends this scan of the span
 		})
 		markers.close()
 		if s.from == nil {
@@ -224,8 +254,11 @@ func (s *listScan) advance(budget int64) (done bool, err error) {
 	return len(s.spans) == 0, err
 }
 
-// miss notes a key that is not selected, and returns the key to seek to, or nil. A seek costs as
-// much as many keys, so it waits until the scan has spent that on keys that it would have skipped.
+// miss notes a key that is not selected. It returns the key to which the scan should seek, or nil.
+//
+// A seek costs as much as passing many keys, so miss waits until the scan has spent that much on keys that the seek
+// would have skipped. At the 32nd miss, it only asks where the next selected key can be. If the scan is still before
+// that key at the 64th miss, it seeks there.
 func (s *listScan) miss(span Span, key []byte) []byte {
 	s.misses++
 	if span.Seek == nil || s.misses%seekAfter != 0 {
@@ -238,13 +271,14 @@ func (s *listScan) miss(span Span, key []byte) []byte {
 	return nil
 }
 
+// add offers the selected versions of one list.
 func (s *listScan) add(l *list, markers *markerReader) error {
 	switch {
 	case s.unbounded && s.q.NewestOnly:
-		s.found += min(l.len(), 1)
+		s.found += min(l.readable(), 1)
 		return nil
-	case s.unbounded || l.len() == 0:
-		s.found += l.len()
+	case s.unbounded || l.readable() == 0:
+		s.found += l.readable()
 		return nil
 	case s.q.NewestOnly:
 		v, err := markers.last(l)
@@ -253,30 +287,37 @@ func (s *listScan) add(l *list, markers *markerReader) error {
 		}
 		return err
 	}
-	from, err := s.r.search(l, func(v *Version) bool { return !v.Position().After(s.q.After) })
-	for i := from; err == nil && i < l.len(); i++ {
-		var v *Version
-		if v, err = s.r.at(l, i); err != nil || !s.offer(v) {
-			break
+	first, err := s.r.search(l, func(v *Version) bool { return !v.Position().After(s.q.After) })
+	if err != nil {
+		return err
+	}
+	for i := first; i < l.readable(); i++ {
+		v, err := s.r.versionAt(l, i)
+		if err != nil || !s.offer(v) {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
-// offer counts a selected version, and copies it to the page. It reports false if that has no place for it.
+// offer counts a version if the query selects its position, and gives a copy to the page. It returns false if the
+// version is not selected or is beyond the page.
 func (s *listScan) offer(v *Version) bool {
 	if !v.Position().After(s.q.After) || v.Mod > s.q.Through {
 		return false
 	}
 	s.found++
-	if s.top == nil || s.top.beyond(v) {
-		return s.top == nil
+	if s.top == nil {
+		return true
 	}
-	kept := *v
+	if s.top.beyond(v) {
+		return false
+	}
+	kept := *v // a markerReader reuses v
 	return s.top.Add(s.q.trim(&kept))
 }
 
-// trim releases a value that is not needed.
+// trim removes a version's value if the caller needs none, and returns the version.
 func (q *Query) trim(v *Version) *Version {
 	if q.KeysOnly {
 		v.Value = nil

@@ -1,15 +1,19 @@
 package retained
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Earlier offers top the rows of all rules that are in a range and before a position. It first offers
-// the newest of each key, since only the keys that top then selects can have further rows to select.
+// Earlier gives top the rows of all rules that are in a range and before a position. top must select the newest
+// first.
+//
+// It works in two rounds, to read few rows. The first round offers only the newest such row of each list. A key whose
+// newest row is not selected cannot have an older one that is, so the second round reads further rows only for the
+// selected keys. For example, with a limit of 2, a has the revisions 9 and 8, b has 7 and 2, and c has 5 and 4. The
+// first round selects 9 and 7. The second offers 8 and 2, and never reads 4. The result is 9 and 8.
 func (r *Reader) Earlier(key, end []byte, before api.Position, top *Top) error {
 	keys := keyspace.Of(key, end)
 	old := func(v *Version) bool { return before.After(v.Position()) }
@@ -41,30 +45,38 @@ func (r *Reader) Earlier(key, end []byte, before api.Position, top *Top) error {
 	return nil
 }
 
-// offerOlder offers top the rows of a key that precede the newest one for which old is true.
+// offerOlder gives top the rows of a key that precede the newest one for which old is true, from new to old, until
+// top refuses one.
 func (r *Reader) offerOlder(rule *Rule, key []byte, old func(*Version) bool, top *Top) error {
 	l, err := r.list(rule, key)
 	if err != nil {
 		return err
 	}
 	n, err := r.search(l, old)
-	for more := true; err == nil && more && n > 1; n-- {
-		var v *Version
-		if v, err = r.at(l, n-2); err == nil {
-			more = top.Add(v)
+	if err != nil {
+		return err
+	}
+	for i := n - 2; i >= 0; i-- { // the first round has offered row n-1
+		v, err := r.versionAt(l, i)
+		if err != nil {
+			return err
+		}
+		if !top.Add(v) {
+			break
 		}
 	}
-	return cmp.Or(err, r.live.Check())
+	return r.live.Check()
 }
 
-// Previous returns the version that came before a change of a key, if a rule has it.
+// Previous returns the newest row of a key from before a revision, or nil if no rule has one.
 func (r *Reader) Previous(key []byte, revision int64) (*Version, error) {
 	for _, rule := range r.Rules.Covering(nil, key) {
 		l, err := r.list(rule, key)
 		if err != nil {
 			return nil, err
 		}
-		if v, err := r.newest(l, func(v *Version) bool { return v.Mod < revision }); err != nil || v != nil {
+		v, err := r.newest(l, func(v *Version) bool { return v.Mod < revision })
+		if err != nil || v != nil {
 			return v, err
 		}
 	}
@@ -81,8 +93,8 @@ func (s *Rules) containing(keys keyspace.Range) (rules []*Rule) {
 	return rules
 }
 
-// Complete reports whether a rule that existed at a revision has every version of a range,
-// from the creation of each key on. It disregards what was deleted before the rule was set.
+// Complete reports whether one rule has every version of a range, from the creation of each key on. That rule must
+// have existed at the revision since. Keys that were deleted before it was set are disregarded.
 func (r *Reader) Complete(key, end []byte, since int64) (bool, error) {
 	keys := keyspace.Of(key, end)
 	for _, rule := range r.Rules.containing(keys) {
@@ -91,7 +103,7 @@ func (r *Reader) Complete(key, end []byte, since int64) (bool, error) {
 		}
 		complete := true
 		err := r.lists(rule, keys, true, func(l *list) (bool, error) {
-			oldest, err := r.at(l, 0)
+			oldest, err := r.versionAt(l, 0)
 			complete = oldest != nil && l.gone.Revision == 0 && oldest.creates()
 			return complete, err
 		})
@@ -105,8 +117,9 @@ func (r *Reader) Complete(key, end []byte, since int64) (bool, error) {
 	return false, nil
 }
 
-// beginWithCreations reports whether all lists of a range that begin at or before a revision
-// begin with the creation of their key.
+// beginWithCreations checks the rules that were set before a revision. It reports whether each of their lists in a
+// range that begins at or before that revision begins with the creation of its key. If one does not, the key has a
+// history that a rule set at that revision lacks.
 func (r *Reader) beginWithCreations(keys keyspace.Range, revision int64) (bool, error) {
 	for _, rule := range r.Rules.overlapping(keys) {
 		if rule.Since.Revision >= revision {
@@ -114,7 +127,7 @@ func (r *Reader) beginWithCreations(keys keyspace.Range, revision int64) (bool, 
 		}
 		all := true
 		err := r.lists(rule, keys, false, func(l *list) (bool, error) {
-			oldest, err := r.at(l, 0)
+			oldest, err := r.versionAt(l, 0)
 			all = oldest == nil || oldest.Mod > revision || oldest.creates()
 			return all, err
 		})
@@ -125,7 +138,7 @@ func (r *Reader) beginWithCreations(keys keyspace.Range, revision int64) (bool, 
 	return true, nil
 }
 
-// knowsKeysSince is the revision from which on the rule has a list for every key that existed.
+// knowsKeysSince returns the moment from which on the rule has a list for every key that has existed.
 func (r *Rule) knowsKeysSince() Moment {
 	if r.Forgotten.Revision > r.Since.Revision {
 		return r.Forgotten
@@ -151,50 +164,69 @@ type Instant struct {
 	ByTime bool
 }
 
-// stateIn returns the record that a list's key had at a revision, nil if it did not exist.
+// stateIn returns the record that a list's key had at a revision, or nil if the key did not exist then. known is
+// false if the list cannot tell.
+//
+// For example, a key was created at revision 4, updated at 6 and 8, and deleted at 11. The rule was set at revision
+// 1, and the list still has the put of 8 and the marker:
+//
+//	revision  result    reason
+//	12        nil       the newest version by then is the marker
+//	9         put of 8  it is the newest version by then
+//	7         unknown   the key existed, but that version has been removed
+//	3         nil       the oldest version says that the key was created later
 func (r *Reader) stateIn(l *list, at Instant) (v *Version, known bool, err error) {
 	revision := at.Revision
-	if v, err = r.newest(l, func(v *Version) bool { return v.Mod <= revision }); err != nil {
+	v, err = r.newest(l, func(v *Version) bool { return v.Mod <= revision })
+	switch {
+	case err != nil:
 		return nil, false, err
-	} else if v != nil && v.Deleted {
+	case v != nil && v.Deleted:
 		return nil, true, nil
-	} else if v != nil {
+	case v != nil:
 		return v, true, nil
 	}
+	// The list begins after the revision. If a marker after the revision may be missing, so may a whole earlier life
+	// of the key.
 	if revision < max(l.rule.knowsKeysSince().Revision, l.gone.Revision) {
 		return nil, false, nil
 	}
-	// No marker after the revision is missing, so the key can have existed only if its oldest
-	// version is of a key that had been created by then.
-	oldest, err := r.at(l, 0)
+	// No such marker is missing, so the key existed at the revision only if its oldest version had been created by
+	// then.
+	oldest, err := r.versionAt(l, 0)
 	if err != nil || oldest == nil || oldest.Create == 0 {
 		return nil, true, err
 	}
-	timed := oldest.Create == oldest.Mod || oldest.Create == l.created.Revision
-	return nil, oldest.Create > revision && (timed || !at.ByTime), nil
+	createdLater := oldest.Create > revision
+	creationHasTime := oldest.Create == oldest.Mod || oldest.Create == l.created.Revision
+	return nil, createdLater && (creationHasTime || !at.ByTime), nil
 }
 
-// state is stateIn for whichever rule knows it. A key that has not changed since needs none.
+// state is stateIn for the first rule that can tell. A key that has not changed since the instant needs no rule.
 func (r *Reader) state(key []byte, at Instant) (v *Version, known bool, err error) {
-	if v, err = r.live.Get(key); err != nil || v != nil && v.Mod <= at.Revision {
-		return v, true, err
+	live, err := r.live.Get(key)
+	if err != nil || live != nil && live.Mod <= at.Revision {
+		return live, true, err
 	}
 	for _, rule := range r.Rules.Covering(nil, key) {
 		l, err := r.list(rule, key)
 		if err != nil {
 			return nil, false, err
 		}
-		l.live = v
-		if v, known, err := r.stateIn(l, at); err != nil || known {
+		l.live = live
+		v, known, err := r.stateIn(l, at)
+		if err != nil || known {
 			return v, known, err
 		}
 	}
 	return nil, false, nil
 }
 
-// At calls fn with the records that a range had at a revision, in key order, until it returns
-// false. It stops with exact false at the first key whose state is not known, and names it; or
-// at once, if no one rule has covered the whole range since then.
+// At calls fn with the records that a range had at an instant, in key order, until fn returns false.
+//
+// If the state of a key is not known, At stops there, and returns false for exact and the key as unknown. If no
+// single rule has known all keys of the range since the instant, a key could be missing without a trace. At then
+// returns false at once, without a key.
 func (r *Reader) At(key, end []byte, at Instant, fn func(*Version) (bool, error)) (exact bool, unknown []byte, err error) {
 	keys := keyspace.Of(key, end)
 	if keys.Empty() {
@@ -227,9 +259,11 @@ func (r *Reader) At(key, end []byte, at Instant, fn func(*Version) (bool, error)
 	return unknown == nil, unknown, err
 }
 
-// RevisionAt returns the newest revision that the lists of a range show to be not after a time,
-// 0 if there is none. If At is exact for it with ByTime, the range was the same at that time:
-// At would not be exact if a change before the time could be missing from the lists.
+// RevisionAt turns a time into a revision for At. It returns the newest revision that the lists of a range show to be
+// not after the time, or 0 if there is none.
+//
+// The store may have had a later revision at that time. But if At is exact for the result with ByTime, the range was
+// the same at both: At would not be exact if a change before the time could be missing from the lists.
 func (r *Reader) RevisionAt(key, end []byte, time int64) (revision int64, err error) {
 	keys := keyspace.Of(key, end)
 	consider := func(m Moment) {
@@ -238,9 +272,11 @@ func (r *Reader) RevisionAt(key, end []byte, time int64) (revision int64, err er
 		}
 	}
 	if keys.Single() {
-		if v, err := r.live.Get(key); err != nil {
+		v, err := r.live.Get(key)
+		if err != nil {
 			return 0, err
-		} else if v != nil {
+		}
+		if v != nil {
 			consider(Moment{v.Mod, v.Time})
 		}
 	}

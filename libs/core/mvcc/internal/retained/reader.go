@@ -40,13 +40,15 @@ func NewReader(view store.View, rules *Rules, live Live) *Reader {
 	return &Reader{Rules: rules, rows: rows{view: view}, live: live}
 }
 
-// list is a key's list in one rule.
+// list is a key's list in one rule. A Writer changes the embedded head, and then calls save.
 type list struct {
 	rule *Rule
 	key  []byte
 	head
-	stored head     // as in the state
-	live   *Version // nil if the key does not exist, or if it was not read
+	// storedHead is the head as the rows have it. save compares the two.
+	storedHead head
+	// live is the key's live record. It is nil if the key does not exist, and also if the record was not read.
+	live *Version
 }
 
 func (l *list) decodeHead(stateKey, row []byte) error {
@@ -55,19 +57,20 @@ func (l *list) decodeHead(stateKey, row []byte) error {
 		return err
 	}
 	l.fields(&c)
-	l.stored = l.head
+	l.storedHead = l.head
 	return c.done(stateKey)
 }
 
-// len is the number of versions that at can return.
-func (l *list) len() int64 {
+// readable returns the number of versions that versionAt can return: the rows, and the live record if it has been
+// read.
+func (l *list) readable() int64 {
 	if l.live != nil {
 		return l.rows() + 1
 	}
 	return l.rows()
 }
 
-// list reads a key's head.
+// list reads a key's head, but not its live record. A key without a head has an empty list.
 func (r *Reader) list(rule *Rule, key []byte) (*list, error) {
 	l, stateKey := &list{rule: rule, key: key}, headKey(rule.id, key)
 	row, err := r.rows.head(rule.id, stateKey)
@@ -86,8 +89,9 @@ func (r *Reader) fullList(rule *Rule, key []byte) (*list, error) {
 	return l, err
 }
 
-// at returns a version of a list, 0 being the oldest.
-func (r *Reader) at(l *list, i int64) (*Version, error) {
+// versionAt returns version i of a list, where 0 is the oldest. For the index after the last row, it returns l.live,
+// which may be nil.
+func (r *Reader) versionAt(l *list, i int64) (*Version, error) {
 	if i == l.rows() {
 		return l.live, nil
 	}
@@ -101,11 +105,15 @@ func (r *Reader) at(l *list, i int64) (*Version, error) {
 	return v, c.done(stateKey)
 }
 
-// search returns the number of versions at the old end of a list for which old is true.
+// search returns the number of versions at the old end of a list for which old is true. old must be false for all
+// versions after the first one for which it is false.
+//
+// It is a binary search that tries the newest version first, because most reads ask for that. For example, in a list
+// with the revisions 3, 5, 8 and 9, a search for those up to 6 reads 9, 5 and 8, and returns 2.
 func (r *Reader) search(l *list, old func(*Version) bool) (int64, error) {
-	low, high := int64(0), l.len()
+	low, high := int64(0), l.readable()
 	for i := high - 1; low < high; i = (low + high) / 2 { // the newest is the most likely
-		v, err := r.at(l, i)
+		v, err := r.versionAt(l, i)
 		if err != nil {
 			return 0, err
 		}
@@ -118,7 +126,7 @@ func (r *Reader) search(l *list, old func(*Version) bool) (int64, error) {
 	return low, nil
 }
 
-// newest returns the newest version of a list for which old is true, or nil.
+// newest returns the newest version of a list for which old is true, or nil. old is as for search.
 func (r *Reader) newest(l *list, old func(*Version) bool) (found *Version, err error) {
 	_, err = r.search(l, func(v *Version) bool {
 		if old(v) {
@@ -132,9 +140,9 @@ func (r *Reader) newest(l *list, old func(*Version) bool) (found *Version, err e
 	return found, nil
 }
 
-// lists calls fn, in key order and until it returns false, with the lists of a range that have
-// a head. With withLive, it reads the live records, and includes the keys that have only that.
-// Only a Writer may keep a list after the call.
+// lists calls fn with the lists of a range that have a head, in key order, until fn returns false. If withLive is
+// set, it also reads the live records, and includes the keys that have a live record but no head. Only a Writer may
+// keep a list after fn has returned.
 func (r *Reader) lists(rule *Rule, keys keyspace.Range, withLive bool, fn func(*list) (bool, error)) error {
 	keys = keys.Intersect(rule.keys())
 	if keys.Empty() {
@@ -164,19 +172,24 @@ func (r *Reader) lists(rule *Rule, keys keyspace.Range, withLive bool, fn func(*
 	return err
 }
 
-// listMerger joins heads with live records.
+// listMerger joins two sequences that are sorted by key: the heads of a rule, and the live records. For example,
+// heads for a and b and live records for b and c give three lists: a with only a head, b with both, and c with only a
+// live record.
 type listMerger struct {
-	r       *Reader
-	rule    *Rule
-	heads   *cursor
-	more    bool // heads is at a row
-	fn      func(*list) (bool, error)
-	calls   int
-	stopped bool
-	current *list
+	r    *Reader
+	rule *Rule
+	fn   func(*list) (bool, error)
+
+	// If more is set, heads is at the first head that has not been reported.
+	heads *cursor
+	more  bool
+
+	calls   int   // how often fn has been called
+	stopped bool  // fn has returned false
+	current *list // the list that was reported last
 }
 
-// newList reuses the previous list, except in a Writer.
+// newList returns an empty list. It reuses the memory of the previous one, except in a Writer.
 func (m *listMerger) newList(key []byte, live *Version) *list {
 	if m.current == nil || m.r.rows.written != nil {
 		m.current = new(list)
@@ -185,7 +198,8 @@ func (m *listMerger) newList(key []byte, live *Version) *list {
 	return m.current
 }
 
-// through reports the lists up to that of a live record; for nil, all remaining ones.
+// through reports all lists up to and including that of a live record. For nil, it reports all remaining lists. It
+// returns false if the scan must end.
 func (m *listMerger) through(live *Version) (bool, error) {
 	for m.more && (live == nil || bytes.Compare(m.heads.key[kindBytes:], live.Key) <= 0) {
 		l := m.newList(bytes.Clone(m.heads.key[kindBytes:]), nil)
@@ -197,7 +211,8 @@ func (m *listMerger) through(live *Version) (bool, error) {
 			l.live = live
 			return m.report(l)
 		}
-		if goOn, err := m.report(l); err != nil || !goOn {
+		goOn, err := m.report(l)
+		if err != nil || !goOn {
 			return false, err
 		}
 	}
@@ -207,6 +222,7 @@ func (m *listMerger) through(live *Version) (bool, error) {
 	return m.report(m.newList(live.Key, live))
 }
 
+// report passes a list to fn.
 func (m *listMerger) report(l *list) (bool, error) {
 	m.calls++
 	if m.calls%checkEvery == 0 {
@@ -226,8 +242,8 @@ func (r *Reader) Value(v *Version) ([]byte, error) {
 		return nil, nil
 	case int64(len(v.Value)) == v.Size:
 		return bytes.Clone(v.Value), nil
-	case v.rule == 0 || v.at != 0:
-		return r.live.Value(v.Key, v.at)
+	case v.rule == 0 || v.valueAt != 0:
+		return r.live.Value(v.Key, v.valueAt)
 	}
 	value := make([]byte, 0, v.Size)
 	for n := range v.chunks() {
@@ -255,7 +271,7 @@ func (r *Reader) Marker(rule *Rule, key []byte) (*Version, error) {
 	if err != nil || !l.deleted {
 		return nil, err
 	}
-	return r.at(l, l.rows()-1)
+	return r.versionAt(l, l.rows()-1)
 }
 
 // Key returns the versions of a key under the rule's prefix, newest first.
@@ -270,10 +286,10 @@ func (r *Reader) Key(rule *Rule, key []byte) (versions []*Version, err error) {
 // Keys calls fn with the versions of each key of a range, newest first, until it returns false.
 func (r *Reader) Keys(rule *Rule, key, end []byte, fn func(key []byte, versions []*Version) (bool, error)) error {
 	return r.lists(rule, keyspace.Of(key, end), true, func(l *list) (bool, error) {
-		versions := make([]*Version, l.len())
+		versions := make([]*Version, l.readable())
 		for i := range versions {
 			var err error
-			if versions[i], err = r.at(l, l.len()-1-int64(i)); err != nil {
+			if versions[i], err = r.versionAt(l, l.readable()-1-int64(i)); err != nil {
 				return false, err
 			}
 		}

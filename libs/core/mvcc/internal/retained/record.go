@@ -1,62 +1,82 @@
 package retained
 
-// Marking is what a bucket's command specifies about the markers of its deletes. It does not
-// affect an administrator's rules.
+import (
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// Marking is what a bucket's command specifies about the markers of its deletes. It does not affect an
+// administrator's rules.
 type Marking struct {
-	Purge     bool  // remove the key's earlier versions
-	NoMarker  bool  // remove the key's whole list
-	TTLMillis int64 // if not 0, how long the marker is kept, whatever the policy says
+	Purge     bool  // the key's earlier versions are removed, and only the marker stays
+	NoMarker  bool  // the key's whole list is removed
+	TTLMillis int64 // if it is not 0, the marker is kept this long, whatever the policy says
 }
 
-// dropsPerWrite bounds the rows that a write removes from a list that is too long. One more
-// than it adds lets the list shrink after the rule was lowered; the rule's pass does the rest.
+// dropsPerWrite bounds the rows that a write removes from a list that is too long. A write adds up to two rows, so
+// with three the list shrinks after its rule was lowered. The rule's pass does the rest.
 const dropsPerWrite = 3
 
-// Record adds a change of the current command to the lists of its key.
+// Record adds a change of the current command to its key's list in each rule that covers the key. Live must already
+// have the change.
 func (w *Writer) Record(change *Version, m Marking) error {
 	w.covering = w.Rules.Covering(w.covering[:0], change.Key)
 	for _, r := range w.covering {
-		if b := w.rows.bulk; b != nil {
-			b.current = len(b.muts)
+		if w.rows.largeDelete != nil {
+			w.rows.largeDelete.current = len(w.rows.largeDelete.muts)
 		}
 		l, err := w.list(w.edit(r), change.Key)
-		if err == nil {
-			err = w.record(l, *change, m)
-		}
 		if err != nil {
+			return err
+		}
+		if err := w.record(l, *change, m); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// record must agree with Growth.
+// record adds a change to one list. Growth predicts its effect on the bytes of rows, so the two must agree.
+//
+// For example, a rule keeps 3 versions, a key has the rows v1 and v2 and the live record v3, and the change deletes
+// it. First v3 gets a row. Then v1 is removed, because only 2 versions may precede the change. Last, the marker gets
+// a row, and the list is v2, v3, marker.
 func (w *Writer) record(l *list, change Version, m Marking) error {
-	r, wasDeleted, first := l.rule, l.deleted, l.first
-	keep, drops := r.Policy.Versions-1, int64(dropsPerWrite) // of the versions before the change
+	r := l.rule
+	wasDeleted, firstBefore := l.deleted, l.first
+	keep := r.Policy.Versions - 1 // how many versions may precede the change
+	drops := int64(dropsPerWrite) // how many rows may be removed
 	if r.Bucket && change.Deleted {
-		change.Purged, change.TTL = change.Purged || m.Purge, m.TTLMillis
+		change.Purged = change.Purged || m.Purge
+		change.TTL = m.TTLMillis
 		if change.Purged || change.Expired || m.NoMarker {
 			keep, drops = 0, l.rows()
 		}
 	}
+
+	// The previous newest version becomes an earlier one. A marker has its row already.
 	w.setMarker(l, nil)
 	if change.Deleted || change.Version > 1 {
-		// If older rows remain for now, leaving out the replaced version would make a gap.
-		if err := w.replace(l, change.Mod, keep > 0 || l.rows() > drops); err != nil {
+		// The replaced record needs no row if the rule keeps no earlier versions. But if older rows remain for now,
+		// leaving it out would make a gap.
+		needsRow := keep > 0 || l.rows() > drops
+		if err := w.replace(l, change.Mod, needsRow); err != nil {
 			return err
 		}
 	}
+
 	for ; drops > 0 && l.rows() > keep; drops-- {
 		if err := w.dropOldest(l); err != nil {
 			return err
 		}
 	}
-	if wasDeleted || w.mayExpose(l, first) { // the old marker now has the age limits of earlier versions
+	// A marker that is no longer the newest version now has the age limits of earlier versions.
+	if wasDeleted || w.mayExpose(l, firstBefore) {
 		if err := w.scheduleOldest(l); err != nil {
 			return err
 		}
 	}
+
+	// The change becomes the newest version.
 	r.Last = change.Mod
 	if change.Deleted {
 		change.Replaced = change.Time
@@ -66,7 +86,7 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 	} else if r.tracks(l.key) {
 		w.countLive(r, &change, 1)
 	}
-	if r.Bucket && change.Deleted && m.NoMarker {
+	if r.Bucket && change.Deleted && m.NoMarker { // removing the marker records the deletion in Rule.Forgotten
 		if err := w.dropOldest(l); err != nil {
 			return err
 		}
@@ -75,7 +95,8 @@ func (w *Writer) record(l *list, change Version, m Marking) error {
 	return nil
 }
 
-// replace accounts for the live record that a change of the given revision has replaced, if there was one.
+// replace handles the live record that a change at the given revision has replaced, if there was one. It takes the
+// record out of a bucket's counts and index, and gives it a row if archive is set.
 func (w *Writer) replace(l *list, revision int64, archive bool) error {
 	tracked := l.rule.tracks(l.key)
 	if !tracked && !archive {
@@ -94,50 +115,61 @@ func (w *Writer) replace(l *list, revision int64, archive bool) error {
 	return w.archive(l, *prev, prev.Mod == revision)
 }
 
-// archive appends a live record that is being replaced. transient says that the current command has also
-// put it. Then the store has no version from which a sweep could copy the value, so it is copied at once.
-func (w *Writer) archive(l *list, v Version, transient bool) (err error) {
+// archive gives a row to a live record that is being replaced. The value is copied if it fits into the budget, or if
+// it is small and space is low. Otherwise the row refers to the store's history, and the rule gets a hold.
+//
+// transient says that the current command has also put the record. The store then has no version from which a sweep
+// could copy the value, so it is always copied.
+func (w *Writer) archive(l *list, v Version, transient bool) error {
 	v.Replaced = w.now
-	switch before := w.ts - 1; {
-	case !transient && v.Size > int64(w.left.CopyBytes) && (!w.Rules.low || v.Size > smallBytes):
-		v.at, v.Value = before, nil
-		r := l.rule
-		r.hold = earliest(r.hold, before)
-		if r.requestPass() {
-			r.holdAgain = earliest(r.holdAgain, before)
+	before := w.ts - 1 // as of this TS, the key still has the replaced value
+	copyNow := transient || v.Size <= int64(w.budget.CopyBytes) || w.Rules.low && v.Size <= smallBytes
+	if copyNow {
+		if int64(len(v.Value)) != v.Size {
+			var err error
+			if v.Value, err = w.live.Value(v.Key, before); err != nil {
+				return err
+			}
 		}
-		w.reshaped = true
-	case int64(len(v.Value)) != v.Size:
-		if v.Value, err = w.live.Value(v.Key, before); err != nil {
-			return err
-		}
-		fallthrough
-	default:
-		w.left.CopyBytes -= int(v.Size)
+		w.budget.CopyBytes -= int(v.Size)
+	} else {
+		v.valueAt, v.Value = before, nil
+		w.holdValue(l.rule, before)
 	}
 	w.append(l, &v)
 	l.due = earliest(l.due, l.rule.expiry(&v, false))
 	return nil
 }
 
-// append adds a row at the new end of a list.
+// holdValue keeps the store's state as of a TS until a pass has copied the rule's values from it.
+func (w *Writer) holdValue(r *Rule, at store.TS) {
+	r.hold = earliest(r.hold, at)
+	mayBeMissed := r.requestPass()
+	if mayBeMissed {
+		r.nextHold = earliest(r.nextHold, at)
+	}
+	w.rulesChanged = true
+}
+
+// append adds a row at the new end of a list, with its index entry, and counts it.
 func (w *Writer) append(l *list, v *Version) {
 	r := l.rule
 	v.rule, v.number = r.id, l.next
 	v.Owned = v.Owned && w.Version7
-	v.tallied = v.Expired && r.Bucket && w.Version7
+	v.inExpiries = v.Expired && r.Bucket && w.Version7
 	l.next++
-	if v.at == 0 && l.copied == v.number {
-		l.copied = l.next
+	if v.valueAt == 0 && l.firstUncopied == v.number {
+		l.firstUncopied = l.next
 	}
 	w.writeVersion(v)
 	if r.Bucket {
 		w.writeEmpty(indexKey(r.id, v.Position(), v.Key))
 	}
 	w.count(r, v, 1)
-	w.digest(effectKept, v.Key, int64(r.id), v.Mod, v.Sub, v.Replaced, v.TTL, bits(v.Deleted, v.Expired, v.Purged, v.Owned, v.tallied))
+	w.digest(effectKept, v.Key, int64(r.id), v.Mod, v.Sub, v.Replaced, v.TTL, packBits(v.Deleted, v.Expired, v.Purged, v.Owned, v.inExpiries))
 }
 
+// writeVersion writes a version's row and the chunks of its value.
 func (w *Writer) writeVersion(v *Version) {
 	c, stateKey := encoder(64+len(v.Author)+len(v.Note)+min(len(v.Value), InlineBytes)), versionKey(v.rule, v.Key, v.number)
 	v.fields(&c)
@@ -150,9 +182,11 @@ func (w *Writer) writeVersion(v *Version) {
 	}
 }
 
-// dropOldest removes the row at the old end of a list.
+// dropOldest removes the row at the old end of a list, which must have one. The head remembers a removed marker or
+// creation, so that reads of the past know where the list's knowledge ends. If the row was the last one of a deleted
+// key, the list disappears, and the rule remembers that in Forgotten.
 func (w *Writer) dropOldest(l *list) error {
-	v, err := w.at(l, 0)
+	v, err := w.versionAt(l, 0)
 	if err != nil {
 		return err
 	}
@@ -169,17 +203,17 @@ func (w *Writer) dropOldest(l *list) error {
 	} else if v.Create == v.Mod {
 		l.created = Moment{v.Mod, v.Time}
 	}
-	if v.at != 0 && !r.removed && (!r.passing || r.holdAgain != 0) {
+	if v.valueAt != 0 && !r.removed && (!r.passing || r.nextHold != 0) {
 		r.requestPass() // a pass may have skipped the value, and only another one ends the hold
 	}
 	l.first++
-	r.churn++
-	l.copied = max(l.copied, l.first)
+	r.deletedRows++
+	l.firstUncopied = max(l.firstUncopied, l.first)
 	w.count(r, v, -1)
 	w.digest(effectDropped, l.key, int64(r.id), v.Mod)
 	if l.deleted && l.rows() == 0 {
 		if v.Mod > r.Forgotten.Revision {
-			r.Forgotten, w.reshaped = l.gone, true
+			r.Forgotten, w.rulesChanged = l.gone, true
 		}
 		w.setMarker(l, nil)
 		l.gone, l.created = Moment{}, Moment{}
@@ -187,60 +221,65 @@ func (w *Writer) dropOldest(l *list) error {
 	return nil
 }
 
-// setMarker records that the newest version of a list is this marker, or for nil that it is none.
+// setMarker records in the head and in the rule's counts that a list ends with this marker. For nil, it records that
+// the list does not end with a marker.
 func (w *Writer) setMarker(l *list, marker *Version) {
 	deleted := marker != nil
-	expired := deleted && marker.tallied
-	l.rule.Deleted += bits(deleted) - bits(l.deleted)
-	l.rule.Expiries.Keys += bits(expired) - bits(l.expired)
+	expired := deleted && marker.inExpiries
+	l.rule.Deleted += packBits(deleted) - packBits(l.deleted)
+	l.rule.Expiries.Keys += packBits(expired) - packBits(l.expired)
 	l.deleted, l.expired = deleted, expired
 }
 
-// countLive adds a live record to a bucket's counts and index, or for -1 removes it.
+// countLive adds a live record to a bucket's counts and index if n is 1, and removes it if n is -1.
 func (w *Writer) countLive(r *Rule, v *Version, n int64) {
 	r.Counts.Versions += n
 	r.Keys += n
 	r.Bytes += n * v.bytes()
 	r.LiveBytes += n * v.bytes()
-	if stateKey := indexKey(r.id, v.Position(), v.Key); n < 0 {
+	stateKey := indexKey(r.id, v.Position(), v.Key)
+	if n < 0 {
 		w.write(stateKey, nil)
-		r.churn++
-	} else {
-		w.writeEmpty(stateKey)
-		r.Last = max(r.Last, v.Mod)
+		r.deletedRows++
+		return
 	}
+	w.writeEmpty(stateKey)
+	r.Last = max(r.Last, v.Mod)
 }
 
-// mayExpose reports whether a list that began at first may now begin with a marker that has a TTL.
+// mayExpose reports whether a list has lost rows since its first row had the number first, so that its oldest row may
+// now be a marker with a time to live of its own. The list must then be scheduled again.
 func (w *Writer) mayExpose(l *list, first int64) bool {
 	return w.ExpireEarlierMarkers && l.rule.Bucket && l.first != first
 }
 
-// scheduleOldest moves the list's due time forward to the expiry of its oldest row.
+// scheduleOldest lowers the list's due time to the expiry of its oldest row, if that is earlier. It does nothing if
+// that row is the newest version.
 func (w *Writer) scheduleOldest(l *list) error {
 	if l.length() < 2 {
 		return nil
 	}
-	v, err := w.at(l, 0)
+	v, err := w.versionAt(l, 0)
 	if err == nil {
 		l.due = earliest(l.due, l.rule.expiry(v, false))
 	}
 	return err
 }
 
-// save writes a list's head and its entry in the expiry queue.
+// save writes a list's head and moves its entry in the expiry queue, as far as they have changed. Every change of a
+// list must end with it.
 func (w *Writer) save(l *list) {
 	r := l.rule
 	if l.rows() == 0 {
 		l.head = head{gone: l.gone, created: l.created}
 	}
-	if l.head == l.stored {
+	if l.head == l.storedHead {
 		return
 	}
-	if l.due != l.stored.due {
-		r.queued += bits(l.due != 0) - bits(l.stored.due != 0)
-		if l.stored.due != 0 {
-			w.write(expiryKey(r.id, l.stored.due, l.key), nil)
+	if l.due != l.storedHead.due {
+		r.queued += packBits(l.due != 0) - packBits(l.storedHead.due != 0)
+		if l.storedHead.due != 0 {
+			w.write(expiryKey(r.id, l.storedHead.due, l.key), nil)
 		}
 		if l.due != 0 {
 			w.writeEmpty(expiryKey(r.id, l.due, l.key))
@@ -248,7 +287,7 @@ func (w *Writer) save(l *list) {
 		}
 	}
 	stateKey := headKey(r.id, l.key)
-	l.stored = l.head
+	l.storedHead = l.head
 	if l.head == (head{}) {
 		w.write(stateKey, nil)
 		return

@@ -10,63 +10,83 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// A scan also passes over the deleted rows that the store still has, and their number differs
-// between replicas. So where there can be many, the applier bounds its scans by ranges of keys.
+// A scan also passes over the deleted rows that the store still has, so it can be slow although it returns little.
+// The number of those rows differs between replicas, and so it must not decide where a step ends. Where there can be
+// many, a Writer therefore bounds a scan by its range of state keys, which is the same on all replicas.
 
-// windowShare: a window of the index is at most this part of its distance from the rule's last
-// revision, near which deleted rows are dense.
+// windowShare sets the size of a bounded scan of the index: it covers 1/windowShare of the revisions that are left,
+// but at least Limits.ScanRows. So the scans become shorter towards the rule's last revision, where deleted rows are
+// dense.
 const windowShare = 1024
 
-// churned reports whether a rule may have left many deleted rows in the store.
-func (w *Writer) churned(r *Rule) bool { return r.churn > w.limits.ScanRows }
+// churned reports whether a rule may have left many deleted rows in the store. Its scans are then bounded.
+func (w *Writer) churned(r *Rule) bool { return r.deletedRows > w.limits.ScanRows }
 
-// remove takes a rule out of use. Its rows are then deleted in steps.
+// remove takes a rule out of use, and does the first step of deleting its rows. Its hold ends, because nobody reads
+// its values any more.
 func (w *Writer) remove(r *Rule) error {
 	w.Rules.tree.Delete(slot{prefix: []byte(r.Prefix), bucket: r.Bucket})
 	r.removed, r.cursor, r.hold = true, nil, 0
-	r.passing = true // over its lists
+	r.passing = true // see deleteRows
 	w.Rules.removed = append(w.Rules.removed, r)
 	slices.SortFunc(w.Rules.removed, func(a, b *Rule) int { return cmp.Compare(a.id, b.id) })
 	return w.deleteRows(r)
 }
 
-// deleteRows deletes some rows of a removed rule, and with the last one the rule: first its
-// lists, then the index entries of live records.
-func (w *Writer) deleteRows(r *Rule) (err error) {
+// deleteRows does one step of deleting the rows of a removed rule. The deletion has three phases:
+//
+//  1. While r.passing is set, it deletes the lists, and r.cursor is a user key.
+//  2. While r.Keys is positive, it deletes the index entries of a bucket's live records, and r.cursor is a state key.
+//  3. It deletes the rule's own row.
+func (w *Writer) deleteRows(r *Rule) error {
 	if r.passing {
-		r.cursor, err = w.deleteLists(r)
-		r.passing = r.cursor != nil
+		next, err := w.deleteLists(r)
+		r.cursor, r.passing = next, next != nil
+		if err != nil || r.passing {
+			return err
+		}
 	}
-	if err == nil && !r.passing && r.Keys > 0 {
-		err = w.deleteIndex(r)
+	if r.Keys > 0 {
+		if err := w.deleteIndex(r); err != nil {
+			return err
+		}
 	}
-	if err == nil && !r.passing && r.Keys == 0 {
-		is := func(other *Rule) bool { return other == r }
-		w.Rules.removed, w.dirty = slices.DeleteFunc(w.Rules.removed, is), slices.DeleteFunc(w.dirty, is)
+	if r.Keys == 0 {
+		isRule := func(other *Rule) bool { return other == r }
+		w.Rules.removed = slices.DeleteFunc(w.Rules.removed, isRule)
+		w.dirty = slices.DeleteFunc(w.dirty, isRule)
 		w.write(ruleKey(r.id), nil)
 	}
-	return err
+	return nil
 }
 
-// deleteLists returns the key at which to continue, or nil.
+// deleteLists deletes lists from the rule's cursor on. It returns the key at which the next step continues, or nil if
+// no list is left.
 func (w *Writer) deleteLists(r *Rule) (next []byte, err error) {
-	lists, next, err := w.collect(r, keyspace.Range{Lower: r.cursor}, false, w.left.StepRows)
-	for i := 0; err == nil && i < len(lists); i++ {
-		l := lists[i]
-		for ; err == nil && l.rows() > 0 && w.left.StepRows > 0; w.left.StepRows-- {
-			err = w.dropOldest(l)
+	lists, next, err := w.collect(r, keyspace.Range{Lower: r.cursor}, false, w.budget.StepRows)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range lists {
+		for l.rows() > 0 && w.budget.StepRows > 0 {
+			if err := w.dropOldest(l); err != nil {
+				return nil, err
+			}
+			w.budget.StepRows--
 		}
 		if l.rows() > 0 {
 			w.save(l)
-			return l.key, err
+			return l.key, nil
 		}
-		l.head = head{}
+		l.head = head{} // so that save deletes the head
 		w.save(l)
 	}
-	return next, err
+	return next, nil
 }
 
-// deleteIndex deletes index entries from the state key r.cursor on.
+// deleteIndex deletes index entries from the state key r.cursor on. The lists are gone, so each remaining entry
+// belongs to a live record, and r.Keys is their number. A bounded scan uses up the step's budget even if it finds
+// nothing.
 func (w *Writer) deleteIndex(r *Rule) error {
 	if len(r.cursor) < indexKeyBytes {
 		r.cursor = indexKey(r.id, api.Position{}, nil)
@@ -84,17 +104,18 @@ func (w *Writer) deleteIndex(r *Rule) error {
 	}
 	r.Keys, r.cursor = r.Keys-int64(len(keys)), next
 	if w.churned(r) {
-		w.left.StepRows = 0
+		w.budget.StepRows = 0
 	}
 	return err
 }
 
-// firstRows returns as many state keys of [lower, upper) as the budget allows, and where to continue.
+// firstRows returns as many state keys of [lower, upper) as the budget allows, and the state key at which to
+// continue.
 func (w *Writer) firstRows(lower, upper []byte) (keys [][]byte, next []byte, err error) {
 	c := w.rows.scan(lower, upper)
 	defer c.close()
-	for ; c.next(); w.left.StepRows-- {
-		if w.left.StepRows <= 0 {
+	for ; c.next(); w.budget.StepRows-- {
+		if w.budget.StepRows <= 0 {
 			return keys, bytes.Clone(c.key), nil
 		}
 		keys = append(keys, bytes.Clone(c.key))

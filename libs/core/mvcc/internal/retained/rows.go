@@ -9,12 +9,16 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// rows reads state keys from a view and, in front of it, from the writes of the current batch.
+// rows reads the package's rows as the current command must see them. It looks first at the writes of a large delete,
+// then at the other writes of the batch, and then at the store.
 type rows struct {
-	view    store.View
-	written *btree.BTreeG[*store.Mutation] // the newest write of each key; nil in a Reader
-	bulk    *bulk                          // in front of written, during a large delete
-	pivot   store.Mutation
+	view store.View
+	// written has the batch's newest write of each state key, deletions included. It is nil outside a Writer.
+	written *btree.BTreeG[*store.Mutation]
+	// largeDelete is set from the first EndPart of a command until that command ends.
+	largeDelete *largeDelete
+	// pivot is reused for lookups in written.
+	pivot store.Mutation
 }
 
 func newWritten() *btree.BTreeG[*store.Mutation] {
@@ -22,16 +26,18 @@ func newWritten() *btree.BTreeG[*store.Mutation] {
 	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 }
 
-// get returns a row, or nil if there is none.
+// get returns a row, or nil if there is none. A deletion among the writes has a nil value.
 func (r *rows) get(stateKey []byte) ([]byte, error) {
-	if r.bulk != nil {
-		if m := r.bulk.find(stateKey); m != nil {
+	if r.largeDelete != nil {
+		m := r.largeDelete.find(stateKey)
+		if m != nil {
 			return m.Value, nil
 		}
 	}
 	if r.written != nil {
 		r.pivot.Key = stateKey
-		if m, ok := r.written.Get(&r.pivot); ok {
+		m, found := r.written.Get(&r.pivot)
+		if found {
 			return m.Value, nil
 		}
 	}
@@ -54,46 +60,51 @@ func (r *rows) need(stateKey []byte) (codec, error) {
 	return decoder(stateKey, row)
 }
 
-// cursor iterates over rows in key order. No row may be written while it is in use.
+// cursor iterates over rows in key order, merging the store with the batch's writes. It does not see the writes of a
+// large delete. No row in rows.written may change while it is in use.
 type cursor struct {
-	// The current row, valid until the next call of next.
+	// key and row are the current row. They are valid until the next call of next.
 	key, row []byte
 
-	it      store.Iterator
-	stored  bool // it is at a key
-	advance bool // that key has been used
-	own     btree.IterG[*store.Mutation]
-	owned   bool // own is at a write
-	upper   []byte
+	it       store.Iterator
+	atStored bool // the iterator is at a row
+	consumed bool // the iterator must advance before it is used again
+
+	writes  btree.IterG[*store.Mutation]
+	atWrite bool   // writes is at a write, which may be beyond upper
+	upper   []byte // the end of the range, exclusive
 }
 
+// scan returns a cursor that is before the first row of [lower, upper).
 func (r *rows) scan(lower, upper []byte) *cursor {
-	c := &cursor{it: r.view.Scan(lower, upper, false), advance: true, upper: upper}
+	c := &cursor{it: r.view.Scan(lower, upper, false), consumed: true, upper: upper}
 	if r.written != nil {
-		c.own = r.written.Iter()
-		c.owned = c.own.Seek(&store.Mutation{Key: lower})
+		c.writes = r.written.Iter()
+		c.atWrite = c.writes.Seek(&store.Mutation{Key: lower})
 	}
 	return c
 }
 
+// next moves to the next row. It returns false at the end, and after an error.
 func (c *cursor) next() bool {
 	for {
-		if c.advance {
-			c.stored, c.advance = c.it.Next(), false
+		if c.consumed {
+			c.atStored, c.consumed = c.it.Next(), false
 		}
-		c.owned = c.owned && bytes.Compare(c.own.Item().Key, c.upper) < 0
-		if c.it.Err() != nil || !c.stored && !c.owned {
+		c.atWrite = c.atWrite && bytes.Compare(c.writes.Item().Key, c.upper) < 0
+		if c.it.Err() != nil || !c.atStored && !c.atWrite {
 			return false
 		}
-		if !c.owned || c.stored && bytes.Compare(c.it.Key(), c.own.Item().Key) < 0 {
-			c.key, c.row, c.advance = c.it.Key(), c.it.Value(), true
+		if !c.atWrite || c.atStored && bytes.Compare(c.it.Key(), c.writes.Item().Key) < 0 {
+			c.key, c.row, c.consumed = c.it.Key(), c.it.Value(), true
 			return c.it.Err() == nil
 		}
-		m := c.own.Item()
-		c.advance = c.stored && bytes.Equal(c.it.Key(), m.Key)
-		c.owned = c.own.Next()
-		if !m.Delete {
-			c.key, c.row = m.Key, m.Value
+		// The write comes first, or it replaces the stored row with the same key.
+		write := c.writes.Item()
+		c.consumed = c.atStored && bytes.Equal(c.it.Key(), write.Key)
+		c.atWrite = c.writes.Next()
+		if !write.Delete {
+			c.key, c.row = write.Key, write.Value
 			return true
 		}
 	}

@@ -7,85 +7,101 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Policy says which versions a rule keeps. An age of 0 means no limit. No age applies to a
-// live record.
+// Policy says which versions a rule keeps. An age of 0 means no limit. No age applies to a live record.
 type Policy struct {
-	// Versions is the length of a key's list at most, the live record or marker included.
+	// Versions is the greatest length of a key's list, the live record or marker included.
 	Versions int64
-	// ReplacedForMillis limits the time since a version was replaced, MaxAgeMillis the time
-	// since it was written. They apply to all but the newest version of a key.
+	// ReplacedForMillis limits the time since a version was replaced, and MaxAgeMillis the time since it was written.
+	// They apply to all but the newest version of a key.
 	ReplacedForMillis, MaxAgeMillis int64
-	// DeletedForMillis after its deletion, a key's whole list is removed.
+	// DeletedForMillis is the time after a key's deletion at which its whole list is removed.
 	DeletedForMillis int64
-	// ExpiredForMillis, if not 0, takes its place for a key that expired.
+	// ExpiredForMillis, if it is not 0, replaces DeletedForMillis for a key that has expired.
 	ExpiredForMillis int64
 }
 
 // Moment is a revision with its time in Unix nanoseconds.
 type Moment struct{ Revision, Time int64 }
 
-// Counts are the sums over a rule's lists. Live records are counted for buckets only, and
-// while the rule is Adopting only in part.
+// Counts are sums over a rule's lists. Only a bucket's rule counts live records, and while it is Adopting, it counts
+// only those that its pass has reached.
 type Counts struct {
-	Versions  int64 // markers and live records included
-	Bytes     int64 // of their keys and values
-	Keys      int64 // live records
-	LiveBytes int64 // their part of Bytes
-	Deleted   int64 // keys whose newest version is a marker
+	Versions  int64 // the number of rows, markers included, and of counted live records
+	Bytes     int64 // the size of the keys and values of those versions
+	Keys      int64 // the number of counted live records
+	LiveBytes int64 // the part of Bytes that is due to live records
+	Deleted   int64 // the number of keys whose newest version is a marker
 
-	// Expiries is the part of the other counts that is due to the markers of expired keys, which a bucket can
-	// hide. It is zero for other rules, and lacks the markers that were written before cluster version 7.
+	// Expiries is the part of the other counts that is due to the markers of expired keys, which a bucket can hide.
+	// It is zero for other rules, and lacks the markers that were written before cluster version 7.
 	Expiries Expiries
 }
 
 // Expiries counts markers of expired keys.
 type Expiries struct {
-	Markers, Bytes int64
-	Keys           int64 // whose newest version is such a marker
+	Markers int64 // their part of Counts.Versions
+	Bytes   int64 // their part of Counts.Bytes
+	Keys    int64 // their part of Counts.Deleted
 }
 
-// Rule is a retention rule with its state. Only a Writer changes one, and only its own copy.
+// Rule is a retention rule with its state. Only a Writer changes a rule, and only its own copy, so a rule that a
+// reader has never changes.
 type Rule struct {
 	Prefix string
-	// Bucket says that the rule is a bucket's history depth. It has a revision index, and can
-	// share its prefix with an administrator's rule.
+	// Bucket says that the rule keeps a bucket's history. Such a rule has a revision index, and can share its prefix
+	// with an administrator's rule.
 	Bucket bool
 	Policy
 	Counts
-	// Since is when the rule was created. It knows nothing of versions that had been replaced
-	// by then.
+	// Since is when the rule was created. The rule knows nothing of versions that had been replaced by then.
 	Since Moment
-	// Forgotten is the newest deletion whose whole list was removed.
+	// Forgotten is the newest deletion whose whole list was removed. Before it, a key may have existed of which the
+	// rule has no trace.
 	Forgotten Moment
-	// Last is the newest revision that a list of the rule has had.
+	// Last is the newest revision that a list of the rule has had. No row or index entry has a later one.
 	Last int64
 
-	id      uint64
-	dirty   bool  // its row is out of date; only during an entry
-	removed bool  // its rows are being deleted, from cursor on
-	due     int64 // no entry of the expiry queue is earlier; 0: the queue is empty
-	queued  int64 // entries of the expiry queue
-	churn   int64 // about how many rows it has ever deleted
+	// id is in the state keys of the rule's rows. It is at least 1, and is never used for another rule.
+	id uint64
+	// dirty says that the rule's row is out of date. It is not stored, and is false between log entries.
+	dirty bool
+	// removed says that the rule is out of use, and only waits for its rows to be deleted. remove.go describes what
+	// passing and cursor then mean.
+	removed bool
 
-	// A pass visits all keys of the rule, and goes on at cursor. With again, another follows.
-	passing, again bool
-	cursor         []byte
-	// adopting: the live records from cursor on are neither counted nor indexed.
+	// due is a lower bound for the times in the expiry queue. It is 0 only if the queue is empty.
+	due int64
+	// queued is the number of entries in the expiry queue.
+	queued int64
+	// deletedRows is about how many rows the rule has ever deleted. See Writer.churned.
+	deletedRows int64
+
+	// passing says that a pass over the rule's keys is under way. The pass has visited the keys before cursor.
+	passing bool
+	cursor  []byte
+	// passAgain says that another pass must follow the current one. Invariant: it implies passing.
+	passAgain bool
+	// adopting says that the live records from cursor on are neither counted nor indexed yet. It is set only during
+	// the first pass of a bucket's rule.
 	adopting bool
-	// hold is the oldest TS as of which a value has yet to be copied, holdAgain the same for
-	// those that the current pass may miss or has skipped; 0 for none.
-	hold, holdAgain store.TS
+
+	// hold is a lower bound for the valueAt of all uncopied rows. It is 0 only if there are none.
+	hold store.TS
+	// nextHold is what hold becomes when the current pass ends. It covers the rows that the pass may have missed or
+	// has skipped, and is 0 if there are none.
+	nextHold store.TS
 }
 
+// fields encodes or decodes the rule's row.
 func (r *Rule) fields(c *codec) {
 	c.text(&r.Prefix)
-	c.flags(&r.Bucket, &r.removed, &r.passing, &r.again, &r.adopting)
+	c.flags(&r.Bucket, &r.removed, &r.passing, &r.passAgain, &r.adopting)
 	c.ints(&r.Policy.Versions, &r.ReplacedForMillis, &r.MaxAgeMillis, &r.DeletedForMillis, &r.ExpiredForMillis,
 		&r.Counts.Versions, &r.Bytes, &r.Keys, &r.LiveBytes, &r.Deleted,
-		&r.Since.Revision, &r.Since.Time, &r.Forgotten.Revision, &r.Forgotten.Time, &r.Last, &r.due, &r.queued, &r.churn)
+		&r.Since.Revision, &r.Since.Time, &r.Forgotten.Revision, &r.Forgotten.Time, &r.Last, &r.due, &r.queued, &r.deletedRows)
 	c.bytes(&r.cursor)
 	c.ts(&r.hold)
-	c.ts(&r.holdAgain)
+	c.ts(&r.nextHold)
 	// These fields are absent while they are zero, so the rows of older cluster versions stay as they were.
 	if r.Expiries != (Expiries{}) || c.decoding && len(c.b) > 0 {
 		c.ints(&r.Expiries.Markers, &r.Expiries.Bytes, &r.Expiries.Keys)
@@ -96,14 +112,15 @@ func (r *Rule) fields(c *codec) {
 // Reads are correct meanwhile, but those in revision order cost more.
 func (r *Rule) Adopting() bool { return r.adopting }
 
-// Through returns the rule for reading a view of the given revision. Within a log entry, the
-// rule's row is that from before the entry, so its Last can be too low.
+// Through returns a copy of the rule for reading a view of the given revision. The rule's row is written once per log
+// entry, so a view from within an entry has a row whose Last can be too low.
 func (r *Rule) Through(revision int64) *Rule {
 	through := *r
 	through.Last = revision
 	return &through
 }
 
+// keys returns the range of the keys that the rule covers.
 func (r *Rule) keys() keyspace.Range { return keyspace.Prefix([]byte(r.Prefix)) }
 
 // tracks reports whether a key's live record is counted and indexed.
@@ -111,16 +128,17 @@ func (r *Rule) tracks(key []byte) bool {
 	return r.Bucket && (!r.adopting || string(key) < string(r.cursor))
 }
 
-// requestPass makes sure that all keys are visited after now. It reports whether that takes a
-// further pass after the current one.
-func (r *Rule) requestPass() (further bool) {
-	further = r.passing && len(r.cursor) > 0
-	r.passing, r.again = true, r.again || further
-	return further
+// requestPass makes sure that a pass visits every key from now on. If the current pass has already left some keys
+// behind, that takes another pass after it, and requestPass returns true.
+func (r *Rule) requestPass() (another bool) {
+	another = r.passing && len(r.cursor) > 0
+	r.passing = true
+	r.passAgain = r.passAgain || another
+	return another
 }
 
-// needsPass reports whether a sweep has keys of the rule to visit. With paused, it may copy nothing.
-// Adoption adds rows too, so it then waits, unless the pass may end a hold.
+// needsPass reports whether a sweep has keys of the rule to visit. paused says that the sweep may copy nothing,
+// because space is low. Adoption adds rows too, so it then waits, unless the pass may end a hold.
 func (r *Rule) needsPass(paused bool) bool {
 	if paused {
 		return r.passing && (!r.adopting || r.hold != 0)
@@ -128,7 +146,11 @@ func (r *Rule) needsPass(paused bool) bool {
 	return r.passing || r.hold != 0
 }
 
-// expiry returns when a version that has a row expires, 0 for never.
+// expiry returns the time at which a version that has a row expires, or 0 for never. newest says that it is the
+// marker at the end of its list, with which the whole list expires.
+//
+// For example, a put was written at 10 s and replaced at 50 s. With a MaxAgeMillis of 60 s and a ReplacedForMillis of
+// 30 s, the limits are 70 s and 80 s, so it expires at 70 s.
 func (r *Rule) expiry(v *Version, newest bool) int64 {
 	var own int64
 	switch {
@@ -159,7 +181,7 @@ func later(time, millis int64) int64 {
 	return time + millis*nanos
 }
 
-// earliest is min, with 0 for never.
+// earliest returns the lesser of two times or timestamps, where 0 stands for never.
 func earliest[T int64 | store.TS](a, b T) T {
 	if a == 0 || b != 0 && b < a {
 		return b

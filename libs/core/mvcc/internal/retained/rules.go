@@ -12,16 +12,23 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Rules is the set of rules. One that a Writer has finished with never changes.
+// Rules is the set of all rules. A Writer changes its own copy, and that copy never changes again after the Writer's
+// batch.
 type Rules struct {
-	tree    *btree.BTreeG[slot]
-	removed []*Rule // that still have rows, by id
-	hold    store.TS
-	lastID  uint64 // as in the row of rule 0; ids are not reused
-	low     bool   // as in the row of rule 0: the last sweep said that space is low
+	// tree has the rules that are in use.
+	tree *btree.BTreeG[slot]
+	// removed has the removed rules that still have rows, sorted by id.
+	removed []*Rule
+	// hold is the earliest hold of the rules in tree, or 0. It is up to date between commands.
+	hold store.TS
+
+	// These two are stored in the shared row, which has the key of a rule with the id 0.
+	lastID uint64 // the greatest id that a rule has ever had
+	low    bool   // the last sweep has said that space is low
 }
 
-// slot is a rule's place in the tree: by prefix, a bucket's after an administrator's.
+// slot is an element of the tree of rules. Slots are sorted by prefix, and a bucket's rule comes after an
+// administrator's with the same prefix.
 type slot struct {
 	prefix []byte
 	bucket bool
@@ -51,6 +58,7 @@ func ReadRules(view store.View) (*Rules, error) {
 	return s, it.Err()
 }
 
+// load adds the content of one row: a rule, or the shared row.
 func (s *Rules) load(stateKey, row []byte) error {
 	c, err := decoder(stateKey, row)
 	if err != nil {
@@ -59,15 +67,19 @@ func (s *Rules) load(stateKey, row []byte) error {
 	if len(stateKey) != 1+8 {
 		return corrupt(stateKey, "has a malformed key")
 	}
-	r := &Rule{id: binary.BigEndian.Uint64(stateKey[1:])}
-	if r.id == 0 {
-		var last int64
-		c.ints(&last)
-		s.lastID = uint64(last)
+	id := binary.BigEndian.Uint64(stateKey[1:])
+	if id == 0 { // see Writer.writeShared
+		var lastID int64
+		c.ints(&lastID)
+		s.lastID = uint64(lastID)
 		if len(c.b) > 0 {
 			c.flags(&s.low)
 		}
-	} else if r.fields(&c); r.removed {
+		return c.done(stateKey)
+	}
+	r := &Rule{id: id}
+	r.fields(&c)
+	if r.removed {
 		s.removed = append(s.removed, r)
 	} else {
 		s.put(r)
@@ -104,10 +116,15 @@ func (s *Rules) All() iter.Seq[*Rule] {
 	}
 }
 
-// Covering appends the rules whose prefix a key has, the longest first.
+// Covering appends the rules that cover a key, the one with the longest prefix first.
+//
+// It walks backwards from the key through the sorted rules. When it meets a rule that does not cover the key, any
+// further match must be a prefix of both, so it starts again at what they have in common. For example, with the rules
+// /a, /a/b, /a/c and the key /a/d/x, the walk meets /a/c and starts again at /a/. There it finds /a, without having
+// visited /a/b.
 func (s *Rules) Covering(rules []*Rule, key []byte) []*Rule {
 	for len(key) > 0 {
-		// A rule that is not a prefix of the key tells how long the next one can be.
+		// common stays 0 if the walk reaches the first rule, which ends the loop.
 		common := 0
 		s.tree.Descend(slot{prefix: key, bucket: true}, func(at slot) bool {
 			if bytes.HasPrefix(key, at.prefix) {
@@ -124,7 +141,8 @@ func (s *Rules) Covering(rules []*Rule, key []byte) []*Rule {
 	return rules
 }
 
-// overlapping returns the rules that cover a key of the range, by prefix.
+// overlapping returns the rules that cover any key of a range, sorted by prefix. Those are the rules that cover its
+// lower bound, and the rules whose prefix is inside it.
 func (s *Rules) overlapping(keys keyspace.Range) []*Rule {
 	if keys.Empty() {
 		return nil
@@ -141,10 +159,10 @@ func (s *Rules) overlapping(keys keyspace.Range) []*Rule {
 	return rules
 }
 
-// Hold is the oldest TS as of which the store must still be readable, 0 for none.
+// Hold returns the oldest TS as of which the store must still be readable, or 0 if no value is uncopied.
 func (s *Rules) Hold() store.TS { return s.hold }
 
-// Due reports whether a Sweep at the given time has work to do. With paused, it may copy nothing.
+// Due reports whether a Sweep at the given time has work to do. paused says that it may copy nothing.
 func (s *Rules) Due(now int64, paused bool) bool {
 	for r := range s.All() {
 		if r.needsPass(paused) || r.due != 0 && r.due <= now {

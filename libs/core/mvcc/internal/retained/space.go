@@ -4,8 +4,8 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// smallBytes is the size of a value that is copied at once even while space is low. It takes no
-// more than the other rows of its delete, and saves a pass.
+// smallBytes is the size of the largest value that is copied at once even while space is low. It takes no more than
+// the other rows of its delete, and copying it saves a pass.
 const smallBytes = 256
 
 // Low reports whether the last sweep said that space is low.
@@ -14,23 +14,24 @@ func (s *Rules) Low() bool { return s.low }
 // Removing reports whether a removed rule still has rows.
 func (s *Rules) Removing() bool { return len(s.removed) > 0 }
 
+// setLow records whether space is low.
 func (w *Writer) setLow(low bool) {
 	if w.Rules.low != low {
 		w.Rules.low = low
 		w.writeShared()
-		w.digest(effectLow, nil, bits(low))
+		w.digest(effectLow, nil, packBits(low))
 	}
 }
 
-// skipValue reports whether the list's next row lacks its value, and if so keeps the rule's hold
-// beyond the current pass. Later rows of the list need no earlier hold.
+// skipValue reports whether the row firstUncopied of a list lacks its value. If it does, the rule keeps a hold for it
+// beyond the current pass. That hold also covers the later rows of the list, whose values are newer.
 func (w *Writer) skipValue(l *list) (bool, error) {
-	v, err := w.at(l, l.copied-l.first)
+	v, err := w.versionAt(l, l.firstUncopied-l.first)
 	if err != nil {
 		return false, err
 	}
-	l.rule.holdAgain = earliest(l.rule.holdAgain, v.at)
-	return v.at != 0, nil
+	l.rule.nextHold = earliest(l.rule.nextHold, v.valueAt)
+	return v.valueAt != 0, nil
 }
 
 // Holding reports whether the rule has values that are yet to be copied.
@@ -39,27 +40,29 @@ func (r *Rule) Holding() bool { return r.hold != 0 }
 // Overlaps reports whether a rule covers a part of a request's range.
 func (s *Rules) Overlaps(key, end []byte) bool { return len(s.overlapping(keyspace.Of(key, end))) > 0 }
 
-// CopiesWithin reports whether the next step of the passes is sure to copy no more than so many
-// bytes, when it is not told a limit.
+// CopiesWithin reports whether the next step of the passes is sure to copy at most the given number of bytes. It is
+// for cluster version 3, whose sweeps cannot be given a limit.
 func (r *Reader) CopiesWithin(limits Limits, bytes int64) (bool, error) {
+	bytesLeft := bytes
 	for rule := range r.Rules.All() {
 		if !rule.Holding() {
 			continue
 		}
-		left := limits.StepRows
+		listsLeft := limits.StepRows
 		err := r.lists(rule, keyspace.Range{Lower: rule.cursor}, false, func(l *list) (bool, error) {
-			for n := l.copied; n < l.next && bytes >= 0; n++ {
-				v, err := r.at(l, n-l.first)
+			for number := l.firstUncopied; number < l.next && bytesLeft >= 0; number++ {
+				v, err := r.versionAt(l, number-l.first)
 				if err != nil {
 					return false, err
-				} else if v.at != 0 {
-					bytes -= v.Size
+				}
+				if v.valueAt != 0 {
+					bytesLeft -= v.Size
 				}
 			}
-			left--
-			return left > 0 && bytes >= 0, nil
+			listsLeft--
+			return listsLeft > 0 && bytesLeft >= 0, nil
 		})
-		if err != nil || bytes < 0 {
+		if err != nil || bytesLeft < 0 {
 			return false, err
 		}
 	}

@@ -9,46 +9,59 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// Sweep does one step of the work that Rules.Due reports. It records whether space is low, and if
-// so, stops copying values after copyBytes.
+// Sweep does one step of the work that Rules.Due reports. It records whether space is low. If it is, the step stops
+// copying values after copyBytes.
 func (w *Writer) Sweep(low bool, copyBytes int64) error {
 	budget := w.limits
 	if low {
 		budget.CopyBytes = int(min(copyBytes, int64(budget.CopyBytes)))
 	}
 	w.setLow(low)
-	w.paused = low && budget.CopyBytes <= 0
+	w.copiesPaused = low && budget.CopyBytes <= 0
+	w.rulesChanged = true
 	var expiring, passing []*Rule
 	for r := range w.Rules.All() {
 		if r.due != 0 && r.due <= w.now {
 			expiring = append(expiring, r)
 		}
-		if r.needsPass(w.paused) {
+		if r.needsPass(w.copiesPaused) {
 			passing = append(passing, r)
 		}
 	}
-	w.reshaped = true
-	// Each kind of work has its own budget, so that none starves the others.
-	for _, job := range [...]struct {
-		rules []*Rule
-		step  func(*Rule) error
-	}{{expiring, w.expire}, {passing, w.pass}, {slices.Clone(w.Rules.removed), w.deleteRows}} {
-		w.left = budget
-		for i := range job.rules {
-			if w.left.StepRows <= 0 {
-				break
-			}
-			// For the same reason, the first rule changes from sweep to sweep.
-			r := job.rules[(i+int(w.ts.Index()%uint64(len(job.rules))))%len(job.rules)]
-			if err := job.step(w.edit(r)); err != nil {
-				return err
-			}
+	removed := slices.Clone(w.Rules.removed) // deleteRows changes the original
+
+	// Each kind of work gets the whole budget, so that none starves the others.
+	if err := w.stepRules(expiring, budget, w.expire); err != nil {
+		return err
+	}
+	if err := w.stepRules(passing, budget, w.pass); err != nil {
+		return err
+	}
+	return w.stepRules(removed, budget, w.deleteRows)
+}
+
+// stepRules calls step for the rules until a budget is used up. The index of the log entry decides which rule comes
+// first, so that no rule starves the others, and all nodes choose the same.
+func (w *Writer) stepRules(rules []*Rule, budget Limits, step func(*Rule) error) error {
+	w.budget = budget
+	if len(rules) == 0 {
+		return nil
+	}
+	start := int(w.ts.Index() % uint64(len(rules)))
+	for i := 0; i < len(rules) && w.budget.StepRows > 0; i++ {
+		if err := step(w.edit(rules[(start+i)%len(rules)])); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// expire processes the due entries of a rule's expiry queue.
+// expire trims the lists whose entries in a rule's expiry queue are due. Trimming moves a list's entry to its next
+// expiry, or removes it. A list that the budget does not reach keeps its entry.
+//
+// For example, at time 100 the queue has (80, a), (95, b) and (130, c). dueKeys returns a and b, and sets the rule's
+// due time to 130. After a has lost its oldest row, its next one expires at 110, and b has no rows left. The queue is
+// then (110, a), (130, c), and the rule is due at 110.
 func (w *Writer) expire(r *Rule) error {
 	keys, err := w.dueKeys(r)
 	if err != nil {
@@ -56,12 +69,14 @@ func (w *Writer) expire(r *Rule) error {
 	}
 	for _, key := range keys {
 		l, err := w.list(r, key)
-		if err == nil && w.left.StepRows > 0 {
-			_, err = w.trim(l)
-			w.left.StepRows--
-		}
 		if err != nil {
 			return err
+		}
+		if w.budget.StepRows > 0 {
+			if _, err := w.trim(l); err != nil {
+				return err
+			}
+			w.budget.StepRows--
 		}
 		w.save(l)
 		r.due = earliest(r.due, l.due)
@@ -72,54 +87,59 @@ func (w *Writer) expire(r *Rule) error {
 // lookAheadNanos bounds the search for the next entry of a queue that may have many deleted rows.
 const lookAheadNanos = 30e9
 
-// dueKeys returns the first keys of the queue that are due, and sets r.due for the others.
+// dueKeys returns the keys of the first due entries in the queue, as many as the budget allows. It sets r.due to a
+// lower bound for the other entries, so the caller must lower r.due again for each returned key that stays queued.
 func (w *Writer) dueKeys(r *Rule) (keys [][]byte, err error) {
 	horizon := int64(math.MaxInt64)
 	if w.churned(r) {
-		horizon = min(w.now, horizon-lookAheadNanos) + lookAheadNanos
+		horizon = min(w.now, math.MaxInt64-lookAheadNanos) + lookAheadNanos
 	}
-	c := w.rows.scan(expiryKey(r.id, r.due, nil), expiryKey(r.id, horizon, nil))
-	defer c.close()
-	for r.due = horizon; c.next(); keys = append(keys, bytes.Clone(c.key[expiryKeyBytes:])) {
-		if len(c.key) <= expiryKeyBytes {
-			return nil, corrupt(c.key, "has a malformed key")
+	queue := w.rows.scan(expiryKey(r.id, r.due, nil), expiryKey(r.id, horizon, nil))
+	defer queue.close()
+	r.due = horizon // unless the scan finds an earlier entry that it does not return
+	for queue.next() {
+		if len(queue.key) <= expiryKeyBytes {
+			return nil, corrupt(queue.key, "has a malformed key")
 		}
-		if due := int64(binary.BigEndian.Uint64(c.key[kindBytes:])); due > w.now || len(keys) >= w.left.StepRows {
+		due := int64(binary.BigEndian.Uint64(queue.key[kindBytes:]))
+		if due > w.now || len(keys) >= w.budget.StepRows {
 			r.due = due
 			break
 		}
+		keys = append(keys, bytes.Clone(queue.key[expiryKeyBytes:]))
 	}
-	if int64(len(keys)) == r.queued {
+	if int64(len(keys)) == r.queued { // there are no other entries
 		r.due = 0
 	}
-	return keys, c.err()
+	return keys, queue.err()
 }
 
-// trim removes the rows that the rule no longer keeps, and sets the list's due time. It
-// returns false if the budget ran out first.
+// trim removes the oldest row of a list for as long as the list is too long or that row has expired. It leaves the
+// list's due time at the next expiry. It returns false if the budget ran out first.
 func (w *Writer) trim(l *list) (done bool, err error) {
-	r, forget := l.rule, int64(0)
+	r := l.rule
+	var listExpiry int64 // when the whole list of a deleted key expires; 0 for never
 	if l.deleted {
-		marker, err := w.at(l, l.rows()-1)
+		marker, err := w.versionAt(l, l.rows()-1)
 		if err != nil {
 			return false, err
 		}
-		forget = r.expiry(marker, true)
+		listExpiry = r.expiry(marker, true)
 	}
 	for l.rows() > 0 {
-		l.due = forget
-		if l.length() > 1 {
-			if err := w.scheduleOldest(l); err != nil {
-				return false, err
-			}
+		l.due = listExpiry
+		if err := w.scheduleOldest(l); err != nil {
+			return false, err
 		}
-		if l.length() <= r.Policy.Versions && (l.due == 0 || l.due > w.now) {
+		tooLong := l.length() > r.Policy.Versions
+		expired := l.due != 0 && l.due <= w.now
+		if !tooLong && !expired {
 			break
 		}
-		if w.left.StepRows <= 0 {
+		if w.budget.StepRows <= 0 {
 			return false, nil
 		}
-		w.left.StepRows--
+		w.budget.StepRows--
 		if err := w.dropOldest(l); err != nil {
 			return false, err
 		}
@@ -127,7 +147,8 @@ func (w *Writer) trim(l *list) (done bool, err error) {
 	return true, nil
 }
 
-// collect returns the first n lists of a range, and the key of the next one.
+// collect returns the first n lists of a range, and the key of the next list or nil. The caller can then change them,
+// which it must not do during a scan.
 func (w *Writer) collect(r *Rule, keys keyspace.Range, withLive bool, n int) (lists []*list, next []byte, err error) {
 	err = w.lists(r, keys, withLive, func(l *list) (bool, error) {
 		if len(lists) >= n {
@@ -140,13 +161,18 @@ func (w *Writer) collect(r *Rule, keys keyspace.Range, withLive bool, n int) (li
 	return lists, next, err
 }
 
-// pass continues a rule's pass: it trims lists, copies values and adopts live records.
+// pass continues a rule's pass from its cursor, as far as the budget allows.
+//
+// For example, a rule has uncopied values as of TS 10, so its hold is 10. Its pass has reached the key m when a
+// delete at TS 21 leaves the value of b uncopied. The pass will not come back to b, so holdValue sets passAgain, and
+// nextHold to 20. When the pass ends, the hold becomes 20 and a second pass begins. When that one ends, the hold
+// becomes 0.
 func (w *Writer) pass(r *Rule) error {
-	if !r.needsPass(w.paused) {
+	if !r.needsPass(w.copiesPaused) {
 		return nil
 	}
-	r.passing = true // it was not if skipped values are all that is left
-	lists, next, err := w.collect(r, keyspace.Range{Lower: r.cursor}, r.adopting, w.left.StepRows)
+	r.passing = true // it was false if an earlier pass has skipped values, and left only a hold
+	lists, next, err := w.collect(r, keyspace.Range{Lower: r.cursor}, r.adopting, w.budget.StepRows)
 	if err != nil {
 		return err
 	}
@@ -161,56 +187,61 @@ func (w *Writer) pass(r *Rule) error {
 		}
 	}
 	r.cursor = next
-	if next == nil {
-		r.passing, r.hold = r.again, r.holdAgain
-		r.again, r.adopting, r.holdAgain = false, false, 0
+	if next == nil { // the pass has ended
+		r.passing, r.passAgain = r.passAgain, false
+		r.hold, r.nextHold = r.nextHold, 0
+		r.adopting = false
 	}
 	return nil
 }
 
-// visit returns false if the budget ran out before the list was finished.
+// visit does the work of a pass for one list: it trims the list, copies its values, and adopts its live record. It
+// returns false if the budget ran out first, and the next step then visits the list again.
 func (w *Writer) visit(l *list) (done bool, err error) {
-	if w.left.StepRows <= 0 {
+	if w.budget.StepRows <= 0 {
 		return false, nil
 	}
 	defer w.save(l)
-	if done, err := w.trim(l); err != nil || !done {
+	trimmed, err := w.trim(l)
+	if err != nil || !trimmed {
 		return false, err
 	}
-	for ; l.copied < l.next; l.copied++ {
-		if w.left.StepRows <= 0 || w.left.CopyBytes <= 0 && !w.paused {
+	for ; l.firstUncopied < l.next; l.firstUncopied++ {
+		if w.budget.StepRows <= 0 || w.budget.CopyBytes <= 0 && !w.copiesPaused {
 			return false, nil
 		}
-		if w.paused {
-			if skipped, err := w.skipValue(l); err != nil {
+		if w.copiesPaused {
+			skipped, err := w.skipValue(l)
+			if err != nil {
 				return false, err
-			} else if skipped {
+			}
+			if skipped {
 				break
 			}
 		}
-		if err := w.copyValue(l, l.copied-l.first); err != nil {
+		if err := w.copyValue(l, l.firstUncopied-l.first); err != nil {
 			return false, err
 		}
 	}
-	w.left.StepRows--
-	if l.live != nil {
+	w.budget.StepRows--
+	if l.live != nil { // only an adopting pass reads live records
 		w.countLive(l.rule, l.live, 1)
 	}
 	return true, nil
 }
 
-// copyValue stores a row's value with it, if that is still in the store's history.
+// copyValue copies the value of row i of a list from the store's history into the row, unless the row has it already.
 func (w *Writer) copyValue(l *list, i int64) error {
-	w.left.StepRows--
-	v, err := w.at(l, i)
-	if err != nil || v.at == 0 {
+	w.budget.StepRows--
+	v, err := w.versionAt(l, i)
+	if err != nil || v.valueAt == 0 {
 		return err
 	}
 	if v.Value, err = w.Value(v); err != nil {
 		return err
 	}
-	v.at = 0
-	w.left.CopyBytes -= len(v.Value)
+	v.valueAt = 0
+	w.budget.CopyBytes -= len(v.Value)
 	w.writeVersion(v)
 	return nil
 }

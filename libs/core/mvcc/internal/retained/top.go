@@ -8,18 +8,24 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
-// Top selects the first versions in the order of positions, in memory proportional to its
-// limit. It never separates versions with the same position, so the last position of a page
-// is a valid cursor for the next.
+// Top selects the first versions in the order of their positions, from versions that are offered in any order. Its
+// memory is proportional to its limit. It never separates versions with the same position, so the last position of a
+// page is a valid cursor for the next.
+//
+// For example, with a limit of 2, the revisions 7, 3, 9 and 5 are offered. After the fourth, Top sorts them, keeps 3
+// and 5, and sets its bound to 5. From then on, Add refuses 8 at once, but still takes 4.
 type Top struct {
 	Limit       int // at least 1
 	NewestFirst bool
 
+	// versions are the candidates. They are sorted and free of duplicates only right after trim.
 	versions []*Version
-	cut      bool // versions after bound were left out
-	bound    api.Position
+	// cut says that versions have been left out. Invariant: those are all after bound, and no candidate is.
+	cut   bool
+	bound api.Position
 }
 
+// compare orders two positions in the direction of the selection.
 func (t *Top) compare(a, b api.Position) int {
 	order := cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Sub, b.Sub))
 	if t.NewestFirst {
@@ -42,8 +48,10 @@ func (t *Top) Add(v *Version) bool {
 	return true
 }
 
+// beyond reports whether a version is already known to be beyond the limit.
 func (t *Top) beyond(v *Version) bool { return t.cut && t.compare(v.Position(), t.bound) > 0 }
 
+// trim sorts the candidates, removes duplicates, and cuts them at the first change of position from the limit on.
 func (t *Top) trim() {
 	order := func(a, b *Version) int {
 		return cmp.Or(t.compare(a.Position(), b.Position()), bytes.Compare(a.Key, b.Key))
@@ -51,9 +59,12 @@ func (t *Top) trim() {
 	slices.SortStableFunc(t.versions, order)
 	t.versions = slices.CompactFunc(t.versions, func(a, b *Version) bool { return order(a, b) == 0 })
 	for n := t.Limit; n < len(t.versions); n++ {
-		if last := t.versions[n-1].Position(); last != t.versions[n].Position() {
+		last := t.versions[n-1].Position()
+		if last != t.versions[n].Position() {
 			clear(t.versions[n:])
-			t.versions, t.cut, t.bound = t.versions[:n], true, last
+			t.versions = t.versions[:n]
+			t.cut, t.bound = true, last
+			return
 		}
 	}
 }

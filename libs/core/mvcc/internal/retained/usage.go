@@ -7,14 +7,18 @@ import (
 	"github.com/kvorum/kvorum/internal/keys/keyspace"
 )
 
-// Step is a put of a key, or a delete without a marking.
+// Step describes one change of a key for Growth: a put, or a delete without a Marking.
 type Step struct {
-	Replaced int64 // the size of the key's value before it, or negative if it had none
+	Replaced int64 // the size of the key's value before the change; negative if the key did not exist
 	Deleted  bool
 }
 
-// Growth returns by how much Record would change the bytes of rows for all changes that a command makes to
-// a key, in their order. A later one drops other rows than the first, possibly some that the command has added.
+// Growth predicts by how much Record would change the bytes of rows, for all changes that a command makes to a key.
+// It changes nothing. The steps must be given together and in order, because a later one can remove a row that an
+// earlier one has added.
+//
+// For example, a rule keeps 2 versions of the key k, whose one row has 11 bytes and whose live value has 30. A put
+// adds a row of 1 + 30 bytes and removes the old one, so the growth is 20.
 func (w *Writer) Growth(key []byte, steps ...Step) (growth int64, err error) {
 	w.covering = w.Rules.Covering(w.covering[:0], key)
 	for _, r := range w.covering {
@@ -22,6 +26,7 @@ func (w *Writer) Growth(key []byte, steps ...Step) (growth int64, err error) {
 		if err != nil {
 			return 0, err
 		}
+		// The loop follows record, but only with the number of rows.
 		var added []int64 // the bytes of each new row
 		rows, keep := l.rows(), r.Policy.Versions-1
 		for _, step := range steps {
@@ -33,7 +38,7 @@ func (w *Writer) Growth(key []byte, steps ...Step) (growth int64, err error) {
 				rows, added = rows+1, append(added, int64(len(key)))
 			}
 		}
-		// The list keeps its newest rows.
+		// The list keeps its newest rows: stay of the new ones, and rows - stay of those that it has now.
 		stay := min(rows, int64(len(added)))
 		for _, size := range added[int64(len(added))-stay:] {
 			growth += size
@@ -51,15 +56,16 @@ func (w *Writer) Growth(key []byte, steps ...Step) (growth int64, err error) {
 func (w *Writer) Empty(key []byte) (bool, error) {
 	w.covering = w.Rules.Covering(w.covering[:0], key)
 	for _, r := range w.covering {
-		if l, err := w.list(r, key); err != nil || l.rows() > 0 {
+		l, err := w.list(r, key)
+		if err != nil || l.rows() > 0 {
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-// Usage adds up the bytes of the rows of a range in all rules, including removed ones. If that takes more
-// than one step, it ends before the key next.
+// Usage adds up the bytes of the rows of a range in all rules, removed ones included. If that takes more than one
+// step, the total covers the keys before next. Otherwise next is nil.
 func (w *Writer) Usage(keys keyspace.Range) (total int64, next []byte, err error) {
 	lists, next, err := w.firstLists(slices.Concat(w.Rules.overlapping(keys), w.Rules.removed), keys)
 	if err != nil {
@@ -82,7 +88,7 @@ func (w *Writer) Usage(keys keyspace.Range) (total int64, next []byte, err error
 // oldestBytes adds up the bytes of the first rows of a list.
 func (w *Writer) oldestBytes(l *list, rows int64) (total int64, err error) {
 	for i := range rows {
-		v, err := w.at(l, i)
+		v, err := w.versionAt(l, i)
 		if err != nil {
 			return 0, err
 		}
@@ -91,10 +97,10 @@ func (w *Writer) oldestBytes(l *list, rows int64) (total int64, err error) {
 	return total, nil
 }
 
-// count adds the bytes of a row to its rule, or for -1 subtracts them.
+// count adds a row to its rule's counts if n is 1, and subtracts it if n is -1.
 func (w *Writer) count(r *Rule, v *Version, n int64) {
 	r.Counts.Versions += n
-	if v.tallied {
+	if v.inExpiries {
 		r.Expiries.Markers += n
 		r.Expiries.Bytes += n * v.bytes()
 	}

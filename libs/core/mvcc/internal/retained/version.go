@@ -5,32 +5,42 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Version is a put of a key, or the marker of its deletion.
+// Version is one element of a list: a put of a key, or the marker of its deletion.
 type Version struct {
-	Key      []byte
+	Key []byte
+	// Mod is the revision of the change, and Sub its place within that revision.
 	Mod, Sub int64
-	// Create is the key's create revision; in a marker, that of the key that was deleted.
-	Create, Version, Lease int64
-	// TTL is the key's own time to live in milliseconds, or the marker's.
-	TTL  int64
-	Size int64 // of the value
-	// Value is set if it was at hand. Reader.Value always returns it.
+	// Create is the key's create revision. In a marker, it is that of the key that was deleted, or 0 if the key did
+	// not exist.
+	Create         int64
+	Version, Lease int64
+	// TTL is the key's own time to live in milliseconds, or the marker's. 0 means none.
+	TTL int64
+	// Size is the length of the value, whether or not Value is set.
+	Size int64
+	// Value is either the whole value or empty. Reader.Value always returns the value.
 	Value []byte
 
 	Time         int64 // Unix time in nanoseconds; 0 before cluster version 3
 	Author, Note string
-	// Replaced is the time of the next version; in a marker its own time, in a live record 0.
+	// Replaced is the time of the next version. In a marker it is the marker's own time, and in a live record 0.
 	Replaced int64
 
-	// Deleted: it is a marker, Expired: of an expiry, Purged: of a bucket's purge of the key.
+	// Deleted says that the version is a marker. Only a marker can be Expired, which means that the key's time had
+	// run out, or Purged, which means that a bucket has purged the key.
 	Deleted, Expired, Purged bool
 	// Owned says that the key was created through a bucket. Rows from before cluster version 7 never have it.
 	Owned bool
 
-	tallied bool   // the marker is part of its rule's Counts.Expiries
-	rule    uint64 // whose row it is; 0 for a live record
-	number  int64
-	at      store.TS // not 0: the value has not been copied, and is the key's as of this TS
+	// inExpiries says that this marker is counted in its rule's Counts.Expiries.
+	inExpiries bool
+	// rule is the id of the rule that has the version as a row, and number is the row's number in its list. Both are
+	// 0 for a live record.
+	rule   uint64
+	number int64
+	// valueAt is 0 if the row has its value. Otherwise the value has not been copied yet, and is the one that the key
+	// had as of this TS. Invariant: the rule's hold is then set, and not later than valueAt.
+	valueAt store.TS
 }
 
 // Position returns the position of the version's event. Live records that were restored from
@@ -43,50 +53,60 @@ func (v *Version) creates() bool { return !v.Deleted && v.Create == v.Mod }
 // Live reports whether the version is a live record, rather than a row of a rule.
 func (v *Version) Live() bool { return v.rule == 0 }
 
+// fields encodes or decodes the version's row. The key, the rule and the number are in the row's state key.
 func (v *Version) fields(c *codec) {
-	c.flags(&v.Deleted, &v.Expired, &v.Purged, &v.Owned, &v.tallied)
+	c.flags(&v.Deleted, &v.Expired, &v.Purged, &v.Owned, &v.inExpiries)
 	c.ints(&v.Mod, &v.Sub, &v.Create, &v.Version, &v.Lease, &v.TTL, &v.Size, &v.Time, &v.Replaced)
 	c.text(&v.Author)
 	c.text(&v.Note)
-	c.ts(&v.at)
-	if v.at == 0 && v.Size <= InlineBytes {
+	c.ts(&v.valueAt)
+	if v.valueAt == 0 && v.Size <= InlineBytes {
 		c.bytes(&v.Value)
 	}
 }
 
-// chunks is the number of rows that hold the value.
+// chunks returns the number of further rows that hold the value. It is 0 for an inline or uncopied value.
 func (v *Version) chunks() int {
-	if v.at != 0 || v.Size <= InlineBytes {
+	if v.valueAt != 0 || v.Size <= InlineBytes {
 		return 0
 	}
 	return int((v.Size + chunkBytes - 1) / chunkBytes)
 }
 
+// bytes returns what the version counts for in Counts.Bytes and in quotas.
 func (v *Version) bytes() int64 { return int64(len(v.Key)) + v.Size }
 
-// head describes the rows of a key's list. The zero head has no row.
+// head describes the rows of a key's list. A list with the zero head has no head row.
 type head struct {
-	first, next int64 // the rows have the numbers in [first, next)
-	deleted     bool  // the last row is the key's newest version
-	expired     bool  // and that marker is part of the rule's Counts.Expiries
-	// gone is the newest marker that was removed from the list: nothing is known of the key
-	// before it.
+	// The list's rows have the numbers in [first, next). When the last row is removed, both return to 0.
+	first, next int64
+	// deleted says that the last row is a marker and the key's newest version. Invariant: the list then has a row,
+	// and the key has no live record.
+	deleted bool
+	// expired says that this marker is counted in the rule's Counts.Expiries. Invariant: it implies deleted.
+	expired bool
+	// gone is the newest marker that was removed from the list. The list says nothing about the key before it.
 	gone Moment
-	// created is the newest creation that was removed from the list.
+	// created is the newest put that created the key and was removed from the list.
 	created Moment
-	due     int64 // the time of the key's entry in the expiry queue; 0: it has none
-	// copied: rows from this number on may have values that are yet to be copied.
-	copied int64
+	// due is the time of the key's entry in the expiry queue, or 0 if it has none. It can be too early, and then the
+	// sweep only computes it again.
+	due int64
+	// firstUncopied is the number from which on rows may lack their values. Invariant: first <= firstUncopied <=
+	// next.
+	firstUncopied int64
 }
 
 func (h *head) fields(c *codec) {
 	c.flags(&h.deleted, &h.expired)
-	c.ints(&h.first, &h.next, &h.gone.Revision, &h.gone.Time, &h.created.Revision, &h.created.Time, &h.due, &h.copied)
+	c.ints(&h.first, &h.next, &h.gone.Revision, &h.gone.Time, &h.created.Revision, &h.created.Time, &h.due, &h.firstUncopied)
 }
 
+// rows returns the number of the list's rows.
 func (h *head) rows() int64 { return h.next - h.first }
 
-// length is that of the list, with the live record.
+// length returns the length of the list as Policy.Versions limits it: the rows, and the live record unless the list
+// ends with a marker.
 func (h *head) length() int64 {
 	if h.deleted {
 		return h.rows()

@@ -7,12 +7,14 @@ import (
 	"github.com/kvorum/kvorum/libs/core/store"
 )
 
-// Limits bound the work of one command. They are the same on all nodes.
+// Limits bound the work of one command. They affect what is stored, so they are the same on all nodes.
 type Limits struct {
-	StepRows  int // rows that a sweep, a purge or a change of a rule visits or removes
-	CopyBytes int // values that the commands of a log entry copy together
-	// ScanRows is how many rows a rule may have deleted before scans of its rows are bounded,
-	// and the revisions of such a scan.
+	// StepRows is how many rows a sweep, a purge or a change of a rule visits or removes in one step.
+	StepRows int
+	// CopyBytes is how many bytes of values the commands of one log entry copy together.
+	CopyBytes int
+	// ScanRows is how many rows a rule may have deleted before scans of its rows are bounded. It is also the least
+	// number of revisions that such a scan of the index covers.
 	ScanRows int64
 }
 
@@ -27,34 +29,50 @@ const (
 	effectLow     = 'l' // no key; whether space is low
 )
 
-// Writer makes the changes of one batch of commands, and reads its own writes. It has no
-// rollback: its methods change nothing if they return an *api.Error, and any other error ends
-// the batch.
+// Writer makes the changes of one batch of commands, and reads its own writes. For each command, you call Begin, then
+// the methods that change something, and then EndCommand. EndEntry follows the last command of each log entry.
+//
+// A Writer has no rollback: its methods change nothing if they return an *api.Error, and any other error ends the
+// batch.
 type Writer struct {
 	Reader
-	// ExpireEarlierMarkers applies the TTL of a marker that becomes the oldest version of its key.
-	// Cluster version 3 leaves it until the key is next trimmed.
+	// ExpireEarlierMarkers says that a marker's own time to live takes effect as soon as the marker becomes the
+	// oldest version of its key. In cluster version 3, it takes effect only when the key's list is next trimmed.
 	ExpireEarlierMarkers bool
-	// Version7 has new rows record Version.Owned, and has the markers of expired keys counted in Counts.Expiries.
+	// Version7 says that new rows record Version.Owned, and that new markers of expired keys are counted in
+	// Counts.Expiries.
 	Version7 bool
-	// Account, if not nil, is told the bytes of each row that is added, and negated of each that is removed.
+	// Account, if it is not nil, is called with the bytes of each row that is added, and with the negated bytes of
+	// each row that is removed.
 	Account func(key []byte, bytes int64)
 
 	limits Limits
 	digest Digest
 
-	owned    map[uint64]*Rule // the copies that it may change, by id
-	dirty    []*Rule          // whose rows are out of date
+	// owned has the Writer's own copies of rules, by id. It changes no other rule.
+	owned map[uint64]*Rule
+	// dirty has exactly the rules whose dirty flag is set and whose rows are still needed.
+	dirty []*Rule
+	// covering is reused for the rules that cover a key.
 	covering []*Rule
-	bytes    int // see Written
+	// bytes is the result of Written.
+	bytes int
 
-	// Of the current command:
-	ts       store.TS
-	now      int64
-	muts     []*store.Mutation
-	left     Limits
-	paused   bool // its passes copy nothing
-	reshaped bool // rules have changed in more than their counts
+	// The remaining fields describe the current command.
+
+	ts  store.TS // the TS of all its writes
+	now int64    // its time, as Unix time in nanoseconds
+	// muts has its writes that have not been returned yet, at most one for each state key. They are also in
+	// rows.written.
+	muts []*store.Mutation
+	// budget is what is left of the limits. StepRows starts anew with each command, and CopyBytes with each log
+	// entry. Both can become negative.
+	budget Limits
+	// copiesPaused says that its passes copy no values, because space is low.
+	copiesPaused bool
+	// rulesChanged says that it has changed more of a rule than its counts. Such a rule's row is written with the
+	// command, and not at the end of the entry.
+	rulesChanged bool
 }
 
 // NewWriter returns a Writer for a view with its rules. live must include the batch's writes.
@@ -71,31 +89,32 @@ func (w *Writer) Begin(ts store.TS, now int64) {
 		return
 	}
 	if ts.Index() != w.ts.Index() {
-		w.left.CopyBytes = w.limits.CopyBytes
+		w.budget.CopyBytes = w.limits.CopyBytes
 	}
-	w.ts, w.now, w.left.StepRows = ts, now, w.limits.StepRows
-	w.paused = w.Rules.low
-	if w.paused {
-		w.left.CopyBytes = 0
+	w.ts, w.now, w.budget.StepRows = ts, now, w.limits.StepRows
+	w.copiesPaused = w.Rules.low
+	if w.copiesPaused {
+		w.budget.CopyBytes = 0
 	}
 }
 
-// Written is about how many bytes of rows the batch has written.
+// Written returns about how many bytes of rows the batch has written.
 func (w *Writer) Written() int { return w.bytes }
 
 // EndCommand appends the command's writes to muts.
 func (w *Writer) EndCommand(muts []store.Mutation) []store.Mutation {
-	if w.rows.bulk != nil {
-		muts = w.endBulk(muts)
+	if w.rows.largeDelete != nil {
+		muts = w.endLargeDelete(muts)
 	}
-	if w.reshaped {
+	if w.rulesChanged {
 		w.writeRules()
 		w.Rules.updateHold()
-		w.reshaped = false
+		w.rulesChanged = false
 	}
 	return w.appendWrites(muts)
 }
 
+// appendWrites moves the current command's writes to muts.
 func (w *Writer) appendWrites(muts []store.Mutation) []store.Mutation {
 	muts = slices.Grow(muts, len(w.muts))
 	for _, m := range w.muts {
@@ -105,14 +124,15 @@ func (w *Writer) appendWrites(muts []store.Mutation) []store.Mutation {
 	return muts
 }
 
-// EndEntry appends the rules whose counts the commands of an entry have changed. A view as of
-// an earlier command of the entry has the counts from before.
+// EndEntry appends the rows of the rules whose counts the commands of an entry have changed. These rows are written
+// once per entry, so a view as of an earlier command of the entry has the counts from before.
 func (w *Writer) EndEntry(index uint64, muts []store.Mutation) []store.Mutation {
 	w.ts = store.EndOf(index)
 	w.writeRules()
 	return w.EndCommand(muts)
 }
 
+// writeRules writes the rows of all dirty rules.
 func (w *Writer) writeRules() {
 	for _, r := range w.dirty {
 		c, stateKey := encoder(128+len(r.Prefix)+len(r.cursor)), ruleKey(r.id)
@@ -123,21 +143,23 @@ func (w *Writer) writeRules() {
 	w.dirty = w.dirty[:0]
 }
 
-// write writes a row, or deletes it for nil. A command writes one version of each row.
+// write writes a row, or deletes it if row is nil. The store takes only one version of a row for each TS, so a second
+// write by the same command replaces the first.
 func (w *Writer) write(stateKey, row []byte) {
 	mut := store.Mutation{Key: stateKey, Value: row, TS: w.ts, Delete: row == nil}
 	w.bytes += len(stateKey) + len(row)
-	if w.rows.bulk != nil {
-		w.rows.bulk.write(mut)
+	if w.rows.largeDelete != nil {
+		w.rows.largeDelete.write(mut)
 		return
 	}
-	m := new(mut)
-	if old, ok := w.rows.written.Set(m); ok && old.TS == w.ts {
-		*old = *m
-		w.rows.written.Set(old)
+	added := new(mut)
+	earlier, replaced := w.rows.written.Set(added)
+	if replaced && earlier.TS == w.ts {
+		*earlier = mut // w.muts points to earlier
+		w.rows.written.Set(earlier)
 		return
 	}
-	w.muts = append(w.muts, m)
+	w.muts = append(w.muts, added)
 }
 
 // writeEmpty writes a row without fields.
@@ -146,12 +168,13 @@ func (w *Writer) writeEmpty(stateKey []byte) {
 	w.write(stateKey, c.seal(stateKey))
 }
 
-// edit returns the Writer's own copy of a rule, and schedules its row to be written.
+// edit returns the Writer's own copy of a rule, which the caller may change, and schedules the rule's row to be
+// written.
 func (w *Writer) edit(r *Rule) *Rule {
 	own := w.owned[r.id]
 	if own == nil {
-		own = new(Rule)
-		*own, w.owned[r.id] = *r, own
+		own = new(*r)
+		w.owned[r.id] = own
 		if r.removed {
 			w.Rules.removed[slices.Index(w.Rules.removed, r)] = own
 		} else {
@@ -159,13 +182,14 @@ func (w *Writer) edit(r *Rule) *Rule {
 		}
 	}
 	if !own.dirty {
-		own.dirty, w.dirty = true, append(w.dirty, own)
+		own.dirty = true
+		w.dirty = append(w.dirty, own)
 	}
 	return own
 }
 
-// SetRule creates or changes a rule, or removes it if the policy has 0 versions. revision is
-// the store's. It does the first step of the work that follows from the change.
+// SetRule creates or changes a rule, or removes it if the policy has 0 versions. revision is the store's current one.
+// SetRule also does the first step of the work that follows from the change, and leaves the rest to Sweep.
 func (w *Writer) SetRule(prefix string, bucket bool, p Policy, revision int64) error {
 	r := w.Rules.Find(prefix, bucket)
 	switch {
@@ -188,6 +212,8 @@ func (w *Writer) SetRule(prefix string, bucket bool, p Policy, revision int64) e
 	return w.remove(r)
 }
 
+// create gives a new rule its id and adds it. A bucket's rule begins with a pass that adopts the existing keys.
+// Another rule needs none, because it does not count live records.
 func (w *Writer) create(r Rule) *Rule {
 	w.Rules.lastID++
 	w.writeShared()
@@ -195,7 +221,7 @@ func (w *Writer) create(r Rule) *Rule {
 	return w.edit(&r)
 }
 
-// writeShared writes the row of rule 0, which has what concerns all rules.
+// writeShared writes the shared row, which has the last id and the flag for low space.
 func (w *Writer) writeShared() {
 	last, c, stateKey := int64(w.Rules.lastID), encoder(8), ruleKey(0)
 	c.ints(&last)
@@ -205,13 +231,16 @@ func (w *Writer) writeShared() {
 	w.write(stateKey, c.seal(stateKey))
 }
 
+// changed adds a new or changed rule to the digest, and has its row written with the current command.
 func (w *Writer) changed(r *Rule) {
-	w.reshaped = true
-	w.digest(effectRule, []byte(r.Prefix), int64(r.id), bits(r.Bucket), r.Policy.Versions, r.ReplacedForMillis, r.MaxAgeMillis,
+	w.rulesChanged = true
+	w.digest(effectRule, []byte(r.Prefix), int64(r.id), packBits(r.Bucket), r.Policy.Versions, r.ReplacedForMillis, r.MaxAgeMillis,
 		r.DeletedForMillis, r.ExpiredForMillis, r.Since.Revision, r.Since.Time, r.Forgotten.Revision)
 }
 
-func bits(flags ...bool) (n int64) {
+// packBits returns a number with one bit for each flag, the first flag in the lowest bit. For one flag, that is 0 or
+// 1.
+func packBits(flags ...bool) (n int64) {
 	for i, set := range flags {
 		if set {
 			n |= 1 << i
@@ -220,7 +249,8 @@ func bits(flags ...bool) (n int64) {
 	return n
 }
 
-// admit checks the limits for a new rule. Buckets have limits of their own.
+// admit refuses a new rule if there would be too many rules, or too many that cover one key. Buckets have limits of
+// their own.
 func (s *Rules) admit(prefix string, bucket bool) error {
 	if bucket {
 		return nil
