@@ -134,7 +134,7 @@ func (b *batch) end(index, term uint64) error {
 }
 
 func (b *batch) begin(ts store.TS) {
-	b.Batch.Begin(ts)
+	b.Begin(ts)
 	b.timed, b.newTombstones, b.replay = len(b.timers), nil, nil
 	b.deferred, b.rewrites = deferred{}, false
 	b.answer = query.Answer{SegmentKeys: b.m.limits.segmentKeys, Left: b.m.limits.answerBytes}
@@ -335,7 +335,7 @@ func (b *batch) endRevision() {
 
 // rollback undoes what the command wrote.
 func (b *batch) rollback() {
-	b.Batch.Rollback()
+	b.Rollback()
 	b.timers, b.deferred = b.timers[:b.timed], deferred{}
 }
 

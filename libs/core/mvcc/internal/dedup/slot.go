@@ -256,7 +256,7 @@ func (s *slot) result(c *command.Command) (Reply, error) {
 	case s.outcome == outcomeError:
 		var e kvpb.Error
 		if err := proto.Unmarshal(s.body, &e); err != nil {
-			return Reply{}, fmt.Errorf("%w: error in dedup slot %d: %v", store.ErrCorrupt, s.number, err)
+			return Reply{}, fmt.Errorf("%w: error in dedup slot %d: %w", store.ErrCorrupt, s.number, err)
 		}
 		res.Err = &api.Error{Kind: api.Kind(e.Kind), Message: e.Message, Revision: e.Revision, ModRevision: e.ModRevision, Compacted: e.Compacted}
 		return res, nil
@@ -264,7 +264,7 @@ func (s *slot) result(c *command.Command) (Reply, error) {
 		return Reply{}, fmt.Errorf("%w: dedup slot %d has outcome %d", store.ErrCorrupt, s.number, s.outcome)
 	}
 	if err := proto.Unmarshal(s.body, res.Response); err != nil {
-		return Reply{}, fmt.Errorf("%w: response in dedup slot %d: %v", store.ErrCorrupt, s.number, err)
+		return Reply{}, fmt.Errorf("%w: response in dedup slot %d: %w", store.ErrCorrupt, s.number, err)
 	}
 	return res, nil
 }
