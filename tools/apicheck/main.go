@@ -4,7 +4,8 @@
 //	apicheck OLD NEW
 //
 // Unlike the apidiff command, it follows a type that has moved to another package and
-// left an alias. It is a module of its own, so that the product does not require its dependencies.
+// left an alias, and an internal package that has moved. It is a module of its own,
+// so that the product does not require its dependencies.
 package main
 
 import (
@@ -13,6 +14,7 @@ import (
 	"go/token"
 	"go/types"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -50,6 +52,7 @@ func incompatible(oldDir, newDir string) (changes []string, err error) {
 		return nil, err
 	}
 	followAliases(old, current)
+	followInternalMoves(old, current)
 	for _, c := range apidiff.ModuleChanges(old, current).Changes {
 		if !c.Compatible && (!strings.Contains(c.Message, ": value changed from ") || protocolText.MatchString(c.Message)) {
 			changes = append(changes, c.Message)
@@ -69,7 +72,7 @@ func load(dir string) (*apidiff.Module, error) {
 	}
 	m := &apidiff.Module{Path: all[0].Module.Path}
 	for _, p := range all {
-		if p.Name != "main" && !slices.Contains(strings.Split(p.PkgPath, "/"), "internal") && slices.ContainsFunc(p.Types.Scope().Names(), token.IsExported) {
+		if p.Name != "main" && !isInternal(p.PkgPath) && slices.ContainsFunc(p.Types.Scope().Names(), token.IsExported) {
 			m.Packages = append(m.Packages, p.Types)
 		}
 	}
@@ -99,4 +102,38 @@ func followAliases(old, current *apidiff.Module) {
 			}
 		}
 	}
+}
+
+func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }
+
+// followInternalMoves gives the types of a moved internal package their old package again. Users cannot
+// import it, so they cannot notice the move. A package has moved if its path is new, and an old one with
+// the same last element is no longer imported.
+func followInternalMoves(old, current *apidiff.Module) {
+	before, after := internalImports(old), internalImports(current)
+	for oldPath, oldPackage := range before {
+		for newPath, p := range after {
+			if after[oldPath] != nil || before[newPath] != nil || path.Base(newPath) != path.Base(oldPath) {
+				continue
+			}
+			for _, name := range p.Scope().Names() {
+				if t, ok := p.Scope().Lookup(name).(*types.TypeName); ok && t.Pkg() == p {
+					*t = *types.NewTypeName(t.Pos(), oldPackage, name, t.Type())
+				}
+			}
+		}
+	}
+}
+
+// internalImports returns the internal packages that a module's public packages import, by their paths.
+func internalImports(m *apidiff.Module) map[string]*types.Package {
+	all := map[string]*types.Package{}
+	for _, p := range m.Packages {
+		for _, imported := range p.Imports() {
+			if isInternal(imported.Path()) {
+				all[imported.Path()] = imported
+			}
+		}
+	}
+	return all
 }

@@ -33,6 +33,8 @@ func TestIncompatible(t *testing.T) {
 			func (Changed) M() {}
 			func Open(Kept) {}
 			func Removed() {}`,
+		"store/config.go":          `package store; import "m/internal/flags"; type Config struct{ Moved, Retyped flags.Hub }`,
+		"internal/flags/f.go":      `package flags; type Hub struct{ A int }`,
 		"store/internal/gone/g.go": `package gone; func F() {}`,
 	})
 	current := module(t, map[string]string{
@@ -44,6 +46,8 @@ func TestIncompatible(t *testing.T) {
 			type Kept = moved.Renamed
 			type Changed = moved.Changed
 			func Open(Kept) {}`,
+		"store/config.go":           `package store; import "m/internal/group/flags"; type Config struct{ Moved flags.Hub; Retyped int }`,
+		"internal/group/flags/f.go": `package flags; type Hub struct{ A int }`,
 		"store/internal/moved/m.go": `package moved
 			type Renamed struct{ A, Added int }
 			func (Renamed) M() {}
@@ -54,6 +58,7 @@ func TestIncompatible(t *testing.T) {
 		`./libs/api.Subject: value changed from "a" to "b"`,
 		"./store.Changed.B: removed",
 		"./store.Changed.M: removed",
+		"./store.Config.Retyped: changed from m/internal/flags.Hub to int",
 		"./store.Removed: removed",
 	}
 	if err != nil || !slices.Equal(got, want) {
