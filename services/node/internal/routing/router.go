@@ -23,9 +23,11 @@ import (
 const (
 	// queueNodes is the queue group of what any one node answers.
 	queueNodes = "nodes"
-	// subscriptionPendingMax* bound what waits in a subscription for its
-	// handler; past them nats.go drops, and the client's timeout is the answer.
-	subscriptionPendingMessages = 65_536
+	// subscriptionPending* bound what waits in a subscription for its handler; past them nats.go
+	// drops, and the client's timeout is the answer. After a stall, the server reads the sockets of
+	// all clients faster than they can be paused or refused, so the count has room for 64 full
+	// windows of flow control. A small message takes about 256 bytes, so both bound the same memory.
+	subscriptionPendingMessages = 262_144
 	subscriptionPendingBytes    = 64 << 20
 )
 

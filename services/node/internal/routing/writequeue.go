@@ -6,8 +6,14 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
+
+// largeBytes is the size above which a message takes longer to arrive than to be refused.
+const largeBytes = 8 << 10
+
+var errBacklogFull = api.Errorf(api.KindOverloaded, "this node has received too many writes at once: wait for their replies, then try again")
 
 // writeQueue handles the messages of several subscriptions of one connection in the order of their
 // arrival. With a handler of its own, each subscription would have its own goroutine, and a client's
@@ -56,11 +62,16 @@ func (q *writeQueue) run(done <-chan struct{}) {
 	}
 }
 
-// add drops a message beyond the limits, as nats.go does for a subscription.
+// add appends a message to the backlog. Beyond the limits, it refuses a large message. It drops a
+// small one, as nats.go does for a subscription: those can arrive faster than they can be refused,
+// and the backlog would then never be handled.
 func (q *writeQueue) add(m *nats.Msg) {
-	if len(q.backlog) < subscriptionPendingMessages && q.bytes+m.Size() <= subscriptionPendingBytes {
+	switch {
+	case len(q.backlog) < subscriptionPendingMessages && q.bytes+m.Size() <= subscriptionPendingBytes:
 		q.backlog = append(q.backlog, m)
 		q.bytes += m.Size()
+	case m.Size() > largeBytes && natsbus.CheckReply(m.Reply) == nil:
+		RespondError(m, errBacklogFull)
 	}
 }
 
