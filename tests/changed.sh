@@ -13,7 +13,11 @@ changed() { git diff --name-only "$since" "$@"; }
 
 case ${1:-} in
 packages) changed -- deploy/systemd docs/install/machines.md tests/packages tools/dist ;;
-macos) changed -G '^//go:build|(syscall|unix)\.[A-Z]' -- '*.go' ;;
+macos)
+	# Any change of a file for one system can leave its counterpart for the others behind.
+	changed -- '*_linux.go' '*_other.go'
+	changed -G '^//go:build|(syscall|unix)\.[A-Z]' -- '*.go'
+	;;
 bench) changed -- tools/bench ':!*.md' ;;
 fuzz) changed -- $(git grep -l '^func Fuzz' -- '*_test.go') ;;
 java) changed -- examples/java tests/conformance/drivers/Driver.java tests/conformance/install-examples.sh ':!*.md' ;;
