@@ -57,7 +57,10 @@ func (it *pendingIterator) read() {
 		if it.next != nil {
 			it.upper = it.next.Key
 		}
-	} else if it.next = it.writes.first(it.lower, it.upper); it.next != nil {
+		return
+	}
+	it.next = it.writes.first(it.lower, it.upper)
+	if it.next != nil {
 		it.lower = append(append(it.lower[:0], it.next.Key...), 0)
 	}
 }

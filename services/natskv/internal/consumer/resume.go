@@ -25,7 +25,8 @@ type digest [sha256.Size]byte
 
 func digestOf(parts ...string) digest { return sha256.Sum256([]byte(strings.Join(parts, " "))) }
 
-// offset says how far a consumer has got, even among tied entries.
+// offset says how far a consumer has got, even among tied entries. Entries are tied if they have the same
+// position, which happens only to keys that were restored from a backup.
 type offset struct {
 	// after is the position up to which all entries were sent.
 	after api.Position
@@ -38,12 +39,13 @@ type offset struct {
 // Next and Fetch of nats.go's ordered consumer create a new consumer for each pull: a series named
 // PREFIX_1, PREFIX_2 and so on. Each starts at the revision after the last one that the client has seen,
 // and so repeats that revision (see startPosition). Without a cursor, the client would get the same
-// entries for ever. For example, revision 7 has four entries, and the client calls Next:
+// entries for ever. For example, revision 6 has one entry, revision 7 has four, and the client has seen 6.0
+// when it calls Next. The first entry of a repeated revision is always skipped (see skipSeen):
 //
-//	consumer  start sequence  starts after  sends  cursor afterwards
-//	PREFIX_1  7               revision 5    7.0    none
-//	PREFIX_2  8               7.0           7.1    from 7.0, to 7.1
-//	PREFIX_3  8               7.1           7.2    from 7.1, to 7.2
+//	consumer  start sequence  cursor's from  skips  sends  cursor afterwards
+//	PREFIX_1  7               none           6.0    7.0    none, because the start sequence will change
+//	PREFIX_2  8               none           7.0    7.1    from 7.0, to 7.1
+//	PREFIX_3  8               7.1                   7.2    from 7.1, to 7.2
 //
 // No client confirms that it has received an entry. But if PREFIX_3 is created before the pull of PREFIX_2
 // could have timed out, the client must have received 7.1. If it is created later, it starts at from, and
@@ -67,8 +69,10 @@ type cursor struct {
 
 // cursorKey is what the consumers of a series have in common while they are inside one revision.
 type cursorKey struct {
-	series digest // of the consumers' identity and the prefix of their names
-	start  int64
+	// series is the digest of the prefix of the consumers' names, and of their identity: the account, the
+	// client's inbox and the filters.
+	series digest
+	start  int64 // their start sequence
 }
 
 // cursors has the cursors of a node, and may be used from any goroutine. Each cursor takes one unit of its
@@ -173,6 +177,7 @@ func (c *consumer) saveCursor(e *jsapi.Entry, tied bool) {
 	}
 	next := cursor{from: c.cursor.from, to: here, inbox: failover.Inbox{Account: c.id.Account, Subject: p.inbox}, used: time.Now(), sender: c.sender}
 	if p.subscribed && p.Batch == 1 { // the entry completes the pull
+		// The client started its timer before the pull was received. Half of the timeout is left for that delay.
 		next.confirmBy = p.received.Add(p.timeout() / 2)
 	}
 	c.set.cursors.save(c.series, next)

@@ -25,7 +25,8 @@ func (t *Tally) Add(err error) {
 	defer t.mu.Unlock()
 	text := digits.ReplaceAllString(err.Error(), "N") // keys and times are not the kind of error
 	text = text[:min(len(text), tallyTextBytes)]
-	if t.Count++; t.First == nil {
+	t.Count++
+	if t.First == nil {
 		t.First, t.Texts = err, map[string]int64{}
 	}
 	if _, known := t.Texts[text]; !known && len(t.Texts) >= tallyTexts {

@@ -10,21 +10,25 @@ import (
 // writePending appends the complete revisions that have arrived, and the journal entries between
 // them, and syncs the backup.
 //
-// A restore applies the pages in order, and a page's Entry after its events. So a page ends where an
-// entry needs a page of its own. For example, the revisions 7 to 10 have arrived, and the journal has
+// The journal has the changes that events do not show. Most entries, such as a change of users or of a
+// retention rule, must be restored between two revisions. A restore applies a page's Entry after its
+// events, so such an entry ends its page, and is the only entry there (see needsOwnPage). Entries about
+// leases and markers carry their revision, so any number of them share a page's Entries. For example, the
+// revisions 7 to 11 have arrived, and the journal has
 //
-//	entry 3, at revision 7:  a lease was granted
-//	entry 4, at revision 8:  a user was added
-//	entry 5, at revision 11: a lease has ended
+//	entry 2, at revision 7:  a lease was granted
+//	entry 3, at revision 8:  another lease was granted
+//	entry 4, at revision 9:  a user was added
+//	entry 5, at revision 12: a lease has ended
 //
 // writePending then appends three pages:
 //
-//	events  entry  Revision  NextEntry
-//	7       3      7         4
-//	8       4      8         5
-//	9, 10          10        5
+//	Events  Entries  Entry  Revision  NextEntry
+//	7, 8    2, 3            8         4
+//	9                4      9         5
+//	10, 11                  11        5
 //
-// Entry 5 stays pending until revision 11 has arrived.
+// Entry 5 stays pending until revision 12 has arrived.
 func (r *recorder) writePending(ctx context.Context) (err error) {
 	defer func() {
 		// The error of a sync replaces any other, because the other one might be retried.
@@ -50,11 +54,12 @@ func (r *recorder) writePending(ctx context.Context) (err error) {
 }
 
 // appendChanges appends one page with the first pending events and the first pending journal entries,
-// and removes both from what is pending.
+// and removes both from what is pending. It removes them even if Append fails: an error ends the attempt,
+// and the next one reads everything after dest.Last() again.
 func (r *recorder) appendChanges(ctx context.Context, eventCount int, entries []*kvpb.JournalEntry) error {
 	p := r.nextPage()
 	p.Events = r.pending.events[:eventCount]
-	if !p.LeasesJournaled {
+	if !p.LeasesJournaled { // older cluster versions have no journal, or one without leases
 		if err := r.addLeasesOfEvents(ctx, p); err != nil {
 			return err
 		}

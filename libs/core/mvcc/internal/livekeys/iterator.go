@@ -183,7 +183,10 @@ func (it *iterator) Value() (value []byte) {
 	if it.scan != nil {
 		value = it.scan.Value()
 		it.err = it.scan.Err()
-	} else if value, it.err = it.view.Get(it.key); errors.Is(it.err, store.ErrNotFound) {
+		return value
+	}
+	value, it.err = it.view.Get(it.key)
+	if errors.Is(it.err, store.ErrNotFound) {
 		it.err = fmt.Errorf("%w: live key %q is missing from the state", store.ErrCorrupt, it.key)
 	}
 	return value

@@ -14,7 +14,8 @@ import (
 // keys. A rank is the store's count, corrected by two logs that the overlay keeps in the order of time:
 //
 //   - Overlay.All has the versions. A creation weighs +1, a deletion -1, and an update 0.
-//   - Overlay.hides has the hidden ranges (see overlayhide.go). A range with n keys weighs -n at its lower bound.
+//   - Overlay.hides has the hidden ranges. A large delete hides its range instead of adding a version for each key
+//     (see overlayhide.go). A range with n keys weighs -n at its lower bound.
 //
 // The correction is the sum of the weights at lesser keys. That is wrong for a key inside a hidden range, because
 // only some of that range's keys were less than it. But right after the delete, the range is empty, so all keys in it
@@ -49,7 +50,8 @@ type logSize struct {
 // size returns the present lengths of the logs.
 func (o *Overlay) size() logSize { return logSize{len(o.All), len(o.hides)} }
 
-// Count returns the number of live keys in a request's range as of the source's TS.
+// Count returns the number of live keys in a request's range as of the source's TS. A range without an end gets an
+// upper bound that is greater than every key.
 func (s *Source) Count(key, end []byte) (int64, error) {
 	if s.Overlay == nil {
 		return s.Reader.Count(key, end)
@@ -85,13 +87,16 @@ func (s *Source) CountRest(key, end []byte) (int64, error) {
 func (o *Overlay) rank(key string, ts store.TS) rank {
 	keyBytes := []byte(key)
 	result, from := rank{anchor: key}, logSize{}
+	// The 0 asks for any delete that covers the key, even if the key was put again afterwards.
 	part, hidden := o.hidden(keyBytes, 0, ts)
-	if hidden {
+	if hidden { // part.of is that delete
 		result, from = part.of.rank, part.of.after
 	}
 	// Both logs are sorted by TS, so the entries that a read at ts sees are at their beginning.
 	versions := sort.Search(len(o.All), func(i int) bool { return o.All[i].TS > ts })
 	hides := sort.Search(len(o.hides), func(i int) bool { return o.hides[i].ts > ts })
+	// Before adds up the weights of lesser keys, beginning at the index in from. o.kept does not affect the sum: it
+	// only says which entries a rollback can remove, so that they are not cached together with older ones.
 	result.offset += o.versionSums.Before(keyBytes, o.All[:versions], from.versions, o.kept.versions)
 	result.offset += o.hideSums.Before(keyBytes, o.hides[:hides], from.hides, o.kept.hides)
 	return result

@@ -151,9 +151,12 @@ func (f *topKeys) offer(key []byte, rec *stored.Record) (err error) {
 	if f.page.values {
 		c.bytes += int(rec.Size)
 	}
-	if !f.byValue {
+	if f.byValue {
+		c.kept += int(rec.Size)
+	} else {
 		c.rec.Value = nil
-	} else if c.kept += int(rec.Size); rec.Chunks() > 0 {
+	}
+	if f.byValue && rec.Chunks() > 0 {
 		if c.rec.Value, err = f.page.src.Value(key, rec); err != nil {
 			return err
 		}
