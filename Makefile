@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs fuzz sim mutants torture soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-failover bench-neighbours bench-clients bench-quick
+.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-failover bench-neighbours bench-clients bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -249,6 +249,19 @@ generate: ## protobuf code; needs protoc 3.21.12 and protoc-gen-go v1.36.12
 
 docs: ## the generated references of commands and flags
 	go run ./tools/man --markdown --out docs/reference
+
+SITE    := bin/site
+MERMAID := 11.17.2
+
+docs-site: ## the manual as a site with search, in bin/site/html; needs Python and npm
+	rm -rf $(SITE)/pages
+	go run ./tools/site $(SITE)
+	python3 -m venv $(SITE)/python
+	$(SITE)/python/bin/pip install --quiet --disable-pip-version-check --requirement tools/site/requirements.txt
+	cd $(SITE) && npm pack --silent --prefer-offline mermaid@$(MERMAID) && \
+		tar -xzOf mermaid-$(MERMAID).tgz package/dist/mermaid.min.js >pages/mermaid.min.js
+	cd $(SITE) && python/bin/zensical build --clean --strict
+	@echo "to read it at http://127.0.0.1:8000, run: python3 -m http.server --bind 127.0.0.1 --directory $(SITE)/html"
 
 # Fails if the generated code differs from what would be generated now, where
 # the two generators are present in the right versions.

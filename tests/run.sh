@@ -181,6 +181,7 @@ faults=$!
 
 phase integration "unit tests at full length" "\$GOTEST -run '^($shortened_tests)\$' $shortened_packages"
 phase system "Kubernetes" 'cd tests/kubernetes && GOWORK=off $GOTEST -count=1 .'
+phase release "the manual's site" "$make docs-site"
 phase bench "benchmark tool" 'cd tools/bench && GOWORK=off $GOTEST ./...'
 if selected release; then
 	phase fuzz "guided fuzzing" "$make fuzz"

@@ -77,6 +77,7 @@ var layers = []layer{
 	{"tools/tidy", []string{"tools/tidy"}, nil},
 	{"tools/apicheck", nil, []string{"golang.org/x/exp/apidiff", "golang.org/x/tools/go/packages"}},
 	{"tools/testreport", nil, nil},
+	{"tools/site", nil, nil},
 	{"tools/sim", []string{"libs", "tools/sim"}, []string{pflag}},
 	{"tools/torture/internal/longlived", []string{"libs"}, []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
 	{"tools/torture", []string{"internal/system/atomicfile", "internal/backups", "internal/testkit/pipeline", "libs", "tools/torture"}, []string{fuse, "filippo.io/age", natsClient, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
