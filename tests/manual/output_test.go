@@ -33,6 +33,7 @@ var commonMasks = []mask{
 	newMask(`\bpid \d+`, "PID"),
 	// In kvorum status, the election decides the roles, terms and log indexes.
 	newMask(`^(node-\d) (?:leader|follower) (true|false) \d+ (\d+ \d+) \d+ \d+ \d+ `, "$1 VOTER $2 $3 "),
+	newMask(`^(node-\d) (?:leader|follower) (true|false) \d+ (\d+ SIZE)`, "$1 VOTER $2 $3"),
 }
 
 // matches reports whether a command printed what the page shows.

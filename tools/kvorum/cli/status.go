@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/input/flaghelp"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -18,12 +19,14 @@ func statusCommand() *command {
 	fs := flagSet()
 	check := fs.Bool("check", false, "print nothing; exit code 0 if the node serves linearizable requests, else 1")
 	node := fs.String("node", "", "query only the node `NAME`; with --check, the default is the connected node")
+	wide := fs.Bool("wide", false, "show all columns on a terminal too")
 	return &command{
 		name: "status", summary: "show the status of each member", flags: fs,
 		example: "kvorum status\n" +
 			"kvorum status --check --node node-2",
-		details: "Prints one line per member. DIGEST is the hash of the state at the log index APPLIED: members with the same\n" +
-			"APPLIED and different digests have diverged.\n\n" +
+		details: "Prints one line per member. On a terminal, a verdict comes first, and only --wide and --node show the log's\n" +
+			"indexes and size, COMPACTED and DIGEST. DIGEST is the hash of the state at the log index APPLIED: members\n" +
+			"with the same APPLIED and different digests have diverged.\n\n" +
 			"ROLE is leader, follower, learner (catching up, without a vote), damaged (serves no requests until it is\n" +
 			"rebuilt) or rebuilding (copying its data from other members). The cause of the last two is printed below the\n" +
 			"table, and so is the progress of snapshot transfers and of defragmentation. A terminal also shows leader priorities there.",
@@ -39,13 +42,13 @@ func statusCommand() *command {
 				if s.output == "json" {
 					return s.json(one)
 				}
-				return s.statusTable([]client.NodeStatus{{Status: one}})
+				return s.statusTable([]client.NodeStatus{{Status: one}}, true)
 			}
 			all, err := c.StatusAll(ctx)
 			if err != nil {
 				return err
 			}
-			return s.printStatus(all)
+			return s.printStatus(all, *wide)
 		}),
 	}
 }
@@ -76,7 +79,7 @@ func checkNode(ctx context.Context, c *client.Client, node string) error {
 
 // printStatus prints all members; in JSON an object a line, of those that
 // answer.
-func (s *session) printStatus(all []client.NodeStatus) error {
+func (s *session) printStatus(all []client.NodeStatus, wide bool) error {
 	var silent []string
 	for _, n := range all {
 		for _, m := range n.Status.GetMembers() {
@@ -93,7 +96,10 @@ func (s *session) printStatus(all []client.NodeStatus) error {
 		}
 	}
 	if s.output != "json" {
-		if err := s.statusTable(all); err != nil {
+		if s.width > 0 {
+			fmt.Fprintf(s.Out, "%s\n\n", strings.TrimSpace(flaghelp.Wrap(verdict(all), s.width)))
+		}
+		if err := s.statusTable(all, wide || s.width == 0); err != nil {
 			return err
 		}
 	}
@@ -103,7 +109,7 @@ func (s *session) printStatus(all []client.NodeStatus) error {
 	return nil
 }
 
-func (s *session) statusTable(all []client.NodeStatus) error {
+func (s *session) statusTable(all []client.NodeStatus, wide bool) error {
 	var rows, reasons []string
 	for _, n := range all {
 		rows = append(rows, statusRow(n))
@@ -117,10 +123,14 @@ func (s *session) statusTable(all []client.NodeStatus) error {
 	if s.width > 0 {
 		reasons = append(reasons, priorityLines(all)...)
 	}
+	columns := term.Transpose(term.Cells(statusHeading, rows))
+	if !wide {
+		columns = slices.DeleteFunc(columns, func(column []string) bool { return slices.Contains(wideColumns, column[0]) })
+	}
 	// Numbers cannot be cut: what is too wide for a terminal gets a column for each node.
-	lines := term.Align(term.Cells(statusHeading, rows), 0)
+	lines := term.Align(term.Transpose(columns), 0)
 	if s.width > 0 && slices.ContainsFunc(lines, func(l string) bool { return term.TextWidth(l) > s.width }) {
-		lines = term.Align(term.Transpose(term.Cells(statusHeading, rows)), s.width)
+		lines = term.Align(columns, s.width)
 	}
 	if err := s.print(nil, append(lines, reasons...)...); err != nil {
 		return err
@@ -168,16 +178,24 @@ func (s *session) warnOpen(all []client.NodeStatus) {
 
 const statusHeading = "NODE\tROLE\tREADY\tTERM\tREVISION\tCOMPACTED\tAPPLIED\tCOMMIT\tCHECKPOINT\tLOG\tSTATE\tFREE\tDIGEST\tALARMS"
 
+// wideColumns are left out on a terminal, so that the table fits 80 columns.
+var wideColumns = []string{"COMPACTED", "APPLIED", "COMMIT", "CHECKPOINT", "LOG", "DIGEST"}
+
+// alarmsOf returns a node's own alarms, and no_space if that was raised by hand.
+func alarmsOf(st *kvpb.StatusResponse) []string {
+	kinds := st.GetAlarms()
+	if len(st.GetRaisedAlarms()) > 0 && !slices.Contains(kinds, string(api.KindNoSpace)) {
+		kinds = append(kinds, string(api.KindNoSpace))
+	}
+	return kinds
+}
+
 func statusRow(n client.NodeStatus) string {
 	st := n.Status
 	if n.Err != nil {
 		return n.Member.GetName() + "\tno answer" + strings.Repeat("\t-", strings.Count(statusHeading, "\t")-1)
 	}
-	kinds := st.GetAlarms()
-	if len(st.GetRaisedAlarms()) > 0 && !slices.Contains(kinds, string(api.KindNoSpace)) {
-		kinds = append(kinds, string(api.KindNoSpace))
-	}
-	alarms := cmp.Or(strings.Join(kinds, ","), "-")
+	alarms := cmp.Or(strings.Join(alarmsOf(st), ","), "-")
 	return fmt.Sprintf("%s\t%s\t%v\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%.16s\t%s", st.GetNode(), top.Role(st), st.GetReady(), st.GetTerm(),
 		st.GetRevision(), st.GetCompacted(), st.GetAppliedIndex(), st.GetCommitIndex(), st.GetCheckpointIndex(),
 		size(st.GetLogBytes()), size(st.GetStateBytes()), size(st.GetFreeBytes()), st.GetDigest(), alarms)
