@@ -31,13 +31,19 @@ func (r *request) write(subject string, header, data []byte) error {
 	}
 	// JetStream takes the subject of a purge for a filter, and nats-py passes wildcards on.
 	var rollup string
+	to := r.to(api.SubjectBucketWrite, true)
 	if w.Rollup {
 		filter, ok := keymap.ParseFilter(w.Bucket, subject)
 		if ok && !filter.Single() {
+			// The store authorizes the purge only after the marker, which watchers would see even if the purge is refused.
+			// Asking the store first would let later writes overtake the marker, and the purge would then remove them.
+			key, end := filter.Range()
+			if err := r.Node.MayRead(to.Principal, key, end); err != nil {
+				return err
+			}
 			rollup = filter.Pattern
 		}
 	}
-	to := r.to(api.SubjectBucketWrite, true)
 	r.bucket, to.Note = w.Bucket, w.Note
 	if w.MsgID != "" { // each stream has its own ids, of any length
 		sum := sha256.Sum256([]byte(w.Bucket + " " + w.MsgID))
@@ -69,6 +75,9 @@ func (r *request) write(subject string, header, data []byte) error {
 // then acknowledges the marker. It does not block.
 func (r *request) finishRollup(pattern string, revision int64, duplicate bool) {
 	incomplete := func(cause error) error {
+		if api.KindOf(cause) == api.KindPermissionDenied { // Repeating the purge would not help.
+			return cause
+		}
 		return jsapi.Unavailable.Errorf("the purge is incomplete, and may have taken effect in part: %v", cause)
 	}
 	purge := func(r *request, _ []byte) (any, error) {

@@ -81,6 +81,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 				{message("$KV.b.app.y", "v", "Nats-Expected-Last-Subject-Sequence", "1"), "partial"},
 				{message("$KV.b.other", "", "KV-Operation", "DEL"), "writer"},
 				{message("$JS.kvorum.API.$KV.b.other", "", "KV-Operation", "PURGE"), "writer"},
+				{message("$KV.b.app.*.old", "", "KV-Operation", "PURGE", "Nats-Rollup", "sub"), "partial"},
 				{message("$JS.API.STREAM.PURGE.KV_b", `{"filter":"$KV.b.app.y"}`), "partial"},
 				{bucket("CREATE", "c"), ""},
 				{bucket("UPDATE", "c"), ""},
@@ -103,6 +104,13 @@ func TestWhoMayDoWhat(t *testing.T) {
 				}
 			}
 		}
+	}
+
+	before := must.Get(kv.Status(ctx)).Values()
+	_, failure := ask(t, as("writer", leader), message("$KV.b.>", "", "KV-Operation", "PURGE", "Nats-Rollup", "sub"))
+	after := must.Get(kv.Status(ctx)).Values()
+	if !strings.HasPrefix(failure, "10003") || after != before {
+		t.Errorf("a purge with a wildcard and without the right to read: %q, and %d entries became %d", failure, before, after)
 	}
 
 	partial := must.Get(must.Get(jetstream.New(as("partial", leader))).KeyValue(ctx, "b"))
