@@ -128,6 +128,12 @@ def test_bad_options(kvorum_url: str, options: dict[str, Any]) -> None:
     assert "secret" not in str(refused.value)
 
 
+@pytest.mark.parametrize("options", [{"user": "root", "password": b"secret"}, {"token": b"secret"}, {"name": 5}])
+def test_options_of_the_wrong_type(kvorum_url: str, options: dict[str, Any]) -> None:
+    with pytest.raises(TypeError, match="must be a str"):
+        kvorum.connect(kvorum_url, **options)
+
+
 def test_a_quick_server_resets_the_patience_with_pings(kvorum_client: kvorum.Client) -> None:
     link = kvorum_client._runtimes.current().session.link
     link._ping_timeout = _link.LONGEST_TIMEOUT  # Several servers in a row have hung.

@@ -91,3 +91,16 @@ def test_a_queued_call_that_expires_was_not_sent(without_replies: Callable[[Scen
         assert not refused.value.maybe_applied
 
     without_replies(scenario)
+
+
+def test_a_write_that_is_too_large_to_repeat_may_have_been_applied(without_replies: Callable[[Scenario], None]) -> None:
+    async def scenario(kv: kvorum.aio.Client, attempt: Callable[[], Awaitable[str]]) -> None:
+        write = asyncio.create_task(kv.put("/a", ""))
+        await attempt()
+        # A later attempt can have one more header than the first, or go to a server with a lower limit.
+        kv._session.link.connection._max_payload = 1
+        with pytest.raises(kvorum.Timeout, match="accepts messages of 1;") as unanswered:
+            await write
+        assert unanswered.value.maybe_applied
+
+    without_replies(scenario)

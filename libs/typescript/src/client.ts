@@ -1,5 +1,5 @@
 import { backoff, sleep } from "./clock.js";
-import { type Data, Span, binaryKey, binaryPrefix, keyField, readNumber, valueBytes } from "./encoding.js";
+import { type Data, Span, binaryKey, binaryPrefix, keyField, only, readNumber, valueBytes } from "./encoding.js";
 import { KvorumError, hasKind } from "./errors.js";
 import { Follower, SyncBatcher } from "./follow.js";
 import { type Hold, type LeaseOptions, type LockOptions, acquire, grant, leaderIn, observe } from "./hold.js";
@@ -32,6 +32,7 @@ export class Kvorum {
 
   /** Returns the keys that start with a prefix, all as of one revision. */
   async list(prefix: Data, options: store.ListOptions = {}): Promise<Listing> {
+    only(options, "after", "limit", "keysOnly", "revision", "signal");
     const { kvs, revision, more = false } = await store.readSpan(this.#session, new Span(binaryPrefix(prefix), true), options);
     return { entries: kvs.map((kv) => new Entry(kv)), revision: readNumber(revision), more };
   }
@@ -50,6 +51,7 @@ export class Kvorum {
     change: (old: Entry | undefined) => T | Promise<T>,
     options: WriteOptions & Lifetime = {},
   ): Promise<T> {
+    only(options, "ttl", "lease", "note", "signal");
     for (let conflicts = 0; ; conflicts++) {
       const old = await this.get(key, { signal: options.signal });
       const value = await change(old);
@@ -79,7 +81,7 @@ export class Kvorum {
 
   /** Follows the keys that start with a prefix. */
   watch(prefix: Data, options: WatchOptions = {}): Watch {
-    const { exact = false, initial = false, after } = options;
+    const { exact = false, initial = false, after } = only(options, "exact", "initial", "after", "signal");
     if (initial && after !== undefined) {
       throw new KvorumError("bad_request", "a watch starts with the initial keys or after a revision, but not both");
     }
@@ -88,7 +90,8 @@ export class Kvorum {
   }
 
   /** Returns a local copy of the keys that start with a prefix. Aborting the signal ends it. */
-  async view(prefix: Data, { signal }: CallOptions = {}): Promise<View> {
+  async view(prefix: Data, options: CallOptions = {}): Promise<View> {
+    const { signal } = only(options, "signal");
     const follower = new Follower(this.#session, this.#batcher, new Span(binaryPrefix(prefix), true), true);
     return new View(follower, this.#session.settings.timeout, signal).open();
   }
@@ -108,6 +111,7 @@ export class Kvorum {
   withLock<T>(name: Data, options: LockOptions, work: Work<T>): Promise<T>;
   async withLock<T>(name: Data, ...rest: [Work<T>] | [LockOptions, Work<T>]): Promise<T> {
     const [options, work] = rest.length === 1 ? [{}, rest[0]] : rest;
+    if (typeof work !== "function") throw new KvorumError("bad_request", "the last argument of withLock must be a function");
     const lock = await this.lock(name, options);
     let result: T;
     try {

@@ -115,6 +115,17 @@ export function readNumber(text: string | undefined): number {
   return number;
 }
 
+/** Refuses other options than the named ones. Ignoring one could turn a conditional write into an unconditional one. */
+export function only<T extends object>(options: T, ...names: (keyof T & string)[]): T {
+  if (typeof options !== "object" || options === null) throw new KvorumError("bad_request", "the options must be an object");
+  for (const [name, value] of Object.entries(options)) {
+    if (value !== undefined && !(names as string[]).includes(name)) {
+      throw new KvorumError("bad_request", `unknown option ${name}: this call takes ${names.join(", ")}`);
+    }
+  }
+  return options;
+}
+
 /** Validates an argument that is a revision, a version or a count. */
 export function integer(name: string, number: number, minimum = 0): number {
   if (Number.isSafeInteger(number) && number >= minimum) return number;

@@ -5,7 +5,9 @@
 // it when its turn has come, and when its key was deleted.
 
 import { Wakeup, backoff, now, onAbort, sleep } from "./clock.js";
-import { type Data, type Message, binaryKey, durationText, keyField, keyText, milliseconds, readNumber, valueField } from "./encoding.js";
+import {
+  type Data, type Message, binaryKey, durationText, keyField, keyText, milliseconds, only, readNumber, valueField,
+} from "./encoding.js";
 import { KvorumError, hasKind, isTemporary, messageOf } from "./errors.js";
 import { Entry, type WireEntry } from "./model.js";
 import { randomHex } from "./options.js";
@@ -214,7 +216,8 @@ async function start(hold: Hold, signal: AbortSignal | undefined, steps: () => P
   return started;
 }
 
-export async function grant(session: Session, { ttl = 10_000, signal }: LeaseOptions): Promise<Hold> {
+export async function grant(session: Session, options: LeaseOptions): Promise<Hold> {
+  const { ttl = 10_000, signal } = only(options, "ttl", "signal");
   const hold = new Hold(session, milliseconds("ttl", ttl));
   await start(hold, signal, () => Promise.resolve(true));
   hold.signal.throwIfAborted();
@@ -223,7 +226,7 @@ export async function grant(session: Session, { ttl = 10_000, signal }: LeaseOpt
 
 /** Waits for a lock, through outages. A waiter that loses its place starts again at the end of the queue. */
 export async function acquire(session: Session, data: Data, value: Data, options: LockOptions): Promise<Hold> {
-  const { ttl = 10_000, timeout, note, signal } = options;
+  const { ttl = 10_000, timeout, note, signal } = only(options, "ttl", "timeout", "note", "signal");
   const name = binaryKey(data);
   const message = valueField(value);
   const deadline = timeout === undefined ? Infinity : now() + milliseconds("timeout", timeout);

@@ -1,6 +1,6 @@
 // The leases, locks and leaderships that applications get.
 
-import { type Data, keyText } from "./encoding.js";
+import { type Data, keyText, only } from "./encoding.js";
 import type { Hold } from "./hold.js";
 import { type Lifetime, Txn, type WriteOptions } from "./txn.js";
 
@@ -67,7 +67,8 @@ export class Lock extends Held {
 
   /** Writes a key and returns the revision, or rejects with lock_lost. */
   async put(key: Data, value: Data, options: WriteOptions & Lifetime = {}): Promise<number> {
-    return (await this.txn().put(key, value, options).commit(options)).revision;
+    const { ttl, lease, note, signal } = only(options, "ttl", "lease", "note", "signal");
+    return (await this.txn().put(key, value, { ttl, lease }).commit({ note, signal })).revision;
   }
 
   /** Deletes a key and returns whether it existed, or rejects with lock_lost. */
@@ -86,6 +87,6 @@ export class Leadership extends Lock {
   /** Changes the leader's value, or rejects with lock_lost. */
   async proclaim(value: Data, options: WriteOptions = {}): Promise<void> {
     this.check();
-    await this.hold.proclaim(value, options);
+    await this.hold.proclaim(value, only(options, "note", "signal"));
   }
 }

@@ -1,7 +1,7 @@
 // The arguments of connect, and their validation.
 
 import { type ConnectionOptions, type NKeyAuth, credsAuthenticator, nkeyAuthenticator, tokenAuthenticator } from "@nats-io/nats-core";
-import { type Data, milliseconds, valueBytes } from "./encoding.js";
+import { type Data, milliseconds, only, valueBytes } from "./encoding.js";
 import { KvorumError } from "./errors.js";
 
 export interface ConnectOptions {
@@ -39,12 +39,16 @@ export interface Settings {
   warn: (message: string) => void;
 }
 
-const OPTION_NAMES = "timeout user password token nkey creds tls subjectPrefix inboxPrefix name onWarning".split(" ");
 const MAX_PREFIX_BYTES = 64;
 const RESERVED_PREFIX = /^(kv|kvat|kvwatch|kvtail|kvprogress|_INBOX|_R_)(\.|$)/;
 
 function refuse(message: string): never {
   throw new KvorumError("bad_request", message);
+}
+
+/** A server drops a login with another type, such as a Buffer or a Promise, without saying why. */
+function credential(name: string, value: unknown): string {
+  return typeof value === "string" ? value : refuse(`${name} must be a string`);
 }
 
 export function randomHex(bytes: number): string {
@@ -53,9 +57,7 @@ export function randomHex(bytes: number): string {
 
 /** schemes are those of the transport: without TLS, and with it. */
 export function parseSettings(servers: string | readonly string[], options: ConnectOptions, schemes: [string, string]): Settings {
-  for (const name of Object.keys(options)) {
-    if (!OPTION_NAMES.includes(name)) refuse(`unknown option ${name}`);
-  }
+  only(options, "timeout", "user", "password", "token", "nkey", "creds", "tls", "subjectPrefix", "inboxPrefix", "name", "onWarning");
   const { timeout = 10_000, subjectPrefix = "", inboxPrefix = "_INBOX" } = options;
   if (milliseconds("timeout", timeout) === 0) refuse("timeout must be greater than 0");
   if (subjectPrefix.length > MAX_PREFIX_BYTES || !/^([\w-]+(\.[\w-]+)*\.?)?$/.test(subjectPrefix) || RESERVED_PREFIX.test(subjectPrefix)) {
@@ -91,8 +93,9 @@ function parseLogin({ user, password, token, nkey, creds }: ConnectOptions): Con
   if ([user, token, nkey, creds].filter((given) => given !== undefined).length > 1) {
     refuse("give only one of user, token, nkey and creds");
   }
-  if (user !== undefined) return { user, pass: password };
-  if (token !== undefined) return { authenticator: tokenAuthenticator(token) };
+  if (user !== undefined) return { user: credential("user", user), pass: credential("password", password) };
+  if (typeof token === "function") return { authenticator: tokenAuthenticator(() => credential("the token function's result", token())) };
+  if (token !== undefined) return { token: credential("token", token) };
   const secret = nkey ?? creds;
   if (secret === undefined) return undefined;
   const bytes = valueBytes(secret);

@@ -218,7 +218,8 @@ export class Session {
       connection.publish(call.subject, call.body, { reply, headers: MsgHdrsImpl.fromRecord(call.headers as never) });
     } catch (cause) {
       if (!String(cause).includes("max_payload")) throw cause;
-      throw new KvorumError("too_large", `the request with its headers exceeds the server's limit of ${limit} bytes`);
+      const kind = call.inDoubt ? "timeout" : "too_large"; // too_large would deny that an earlier attempt was applied.
+      throw new KvorumError(kind, `the request with its headers exceeds the server's limit of ${limit} bytes`);
     }
     call.unanswered.set(reply, moment);
     this.#attempts.set(reply, call);

@@ -1,8 +1,8 @@
 // Reads and writes of keys. A key that does not fit on a subject goes into the body of a request.
 
 import {
-  type Data, MAX_KEY_BYTES, type Message, Span, binaryKey, integer, keyField, keyText, prefixEnd, readKey, readNumber, tokens,
-  valueBytes,
+  type Data, MAX_KEY_BYTES, type Message, Span, binaryKey, integer, keyField, keyText, only, prefixEnd, readKey, readNumber,
+  tokens, valueBytes,
 } from "./encoding.js";
 import { KvorumError, hasKind } from "./errors.js";
 import { Entry, type WireEntry } from "./model.js";
@@ -42,7 +42,8 @@ export function txn(session: Session): Txn {
   return new Txn(async (body, options) => (await session.request("kv.txn", { ...body }, options)).json());
 }
 
-export async function get(session: Session, data: Data, { revision, signal }: GetOptions): Promise<Entry | undefined> {
+export async function get(session: Session, data: Data, options: GetOptions): Promise<Entry | undefined> {
+  const { revision, signal } = only(options, "revision", "signal");
   const key = binaryKey(data);
   const subject = tokens(key);
   const headers: Record<string, string> = revision === undefined ? {} : { "Kv-Revision": String(integer("revision", revision, 1)) };
@@ -71,21 +72,21 @@ export async function get(session: Session, data: Data, { revision, signal }: Ge
 }
 
 export async function put(session: Session, key: Data, value: Data, options: PutOptions): Promise<number> {
+  const { ttl, lease, note, signal } = only(options, "ifRevision", "ttl", "lease", "note", "signal");
   const subject = tokens(binaryKey(key));
-  if (subject === undefined) return (await writeInBody(txn(session).put(key, value, options), key, options)).revision;
+  if (subject === undefined) return (await writeInBody(txn(session).put(key, value, { ttl, lease }), key, options)).revision;
   const headers = condition(options);
-  const { ttl, lease } = lifetimeFields(options);
-  if (ttl !== undefined) headers["Kv-Ttl"] = ttl;
-  if (lease !== undefined) headers["Kv-Lease"] = lease;
-  const { note, signal } = options;
+  const lifetime = lifetimeFields(options);
+  if (lifetime.ttl !== undefined) headers["Kv-Ttl"] = lifetime.ttl;
+  if (lifetime.lease !== undefined) headers["Kv-Lease"] = lifetime.lease;
   const reply = await session.request("kv.put." + subject, valueBytes(value), { headers, write: true, note, signal });
   return readNumber(reply.header("Kv-Revision"));
 }
 
 export async function remove(session: Session, key: Data, options: DeleteOptions): Promise<boolean> {
+  const { note, signal } = only(options, "ifRevision", "note", "signal");
   const subject = tokens(binaryKey(key));
   if (subject === undefined) return (await writeInBody(txn(session).delete(key), key, options)).results[0] === 1;
-  const { note, signal } = options;
   const reply = await session.request("kv.delete." + subject, EMPTY, { headers: condition(options), write: true, note, signal });
   return reply.header("Kv-Deleted") === "1";
 }
@@ -96,7 +97,7 @@ function condition({ ifRevision }: DeleteOptions): Record<string, string> {
 
 async function writeInBody(write: Txn, key: Data, options: DeleteOptions): Promise<TxnResult> {
   if (options.ifRevision !== undefined) write.compare(key, "==", { modRevision: options.ifRevision }).otherwise().get(key);
-  const result = await write.commit(options);
+  const result = await write.commit({ note: options.note, signal: options.signal });
   if (result.ok) return result;
   const error = new KvorumError("compare_failed", `key ${keyText(binaryKey(key))} does not have mod revision ${options.ifRevision}`);
   try {

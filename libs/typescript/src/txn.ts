@@ -1,7 +1,7 @@
 // Transactions. Each method validates its arguments at once.
 
 import {
-  type Data, type Message, binaryKey, durationText, integer, keyField, milliseconds, readNumber, valueField,
+  type Data, type Message, binaryKey, durationText, integer, keyField, milliseconds, only, readNumber, valueField,
 } from "./encoding.js";
 import { KvorumError } from "./errors.js";
 import { Entry, type WireEntry } from "./model.js";
@@ -144,6 +144,7 @@ export class Txn {
   }
 
   put(key: Data, value: Data, lifetime: Lifetime = {}): this {
+    only(lifetime, "ttl", "lease");
     this.#branch.push({ put: { ...keyField("key", binaryKey(key)), ...valueField(value), ...lifetimeFields(lifetime) } });
     return this;
   }
@@ -165,7 +166,8 @@ export class Txn {
     return this;
   }
 
-  async commit({ note, signal }: WriteOptions = {}): Promise<TxnResult> {
+  async commit(options: WriteOptions = {}): Promise<TxnResult> {
+    const { note, signal } = only(options, "note", "signal");
     const write = [...this.#txn.then, ...this.#txn.else].some((operation) => !("get" in operation));
     return new TxnResult(await this.#commit(this.#txn, { write, note, signal }));
   }

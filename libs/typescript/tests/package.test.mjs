@@ -83,6 +83,16 @@ withClient("bad input changes nothing", async (kv) => {
     ["bad_request", () => kv.put("/k", "v", { ttl: NaN })],
     ["bad_request", () => kv.put("/k", "v", { lease: "1\r\nKv-Ttl: 1s" })],
     ["bad_request", () => kv.put("/k", "v", { ifRevision: 2 ** 53 })],
+    ["bad_request", () => kv.put("/k", "v", { if_revision: 1 })],
+    ["bad_request", () => kv.put("/k", "v", 5000)],
+    ["bad_request", () => kv.delete("/k", { revision: 1 })],
+    ["bad_request", () => kv.deletePrefix("/k", { ifRevision: 1 })],
+    ["bad_request", () => kv.update("/k", () => "v", { ifRevision: 1 })],
+    ["bad_request", () => kv.txn().put("/k", "v", { ifRevision: 1 }).commit()],
+    ["bad_request", () => kv.get("/k", { rev: 1 })],
+    ["bad_request", () => kv.watch("/", { revision: 1 })],
+    ["bad_request", () => kv.lock("/l", 5000)],
+    ["bad_request", () => kv.withLock("/l", () => undefined, { ttl })],
     ["bad_request", () => kv.lock("/l", { ttl: 10 })],
     ["bad_request", () => kv.txn().unchanged(undefined)],
     ["bad_request", () => kv.txn().compare("/k", "==", { value: "v", version: 1 })],
@@ -91,6 +101,7 @@ withClient("bad input changes nothing", async (kv) => {
     ["bad_request", () => connect("nats://root:4222,secret@127.0.0.1")],
     ["bad_request", () => connect("nats://root:secret/x@127.0.0.1")],
     ["bad_request", () => connect(url, { pass: "secret" })],
+    ["bad_request", () => connect(url, { user: "root", password: Buffer.from("secret") })],
     ["bad_request", () => connect(url, { creds: "secret" })],
     ["bad_request", () => connect(url, { subjectPrefix: "kv" })],
   ]) {
@@ -125,6 +136,8 @@ withClient("a loss aborts the work", async (kv) => {
   const work = async (lock) => {
     const result = await lock.txn().exists("/k").put("/k", "").otherwise().get("/k").commit();
     assert.deepEqual([result.ok, result.results], [false, [undefined]]);
+    await assert.rejects(lock.put("/k", "", { ifRevision: 1 }), { kind: "bad_request" });
+    await lock.put("/k", "", { ttl, note: "fenced" });
     await Promise.all([sleep(PATIENCE, undefined, { signal: lock.signal }), kv.deletePrefix("/l/")]);
   };
   await assert.rejects(kv.withLock("/l", { ttl }, work), { kind: "lock_lost", message: /key was deleted/ });

@@ -51,6 +51,10 @@ class Settings:
         unknown = options.keys() - Options.__annotations__.keys()
         if unknown:
             raise TypeError(f"connect() got an unexpected keyword argument {min(unknown)!r}")
+        for name in "user", "password", "token", "subject_prefix", "inbox_prefix", "name":
+            given = options.get(name)
+            if not (isinstance(given, str | None) or (name == "token" and callable(given))):
+                raise TypeError(f"{name} must be a str, not {type(given).__name__}")
         timeout = options.get("timeout")
         self.timeout = DEFAULT_TIMEOUT if timeout is None else seconds("timeout", timeout)
         if self.timeout == 0:

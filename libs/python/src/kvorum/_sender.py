@@ -221,7 +221,8 @@ class Sender:
         for name, value in headers.items():
             size += len(name) + len(value) + len(": \r\n")
         if size > limit:
-            raise TooLarge(f"the request has {size} bytes; the server accepts messages of {limit}")
+            error = Timeout if call.in_doubt else TooLarge  # TooLarge would deny that an earlier attempt was applied.
+            raise error(f"the request has {size} bytes; the server accepts messages of {limit}")
         inbox = f"{self.link.inbox}{next(self._numbers)}"
         call.connection, call.latest, call.due = connection, inbox, moment + call.patience
         call.unanswered[inbox] = moment
