@@ -59,6 +59,21 @@ def test_close_tells_sent_writes_from_queued_ones(without_replies: Callable[[Sce
     without_replies(scenario)
 
 
+def test_a_large_write_fills_the_window(without_replies: Callable[[Scenario], None]) -> None:
+    async def scenario(kv: kvorum.aio.Client, attempt: Callable[[], Awaitable[str]]) -> None:
+        large = asyncio.create_task(kv.put("/large", bytes(2 * _sender.PLACE_BYTES)))
+        small = [asyncio.create_task(kv.put(f"/{name}", "")) for name in "ab"]
+        assert [await attempt(), await attempt()] == ["kv.put.large"] * 2
+        large.cancel()
+        while (subject := await attempt()) == "kv.put.large":
+            pass
+        assert [subject, await attempt()] == ["kv.put.a", "kv.put.b"]
+        for write in small:
+            write.cancel()
+
+    without_replies(scenario)
+
+
 def test_a_cancelled_write_is_not_sent_again(without_replies: Callable[[Scenario], None]) -> None:
     async def scenario(kv: kvorum.aio.Client, attempt: Callable[[], Awaitable[str]]) -> None:
         writes = [asyncio.create_task(kv.put(f"/{name}", "")) for name in "abcd"]

@@ -14,6 +14,9 @@ const LONGEST_PATIENCE = 4000;
 export const SLOW_PATIENCE = 2000;
 // At most this many calls are in flight. Further ones wait, so that retries cannot multiply a large burst.
 const WINDOW = 256;
+// A call takes a further place in the window for each this many bytes. So about 4 MiB of requests are in flight, and
+// the renewal of a lease, which shares their connection, does not wait behind more.
+const PLACE_BYTES = 16 << 10;
 // A node's own limit for a message. Only a lower limit, that of a hub, needs to be sent with requests.
 const NODE_MAX_PAYLOAD = 8 << 20;
 
@@ -83,8 +86,10 @@ export class Session {
   #closed = false;
   #closure?: Promise<void>;
   #number = 0;
-  #inFlight = 0;
-  readonly #queued = new Set<Wakeup>();
+  /** One free place admits a call of any size, so this can be negative. */
+  #free = WINDOW;
+  /** The calls that wait for the window, with the number of places that each takes. */
+  readonly #queued = new Map<Wakeup, number>();
   readonly #resources = new Set<() => unknown>();
   readonly #attempts = new Map<string, Call>();
   readonly #idPrefix = randomHex(12);
@@ -132,10 +137,10 @@ export class Session {
     if (write && note) headers["Kv-Note"] = encodeURIComponent(decoder.decode(valueBytes(note)));
     const bytes = body instanceof Uint8Array ? body : encoder.encode(JSON.stringify(body));
     const call = new Call(this.settings.subjectPrefix + subject, bytes, headers);
-    const windowed = options.deadline === undefined;
+    const places = options.deadline === undefined ? 1 + Math.floor(bytes.length / PLACE_BYTES) : 0;
     const deadline = options.deadline ?? now() + this.settings.timeout;
-    if (windowed && this.#inFlight >= WINDOW) await this.#awaitTurn(deadline, signal);
-    else if (windowed) this.#inFlight++;
+    if (places > 0 && this.#free <= 0) await this.#awaitTurn(places, deadline, signal);
+    else this.#free -= places;
     this.link.onConnect.add(call.wakeup);
     try {
       return await this.#repeat(call, patience + bytes.length / 1000, deadline, signal);
@@ -148,28 +153,28 @@ export class Session {
     } finally {
       this.link.onConnect.delete(call.wakeup);
       for (const inbox of call.unanswered.keys()) this.#attempts.delete(inbox);
-      if (windowed) this.#leaveWindow();
+      this.#leaveWindow(places);
     }
   }
 
-  /** Waits until another call hands over its place in the window, which removes this one from the queue. */
-  async #awaitTurn(deadline: number, signal?: AbortSignal): Promise<void> {
+  /** Waits until another call hands over places in the window, which removes this one from the queue. */
+  async #awaitTurn(places: number, deadline: number, signal?: AbortSignal): Promise<void> {
     const turn = new Wakeup();
-    this.#queued.add(turn);
+    this.#queued.set(turn, places);
     await turn.wait(deadline, signal).catch(() => false);
     if (this.#queued.delete(turn)) {
       signal?.throwIfAborted();
-      throw new KvorumError("overloaded", `the request was not sent: ${WINDOW} others of this client are unanswered`);
+      throw new KvorumError("overloaded", "the request was not sent: too many others of this client are unanswered");
     }
   }
 
-  #leaveWindow(): void {
-    const [next] = this.#queued;
-    if (next === undefined) {
-      this.#inFlight--;
-    } else {
-      this.#queued.delete(next);
-      next.raise();
+  #leaveWindow(places: number): void {
+    this.#free += places;
+    for (const [turn, needed] of this.#queued) {
+      if (this.#free <= 0) return;
+      this.#free -= needed;
+      this.#queued.delete(turn);
+      turn.raise();
     }
   }
 

@@ -115,6 +115,15 @@ withClient("more calls than the window, with conflicts", async (kv) => {
   assert.deepEqual((await kv.list("/n/")).entries.map((entry) => entry.json()), Array(150).fill(2));
 });
 
+withClient("large writes fill the window", async (other) => {
+  const kv = await connect(url, { timeout: PATIENCE });
+  const puts = Array.from({ length: 6 }, (_, i) => kv.put(`/large/${i}`, new Uint8Array(1 << 20)).catch((error) => error));
+  await kv.close();
+  // No reply can have come before close, which tells the writes that were sent from those that were waiting.
+  assert.deepEqual((await Promise.all(puts)).map((error) => error.maybeApplied), [true, true, true, true, false, false]);
+  await Promise.all(Array.from({ length: 6 }, (_, i) => other.put(`/large/${i}`, new Uint8Array(1 << 20))));
+});
+
 withClient("signals abort waits", async (kv) => {
   const holder = await kv.lock("/l", { ttl });
   const controller = new AbortController();

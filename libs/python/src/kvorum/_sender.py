@@ -30,6 +30,9 @@ LONGEST_PATIENCE = 4.0
 SLOW_PATIENCE = 2.0
 # At most this many calls are in flight. Further ones wait, so that retries cannot multiply a large burst.
 WINDOW = 256
+# A call takes a further place in the window for each this many bytes. So about 4 MiB of requests are in flight, and
+# the renewal of a lease, which shares their connection, does not wait behind more.
+PLACE_BYTES = 16 << 10
 # A node replies within this time unless the request names another.
 NODE_TIMEOUT = 4.0
 # A node's own limit for a message. Only a lower limit, that of a hub, needs to be sent with requests.
@@ -87,7 +90,7 @@ class Call:
         self.write = write
         self.patience = patience
         self.deadline = deadline
-        self.windowed = windowed
+        self.places = 1 + len(body) // PLACE_BYTES if windowed else 0
         self.caller = caller
         self.future: asyncio.Future[None] = caller.loop.create_future()
         self.unanswered: dict[str, float] = {}  # The time of sending, by reply subject.
@@ -114,7 +117,7 @@ class Sender:
         self._active: dict[Call, None] = {}  # An ordered set, so that calls are repeated in their order.
         self._ready: deque[Call] = deque()  # The active calls that may have to be sent or ended now.
         self._attempts: dict[str, Call] = {}
-        self._free = WINDOW
+        self._free = WINDOW  # One free place admits a call of any size, so this can be negative.
         self._next_scan = math.inf
         self._wake = asyncio.Event()
         self._numbers = itertools.count()
@@ -169,11 +172,11 @@ class Sender:
 
     def _admit(self, call: Call) -> None:
         """A queued call needs no timer: the calls before it have earlier deadlines, and make room by then."""
-        if call.windowed and self._free == 0:
+        if call.places and self._free <= 0:
             call.queued = True
             self._queued.append(call)
         else:
-            self._free -= call.windowed
+            self._free -= call.places
             self._active[call] = None
             self._ready.append(call)
 
@@ -187,8 +190,8 @@ class Sender:
         del self._active[call]
         for inbox in call.unanswered:
             del self._attempts[inbox]
-        self._free += call.windowed
-        if self._queued and self._free:
+        self._free += call.places
+        while self._queued and self._free > 0:
             self._admit(self._queued.popleft())
             self._wake.set()
 
@@ -234,7 +237,7 @@ class Sender:
         if cause is not None and not (call.in_doubt and isinstance(cause, TEMPORARY)):
             return fresh(cause)
         if call.queued and call.connection is None:
-            return Overloaded(f"the request was not sent: {WINDOW} others of this client are unanswered")
+            return Overloaded("the request was not sent: too many others of this client are unanswered")
         reason = cause or self.link.refusal
         return Timeout(f"no reply to {call.subject}" + (f" (last known cause: {reason})" if reason else ""))
 
