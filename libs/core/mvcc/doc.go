@@ -71,7 +71,8 @@
 // This package has keys, revisions, transactions, leases, users and the roster. Retention rules,
 // buckets and quotas are features, each in an internal package; package feature has the contract, and features.go
 // the list. The code that applies commands knows features only by the roles in that contract. The files
-// feature*.go, quota.go, space*.go, rangeat.go and versions.go connect them to it and to Published.
+// feature*.go, quota.go, space*.go, rangeat.go and versions.go connect them to it and to Published, and
+// limits.go has their limits. In loadkeys.go, a restore passes a setting to the retention feature.
 // Package journal records commands for continuous backups, package save writes backups, and
 // package restore checks them.
 //
