@@ -50,8 +50,8 @@ func ViaLeaf(principal string, h nats.Header) bool {
 }
 
 // leafsByPrincipal returns the connection ids of all leaf nodes.
-func (l *logins) leafsByPrincipal() map[string][]uint64 {
-	all, err := l.srv.Leafz(nil)
+func leafsByPrincipal(srv *server.Server) map[string][]uint64 {
+	all, err := srv.Leafz(nil)
 	if err != nil {
 		return nil // it fails only for invalid options
 	}

@@ -72,7 +72,7 @@ func (l *logins) revise(now func(string) (Client, bool)) (ended []uint64, requir
 	if _, ok := l.granted[""]; !ok {
 		l.granted[""] = nil
 	}
-	leafs := l.leafsByPrincipal()
+	leafs := leafsByPrincipal(l.srv)
 	for principal, grants := range l.granted {
 		connected := append(l.connections(principal), leafs[principal]...)
 		if len(connected) == 0 && principal != "" {

@@ -25,8 +25,8 @@ const (
 //
 // After a network outage, clients reconnect while the server still has their old connections, which
 // its routine PINGs take up to a minute to detect. Those must not count against a limit. A check sends
-// a PING to each client, and closes those that send neither a PONG nor a message within silenceMax.
-// Leaf links are not checked.
+// a PING to each client and leaf node, and closes those that send neither a PONG nor a message within
+// silenceMax. The clients behind a leaf node are for that server to check.
 type SilenceCheck interface {
 	// Silent returns the ids of the connections that have not answered within a second. It returns
 	// sooner if all have. The result must not be changed.
@@ -56,7 +56,7 @@ func (c *silenceCheck) Done() bool {
 	}
 }
 
-// CheckSilence starts a check of a principal's clients, or returns the one that is running. It does not block.
+// CheckSilence starts a check of a principal's connections, or returns the one that is running. It does not block.
 func (b *ClientBus) CheckSilence(principal string) SilenceCheck {
 	return b.logins.silence.check(b.server.srv, principal)
 }
@@ -89,27 +89,38 @@ func (s *silenceChecks) check(srv *server.Server, principal string) SilenceCheck
 // unanswered has a function for each connection that reports whether it has shown a sign of life.
 type unanswered map[uint64]func() bool
 
-// ping sends a PING to the clients in an account. It leaves out those that have just connected.
-func ping(srv *server.Server, account string) unanswered {
-	waiting, options := unanswered{}, &server.ConnzOptions{Account: account, Limit: math.MaxInt}
-	found, err := srv.Connz(options)
+// ping sends a PING to the clients and leaf nodes of a principal. It leaves out clients that have just connected.
+func ping(srv *server.Server, principal string) unanswered {
+	waiting, options := unanswered{}, &server.ConnzOptions{Account: principal, Limit: math.MaxInt}
+	clients, err := srv.Connz(options)
 	if err != nil {
 		return waiting // it fails only for invalid options
 	}
-	for _, info := range found.Conns {
+	for _, info := range clients.Conns {
 		c := srv.GetClient(info.Cid)
-		if c == nil || time.Since(info.Start) < 2*answerWithin {
-			continue
-		}
-		natsx.RequestPing(c)
-		count := natsx.Counters(c)
-		waiting[info.Cid] = func() bool {
-			received, _, _ := count()
-			return received != info.InMsgs || natsx.Answered(c)
+		if c != nil && time.Since(info.Start) >= 2*answerWithin {
+			waiting.add(c)
 		}
 	}
 	_, _ = srv.Connz(options) // sends the PINGs
+	for _, id := range leafsByPrincipal(srv)[principal] {
+		c := srv.GetLeafNode(id)
+		if c != nil {
+			waiting.add(c)
+		}
+	}
 	return waiting
+}
+
+// add requests a PING for a connection.
+func (u unanswered) add(c server.ClientAuthentication) {
+	count := natsx.Counters(c)
+	before, _, _ := count()
+	natsx.RequestPing(c)
+	u[c.GetID()] = func() bool {
+		received, _, _ := count()
+		return received != before || natsx.Answered(c)
+	}
 }
 
 // await removes the connections that answer or close within a time. It counts its own pauses instead
@@ -120,6 +131,8 @@ func (u unanswered) await(srv *server.Server, within time.Duration) {
 		pause := min(polls.Next(), within)
 		time.Sleep(pause)
 		within -= pause
-		maps.DeleteFunc(u, func(id uint64, alive func() bool) bool { return alive() || srv.GetClient(id) == nil })
+		maps.DeleteFunc(u, func(id uint64, alive func() bool) bool {
+			return alive() || srv.GetClient(id) == nil && srv.GetLeafNode(id) == nil
+		})
 	}
 }

@@ -5,12 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -86,6 +90,42 @@ func TestDeadConnectionsMakeRoom(t *testing.T) {
 				t.Errorf("the refused login was reported as %v", last)
 			}
 		})
+	}
+}
+
+// After a failover between hubs, the link of the dead one does not keep the user's watches.
+func TestDeadLeafLinkIsClosed(t *testing.T) {
+	t.Parallel()
+	_, b := bystander(t, true)
+	links := func(n int) (ids []uint64) {
+		mustEventually(t, "a link", func() bool {
+			ids = slices.Sorted(slices.Values(leafsByPrincipal(b.server.srv)["7"]))
+			return len(ids) == n
+		})
+		return ids
+	}
+	far(t, b, "7", nil)
+	alive, network := links(1)[0], startProxy(t, b.cfg.Doors.Leaf)
+	through := &url.URL{Host: network.address, User: url.UserPassword("7", "secret of 7")}
+	natstest.Start(t, &server.Options{LeafNode: server.LeafNodeOpts{Remotes: []*server.RemoteLeafOpts{{URLs: []*url.URL{through}}}}})
+	dead := links(2)[1]
+
+	network.mu.Lock()
+	frozen := network.conns[len(network.conns)-1]
+	network.mu.Unlock()
+	frozen.mu.Lock() // the proxy passes nothing on
+	defer frozen.mu.Unlock()
+	check := b.CheckSilence("7")
+	if !slices.Contains(check.Silent(), dead) { // its last bytes may have been under way
+		mustEventually(t, "the end of the check", check.Done)
+		check = b.CheckSilence("7")
+	}
+	if !slices.Contains(check.Silent(), dead) {
+		t.Fatal("the dead link was not found")
+	}
+	mustEventually(t, "the dead link closes", func() bool { return b.server.srv.GetLeafNode(dead) == nil })
+	if b.server.srv.GetLeafNode(alive) == nil {
+		t.Error("the link that answers was closed")
 	}
 }
 
