@@ -156,9 +156,7 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	if err != nil {
 		return err
 	}
-	if cfg.LeaderPriority > 0 {
-		wg.Go(func() { n.server.OfferToLead(starting) }) // it ends as soon as the node is told to stop
-	}
+	wg.Go(func() { n.server.ReportFitness(starting) }) // it ends as soon as the node is told to stop
 	gateway := n.startGateway(m.monitor)
 	wg.Go(func() { <-gateway.ended })
 	cfg.Logger.Info("started", "name", cfg.Name, "clients", n.clients.URL(), "index", n.raft.State().Index, "revision", n.raft.State().Revision)

@@ -9,9 +9,10 @@ import (
 // A leader hands over to a voter with a higher Config.Priority. Priorities play no part in elections,
 // so they cannot delay one.
 //
-// A follower offers to lead in its heartbeat responses: RejectHint has its priority, and LogTerm has the
-// number of voters that it reaches. A MsgTimeoutNow with Vote set says that an operator has chosen the
-// new leader. Raft does not read these fields in these messages, and earlier releases ignore them.
+// A follower offers to lead in its heartbeat responses: RejectHint has its priority, LogTerm has the
+// number of voters that it reaches, and Reject is set if it reaches a fan-out. A MsgTimeoutNow with Vote
+// set says that an operator has chosen the new leader. Raft does not read these fields in these messages,
+// and earlier releases ignore them.
 
 // priorityPauseFactor times Tuning.PriorityWait is how long an operator's choice of a leader holds, and
 // is the longest time between two transfers by priority.
@@ -21,6 +22,8 @@ const priorityPauseFactor = 60
 type candidacy struct {
 	// reaches is the number of voters that this node reaches, itself included. It is 0 while the node is not fit to lead.
 	reaches int
+	// fanOut is whether this node has a route to a fan-out.
+	fanOut bool
 	// Since steadySince, the node has been fit to lead and has responded to heartbeats without a break.
 	// respondedAt is the time of the newest response.
 	steadySince, respondedAt int64
@@ -39,7 +42,10 @@ type succession struct {
 	pinnedUntil int64
 }
 
-type offer struct{ priority, reaches uint64 }
+type offer struct {
+	priority, reaches uint64
+	fanOut            bool
+}
 
 // commitMark is the commit index as of the last two heartbeat periods. Under load, no follower is ever
 // at the commit index, so a node counts as caught up if it has reached the older one.
@@ -54,6 +60,10 @@ func (r *Replica) SetFitness(reaches int) {
 	}
 	r.candidacy.reaches = reaches
 }
+
+// SetFanOutRoute reports whether this node has a route to a fan-out. A leader that has one does not hand
+// over by priority to a node that has none, because nobody would publish that node's events.
+func (r *Replica) SetFanOutRoute(routed bool) { r.candidacy.fanOut = routed }
 
 // Pin keeps this leader from handing over by priority for a while, because an operator has chosen it.
 func (r *Replica) Pin() { r.pin(r.role.Term) }
@@ -76,7 +86,7 @@ func (r *Replica) addPriority(m *raftpb.Message) {
 		c.respondedAt = r.now
 		steady := c.reaches > 0 && r.now-c.steadySince >= r.cfg.Tuning.PriorityWait
 		if steady && !r.cfg.Replaced && r.applied.index >= r.commitMark.older {
-			m.RejectHint, m.LogTerm = new(r.cfg.Priority), new(uint64(c.reaches))
+			m.RejectHint, m.LogTerm, m.Reject = new(r.cfg.Priority), new(uint64(c.reaches)), new(c.fanOut)
 		}
 	}
 }
@@ -88,7 +98,7 @@ func (r *Replica) readPriority(m *raftpb.Message) {
 		r.pin(m.GetTerm() + 1)
 	case m.GetType() != raftpb.MsgHeartbeatResp:
 	case m.GetRejectHint() > r.cfg.Priority:
-		r.succession.offers[m.GetFrom()] = offer{m.GetRejectHint(), m.GetLogTerm()}
+		r.succession.offers[m.GetFrom()] = offer{m.GetRejectHint(), m.GetLogTerm(), m.GetReject()}
 	default:
 		delete(r.succession.offers, m.GetFrom())
 	}
@@ -122,7 +132,7 @@ func (r *Replica) checkPriorities() {
 }
 
 // preferredFollower returns the voter with the highest priority among those that can take over at
-// once and reach as many voters as this leader does. It returns 0 if there is none.
+// once and are as well connected as this leader. It returns 0 if there is none.
 func (r *Replica) preferredFollower() (best uint64) {
 	heard := func(id uint64) bool { return r.heardWithin(id, r.cfg.Tuning.QuorumSilence) }
 	reaches := uint64(1)
@@ -134,7 +144,8 @@ func (r *Replica) preferredFollower() (best uint64) {
 	offers := r.succession.offers
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		caughtUp := pr.State == tracker.StateReplicate && pr.Match >= r.commitMark.older
-		if offers[id].priority > offers[best].priority && offers[id].reaches >= reaches && !pr.IsLearner && caughtUp && heard(id) {
+		connected := offers[id].reaches >= reaches && (offers[id].fanOut || !r.candidacy.fanOut)
+		if offers[id].priority > offers[best].priority && connected && !pr.IsLearner && caughtUp && heard(id) {
 			best = id
 		}
 	})

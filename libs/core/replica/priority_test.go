@@ -40,7 +40,9 @@ func leadsAfter(n *node, limit int64) int64 {
 }
 
 func TestPreferredNodeLeadsAfterItsWait(t *testing.T) {
-	c, _, preferred := prefer(t)
+	c, leader, preferred := prefer(t)
+	leader.replica.SetFanOutRoute(true)
+	preferred.replica.SetFanOutRoute(true)
 	if took := leadsAfter(preferred, 2*priorityWait); took < priorityWait {
 		t.Fatalf("the preferred node leads after %d ms, want a little more than %d", took/ms, priorityWait/ms)
 	}
@@ -56,6 +58,7 @@ func TestUnfitNodeIsNotPreferred(t *testing.T) {
 	for name, harm := range map[string]func(c *cluster, n *node){
 		"it is not fit":        func(_ *cluster, n *node) { n.replica.SetFitness(0) },
 		"it reaches too few":   func(_ *cluster, n *node) { n.replica.SetFitness(2) },
+		"it lacks a fan-out":   func(c *cluster, _ *node) { c.leader().replica.SetFanOutRoute(true) },
 		"it keeps restarting":  func(_ *cluster, n *node) { restartFit(n) },
 		"its disk has stalled": func(c *cluster, n *node) { n.hung = true; c.leader().propose("more") },
 		"it keeps pausing": func(c *cluster, n *node) {

@@ -30,6 +30,7 @@ type View struct {
 // Peer is a voter other than this node.
 type Peer struct {
 	Reachable bool        // it was heard recently
+	Routed    bool        // requests of clients can pass between it and this node
 	Stopped   func() bool // whether its process is known not to run; may block briefly
 }
 

@@ -17,6 +17,7 @@ func (s *Server) partitionView() partition.View {
 		}
 		v.Peers = append(v.Peers, partition.Peer{
 			Reachable: s.Peers.Reachable(m.Id),
+			Routed:    routed(m.Name),
 			// A firewall may refuse connections too, but an open route outlasts that for seconds.
 			Stopped: func() bool { return !routed(m.Name) && partition.Refused(s.ctx, m.PeerAddress, m.ClientAddress) },
 		})

@@ -8,26 +8,45 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/partition"
 )
 
-// OfferToLead keeps Raft informed whether this node is fit to lead, and withdraws the offer when ctx
-// ends. It is for nodes with a leader priority.
-func (s *Server) OfferToLead(ctx context.Context) {
-	report := func(reaches int) { s.Raft.Do(func(m *member.Member) { m.Replica.SetFitness(reaches) }) }
-	defer report(0)
+// subjectFanOutPing is a subject to which every fan-out subscribes, also as a standby and while it is idle.
+const subjectFanOutPing = "$SRV.PING.kvorum-watch"
+
+// fitness is what decides whether a node may take over by priority. The zero value is that of an unfit node.
+type fitness struct {
+	voters int  // that the node reaches, itself included
+	fanOut bool // whether it has a route to a fan-out
+}
+
+// ReportFitness keeps Raft informed whether this node is fit to lead, and withdraws that when ctx ends.
+// A node without a priority reports it too, because a leader compares others with itself.
+func (s *Server) ReportFitness(ctx context.Context) {
+	var reported fitness
+	report := func(f fitness) {
+		if f == reported {
+			return
+		}
+		reported = f
+		s.Raft.Do(func(m *member.Member) {
+			m.Replica.SetFitness(f.voters)
+			m.Replica.SetFanOutRoute(f.fanOut)
+		})
+	}
+	defer report(fitness{})
 	for range wait.Every(ctx, partition.Tick) {
-		report(s.fitness())
+		report(fitness{voters: reachedVoters(s.partitionView(), s.Alarms()), fanOut: s.Clients.Interest(subjectFanOutPing)})
 	}
 }
 
-// fitness returns the number of voters that this node reaches, itself included. It returns 0 if the
-// node has an alarm, or if requests cannot pass between it and the leader.
-func (s *Server) fitness() int {
-	view := s.partitionView()
-	if len(s.Alarms()) > 0 || !view.Routed {
+// reachedVoters returns the number of voters that a node reaches, itself included. A voter counts only
+// if its clients' requests would arrive too. The result is 0 if the node has an alarm, or if requests
+// cannot pass between it and the leader.
+func reachedVoters(view partition.View, alarms []string) int {
+	if len(alarms) > 0 || !view.Routed {
 		return 0
 	}
 	reaches := 1
 	for _, peer := range view.Peers {
-		if peer.Reachable {
+		if peer.Reachable && peer.Routed {
 			reaches++
 		}
 	}
