@@ -327,6 +327,9 @@ func (f *fan) ask() {
 			if f.rules.Answered(sent, answer, err == errLate) {
 				f.again()
 			}
+			if f.rules.Refused(sent, answer) {
+				f.begin()
+			}
 		})
 		switch {
 		case answer == nil, f.rules.HandingOver():

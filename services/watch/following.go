@@ -27,6 +27,7 @@ func (r *replica) ask(ctx context.Context) {
 	if request == nil {
 		return
 	}
+	request.RoutedNodes = r.members.routed(r.interest)
 	answers := r.answers // of this life
 	go func() {
 		limited, cancel := context.WithTimeout(ctx, time.Duration(patience))
@@ -56,6 +57,9 @@ func (r *replica) begin(ctx context.Context) error {
 		r.ask(ctx)
 		a := <-r.answers
 		r.answered(a)
+		if r.rules.Refused(a.sent, a.response) {
+			return nil
+		}
 		if a.err == nil && a.response.Granted {
 			if r.rules.Resumes() && r.resting.Load() == nil {
 				r.prepareResume(ctx)

@@ -34,6 +34,7 @@ type replica struct {
 	// routes when the server's routes have changed.
 	interest func(subject string) bool
 	routes   func() uint64
+	members  *memberNames
 	// leafLimitBelow and replyLimit are LeafLimitBelow and LargeReplyLimit of natsbus.ClientBus.
 	leafLimitBelow func(size int) int
 	replyLimit     func(principal string, h nats.Header) int
@@ -80,11 +81,11 @@ type page struct {
 	restart *api.Position
 }
 
-func runReplica(ctx context.Context, cfg Config, bus *natsbus.ClientBus, m *metrics) error {
+func runReplica(ctx context.Context, cfg Config, bus *natsbus.ClientBus, members *memberNames, m *metrics) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r := &replica{
-		cfg: cfg, log: cfg.Logger, now: clock, interest: bus.Interest, routes: bus.RouteSet,
+		cfg: cfg, log: cfg.Logger, now: clock, interest: bus.Interest, routes: bus.RouteSet, members: members,
 		leafLimitBelow: bus.LeafLimitBelow, replyLimit: bus.LargeReplyLimit,
 		wanted:   wait.NewSignal(),
 		progress: make(chan *nats.Msg, progressMax),

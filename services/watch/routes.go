@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -15,10 +16,37 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
+// memberNames holds the names of the cluster's members, as followMembers has last seen them.
+type memberNames struct {
+	mu    sync.Mutex
+	names []string
+}
+
+func (n *memberNames) set(members []*kvpb.Member) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.names = n.names[:0]
+	for _, m := range members {
+		n.names = append(n.names, m.GetName())
+	}
+}
+
+// routed returns the number of members to which this replica has a route.
+func (n *memberNames) routed(interest func(subject string) bool) (count uint32) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, name := range n.names {
+		if interest(api.SubjectStatus + "." + name) {
+			count++
+		}
+	}
+	return count
+}
+
 // followMembers keeps a route to each member's advertised address, besides the configured routes, until ctx
 // ends. So the fan-out stays on the bus when its initial nodes are replaced. It requests the member list
 // periodically, and when its routes change.
-func followMembers(ctx context.Context, cfg Config, bus *natsbus.ClientBus) {
+func followMembers(ctx context.Context, cfg Config, bus *natsbus.ClientBus, names *memberNames) {
 	nc, err := bus.Service()
 	if err != nil {
 		return // the replica cannot connect either, and says so
@@ -32,11 +60,13 @@ func followMembers(ctx context.Context, cfg Config, bus *natsbus.ClientBus) {
 		if set == routes && time.Since(answered) < membersEvery {
 			continue
 		}
-		current, err := membersRoutes(ctx, nc)
+		listed, err := askMembers(ctx, nc)
 		if err != nil {
 			continue // there may be no route yet
 		}
 		routes, answered = set, time.Now()
+		names.set(listed)
+		current := routeAddresses(listed)
 		if len(current) == 0 || slices.Equal(current, members) {
 			continue
 		}
@@ -49,21 +79,23 @@ func followMembers(ctx context.Context, cfg Config, bus *natsbus.ClientBus) {
 	}
 }
 
-// membersRoutes returns the members' route addresses, sorted, from any node.
-func membersRoutes(ctx context.Context, nc *nats.Conn) (all []string, err error) {
+// askMembers returns the members, from any node.
+func askMembers(ctx context.Context, nc *nats.Conn) ([]*kvpb.Member, error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	status, err := askStatus(ctx, nc, api.SubjectStatus)
-	if err != nil {
-		return nil, err
-	}
-	for _, m := range status.GetMembers() {
+	return status.GetMembers(), err
+}
+
+// routeAddresses returns the members' route addresses, sorted.
+func routeAddresses(members []*kvpb.Member) (all []string) {
+	for _, m := range members {
 		if m.GetRouteAddress() != "" {
 			all = append(all, m.GetRouteAddress())
 		}
 	}
 	slices.Sort(all)
-	return all, nil
+	return all
 }
 
 // routesPatience bounds how long a replica that resumes waits for its routes.

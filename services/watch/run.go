@@ -35,7 +35,8 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	defer bus.Close()
 	go bus.ExplainRoutes(ctx)
-	go followMembers(ctx, cfg, bus)
+	members := &memberNames{}
+	go followMembers(ctx, cfg, bus, members)
 	m := newMetrics(cfg, bus)
 	stop, err := m.monitor.Serve(cfg.MetricsListen, cfg.Logger)
 	if err != nil {
@@ -44,7 +45,7 @@ func Run(ctx context.Context, cfg Config) error {
 	defer stop()
 	go svc.TellReady(ctx, m.ready)
 	for {
-		err := runReplica(ctx, cfg, bus, m)
+		err := runReplica(ctx, cfg, bus, members, m)
 		if ctx.Err() != nil {
 			return nil
 		}

@@ -224,7 +224,8 @@ type GrantRequest struct {
 	// The shortest round trip of these requests to the leader of a term. The nearest replica gets the grant.
 	RoundTripMicros int64  `protobuf:"varint,5,opt,name=round_trip_micros,json=roundTripMicros,proto3" json:"round_trip_micros,omitempty"`
 	RoundTripTerm   uint64 `protobuf:"varint,6,opt,name=round_trip_term,json=roundTripTerm,proto3" json:"round_trip_term,omitempty"`
-	Yielded         *Epoch `protobuf:"bytes,7,opt,name=yielded,proto3" json:"yielded,omitempty"` // a grant whose renewal was refused, and under which it publishes no more
+	Yielded         *Epoch `protobuf:"bytes,7,opt,name=yielded,proto3" json:"yielded,omitempty"`                             // a grant whose renewal was refused, and under which it publishes no more
+	RoutedNodes     uint32 `protobuf:"varint,8,opt,name=routed_nodes,json=routedNodes,proto3" json:"routed_nodes,omitempty"` // the number of nodes to which the replica has a route
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -308,13 +309,20 @@ func (x *GrantRequest) GetYielded() *Epoch {
 	return nil
 }
 
+func (x *GrantRequest) GetRoutedNodes() uint32 {
+	if x != nil {
+		return x.RoutedNodes
+	}
+	return 0
+}
+
 type GrantResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Granted   bool                   `protobuf:"varint,1,opt,name=granted,proto3" json:"granted,omitempty"`
 	Epoch     *Epoch                 `protobuf:"bytes,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	ForMillis int64                  `protobuf:"varint,3,opt,name=for_millis,json=forMillis,proto3" json:"for_millis,omitempty"` // from the moment the request was sent
 	Holder    string                 `protobuf:"bytes,4,opt,name=holder,proto3" json:"holder,omitempty"`                         // who holds it, if not the asker; during a handover, who gets it next
-	// For a replica that has not begun, or after a handover: how far its predecessors have published, if that is known.
+	// How far the holder has published, or for a new holder its predecessors, if that is known.
 	Resume        *Position `protobuf:"bytes,5,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -399,7 +407,7 @@ const file_libs_api_kvpb_admin_proto_rawDesc = "" +
 	"\x12DefragmentResponse\x12\x1f\n" +
 	"\vstate_bytes\x18\x01 \x01(\x04R\n" +
 	"stateBytes\x12\x13\n" +
-	"\x05up_to\x18\x02 \x01(\x04R\x04upTo\"\x9b\x02\n" +
+	"\x05up_to\x18\x02 \x01(\x04R\x04upTo\"\xbe\x02\n" +
 	"\fGrantRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12$\n" +
 	"\x04held\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x04held\x12\x18\n" +
@@ -407,7 +415,8 @@ const file_libs_api_kvpb_admin_proto_rawDesc = "" +
 	"\tpublished\x18\x04 \x01(\v2\x13.kvorum.v1.PositionR\tpublished\x12*\n" +
 	"\x11round_trip_micros\x18\x05 \x01(\x03R\x0froundTripMicros\x12&\n" +
 	"\x0fround_trip_term\x18\x06 \x01(\x04R\rroundTripTerm\x12*\n" +
-	"\ayielded\x18\a \x01(\v2\x10.kvorum.v1.EpochR\ayielded\"\xb5\x01\n" +
+	"\ayielded\x18\a \x01(\v2\x10.kvorum.v1.EpochR\ayielded\x12!\n" +
+	"\frouted_nodes\x18\b \x01(\rR\vroutedNodes\"\xb5\x01\n" +
 	"\rGrantResponse\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12&\n" +
 	"\x05epoch\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\x12\x1d\n" +

@@ -4,15 +4,20 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/grant"
 )
+
+// refusedFor is how long a replica that has not begun waits for a progress message while the grant is
+// refused. It outlasts the grant of a holder that has crashed.
+const refusedFor = Instant(2 * grant.Period)
 
 // Lifecycle is a replica across its lives and the idle periods between them. It decides where a life
 // begins, when it ends, what wakes the replica, and when the requests that woke it may be answered.
 // It belongs to one goroutine.
 //
 // After Wake, ask for the grant until Begun: if it is granted, pass the answer to StartRequest to
-// Start; otherwise Progress begins the life. Whenever a life or an idle period begins, follow the
-// feed after From.
+// Start; otherwise Progress or Refused begins the life. Whenever a life or an idle period begins,
+// follow the feed after From.
 type Lifecycle struct {
 	*Replica // the current life, or the last one while idle
 
@@ -22,6 +27,7 @@ type Lifecycle struct {
 	newest     api.Position // the end of the store when this life began
 	elsewhere  bool         // another replica publishes, as far as was last heard
 	idleRoutes uint64       // at the last tick
+	refusedAt  Instant      // when Refused first saw a holder's position in this life, or 0
 }
 
 // Action is what the caller of Tick must do.
@@ -41,7 +47,7 @@ const (
 
 // Wake starts the first or next life, whose name must be unique.
 func (l *Lifecycle) Wake(name string, limits Limits, interest func(subject string) bool) {
-	l.Replica, l.idle = NewReplica(name, limits), false
+	l.Replica, l.idle, l.refusedAt = NewReplica(name, limits), false, 0
 	l.Interest = interest
 }
 
@@ -80,7 +86,7 @@ func (l *Lifecycle) Answered(sent Instant, answer *kvpb.GrantResponse, late bool
 	if answer != nil {
 		l.elsewhere = !answer.Granted
 	}
-	if answer.GetResume() != nil && !l.resumes && !l.Begun() {
+	if answer.GetGranted() && answer.GetResume() != nil && !l.resumes && !l.Begun() {
 		l.resumes, l.from = true, position.Clamped(answer.GetResume())
 	}
 	return l.Replica.Answered(sent, answer, late)
@@ -98,6 +104,19 @@ func (l *Lifecycle) Progress(through api.Position, now Instant) (begins bool) {
 		return true
 	}
 	return false
+}
+
+// Refused takes an answer after Answered, and reports whether the life begins with it. Replicas on
+// different machines usually have no route to each other, so a standby gets no progress messages. It
+// then follows the store from the holder's position, which the leader reports with each refusal.
+func (l *Lifecycle) Refused(sent Instant, answer *kvpb.GrantResponse) (begins bool) {
+	if l.Begun() || answer.GetGranted() || answer.GetResume() == nil {
+		return false
+	}
+	if l.refusedAt == 0 {
+		l.refusedAt = sent
+	}
+	return sent-l.refusedAt >= refusedFor && l.Progress(position.Clamped(answer.GetResume()), sent)
 }
 
 // StartRequest asks the leader for the events with a subscriber since the replica went idle. If it

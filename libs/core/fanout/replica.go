@@ -162,7 +162,7 @@ func (r *Replica) Wanted(now Instant) { r.wanted = now }
 
 // Rests tells that nobody needs this replica: there is no watcher, and the holder
 // has not been asked anything, nor published what anybody got, for restAfter; a
-// standby does not hear of a holder any more. Then Release it and rest, from
+// standby does not hear of a holder any more, other than during a handover. Then Release it and rest, from
 // Snapshot's Through on, until a client asks, an event has a subscriber (Before)
 // or there is a watcher (Watched).
 func (r *Replica) Rests(now Instant) bool {
@@ -177,7 +177,7 @@ func (r *Replica) Rests(now Instant) bool {
 	case holding:
 		return now >= r.wanted+restAfter
 	}
-	return r.heard > 0 && now >= r.heard+silence
+	return r.heard > 0 && now >= r.heard+silence && !r.HandingOver()
 }
 
 // Watched tells that there are watchers: all of them listen to the progress.

@@ -30,6 +30,8 @@ type Leader struct {
 	n      uint64
 	holder string
 	until  int64
+	// published is how far the holder has published, as of its newest request. It is nil if it has not said.
+	published *kvpb.Position
 
 	handover handover
 }
@@ -45,15 +47,19 @@ func (l *Leader) Lead(term uint64, now int64) {
 // had come in, and only while this node serves as the leader.
 func (l *Leader) Answer(r *kvpb.GrantRequest, now int64) *kvpb.GrantResponse {
 	answer := &kvpb.GrantResponse{ForMillis: Period / 1_000_000}
+	if r.GetReplica() == l.holder {
+		l.published = r.GetPublished()
+	}
 	if r.Release {
 		l.Release(r.Replica)
 		return answer
 	}
 	l.advanceHandover(r, now)
-	published := l.handover.published
+	// A standby may have no route to the holder, and then learns only here what it need not publish.
+	holder, published := l.holder, l.published
 	epoch, granted := l.Ask(r.Replica, api.Epoch{Term: r.Held.GetTerm(), N: r.Held.GetN()}, now)
 	answer.Granted, answer.Holder = granted, cmp.Or(l.handover.successor, l.Holder(now))
-	if granted {
+	if r.GetReplica() != holder && (!granted || r.GetPublished() != nil) {
 		answer.Resume = published
 	}
 	answer.Epoch = &kvpb.Epoch{Term: epoch.Term, N: epoch.N}
@@ -81,7 +87,7 @@ func (l *Leader) Ask(replica string, held api.Epoch, now int64) (epoch api.Epoch
 		return l.epoch(), false
 	default:
 		l.n++
-		l.holder, l.handover = replica, handover{notBefore: l.handover.notBefore}
+		l.holder, l.published, l.handover = replica, nil, handover{notBefore: l.handover.notBefore}
 	}
 	l.until = now + Period
 	return l.epoch(), true

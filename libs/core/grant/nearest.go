@@ -24,12 +24,13 @@ const (
 type handover struct {
 	// holderMicros is the holder's round trip, or 0 if it has reported none.
 	holderMicros int64
+	// holderRoutes is the number of nodes that the holder reaches. A replica that reaches fewer would
+	// leave some watchers without events, however near it is.
+	holderRoutes uint32
 	// successor is the replica that gets the grant next, or "" if no handover is in progress. The grant is
 	// reserved for it until reservedUntil.
 	successor     string
 	reservedUntil int64
-	// published is how far the holder had published when it stopped, or nil before it has confirmed that.
-	published *kvpb.Position
 	// notBefore is the earliest start of the next handover.
 	notBefore int64
 }
@@ -43,11 +44,12 @@ func (l *Leader) advanceHandover(r *kvpb.GrantRequest, now int64) {
 	}
 	switch {
 	case r.GetReplica() == l.holder:
-		h.holderMicros = micros
+		h.holderMicros, h.holderRoutes = micros, r.GetRoutedNodes()
 		if h.successor != "" && r.GetYielded().GetTerm() == l.term && r.GetYielded().GetN() == l.n {
-			l.until, h.published = 0, r.GetPublished()
+			l.until = 0
 		}
-	case micros > 0 && micros+nearerMicros < h.holderMicros && h.successor == "" && now >= h.notBefore:
+	case h.successor != "" || now < h.notBefore:
+	case micros > 0 && micros+nearerMicros < h.holderMicros && r.GetRoutedNodes() >= h.holderRoutes:
 		h.successor, h.reservedUntil, h.notBefore = r.GetReplica(), now+2*Period, now+HoldDown
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 // asks is a request of a replica that has measured its round trip in term 3.
 func asks(replica string, micros int64) *kvpb.GrantRequest {
-	return &kvpb.GrantRequest{Replica: replica, RoundTripMicros: micros, RoundTripTerm: 3}
+	return &kvpb.GrantRequest{Replica: replica, RoundTripMicros: micros, RoundTripTerm: 3, RoutedNodes: 3, Published: &kvpb.Position{}}
 }
 
 // farHolder returns a leader whose holder "far" has renewed its grant at the time Period.
@@ -39,7 +39,8 @@ func TestNoHandover(t *testing.T) {
 	for name, r := range map[string]*kvpb.GrantRequest{
 		"hardly nearer":            asks("b", 29_600),
 		"not measured":             asks("b", 0),
-		"measured in another term": {Replica: "b", RoundTripMicros: 1, RoundTripTerm: 2},
+		"measured in another term": {Replica: "b", RoundTripMicros: 1, RoundTripTerm: 2, RoutedNodes: 3},
+		"lacks a route to a node":  {Replica: "b", RoundTripMicros: 1, RoundTripTerm: 3, RoutedNodes: 2},
 	} {
 		l := farHolder()
 		l.Answer(r, Period+ms)
@@ -58,5 +59,18 @@ func TestFailedHandover(t *testing.T) {
 			t.Fatalf("at %d ms, the old holder gets %v, want epoch 3.2", now/ms, answer)
 		}
 		l.Answer(asks("near again", 1000), now)
+	}
+}
+
+// A standby without a route to the holder repeats nothing, because the leader tells it the holder's position.
+func TestStandbyLearnsHoldersPosition(t *testing.T) {
+	l := farHolder()
+	l.Answer(&kvpb.GrantRequest{Replica: "far", Published: &kvpb.Position{Revision: 7}}, Period)
+	if answer := l.Answer(&kvpb.GrantRequest{Replica: "b"}, Period); answer.GetGranted() || answer.GetResume().GetRevision() != 7 {
+		t.Errorf("the standby gets %v, want a refusal with revision 7", answer)
+	}
+	l.Answer(&kvpb.GrantRequest{Replica: "far", Published: &kvpb.Position{Revision: 9}, Release: true}, Period)
+	if answer := l.Answer(asks("b", 0), Period); !answer.GetGranted() || answer.GetResume().GetRevision() != 9 {
+		t.Errorf("after the release, the standby gets %v, want the grant from revision 9", answer)
 	}
 }
