@@ -212,7 +212,7 @@ func watches(o *sim.Options) {
 // options are those of a mistake's run.
 func (c catch) options(seed uint64) sim.Options {
 	o := sim.Draw(seed, 20_000)
-	o.Upgrade = 0 // the numbers of seeds were measured without it
+	o.Upgrade, o.Priority = 0, 0 // the numbers of seeds were measured without them
 	c.tune(&o)
 	return o
 }
