@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 func TestStalledBackupKeepsLogging(t *testing.T) {
@@ -16,5 +18,31 @@ func TestStalledBackupKeepsLogging(t *testing.T) {
 	}
 	if strings.Count(out.String(), "bad certificate") != 2 {
 		t.Errorf("want the cause twice:\n%s", &out)
+	}
+}
+
+// failingSync is an empty destination whose disk fails.
+type failingSync struct {
+	destination
+	err error
+}
+
+func (failingSync) Last() *kvpb.BackupPage { return &kvpb.BackupPage{} }
+func (d failingSync) Sync() error          { return d.err }
+
+func TestFailedSyncIsReported(t *testing.T) {
+	want := errors.New("input/output error")
+	r := &recorder{dest: failingSync{err: want}}
+	if err := r.writePending(t.Context()); !errors.Is(err, want) {
+		t.Errorf("writePending returned %v, want %v", err, want)
+	}
+}
+
+func TestFastClockOfTheClusterDoesNotDatePages(t *testing.T) {
+	p := &kvpb.BackupPage{}
+	before := time.Now()
+	advanceTime(p, before.Add(24*time.Hour).UnixNano())
+	if p.TimeMillis < before.UnixMilli() || p.TimeMillis > time.Now().UnixMilli() {
+		t.Errorf("the page has the time %v, want that of this machine", time.UnixMilli(p.TimeMillis))
 	}
 }

@@ -27,18 +27,25 @@ func TestEntriesStandBetweenTheirRevisions(t *testing.T) {
 					c.put(1, 0)
 					c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 1, TtlMillis: 1000}})
 					c.put(1, 0)
+					c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 2, TtlMillis: 1000}})
+					c.put(1, 0)
 					c.log(&kvpb.JournalEntry{Command: []byte("between two revisions")})
 					c.put(1, 0)
 					c.put(1, 0)
-					c.put(1, 0)
 					c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 1}})
+					c.put(1, 0)
+					c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 2}})
 					c.withheld, c.noBatches = 1, noBatches
 				})
+				want := []string{"7.0 8.0 #3 #4 L1 L2", "9.0 #5", "10.0 11.0 #6"}
+				if noBatches { // only entries of one answer share a page
+					want = []string{"7.0 #3 L1", "8.0 #4 L2", "9.0 #5", "10.0 11.0 #6"}
+				}
 				pass(writeEvery)
-				c.expectPages("7.0 #3 L1", "8.0 #4", "9.0 10.0")
+				c.expectPages(want...)
 				c.change(func() { c.withheld = 0 })
 				pass(writeEvery)
-				c.expectPages("7.0 #3 L1", "8.0 #4", "9.0 10.0", "11.0 #5")
+				c.expectPages(append(want, "12.0 #7")...)
 			})
 		})
 	}

@@ -16,19 +16,20 @@ import (
 // leases and markers carry their revision, so any number of them share a page's Entries. For example, the
 // revisions 7 to 11 have arrived, and the journal has
 //
-//	entry 2, at revision 7:  a lease was granted
-//	entry 3, at revision 8:  another lease was granted
-//	entry 4, at revision 9:  a user was added
-//	entry 5, at revision 12: a lease has ended
+//	entry 3, at revision 7:  a lease was granted
+//	entry 4, at revision 8:  another lease was granted
+//	entry 5, at revision 9:  a user was added
+//	entry 6, at revision 11: the first lease has ended
+//	entry 7, at revision 12: the second lease has ended
 //
 // writePending then appends three pages:
 //
 //	Events  Entries  Entry  Revision  NextEntry
-//	7, 8    2, 3            8         4
-//	9                4      9         5
-//	10, 11                  11        5
+//	7, 8    3, 4            8         5
+//	9                5      9         6
+//	10, 11  6               11        7
 //
-// Entry 5 stays pending until revision 12 has arrived.
+// Entry 7 stays pending until revision 12 has arrived.
 func (r *recorder) writePending(ctx context.Context) (err error) {
 	defer func() {
 		// The error of a sync replaces any other, because the other one might be retried.
