@@ -4,12 +4,13 @@ import asyncio
 import socket
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import pytest
 from conftest import PATIENCE, accept
 
 import kvorum
-from kvorum import _sender
+from kvorum import _sender, _session
 
 
 def test_more_calls_than_the_window_from_several_loops(kvorum_url: str) -> None:
@@ -119,3 +120,29 @@ def test_a_write_that_is_too_large_to_repeat_may_have_been_applied(without_repli
         assert unanswered.value.maybe_applied
 
     without_replies(scenario)
+
+
+def test_an_overtaken_grant_leaves_no_lease(kvorum_url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    request = _session.Session.request
+    grant: dict[str, str] = {}
+    delayed: list[dict[str, str]] = []
+
+    async def reorder(session: _session.Session, subject: str, body: Any, **options: Any) -> _sender.Reply:
+        """The grant gets no reply, and is applied after the next request."""
+        if subject == "kv.lease.grant":
+            grant.update(body)
+            delayed.append(body)
+            raise kvorum.Timeout("no reply")
+        try:
+            return await request(session, subject, body, **options)
+        finally:
+            if delayed:
+                await request(session, "kv.lease.grant", delayed.pop(), write=True)
+
+    with monkeypatch.context() as patch, kvorum.connect(kvorum_url, timeout=PATIENCE) as kv:
+        patch.setattr(_session.Session, "request", reorder)
+        with pytest.raises(kvorum.Timeout):
+            kv.lease(ttl=PATIENCE)
+    assert not delayed
+    with kvorum.connect(kvorum_url, timeout=PATIENCE) as kv, pytest.raises(kvorum.LeaseNotFound):
+        kv.put("/k", "", lease=grant["id"])

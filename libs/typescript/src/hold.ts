@@ -93,13 +93,15 @@ export class Hold {
     await left.wait(now() + LEAVE_WAIT);
   }
 
-  async #revoke(): Promise<KvorumError | undefined> {
+  async #revoke(first = true): Promise<KvorumError | undefined> {
     const deadline = now() + Math.min(this.session.settings.timeout, Math.max(this.ttl, LEAVE_WAIT));
     try {
       const note = this.fence ? this.note : undefined;
       const reply = await this.session.request("kv.lease.revoke", { id: this.id }, { write: true, note, deadline });
       if (this.fence && reply.json<{ deleted: string }>().deleted === "0") return this.#lost("its key was deleted");
     } catch (error) {
+      // This request may have overtaken the unanswered grant.
+      if (hasKind(error, "lease_not_found") && first && this.#renewed === Infinity) return this.#revoke(false);
       // After the deadline, the lease may have expired while this request was retried, which is no loss.
       if (hasKind(error, "lease_not_found")) return now() < this.#deadline ? this.#lost("its lease was revoked") : undefined;
       if (this.#renewed !== Infinity) {

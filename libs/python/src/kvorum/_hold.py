@@ -100,7 +100,7 @@ class Hold:
         self.end("the client was closed")
         self.release()
 
-    async def _revoke(self) -> Error | None:
+    async def _revoke(self, first: bool = True) -> Error | None:
         deadline = now() + min(self._session.timeout, max(self.ttl, LEAVE_WAIT))
         try:
             reply = await self._session.request(
@@ -111,6 +111,8 @@ class Hold:
                 deadline=deadline,
             )
         except LeaseNotFound:
+            if first and self._renewed == math.inf:  # This request may have overtaken the unanswered grant.
+                return await self._revoke(first=False)
             # After the deadline, the lease may have expired while this request was retried, which is no loss.
             return self.lost("its lease was revoked") if now() < self._deadline else None
         except Error as error:
