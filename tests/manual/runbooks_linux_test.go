@@ -26,7 +26,7 @@ func TestRunbooks(t *testing.T) {
 		newMask(`(as of revision|^) ?\d+ (put /probe|\(TIME)`, "REVISION $2"),
 		newMask(`Kvorum CA \w+|in \d+ days`, ""),
 		newMask(`verified: \d+ keys`, "verified"))
-	p.follow("Reading kvorum status")
+	l.open("docs/operate/status.md").followRest()
 
 	const stop = "systemctl stop kvorum-node"
 	l.do(stop, "node-2")
