@@ -42,7 +42,8 @@ bool kv_temporary(const kv_error *error)
 /* Reports whether an error says nothing about an earlier attempt that got no reply. */
 static bool inconclusive(const kv_error *error)
 {
-    return kv_temporary(error) || kv_error_is(error, "unauthenticated") || kv_error_is(error, "no_space") ||
+    return kv_temporary(error) || kv_error_is(error, "unauthenticated") || kv_error_is(error, "permission_denied") ||
+           kv_error_is(error, "no_space") || kv_error_is(error, "quota_exceeded") ||
            kv_error_is(error, "unknown_operation") || kv_error_is(error, "closed");
 }
 

@@ -136,7 +136,9 @@ impl Kvorum {
             };
             if !error.temporary() || Instant::now() + backoff >= deadline {
                 // These errors say nothing about an earlier attempt that got no reply.
-                let inconclusive = error.temporary() || error.is(&["unauthenticated", "no_space", "unknown_operation"]);
+                let inconclusive = error.temporary()
+                    || error.is(&["unauthenticated", "permission_denied"])
+                    || error.is(&["no_space", "quota_exceeded", "unknown_operation"]);
                 if in_doubt && inconclusive && !error.maybe_applied() {
                     let message = format!("an attempt got no reply, and the last failed with {error}");
                     return Err(Error::new("timeout", message));

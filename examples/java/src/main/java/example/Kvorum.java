@@ -115,7 +115,8 @@ public final class Kvorum {
             } catch (KvorumException e) {
                 if (!e.temporary() || now() + backoff >= deadline) {
                     // These errors say nothing about an earlier attempt that got no reply.
-                    boolean inconclusive = e.temporary() || e.is("unauthenticated", "no_space", "unknown_operation", "closed");
+                    boolean inconclusive = e.temporary() || e.is("unauthenticated", "permission_denied")
+                            || e.is("no_space", "quota_exceeded", "unknown_operation", "closed");
                     if (inDoubt && inconclusive && !e.maybeApplied()) {
                         throw new KvorumException("timeout", "an attempt got no reply, and the last failed with " + e.getMessage());
                     }
