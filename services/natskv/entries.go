@@ -35,6 +35,9 @@ func (r *request) write(subject string, header, data []byte) error {
 	if w.Rollup {
 		filter, ok := keymap.ParseFilter(w.Bucket, subject)
 		if ok && !filter.Single() {
+			if w.Request.ExpectedRevision != nil { // JetStream compares all matching keys, but the store only the marker's.
+				return jsapi.BadRequest.Unsupported("an expected revision in a purge with wildcards")
+			}
 			// The store authorizes the purge only after the marker, which watchers would see even if the purge is refused.
 			// Asking the store first would let later writes overtake the marker, and the purge would then remove them.
 			key, end := filter.Range()

@@ -219,7 +219,9 @@ func (d *differential) wildcardPurge() {
 			must.Get(kv.PutString(s.ctx, key, "v"))
 		}
 		must.OK(d.t, kv.Delete(s.ctx, "jobs.b"))
-		var got []string
+		// The condition does not hold for the matching keys, so this purge must remove nothing.
+		_, refusal := ask(d.t, s.js.Conn(), message("$KV.rollup.jobs.*", "", "KV-Operation", "PURGE", "Nats-Rollup", "sub", "Nats-Expected-Last-Subject-Sequence", "0"))
+		got := []string{fmt.Sprint(refusal != "", must.Get(kv.Keys(s.ctx)))}
 		for _, pattern := range []string{"jobs.*", "jobs.>"} {
 			_, failure := ask(d.t, s.js.Conn(), message("$KV.rollup."+pattern, "", "KV-Operation", "PURGE", "Nats-Rollup", "sub"))
 			got = append(got, fmt.Sprint(failure, must.Get(kv.Keys(s.ctx)), must.Get(kv.Status(s.ctx)).Values()))
