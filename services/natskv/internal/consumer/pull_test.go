@@ -117,6 +117,19 @@ func TestUnacknowledgedEntriesAreSentAgain(t *testing.T) {
 	})
 }
 
+func TestEntryIsNotSentAgainWithoutPermission(t *testing.T) {
+	withNode(t, func(t *testing.T, n *fakeNode) {
+		n.put("secret=1")
+		// Without values, a second delivery reads nothing from the store, which would refuse it too.
+		must.Get(n.create("p", jsapi.ConsumerConfig{AckPolicy: jsapi.AckExplicit, AckWait: auditEvery / 4, HeadersOnly: true}))
+		n.pull("p", "9")
+		n.expect("secret@2/0")
+		n.change(func() { n.denied = true })
+		time.Sleep(auditEvery / 2) // the entry is overdue before an audit can end the consumer
+		n.expect("permission_denied: denied")
+	})
+}
+
 func TestMaxAckPendingCountsOnlyEntriesThatExist(t *testing.T) {
 	withNode(t, func(t *testing.T, n *fakeNode) {
 		n.put("a=1")

@@ -240,6 +240,20 @@ func TestMerge(t *testing.T) {
 	}
 }
 
+func TestMergePrefersTrustedAndNewerReports(t *testing.T) {
+	sample := func(user string, trusted bool, age time.Duration) Sample {
+		ask := &kvpb.GatewayRequest{Id: "g.etcd", Connections: []*kvpb.ConnectionUsage{{Id: "g.etcd:1", User: user}}}
+		return Sample{Gateways: []report{{Report: ask, Trusted: trusted, Age: age}}}
+	}
+	best, older, untrusted := sample("best", true, time.Second), sample("older", true, 2*time.Second), sample("untrusted", false, 0)
+	for _, samples := range [][]Sample{{best, older, untrusted}, {untrusted, older, best}} {
+		got := newFixture(nil).Merge(&kvpb.ClientsRequest{}, samples).Connections
+		if len(got) != 1 || got[0].User != "best" {
+			t.Errorf("the connections are %v, want only that of the newest trusted report", got)
+		}
+	}
+}
+
 func TestGatewayReports(t *testing.T) {
 	f := newFixture(nil)
 	report := func(id string) *kvpb.GatewayRequest {

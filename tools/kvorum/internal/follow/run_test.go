@@ -88,6 +88,11 @@ func TestHoleInTheJournalEndsTheBackup(t *testing.T) {
 	})
 }
 
+func TestAnswerOfAnotherClusterIsRefused(t *testing.T) {
+	r := &recorder{cluster: &fakeCluster{uid: "second"}, uid: "first"}
+	expectError(t, must.Err(r.ask(t.Context(), &kvpb.BackupRequest{WithoutKeys: true})), "belongs to another cluster")
+}
+
 func TestLeasesAreFetchedWithoutAJournal(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *fakeCluster) {
 		c.nextEntry = 0
