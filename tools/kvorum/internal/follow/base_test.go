@@ -3,6 +3,7 @@ package follow
 import (
 	"context"
 	"errors"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,4 +50,19 @@ func TestFailedBaseIsNotRepeatedAtOnce(t *testing.T) {
 			t.Error("it is never due again")
 		}
 	})
+}
+
+// A chain that began with such a base would lack the journal entries between the old chain and the base.
+func TestBaseAheadOfTheJournalIsDropped(t *testing.T) {
+	r := &recorder{dest: overdue{}, baseDue: true, health: &health{}, stderr: io.Discard}
+	var verdict error
+	r.save = func(_ context.Context, b Base) (backup.Summary, error) {
+		written := backup.Summary{NextEntry: b.At.NextEntry + 1}
+		verdict = b.Check(&written)
+		return written, verdict
+	}
+	err := r.writeBase(t.Context())
+	if !errors.Is(verdict, errBaseTooNew) || err != nil || r.baseDue || r.gap {
+		t.Errorf("the check returned %v and writeBase %v, with baseDue %t and gap %t", verdict, err, r.baseDue, r.gap)
+	}
 }
