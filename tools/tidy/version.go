@@ -16,6 +16,7 @@ var versionCopies = map[string]string{
 	"deploy/Dockerfile":                  "image.version=${VERSION:-%s}",
 	"deploy/kubernetes/chart/Chart.yaml": "\nversion: %[1]s\nappVersion: %[1]s\n",
 	"libs/typescript/package.json":       "\n  \"version\": \"%s\",\n",
+	"libs/typescript/package-lock.json":  "\n  \"version\": \"%s\",\n",
 	"libs/python/pyproject.toml":         "\nversion = \"%s\"\n",
 }
 
