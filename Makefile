@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-failover bench-neighbours bench-clients bench-quick
+.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-zones bench-failover bench-neighbours bench-clients bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -126,20 +126,20 @@ race: ## unit tests and real clusters with the race detector; needs a C compiler
 
 # ROWS are patterns, for example put/* or watch-*, REPEAT is how often all of it,
 # FLAGS are more of tools/bench's (go run . --help), for example
-# make bench FLAGS='--markdown ../../docs/benchmarks/performance.md --goals GOALS.md', or
+# make bench ROWS=put/64 FLAGS='--profiles ../../bin/bench/profiles' for CPU profiles, or
 # make bench-quick FLAGS='--record recorded.json' after a change that is meant to
 # move the ratios.
 ROWS   ?=
 REPEAT ?= 3
 FLAGS  ?=
-# The rows that run once more for CPU profiles, which are kept in bin/bench/profiles.
-PROFILED := put/1,put/64,put/256,compare-and-put/64,get/64,get/256,sustained-*,watch-latency/1,watch-create/10000,kubernetes,idle,idle-nodes
-RESULTS  := ../../bin/bench
+RESULTS := ../../bin/bench
+PAGES   := ../../docs/benchmarks
 
-bench: ## beside etcd and JetStream, in 47 minutes with REPEAT=1 (make bench ROWS='put/*,get/*' REPEAT=1)
+bench bench-backup: REPEAT = 1
+bench: ## beside etcd and JetStream, in docs/benchmarks/performance.md, in 22 minutes (make bench ROWS='put/*,get/*' REPEAT=3)
 	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . $(if $(ROWS),--rows '$(ROWS)',--profiles $(RESULTS)/profiles --profile-rows $(PROFILED)) \
-		--repeat $(REPEAT) --json $(RESULTS)/report.json --markdown $(RESULTS)/performance.md $(FLAGS)
+	cd tools/bench && GOWORK=off go run . --repeat $(REPEAT) --json $(RESULTS)/report.json \
+		$(if $(ROWS),--rows '$(ROWS)' --markdown $(RESULTS)/performance.md,--markdown $(PAGES)/performance.md --goals GOALS.md) $(FLAGS)
 
 GATEWAY_ROWS := put/1,put/64,compare-and-put/64,get/64,get-serializable/64,txn-4/64,range-100/64,watch-latency/1,watch-*/100,watch-create/1000,lease-keepalive/64,kubernetes
 
@@ -157,10 +157,10 @@ bench-nats-kv: ## the same NATS KeyValue client against Kvorum and JetStream
 
 KEYS ?= 1000000
 
-bench-backup: ## backup, restore and disk space beside etcd, for a million keys (make bench-backup KEYS=10000000 REPEAT=1)
+bench-backup: ## backup, restore and disk space beside etcd, for a million keys, in docs/benchmarks/backup.md, in 4 minutes (KEYS=10000000)
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run . --rows 'backup/*' --systems kvorum,etcd --keys $(KEYS) --aging 0 --time 10s --quiet 10s \
-		--row-timeout 1h --repeat $(REPEAT) --json $(RESULTS)/backup.json --markdown $(RESULTS)/backup.md $(FLAGS)
+		--row-timeout 1h --repeat $(REPEAT) --json $(RESULTS)/backup.json --markdown $(if $(filter 1000000,$(KEYS)),$(PAGES),$(RESULTS))/backup.md $(FLAGS)
 
 GB ?= 20
 
@@ -171,38 +171,43 @@ bench-large: build ## a store of 20 GB under load: joins, maintenance, a backup,
 
 SYSTEMS ?= kvorum,etcd
 
+CURVE_ROWS := curve-clients/*,curve-values/*,curve-keys/*,curve-nodes/*
+
 bench-curves: REPEAT = 1
-bench-curves: ## charts beside etcd, in docs/benchmarks/curves.md, in 12 minutes (make bench-curves REPEAT=3)
+bench-curves: ## charts beside etcd, in docs/benchmarks/curves.md, in 10 minutes (make bench-curves REPEAT=3)
 	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),curve-*)' --systems $(SYSTEMS) --keys 10000 --time 4s --quiet 2s \
-		--repeat $(REPEAT) --json $(RESULTS)/curves.json --charts ../../docs/benchmarks --markdown ../../docs/benchmarks/curves.md $(FLAGS)
+	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(CURVE_ROWS))' --systems $(SYSTEMS) --keys 10000 --time 4s --quiet 2s \
+		--repeat $(REPEAT) --json $(RESULTS)/curves.json --charts $(PAGES) --markdown $(PAGES)/curves.md $(FLAGS)
 
-bench-latency bench-tail: SYSTEMS = kvorum,kvorum-zones,etcd
+# Lone requests and 100, 1,000 and 10,000 per second. bench-tail has the distance of 2 ms.
+LATENCY_ROWS := latency-*/0.5ms/all/[l1]*,latency-*/30ms/*/[l1]*
+
+bench-latency bench-tail: SYSTEMS = kvorum-zones,etcd
 bench-latency: REPEAT = 1
-bench-latency: ## random arrivals at simulated distances beside etcd, in docs/benchmarks/latency.md, in 25 minutes (FLAGS='--traces DIR')
+bench-latency: ## random arrivals at simulated distances beside etcd, in docs/benchmarks/latency.md, in 6 minutes (FLAGS='--traces DIR')
 	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),latency-*)' --systems $(SYSTEMS) --keys 10000 --quiet 2s \
-		--repeat $(REPEAT) --json $(RESULTS)/latency.json --charts ../../docs/benchmarks --markdown ../../docs/benchmarks/latency.md $(FLAGS)
+	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(LATENCY_ROWS))' --systems $(SYSTEMS) --keys 10000 --quiet 2s \
+		--repeat $(REPEAT) --json $(RESULTS)/latency.json --charts $(PAGES) --markdown $(PAGES)/latency.md $(FLAGS)
 
-TAIL_ROWS := latency-*/2ms/all/300,latency-*/2ms/all/1000,latency-*/2ms/all/3000
-
-bench-tail: ## p99 at a distance of 2 ms beside etcd, as the median of three runs of 30 s, in 55 minutes
-	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(TAIL_ROWS))' --systems $(SYSTEMS) --keys 10000 --time 30s \
-		--repeat $(REPEAT) --json $(RESULTS)/tail.json --markdown $(RESULTS)/tail.md $(FLAGS)
+# The target bench-NAME measures the section NAME of docs/benchmarks/README.md and replaces it.
+# All its figures and goals are in bin/bench/NAME.md.
+SECTION       = $(@:bench-%=%)
+BENCH_SECTION = mkdir -p bin/bench && cd tools/bench && GOWORK=off go run . --section $(SECTION) --summary $(PAGES)/README.md \
+	$(if $(ROWS),--rows '$(ROWS)') --systems $(SYSTEMS) --repeat $(REPEAT) --json $(RESULTS)/$(SECTION).json --markdown $(RESULTS)/$(SECTION).md
 
 bench-connections: SYSTEMS = stock,gateway-inside,etcd
-bench-connections: ## stock clients with 8 to 1,000 connections beside etcd and bare NATS (FLAGS='--baseline DIR' adds another release)
-	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),*connections*)' --systems $(SYSTEMS) --time 15s \
-		--repeat $(REPEAT) --json $(RESULTS)/connections.json --markdown $(RESULTS)/connections.md $(FLAGS)
+bench-connections: ## stock clients with up to 1,000 connections beside etcd and bare NATS, in 13 minutes (FLAGS='--baseline DIR' adds another release)
+	$(BENCH_SECTION) --time 8s $(FLAGS)
 
-FAILOVER_ROWS := failover-graceful,failover-kill,failover-hang,failover-isolate
+bench-tail: ## p50 and p99 at a distance of 2 ms beside etcd, as the median of three runs of 30 s, in 34 minutes
+	$(BENCH_SECTION) --keys 10000 --time 30s $(FLAGS)
 
-bench-failover: ## what writers see of a stopped, killed, hung or isolated leader, beside etcd
-	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(FAILOVER_ROWS))' --systems $(SYSTEMS) --keys 10000 \
-		--repeat $(REPEAT) --json $(RESULTS)/failover.json --markdown $(RESULTS)/failover.md $(FLAGS)
+bench-zones: SYSTEMS = kvorum-zones,kvorum,etcd
+bench-zones: ## put to watcher at a distance of 30 ms, with and without a fan-out per zone, beside etcd, in 4 minutes
+	$(BENCH_SECTION) --keys 10000 --aging 0 --time 5s $(FLAGS)
+
+bench-failover: ## what writers see of a stopped, killed, hung or isolated leader, beside etcd, in 5 minutes
+	$(BENCH_SECTION) --keys 10000 $(FLAGS)
 
 bench-neighbours: ## a quiet client beside misbehaving ones, also on etcd, in docs/benchmarks/neighbours.md, in 4 minutes (ROWS='large*')
 	cd tools/bench && GOWORK=off go run . neighbours --systems $(SYSTEMS) \

@@ -29,6 +29,14 @@
 // unchanged, their clients, github.com/HdrHistogram/hdrhistogram-go for
 // latencies, and gonum.org/v1/plot for charts.
 //
+// # The summary
+//
+// docs/benchmarks/README.md has one generated section for each of the targets bench-connections,
+// bench-tail, bench-zones and bench-failover. --section NAME measures the rows of a section, and --summary PAGE
+// then replaces its chart and table. To write a section again without measuring:
+//
+//	go run . --from ../../bin/bench/tail.json --section tail --summary ../../docs/benchmarks/README.md
+//
 // # Packages
 //
 // This package has the rows, the order in which they run, and the report. The
@@ -145,10 +153,11 @@
 //   - failover-graceful, -kill, -hang: the leader is stopped under 16 writers
 //     whose calls wait for up to 10 s. The result is what they see: the longest
 //     gap between acknowledged writes, for all writers and for the worst
-//     client, errors, and the longest call.
+//     client, errors, and the longest call. Probes show when the cluster accepts
+//     writes again: a new put is sent every 5 ms, without waiting for earlier ones.
 //   - failover-isolate: the same when the relay drops all traffic between the leader
 //     and the other servers. The leader keeps running, and its clients still reach it.
-//   - failover-replace: the same for the time in which all three members are
+//   - failover-replace: the same, without probes, for the time in which all three members are
 //     replaced while they run, one after the other, the leader first. A new one
 //     joins at a new address, copies the data and gets a vote; then an old one
 //     is removed. For etcd these are the steps of its documentation, and its

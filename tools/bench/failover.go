@@ -23,6 +23,8 @@ type failedOver struct {
 	Call float64 `json:"callMillis"`
 	// Stuck is how many clients waited for more than a second longer than Gap.
 	Stuck int64 `json:"stuck"`
+	// ProbeGap is the longest time between two acknowledged probes, in the rows that have them.
+	ProbeGap float64 `json:"probeGapMillis,omitempty"`
 }
 
 const (
@@ -181,20 +183,16 @@ func (w *writers) since(ctx context.Context, began time.Time) (r result) {
 	return r
 }
 
-func (b *bench) failover(ctx context.Context, s drivers.System, signal syscall.Signal) (r result, err error) {
-	i, err := s.Leader(ctx)
+func (b *bench) failover(ctx context.Context, s drivers.System, signal syscall.Signal) (result, error) {
+	var leader *procs.Proc
+	r, err := b.disturb(ctx, s, func(i int) {
+		leader = s.Servers().Procs[i]
+		_ = leader.Signal(signal)
+	})
 	if err != nil {
 		return r, err
 	}
-	leader := s.Servers().Procs[i]
-	w, err := b.startWriters(ctx, s, drivers.Movable)
-	if err != nil {
-		return r, err
-	}
-	defer w.stop()
-	began := time.Now()
-	_ = leader.Signal(signal)
-	return w.since(ctx, began), restore(ctx, s, leader, signal)
+	return r, restore(ctx, s, leader, signal)
 }
 
 // restore has an ended leader run again, and waits for all.

@@ -120,6 +120,7 @@ var (
 	repeated      = watchOf(func(w *watched) float64 { return float64(w.Repeated) })
 	gapMillis     = failoverOf(func(f *failedOver) float64 { return f.Gap })
 	clientGap     = failoverOf(func(f *failedOver) float64 { return f.ClientGap })
+	probeGap      = failoverOf(func(f *failedOver) float64 { return f.ProbeGap })
 	callMillis    = failoverOf(func(f *failedOver) float64 { return f.Call })
 	stuck         = failoverOf(func(f *failedOver) float64 { return float64(f.Stuck) })
 	restartTime   = loadOf(func(l *loaded) float64 { return stats.FigureOf(l.Restarts).Median })
@@ -195,7 +196,7 @@ func groups() []tableOf {
 		}},
 		{"Leader failover", []string{"failover-"}, []column{
 			spread("longest gap ms", gapMillis), spread("worst client's gap ms", clientGap), median("longest call ms", callMillis),
-			median("clients stuck", stuck), spread("errors", errorsOf), times("gap : etcd", gapMillis),
+			median("clients stuck", stuck), spread("errors", errorsOf), times("gap : etcd", gapMillis), taken("probes' longest gap ms", probeGap),
 		}},
 		{"Writes beside one command of many keys", []string{"hold-"}, []column{
 			spread("longest gap ms", gapMillis), median("errors", errorsOf), times("gap : etcd", gapMillis),

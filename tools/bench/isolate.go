@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	"time"
+	"errors"
 
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 )
@@ -15,16 +15,6 @@ func isolateRow() row {
 }
 
 func (b *bench) isolate(ctx context.Context, s drivers.System) (result, error) {
-	w, err := b.startWriters(ctx, s, drivers.Movable)
-	if err != nil {
-		return result{}, err
-	}
-	defer w.stop()
-	leader, err := s.Leader(ctx)
-	if err != nil {
-		return result{}, err
-	}
-	began := time.Now()
-	b.relay.Isolate(leader)
-	return w.since(ctx, began), b.relay.CheckBypass()
+	r, err := b.disturb(ctx, s, b.relay.Isolate)
+	return r, errors.Join(err, b.relay.CheckBypass())
 }

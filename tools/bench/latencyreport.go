@@ -128,19 +128,24 @@ func (r *report) saveLatencyCharts(dir string) error {
 	return nil
 }
 
-// latencyGoals returns the goals of each operation. Each is compared with the operation's worst row.
+// latencyGoals returns the goals of each operation, for the recommended layout with a fan-out per zone. Each is
+// compared with the operation's worst row.
 func latencyGoals() (all []goal) {
 	for _, op := range latencyOps {
 		name := "random arrivals, " + op + ": "
-		for _, p := range latencyPanels {
-			all = append(all, goal{name + "worst " + strings.TrimSuffix(p.head, " ms"), "x etcd", false, 1, worstAgainstEtcd("kvorum", op, p.of)})
+		medianBound := 1.0
+		if op == "watch" {
+			medianBound = 1.1 // an event passes through the fan-out
 		}
-		all = append(all, goal{name + "worst p50 up to 1,000/s", "x a lone request", false, 1.2, worstLatency("kvorum", op, func(r *report, x latencyRow) (stats.Figure, bool) {
-			f, ok := ratio(r.Results[x.name]["kvorum"], r.Results[strings.TrimSuffix(x.name, x.load)+"lone"]["kvorum"], result.p50)
-			return f, ok && x.rate <= 1000
-		})})
+		all = append(all,
+			goal{name + "worst p50", "x etcd", false, medianBound, worstAgainstEtcd(drivers.Zoned, op, result.p50)},
+			goal{name + "worst p99", "x etcd", false, 1, worstAgainstEtcd(drivers.Zoned, op, p99)},
+			goal{name + "worst p50 up to 1,000/s", "x a lone request", false, 1.2, worstLatency(drivers.Zoned, op, func(r *report, x latencyRow) (stats.Figure, bool) {
+				f, ok := ratio(r.Results[x.name][drivers.Zoned], r.Results[strings.TrimSuffix(x.name, x.load)+"lone"][drivers.Zoned], result.p50)
+				return f, ok && x.rate <= 1000
+			})})
 	}
-	return append(all, goal{"random arrivals, watch with a fan-out per zone: worst p50", "x etcd", false, 1.1, worstAgainstEtcd(drivers.Zoned, "watch", result.p50)})
+	return all
 }
 
 // worstAgainstEtcd finds a system's highest ratio to etcd among the rows of an operation.

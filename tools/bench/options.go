@@ -31,6 +31,7 @@ type options struct {
 	dir, bin, from, with    string
 	json, markdown, charts  string
 	goals                   string
+	section, summary        string
 	curves                  map[string]*[]int // their values, by name
 	compare, record         string
 	profiles                string
@@ -40,26 +41,24 @@ type options struct {
 }
 
 // usual are the rows of a run that names none, with the systems that they are
-// for: together they hold every goal and end in a bounded time. The rest of
-// JetStream's rows says little and takes long. Those that are measured once are
+// for. Together with the summary's sections and the latency rows they hold every goal, and they end in a bounded
+// time. The rest of JetStream's rows says little and takes long. Those that are measured once are
 // so in the first repeat only.
 var usual = []usualRows{
 	{rows: "limit-sync limit-request/1 limit-request/64 limit-request/256 limit-fanout/100 limit-fanout/1000 limit-fanout/10000"},
-	{rows: "put/1 put/64 compare-and-put/64 get/64"},
-	{rows: "put/256 get-serializable/64", systems: []string{"kvorum", "etcd", "js-always", "js-default"}},
+	{rows: "put/64 compare-and-put/64 get/64", systems: []string{"kvorum", "gateway", "gateway-inside", "nats-kv", "etcd", "js-always"}},
+	{rows: "put/64 put/256", systems: []string{"js-default"}},
+	{rows: "put/1 put/256 get-serializable/64", systems: []string{"kvorum", "etcd", "js-always"}},
 	{rows: "get/1 get/256 range-100/64 txn-4/64 watch-create/10000", systems: []string{"kvorum", "etcd"}},
-	{rows: "watch-latency/1", systems: []string{"kvorum", "gateway", "gateway-inside", "etcd", "js-always"}},
+	{rows: "watch-latency/1", systems: []string{"kvorum", "gateway-inside", "etcd", "js-always"}},
 	{rows: "kubernetes", systems: []string{"gateway", "gateway-inside", "etcd"}},
-	{rows: "sustained-put/64 sustained-get/64", systems: []string{"kvorum", "stock", "gateway-inside", "etcd"}, once: true},
-	{rows: "latency-*/all/lone latency-*/all/*00 latency-*/2ms/leader/* latency-*/sustained", systems: []string{"kvorum", "etcd"}, once: true},
-	{rows: "latency-watch/*/all/300", systems: []string{drivers.Zoned}, once: true},
-	{rows: "limit-connections/* connections-*", systems: []string{limitSystem, "stock", "gateway-inside", "etcd"}, once: true},
+	{rows: "sustained-put/64 sustained-get/64 failover-replace", systems: []string{"kvorum", "etcd"}, once: true},
 	{rows: "aged-*", systems: []string{"gateway-inside", "etcd"}, once: true},
 	{rows: "idle idle-nodes lease-* sustained-put-4k/64 keys-*", systems: []string{"kvorum", "etcd"}, once: true},
 	// JetStream stops at 1000 watchers by default.
 	{rows: "watch-max/1000 watch-max/10000 watch-latency/10000 watch-create/100000", systems: []string{"kvorum", "etcd"}, once: true},
 	{rows: "watch-max/1000", systems: []string{"nats-kv"}, once: true},
-	{rows: "watch-max/100 failover-*", systems: []string{"kvorum", "etcd", "js-always"}, once: true},
+	{rows: "watch-max/100", systems: []string{"kvorum", "etcd", "js-always"}, once: true},
 	{rows: "scale-direct/100000", systems: []string{"kvorum"}, once: true},
 }
 
@@ -99,6 +98,8 @@ func flags(args []string) (o options, err error) {
 	f.StringVar(&o.json, "json", "", "file for all measurements as JSON")
 	f.StringVar(&o.markdown, "markdown", "", "page to write the report into; what is written above it by hand stays")
 	f.StringVar(&o.goals, "goals", "", "with --markdown: a separate page for the goals")
+	f.StringVar(&o.section, "section", "", "section of the summary whose rows replace the usual choice: connections, tail, zones or failover")
+	f.StringVar(&o.summary, "summary", "", "with --section: the page in which to replace that section's chart and table")
 	f.StringVar(&o.charts, "charts", "", "folder for the charts of the curve and latency rows, as curves-NAME.svg and latency-NAME.svg")
 	o.curves = map[string]*[]int{}
 	for _, c := range curves {
@@ -165,6 +166,10 @@ func (o options) check() error {
 		return fmt.Errorf("--objects %d: must be at least %d, one for each caller", o.objects, kubernetesCallers)
 	case o.valueBytes < 8 || o.valueBytes > 15_000:
 		return fmt.Errorf("--value-bytes %d: must be from 8, which a time takes, to 15000, of which 100 fit in a transaction", o.valueBytes)
+	case o.section != "" && sectionNamed(o.section) == nil:
+		return fmt.Errorf("--section %s: must be connections, tail, zones or failover", o.section)
+	case o.summary != "" && o.section == "":
+		return errors.New("--summary needs --section")
 	case len(o.systems) == 0:
 		return errors.New("--systems is empty")
 	}
@@ -206,7 +211,11 @@ func (o options) wanted(row, system string, repeat int) bool {
 	if o.rows != nil {
 		return pattern.MatchesAny(o.rows, row)
 	}
-	return slices.ContainsFunc(usual, func(u usualRows) bool {
+	choice := usual
+	if o.section != "" {
+		choice = sectionNamed(o.section).rows
+	}
+	return slices.ContainsFunc(choice, func(u usualRows) bool {
 		return pattern.MatchesAny(strings.Fields(u.rows), row) && (u.systems == nil || slices.Contains(u.systems, system)) && (repeat == 0 || !u.once)
 	})
 }

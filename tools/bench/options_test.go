@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,6 +36,8 @@ func TestWrongInput(t *testing.T) {
 		{"--connections 8/4x", "--connections 8/4x"},
 		{"--connections 20000/1", "--connections 20000/1"},
 		{"--baseline testdata/none", "--baseline: stat testdata/none/kvorum"},
+		{"--section speed", "--section speed: must be"},
+		{"--summary README.md", "--summary needs --section"},
 		{"put/64", "no flags: put/64"},
 	} {
 		if _, err := flags(strings.Fields(x.args)); err == nil || !strings.Contains(err.Error(), x.want) {
@@ -43,14 +46,20 @@ func TestWrongInput(t *testing.T) {
 	}
 }
 
-// TestUsualRows: a run that names no rows measures every goal, and names none
-// that there is not.
+// TestUsualRows: the usual rows and the summary's sections together measure every goal, but no row twice.
+// The goals that compare with a lone request belong to make bench-latency.
 func TestUsualRows(t *testing.T) {
 	o, err := flags(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, u := range usual {
+	runs, choices := []options{o}, usual
+	for _, s := range sections {
+		run := o
+		run.section = s.name
+		runs, choices = append(runs, run), slices.Concat(choices, s.rows)
+	}
+	for _, u := range choices {
 		if err := o.checkPatterns("usual", strings.Fields(u.rows)); err != nil {
 			t.Error(err)
 		}
@@ -58,15 +67,20 @@ func TestUsualRows(t *testing.T) {
 	r := &report{Systems: o.systems}
 	for _, row := range o.names() {
 		for _, system := range append([]string{limitSystem}, drivers.Names...) {
-			if o.wanted(row, system, 0) {
-				res := result{Ops: 1, Elapsed: 1, Latency: stats.Latency{P50: 1, P99: 1}, Usage: procs.Usage{CPUSeconds: 1, Written: 1, NodeAnonymous: 1}}
-				r.Rows = append(r.Rows, row)
-				r.add(row, system, res)
+			for _, run := range runs {
+				if run.wanted(row, system, 0) {
+					res := result{Ops: 1, Elapsed: 1, Latency: stats.Latency{P50: 1, P99: 1}, Usage: procs.Usage{CPUSeconds: 1, Written: 1, NodeAnonymous: 1}}
+					r.Rows = append(r.Rows, row)
+					r.add(row, system, res)
+				}
 			}
 		}
 	}
+	if r.repeats() != 1 {
+		t.Error("a row is measured by more than one run")
+	}
 	for _, line := range goalGrid(r)[1:] {
-		if line[2] == "not measured" && !strings.HasPrefix(line[0], "keys-10000000") {
+		if line[2] == "not measured" && !strings.HasPrefix(line[0], "keys-10000000") && line[3] != "x a lone request" {
 			t.Errorf("%s, %s: not measured", line[0], line[3])
 		}
 	}

@@ -107,12 +107,7 @@ func (r *report) savePage(path string, tables []table) error {
 		if _, err := os.Stat(filepath.Join(filepath.Dir(path), picture)); picture != "" && err == nil {
 			fmt.Fprintf(&w, "![%s: the figures of this table as charts](%s)\n\n", title, picture)
 		}
-		for i, line := range grid {
-			fmt.Fprintf(&w, "| %s |\n", strings.Join(line, " | "))
-			if i == 0 {
-				fmt.Fprintf(&w, "|%s\n", strings.Repeat("---|", len(line)))
-			}
-		}
+		writeTable(&w, grid)
 	}
 	for _, t := range tables {
 		if grid := t.grid(r); grid != nil {

@@ -47,6 +47,9 @@ func run(ctx context.Context, o options) error {
 	if o.markdown != "" {
 		err = errors.Join(err, rep.saveMarkdown(o.markdown, o.goals))
 	}
+	if o.summary != "" {
+		err = errors.Join(err, rep.saveSection(o.summary, sectionNamed(o.section)))
+	}
 	if o.compare != "" {
 		err = errors.Join(err, compare(os.Stdout, o.compare, rep))
 	}

@@ -15,7 +15,7 @@ const (
 	sustainedLargeBytes = 4 << 10
 )
 
-// sustainedRows are the headline rows: 64 clients for a long time.
+// sustainedRows have 64 clients for a long time.
 func sustainedRows() []row {
 	long := func(k drivers.Kind, value []byte) func(context.Context, *bench, drivers.System) (result, error) {
 		return func(ctx context.Context, b *bench, s drivers.System) (result, error) {
@@ -34,16 +34,12 @@ func sustainedRows() []row {
 	}
 }
 
-// sustainedGoals returns the throughput goals of each kind of client, and the goals for disk writes and memory.
+// sustainedGoals returns the Go client's goals for throughput, disk writes and memory. connectionGoals has those of
+// the other clients.
 func sustainedGoals() (all []goal) {
-	for _, c := range []struct {
-		name, system string
-		factor       float64
-	}{{"Go client", "kvorum", 3}, {"stock NATS client", "stock", 3}, {"etcd's client", "gateway-inside", 1.5}} {
-		for _, op := range []string{"put", "get"} {
-			row := "sustained-" + op + "/64"
-			all = append(all, goal{"sustained " + op + ", " + c.name, "x etcd", true, c.factor, between(c.system, row, "etcd", row, result.perSecond)})
-		}
+	for _, op := range []string{"put", "get"} {
+		row := "sustained-" + op + "/64"
+		all = append(all, goal{"sustained " + op + ", Go client", "x etcd", true, 3, against(row, row, "etcd", result.perSecond)})
 	}
 	const small, large = "sustained-put/64", "sustained-put-4k/64"
 	return append(all,

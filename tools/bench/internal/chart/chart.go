@@ -1,4 +1,4 @@
-// Package chart draws the benchmark's line charts as SVG files, with gonum.org/v1/plot.
+// Package chart draws the benchmark's line and bar charts as SVG files, with gonum.org/v1/plot.
 package chart
 
 import (
@@ -62,8 +62,8 @@ var styles = []struct {
 	dashes []vg.Length
 	mark   draw.GlyphDrawer
 }{
-	{color.RGBA{0x09, 0x69, 0xda, 0xff}, nil, draw.CircleGlyph{}},
-	{color.RGBA{0xbc, 0x4c, 0x00, 0xff}, []vg.Length{5, 3}, draw.SquareGlyph{}},
+	{Blue, nil, draw.CircleGlyph{}},
+	{Orange, []vg.Length{5, 3}, draw.SquareGlyph{}},
 	{color.RGBA{0x1a, 0x7f, 0x37, 0xff}, []vg.Length{1.5, 2}, draw.PyramidGlyph{}},
 }
 
@@ -73,11 +73,7 @@ var textFont = font.Font{Typeface: "Liberation", Variant: "Sans", Size: 10}
 // in the same order, because they share the legend.
 func Save(path, title string, charts []Chart) error {
 	rows := (len(charts) + columns - 1) / columns
-	canvas := vgsvg.New(columns*chartWidth, vg.Length(legendHeight+rows*chartHeight))
-	picture := draw.New(canvas)
-	// The background is opaque, so that the texts can also be read on a dark page.
-	picture.SetColor(color.White)
-	picture.Fill(picture.Path())
+	canvas, picture := newPicture(columns*chartWidth, vg.Length(legendHeight+rows*chartHeight))
 	drawLegend(picture, charts)
 	grid := draw.Tiles{Rows: rows, Cols: columns, PadTop: legendHeight + padding, PadBottom: padding, PadLeft: padding, PadRight: padding, PadX: 2 * padding, PadY: 2 * padding}
 	for i, c := range charts {
@@ -90,6 +86,19 @@ func Save(path, title string, charts []Chart) error {
 		}
 		p.Draw(grid.At(picture, i%columns, i/columns))
 	}
+	return savePicture(path, title, canvas)
+}
+
+// newPicture returns a white canvas. The background is opaque, so that the texts can also be read on a dark page.
+func newPicture(width, height vg.Length) (*vgsvg.Canvas, draw.Canvas) {
+	canvas := vgsvg.New(width, height)
+	picture := draw.New(canvas)
+	picture.SetColor(color.White)
+	picture.Fill(picture.Path())
+	return canvas, picture
+}
+
+func savePicture(path, title string, canvas *vgsvg.Canvas) error {
 	var svg strings.Builder
 	if _, err := canvas.WriteTo(&svg); err != nil {
 		return err

@@ -1,0 +1,142 @@
+package main
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
+	"github.com/kvorum/kvorum/tools/bench/internal/page"
+	"github.com/kvorum/kvorum/tools/bench/internal/stats"
+)
+
+// copyOfSummary returns the path of a copy of the published page, and its text.
+func copyOfSummary(t *testing.T) (path, text string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "README.md")
+	text = fileText(t, "../../docs/benchmarks/README.md")
+	must.OK(t, os.WriteFile(path, []byte(text), 0o644))
+	return path, text
+}
+
+func fileText(t *testing.T, path string) string {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	must.OK(t, err)
+	return string(data)
+}
+
+// sectionReport has three results for each row that a run with --section measures. Each system has its own figures.
+func sectionReport(t *testing.T, name string) *report {
+	t.Helper()
+	o, err := flags([]string{"--section", name})
+	must.OK(t, err)
+	r := &report{Machine: "2 x CPU", Versions: []string{"kvorum-node 1.2.3", "etcd Version: 3.7.3", "nats-server: v2.15.2", "baseline kvorum-node 1.0.0"}}
+	for system, n := range map[string]float64{"etcd": 1, "gateway-inside": 2, "stock": 3, "kvorum": 4, drivers.Zoned: 5, limitSystem: 6} {
+		for _, row := range o.names() {
+			for _, tail := range []float64{10, 30, 20} {
+				if o.wanted(row, system, 0) {
+					r.add(row, system, result{Ops: int64(n * 80_010), Elapsed: 8 * time.Second, Latency: stats.Latency{P50: n, P99: n * tail},
+						Failover: &failedOver{ProbeGap: 100 * n, ClientGap: 1000 * n}})
+				}
+			}
+		}
+	}
+	return r
+}
+
+func TestEachRunReplacesOnlyItsSection(t *testing.T) {
+	for name, wanted := range map[string][]string{
+		"connections": {"| gets, 1,000 clients | 30,000 (3.0×) | 20,000 (2.0×) | 10,000 | 60,000 |", "Medians of 3 runs of 8 s on "},
+		"tail":        {"| put to watcher | 3,000 | 5.00 | 1.00 | 100 (50.0–150) | 20.0 (10.0–30.0) |"},
+		"zones":       {"| clients in all zones | 5.00 | 4.00 | 1.00 |"},
+		"failover":    {"| isolated | Kvorum | 400 | 4,000 | 0 |", "Machine: 2 x CPU. Versions: Kvorum 1.2.3, etcd 3.7.3, nats-server 2.15.2.\n"},
+	} {
+		path, old := copyOfSummary(t)
+		r := sectionReport(t, name)
+		for range 2 {
+			must.OK(t, r.saveSection(path, sectionNamed(name)))
+		}
+		text := fileText(t, path)
+		picture := "summary-" + name + ".svg"
+		for _, want := range append(wanted, "]("+picture+")") {
+			if strings.Count(text, want) != 1 {
+				t.Errorf("%q is not exactly once in:\n%s", want, text)
+			}
+		}
+		begin, end := page.SectionMarkers(name)
+		before, _, _ := strings.Cut(old, begin)
+		_, after, _ := strings.Cut(old, end)
+		if !strings.HasPrefix(text, before) || !strings.HasSuffix(text, after) {
+			t.Errorf("%s changed the rest of the page", name)
+		}
+		if !strings.Contains(fileText(t, filepath.Join(filepath.Dir(path), picture)), ">etcd<") {
+			t.Errorf("%s has no bar for etcd", picture)
+		}
+	}
+}
+
+func TestAnIncompleteRunLeavesTheSummaryUnchanged(t *testing.T) {
+	path, old := copyOfSummary(t)
+	r := sectionReport(t, "failover")
+	delete(r.Results["failover-hang"], "etcd")
+	must.OK(t, r.saveSection(path, sectionNamed("failover")))
+	if fileText(t, path) != old {
+		t.Error("the page has changed")
+	}
+}
+
+func TestAPageWithoutMarkersIsRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "README.md")
+	must.OK(t, os.WriteFile(path, []byte("# Other\n"), 0o644))
+	err := sectionReport(t, "zones").saveSection(path, sectionNamed("zones"))
+	if err == nil || fileText(t, path) != "# Other\n" {
+		t.Errorf("error %v, page %q", err, fileText(t, path))
+	}
+}
+
+// losingSystem never answers the calls that begin while it is down.
+type losingSystem struct {
+	fake
+	down atomic.Bool
+}
+
+func (s *losingSystem) Open(context.Context, int, drivers.Place) (drivers.Session, error) {
+	return &losingSession{down: &s.down}, nil
+}
+
+type losingSession struct {
+	fakeSession
+	down *atomic.Bool
+}
+
+func (s *losingSession) Do(ctx context.Context, _ drivers.Kind, _ int, _ string, _ []byte) error {
+	if s.down.Load() {
+		<-ctx.Done()
+	}
+	wait.Sleep(ctx, 10*time.Millisecond)
+	return ctx.Err()
+}
+
+func TestProbesShowTheOutageWhileWritersWaitForLostCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &losingSystem{}
+		r, err := (&bench{}).disturb(t.Context(), s, func(int) {
+			s.down.Store(true)
+			time.AfterFunc(1500*time.Millisecond, func() { s.down.Store(false) })
+		})
+		must.OK(t, err)
+		// The clock is simulated, so the times are exact.
+		f := r.Failover
+		if f.ProbeGap < 1490 || f.ProbeGap > 1520 || f.Gap < millis(failoverCall) {
+			t.Errorf("%+v, want a gap of 1.5 s for the probes and of 10 s for the writers", *f)
+		}
+	})
+}
