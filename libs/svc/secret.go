@@ -46,7 +46,7 @@ func ReadSecrets(path string) (primary, secondary string, err error) {
 		return "", "", fmt.Errorf("--secret-file %s: %w", path, err)
 	}
 	if info, err := os.Stat(path); err == nil && ownedAndOpen(info) {
-		slog.Warn("other users of this machine can read the secret file: chmod 600 it", "file", path)
+		slog.Warn("other users of this machine can read the secret file: chmod 600 it, or 640 with the group that runs the services", "file", path)
 	}
 	if strings.HasPrefix(primary, developmentPrefix) || strings.HasPrefix(secondary, developmentPrefix) {
 		slog.Warn("using the public development secret: replace it before others can reach the cluster's network", "file", path)
@@ -83,7 +83,14 @@ func checkSecret(secret string) error {
 	return nil
 }
 
+// ownedAndOpen reports whether this user owns a file that others can read. A group other than the
+// user's own was chosen to share the file, as root:kvorum shares it with the services.
 func ownedAndOpen(info fs.FileInfo) bool {
 	st, ok := info.Sys().(*syscall.Stat_t)
-	return ok && int(st.Uid) == os.Geteuid() && info.Mode().Perm()&0o044 != 0
+	if !ok || int(st.Uid) != os.Geteuid() {
+		return false
+	}
+	everybody := info.Mode().Perm()&0o004 != 0
+	defaultGroup := info.Mode().Perm()&0o040 != 0 && int(st.Gid) == os.Getegid()
+	return everybody || defaultGroup
 }

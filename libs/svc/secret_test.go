@@ -1,8 +1,12 @@
 package svc
 
 import (
+	"io/fs"
+	"os"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/fstest"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 )
@@ -23,6 +27,26 @@ func TestReadSecrets(t *testing.T) {
 		primary, secondary, err := ReadSecrets(path)
 		if primary != c.primary || secondary != c.secondary || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%s: %q, %q, %v", name, primary, secondary, err)
+		}
+	}
+}
+
+func TestWarningAboutTheSecretFilesMode(t *testing.T) {
+	user, group := uint32(os.Geteuid()), uint32(os.Getegid())
+	for name, c := range map[string]struct {
+		mode     fs.FileMode
+		uid, gid uint32
+		warned   bool
+	}{
+		"private":                         {0o600, user, group, false},
+		"shared with the services' group": {0o640, user, group + 1, false},
+		"readable by the default group":   {0o640, user, group, true},
+		"readable by everybody":           {0o644, user, group + 1, true},
+		"of another owner":                {0o644, user + 1, group, false},
+	} {
+		files := fstest.MapFS{"secret": {Mode: c.mode, Sys: &syscall.Stat_t{Uid: c.uid, Gid: c.gid}}}
+		if warned := ownedAndOpen(must.Get(files.Stat("secret"))); warned != c.warned {
+			t.Errorf("%s: warned is %v", name, warned)
 		}
 	}
 }
