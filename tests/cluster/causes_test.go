@@ -51,6 +51,9 @@ func TestLostQuorumIsNamed(t *testing.T) {
 				if k := api.KindOf(err); k != api.KindNoLeader && k != api.KindTimeout {
 					break
 				}
+				if strings.Contains(err.Error(), "may have taken effect") && strings.Contains(err.Error(), "not executed") {
+					t.Fatalf("the error contradicts itself: %v", err)
+				}
 				if strings.Contains(err.Error(), "no quorum of nodes is in contact with a leader") {
 					return
 				}

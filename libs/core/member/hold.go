@@ -75,9 +75,11 @@ type holder struct {
 	passed, waits int
 }
 
-// ErrNoLeader is the error of a request that no leader took.
+// ErrNoLeader is the error of a request that no leader took. Clients also quote it as the cause of a
+// timeout, when an earlier attempt may have taken effect. So its text describes the cluster, and says
+// neither that the request had no effect nor that it should be repeated.
 func ErrNoLeader(what string) error {
-	return api.Errorf(api.KindNoLeader, "no quorum of nodes is in contact with a leader, so this %s was not executed: retry, and check `kvorum status` if the error persists", what)
+	return api.Errorf(api.KindNoLeader, "no quorum of nodes is in contact with a leader, so no new %s is accepted: check `kvorum status` if the error persists", what)
 }
 
 // lead carries out a request of the leader's, or keeps it for one.
