@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/nats-io/nats.go"
 
@@ -20,6 +21,12 @@ func refusesLogin(err error) bool {
 func untrusted(err error) bool {
 	var certificate *tls.CertificateVerificationError
 	return errors.As(err, &certificate) || errors.Is(err, nats.ErrSecureConnWanted)
+}
+
+// lacksCertificate reports whether a server requires a client certificate and got none. crypto/tls
+// exports no type for that alert.
+func lacksCertificate(err error) bool {
+	return strings.Contains(err.Error(), "tls: certificate required")
 }
 
 // errLogin is the error of a connection whose credentials were rejected.

@@ -122,6 +122,8 @@ func (s servers) explain(err error) string {
 		kind = errno.Error()
 	case untrusted(err):
 		kind = "the server's certificate is not trusted"
+	case lacksCertificate(err):
+		kind = "tls: certificate required"
 	}
 	return fmt.Sprintf("%s (%s)", kind, escapeHint)
 }

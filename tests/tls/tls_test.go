@@ -56,6 +56,14 @@ func TestClientCertAuth(t *testing.T) {
 			})
 		}
 	}
+	// The command has far more time than the test, so it must give up by itself.
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	caFile := must.TempFile(t, "ca.crt", s.read("ca.crt"))
+	out, err := command(ctx, "kvorum", "get", "/a", "--server", s.URLs[0], "--ca-file", caFile, "--timeout", "24h").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "requires a client certificate") {
+		t.Errorf("kvorum without a certificate: %v: %s", err, out)
+	}
 	s.Until("the health checks", func(ctx context.Context) bool {
 		return s.kvorum(ctx, "status", "--check").Run() == nil && command(ctx, "kvorum-etcd", append(s.Gateways[0].Args(), "--check")...).Run() == nil
 	})
