@@ -6,6 +6,7 @@ package flagvalue
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -36,6 +37,8 @@ func Normalize(f *pflag.Flag, value string) (string, error) {
 		return duration(value), nil
 	case strings.HasSuffix(f.Name, "-bytes"), f.Name == "write-rate", f.Name == "bytes":
 		return size(value)
+	case f.Name == "leader-priority":
+		return decimal(value)
 	case strings.HasSuffix(f.Name, "-file"), strings.HasSuffix(f.Name, "-dir"), slices.Contains(otherPaths, f.Name):
 		return expandHome(value)
 	}
@@ -70,6 +73,16 @@ func size(text string) (string, error) {
 	n, err := userinput.ParseSize(text)
 	if err != nil {
 		return "", err
+	}
+	return strconv.FormatUint(n, 10), nil
+}
+
+// decimal reads 010 as ten, where pflag would read it as octal. Older integer flags keep pflag's
+// syntax, because releases have accepted it.
+func decimal(text string) (string, error) {
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return "", fmt.Errorf("%q: want a decimal number from 0 to %d", text, uint64(math.MaxUint64))
 	}
 	return strconv.FormatUint(n, 10), nil
 }

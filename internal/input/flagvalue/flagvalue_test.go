@@ -13,6 +13,8 @@ import (
 func flags() *pflag.FlagSet {
 	fs := pflag.NewFlagSet("test", pflag.ContinueOnError)
 	fs.Uint64("quota-bytes", 0, "")
+	fs.Uint64("leader-priority", 0, "")
+	fs.Int("limit", 0, "")
 	fs.Duration("interval", 0, "")
 	for _, name := range []string{"compaction-retention", "data-dir", "key-file", "config", "name"} {
 		fs.String(name, "", "")
@@ -36,6 +38,12 @@ func TestParse(t *testing.T) {
 		"quota-bytes=1.5":                  refused,
 		"quota-bytes=-1GB":                 refused,
 		"quota-bytes=99999999PiB":          refused,
+		"leader-priority=010":              "10",
+		"leader-priority=09":               "9",
+		"leader-priority=0":                "0",
+		"leader-priority=0x10":             refused,
+		"leader-priority=-1":               refused,
+		"limit=010":                        "8",
 		"interval=30d":                     "720h0m0s",
 		"interval=1d12h":                   "36h0m0s",
 		"interval=0.5d":                    "12h0m0s",
