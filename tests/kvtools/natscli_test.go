@@ -1,9 +1,7 @@
 package kvtools
 
 import (
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,23 +9,6 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/tests/harness"
 )
-
-const natsCLI = "github.com/nats-io/natscli/nats@v0.5.0"
-
-// buildNATS builds the nats command line, or takes it from KVORUM_TEST_NATS_CLI.
-func buildNATS(t *testing.T) string {
-	if path := os.Getenv("KVORUM_TEST_NATS_CLI"); path != "" {
-		return path
-	}
-	dir := t.TempDir()
-	// With the module cache as the first proxy, only the first build needs a network.
-	env := strings.Split(strings.TrimSpace(string(must.Get(exec.Command("go", "env", "GOMODCACHE", "GOPROXY").Output()))), "\n")
-	proxies := "file://" + strings.Join(env, "/cache/download,")
-	cmd := exec.Command("go", "install", "-trimpath", "-ldflags", "-s -w", natsCLI)
-	cmd.Env = append(os.Environ(), "GOBIN="+dir, "CGO_ENABLED=0", "GOWORK=off", "GOPROXY="+proxies)
-	harness.Output(t, cmd)
-	return filepath.Join(dir, "nats")
-}
 
 // cliSteps are command lines, and regular expressions for their output. A leading ! expects
 // a failure. REV stands for the revision that the last "get" printed.
@@ -69,7 +50,7 @@ func TestNATSCommandLine(t *testing.T) {
 		t.Skip("builds the nats command line")
 	}
 	t.Parallel()
-	program := buildNATS(t)
+	program := harness.NATSCLI(t)
 	onBoth(t, func(t *testing.T, url string, c *harness.Cluster) {
 		ctx, home := bounded(t), t.TempDir()
 		nats := func(line string) *exec.Cmd {

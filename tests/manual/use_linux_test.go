@@ -4,15 +4,22 @@ import (
 	"fmt"
 	"path"
 	"testing"
+
+	"github.com/kvorum/kvorum/tests/harness"
 )
 
 // develop starts a machine with a new development cluster, as the quick start does.
 func develop(t *testing.T, nodes int) *lab {
 	t.Helper()
 	l := newLab(t, "admin")
+	l.startDev(nodes)
+	return l
+}
+
+func (l *lab) startDev(nodes int) {
+	l.t.Helper()
 	l.do(fmt.Sprintf(`(kvorum dev --nodes %d --data-dir ./data >/var/log/dev.log 2>&1 &)
 		until grep -qsx ready /var/log/dev.log; do sleep 0.1; done`, nodes), "admin")
-	return l
 }
 
 func TestQuickStart(t *testing.T) {
@@ -23,12 +30,20 @@ func TestGuides(t *testing.T) {
 	t.Parallel()
 	for _, page := range []string{
 		"concepts/revisions", "concepts/reads", "concepts/watches", "concepts/leases", "concepts/locks", "concepts/retries", "concepts/which-api",
-		"use/database-failover", "use/leader-election", "use/run-once", "use/service-registration", "use/live-configuration",
+		"use/database-failover", "use/leader-election", "use/run-once", "use/service-registration", "use/live-configuration", "use/files",
 	} {
 		t.Run(path.Base(page), func(t *testing.T) {
 			develop(t, 1).open("docs/" + page + ".md").followRest()
 		})
 	}
+}
+
+func TestKeyValueAPI(t *testing.T) {
+	l := newLab(t)
+	l.programs = append(l.programs, harness.NATSCLI(t))
+	l.boot("admin")
+	l.startDev(1)
+	l.open("docs/use/nats-kv.md").followRest()
 }
 
 func TestHistory(t *testing.T) {

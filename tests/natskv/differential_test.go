@@ -21,7 +21,7 @@ import (
 var differentialSeeds = flag.Uint64("differential-seeds", 8, "how many random sequences TestSameAsJetStream runs")
 
 // Random sequences of operations, through both KeyValue APIs of nats.go, have the same results on
-// Kvorum as on JetStream. Where they avoid or ignore something, docs/use/nats-kv.md lists a difference.
+// Kvorum as on JetStream. Where they avoid or ignore something, docs/reference/nats-kv.md lists a difference.
 func TestSameAsJetStream(t *testing.T) {
 	t.Parallel()
 	c := start(t, harness.Options{Nodes: 1})
