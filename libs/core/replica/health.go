@@ -113,10 +113,11 @@ type campaign struct {
 	until int64
 }
 
-// granted puts a campaign off for the node that was just given a vote.
-func (c *campaign) granted(m *raftpb.Message, now int64) {
+// voted postpones the next campaign if m is a vote of this node, for itself or for another. That
+// election needs a round trip, and a campaign before its end would abort it.
+func (c *campaign) voted(m *raftpb.Message, now int64, random func() uint64) {
 	if c.next != 0 && m.GetType() == raftpb.MsgVoteResp && !m.GetReject() {
-		c.next = now + 4*campaignStep
+		c.next = now + 4*campaignStep + int64(random()%uint64(campaignStep))
 	}
 }
 

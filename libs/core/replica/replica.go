@@ -451,12 +451,12 @@ func (r *Replica) takeAppend(m *raftpb.Message) {
 		r.disk.hard = t.Hard
 	}
 	for _, resp := range m.GetResponses() {
+		r.campaign.voted(resp, r.now, r.cfg.Rand)
 		if resp.GetTo() == r.cfg.ID {
 			t.local = append(t.local, resp)
 		} else if !r.notices.redundant(resp) {
 			r.addClock(resp)
 			t.Remote = append(t.Remote, resp)
-			r.campaign.granted(resp, r.now)
 		}
 	}
 	if mutant.Is(mutant.AckBeforeSync) {
@@ -490,7 +490,7 @@ func (r *Replica) updateRole() {
 	if role != r.role {
 		r.changing = r.changing && role.Term == r.role.Term
 		r.role = role
-		r.effects.Role = &role
+		r.effects.Role = new(role)
 	}
 }
 

@@ -1,0 +1,26 @@
+package replica_test
+
+import (
+	"testing"
+
+	"github.com/kvorum/kvorum/libs/core/bus/membus"
+)
+
+// A candidate must not abandon its election while the votes are on their way.
+func TestOneElectionReplacesADistantLeader(t *testing.T) {
+	for _, size := range []int{3, 5} {
+		for _, roundTrip := range []int64{2 * ms, 30 * ms, 70 * ms} {
+			c := healthy(t, size)
+			c.net.SetFaults(membus.Faults{DelayMin: roundTrip / 2, DelayMax: roundTrip / 2})
+			c.run(1000 * ms)
+			old := c.leader()
+			term, began := old.role.Term, c.now
+			old.crash()
+			c.until("another leader", func() bool { return c.leader() != nil })
+			terms, took := c.leader().role.Term-term, c.now-began
+			if terms != 1 || took > 4*roundTrip+100*ms {
+				t.Errorf("%d nodes, %d ms apart: %d elections in %d virtual ms", size, roundTrip/ms, terms, took/ms)
+			}
+		}
+	}
+}
