@@ -37,7 +37,7 @@ func raise(a *atomic.Int64, to int64) {
 // refused records the compaction in an error for a client, so that it is never taken back. If the nodes reject
 // the gateway itself, that is not the client's fault.
 func (s *store) refused(err error) error {
-	if e := (*api.Error)(nil); errors.As(err, &e) {
+	if e, ok := errors.AsType[*api.Error](err); ok {
 		raise(&s.compacted, e.Compacted)
 		if e.Kind == api.KindUnauthenticated {
 			s.guarded.Store(true)

@@ -87,6 +87,8 @@ func newBatch(m *Machine, view store.View, commands int) *batch {
 		Batch:    pending.NewBatch(before, m.hot, commands),
 		queues:   m.queues.Live(),
 		events:   make([]*kvpb.Event, 0, commands),
+		told:     pending.NewSlab[toldEvent](commands),
+		puts:     pending.NewSlab[putAnswer](commands),
 		meta:     m.meta,
 		roster:   m.roster,
 		auth:     m.auth,

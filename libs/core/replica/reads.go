@@ -173,7 +173,7 @@ func (r *Replica) expireReads() {
 }
 
 func (r *Replica) refuseOld(reads []Read) []Read {
-	kept := reads[:0:0]
+	kept := reads[:0]
 	for _, rd := range reads {
 		if rd.Deadline < r.now {
 			r.effects.RefusedReads = append(r.effects.RefusedReads, rd)

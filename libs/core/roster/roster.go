@@ -155,8 +155,10 @@ func ByID(a, b *command.Member) int { return cmp.Compare(a.Id, b.Id) }
 
 // Find gives the member with an id, nil for none.
 func Find(r *command.Roster, id uint64) *command.Member {
-	if i, ok := slices.BinarySearchFunc(r.GetMembers(), &command.Member{Id: id}, ByID); ok {
-		return r.Members[i]
+	for _, m := range r.GetMembers() {
+		if m.Id == id {
+			return m
+		}
 	}
 	return nil
 }

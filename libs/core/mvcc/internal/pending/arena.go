@@ -34,8 +34,11 @@ func (a *Arena) Clone(b []byte) []byte { return append(a.Alloc(len(b)), b...) }
 // Slab hands out values of one type with few allocations. They are never reused.
 type Slab[T any] struct {
 	free []T
-	size int // of the last allocation
+	next int // the size of the next allocation; 0 is 1
 }
+
+// NewSlab returns a slab whose first allocation has room for n values.
+func NewSlab[T any](n int) Slab[T] { return Slab[T]{next: n} }
 
 // slabMax is how many values are allocated at once at most: each keeps the
 // others in memory.
@@ -44,8 +47,8 @@ const slabMax = 64
 // One returns a new zero value.
 func (s *Slab[T]) One() *T {
 	if len(s.free) == 0 {
-		s.size = min(2*s.size+1, slabMax)
-		s.free = make([]T, s.size)
+		size := min(max(s.next, 1), slabMax)
+		s.free, s.next = make([]T, size), 2*size
 	}
 	v := &s.free[0]
 	s.free = s.free[1:]
