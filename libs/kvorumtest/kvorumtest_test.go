@@ -113,7 +113,7 @@ func TestLeavesNothing(t *testing.T) {
 		before := settings()
 		c := kvorumtest.Start(t)
 		useAllAPIs(t, c, false)
-		if all := stacks(); strings.Contains(all, "gctune") || settings() != before {
+		if all := stacks(); strings.Contains(all, "tuneGC") || settings() != before {
 			t.Errorf("the garbage collector is tuned: %s, then %s", before, settings())
 		}
 	}

@@ -37,12 +37,15 @@ const (
 	quietEvery = 5 * time.Second
 )
 
-// boundMemory sets the limit, and gives the memory of a load that has ended back to
-// the system.
+// boundMemory sets the limit, tunes the garbage collector unless the environment sets GOGC, and
+// gives the memory of a load that has ended back to the system.
 func boundMemory(ctx context.Context) {
 	root := os.DirFS("/")
 	if limit := memoryLimit(os.Getenv("GOMEMLIMIT"), hostmem.ContainerBytes(root), hostmem.MachineBytes(root)); limit > 0 {
 		debug.SetMemoryLimit(limit)
+	}
+	if os.Getenv("GOGC") == "" {
+		go tuneGC(ctx)
 	}
 	go func() {
 		allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}

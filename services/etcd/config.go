@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
-	"runtime"
 	"strings"
 	"time"
 
@@ -114,7 +113,6 @@ func Main(ctx context.Context, args []string) error {
 	if cfg.Certs != nil {
 		go cfg.Certs.Watch(ctx)
 	}
-	defer runtime.KeepAlive(reserve())
 	return Run(ctx, cfg)
 }
 

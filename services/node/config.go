@@ -109,8 +109,6 @@ type Config struct {
 	MetricsListen string
 	Version       string
 	Logger        *slog.Logger
-
-	tuneGC bool // the node owns the process, as in Main
 }
 
 // Peer is a founding member.

@@ -15,7 +15,6 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/gctune"
 	"github.com/kvorum/kvorum/services/node/statefulset"
 )
 
@@ -29,7 +28,6 @@ func (g Gateway) Main(ctx context.Context, args []string) error {
 
 // Main is Main of a program that has these services.
 func (h Hosted) Main(ctx context.Context, args []string) error {
-	gctune.Init()
 	if len(args) > 0 && args[0] == "restore" {
 		return restoreMain(ctx, args[1:])
 	}
@@ -40,7 +38,7 @@ func (h Hosted) Main(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	cfg.Gateway, cfg.KeyValue, cfg.tuneGC = h.Etcd, h.KeyValue, true
+	cfg.Gateway, cfg.KeyValue = h.Etcd, h.KeyValue
 	if cfg.Certs != nil {
 		go cfg.Certs.Watch(ctx)
 	}

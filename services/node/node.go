@@ -13,7 +13,6 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/authn"
 	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/gctune"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
 	"github.com/kvorum/kvorum/services/node/internal/membership"
 	"github.com/kvorum/kvorum/services/node/internal/raftnode"
@@ -128,9 +127,6 @@ func (n *Node) startWorkers(wg *sync.WaitGroup) {
 	wg.Go(func() { n.enforcer.Run(n.ctx, n.server.Revoked) })
 	wg.Go(func() { n.usage.Run(n.ctx) })
 	wg.Go(func() { n.maintenance.Run(n.ctx) })
-	if n.cfg.tuneGC {
-		wg.Go(func() { gctune.Run(n.ctx) })
-	}
 	if n.audit != nil {
 		n.clients.OnRefusal(n.audit.Refused)
 		wg.Go(func() { n.audit.Run(n.ctx) })

@@ -1,0 +1,69 @@
+package svc
+
+import (
+	"context"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+)
+
+// A service keeps little data in memory, and allocates quickly under load. With Go's default, it would
+// collect garbage several times a second, and each collection delays the requests that it meets.
+// So the headroom, by which the heap may grow until the next collection, follows the allocation rate.
+// The memory limit of the process still applies.
+const (
+	// gcInterval is the time between collections that the headroom is meant to give.
+	gcInterval = 10 * time.Second
+	// gcPercentIdle is the least headroom, in percent of the live heap.
+	gcPercentIdle = 30
+	// gcHeadroomBytes is the most headroom, unless the live heap is larger: then the heap may double.
+	gcHeadroomBytes = 128 << 20
+)
+
+// tuneGC adjusts GOGC until ctx ends.
+func tuneGC(ctx context.Context) {
+	var tuner gcTuner
+	tuner.allocated, _ = readHeap()
+	debug.SetGCPercent(tuner.sample(readHeap()))
+	for range wait.Every(ctx, wait.Tick) {
+		before := tuner.percent
+		if tuner.sample(readHeap()) != before {
+			debug.SetGCPercent(tuner.percent)
+		}
+	}
+}
+
+// gcTuner computes GOGC from samples of the heap, one every wait.Tick.
+type gcTuner struct {
+	allocated uint64 // bytes since the start, at the last sample
+	// headroom shrinks slowly, because getting released memory back costs more than collecting.
+	headroom uint64
+	percent  int
+}
+
+// sample returns the value for GOGC. It ignores small changes, because setting it stops the world.
+func (t *gcTuner) sample(allocated, live uint64) int {
+	wanted := (allocated - t.allocated) * uint64(gcInterval/wait.Tick)
+	t.allocated = allocated
+	t.headroom = min(max(wanted, t.headroom-t.headroom/16), max(live, gcHeadroomBytes))
+	percent := max(gcPercentIdle, int(100*t.headroom/max(live, minHeapBytes)))
+	if percent == gcPercentIdle || 4*percent > 5*t.percent || 5*percent < 4*t.percent {
+		t.percent = percent
+	}
+	return t.percent
+}
+
+// minHeapBytes is the least size of the heap to which Go applies GOGC.
+const minHeapBytes = 4 << 20
+
+// readHeap returns the bytes allocated since the start, and those to which Go applies GOGC: the live
+// heap, stacks and global variables.
+func readHeap() (allocated, live uint64) {
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"},
+	}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64(), samples[1].Value.Uint64() + samples[2].Value.Uint64() + samples[3].Value.Uint64()
+}

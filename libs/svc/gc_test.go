@@ -1,0 +1,36 @@
+package svc
+
+import (
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+)
+
+func TestGCHeadroomFollowsTheLoad(t *testing.T) {
+	const mib = 1 << 20
+	var tuner gcTuner
+	var allocated uint64
+	for _, step := range []struct {
+		name            string
+		perSecond, live uint64
+		samples, want   int
+	}{
+		{"idle", mib / 10, 32 * mib, 1, gcPercentIdle},
+		{"a light load gets ten seconds", 4 * mib, 32 * mib, 1, 125},
+		{"a small change is ignored", 4*mib + mib/2, 32 * mib, 1, 125},
+		{"so is a short pause", 0, 32 * mib, 2, 125},
+		{"a heavy load gets the most", 1000 * mib, 32 * mib, 1, 400},
+		{"a tiny heap gets no more than that", 1000 * mib, mib, 1, 3200},
+		{"a large heap may double", 1000 * mib, 500 * mib, 1, 100},
+		{"the headroom goes when the load has ended", 0, 32 * mib, 60, gcPercentIdle},
+	} {
+		got := 0
+		for range step.samples {
+			allocated += uint64(float64(step.perSecond) * wait.Tick.Seconds())
+			got = tuner.sample(allocated, step.live)
+		}
+		if got != step.want {
+			t.Errorf("%s: GOGC is %d, want %d", step.name, got, step.want)
+		}
+	}
+}
