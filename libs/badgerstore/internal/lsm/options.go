@@ -49,7 +49,7 @@ const (
 	defaultBaseLevelBytes = 128 << 20
 	defaultBlockBytes     = 16 << 10
 	DefaultNewTables      = 36
-	defaultReadyBytes     = 3 << 20
+	defaultReadyBytes     = 2 << 20
 	defaultLongScanBytes  = 8 << 20
 )
 
