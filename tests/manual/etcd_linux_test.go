@@ -54,8 +54,10 @@ func TestEtcd(t *testing.T) {
 	l.open(secureCluster).follow("1. Install the package", "2. Create the secret and the certificates", "3. Configure the nodes")
 
 	migration := l.open("docs/install/from-etcd.md")
-	migration.follow("2. Prepare the gateways", "3. Copy while etcd serves", "4. Stop the writers", "5. Start Kvorum",
-		"6. Compare the stores", "7. Point the clients to the gateways")
+	migration.follow("2. Prepare the gateways", "3. Copy while etcd serves")
+	// The import records this write, so the backup ends with an event instead of a snapshot.
+	l.do(etcdctlAtEtcd+"put /registry/leases/kube-node-lease/cp-1 x", "cp-1")
+	migration.follow("4. Stop the writers", "5. Start Kvorum", "6. Compare the stores", "7. Point the clients to the gateways")
 	l.do(stopEtcd+"\ngrep 127.0.0.1:2389 /etc/kubernetes/manifests/kube-apiserver.yaml", controlPlane...)
 	migration.follow("8. Enable users, and check", "1. Stop the writers, and export", "2. Restore on every member")
 	l.do(startEtcd, controlPlane...)

@@ -29,8 +29,6 @@ import (
 )
 
 const (
-	// restoredIndex is where the log of a restored cluster starts. Loading uses the indexes below.
-	restoredIndex = 1 << 32
 	// termRaise is the minimum increase of the Raft term and the auth revision, so that clients of
 	// the lost cluster see the restored one as newer.
 	termRaise = 1_000_000
@@ -158,7 +156,7 @@ func (r *Restore) removed(members []uint64) []uint64 {
 // fill loads the pages. Its last step marks the directory as a member's.
 func (r *Restore) fill(ctx context.Context, id badgerstore.Identity, m rules.Membership, first *kvpb.BackupPage, pages *backup.Pages) (done Restored, err error) {
 	raise := max(termRaise, uint64(r.Bump/1000))
-	index, term := uint64(restoredIndex), first.Term+raise
+	index, term := uint64(cluster.RestoredIndex), first.Term+raise
 	st, err := badgerstore.Open(badgerstore.Config{
 		Dir: r.DataDir, Identity: id, Logger: slog.Default(), Head: mvcc.Head,
 		Bootstrap: &raftpb.SnapshotMetadata{ConfState: roster.Conf(m.Roster), Index: &index, Term: &term},

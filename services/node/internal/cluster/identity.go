@@ -14,6 +14,9 @@ import (
 // DefaultToken is the cluster token of nodes that are given none.
 const DefaultToken = "kvorum"
 
+// RestoredIndex is where the log of a restored cluster starts. Loading the backup uses indexes below it.
+const RestoredIndex = 1 << 32
+
 // Peer is a founding member.
 type Peer struct {
 	Name    string

@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/libs/core/store"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/followers"
 )
 
@@ -154,7 +155,13 @@ const idleEntriesMax = 100_000
 // needsRevision reports whether many entries or renewals of leases have made no revision since the compacted
 // one. Each leaves rows, which only the compaction of a later revision frees.
 func needsRevision(p *mvcc.Published) bool {
-	return p.Revision == max(p.Compacted, 1) && p.Index+p.Renewals > p.DiscardTS.Index()+idleEntriesMax
+	since := p.DiscardTS.Index()
+	if p.Index >= cluster.RestoredIndex {
+		// The last revision of a backup can have an index far below the start of the restored
+		// log. The indexes in between were never used, so they left no rows.
+		since = max(since, cluster.RestoredIndex)
+	}
+	return p.Revision == max(p.Compacted, 1) && p.Index+p.Renewals > since+idleEntriesMax
 }
 
 func (k *housekeeping) submit(c *command.Command) {
