@@ -5,11 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net"
 	"os"
 	"os/signal"
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/input/moment"
 	"github.com/kvorum/kvorum/libs/backup"
@@ -62,7 +66,8 @@ func readRestoreFlags(args []string) (r bootstrap.Restore, err error) {
 	approximate := fs.Bool("approximate", false, "with --until: accept a nearby state if the backup, written by an older release, cannot reproduce the exact one")
 	fs.StringArrayVar(&r.Identities, "identity", nil, "decrypt the backup with the private keys in this file, from age-keygen; repeatable")
 	fs.BoolVar(&r.DryRun, "dry-run", false, "restore into a temporary directory below --data-dir, compare every key with the backup, and remove it")
-	if r.Backup, err = svc.ParseCommand(svc.FlagsOf(Main), fs, args, "BACKUP"); err != nil {
+	nodeFlags := svc.FlagsOf(Main)
+	if r.Backup, err = svc.ParseCommand(nodeFlags, fs, args, "BACKUP"); err != nil {
 		return r, err
 	}
 	name = cmp.Or(name, defaultName(r.DataDir))
@@ -75,7 +80,40 @@ func readRestoreFlags(args []string) (r bootstrap.Restore, err error) {
 	if err := checkRestore(&r, name); err != nil {
 		return r, svc.Usagef("%v", err)
 	}
+	if !r.DryRun {
+		warnOfCopiedSettings(nodeFlags, r.Peers[0])
+	}
 	return r, nil
+}
+
+// warnOfCopiedSettings warns of settings that a restore ignores, but with which the other nodes
+// may not find the restored one. They typically come from the file of a node that joined the lost
+// cluster. They are no error, because each of them can also be right.
+func warnOfCopiedSettings(nodeFlags *pflag.FlagSet, self Peer) {
+	setting := func(name string) string { return nodeFlags.Lookup(name).Value.String() }
+	if setting("join") != "" || setting("replaces") != "" {
+		slog.Warn("the settings have join or replaces, but a restore creates a new cluster: " +
+			"remove both on every node, and list all nodes in peers, with this one first")
+	}
+	advertise := setting("advertise")
+	host, _, _ := net.SplitHostPort(self.Address) // empty without --peers
+	if advertise != host && isForeignIP(advertise) {
+		slog.Warn("advertise is not an address of this machine: unless it is forwarded here, "+
+			"the other nodes cannot join; correct or remove it before you start this node", "advertise", advertise)
+	}
+}
+
+// isForeignIP reports whether host is an IP address that no interface of this machine has.
+func isForeignIP(host string) bool {
+	ip := net.ParseIP(host)
+	own, err := net.InterfaceAddrs()
+	if ip == nil || ip.IsLoopback() || err != nil {
+		return false
+	}
+	return !slices.ContainsFunc(own, func(address net.Addr) bool {
+		network, ok := address.(*net.IPNet)
+		return ok && network.IP.Equal(ip)
+	})
 }
 
 // parseUntil echoes a local or relative time with its zone.

@@ -96,12 +96,22 @@ func (l *lab) listen(name, address string) net.Listener {
 func TestLostMajority(t *testing.T) {
 	l := installSecure(t)
 	l.do("kvorum get /db/primary --server tls://10.0.0.3:4222; until kvorum status --check --node node-3; do sleep 0.2; done", "admin")
+	// The survivor has the settings of a node that replaced another one.
+	l.do(`sed -i 's|^peers.*|join = tls://10.0.0.1:4222\nreplaces = node-0\nadvertise = 10.0.0.3|' /etc/kvorum/node.conf
+		cp /etc/kvorum/node.conf joined.conf`, "node-3")
 	l.lose("node-1")
 	l.lose("node-2")
 	recovery := l.open("docs/operate/lost-majority.md")
 	recovery.follow("1. Confirm the loss", "2. Save and verify the survivor's data")
 	l.boot("node-1")
 	l.boot("node-2")
+	recovery.follow("3. Replace the lost machines")
+	// With those settings unchanged, a restore warns. The survivor's address is foreign only on another machine.
+	const restore = `kvorum-node restore survivor.backup --config joined.conf --data-dir trial 2>warnings
+		grep 'join or replaces' warnings
+		`
+	l.do("scp node-3:joined.conf .\n"+restore+"grep 'advertise is not' warnings", "node-1")
+	l.do("scp node-1:survivor.backup .\n"+restore+"if grep advertise warnings; then false; fi", "node-3")
 	recovery.followRest()
 }
 
