@@ -63,8 +63,9 @@ func (j *Manager) reconcile(ctx context.Context, routes Routes) {
 }
 
 func logChanges(log *slog.Logger, was, is *command.Roster) {
-	if was.Version < is.Version {
-		log.Info("the cluster version was upgraded: from now on, older releases refuse this node's data", "cluster version", is.Version)
+	// The leader raises the version one step at a time, also in a new cluster. Only the last step is logged.
+	if was.Version < is.Version && is.Version == roster.Version {
+		log.Info("the cluster uses the newest cluster version: older releases refuse this node's data", "cluster version", is.Version)
 	}
 	for _, m := range is.Members {
 		switch before, name := roster.Find(was, m.Id), cluster.DisplayName(m); {

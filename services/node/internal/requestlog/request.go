@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -48,12 +49,25 @@ func (r *Request) principal() string {
 	return r.From
 }
 
-// wait is how long the client asked the request to block.
+// wait is how long the request is meant to block: as its client asked, or for a measurement.
 func (r *Request) wait() time.Duration {
 	if r.Parsed == nil {
 		return 0
 	}
+	if _, measures := r.Parsed.Ask.(*kvpb.ClientsRequest); measures {
+		return usage.Interval
+	}
 	return r.Parsed.Wait()
+}
+
+// waitsToJoin reports whether a node was told to ask again for its admission. That is normal,
+// because nodes join one at a time. A node that waits for long logs the reason itself.
+func (r *Request) waitsToJoin(kind api.Kind) bool {
+	if r.Parsed == nil || kind != api.KindUnavailable {
+		return false
+	}
+	_, adds := r.Parsed.Ask.(*kvpb.MemberAddRequest)
+	return adds
 }
 
 // id identifies the request for its client.

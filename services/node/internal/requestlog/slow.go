@@ -39,7 +39,7 @@ func (s *Slow) Answered(r *Request, took time.Duration, err error) {
 		return
 	}
 	kind := api.KindOf(err)
-	failed := kind.Retryable() || kind == api.KindInternal || kind == api.KindNoSpace
+	failed := kind.Retryable() && !r.waitsToJoin(kind) || kind == api.KindInternal || kind == api.KindNoSpace
 	if !failed && took-r.wait() <= s.threshold || !r.fromClient() {
 		return
 	}

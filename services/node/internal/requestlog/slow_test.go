@@ -44,6 +44,10 @@ func TestSlowLog(t *testing.T) {
 		{"kv.put.hidden", "precious", 0, api.Errorf(api.KindUnavailable, "starting"), []string{put + "unavailable"}},
 		{"kv.feed", `{"wait":"5s"}`, 5 * time.Second, nil, nil}, // as its client wanted
 		{"kv.feed", `{"wait":"5s"}`, 7 * time.Second, nil, []string{"operation=feed"}},
+		{api.SubjectClients, "", 1500 * time.Millisecond, nil, nil}, // it measures for a second
+		{api.SubjectClients, "", 3 * time.Second, nil, []string{"operation=clients"}},
+		{api.SubjectMemberAdd, `{"name":"b","peer_address":"b:7000"}`, 0, api.Errorf(api.KindUnavailable, "another node is joining"), nil},
+		{api.SubjectMemberAdd, `{"name":"b","peer_address":"b:7000"}`, 0, api.Errorf(api.KindTimeout, "late"), []string{"operation=member-add"}},
 	} {
 		out, log := newLogged()
 		op := wire.Find(c.subject)
