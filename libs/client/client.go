@@ -151,7 +151,7 @@ func Connect(ctx context.Context, urls string, opts ...Option) (*Client, error) 
 		}
 		if untrusted(err) || lacksCertificate(err) || !pause.sleep(trying, noLeaderPause) {
 			return nil, withCause(api.Errorf(api.KindUnavailable,
-				"cannot connect to %s: %v: check the addresses and that a node is running there", at.shown, at.explain(cause)), trying)
+				"cannot connect to %s: %v: %s", at.shown, at.explain(cause), connectAdvice(cause)), trying)
 		}
 	}
 }

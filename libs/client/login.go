@@ -29,6 +29,25 @@ func lacksCertificate(err error) bool {
 	return strings.Contains(err.Error(), "tls: certificate required")
 }
 
+// connectAdvice says what to check after a connection has failed.
+func connectAdvice(err error) string {
+	text := err.Error()
+	switch {
+	case errors.Is(err, nats.ErrSecureConnWanted):
+		return "the server does not offer TLS: check its settings and the address"
+	case untrusted(err):
+		return "check the CA certificate, and that the server's certificate is valid and lists this host"
+	case lacksCertificate(err):
+		return "the server requires a client certificate, also from a user with a password"
+	case strings.Contains(text, "remote error: tls:") && strings.Contains(text, "certificate"):
+		return "check that the client certificate is valid, and signed by a CA that the server trusts"
+	case strings.Contains(text, "closed by remote after TLS handshake"):
+		// In TLS 1.3, the client's first write can fail before it has read the server's alert.
+		return "the server may require a valid client certificate, also from a user with a password"
+	}
+	return "check the addresses and that a node is running there"
+}
+
 // errLogin is the error of a connection whose credentials were rejected.
 func errLogin(s servers, options []nats.Option) error {
 	var o nats.Options

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"strings"
@@ -140,6 +141,26 @@ func TestLogin(t *testing.T) {
 		if err == nil {
 			client.Close()
 		}
+	}
+}
+
+// Only an error without a known TLS cause points to the addresses.
+func TestConnectAdvice(t *testing.T) {
+	for cause, want := range map[error]string{
+		errRefused: "check the addresses",
+		&tls.CertificateVerificationError{Err: errors.New("unknown authority")}:                     "check the CA certificate",
+		errors.New("remote error: tls: certificate required"):                                       "requires a client certificate",
+		errors.New("remote error: tls: expired certificate"):                                        "client certificate is valid",
+		errors.New("nats: tls error: connection closed by remote after TLS handshake: broken pipe"): "may require a valid client certificate",
+	} {
+		if got := connectAdvice(cause); !strings.Contains(got, want) {
+			t.Errorf("%v: %q, want %q", cause, got, want)
+		}
+	}
+	plain := guard(t, map[string][]string{})
+	_, err := Connect(within(t, patience), plain.ClientURL(), NATS(nats.Secure()))
+	if err == nil || !strings.Contains(err.Error(), "does not offer TLS") {
+		t.Errorf("TLS to a server without it: %v", err)
 	}
 }
 

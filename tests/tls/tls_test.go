@@ -12,7 +12,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -63,6 +66,11 @@ func TestClientCertAuth(t *testing.T) {
 	out, err := command(ctx, "kvorum", "get", "/a", "--server", s.URLs[0], "--ca-file", caFile, "--timeout", "24h").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "requires a client certificate") {
 		t.Errorf("kvorum without a certificate: %v: %s", err, out)
+	}
+	login := client.NATS(nats.RootCAs(caFile), nats.UserInfo("alice", "password"))
+	_, err = client.Connect(ctx, strings.Join(s.URLs, ","), login, client.Timeout(patience))
+	if err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), "requires a client certificate") {
+		t.Errorf("the Go client with a password and no certificate: %v", err)
 	}
 	s.Until("the health checks", func(ctx context.Context) bool {
 		return s.kvorum(ctx, "status", "--check").Run() == nil && command(ctx, "kvorum-etcd", append(s.Gateways[0].Args(), "--check")...).Run() == nil
