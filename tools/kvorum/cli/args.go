@@ -110,6 +110,9 @@ func (r *readFlags) add(fs *pflag.FlagSet) {
 	fs.Int64Var(&r.minRevision, "min-revision", 0, "serializable read of revision `N` or later")
 }
 
+// needsNoLeader reports whether any node can answer the read at once.
+func (r *readFlags) needsNoLeader() bool { return r.serializable && r.minRevision == 0 }
+
 func (r *readFlags) options() ([]client.ReadOption, error) {
 	if r.revision < 0 || r.minRevision < 0 {
 		return nil, usagef("a revision must not be negative")

@@ -9,13 +9,16 @@ import (
 	"github.com/kvorum/kvorum/libs/certs/authority"
 )
 
+// defaultCertDir is the default of --dir.
+const defaultCertDir = "certs"
+
 // maxDays is a hundred years: what Go can add to a time without overflow, and nobody needs more.
 const maxDays = 36500
 
 func certCommand() *command {
 	fs := flagSet()
 	var f certFlags
-	fs.StringVar(&f.dir, "dir", "certs", "`directory` of the CA and the issued certificates")
+	fs.StringVar(&f.dir, "dir", defaultCertDir, "`directory` of the CA and the issued certificates")
 	fs.StringVar(&f.name, "name", "", "node, gateway, user: the subject and file name; may also be an argument")
 	fs.StringSliceVar(&f.hosts, "host", nil, "node, gateway, ensure: `names` and IP addresses at which clients reach it, separated by commas (default: NAME,localhost,127.0.0.1,::1)")
 	fs.IntVar(&f.days, "days", int(authority.Life/(24*time.Hour)), "validity in days, at most until the CA expires")
@@ -50,17 +53,20 @@ func certInit(s *session, f certFlags, _ []string) error {
 	if err != nil {
 		return err
 	}
-	dir := shellWord(f.dir)
+	dirFlag := ""
+	if f.dir != defaultCertDir {
+		dirFlag = " --dir " + shellWord(f.dir)
+	}
 	return s.print(nil,
 		a.Files().Cert+"  the CA certificate, valid until "+a.Ends().Format(time.DateOnly)+". All nodes and clients need it",
 		a.Files().Key+"  its private key, only for kvorum cert. It grants access to the cluster: keep it off the nodes",
 		"",
 		"Next, issue a certificate for each node, with all names and addresses at which clients reach it:",
-		"  kvorum cert node --dir "+dir+" --name node-1 --host node-1,127.0.0.1,localhost",
+		"  kvorum cert node node-1 --host node-1,127.0.0.1,localhost"+dirFlag,
 		"for each etcd gateway:",
-		"  kvorum cert gateway --dir "+dir+" --name etcd-1 --host etcd-1,127.0.0.1,localhost",
+		"  kvorum cert gateway etcd-1 --host etcd-1,127.0.0.1,localhost"+dirFlag,
 		"and for each user who authenticates with a certificate:",
-		"  kvorum cert user --dir "+dir+" alice")
+		"  kvorum cert user alice"+dirFlag)
 }
 
 func certIssue(kind certs.Kind) func(*session, certFlags, []string) error {

@@ -20,7 +20,7 @@ func TestCert(t *testing.T) {
 	}{
 		{"cert node n1 --dir DIR", 1, "", "there is no CA in DIR: create one with kvorum cert init"},
 		{"cert init --dir DIR --days 365", 2, "", "--days does not apply to init"},
-		{"cert init --dir DIR", 0, "kvorum cert node --dir 'DIR' --name node-1", ""},
+		{"cert init --dir DIR", 0, "kvorum cert node node-1 --host node-1,127.0.0.1,localhost --dir 'DIR'", ""},
 		{"cert init --dir DIR", 1, "", "already exists: use --force to replace it"},
 		{"cert init --dir DIR x", 2, "", "after init: usage"},
 		{"cert node --dir DIR --name n1 --host n1,10.0.0.1", 0, "--cert-file 'DIR/n1.crt' --key-file 'DIR/n1.key' --ca-file 'DIR/ca.crt'", ""},

@@ -58,7 +58,7 @@ type session struct {
 	errTerminal bool
 	client      *client.Client // nil until connect
 	passwords   passwords
-	alone       bool // a backup is of what one node has, without a quorum
+	alone       bool // the command reads what one node has, without a quorum
 }
 
 // command is one of kvorum's commands.

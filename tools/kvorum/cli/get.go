@@ -22,6 +22,7 @@ func getCommand() *command {
 			"revision. Exit code 3 if a key does not exist.\n\n" + timeHelp,
 		run: func(ctx context.Context, s *session, args []string) (err error) {
 			defer func() { err = explainCompacted(fs, err) }()
+			s.alone = reads.needsNoLeader()
 			opts, err := reads.options()
 			switch {
 			case err != nil:
@@ -66,6 +67,7 @@ func (s *session) getMany(ctx context.Context, c *client.Client, keys []string, 
 	var failed error
 	var rows []string
 	for _, key := range keys {
+		s.alone = reads.needsNoLeader()
 		opts, err := reads.options()
 		if err != nil {
 			return err

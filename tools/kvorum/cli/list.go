@@ -23,6 +23,7 @@ func listCommand() *command {
 		details: "All keys are read at one revision. PREFIX is matched byte by byte: /db also matches /dbx, and /db/ does not.\n\n" + timeHelp,
 		run: func(ctx context.Context, s *session, args []string) (err error) {
 			defer func() { err = explainCompacted(fs, err) }()
+			s.alone = reads.needsNoLeader()
 			opts, err := reads.options()
 			switch {
 			case err != nil:

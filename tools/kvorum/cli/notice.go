@@ -25,9 +25,9 @@ func (s *session) warnIfNoResponse() (stop func() bool) {
 	}).Stop
 }
 
-// warnIfNoLeader prints that the cluster has no leader, if the command still runs then.
+// warnIfNoLeader prints that the cluster has no leader, if the command still runs then and needs one.
 func (s *session) warnIfNoLeader(c *client.Client) {
-	if !stderrIsTerminal(s) {
+	if s.alone || !stderrIsTerminal(s) {
 		return
 	}
 	to := s.Err

@@ -3,14 +3,17 @@ package cli_test
 import (
 	"bufio"
 	"context"
+	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/tools/kvorum/cli"
 )
@@ -39,6 +42,30 @@ func TestNotices(t *testing.T) {
 		if line := <-told; strings.TrimSpace(line) != want || out.Len() > 0 {
 			t.Errorf("it shows %q, and prints %q", line, &out)
 		}
+	}
+}
+
+// A command that needs no quorum does not say that it waits for an election.
+func TestNoElectionNoticeWhenSerializable(t *testing.T) {
+	status := func(*nats.Msg) *nats.Msg {
+		return answer(&kvpb.StatusResponse{Node: "node-1", Members: []*kvpb.Member{{Name: "node-1"}}})
+	}
+	silent := func(*nats.Msg) *nats.Msg { return nil }
+	for _, command := range [][]string{{"get", "/a"}, {"snapshot", "save", filepath.Join(t.TempDir(), "backup")}} {
+		t.Run(command[0], func(t *testing.T) {
+			t.Parallel()
+			url := cluster(t, map[string]func(*nats.Msg) *nats.Msg{
+				"kv.get.>": silent, api.SubjectBackup: silent, api.SubjectStatus: status, api.SubjectStatus + ".node-1": status,
+			})
+			keys, screen := terminal(t)
+			args := append([]string{"--server", url, "--timeout", "1500ms"}, command...)
+			cli.Main(t.Context(), append(args, "--serializable"), cli.Streams{In: screen, Out: io.Discard, Err: screen})
+			screen.Close()
+			shown, _ := io.ReadAll(keys) // a closed terminal ends with an error
+			if !strings.Contains(string(shown), "kvorum: ") || strings.Contains(string(shown), "for an election") {
+				t.Errorf("want only the timeout, but it shows %q", shown)
+			}
+		})
 	}
 }
 
