@@ -46,8 +46,8 @@ func TestSlowLog(t *testing.T) {
 		{"kv.feed", `{"wait":"5s"}`, 7 * time.Second, nil, []string{"operation=feed"}},
 		{api.SubjectClients, "", 1500 * time.Millisecond, nil, nil}, // it measures for a second
 		{api.SubjectClients, "", 3 * time.Second, nil, []string{"operation=clients"}},
-		{api.SubjectMemberAdd, `{"name":"b","peer_address":"b:7000"}`, 0, api.Errorf(api.KindUnavailable, "another node is joining"), nil},
-		{api.SubjectMemberAdd, `{"name":"b","peer_address":"b:7000"}`, 0, api.Errorf(api.KindTimeout, "late"), []string{"operation=member-add"}},
+		{api.SubjectMemberAdd, `{"name":"b","incarnation":"0000000000000001","peer_address":"b:7000"}`, 0, api.Errorf(api.KindUnavailable, "another node is joining"), nil},
+		{api.SubjectMemberAdd, `{"name":"b","incarnation":"0000000000000001","peer_address":"b:7000"}`, 0, api.Errorf(api.KindTimeout, "late"), []string{"operation=member-add"}},
 	} {
 		out, log := newLogged()
 		op := wire.Find(c.subject)
