@@ -53,14 +53,22 @@ func (r *request) connection() string {
 	return fair.Inbox(r.ReplyTo)
 }
 
-// aboutClients makes a handler that runs serve in a goroutine, with a context that ends when the
-// client stops waiting.
+// aboutClients is inBackground for a request that all members must understand.
 func aboutClients(serve func(context.Context, *Server, *request)) handler {
+	start := inBackground(serve)
 	return func(s *Server, r *request) {
 		if err := roster.Require(s.Raft.State().Roster, roster.Version6, "a request about clients"); err != nil {
 			r.Fail(err)
 			return
 		}
+		start(s, r)
+	}
+}
+
+// inBackground makes a handler that runs serve in a goroutine, with a context that ends when the
+// client stops waiting.
+func inBackground(serve func(context.Context, *Server, *request)) handler {
+	return func(s *Server, r *request) {
 		go func() {
 			ctx, cancel := context.WithTimeout(s.ctx, min(r.Left(), clientsTimeoutMax))
 			defer cancel()
@@ -80,6 +88,8 @@ func disconnect(ctx context.Context, s *Server, r *request) {
 	r.answer(&kvpb.DisconnectResponse{}, s.Raft.State().Revision, err)
 }
 
+// takeReport needs no cluster version, because a report stays on this node. Gateways report every
+// second, so refusing them during an upgrade would fill the log and fire the alert on failed requests.
 func takeReport(_ context.Context, s *Server, r *request) {
 	resp, err := s.Usage.Report(r.From, r.Parsed.Ask.(*kvpb.GatewayRequest))
 	r.answer(resp, s.Raft.State().Revision, err)

@@ -52,7 +52,7 @@ func operations() map[string]handler {
 		"auth-change": (*Server).changeAuth,
 		"auth-list":   read(listAuth),
 
-		"clients": aboutClients(listClients), "disconnect": aboutClients(disconnect), "gateway": aboutClients(takeReport),
+		"clients": aboutClients(listClients), "disconnect": aboutClients(disconnect), "gateway": inBackground(takeReport),
 
 		"member-add": members, "member-remove": members, "member-promote": members, "member-update": members,
 		"member-list": onLeader((*Server).listMembers),

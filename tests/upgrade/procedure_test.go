@@ -1,0 +1,48 @@
+package upgrade
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/roster"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// The way back of docs/operate/upgrade.md: 0.4.0 restores a backup of an upgraded cluster.
+func TestGoingBackWithANewBackup(t *testing.T) {
+	released := harness.FourthRelease(t)
+	c := harness.Start(t, harness.Options{Nodes: 1})
+	c.AwaitVersion(1, roster.Version7)
+	ctx, node := waittest.Context(t), c.Nodes[0]
+	c.AwaitPut("a write after the upgrade", c.Client(), "/new", []byte("kept"))
+	backup := filepath.Join(t.TempDir(), "new.backup")
+	harness.Run(t, "kvorum", "snapshot", "save", backup, "--server", c.URLs[0], "--timeout", "30s")
+
+	harness.Wipe(node)
+	harness.Output(t, exec.Command(filepath.Join(released, "kvorum-node"), "restore", backup,
+		"--name", node.Name, "--data-dir", node.Flag("--data-dir"), "--peers", node.Flag("--peers")))
+	node.From(released)
+	node.Start()
+	cl := c.ClientOf(0)
+	c.AwaitStatus("the node to answer reads", cl, 0, (*kvpb.StatusResponse).GetReady)
+	kept := must.Get(cl.Get(ctx, "/new"))
+	if string(kept.Value) != "kept" {
+		t.Errorf("the restored value is %q", kept.Value)
+	}
+}
+
+// An upgraded node accepts a gateway's report while other members run a release without reports.
+func TestGatewayReportsDuringAnUpgrade(t *testing.T) {
+	c := harness.StartFrom(t, harness.ThirdRelease(t), harness.Options{})
+	c.Nodes[0].Terminate()
+	c.Nodes[0].From(harness.Bin())
+	c.Nodes[0].Start()
+	cl := c.ClientOf(0)
+	c.AwaitStatus("the node to answer reads", cl, 0, (*kvpb.StatusResponse).GetReady)
+	must.OK(t, cl.Call(waittest.Context(t), api.SubjectGateway, &kvpb.GatewayRequest{Id: "a.etcd"}, &kvpb.GatewayResponse{}))
+}
