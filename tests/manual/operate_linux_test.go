@@ -33,6 +33,29 @@ func installSecure(t *testing.T) *lab {
 	return l
 }
 
+// TestSettings follows the short pages that only need a running cluster.
+func TestSettings(t *testing.T) {
+	needs(t, "curl")
+	l := installSecure(t)
+	l.open("docs/operate/monitoring.md").followRest()
+
+	l.open("docs/operate/zones.md").followRest()
+	// The masks of the output hide which node is the leader.
+	l.do("until curl -s 10.0.0.2:9100/metrics | grep -x 'kvorum_raft_is_leader 1'; do sleep 0.2; done", "admin")
+
+	l.do(`for user in app alice; do
+			(umask 077; echo "password of $user" >$user.password)
+			kvorum user add $user --new-password-file $user.password
+		done
+		kvorum cert user alice`, "admin")
+	revision := newMask(`^true \d+ `, "true REVISION ")
+	used := newMask(`^((connections to|watches on) this node \d+|leases \d+) \d+$`, "$1 USED")
+	l.open("docs/operate/sharing.md", revision, used).followRest()
+
+	l.do("unset KVORUM_SERVER KVORUM_CLI_CA_FILE KVORUM_CLI_CERT_FILE KVORUM_CLI_KEY_FILE", "admin")
+	l.open("docs/use/connecting.md", revision).followRest()
+}
+
 func TestRestore(t *testing.T) {
 	l := installSecure(t)
 	l.do("kvorum snapshot save monday.backup; kvorum put /db/primary wrong", "admin")

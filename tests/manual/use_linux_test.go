@@ -31,6 +31,7 @@ func TestGuides(t *testing.T) {
 	for _, page := range []string{
 		"concepts/revisions", "concepts/reads", "concepts/watches", "concepts/leases", "concepts/locks", "concepts/retries", "concepts/which-api",
 		"use/database-failover", "use/leader-election", "use/run-once", "use/service-registration", "use/live-configuration", "use/files",
+		"use/keys",
 	} {
 		t.Run(path.Base(page), func(t *testing.T) {
 			develop(t, 1).open("docs/" + page + ".md").followRest()
@@ -44,6 +45,12 @@ func TestKeyValueAPI(t *testing.T) {
 	l.boot("admin")
 	l.startDev(1)
 	l.open("docs/use/nats-kv.md").followRest()
+}
+
+func TestImportFromConsul(t *testing.T) {
+	l := develop(t, 1)
+	l.do(`consul() { echo '[{"key": "app/", "flags": 0, "value": ""}, {"key": "app/db", "flags": 0, "value": "MTAuMC4wLjY="}]'; }`, "admin")
+	l.open("docs/use/from-confd-and-consul.md").followRest()
 }
 
 func TestHistory(t *testing.T) {
