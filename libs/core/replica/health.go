@@ -111,13 +111,21 @@ func (r *Replica) heardWithin(id uint64, nanos int64) bool {
 type campaign struct {
 	next  int64 // when to campaign, 0: not at all
 	until int64
+	rank  int64 // among the survivors
 }
 
 // voted postpones the next campaign if m is a vote of this node, for itself or for another. That
 // election needs a round trip, and a campaign before its end would abort it.
+//
+// Candidates that are more than campaignStep apart split the vote. They try again in the order of
+// their ranks, and much further apart, because they would otherwise split it each time.
 func (c *campaign) voted(m *raftpb.Message, now int64, random func() uint64) {
-	if c.next != 0 && m.GetType() == raftpb.MsgVoteResp && !m.GetReject() {
-		c.next = now + 4*campaignStep + int64(random()%uint64(campaignStep))
+	if c.next == 0 || m.GetType() != raftpb.MsgVoteResp || m.GetReject() {
+		return
+	}
+	c.next = now + electionStep + int64(random()%uint64(campaignStep))
+	if m.GetTo() == m.GetFrom() {
+		c.next += c.rank * electionStep
 	}
 }
 
@@ -134,7 +142,8 @@ func (r *Replica) PeerLost(id uint64) {
 	if err := r.rn.ForgetLeader(); err != nil || r.behind() {
 		return
 	}
-	r.campaign = campaign{next: r.now + 1 + r.rank(id)*campaignStep, until: r.now + campaignFor}
+	rank := r.rank(id)
+	r.campaign = campaign{next: r.now + 1 + rank*campaignStep, until: r.now + campaignFor, rank: rank}
 }
 
 // checkLeader takes a leader that was silent for ElectionTicks for lost: one that
