@@ -98,10 +98,16 @@ func TestReplacingAMachine(t *testing.T) {
 	l := installSecure(t)
 	l.lose("node-3")
 	l.boot("node-4")
-	l.open("docs/operate/membership.md", roles).follow("Replace a machine")
+	membership := l.open("docs/operate/membership.md", roles)
+	membership.follow("Replace a machine")
 
 	// The services start with the settings that the page has left.
 	l.do("systemctl restart kvorum-node", "node-4")
 	l.do("grep 10.0.0.4:6222 /etc/kvorum/watch.conf; systemctl restart kvorum-watch", "node-1", "node-2")
 	l.do("until kvorum status --check --node node-4; do sleep 0.2; done; kvorum watch /after --from $(kvorum put /after yes) --limit 1", "admin")
+
+	// A node with those settings finds the cluster after it has lost its disk.
+	membership.follow("After several replacements")
+	l.do("systemctl stop kvorum-node; find /var/lib/kvorum -mindepth 1 -delete; systemctl start kvorum-node", "node-2")
+	l.do("until kvorum status --check --node node-2; do sleep 0.2; done", "admin")
 }

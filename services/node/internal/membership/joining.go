@@ -37,7 +37,8 @@ func (j *Manager) Join(ctx context.Context) error {
 	self := rules.Self{ID: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Roster: j.data.Roster()}
 	d, err := j.peers.Decide(ctx, self, func(d rules.Decision, missing string) error {
 		if d.Outcome == rules.WaitFounders {
-			j.Log.Warn("waiting for " + missing + ": the first start of a cluster requires all initial members")
+			j.Log.Warn("waiting for " + missing + ": the first start of a cluster requires all initial members. " +
+				"If the cluster exists and has replaced them, set --join instead of --peers")
 			return j.checkFounders(ctx)
 		}
 		j.Log.Warn("this node's data directory is empty, but it had data before: waiting for the others to elect a leader without it (unavailable: " + missing + ")")
