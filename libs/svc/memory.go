@@ -59,16 +59,24 @@ func boundMemory(ctx context.Context) {
 	}()
 }
 
-// load tells when a load has ended.
+// load tells when a load has ended. A heavy load has ended when the service is at rest. A light one
+// never exceeds that rate, but tuneGC lets it accumulate garbage too. It has ended when its rate has
+// fallen to an eighth. So a steady load never ends, and two ends are at least quietBytes apart.
 type load struct {
 	allocated uint64 // bytes, since the process began
-	on        bool
+	total     uint64 // bytes since the last end
+	peak      uint64 // the most bytes in one quietEvery since the last end
 }
 
 // ended is called every quietEvery, and is true once after each load.
 func (l *load) ended(allocated uint64) bool {
-	was := l.on
-	l.on = allocated-l.allocated >= quietBytes
-	l.allocated = allocated
-	return was && !l.on
+	recent := allocated - l.allocated
+	l.allocated, l.total, l.peak = allocated, l.total+recent, max(l.peak, recent)
+	heavyEnded := l.peak >= quietBytes && recent < quietBytes
+	lightEnded := l.peak < quietBytes && l.total >= quietBytes && recent < l.peak/8
+	if !heavyEnded && !lightEnded {
+		return false
+	}
+	l.total, l.peak = 0, 0
+	return true
 }
