@@ -46,3 +46,21 @@ func TestGatewayReportsDuringAnUpgrade(t *testing.T) {
 	c.AwaitStatus("the node to answer reads", cl, 0, (*kvpb.StatusResponse).GetReady)
 	must.OK(t, cl.Call(waittest.Context(t), api.SubjectGateway, &kvpb.GatewayRequest{Id: "a.etcd"}, &kvpb.GatewayResponse{}))
 }
+
+// A node of 0.4.0 with an empty disk must not replay the log of an upgraded cluster: it would
+// skip the entry that raises the version, and serve a different state.
+func TestOutdatedNodeWithAnEmptyDisk(t *testing.T) {
+	c := harness.Start(t, harness.Options{})
+	c.AwaitVersion(len(c.Nodes), roster.Version7)
+	node := c.Nodes[2]
+	harness.Wipe(node)
+	node.From(harness.FourthRelease(t))
+	node.Start()
+	c.Nodes[0].AwaitLog("runs an earlier release")
+	node.AwaitLog("requires all initial members")
+
+	node.Kill()
+	node.From(harness.Bin())
+	node.Start()
+	c.AwaitStatus("the upgraded node to answer reads", c.ClientOf(0), 2, (*kvpb.StatusResponse).GetReady)
+}

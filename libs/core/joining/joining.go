@@ -96,6 +96,9 @@ type Hello struct {
 	Chain *Chain `json:"chain,omitempty"`
 	// UID is that of the cluster in the node's state, if it has one.
 	UID string `json:"uid,omitempty"`
+	// Version is the newest cluster version that the node's program knows. A node without
+	// a Chain sends it, from cluster version 7 on.
+	Version uint32 `json:"version,omitempty"`
 }
 
 // Reply answers a Hello. Term is 0 while the node takes no part in consensus.

@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/core/command"
 	rules "github.com/kvorum/kvorum/libs/core/joining"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/services/node/internal/recovery"
 )
 
@@ -52,6 +53,7 @@ func (p *Peers) Decide(ctx context.Context, self rules.Self, waiting func(d rule
 // Hello sends h to all other members, and returns the replies. Members that these name are included the next
 // time.
 func (p *Peers) Hello(ctx context.Context, h rules.Hello) map[uint64]rules.Reply {
+	h.Version = roster.Version
 	replies := Broadcast[rules.Reply](ctx, p, SubjectHello, h)
 	for id, r := range replies {
 		if r.Incarnation == 0 {

@@ -92,6 +92,9 @@ func (j *Manager) AnswerHello(m *nats.Msg) {
 		return // others without data must not count on a founder that does not count on them
 	}
 	if j.raft.Started() {
+		if j.isOutdated(h) {
+			return
+		}
 		reply.Version, reply.Self, reply.Users = roster.Version, j.self, j.data.AuthEnabled.Load()
 		if r := j.raft.State().Roster; r.Version > 0 {
 			reply.Roster = r
@@ -108,6 +111,20 @@ func (j *Manager) AnswerHello(m *nats.Msg) {
 		return
 	}
 	cluster.Respond(m, reply)
+}
+
+// isOutdated reports whether a node without data runs a program that is too old for the cluster.
+// Such a node gets no answer, so that it never starts Raft. It would replay the log, reject the entry
+// that raises the version, and serve a state that differs from the others'.
+func (j *Manager) isOutdated(h rules.Hello) bool {
+	version := j.raft.State().Roster.GetVersion()
+	if h.Chain != nil || version < roster.Version7 || h.Version >= version {
+		return false
+	}
+	if j.outdated.Swap(h.Incarnation) != h.Incarnation {
+		j.Log.Warn("refusing a node without data that runs an earlier release: upgrade it", "member", j.data.NameOf(h.Node), "cluster version", version)
+	}
+	return true
 }
 
 // vouch waits until a replaced node has applied all that was committed when it

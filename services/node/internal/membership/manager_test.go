@@ -90,7 +90,7 @@ func (p *pair) script(answer func(*nats.Msg)) {
 func (p *pair) replyWith(t *testing.T, reply rules.Reply) {
 	p.script(func(m *nats.Msg) { cluster.Respond(m, reply) })
 	waittest.Until(t, "an answer of b", func() bool {
-		return len(cluster.Broadcast[rules.Reply](t.Context(), p.peers, cluster.SubjectHello, rules.Hello{})) == 1
+		return len(cluster.Broadcast[rules.Reply](t.Context(), p.peers, cluster.SubjectHello, rules.Hello{Version: roster.Version})) == 1
 	})
 }
 

@@ -41,7 +41,7 @@ func (j *Manager) upgradeVersion(ctx context.Context) {
 // agreed lists the members that support the newest version, or returns nil while one is unreachable
 // or too old. It does not wait for a member whose removal was requested.
 func (j *Manager) agreed(ctx context.Context) *command.Roster {
-	current, hello := j.data.Roster(), rules.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation}
+	current, hello := j.data.Roster(), rules.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Version: roster.Version}
 	found := &command.Roster{Version: roster.Version, Members: []*command.Member{j.self}, Voters: current.Voters}
 	for id, r := range cluster.Broadcast[rules.Reply](ctx, j.peers, cluster.SubjectHello, hello) {
 		if r.Version >= roster.Version && r.State == rules.StateMember && r.Self.GetId() == id {
