@@ -27,7 +27,7 @@ func TestOneElectionReplacesADistantLeader(t *testing.T) {
 
 // Survivors that are far apart both become candidates, and split the vote. They must not split it again.
 func TestSplitVoteIsNotRepeated(t *testing.T) {
-	for _, roundTrip := range []int64{100 * ms, 150 * ms} {
+	for _, roundTrip := range []int64{100 * ms, 150 * ms, 200 * ms} {
 		c := healthy(t, 3)
 		c.net.SetFaults(membus.Faults{DelayMin: roundTrip / 2, DelayMax: roundTrip / 2})
 		c.run(1000 * ms)
@@ -36,7 +36,7 @@ func TestSplitVoteIsNotRepeated(t *testing.T) {
 		old.crash()
 		c.until("another leader", func() bool { return c.leader() != nil })
 		terms, took := c.leader().role.Term-term, c.now-began
-		if terms > 2 || took > 1000*ms {
+		if terms > 2 || took > 500*ms+4*roundTrip {
 			t.Errorf("%d ms apart: %d elections in %d virtual ms", roundTrip/ms, terms, took/ms)
 		}
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -111,21 +112,22 @@ func (r *Replica) heardWithin(id uint64, nanos int64) bool {
 type campaign struct {
 	next  int64 // when to campaign, 0: not at all
 	until int64
+	began int64 // the time of the first pre-vote, 0 before it
 	rank  int64 // among the survivors
 }
 
-// voted postpones the next campaign if m is a vote of this node, for itself or for another. That
-// election needs a round trip, and a campaign before its end would abort it.
+// voted postpones the next campaign if m is a vote of this node, because a campaign would abort that
+// election.
 //
-// Candidates that are more than campaignStep apart split the vote. They try again in the order of
-// their ranks, and much further apart, because they would otherwise split it each time.
-func (c *campaign) voted(m *raftpb.Message, now int64, random func() uint64) {
-	if c.next == 0 || m.GetType() != raftpb.MsgVoteResp || m.GetReject() {
-		return
-	}
-	c.next = now + electionStep + int64(random()%uint64(campaignStep))
-	if m.GetTo() == m.GetFrom() {
-		c.next += c.rank * electionStep
+// A candidate's election takes a round trip, which is at most what its pre-vote took. Candidates
+// that split the vote try again in the order of their ranks, each that much after the other.
+func (c *campaign) voted(m *raftpb.Message, now int64) {
+	switch {
+	case c.next == 0 || m.GetType() != raftpb.MsgVoteResp || m.GetReject():
+	case m.GetTo() != m.GetFrom() || c.began == 0:
+		c.next = now + 4*campaignStep
+	default:
+		c.next = now + (1+c.rank)*(now-c.began+campaignStep)
 	}
 }
 
@@ -182,6 +184,7 @@ func (r *Replica) maybeCampaign() {
 	if r.now < c.next {
 		return
 	}
+	c.began = cmp.Or(c.began, r.now)
 	c.next = r.now + campaignStep + int64(r.cfg.Rand()%uint64(campaignStep))
 	if err := r.rn.Campaign(); err != nil {
 		r.cfg.Logger.Warningf("campaign: %v", err)

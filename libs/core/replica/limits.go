@@ -87,8 +87,6 @@ const (
 	// for campaignFor altogether.
 	campaignStep = 40 * millisecond
 	campaignFor  = 1000 * millisecond
-	// electionStep is the time that a node gives an election in which it has voted.
-	electionStep = 4 * campaignStep
 	// startDelay is how long a node that starts listens for a leader before it
 	// campaigns in the same way.
 	startDelay = 150 * millisecond

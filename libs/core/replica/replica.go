@@ -154,7 +154,7 @@ func New(cfg Config, now int64) (*Replica, error) {
 	}
 	r.settling = confChangeBarrier{known: hard.GetCommit(), first: hard.GetCommit() + 1, last: last}
 	if !r.behind() {
-		r.campaign = campaign{next: now + startDelay + r.rank(0)*campaignStep, until: now + startDelay + campaignFor}
+		r.campaign = campaign{next: now + startDelay + r.rank(0)*campaignStep, until: now + startDelay + campaignFor, rank: r.rank(0)}
 	}
 	return r, nil
 }
@@ -451,7 +451,7 @@ func (r *Replica) takeAppend(m *raftpb.Message) {
 		r.disk.hard = t.Hard
 	}
 	for _, resp := range m.GetResponses() {
-		r.campaign.voted(resp, r.now, r.cfg.Rand)
+		r.campaign.voted(resp, r.now)
 		if resp.GetTo() == r.cfg.ID {
 			t.local = append(t.local, resp)
 		} else if !r.notices.redundant(resp) {
