@@ -67,7 +67,6 @@ func (s *session) getMany(ctx context.Context, c *client.Client, keys []string, 
 	var failed error
 	var rows []string
 	for _, key := range keys {
-		s.alone = reads.needsNoLeader()
 		opts, err := reads.options()
 		if err != nil {
 			return err
