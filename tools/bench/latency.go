@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 	"github.com/kvorum/kvorum/tools/bench/internal/stats"
 )
@@ -110,6 +111,9 @@ func (b *bench) latency(ctx context.Context, s drivers.System, c latencyCase, na
 	do, err := b.requestOf(ctx, session, c.op)
 	if err != nil {
 		return r, err
+	}
+	if c.op == "watch" && s.Name() == drivers.Zoned {
+		wait.Sleep(ctx, drivers.HandoverTime)
 	}
 	load, err := startOpenLoop(ctx, c.rate, do)
 	if err != nil {

@@ -1,10 +1,8 @@
 package drivers
 
 import (
-	"context"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/tools/bench/internal/relay"
 )
 
@@ -19,19 +17,12 @@ func (e *Etcd) Through(r *relay.Relay) { e.relay = r }
 // Zoned is the name of Kvorum with one fan-out in the zone of each node. Zones exist only behind a relay.
 const Zoned = "kvorum-zones"
 
-// handoverTime is how long after the start the fan-out in the leader's zone has become the publisher. It covers
-// the hold-down of 5 s, a standby's next request to the leader, and the handover.
-const handoverTime = 8 * time.Second
+// HandoverTime is how long after the first watch the fan-out in the leader's zone has become the publisher. Fan-outs
+// are idle without a watcher, and any of them may wake first. The time covers the hold-down of 5 s, a standby's next
+// request to the leader, and the handover.
+const HandoverTime = 8 * time.Second
 
 type zoned struct{ Kvorum }
-
-func (z *zoned) Start(ctx context.Context, dir string) error {
-	if err := z.Kvorum.Start(ctx, dir); err != nil {
-		return err
-	}
-	wait.Sleep(ctx, handoverTime)
-	return ctx.Err()
-}
 
 func (z *zoned) Name() string { return Zoned }
 
