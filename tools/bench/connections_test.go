@@ -26,7 +26,7 @@ func TestConnectionRowsHaveTheirCallersAndConnections(t *testing.T) {
 		o, err := flags([]string{"--rows", "connections-get/*", "--connections", "10/5", "--time", "1s"})
 		must.OK(t, err)
 		s, rep := &countingSystem{}, &report{}
-		(&runner{options: o, report: rep, system: s, dir: t.TempDir()}).all(t.Context(), rowsOf(o))
+		alternate(t.Context(), rowsOf(o), 1, &runner{options: o, report: rep, system: s, dir: t.TempDir()})
 		// Each of the fake's operations takes a millisecond.
 		ops := rep.Results["connections-get/10/5"]["kvorum"][0].Ops
 		if s.connections != 5 || ops < 9900 || ops > 10_100 {

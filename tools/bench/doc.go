@@ -22,7 +22,8 @@
 //
 // With --baseline DIR, each of Kvorum's systems also runs with the programs in DIR,
 // such as those of an earlier release, under the name SYSTEM-baseline. A table shows
-// the ratios between the two. The clients are those of this source tree in both.
+// the ratios between the two. The clients are those of this source tree in both. Both
+// clusters run side by side, and take turns with each row, --rounds times.
 //
 // The command is a module of its own because of its dependencies: etcd's server
 // (go.etcd.io/etcd/server/v3) and nats-server, which it builds and starts

@@ -22,7 +22,7 @@ type options struct {
 	roundTrips              []time.Duration
 	traces                  string
 	time                    time.Duration
-	repeat, aging           int
+	repeat, rounds, aging   int
 	keys, loadKeys          int
 	holdKeys                int
 	holdWatch, holdCold     bool
@@ -80,6 +80,7 @@ func flags(args []string) (o options, err error) {
 	f.StringVar(&o.traces, "traces", "", "folder for execution traces of our nodes in the latency rows, for go tool trace; tracing slows them down")
 	f.DurationVar(&o.time, "time", 3*time.Second, "time of each measurement")
 	f.IntVar(&o.repeat, "repeat", 3, "repeats of everything, systems in turn")
+	f.IntVar(&o.rounds, "rounds", 1, "measurements of each row in a repeat, in which a system and its baseline alternate")
 	f.DurationVar(&o.limit, "limit", 0, "begin no repeat that would not end in this time; 0: no limit")
 	f.DurationVar(&o.quiet, "quiet", 3*time.Second, "time for the background work of a fill to end before anything is measured")
 	f.IntVar(&o.keys, "keys", 100_000, "keys that the loops write and read")
@@ -154,6 +155,8 @@ func (o options) check() error {
 		return fmt.Errorf("--time %v: must be positive", o.time)
 	case o.repeat < 1:
 		return fmt.Errorf("--repeat %d: must be at least 1", o.repeat)
+	case o.rounds < 1:
+		return fmt.Errorf("--rounds %d: must be at least 1", o.rounds)
 	case o.aging < 0:
 		return fmt.Errorf("--aging %d: must not be negative", o.aging)
 	case o.keys < fillBatch:

@@ -80,9 +80,8 @@ func measureAll(ctx context.Context, o options) (*report, error) {
 	if rep.Versions, err = drivers.Versions(ctx, o.bin); err != nil {
 		return nil, err
 	}
-	systems, baselineBin := o.systems, ""
+	baselineBin := ""
 	if o.baseline != "" {
-		systems = withBaselines(o.systems)
 		if baselineBin, err = o.linkBaseline(dir); err != nil {
 			return nil, err
 		}
@@ -105,18 +104,12 @@ func measureAll(ctx context.Context, o options) (*report, error) {
 		fmt.Fprintf(os.Stderr, "repeat %d of %d\n", n+1, o.repeat)
 		measureLimits(ctx, o, dir, n, rep)
 		for _, rows := range turns(rowsOf(o)) {
-			for _, name := range drivers.Rotate(systems, n) {
-				bin := o.bin
-				name, isBaseline := strings.CutSuffix(name, baselineSuffix)
-				if isBaseline {
-					bin = baselineBin
-				}
-				s, err := drivers.New(name, bin)
+			for _, name := range drivers.Rotate(o.systems, n) {
+				runners, err := runnersOf(name, baselineBin, runner{options: o, report: rep, dir: dir, turn: n})
 				if err != nil {
 					return rep, err
 				}
-				r := &runner{options: o, report: rep, system: s, dir: dir, turn: n, isBaseline: isBaseline}
-				r.all(ctx, rows)
+				alternate(ctx, rows, o.rounds, drivers.Rotate(runners, n)...)
 			}
 		}
 		if ctx.Err() != nil {
@@ -126,6 +119,20 @@ func measureAll(ctx context.Context, o options) (*report, error) {
 	}
 	rep.Took = time.Since(rep.Date)
 	return rep, ctx.Err()
+}
+
+// runnersOf returns a copy of the template for a system, and another for its baseline if it has one.
+func runnersOf(system, baselineBin string, template runner) (runners []*runner, err error) {
+	current, baseline := template, template
+	if current.system, err = drivers.New(system, template.bin); err != nil {
+		return nil, err
+	}
+	if baselineBin == "" || drivers.OursIn(current.system) == nil {
+		return []*runner{&current}, nil
+	}
+	baseline.isBaseline = true
+	baseline.system, err = drivers.New(system, baselineBin)
+	return []*runner{&current, &baseline}, err
 }
 
 // turns are the rows that a system runs until it is another one's turn: those that

@@ -3,11 +3,14 @@ package main
 import (
 	"context"
 	"errors"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
@@ -71,7 +74,7 @@ func runFake(t *testing.T, f *fake, rows string) *report {
 		t.Fatal(err)
 	}
 	rep := &report{Rows: o.names()}
-	(&runner{options: o, report: rep, system: f, dir: t.TempDir()}).all(t.Context(), rowsOf(o))
+	alternate(t.Context(), rowsOf(o), 1, &runner{options: o, report: rep, system: f, dir: t.TempDir()})
 	return rep
 }
 
@@ -83,6 +86,26 @@ func TestClosedLoop(t *testing.T) {
 			if r.Ops < want*99/100 || r.Ops > want*101/100 || r.Elapsed != time.Second || r.P50 < 0.99 || r.P99 > 1.01 || r.Errors != 0 {
 				t.Errorf("%s: %d operations in %v, p50 %v ms, p99 %v ms", row, r.Ops, r.Elapsed, r.P50, r.P99)
 			}
+		}
+	})
+}
+
+func TestSystemAndBaselineAlternateOnTheSameClusters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var order []string
+		noted := row{name: "put/64", needs: drivers.Put, run: func(_ context.Context, b *bench, _ drivers.System) (result, error) {
+			order = append(order, filepath.Base(b.home))
+			return result{}, nil
+		}}
+		o, err := flags([]string{"--rows", noted.name, "--aging", "0"})
+		must.OK(t, err)
+		rep, dir := &report{}, t.TempDir()
+		alternate(t.Context(), []row{noted}, 2,
+			&runner{options: o, report: rep, system: &fake{}, dir: dir},
+			&runner{options: o, report: rep, system: &fake{}, dir: dir, isBaseline: true})
+		want := []string{"kvorum1", "kvorum-baseline1", "kvorum-baseline1", "kvorum1"}
+		if !slices.Equal(order, want) {
+			t.Errorf("clusters measured: %v, want %v", order, want)
 		}
 	})
 }

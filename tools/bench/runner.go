@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
@@ -26,9 +25,10 @@ type runner struct {
 	isBaseline bool
 
 	*bench
-	running   bool
-	clusters  int
-	roundTrip time.Duration // of the running cluster
+	running     bool
+	cannotStart bool // no further row is tried
+	clusters    int
+	roundTrip   time.Duration // of the running cluster
 }
 
 // name returns the name under which the system's results are reported.
@@ -39,39 +39,56 @@ func (r *runner) name() string {
 	return r.system.Name()
 }
 
-// all runs those of the rows that are wanted on this system.
-func (r *runner) all(ctx context.Context, rows []row) {
-	rows = slices.DeleteFunc(slices.Clone(rows), func(x row) bool {
-		_, relays := r.system.(drivers.Distant)
-		return !r.wanted(x.name, r.system.Name(), r.turn) || !r.system.Has(x.needs) || x.relayed && !relays ||
-			!x.relayed && r.system.Name() == drivers.Zoned
-	})
-	defer r.end()
+// alternate runs the wanted rows on the runners, whose clusters run side by side. The runners take turns with each
+// row, so that a change in the machine's speed affects all of them alike.
+func alternate(ctx context.Context, rows []row, rounds int, runners ...*runner) {
+	for _, r := range runners {
+		defer r.end()
+	}
 	for _, x := range rows {
-		if ctx.Err() != nil {
-			return
-		}
-		if err := r.prepare(ctx, x); err != nil {
-			if ctx.Err() != nil {
-				return
+		for round := range rounds {
+			for _, r := range drivers.Rotate(runners, round) {
+				if r.runs(x) && ctx.Err() == nil {
+					r.measure(ctx, x, round)
+				}
 			}
+		}
+	}
+}
+
+// runs reports whether a row is to be measured on this system.
+func (r *runner) runs(x row) bool {
+	_, relays := r.system.(drivers.Distant)
+	if r.cannotStart || x.relayed && !relays || !x.relayed && r.system.Name() == drivers.Zoned {
+		return false
+	}
+	return r.wanted(x.name, r.system.Name(), r.turn) && r.system.Has(x.needs)
+}
+
+// measure runs a row once, and reports its result or its failure.
+func (r *runner) measure(ctx context.Context, x row, round int) {
+	if err := r.prepare(ctx, x); err != nil {
+		if ctx.Err() == nil {
 			r.report.fail(x.name, r.name(), fmt.Errorf("starting: %w", err))
-			return
 		}
-		fmt.Fprintln(os.Stderr, r.name(), x.name)
-		res, err := r.one(ctx, x)
-		if ctx.Err() != nil {
-			return
-		}
-		if err != nil {
-			r.report.fail(x.name, r.name(), err)
-		} else {
-			r.report.add(x.name, r.name(), res)
+		r.cannotStart = true
+		return
+	}
+	fmt.Fprintln(os.Stderr, r.name(), x.name)
+	res, err := r.one(ctx, x)
+	if ctx.Err() != nil {
+		return
+	}
+	if err != nil {
+		r.report.fail(x.name, r.name(), err)
+	} else {
+		r.report.add(x.name, r.name(), res)
+		if round == 0 {
 			r.profileOf(ctx, x)
 		}
-		if err != nil || x.fresh {
-			r.end() // the next row has a new cluster
-		}
+	}
+	if err != nil || x.fresh {
+		r.end() // the next row has a new cluster
 	}
 }
 

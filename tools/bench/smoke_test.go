@@ -53,7 +53,7 @@ func testRows(ctx context.Context, t *testing.T, bin, system, rows string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	(&runner{options: o, report: rep, system: s, dir: t.TempDir()}).all(ctx, rowsOf(o))
+	alternate(ctx, rowsOf(o), 1, &runner{options: o, report: rep, system: s, dir: t.TempDir()})
 	// On a busy machine, no operation may end within so short a time. Such a row is measured again, for longer.
 	for _, name := range o.names() {
 		list := rep.Results[name][system]
@@ -61,7 +61,7 @@ func testRows(ctx context.Context, t *testing.T, bin, system, rows string) {
 			longer := o
 			longer.rows, longer.time = []string{name}, 5*time.Second
 			delete(rep.Results, name)
-			(&runner{options: longer, report: rep, system: s, dir: t.TempDir()}).all(ctx, rowsOf(longer))
+			alternate(ctx, rowsOf(longer), 1, &runner{options: longer, report: rep, system: s, dir: t.TempDir()})
 		}
 	}
 	if rep.Failed != nil {

@@ -153,7 +153,7 @@ func New(name, bin string) (System, error) {
 var DontRandomize = nats.DontRandomize()
 
 // Rotate is the list beginning at place i, wrapped around.
-func Rotate(list []string, i int) []string {
+func Rotate[T any](list []T, i int) []T {
 	i %= len(list)
 	return slices.Concat(list[i:], list[:i])
 }
