@@ -40,6 +40,16 @@ func (w *batchWait) begin(expected int, now, least, most int64) {
 	}
 }
 
+// beginForAll is begin without a backoff, and without leaving the slowest clients to the batch after the next.
+func (w *batchWait) beginForAll(expected int, now, least, most int64) {
+	w.skip = 0
+	w.begin(expected, now, least, most)
+	w.want = expected
+}
+
+// timedOut reports whether the last wait ended before its requests had arrived.
+func (w *batchWait) timedOut() bool { return w.misses > 0 }
+
 // missing is the number of requests that the next batch still waits for.
 func (w *batchWait) missing(queued int, now int64) int {
 	if now >= w.until {

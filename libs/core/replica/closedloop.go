@@ -28,11 +28,13 @@ func (c *closedLoop) suspect(now int64) {
 	}
 }
 
-// observe judges a batch by its size, and by the requests that arrived while it was in flight.
-func (c *closedLoop) observe(completed, queued int, now int64) {
+// observe judges a batch by its size, by the requests that arrived while it was in flight, and by whether
+// the wait for its clients timed out. After a burst, random arrivals can fill large batches too, but each
+// of those is larger than the one before, until the waits time out.
+func (c *closedLoop) observe(completed, queued int, timedOut bool, now int64) {
 	switch {
 	case !c.assumed():
-	case completed > 1 && queued <= completed/4:
+	case completed > 1 && queued <= completed/16 && !timedOut:
 		c.credit = min(c.credit+1, trialBatches)
 		c.passed++
 		if c.passed >= provenBatches {

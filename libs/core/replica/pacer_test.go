@@ -169,7 +169,7 @@ func TestClientsShareEntries(t *testing.T) {
 				}
 			}
 			writes, entries = len(l.took)-writes, len(l.log)-entries
-			if entries == 0 || writes < entries*min(clients*3/4, 24) {
+			if entries == 0 || writes < entries*clients*3/4 {
 				t.Errorf("slowdown %d: %d writes of %d clients took %d entries", slowdown, writes, clients, entries)
 			}
 		}
@@ -184,6 +184,26 @@ func TestRandomArrivalsAreNoClosedLoop(t *testing.T) {
 	l.poisson(1000, 2000)
 	if p50, p99 := l.poisson(1000, 1000); p50 > alone*12/10 || p99 > 2*alone {
 		t.Errorf("p50 %d µs, p99 %d µs, alone %d µs", p50/1000, p99/1000, alone/1000)
+	}
+}
+
+// After a burst, random arrivals fill batches that are as large as those of a closed loop. They must not
+// go on waiting for each other.
+func TestBurstLeavesNoClosedLoop(t *testing.T) {
+	for _, rate := range []float64{6000, 10_000} {
+		l := newLoad(t, 0, "put")
+		l.cpu = &machine{slowdown: 1}
+		alone, _ := l.poisson(10, 10)
+		l.poisson(rate, 2000)
+		for range 100 {
+			l.request()
+		}
+		l.poisson(rate, 2000)
+		// A request waits for half of the gap on average, and the gap is 0.25 ms for each 1,000 per second.
+		limit := alone + int64(rate)*ms/8000
+		if p50, _ := l.poisson(rate, 5000); p50 > limit {
+			t.Errorf("%.0f per second: p50 is %d µs, want at most %d", rate, p50/1000, limit/1000)
+		}
 	}
 }
 
