@@ -38,7 +38,7 @@ func tuneGC(ctx context.Context) {
 // gcTuner computes GOGC from samples of the heap, one every wait.Tick.
 type gcTuner struct {
 	allocated uint64 // bytes since the start, at the last sample
-	// headroom shrinks slowly, because getting released memory back costs more than collecting.
+	// headroom shrinks slowly, to half in about 20 s, because getting released memory back costs more than collecting.
 	headroom uint64
 	percent  int
 }
@@ -47,7 +47,7 @@ type gcTuner struct {
 func (t *gcTuner) sample(allocated, live uint64) int {
 	wanted := (allocated - t.allocated) * uint64(gcInterval/wait.Tick)
 	t.allocated = allocated
-	t.headroom = min(max(wanted, t.headroom-t.headroom/16), max(live, gcHeadroomBytes))
+	t.headroom = min(max(wanted, t.headroom-t.headroom/128), max(live, gcHeadroomBytes))
 	percent := max(gcPercentIdle, int(100*t.headroom/max(live, minHeapBytes)))
 	if percent == gcPercentIdle || 4*percent > 5*t.percent || 5*percent < 4*t.percent {
 		t.percent = percent

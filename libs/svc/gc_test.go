@@ -18,11 +18,11 @@ func TestGCHeadroomFollowsTheLoad(t *testing.T) {
 		{"idle", mib / 10, 32 * mib, 1, gcPercentIdle},
 		{"a light load gets ten seconds", 4 * mib, 32 * mib, 1, 125},
 		{"a small change is ignored", 4*mib + mib/2, 32 * mib, 1, 125},
-		{"so is a short pause", 0, 32 * mib, 2, 125},
+		{"so is a pause of five seconds", 0, 32 * mib, 20, 125},
 		{"a heavy load gets the most", 1000 * mib, 32 * mib, 1, 400},
 		{"a tiny heap gets no more than that", 1000 * mib, mib, 1, 3200},
 		{"a large heap may double", 1000 * mib, 500 * mib, 1, 100},
-		{"the headroom goes when the load has ended", 0, 32 * mib, 60, gcPercentIdle},
+		{"the headroom goes when the load has ended", 0, 32 * mib, 600, gcPercentIdle},
 	} {
 		got := 0
 		for range step.samples {

@@ -31,10 +31,11 @@ func memoryLimit(environment string, containerBytes, machineBytes uint64) int64 
 	return int64(containerBytes / 4 * 3)
 }
 
-// quietBytes allocated in quietEvery are a service at rest.
+// A service that allocates less than quietBytes in quietEvery is at rest. The period outlasts the
+// pauses between bursts, because each burst would otherwise begin with page faults for its whole heap.
 const (
 	quietBytes = 32 << 20
-	quietEvery = 5 * time.Second
+	quietEvery = 30 * time.Second
 )
 
 // boundMemory sets the limit, tunes the garbage collector unless the environment sets GOGC, and
@@ -59,24 +60,15 @@ func boundMemory(ctx context.Context) {
 	}()
 }
 
-// load tells when a load has ended. A heavy load has ended when the service is at rest. A light one
-// never exceeds that rate, but tuneGC lets it accumulate garbage too. It has ended when its rate has
-// fallen to an eighth. So a steady load never ends, and two ends are at least quietBytes apart.
+// load tells when a load has ended.
 type load struct {
 	allocated uint64 // bytes, since the process began
-	total     uint64 // bytes since the last end
-	peak      uint64 // the most bytes in one quietEvery since the last end
+	busy      bool   // in the last quietEvery
 }
 
 // ended is called every quietEvery, and is true once after each load.
 func (l *load) ended(allocated uint64) bool {
-	recent := allocated - l.allocated
-	l.allocated, l.total, l.peak = allocated, l.total+recent, max(l.peak, recent)
-	heavyEnded := l.peak >= quietBytes && recent < quietBytes
-	lightEnded := l.peak < quietBytes && l.total >= quietBytes && recent < l.peak/8
-	if !heavyEnded && !lightEnded {
-		return false
-	}
-	l.total, l.peak = 0, 0
-	return true
+	wasBusy := l.busy
+	l.allocated, l.busy = allocated, allocated-l.allocated >= quietBytes
+	return wasBusy && !l.busy
 }

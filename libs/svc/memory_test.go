@@ -17,35 +17,6 @@ func TestLoadEnds(t *testing.T) {
 	}
 }
 
-// A load below quietBytes leaves garbage too, which an idle service would keep for minutes.
-func TestLightLoadEnds(t *testing.T) {
-	const light, idle = quietBytes / 2, quietBytes / 100
-	var l load
-	var allocated uint64
-	for _, step := range []struct {
-		name          string
-		bytes         uint64
-		periods, ends int
-	}{
-		{"a short burst", light, 1, 0},
-		{"leaves too little to return", idle, 5, 0},
-		{"a steady load", light, 100, 0},
-		{"that varies", light / 4, 100, 0},
-		{"ends once", idle, 1000, 1},
-	} {
-		ends := 0
-		for range step.periods {
-			allocated += step.bytes
-			if l.ended(allocated) {
-				ends++
-			}
-		}
-		if ends != step.ends {
-			t.Errorf("%s: %d ends, want %d", step.name, ends, step.ends)
-		}
-	}
-}
-
 func TestMemoryLimit(t *testing.T) {
 	for _, tt := range []struct {
 		environment        string
