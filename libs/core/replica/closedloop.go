@@ -3,8 +3,8 @@ package replica
 const (
 	// A trial ends when this many more batches have spoken against a closed loop than for it.
 	trialBatches = 3
-	// After provenBatches for it, the backoff starts anew.
-	provenBatches   = 32
+	// provenBatches is the most credit, which outlasts a stall of the clients. With it, the backoff starts anew.
+	provenBatches   = 16
 	trialBackoffMin = 50 * millisecond
 	trialBackoffMax = 3200 * millisecond
 )
@@ -14,7 +14,7 @@ const (
 // clients share a batch, hardly any request arrives while it is in flight. Random arrivals fail that test,
 // which is then repeated with exponential backoff.
 type closedLoop struct {
-	credit, passed   int
+	credit           int
 	backoff, retryAt int64
 }
 
@@ -24,7 +24,7 @@ func (c *closedLoop) assumed() bool { return c.credit > 0 }
 // suspect starts a trial, if one is due.
 func (c *closedLoop) suspect(now int64) {
 	if !c.assumed() && now >= c.retryAt {
-		c.credit, c.passed = trialBatches, 0
+		c.credit = trialBatches
 	}
 }
 
@@ -35,9 +35,8 @@ func (c *closedLoop) observe(completed, queued int, timedOut bool, now int64) {
 	switch {
 	case !c.assumed():
 	case completed > 1 && queued <= completed/16 && !timedOut:
-		c.credit = min(c.credit+1, trialBatches)
-		c.passed++
-		if c.passed >= provenBatches {
+		c.credit = min(c.credit+1, provenBatches)
+		if c.credit == provenBatches {
 			c.backoff = 0
 		}
 	default:

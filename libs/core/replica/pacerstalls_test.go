@@ -35,7 +35,7 @@ func TestPacerUnderStalls(t *testing.T) {
 				t.Fatalf("seed %d: the next batch waits for %d µs", seed, (due-now)/1000)
 			}
 		}
-		for range 2 * trialBatches {
+		for range provenBatches + trialBatches {
 			now += 1000 * millisecond
 			batch(1, 0)
 		}
