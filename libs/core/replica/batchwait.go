@@ -40,7 +40,7 @@ func (w *batchWait) begin(expected int, now, least, most int64) {
 	}
 }
 
-// beginForAll is begin without a backoff, and without leaving the slowest clients to the batch after the next.
+// beginForAll starts a wait for all expected requests, whereas begin waits for 7/8 of them. It ignores the backoff.
 func (w *batchWait) beginForAll(expected int, now, least, most int64) {
 	w.skip = 0
 	w.begin(expected, now, least, most)

@@ -3,7 +3,8 @@ package replica
 const (
 	// A trial ends when this many more batches have spoken against a closed loop than for it.
 	trialBatches = 3
-	// provenBatches is the most credit, which outlasts a stall of the clients. With it, the backoff starts anew.
+	// provenBatches is the upper limit of the credit, so a closed loop survives a short stall of its clients.
+	// Reaching it resets the backoff.
 	provenBatches   = 16
 	trialBackoffMin = 50 * millisecond
 	trialBackoffMax = 3200 * millisecond
