@@ -40,11 +40,12 @@ func (w *batchWait) begin(expected int, now, least, most int64) {
 	}
 }
 
-// beginForAll starts a wait for all expected requests, whereas begin waits for 7/8 of them. It ignores the backoff.
-func (w *batchWait) beginForAll(expected int, now, least, most int64) {
+// beginForLoop starts a wait for all expected requests except the stragglers, whereas begin waits for 7/8
+// of them. It ignores the backoff.
+func (w *batchWait) beginForLoop(expected int, now, least, most int64) {
 	w.skip = 0
 	w.begin(expected, now, least, most)
-	w.want = expected
+	w.want = expected - stragglers(expected)
 }
 
 // timedOut reports whether the last wait ended before its requests had arrived.

@@ -19,6 +19,10 @@ type closedLoop struct {
 	backoff, retryAt int64
 }
 
+// stragglers is how many of a closed loop's clients may miss a batch: a sixteenth, rounded. Without them, one
+// slow or distant client would set the pace of all others. With an eighth, random arrivals pass for a closed loop.
+func stragglers(clients int) int { return (clients + 8) / 16 }
+
 // assumed reports whether batches run one at a time.
 func (c *closedLoop) assumed() bool { return c.credit > 0 }
 
@@ -35,7 +39,7 @@ func (c *closedLoop) suspect(now int64) {
 func (c *closedLoop) observe(completed, queued int, timedOut bool, now int64) {
 	switch {
 	case !c.assumed():
-	case completed > 1 && queued <= completed/16 && !timedOut:
+	case completed > 1 && queued <= stragglers(completed+queued) && !timedOut:
 		c.credit = min(c.credit+1, provenBatches)
 		if c.credit == provenBatches {
 			c.backoff = 0

@@ -97,11 +97,11 @@ func (p *pacer) completed(took, now int64) {
 }
 
 // drained is called when the last batch in flight has completed. The next one may wait for its clients: see
-// batchWait. In a closed loop it waits for all of them, and otherwise at most for the rest of the gap.
+// batchWait. In a closed loop it waits for nearly all of them, and otherwise at most for the rest of the gap.
 func (p *pacer) drained(completed, queued int, now, least int64) {
 	p.loop.observe(completed, queued, p.returning.timedOut(), now)
 	if p.loop.assumed() {
-		p.returning.beginForAll(completed+queued, now, least, p.gapMax)
+		p.returning.beginForLoop(completed+queued, now, least, p.gapMax)
 		return
 	}
 	p.returning.begin(completed+queued, now, least, min(p.gapMax/2, p.next()-now))

@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"testing"
@@ -176,6 +177,54 @@ func TestClientsShareEntries(t *testing.T) {
 	}
 }
 
+// A few clients that are distant, or that pause between requests, do not set the pace of a closed loop.
+func TestSlowClientsDoNotDelayAClosedLoop(t *testing.T) {
+	for _, kind := range loadKinds[:2] {
+		for _, c := range []struct {
+			fast, slow int
+			pause      int64
+		}{{8, 1, ms}, {16, 1, 2 * ms}, {64, 1, 6 * ms}, {64, 4, 6 * ms}} {
+			alone := closedLoopRequests(t, kind, make([]int64, c.fast))
+			pauses := append(make([]int64, c.fast), slices.Repeat([]int64{c.pause}, c.slow)...)
+			mixed := closedLoopRequests(t, kind, pauses)
+			if mixed < alone*85/100 {
+				t.Errorf("%s: %d clients completed %d requests alone, and %d with %d slow ones", kind, c.fast, alone, mixed, c.slow)
+			}
+		}
+	}
+}
+
+// closedLoopRequests returns how many requests clients complete in 200 ms, after a warm-up. Each client
+// sends its next request when its pause has passed after a reply.
+func closedLoopRequests(t *testing.T, kind string, pauses []int64) int {
+	l := newLoad(t, 0, kind)
+	l.cpu, l.syncMin = &machine{slowdown: 1}, ms/20
+	due := make([]int64, len(pauses))
+	for client := range due {
+		due[client] = l.now + int64(client)*ms/10
+	}
+	var waiting []int // the clients whose requests are open, oldest first
+	var warmUp int
+	for began := l.now; l.now < began+400*ms; {
+		for client, at := range due {
+			if at <= l.now {
+				l.request()
+				due[client] = math.MaxInt64
+				waiting = append(waiting, client)
+			}
+		}
+		for range l.advance() {
+			client := waiting[0]
+			waiting = waiting[1:]
+			due[client] = l.now + ms/5 + l.cpu.spend(l.now, requestCost) + pauses[client]
+		}
+		if l.now < began+200*ms {
+			warmUp = len(l.took)
+		}
+	}
+	return len(l.took) - warmUp
+}
+
 // Random arrivals on a busy machine are rarely held up by the test for a closed loop.
 func TestRandomArrivalsAreNoClosedLoop(t *testing.T) {
 	l := newLoad(t, ms/2, "put")
@@ -203,6 +252,25 @@ func TestBurstLeavesNoClosedLoop(t *testing.T) {
 		limit := alone + int64(rate)*ms/8000
 		if p50, _ := l.poisson(rate, 5000); p50 > limit {
 			t.Errorf("%.0f per second: p50 is %d µs, want at most %d", rate, p50/1000, limit/1000)
+		}
+	}
+}
+
+// On a slow machine, an eighth of a batch's random reads can arrive during the previous round. They must
+// not pass for the stragglers of a closed loop, or every read would wait for milliseconds.
+func TestRandomReadsAreNoStragglers(t *testing.T) {
+	const rate = 8000
+	l := newLoad(t, 0, "leader read")
+	l.cpu = &machine{slowdown: 2}
+	l.poisson(rate, 2000)
+	for burst := range 4 {
+		for range 100 {
+			l.request()
+		}
+		l.poisson(rate, 1000)
+		p50, _ := l.poisson(rate, 4000)
+		if p50 > 2*ms {
+			t.Errorf("after burst %d: p50 is %d µs, want at most 2000", burst, p50/1000)
 		}
 	}
 }
