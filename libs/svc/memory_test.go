@@ -1,6 +1,61 @@
 package svc
 
-import "testing"
+import (
+	"runtime/debug"
+	"runtime/metrics"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A service tunes the garbage collector only if the environment does not set GOGC.
+func TestGOGCDisablesTheTuner(t *testing.T) {
+	const given = 7 // below anything that the tuner sets
+	before := debug.SetGCPercent(given)
+	defer debug.SetGCPercent(before)
+	t.Setenv("GOMEMLIMIT", "off")
+	for environment, wantTuned := range map[string]bool{"": true, "7": false, "off": false} {
+		t.Setenv("GOGC", environment)
+		synctest.Test(t, func(t *testing.T) {
+			boundMemory(t.Context())
+			time.Sleep(time.Second)
+		})
+		percent := debug.SetGCPercent(given)
+		if (percent != given) != wantTuned {
+			t.Errorf("with GOGC=%q, the collector runs at %d%%", environment, percent)
+		}
+	}
+}
+
+var garbage []byte
+
+// A service returns its memory once, within a minute after a load. It does so with GOGC too.
+func TestMemoryIsReturnedAfterALoad(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "off")
+	t.Setenv("GOGC", "100")
+	forcedCollections := func() uint64 {
+		sample := []metrics.Sample{{Name: "/gc/cycles/forced:gc-cycles"}}
+		metrics.Read(sample)
+		return sample[0].Value.Uint64()
+	}
+	synctest.Test(t, func(t *testing.T) {
+		boundMemory(t.Context())
+		time.Sleep(2*quietEvery + time.Second) // what earlier tests allocated counts as a load
+		before := forcedCollections()
+		garbage = make([]byte, quietBytes)
+		garbage = nil
+		for _, step := range []struct {
+			pause time.Duration
+			want  uint64
+		}{{quietEvery, 0}, {time.Minute - quietEvery, 1}, {time.Hour, 1}} {
+			time.Sleep(step.pause)
+			got := forcedCollections() - before
+			if got != step.want {
+				t.Errorf("after another %v, memory was returned %d times, want %d", step.pause, got, step.want)
+			}
+		}
+	})
+}
 
 // A load ends once: when less was allocated than a service at rest does.
 func TestLoadEnds(t *testing.T) {
