@@ -36,7 +36,8 @@ func (c *Client) endTurn(ctx context.Context) { c.large.Leave(fair.SenderOf(ctx)
 // valueWritesMax bounds the writes in progress that return values. A leader answers many writes at
 // once, and NATS drops what exceeds 64 MiB on the way to a connection. The values would be lost
 // then, although the writes took effect. With this limit, replies with one value of api.MaxRequestBytes
-// each always fit. Replies near api.MaxAnswerBytes fit only if the connection is read meanwhile.
+// each fit. Replies near api.MaxAnswerBytes, and those to writes that were repeated several times
+// while the leader stalled, fit only if the connection is read meanwhile.
 const valueWritesMax = 32
 
 // valuesFit is to writes that return values what largeFits is to large requests.
