@@ -45,13 +45,23 @@ func (f *retainedFill) put(n int) (keys []string) {
 }
 
 // fill puts keys until there is no space, and returns their number and the error.
-func (f *retainedFill) fill() (int, error) {
-	for n := 0; ; n++ {
-		_, err := f.cl.Put(f.ctx, fmt.Sprint("/app/", n), f.value)
+func (f *retainedFill) fill() (int, error) { return f.fillUpTo(0) }
+
+// fillUpTo is fill, but puts only an empty key after valuesMax values, unless that is 0.
+func (f *retainedFill) fillUpTo(valuesMax int) (int, error) {
+	for n := 0; ; {
+		key, value := fmt.Sprint("/app/", n), f.value
+		if n > 0 && n == valuesMax {
+			key, value = "/empty", nil
+		}
+		_, err := f.cl.Put(f.ctx, key, value)
 		if api.KindOf(err) == api.KindNoSpace {
 			return n, err
 		} else if err != nil && !api.KindOf(err).Unknown() {
 			f.t.Fatal(err)
+		}
+		if value != nil {
+			n++
 		}
 	}
 }
@@ -105,11 +115,14 @@ func TestDeleteRetainedWithoutSpace(t *testing.T) {
 		nodes    int
 		flags    func(*testing.T) []string
 		oneByOne bool
+		// A follower notices only at its next check that it is over its quota. Until then, more
+		// values could use up its margin for deletes.
+		valuesMax int
 	}{
-		"the leader's disk":  {1, smallDiskFlags, false},
-		"a follower's disk":  {3, smallDiskFlags, true},
-		"the leader's quota": {1, quota, true},
-		"a follower's quota": {3, quota, false},
+		"the leader's disk":  {1, smallDiskFlags, false, 0},
+		"a follower's disk":  {3, smallDiskFlags, true, 0},
+		"the leader's quota": {1, quota, true, 0},
+		"a follower's quota": {3, quota, false, 44},
 	} {
 		t.Run(name, func(t *testing.T) {
 			flags, o := tc.flags(t), harness.Options{Nodes: tc.nodes}
@@ -123,7 +136,7 @@ func TestDeleteRetainedWithoutSpace(t *testing.T) {
 			}
 			f := newRetainedFill(t, c)
 			c.Until("the node to be ready", func(ctx context.Context) bool { return c.Status(ctx, f.cl, full).GetReady() })
-			n, refusal := f.fill()
+			n, refusal := f.fillUpTo(tc.valuesMax)
 			if !strings.Contains(refusal.Error(), c.Nodes[full].Name) {
 				t.Errorf("the error does not name the node: %v", refusal)
 			}
