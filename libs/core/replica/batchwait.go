@@ -16,6 +16,8 @@ const (
 type batchWait struct {
 	want  int   // so many requests start the batch at once
 	until int64 // from this time on, fewer do; 0: there is no wait
+	// In a closed loop, each request extends the wait by pause, up to limit. Otherwise limit is 0.
+	pause, limit int64
 	// misses counts the waits in a row that timed out, as they do if clients arrive at random. The
 	// next skip batches then do not wait.
 	misses, skip int
@@ -24,7 +26,7 @@ type batchWait struct {
 // begin starts the wait after a batch has completed. expected counts its requests and those that are
 // queued. The wait lasts for least, longer for many requests, and never longer than most.
 func (w *batchWait) begin(expected int, now, least, most int64) {
-	w.until = 0
+	w.until, w.limit = 0, 0
 	if most <= 0 {
 		return
 	}
@@ -41,11 +43,20 @@ func (w *batchWait) begin(expected int, now, least, most int64) {
 }
 
 // beginForLoop starts a wait for all expected requests except the stragglers, whereas begin waits for 7/8
-// of them. It ignores the backoff.
-func (w *batchWait) beginForLoop(expected int, now, least, most int64) {
+// of them. It ignores the backoff, and also ends when no request has arrived for pause.
+func (w *batchWait) beginForLoop(expected int, now, least, most, pause int64) {
 	w.skip = 0
 	w.begin(expected, now, least, most)
 	w.want = expected - stragglers(expected)
+	w.limit, w.pause = w.until, pause
+	w.arrived(now)
+}
+
+// arrived extends the wait of a closed loop when a request arrives.
+func (w *batchWait) arrived(now int64) {
+	if w.limit > 0 {
+		w.until = min(now+w.pause, w.limit)
+	}
 }
 
 // timedOut reports whether the last wait ended before its requests had arrived.
@@ -71,5 +82,5 @@ func (w *batchWait) end(n int) {
 			w.skip = 1 << min(w.misses-toleratedMisses, backoffMax)
 		}
 	}
-	w.until = 0
+	w.until, w.limit = 0, 0
 }

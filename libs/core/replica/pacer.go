@@ -30,6 +30,7 @@ type pacer struct {
 
 	load, loadAt int64 // the rate's part of the gap, as of a time
 	queueing     int64 // moving average
+	took         int64 // the duration of the newest batch
 	// base is the shortest duration since baseAt, and oldBase that in the window before.
 	base, oldBase, baseAt int64
 
@@ -43,6 +44,7 @@ func newPacer(t *Tuning) pacer { return pacer{gapMax: t.GatherDelay, completedAt
 func (p *pacer) arrived(now int64) {
 	decayed := p.load * rateWindow / (rateWindow + now - p.loadAt)
 	p.load, p.loadAt = min(decayed+gapPerRequest, rateWindow), now
+	p.returning.arrived(now)
 }
 
 // gap is 0 while there is spare capacity. At a low rate, queueing counts only in part: it has
@@ -86,7 +88,7 @@ func (p *pacer) completed(took, now int64) {
 	case age >= busyBaseWindow, age >= baseWindow && p.load <= lowLoad:
 		p.base, p.oldBase, p.baseAt = took, p.base, now
 	}
-	p.base, p.completedAt = min(p.base, took), now
+	p.base, p.took, p.completedAt = min(p.base, took), took, now
 	base := min(p.base, p.oldBase)
 	p.queueing += (min(took-base, p.gapMax) - p.queueing) / 16
 	if base >= p.gapMax/2 {
@@ -101,7 +103,9 @@ func (p *pacer) completed(took, now int64) {
 func (p *pacer) drained(completed, queued int, now, least int64) {
 	p.loop.observe(completed, queued, p.returning.timedOut(), now)
 	if p.loop.assumed() {
-		p.returning.beginForLoop(completed+queued, now, least, p.gapMax)
+		// If no request arrives for as long as a batch takes, the missing clients are slow or distant.
+		// The others could have been served meanwhile.
+		p.returning.beginForLoop(completed+queued, now, least, p.gapMax, p.took)
 		return
 	}
 	p.returning.begin(completed+queued, now, least, min(p.gapMax/2, p.next()-now))

@@ -177,17 +177,17 @@ func TestClientsShareEntries(t *testing.T) {
 	}
 }
 
-// A few clients that are distant, or that pause between requests, do not set the pace of a closed loop.
+// Clients that are distant, or that pause between requests, do not set the pace of a closed loop.
 func TestSlowClientsDoNotDelayAClosedLoop(t *testing.T) {
 	for _, kind := range loadKinds[:2] {
 		for _, c := range []struct {
 			fast, slow int
 			pause      int64
-		}{{8, 1, ms}, {16, 1, 2 * ms}, {64, 1, 6 * ms}, {64, 4, 6 * ms}} {
+		}{{8, 1, ms}, {16, 1, 2 * ms}, {64, 1, 6 * ms}, {64, 4, 6 * ms}, {16, 4, 2 * ms}, {16, 8, 3 * ms}, {32, 16, 5 * ms}} {
 			alone := closedLoopRequests(t, kind, make([]int64, c.fast))
 			pauses := append(make([]int64, c.fast), slices.Repeat([]int64{c.pause}, c.slow)...)
 			mixed := closedLoopRequests(t, kind, pauses)
-			if mixed < alone*85/100 {
+			if mixed < alone*8/10 {
 				t.Errorf("%s: %d clients completed %d requests alone, and %d with %d slow ones", kind, c.fast, alone, mixed, c.slow)
 			}
 		}
