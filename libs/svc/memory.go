@@ -21,14 +21,25 @@ const MemoryLimitBytes = 400 << 20
 
 // memoryLimit is the limit to set, 0 for none, with GOMEMLIMIT as it is in the
 // environment, in a container with so many bytes, or 0, on a machine with so many.
-func memoryLimit(environment string, containerBytes, machineBytes uint64) int64 {
+// Without either limit, it is at least leastBytes.
+func memoryLimit(environment string, containerBytes, machineBytes uint64, leastBytes int64) int64 {
 	switch {
 	case environment != "":
 		return 0
 	case containerBytes == 0:
-		return max(MemoryLimitBytes, int64(machineBytes/8))
+		return max(leastBytes, int64(machineBytes/8))
 	}
 	return int64(containerBytes / 4 * 3)
+}
+
+// SetMemoryLimit sets the soft memory limit as [MemoryLimitBytes] describes, with leastBytes in place
+// of that constant. A process that hosts several services calls it with their sum.
+func SetMemoryLimit(leastBytes int64) {
+	root := os.DirFS("/")
+	limit := memoryLimit(os.Getenv("GOMEMLIMIT"), hostmem.ContainerBytes(root), hostmem.MachineBytes(root), leastBytes)
+	if limit > 0 {
+		debug.SetMemoryLimit(limit)
+	}
 }
 
 // A service that allocates less than quietBytes in quietEvery is at rest. The period outlasts the
@@ -41,10 +52,7 @@ const (
 // boundMemory sets the limit, tunes the garbage collector unless the environment sets GOGC, and
 // gives the memory of a load that has ended back to the system.
 func boundMemory(ctx context.Context) {
-	root := os.DirFS("/")
-	if limit := memoryLimit(os.Getenv("GOMEMLIMIT"), hostmem.ContainerBytes(root), hostmem.MachineBytes(root)); limit > 0 {
-		debug.SetMemoryLimit(limit)
-	}
+	SetMemoryLimit(MemoryLimitBytes)
 	if os.Getenv("GOGC") == "" {
 		go tuneGC(ctx)
 	}

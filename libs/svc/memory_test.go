@@ -86,8 +86,25 @@ func TestMemoryLimit(t *testing.T) {
 		{"100MiB", 256 << 20, 16 << 30, 0},
 		{"off", 0, 16 << 30, 0},
 	} {
-		if got := memoryLimit(tt.environment, tt.container, tt.machine); got != tt.want {
+		if got := memoryLimit(tt.environment, tt.container, tt.machine, MemoryLimitBytes); got != tt.want {
 			t.Errorf("GOMEMLIMIT=%q in %d bytes of %d: %d, want %d", tt.environment, tt.container, tt.machine, got, tt.want)
+		}
+	}
+}
+
+// A larger minimum holds on every machine, but never overrides the limit of a container.
+func TestMemoryLimitOfTwoServices(t *testing.T) {
+	for _, tt := range []struct {
+		container, machine uint64
+		want               int64
+	}{
+		{0, 2 << 30, 800 << 20},
+		{0, 4 << 30, 800 << 20},
+		{0, 16 << 30, 2 << 30},
+		{512 << 20, 4 << 30, 384 << 20},
+	} {
+		if got := memoryLimit("", tt.container, tt.machine, 2*MemoryLimitBytes); got != tt.want {
+			t.Errorf("in %d bytes of %d: %d, want %d", tt.container, tt.machine, got, tt.want)
 		}
 	}
 }

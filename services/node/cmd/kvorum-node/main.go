@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"runtime/debug"
 
 	"github.com/kvorum/kvorum/internal/hosted"
 	"github.com/kvorum/kvorum/libs/svc"
@@ -17,8 +16,6 @@ func main() {
 
 // gateway has as much memory as in a process of its own, unless somebody has set a limit.
 func gateway(ctx context.Context, h node.Host) error {
-	if debug.SetMemoryLimit(-1) == svc.MemoryLimitBytes {
-		debug.SetMemoryLimit(2 * svc.MemoryLimitBytes)
-	}
+	svc.SetMemoryLimit(2 * svc.MemoryLimitBytes)
 	return hosted.Gateway(ctx, h)
 }
