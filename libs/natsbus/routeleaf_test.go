@@ -16,7 +16,7 @@ import (
 func TestLocalRouteTakesLargeLeafMessages(t *testing.T) {
 	const subject, size = "$JS.kvorum.API.INFO", 2*api.MaxPayloadBytes + 1
 	_, b := bystander(t, false)
-	got := recorder{make(chan RouteMsg, 1), make(chan string, 1)}
+	got := recorder{make(chan RouteMsg, 1), make(chan string, 1), t.Context().Done()}
 	r, err := b.OpenRoute(t.Context(), []string{subject}, func(*LocalRoute) RouteHandler { return got })
 	must.OK(t, err)
 	defer r.Close()

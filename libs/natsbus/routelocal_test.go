@@ -18,6 +18,8 @@ import (
 type recorder struct {
 	messages chan RouteMsg
 	interest chan string
+	// ended releases a blocked handler, for which closing the route would otherwise wait forever.
+	ended <-chan struct{}
 }
 
 func (r recorder) Message(m *RouteMsg) {
@@ -28,13 +30,16 @@ func (r recorder) Message(m *RouteMsg) {
 
 func (r recorder) Interest(account, subject string, present bool) {
 	if strings.HasPrefix(subject, "_INBOX.watch") {
-		r.interest <- map[bool]string{true: "+", false: "-"}[present] + account + " " + subject
+		select {
+		case r.interest <- map[bool]string{true: "+", false: "-"}[present] + account + " " + subject:
+		case <-r.ended:
+		}
 	}
 }
 
 func openRoute(t *testing.T, b *ClientBus) (*LocalRoute, recorder) {
 	t.Helper()
-	got := recorder{make(chan RouteMsg, 100), make(chan string, 100)}
+	got := recorder{make(chan RouteMsg, 100), make(chan string, 100), t.Context().Done()}
 	r, err := b.OpenRoute(t.Context(), []string{"$KV.>"}, func(*LocalRoute) RouteHandler { return got })
 	must.OK(t, err)
 	t.Cleanup(r.Close)
