@@ -47,7 +47,7 @@ func (f *retainedFill) put(n int) (keys []string) {
 // fill puts keys until there is no space, and returns their number and the error.
 func (f *retainedFill) fill() (int, error) { return f.fillUpTo(0) }
 
-// fillUpTo is fill, but puts only an empty key after valuesMax values, unless that is 0.
+// fillUpTo is fill, but puts only empty values after valuesMax large ones. 0 sets no such limit.
 func (f *retainedFill) fillUpTo(valuesMax int) (int, error) {
 	for n := 0; ; {
 		key, value := fmt.Sprint("/app/", n), f.value

@@ -16,7 +16,8 @@ const (
 type batchWait struct {
 	want  int   // so many requests start the batch at once
 	until int64 // from this time on, fewer do; 0: there is no wait
-	// In a closed loop, each request extends the wait by pause, up to limit. Otherwise limit is 0.
+	// In a closed loop, the wait ends one pause after the latest request, and no later than limit.
+	// Otherwise limit is 0.
 	pause, limit int64
 	// misses counts the waits in a row that timed out, as they do if clients arrive at random. The
 	// next skip batches then do not wait.
