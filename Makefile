@@ -164,7 +164,7 @@ bench-backup: ## backup, restore and disk space beside etcd, for a million keys,
 
 GB ?= 20
 
-bench-large: build ## a store of 20 GB under load: joins, maintenance, a backup, a restart; needs 73 GB of disk (make bench-large GB=2)
+bench-large: build ## a store of 20 GB under load: joins, maintenance, a backup, a restart; needs 80 GB of disk (make bench-large GB=2)
 	mkdir -p bin/bench
 	cd tools/bench && GOWORK=off go run ./large --bin ../../bin --dir $(RESULTS) --gigabytes $(GB) --keys $(or $(LARGE_KEYS),0) \
 		--markdown $(RESULTS)/large.md $(FLAGS)

@@ -29,7 +29,7 @@ type options struct {
 const (
 	giga = 1e9
 	// A node takes diskFactor times the data, and diskBase for its log, merges and --min-free-bytes.
-	diskFactor = 1.13
+	diskFactor = 1.25
 	diskBase   = 1.5 * giga
 )
 
