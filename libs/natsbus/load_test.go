@@ -28,6 +28,8 @@ func TestLoad(t *testing.T) {
 	for range watchers {
 		first(t, got)
 	}
+	// The server counts a message after it has delivered it.
+	mustEventually(t, "the message is counted", func() bool { return a.Load().Received > before.Received })
 	l := a.Load()
 	if l.Connections != watchers || l.Received-before.Received != 1 || l.Sent-before.Sent != watchers || l.SentBytes-before.SentBytes != 5*watchers || l.SlowConsumers != 0 {
 		t.Errorf("%+v, before %+v", l, before)

@@ -84,7 +84,11 @@ func TestOnlyTheFloodIsPaused(t *testing.T) {
 	for range sent {
 		must.OK(t, nc.Publish("kv.put.a", nil))
 	}
-	must.OK(t, nc.FlushTimeout(waittest.Timeout))
+	// A flush would not do: the server answers a PING before it counts the messages of the same read.
+	eventually(t, "the server to count the messages", func() bool {
+		received, _, _ := flood.count()
+		return received == sent
+	})
 	if !b.step(time.Millisecond, sent) || !flood.paused.Load() || quiet.paused.Load() {
 		t.Error("the flood is not paused, or the quiet connection is")
 	}
