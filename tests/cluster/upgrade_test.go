@@ -26,6 +26,8 @@ func TestUpdatedNodeByNode(t *testing.T) {
 }
 
 func testUpdatedNodeByNode(t *testing.T, released string) {
+	// These releases have times, notes and retention rules. Building them must not count toward the deadline.
+	timed := released == harness.ThirdRelease(t) || released == harness.FourthRelease(t)
 	c := harness.StartFrom(t, released, harness.Options{Fanouts: 2, Gateways: 1})
 	ctx, cl := bounded(t), c.Client()
 	command(t, released, c.URLs[0], "put", "--ttl", "1h", "/kept/leased", "since the first release")
@@ -34,8 +36,6 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 	all := watch(t, ctx, c, client.Prefix("/load/"))
 	l := startLoad(t, c, 8)
 	l.await(c, 200)
-
-	timed := released == harness.ThirdRelease(t) || released == harness.FourthRelease(t) // they have times, notes and retention rules
 
 	var untimed int64 // a revision from before the last node was upgraded
 	order := testseed.New(t).Perm(len(c.Nodes))
