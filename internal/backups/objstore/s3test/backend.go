@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 )
 
 // Backend is the process that stores the objects. Its methods bypass injected faults and rules.
@@ -33,8 +34,31 @@ var program = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
+	lock, err := lockBuildCache()
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
 	return goCommand("-C", filepath.Join(root, "tests", "external"), "tool", "-n", "s3server")
 })
+
+// lockBuildCache makes the tests of other packages wait until the file is closed. Concurrent builds
+// would write the same cached program, which cannot start while one of them has it open.
+func lockBuildCache() (*os.File, error) {
+	cache, err := goCommand("env", "GOCACHE")
+	if err != nil {
+		return nil, err
+	}
+	lock, err := os.Open(cache)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		lock.Close()
+		return nil, fmt.Errorf("locking %s: %w", cache, err)
+	}
+	return lock, nil
+}
 
 // Build compiles the server ahead of its first start, for a caller that will then have no network
 // to download its modules.
