@@ -105,9 +105,9 @@ func testRequests(t *testing.T, released string) {
 // published waits until the fan-out, which answers by what it has published, is not behind the store.
 func published(c *harness.Cluster, cl *client.Client) {
 	c.Until("the fan-out to have everything", func(ctx context.Context) bool {
-		now, err1 := cl.Range(ctx, client.All(), client.CountOnly())
+		now, err1 := cl.Status(ctx)
 		s, err2 := cl.Sync(ctx, client.All())
-		return err1 == nil && err2 == nil && s.Published.Revision >= now.Revision
+		return err1 == nil && err2 == nil && s.Published.Revision >= now.Revision && s.Compacted >= now.Compacted
 	})
 }
 
