@@ -111,12 +111,12 @@ func published(c *harness.Cluster, cl *client.Client) {
 	})
 }
 
-// varying are the headers, and epoch the part of a body, that differ from run to
+// varying are the headers, and epoch the parts of a body, that differ from run to
 // run: they depend on elections and on time. Messages of errors are for people and
 // may become better.
 var (
 	varying = []string{api.HeaderTerm, api.HeaderEpoch, api.HeaderSequence, "Nats-Service-Error", api.HeaderTime, api.HeaderAuthor, api.HeaderClusterUID}
-	epoch   = regexp.MustCompile(`"epoch":"[^"]*"`)
+	epoch   = regexp.MustCompile(`"(epoch|term)":"[^"]*"`)
 )
 
 // added matches the fields that replies have gained since the releases.
