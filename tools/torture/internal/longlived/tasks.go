@@ -3,6 +3,7 @@ package longlived
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -92,11 +93,13 @@ func (g *Group) Contend(name string, c Client, lock string) {
 // increment adds one to a counter under the lock. Its value equals its version, unless two
 // clients have held the lock at once.
 func increment(ctx context.Context, c Client, m mutex, key string) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout+sessionTTL)
-	defer cancel()
+	// The wait has no timeout. On a slow cluster, contenders would give up just before their turn,
+	// and a retry would hide a lost wake-up.
 	if err := m.lock(ctx); err != nil {
-		return err
+		return fmt.Errorf("waiting for the lock: %w", err)
 	}
+	ctx, cancel := context.WithTimeout(ctx, 3*requestTimeout) // the read, the write and the release
+	defer cancel()
 	kvs, _, err := c.list(ctx, key)
 	if err != nil {
 		return err
