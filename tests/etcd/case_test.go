@@ -67,8 +67,11 @@ func runCase(ctx context.Context, s *server, c testCase) (r *run, err error) {
 	}()
 	if c.together {
 		r.normal.base = hidden
-	} else if err := r.clear(); err != nil {
-		return r, fmt.Errorf("%s cannot be cleared: %w", s.name, err)
+	} else {
+		r.restoreLeader()
+		if err := r.clear(); err != nil {
+			return r, fmt.Errorf("%s cannot be cleared: %w", s.name, err)
+		}
 	}
 	r.do(c.script)
 	if c.do != nil {
@@ -81,6 +84,26 @@ func runCase(ctx context.Context, s *server, c testCase) (r *run, err error) {
 type flaw struct{ error }
 
 func flawf(format string, args ...any) flaw { return flaw{fmt.Errorf(format, args...)} }
+
+// restoreLeader makes the member of etcd that answers the cases the leader again. On a busy machine,
+// etcd may have elected another one since findLeader.
+func (r *run) restoreLeader() {
+	if !r.real {
+		return
+	}
+	var status *pb.StatusResponse
+	var err error
+	until(func() bool {
+		status, err = pb.NewMaintenanceClient(r.conn).Status(r.ctx, &pb.StatusRequest{})
+		return err != nil || status.Leader != 0
+	})
+	if err != nil {
+		panic(flawf("asking for the leader: %w", err))
+	}
+	if status.Leader != status.Header.MemberId {
+		r.moveBack(status.Leader, status.Header.MemberId)
+	}
+}
 
 // clear empties the store, so that cases need not know of each other.
 func (r *run) clear() error {
