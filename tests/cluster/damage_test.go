@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/badgerstore"
@@ -75,6 +76,12 @@ func TestDamagedBehindStart(t *testing.T) {
 	cl := c.Client()
 	putPrecious(t, ctx, cl)
 	large := make([]byte, 1<<20)
+	// A start reads the last block of each table, and where a table ends depends on the time of a
+	// checkpoint. So the value to corrupt is written together with neighbours that fill whole blocks.
+	const target = "the value to corrupt"
+	filler := large[:128<<10]
+	_, err := cl.Txn().Then(client.Put("/block/1", filler), client.Put("/block/2", []byte(target)), client.Put("/block/3", filler)).Commit(ctx)
+	must.OK(t, err)
 	for i := range 80 {
 		if _, err := cl.Put(ctx, fmt.Sprintf("/large/%d", i), large); err != nil {
 			t.Fatal(err)
@@ -84,14 +91,20 @@ func TestDamagedBehindStart(t *testing.T) {
 	p := c.Nodes[victim]
 	awaitCheckpoint(t, c, victim)
 	p.Terminate()
-	flipAt(t, files(t, p, "state-*/*.sst"), preciousValue(7))
+	flipAt(t, files(t, p, "state-*/*.sst"), target)
 	before := vouched(p)
 	p.Start()
 	awaitRebuilt(t, c, victim, before)
 	if !strings.Contains(p.Log(), "found by the verification behind the start") {
 		t.Error("it was found by something else")
 	}
-	readPrecious(t, ctx, c.ClientOf(victim))
+	rebuilt := c.ClientOf(victim)
+	kv, err := rebuilt.Get(ctx, "/block/2")
+	must.OK(t, err)
+	if string(kv.Value) != target {
+		t.Errorf("the rebuilt node has %q, want %q", kv.Value, target)
+	}
+	readPrecious(t, ctx, rebuilt)
 	sameDigests(t, c)
 }
 
