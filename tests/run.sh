@@ -214,8 +214,8 @@ else
 fi
 
 printf '\n== summary\n'
-cat "$results/durations" "$results/skipped"
+cat "$results/durations" "$results/skipped" "$results/failed"
+# The messages of failed tests come last, because a truncated log keeps its end.
 "$tmp/testreport" "$results/tests"
-cat "$results/failed"
 [ ! -s "$results/failed" ] || exit 1
 echo "PASSED"
