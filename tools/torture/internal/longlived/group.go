@@ -17,7 +17,7 @@ type Group struct {
 	fail    func(error)
 	running sync.WaitGroup
 
-	pauseFactor time.Duration // see Throttle
+	pauseFactor int // see Throttle
 
 	mu    sync.Mutex
 	tasks []*Progress
@@ -54,7 +54,7 @@ const pauseMax = requestTimeout / 2
 
 // Throttle makes the tasks of later calls of Repeat pause after each attempt, for factor times its
 // duration. So the load falls when the cluster slows down.
-func (g *Group) Throttle(factor int) { g.pauseFactor = time.Duration(factor) }
+func (g *Group) Throttle(factor int) { g.pauseFactor = factor }
 
 // Repeat calls attempt at every interval. Each success counts as progress.
 func (g *Group) Repeat(name string, interval time.Duration, attempt func(context.Context) error) {
@@ -67,7 +67,7 @@ func (g *Group) Repeat(name string, interval time.Duration, attempt func(context
 		if err == nil {
 			advance()
 		}
-		wait.Sleep(g.ctx, min(pauseFactor*time.Since(began), pauseMax))
+		wait.Sleep(g.ctx, min(time.Duration(pauseFactor)*time.Since(began), pauseMax))
 		return err
 	})
 }
