@@ -46,7 +46,7 @@ var layers = []layer{
 
 	{"libs/api", []string{"libs/api", "internal/protocol/ops"}, []string{protobuf}},
 	{"libs/client", []string{"libs/api", "libs/client", "internal/protocol/ops"}, []string{natsClient, "github.com/nats-io/nuid", protobuf}},
-	{"libs/core", []string{"libs/api", "libs/core"}, []string{raft, protobuf, "github.com/tidwall/btree", "github.com/cespare/xxhash/v2"}},
+	{"libs/core", []string{"libs/api", "libs/core", "internal/protocol/timing"}, []string{raft, protobuf, "github.com/tidwall/btree", "github.com/cespare/xxhash/v2"}},
 	{"libs/badgerstore/internal/testkit", []string{"libs/core", "libs/badgerstore", "tests/testseed"}, []string{badger, unix}},
 	{"libs/badgerstore", []string{"libs/api", "libs/core", "libs/badgerstore", "internal/system/atomicfile"}, []string{badger, "github.com/dgraph-io/ristretto/v2", "github.com/google/flatbuffers/go", "github.com/tidwall/btree", raft, protobuf, unix}},
 	{"libs/natsbus", []string{"libs/api", "libs/core", "libs/natsbus", "internal/system/descriptors", "internal/protocol/ops", "internal/system/tlslog"}, []string{natsServer, natsClient, "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys", "github.com/nats-io/nuid", raft, protobuf}},

@@ -21,7 +21,7 @@ type pendingChange struct {
 }
 
 // answerFor is how long they may take: they are heard with every heartbeat.
-const answerFor = 1000 * millisecond
+func (m *Member) answerFor() int64 { return int64(m.timing.Election()) }
 
 // Change proposes a change of the cluster's members for a client who may do that: it is
 // what the leader does in Request.Lead. Before, a quorum of those who vote after the change must have
@@ -65,7 +65,7 @@ func (m *Member) change() {
 			voters, silent := m.silent(next, a.at)
 			if 2*len(silent) < voters {
 				m.propose(a)
-			} else if m.now < a.at+answerFor {
+			} else if m.now < a.at+m.answerFor() {
 				m.asked = append(m.asked, a)
 			} else {
 				m.refused(a.Tag, api.Errorf(api.KindUnavailable, "only %d of %d voters would be reachable after this change, which is not a quorum: start these nodes first, or remove them: %q", voters-len(silent), voters, silent))
@@ -136,7 +136,7 @@ func (m *Member) promote() {
 		}
 		if m.caughtUp(n.Id) && !n.StaysLearner && len(m.asked) == 0 { // the rounds go on in any case
 			c := &command.Change{Change: &command.Change_Promote{Promote: n.Id}}
-			m.Change(Request{Proposal: replica.Proposal{Deadline: m.now + holdFor, Tag: promotion{}}}, c)
+			m.Change(Request{Proposal: replica.Proposal{Deadline: m.now + int64(m.timing.Request()), Tag: promotion{}}}, c)
 		}
 	}
 }

@@ -10,17 +10,14 @@ import (
 )
 
 const (
-	// holdFor is how long a request waits for a leader.
-	holdFor = 2000 * millisecond
 	// heldMax and heldBytesMax bound the requests that wait for one.
 	heldMax      = 4096
 	heldBytesMax = 16 << 20
 	// passedMax bounds the requests that were passed on and are not answered yet,
-	// waitsPassedMax those among them that have more than shortWait left: they may
+	// waitsPassedMax those among them that have more than a request's timeout left: they may
 	// wait for a lock at the leader.
 	passedMax      = 1024
 	waitsPassedMax = 4096
-	shortWait      = 4000 * millisecond
 )
 
 // Request is a client's request that only a leader can carry out: a proposal, or
@@ -117,7 +114,7 @@ func (m *Member) hold(r Request) {
 	case len(h.held) >= r.limit(heldMax) || h.bytes+r.Bytes > r.limit(heldBytesMax):
 		m.refused(r.Tag, api.Errorf(api.KindOverloaded, "too many requests are waiting for a leader: try again later"))
 	default:
-		r.until = min(r.Deadline, m.now+holdFor)
+		r.until = min(r.Deadline, m.now+int64(m.timing.LeaderWait()))
 		h.held = append(h.held, r)
 		h.bytes += r.Bytes
 	}
@@ -156,7 +153,7 @@ func (m *Member) pass(r Request) {
 		m.refused(r.Tag, ErrNoLeader("request"))
 		return
 	}
-	p := Pass{Request: r, To: m.role.Leader, Waits: r.Deadline-m.now > shortWait}
+	p := Pass{Request: r, To: m.role.Leader, Waits: r.Deadline-m.now > int64(m.timing.Request())}
 	count, most := m.holder.slots(p)
 	if *count >= r.limit(most) {
 		m.refused(r.Tag, api.Errorf(api.KindOverloaded, "too many requests were forwarded to the leader: try again later"))
@@ -184,7 +181,7 @@ func (m *Member) Passed(p Pass, outcome PassOutcome) {
 		m.refused(p.Tag, lock.ErrMoved())
 	case PassSilent:
 		if mutant.Is(mutant.PassedAgain) {
-			p.Deadline = m.now + holdFor
+			p.Deadline = m.now + int64(m.timing.LeaderWait())
 			m.hold(p.Request)
 			return
 		}

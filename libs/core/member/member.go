@@ -4,6 +4,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/lease"
 	"github.com/kvorum/kvorum/libs/core/mutant"
@@ -40,6 +41,7 @@ type Member struct {
 	learner   learner
 	asked     []pendingChange
 	log       raft.Logger
+	timing    timing.Scale
 
 	now    int64 // of the last step
 	holder holder
@@ -123,7 +125,7 @@ func New(cfg replica.Config, opened Applied, now int64) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Member{Replica: r, Leases: newLeases(opened.Clock), roster: opened.Roster, log: cfg.Logger, now: now, holder: holder{self: cfg.ID}}, nil
+	return &Member{Replica: r, Leases: newLeases(opened.Clock), roster: opened.Roster, log: cfg.Logger, timing: cfg.Tuning.Timing, now: now, holder: holder{self: cfg.ID}}, nil
 }
 
 // Step takes inputs at a time of the owner's monotonic clock, in nanoseconds.
@@ -184,7 +186,7 @@ func (m *Member) Role() replica.Role { return m.role }
 func (m *Member) Wake() int64 {
 	at := m.holder.wake(m.Leases.wake(m.Replica.Wake()))
 	for _, a := range m.asked {
-		at = min(at, a.at+answerFor)
+		at = min(at, a.at+m.answerFor())
 	}
 	return at
 }

@@ -5,6 +5,7 @@ package mutant
 // All lists the mistakes.
 var All = []Bug{
 	AckBeforeSync, VoteNotSynced, LogNotSynced, ReadWithoutQuorum, ReadBeforeOwnTerm, QuestionIsQuorum,
+	ReadFromOldRound, LateRoundIgnored,
 	ReadBeforeApplied, AppendPasses, PassedAgain, ConfOfTheLog, LostDiskVotes, TermOfOthers, TruncateBeyondCheckpoint,
 	CheckpointBeforeSync, DiscardBeforeCheckpoint, ApplyTwice, DedupForgotten,
 	RevisionFromKeys, PublishEarly, PrevFromEntry, ReadCompactedInTxn, TrimCompacted,

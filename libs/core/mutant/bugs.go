@@ -13,6 +13,10 @@ const (
 	// ReadBeforeOwnTerm: a new leader answers reads as of the commit index that
 	// it knew when it was elected.
 	ReadBeforeOwnTerm Bug = "read-before-own-term"
+	// ReadFromOldRound serves a read from a quorum round that began before the read arrived.
+	ReadFromOldRound Bug = "read-from-old-round"
+	// LateRoundIgnored discards the answer to a quorum round that has been repeated.
+	LateRoundIgnored Bug = "late-round-ignored"
 	// QuestionIsQuorum: a leader answers a follower's question at once in a cluster
 	// in which the two are no majority.
 	QuestionIsQuorum Bug = "question-is-quorum"

@@ -29,7 +29,7 @@
 //   - A change of the members takes effect, here and elsewhere, only once it is on the
 //     leader's disk that it is committed.
 //   - Role.Serving is true only on a leader that has applied an entry of its
-//     own term, and has heard from a quorum within quorumSilence.
+//     own term, and has heard from a quorum within Tuning.QuorumSilence and a round trip.
 //
 // Its owner provides storage, apply and the network, and answers the clients.
 package replica

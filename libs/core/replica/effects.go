@@ -41,6 +41,8 @@ type Read struct {
 	Tag  any
 	// Renewal, if not nil, lets the read pass a stalled applier.
 	Renewal *Renewal
+
+	arrived int64
 }
 
 // Role tells what a node may answer.

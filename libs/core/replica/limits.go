@@ -1,18 +1,16 @@
 package replica
 
-import "github.com/kvorum/kvorum/libs/core/store"
+import (
+	"github.com/kvorum/kvorum/internal/protocol/timing"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
 
 // Bounds and periods. Durations are nanoseconds.
 const (
 	millisecond = int64(1_000_000)
 
-	// TickNanos is the period of raft's clock. An election begins after
-	// electionTicks without a leader, with raft's own random addition. Heartbeats
-	// are most of what an idle cluster does; a leader that pauses for 700 ms right
-	// before one stays.
-	TickNanos      = 50 * millisecond
-	electionTicks  = 20
-	heartbeatTicks = 5
+	// TickNanos is the period of raft's clock.
+	TickNanos = 50 * millisecond
 	// spareTicks is how long a follower sleeps that hears nothing: longer than
 	// between two heartbeats, and too short to blame the leader for a pause of its own.
 	spareTicks = 6
@@ -53,8 +51,7 @@ const (
 	// ReadsMax bounds the reads that wait for a quorum round.
 	ReadsMax = 65_536
 
-	// readRetryNanos is after how long a read round that raft silently
-	// dropped is begun again.
+	// readRetryNanos is after how long an unanswered read round is repeated.
 	readRetryNanos = 200 * millisecond
 	// roundsMax is how many read rounds a node keeps under way. What comes
 	// meanwhile shares the next one.
@@ -63,14 +60,9 @@ const (
 	// applyStall is how long a committed entry waits to be applied before renewals pass it.
 	applyStall = 100 * millisecond
 
-	// quorumSilence is how long a leader serves without hearing from a quorum.
-	quorumSilence = 500 * millisecond
 	// absentTimeouts is the number of election timeouts of silence after which a
 	// follower counts as absent for log retention.
 	absentTimeouts = 3
-	// diskSilence is how long an append may be outstanding before a leader
-	// hands over, and again before it falls silent.
-	diskSilence = 1000 * millisecond
 
 	// A snapshot that fails repeatedly is retried after up to snapshotBackoffFactorMax times the
 	// duration of its transfer, which counts as at least snapshotBackoffMin, and after snapshotBackoffMax
@@ -95,6 +87,8 @@ const (
 // Tuning are timeouts and the bounds of batches and queues. A field that is 0 is what is
 // shipped; simulations draw others, to meet what is rare with the shipped ones.
 type Tuning struct {
+	// Timing is the election timeout, from which the other timeouts follow unless they are set.
+	Timing timing.Scale
 	// EntryBytes is where an entry stops taking in commands, EntryCommands how
 	// many it takes at most, ProposeBytes where a step stops proposing entries.
 	EntryBytes, EntryCommands, ProposeBytes int
@@ -144,10 +138,10 @@ func (t Tuning) filled() Tuning {
 	fill(&t.Queue, QueueMax)
 	fill(&t.QueueBytes, queueBytesMax)
 	fill(&t.Reads, ReadsMax)
-	fill(&t.ElectionTicks, electionTicks)
-	fill(&t.HeartbeatTicks, heartbeatTicks)
-	fill(&t.QuorumSilence, quorumSilence)
-	fill(&t.DiskSilence, diskSilence)
+	fill(&t.ElectionTicks, max(int(int64(t.Timing.Election())/TickNanos), 2))
+	fill(&t.HeartbeatTicks, max(int(int64(t.Timing.Heartbeat())/TickNanos), 1))
+	fill(&t.QuorumSilence, int64(t.Timing.QuorumSilence()))
+	fill(&t.DiskSilence, int64(t.Timing.DiskStall()))
 	fill(&t.ApplyStall, applyStall)
 	fill(&t.PriorityWait, priorityWait)
 	return t

@@ -59,7 +59,7 @@ func (r *Replica) Propose(p Proposal) {
 // propose turns waiting proposals into entries: as soon as the disk is idle and the
 // pacer allows, or when they fill an entry. One write takes
 // ProposeBytes or little more: a disk that is only busy must answer within
-// diskSilence.
+// Tuning.DiskSilence.
 func (r *Replica) propose() {
 	q, t := &r.proposals, &r.cfg.Tuning
 	if len(q.waiting) == 0 {

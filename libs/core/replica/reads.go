@@ -12,11 +12,16 @@ import (
 
 // reads are the linearizable reads of this node: those that wait for a round,
 // and the rounds under way. A read joins only a round that was not yet sent.
+//
+// Raft drops rounds without notice, so they are repeated under a new number. The answer to any round,
+// however late, serves the reads of that round and of all earlier ones: they had arrived when it began.
 type reads struct {
 	next    uint64 // number of the next round; starts at the nonce
 	waiting []Read
 	rounds  []round
 	pacer   pacer
+	// repeatAt is when another round begins if one is still unanswered.
+	repeatAt int64
 }
 
 type round struct {
@@ -33,8 +38,9 @@ func newReads(cfg Config) reads {
 func (q *reads) due() int64 { return q.pacer.due(len(q.rounds), len(q.waiting)) }
 
 // Read asks for a quorum round. The read comes back in Effects.Reads, or in
-// Effects.RefusedReads when its deadline passes or too many wait.
+// Effects.RefusedReads when its deadline passes, no leader is found, or too many wait.
 func (r *Replica) Read(rd Read) {
+	rd.arrived = r.now
 	if rd.Term != 0 && mutant.Is(mutant.RenewWithoutQuorum) {
 		r.effects.Reads = append(r.effects.Reads, ReleasedReads{0, []Read{rd}})
 		return
@@ -43,19 +49,24 @@ func (r *Replica) Read(rd Read) {
 		r.effects.RefusedReads = append(r.effects.RefusedReads, rd)
 		return
 	}
+	if q := &r.reads; len(q.rounds) > 0 && mutant.Is(mutant.ReadFromOldRound) {
+		q.rounds[0].reads = append(q.rounds[0].reads, rd)
+		return
+	}
 	r.reads.pacer.arrived(r.now)
 	r.reads.waiting = append(r.reads.waiting, rd)
 }
 
-// askReads begins a round for the reads that wait, and again for those whose
-// round raft has dropped, which it does without a word.
+// askReads begins a round for the reads that wait, or repeats an unanswered one.
 func (r *Replica) askReads() {
 	q := &r.reads
-	for len(q.rounds) > 0 && r.now-q.rounds[0].began > readRetryNanos {
+	for mutant.Is(mutant.LateRoundIgnored) && len(q.rounds) > 0 && r.now-q.rounds[0].began > readRetryNanos {
 		q.waiting = append(q.rounds[0].reads, q.waiting...)
 		q.rounds = q.rounds[1:]
 	}
-	if len(q.waiting) == 0 || len(q.rounds) >= roundsMax || r.now < q.due() {
+	begin := len(q.waiting) > 0 && len(q.rounds) < roundsMax && r.now >= q.due()
+	repeat := len(q.rounds) > 0 && r.now >= q.repeatAt
+	if !begin && !repeat {
 		return
 	}
 	if mutant.Is(mutant.ReadWithoutQuorum) && r.role.Leading ||
@@ -67,12 +78,14 @@ func (r *Replica) askReads() {
 	if r.role.Leader == 0 || r.role.Leading && r.applied.term != r.role.Term {
 		return
 	}
-	q.pacer.started(len(q.waiting), r.now)
-	rd := round{number: q.next, began: r.now, reads: q.waiting}
+	if begin {
+		q.pacer.started(len(q.waiting), r.now)
+		q.rounds = append(q.rounds, round{number: q.next, began: r.now, reads: q.waiting})
+		q.waiting = nil
+	}
+	question := binary.BigEndian.AppendUint64(make([]byte, 0, questionBytes+1), q.next)
 	q.next++
-	q.waiting = nil
-	q.rounds = append(q.rounds, rd)
-	question := binary.BigEndian.AppendUint64(make([]byte, 0, questionBytes+1), rd.number)
+	q.repeatAt = r.now + readRetryNanos
 	if r.cfg.Replaced {
 		question = append(question, 0)
 	}
@@ -123,14 +136,14 @@ func (r *Replica) confirm(m *raftpb.Message) bool {
 }
 
 // releaseReads answers the round that a read state belongs to, and the rounds before it, whose
-// reads had arrived when it began. One that is not known was given up or belongs to an earlier life.
+// reads had arrived when it began.
 func (r *Replica) releaseReads(rs raft.ReadState) {
 	if len(rs.RequestCtx) < questionBytes {
 		return
 	}
 	number := binary.BigEndian.Uint64(rs.RequestCtx)
 	q := &r.reads
-	i := slices.IndexFunc(q.rounds, func(rd round) bool { return rd.number == number })
+	i := q.answeredBy(number) - 1
 	if i < 0 {
 		return
 	}
@@ -145,6 +158,16 @@ func (r *Replica) releaseReads(rs raft.ReadState) {
 	}
 	r.hedge.held = nil
 	q.pacer.drained(len(last.reads), len(q.waiting), r.now, 0)
+}
+
+// answeredBy returns how many of the open rounds began no later than the round with a number. That is
+// 0 for a number from before a restart. Numbers may wrap around, so it compares how long ago they were used.
+func (q *reads) answeredBy(number uint64) (count int) {
+	age := q.next - number
+	for age > 0 && count < len(q.rounds) && q.next-q.rounds[count].number >= age {
+		count++
+	}
+	return count
 }
 
 // refuseBound takes the reads of a leadership that is over out of what was just
@@ -170,12 +193,14 @@ func (r *Replica) expireReads() {
 	for i := range q.rounds {
 		q.rounds[i].reads = r.refuseOld(q.rounds[i].reads)
 	}
+	q.rounds = slices.DeleteFunc(q.rounds, func(rd round) bool { return len(rd.reads) == 0 })
 }
 
 func (r *Replica) refuseOld(reads []Read) []Read {
 	kept := reads[:0]
 	for _, rd := range reads {
-		if rd.Deadline < r.now {
+		leaderless := r.role.Leader == 0 && r.now-rd.arrived > int64(r.cfg.Tuning.Timing.LeaderWait())
+		if rd.Deadline < r.now || leaderless {
 			r.effects.RefusedReads = append(r.effects.RefusedReads, rd)
 		} else {
 			kept = append(kept, rd)

@@ -487,6 +487,9 @@ func (r *Replica) updateRole() {
 	}
 	role.Serving = role.Leading && r.applied.term == role.Term && !r.disk.silent &&
 		st.LeadTransferee == 0 && r.now-r.quorum.lastHeard(r.now) <= r.cfg.Tuning.QuorumSilence
+	if role.Leader != r.role.Leader {
+		r.reads.repeatAt = r.now
+	}
 	if role != r.role {
 		r.changing = r.changing && role.Term == r.role.Term
 		r.role = role

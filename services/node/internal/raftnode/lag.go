@@ -2,7 +2,6 @@ package raftnode
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
@@ -27,7 +26,7 @@ func (n *Node) watchLag(ctx context.Context) {
 					n.opts.Log.Info("the state has caught up: serving reads")
 					n.setBehind(false)
 				}
-			}), math.MaxInt64)
+			}), n.Deadline())
 		}
 		n.readers.expire(n.Now())
 	}

@@ -3,8 +3,6 @@ package raftnode
 import "time"
 
 const (
-	// HoldTimeout is how long a read waits for a leader and its quorum.
-	HoldTimeout = 2 * time.Second
 	// behindAfter is how long a confirmed read waits for the state before the
 	// node counts as behind, probeEvery how often it then looks whether it
 	// still is.

@@ -20,6 +20,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/bus"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -41,6 +42,7 @@ type Options struct {
 	Fail    func(error) // stops the node after an error that allows no further acknowledgement
 
 	LeaderPriority uint64
+	Timing         timing.Scale
 }
 
 // Cluster is told of membership changes.
@@ -114,7 +116,7 @@ func (n *Node) Start(m rules.Membership, transport bus.Transport, network Networ
 		ID: n.opts.ID, Nonce: binary.BigEndian.Uint64(nonce[:]), Log: watchedLog{n.opts.Store.Log(), n.damaged}, Applied: n.State().Index,
 		Replaced: m.State == rules.StateReplaced, MinTerm: m.MinTerm, Priority: n.opts.LeaderPriority,
 		Rand: rand.Uint64, WallClock: func() int64 { return time.Now().UnixNano() },
-		Logger: raftLogger{n.opts.Log}, DiskBusy: n.appender.began.Load,
+		Logger: raftLogger{n.opts.Log}, DiskBusy: n.appender.began.Load, Tuning: replica.Tuning{Timing: n.opts.Timing},
 	}, c.opened, n.Now())
 	if err != nil {
 		return err
@@ -146,6 +148,9 @@ func (n *Node) Started() bool { return n.started.Load() }
 
 // Now is the monotonic clock of deadlines, in nanoseconds. It is never 0.
 func (n *Node) Now() int64 { return int64(time.Since(n.epoch)) + 1 }
+
+// Deadline is that of a request that begins now, and whose client has not set one.
+func (n *Node) Deadline() int64 { return n.Now() + int64(n.opts.Timing.Request()) }
 
 // State returns the newest applied state.
 func (n *Node) State() *mvcc.Published { return n.machine.Load().Published() }

@@ -9,7 +9,6 @@ import (
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
-	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
 // Proposer is the tag of a proposal or of a request for the leader. It gets one call: Done on
@@ -68,7 +67,7 @@ func (n *Node) ChangeMembers(c *command.Change) {
 
 // background is a proposal that is never forwarded.
 func (n *Node) background(entry []byte) replica.Proposal {
-	return replica.Proposal{Command: entry, Deadline: n.Now() + int64(cluster.RequestTimeout), Client: entry != nil, Passed: true, Tag: discard{}}
+	return replica.Proposal{Command: entry, Deadline: n.Deadline(), Client: entry != nil, Passed: true, Tag: discard{}}
 }
 
 type discard struct{}

@@ -3,7 +3,6 @@ package raftnode
 import (
 	"context"
 	"errors"
-	"math"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/core/member"
@@ -28,9 +27,9 @@ type BudgetedReader interface {
 }
 
 // Read runs r once a quorum has confirmed the leader, and the state has everything that was
-// committed when Read was called. It fails at the deadline, or after HoldTimeout.
+// committed when Read was called. It fails at the deadline, at the latest at Deadline, or if no leader is found.
 func (n *Node) Read(r Reader, deadline int64) {
-	if !n.box.read(replica.Read{Deadline: min(deadline, n.Now()+int64(HoldTimeout)), Tag: r}) {
+	if !n.box.read(replica.Read{Deadline: min(deadline, n.Deadline()), Tag: r}) {
 		r.Fail(errReadsWait)
 	}
 }
@@ -44,7 +43,7 @@ func (n *Node) ReadsWaiting() int { return n.readers.count() }
 // Barrier returns nil once the state has everything that was committed when it was called.
 func (n *Node) Barrier(ctx context.Context) error {
 	done := make(chan error, 1)
-	n.Read(probe(func(err error) { done <- err }), math.MaxInt64)
+	n.Read(probe(func(err error) { done <- err }), n.Deadline())
 	select {
 	case err := <-done:
 		return err

@@ -9,7 +9,6 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
-	"github.com/kvorum/kvorum/services/node/internal/raftnode"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
@@ -50,7 +49,7 @@ func (s *Server) confirmed(r leading, query func(*mvcc.Published) (proto.Message
 		}
 		return r.Parsed.Answer(resp, p.Revision)
 	}
-	return replica.Read{Deadline: s.Raft.Now() + int64(raftnode.HoldTimeout), Tag: &readRequest{request: r.request, serve: serve}}
+	return replica.Read{Deadline: s.Raft.Deadline(), Tag: &readRequest{request: r.request, serve: serve}}
 }
 
 // renewLeases answers after a quorum round that started after the renewal: see member.Renew.

@@ -73,7 +73,7 @@ func (l *locks) perform(e lock.Effects) {
 	if len(e.Keep)+len(e.Release)+len(e.Ended) > 0 {
 		l.raft.Do(func(m *member.Member) {
 			m.Waited(e, func(w *lock.Wait) replica.Read {
-				return replica.Read{Deadline: l.raft.Now() + int64(raftnode.HoldTimeout), Tag: w.Tag}
+				return replica.Read{Deadline: l.raft.Deadline(), Tag: w.Tag}
 			})
 		})
 	}
