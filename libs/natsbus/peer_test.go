@@ -1,14 +1,17 @@
 package natsbus
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/relay"
 	"github.com/kvorum/kvorum/libs/core/bus"
 	"github.com/kvorum/kvorum/libs/core/bus/bustest"
 	"github.com/nats-io/nats.go"
@@ -84,20 +87,26 @@ func TestKilledProcessIsLostOthersAreNot(t *testing.T) {
 // others are still there.
 func TestOneCutRouteIsNoLoss(t *testing.T) {
 	configs := peerConfigs(t, 7, 2)
-	var proxies []*proxy
+	var raftRoutes sync.Map // the keys are of type *relay.Conn
+	findRaft := relay.Filter{Pass: func(c *relay.Conn, _ relay.Direction, data []byte) bool {
+		if bytes.Contains(data, []byte(`"route_account":"`+accountRaft+`"`)) {
+			raftRoutes.Store(c, true)
+		}
+		return true
+	}}
 	buses, sinks := map[uint64]*PeerBus{}, map[uint64]*sink{1: {}, 2: {}}
 	var log logBuffer
 	for id, cfg := range configs {
-		p := startProxy(t, configs[3-id].Listen)
-		proxies = append(proxies, p)
-		cfg.Peers = map[uint64]Peer{3 - id: {Name: configs[3-id].Name, Address: p.address}}
+		p := relay.StartFiltered(t, configs[3-id].Listen, relay.Link{}, findRaft)
+		cfg.Peers = map[uint64]Peer{3 - id: {Name: configs[3-id].Name, Address: p.Address}}
 		cfg.Logger = log.logger()
 		buses[id] = startPeer(t, cfg, sinks[id])
 	}
 	mustConnect(t, buses)
 	cut := 0
-	for _, p := range proxies {
-		cut += p.cut(accountRaft)
+	for c := range raftRoutes.Range {
+		c.(*relay.Conn).Close()
+		cut++
 	}
 	if cut == 0 {
 		t.Fatal("no connection of the Raft account was cut")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
+	"github.com/kvorum/kvorum/internal/testkit/relay"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -105,16 +106,12 @@ func TestDeadLeafLinkIsClosed(t *testing.T) {
 		return ids
 	}
 	far(t, b, "7", nil)
-	alive, network := links(1)[0], startProxy(t, b.cfg.Doors.Leaf)
-	through := &url.URL{Host: network.address, User: url.UserPassword("7", "secret of 7")}
+	alive, network := links(1)[0], relay.Start(t, b.cfg.Doors.Leaf, relay.Link{})
+	through := &url.URL{Host: network.Address, User: url.UserPassword("7", "secret of 7")}
 	natstest.Start(t, &server.Options{LeafNode: server.LeafNodeOpts{Remotes: []*server.RemoteLeafOpts{{URLs: []*url.URL{through}}}}})
 	dead := links(2)[1]
 
-	network.mu.Lock()
-	frozen := network.conns[len(network.conns)-1]
-	network.mu.Unlock()
-	frozen.mu.Lock() // the proxy passes nothing on
-	defer frozen.mu.Unlock()
+	network.Hang()
 	check := b.CheckSilence("7")
 	if !slices.Contains(check.Silent(), dead) { // its last bytes may have been under way
 		mustEventually(t, "the end of the check", check.Done)

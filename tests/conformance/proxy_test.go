@@ -2,124 +2,77 @@ package conformance
 
 import (
 	"bufio"
+	"bytes"
 	"io"
-	"net"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/relay"
 )
 
 // proxy is the network between one client and the nodes. It understands the frames of NATS, so that
 // it can drop single messages.
 type proxy struct {
-	urls []string
+	urls   []string
+	relays []*relay.Relay // one for each node
 
 	mu     sync.Mutex
 	drop   func(subject string) bool // decides about messages to the client, under mu; may be nil
-	cut    bool                      // new connections are closed at once
-	links  map[*link]bool
-	counts map[string]int // messages that the nodes got, by subject
-}
-
-// link is one connection through the proxy.
-type link struct {
-	client, node net.Conn
-	hung         bool // it stays open, and passes nothing
+	counts map[string]int            // messages that the nodes got, by subject
 }
 
 func startProxy(t *testing.T, nodes []string) *proxy {
 	t.Helper()
-	p := &proxy{links: map[*link]bool{}, counts: map[string]int{}}
+	p := &proxy{counts: map[string]int{}}
 	for _, url := range nodes {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		must.OK(t, err)
-		t.Cleanup(func() { listener.Close() })
-		p.urls = append(p.urls, "nats://"+listener.Addr().String())
-		go p.accept(listener, strings.TrimPrefix(url, "nats://"))
+		r := relay.StartFiltered(t, strings.TrimPrefix(url, "nats://"), relay.Link{}, relay.Filter{ReadFrame: readFrame, Pass: p.passes})
+		p.relays = append(p.relays, r)
+		p.urls = append(p.urls, "nats://"+r.Address)
 	}
-	t.Cleanup(func() { p.setCut(true) })
 	return p
 }
 
-func (p *proxy) accept(listener net.Listener, address string) {
-	for {
-		client, err := listener.Accept()
-		if err != nil {
-			return
-		}
-		node, err := net.Dial("tcp", address)
-		if err != nil {
-			client.Close()
-			continue
-		}
-		l := &link{client: client, node: node}
-		p.mu.Lock()
-		p.links[l] = true
-		if p.cut {
-			l.close()
-		}
-		p.mu.Unlock()
-		go p.forward(l, client, node)
-		go p.forward(l, node, client)
-	}
-}
-
-func (l *link) close() {
-	l.client.Close()
-	l.node.Close()
-}
-
-func (p *proxy) forward(l *link, from, to net.Conn) {
-	reader := bufio.NewReader(from)
-	for {
-		frame, subject, err := readFrame(reader)
-		if err == nil && p.passes(l, subject, to == l.client) {
-			_, err = to.Write(frame)
-		}
-		if err != nil {
-			break
-		}
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !l.hung || from == l.client {
-		l.close()
-		delete(p.links, l)
-	}
-}
-
-// readFrame reads a control line and its payload. The subject is empty unless the frame is a message.
-func readFrame(reader *bufio.Reader) (frame []byte, subject string, err error) {
-	line, err := reader.ReadString('\n')
-	if err != nil {
-		return nil, "", err
-	}
-	words := strings.Fields(line)
-	if len(words) < 3 || !strings.HasSuffix(words[0], "PUB") && !strings.HasSuffix(words[0], "MSG") {
-		return []byte(line), "", nil
+// readFrame reads a control line and its payload.
+func readFrame(reader *bufio.Reader) ([]byte, error) {
+	line, err := reader.ReadBytes('\n')
+	words := messageWords(line)
+	if err != nil || words == nil {
+		return line, err
 	}
 	size, err := strconv.Atoi(words[len(words)-1])
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	payload := make([]byte, size+len("\r\n"))
 	_, err = io.ReadFull(reader, payload)
-	return append([]byte(line), payload...), words[1], err
+	return append(line, payload...), err
 }
 
-func (p *proxy) passes(l *link, subject string, toClient bool) bool {
+// messageWords returns the words of a frame's control line, or nil unless the frame is a message.
+func messageWords(frame []byte) []string {
+	line, _, _ := bytes.Cut(frame, []byte("\n"))
+	words := strings.Fields(string(line))
+	if len(words) < 3 || !strings.HasSuffix(words[0], "PUB") && !strings.HasSuffix(words[0], "MSG") {
+		return nil
+	}
+	return words
+}
+
+func (p *proxy) passes(_ *relay.Conn, d relay.Direction, frame []byte) bool {
+	words := messageWords(frame)
+	if words == nil {
+		return true
+	}
+	subject := words[1]
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if l.hung {
-		return false
-	}
-	if !toClient {
+	if d == relay.Up {
 		p.counts[subject]++
+		return true
 	}
-	return !toClient || subject == "" || p.drop == nil || !p.drop(subject)
+	return p.drop == nil || !p.drop(subject)
 }
 
 func (p *proxy) setDrop(drop func(subject string) bool) {
@@ -130,22 +83,15 @@ func (p *proxy) setDrop(drop func(subject string) bool) {
 
 // setCut closes all connections and refuses new ones, or ends that.
 func (p *proxy) setCut(cut bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.cut = cut
-	for l := range p.links {
-		if cut {
-			l.close()
-		}
+	for _, r := range p.relays {
+		r.SetCut(cut)
 	}
 }
 
 // hang makes the present connections silent. New ones work.
 func (p *proxy) hang() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for l := range p.links {
-		l.hung = true
+	for _, r := range p.relays {
+		r.Hang()
 	}
 }
 

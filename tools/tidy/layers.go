@@ -92,7 +92,7 @@ var layers = []layer{
 	{"tools/kvorum", []string{"internal/backups", "internal/programs/changeset", "internal/backups/encryption", "libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "internal/system/atomicfile", "internal/protocol/natskv", "tools/kvorum", "libs/core/mvcc"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term", "github.com/aymanbagabas/go-udiff", "github.com/pelletier/go-toml/v2", "github.com/magiconair/properties", "github.com/tidwall/jsonc"}},
 	{"tests/external/s3server", nil, []string{"github.com/johannesboyne/gofakes3"}},
 	{"tests/hub/hubtest", []string{"tests/harness", "internal/testkit/must"}, []string{natsClient, natsServer + "/conf", "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys"}},
-	{"tests", []string{"libs", "tests", "internal/testkit/must"}, []string{natsClient, protobuf}},
+	{"tests", []string{"libs", "tests", "internal/testkit"}, []string{natsClient, protobuf}},
 }
 
 // inputPackages read what users type and save. Everything but the client and the core may import them.
