@@ -237,7 +237,7 @@ lint: ## golangci-lint on everything that has changed since the first release
 	cd tests/external && GOWORK=off $(LINT)
 	cd tests/kubernetes && GOWORK=off $(LINT)
 
-RELEASE := fcea0fb
+RELEASE := 340123f8
 
 # It compiles like "make build", so that both use the same entries of the build cache.
 api: ## exported Go names of the last release must still compile

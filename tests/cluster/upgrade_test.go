@@ -26,8 +26,10 @@ func TestUpdatedNodeByNode(t *testing.T) {
 }
 
 func testUpdatedNodeByNode(t *testing.T, released string) {
-	// These releases have times, notes and retention rules. Building them must not count toward the deadline.
-	timed := released == harness.ThirdRelease(t) || released == harness.FourthRelease(t)
+	// Building other releases must not count toward the deadline.
+	sameFormat := released == harness.FifthRelease(t)
+	// These releases have times, notes and retention rules.
+	timed := sameFormat || released == harness.FourthRelease(t) || released == harness.ThirdRelease(t)
 	c := harness.StartFrom(t, released, harness.Options{Fanouts: 2, Gateways: 1})
 	ctx, cl := bounded(t), c.Client()
 	command(t, released, c.URLs[0], "put", "--ttl", "1h", "/kept/leased", "since the first release")
@@ -81,7 +83,12 @@ func testUpdatedNodeByNode(t *testing.T, released string) {
 	})
 	checkWatched(t, ctx, cl, all.snapshot(), first.Revision)
 	checkTimesBegan(t, ctx, c, cl, untimed)
-	refuses(t, c, released)
+	if sameFormat { // a rollback remains possible
+		restartFrom(t, c.Nodes[0], released)
+		c.AwaitStatus("the node to answer reads", cl, 0, (*kvpb.StatusResponse).GetReady)
+	} else {
+		refuses(t, c, released)
+	}
 	sameDigests(t, c)
 }
 

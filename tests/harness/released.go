@@ -19,11 +19,12 @@ const (
 	secondRelease = "2669586"
 	thirdRelease  = "152edad"
 	fourthRelease = "fcea0fb"
+	fifthRelease  = "340123f8"
 )
 
 // EachRelease runs a subtest with the programs of each release.
 func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
-	for _, commit := range []string{firstRelease, secondRelease, thirdRelease, fourthRelease} {
+	for _, commit := range []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease} {
 		t.Run(commit, func(t *testing.T) { test(t, release(t, commit)) })
 	}
 }
@@ -41,6 +42,9 @@ func ThirdRelease(t testing.TB) string { return release(t, thirdRelease) }
 
 // FourthRelease is Released for the first release that has quotas.
 func FourthRelease(t testing.TB) string { return release(t, fourthRelease) }
+
+// FifthRelease is Released for the first release that has cluster version 7.
+func FifthRelease(t testing.TB) string { return release(t, fifthRelease) }
 
 // releasesDir keeps the programs of the releases between runs, because only the toolchain can change
 // them. Without a cache directory, they are kept beside today's programs.
