@@ -64,7 +64,7 @@ func TestDamagedAtStart(t *testing.T) {
 	l.stop()
 	l.verify(t, ctx, cl)
 	sameDigests(t, c)
-	readPrecious(t, ctx, cl)
+	checkPrecious(t, ctx, cl)
 }
 
 // A node with so much data that it serves before all is verified finds the damage
@@ -104,7 +104,7 @@ func TestDamagedBehindStart(t *testing.T) {
 	if string(kv.Value) != target {
 		t.Errorf("the rebuilt node has %q, want %q", kv.Value, target)
 	}
-	readPrecious(t, ctx, rebuilt)
+	checkPrecious(t, ctx, rebuilt)
 	sameDigests(t, c)
 }
 
@@ -162,7 +162,7 @@ func TestDigestDiffers(t *testing.T) {
 		t.Error("it does not say why")
 	}
 	sameDigests(t, c)
-	readPrecious(t, ctx, c.Client())
+	checkPrecious(t, ctx, c.Client())
 }
 
 // Nodes that are all damaged do not found a new cluster, and touch nothing. When
@@ -212,7 +212,7 @@ func TestAllDamaged(t *testing.T) {
 		p.Start()
 	}
 	awaitRebuilt(t, c, 2, 0)
-	readPrecious(t, ctx, c.Client())
+	checkPrecious(t, ctx, c.Client())
 	sameDigests(t, c)
 }
 
@@ -248,7 +248,5 @@ func TestDamagedSingleNode(t *testing.T) {
 	}
 	p.Start()
 	c.Leader()
-	if !readPrecious(t, ctx, c.Client()) {
-		t.Error("not all is answered")
-	}
+	checkPrecious(t, ctx, c.Client())
 }

@@ -60,6 +60,16 @@ func readPrecious(t *testing.T, ctx context.Context, cl *client.Client, opts ...
 	return all
 }
 
+// checkPrecious fails the test unless every key is read, with its value.
+func checkPrecious(t *testing.T, ctx context.Context, cl *client.Client) {
+	t.Helper()
+	for i := range preciousKeys {
+		if kv, err := cl.Get(ctx, preciousKey(i)); err != nil || string(kv.Value) != preciousValue(i) {
+			t.Fatalf("%s is %+v: %v", preciousKey(i), kv, err)
+		}
+	}
+}
+
 // awaitCheckpoint waits until a node needs nothing of its log after a restart.
 func awaitCheckpoint(t *testing.T, c *harness.Cluster, i int) {
 	t.Helper()

@@ -69,7 +69,7 @@ func TestOldCopy(t *testing.T) {
 		}
 		sameDigests(t, c)
 	}
-	readPrecious(t, ctx, cl)
+	checkPrecious(t, ctx, cl)
 }
 
 // Nodes that are all put back together, from copies of one moment, go on from there.
@@ -92,9 +92,7 @@ func TestAllPutBack(t *testing.T) {
 	}
 	harness.StartAll(c.Nodes)
 	c.Leader()
-	if !readPrecious(t, ctx, c.Client()) {
-		t.Error("not all is answered")
-	}
+	checkPrecious(t, ctx, c.Client())
 	for _, p := range c.Nodes {
 		if strings.Contains(p.Log(), "cannot be trusted") {
 			t.Errorf("%s takes its data for damaged", p.Name)
@@ -141,5 +139,5 @@ func TestForgottenWrites(t *testing.T) {
 		t.Error("the last copy of what was forgotten is gone")
 	}
 	sameDigests(t, c)
-	readPrecious(t, ctx, c.Client())
+	checkPrecious(t, ctx, c.Client())
 }
