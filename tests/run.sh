@@ -29,8 +29,6 @@ seed=$KVORUM_TEST_SEED
 # The settings of "make build", so that all tiers but race, and all clones, share compiled packages.
 GOFLAGS="$(go env GOFLAGS) -trimpath"
 export GOFLAGS CGO_ENABLED=0
-# These packages start servers, which a busy machine can stall past their timeouts. Torture gets no rerun.
-export KVORUM_TEST_RERUN="^$(go list -m)/(tests/(external/)?[a-z]+(/clients)?$|tools/(kvorum|bench)|services/)"
 go build -o "$tmp/testreport" ./tools/testreport
 # The timeout ends a test that hangs, and leaves room for a busy machine. The lint tier runs vet.
 export GOTEST="$tmp/testreport $results/tests -timeout 30m -vet=off"
@@ -157,7 +155,7 @@ linux() { [ "$(uname)" = Linux ]; }
 	! linux || ! have gcc || phase race "compilation" "$make race-compile"
 } >"$tmp/computing" 2>&1 &
 
-# The fault tests use about half of the CPU. They get no rerun, so they end before the other tests
+# The fault tests use about half of the CPU. They end before the other tests
 # with real processes begin.
 {
 	if linux; then

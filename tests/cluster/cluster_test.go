@@ -98,7 +98,6 @@ func (l *load) await(c *harness.Cluster, more int64) {
 // on its way.
 func (l *load) verify(t *testing.T, ctx context.Context, cl *client.Client) {
 	t.Helper()
-	defer harness.Verdict(t)()
 	for w := range l.acked {
 		kv, err := cl.Get(ctx, l.key(w))
 		if err != nil {
@@ -118,7 +117,6 @@ func (l *load) verify(t *testing.T, ctx context.Context, cl *client.Client) {
 // their states.
 func sameDigests(t *testing.T, c *harness.Cluster) {
 	t.Helper()
-	defer harness.Verdict(t)()
 	cl := c.Client()
 	c.Until("equal states on all nodes", func(ctx context.Context) bool {
 		indexes, digests := map[uint64]bool{}, map[string]bool{}
@@ -240,7 +238,6 @@ func TestStory(t *testing.T) {
 // Later there may be a write whose client has stopped waiting for it.
 func checkWatched(t *testing.T, ctx context.Context, cl *client.Client, seen []client.Event, from int64) {
 	t.Helper()
-	defer harness.Verdict(t)()
 	i := 0
 	for e, err := range cl.History(ctx, client.Prefix("/load/"), from) {
 		if err != nil {

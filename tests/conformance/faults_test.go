@@ -103,7 +103,6 @@ func TestFaults(t *testing.T) {
 	}
 	var watches []check.Watch
 	var holds []check.Hold
-	defer harness.Verdict(t)()
 	for _, w := range workers {
 		var changes []reply
 		var failure reply

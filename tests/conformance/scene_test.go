@@ -78,9 +78,8 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// judge fails the test with a scenario's verdict. Such a failure gets no second run.
+// judge fails the test with a scenario's verdict.
 func judge(t *testing.T, verdict error) {
-	defer harness.Verdict(t)()
 	must.OK(t, verdict)
 }
 

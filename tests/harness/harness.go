@@ -75,6 +75,7 @@ type Cluster struct {
 // fan-out, until it publishes.
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
+	defer setUp(t)()
 	if o.Nodes == 0 {
 		o.Nodes = 3
 	}

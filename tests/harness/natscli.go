@@ -14,6 +14,7 @@ const natsCLI = "github.com/nats-io/natscli/nats@v0.5.0"
 
 // NATSCLI builds the nats command line, or takes it from KVORUM_TEST_NATS_CLI.
 func NATSCLI(t *testing.T) string {
+	defer setUp(t)()
 	if path := os.Getenv("KVORUM_TEST_NATS_CLI"); path != "" {
 		return path
 	}

@@ -62,6 +62,7 @@ func releasesDir() string {
 
 func release(t testing.TB, commit string) string {
 	t.Helper()
+	defer setUp(t)()
 	programs := filepath.Join(releasesDir(), "released-"+commit)
 	// The tests of other packages wait for the one that builds.
 	lock, err := os.Create(programs + ".lock")

@@ -162,7 +162,6 @@ func (l *load) lastAcked() (last int64) {
 
 func (l *load) check(nodes ...int) {
 	l.t.Helper()
-	defer harness.Verdict(l.t)()
 	for _, i := range nodes {
 		if err := l.history(i); err != nil {
 			l.t.Fatalf("the history of %s: %v", l.c.Nodes[i].Name, err)

@@ -6,8 +6,8 @@
 //
 // Like go test, it prints one line per package and the output of failed tests.
 //
-// If KVORUM_TEST_RERUN is a regular expression, failed tests of the packages that it matches run
-// once more, alone. If they pass, the summary lists them as flaky.
+// A test whose set-up has failed in tests/harness runs once more, alone. If it then passes, the summary
+// lists it as flaky. Every other failure is final.
 package main
 
 import (
@@ -39,7 +39,7 @@ func run(path string, args []string) error {
 		return summarize(results, os.Stdout)
 	}
 	events, failed := goTest(args)
-	if failed != nil && rerun(events, args, os.Getenv("KVORUM_TEST_RERUN")) {
+	if failed != nil && rerun(events, args) {
 		failed = nil
 	}
 	for _, e := range events {

@@ -30,10 +30,14 @@ func TestExit(t *testing.T) { t.Log("last words"); os.Exit(3) }
 	"once/once_test.go": `package once
 import ("os"; "testing")
 func first() bool { return os.Mkdir(os.Getenv("ONCE"), 0o700) == nil }
-func TestBusy(t *testing.T) { t.Run("sub", func(t *testing.T) { if first() { t.Error("busy") } }) }
-func TestAlways(t *testing.T) { t.Error("wrong") }
-func TestVerdict(t *testing.T) { if first() { t.Error("NO RERUN") } }
-func TestPanic(t *testing.T) { if first() { panic("bug") } }
+func setUp(t *testing.T) { if first() { t.Error("SET-UP FAILED") } }
+func TestBusy(t *testing.T) { t.Run("sub", setUp) }
+func TestAlways(t *testing.T) { t.Error("SET-UP FAILED") }
+func TestCheck(t *testing.T) { if first() { t.Error("stale") } }
+func TestSilent(t *testing.T) { if first() { t.Fail() } }
+func TestParent(t *testing.T) { if !t.Run("sub", setUp) { t.Error("stale") } }
+func TestSibling(t *testing.T) { if !t.Run("sub", setUp) { t.Run("other", func(t *testing.T) { t.Error("stale") }) } }
+func TestPanic(t *testing.T) { if setUp(t); t.Failed() { t.Log("its log:\npanic: bug") } }
 `,
 	"broken/broken_test.go": "package broken\nvar _ = missing\n",
 }
@@ -54,21 +58,20 @@ func enterSample(t *testing.T) (dir string) {
 func TestRerun(t *testing.T) {
 	dir := enterSample(t)
 	for _, c := range []struct {
-		test, packages string
-		passes         bool
+		test   string
+		passes bool
 	}{
-		{"TestBusy", "once", true}, {"TestBusy", "", false}, {"TestBusy", "other", false},
-		{"TestAlways", "once", false}, {"TestVerdict", "once", false}, {"TestPanic", "once", false},
+		{"TestBusy", true}, {"TestAlways", false}, {"TestCheck", false}, {"TestSilent", false},
+		{"TestParent", false}, {"TestSibling", false}, {"TestPanic", false},
 	} {
-		t.Setenv("KVORUM_TEST_RERUN", c.packages)
 		t.Setenv("ONCE", filepath.Join(t.TempDir(), "failed"))
-		path := filepath.Join(dir, c.test+c.packages)
+		path := filepath.Join(dir, c.test)
 		err := run(path, []string{"-count=1", "-vet=off", "./once", "-run", c.test})
 		results, _ := os.ReadFile(path)
 		var summary strings.Builder
 		must.OK(t, summarize(bytes.NewReader(results), &summary))
 		got := summary.String()
-		if (err == nil) != c.passes || strings.Contains(got, "FAILED") == c.passes || strings.Contains(got, "FLAKY sample/once TestBusy/sub\n    once_test.go:4: busy") != c.passes {
+		if (err == nil) != c.passes || strings.Contains(got, "FAILED sample") == c.passes || strings.Contains(got, "FLAKY sample/once TestBusy/sub\n    once_test.go:4: SET-UP FAILED") != c.passes {
 			t.Errorf("%+v: %v\n%s", c, err, got)
 		}
 	}

@@ -10,26 +10,42 @@ import (
 // rerunsMax bounds the reruns after one go test: more failures are not chance.
 const rerunsMax = 8
 
-// conclusive matches the output of a failure that counts even if it happens once. NO RERUN is
-// from harness.Verdict.
-var conclusive = regexp.MustCompile(`(?m)^panic: |^fatal error: |DATA RACE|NO RERUN`)
+// setUpFailed is what tests/harness logs if a test's first failure is in its set-up.
+const setUpFailed = "SET-UP FAILED"
 
-// rerun runs each failed test once more. If all pass, it marks their results as flaky and returns true.
-func rerun(results []event, args []string, packages string) bool {
-	allowed, err := regexp.Compile(packages)
-	if packages == "" || err != nil {
-		return false
+var (
+	// crash matches a failure that counts even in a set-up, also in the indented log of a server.
+	crash = regexp.MustCompile(`(?m)^\s*(panic: |fatal error: |goroutine \d+ .*\[)|DATA RACE`)
+	// message matches a line that a test has logged.
+	message = regexp.MustCompile(`(?m)^\s+\S+\.go:\d+: `)
+)
+
+// failedInSetUp reports whether a failed test has no failed check of its own. go test does not tell
+// errors from other messages, so the parent of a failed subtest must have logged nothing.
+func failedInSetUp(test event, results []event) bool {
+	if strings.Contains(test.Output, setUpFailed) {
+		return true
 	}
+	return !message.MatchString(test.Output) && slices.ContainsFunc(results, func(e event) bool {
+		return e.Action == "fail" && e.Package == test.Package && strings.HasPrefix(e.Test, test.Test+"/")
+	})
+}
+
+// rerun runs the failed tests once more if all have failed in their set-up. If they pass, it marks their
+// results as flaky and returns true.
+func rerun(results []event, args []string) bool {
 	var tests []event
 	for _, e := range results {
 		switch {
 		case e.Action != "fail":
-		case !allowed.MatchString(e.Package) || conclusive.MatchString(e.Output):
+		case crash.MatchString(e.Output):
 			return false
 		case e.Test == "": // The package comes after its tests. Without a failed one, its build or setup failed.
 			if !slices.ContainsFunc(tests, func(t event) bool { return t.Package == e.Package }) {
 				return false
 			}
+		case !failedInSetUp(e, results):
+			return false
 		case !strings.Contains(e.Test, "/"):
 			tests = append(tests, e)
 		}

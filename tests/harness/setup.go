@@ -1,0 +1,19 @@
+package harness
+
+import "testing"
+
+// setUp begins a step that precedes what a test checks, and returns the function that ends it. If the
+// test's first failure is in between, tools/testreport runs the test once more.
+func setUp(t testing.TB) (end func()) {
+	failed := t.Failed()
+	return func() {
+		if t.Failed() && !failed {
+			t.Log("SET-UP FAILED")
+		}
+	}
+}
+
+// Verdict has no effect.
+//
+// Deprecated: no failed check is run again, so checks need no mark.
+func Verdict(testing.TB) (end func()) { return func() {} }
