@@ -51,7 +51,7 @@ var layers = []layer{
 	{"libs/badgerstore", []string{"libs/api", "libs/core", "libs/badgerstore", "internal/system/atomicfile"}, []string{badger, "github.com/dgraph-io/ristretto/v2", "github.com/google/flatbuffers/go", "github.com/tidwall/btree", raft, protobuf, unix}},
 	{"libs/natsbus", []string{"libs/api", "libs/core", "libs/natsbus", "internal/system/descriptors", "internal/protocol/ops", "internal/system/tlslog"}, []string{natsServer, natsClient, "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys", "github.com/nats-io/nuid", raft, protobuf}},
 	{"libs/check", []string{"libs/api", "libs/check"}, []string{porcupine, protobuf}},
-	{"libs/sim", []string{"libs/api", "libs/core", "libs/client/watchstate", "libs/feed/feedstate", "libs/check", "libs/sim"}, []string{raft, protobuf}},
+	{"libs/sim", []string{"libs/api", "libs/core", "libs/client/watchstate", "libs/feed/feedstate", "libs/check", "libs/sim", "internal/protocol/timing"}, []string{raft, protobuf}},
 	{"libs/feed", []string{"libs/api", "libs/client", "libs/feed"}, []string{natsClient, protobuf}},
 	{"libs/backup", []string{"libs/api", "libs/backup", "internal/system/archive", "internal/system/atomicfile"}, []string{protobuf}},
 	{"libs/etcddb/live", []string{"libs/api", "libs/etcddb"}, []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", protobuf, "google.golang.org/grpc"}},

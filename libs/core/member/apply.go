@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -105,6 +106,13 @@ func answer(to Audience, committed []replica.Committed, entries []mvcc.Entry, re
 	}
 	var res mvcc.Result // a copy, so that completed results do not add up in memory
 	for i, c := range committed {
+		for _, rp := range c.Repeats { // first, because answering may change a response
+			if res = results[i][rp.Of]; caches {
+				cache.Complete(entries[i].Commands[rp.Of], &res)
+			}
+			res.Response, res.Duplicate = proto.Clone(res.Response), true
+			to.Answer(rp.Tag, res)
+		}
 		for n, p := range c.Proposals {
 			if internal(p.Tag) {
 				continue

@@ -9,9 +9,8 @@ import "github.com/kvorum/kvorum/libs/core/replica"
 const (
 	// quickRound is the longest round after which a learner has caught up.
 	quickRound = 250 * millisecond
-	// A slow network or disk makes every round longer. slowRounds in a row, each within slowRound,
+	// A slow network or disk makes every round longer. slowRounds in a row, each within learner.slowRound,
 	// show that the learner keeps up all the same.
-	slowRound  = 1000 * millisecond
 	slowRounds = 8
 	// unappliedMax entries count although the learner has not reported them applied. With more, it
 	// could serve no reads, nor take over from a voter that is removed.
@@ -20,11 +19,12 @@ const (
 
 // learner is the one that a leader watches: at most one joins at a time.
 type learner struct {
-	id, term uint64
-	goal     uint64 // of the current round
-	began    int64
-	steady   int   // rounds in a row within slowRound
-	until    int64 // it counts as caught up before this time
+	id, term  uint64
+	goal      uint64 // of the current round
+	began     int64
+	slowRound int64 // an election timeout more than the voters may need
+	steady    int   // rounds in a row within slowRound
+	until     int64 // it counts as caught up before this time
 }
 
 // observe takes the learner's last index and the commit index.
@@ -34,12 +34,12 @@ func (l *learner) observe(now int64, has, commit uint64) {
 	}
 	took := now - l.began
 	l.steady++
-	if took > slowRound {
+	if took > l.slowRound {
 		l.steady = 0
 	}
 	switch {
 	case l.steady >= slowRounds:
-		l.until = now + slowRound
+		l.until = now + l.slowRound
 	case has >= commit || took <= quickRound:
 		l.until = now + quickRound
 	}
@@ -60,6 +60,7 @@ func (m *Member) caughtUp(id uint64) bool {
 	if m.learner.id != id || m.learner.term != m.role.Term {
 		m.learner = learner{id: id, term: m.role.Term, goal: commit, began: m.now}
 	}
+	m.learner.slowRound = int64(m.timing.Election()) + 2*m.Replica.QuorumLatency()
 	for _, f := range m.Replica.Followers() {
 		if f.ID == id {
 			m.learner.observe(m.now, usableIndex(f), commit)

@@ -6,6 +6,8 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica"
 )
 
+const slowRound = 1000 * millisecond
+
 // A learner is promoted under a steady load, but only once its lag is small.
 func TestLearnerCatchesUp(t *testing.T) {
 	// The leader commits an entry every millisecond. The learner gets a snapshot of the start
@@ -21,7 +23,7 @@ func TestLearnerCatchesUp(t *testing.T) {
 		"no faster":       {speed: 1, delay: 1},
 		"always 2 s late": {speed: 10, delay: 2000},
 	} {
-		l, has, promoted := learner{goal: 1}, uint64(0), false
+		l, has, promoted := learner{slowRound: slowRound, goal: 1}, uint64(0), false
 		for commit := uint64(1); commit < end && !promoted; commit++ {
 			if commit >= snapshotAt {
 				has = min(has+c.speed, commit-c.delay)
@@ -42,7 +44,7 @@ func TestLearnerCatchesUp(t *testing.T) {
 func TestLearnerMustApplyItsLog(t *testing.T) {
 	const commit = 90_000
 	for applied, want := range map[uint64]bool{0: true, 1: false, commit / 2: false, commit - 100: true} {
-		l := learner{goal: commit}
+		l := learner{slowRound: slowRound, goal: commit}
 		l.observe(1, usableIndex(replica.Follower{Has: commit, Applied: applied}), commit)
 		if l.until > 1 != want {
 			t.Errorf("with the whole log, applied up to %d: caught up: %v", applied, !want)
@@ -52,7 +54,7 @@ func TestLearnerMustApplyItsLog(t *testing.T) {
 
 // A learner that had caught up and then stalls cannot be promoted on request.
 func TestLearnerFallsBehind(t *testing.T) {
-	l := learner{goal: 5}
+	l := learner{slowRound: slowRound, goal: 5}
 	l.observe(10*slowRound, 5, 5)
 	if l.until <= 10*slowRound {
 		t.Error("a learner with the whole log has not caught up")

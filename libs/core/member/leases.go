@@ -26,8 +26,6 @@ const (
 	expireBytesMax = 128 << 10
 	// keyTimersMax is how many timers of keys change in one step. A large delete ends a million.
 	keyTimersMax = 8192
-	// expiryTimeout is how long an expiry waits for an outcome.
-	expiryTimeout = 4000 * millisecond
 )
 
 // Leases knows what time is left to leases and to keys with a time to live of
@@ -43,6 +41,8 @@ type Leases struct {
 	outstanding int
 	// portion is how much may be: from expiriesMin to expiriesMax.
 	portion int
+	// quorumLatency is what any entry takes to commit, however small the portion is.
+	quorumLatency int64
 	// nextTick keeps a tick from being repeated while it is under way.
 	nextTick    int64
 	uncompacted uncompacted
@@ -120,14 +120,14 @@ func (l *Leases) applied(a Applied) {
 		l.clock.RenewalRecorded(t.Lease, t.Since)
 	}
 	if len(a.ended) > 0 {
-		l.pace(l.now - a.ended[0].since)
+		l.pace(l.now - a.ended[0].since - l.quorumLatency)
 	}
 	for _, x := range a.ended {
 		l.decided(x)
 	}
 }
 
-// pace sets the portion by what the last one took to be decided.
+// pace sets the portion by what the last one took to be decided, beyond what any entry takes.
 func (l *Leases) pace(took int64) {
 	switch {
 	case took < expiryQuick:
@@ -162,7 +162,7 @@ func (l *Leases) SetTiming(t lease.Timing) { l.clock.SetTiming(t) }
 func (l *Leases) Len() int { return l.clock.Len() }
 
 // expire ends a step: it proposes the end of what has run out.
-func (l *Leases) expire(r *replica.Replica, now int64, version uint32) {
+func (l *Leases) expire(r *replica.Replica, deadline int64, version uint32) {
 	if !l.serving {
 		return
 	}
@@ -176,11 +176,11 @@ func (l *Leases) expire(r *replica.Replica, now int64, version uint32) {
 				k.TtlMillis = l.clock.KeyTTL(x.of[i].Key)
 			}
 		}
-		x.since = now
+		x.since = l.now
 		data, err := proto.Marshal(x.command)
 		if err != nil {
 			panic("member: encode an expiry: " + err.Error()) // it has no text fields
 		}
-		r.Propose(replica.Proposal{Command: data, Deadline: now + expiryTimeout, Tag: x})
+		r.Propose(replica.Proposal{Command: data, Deadline: deadline, Tag: x})
 	}
 }

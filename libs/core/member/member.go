@@ -94,6 +94,8 @@ type Applied struct {
 type Effects struct {
 	// Role is set when it changed. What is answered from here on goes by it.
 	Role *replica.Role
+	// Move is as in replica.Effects.
+	Move *replica.Move
 	// Send goes to the network now.
 	Send []*raftpb.Message
 	// Log goes to the end of the log's queue. See Write.
@@ -145,6 +147,9 @@ func (m *Member) Step(now int64, in Inputs) {
 		r.Appended(t)
 	}
 	for _, a := range in.Applied {
+		if len(a.ended) > 0 {
+			m.Leases.quorumLatency = r.QuorumLatency()
+		}
 		m.Leases.applied(a)
 		m.roster = a.Roster
 		r.TimeRecorded(a.time)
@@ -172,7 +177,7 @@ func (m *Member) Step(now int64, in Inputs) {
 	for _, rd := range in.Reads {
 		r.Read(rd)
 	}
-	m.Leases.expire(r, now, m.roster.GetVersion())
+	m.Leases.expire(r, now+int64(m.timing.Request()), m.roster.GetVersion())
 	m.tick()
 	m.promote()
 	m.change()
@@ -199,7 +204,7 @@ func (m *Member) Effects() Effects {
 	m.release()
 	from := m.Replica.Effects()
 	e := Effects{
-		Role: from.Role, Send: from.Send, Apply: from.Apply, Snapshots: from.Snapshots,
+		Role: from.Role, Move: from.Move, Send: from.Send, Apply: from.Apply, Snapshots: from.Snapshots,
 		Reads: from.Reads, RefusedReads: unrecordedIn(from.RefusedReads, &from),
 	}
 	if e.Role != nil {

@@ -61,7 +61,7 @@ func (m *Member) tick() {
 	}
 	l.nextTick = m.now + l.clock.Timing().TickMillis*millisecond/2
 	if t := (&command.Tick{ElapsedMillis: millis}); l.Space == nil || l.Space.Fits(tickCommand(t)) {
-		m.proposeTick(t, m.now+expiryTimeout, tick{})
+		m.proposeTick(t, m.now+int64(m.timing.Request()), tick{})
 	}
 }
 

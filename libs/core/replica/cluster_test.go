@@ -3,6 +3,7 @@ package replica_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/cryptotest"
 
@@ -39,6 +40,8 @@ type cluster struct {
 	offers                             int // snapshots that a leader began to send
 	beats                              int // heartbeats that confirm reads
 	acks                               int // responses to appends
+	entryBytes                         int // sent in appends
+	moves                              []replica.Move
 	// lazy: nodes step only when something came or when they want to.
 	lazy bool
 	// stepTime is the resolution of time. A sync takes from syncMin to four times that.
@@ -49,7 +52,11 @@ type cluster struct {
 
 // node is one member; replica is nil while it is down.
 type node struct {
-	priority uint64
+	priority  uint64
+	syncDelay int64 // is added to each sync
+	// A throttled node runs for 50 ms of every 500, and its messages wait in socket.
+	throttled bool
+	socket    []func()
 
 	c       *cluster
 	id      uint64
@@ -129,12 +136,16 @@ func (n *node) crash() {
 }
 
 func (n *node) Receive(from uint64, msgs []*raftpb.Message) {
-	if n.replica != nil && !n.asleep {
+	if n.descheduled() {
+		n.socket = append(n.socket, func() { n.Receive(from, msgs) })
+	} else if n.replica != nil && !n.asleep {
 		n.told = true
 		n.replica.Advance(n.c.now)
 		n.replica.Receive(from, msgs)
 	}
 }
+
+func (n *node) descheduled() bool { return n.throttled && n.c.now%(500*ms) >= 50*ms }
 
 func (n *node) PeerLost(id uint64) {
 	if n.replica != nil {
@@ -149,7 +160,7 @@ func (c *cluster) run(d int64) {
 		c.net.Deliver(c.now)
 		for _, id := range c.ids {
 			n := c.nodes[id]
-			if n.replica == nil || n.asleep || c.lazy && !n.told && len(n.disk) == 0 && n.replica.Wake() > c.now {
+			if n.replica == nil || n.asleep || n.descheduled() || c.lazy && !n.told && len(n.disk) == 0 && n.replica.Wake() > c.now {
 				continue
 			}
 			n.step()
@@ -171,6 +182,10 @@ func (c *cluster) until(what string, ok func() bool) {
 
 func (n *node) step() {
 	n.replica.Advance(n.c.now)
+	for _, receive := range n.socket {
+		receive()
+	}
+	n.socket = nil
 	n.stream()
 	for len(n.disk) > 0 && n.disk[0].at <= n.c.now && !n.hung {
 		t := n.disk[0].task
@@ -185,9 +200,10 @@ func (n *node) step() {
 	}
 }
 
-// effects is the append of the next step, with all that it is to send.
+// effects is the append of the next step, with all that it is to send except latency reports.
 func (n *node) effects() *replica.AppendTask {
 	e := n.replica.Effects()
+	e.Send = slices.DeleteFunc(e.Send, func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgBeat })
 	if e.Append == nil {
 		return &replica.AppendTask{Remote: e.Send}
 	}
@@ -206,11 +222,14 @@ func (n *node) perform(e replica.Effects) {
 			c.leaders[n.role.Term] = n.id
 		}
 	}
+	if e.Move != nil {
+		c.moves = append(c.moves, *e.Move)
+	}
 	n.send(e.Send)
 	if e.Append != nil {
 		delay := int64(0)
 		if e.Append.Sync {
-			delay = c.syncMin + c.rng.Int64N(3*c.syncMin) + c.cpu.spend(c.now, syncCost)
+			delay = n.syncDelay + c.syncMin + c.rng.Int64N(3*c.syncMin) + c.cpu.spend(c.now, syncCost)
 		}
 		n.disk = append(n.disk, pendingAppend{c.now + delay, e.Append})
 	}
@@ -240,6 +259,9 @@ func (n *node) send(msgs []*raftpb.Message) {
 		}
 		if m.GetType() == raftpb.MsgAppResp {
 			n.c.acks++
+		}
+		for _, e := range m.GetEntries() {
+			n.c.entryBytes += len(e.GetData())
 		}
 		if cpu := n.c.cpu; cpu != nil {
 			delay := cpu.oneWay + cpu.spend(n.c.now, messageCost)
@@ -300,6 +322,9 @@ func (n *node) apply(t *replica.ApplyTask) {
 		}
 		if change != nil {
 			t.Changes = append(t.Changes, change)
+		}
+		for _, rp := range e.Repeats {
+			c.acked[rp.Tag.(string)] = index
 		}
 		for i, p := range e.Proposals {
 			if _, commands, err := rawCommands(data); err != nil || string(commands[i]) != string(p.Command) {

@@ -15,8 +15,8 @@
 //   - finding the proposals behind an applied entry
 //   - linearizable reads that share a quorum round
 //   - noticing a dead leader at once
-//   - giving up a leadership that a quorum does not confirm any more, or that a
-//     hung disk makes useless
+//   - giving up a leadership that a quorum does not confirm any more
+//   - handing over to a healthier or preferred follower
 //   - snapshots that travel apart from the messages
 //   - how far the log may be truncated
 //

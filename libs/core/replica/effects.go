@@ -10,6 +10,8 @@ import (
 type Proposal struct {
 	Command  []byte // protobuf of command.Command
 	Deadline int64  // past it the proposal is given up
+	// MsgID is the command's message id, if it has one: see Repeat.
+	MsgID string
 	// Sender is who waits for it, as far as that is known: senders share what
 	// there is.
 	Sender   string
@@ -62,6 +64,8 @@ type Role struct {
 type Effects struct {
 	// Role is set when it changed.
 	Role *Role
+	// Move is set when this leader has begun to hand over by itself.
+	Move *Move
 	// Send goes to the network now. Nothing in it waits for the disk.
 	Send []*raftpb.Message
 	// Append is written to the log, durably where it says so, before Appended
@@ -119,6 +123,7 @@ type AppendTask struct {
 	// Remote are messages to send once the write is done.
 	Remote []*raftpb.Message
 	local  []*raftpb.Message
+	began  int64
 }
 
 // ApplyTask is a run of consecutive committed entries.
@@ -138,4 +143,6 @@ type Committed struct {
 	// Proposals are this node's own behind the entry's commands, in their
 	// order; nil for entries of other nodes or of an earlier life.
 	Proposals []Proposal
+	// Repeats get the results of the commands that they repeat.
+	Repeats []Repeat
 }

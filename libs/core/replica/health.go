@@ -9,63 +9,6 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// disk watches the synced appends that are under way. A leader whose disk hangs is
-// worse than none: its heartbeats keep the others from electing a better one.
-type disk struct {
-	hard        *raftpb.HardState // as last handed out to be written
-	outstanding int
-	since       int64 // when the oldest outstanding one began, about
-	handedOver  bool
-	silent      bool // neither ticks nor sends until the disk answers
-}
-
-func (d *disk) begin(now int64) {
-	if d.outstanding == 0 {
-		d.since = now
-	}
-	d.outstanding++
-}
-
-func (d *disk) done(now int64) {
-	d.outstanding--
-	d.since = now
-	d.handedOver, d.silent = false, false
-}
-
-// diskAge is how long the disk has been at what it does now. What only waits for its
-// turn is no reason to blame it.
-func (r *Replica) diskAge() int64 {
-	since := r.disk.since
-	if r.cfg.DiskBusy != nil {
-		since = r.cfg.DiskBusy()
-	}
-	if r.disk.outstanding == 0 || since == 0 {
-		return 0
-	}
-	return r.now - since
-}
-
-func (r *Replica) checkDisk() {
-	d := &r.disk
-	if d.outstanding == 0 || !r.role.Leading {
-		return
-	}
-	silence := r.diskAge()
-	if silence < r.cfg.Tuning.DiskSilence {
-		return
-	}
-	if !d.handedOver {
-		d.handedOver = true
-		r.cfg.Logger.Warningf("the disk has not responded for %d ms: transferring leadership", silence/millisecond)
-		r.HandOver(0)
-		return
-	}
-	if !d.silent && silence >= 2*r.cfg.Tuning.DiskSilence {
-		d.silent = true
-		r.cfg.Logger.Warningf("the disk has not responded for %d ms: suspending Raft messages so that another node can become leader", silence/millisecond)
-	}
-}
-
 // quorum remembers when each peer was heard last.
 type quorum struct {
 	self   uint64
@@ -108,6 +51,31 @@ func (r *Replica) heardWithin(id uint64, nanos int64) bool {
 	return ok && r.now-at <= nanos
 }
 
+// followersHeard counts the other voters that this node has heard lately.
+func (r *Replica) followersHeard() (count int) {
+	for _, id := range r.voters {
+		if id != r.cfg.ID && r.heardWithin(id, r.quorumSilence()) {
+			count++
+		}
+	}
+	return count
+}
+
+// voted notes a vote of this node. Its election needs a sync on a quorum and a round trip, and a new
+// campaign would discard the votes. So the election timers stand still for that long. Candidates that split
+// the vote resume in the order of their ranks.
+func (r *Replica) voted(m *raftpb.Message) {
+	if m.GetType() == raftpb.MsgVoteResp && !m.GetReject() {
+		r.campaign.voted(m, r.now)
+		r.votingUntil = r.now + r.QuorumLatency() + (1+r.rank(0))*r.reports.distance
+	}
+}
+
+// awaitsVotes reports whether the election timers stand still: see voted.
+func (r *Replica) awaitsVotes() bool {
+	return r.role.Leader == 0 && (r.now < r.votingUntil || r.disk.outstanding > 0)
+}
+
 // campaign is what a follower does about a leader that is gone.
 type campaign struct {
 	next  int64 // when to campaign, 0: not at all
@@ -116,14 +84,14 @@ type campaign struct {
 	rank  int64 // among the survivors
 }
 
-// voted postpones the next campaign if m is a vote of this node, because a campaign would abort that
+// voted postpones the next campaign after m, a vote of this node, because a campaign would abort that
 // election.
 //
 // A candidate's election takes a round trip, which is at most what its pre-vote took. Candidates
 // that split the vote try again in the order of their ranks, each that much after the other.
 func (c *campaign) voted(m *raftpb.Message, now int64) {
 	switch {
-	case c.next == 0 || m.GetType() != raftpb.MsgVoteResp || m.GetReject():
+	case c.next == 0:
 	case m.GetTo() != m.GetFrom() || c.began == 0:
 		c.next = now + 4*campaignStep
 	default:
@@ -133,11 +101,12 @@ func (c *campaign) voted(m *raftpb.Message, now int64) {
 
 // PeerLost takes the hint that a peer died. If it is the leader, this node
 // forgets it, so that it may vote for another, and campaigns: first the lowest
-// id among the survivors, the next one campaignStep later, since two that
+// id among the survivors, the next one campaignStep or a round trip later, since two that
 // campaign together split the vote. A wrong hint does no harm: the leader's
 // next heartbeat ends it.
 func (r *Replica) PeerLost(id uint64) {
 	r.resetBackoff(id) // it may return with a larger disk
+	r.reports.Forget(id)
 	if id == r.cfg.ID || r.rn.BasicStatus().Lead != id {
 		return
 	}
@@ -145,7 +114,8 @@ func (r *Replica) PeerLost(id uint64) {
 		return
 	}
 	rank := r.rank(id)
-	r.campaign = campaign{next: r.now + 1 + rank*campaignStep, until: r.now + campaignFor, rank: rank}
+	first := r.now + 1 + rank*max(campaignStep, r.reports.distance)
+	r.campaign = campaign{next: first, until: first + campaignFor, rank: rank}
 }
 
 // checkLeader takes a leader that was silent for ElectionTicks for lost: one that
@@ -181,28 +151,27 @@ func (r *Replica) maybeCampaign() {
 		*c = campaign{}
 		return
 	}
-	if r.now < c.next {
+	if r.now < c.next || r.awaitsVotes() {
 		return
 	}
 	c.began = cmp.Or(c.began, r.now)
-	c.next = r.now + campaignStep + int64(r.cfg.Rand()%uint64(campaignStep))
+	c.next = r.now + max(campaignStep, r.reports.distance) + int64(r.cfg.Rand()%uint64(campaignStep))
 	if err := r.rn.Campaign(); err != nil {
 		r.cfg.Logger.Warningf("campaign: %v", err)
 	}
 }
 
-// bestFollower is the voter whose log is longest, except one; 0 on a node that
+// bestFollower is the voter whose log is longest, except one, and its last index; 0 on a node that
 // does not lead.
-func (r *Replica) bestFollower(except uint64) uint64 {
+func (r *Replica) bestFollower(except uint64) (best, match uint64) {
 	if r.rn.BasicStatus().RaftState != raft.StateLeader {
-		return 0
+		return 0, 0
 	}
-	var best, match uint64
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		active := pr.RecentActive || r.heardWithin(id, r.cfg.Tuning.QuorumSilence)
+		active := pr.RecentActive || r.heardWithin(id, r.quorumSilence())
 		if id != r.cfg.ID && id != except && !pr.IsLearner && active && (best == 0 || pr.Match > match || pr.Match == match && id < best) {
 			best, match = id, pr.Match
 		}
 	})
-	return best
+	return best, match
 }

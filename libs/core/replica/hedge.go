@@ -62,8 +62,6 @@ func (r *Replica) noteResponse(m *raftpb.Message) {
 func (r *Replica) sendHedge() {
 	if h := r.hedge; h.held != nil && r.now >= h.due {
 		r.hedge = hedge{}
-		if !r.disk.silent {
-			r.effects.Send = append(r.effects.Send, h.held)
-		}
+		r.effects.Send = append(r.effects.Send, h.held)
 	}
 }

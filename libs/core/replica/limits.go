@@ -71,7 +71,7 @@ const (
 	snapshotBackoffMin       = 1000 * millisecond
 	snapshotBackoffMax       = 300_000 * millisecond
 
-	// priorityWait is how long a node must be fit to lead before it offers to.
+	// priorityWait is how long a node must be fit to lead before its priority counts, and the shortest hold-down.
 	priorityWait = 10_000 * millisecond
 
 	// campaignStep spaces the survivors' first campaigns after a leader's
@@ -113,12 +113,12 @@ type Tuning struct {
 	// ElectionTicks and HeartbeatTicks are periods of TickNanos; those of the
 	// members may differ. QuorumSilence is how long a leader serves without
 	// hearing from a quorum, DiskSilence how long an append may be outstanding
-	// before it hands over, in nanoseconds.
+	// before it hands over to a faster follower, in nanoseconds.
 	ElectionTicks, HeartbeatTicks int
 	QuorumSilence, DiskSilence    int64
 	// ApplyStall is after how many nanoseconds renewals pass an entry that is not applied.
 	ApplyStall int64
-	// PriorityWait is for how many nanoseconds a node must be fit to lead before it offers to.
+	// PriorityWait is for how many nanoseconds a node must be fit to lead before its priority counts.
 	PriorityWait int64
 }
 

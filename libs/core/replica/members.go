@@ -33,6 +33,7 @@ func (r *Replica) configure(conf *raftpb.ConfState) {
 	r.conf = conf
 	last := r.quorum.last
 	r.voters = slices.Clone(conf.GetVoters())
+	r.reports.SetVoters(r.cfg.ID, r.voters)
 	r.quorum = newQuorum(r.cfg.ID, r.voters)
 	for id, at := range last {
 		r.quorum.last[id] = at
@@ -59,7 +60,7 @@ func (r *Replica) ProposeChange(p Proposal, change *raftpb.ConfChangeV2) (ok boo
 		return false
 	}
 	q := &r.proposals
-	g := group{sequence: q.sequence, term: r.role.Term, began: r.now, bytes: len(p.Command), proposals: []Proposal{p}}
+	g := &group{sequence: q.sequence, term: r.role.Term, began: r.now, bytes: len(p.Command), proposals: []Proposal{p}}
 	h := command.Header{Origin: q.origin, Sequence: g.sequence, Time: r.Time(), Count: 1}
 	change.Context = command.Append(nil, h, [][]byte{p.Command})
 	if r.rn.ProposeConfChange(change) != nil {

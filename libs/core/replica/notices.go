@@ -79,8 +79,6 @@ func (r *Replica) sendNotices() {
 	if len(n.held) == 0 || r.now < n.due {
 		return
 	}
-	if !r.disk.silent {
-		r.effects.Send = append(r.effects.Send, n.held...)
-	}
+	r.effects.Send = append(r.effects.Send, n.held...)
 	n.held = nil
 }

@@ -15,8 +15,9 @@ type proposals struct {
 	sequence uint64
 
 	line
-	proposed []group
-	applying []applying // committed, oldest first
+	proposed []*group
+	inFlight map[string]inFlight // the commands of proposed, by message id
+	applying []applying          // committed, oldest first
 	lost     []Proposal
 	pacer    pacer
 }
@@ -28,6 +29,8 @@ type group struct {
 	began     int64
 	bytes     int
 	proposals []Proposal
+	expired   bool // proposals were reported as expired; the entry may still be committed
+	repeats   []Repeat
 }
 
 // applying is a committed entry of this node that is not applied yet.
@@ -42,13 +45,17 @@ type applying struct {
 // The sequence starts at a random place, so that an entry which an earlier
 // life of this node proposed is not taken for one of this life.
 func newProposals(cfg Config) proposals {
-	return proposals{origin: cfg.ID, sequence: cfg.Nonce, line: newLine(), pacer: newPacer(&cfg.Tuning)}
+	return proposals{origin: cfg.ID, sequence: cfg.Nonce, line: newLine(), inFlight: map[string]inFlight{}, pacer: newPacer(&cfg.Tuning)}
 }
 
 // Propose queues a command for the log. If there are too many, the next Effects
 // refuses one, and all if this node turns out not to lead.
 func (r *Replica) Propose(p Proposal) {
 	q, t := &r.proposals, &r.cfg.Tuning
+	r.reports.Request(len(p.Command))
+	if r.role.Serving && q.attach(p, r.role.Term) {
+		return
+	}
 	q.pacer.arrived(r.now)
 	q.add(p)
 	for len(q.waiting) > t.Queue || q.bytes > t.QueueBytes {
@@ -71,8 +78,11 @@ func (r *Replica) propose() {
 	}
 	for size := 0; len(q.waiting) > 0 && size < t.ProposeBytes && r.room() && (r.disk.outstanding == 0 && r.now >= q.due() || len(q.waiting) >= t.EntryCommands); {
 		q.pacer.started(len(q.waiting), r.now)
-		g, data := q.gather(t, r.Time())
-		g.began, g.term = r.now, r.role.Term
+		g, data := q.gather(t, r.role.Term, r.Time())
+		if len(g.proposals) == 0 {
+			continue
+		}
+		g.began = r.now
 		size += len(data)
 		if err := r.rn.Propose(data); err != nil {
 			// Dropped by raft: too much is uncommitted, or the leadership is gone.
@@ -80,7 +90,7 @@ func (r *Replica) propose() {
 			if r.rn.BasicStatus().Lead != r.cfg.ID {
 				cause = CauseNoLeader
 			}
-			for _, p := range g.proposals {
+			for _, p := range q.abandon(g) {
 				r.effects.Refused = append(r.effects.Refused, Refusal{p, cause})
 			}
 			continue
@@ -120,22 +130,32 @@ func (r *Replica) refuseWaiting(cause Cause) {
 }
 
 // gather takes the next entry's commands off the queue and encodes the entry.
-func (q *proposals) gather(t *Tuning, time int64) (group, []byte) {
+// The group is empty if all of them were repeats.
+func (q *proposals) gather(t *Tuning, term uint64, time int64) (*group, []byte) {
 	n, size := 0, 0
-	commands := make([][]byte, 0, min(len(q.waiting), t.EntryCommands))
 	for n < len(q.waiting) && n < t.EntryCommands {
 		c := q.waiting[n].Command
 		if n > 0 && size+len(c) > t.EntryBytes {
 			break
 		}
-		commands = append(commands, c)
 		size += len(c) + command.PrefixBytes
 		n++
 	}
-	g := group{sequence: q.sequence, bytes: size, proposals: q.take(n)}
+	taken, commands := q.take(n), make([][]byte, 0, n)
+	g := &group{sequence: q.sequence, term: term, proposals: taken[:0]}
+	for _, p := range taken {
+		if !q.attach(p, term) {
+			g.proposals, commands = append(g.proposals, p), append(commands, p.Command)
+			g.bytes += len(p.Command) + command.PrefixBytes
+			q.track(g)
+		}
+	}
+	if len(commands) == 0 {
+		return g, nil
+	}
 	q.sequence++
-	h := command.Header{Origin: q.origin, Sequence: g.sequence, Time: time, Count: n}
-	return g, command.Append(make([]byte, 0, command.HeaderBytes+size), h, commands)
+	h := command.Header{Origin: q.origin, Sequence: g.sequence, Time: time, Count: len(commands)}
+	return g, command.Append(make([]byte, 0, command.HeaderBytes+g.bytes), h, commands)
 }
 
 // committed pairs a committed entry with its proposals, where they are this
@@ -159,11 +179,14 @@ func (q *proposals) committed(e *raftpb.Entry, now int64) Committed {
 	for i, g := range q.proposed {
 		if g.sequence == h.Sequence {
 			for _, passed := range q.proposed[:i] {
-				q.lost = append(q.lost, passed.proposals...)
+				q.lost = append(q.lost, q.abandon(passed)...)
 			}
-			c.Proposals = g.proposals
+			q.untrack(g)
+			if c.Repeats = g.repeats; !g.expired {
+				c.Proposals = g.proposals
+			}
 			a.bytes, a.commands = g.bytes, len(g.proposals)
-			q.proposed = q.proposed[i+1:]
+			q.proposed = slices.Delete(q.proposed, 0, i+1)
 			if q.pacer.completed(now-g.began, now); len(q.proposed) == 0 {
 				q.pacer.drained(len(g.proposals), len(q.waiting), now, now-g.began)
 			}
@@ -190,18 +213,14 @@ func (r *Replica) expire() {
 	for _, p := range q.expire(r.now) {
 		r.effects.Refused = append(r.effects.Refused, Refusal{p, cause})
 	}
-	for len(q.proposed) > 0 && q.proposed[0].expired(r.now) {
-		r.effects.Expired = append(r.effects.Expired, q.proposed[0].proposals...)
-		q.proposed = q.proposed[1:]
-	}
-	r.expireReads()
-}
-
-func (g group) expired(now int64) bool {
-	for _, p := range g.proposals {
-		if p.Deadline >= now {
-			return false
+	// An entry of this leadership stays until it is committed: it takes up room, and repeats attach to it.
+	q.proposed = slices.DeleteFunc(q.proposed, func(g *group) bool {
+		r.effects.Expired = append(r.effects.Expired, g.expire(r.now)...)
+		over := g.expired && len(g.repeats) == 0 && (!r.role.Leading || g.term != r.role.Term)
+		if over {
+			q.untrack(g)
 		}
-	}
-	return true
+		return over
+	})
+	r.expireReads()
 }

@@ -41,6 +41,7 @@ func (q *reads) due() int64 { return q.pacer.due(len(q.rounds), len(q.waiting)) 
 // Effects.RefusedReads when its deadline passes, no leader is found, or too many wait.
 func (r *Replica) Read(rd Read) {
 	rd.arrived = r.now
+	r.reports.Request(0)
 	if rd.Term != 0 && mutant.Is(mutant.RenewWithoutQuorum) {
 		r.effects.Reads = append(r.effects.Reads, ReleasedReads{0, []Read{rd}})
 		return
@@ -120,7 +121,7 @@ func (r *Replica) confirm(m *raftpb.Message) bool {
 	if st.RaftState == raft.StateLeader && r.applied.term != st.GetTerm() && len(r.voters) == 1 {
 		return true
 	}
-	if st.RaftState != raft.StateLeader || r.applied.term != st.GetTerm() || r.disk.silent ||
+	if st.RaftState != raft.StateLeader || r.applied.term != st.GetTerm() ||
 		!slices.Contains(r.voters, m.GetFrom()) || len(m.GetEntries()) != 1 || len(m.GetEntries()[0].GetData()) != questionBytes ||
 		len(r.voters) > 3 && !mutant.Is(mutant.QuestionIsQuorum) {
 		return false

@@ -33,8 +33,8 @@ func TestReplacedNodeGivesNoVote(t *testing.T) {
 	for range 100 {
 		c.now += 100 * ms
 		n.replica.Advance(c.now)
-		if e := n.replica.Effects(); len(e.Send) > 0 {
-			t.Fatalf("it stands for election: %v", e.Send)
+		if e := n.effects(); len(e.Remote) > 0 {
+			t.Fatalf("it stands for election: %v", e.Remote)
 		}
 	}
 	if vote(2, 5, 5) {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -57,12 +56,14 @@ type Replica struct {
 	// changing: a change of members was proposed in this term and is not applied.
 	changing bool
 
-	now      int64
-	nextTick int64
-	silence  int     // ticks since a leader of this term was heard
-	beat     int     // of a leader: ticks since its last heartbeat
-	applied  entryID // last entry whose effects are readable
-	lastTerm uint64  // of the last entry in the log, written or not
+	now         int64
+	nextTick    int64
+	silence     int     // ticks since a leader of this term was heard
+	beat        int     // of a leader: ticks since its last heartbeat
+	applied     entryID // last entry whose effects are readable
+	lastTerm    uint64  // of the last entry in the log, written or not
+	lastIndex   uint64  // likewise
+	votingUntil int64   // see voted
 
 	clock    clustertime.Clock
 	clockOff bool // the last Time was far from WallClock
@@ -81,6 +82,8 @@ type Replica struct {
 	candidacy  candidacy
 	succession succession
 	commitMark commitMark
+	reports    reports
+	unanswered unanswered
 	sending    *raftpb.Message // the snapshot under way to a follower
 	offered    bool            // raft has asked for one since the last Ready
 
@@ -105,7 +108,7 @@ func New(cfg Config, now int64) (*Replica, error) {
 	if cfg.Conf != nil && !mutant.Is(mutant.ConfOfTheLog) {
 		conf = cfg.Conf
 	}
-	r := &Replica{cfg: cfg, now: now, nextTick: now + TickNanos, appliedBy: map[uint64]uint64{}}
+	r := &Replica{cfg: cfg, now: now, nextTick: now + TickNanos, appliedBy: map[uint64]uint64{}, unanswered: unanswered{}}
 	r.proposals = newProposals(cfg)
 	r.reads = newReads(cfg)
 	r.succession.offers = map[uint64]offer{}
@@ -152,6 +155,7 @@ func New(cfg Config, now int64) (*Replica, error) {
 	if err != nil {
 		return nil, fmt.Errorf("replica: reading the log: %w", err)
 	}
+	r.lastIndex, r.reports.due = last, now+startDelay
 	r.settling = confChangeBarrier{known: hard.GetCommit(), first: hard.GetCommit() + 1, last: last}
 	if !r.behind() {
 		r.campaign = campaign{next: now + startDelay + r.rank(0)*campaignStep, until: now + startDelay + campaignFor, rank: r.rank(0)}
@@ -170,9 +174,7 @@ func (r *Replica) Advance(now int64) {
 	r.sendNotices()
 	r.sendHedge()
 	r.stepDeferredAcks()
-	if !r.disk.silent {
-		r.maybeCampaign()
-	}
+	r.maybeCampaign()
 	if now < r.nextTick {
 		return
 	}
@@ -185,7 +187,7 @@ func (r *Replica) Advance(now int64) {
 }
 
 func (r *Replica) tick() {
-	if r.disk.silent {
+	if r.awaitsVotes() {
 		return
 	}
 	if r.checkLeader(); r.behind() {
@@ -197,7 +199,7 @@ func (r *Replica) tick() {
 	r.retrySnapshots()
 	r.rn.Tick()
 	if r.beat == 0 {
-		r.checkPriorities()
+		r.commitMark = commitMark{older: r.commitMark.newer, newer: r.Commit()}
 	}
 }
 
@@ -219,9 +221,9 @@ func (r *Replica) Wake() int64 {
 	if len(r.catchUp.acks) > 0 {
 		return r.now + 1
 	}
-	at := r.nextTick + (r.spare()-1)*TickNanos
-	if r.campaign.next != 0 && !r.disk.silent {
-		at = min(at, r.campaign.next)
+	at := min(r.nextTick+(r.spare()-1)*TickNanos, r.reports.due)
+	if r.campaign.next != 0 && r.disk.outstanding == 0 {
+		at = min(at, max(r.campaign.next, r.votingUntil))
 	}
 	if len(r.notices.held) > 0 {
 		at = min(at, r.notices.due)
@@ -256,9 +258,13 @@ func (r *Replica) Busy() (proposals int, reads bool) {
 // Receive takes messages from a peer. Messages that claim another sender or
 // that have no business on the network are dropped.
 func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
-	r.quorum.heard(from, r.now)
 	for _, m := range msgs {
 		t := m.GetType()
+		if t == msgReport { // also from a node that does not follow this one
+			r.reports.Receive(from, m.GetContext(), r.now)
+			continue
+		}
+		r.quorum.heard(from, r.now)
 		if m.GetFrom() != from || m.GetTo() != r.cfg.ID || raft.IsLocalMsg(t) ||
 			t == raftpb.MsgProp || t == raftpb.MsgSnap || r.deaf(m) {
 			continue
@@ -266,7 +272,7 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 		r.readClock(m)
 		r.readHold(m)
 		r.readApplied(m)
-		r.readPriority(m)
+		r.readOffer(m)
 		r.noteResponse(m)
 		if (t == raftpb.MsgHeartbeat || t == raftpb.MsgApp) && m.GetTerm() >= r.role.Term {
 			r.silence = 0
@@ -312,7 +318,10 @@ func (r *Replica) Unreachable(id uint64) { r.rn.ReportUnreachable(id) }
 // Appended tells that t is durable.
 func (r *Replica) Appended(t *AppendTask) {
 	if t.Sync {
-		r.disk.done(r.now)
+		r.disk.done(r.now-t.began, r.now)
+		if t.Snapshot == nil {
+			r.reports.Synced(r.now - t.began)
+		}
 		r.settle(t.Hard.GetCommit())
 	}
 	if t.Snapshot != nil {
@@ -338,42 +347,9 @@ func (r *Replica) Applied(t *ApplyTask) {
 	r.follow()
 }
 
-// HandOver asks raft to make the most up-to-date follower the leader, though not
-// the node `except`. It does nothing, and returns false, on a node that does not lead,
-// and where no follower answers. A leader that votes alone follows itself, if it is to
-// forget what it knows of `except`.
-func (r *Replica) HandOver(except uint64) bool {
-	if except != 0 && r.role.Leading && len(r.voters) == 1 {
-		r.resign()
-		return true
-	}
-	to := r.bestFollower(except)
-	if to != 0 {
-		r.transfer(to, false)
-	}
-	return to != 0
-}
-
-// resign ends the leadership by word of a later term, and stands for election again.
-func (r *Replica) resign() {
-	term := r.role.Term + 1
-	r.step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &r.cfg.ID, To: &r.cfg.ID, Term: &term})
-	r.campaign = campaign{next: r.now + 1, until: r.now + campaignFor}
-}
-
-// HandOverTo asks raft to make one follower the leader. It does nothing, and
-// returns false, on a node that does not lead, and where the other is no voter or
-// has not been heard lately: writes would wait for it in vain. The new leader is pinned: see Pin.
-func (r *Replica) HandOverTo(id uint64) bool {
-	ok := r.role.Leading && id != r.cfg.ID && slices.Contains(r.voters, id) && r.heardWithin(id, r.cfg.Tuning.QuorumSilence)
-	if ok {
-		r.transfer(id, true)
-	}
-	return ok
-}
-
 // step hands a message to raft. Errors tell that raft had no use for it.
 func (r *Replica) step(m *raftpb.Message) {
+	r.unanswered.received(m)
 	err := r.rn.Step(m)
 	if err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) && !errors.Is(err, raft.ErrProposalDropped) {
 		r.cfg.Logger.Warningf("dropped %s from %x: %v", m.GetType(), m.GetFrom(), err)
@@ -382,6 +358,7 @@ func (r *Replica) step(m *raftpb.Message) {
 
 // Effects returns what is to be done since the last call and forgets it.
 func (r *Replica) Effects() Effects {
+	r.report() // after the inputs of the step: a node that was paused has heard its peers by now
 	r.updateRole()
 	r.propose()
 	r.askReads()
@@ -421,27 +398,28 @@ func (r *Replica) take(rd raft.Ready) {
 			r.sending, r.sendingSince = m, r.now
 			r.backoffOf(m.GetTo()).due = 0 // raft forgets a failure with its term
 			r.effects.Snapshots = append(r.effects.Snapshots, m)
-		case !r.disk.silent:
+		default:
+			r.unanswered.sending(m)
 			m.Commit = r.settling.discreet(m.Commit)
 			r.addClock(m)
 			r.addHold(m)
 			r.addApplied(m)
-			r.addPriority(m)
+			r.addOffer(m)
 			r.post(m)
 		}
 	}
 }
 
 func (r *Replica) takeAppend(m *raftpb.Message) {
-	t := &AppendTask{Entries: m.GetEntries(), Sync: len(m.GetEntries()) > 0 || m.Snapshot != nil}
+	t := &AppendTask{Entries: m.GetEntries(), Sync: len(m.GetEntries()) > 0 || m.Snapshot != nil, began: r.now}
 	if m.Snapshot != nil {
 		t.Snapshot = m.GetSnapshot().GetMetadata()
-		r.lastTerm = t.Snapshot.GetTerm()
+		r.lastIndex, r.lastTerm = t.Snapshot.GetIndex(), t.Snapshot.GetTerm()
 		r.configure(t.Snapshot.GetConfState())
 		r.effects.Apply = r.settling.drop() // before the state is exchanged
 	}
 	for _, e := range t.Entries {
-		r.lastTerm = e.GetTerm()
+		r.lastIndex, r.lastTerm = e.GetIndex(), e.GetTerm()
 		r.settling.append(e)
 		r.catchUp.appended += len(e.GetData())
 	}
@@ -451,7 +429,7 @@ func (r *Replica) takeAppend(m *raftpb.Message) {
 		r.disk.hard = t.Hard
 	}
 	for _, resp := range m.GetResponses() {
-		r.campaign.voted(resp, r.now)
+		r.voted(resp)
 		if resp.GetTo() == r.cfg.ID {
 			t.local = append(t.local, resp)
 		} else if !r.notices.redundant(resp) {
@@ -484,11 +462,16 @@ func (r *Replica) updateRole() {
 	if role.Leading && !r.role.Leading {
 		r.quorum.restart(r.now)
 		r.beat = 0
+		// Raft deposes a leader that hears nobody for an election timeout, and answers to appends wait for disks.
+		r.sendHeartbeats(role.Term)
 	}
-	role.Serving = role.Leading && r.applied.term == role.Term && !r.disk.silent &&
-		st.LeadTransferee == 0 && r.now-r.quorum.lastHeard(r.now) <= r.cfg.Tuning.QuorumSilence
+	role.Serving = role.Leading && r.applied.term == role.Term &&
+		st.LeadTransferee == 0 && r.now-r.quorum.lastHeard(r.now) <= r.quorumSilence()
 	if role.Leader != r.role.Leader {
 		r.reads.repeatAt = r.now
+		if role.Leader != 0 {
+			r.votingUntil = 0
+		}
 	}
 	if role != r.role {
 		r.changing = r.changing && role.Term == r.role.Term

@@ -142,7 +142,7 @@ func TestSilentLeaderIsReplaced(t *testing.T) {
 	}
 }
 
-// Nodes with nothing to do are woken by heartbeats alone, and by their lack in time.
+// Nodes with nothing to do are woken only by heartbeats, by their lack, and by six latency reports a second.
 func TestIdleNodesSleep(t *testing.T) {
 	c := healthy(t, 3)
 	c.run(2000 * ms)
@@ -156,7 +156,7 @@ func TestIdleNodesSleep(t *testing.T) {
 		t.Fatalf("the leader of term %d is now %+v", term, leader.role)
 	}
 	for _, id := range c.ids {
-		if n := c.nodes[id]; n != leader && n.steps > 30*5 || n.steps > 30*10 {
+		if n := c.nodes[id]; n != leader && n.steps > 30*11 || n.steps > 30*16 {
 			t.Errorf("node %d was woken %d times in 30 s", id, n.steps)
 		}
 	}

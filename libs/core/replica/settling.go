@@ -77,14 +77,16 @@ func (r *Replica) settle(commit uint64) {
 	announce := s.covers(commit)
 	s.known = max(s.known, commit)
 	s.first = max(s.first, s.known+1)
-	st := r.rn.BasicStatus()
-	if !announce || st.RaftState != raft.StateLeader || r.disk.silent {
-		return
+	if st := r.rn.BasicStatus(); announce && st.RaftState == raft.StateLeader {
+		r.sendHeartbeats(st.GetTerm())
 	}
-	term := st.GetTerm()
+}
+
+// sendHeartbeats sends a leader's heartbeats ahead of their time, with the commit index that is on its disk.
+func (r *Replica) sendHeartbeats(term uint64) {
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if id != r.cfg.ID {
-			commit := min(pr.Match, s.known)
+			commit := min(pr.Match, r.settling.known)
 			r.effects.Send = append(r.effects.Send, &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &r.cfg.ID, To: &id, Term: &term, Commit: &commit})
 		}
 	})

@@ -57,6 +57,7 @@ type link struct{ cluster, from, to uint64 }
 
 type linkState struct {
 	bytes  int   // under way
+	delay  int64 // see SetDelay
 	lastAt int64 // when the last batch that may not be overtaken arrives
 }
 
@@ -70,6 +71,11 @@ func New(seed uint64) *Net {
 
 // SetFaults replaces the faults.
 func (n *Net) SetFaults(f Faults) { n.faults = f }
+
+// SetDelay adds nanoseconds to the delay of everything that is sent from one node to another.
+func (n *Net) SetDelay(cluster, from, to uint64, nanos int64) {
+	n.link(link{cluster, from, to}).delay = nanos
+}
 
 // Cut stops everything from one node to another, what is under way included.
 func (n *Net) Cut(cluster, from, to uint64) { n.cut[link{cluster, from, to}] = true }
@@ -195,7 +201,7 @@ func (n *Net) hit(probability float64) bool { return n.rand.Float64() < probabil
 
 // arrival draws when a batch sent now arrives.
 func (n *Net) arrival(l link) int64 {
-	at := n.now + n.faults.DelayMin
+	at := n.now + n.faults.DelayMin + n.link(l).delay
 	if spread := n.faults.DelayMax - n.faults.DelayMin; spread > 0 {
 		at += n.rand.Int64N(spread + 1)
 	}

@@ -26,7 +26,8 @@ type consensus struct {
 	transport bus.Transport
 	forwarder *forwarder
 
-	crowd bool // the last quorum round was for several reads
+	crowd    bool  // the last quorum round was for several reads
+	measured int64 // when Node.quorumLatency was updated
 }
 
 // run serves until ctx ends.
@@ -67,12 +68,17 @@ func (c *consensus) busy() (writes, reads int) {
 // step brings the member everything that came in and performs what follows.
 func (c *consensus) step(in inputs) {
 	c.node.opts.Metrics.proposals.Add(float64(len(in.Proposals)))
-	c.member.Step(c.node.Now(), in.Inputs)
+	now := c.node.Now()
+	c.member.Step(now, in.Inputs)
 	for {
 		c.perform(c.member.Effects())
 		if !c.member.Pending() {
 			break
 		}
+	}
+	if now-c.measured >= replica.TickNanos {
+		c.measured = now
+		c.node.quorumLatency.Store(c.member.Replica.QuorumLatency())
 	}
 }
 
@@ -80,6 +86,9 @@ func (c *consensus) perform(e member.Effects) {
 	if e.Role != nil {
 		c.node.setRole(e.Role)
 		c.forwarder.follow(e.Role.Leader)
+	}
+	if e.Move != nil {
+		c.node.moving(e.Move)
 	}
 	c.send(e.Send)
 	if e.Log != nil {
@@ -149,6 +158,11 @@ func (n *Node) setRole(role *replica.Role) {
 	default:
 		log.Info("no leader is known", "term", role.Term)
 	}
+}
+
+func (n *Node) moving(move *replica.Move) {
+	n.opts.Metrics.transfers.WithLabelValues(string(move.Reason)).Inc()
+	n.opts.Log.Warn("transferring leadership: "+move.Detail, "to", n.opts.Cluster.NameOf(move.To), "reason", move.Reason)
 }
 
 // recoverLostLog turns two of Raft's panics into errors that start a rebuild: a leader relies on

@@ -15,7 +15,9 @@ import (
 func (n *Node) watchLag(ctx context.Context) {
 	var probed time.Time
 	for range wait.Every(ctx, wait.Tick) {
-		if !n.behind.Load() && (n.snapshots.busy.Load() || n.readers.stuck()) {
+		// An entry may wait for one sync before its own begins, on every node.
+		usual := 2 * n.quorumLatency.Load()
+		if !n.behind.Load() && (n.snapshots.busy.Load() || n.readers.stuck(int64(n.opts.Timing.Lag())+usual)) {
 			n.opts.Log.Info("the state is lagging: redirecting reads to other nodes")
 			n.setBehind(true)
 		}
@@ -26,7 +28,7 @@ func (n *Node) watchLag(ctx context.Context) {
 					n.opts.Log.Info("the state has caught up: serving reads")
 					n.setBehind(false)
 				}
-			}), n.Deadline())
+			}), n.Now()+int64(n.opts.Timing.LeaderWait())+usual)
 		}
 		n.readers.expire(n.Now())
 	}

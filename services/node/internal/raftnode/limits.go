@@ -3,11 +3,8 @@ package raftnode
 import "time"
 
 const (
-	// behindAfter is how long a confirmed read waits for the state before the
-	// node counts as behind, probeEvery how often it then looks whether it
-	// still is.
-	behindAfter = 300 * time.Millisecond
-	probeEvery  = 500 * time.Millisecond
+	// probeEvery is how often a node that is behind checks whether it still is.
+	probeEvery = 500 * time.Millisecond
 	// proposedBytesMax bounds the commands that wait for the consensus goroutine.
 	proposedBytesMax = 64 << 20
 	// leadsMax bounds the requests that wait for the leader to take them.

@@ -6,15 +6,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kvorum/kvorum/libs/core/member"
+	"github.com/kvorum/kvorum/libs/core/replica"
 	"github.com/kvorum/kvorum/libs/monitor"
 )
 
 // Metrics count Raft's events. They outlive a Node, which a rebuild replaces.
 type Metrics struct {
-	writes, entries    prometheus.Histogram // the duration and size of durable log writes
-	proposals, leaders prometheus.Counter
-	snapshots          *prometheus.CounterVec
-	leader             uint64 // the last known one; owned by the consensus goroutine
+	writes, entries      prometheus.Histogram // the duration and size of durable log writes
+	proposals, leaders   prometheus.Counter
+	snapshots, transfers *prometheus.CounterVec
+	leader               uint64 // the last known one; owned by the consensus goroutine
 
 	// Under etcd's names, and with its buckets:
 	etcdSyncs, etcdCommits prometheus.Histogram
@@ -35,6 +36,9 @@ func NewMetrics(add func(...prometheus.Collector)) *Metrics {
 		proposals: prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_raft_proposals_total", Help: "Writes received by this node. Concurrent writes share a log entry."}),
 		leaders:   prometheus.NewCounter(prometheus.CounterOpts{Name: "kvorum_raft_leader_changes_total", Help: "Leader changes seen by this node."}),
 		snapshots: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "kvorum_snapshots_total", Help: "Snapshot transfers, by direction (sent, received) and outcome (ok, failed)."}, []string{"direction", "outcome"}),
+		transfers: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "kvorum_raft_leader_transfers_total", Help: "Leadership transfers that this node began by itself, by reason (connectivity, disk, round_trip, priority).",
+		}, []string{"reason"}),
 
 		etcdSyncs:   etcdSeconds("etcd_disk_wal_fsync_duration_seconds", "Latency of writes to the Raft log, including the disk sync."),
 		etcdCommits: etcdSeconds("etcd_disk_backend_commit_duration_seconds", "Latency of making the state durable at a checkpoint."),
@@ -44,7 +48,10 @@ func NewMetrics(add func(...prometheus.Collector)) *Metrics {
 		m.snapshots.WithLabelValues(direction, "ok")
 		m.snapshots.WithLabelValues(direction, "failed")
 	}
-	add(m.writes, m.entries, m.proposals, m.leaders, m.snapshots, m.etcdSyncs, m.etcdCommits, m.etcdLeaders)
+	for _, reason := range []replica.MoveReason{replica.MoveConnectivity, replica.MoveDisk, replica.MoveRoundTrip, replica.MovePriority} {
+		m.transfers.WithLabelValues(string(reason))
+	}
+	add(m.transfers, m.writes, m.entries, m.proposals, m.leaders, m.snapshots, m.etcdSyncs, m.etcdCommits, m.etcdLeaders)
 	return m
 }
 

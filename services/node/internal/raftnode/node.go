@@ -85,6 +85,8 @@ type Node struct {
 	role    atomic.Pointer[replica.Role]
 	started atomic.Bool
 	behind  atomic.Bool
+
+	quorumLatency atomic.Int64 // a copy of the replica's
 }
 
 // Open loads the state as of the last checkpoint. The node lives until ctx ends.

@@ -117,10 +117,10 @@ func (r *readers) count() int {
 
 // stuck reports whether a read that a quorum has confirmed waits for the state
 // longer than a state that keeps up would take.
-func (r *readers) stuck() bool {
+func (r *readers) stuck(nanos int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.waiting.Late(r.clock() - int64(behindAfter))
+	return r.waiting.Late(r.clock() - nanos)
 }
 
 // expire refuses reads whose state did not come in time.

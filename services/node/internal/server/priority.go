@@ -11,14 +11,13 @@ import (
 // subjectFanOutPing is a subject to which every fan-out subscribes, also as a standby and while it is idle.
 const subjectFanOutPing = "$SRV.PING.kvorum-watch"
 
-// fitness is what decides whether a node may take over by priority. The zero value is that of an unfit node.
+// fitness is what decides whether a node may take over. The zero value is that of an unfit node.
 type fitness struct {
 	voters int  // that the node reaches, itself included
 	fanOut bool // whether it has a route to a fan-out
 }
 
 // ReportFitness keeps Raft informed whether this node is fit to lead, and withdraws that when ctx ends.
-// A node without a priority reports it too, because a leader compares others with itself.
 func (s *Server) ReportFitness(ctx context.Context) {
 	var reported fitness
 	report := func(f fitness) {
@@ -38,10 +37,9 @@ func (s *Server) ReportFitness(ctx context.Context) {
 }
 
 // reachedVoters returns the number of voters that a node reaches, itself included. A voter counts only
-// if its clients' requests would arrive too. The result is 0 if the node has an alarm, or if requests
-// cannot pass between it and the leader.
+// if its clients' requests would arrive too. The result is 0 if the node has an alarm.
 func reachedVoters(view partition.View, alarms []string) int {
-	if len(alarms) > 0 || !view.Routed {
+	if len(alarms) > 0 {
 		return 0
 	}
 	reaches := 1

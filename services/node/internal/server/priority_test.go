@@ -14,7 +14,7 @@ func TestReachedVoters(t *testing.T) {
 		want   int
 	}{
 		"only peers with both connections count": {partition.View{Routed: true, Peers: peers}, nil, 2},
-		"no route to the leader":                 {partition.View{Peers: peers}, nil, 0},
+		"no route to the leader":                 {partition.View{Peers: peers}, nil, 2},
 		"an alarm":                               {partition.View{Routed: true, Peers: peers}, []string{"no_space"}, 0},
 	} {
 		if got := reachedVoters(c.view, c.alarms); got != c.want {

@@ -21,7 +21,7 @@ func (s *Server) write(r *request) {
 	}
 	s.Audit.Submitted(&r.Request)
 	p := r.proposal(entry, r.deadline, r)
-	p.Client = r.waitsForLeader()
+	p.Client, p.MsgID = r.waitsForLeader(), r.Parsed.MsgID
 	s.out.order.inTurn(r, func() { s.Raft.Propose(p) })
 }
 

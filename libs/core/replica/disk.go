@@ -1,0 +1,85 @@
+package replica
+
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// disk tracks the durable appends that are in progress.
+type disk struct {
+	hard        *raftpb.HardState // as last handed out to be written
+	outstanding int
+	since       int64 // when the oldest outstanding one began, about
+	previous    int64 // how long the last completed one took, including its time in the queue
+	probe       stallProbe
+}
+
+// stallProbe is an empty entry that a leader proposes while its own sync is overdue. It shows whether the
+// followers' disks have stalled too. Their earlier acknowledgements cannot: a stall of shared storage may
+// have begun just after them.
+type stallProbe struct {
+	index, term uint64
+	// sent and acknowledged are times. The latter is that of the first follower, and 0 before it.
+	sent, acknowledged int64
+}
+
+// stallFactor is how many times faster than the leader's stalled sync a follower must be to take over.
+const stallFactor = 3
+
+func (d *disk) begin(now int64) {
+	if d.outstanding == 0 {
+		d.since = now
+	}
+	d.outstanding++
+}
+
+func (d *disk) done(took, now int64) {
+	d.outstanding--
+	d.since, d.previous, d.probe = now, took, stallProbe{}
+}
+
+// diskAge is how long the disk has been working on the current write. Time in the queue does not count.
+func (r *Replica) diskAge() int64 {
+	since := r.disk.since
+	if r.cfg.DiskBusy != nil {
+		since = r.cfg.DiskBusy()
+	}
+	if r.disk.outstanding == 0 || since == 0 {
+		return 0
+	}
+	return r.now - since
+}
+
+// checkDisk transfers the leadership if this node's disk has stalled and a follower's has not. No write
+// is answered meanwhile, so this waits for neither medians nor a hold-down. A failed transfer is repeated.
+func (r *Replica) checkDisk() {
+	d, limit := &r.disk, r.cfg.Tuning.DiskSilence
+	if d.outstanding == 0 || !r.role.Leading || len(r.voters) < 3 {
+		return
+	}
+	// On a disk that is always slow, every probe would cause the next one.
+	age := r.diskAge()
+	if age < max(limit/2, 2*min(d.previous, latencyTimeoutsMax*limit)) || r.rn.BasicStatus().LeadTransferee != 0 {
+		return
+	}
+	p := &d.probe
+	if p.term != r.role.Term {
+		if r.rn.Propose(nil) == nil {
+			*p = stallProbe{index: r.lastIndex + 1, term: r.role.Term, sent: r.now}
+		}
+		return
+	}
+	to, has := r.bestFollower(0)
+	if has < p.index {
+		return
+	}
+	if p.acknowledged == 0 {
+		p.acknowledged = r.now
+	}
+	took := p.acknowledged - p.sent
+	if age >= limit && r.now-p.sent >= stallFactor*took && r.followersHeard() > len(r.voters)/2 {
+		r.moveLeadership(Move{To: to, Reason: MoveDisk,
+			Detail: fmt.Sprintf("this node's disk has not responded for %d ms, and a follower has synced within %d ms", age/millisecond, took/millisecond)})
+	}
+}

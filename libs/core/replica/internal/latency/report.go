@@ -1,0 +1,26 @@
+package latency
+
+import "encoding/binary"
+
+// report is what a voter sends to each other voter once per interval. It is encoded as its fields in
+// this order, each in 8 big-endian bytes. Further bytes are ignored.
+type report struct {
+	// Sent is the sender's clock.
+	Sent int64
+	// Echo is Sent of the receiver's newest report, plus the time since that arrived; 0 if there is none.
+	// The receiver's clock minus Echo is a round trip, so reports need no replies.
+	Echo int64
+	// LastSync is how long the sender's newest sync took.
+	LastSync int64
+	Estimate
+}
+
+func (r report) encode() []byte {
+	data, _ := binary.Append(nil, binary.BigEndian, r) // fails only for types without a fixed size
+	return data
+}
+
+func decode(data []byte) (r report, ok bool) {
+	_, err := binary.Decode(data, binary.BigEndian, &r)
+	return r, err == nil
+}

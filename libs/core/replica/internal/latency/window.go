@@ -1,0 +1,56 @@
+package latency
+
+import "slices"
+
+const (
+	// windowSize samples are kept, one per interval.
+	windowSize = 9
+	// samplesMin samples make a median trustworthy.
+	samplesMin = 5
+	// spreadFactor times the range of the samples is the most that can be attributed to load.
+	spreadFactor = 4
+)
+
+// window has the shortest duration that was measured in each of the last intervals. Intervals without
+// a measurement are left out.
+type window struct {
+	samples []int64 // oldest first
+	current int64   // of the open interval; 0 if there is none yet
+}
+
+func (w *window) observe(took int64) {
+	if w.current == 0 || took < w.current {
+		w.current = max(took, 1)
+	}
+}
+
+// closeInterval reports whether the interval had a measurement.
+func (w *window) closeInterval() bool {
+	if w.current == 0 {
+		return false
+	}
+	if len(w.samples) == windowSize {
+		w.samples = slices.Delete(w.samples, 0, 1)
+	}
+	w.samples, w.current = append(w.samples, w.current), 0
+	return true
+}
+
+// shortest returns 0 if there is no sample.
+func (w *window) shortest() int64 {
+	if len(w.samples) == 0 {
+		return 0
+	}
+	return slices.Min(w.samples)
+}
+
+// median returns 0 if there are too few samples. It subtracts up to queueing, as far as the samples
+// vary: time in a queue varies, and distance does not.
+func (w *window) median(queueing int64) int64 {
+	if len(w.samples) < samplesMin {
+		return 0
+	}
+	sorted := slices.Sorted(slices.Values(w.samples))
+	spread := sorted[len(sorted)-1] - sorted[0]
+	return max(sorted[len(sorted)/2]-min(queueing, spreadFactor*spread), 1)
+}

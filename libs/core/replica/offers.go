@@ -1,0 +1,86 @@
+package replica
+
+import "go.etcd.io/raft/v3/raftpb"
+
+// A follower offers to lead in its heartbeat responses: LogTerm has the number of voters that it reaches,
+// RejectHint has its priority, and Reject is set if it reaches a fan-out. A MsgTimeoutNow with Vote
+// set says that an operator has chosen the new leader. Raft does not read these fields in these messages.
+// Release 0.5 sends and reads only offers with a priority, and earlier releases ignore all of them.
+
+// candidacy decides what a follower offers.
+type candidacy struct {
+	// reaches is the number of voters that this node reaches, itself included. It is 0 while the node is not fit to lead.
+	reaches int
+	// fanOut is whether this node has a route to a fan-out.
+	fanOut bool
+	// Since steadySince, the node has been fit to lead and has responded to heartbeats without a break.
+	// respondedAt is the time of the newest response.
+	steadySince, respondedAt int64
+	// resigned suppresses the offers of a node that has handed over to a healthier one.
+	resigned holdDown
+}
+
+type offer struct {
+	priority, reaches uint64
+	fanOut            bool
+}
+
+// commitMark is the commit index as of the last two heartbeat periods. Under load, no follower is ever
+// at the commit index, so a node counts as caught up if it has reached the older one.
+type commitMark struct{ older, newer uint64 }
+
+// SetFitness reports how many voters this node reaches, itself included, or 0 if it should not lead: for
+// example, because it is stopping or has no space. A node's priority counts only after it
+// has been fit for Tuning.PriorityWait.
+func (r *Replica) SetFitness(reaches int) {
+	if r.candidacy.reaches == 0 {
+		r.candidacy.steadySince = r.now
+	}
+	r.candidacy.reaches = reaches
+}
+
+// SetFanOutRoute reports whether this node has a route to a fan-out. A leader that has one does not hand
+// over to a node that has none, because nobody would publish that node's events.
+func (r *Replica) SetFanOutRoute(routed bool) { r.candidacy.fanOut = routed }
+
+// Pin keeps this leader from handing over by priority for a while, because an operator has chosen it.
+func (r *Replica) Pin() { r.pin(r.role.Term) }
+
+func (r *Replica) pin(term uint64) {
+	r.succession.pinnedTerm = term
+	r.succession.pinnedUntil = r.now + holdDownFactor*r.cfg.Tuning.PriorityWait
+}
+
+// addOffer adds this node's offer, or an operator's choice, to an outgoing message.
+func (r *Replica) addOffer(m *raftpb.Message) {
+	switch {
+	case m.GetType() == raftpb.MsgTimeoutNow && m.GetTo() == r.succession.chosen:
+		m.Vote = new(m.GetTo())
+	case m.GetType() == raftpb.MsgHeartbeatResp:
+		c := &r.candidacy
+		if r.now-c.respondedAt > r.electionTimeout() {
+			c.steadySince = r.now // it was paused, cut off, or the leader
+		}
+		c.respondedAt = r.now
+		if c.reaches == 0 || r.cfg.Replaced || r.applied.index < r.commitMark.older || r.now < c.resigned.until {
+			return
+		}
+		m.LogTerm, m.Reject = new(uint64(c.reaches)), new(c.fanOut)
+		if r.cfg.Priority > 0 && r.now-c.steadySince >= r.cfg.Tuning.PriorityWait {
+			m.RejectHint = new(r.cfg.Priority)
+		}
+	}
+}
+
+// readOffer records the offer, or an operator's choice, in a peer's message.
+func (r *Replica) readOffer(m *raftpb.Message) {
+	switch {
+	case m.GetType() == raftpb.MsgTimeoutNow && m.GetVote() != 0:
+		r.pin(m.GetTerm() + 1)
+	case m.GetType() != raftpb.MsgHeartbeatResp:
+	case m.GetLogTerm() > 0:
+		r.succession.offers[m.GetFrom()] = offer{m.GetRejectHint(), m.GetLogTerm(), m.GetReject()}
+	default:
+		delete(r.succession.offers, m.GetFrom())
+	}
+}

@@ -1,0 +1,54 @@
+package replica
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/kvorum/kvorum/libs/core/replica/internal/latency"
+)
+
+// msgReport is the type of the messages whose Context is a report of package latency. Raft never sends
+// that type to a peer, and earlier releases drop it.
+const msgReport = raftpb.MsgBeat
+
+// latencyTimeoutsMax election timeouts bound how far measurements extend a timer.
+const latencyTimeoutsMax = 8
+
+// reports exchanges measurements with the other voters.
+type reports struct {
+	latency.Monitor
+	due int64
+	// distance is Monitor.Distance as of the last interval. Every step needs it.
+	distance int64
+}
+
+// report ends an interval of measurements if that is due, and lets a leader compare itself with its followers.
+func (r *Replica) report() {
+	m := &r.reports
+	if r.now < m.due {
+		return
+	}
+	m.due = r.now + latency.Interval/2 + int64(r.cfg.Rand()%uint64(latency.Interval))
+	m.Syncing(r.diskAge())
+	diskMeasured := m.CloseInterval(r.now - absentTimeouts*max(r.electionTimeout(), latency.Interval))
+	m.distance = min(m.Distance(), r.electionTimeout())
+	if !slices.Contains(r.voters, r.cfg.ID) {
+		return
+	}
+	for _, id := range r.voters {
+		if id != r.cfg.ID {
+			r.effects.Send = append(r.effects.Send, &raftpb.Message{Type: msgReport.Enum(), From: &r.cfg.ID, To: &id, Context: m.Report(id, r.now)})
+		}
+	}
+	r.compareWithFollowers(diskMeasured)
+}
+
+// QuorumLatency is how many nanoseconds a quorum currently needs to sync and acknowledge an entry, or 0
+// if that is unknown. A timer that judges one node adds it, so that it blames nobody when all are slow.
+func (r *Replica) QuorumLatency() int64 {
+	return min(r.reports.Commit(), latencyTimeoutsMax*r.electionTimeout())
+}
+
+// quorumSilence is how long a follower may be silent before its leader stops counting on it.
+func (r *Replica) quorumSilence() int64 { return r.cfg.Tuning.QuorumSilence + r.reports.distance }

@@ -1,0 +1,29 @@
+package replica
+
+import "go.etcd.io/raft/v3/raftpb"
+
+// unanswered has, for each follower, the term and index of the last append with entries, until that
+// follower answers any append.
+//
+// While raft probes a follower's log, it sends the same entries again after every heartbeat response.
+// A follower with a slow disk or link would get many copies before it can acknowledge the first. So the
+// repeats go without entries. If the first copy was lost, the answer to a repeat makes raft send them again.
+type unanswered map[uint64]entryID
+
+// sending removes the entries from an append that repeats an unanswered one.
+func (u unanswered) sending(m *raftpb.Message) {
+	if m.GetType() != raftpb.MsgApp || len(m.GetEntries()) == 0 {
+		return
+	}
+	id := entryID{m.GetIndex(), m.GetTerm()}
+	if u[m.GetTo()] == id {
+		m.Entries = nil
+	}
+	u[m.GetTo()] = id
+}
+
+func (u unanswered) received(m *raftpb.Message) {
+	if m.GetType() == raftpb.MsgAppResp {
+		delete(u, m.GetFrom())
+	}
+}

@@ -1,0 +1,202 @@
+package replica
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/kvorum/kvorum/libs/core/replica/internal/latency"
+)
+
+// A leader hands over to a follower that would be a better leader: first by connectivity, then by
+// latency, and then by priority. None of these plays a part in elections, so they cannot delay one.
+
+const (
+	// A node is slower than another if its latency exceeds twice the other's plus latencyMargin.
+	latencyMargin = 10 * millisecond
+	// preferredDistance of a round trip is not held against a node that has a higher priority or that an
+	// operator has chosen. It may be far from its peers because it is near the clients.
+	preferredDistance = 200 * millisecond
+	// evidenceNeeded is by how many intervals those that show a healthier follower must outnumber the others.
+	evidenceNeeded = 7
+	// holdDownFactor times Tuning.PriorityWait is the longest hold-down, and how long an operator's choice holds.
+	holdDownFactor = 60
+)
+
+// Move is a transfer of the leadership that a leader has begun by itself.
+type Move struct {
+	To     uint64
+	Reason MoveReason
+	// Detail has the measurements behind the reason, as a sentence for the log.
+	Detail string
+}
+
+// MoveReason says in what the new leader is better.
+type MoveReason string
+
+// The reasons for a Move. A long round trip has its cause in the network or in a lack of CPU.
+const (
+	MoveConnectivity MoveReason = "connectivity"
+	MoveDisk         MoveReason = "disk"
+	MoveRoundTrip    MoveReason = "round_trip"
+	MovePriority     MoveReason = "priority"
+)
+
+// succession is a leader's state for choosing a successor.
+type succession struct {
+	// offers has the newest offer of each follower that can lead.
+	offers   map[uint64]offer
+	evidence int // from 0 to evidenceNeeded
+	// byPriority delays this node's next transfer by priority.
+	byPriority holdDown
+	// chosen is the node to which an operator has asked this leader to hand over, or 0.
+	chosen uint64
+	// An operator has chosen this node as the leader of pinnedTerm. That holds until pinnedUntil.
+	pinnedTerm  uint64
+	pinnedUntil int64
+}
+
+// holdDown is a pause that doubles whenever it is needed again soon.
+type holdDown struct{ until, pause int64 }
+
+func (h *holdDown) begin(now, shortest int64) {
+	longest := holdDownFactor * shortest
+	if now < h.until {
+		return // a repeated attempt
+	}
+	if now-h.until > longest {
+		h.pause = 0
+	}
+	h.pause = min(max(2*h.pause, shortest), longest)
+	h.until = now + h.pause
+}
+
+// candidate is a voter as a possible leader.
+type candidate struct {
+	id uint64
+	offer
+	latency.Estimate
+}
+
+// slowerThan returns in what c is much slower than other, or "" if it is not. It compares only
+// what is known of both. The part excused of c's round trip does not count.
+func (c candidate) slowerThan(other candidate, excused int64) MoveReason {
+	var disk, link int64 // by how much each exceeds twice the other's
+	if c.Sync > 0 && other.Sync > 0 {
+		disk = c.Sync - 2*other.Sync
+	}
+	if c.RoundTrip > 0 && other.RoundTrip > 0 {
+		link = max(c.RoundTrip-excused, 0) - 2*other.RoundTrip
+	}
+	switch {
+	case disk+link <= latencyMargin:
+		return ""
+	case disk > link:
+		return MoveDisk
+	}
+	return MoveRoundTrip
+}
+
+// compareWithFollowers runs once per interval of measurements, and begins a transfer if one is due.
+func (r *Replica) compareWithFollowers(diskMeasured bool) {
+	s := &r.succession
+	if !r.role.Leading {
+		clear(s.offers)
+		s.evidence = 0
+		return
+	}
+	move := r.bestMove()
+	switch {
+	case move.To == 0 || move.Reason == MovePriority:
+		s.evidence = max(s.evidence-1, 0)
+	case move.Reason != MoveDisk || diskMeasured: // an idle disk gives no new evidence
+		s.evidence = min(s.evidence+1, evidenceNeeded)
+	}
+	due := s.evidence == evidenceNeeded
+	if move.Reason == MovePriority {
+		due = r.now >= s.byPriority.until && r.sending == nil
+	}
+	if due && r.role.Serving && !r.changing {
+		r.moveLeadership(move)
+	}
+}
+
+// bestMove returns the transfer that the current measurements call for. Its To is 0 if there is none.
+func (r *Replica) bestMove() Move {
+	self := candidate{r.cfg.ID, offer{r.cfg.Priority, uint64(r.candidacy.reaches), r.candidacy.fanOut}, r.reports.Own()}
+	if self.reaches == 0 { // an alarm is no reason to move
+		self.reaches = uint64(1 + r.followersHeard())
+	}
+	unloaded := candidate{Estimate: r.reports.Unloaded()}
+	pinned := r.succession.pinnedTerm == r.role.Term && r.now < r.succession.pinnedUntil
+	isolated := int(self.reaches) <= len(r.voters)/2
+	candidates := r.candidates()
+	for _, c := range candidates {
+		// A preferred node is excused less before it leads than afterwards, or it could move back and forth.
+		slow := slices.ContainsFunc(append(candidates, self), func(other candidate) bool {
+			return other.reaches >= c.reaches && c.slowerThan(other, excusedIf(c.priority > other.priority)*3/4) != ""
+		})
+		// Nobody would publish the events of a leader without a route to a fan-out.
+		if slow || c.reaches < self.reaches || self.fanOut && !c.fanOut && !isolated {
+			continue
+		}
+		if c.reaches > self.reaches && (isolated || c.slowerThan(self, preferredDistance) == "") {
+			return Move{c.id, MoveConnectivity, fmt.Sprintf("this node reaches %d of %d voters, and the new leader %d", self.reaches, len(r.voters), c.reaches)}
+		}
+		if reason := unloaded.slowerThan(c, excusedIf(pinned || self.priority > c.priority)); reason != "" {
+			return Move{c.id, reason, fmt.Sprintf("this node has %s, and the new leader %s", self.timings(), c.timings())}
+		}
+		if c.priority > self.priority && !pinned && c.slowerThan(self, preferredDistance*3/4) == "" {
+			return Move{c.id, MovePriority, fmt.Sprintf("the new leader has leader priority %d", c.priority)}
+		}
+	}
+	return Move{}
+}
+
+func excusedIf(preferred bool) int64 {
+	if preferred {
+		return preferredDistance
+	}
+	return 0
+}
+
+func (c candidate) timings() string {
+	text := func(nanos int64) string {
+		if nanos == 0 {
+			return "unknown"
+		}
+		return fmt.Sprintf("%.1f ms", float64(nanos)/float64(millisecond))
+	}
+	return fmt.Sprintf("sync time %s and round trip %s", text(c.Sync), text(c.RoundTrip))
+}
+
+// candidates returns the followers that can take over at once, the best first.
+func (r *Replica) candidates() (all []candidate) {
+	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		offer, offered := r.succession.offers[id]
+		caughtUp := pr.State == tracker.StateReplicate && pr.Match >= r.commitMark.older
+		if offered && caughtUp && !pr.IsLearner && r.heardWithin(id, r.electionTimeout()) {
+			all = append(all, candidate{id, offer, r.reports.Of(id)})
+		}
+	})
+	slices.SortStableFunc(all, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(b.reaches, a.reaches), cmp.Compare(b.priority, a.priority), cmp.Compare(a.Sync+a.RoundTrip, b.Sync+b.RoundTrip))
+	})
+	return all
+}
+
+// moveLeadership begins a transfer and its hold-down. A preferred node that keeps failing is soon tried
+// only rarely, and a node that is slow only while it leads soon offers to lead only rarely.
+func (r *Replica) moveLeadership(move Move) {
+	hold := &r.candidacy.resigned
+	if move.Reason == MovePriority {
+		hold = &r.succession.byPriority
+	}
+	hold.begin(r.now, r.cfg.Tuning.PriorityWait)
+	r.succession.evidence /= 2 // a failed transfer is repeated after a pause
+	r.effects.Move = &move
+	r.transfer(move.To, false)
+}
