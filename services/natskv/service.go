@@ -126,7 +126,7 @@ type session struct {
 
 func (s *service) open(ctx context.Context) (*session, error) {
 	// The flow control subjects differ from those of a JetStream at the other end of a link.
-	n := &session{service: s, window: events.New(windowBytes, s.Node.Revision), slow: fair.NewPool(slowRequestsMax), flowPrefix: "$JS.FC._."}
+	n := &session{service: s, window: events.New(windowBytes, s.Node.Revision, s.purged), slow: fair.NewPool(slowRequestsMax), flowPrefix: "$JS.FC._."}
 	n.countings, n.ackPrefix = fair.NewSemaphore(countingsMax), jsapi.AckPrefix(s.Domain)
 	subjects := []string{apiPrefix + ">", writePrefix + ">", n.ackPrefix + jsapi.AckWildcards}
 	if s.Domain != "" {
@@ -171,6 +171,14 @@ func (s *session) run() error {
 type consumerNode struct {
 	Node
 	bus *natsbus.ClientBus
+}
+
+// purged returns the revision before which values may have been purged. It is optional for a Node.
+func (s *service) purged() int64 {
+	if node, ok := s.Node.(interface{ Purged() int64 }); ok {
+		return node.Purged()
+	}
+	return 0
 }
 
 // Lost is optional for a Node.

@@ -87,6 +87,9 @@ func (h KeyValueHost) Lost(revision int64) bool {
 	return r.GetLostAfter() < revision && revision < r.GetLostBefore()
 }
 
+// Purged returns the revision before which values may have been both purged and compacted.
+func (h KeyValueHost) Purged() int64 { return h.node.raft.State().Purged }
+
 // AllowsTTL reports whether writes to a bucket may have a time to live of their own.
 func (h KeyValueHost) AllowsTTL(bucket string) bool {
 	return h.node.raft.State().Bucket(bucket).GetSettings().GetAllowTtl()

@@ -74,6 +74,9 @@ func (s *Snapshot) History(r *kvpb.HistoryRequest, keys Range, bytes int) (*kvpb
 	}
 	if !ahead && (!r.PrevKv || !published.After(since)) {
 		if page, ok := s.view.History(q); ok {
+			if err := s.checkCompacted(page.Events); err != nil {
+				return nil, nil, err
+			}
 			return s.answer(page), nil, nil
 		}
 	}
@@ -90,6 +93,20 @@ func (s *Snapshot) since(wire *kvpb.Position) (api.Position, error) {
 		return p, errCompacted(p, s.compacted)
 	}
 	return p, nil
+}
+
+// checkCompacted refuses events with a compacted value, which may have been purged. A question can
+// begin inside the revision before the compacted one, and both the window and the nodes may have its rest.
+func (s *Snapshot) checkCompacted(events []*kvpb.Event) error {
+	for _, e := range events {
+		if e.Kv.ModRevision >= s.compacted {
+			break
+		}
+		if len(e.Kv.Value) > 0 {
+			return errCompacted(api.End(e.Kv.ModRevision-1), s.compacted)
+		}
+	}
+	return nil
 }
 
 // errCompacted answers a question from a position on that is not in the history. A store that
@@ -152,6 +169,9 @@ func (q *StoreQuestion) Answer(answer *kvpb.FeedResponse) (*kvpb.HistoryResponse
 		e.Revision = answer.Revision
 		return nil, e
 	}
+	if err := q.snapshot.checkCompacted(answer.Events); err != nil {
+		return nil, err
+	}
 	for _, e := range answer.Events {
 		if !q.query.Range.Contains(e.GetKv().GetKey()) {
 			continue
@@ -159,6 +179,10 @@ func (q *StoreQuestion) Answer(answer *kvpb.FeedResponse) (*kvpb.HistoryResponse
 		if len(page.Events) >= q.query.Limit {
 			page.More = true
 			return q.snapshot.answer(page), nil
+		}
+		// Nodes keep compacted history for the fan-out, but not for its clients.
+		if e.PrevKv != nil && e.Kv.ModRevision <= max(answer.Compacted, q.snapshot.compacted) {
+			e = &kvpb.Event{Type: e.Type, Kv: e.Kv, Sub: e.Sub, Last: e.Last, Expired: e.Expired, Purged: e.Purged}
 		}
 		page.Events = append(page.Events, e)
 		page.Through = Reached(e)

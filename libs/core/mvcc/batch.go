@@ -202,6 +202,7 @@ func (b *batch) command(c *command.Command, res *Result) error {
 	if !purges {
 		return nil
 	}
+	b.m.purged = b.meta.Revision
 	return b.ids.PurgeReplies(&keys)
 }
 

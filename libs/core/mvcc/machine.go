@@ -36,6 +36,7 @@ type Machine struct {
 	renewals  uint64     // see Published.Renewals
 	owners    leaseOwners
 	unlisted  Unlisted
+	purged    int64 // the store's revision at the last purge, or when the machine was opened
 	features  features
 	digest    pending.Digest
 	hot       *pending.Hot
@@ -130,6 +131,7 @@ func open(st store.State, index uint64, l limits) (*Machine, error) {
 		return nil, fmt.Errorf("mvcc: open at index %d: %w", index, err)
 	}
 	m.judge = auth.NewView(m.auth)
+	m.purged = m.meta.Revision // a snapshot may skip a purge
 	m.live, m.counts = livekeys.New(store.EndOf(index), l.live), &stored.CountCache{}
 	m.publish()
 	return m, nil
@@ -274,7 +276,7 @@ func (m *Machine) publish() {
 		Time: m.meta.Time, TimedSince: m.meta.TimedSince, ElapsedMillis: m.elapsed, Renewals: m.renewals,
 		DiscardTS: m.features.discardTS(m.meta.CompactedTS), compactedTS: m.meta.CompactedTS, featureSnapshots: m.features.snapshots(),
 		Roster: m.roster, Auth: m.auth, Judge: m.judge, m: m, segments: m.segments.Show(), queues: m.queues.Show(),
-		Unlisted: m.unlisted, owned: m.owners.publish(), ids: m.dedup.Extent(),
+		Unlisted: m.unlisted, Purged: min(m.purged, m.meta.Compacted), owned: m.owners.publish(), ids: m.dedup.Extent(),
 	})
 }
 

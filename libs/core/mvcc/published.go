@@ -45,6 +45,9 @@ type Published struct {
 	DiscardTS store.TS
 	// Unlisted says which revisions Applied.Events has lacked.
 	Unlisted Unlisted
+	// Purged says that values of earlier revisions may have been both purged and compacted. A cache of
+	// events must not return those. It is at most Compacted, and may differ between nodes.
+	Purged int64
 	// Roster is who belongs to the cluster. It is not to be changed.
 	Roster *command.Roster
 	// Auth is the users and roles, Judge who may do what by them: nil while they do not

@@ -1,6 +1,7 @@
 package recent
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kvorum/kvorum/internal/protocol/position"
@@ -83,6 +84,21 @@ func (p *Poll) Look(r *Events, timeUp bool) (*kvpb.FeedResponse, Next) {
 	// What is not in the range need not be looked at again.
 	p.query.After = api.Position{Revision: answer.Through.Revision, Sub: answer.Through.Sub}
 	return nil, Wait
+}
+
+// Unpurged returns the answer of Look, unless that may have a value which a state has purged. It then
+// returns nil, and Stored reads the whole answer from the store. Call it after Send and after Read.
+func (p *Poll) Unpurged(answer *kvpb.FeedResponse, s *mvcc.Published) *kvpb.FeedResponse {
+	for _, e := range cmp.Or(answer, p.answer).GetEvents() {
+		if e.Kv.ModRevision > s.Purged {
+			break
+		}
+		if e.Kv.ModRevision < s.Purged && len(e.Kv.Value) > 0 || len(e.PrevKv.GetValue()) > 0 {
+			p.answer = nil
+			return nil
+		}
+	}
+	return answer
 }
 
 // complete reads the states before the events of the answer that are unread, and

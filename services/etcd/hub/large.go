@@ -47,6 +47,7 @@ type largeKey struct {
 	scope
 	revision   int64
 	generation uint64
+	compacted  bool
 }
 
 func newLarge() large {
@@ -60,6 +61,7 @@ type revision struct {
 	watch      *watch
 	number     int64
 	generation uint64
+	compacted  bool          // its previous values are compacted, so an earlier encoding must not be used
 	events     []*kvpb.Event // read and not passed on; never empty
 	after      api.Position
 }
@@ -148,7 +150,7 @@ func (l *large) encode(ctx context.Context, r *revision) (*Batch, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	key := largeKey{r.watch.scope, r.number, r.generation}
+	key := largeKey{r.watch.scope, r.number, r.generation, r.compacted}
 	if b := l.last.batch.Value(); l.last.of == key && b != nil {
 		b.unsent.Add(1)
 		return b, nil

@@ -167,7 +167,8 @@ func (w *watch) read(ctx context.Context) Message {
 	}
 	events, partial, after := divide(page.Events, page.Through)
 	if len(partial) > 0 && len(events) == 0 {
-		return w.readRevision(ctx, &revision{watch: w, number: partial[0].Kv.ModRevision, generation: generation, events: partial, after: after})
+		number := partial[0].Kv.ModRevision
+		return w.readRevision(ctx, &revision{watch: w, number: number, generation: generation, compacted: number <= page.Compacted, events: partial, after: after})
 	}
 	if w.after = after; len(partial) > 0 { // the next page begins with that revision
 		w.after = api.End(partial[0].Kv.ModRevision - 1)

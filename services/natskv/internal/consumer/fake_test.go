@@ -62,7 +62,7 @@ func withNode(t *testing.T, test func(*testing.T, *fakeNode)) {
 		window := events.New(fakeWindowBytes, func() int64 {
 			_, revision := n.BucketID("b")
 			return revision
-		})
+		}, func() int64 { return 0 })
 		n.set = NewSet(t.Context(), Options{Node: n, Route: n, Store: n, Window: window, Stats: &Stats{}, FlowPrefix: "flow.", AckPrefix: ackPrefix})
 		go window.Follow(t.Context(), n, nil)
 		go n.set.audit()

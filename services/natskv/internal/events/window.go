@@ -22,6 +22,7 @@ const entryBytes = 256
 type Window struct {
 	bytesMax int
 	revision func() int64  // that the node has applied
+	purged   func() int64  // values of earlier revisions must be read from the store
 	wanted   chan struct{} // there is a first subscription
 
 	mu        sync.Mutex
@@ -42,9 +43,9 @@ type entry struct {
 func (e *entry) size() int { return entryBytes + len(e.key) + len(e.Subject) + len(e.Value) }
 
 // New returns a window of a size. It gets events while Follow runs.
-func New(bytesMax int, revision func() int64) *Window {
+func New(bytesMax int, revision, purged func() int64) *Window {
 	return &Window{
-		bytesMax: bytesMax, revision: revision, wanted: make(chan struct{}, 1),
+		bytesMax: bytesMax, revision: revision, purged: purged, wanted: make(chan struct{}, 1),
 		buckets: map[string]int{}, byPrefix: map[string]map[*Subscription]bool{},
 	}
 }
@@ -127,6 +128,11 @@ func (s *Subscription) Read(after api.Position, into []*jsapi.Entry) (entries []
 		if e := w.entries[i]; s.matches(e.key) {
 			entries = append(entries, &e.Entry)
 		}
+	}
+	purged := w.purged()
+	if slices.ContainsFunc(entries, func(e *jsapi.Entry) bool { return e.Position.Revision < purged && len(e.Value) > 0 }) {
+		clear(entries)
+		return entries[:0], after, true
 	}
 	s.idle = len(entries) == 0
 	return entries, after, false

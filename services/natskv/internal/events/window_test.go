@@ -53,7 +53,7 @@ func TestEveryReaderGetsItsEventsOnce(t *testing.T) {
 		var revision int64
 		var readers []*reader
 		fed := 0 // the window lags behind the store
-		w := New(8*entryBytes, func() int64 { return revision })
+		w := New(8*entryBytes, func() int64 { return revision }, func() int64 { return 0 })
 		feed := func(n int) {
 			if n > 0 && len(readers) > 0 {
 				last := s[fed+n-1]
@@ -108,5 +108,18 @@ func TestEveryReaderGetsItsEventsOnce(t *testing.T) {
 	}
 	if fellBehind == 0 {
 		t.Fatal("no reader fell behind")
+	}
+}
+
+func TestSlowReaderGetsNoPurgedValue(t *testing.T) {
+	var purged int64
+	w := New(1<<20, func() int64 { return 1 }, func() int64 { return purged })
+	s := w.Subscribe("b", []keymap.Filter{keymap.All("b")}, func() {})
+	w.add([]*kvpb.Event{{Kv: &kvpb.KeyValue{Key: []byte("/b/a"), Value: []byte("secret"), ModRevision: 2}}}, api.End(2))
+	for purged = range 4 {
+		entries, _, behind := s.Read(api.End(1), make([]*jsapi.Entry, 1))
+		if behind != (purged > 2) || behind != (len(entries) == 0) {
+			t.Errorf("purged before revision %d: %d entries, behind: %v", purged, len(entries), behind)
+		}
 	}
 }

@@ -146,6 +146,7 @@ func (f *feed) serve(r *request, subscribed func(key []byte) bool, l lane, answe
 		if err == nil {
 			err = r.permitted(now) // it may have waited for long
 		}
+		resp = p.Unpurged(resp, now)
 		if err == nil && resp == nil {
 			resp, err = p.StoredIn(now, func(q mvcc.EventQuery) (*mvcc.EventPage, error) { return f.stored(r, now, q) })
 		}

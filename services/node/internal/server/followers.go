@@ -8,6 +8,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	follower "github.com/kvorum/kvorum/libs/feed"
+	"github.com/kvorum/kvorum/services/node/wire"
 )
 
 // followerName returns the name under which a poll counts as that of a gateway or a backup, or the
@@ -42,10 +43,10 @@ func (s *Server) recordPublished(through *kvpb.Position) {
 	}
 }
 
-// storedEvents reads the events for a poll from the store.
+// storedEvents reads the events for a poll from the store. Only followers get compacted ones.
 func (s *Server) storedEvents(r *request, p *mvcc.Published, q mvcc.EventQuery) (*mvcc.EventPage, error) {
 	history := p.Events
-	if r.Parsed.Principal == auth.System || r.followerName(p.Judge) != "" {
+	if r.Parsed.Operation == wire.FeedFanout || r.Own || r.followerName(p.Judge) != "" {
 		history = func(q mvcc.EventQuery) (*mvcc.EventPage, error) { return s.Maintenance.History.Events(p, q) }
 	}
 	return s.historyIndex.Events(history, p.Compacted, p.Revision, q)
