@@ -79,10 +79,11 @@ var layers = []layer{
 	{"tools/testreport", nil, nil},
 	{"tools/site", nil, nil},
 	{"tools/sim", []string{"libs", "tools/sim"}, []string{pflag}},
+	{"tools/internal", []string{"libs/client"}, []string{unix, "go.etcd.io/etcd/client/v3"}},
 	{"tools/torture/internal/longlived", []string{"libs"}, []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
-	{"tools/torture", []string{"internal/system/atomicfile", "internal/backups", "internal/testkit/pipeline", "libs", "tools/torture"}, []string{fuse, "filippo.io/age", natsClient, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
+	{"tools/torture", []string{"internal/system/atomicfile", "internal/backups", "internal/testkit/pipeline", "libs", "tools/internal", "tools/torture"}, []string{fuse, "filippo.io/age", natsClient, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
 	// What it compares with is its own module's to require.
-	{"tools/bench", []string{"libs/api", "libs/client", "libs/svc", "tools/bench/internal"}, []string{natsClient, pflag, "github.com/HdrHistogram/hdrhistogram-go", "gonum.org/v1/plot", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc", unix}},
+	{"tools/bench", []string{"libs/api", "libs/client", "libs/svc", "tools/bench/internal", "tools/internal", "tools/torture/powerfs"}, []string{natsClient, pflag, "github.com/HdrHistogram/hdrhistogram-go", "gonum.org/v1/plot", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc", unix}},
 	{"tools/man", []string{"libs/svc", "services", "tools/kvorum/cli", "tools/man"}, []string{pflag}},
 	{"tools/dist", nil, []string{"github.com/goreleaser/nfpm/v2"}},
 	{"tools/kvorum/internal/confd", []string{"libs/api", "libs/client", "tools/kvorum/internal"}, []string{"github.com/pelletier/go-toml/v2"}},
@@ -137,7 +138,7 @@ func checkHomes(t *tree, report func(string, string, ...any)) {
 				report(f.path, "imports Badger outside libs/badgerstore")
 			case within(p, natsServer) && !withinAny(f.path, []string{"libs/natsbus", "tests/hub/hubtest", "internal/testkit/must/natstest"}) && !f.test:
 				report(f.path, "imports nats-server outside libs/natsbus")
-			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "libs/kvorumtest", "tests/etcd", "tests/limits", "tests/smoke", "tests/hub/clients", "tools/bench", "tools/torture"}):
+			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "libs/kvorumtest", "tests/etcd", "tests/limits", "tests/smoke", "tests/hub/clients", "tools/bench", "tools/internal/probe", "tools/torture"}):
 				report(f.path, "imports %s: etcd's API stays in its gateway, in libs/etcddb, and in what tests and measures those", p)
 			}
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/kvorum/kvorum/libs/check"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/tools/internal/network"
 )
 
 // How many members there are.
@@ -48,13 +49,13 @@ type cluster struct {
 	env      []string
 	places   []*place
 	fanouts  []member
-	gateways []member    // those that are processes of their own
-	backup   *child      // continuous
-	etcd     []string    // their addresses
-	hub      *hub        // nil if clients connect to the nodes
-	net      *network    // nil on the loopback interface
-	stack    *stack      // nil but where the members are containers
-	reserved []io.Closer // its ports on the loopback interface
+	gateways []member         // those that are processes of their own
+	backup   *child           // continuous
+	etcd     []string         // their addresses
+	hub      *hub             // nil if clients connect to the nodes
+	net      *network.Network // nil on the loopback interface
+	stack    *stack           // nil but where the members are containers
+	reserved []io.Closer      // its ports on the loopback interface
 	admin    *client.Client
 	login    []nats.Option // of all clients but the guest; nil while users do not count
 	token    string        // the same for etcd's API
@@ -88,7 +89,7 @@ func emptyCluster(dir, bin string) (*cluster, error) {
 }
 
 // newCluster makes the members in a folder, without starting them.
-func newCluster(dir, bin string, nw *network, withHub bool, newDisk func(dir string) (disk, error), env ...string) (*cluster, error) {
+func newCluster(dir, bin string, nw *network.Network, withHub bool, newDisk func(dir string) (disk, error), env ...string) (*cluster, error) {
 	c, err := emptyCluster(dir, bin)
 	if err != nil {
 		return nil, err
@@ -113,13 +114,13 @@ func newCluster(dir, bin string, nw *network, withHub bool, newDisk func(dir str
 	for i := range fanoutsCount {
 		name := fmt.Sprintf("watch-%d", i+1)
 		args := process.FanoutArgs(name, settings)
-		var h *host
+		var h *network.Host
 		if c.net != nil {
 			var err error
-			if h, err = c.net.add(name); err != nil {
+			if h, err = c.net.Add(name); err != nil {
 				return nil, err
 			}
-			args = append(args, "--route-listen", net.JoinHostPort(h.address, routePort))
+			args = append(args, "--route-listen", net.JoinHostPort(h.Address, routePort))
 		}
 		c.fanouts = append(c.fanouts, c.process(name, "kvorum-watch", h, args))
 	}
@@ -169,10 +170,10 @@ func (c *cluster) leave(n *node) {
 	c.nodes = slices.DeleteFunc(c.nodes, func(o *node) bool { return o == n })
 }
 
-func (c *cluster) process(name, program string, h *host, args []string) *child {
+func (c *cluster) process(name, program string, h *network.Host, args []string) *child {
 	start := (*exec.Cmd).Start
 	if h != nil {
-		start = func(cmd *exec.Cmd) error { return c.net.inside(h, cmd.Start) }
+		start = func(cmd *exec.Cmd) error { return c.net.Inside(h, cmd.Start) }
 	}
 	p := newChild(name, filepath.Join(c.dir, name+".log"), start, c.ended)
 	p.Path, p.Args, p.env = filepath.Join(c.bin, program), args, c.env

@@ -10,7 +10,7 @@
 //	go run ./tools/torture --time 60s --faults kill-leader,pause-leader --seed 7
 //
 // As root, it runs in its own process, mount and network namespaces
-// (isolate.go). Each member has its own network namespace (network.go), and the
+// (isolate.go). Each member has its own network namespace (tools/internal/network), and the
 // data directories are on file systems that can lose power (powerfs). There is
 // one place more than there are nodes, for new ones to join (places.go). This
 // allows it to partition the network, cut the power and fail disks. However it
@@ -27,6 +27,9 @@
 // cluster (backup.go). A large delete and a compaction end the phase (largedelete.go).
 // After a failure, the data directories, logs and the history of
 // the phase are kept, and their location is printed.
+//
+// A slow cluster must keep serving during the fault (faultsslow.go, service.go), and a healthy one
+// must answer every request (replies.go).
 //
 // With --hub, the clients connect to a cluster of stock NATS servers (hub.go).
 //

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/tools/internal/network"
 )
 
 // What a kind of fault needs.
@@ -19,6 +20,7 @@ const (
 	needsStack               // containers
 	needsFiles               // the files and processes of the members
 	needsHub                 // --hub
+	needsRelay               // networks whose packets can be delayed
 )
 
 // kind is a kind of fault.
@@ -29,8 +31,7 @@ type kind struct {
 	// other fault may come beside it.
 	alone bool
 	// strike injects it and returns when it has lasted; what is still broken
-	// then is healed by the caller. Its error is the torture's own, never the
-	// cluster's.
+	// then is healed by the caller. An error fails the run.
 	strike func(f *fault) error
 }
 
@@ -46,7 +47,7 @@ type fault struct {
 }
 
 // kinds are all kinds of faults.
-var kinds = []kind{
+var kinds = append([]kind{
 	{name: "kill-leader", strike: func(f *fault) error { return f.kill(f.leader()) }},
 	{name: "kill-follower", strike: func(f *fault) error { return f.kill(f.follower()) }},
 	{name: "kill-all", strike: (*fault).killAll},
@@ -91,11 +92,12 @@ var kinds = []kind{
 	{name: "replace-all", needs: needsFiles, alone: true, strike: (*fault).replaceAll},
 	{name: "noisy-flood", needs: needsFiles, alone: true, strike: misbehave((*noisy).flood)},
 	{name: "noisy-large", needs: needsFiles, alone: true, strike: misbehave((*noisy).putLarge)},
+	{name: "noisy-burst", needs: needsFiles, alone: true, strike: misbehave((*noisy).burst)},
 	{name: "noisy-polls", needs: needsFiles, alone: true, strike: misbehave((*noisy).abandonPolls)},
 	{name: "noisy-leak", needs: needsFiles, alone: true, strike: misbehave((*noisy).leak)},
 	{name: "noisy-quota", needs: needsFiles, alone: true, strike: misbehave((*noisy).exceedQuota)},
 	{name: "combined", alone: true, strike: (*fault).combined},
-}
+}, slowKinds()...)
 
 // hold lets a fault last for a drawn time.
 func (f *fault) hold(least, most time.Duration) {
@@ -219,6 +221,7 @@ func (f *fault) combined() error {
 func (c *cluster) can(k kind) bool {
 	_, plain := c.present()[0].disk.(plainDisk)
 	able := map[int]bool{needsNetwork: c.net != nil, needsPower: !plain, needsStack: c.stack != nil, needsFiles: c.stack == nil, needsHub: c.hub != nil}
+	able[needsRelay] = c.net != nil && network.CanShape()
 	for need, met := range able {
 		if k.needs&need != 0 && !met {
 			return false
@@ -230,7 +233,7 @@ func (c *cluster) can(k kind) bool {
 // heal ends everything that faults have broken, and starts what is down.
 func (c *cluster) heal() error {
 	if c.net != nil {
-		if err := c.net.heal(); err != nil {
+		if err := c.net.Heal(); err != nil {
 			return err
 		}
 	}

@@ -43,18 +43,23 @@ func misbehave(act func(n *noisy, ctx context.Context, nc *nats.Conn) error) fun
 	return func(f *fault) error {
 		at := pick(f, f.c.present())
 		n := &noisy{fault: f, url: at.url()}
-		ctx, cancel := context.WithTimeout(f.ctx, noisyTime)
-		defer cancel()
-		nc, err := n.connect()
-		if err == nil {
-			err = act(n, ctx, nc)
-			f.hold(time.Second, 2*time.Second)
-		}
-		for _, nc := range n.conns {
-			nc.Close()
-		}
+		err := f.requireReplies(func() {
+			ctx, cancel := context.WithTimeout(f.ctx, noisyTime)
+			defer cancel()
+			nc, err := n.connect()
+			if err == nil {
+				err = act(n, ctx, nc)
+				f.hold(time.Second, 2*time.Second)
+			}
+			for _, nc := range n.conns {
+				nc.Close()
+			}
+			if err != nil {
+				f.note("%v", err)
+			}
+		})
 		if err != nil {
-			f.note("%v", err)
+			return err
 		}
 		return f.c.until(context.WithoutCancel(f.ctx), "the deletion of the noisy client's keys", func() error {
 			_, err := f.c.admin.DeleteRange(context.WithoutCancel(f.ctx), client.Prefix(noisyKeys))
@@ -64,7 +69,7 @@ func misbehave(act func(n *noisy, ctx context.Context, nc *nats.Conn) error) fun
 }
 
 func (n *noisy) connect() (*nats.Conn, error) {
-	opts := []nats.Option{nats.NoReconnect(), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})}
+	opts := []nats.Option{nats.NoReconnect(), nats.Timeout(noisyTime), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})}
 	if n.c.login != nil {
 		opts = append(opts, nats.UserInfo(noisyName, noisyName))
 	}

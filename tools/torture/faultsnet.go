@@ -2,32 +2,36 @@
 
 package main
 
-import "time"
+import (
+	"time"
+
+	"github.com/kvorum/kvorum/tools/internal/network"
+)
 
 // holdCut lets a partition last: shorter or longer than what notices it.
 func (f *fault) holdCut() { f.hold(time.Second, 9*time.Second) }
 
-// dropRule has the arguments of network.drop.
+// dropRule has the arguments of Network.Drop.
 type dropRule struct {
-	at         *host
+	at         *network.Host
 	from, port string
 }
 
 // partition applies rules for a while.
 func (f *fault) partition(rules ...dropRule) error {
 	for _, r := range rules {
-		if err := f.c.net.drop(r.at, r.from, r.port); err != nil {
+		if err := f.c.net.Drop(r.at, r.from, r.port); err != nil {
 			return err
 		}
 	}
 	f.holdCut()
-	return f.c.net.heal()
+	return f.c.net.Heal()
 }
 
 // partitionOthers applies rules for every host but that of a node.
-func (f *fault) partitionOthers(n *node, rules func(other *host) []dropRule) error {
+func (f *fault) partitionOthers(n *node, rules func(other *network.Host) []dropRule) error {
 	var all []dropRule
-	for _, h := range f.c.net.hosts {
+	for _, h := range f.c.net.Hosts {
 		if h != n.host {
 			all = append(all, rules(h)...)
 		}
@@ -38,19 +42,19 @@ func (f *fault) partitionOthers(n *node, rules func(other *host) []dropRule) err
 // isolate cuts a node off all other members, in both directions. Clients still
 // reach it, so that those that know no other node are on its side.
 func (f *fault) isolate(n *node) error {
-	return f.partitionOthers(n, func(h *host) []dropRule { return []dropRule{{n.host, h.address, ""}, {h, n.host.address, ""}} })
+	return f.partitionOthers(n, func(h *network.Host) []dropRule { return []dropRule{{n.host, h.Address, ""}, {h, n.host.Address, ""}} })
 }
 
 // deaf makes the leader hear nothing of the other members, which hear it.
 func (f *fault) deaf() error {
 	n := f.leader()
-	return f.partitionOthers(n, func(h *host) []dropRule { return []dropRule{{n.host, h.address, ""}} })
+	return f.partitionOthers(n, func(h *network.Host) []dropRule { return []dropRule{{n.host, h.Address, ""}} })
 }
 
 // mute makes the other members hear nothing of the leader, which hears them.
 func (f *fault) mute() error {
 	n := f.leader()
-	return f.partitionOthers(n, func(h *host) []dropRule { return []dropRule{{h, n.host.address, ""}} })
+	return f.partitionOthers(n, func(h *network.Host) []dropRule { return []dropRule{{h, n.host.Address, ""}} })
 }
 
 // cutBus takes one bus of a node away: that of the peers, or the routes between
@@ -61,7 +65,7 @@ func (f *fault) cutBus(port string) error {
 		n = f.leader()
 	}
 	f.note("%s", n.Name())
-	return f.partitionOthers(n, func(h *host) []dropRule { return []dropRule{{n.host, h.address, port}} })
+	return f.partitionOthers(n, func(h *network.Host) []dropRule { return []dropRule{{n.host, h.Address, port}} })
 }
 
 // cutLink cuts two nodes off each other; both still reach the third.
@@ -70,22 +74,22 @@ func (f *fault) cutLink() error {
 	i := f.rng.IntN(len(nodes))
 	a, b := nodes[i], nodes[(i+1)%len(nodes)]
 	f.note("%s %s", a.Name(), b.Name())
-	return f.partition(dropRule{a.host, b.host.address, ""}, dropRule{b.host, a.host.address, ""})
+	return f.partition(dropRule{a.host, b.host.Address, ""}, dropRule{b.host, a.host.Address, ""})
 }
 
 // cutClients cuts a node off all clients.
 func (f *fault) cutClients() error {
-	return f.partition(dropRule{f.leader().host, clientsAddress, ""})
+	return f.partition(dropRule{f.leader().host, network.ClientsAddress, ""})
 }
 
 // cutFanouts cuts a fan-out off all nodes, so that it may still believe that it
 // publishes.
 func (f *fault) cutFanouts() error {
-	h := f.c.net.hosts[placesCount+f.rng.IntN(fanoutsCount)]
-	f.note("%s", h.name)
+	h := f.c.net.Hosts[placesCount+f.rng.IntN(fanoutsCount)]
+	f.note("%s", h.Name)
 	var rules []dropRule
 	for _, n := range f.c.present() {
-		rules = append(rules, dropRule{h, n.host.address, ""})
+		rules = append(rules, dropRule{h, n.host.Address, ""})
 	}
 	return f.partition(rules...)
 }

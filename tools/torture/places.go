@@ -9,6 +9,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/kvorum/kvorum/tools/internal/network"
+)
+
+// Ports of every member that has an address of its own.
+const (
+	peerPort   = "7000"
+	routePort  = "6222"
+	clientPort = "4222"
 )
 
 // placesCount is one more than the nodes: a new one joins before another one leaves.
@@ -17,7 +26,7 @@ const placesCount = nodesCount + 1
 // place is where a node can be: addresses and a disk. Another node takes it when the one
 // that had it has gone.
 type place struct {
-	host                *host // nil on the loopback interface
+	host                *network.Host // nil on the loopback interface
 	disk                disk
 	peer, route, client string // addresses of the buses
 	leaf                string // for the hub
@@ -58,14 +67,14 @@ func (c *cluster) makePlaces(newDisk func(dir string) (disk, error)) error {
 			}
 		} else {
 			var err error
-			if p.host, err = c.net.add(name); err != nil {
+			if p.host, err = c.net.Add(name); err != nil {
 				return err
 			}
-			p.peer = net.JoinHostPort(p.host.address, peerPort)
-			p.route = net.JoinHostPort(p.host.address, routePort)
-			p.client = net.JoinHostPort(p.host.address, clientPort)
-			p.leaf = net.JoinHostPort(p.host.address, leafPort)
-			p.etcd = net.JoinHostPort(p.host.address, "2379")
+			p.peer = net.JoinHostPort(p.host.Address, peerPort)
+			p.route = net.JoinHostPort(p.host.Address, routePort)
+			p.client = net.JoinHostPort(p.host.Address, clientPort)
+			p.leaf = net.JoinHostPort(p.host.Address, leafPort)
+			p.etcd = net.JoinHostPort(p.host.Address, "2379")
 		}
 		var err error
 		if p.disk, err = newDisk(filepath.Join(c.dir, name)); err != nil {

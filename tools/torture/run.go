@@ -16,6 +16,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/tools/internal/network"
 )
 
 // options are what the command line says.
@@ -111,7 +112,7 @@ func (t *torture) cluster() (*cluster, error) {
 	if t.containers {
 		return newStack(t.dir, t.bin)
 	}
-	var nw *network
+	var nw *network.Network
 	newDisk := newPlainDisk
 	var err error
 	if has(ownMounts) {
@@ -123,7 +124,7 @@ func (t *torture) cluster() (*cluster, error) {
 		}
 	}
 	if has(ownNetwork) {
-		if nw, err = newNetwork(); err != nil {
+		if nw, err = network.New(); err != nil {
 			return nil, err
 		}
 	}
@@ -152,7 +153,7 @@ func (t *torture) choose(kinds []kind) error {
 		}
 	}
 	if len(not) > 0 {
-		say("not possible here (partitions need root, ip and iptables, broken disks root and /dev/fuse, disconnection containers, faults of the hub --hub): %s", strings.Join(not, ", "))
+		say("not possible here (partitions need root, ip and iptables, slow links also /dev/net/tun, broken disks root and /dev/fuse, disconnection containers, faults of the hub --hub): %s", strings.Join(not, ", "))
 	}
 	if len(t.kinds) == 0 {
 		return errors.New("no fault is possible here")

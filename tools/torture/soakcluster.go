@@ -14,6 +14,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/certs/authority"
+	"github.com/kvorum/kvorum/tools/internal/network"
 	"github.com/kvorum/kvorum/tools/torture/internal/pki"
 )
 
@@ -42,7 +43,7 @@ func (s *soak) configure() (err error) {
 	hosts := []string{"127.0.0.1"}
 	for _, p := range c.places {
 		if p.host != nil {
-			hosts = append(hosts, p.host.address)
+			hosts = append(hosts, p.host.Address)
 		}
 	}
 	s.pki, err = pki.New(filepath.Join(s.dir, "certs"), certificateLifetime,
@@ -59,9 +60,9 @@ func (s *soak) configure() (err error) {
 		}
 	}
 	for i, f := range c.fanouts {
-		var h *host
+		var h *network.Host
 		if c.net != nil {
-			h = c.net.hosts[placesCount+i]
+			h = c.net.Hosts[placesCount+i]
 		}
 		if err := s.add(f, h, "", s.pki.Flags("node")); err != nil {
 			return err
@@ -82,7 +83,7 @@ func (s *soak) configure() (err error) {
 }
 
 // add gives a service more flags and a memory limit, and has its resources sampled.
-func (s *soak) add(m member, h *host, dataDir string, flags []string) error {
+func (s *soak) add(m member, h *network.Host, dataDir string, flags []string) error {
 	metrics, err := s.address(h, "9100")
 	if err != nil {
 		return err
@@ -95,11 +96,11 @@ func (s *soak) add(m member, h *host, dataDir string, flags []string) error {
 }
 
 // address is a port of the host, or without a host a free one on the loopback interface.
-func (s *soak) address(h *host, port string) (string, error) {
+func (s *soak) address(h *network.Host, port string) (string, error) {
 	if h == nil {
 		return s.c.freeAddress()
 	}
-	return net.JoinHostPort(h.address, port), nil
+	return net.JoinHostPort(h.Address, port), nil
 }
 
 // renewal returns a function that renews the certificates or takes a step of a CA rotation.

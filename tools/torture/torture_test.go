@@ -16,9 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/check"
+	"github.com/kvorum/kvorum/tools/internal/network"
 )
 
 // A member that ends by itself is told of, one that was killed is not, and a
@@ -157,24 +160,24 @@ func TestNetwork(t *testing.T) {
 	if err := settleIn(); err != nil {
 		t.Fatal(err)
 	}
-	n, err := newNetwork()
+	n, err := network.New()
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, errA := n.add("host-a")
-	b, errB := n.add("host-b")
+	a, errA := n.Add("host-a")
+	b, errB := n.Add("host-b")
 	if err := errors.Join(errA, errB); err != nil {
 		t.Fatal(err)
 	}
 	var l net.Listener
-	listen := func() (err error) { l, err = net.Listen("tcp", a.address+":7000"); return err }
-	if err := n.inside(a, listen); err != nil {
+	listen := func() (err error) { l, err = net.Listen("tcp", a.Address+":7000"); return err }
+	if err := n.Inside(a, listen); err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
 	reach := func() error {
-		return n.inside(b, func() error {
-			c, err := net.DialTimeout("tcp", a.address+":7000", 300*time.Millisecond)
+		return n.Inside(b, func() error {
+			c, err := net.DialTimeout("tcp", a.Address+":7000", 300*time.Millisecond)
 			if err == nil {
 				c.Close()
 			}
@@ -183,26 +186,41 @@ func TestNetwork(t *testing.T) {
 	}
 	for _, cut := range []struct {
 		what, from, port string
-		at               *host
+		at               *network.Host
 		blocks           bool
 	}{
 		{"nothing", "10.99.0.77", "", a, false},
-		{"what comes from b", b.address, "", a, true},
-		{"the answers", a.address, "", b, true},
-		{"the port", b.address, "7000", a, true},
-		{"another port", b.address, "6222", a, false},
+		{"what comes from b", b.Address, "", a, true},
+		{"the answers", a.Address, "", b, true},
+		{"the port", b.Address, "7000", a, true},
+		{"another port", b.Address, "6222", a, false},
 	} {
-		if err := n.drop(cut.at, cut.from, cut.port); err != nil {
+		if err := n.Drop(cut.at, cut.from, cut.port); err != nil {
 			t.Fatal(err)
 		}
 		if err := reach(); (err != nil) != cut.blocks {
 			t.Errorf("without %s: %v", cut.what, err)
 		}
-		if err := n.heal(); err != nil {
+		if err := n.Heal(); err != nil {
 			t.Fatal(err)
 		}
 		if err := reach(); err != nil {
 			t.Errorf("healed: %v", err)
 		}
 	}
+	if !network.CanShape() {
+		t.Log("NOT TESTED: slow links need /dev/net/tun")
+		return
+	}
+	must.OK(t, n.Shape(a, b, network.Link{}))
+	waittest.Until(t, "a connection through the relay", func() bool { return reach() == nil })
+	if n.RelayedBytes(a, b) == 0 {
+		t.Error("the connection has bypassed the relay")
+	}
+	must.OK(t, n.Shape(a, b, network.Link{RoundTrip: time.Hour}))
+	if reach() == nil {
+		t.Error("the link has no delay")
+	}
+	must.OK(t, n.Heal())
+	waittest.Until(t, "a direct connection", func() bool { return reach() == nil })
 }
