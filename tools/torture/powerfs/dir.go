@@ -102,7 +102,7 @@ func (d *dirNode) Create(ctx context.Context, name string, flags, mode uint32, o
 		}
 		return err
 	})
-	return child, &handle{flags}, fuse.FOPEN_KEEP_CACHE, errno
+	return child, nil, fuse.FOPEN_KEEP_CACHE, errno
 }
 
 func (d *dirNode) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {

@@ -100,3 +100,19 @@ func TestFailedFlush(t *testing.T) {
 		t.Error("never lost")
 	}
 }
+
+// A synchronous write costs one flush, like a write and an fsync. Otherwise SetDelay would slow down
+// programs differently by how they sync.
+func TestSynchronousWriteFlushesOnce(t *testing.T) {
+	disk, dir := mounted(t, Options{})
+	for _, flags := range []int{unix.O_SYNC, unix.O_DSYNC, unix.O_DSYNC | unix.O_DIRECT} {
+		f, err := os.OpenFile(filepath.Join(dir, "file"), os.O_CREATE|os.O_WRONLY|flags, 0o600)
+		ok(t, err)
+		before := disk.Stats().Syncs
+		_, err = f.Write(make([]byte, 4096))
+		ok(t, errors.Join(err, f.Close()))
+		if n := disk.Stats().Syncs - before; n != 1 {
+			t.Errorf("a write with the flags %#o was flushed %d times", flags, n)
+		}
+	}
+}

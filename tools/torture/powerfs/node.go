@@ -36,9 +36,6 @@ var (
 	_ fs.NodeLseeker   = (*fileNode)(nil)
 )
 
-// handle is an open file; the flags are those of open.
-type handle struct{ flags uint32 }
-
 func (n *node) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	if errno := n.c.enter(opLook); errno != 0 {
 		return errno
@@ -180,7 +177,7 @@ func (n *fileNode) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32,
 			return nil, 0, fs.ToErrno(err)
 		}
 	}
-	return &handle{flags}, fuse.FOPEN_KEEP_CACHE, 0
+	return nil, fuse.FOPEN_KEEP_CACHE, 0
 }
 
 func (n *fileNode) Read(_ context.Context, _ fs.FileHandle, to []byte, off int64) (fuse.ReadResult, syscall.Errno) {
@@ -195,15 +192,8 @@ func (n *fileNode) Read(_ context.Context, _ fs.FileHandle, to []byte, off int64
 	return fuse.ReadResultData(to[:got]), 0
 }
 
-func (n *fileNode) Write(ctx context.Context, f fs.FileHandle, data []byte, off int64) (uint32, syscall.Errno) {
-	written, errno := n.write(data, off)
-	if h, ok := f.(*handle); errno == 0 && ok && h.flags&(syscall.O_SYNC|syscall.O_DSYNC) != 0 {
-		errno = n.Fsync(ctx, f, 0)
-	}
-	return written, errno
-}
-
-func (n *fileNode) write(data []byte, off int64) (uint32, syscall.Errno) {
+// Write does not flush. For O_SYNC and O_DSYNC, the kernel calls Fsync afterwards.
+func (n *fileNode) Write(_ context.Context, _ fs.FileHandle, data []byte, off int64) (uint32, syscall.Errno) {
 	if errno := n.c.enter(opWrite); errno != 0 {
 		return 0, errno
 	}
