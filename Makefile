@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-zones bench-failover bench-neighbours bench-clients bench-quick
+.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-zones bench-failover bench-degraded bench-neighbours bench-clients bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -208,6 +208,10 @@ bench-zones: ## put to watcher at a distance of 30 ms, with and without a fan-ou
 
 bench-failover: ## what writers see of a stopped, killed, hung or isolated leader, beside etcd, in 5 minutes
 	$(BENCH_SECTION) --keys 10000 $(FLAGS)
+
+bench-degraded: ## slow links, disks and processors beside etcd, in docs/benchmarks/degraded.md, in 9 minutes; needs root (ROWS='disk-*,link-all/900ms')
+	cd tools/bench && GOWORK=off go run . degraded \
+		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/degraded.md --summary $(PAGES)/README.md) $(FLAGS)
 
 bench-neighbours: ## a quiet client beside misbehaving ones, also on etcd, in docs/benchmarks/neighbours.md, in 4 minutes (ROWS='large*')
 	cd tools/bench && GOWORK=off go run . neighbours --systems $(SYSTEMS) \

@@ -7,7 +7,8 @@
 //	go run . --rows 'put/*,get/64' --time 5s --repeat 3
 //
 // "go run . neighbours" measures a quiet client beside misbehaving ones instead; see
-// docs/benchmarks/neighbours.md.
+// docs/benchmarks/neighbours.md. "go run . degraded" measures slow links, disks and
+// processors; see docs/benchmarks/degraded.md.
 //
 // The system stock is Kvorum driven by nats.go alone, without the Go client's batches.
 //
@@ -49,7 +50,7 @@
 //   - stats records latencies and errors, and computes medians.
 //   - chart and page write SVG files and Markdown pages.
 //   - pattern matches the names of rows.
-//   - neighbours is the command "bench neighbours".
+//   - neighbours and degraded are the commands of those names.
 //
 // # Profiles and traces
 //

@@ -10,14 +10,16 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/tools/bench/internal/degraded"
 	"github.com/kvorum/kvorum/tools/bench/internal/neighbours"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if len(os.Args) > 1 && os.Args[1] == "neighbours" {
-		if err := neighbours.Run(ctx, os.Args[2:]); err != nil && !errors.Is(err, pflag.ErrHelp) {
+	commands := map[string]func(context.Context, []string) error{"degraded": degraded.Run, "neighbours": neighbours.Run}
+	if len(os.Args) > 1 && commands[os.Args[1]] != nil {
+		if err := commands[os.Args[1]](ctx, os.Args[2:]); err != nil && !errors.Is(err, pflag.ErrHelp) {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			os.Exit(1)
 		}

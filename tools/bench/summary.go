@@ -92,8 +92,7 @@ func (f *figures) caption(timed bool) string {
 		}
 	}
 	versions := slices.DeleteFunc(slices.Clone(r.Versions), func(v string) bool { return strings.HasPrefix(v, "baseline ") })
-	plain := strings.NewReplacer("kvorum-node", "Kvorum", " Version:", "", ": v", " ").Replace(strings.Join(versions, ", "))
-	return fmt.Sprintf("%s on %s. Machine: %s. Versions: %s.%s", runs, r.Date.UTC().Format(time.DateOnly), r.Machine, plain, failures)
+	return fmt.Sprintf("%s on %s. Machine: %s. Versions: %s.%s", runs, r.Date.UTC().Format(time.DateOnly), r.Machine, page.Versions(versions), failures)
 }
 
 // writeTable writes a Markdown table whose first line is the head.

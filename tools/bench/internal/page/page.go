@@ -42,3 +42,8 @@ func ReplaceSection(path, name, text string) error {
 func SectionMarkers(name string) (begin, end string) {
 	return "<!-- make bench-" + name + " replaces everything from here. -->", "<!-- End of bench-" + name + ". -->"
 }
+
+// Versions formats what programs print for --version as a list for a caption.
+func Versions(versions []string) string {
+	return strings.NewReplacer("kvorum-node", "Kvorum", " Version:", "", ": v", " ").Replace(strings.Join(versions, ", "))
+}
