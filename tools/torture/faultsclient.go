@@ -43,23 +43,22 @@ func misbehave(act func(n *noisy, ctx context.Context, nc *nats.Conn) error) fun
 	return func(f *fault) error {
 		at := pick(f, f.c.present())
 		n := &noisy{fault: f, url: at.url()}
-		err := f.requireReplies(func() {
+		err := f.requireReplies(func() error {
+			defer n.disconnect()
+			nc, err := n.awaitConnection()
+			if err != nil {
+				return err
+			}
 			ctx, cancel := context.WithTimeout(f.ctx, noisyTime)
 			defer cancel()
-			nc, err := n.connect()
-			if err == nil {
-				err = act(n, ctx, nc)
-				f.hold(time.Second, 2*time.Second)
-			}
-			for _, nc := range n.conns {
-				nc.Close()
-			}
-			if err != nil {
+			if err := act(n, ctx, nc); err != nil {
 				f.note("%v", err)
 			}
+			f.hold(time.Second, 2*time.Second)
+			return nil
 		})
 		if err != nil {
-			return err
+			return f.unlessInterrupted(err)
 		}
 		return f.c.until(context.WithoutCancel(f.ctx), "the deletion of the noisy client's keys", func() error {
 			_, err := f.c.admin.DeleteRange(context.WithoutCancel(f.ctx), client.Prefix(noisyKeys))
@@ -69,7 +68,7 @@ func misbehave(act func(n *noisy, ctx context.Context, nc *nats.Conn) error) fun
 }
 
 func (n *noisy) connect() (*nats.Conn, error) {
-	opts := []nats.Option{nats.NoReconnect(), nats.Timeout(noisyTime), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})}
+	opts := []nats.Option{nats.NoReconnect(), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})}
 	if n.c.login != nil {
 		opts = append(opts, nats.UserInfo(noisyName, noisyName))
 	}
@@ -78,6 +77,21 @@ func (n *noisy) connect() (*nats.Conn, error) {
 		n.conns = append(n.conns, nc)
 	}
 	return nc, err
+}
+
+// awaitConnection repeats connect, because a login can time out on a busy machine.
+func (n *noisy) awaitConnection() (nc *nats.Conn, err error) {
+	err = n.c.until(n.ctx, "a connection of the noisy client", func() error {
+		nc, err = n.connect()
+		return err
+	})
+	return nc, err
+}
+
+func (n *noisy) disconnect() {
+	for _, nc := range n.conns {
+		nc.Close()
+	}
 }
 
 // publish sends requests whose replies nobody reads.

@@ -37,13 +37,12 @@ func (f *fault) askOnce(nc *nats.Conn, m *nats.Msg) error {
 }
 
 // requireReplies runs a function, and fails if a small read or write at any node gets no reply meanwhile.
-func (f *fault) requireReplies(during func()) error {
+func (f *fault) requireReplies(during func() error) error {
 	ctx, stop := context.WithCancel(f.ctx)
 	defer stop()
 	tasks := []func() error{func() error {
 		defer stop()
-		during()
-		return nil
+		return during()
 	}}
 	for _, n := range f.c.present() {
 		nc, err := nats.Connect(n.url(), append([]nats.Option{nats.NoReconnect(), nats.Timeout(healPatience)}, f.c.login...)...)
@@ -68,9 +67,11 @@ func (n *noisy) burst(context.Context, *nats.Conn) error {
 	put := noisyPut(make([]byte, burstPutBytes), burstStoredEvery)
 	var puts []func() error
 	for i := range burstClients {
-		nc, err := n.connect()
+		nc, err := n.awaitConnection()
 		if err != nil {
-			n.c.fail("connection %d of a burst: %v", i+1, err)
+			if n.ctx.Err() == nil {
+				n.c.fail("connection %d of a burst: %v", i+1, err)
+			}
 			return err
 		}
 		puts = append(puts, func() error { return n.askOnce(nc, put(i)) })
