@@ -47,7 +47,7 @@ func (r *Replica) SetFanOutRoute(routed bool) { r.candidacy.fanOut = routed }
 func (r *Replica) Pin() { r.pin(r.role.Term) }
 
 func (r *Replica) pin(term uint64) {
-	r.succession.pinnedTerm = term
+	r.succession.pinnedTerm, r.succession.pinnedDistance = term, r.reports.distance
 	r.succession.pinnedUntil = r.now + holdDownFactor*r.cfg.Tuning.PriorityWait
 }
 

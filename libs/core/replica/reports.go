@@ -19,7 +19,7 @@ const latencyTimeoutsMax = 8
 type reports struct {
 	latency.Monitor
 	due int64
-	// distance is Monitor.Distance as of the last interval. Every step needs it.
+	// distance is this node's Estimate.Distance as of the last interval. Every step needs it.
 	distance int64
 }
 
@@ -32,7 +32,7 @@ func (r *Replica) report() {
 	m.due = r.now + latency.Interval/2 + int64(r.cfg.Rand()%uint64(latency.Interval))
 	m.Syncing(r.diskAge())
 	diskMeasured := m.CloseInterval(r.now - absentTimeouts*max(r.electionTimeout(), latency.Interval))
-	m.distance = min(m.Distance(), r.electionTimeout())
+	m.distance = min(m.Own().Distance, r.electionTimeout())
 	if !slices.Contains(r.voters, r.cfg.ID) {
 		return
 	}

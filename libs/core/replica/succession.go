@@ -17,11 +17,14 @@ import (
 const (
 	// A node is slower than another if its latency exceeds twice the other's plus latencyMargin.
 	latencyMargin = 10 * millisecond
-	// preferredDistance of a round trip is not held against a node that has a higher priority or that an
-	// operator has chosen. It may be far from its peers because it is near the clients.
-	preferredDistance = 200 * millisecond
+	// A node with a higher priority may be far from its peers because it is near the clients. So much of its
+	// distance does not count: less before it leads than afterwards, or it could move back and forth.
+	preferredFollowerDistance = 150 * millisecond
+	preferredLeaderDistance   = 200 * millisecond
 	// evidenceNeeded is by how many intervals those that show a healthier follower must outnumber the others.
 	evidenceNeeded = 7
+	// An interval counts isolatedWeight times while the leader reaches no majority: renewals fail meanwhile.
+	isolatedWeight = 3
 	// holdDownFactor times Tuning.PriorityWait is the longest hold-down, and how long an operator's choice holds.
 	holdDownFactor = 60
 )
@@ -54,9 +57,10 @@ type succession struct {
 	byPriority holdDown
 	// chosen is the node to which an operator has asked this leader to hand over, or 0.
 	chosen uint64
-	// An operator has chosen this node as the leader of pinnedTerm. That holds until pinnedUntil.
-	pinnedTerm  uint64
-	pinnedUntil int64
+	// An operator has chosen this node as the leader of pinnedTerm. That holds until pinnedUntil,
+	// and excuses the distance that the node had when it was chosen.
+	pinnedTerm                  uint64
+	pinnedUntil, pinnedDistance int64
 }
 
 // holdDown is a pause that doubles whenever it is needed again soon.
@@ -82,14 +86,14 @@ type candidate struct {
 }
 
 // slowerThan returns in what c is much slower than other, or "" if it is not. It compares only
-// what is known of both. The part excused of c's round trip does not count.
+// what is known of both. Up to excused of c's distance does not count.
 func (c candidate) slowerThan(other candidate, excused int64) MoveReason {
 	var disk, link int64 // by how much each exceeds twice the other's
 	if c.Sync > 0 && other.Sync > 0 {
 		disk = c.Sync - 2*other.Sync
 	}
 	if c.RoundTrip > 0 && other.RoundTrip > 0 {
-		link = max(c.RoundTrip-excused, 0) - 2*other.RoundTrip
+		link = max(c.RoundTrip-min(excused, c.Distance), 0) - 2*other.RoundTrip
 	}
 	switch {
 	case disk+link <= latencyMargin:
@@ -112,6 +116,8 @@ func (r *Replica) compareWithFollowers(diskMeasured bool) {
 	switch {
 	case move.To == 0 || move.Reason == MovePriority:
 		s.evidence = max(s.evidence-1, 0)
+	case move.Reason == MoveConnectivity && r.isolated():
+		s.evidence = min(s.evidence+isolatedWeight, evidenceNeeded)
 	case move.Reason != MoveDisk || diskMeasured: // an idle disk gives no new evidence
 		s.evidence = min(s.evidence+1, evidenceNeeded)
 	}
@@ -132,33 +138,38 @@ func (r *Replica) bestMove() Move {
 	}
 	unloaded := candidate{Estimate: r.reports.Unloaded()}
 	pinned := r.succession.pinnedTerm == r.role.Term && r.now < r.succession.pinnedUntil
-	isolated := int(self.reaches) <= len(r.voters)/2
 	candidates := r.candidates()
 	for _, c := range candidates {
-		// A preferred node is excused less before it leads than afterwards, or it could move back and forth.
 		slow := slices.ContainsFunc(append(candidates, self), func(other candidate) bool {
-			return other.reaches >= c.reaches && c.slowerThan(other, excusedIf(c.priority > other.priority)*3/4) != ""
+			return other.reaches >= c.reaches && c.slowerThan(other, excusedIf(c.priority > other.priority, preferredFollowerDistance)) != ""
 		})
 		// Nobody would publish the events of a leader without a route to a fan-out.
-		if slow || c.reaches < self.reaches || self.fanOut && !c.fanOut && !isolated {
+		if slow || c.reaches < self.reaches || self.fanOut && !c.fanOut && !r.isolated() {
 			continue
 		}
-		if c.reaches > self.reaches && (isolated || c.slowerThan(self, preferredDistance) == "") {
+		asFast := c.slowerThan(self, preferredFollowerDistance) == ""
+		if c.reaches > self.reaches && (r.isolated() || asFast) {
 			return Move{c.id, MoveConnectivity, fmt.Sprintf("this node reaches %d of %d voters, and the new leader %d", self.reaches, len(r.voters), c.reaches)}
 		}
-		if reason := unloaded.slowerThan(c, excusedIf(pinned || self.priority > c.priority)); reason != "" {
+		excused := max(excusedIf(pinned, r.succession.pinnedDistance), excusedIf(self.priority > c.priority, preferredLeaderDistance))
+		if reason := unloaded.slowerThan(c, excused); reason != "" {
 			return Move{c.id, reason, fmt.Sprintf("this node has %s, and the new leader %s", self.timings(), c.timings())}
 		}
-		if c.priority > self.priority && !pinned && c.slowerThan(self, preferredDistance*3/4) == "" {
+		if c.priority > self.priority && !pinned && asFast {
 			return Move{c.id, MovePriority, fmt.Sprintf("the new leader has leader priority %d", c.priority)}
 		}
 	}
 	return Move{}
 }
 
-func excusedIf(preferred bool) int64 {
+// isolated reports whether the clients of most voters cannot reach this node.
+func (r *Replica) isolated() bool {
+	return r.candidacy.reaches > 0 && r.candidacy.reaches <= len(r.voters)/2
+}
+
+func excusedIf(preferred bool, distance int64) int64 {
 	if preferred {
-		return preferredDistance
+		return distance
 	}
 	return 0
 }

@@ -57,6 +57,7 @@ func TestSlowLeaderHandsOverOnce(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, %d nodes", fault.name, size), func(t *testing.T) {
 				c := fit(t, size)
 				old := c.leader()
+				old.replica.Pin() // an operator's choice does not cover what happens later
 				fault.inject(old)
 				c.load(13*second, 1)
 				if c.leader() == old || c.leader() == nil {
@@ -164,5 +165,16 @@ func TestSlowClusterElectsALeader(t *testing.T) {
 			}
 			old.start()
 		}
+	}
+}
+
+func TestOperatorMayChooseADistantLeader(t *testing.T) {
+	c := fit(t, 3)
+	distant := c.nodes[c.leader().id%3+1]
+	distant.setRoundTrip(300 * ms)
+	c.load(10*second, 1)
+	c.leader().replica.HandOverTo(distant.id)
+	if c.load(30*second, 1); !distant.role.Leading {
+		t.Errorf("the chosen node does not lead; transfers: %v", c.moves)
 	}
 }

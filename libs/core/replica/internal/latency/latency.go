@@ -31,6 +31,8 @@ type Estimate struct {
 	Sync int64
 	// RoundTrip is the round trip to its nearest quorum.
 	RoundTrip int64
+	// Distance is not a median, but the shortest of those round trips.
+	Distance int64
 }
 
 // Monitor has one node's measurements, and the reports of its peers.
@@ -139,12 +141,8 @@ func (m *Monitor) estimate(queueing int64) Estimate {
 	return Estimate{
 		Sync:      m.syncs.median(queueing),
 		RoundTrip: m.quorum(0, func(p *peer) int64 { return p.roundTrips.median(queueing) }),
+		Distance:  m.quorum(0, func(p *peer) int64 { return p.roundTrips.shortest() }),
 	}
-}
-
-// Distance returns the shortest recent round trip to the nearest quorum, or 0 if that is unknown.
-func (m *Monitor) Distance() int64 {
-	return m.quorum(0, func(p *peer) int64 { return p.roundTrips.shortest() })
 }
 
 // Commit returns how long a quorum needs to sync and acknowledge something that this node sends now,

@@ -27,7 +27,7 @@ func TestRoundTripNeedsNoCommonClock(t *testing.T) {
 		b.CloseInterval(0)
 		now += Interval
 	}
-	if a.Own() != (Estimate{ms, 40 * ms}) || a.Of(2) != (Estimate{7 * ms, 40 * ms}) || a.Commit() != 47*ms {
+	if a.Own() != (Estimate{ms, 40 * ms, 40 * ms}) || a.Of(2) != (Estimate{7 * ms, 40 * ms, 40 * ms}) || a.Commit() != 47*ms {
 		t.Errorf("own estimate %+v, the peer's %+v, commit %d", a.Own(), a.Of(2), a.Commit())
 	}
 	a.CloseInterval(now)
@@ -38,7 +38,7 @@ func TestRoundTripNeedsNoCommonClock(t *testing.T) {
 
 func FuzzReport(f *testing.F) {
 	f.Add([]byte{1})
-	f.Add(report{1, 2, 3, Estimate{4, 5}}.encode())
+	f.Add(report{1, 2, 3, Estimate{4, 5, 6}}.encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if r, ok := decode(data); ok && !bytes.HasPrefix(data, r.encode()) {
 			t.Errorf("%x was read as %+v", data, r)
