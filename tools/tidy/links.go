@@ -29,7 +29,7 @@ func checkLinks(t *tree, report func(string, string, ...any)) {
 				target = path.Join(path.Dir(from), link)
 			}
 			switch page, isPage := pages[target]; {
-			case strings.Contains(link, ":"):
+			case strings.Contains(strings.Split(link, "/")[0], ":"): // a URL
 			case !t.paths[target]:
 				report(from, "links to %s, which does not exist", link)
 			case isPage && anchor != "" && !anchors(page)[anchor]:

@@ -78,6 +78,7 @@ func TestRules(t *testing.T) {
 		{"public", "tools/tidy/x/x.go", "// Command x is.\npackage main\n", ""},
 		{"version", "CHANGELOG.md", "# Changelog\n\n## 1.2.3\n", ""},
 		{"version", "CHANGELOG.md", "# Changelog\n\n## 1.2.30\n", "does not have the version"},
+		{"links", "docs/x.md", "[x](../use/https://example.com)", "does not exist"},
 		{"lines", "libs/core/x.go", doc + strings.Repeat("\n", maxLines), "503 lines"},
 		{"bytes", "docs/x.png", strings.Repeat("x", maxBytes+1), "262145 bytes"},
 		{"init", "libs/core/x_test.go", doc + "func init() {}", "func init"},
