@@ -28,9 +28,10 @@ import (
 var allKeys = client.All()
 
 // others reports keys that are written by requests which are not recorded: those
-// of leases, of the queues of locks, of the guest, of bursts, of the noisy client, of pipelined writes, and of the feature clients.
+// of leases, of the queues of locks, of the guest, of bursts, of the noisy client, of the check of a slow
+// cluster, of pipelined writes, and of the feature clients.
 func others(key []byte) bool {
-	for _, prefix := range []string{"/lease/", "/locks/", guestKeys, burstKey, noisyKeys, pipelineKeys, features.Prefix} {
+	for _, prefix := range []string{"/lease/", "/locks/", guestKeys, burstKey, noisyKeys, serviceKeys, pipelineKeys, features.Prefix} {
 		if strings.HasPrefix(string(key), prefix) {
 			return true
 		}
