@@ -99,7 +99,7 @@ if selected lint || selected integration; then
 	fi
 	if [ -n "${KVORUM_TEST_NPM_PROJECT:-}" ]; then
 		# The strict compiler has run when the package was built, in this copy of its sources.
-		phase lint "TypeScript: ESLint" "cp tests/conformance/drivers/node.mjs $tmp/clients/typescript && cd $tmp/clients/typescript && npm run lint"
+		phase lint "TypeScript: ESLint" "cp tests/conformance/drivers/*.mjs $tmp/clients/typescript && cd $tmp/clients/typescript && npm run lint"
 	else
 		skip lint "tsc and ESLint: need Node 20 with npm, and its package registry"
 	fi
