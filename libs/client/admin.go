@@ -88,7 +88,7 @@ func (c *Client) StatusAll(ctx context.Context) ([]NodeStatus, error) {
 	var wait sync.WaitGroup
 	for i, m := range members {
 		wait.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, statusPatience)
+			ctx, cancel := context.WithTimeout(ctx, statusPatience+2*c.conn.RoundTrip())
 			defer cancel()
 			list[i].Member = m
 			list[i].Status, list[i].Err = c.StatusOf(ctx, m.GetName())

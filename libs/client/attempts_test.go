@@ -4,34 +4,34 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
 // scripted is a node that answers the first attempt with first, once a repeat has arrived, and
 // all repeats with repeat. A nil reply is never sent.
 type scripted struct {
-	here
 	first, repeat *nats.Msg
 	attempts      atomic.Int64
 	repeated      chan struct{}
 }
 
-func (s *scripted) Answer(ctx context.Context, m *nats.Msg, _ <-chan time.Time) (*nats.Msg, error) {
+func (s *scripted) Answer(_ context.Context, m *nats.Msg, ended <-chan time.Time) (*nats.Msg, error) {
 	timeout, err := time.ParseDuration(m.Header.Get(api.HeaderTimeout))
 	if err != nil {
 		return nil, err
 	}
-	if timeout <= quickAttempt { // a node would give up too early
+	if timeout <= retry.Quick { // a node would give up too early
 		return refusalOf(api.KindBadRequest), nil
 	}
 	reply := s.repeat
@@ -43,10 +43,17 @@ func (s *scripted) Answer(ctx context.Context, m *nats.Msg, _ <-chan time.Time) 
 		close(s.repeated)
 	}
 	if reply == nil {
-		<-ctx.Done()
-		return nil, ctx.Err()
+		<-ended
+		return nil, context.DeadlineExceeded
 	}
 	return reply, nil
+}
+
+// clientOf returns a client whose requests go to a node in this process.
+func clientOf(t *testing.T, node transport.Node) *Client {
+	nc := must.Get(nats.Connect(natstest.Start(t, &server.Options{}).ClientURL()))
+	t.Cleanup(nc.Close)
+	return New(nc, Timeout(time.Minute), func(c *config) { c.Node = node })
 }
 
 func refusalOf(kind api.Kind) *nats.Msg {
@@ -71,9 +78,7 @@ func TestAnswerToAnyAttemptCounts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			node := &scripted{first: c.first, repeat: c.repeat, repeated: make(chan struct{})}
-			client := &Client{node: node, timeout: time.Minute, link: &link{ctx: t.Context(), closed: t.Context()}}
-			client.writes = newLane(client, api.SubjectBatchLeader)
-			reply, err := client.do(t.Context(), request{subject: api.SubjectTxn, write: true})
+			reply, _, err := clientOf(t, node).Send(t.Context(), &nats.Msg{Subject: api.SubjectPut + "k"})
 			got := string(api.KindOf(err))
 			if err == nil {
 				got = string(reply.Data)
@@ -133,25 +138,5 @@ func TestClosingTheConnectionLeavesAWriteUnknown(t *testing.T) {
 			t.Fatalf("a write that a node has received ends with: %v", err)
 		}
 		must.OK(t, received.Unsubscribe())
-	}
-}
-
-func TestNoAttemptStartsTooLateForItsRefusal(t *testing.T) {
-	for _, c := range []struct {
-		spent, left time.Duration
-		skipped     bool
-	}{
-		{2800 * time.Millisecond, 200 * time.Millisecond, true},
-		{4 * time.Second, time.Second, false},
-		{time.Millisecond, 100 * time.Millisecond, false},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), c.left)
-			defer cancel()
-			(&attempts{ctx: ctx}).skipLast(time.Now().Add(-c.spent))
-			if skipped := ctx.Err() != nil; skipped != c.skipped {
-				t.Errorf("%v spent and %v left: skipped is %t", c.spent, c.left, skipped)
-			}
-		})
 	}
 }

@@ -41,7 +41,7 @@ func (c *Client) BackupSaved(ctx context.Context) error {
 // backup asks for one page after the other.
 func (c *Client) backup(ctx context.Context, ask *kvpb.BackupRequest, pages chan<- []byte) error {
 	for {
-		m, _, err := c.Ask(ctx, api.SubjectBackup, ask)
+		m, err := c.askPage(ctx, api.SubjectBackup, ask, 0)
 		if err != nil {
 			return err
 		}

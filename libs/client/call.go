@@ -2,14 +2,16 @@ package client
 
 import (
 	"context"
-	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nuid"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/protocol/ops"
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
 // Call sends a message of the contract to one of its subjects, as protobuf, with
@@ -54,7 +56,7 @@ func (c *Client) Ask(ctx context.Context, subject string, req proto.Message) (*n
 // headers, which it may change.
 func (c *Client) Send(ctx context.Context, m *nats.Msg) (*nats.Msg, Answerer, error) {
 	op := ops.Find(m.Subject)
-	reply, err := c.do(ctx, request{subject: m.Subject, header: m.Header, body: m.Data, write: op.Has(ops.Write), noNote: !kvpb.TakesNote(op.Request), once: op.Has(ops.Once)})
+	reply, err := c.do(ctx, transport.Request{Subject: m.Subject, Header: m.Header, Body: m.Data, Write: op.Has(ops.Write), Once: op.Has(ops.Once)}, kvpb.TakesNote(op.Request))
 	if err != nil {
 		return nil, Answerer{}, err
 	}
@@ -81,60 +83,68 @@ func (c *Client) call(ctx context.Context, subject, msgID string, req, resp prot
 	if err != nil {
 		return nil, err
 	}
-	if err := proto.Unmarshal(reply.Data, resp); err != nil {
-		return nil, api.Errorf(api.KindInternal, "%s: the reply is not a %T: %v", subject, resp, err)
-	}
-	return reply.Header, nil
+	return reply.Header, decode(subject, reply, resp)
 }
 
 func (c *Client) ask(ctx context.Context, subject, msgID string, req proto.Message) (*nats.Msg, error) {
-	body, err := proto.Marshal(req)
+	r, err := encode(subject, req)
 	if err != nil {
-		return nil, api.Errorf(api.KindBadRequest, "%s: %v", subject, err)
+		return nil, err
 	}
-	r := request{subject: subject, body: body, write: writes(req), noNote: !kvpb.TakesNote(req), slow: slow(req), wait: waits(req), once: ops.Of(req).Has(ops.Once)}
-	r.values = writesAndReturnsValues(req)
-	r.header = nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
 	if msgID != "" {
-		r.header.Set(api.HeaderMsgID, msgID)
+		r.Header.Set(api.HeaderMsgID, msgID)
 	}
-	return c.do(ctx, r)
+	return c.do(ctx, r, kvpb.TakesNote(req))
 }
 
-// writes tells whether a request may change the store.
-func writes(req proto.Message) bool {
-	if txn, ok := req.(*kvpb.TxnRequest); ok {
-		return anyWrites(txn.GetSuccess()) || anyWrites(txn.GetFailure())
-	}
-	return ops.Of(req).Has(ops.Write)
-}
-
-func anyWrites(ops []*kvpb.RequestOp) bool {
-	for _, op := range ops {
-		switch op := op.GetRequest().(type) {
-		case *kvpb.RequestOp_Put, *kvpb.RequestOp_DeleteRange:
-			return true
-		case *kvpb.RequestOp_Txn:
-			if writes(op.Txn) {
-				return true
-			}
+// do sends a request with what its context adds. A write gets a message id if it has none.
+func (c *Client) do(ctx context.Context, r transport.Request, takesNote bool) (*nats.Msg, error) {
+	addContext(ctx, &r)
+	if r.Write && takesNote {
+		if err := addNote(ctx, r.Header); err != nil {
+			return nil, err
 		}
 	}
-	return false
+	if r.Write && len(r.Header[api.HeaderMsgID]) == 0 {
+		r.Header[api.HeaderMsgID] = []string{nuid.Next()}
+	}
+	return c.conn.Do(ctx, r)
 }
 
-// waits is how long the server may keep a request before it answers.
-func waits(req proto.Message) time.Duration {
-	if req, ok := req.(interface{ GetWaitMillis() int64 }); ok {
-		return millis(req.GetWaitMillis())
-	}
-	return 0
+// page is Call for one page of a long read, whose size adapts to the connection.
+func (c *Client) page(ctx context.Context, subject string, req, resp proto.Message) error {
+	_, err := c.tryPage(ctx, subject, req, resp, 0)
+	return err
 }
 
-// slow tells whether a request's answer may take long.
-func slow(req proto.Message) bool {
-	if req, ok := req.(*kvpb.RangeRequest); ok {
-		return len(req.GetRangeEnd()) > 0
+// tryPage is page with a limit on the attempts: see transport.Request. uid is that of the store
+// that answered or refused.
+func (c *Client) tryPage(ctx context.Context, subject string, req, resp proto.Message, attempts int) (uid string, err error) {
+	reply, err := c.askPage(ctx, subject, req, attempts)
+	if reply == nil {
+		return "", err
 	}
-	return !ops.Of(req).Has(ops.Quick)
+	if err == nil {
+		err = decode(subject, reply, resp)
+	}
+	return uidOf(reply.Header), err
+}
+
+func (c *Client) askPage(ctx context.Context, subject string, req proto.Message, attempts int) (*nats.Msg, error) {
+	r, err := encode(subject, req)
+	if err != nil {
+		return nil, err
+	}
+	r.Attempts = attempts
+	addContext(ctx, &r)
+	return c.conn.Page(ctx, r)
+}
+
+// RequestMsgWithContext sends a message once and waits for its answer, as nats.Conn does,
+// but under the client's SubjectPrefix.
+func (c *Client) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
+	if poll, ok := retry.PollOf(ctx); ok { // from package feed
+		return c.conn.Poll(ctx, m, poll)
+	}
+	return c.conn.RequestMsg(ctx, m)
 }

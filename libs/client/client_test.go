@@ -5,6 +5,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -12,16 +13,16 @@ import (
 func TestBackoffGrowsToItsLimit(t *testing.T) {
 	b := newBackoff()
 	for i := range 20 {
-		grown := min(firstPause<<i, busyPause)
+		grown := min(retry.FirstPause<<i, retry.BusyPause)
 		if grown <= 0 {
-			grown = busyPause
+			grown = retry.BusyPause
 		}
-		limit := min(grown, noLeaderPause)
-		if d := b.duration(noLeaderPause); d < limit/2 || d > limit {
+		limit := min(grown, retry.NoLeaderPause)
+		if d := b.duration(retry.NoLeaderPause); d < limit/2 || d > limit {
 			t.Fatalf("pause %d: %v, want %v to %v", i, d, limit/2, limit)
 		}
 	}
-	if d := b.duration(busyPause); d < busyPause/2 || d > busyPause {
+	if d := b.duration(retry.BusyPause); d < retry.BusyPause/2 || d > retry.BusyPause {
 		t.Fatalf("%v", d)
 	}
 }
@@ -72,32 +73,6 @@ func TestWrites(t *testing.T) {
 	} {
 		if got := writes(c.txn); got != c.want {
 			t.Errorf("%s: %v", name, got)
-		}
-	}
-}
-
-// TestSettle: the end of the connection does not make an earlier attempt of a
-// write certain; an answer does.
-func TestSettle(t *testing.T) {
-	w := request{subject: "kv.put.a", write: true}
-	for _, c := range []struct {
-		r       request
-		kind    api.Kind
-		unknown bool
-		want    api.Kind
-	}{
-		{w, api.KindUnavailable, true, api.KindTimeout},
-		{w, api.KindUnavailable, false, api.KindUnavailable},
-		{w, api.KindCompareFailed, true, api.KindCompareFailed},
-		{w, api.KindUnauthenticated, true, api.KindUnauthenticated},
-		{request{write: true, header: nats.Header{api.HeaderToken: {"t"}}}, api.KindUnauthenticated, true, api.KindTimeout},
-		{w, api.KindLoginFailed, true, api.KindTimeout},
-		{w, api.KindUnknownOperation, true, api.KindTimeout},
-		{w, api.KindPermissionDenied, true, api.KindPermissionDenied},
-		{request{}, api.KindUnavailable, true, api.KindUnavailable},
-	} {
-		if got := settle(c.r, &api.Error{Kind: c.kind}, c.unknown).Kind; got != c.want {
-			t.Errorf("%s, unknown %v: %s, want %s", c.kind, c.unknown, got, c.want)
 		}
 	}
 }

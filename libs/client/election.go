@@ -50,7 +50,7 @@ func (c *Client) next(ctx context.Context, name string, revision int64) (Leader,
 		switch {
 		case err == nil && l.Revision != revision:
 			return l, nil
-		case err != nil && (!api.KindOf(err).Retryable() || ctx.Err() != nil || c.link.over()):
+		case err != nil && (!api.KindOf(err).Retryable() || ctx.Err() != nil || c.conn.Over()):
 			return Leader{}, err
 		}
 	}

@@ -5,8 +5,10 @@ import (
 	"iter"
 
 	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
 // HistoryOption says what History gives.
@@ -62,15 +64,15 @@ func (c *Client) currentRevision(ctx context.Context, s Span) (int64, error) {
 // historyPage waits for a page that advances or reaches a revision: the fan-out follows
 // the store a little later.
 func (c *Client) historyPage(ctx context.Context, s Span, since api.Position, revision int64, opts []HistoryOption) (*kvpb.HistoryResponse, error) {
-	ctx, cancel := withDeadline(ctx, c.timeout)
+	ctx, cancel := c.conn.Bound(ctx)
 	defer cancel()
 	for pause := newBackoff(); ; {
 		page, err := c.history(ctx, s, &since, opts)
 		if err != nil || reaches(page, revision) || position.From(page.GetThrough()).After(since) {
 			return page, err
 		}
-		if !pause.sleep(ctx, busyPause) {
-			return nil, withCause(api.Errorf(api.KindTimeout, "the watch fan-out is at %v and has not caught up with revision %d: try again", since, revision), ctx)
+		if !pause.sleep(ctx, retry.BusyPause) {
+			return nil, transport.WithCause(api.Errorf(api.KindTimeout, "the watch fan-out is at %v and has not caught up with revision %d: try again", since, revision), ctx)
 		}
 	}
 }
@@ -94,7 +96,7 @@ func (c *Client) history(ctx context.Context, s Span, since *api.Position, opts 
 		req.Since = position.Wire(*since)
 	}
 	var resp kvpb.HistoryResponse
-	if err := c.Call(ctx, api.SubjectHistory, req, &resp); err != nil {
+	if err := c.page(ctx, api.SubjectHistory, req, &resp); err != nil {
 		return nil, err
 	}
 	return &resp, nil

@@ -4,7 +4,9 @@ import (
 	"context"
 	"sync"
 
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
 // hold is a name that a session holds.
@@ -33,7 +35,7 @@ func (h *hold) guard() {
 			h.place.gone(lost)
 			return
 		}
-		if err != nil && !pause.sleep(h.ctx, busyPause) {
+		if err != nil && !pause.sleep(h.ctx, retry.BusyPause) {
 			return
 		}
 	}
@@ -83,13 +85,13 @@ func (h *hold) giveUp(ctx context.Context) error {
 	}
 	h.cancel(errGivenUp)
 	h.place.leave()
-	ctx, cancel := withDeadline(ctx, h.place.s.client.timeout)
+	ctx, cancel := h.place.s.client.conn.Bound(ctx)
 	defer cancel()
 	select {
 	case <-h.place.left:
 		return h.place.err
 	case <-ctx.Done():
-		return withCause(api.Errorf(api.KindTimeout, "no answer yet: the session keeps trying to release %q", h.place.name), ctx)
+		return transport.WithCause(api.Errorf(api.KindTimeout, "no answer yet: the session keeps trying to release %q", h.place.name), ctx)
 	}
 }
 

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -21,7 +22,7 @@ import (
 func (c *Client) RunWhileLeader(ctx context.Context, name string, value []byte, fn func(ctx context.Context, fence int64) error, opts ...SessionOption) error {
 	for pause := newBackoff(); ; {
 		again, err := c.leadOnce(ctx, name, value, fn, opts)
-		if !again || ctx.Err() != nil || !pause.sleep(ctx, busyPause) {
+		if !again || ctx.Err() != nil || !pause.sleep(ctx, retry.BusyPause) {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
 )
 
@@ -31,9 +33,9 @@ const (
 // network and is decoded once. Everything comes through one channel, which keeps
 // the order in which the publisher sent.
 type listener struct {
-	link     *link
+	conn     *transport.Conn
 	nc       *nats.Conn
-	prefix   subjectPrefix
+	prefix   transport.Prefix
 	messages chan *nats.Msg
 	running  context.Context // ends when nobody listens
 	stop     context.CancelFunc
@@ -82,12 +84,12 @@ func (c *Client) listen(w *Watcher) error {
 	defer c.listening.Unlock()
 	l := c.listener
 	if l == nil {
-		l = &listener{link: c.link, nc: c.nc, prefix: c.prefix, messages: make(chan *nats.Msg, watchMessages),
+		l = &listener{conn: c.conn, nc: c.nc, prefix: c.prefix, messages: make(chan *nats.Msg, watchMessages),
 			topics: make(map[string]*topic), subs: make(map[*nats.Subscription]*topic), began: time.Now()}
 		l.scheduler.ask, l.scheduler.delayed = (&catchUp{c: c, l: l}).ask, map[time.Duration]*delayed{}
 		l.reconnecting = func(link context.Context) { c.shedWatches(l, link) }
 		c.hear.Do(c.hearRefusals)
-		link := l.link.current()
+		link := l.conn.Current()
 		if err := l.subscribe(api.SubjectProgress, &l.progress); err != nil {
 			return err
 		}
@@ -122,10 +124,10 @@ func (c *Client) rest() {
 }
 
 func (l *listener) subscribe(subject string, to **nats.Subscription) (err error) {
-	if l.prefix.err != nil {
-		return l.prefix.err
+	if l.prefix.Err != nil {
+		return l.prefix.Err
 	}
-	subject = l.prefix.add(subject)
+	subject = l.prefix.Text + subject
 	if *to, err = l.nc.ChanSubscribe(subject, l.messages); err != nil {
 		return api.Errorf(api.KindUnavailable, "cannot subscribe to %s: %v", subject, err)
 	}
@@ -199,13 +201,13 @@ func (l *listener) run(link context.Context) {
 		select {
 		case <-l.running.Done():
 			return
-		case <-l.link.closed.Done():
+		case <-l.conn.Closed():
 			for _, w := range l.all() {
 				w.end(errConnectionClosed)
 			}
 			return
 		case <-link.Done():
-			link = l.link.current()
+			link = l.conn.Current()
 			go l.reconnecting(link)
 			for _, w := range l.all() {
 				w.step((*watchstate.State).Interrupted)
@@ -238,7 +240,7 @@ func (l *listener) receive(m *nats.Msg) {
 	case t == nil: // nobody listens any more
 	case m.Sub == t.events:
 		t.hears()
-		e, err := watchstate.ParseLive(l.prefix.strip(m.Subject), m.Header, m.Data, t.depth)
+		e, err := watchstate.ParseLive(strings.TrimPrefix(m.Subject, l.prefix.Text), m.Header, m.Data, t.depth)
 		give(t, uidOf(m.Header), err, func(s *watchstate.State) { s.Live(e) })
 	default:
 		end, err := watchstate.ParseTail(m.Header)

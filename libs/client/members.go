@@ -6,8 +6,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
 // Member is a member of the cluster. To say which one is meant, its Name is enough:
@@ -68,8 +70,11 @@ func (c *Client) UpdateMember(ctx context.Context, m *Member) (*kvpb.MembersResp
 // changeMembers requests a change. Without a reply, made checks in the member list whether it took effect: a
 // repeated request would fail because of the first.
 func (c *Client) changeMembers(ctx context.Context, subject string, req proto.Message, made func([]*Member) bool) (*kvpb.MembersResponse, error) {
-	ctx, cancel := withDeadline(ctx, c.timeout)
-	defer cancel()
+	if _, bounded := ctx.Deadline(); !bounded {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.timeout)
+		defer cancel()
+	}
 	unanswered := false
 	for pause := newBackoff(); ; {
 		var resp kvpb.MembersResponse
@@ -90,8 +95,8 @@ func (c *Client) changeMembers(ctx context.Context, subject string, req proto.Me
 			return now, nil
 		case !silent:
 			return nil, err
-		case failed != nil || !pause.sleep(ctx, busyPause):
-			return nil, withCause(api.Errorf(api.KindTimeout,
+		case failed != nil || !pause.sleep(ctx, retry.BusyPause):
+			return nil, transport.WithCause(api.Errorf(api.KindTimeout,
 				"it may have taken effect: check the member list before retrying: %v", err), ctx)
 		}
 	}

@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -21,14 +23,11 @@ func WithNote(ctx context.Context, note string) context.Context {
 }
 
 // addNote adds the context's note to a request that takes one.
-func addNote(ctx context.Context, r *request) error {
-	if !r.write || r.noNote {
-		return nil
-	}
+func addNote(ctx context.Context, header nats.Header) error {
 	note, _ := ctx.Value(noteKey{}).(string)
 	if note == "" {
 		return nil
 	}
-	r.header[api.HeaderNote] = []string{api.EscapeText(note)}
+	header[api.HeaderNote] = []string{api.EscapeText(note)}
 	return api.CheckNote(note)
 }

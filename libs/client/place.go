@@ -6,8 +6,10 @@ import (
 
 	"github.com/nats-io/nuid"
 
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
 // A request for a name waits as long as the lease would live without renewal,
@@ -59,7 +61,7 @@ func (s *Session) reserve(ctx context.Context, name string, value []byte) (*plac
 		case <-old.left:
 		case <-s.Done():
 		case <-ctx.Done():
-			return nil, withCause(api.Errorf(api.KindTimeout, "the session is still leaving the queue for %q", name), ctx)
+			return nil, transport.WithCause(api.Errorf(api.KindTimeout, "the session is still leaving the queue for %q", name), ctx)
 		}
 	}
 }
@@ -94,7 +96,7 @@ func (s *Session) enter(ctx context.Context, name string, value []byte) (*hold, 
 		} else {
 			p.leave()
 			if kind == api.KindTimeout && ctx.Err() != nil {
-				err = withCause(api.Errorf(kind, "timed out waiting for %q: another session may hold it", name), ctx)
+				err = transport.WithCause(api.Errorf(kind, "timed out waiting for %q: another session may hold it", name), ctx)
 			}
 		}
 		return nil, err
@@ -119,7 +121,7 @@ func (p *place) await(ctx context.Context) error {
 		case kind == api.KindLeaseNotFound:
 			p.s.cancel(err)
 			return err
-		case kind.Retryable() && ctx.Err() == nil && !p.s.client.link.over():
+		case kind.Retryable() && ctx.Err() == nil && !p.s.client.conn.Over():
 		default:
 			return err
 		}
@@ -192,7 +194,7 @@ func (p *place) resign(ctx context.Context) error {
 		if !kind.Retryable() && !kind.Unknown() || err == nil {
 			return err
 		}
-		if !pause.sleep(ctx, busyPause) {
+		if !pause.sleep(ctx, retry.BusyPause) {
 			return context.Cause(ctx)
 		}
 	}

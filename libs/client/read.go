@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/api/subject"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
 // ReadOption says how to read. Those that choose among keys are for Range and
@@ -85,7 +86,7 @@ func (c *Client) Get(ctx context.Context, key string, opts ...ReadOption) (KeyVa
 	if req.MinRevision != 0 {
 		h[api.HeaderMinRevision] = decimal(req.MinRevision)
 	}
-	msg, err := c.do(ctx, request{subject: api.SubjectGet + tokens, header: h})
+	msg, err := c.do(ctx, transport.Request{Subject: api.SubjectGet + tokens, Header: h}, false)
 	if err != nil {
 		return KeyValue{}, err
 	}
@@ -148,7 +149,7 @@ func (c *Client) List(ctx context.Context, s Span, opts ...ReadOption) iter.Seq2
 		}
 		for {
 			var page kvpb.RangeResponse
-			if err := c.Call(ctx, api.SubjectRange, req, &page); err != nil {
+			if err := c.page(ctx, api.SubjectRange, req, &page); err != nil {
 				yield(KeyValue{}, err)
 				return
 			}

@@ -68,15 +68,3 @@ func (o only) Dial(network, address string) (net.Conn, error) {
 	}
 	return net.Dial(network, address)
 }
-
-func TestShownServers(t *testing.T) {
-	for urls, want := range map[string]string{
-		"u:p@a:1,b:2":                 "nats://a:1,nats://b:2",
-		"tls://u:p@a:1,tls://u:p@b:2": "tls://a:1,tls://b:2",
-		"ws://a:1/nats?token=secret":  "ws://a:1",
-	} {
-		if got, err := parseServers(urls); got.shown != want || err != nil {
-			t.Errorf("%s: %q, %v, want %q", urls, got.shown, err, want)
-		}
-	}
-}

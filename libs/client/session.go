@@ -5,12 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/nats-io/nats.go"
-	"google.golang.org/protobuf/proto"
-
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
 // DefaultSessionTTL is the time to live of a session's lease where none is
@@ -44,14 +42,15 @@ var errSessionClosed = api.Errorf(api.KindUnavailable, "the session was closed")
 // its whole machine perhaps, between looking at the clock and writing: for that
 // compare the fence, with LockHeld.
 //
-// A lost session stays lost: make a new one. It has two goroutines, and one for each late renewal and
+// A lost session stays lost: make a new one. It has two goroutines, and one for each renewal and
 // each name that it holds or leaves, which all end with it; a session ends with
 // Close, with its Client, or when it is lost.
 type Session struct {
 	lease  int64
 	ttl    time.Duration
 	client *Client
-	renew  func(ctx context.Context, patience time.Duration) error // one attempt
+	renew  func(ctx context.Context) error
+	closed <-chan struct{} // with the client
 	clock  func() time.Duration
 
 	ctx    context.Context // ends with the session; its cause says why
@@ -80,7 +79,7 @@ func (c *Client) NewSession(ctx context.Context, opts ...SessionOption) (*Sessio
 	for _, o := range opts {
 		o(&cfg)
 	}
-	ctx, cancel := withDeadline(ctx, c.timeout)
+	ctx, cancel := c.conn.Bound(ctx)
 	defer cancel()
 	for {
 		sent := uptime()
@@ -89,9 +88,8 @@ func (c *Client) NewSession(ctx context.Context, opts ...SessionOption) (*Sessio
 			return nil, err
 		}
 		s := newSession(c, lease, uptime, sent)
-		s.renew = func(ctx context.Context, patience time.Duration) error {
-			return c.renewOnce(ctx, lease.ID, patience)
-		}
+		s.closed = c.conn.Closed()
+		s.renew = func(ctx context.Context) error { return c.renew(ctx, lease.ID) }
 		// The grant counts from its first attempt, which may be long ago.
 		if s.Err() == nil {
 			s.tasks.Go(s.run)
@@ -99,7 +97,7 @@ func (c *Client) NewSession(ctx context.Context, opts ...SessionOption) (*Sessio
 			return s, nil
 		}
 		if ctx.Err() != nil {
-			return nil, withCause(api.Errorf(api.KindTimeout, "the lease was granted too late to be kept alive"), ctx)
+			return nil, transport.WithCause(api.Errorf(api.KindTimeout, "the lease was granted too late to be kept alive"), ctx)
 		}
 	}
 }
@@ -110,20 +108,14 @@ func newSession(c *Client, l Lease, clock func() time.Duration, sent time.Durati
 	return s
 }
 
-// renewOnce is one attempt to renew a lease; ErrLeaseNotFound if it is over.
-func (c *Client) renewOnce(ctx context.Context, id int64, patience time.Duration) error {
-	body, err := proto.Marshal(&kvpb.LeaseKeepAliveRequest{Ids: []int64{id}})
-	if err != nil {
+// renew renews a lease; ErrLeaseNotFound if it is over.
+func (c *Client) renew(ctx context.Context, id int64) error {
+	var resp kvpb.LeaseKeepAliveResponse
+	if err := c.Call(ctx, api.SubjectLeaseKeepAlive, &kvpb.LeaseKeepAliveRequest{Ids: []int64{id}}, &resp); err != nil {
 		return err
 	}
-	header := nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
-	reply, failed := c.attempt(ctx, request{subject: api.SubjectLeaseKeepAlive, header: header, body: body}, patience)
-	if failed != nil {
-		return failed.err
-	}
-	var resp kvpb.LeaseKeepAliveResponse
-	if err := proto.Unmarshal(reply.Data, &resp); err != nil || len(resp.GetLeases()) != 1 {
-		return api.Errorf(api.KindInternal, "the keep-alive reply does not contain exactly one lease: %v", err)
+	if len(resp.GetLeases()) != 1 {
+		return api.Errorf(api.KindInternal, "the keep-alive reply does not contain exactly one lease")
 	}
 	return leaseError(resp.GetLeases()[0])
 }
@@ -197,39 +189,34 @@ func (s *Session) task(f func()) bool {
 	return true
 }
 
-// run renews the lease until the session is over.
+// run starts renewals until the session is over. It does not wait for their answers: on a slow
+// cluster they overlap, and a late one still saves the session.
 func (s *Session) run() {
-	longest := min(slowAttempt, s.ttl/renewAfter)
-	next := s.clock() + s.Left() + s.ttl/renewAfter - s.ttl
-	patience, pause := min(quickAttempt, longest), newBackoff()
-	for s.sleep(next) {
+	period := s.ttl / renewAfter
+	for next := s.clock() + s.Left() + period - s.ttl; s.sleep(next); {
+		next = s.clock() + period
+		due := next
+		s.task(func() { s.renewBefore(due) })
+	}
+}
+
+// renewBefore renews the lease once. After an error it starts over, until the next renewal is due.
+func (s *Session) renewBefore(next time.Duration) {
+	for pause := newBackoff(); ; {
 		sent := s.clock()
-		ctx, cancel := context.WithTimeout(s.ctx, s.Left())
-		err := s.renew(ctx, patience)
+		ctx, cancel := context.WithTimeout(s.ctx, s.ttl)
+		err := s.renew(ctx)
 		cancel()
 		switch {
 		case err == nil:
 			s.renewed(sent)
-			next = sent + s.ttl/renewAfter
-			patience, pause = min(quickAttempt, longest), newBackoff()
+			return
 		case api.KindOf(err) == api.KindLeaseNotFound:
 			s.cancel(err)
-		default:
-			if api.KindOf(err) == api.KindTimeout {
-				s.task(s.renewPatiently)
-			}
-			next = s.clock() + pause.duration(min(busyPause, s.ttl/10))
-			patience = min(2*patience, longest)
+			return
+		case !pause.sleep(s.ctx, s.ttl/10) || s.clock() >= next:
+			return
 		}
-	}
-}
-
-// renewPatiently is one renewal beside those of run, which give up early to find another server.
-// On a congested cluster none of them is answered in time, and a late answer still saves the session.
-func (s *Session) renewPatiently() {
-	sent := s.clock()
-	if s.Err() == nil && s.renew(s.ctx, min(s.ttl, DefaultSessionTTL)) == nil {
-		s.renewed(sent)
 	}
 }
 
@@ -242,7 +229,7 @@ func (s *Session) sleep(until time.Duration) bool {
 		}
 		select {
 		case <-s.ctx.Done():
-		case <-s.client.link.closed.Done():
+		case <-s.closed:
 			s.cancel(api.Errorf(api.KindUnavailable, "the client or its NATS connection was closed"))
 		case <-time.After(min(pause, glance)):
 		}

@@ -3,12 +3,14 @@ package client
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -20,18 +22,13 @@ var errSilence = api.Errorf(api.KindTimeout, "no answer")
 // with the time since the session began.
 func inSession(t *testing.T, renew func(at time.Duration) error, test func(s *Session, began time.Time)) {
 	synctest.Test(t, func(t *testing.T) {
-		closed, end := context.WithCancel(context.Background())
-		defer end()
 		began := time.Now()
-		s := newSession(&Client{link: &link{closed: closed}}, Lease{ID: 1, TTL: ttl}, func() time.Duration { return time.Since(began) }, 0)
-		s.renew = func(ctx context.Context, patience time.Duration) error {
+		s := newSession(nil, Lease{ID: 1, TTL: ttl}, func() time.Duration { return time.Since(began) }, 0)
+		s.renew = func(ctx context.Context) error {
 			at := time.Since(began)
 			err := renew(at)
 			if err == error(errSilence) {
-				select { // as an attempt does
-				case <-ctx.Done():
-				case <-time.After(patience):
-				}
+				wait.Sleep(ctx, retry.Quick)
 			}
 			return err
 		}
@@ -44,13 +41,18 @@ func inSession(t *testing.T, renew func(at time.Duration) error, test func(s *Se
 }
 
 func TestSessionStaysAlive(t *testing.T) {
+	var mu sync.Mutex
 	var times []time.Duration
 	renew := func(at time.Duration) error {
+		mu.Lock()
+		defer mu.Unlock()
 		times = append(times, at)
 		return nil
 	}
 	inSession(t, renew, func(s *Session, _ time.Time) {
 		time.Sleep(10*ttl + time.Second)
+		mu.Lock()
+		defer mu.Unlock()
 		if s.Err() != nil || len(times) != 30 || times[0] != ttl/3 || times[29] != 10*ttl {
 			t.Fatalf("%v, renewed at %v", s.Err(), times)
 		}
@@ -106,12 +108,10 @@ func TestSessionCountsSuspendedTime(t *testing.T) {
 		lost   bool
 	}{{ttl - 2*glance, false}, {ttl, true}, {time.Hour, true}} {
 		synctest.Test(t, func(t *testing.T) {
-			closed, end := context.WithCancel(context.Background())
-			defer end()
 			began, asleep := time.Now(), atomic.Int64{}
 			clock := func() time.Duration { return time.Since(began) + time.Duration(asleep.Load()) }
-			s := newSession(&Client{link: &link{closed: closed}}, Lease{ID: 1, TTL: ttl}, clock, 0)
-			s.renew = func(context.Context, time.Duration) error {
+			s := newSession(nil, Lease{ID: 1, TTL: ttl}, clock, 0)
+			s.renew = func(context.Context) error {
 				if c.lost {
 					<-s.Done()
 				}
@@ -164,14 +164,14 @@ func TestSessionRidesOutAnElection(t *testing.T) {
 	})
 }
 
-// TestSessionSurvivesSlowAnswers: every answer takes longer than an ordinary attempt waits.
+// TestSessionSurvivesSlowAnswers: every answer takes longer than the time between two renewals.
 func TestSessionSurvivesSlowAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const answerTime = ttl / 2
 		began := time.Now()
-		s := newSession(&Client{link: &link{closed: t.Context()}}, Lease{ID: 1, TTL: ttl}, func() time.Duration { return time.Since(began) }, 0)
-		s.renew = func(ctx context.Context, patience time.Duration) error {
-			if !wait.Sleep(ctx, min(patience, answerTime)) || patience < answerTime {
+		s := newSession(nil, Lease{ID: 1, TTL: ttl}, func() time.Duration { return time.Since(began) }, 0)
+		s.renew = func(ctx context.Context) error {
+			if !wait.Sleep(ctx, answerTime) {
 				return errSilence
 			}
 			return nil
@@ -189,7 +189,8 @@ func TestSessionSurvivesSlowAnswers(t *testing.T) {
 func TestSessionEndsWithItsClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		closed, end := context.WithCancel(context.Background())
-		s := newSession(&Client{link: &link{closed: closed}}, Lease{TTL: ttl}, func() time.Duration { return 0 }, 0)
+		s := newSession(nil, Lease{TTL: ttl}, func() time.Duration { return 0 }, 0)
+		s.closed = closed.Done()
 		s.tasks.Go(s.run)
 		end()
 		s.tasks.Wait()

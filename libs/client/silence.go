@@ -37,7 +37,7 @@ func (s *silence) watch(l *listener) {
 		select {
 		case <-l.running.Done():
 			return
-		case <-l.link.closed.Done():
+		case <-l.conn.Closed():
 			return
 		case <-check.C:
 		}

@@ -27,7 +27,7 @@ func (c *Client) Snapshot(ctx context.Context, s Span) (*Snapshot, error) {
 	ctx, snap := OneStore(ctx), &Snapshot{}
 	for req := rangeRequest(s, nil); ; {
 		var page kvpb.RangeResponse
-		if err := c.Call(ctx, api.SubjectRange, req, &page); err != nil {
+		if err := c.page(ctx, api.SubjectRange, req, &page); err != nil {
 			return nil, err
 		}
 		if req.Revision == 0 {

@@ -26,7 +26,7 @@ func (c *Client) orTooOld(ctx context.Context, err error, what string) error {
 	if k := api.KindOf(err); !noLeader && k != api.KindBadRequest && k != api.KindUnknownOperation {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), versionTimeout) // retries may have used up ctx
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), versionTimeout+2*c.conn.RoundTrip()) // retries may have used up ctx
 	defer cancel()
 	if s, failed := c.Status(ctx); failed != nil || s.Leader == "" || s.ClusterVersion >= sharingVersion {
 		return err

@@ -14,7 +14,6 @@ import (
 
 // refusing is a node that answers only for its status.
 type refusing struct {
-	here
 	status *kvpb.StatusResponse
 }
 
@@ -29,16 +28,12 @@ func (n *refusing) Answer(_ context.Context, m *nats.Msg, _ <-chan time.Time) (*
 
 func TestRefusalsOfOlderNodesAreUnavailable(t *testing.T) {
 	for version, want := range map[uint64]api.Kind{sharingVersion - 1: api.KindUnavailable, sharingVersion: api.KindBadRequest} {
-		c := &Client{
-			node: &refusing{status: &kvpb.StatusResponse{Leader: "a", ClusterVersion: version}}, timeout: time.Minute,
-			link: &link{ctx: t.Context(), closed: t.Context()},
-		}
-		c.reads, c.writes = newLane(c, api.SubjectBatch), newLane(c, api.SubjectBatchLeader)
+		c := clientOf(t, &refusing{status: &kvpb.StatusResponse{Leader: "a", ClusterVersion: version}})
 		_, limit := c.ChangeUsers(t.Context(), SetLimits("app", nil))
 		_, set := c.SetQuota(t.Context(), "a", QuotaAmounts{Keys: 1})
 		_, list := c.Quotas(t.Context())
 		_, clients := c.Clients(t.Context(), nil)
-		silent := expired(request{write: true}, api.Errorf(api.KindNoLeader, "no leader"), true)
+		silent := api.Errorf(api.KindTimeout, "no answer (last known cause: %v)", api.Errorf(api.KindNoLeader, "no leader"))
 		if err := c.orTooOld(t.Context(), silent, "a quota"); (api.KindOf(err) == api.KindUnavailable) != (version < sharingVersion) {
 			t.Errorf("version %d: %v", version, err)
 		}

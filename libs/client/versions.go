@@ -138,14 +138,14 @@ func (c *Client) rangeAt(ctx context.Context, req *kvpb.RangeAtRequest) (*kvpb.R
 	var compacted error
 	if req.TimeNanos == 0 {
 		var page kvpb.RangeResponse
-		err := c.Call(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: req.Key, RangeEnd: req.RangeEnd, Revision: req.Revision, Limit: req.Limit, KeysOnly: req.KeysOnly}, &page)
+		err := c.page(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: req.Key, RangeEnd: req.RangeEnd, Revision: req.Revision, Limit: req.Limit, KeysOnly: req.KeysOnly}, &page)
 		if !errors.Is(err, ErrCompacted) {
 			return &kvpb.RangeAtResponse{AtRevision: cmp.Or(req.Revision, page.Revision), Kvs: page.Kvs, More: page.More}, err
 		}
 		compacted = err
 	}
 	var page kvpb.RangeAtResponse
-	err := c.Call(ctx, api.SubjectRangeAt, req, &page)
+	err := c.page(ctx, api.SubjectRangeAt, req, &page)
 	if compacted != nil && api.KindOf(err) == api.KindUnknownOperation {
 		err = compacted
 	}

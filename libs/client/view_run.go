@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
 const (
@@ -27,7 +29,7 @@ func (v *View) run(ctx context.Context) error {
 		switch kind := api.KindOf(err); {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case v.c.link.over():
+		case v.c.conn.Over():
 			return errConnectionClosed
 		case err == errViewStale, kind == api.KindCompacted, kind == api.KindFutureRevision:
 		case kind.Retryable():
@@ -36,7 +38,7 @@ func (v *View) run(ctx context.Context) error {
 		default:
 			return err
 		}
-		pause.sleep(ctx, busyPause)
+		pause.sleep(ctx, retry.BusyPause)
 		if err = v.read(ctx); err == nil {
 			err = v.follow(ctx)
 		}
@@ -90,7 +92,7 @@ func (v *View) probe(ctx context.Context) error {
 	var newest int64
 	var differed *Snapshot // from the store's count, at the last probe
 	for tick := 1; ; tick++ {
-		if !wait.Sleep(ctx, jittered(viewTick)) {
+		if !wait.Sleep(ctx, transport.Jittered(viewTick)) {
 			return ctx.Err()
 		}
 		if v.reconnected() {

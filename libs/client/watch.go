@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"sync"
-	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
@@ -122,15 +121,16 @@ func (c *Client) Watch(ctx context.Context, s Span, opts ...WatchOption) (*Watch
 		return nil, err
 	}
 	context.AfterFunc(w.ctx, func() { w.end(context.Cause(w.ctx)) })
-	began := time.Now()
+	joining, cancel := c.conn.Bound(context.Background())
+	defer cancel()
 	w.step(func(*watchstate.State) {}) // asks, if it knows where it begins
 	switch {
-	case c.link.over():
+	case c.conn.Over():
 		w.end(errConnectionClosed)
 	case w.fromNow:
 		w.beginNow()
 	}
-	return w, w.awaitJoin(c.timeout - time.Since(began))
+	return w, w.awaitJoin(joining)
 }
 
 // beginNow reads the revision after which a watch from now on begins.
@@ -162,19 +162,17 @@ func (w *Watcher) beginNow() {
 }
 
 // awaitJoin waits for the first answer, and gives up as any call does.
-func (w *Watcher) awaitJoin(timeout time.Duration) error {
+func (w *Watcher) awaitJoin(joining context.Context) error {
 	select {
 	case <-w.joined:
 		return nil
 	default:
 	}
-	patience := time.NewTimer(timeout)
-	defer patience.Stop()
 	select {
 	case <-w.joined:
 		return nil
 	case <-w.done:
-	case <-patience.C:
+	case <-joining.Done():
 		w.Close()
 	}
 	w.mu.Lock()

@@ -6,21 +6,20 @@ import (
 	"sync"
 	"time"
 
-	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
 )
 
 const (
 	// historyRequestsMax bounds the kv.history requests that a client's watches have in flight.
 	historyRequestsMax = 16
-	// askPatience is how long a request is waited for after one has failed, and how long
-	// servers may refuse the login before watches end.
-	askPatience = 5 * time.Second
+	// loginGrace is how long servers may refuse the login before watches end.
+	loginGrace = 5 * time.Second
 	// syncBytes bounds the keys in one kv.sync request, well below NATS's default max_payload.
 	syncBytes = 256 << 10
 	// syncRetry is how long kv.sync is not used after it has turned out not to work. That is
@@ -240,8 +239,6 @@ func (u *catchUp) passCompaction(ctx context.Context, q *catchUpQuery) {
 	if len(q.asked) == 1 && q.unchecked() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, askPatience)
-	defer cancel()
 	at, err := u.c.Sync(ctx, q.span)
 	if err != nil {
 		return
@@ -253,13 +250,13 @@ func (u *catchUp) passCompaction(ctx context.Context, q *catchUpQuery) {
 	}
 }
 
-// request makes one attempt for a question: the watches back off and repeat it.
+// request asks a question. After a failure, the watches back off and repeat it.
 func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.Message, q *catchUpQuery) (uid string, err error) {
-	patience := slowAttempt
-	if q.asked[0].failed {
-		patience = askPatience
+	attempts := 1
+	if q.asked[0].failed { // the fan-out may be slow, and the first attempt stays open during the second
+		attempts = 2
 	}
-	uid, err = u.c.attemptCall(ctx, subject, req, resp, patience)
+	uid, err = u.c.tryPage(ctx, subject, req, resp, attempts)
 	u.l.replies.record(err)
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -267,37 +264,15 @@ func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.M
 	case err == nil:
 		u.refusedSince = time.Time{}
 		u.l.markAlive()
-	case err == error(errLoginEnded): // a server that lags may refuse what the next accepts
+	case err == error(transport.ErrLoginEnded): // a server that lags may refuse what the next accepts
 		if u.refusedSince.IsZero() {
 			u.refusedSince = time.Now()
 		}
-		if time.Since(u.refusedSince) < askPatience {
-			return "", api.Errorf(api.KindUnavailable, "%s", errLoginEnded.Message)
+		if time.Since(u.refusedSince) < loginGrace {
+			return "", api.Errorf(api.KindUnavailable, "%s", transport.ErrLoginEnded.Message)
 		}
 	}
 	return uid, err
-}
-
-// attemptCall is Call without repetition. uid is that of the store that answered or refused.
-func (c *Client) attemptCall(ctx context.Context, subject string, req, resp proto.Message, patience time.Duration) (uid string, err error) {
-	if ctx.Err() != nil {
-		return "", errClosed
-	}
-	body, err := proto.Marshal(req)
-	if err != nil {
-		return "", api.Errorf(api.KindInternal, "encode a request for %s: %v", subject, err)
-	}
-	r := request{subject: subject, body: body, header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}, slow: true, alone: true}
-	act(ctx, r.header)
-	trace(ctx, r.header)
-	reply, failed := c.attempt(ctx, r, patience)
-	if failed != nil {
-		return failed.uid, failed.err
-	}
-	if err := proto.Unmarshal(reply.Data, resp); err != nil {
-		return "", api.Errorf(api.KindInternal, "decode the reply to %s: %v", subject, err)
-	}
-	return uidOf(reply.Header), nil
 }
 
 // unchecked reports whether a watch begins at a position that its user gave, and is still to

@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 	"github.com/kvorum/kvorum/libs/client/watchstate"
 )
 
@@ -46,7 +47,7 @@ type quietRange struct {
 func (f *confirmer) run() {
 	var heard uint64
 	intervals := wait.Backoff{First: confirmSoon, Max: confirmEvery}
-	for wait.Sleep(f.l.running, jittered(intervals.Next())) {
+	for wait.Sleep(f.l.running, transport.Jittered(intervals.Next())) {
 		before := heard
 		heard = f.l.heard.Load()
 		f.round(heard == before)
@@ -136,7 +137,7 @@ func (f *confirmer) apply(r *quietRange, uid string, through api.Position, chang
 
 // request makes a single attempt: the next round is the retry.
 func (f *confirmer) request(subject string, req, resp proto.Message) (uid string, err error) {
-	return f.c.attemptCall(f.l.running, subject, req, resp, slowAttempt)
+	return f.c.tryPage(f.l.running, subject, req, resp, 1)
 }
 
 // unconfirmed lists the ranges that need a confirmation.

@@ -8,9 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/nats-io/nats.go"
-	"google.golang.org/protobuf/proto"
-
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -27,14 +25,13 @@ type watchLimit struct {
 	until     time.Time // when room is asked for again
 }
 
-// watchLimitTimeout bounds the question. Without an answer, the node alone enforces the limit.
-const watchLimitTimeout = 2 * time.Second
-
-// watchStatus asks once for the user's limits and watches. It returns nil without an answer.
+// watchStatus asks once for the user's limits and watches. It returns nil without an answer, and the
+// node alone then enforces the limit.
 func (c *Client) watchStatus(ctx context.Context) *kvpb.AuthStatusResponse {
-	ask := request{subject: api.SubjectAuthStatus, header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
 	status := new(kvpb.AuthStatusResponse)
-	if reply, failed := c.attempt(ctx, ask, min(watchLimitTimeout, c.timeout)); failed != nil || proto.Unmarshal(reply.Data, status) != nil {
+	if _, err := c.tryPage(ctx, api.SubjectAuthStatus, &kvpb.AuthStatusRequest{}, status, 1); err != nil {
 		return nil
 	}
 	return status
@@ -52,7 +49,7 @@ func (c *Client) listenWithinLimit(w *Watcher) error {
 	l := &c.watchLimit
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if link := c.link.current(); l.link != link || !l.unlimited && (l.room <= 0 || time.Now().After(l.until)) {
+	if link := c.conn.Current(); l.link != link || !l.unlimited && (l.room <= 0 || time.Now().After(l.until)) {
 		status := c.watchStatus(w.ctx)
 		limit := status.GetLimits().GetWatches()
 		l.link, l.unlimited, l.room, l.until = link, limit == 0, limit-status.GetWatches(), time.Now().Add(usage.Interval)
@@ -85,7 +82,7 @@ func (c *Client) shedWatches(l *listener, link context.Context) {
 	ctx, cancel := joined(l.running, link)
 	defer cancel()
 	for pause := newBackoff(); !c.nc.IsConnected(); {
-		if !pause.sleep(ctx, noLeaderPause) {
+		if !pause.sleep(ctx, retry.NoLeaderPause) {
 			return
 		}
 	}

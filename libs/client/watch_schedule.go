@@ -5,19 +5,21 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
 const (
 	// herdSpread is the time over which clients spread their requests after an event that
 	// makes all of them ask, such as a new epoch.
 	herdSpread = 200 * time.Millisecond
-	// After an answer that did not help, a watch waits firstPause, and after a failure
+	// After an answer that did not help, a watch waits retry.FirstPause, and after a failure
 	// failedPause. The pause doubles up to longestPause, or up to longestOverloadedPause
 	// while the fan-out is overloaded. It is jittered.
-	failedPause            = 32 * firstPause
-	longestPause           = 256 * firstPause
-	longestOverloadedPause = 1024 * firstPause
+	failedPause            = 32 * retry.FirstPause
+	longestPause           = 256 * retry.FirstPause
+	longestOverloadedPause = 1024 * retry.FirstPause
 )
 
 // scheduleSlot is a watch's place in the scheduler. The watch's lock guards it.
@@ -32,7 +34,7 @@ type scheduleSlot struct {
 
 // backOff lengthens the pause. err is nil after an answer that did not help.
 func (a *scheduleSlot) backOff(err error) {
-	least, most := firstPause, longestPause
+	least, most := retry.FirstPause, longestPause
 	if err != nil {
 		least = failedPause
 	}
@@ -77,7 +79,7 @@ func (s *scheduler) add(e entry, pause time.Duration) {
 	}
 	d := s.delayed[pause]
 	if d == nil {
-		wait := jittered(pause)
+		wait := transport.Jittered(pause)
 		if pause == herdSpread {
 			wait = rand.N(herdSpread)
 		}

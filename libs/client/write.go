@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/api/subject"
+	"github.com/kvorum/kvorum/libs/client/internal/transport"
 )
 
 // WriteOption says how to write.
@@ -83,7 +84,7 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Writ
 	if err != nil || o.prev {
 		return c.putByTxn(ctx, key, value, o)
 	}
-	msg, err := c.do(ctx, request{subject: api.SubjectPut + tokens, header: o.header(), body: value, write: true})
+	msg, err := c.do(ctx, transport.Request{Subject: api.SubjectPut + tokens, Header: o.header(), Body: value, Write: true}, true)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +111,7 @@ func (c *Client) Delete(ctx context.Context, key string, opts ...WriteOption) (*
 	if err != nil || o.prev {
 		return c.deleteByTxn(ctx, key, o)
 	}
-	msg, err := c.do(ctx, request{subject: api.SubjectDelete + tokens, header: o.header(), write: true})
+	msg, err := c.do(ctx, transport.Request{Subject: api.SubjectDelete + tokens, Header: o.header(), Write: true}, true)
 	if err != nil {
 		return nil, err
 	}

@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/feed/feedstate"
 )
 
@@ -126,7 +128,7 @@ func (f *Follower) next(ctx context.Context) (*kvpb.FeedResponse, error) {
 			f.found()
 			return page, f.state.Take(page, time.Since(asked))
 		}
-		f.state.Failed(errors.Is(err, context.DeadlineExceeded))
+		f.state.Failed(errors.Is(err, context.DeadlineExceeded) || api.KindOf(err) == api.KindTimeout)
 		if f.state.Lost() && !f.lost {
 			f.lost = true
 			f.log.Warn("the feed of committed revisions is lost; retrying", "error", err)
@@ -162,7 +164,7 @@ func (f *Follower) ask(ctx context.Context, q feedstate.Question) (*kvpb.FeedRes
 	f.mu.Lock()
 	f.giveUp = giveUp
 	f.mu.Unlock()
-	limited, cancel := context.WithTimeout(limited, q.Patience)
+	limited, cancel := f.limit(limited, q)
 	defer cancel()
 	q.Request.PrevKv = f.PrevKV
 	if !q.First {
@@ -171,7 +173,7 @@ func (f *Follower) ask(ctx context.Context, q feedstate.Question) (*kvpb.FeedRes
 	var other *kvpb.FeedResponse
 	if f.at.Beside > 0 {
 		defer time.AfterFunc(f.at.Beside, func() {
-			if page, err := Ask(limited, f.nc, f.at.Second, q.Request); err == nil {
+			if page, err := Ask(second(limited), f.nc, f.at.Second, q.Request); err == nil {
 				other = page
 				giveUp(errAnswered)
 			}
@@ -182,6 +184,30 @@ func (f *Follower) ask(ctx context.Context, q feedstate.Question) (*kvpb.FeedRes
 		return other, nil
 	}
 	return page, err
+}
+
+// limit bounds a question. A client can tell a page that is still arriving from one that is lost, and
+// adapts pages to its connection. On any other connection, only a timer can end the wait.
+func (f *Follower) limit(ctx context.Context, q feedstate.Question) (context.Context, context.CancelFunc) {
+	nc := f.nc
+	if n, ok := nc.(named); ok {
+		nc = n.conn
+	}
+	if _, ok := nc.(*client.Client); !ok {
+		return context.WithTimeout(ctx, q.Patience)
+	}
+	held := time.Duration(q.Request.WaitMillis) * time.Millisecond
+	return retry.WithPoll(ctx, retry.Poll{Wait: held, Interval: q.Patience - held}), func() {}
+}
+
+// second returns the context for asking a second node the same.
+func second(ctx context.Context) context.Context {
+	poll, ok := retry.PollOf(ctx)
+	if !ok {
+		return ctx
+	}
+	poll.Second = true
+	return retry.WithPoll(ctx, poll)
 }
 
 func (f *Follower) askAt(ctx context.Context, subject string, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {

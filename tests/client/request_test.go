@@ -153,8 +153,8 @@ func TestCauseIsKept(t *testing.T) {
 	}
 }
 
-// TestServerIsToldHowLong: every attempt says how long it is waited for, and a slow
-// answer is waited for longer the next time.
+// TestServerIsToldHowLong: an attempt gets seconds, however soon it is repeated, and more
+// after the server has run out of time.
 func TestServerIsToldHowLong(t *testing.T) {
 	t.Parallel()
 	b := newBus(t)
@@ -173,7 +173,7 @@ func TestServerIsToldHowLong(t *testing.T) {
 	if _, err := c.Get(deadline(t), "/a"); err != nil {
 		t.Fatal(err)
 	}
-	if all := gets.all(); told(all[1]) <= told(all[0]) || told(all[2]) <= told(all[1]) {
+	if all := gets.all(); told(all[0]) < 5*time.Second || told(all[2]) <= told(all[1]) {
 		t.Errorf("it waits %v, %v and %v", told(all[0]), told(all[1]), told(all[2]))
 	}
 	const soon = 4 * time.Second // less than a range is waited for

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/core/roster"
@@ -40,9 +39,7 @@ func TestRepeatedWriteKeepsLargeResults(t *testing.T) {
 // Together, the replies exceed the buffers of the connection and the cache of the nodes.
 func TestConcurrentWritesGetTheirResults(t *testing.T) {
 	c := harness.Start(t, harness.Options{Nodes: 1})
-	// The client of Connect would leave a node that a busy machine stalls, and lose the replies in flight.
-	cl, value := client.New(connect.NATS(t, c.URLs[0])), bytes.Repeat([]byte("v"), 1<<20)
-	defer cl.Close()
+	cl, value := c.ClientOf(0), bytes.Repeat([]byte("v"), 1<<20)
 	c.AwaitPut("a put", cl, "/large", value)
 	ctx := waittest.Context(t)
 	var callers sync.WaitGroup

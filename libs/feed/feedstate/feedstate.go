@@ -23,8 +23,9 @@ import (
 var ErrDiscontinuous = errors.New("feed: a page does not continue the previous one")
 
 const (
-	// pageBytes is how much one page is asked to hold.
-	pageBytes = 1 << 20
+	// pageBytes is how much one page is asked to hold. While pages are late, that halves down to pageBytesMin.
+	pageBytes    = 1 << 20
+	pageBytesMin = 32 << 10
 	// pollWait is how long a node waits for something new. A request to a node that
 	// dies is given up after it, unless Again comes before.
 	pollWait = 2 * time.Second
@@ -40,6 +41,7 @@ const (
 // State is one following. It is not safe for concurrent use.
 type State struct {
 	after          api.Position
+	pageBytes      int64
 	other          bool          // the first choice did not answer: the second is next
 	grace          time.Duration // see graceMin
 	pause          time.Duration // the next one, when nobody has answered
@@ -50,7 +52,7 @@ type State struct {
 
 // New follows what comes after a position.
 func New(after api.Position) *State {
-	s := &State{after: after}
+	s := &State{after: after, pageBytes: pageBytes}
 	s.Again()
 	return s
 }
@@ -67,7 +69,7 @@ type Question struct {
 // jitter gives a number from 0 to below n.
 func (s *State) Next(jitter func(n int64) int64) Question {
 	q := Question{Pause: s.owed, First: !s.other, Patience: pollWait + s.grace, Request: &kvpb.FeedRequest{
-		After: position.Wire(s.after), MaxBytes: pageBytes, WaitMillis: pollWait.Milliseconds(),
+		After: position.Wire(s.after), MaxBytes: s.pageBytes, WaitMillis: pollWait.Milliseconds(),
 	}}
 	if s.spent {
 		q.Pause = s.pause/2 + time.Duration(jitter(int64(s.pause)))
@@ -81,6 +83,9 @@ func (s *State) Next(jitter func(n int64) int64) Question {
 // refusal other than compacted, which ends the following.
 func (s *State) Failed(late bool) {
 	if late {
+		if s.grace > graceMin { // not for a single lost request
+			s.pageBytes = max(s.pageBytes/2, pageBytesMin)
+		}
 		s.grace = s.graces.Next()
 	}
 	s.spent = s.other
@@ -104,6 +109,12 @@ func (s *State) Lost() bool { return s.pause >= pauseMax }
 // ErrDiscontinuous, which is a bug of the node that answered.
 func (s *State) Take(page *kvpb.FeedResponse, took time.Duration) error {
 	s.Again()
+	if took > pollWait+graceMin { // the next page may take as long
+		s.graces.AtLeast(2 * (took - pollWait))
+		s.grace = s.graces.Next()
+	} else if took < pollWait/4 {
+		s.pageBytes = min(2*s.pageBytes, pageBytes)
+	}
 	if len(page.Events) == 0 && took < pollWait/4 {
 		s.owed = pauseMin // the node did not wait, perhaps because it stops
 	}

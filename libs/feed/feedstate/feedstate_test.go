@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/feed/feedstate"
@@ -51,5 +52,22 @@ func TestQuestions(t *testing.T) {
 	}
 	if q = s.Next(no); q.Pause == 0 {
 		t.Error("does not spare a node that answers nothing at once")
+	}
+}
+
+// At 256 kbit/s, a full page takes longer than the longest patience.
+func TestPagesAdaptToASlowLine(t *testing.T) {
+	const bytesPerSecond = 32_000
+	s := feedstate.New(api.End(3))
+	for i := range 30 {
+		q := s.Next(no)
+		took := time.Duration(q.Request.MaxBytes) * time.Second / bytesPerSecond
+		if took <= q.Patience {
+			must.OK(t, s.Take(&kvpb.FeedResponse{}, took))
+			continue
+		}
+		if s.Failed(true); i > 5 {
+			t.Fatalf("question %d allows %v for %d bytes", i, q.Patience, q.Request.MaxBytes)
+		}
 	}
 }

@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/protocol/ops"
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -38,7 +39,7 @@ const (
 // costs the servers about what one request would. Nobody waits for others to come.
 type lane struct {
 	pace    // of what is answered in milliseconds, where nothing holds it up
-	c       *Client
+	c       *Conn
 	subject string // of batches
 
 	slots chan struct{} // one element per call in flight
@@ -53,10 +54,10 @@ type lane struct {
 // batchClass is what the requests of one batch have in common, because its answer waits for its slowest part.
 type batchClass struct {
 	busy    bool // they are from a gateway's busy clients
-	results bool // they are writes that return results, whose attempts stay open for long
+	results bool // they are writes that return results
 }
 
-func newLane(c *Client, subject string) *lane {
+func newLane(c *Conn, subject string) *lane {
 	l := &lane{c: c, subject: subject, slots: make(chan struct{}, inFlightMax), waiting: map[batchClass][]*parcel{}}
 	l.parts.Store(batchParts)
 	return l
@@ -73,47 +74,41 @@ func (l *lane) answered(requests, bytes int) {
 
 // parcel is a request in a batch.
 type parcel struct {
-	part     *kvpb.BatchPart
-	done     chan outcome // has room for it
-	results  bool         // see request.returnsResults
-	patience time.Duration
+	part    *kvpb.BatchPart
+	done    chan outcome // has room for it
+	results bool         // see Request.returnsResults
+	timeout time.Duration
+	ended   <-chan time.Time // of its call
 }
 
-type outcome struct {
-	reply *nats.Msg
-	err   error
+// errAlone means that a request is to be sent by itself.
+var errAlone = errors.New("the request shares no batch")
+
+func (c *Conn) laneOf(r *Request) *lane {
+	if r.Write {
+		return c.writes
+	}
+	return c.reads
 }
 
-// errAlone: the batch was refused, and its requests are to be sent by themselves.
-var errAlone = errors.New("the batch was refused")
-
-// batched tells whether a request may share a message. One that was not answered
-// in a batch is repeated by itself.
-func (r *request) batched() bool {
-	return !r.alone && !r.slow && len(r.body) <= batchPartBytes && ops.Find(r.subject).Has(ops.Batched)
+// takes reports whether the first attempt of a request may share a message.
+func (l *lane) takes(r *Request) bool {
+	if r.Slow || len(r.Body) > batchPartBytes || !ops.Find(r.Subject).Has(ops.Batched) {
+		return false
+	}
+	return !r.returnsResults() || !r.returnsValues() && !l.refused.Load() && l.c.maxPayload() >= api.MaxPayloadBytes
 }
 
-// exchange is the client's, but has m sent with others if there are any.
-func (l *lane) exchange(ctx context.Context, m *nats.Msg, patience time.Duration) (*nats.Msg, error) {
-	return l.share(ctx, m, patience, false)
-}
-
-// exchangeForResults is exchange for a write that returns results.
-func (l *lane) exchangeForResults(ctx context.Context, m *nats.Msg, patience time.Duration) (*nats.Msg, error) {
-	return l.share(ctx, m, patience, true)
-}
-
-func (l *lane) share(ctx context.Context, m *nats.Msg, patience time.Duration, results bool) (*nats.Msg, error) {
+// share sends the first attempt of a call together with others, or returns errAlone.
+func (l *lane) share(k *call, timeout time.Duration) (*nats.Msg, error) {
 	if l.parts.Load() == 1 {
-		return l.alone(ctx, m, patience)
+		return nil, errAlone
 	}
 	// The caller may have the body back before it is sent, when its context ends.
-	p := &parcel{kvpb.NewBatchPart(m.Subject, m.Header, bytes.Clone(m.Data)), make(chan outcome, 1), results, patience}
-	call := fair.CallOf(ctx)
-	class := batchClass{busy: call != nil && call.Busy, results: results}
-	if results {
-		p.patience = left(ctx, patience)
-	}
+	r := &k.request
+	p := &parcel{kvpb.NewBatchPart(r.Subject, r.Header, bytes.Clone(r.Body)), make(chan outcome, 1), r.returnsResults(), timeout, k.ended}
+	from := fair.CallOf(k.ctx)
+	class := batchClass{busy: from != nil && from.Busy, results: p.results}
 	l.mu.Lock()
 	l.waiting[class] = append(l.waiting[class], p)
 	first := len(l.waiting[class]) == 1
@@ -125,7 +120,7 @@ func (l *lane) share(ctx context.Context, m *nats.Msg, patience time.Duration, r
 		l.waiting[class] = nil
 		l.mu.Unlock()
 		if len(all) == 1 {
-			return l.alone(ctx, m, patience)
+			return nil, errAlone
 		}
 		for len(all) > 0 {
 			n := l.fitting(all)
@@ -135,12 +130,11 @@ func (l *lane) share(ctx context.Context, m *nats.Msg, patience time.Duration, r
 	}
 	select {
 	case o := <-p.done:
-		if o.err == errAlone {
-			return l.alone(ctx, m, patience)
-		}
 		return o.reply, o.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	case <-k.ctx.Done():
+		return nil, k.ctx.Err()
+	case <-k.ended:
+		return nil, context.Canceled
 	}
 }
 
@@ -156,22 +150,9 @@ func (l *lane) fitting(parcels []*parcel) int {
 	return len(parcels)
 }
 
-// alone sends a message with one request.
-func (l *lane) alone(ctx context.Context, m *nats.Msg, patience time.Duration) (*nats.Msg, error) {
-	reply, err := l.c.exchange(ctx, m, patience)
-	if err == nil {
-		l.answered(1, len(reply.Data))
-	}
-	return reply, err
-}
-
 // send sends a batch and gives everybody their answer.
 func (l *lane) send(parcels []*parcel) {
-	var patience time.Duration
-	for _, p := range parcels {
-		patience = max(patience, p.patience)
-	}
-	replies, err := l.together(parcels, patience)
+	replies, err := l.together(parcels)
 	for i, p := range parcels {
 		if err != nil {
 			p.done <- outcome{err: err}
@@ -181,7 +162,7 @@ func (l *lane) send(parcels []*parcel) {
 	}
 }
 
-func (l *lane) together(parcels []*parcel, patience time.Duration) ([]*nats.Msg, error) {
+func (l *lane) together(parcels []*parcel) ([]*nats.Msg, error) {
 	batch := &kvpb.Batch{Parts: make([]*kvpb.BatchPart, len(parcels))}
 	header := nats.Header{api.HeaderContentType: {api.ContentProtobuf}}
 	for i, p := range parcels {
@@ -195,7 +176,7 @@ func (l *lane) together(parcels []*parcel, patience time.Duration) ([]*nats.Msg,
 		return nil, errAlone // a header that is no text
 	}
 	m := &nats.Msg{Subject: l.subject, Header: header, Data: body}
-	reply, err := l.c.exchange(context.Background(), m, patience)
+	reply, err := l.exchange(m, parcels)
 	if errors.Is(err, nats.ErrMaxPayload) {
 		return nil, errAlone // a single part, or a new server with a lower limit
 	}
@@ -219,4 +200,25 @@ func (l *lane) together(parcels []*parcel, patience time.Duration) ([]*nats.Msg,
 		}
 	}
 	return replies, nil
+}
+
+// exchange waits for the reply to a batch while any of its calls does. The server gets the shortest
+// of their timeouts, so that every call learns of a refusal; the others then repeat their requests.
+func (l *lane) exchange(m *nats.Msg, parcels []*parcel) (*nats.Msg, error) {
+	timeout := retry.Never
+	for _, p := range parcels {
+		timeout = min(timeout, max(p.timeout, retry.Quick))
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer time.AfterFunc(timeout, func() {
+		for _, p := range parcels {
+			select {
+			case <-p.ended:
+			case <-ctx.Done():
+			}
+		}
+		cancel()
+	}).Stop()
+	label(m, timeout, l.c.senderOf(m))
+	return l.c.exchange(ctx, cancel, m)
 }

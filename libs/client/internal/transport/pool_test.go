@@ -1,14 +1,17 @@
-package client
+package transport
 
 import (
 	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
@@ -38,11 +41,11 @@ func TestHubCredentialsStayAtTheHub(t *testing.T) {
 			}
 			given, _ := start(c.server, c.cluster)
 			member, sent := start("n2", "kvorum")
-			client, err := Connect(within(t, patience), "site:pass%2Cword@"+given, GivenServersOnly())
+			client, err := Connect(waittest.Context(t), "site:pass%2Cword@"+given, Config{GivenOnly: true, NATS: []nats.Option{nats.Timeout(time.Minute)}})
 			must.OK(t, err)
-			defer client.Close()
-			p := &pool{c: client, given: []*url.URL{client.nc.ServerPool()[0].URL}, options: []nats.Option{nats.Timeout(patience)}}
-			p.learn([]*Member{{Name: "n1"}, {Name: "n2", ClientAddress: member}})
+			defer client.nc.Close()
+			p := &pool{c: client, given: []*url.URL{client.nc.ServerPool()[0].URL}}
+			p.learn([]*kvpb.Member{{Name: "n1"}, {Name: "n2", ClientAddress: member}})
 			if sent.Load() != c.sent {
 				t.Errorf("the member got the password: %v, want %v", sent.Load(), c.sent)
 			}

@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"crypto/tls"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 )
 
@@ -62,5 +63,16 @@ func errLogin(s servers, options []nats.Option) error {
 		"%s requires authentication: log in with nats://NAME:PASSWORD@HOST, or set credentials in the connection options", s.shown)
 }
 
-var errLoginEnded = api.Errorf(api.KindUnauthenticated,
+// ErrLoginEnded is the error of a call while the servers refuse the login of a client that was connected.
+var ErrLoginEnded = api.Errorf(api.KindUnauthenticated,
 	"the cluster no longer accepts this login: authentication was enabled, the token has expired, the user was deleted, or the password has changed: log in again")
+
+// errConnectionLimit is the error of Connect for NATS's refusal of a connection, or nil for another cause.
+func errConnectionLimit(cause error, at string) *api.Error {
+	if !strings.Contains(cause.Error(), nats.MAX_ACCOUNT_CONNECTIONS_ERR) {
+		return nil
+	}
+	e := api.Errorf(api.KindOverloaded, "cannot connect to %s: the user has reached its limit of connections: close some, or have it raised with `kvorum user limit`", at)
+	e.RetryAfter = usage.Interval
+	return e
+}

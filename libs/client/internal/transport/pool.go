@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"cmp"
@@ -18,9 +18,9 @@ import (
 // every askEvery. Both are randomized down to half. A client is lost if all nodes that it knows are replaced
 // within less. A reply costs the nodes about 0.2 ms.
 const (
-	askAfter        = 2 * time.Second
-	askEvery        = 10 * time.Second
-	membersPatience = time.Second
+	askAfter       = 2 * time.Second
+	askEvery       = 10 * time.Second
+	membersTimeout = 5 * time.Second
 )
 
 // A server is probed up to probes times, each within probeTimeout, to verify that it belongs to the cluster.
@@ -33,17 +33,12 @@ const (
 // that could not be reached is tried again.
 const rarest = 64
 
-// GivenServersOnly has the client connect to no other servers than those that Connect was
-// given.
-func GivenServersOnly() Option { return func(c *config) { c.givenOnly = true } }
-
 // pool is the servers that a connection may move to: the configured ones, followed by the members' advertised
 // addresses. An address is added only after a background probe has reached it, because nats.go blocks for two
 // seconds on each address that does not answer.
 type pool struct {
-	c       *Client
-	options []nats.Option // of the connection
-	given   []*url.URL    // in the order in which this client tries them; all have credentials, or none
+	c       *Conn
+	given   []*url.URL // in the order in which this client tries them; all have credentials, or none
 	found   map[string]*discoveredServer
 	extends bool // it has, or had, more than the given ones
 }
@@ -55,20 +50,20 @@ type discoveredServer struct {
 }
 
 // follow keeps the servers that the client may connect to those of the members, until it is
-// closed. options are those of its connection.
-func (c *Client) follow(options []nats.Option) {
-	p := &pool{c: c, options: options}
+// closed.
+func (c *Conn) follow() {
+	p := &pool{c: c}
 	for _, s := range c.nc.ServerPool() {
 		p.given = append(p.given, s.URL)
 	}
 	for pause := askAfter; ; {
-		link := c.link.current()
+		link := c.Current()
 		select {
-		case <-c.link.closed.Done():
+		case <-c.Closed():
 			return
 		case <-link.Done():
 			pause = askAfter
-		case <-time.After(jittered(pause)):
+		case <-time.After(Jittered(pause)):
 			if c.nc.IsConnected() {
 				pause = askEvery
 				p.learn(c.askMembers())
@@ -78,9 +73,11 @@ func (c *Client) follow(options []nats.Option) {
 }
 
 // askMembers returns the connected node's member list, or nil if it does not answer.
-func (c *Client) askMembers() []*Member {
+func (c *Conn) askMembers() []*kvpb.Member {
 	m := &nats.Msg{Subject: api.SubjectStatus, Header: nats.Header{api.HeaderContentType: {api.ContentProtobuf}}}
-	reply, err := c.exchange(context.Background(), m, membersPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), membersTimeout)
+	label(m, membersTimeout, c.senderOf(m))
+	reply, err := c.exchange(ctx, cancel, m)
 	if err != nil || api.ParseError(reply.Header, reply.Data) != nil {
 		return nil
 	}
@@ -93,7 +90,7 @@ func (c *Client) askMembers() []*Member {
 
 // learn makes the pool that of the members. What could not be reached is tried more and
 // more rarely.
-func (p *pool) learn(members []*Member) {
+func (p *pool) learn(members []*kvpb.Member) {
 	if members == nil || len(p.c.nc.DiscoveredServers()) > 0 {
 		return // nats.go follows servers that advertise each other
 	}
@@ -134,12 +131,12 @@ func (p *pool) learn(members []*Member) {
 }
 
 // connectedNode returns the URL in use and the name of its server's NATS cluster, or nil if that
-// server is not one of the members. A hub may have a member's name: onlyCluster tells them apart.
-func (p *pool) connectedNode(members []*Member) (node *url.URL, cluster string) {
+// server is not one of the members. A hub may have a member's name: its cluster name tells them apart.
+func (p *pool) connectedNode(members []*kvpb.Member) (node *url.URL, cluster string) {
 	nc := p.c.nc
 	id := nc.ConnectedServerId()
 	name, address, cluster := nc.ConnectedServerName(), nc.ConnectedAddr(), nc.ConnectedClusterName()
-	member := slices.ContainsFunc(members, func(m *Member) bool { return m.GetName() == name || m.GetClientAddress() == address })
+	member := slices.ContainsFunc(members, func(m *kvpb.Member) bool { return m.GetName() == name || m.GetClientAddress() == address })
 	node, err := url.Parse(nc.ConnectedUrl())
 	if err != nil || !member || cluster == "" || nc.ConnectedServerId() != id {
 		return nil, ""
@@ -171,7 +168,7 @@ func (p *pool) set() {
 // reaches reports whether the server at an address is reachable and belongs to this cluster: a message
 // published there must arrive here. In another network, the same address can belong to another cluster.
 func (p *pool) reaches(at, cluster string) bool {
-	there, err := p.c.visit(at, append(slices.Clone(p.options), onlyCluster(cluster)))
+	there, err := p.c.visitCluster(at, cluster)
 	if err != nil {
 		return false
 	}
@@ -181,12 +178,12 @@ func (p *pool) reaches(at, cluster string) bool {
 	if err != nil {
 		return false
 	}
-	defer unsubscribe(here)
-	for range probes { // it may not hear it at once
+	defer func() { _ = here.Unsubscribe() }() // fails only if the connection is closed
+	for range probes {                        // it may not hear it at once
 		if there.PublishRequest(api.SubjectStatus, here.Subject, nil) != nil {
 			return false
 		}
-		if _, err := here.NextMsg(probeTimeout); err == nil {
+		if _, err := here.NextMsg(probeTimeout + p.c.RoundTrip()); err == nil {
 			return true
 		}
 	}
@@ -195,8 +192,11 @@ func (p *pool) reaches(at, cluster string) bool {
 
 // visit opens a short-lived second connection. It requires TLS if the client's own has it,
 // which may be due to the scheme of another address.
-func (c *Client) visit(address string, options []nats.Option) (*nats.Conn, error) {
-	options = append(slices.Clone(options), shortTimeout)
+func (c *Conn) visit(address string) (*nats.Conn, error) { return c.visitCluster(address, "") }
+
+// visitCluster is visit for a server that must be in a NATS cluster: see dialer.
+func (c *Conn) visitCluster(address, cluster string) (*nats.Conn, error) {
+	options := append(c.config.options(), shortTimeout, newDialer(c.RoundTrip(), cluster).install)
 	secure := func(s nats.Server) bool { return s.URL.Scheme == "tls" || s.URL.Scheme == "wss" }
 	if c.nc.TLSRequired() || slices.ContainsFunc(c.nc.ServerPool(), secure) {
 		options = append(options, nats.Secure())

@@ -1,0 +1,247 @@
+// Package retry has the decisions of libs/api/RETRIES.md: when a client repeats a request, leaves a
+// silent connection, and how large its pages are. It does no I/O and reads no clock, and its
+// randomness comes from a seed. The Go client's package transport carries the decisions out.
+package retry
+
+import (
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+const (
+	// Quick is the least repeat interval, so a request that died with its leader costs a fraction of
+	// a second. Slow is longer than a node holds a request for a leader.
+	Quick = 200 * time.Millisecond
+	Slow  = 2500 * time.Millisecond
+	// MinTimeout is the least time that a node gets for an attempt, unless the call ends sooner.
+	MinTimeout = 5 * time.Second
+	// Window is how long a write is repeated after an attempt that may have taken effect. It leaves
+	// a repeat 3 s to reach the log while its message id is certainly remembered.
+	Window = api.DedupMinMillis*time.Millisecond - 3*time.Second
+	// Never is later than any deadline, and can still be added to.
+	Never time.Duration = math.MaxInt64 / 2
+
+	// Pauses after refusals double from FirstPause. A new leader is there within a fraction of a
+	// second, whereas a full queue needs longer.
+	FirstPause      = 5 * time.Millisecond
+	NoLeaderPause   = 80 * time.Millisecond
+	BusyPause       = time.Second
+	overloadedPause = 100 * time.Millisecond
+
+	// answerTime is what must be left of a call for a repeat that could make its outcome unknown.
+	answerTime = 50 * time.Millisecond
+)
+
+// Policy says how one request is repeated.
+type Policy struct {
+	// The repeat interval doubles from Interval to Longest.
+	Interval, Longest time.Duration
+	// Wait is how long the server may keep the request on purpose.
+	Wait time.Duration
+	// Write limits repeats to the Window.
+	Write bool
+	// Once forbids a repeat after an attempt that may have taken effect.
+	Once bool
+	// Attempts, unless it is 0, limits the attempts, and lets any failure end the call.
+	Attempts int
+}
+
+// FirstPing is how long the first attempt needs no attention.
+func (p Policy) FirstPing() time.Duration { return p.Wait + beforePing(p.Interval) }
+
+// Timeout is the Request-Timeout of the first attempt.
+func (p Policy) Timeout() time.Duration {
+	if p.Once { // the caller checks for the effect after one interval
+		return p.Wait + p.Interval
+	}
+	return p.Wait + max(2*p.Interval, MinTimeout)
+}
+
+func beforePing(interval time.Duration) time.Duration { return min(interval/2, time.Second) }
+
+// Failure is a temporary failure of an attempt.
+type Failure struct {
+	Kind       api.Kind
+	RetryAfter time.Duration
+	Unknown    bool // the attempt may have taken effect
+	Moved      bool // its connection broke
+}
+
+// Action is what a call has to do next.
+type Action int
+
+// The actions of a call.
+const (
+	Wait   Action = iota // for an answer or a pong, at most until Step.Until
+	Ping                 // and call Pong afterwards
+	Send                 // another attempt
+	GiveUp               // before the deadline
+)
+
+// Step is an Action with its arguments.
+type Step struct {
+	Action  Action
+	Until   time.Duration // of Wait
+	Attempt int           // of Send: its number
+	Timeout time.Duration // of Send: its Request-Timeout
+	Lost    bool          // the newest attempt is overdue, although the connection works
+}
+
+// phase is the state of the newest attempt. Without an answer, it goes from sent to overdue.
+type phase int
+
+const (
+	sent        phase = iota
+	uploading         // the first ping is in flight: the request may not have arrived
+	arrived           // the server has the request
+	downloading       // the second ping is in flight: the reply may be ahead of its pong
+	overdue
+	refused
+)
+
+// Call decides about the attempts of one request. Times count from the first attempt, which has the
+// number 1. The owner ends the call at its deadline, and with the first definite answer.
+type Call struct {
+	policy   Policy
+	random   *rand.Rand
+	pauses   wait.Backoff
+	interval time.Duration
+	timeout  time.Duration // of the next attempt
+	phase    phase
+	due      time.Duration // when the phase ends; Never while a ping is in flight
+	pinged   time.Duration // when the last ping was asked for
+	newest   int
+	expires  time.Duration         // when the node stops working on the newest attempt
+	open     map[int]time.Duration // when each unanswered attempt was sent
+	unknown  time.Duration         // when the oldest attempt that ended with an unknown outcome was sent, or Never
+	last     Failure
+}
+
+// Start returns a call whose first attempt has been sent.
+func Start(p Policy, seed uint64) *Call {
+	return &Call{
+		policy: p, random: rand.New(rand.NewPCG(seed, 0)), pauses: wait.Backoff{First: FirstPause, Max: BusyPause},
+		interval: p.Interval, timeout: p.Timeout(), due: p.FirstPing(),
+		newest: 1, expires: p.Timeout(), open: map[int]time.Duration{1: 0}, unknown: Never,
+	}
+}
+
+// Next returns what to do now. Call it again after every action and every input.
+func (c *Call) Next(now, deadline time.Duration) Step {
+	switch {
+	case len(c.open) == 0 && c.hopeless(now, deadline):
+		return Step{Action: GiveUp}
+	case now < c.due:
+		return Step{Until: c.due}
+	case c.phase == sent, c.phase == arrived:
+		c.phase, c.due, c.pinged = c.phase+1, Never, now
+		return Step{Action: Ping}
+	}
+	lost := c.phase == overdue
+	switch {
+	case c.exhausted(), c.outlived(now) && now >= c.expires && lost:
+		return Step{Action: GiveUp, Lost: lost}
+	case c.outlived(now): // an open attempt can still be answered
+		c.phase, c.due = arrived, max(now, c.expires)
+		return Step{Until: c.due, Lost: lost}
+	case c.tooLate(now, deadline):
+		return Step{Until: deadline, Lost: lost}
+	case lost:
+		c.interval = min(2*c.interval, c.policy.Longest)
+		c.timeout = max(c.timeout, c.policy.Wait+2*c.interval)
+	}
+	timeout := min(c.timeout, deadline-now)
+	c.newest++
+	c.open[c.newest], c.expires = now, now+timeout
+	c.phase, c.due = sent, now+c.policy.Wait+beforePing(c.interval)
+	return Step{Action: Send, Attempt: c.newest, Timeout: timeout, Lost: lost}
+}
+
+// hopeless reports whether no further attempt will be sent.
+func (c *Call) hopeless(now, deadline time.Duration) bool {
+	return c.exhausted() || c.outlived(now) || c.last.RetryAfter > 0 && c.due+answerTime >= deadline
+}
+
+func (c *Call) exhausted() bool {
+	limit := c.policy.Attempts
+	return c.policy.Once && c.MayHaveTakenEffect() || limit > 0 && (c.newest >= limit || c.phase == refused)
+}
+
+// outlived reports whether the store may have forgotten the message id of an attempt that took effect.
+func (c *Call) outlived(now time.Duration) bool {
+	oldest := c.unknown
+	for _, at := range c.open {
+		oldest = min(oldest, at)
+	}
+	return c.policy.Write && now-oldest > Window
+}
+
+// tooLate reports whether the refusal of another attempt could miss the deadline. A node without a
+// leader holds an attempt for most of its time. A call that is known to have had no effect would
+// then end with an unknown outcome.
+func (c *Call) tooLate(now, deadline time.Duration) bool {
+	if c.last.Kind == api.KindNoLeader && c.unknown == Never {
+		return deadline-now < min(2*Quick, now/4)
+	}
+	return deadline-now < min(answerTime, now/4)
+}
+
+// Pong takes the answer to the last Ping.
+func (c *Call) Pong(now time.Duration) {
+	switch c.phase {
+	case uploading:
+		c.phase, c.due = arrived, now+c.interval-beforePing(c.interval)
+	case downloading:
+		c.phase, c.due = overdue, now+AfterPong(now-c.pinged)
+	}
+}
+
+// AfterPong is how long to wait for a reply that was ahead of a pong, given how long that took. NATS
+// libraries hand over pongs sooner than messages.
+func AfterPong(took time.Duration) time.Duration { return min(took, time.Second) }
+
+// Failed takes the failure of an open attempt. Only that of the newest one leads to a repeat.
+func (c *Call) Failed(now time.Duration, attempt int, f Failure) {
+	if f.Unknown {
+		c.unknown = min(c.unknown, c.open[attempt])
+	}
+	delete(c.open, attempt)
+	c.last = f
+	if f.Kind == api.KindTimeout && !f.Moved {
+		c.timeout = max(c.timeout, min(2*c.timeout, api.MaxWaitMillis*time.Millisecond))
+	}
+	if attempt != c.newest {
+		return
+	}
+	longest := BusyPause
+	switch {
+	case f.Moved:
+		c.interval, longest = c.policy.Interval, FirstPause
+	case f.Kind == api.KindNoLeader, f.Kind == api.KindUnavailable:
+		longest = NoLeaderPause
+	case f.Kind == api.KindOverloaded:
+		c.pauses.AtLeast(overloadedPause)
+		c.interval = min(2*c.interval, c.policy.Longest)
+	}
+	pause := min(c.pauses.Next(), longest)
+	c.phase, c.due = refused, now+max(pause/2+c.upTo(pause/2), f.RetryAfter+c.upTo(f.RetryAfter/4))
+}
+
+func (c *Call) upTo(d time.Duration) time.Duration {
+	return time.Duration(c.random.Int64N(int64(max(d, 0)) + 1))
+}
+
+// LacksResults takes the reply to a repeated write whose results were not stored. The attempt that took
+// effect may still bring them, so the call sends no more, and gives up when no reply is on its way.
+func (c *Call) LacksResults(now time.Duration, attempt int) {
+	delete(c.open, attempt)
+	c.newest++ // no failure starts a pause any more
+	c.policy.Attempts, c.phase, c.due = 1, arrived, now+Slow
+}
+
+// MayHaveTakenEffect reports whether an attempt is open, or has ended with an unknown outcome.
+func (c *Call) MayHaveTakenEffect() bool { return len(c.open) > 0 || c.unknown != Never }

@@ -1,0 +1,98 @@
+package transport
+
+import (
+	"context"
+
+	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/protocol/ops"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// At most largeRequestsMax requests above largeRequestBytes are in flight. That keeps the leader
+// busy; more would only queue in the connection and the routes, ahead of lease renewals.
+const (
+	largeRequestBytes = 256 << 10
+	largeRequestsMax  = 8
+)
+
+// largeFits is the rule for large requests. A gateway's client that has none in flight may exceed
+// largeRequestsMax, because the others may be waiting for refusals that the leader delays.
+func largeFits(own, all, _ int64) bool {
+	return all < largeRequestsMax || own == 0 && all < 2*largeRequestsMax
+}
+
+// valueWritesMax bounds the writes in progress that return values. A leader answers many writes at
+// once, and NATS drops what exceeds 64 MiB on the way to a connection. The values would be lost
+// then, although the writes took effect. With this limit, replies with one value of api.MaxRequestBytes
+// each fit. Replies near api.MaxAnswerBytes, and those to writes that were repeated several times
+// while the leader stalled, fit only if the connection is read meanwhile.
+const valueWritesMax = 32
+
+// valuesFit is to writes that return values what largeFits is to large requests.
+func valuesFit(own, all, _ int64) bool {
+	return all < valueWritesMax || own == 0 && all < valueWritesMax+largeRequestsMax
+}
+
+// inFlightMax bounds the reads, and separately the writes, that a client sends and retries at a time.
+// Without it, the retries of the calls that pile up during a stall keep the cluster overloaded.
+const inFlightMax = 2048
+
+// admission is what a call holds of the client's limits.
+type admission struct{ slot, values, large, upload, waited bool }
+
+// admit waits until a call may start, so that no repeat is delayed beyond the life of its message id.
+// A gateway's clients are served round-robin. The caller must release the result, also after an error.
+func (c *Conn) admit(ctx context.Context, r *Request, end deadline) (held admission, err error) {
+	slots, full := c.laneOf(r).slots, false
+	if r.Wait == 0 && r.Attempts == 0 && fair.CallOf(ctx) == nil { // a gateway limits each of its clients itself
+		select {
+		case slots <- struct{}{}:
+			held.slot = true
+		default:
+			full = !ops.Find(r.Subject).Has(ops.Reserved | ops.Fanout)
+		}
+	}
+	values, large := r.returnsValues(), len(r.Body) > largeRequestBytes && r.Wait == 0
+	if held.waited = full || values || large; held.waited {
+		var cancel context.CancelFunc
+		ctx, cancel = end.bound(ctx)
+		defer cancel()
+	}
+	if full {
+		select {
+		case slots <- struct{}{}:
+			held.slot = true
+		case <-ctx.Done():
+			return held, notSent(ctx, r, inFlightMax, "requests of this client")
+		}
+	}
+	if held.values = values && c.values.Enter(ctx, fair.SenderOf(ctx), 1); held.values != values {
+		return held, notSent(ctx, r, valueWritesMax, "writes of this client that return values")
+	}
+	if held.large = large && c.large.Enter(ctx, fair.SenderOf(ctx), 1); held.large != large {
+		return held, notSent(ctx, r, largeRequestsMax, "large requests of this client")
+	}
+	if held.upload = len(r.Body) > batchPartBytes; held.upload {
+		c.uploading.Add(int64(len(r.Body)))
+	}
+	return held, nil
+}
+
+func notSent(ctx context.Context, r *Request, limit int, what string) error {
+	return WithCause(api.Errorf(api.KindOverloaded, "%s was not sent, because %d earlier %s are unanswered", r.Subject, limit, what), ctx)
+}
+
+func (c *Conn) release(ctx context.Context, r *Request, held admission) {
+	if held.slot {
+		<-c.laneOf(r).slots
+	}
+	if held.values {
+		c.values.Leave(fair.SenderOf(ctx), 1)
+	}
+	if held.large {
+		c.large.Leave(fair.SenderOf(ctx), 1)
+	}
+	if held.upload {
+		c.uploading.Add(-int64(len(r.Body)))
+	}
+}

@@ -1,0 +1,252 @@
+package transport
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/protocol/retry"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// call is a request in progress.
+//
+// The caller's goroutine makes the first attempt, which nearly always is all. Only if that is late does
+// a timer start a supervisor, which makes further attempts on goroutines of their own. The caller
+// then hands it the first outcome, and waits for its result.
+type call struct {
+	conn     *Conn
+	ctx      context.Context
+	request  Request
+	policy   retry.Policy
+	began    time.Time
+	deadline deadline
+
+	late     *time.Timer    // starts the supervisor
+	outcomes chan outcome   // to the supervisor
+	ended    chan time.Time // closed by the supervisor; it has the type that Node.Answer takes
+	result   outcome        // set before that
+
+	mu      sync.Mutex           // also guards changes of request.Header
+	cancels []context.CancelFunc // of the attempts on the connection
+}
+
+// outcome is how an attempt or a call has ended.
+type outcome struct {
+	reply   *nats.Msg
+	err     error
+	attempt int // 0 for one on the second connection
+}
+
+func newCall() any { return &call{outcomes: make(chan outcome, 1), ended: make(chan time.Time)} }
+
+// Do sends a request until it has a definite answer or its time is over. If a server's refusal has
+// ended the call, that reply is returned with the error.
+func (c *Conn) Do(ctx context.Context, r Request) (*nats.Msg, error) {
+	began, lane := time.Now(), c.laneOf(&r)
+	end := c.deadlineOf(ctx, began)
+	if r.Attempts > 0 {
+		end = deadline{at: began.Add(retry.Never)}
+	}
+	held, err := c.admit(ctx, &r, end)
+	defer c.release(ctx, &r, held)
+	if err != nil {
+		return nil, err
+	}
+	if held.waited {
+		began = time.Now()
+	}
+	k := c.calls.Get().(*call)
+	k.conn, k.ctx, k.request, k.policy, k.began, k.deadline = c, ctx, r, r.policy(&lane.pace), began, end
+	result := k.run()
+	if held.upload && result.err == nil {
+		c.interrupted.Store(0)
+	}
+	if !r.Slow && r.Wait == 0 {
+		lane.took(time.Since(began))
+	}
+	return result.reply, result.err
+}
+
+// run makes the first attempt, and returns the result of the call. k must not be used afterwards.
+func (k *call) run() outcome {
+	left := k.deadline.left(k.began)
+	if k.late == nil {
+		k.late = time.AfterFunc(retry.Never, k.supervise)
+	}
+	k.late.Reset(min(k.policy.FirstPing(), left))
+	first := outcome{attempt: 1}
+	first.reply, first.err = k.send(&k.request, min(k.policy.Timeout(), left), true)
+	if k.late.Stop() {
+		if f := k.conn.failureOf(&k.request, first); f == nil || !f.again {
+			if f != nil {
+				first.err = f.err
+			}
+			clear(k.cancels)
+			k.ctx, k.request, k.cancels = nil, Request{}, k.cancels[:0]
+			k.conn.calls.Put(k)
+			return first
+		}
+		k.late.Reset(0)
+	}
+	k.report(first)
+	<-k.ended
+	return k.result
+}
+
+func (k *call) report(o outcome) {
+	select {
+	case k.outcomes <- o:
+	case <-k.ended:
+	}
+}
+
+// attemptContext returns a context that ends with the call. k.mu is locked.
+func (k *call) attemptContext() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(k.ctx)
+	select {
+	case <-k.ended:
+		cancel()
+	default:
+		k.cancels = append(k.cancels, cancel)
+	}
+	return ctx, cancel
+}
+
+// supervise finds the result of the call, and ends its open attempts.
+func (k *call) supervise() {
+	s := supervisor{call: k, rules: retry.Start(k.policy, rand.Uint64()), busy: k.conn.busyTime()}
+	k.result = s.decide()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	close(k.ended)
+	for _, cancel := range k.cancels {
+		cancel()
+	}
+}
+
+// supervisor carries out the decisions of a retry.Call.
+type supervisor struct {
+	*call
+	rules   *retry.Call
+	pong    <-chan struct{} // nil unless a ping is awaited
+	body    []byte          // a copy for repeats, which may read it after the call has ended
+	cause   *api.Error      // the last one known
+	partial *nats.Msg       // a success without the write's results
+	busy    time.Duration   // of the link at the start
+	aside   bool            // the request was sent on the second connection
+}
+
+func (s *supervisor) decide() outcome {
+	timer := time.NewTimer(retry.Never)
+	defer timer.Stop()
+	for {
+		now, end := time.Since(s.began), s.deadline.left(s.began)
+		if len(s.outcomes) > 0 { // an answer counts, whatever else is due
+			if result, done := s.take(<-s.outcomes); done {
+				return result
+			}
+			continue
+		}
+		if s.ctx.Err() != nil || now >= end {
+			return s.giveUp(now >= end)
+		}
+		step := s.rules.Next(now, end)
+		if step.Lost {
+			s.conn.failover.Suspect()
+		}
+		switch step.Action {
+		case retry.GiveUp:
+			return s.giveUp(false)
+		case retry.Ping:
+			s.pong = s.conn.ping()
+		case retry.Send:
+			if s.conn.offline() {
+				s.take(outcome{err: nats.ErrConnectionReconnecting, attempt: step.Attempt})
+			} else {
+				s.repeat(step)
+			}
+		case retry.Wait:
+			timer.Reset(min(step.Until-now, end-now, s.bypass()))
+			select {
+			case o := <-s.outcomes:
+				if result, done := s.take(o); done {
+					return result
+				}
+			case <-s.pong:
+				s.pong = nil
+				s.rules.Pong(time.Since(s.began))
+			case <-timer.C:
+			case <-s.ctx.Done():
+			}
+		}
+	}
+}
+
+func (s *supervisor) repeat(step retry.Step) {
+	r := s.copyRequest()
+	s.pong = nil
+	go func() {
+		reply, err := s.send(r, step.Timeout, false)
+		s.report(outcome{reply, err, step.Attempt})
+	}()
+}
+
+func (s *supervisor) copyRequest() *Request {
+	r := s.request
+	if s.body == nil {
+		s.body = bytes.Clone(r.Body)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r.Header, r.Body = maps.Clone(r.Header), s.body
+	return &r
+}
+
+// take returns the result of the call, if an outcome decides it.
+func (s *supervisor) take(o outcome) (result outcome, done bool) {
+	f, now := s.conn.failureOf(&s.request, o), time.Since(s.began)
+	switch {
+	case f == nil && o.reply.Header[api.HeaderDuplicate] != nil && o.reply.Header[api.HeaderOmitted] != nil:
+		s.partial, s.pong = o.reply, nil
+		s.rules.LacksResults(now, o.attempt)
+		return outcome{}, false
+	case f == nil:
+		return o, true
+	case o.attempt == 0:
+		return outcome{}, false
+	}
+	s.rules.Failed(now, o.attempt, retry.Failure{Kind: f.err.Kind, RetryAfter: f.err.RetryAfter, Unknown: f.sent, Moved: f.silent})
+	if !f.again {
+		return outcome{reply: o.reply, err: settle(&s.request, f.err, s.rules.MayHaveTakenEffect())}, s.partial == nil
+	}
+	if f.suspect {
+		s.conn.failover.Suspect()
+	}
+	// That one server refuses the login says more than that another is not there.
+	if !f.silent && (s.cause != ErrLoginEnded || f.err.Kind != api.KindUnavailable) {
+		s.cause = f.err
+	}
+	return outcome{}, false
+}
+
+// giveUp returns the result of a call without a complete and definite answer.
+func (s *supervisor) giveUp(timedOut bool) outcome {
+	if s.partial != nil {
+		return outcome{reply: s.partial}
+	}
+	if _, bounded := s.ctx.Deadline(); bounded && timedOut {
+		<-s.ctx.Done() // callers look at its error
+	}
+	err := expired(&s.request, s.cause, s.rules.MayHaveTakenEffect())
+	if timedOut && s.ctx.Err() == nil {
+		return outcome{err: fmt.Errorf("%w (%w)", err, context.DeadlineExceeded)}
+	}
+	return outcome{err: WithCause(err, s.ctx)}
+}

@@ -1,0 +1,156 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"os"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/retry"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client/internal/failover"
+)
+
+// If no server answers in time, the next round assumes a longer round trip, within these bounds.
+const (
+	assumedRoundTrip    = 250 * time.Millisecond
+	assumedRoundTripMax = 4 * time.Second
+)
+
+func (cfg Config) options() []nats.Option {
+	return append([]nats.Option{
+		nats.Name("kvorum client " + api.SelfFailover),
+		nats.MaxReconnects(-1),
+		nats.ReconnectWait(100 * time.Millisecond),
+		nats.ReconnectJitter(100*time.Millisecond, 100*time.Millisecond),
+		// A request is repeated anyway: nothing should wait for a connection
+		// and then be sent twice.
+		nats.ReconnectBufSize(-1),
+		// This is for a node in this process. A socket does not block.
+		nats.FlusherTimeout(time.Second),
+		nats.ReconnectOnFlusherError(),
+		// Servers end connections when users change, and one that lags may refuse what
+		// the others accept.
+		nats.IgnoreAuthErrorAbort(),
+		// Messages that a watch lost come back as history.
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
+	}, cfg.NATS...)
+}
+
+// Connect implements client.Connect.
+func Connect(ctx context.Context, urls string, cfg Config) (*Conn, error) {
+	if cfg.Prefix.Err != nil {
+		return nil, cfg.Prefix.Err
+	}
+	at, err := parseServers(urls)
+	if err != nil {
+		return nil, err
+	}
+	if ctx.Err() != nil {
+		return nil, WithCause(api.Errorf(api.KindUnavailable, "not connected to %s", at.shown), ctx)
+	}
+	trying := ctx
+	if _, bounded := ctx.Deadline(); !bounded {
+		var cancel context.CancelFunc
+		trying, cancel = context.WithTimeout(ctx, cfg.Timeout)
+		defer cancel()
+	}
+	cause := errSilent // the last one known
+	pauses := wait.Backoff{First: retry.FirstPause, Max: retry.NoLeaderPause}
+	roundTrips := wait.Backoff{First: assumedRoundTrip, Max: assumedRoundTripMax}
+	for roundTrip := time.Duration(0); ; {
+		c, err := connectOnce(ctx, at.urls, cfg, roundTrip)
+		if err == nil {
+			return c, nil
+		}
+		if refusesLogin(err) {
+			return nil, errLogin(at, cfg.NATS)
+		}
+		if e := errConnectionLimit(err, at.shown); e != nil {
+			pause := e.RetryAfter + Jittered(e.RetryAfter/4)
+			if end, _ := trying.Deadline(); time.Until(end) < pause+retry.Quick || !wait.Sleep(trying, pause) {
+				return nil, WithCause(e, trying)
+			}
+			continue
+		}
+		if os.IsTimeout(err) {
+			roundTrip = roundTrips.Next()
+		}
+		if errors.Is(err, nats.ErrNoServers) { // what nats.go makes of it
+			err = errRefused
+		}
+		if err != errSilent {
+			cause = err
+		}
+		if untrusted(err) || lacksCertificate(err) || !wait.Sleep(trying, Jittered(pauses.Next())) {
+			return nil, WithCause(api.Errorf(api.KindUnavailable,
+				"cannot connect to %s: %v: %s", at.shown, at.explain(cause), connectAdvice(cause)), trying)
+		}
+	}
+}
+
+var (
+	errRefused = errors.New("connection refused")
+	errSilent  = errors.New("no answer")
+)
+
+// connectNATS is nats.Connect, but ends with ctx: servers that hang hold the former up for
+// seconds each.
+func connectNATS(ctx context.Context, urls string, opts []nats.Option) (*nats.Conn, error) {
+	type result struct {
+		nc  *nats.Conn
+		err error
+	}
+	results := make(chan result)
+	go func() {
+		nc, err := nats.Connect(urls, opts...)
+		select {
+		case results <- result{nc, err}:
+		case <-ctx.Done():
+			if err == nil {
+				nc.Close()
+			}
+		}
+	}()
+	select {
+	case r := <-results:
+		return r.nc, r.err
+	case <-ctx.Done():
+		return nil, errSilent
+	}
+}
+
+// connectOnce tries each server once.
+func connectOnce(ctx context.Context, urls string, cfg Config, roundTrip time.Duration) (*Conn, error) {
+	options := cfg.options()
+	direct := cfg.Prefix.Text == "" // with a prefix, the servers are a hub's
+	var d *dialer
+	var monitor *failover.Monitor
+	if cfg.Node == nil {
+		d = newDialer(roundTrip, "")
+		options = append(options, d.install)
+		if direct {
+			monitor = failover.New()
+			options = append(options, monitor.Option)
+		}
+	}
+	nc, err := connectNATS(ctx, urls, options)
+	if err != nil {
+		return nil, err
+	}
+	c := newConn(newLink(nc, d, monitor), cfg)
+	if monitor != nil && nc.Opts.AllowReconnect {
+		go monitor.Run(c.closed, nc, c.visit)
+	}
+	if !cfg.GivenOnly && direct {
+		go c.follow()
+	}
+	return c, nil
+}
+
+// Jittered returns a random duration from d/2 to d, so that clients that failed together do not return together.
+func Jittered(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }

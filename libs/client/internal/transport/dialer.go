@@ -1,0 +1,134 @@
+package transport
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/protocol/retry"
+)
+
+const (
+	// maxInfoBytes bounds the INFO line with which a server greets a client.
+	maxInfoBytes = 16 << 10
+	// greetingTimeout bounds a probe of a server without delay.
+	greetingTimeout = 600 * time.Millisecond
+)
+
+var errOtherCluster = errors.New("the server is not in the same NATS cluster")
+
+// dialer opens the sockets of one NATS connection.
+type dialer struct {
+	// cluster, unless it is empty, is the NATS cluster that a server must announce before anything is
+	// sent to it. A hub never has the cluster name of the nodes: NATS refuses such leaf connections.
+	// The check prevents mistakes; only TLS authenticates a server.
+	cluster string
+
+	custom    nats.CustomDialer // the caller's, or nil
+	timeout   time.Duration     // nats.Timeout
+	roundTrip atomic.Int64      // the shortest step of the last handshake
+	socket    atomic.Pointer[socket]
+}
+
+func newDialer(roundTrip time.Duration, cluster string) *dialer {
+	d := &dialer{cluster: cluster}
+	d.roundTrip.Store(int64(roundTrip))
+	return d
+}
+
+// install is a nats.Option that must follow the caller's.
+func (d *dialer) install(o *nats.Options) error {
+	d.custom, d.timeout = o.CustomDialer, cmp.Or(o.Timeout, nats.DefaultTimeout)
+	if d.custom == nil && o.Dialer != nil {
+		d.custom = o.Dialer
+	}
+	o.CustomDialer, o.FlusherTimeout = d, 0
+	return nil
+}
+
+// current returns the newest socket, or nil. d may be nil.
+func (d *dialer) current() *socket {
+	if d == nil {
+		return nil
+	}
+	return d.socket.Load()
+}
+
+// Transferred returns the bytes that have crossed the newest socket. The kvorum command finds it
+// through the options of the connection.
+func (d *dialer) Transferred() int64 {
+	if s := d.current(); s != nil {
+		return s.moved(s.written.Load())
+	}
+	return 0
+}
+
+func (d *dialer) allow(timeout time.Duration) time.Duration {
+	return timeout + 4*time.Duration(d.roundTrip.Load())
+}
+
+func (d *dialer) dial(address string, timeout time.Duration) (net.Conn, error) {
+	if d.custom != nil {
+		return d.custom.Dial("tcp", address)
+	}
+	return net.DialTimeout("tcp", address, timeout)
+}
+
+// Dial implements nats.CustomDialer.
+func (d *dialer) Dial(_, address string) (net.Conn, error) {
+	began, timeout := time.Now(), d.allow(d.timeout)
+	conn, err := d.dial(address, timeout)
+	if err != nil {
+		return nil, err
+	}
+	s := &socket{Conn: conn, in: conn, dialer: d, address: address, asked: began}
+	if d.cluster != "" {
+		var read bytes.Buffer
+		if info, err := readInfo(conn, &read, timeout); err != nil || info.Cluster != d.cluster {
+			return nil, errors.Join(errOtherCluster, err, conn.Close())
+		}
+		s.in = io.MultiReader(&read, conn)
+	}
+	d.socket.Store(s)
+	return s, nil
+}
+
+// SkipTLSHandshake forwards the optional method of a nats.CustomDialer.
+func (d *dialer) SkipTLSHandshake() bool {
+	s, ok := d.custom.(interface{ SkipTLSHandshake() bool })
+	return ok && s.SkipTLSHandshake()
+}
+
+// probe finds out whether the server with an id greets new connections at an address. It sends nothing.
+func (d *dialer) probe(address, id string) retry.Greeting {
+	conn, err := d.dial(address, d.allow(greetingTimeout))
+	if err != nil {
+		return retry.Nobody
+	}
+	defer conn.Close()
+	switch info, err := readInfo(conn, io.Discard, d.allow(greetingTimeout)); {
+	case err != nil:
+		return retry.Nobody
+	case info.ID == id:
+		return retry.SameServer
+	}
+	return retry.OtherServer
+}
+
+// readInfo reads a server's greeting, and copies all that it has read.
+func readInfo(conn net.Conn, read io.Writer, timeout time.Duration) (info nats.ServerInfo, err error) {
+	_ = conn.SetReadDeadline(time.Now().Add(timeout)) // if it fails, so does reading
+	line, err := bufio.NewReaderSize(io.TeeReader(conn, read), maxInfoBytes).ReadSlice('\n')
+	if err == nil {
+		err = json.Unmarshal(bytes.TrimPrefix(line, []byte("INFO ")), &info)
+	}
+	return info, err
+}

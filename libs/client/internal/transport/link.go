@@ -1,0 +1,219 @@
+package transport
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/protocol/retry"
+	"github.com/kvorum/kvorum/libs/client/internal/failover"
+)
+
+const (
+	// checkEvery is how often the socket is checked while a ping is unanswered. Silence is counted
+	// in checks, because a process that was suspended has not listened meanwhile.
+	checkEvery = 100 * time.Millisecond
+	// busyBytes must move ahead of a pong for the connection to count as busy.
+	busyBytes = 4 << 10
+	// A connection with subscriptions that has received nothing for quietEvery is pinged: every watch
+	// gets progress messages more often.
+	quietEvery = time.Second
+	// streamMessages within quietEvery are a stream, such as a watch's progress, whose end casts
+	// suspicion on the node. The answers to a check of the node are fewer.
+	streamMessages = 3
+)
+
+// link tells when the connection breaks, shares pings among calls, and leaves a silent server.
+type link struct {
+	nc       *nats.Conn
+	dialer   *dialer           // nil if the connection is the caller's, or within this process
+	failover *failover.Monitor // nil if the connection is not moved off a partitioned node
+	events   chan nats.Status
+	closed   context.Context // ends with the client
+	finish   context.CancelFunc
+
+	busy        atomic.Int64 // see busyTime
+	uploading   atomic.Int64 // see retry.Silence
+	interrupted atomic.Int64 // likewise
+
+	mu       sync.Mutex
+	ctx      context.Context // ends when the connection breaks
+	cancel   context.CancelFunc
+	nextPong chan struct{} // of the ping that is still to be sent, or nil
+	pinging  bool
+}
+
+func newLink(nc *nats.Conn, d *dialer, f *failover.Monitor) *link {
+	l := &link{nc: nc, dialer: d, failover: f, events: nc.StatusChanged(nats.RECONNECTING, nats.CLOSED)}
+	l.closed, l.finish = context.WithCancel(context.Background())
+	l.ctx, l.cancel = context.WithCancel(l.closed)
+	go l.run()
+	return l
+}
+
+func (l *link) run() {
+	quiet := time.NewTicker(quietEvery)
+	defer quiet.Stop()
+	var lastMessages uint64
+	var lastBytes int64
+	streaming := false
+	for {
+		select {
+		case <-l.closed.Done():
+			return
+		case <-quiet.C:
+			s := l.dialer.current()
+			if s == nil {
+				continue
+			}
+			messages, bytes := l.nc.Stats().InMsgs, s.received.Load()
+			if messages == lastMessages && l.nc.NumSubscriptions() > 1 { // one is for replies
+				l.ping()
+				if streaming && bytes-lastBytes < busyBytes {
+					l.failover.Suspect()
+				}
+			}
+			streaming = messages-lastMessages >= streamMessages || streaming && messages != lastMessages
+			lastMessages, lastBytes = messages, bytes
+		case status, ok := <-l.events:
+			if !ok || status == nats.CLOSED {
+				l.finish()
+				return
+			}
+			l.mu.Lock()
+			l.cancel()
+			l.ctx, l.cancel = context.WithCancel(l.closed)
+			l.mu.Unlock()
+		}
+	}
+}
+
+// ping returns a channel that is closed when a ping that is sent from now on has been answered, or
+// its connection has broken.
+func (l *link) ping() <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.nextPong == nil {
+		l.nextPong = make(chan struct{})
+	}
+	if !l.pinging {
+		l.pinging = true
+		go l.sendPings()
+	}
+	return l.nextPong
+}
+
+func (l *link) sendPings() {
+	for {
+		l.mu.Lock()
+		pong, connection := l.nextPong, l.ctx
+		l.nextPong, l.pinging = nil, pong != nil
+		l.mu.Unlock()
+		if pong == nil {
+			return
+		}
+		if l.nc.IsConnected() {
+			ctx, cancel := context.WithTimeout(connection, retry.Never) // nats.go requires a deadline
+			if s := l.dialer.current(); s != nil {
+				go l.observe(ctx, s)
+			}
+			_ = l.nc.FlushWithContext(ctx) // if it fails, so do the open attempts
+			cancel()
+		}
+		close(pong)
+	}
+}
+
+// observe measures a socket until ctx ends with the pong, and leaves it if it is silent.
+func (l *link) observe(ctx context.Context, s *socket) {
+	checks := time.NewTicker(checkEvery)
+	defer checks.Stop()
+	// The kernel of a hung server acknowledges later requests too, so only these bytes count.
+	ahead := s.written.Load()
+	start := s.moved(ahead)
+	last, server := start, l.nc.ConnectedServerId()
+	var silence retry.Silence
+	var uncounted time.Duration
+	var greeting chan retry.Greeting // nil unless a probe runs
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case silence.Greeting = <-greeting:
+			greeting, silence.GreetedAt = nil, silence.For
+			continue
+		case <-checks.C:
+		}
+		silence.For, uncounted = silence.For+checkEvery, uncounted+checkEvery
+		if moved := s.moved(ahead); moved > last {
+			last, silence = moved, retry.Silence{}
+		}
+		silence.RoundTrip, silence.OnlyAddress = l.RoundTrip(), l.onlyAddress()
+		if silence.Uploading = l.uploading.Load(); silence.Uploading > 0 {
+			silence.Interrupted = int(l.interrupted.Load())
+		}
+		if alive := silence.For == 0 || silence.Greeting == retry.SameServer; alive && (silence.Uploading > 0 || last-start >= busyBytes) {
+			l.busy.Add(int64(uncounted))
+			uncounted = 0
+		}
+		switch {
+		case silence.Leave() && ctx.Err() == nil:
+			if silence.Uploading > 0 {
+				l.interrupted.Add(1)
+			}
+			s.discardUnsent()
+			if l.dialer.current() == s {
+				_ = l.nc.ForceReconnect() // fails only if the connection is closed
+			}
+			return
+		case silence.Probe() && greeting == nil && s.greets.Load():
+			result := make(chan retry.Greeting, 1)
+			greeting = result
+			go func() { result <- l.dialer.probe(s.address, server) }()
+		}
+	}
+}
+
+// onlyAddress reports whether reconnecting would dial the same address, and a probe can tell who is there.
+func (l *link) onlyAddress() bool {
+	pool := l.nc.ServerPool()
+	if len(pool) != 1 || !l.dialer.current().greets.Load() {
+		return false
+	}
+	host := pool[0].URL.Hostname()
+	return host == "localhost" || net.ParseIP(host) != nil
+}
+
+// busyTime is how long pongs have waited behind moving data, in total.
+func (l *link) busyTime() time.Duration { return time.Duration(l.busy.Load()) }
+
+// RoundTrip estimates the delay to the server. It is 0 if that is unknown.
+func (l *link) RoundTrip() time.Duration {
+	if l.dialer == nil {
+		return 0
+	}
+	return time.Duration(l.dialer.roundTrip.Load())
+}
+
+// Current returns a context that ends when the present connection breaks.
+func (l *link) Current() context.Context {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.ctx
+}
+
+// Closed is closed when there will be no connection any more.
+func (l *link) Closed() <-chan struct{} { return l.closed.Done() }
+
+// Over reports whether there will be no connection any more.
+func (l *link) Over() bool { return l.closed.Err() != nil }
+
+// Close ends all calls. It leaves the NATS connection open.
+func (l *link) Close() {
+	l.finish()
+	l.nc.RemoveStatusListener(l.events)
+}

@@ -1,0 +1,50 @@
+package transport
+
+import (
+	"context"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/retry"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// Page is Do for a read whose caller asks for the rest if the reply ends early. It limits the reply
+// to what the connection carries in a few seconds, unless a single element is larger.
+func (c *Conn) Page(ctx context.Context, r Request) (*nats.Msg, error) {
+	if c.config.Node != nil {
+		return c.Do(ctx, r)
+	}
+	size, header := int(c.pageBytes.Load()), r.Header
+	for limit := size; ; limit *= 4 {
+		limited := limit < min(api.MaxAnswerBytes, c.maxPayload())
+		r.Header = header
+		if limited {
+			r.Header = withReplyLimit(header, limit)
+		}
+		began, busy := time.Now(), c.busyTime()
+		reply, err := c.Do(ctx, r)
+		if err == nil {
+			page := retry.Page{Bytes: len(reply.Data), Took: time.Since(began), RoundTrip: c.RoundTrip(), Busy: c.busyTime() > busy}
+			c.pageBytes.CompareAndSwap(int64(size), int64(page.NextSize(size)))
+		}
+		if !limited || api.KindOf(err) != api.KindTooLarge {
+			return reply, err
+		}
+	}
+}
+
+// Poll makes one attempt of a long poll. It fails with api.KindTimeout if that is lost.
+func (c *Conn) Poll(ctx context.Context, m *nats.Msg, p retry.Poll) (*nats.Msg, error) {
+	if p.Second && c.config.Node == nil {
+		began := time.Now()
+		select {
+		case <-c.ping():
+			wait.Sleep(ctx, retry.AfterPong(time.Since(began)))
+		case <-ctx.Done():
+		}
+	}
+	return c.Page(ctx, Request{Subject: m.Subject, Header: m.Header, Body: m.Data, Slow: true, Wait: p.Wait, Interval: p.Interval, Attempts: 1})
+}

@@ -1,0 +1,68 @@
+package transport
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/protocol/retry"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// secondIdle is how long an unused second connection stays open.
+const secondIdle = time.Minute
+
+// secondConn carries lease renewals past the large messages that occupy the first connection.
+type secondConn struct {
+	mu      sync.Mutex
+	nc      *nats.Conn
+	idle    *time.Timer
+	retryAt time.Time // after a failure to connect
+}
+
+// bypass sends a renewal on the second connection once the first is busy. It returns when to call it again.
+func (s *supervisor) bypass() time.Duration {
+	switch {
+	case s.request.Subject != api.SubjectLeaseKeepAlive || s.aside || s.pong == nil:
+		return retry.Never
+	case s.conn.busyTime() == s.busy:
+		return checkEvery
+	}
+	s.aside = true
+	r := s.copyRequest()
+	s.mu.Lock()
+	ctx, cancel := s.attemptContext()
+	s.mu.Unlock()
+	go func() {
+		defer cancel()
+		if nc := s.conn.second.open(s.conn); nc != nil {
+			reply, err := s.conn.requestOn(ctx, nc, r.message())
+			s.report(outcome{reply: reply, err: err})
+		}
+	}()
+	return retry.Never
+}
+
+// open returns a connection to the same server, or nil. It is closed when the first one breaks.
+func (s *secondConn) open(c *Conn) *nats.Conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.nc != nil && s.nc.IsConnected() && s.idle.Reset(secondIdle) {
+		return s.nc
+	}
+	first, address := c.Current(), c.nc.ConnectedUrl()
+	if address == "" || time.Now().Before(s.retryAt) {
+		return nil
+	}
+	nc, err := c.visit(address)
+	if err != nil {
+		s.retryAt = time.Now().Add(retry.BusyPause)
+		return nil
+	}
+	used, cancel := context.WithCancel(first)
+	context.AfterFunc(used, nc.Close)
+	s.nc, s.idle = nc, time.AfterFunc(secondIdle, cancel)
+	return nc
+}

@@ -1,0 +1,181 @@
+package transport
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// writeBlock is how long a write may block. nats.go holds its lock meanwhile, which stops replies
+	// and keeps callers beyond their deadlines.
+	writeBlock = 50 * time.Millisecond
+	// Above backlogBytes, calls send nothing. Above backlogBytesMax, the connection fails.
+	backlogBytes    = 16 << 20
+	backlogBytesMax = 256 << 20
+	// chunkBytes is the unit in which the progress of the backlog shows.
+	chunkBytes = 32 << 10
+	// closeTimeout bounds the wait for the backlog when the socket is closed.
+	closeTimeout = time.Second
+	// loginFactor is how much longer a step of the handshake may take once the server has greeted.
+	loginFactor = 5
+)
+
+var errBacklog = errors.New("the connection has too much unsent data")
+
+// socket is a connection that counts its bytes, and has no time limit for what makes progress.
+// What the kernel does not take at once waits in a backlog.
+type socket struct {
+	net.Conn
+	in      io.Reader
+	dialer  *dialer
+	address string
+
+	received atomic.Int64
+	written  atomic.Int64 // by nats.go
+	flushed  atomic.Int64 // of those, to the kernel
+	greets   atomic.Bool  // the server began with INFO: it is not behind TLS or WebSocket
+
+	mu        sync.Mutex
+	handshake atomic.Bool // changes under mu
+	asked     time.Time   // when the present step of the handshake began; zero once its answer is awaited
+	backlog   [][]byte
+	drained   chan struct{} // closed when the backlog is written; nil if there is none
+	err       error         // why nothing more is written
+}
+
+// SetDeadline is how nats.go begins and ends the handshake. Read limits each step instead of the whole.
+func (s *socket) SetDeadline(t time.Time) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.handshake.Store(!t.IsZero())
+	return s.SetReadDeadline(time.Time{})
+}
+
+// SetWriteDeadline does nothing: the link decides when a connection is silent.
+func (s *socket) SetWriteDeadline(time.Time) error { return nil }
+
+func (s *socket) Read(b []byte) (n int, err error) {
+	if s.handshake.Load() {
+		n, err = s.readHandshake(b)
+	} else {
+		n, err = s.in.Read(b)
+	}
+	s.received.Add(int64(n))
+	return n, err
+}
+
+func (s *socket) readHandshake(b []byte) (int, error) {
+	first, timeout := s.received.Load() == 0, s.dialer.allow(s.dialer.timeout)
+	if !first {
+		timeout *= loginFactor
+	}
+	// nats.go starts its read loop just before it ends the handshake, so the deadline must not stay.
+	s.mu.Lock()
+	if s.handshake.Load() {
+		_ = s.SetReadDeadline(time.Now().Add(timeout)) // if it fails, so does reading
+	}
+	asked := s.asked
+	s.asked = time.Time{}
+	s.mu.Unlock()
+	n, err := s.in.Read(b)
+	if n > 0 && !asked.IsZero() {
+		took, known := int64(time.Since(asked)), s.dialer.roundTrip.Load()
+		if first || known == 0 || took < known {
+			s.dialer.roundTrip.Store(took)
+		}
+	}
+	if first {
+		s.greets.Store(bytes.HasPrefix(b[:n], []byte("INFO")))
+	}
+	return n, err
+}
+
+func (s *socket) Write(b []byte) (n int, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.err == nil && s.unsent() > backlogBytesMax {
+		s.err = errors.Join(errBacklog, s.Conn.Close())
+	}
+	if s.err != nil {
+		return 0, s.err
+	}
+	if s.handshake.Load() {
+		s.asked = time.Now()
+	}
+	s.written.Add(int64(len(b)))
+	// Other kinds of connections, such as TLS, cannot continue after a deadline.
+	if tcp, ok := s.Conn.(*net.TCPConn); ok && s.drained == nil {
+		_ = tcp.SetWriteDeadline(time.Now().Add(writeBlock)) // if it fails, so does writing
+		n, err = tcp.Write(b)
+		s.flushed.Add(int64(n))
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return n, err
+		}
+		_ = tcp.SetWriteDeadline(time.Time{})
+	}
+	s.backlog = append(s.backlog, bytes.Clone(b[n:]))
+	if s.drained == nil {
+		s.drained = make(chan struct{})
+		go s.drain()
+	}
+	return len(b), nil
+}
+
+func (s *socket) drain() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(s.backlog) > 0 && s.err == nil {
+		chunk := s.backlog[0][:min(len(s.backlog[0]), chunkBytes)]
+		if s.backlog[0] = s.backlog[0][len(chunk):]; len(s.backlog[0]) == 0 {
+			s.backlog[0], s.backlog = nil, s.backlog[1:]
+		}
+		s.mu.Unlock()
+		n, err := s.Conn.Write(chunk)
+		s.flushed.Add(int64(n))
+		s.mu.Lock()
+		if err != nil {
+			s.err = errors.Join(err, s.Conn.Close()) // the read loop then reconnects
+		}
+	}
+	s.written.Store(s.flushed.Load()) // after an error, the rest is dropped
+	close(s.drained)
+	s.backlog, s.drained = nil, nil
+}
+
+func (s *socket) unsent() int64 { return s.written.Load() - s.flushed.Load() }
+
+func (s *socket) backlogged() bool { return s.unsent() > backlogBytes }
+
+// moved counts the bytes received, and those of the first n written that the peer has acknowledged.
+func (s *socket) moved(n int64) int64 {
+	return s.received.Load() + min(n, s.flushed.Load()-unacknowledged(s.Conn))
+}
+
+// discardUnsent makes Close drop what has not left this host, so that it cannot arrive much later.
+func (s *socket) discardUnsent() {
+	if tcp, ok := s.Conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // fails only if it is closed
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.err = net.ErrClosed
+}
+
+func (s *socket) Close() error {
+	s.mu.Lock()
+	drained, failed := s.drained, s.err != nil
+	s.mu.Unlock()
+	if drained != nil && !failed {
+		select {
+		case <-drained:
+		case <-time.After(closeTimeout):
+		}
+	}
+	return s.Conn.Close()
+}
