@@ -30,7 +30,7 @@ var pythonMistakes = []mistake{
 	},
 	{
 		name: "an unknown outcome counts as a refusal", file: "_sender.py",
-		correct: `write and call.in_doubt`, wrong: `write and call.unknown`,
+		correct: `write and call.in_doubt`, wrong: `write and call.unknown < math.inf`,
 		scenario: "unknown write", verdict: "says that it was not",
 	},
 	{

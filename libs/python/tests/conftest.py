@@ -54,7 +54,7 @@ def accept(listener: socket.socket) -> tuple[socket.socket, dict[str, Any]]:
 def patient_link(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keeps a client on its first connection, since `accept` serves no second one."""
     monkeypatch.setattr("kvorum._link.CONNECT_TIMEOUT", PATIENCE)
-    monkeypatch.setattr("kvorum._link.PING_TIMEOUT", PATIENCE)
+    monkeypatch.setattr("kvorum._monitor.SILENCE", PATIENCE)
 
 
 class Awaited:

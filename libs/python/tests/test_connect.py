@@ -15,7 +15,7 @@ import pytest
 from conftest import PATIENCE, command, program, until
 
 import kvorum
-from kvorum import _link
+from kvorum import _connection, _link, _monitor
 
 
 class Secure:
@@ -135,6 +135,48 @@ def test_options_of_the_wrong_type(kvorum_url: str, options: dict[str, Any]) -> 
 
 
 def test_a_quick_server_resets_the_patience_with_pings(kvorum_client: kvorum.Client) -> None:
-    link = kvorum_client._runtimes.current().session.link
-    link._ping_timeout = _link.LONGEST_TIMEOUT  # Several servers in a row have hung.
-    until(lambda: link._ping_timeout == _link.PING_TIMEOUT)
+    monitor = kvorum_client._runtimes.current().session.link.monitor
+    monitor._slack = _monitor.LARGEST_SLACK  # Several servers in a row have hung.
+    until(lambda: monitor._slack == 1)
+
+
+def test_every_address_of_a_name_is_tried(kvorum_url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def resolve(host: str, port: int) -> list[_connection.Address]:
+        return [_connection.Address(socket.AF_INET, endpoint) for endpoint in (silent.getsockname(), (host, port))]
+
+    monkeypatch.setattr(_link, "resolve", resolve)
+    monkeypatch.setattr(_link, "CONNECT_TIMEOUT", 0.2)
+    with socket.create_server(("127.0.0.1", 0)) as silent, kvorum.connect(kvorum_url, timeout=PATIENCE) as kv:
+        assert kv.get("/k") is None
+
+
+def test_an_asynchronous_password_runs_on_the_loop_of_the_application(secure: Secure) -> None:
+    loops = []
+
+    async def password() -> str:
+        loops.append(asyncio.get_running_loop())
+        if len(loops) == 1:
+            raise OSError("the vault is sealed")
+        return secure.password
+
+    options = {"timeout": PATIENCE, "user": "root", "password": password, "tls": secure.tls}
+
+    async def main() -> None:
+        async with kvorum.aio.connect(secure.url, **options):
+            assert set(loops) == {asyncio.get_running_loop()}
+
+    asyncio.run(main())
+    kvorum.connect(secure.url, **options).close()
+
+
+def test_a_lasting_refusal_ends_an_observer(secure: Secure, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_link, "LOGIN_GRACE", 0)
+    secure.admin("user", "add", "leaver", "--new-password-file", str(secure.certs.parent / "root.password"))
+    secure.admin("user", "grant", "leaver", "root")
+    with kvorum.connect(secure.url, timeout=PATIENCE, user="leaver", password=secure.password, tls=secure.tls) as kv:
+        leaders = kv.observe("/e")
+        next(leaders)
+        secure.admin("user", "delete", "leaver")
+        kv._runtimes.current().session.timeout = 0.1
+        with pytest.raises(kvorum.LoginFailed):
+            next(leaders)

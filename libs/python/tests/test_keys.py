@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
-from conftest import until
+from conftest import command, until
 
 import kvorum
 from kvorum import Compare, Delete, DeletePrefix, Exists, Get, Missing, Put, Unchanged
@@ -149,7 +149,7 @@ def test_bad_input_changes_nothing(kv: Any) -> None:
     assert kv.list("").revision == revision
 
 
-@pytest.mark.parametrize("name", ["Client", "Lease", "Lock", "Leadership", "Watch", "View"])
+@pytest.mark.parametrize("name", ["Client", "Lease", "Lock", "Registration", "Leadership", "Watch", "View"])
 def test_both_apis_have_the_same_members(name: str) -> None:
     def members(module: Any) -> dict[str, Any]:
         return {
@@ -159,3 +159,35 @@ def test_both_apis_have_the_same_members(name: str) -> None:
         }
 
     assert members(kvorum) == members(kvorum.aio)
+
+
+@pytest.mark.parametrize("key", ["/short", "/deep" * 20])
+def test_a_condition_takes_an_entry_or_its_absence(kv: Any, key: str) -> None:
+    assert kv.txn(when=[kvorum.Unchanged(None, key)])
+    kv.put(key, "first", if_unchanged=None)
+    first = kv.get(key)
+    kv.put(key, "second", if_unchanged=first)
+    for stale in None, first:
+        assert not kv.txn(when=[kvorum.Unchanged(stale, key)])
+        with pytest.raises(kvorum.CompareFailed):
+            kv.put(key, "late", if_unchanged=stale)
+        with pytest.raises(kvorum.CompareFailed):
+            kv.delete(key, if_unchanged=stale)
+    for options in {"if_unchanged": first}, {"if_unchanged": None, "if_revision": 0}:
+        with pytest.raises(kvorum.BadRequest):
+            kv.put("/other", "", **options)
+    assert kv.delete(key, if_unchanged=kv.get(key))
+
+
+def test_a_scan_reads_pages_of_one_revision(kvorum_client: kvorum.Client, kvorum_url: str) -> None:
+    keys = [f"/big/{number}" for number in range(3)]
+    for key in keys:
+        kvorum_client.put(key, "x" * 400_000)
+    with kvorum.connect(kvorum_url) as other:  # Its pages have not grown yet.
+        prompt, late = kvorum_client.scan("/big/"), other.scan("/big/")
+        assert next(prompt).key == next(late).key == keys[0]
+        kvorum_client.delete_prefix("/big/")
+        assert [entry.key for entry in prompt] == keys[1:]
+        command("--server", kvorum_url, "compact", str(kvorum_client.put("/k", "")))
+        with pytest.raises(kvorum.Compacted):
+            list(late)

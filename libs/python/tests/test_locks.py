@@ -1,7 +1,9 @@
 """Locks, leases and elections, and what they do on an interrupt, a cancellation and close."""
 
 import asyncio
+import os
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -18,6 +20,7 @@ TTL = PATIENCE
 
 def test_timeout_leaves_the_queue(kv: Any) -> None:
     first = kv.lock("/l", ttl=TTL, timeout=0)
+    assert kv.leader("/l").text() == f"{socket.gethostname()} pid {os.getpid()}"
     for timeout in 0, 0.1:
         with pytest.raises(kvorum.LockTimeout):
             kv.lock("/l", ttl=TTL, timeout=timeout)
@@ -164,7 +167,8 @@ def test_close_leaves_nothing(api: Any, kvorum_url: str) -> None:
     kv.close()
     waiter.join()
     assert errors
-    assert set(threading.enumerate()) == threads
+    assert {thread.name for thread in set(threading.enumerate()) - threads} <= {"kvorum-call"}
+    until(lambda: set(threading.enumerate()) <= threads)
     assert command("--server", kvorum_url, "lease", "list", "-o", "json").count(lease.id) == 0
     with kvorum.connect(kvorum_url) as other:
         assert other.list("") == []

@@ -1,4 +1,4 @@
-"""What the package does with private members of nats-py. These tests must pass before its version bound is raised."""
+"""What the package needs of nats-py beyond its documented API."""
 
 import asyncio
 import base64
@@ -12,7 +12,7 @@ import pytest
 from conftest import NONCE, PATIENCE, accept
 
 import kvorum
-from kvorum import _link
+from kvorum import _connection
 
 pytestmark = pytest.mark.usefixtures("patient_link")
 
@@ -37,17 +37,19 @@ def test_a_hung_connection_leaves_no_socket_or_task() -> None:
 
     async def main(listener: socket.socket) -> None:
         accepted = asyncio.get_running_loop().run_in_executor(None, accept, listener)
-        client = _link._Client()
-        await client.connect(f"127.0.0.1:{listener.getsockname()[1]}", pending_size=0, connect_timeout=PATIENCE)
+        own = _connection.Connection(_connection.Address(socket.AF_INET, listener.getsockname()))
+        await own.open(f"127.0.0.1:{listener.getsockname()[1]}", {}, PATIENCE)
+        assert own.socket.received > 0
+        client = own.nats
         connection, _ = await accepted
         await client.subscribe("replies", cb=ignore)
         await client.publish("large", bytes(32 << 20))  # This is more than the buffers of the sockets take.
-        await asyncio.sleep(0)  # The flusher of nats-py takes the message, and waits for the socket.
+        await asyncio.sleep(0)  # The flusher of nats-py takes the message.
         assert client.pending_data_size == 0
         await client.publish("unsent")
         # A forked child has such a copy of the socket.
-        with connection, socket.socket(fileno=os.dup(client._transport._io_writer.get_extra_info("socket").fileno())):
-            await _link._discard(client)
+        with connection, socket.socket(fileno=os.dup(own.socket.fileno())):
+            await own.close()
             received = 0
             while chunk := connection.recv(1 << 20):
                 received += len(chunk)
@@ -55,5 +57,5 @@ def test_a_hung_connection_leaves_no_socket_or_task() -> None:
         others = asyncio.all_tasks() - {asyncio.current_task()}
         assert all(task.cancelling() for task in others)
 
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        asyncio.run(main(listener))
+    with socket.create_server(("127.0.0.1", 0)) as listener, asyncio.Runner(loop_factory=_connection.Loop) as runner:
+        runner.run(main(listener))

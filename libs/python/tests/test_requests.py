@@ -2,7 +2,7 @@
 
 import asyncio
 import socket
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -25,6 +25,21 @@ def test_more_calls_than_the_window_from_several_loops(kvorum_url: str) -> None:
     asyncio.run(main())
 
 
+def attempts(connection: socket.socket, lines: Iterable[str]) -> Iterator[str]:
+    """Answers pings, and yields the subjects of writes. No write may be repeated before two pongs."""
+    pongs = 0
+    sent: dict[str, int] = {}
+    for line in lines:
+        if line.startswith("PING"):
+            connection.sendall(b"PONG\r\n")
+            pongs += 1
+        elif line.startswith("HPUB "):
+            subject = line.split()[1]
+            assert subject not in sent or pongs >= sent[subject] + 2
+            sent[subject] = pongs
+            yield subject
+
+
 Scenario = Callable[[kvorum.aio.Client, Callable[[], Awaitable[str]]], Awaitable[None]]
 
 
@@ -32,6 +47,7 @@ Scenario = Callable[[kvorum.aio.Client, Callable[[], Awaitable[str]]], Awaitable
 def without_replies(monkeypatch: pytest.MonkeyPatch, patient_link: None) -> Callable[[Scenario], None]:
     """Runs a scenario with a window of two calls. Its second argument waits for the subject of the next attempt."""
     monkeypatch.setattr(_sender, "WINDOW", 2)
+    monkeypatch.setattr(_sender, "REPEAT_WINDOW", PATIENCE)
 
     async def run(scenario: Scenario) -> None:
         with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
@@ -39,8 +55,8 @@ def without_replies(monkeypatch: pytest.MonkeyPatch, patient_link: None) -> Call
             async with kvorum.aio.connect(f"127.0.0.1:{listener.getsockname()[1]}", timeout=PATIENCE) as kv:
                 connection, _ = accepted.result()
                 with connection, connection.makefile() as lines:
-                    subjects = (line.split()[1] for line in lines if line.startswith("HPUB "))
-                    await scenario(kv, lambda: asyncio.to_thread(next, subjects))
+                    subjects = attempts(connection, lines)
+                    await scenario(kv, lambda: asyncio.to_thread(next, subjects, ""))
 
     return lambda scenario: asyncio.run(run(scenario))
 
@@ -114,10 +130,13 @@ def test_a_write_that_is_too_large_to_repeat_may_have_been_applied(without_repli
         write = asyncio.create_task(kv.put("/a", ""))
         await attempt()
         # A later attempt can have one more header than the first, or go to a server with a lower limit.
-        kv._session.link.connection._max_payload = 1
+        kv._session.link.connection.nats._max_payload = 1
+        pongs = asyncio.ensure_future(attempt())
         with pytest.raises(kvorum.Timeout, match="accepts messages of 1;") as unanswered:
             await write
         assert unanswered.value.maybe_applied
+        await kv.close()
+        assert await pongs == ""
 
     without_replies(scenario)
 

@@ -107,3 +107,18 @@ def test_a_dropped_watch_unsubscribes(kvorum_url: str) -> None:
             break
         gc.collect()
         until(lambda: watches() == 0)
+
+
+def test_tails_alone_keep_a_watch_going(kvorum_client: kvorum.Client, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_follow, "POLL_INTERVAL", 10 * PATIENCE)
+    with kvorum_client.view("flags:") as view:
+        until(lambda: kvorum_client.put("session:1", bytes(300_000)) and not view._follower._listener.wants_events)
+        for key in "flags:a", "flags:b":
+            kvorum_client.put(key, "")
+            until(lambda key=key: key in view)
+
+
+def test_an_event_larger_than_a_page_arrives(kv: Any) -> None:
+    watch = kv.watch("/k")
+    kv.put("/k", bytes(1_500_000))
+    assert len(watch.next().events[0].value) == 1_500_000

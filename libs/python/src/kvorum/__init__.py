@@ -4,7 +4,7 @@
 """
 
 from . import aio
-from ._blocking import Client, Leadership, Lease, Lock, View, Watch, connect
+from ._blocking import Client, Leadership, Lease, Lock, Registration, View, Watch, connect
 from ._errors import (
     BadKey,
     BadRequest,
@@ -80,6 +80,7 @@ __all__ = [
     "PermissionDenied",
     "Put",
     "QuotaExceeded",
+    "Registration",
     "TLSError",
     "Timeout",
     "TooLarge",

@@ -11,11 +11,24 @@ from . import _hold, _store
 from ._clock import backoff
 from ._encoding import Data, Duration, value_bytes
 from ._errors import Closed, CompareFailed, Error
-from ._handles import HoldHandle, LeaseHandle, LockHandle, ViewHandle, WatchHandle, open_view, open_watch, report_loss
-from ._model import Change, Entry, Listing
+from ._handles import (
+    HoldHandle,
+    LeaseHandle,
+    LockHandle,
+    RegistrationHandle,
+    ViewHandle,
+    WatchHandle,
+    open_view,
+    open_watch,
+    report_loss,
+)
+from ._model import Change, Entry, Listing, parse_entry
 from ._options import DEFAULT_SERVERS, Options, Settings
+from ._pages import open_cursor, read_listing
+from ._register import register
 from ._runtime import Runtimes, Work
 from ._session import Session
+from ._store import Unset
 from ._txn import Condition, Delete, LeaseRef, Operation, Put, TxnResult, txn_message
 
 T = TypeVar("T")
@@ -94,6 +107,21 @@ class Leadership(Lock):
         self._runtime.run(lambda _: self._hold.proclaim(value, note))
 
 
+class Registration(RegistrationHandle):
+    """A key that is kept in the store for as long as this process lives."""
+
+    def release(self) -> None:
+        """Deletes the key, unless another client has overwritten it. Later calls do nothing."""
+        with contextlib.suppress(Closed):  # Closing the client completes the release.
+            self._runtime.run(self._begin_release())
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.release()
+
+
 class Watch(WatchHandle):
     """An iterator of changes. It ends when it or its client is closed, and raises if it cannot continue."""
 
@@ -164,7 +192,16 @@ class Client:
         keys_only: bool = False,
     ) -> Listing:
         """Returns the keys that start with a prefix and sort after `after`, all as of one revision."""
-        return self._run(lambda session: _store.list_prefix(session, prefix, after, limit, revision, keys_only))
+        return self._run(lambda session: read_listing(session, open_cursor(prefix, after, limit, revision, keys_only)))
+
+    def scan(
+        self, prefix: Data, *, after: Data | None = None, revision: int | None = None, keys_only: bool = False
+    ) -> Iterator[Entry]:
+        """Yields the entries of `list`, with one page in memory. Raises Compacted if their revision is compacted."""
+        cursor = open_cursor(prefix, after, None, revision, keys_only)
+        while not cursor.done:
+            for kv in self._run(cursor.read_page):
+                yield parse_entry(kv)
 
     def put(
         self,
@@ -174,13 +211,16 @@ class Client:
         ttl: Duration | None = None,
         lease: LeaseRef | None = None,
         if_revision: int | None = None,
+        if_unchanged: Entry | Unset | None = Unset.UNSET,
         note: str | None = None,
     ) -> int:
         """Writes a key, and returns the revision.
 
         With `if_revision`, raises CompareFailed unless that is the key's mod revision, or 0 for a missing key.
+        `if_unchanged` does the same with the result of `get`: the entry, or None for a missing key.
         """
-        return self._run(lambda session: _store.put(session, key, value, ttl, lease, if_revision, note))
+        expected = _store.expected_revision(key, if_revision, if_unchanged)
+        return self._run(lambda session: _store.put(session, key, value, ttl, lease, expected, note))
 
     def update(
         self,
@@ -200,14 +240,22 @@ class Client:
             old = self.get(key)
             value = value_bytes(function(old.value if old else None))
             try:
-                self.put(key, value, ttl=ttl, lease=lease, if_revision=old.mod_revision if old else 0, note=note)
+                self.put(key, value, ttl=ttl, lease=lease, if_unchanged=old, note=note)
                 return value
             except CompareFailed:
                 time.sleep(backoff(next(conflicts), 0.5) / 10)
 
-    def delete(self, key: Data, *, if_revision: int | None = None, note: str | None = None) -> bool:
-        """Deletes a key, and returns whether it existed."""
-        return self._run(lambda session: _store.delete(session, key, if_revision, note))
+    def delete(
+        self,
+        key: Data,
+        *,
+        if_revision: int | None = None,
+        if_unchanged: Entry | Unset | None = Unset.UNSET,
+        note: str | None = None,
+    ) -> bool:
+        """Deletes a key, and returns whether it existed. It takes the conditions of `put`."""
+        expected = _store.expected_revision(key, if_revision, if_unchanged)
+        return self._run(lambda session: _store.delete(session, key, expected, note))
 
     def delete_prefix(self, prefix: Data, *, note: str | None = None) -> int:
         """Deletes all keys that start with a prefix, which must not be empty. Returns their number."""
@@ -244,10 +292,27 @@ class Client:
         runtime = self._runtimes.current()
         return Lease(runtime, runtime.run(lambda session: _hold.grant(session, ttl), opens=True))
 
-    def lock(self, name: Data, *, ttl: Duration = 10, timeout: Duration | None = None, note: str | None = None) -> Lock:
-        """Waits for a lock, and renews it until it is released. Raises LockTimeout after `timeout`, which may be 0."""
+    def register(self, key: Data, value: Data, *, ttl: Duration = 10, note: str | None = None) -> Registration:
+        """Writes a key with a lease, and writes it again whenever it is lost, until the registration is released."""
+        work = partial(register, key=key, value=value, ttl=ttl, note=note)
         runtime = self._runtimes.current()
-        work = partial(_hold.acquire, name=name, value=b"", ttl=ttl, timeout=timeout, note=note)
+        return Registration(runtime, runtime.run(work, opens=True))
+
+    def lock(
+        self,
+        name: Data,
+        *,
+        value: Data | None = None,
+        ttl: Duration = 10,
+        timeout: Duration | None = None,
+        note: str | None = None,
+    ) -> Lock:
+        """Waits for a lock, and renews it until it is released. Raises LockTimeout after `timeout`.
+
+        A timeout of 0 takes a free lock, and never queues. The default `value` names this host and process.
+        """
+        runtime = self._runtimes.current()
+        work = partial(_hold.acquire, name=name, value=_hold.lock_value(value), ttl=ttl, timeout=timeout, note=note)
         return Lock(runtime, runtime.run(work, opens=True))
 
     def campaign(

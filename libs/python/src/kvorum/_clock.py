@@ -7,7 +7,10 @@ import math
 import random
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+T = TypeVar("T")
 
 # A lease expires while this machine is suspended, so the clock must run then. That of time.monotonic does not.
 now: Callable[[], float]
@@ -20,6 +23,8 @@ else:
 
 # The timers of asyncio stop during a suspension, so no wait lasts longer than this without reading the clock.
 LONGEST_SLEEP = 1.0
+# This many keys or events take a few milliseconds to parse.
+SLICE = 500
 
 
 def deadline_after(timeout: float | None) -> float:
@@ -38,3 +43,11 @@ async def wait_until(event: asyncio.Event, deadline: float) -> bool:
 def backoff(failures: int, longest: float) -> float:
     """Returns a pause that doubles with each failure. It is random, so that clients do not retry in step."""
     return min(0.025 * 2.0 ** min(failures, 16), longest) * random.uniform(0.5, 1)
+
+
+async def for_each(items: Sequence[T], function: Callable[[T], object]) -> None:
+    """Calls a function for each item, and lets the loop renew leases in between."""
+    for count, item in enumerate(items, 1):
+        function(item)
+        if count % SLICE == 0:
+            await asyncio.sleep(0)

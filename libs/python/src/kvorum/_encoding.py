@@ -145,6 +145,11 @@ class Span(NamedTuple):
     def message(self) -> Json:
         return field("key", self.key) | {"prefix": self.prefix}
 
+    def event_subject_start(self) -> str:
+        """Returns text with which the subjects of all events of the span start."""
+        longer = tokens(self.key + b"x") if self.prefix and self.key not in (b"", b"/~") else None
+        return "kvwatch." + (longer or "x")[:-1]
+
     def hint_subjects(self) -> list[str]:
         """Returns the subjects of the events and tails of the span, or of the closest prefix that encloses it."""
         subject = None if self.prefix else tokens(self.key)

@@ -33,7 +33,7 @@ class TooLarge(Error):
 
 
 class CompareFailed(Error):
-    """`if_revision` did not match. `mod_revision` is the key's, or 0 if the key does not exist."""
+    """The condition of a write did not hold. `mod_revision` is the key's, or 0 if the key does not exist."""
 
     kind = "compare_failed"
     mod_revision = 0

@@ -5,22 +5,18 @@ lost, repeated or late message cannot corrupt it.
 """
 
 import asyncio
-import contextlib
 import math
-import threading
 from collections import deque
-from collections.abc import Iterator
 
-from nats.aio.msg import Msg
-
-from ._clock import backoff, deadline_after, now, wait_until
+from ._clock import backoff, deadline_after, for_each, now, wait_until
 from ._encoding import Json, Span, key_text, read_field
-from ._errors import TEMPORARY, Closed, Compacted, Error, FutureRevision, Timeout, fresh
+from ._errors import Closed, Compacted, Error, FutureRevision, fresh
+from ._hints import Hints, Listener
 from ._link import log
-from ._model import Change, Entry, Event, entry_of, parse_event
-from ._sender import SLOW_PATIENCE, Reply
+from ._model import Change, Event, parse_event
+from ._pages import Cursor
+from ._sender import FIRST_PATIENCE, Reply
 from ._session import Session, StorePin
-from ._store import read_span
 
 # A follower fetches at least this often, in case hints are lost or its subscriptions were refused.
 POLL_INTERVAL = 5.0
@@ -67,7 +63,7 @@ class SyncBatcher:
             del self._queue[:SYNC_RANGES]
             try:
                 body = {"ranges": [entry for entry, _ in batch], "events": True}
-                reply = await self._session.request("kv.sync", body)
+                reply = await self._session.request_page("kv.sync", body, elastic=True, patience=FIRST_PATIENCE)
                 content = reply.json()
                 for index, (_, result) in enumerate(batch):
                     if not result.done():
@@ -76,6 +72,7 @@ class SyncBatcher:
                 for _, result in batch:
                     if not result.done():
                         result.set_exception(fresh(error))
+        self._session.resources.discard(self)
 
 
 class Follower:
@@ -84,13 +81,16 @@ class Follower:
     It fetches only while somebody waits for a change, so a slow consumer costs no memory.
     """
 
-    def __init__(self, session: Session, batcher: SyncBatcher, span: Span, relist: bool) -> None:
+    def __init__(self, session: Session, batcher: SyncBatcher, hints: Hints, span: Span, relist: bool) -> None:
         self.changes: deque[Change] = deque()
         self.revision = 0  # All changes up to here were appended to `changes`.
         self.delay: Error | None = None  # Why the last fetch failed, while the follower keeps trying.
         self.failure: Error | None = None  # Why the follower has ended.
         self._session = session
         self._batcher = batcher
+        self._hints = hints
+        self._listener = Listener(span, session.subject_prefix, self)
+        self._admitted = asyncio.Event()  # It has subscribed, or has ended.
         self._span = span
         self._relist = relist
         self._pin = StorePin()
@@ -107,9 +107,7 @@ class Follower:
     async def open(self, after: int | None) -> None:
         self._session.adopt(self)
         try:
-            self._session.on_connect.add(self._wake)
-            for subject in self._span.hint_subjects():
-                await self._session.link.listen(subject, self._on_hint)
+            self._hints.add(self._listener)
             if self._relist:
                 await self._list()
             else:
@@ -118,32 +116,35 @@ class Follower:
                     raise FutureRevision(f"revision {after} does not exist yet: the store is at {newest}")
                 self._move_to(newest if after is None else after)
             await self._fetch_or_relist()  # Without a fan-out, opening fails instead of stalling later.
+            await wait_until(self._admitted, now() + self._session.timeout)
+            if self.failure is not None:
+                raise fresh(self.failure)
         except BaseException:
             self.shut_down()
             raise
 
     def shut_down(self) -> None:
-        self._end(Closed("the watch or view is closed"))
+        self.end(Closed("the watch or view is closed"))
 
-    def _end(self, failure: Error) -> None:
+    def end(self, failure: Error) -> None:
         if self.failure is None:
             self.failure = failure
-            self._session.on_connect.discard(self._wake)
-            self._session.spawn(self._unsubscribe())
+            self._admitted.set()
+            self._session.resources.discard(self)
+            self._hints.remove(self._listener)
             if self._step is not None:
                 self._step.cancel()
 
-    async def _unsubscribe(self) -> None:
-        for subject in self._span.hint_subjects():
-            await self._session.link.unlisten(subject, self._on_hint)
+    def on_subscribed(self) -> None:
+        self._admitted.set()
+        self._wake.set()
 
     def hint(self, position: Position) -> None:
         if position > self._position:
             self._hinted = max(self._hinted, position)
             self._wake.set()
 
-    async def _on_hint(self, message: Msg) -> None:
-        headers = message.headers or {}
+    def on_hint(self, headers: dict[str, str]) -> None:
         if headers.get("Kv-Cluster-Uid", self._pin.uid) != self._pin.uid:
             self._wake.set()
         elif "Kv-Through" in headers:
@@ -172,15 +173,15 @@ class Follower:
             await self._fetch_or_relist()
             self.delay = None
         except Error as error:
-            if not isinstance(error, TEMPORARY) and error.kind != "internal":
-                self._end(error)
+            if not self._session.link.is_outage(error) and error.kind != "internal":
+                self.end(error)
                 return
-            if self.delay is None:
+            if self.delay is None or self.delay.kind != error.kind:
                 log.warning("changes of %r are delayed: %s", key_text(self._span.key), error)
             self.delay = error
             self._retry_later()
         except Exception as error:
-            self._end(Error(f"the watch has failed: {error!r}"))
+            self.end(Error(f"the watch has failed: {error!r}"))
             raise
 
     def _retry_later(self) -> None:
@@ -199,10 +200,11 @@ class Follower:
             await self._list()
 
     async def _list(self) -> None:
-        found, revision, _, self._pin = await read_span(self._session, self._span, None, {})
-        events = tuple(parse_event({"type": "put", "kv": kv}) for kv in found)
-        self.changes.append(Change(revision=revision, events=events, reset=True))
-        self._move_to(revision)
+        cursor = Cursor(self._span)
+        events = await cursor.read_all(self._session, lambda kv: parse_event({"type": "put", "kv": kv}), elastic=True)
+        self._pin = cursor.pin
+        self.changes.append(Change(revision=cursor.revision, events=tuple(events), reset=True))
+        self._move_to(cursor.revision)
 
     def _move_to(self, revision: int) -> None:
         self.revision = revision
@@ -232,7 +234,7 @@ class Follower:
             self._confirmed = now()
         progress = through > self._position
         if through >= self._position:
-            self._apply(events, through, more)
+            await self._apply(events, through, more)
         if more and progress:
             self._due = 0
         elif self._position < self._hinted or through < self._position:
@@ -249,19 +251,21 @@ class Follower:
             return page.get("events", []), parse_position(page["published"]), "." in page["published"]
         body = self._span.message() | {"since": position_text(self._position)}
         try:
-            reply = await self._session.request("kv.history", body, patience=SLOW_PATIENCE)
+            reply = await self._session.request_page("kv.history", body, elastic=True)
         except FutureRevision:  # The server that answered is behind.
             return [], (0, 0), False
         self._check_store(reply)
         page = reply.json()
         return page["events"], parse_position(page["through"]), page.get("more", False)
 
-    def _apply(self, events: list[Json], through: Position, more: bool) -> None:
-        for event in events:
+    async def _apply(self, events: list[Json], through: Position, more: bool) -> None:
+        def take(event: Json) -> None:
             position = (int(event["revision"]), int(event["sub"]))
             if position > self._position and self._span.contains(read_field(event["kv"], "key")):
                 self._deliver_up_to(position[0] - 1)
                 self._incomplete.append(parse_event(event))
+
+        await for_each(events, take)
         complete = through[0] if through[1] == math.inf or not more else through[0] - 1
         self._deliver_up_to(complete)
         self._position = through
@@ -271,54 +275,3 @@ class Follower:
         if self._incomplete and self._incomplete[0].mod_revision <= revision:
             self.changes.append(Change(revision=self._incomplete[0].mod_revision, events=tuple(self._incomplete)))
             self._incomplete = []
-
-
-class Replica:
-    """The keys of a span, kept up to date. Other threads read them with `locked`, and see whole revisions."""
-
-    def __init__(self, session: Session, follower: Follower) -> None:
-        self.follower = follower
-        self.revision = 0
-        self._entries: dict[str, Entry] = {}
-        self._mutex = threading.RLock()  # A signal handler may read the view while its thread does.
-        self._apply()
-        session.spawn(self._run())
-
-    @contextlib.contextmanager
-    def locked(self) -> Iterator[dict[str, Entry]]:
-        if self.follower.failure is not None:
-            raise fresh(self.follower.failure)
-        with self._mutex:
-            yield self._entries
-
-    def shut_down(self) -> None:
-        self.follower.shut_down()
-
-    async def wait(self, revision: int, timeout: float) -> None:
-        deadline = now() + timeout
-        self.follower.hint((revision, 0))
-        while self.revision < revision:
-            if self.follower.failure is not None:
-                raise fresh(self.follower.failure)
-            if now() >= deadline:
-                raise Timeout(f"the view is at revision {self.revision}, not yet at {revision}")
-            await self.follower.advance(deadline - now())
-            self._apply()
-
-    async def _run(self) -> None:
-        while self.follower.failure is None:
-            await self.follower.advance(None)
-            self._apply()
-
-    def _apply(self) -> None:
-        with self._mutex:
-            while self.follower.changes:
-                change = self.follower.changes.popleft()
-                if change.reset:
-                    self._entries = {}
-                for event in change.events:
-                    if event.type == "put":
-                        self._entries[event.key] = entry_of(event)
-                    else:
-                        self._entries.pop(event.key, None)
-            self.revision = self.follower.revision

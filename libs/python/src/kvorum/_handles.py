@@ -8,9 +8,11 @@ from contextlib import AbstractContextManager
 from ._clock import deadline_after, wait_until
 from ._encoding import Data, Duration, Span, integer, key_bytes, key_text, optional_seconds, prefix_bytes, seconds
 from ._errors import BadRequest, Closed, Error, fresh
-from ._follow import Follower, Replica
+from ._follow import Follower
 from ._hold import Hold
 from ._model import Change, Entry
+from ._register import Registrar
+from ._replica import Replica
 from ._runtime import Runtime, Work
 from ._session import Session
 from ._txn import Condition, Operation, TxnResult, txn_message
@@ -97,12 +99,30 @@ class LockHandle(HoldHandle):
         return lambda _: self._hold.txn(message, note)
 
 
+class RegistrationHandle:
+    def __init__(self, runtime: Runtime, registrar: Registrar) -> None:
+        self._runtime = runtime
+        self._registrar = registrar
+
+    @property
+    def error(self) -> Error | None:
+        """Why the key may not be in the store. None if the last check found it, and its lease is held."""
+        if self._runtime.inherited:
+            return Closed("the registration belongs to the parent process")
+        return self._registrar.problem()
+
+    def _begin_release(self) -> Work[None]:
+        """Starts the release, which an interrupt cannot stop. Returns the work that waits for it."""
+        self._runtime.post(self._registrar.shut_down)
+        return lambda _: self._registrar.release()
+
+
 def open_watch(runtime: Runtime, prefix: Data, exact: bool, initial: bool, after: int | None) -> Work[Follower]:
     async def work(session: Session) -> Follower:
         span = Span(key_bytes(prefix) if exact else prefix_bytes(prefix), prefix=not exact)
         if initial and after is not None:
             raise BadRequest("a watch starts with the initial keys or after a revision, but not both")
-        follower = Follower(session, runtime.batcher, span, relist=initial)
+        follower = Follower(session, runtime.batcher, runtime.hints, span, relist=initial)
         await follower.open(None if after is None else integer("after", after))
         return follower
 
@@ -111,7 +131,9 @@ def open_watch(runtime: Runtime, prefix: Data, exact: bool, initial: bool, after
 
 def open_view(runtime: Runtime, prefix: Data) -> Work[Replica]:
     async def work(session: Session) -> Replica:
-        return Replica(session, await open_watch(runtime, prefix, False, True, None)(session))
+        replica = Replica(await open_watch(runtime, prefix, False, True, None)(session))
+        await replica.open(session)
+        return replica
 
     return work
 

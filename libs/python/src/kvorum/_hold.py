@@ -7,7 +7,9 @@ when its turn has come, and when its key was deleted.
 
 import asyncio
 import math
+import os
 import secrets
+import socket
 from collections.abc import Callable, Coroutine
 from typing import Any
 
@@ -30,7 +32,7 @@ from ._link import log
 from ._model import Entry, parse_entry
 from ._sender import FIRST_PATIENCE, Reply
 from ._session import Session, StorePin
-from ._txn import Condition, Held, TxnResult, is_write, messages
+from ._txn import Condition, Held, Operation, Put, TxnResult, is_write, messages
 
 # A holder relies on its lease for this part of the TTL. The rest allows for clock drift and for stopping the work.
 TRUSTED_FRACTION = 0.95
@@ -94,6 +96,7 @@ class Hold:
         self.end("it was released")
         if self._revocation is None:
             self._revocation = self._session.spawn(self._revoke())
+            self._session.resources.discard(self)
         return self._revocation
 
     def shut_down(self) -> None:
@@ -149,8 +152,10 @@ class Hold:
         patience = min(FIRST_PATIENCE, self.ttl / 10)
         while True:
             try:
-                reply = await self._request(
-                    "kv.lease.keepalive", {"ids": [self.id]}, patience=patience, deadline=deadline
+                reply = await self._session.spare.race(
+                    lambda sender: self._request(
+                        "kv.lease.keepalive", {"ids": [self.id]}, patience=patience, deadline=deadline, sender=sender
+                    )
                 )
                 error = reply.json()["leases"][0].get("error")
                 if error is None:
@@ -176,9 +181,19 @@ class Hold:
         """Joins the queue, and returns whether the lock was acquired before the deadline."""
         body = field("name", name) | value_field(value) | {"lease": self.id}
         reply = (await self._request("kv.elect.campaign", body, write=True, note=self._note)).json()
-        self.fence = int(reply["fence"])
-        self._start(self._follow_queue(name, self.fence if reply["held"] else 0))
-        acquired = reply["held"] or await wait_until(self._settled, deadline)
+        return await self._await_turn(name, int(reply["fence"]), reply["held"], deadline)
+
+    async def take(self, name: bytes, value: bytes) -> bool:
+        """Acquires the lock if it is free. Otherwise it writes nothing, so that it delays no other contender."""
+        contender = Put(name + b"/" + self.id.encode(), value, lease=self.id)
+        body = {"if": [field("lock", name) | {"fence": 0}], "then": messages([contender], Operation)}
+        result = TxnResult((await self._request("kv.txn", body, write=True, note=self._note)).json())
+        return result.succeeded and await self._await_turn(name, result.revision, True, 0)
+
+    async def _await_turn(self, name: bytes, fence: int, held: bool, deadline: float) -> bool:
+        self.fence = fence
+        self._start(self._follow_queue(name, fence if held else 0))
+        acquired = held or await wait_until(self._settled, deadline)
         problem = self.problem()
         if problem is not None:
             raise problem
@@ -237,24 +252,33 @@ async def grant(session: Session, ttl: Duration) -> Hold:
     return hold
 
 
+def lock_value(value: Data | None) -> Data:
+    return os.fsencode(f"{socket.gethostname()} pid {os.getpid()}") if value is None else value
+
+
 async def acquire(
     session: Session, name: Data, value: Data, ttl: Duration, timeout: Duration | None, note: str | None
 ) -> Hold:
     """Waits for a lock, through outages. A waiter that loses its place starts again at the end of the queue."""
     raw_name, raw_value = key_bytes(name), value_bytes(value)
-    deadline = deadline_after(optional_seconds("timeout", timeout))
+    ttl, timeout = seconds("ttl", ttl), optional_seconds("timeout", timeout)
+    deadline = deadline_after(timeout)
+    if timeout == 0 and await leader(session, name) is not None:  # This read saves three writes.
+        raise LockTimeout(f"the lock {key_text(raw_name)!r} is held")
     failures = 0
     while True:
-        hold = Hold(session, seconds("ttl", ttl), raw_name, note)
+        hold = Hold(session, ttl, raw_name, note)
         acquired = False
         try:
             await hold.grant()
-            acquired = await hold.join(raw_name, raw_value, deadline)
+            acquired = await (
+                hold.take(raw_name, raw_value) if timeout == 0 else hold.join(raw_name, raw_value, deadline)
+            )
             if acquired:
                 return hold
         except Error as error:
             place_lost = isinstance(error, LockLost | LeaseNotFound) or error.kind in ("not_held", "already_held")
-            if not place_lost and (not isinstance(error, TEMPORARY) or now() >= deadline):
+            if not place_lost and (not session.link.is_outage(error) or now() >= deadline):
                 raise
             if not session.closing:
                 log.warning("still waiting for the lock %r: %s", key_text(raw_name), error)
@@ -282,11 +306,11 @@ async def observe(session: Session, name: bytes, after: int) -> tuple[Reply, Ent
     while True:
         deadline = now() + OBSERVE_WAIT + session.timeout
         try:
-            reply = await session.request(
-                "kv.elect.observe", body, patience=OBSERVE_WAIT + FIRST_PATIENCE, deadline=deadline
-            )
+            reply = await session.request("kv.elect.observe", body, wait=OBSERVE_WAIT, deadline=deadline, elastic=True)
             return reply, _leader_in(reply)
-        except TEMPORARY as error:
+        except Error as error:
+            if not session.link.is_outage(error):
+                raise
             log.warning("changes of %r are delayed: %s", key_text(name), error)
 
 

@@ -1,15 +1,17 @@
 """The arguments of connect, and their validation."""
 
+import asyncio
 import importlib.util
 import os
 import re
 import ssl
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, NamedTuple, TypedDict
 from urllib.parse import unquote, urlsplit
 
 from ._encoding import Duration, seconds
 from ._errors import BadRequest
+from ._threads import call_application
 
 DEFAULT_SERVERS = "nats://127.0.0.1:4222,nats://127.0.0.1:4223,nats://127.0.0.1:4224"
 DEFAULT_TIMEOUT = 10.0
@@ -23,15 +25,19 @@ class Options(TypedDict, total=False):
     """The keyword arguments of `connect`. None is the same as leaving one out."""
 
     timeout: Duration | None
-    """The time limit for connecting and for each request, including retries. The default is 10 seconds."""
+    """The time limit for connecting and for each request, including retries.
+
+    The default is 10 seconds, not counting the time in which a request waits for data that is moving.
+    """
     user: str | None
-    password: str | None
-    token: str | Callable[[], str] | None
-    """A token, or a function that returns one. The client's thread calls it for each connection."""
+    password: str | Callable[[], str | Awaitable[str]] | None
+    """A password, or a function that returns one for each new connection. The function may be asynchronous."""
+    token: str | Callable[[], str | Awaitable[str]] | None
+    """A token, or such a function."""
     nkey_file: str | os.PathLike[str] | None
     creds_file: str | os.PathLike[str] | None
-    tls: ssl.SSLContext | None
-    """Requires TLS with this context, which may have a client certificate."""
+    tls: ssl.SSLContext | Callable[[], ssl.SSLContext | Awaitable[ssl.SSLContext]] | None
+    """Requires TLS with this context, which may have a client certificate. A function can read renewed files."""
     subject_prefix: str | None
     """The prefix under which a NATS hub offers the store."""
     inbox_prefix: str | None
@@ -41,11 +47,13 @@ class Options(TypedDict, total=False):
 
 class Server(NamedTuple):
     url: str  # It has no credentials, so messages can show it.
+    host: str
+    port: int
     login: dict[str, Any]
 
 
 class Settings:
-    """Validated options. `nats` has the arguments for nats-py that are the same for all servers."""
+    """Validated options."""
 
     def __init__(self, servers: str | Iterable[str], options: Options) -> None:
         unknown = options.keys() - Options.__annotations__.keys()
@@ -53,24 +61,40 @@ class Settings:
             raise TypeError(f"connect() got an unexpected keyword argument {min(unknown)!r}")
         for name in "user", "password", "token", "subject_prefix", "inbox_prefix", "name":
             given = options.get(name)
-            if not (isinstance(given, str | None) or (name == "token" and callable(given))):
+            if not (isinstance(given, str | None) or (name in ("password", "token") and callable(given))):
                 raise TypeError(f"{name} must be a str, not {type(given).__name__}")
         timeout = options.get("timeout")
         self.timeout = DEFAULT_TIMEOUT if timeout is None else seconds("timeout", timeout)
         if self.timeout == 0:
             raise BadRequest("timeout must be greater than 0")
-        self.servers = _parse_servers(servers, _login(options))
+        self.elastic = timeout is None
+        login = _login(options)
+        self.servers = _parse_servers(servers, login)
         self.subject_prefix = _subject_prefix(options.get("subject_prefix"))
         self.name = options.get("name")
         inbox_prefix = options.get("inbox_prefix") or "_INBOX"
         if not re.fullmatch(r"[^\s.*>]+(\.[^\s.*>]+)*", inbox_prefix):
             raise BadRequest(f"invalid inbox prefix {inbox_prefix!r}: use a subject without wildcards")
         tls = options.get("tls")
-        if tls is not None and not isinstance(tls, ssl.SSLContext):
+        if tls is not None and not isinstance(tls, ssl.SSLContext) and not callable(tls):
             raise TypeError("tls must be an ssl.SSLContext, such as ssl.create_default_context()")
         if tls is None and any(server.url.startswith("tls:") for server in self.servers):
             tls = ssl.create_default_context()  # One tls:// address requires TLS of all servers.
-        self.nats: dict[str, Any] = {"inbox_prefix": inbox_prefix, "tls": tls}
+        self._nats: dict[str, Any] = {"inbox_prefix": inbox_prefix, "tls": tls, **login}
+        # The loop that has opened the client, by process: it does not run in a forked child.
+        self.application_loops: dict[int, asyncio.AbstractEventLoop] = {}
+
+    async def nats_options(self) -> dict[str, Any]:
+        """Returns the arguments for nats-py that are the same for all servers, with the present credentials."""
+        options = dict(self._nats)
+        for name, expected in ("password", str), ("token", str), ("tls", ssl.SSLContext):
+            if callable(options.get(name)):
+                options[name] = await call_application(options[name], self.application_loops.get(os.getpid()))
+                if not isinstance(options[name], expected):
+                    raise TypeError(f"{name} must be a {expected.__name__}, not {type(options[name]).__name__}")
+        for name in options.keys() & {"nkeys_seed", "user_credentials"}:  # The file may have been replaced.
+            _check_key_file(options[name], name == "user_credentials")
+        return options
 
 
 def _login(options: Options) -> dict[str, Any]:
@@ -107,7 +131,7 @@ def _parse_servers(servers: str | Iterable[str], login: dict[str, Any]) -> list[
         raise BadRequest("there is no server address")
     # The servers are one cluster, so the credentials in one address are also those of addresses that have none.
     shared = next((server.login for server in parsed if server.login), {})
-    return [Server(server.url, login or server.login or shared) for server in parsed]
+    return [server._replace(login=login or server.login or shared) for server in parsed]
 
 
 def _parse_server(number: int, address: str) -> Server:
@@ -134,7 +158,7 @@ def _parse_server(number: int, address: str) -> Server:
     elif url.username:
         login = {"token": unquote(url.username)}
     host = f"[{url.hostname}]" if ":" in url.hostname else url.hostname
-    return Server(f"{url.scheme}://{host}:{port}", login)
+    return Server(f"{url.scheme}://{host}:{port}", url.hostname, port, login)
 
 
 def _subject_prefix(prefix: str | None) -> str:

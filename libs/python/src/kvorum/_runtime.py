@@ -5,11 +5,14 @@ import concurrent.futures
 import contextlib
 import os
 import threading
+import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any, Generic, TypeVar
 
+from ._connection import Loop
 from ._errors import Closed
 from ._follow import SyncBatcher
+from ._hints import Hints
 from ._mailbox import Mailboxes
 from ._options import Settings
 from ._session import Session
@@ -19,6 +22,7 @@ Work = Callable[[Session], Coroutine[Any, Any, T]]
 
 # How long an interrupted caller waits for its work to clean up, for example to leave the queue of a lock.
 CLEANUP_WAIT = 2.0
+UNUSED_CHECK_INTERVAL = 1.0
 
 
 class _Job(Generic[T]):
@@ -73,10 +77,11 @@ class Runtime:
     """A thread with an event loop and a session. Any thread of the process that created it may call it."""
 
     def __init__(self, settings: Settings) -> None:
-        self.loop = asyncio.SelectorEventLoop()
+        self.loop = Loop()
         self._mailboxes = Mailboxes(self.loop)
         self.session = Session(settings, self._mailboxes)
         self.batcher = SyncBatcher(self.session)
+        self.hints = Hints(self.session)
         self.jobs: set[_Job[Any]] = set()
         self._pid = os.getpid()
         self._inbox = self._mailboxes.own
@@ -167,6 +172,13 @@ class Runtime:
         with contextlib.suppress(RuntimeError):  # The loop was closed by an earlier call.
             self.loop.call_soon_threadsafe(self._stop.set)
 
+    def close_when_unused(self) -> None:
+        """For a client that was dropped. Its locks, leases and watches keep working until they are closed."""
+        if self.session.resources or self.jobs:
+            self.loop.call_later(UNUSED_CHECK_INTERVAL, self.close_when_unused)
+        else:
+            self._begin_close()
+
     def close(self) -> None:
         self._begin_close()
         self._thread.join()
@@ -195,7 +207,8 @@ class Runtimes:
                 if self._closed:
                     raise Closed("the client is closed")
                 if pid not in self._runtimes:
-                    self._runtimes[pid] = Runtime(self._settings)
+                    runtime = self._runtimes[pid] = Runtime(self._settings)
+                    weakref.finalize(self, runtime.post, runtime.close_when_unused).atexit = False
         return self._runtimes[pid]
 
     def detach(self) -> Runtime | None:

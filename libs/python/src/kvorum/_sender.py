@@ -1,4 +1,4 @@
-"""The attempts of requests, which are repeated until they are answered.
+"""The attempts of requests, which are repeated until they are answered (libs/api/RETRIES.md).
 
 A request has no task and no timer of its own, because those would cost more than sending it. One task sends all
 attempts, and looks at all requests when the earliest of them is due.
@@ -10,28 +10,33 @@ import itertools
 import json
 import math
 from collections import deque
-from collections.abc import Callable
 from typing import NamedTuple
 
-from nats.aio.client import Client as Nats
 from nats.aio.msg import Msg
 
 from ._clock import LONGEST_SLEEP, backoff, now
+from ._connection import LARGE_BYTES, Connection
 from ._encoding import Json, duration_text, parse_duration
 from ._errors import TEMPORARY, Closed, Error, Overloaded, Timeout, TooLarge, Unavailable, fresh, from_reply
 from ._link import Link
 from ._mailbox import Mailbox
 from ._options import Settings
 
-# An unanswered request is sent again after this time, which doubles up to the longest.
+# An unanswered request is sent again after this time and two pings. It doubles up to the longest.
 FIRST_PATIENCE = 0.5
 LONGEST_PATIENCE = 4.0
 # The patience for a request whose reply may be large or slow.
-SLOW_PATIENCE = 2.0
+SLOW_PATIENCE = 2.5
+# The first ping is sent after half of the patience, or after this time.
+FIRST_PING = 0.25
+# The store remembers the id of a write for at least 15 seconds. A later attempt could be applied a second time.
+REPEAT_WINDOW = 12.0
+# When authentication is enabled or a password changes, a node refuses requests just before it closes their connection.
+# This many repeats take about two seconds.
+UNAUTHENTICATED_REPEATS = 8
 # At most this many calls are in flight. Further ones wait, so that retries cannot multiply a large burst.
 WINDOW = 256
-# A call takes a further place in the window for each this many bytes. So about 4 MiB of requests are in flight, and
-# the renewal of a lease, which shares their connection, does not wait behind more.
+# A call takes a further place in the window for each this many bytes. So about 4 MiB of requests are in flight.
 PLACE_BYTES = 16 << 10
 # A node replies within this time unless the request names another.
 NODE_TIMEOUT = 4.0
@@ -66,12 +71,16 @@ class Call:
 
     outcome: Reply | Exception | None = None
     queued = False  # It had to wait for a place in the window.
-    unknown = False  # An attempt was answered, but with an unknown outcome.
+    unknown = math.inf  # When the first attempt was sent that was answered with an unknown outcome.
     cause: Error | None = None  # The last temporary error.
     failures = 0
-    connection: Nats | None = None  # The connection of the latest attempt.
+    unauthenticated = 0
+    connection: Connection | None = None  # The connection of the latest attempt.
     latest = ""  # Its reply subject.
-    due = 0.0  # When to send the next attempt.
+    arrived = False  # A ping has shown that the server has read it.
+    due = 0.0  # When to send the next ping or attempt.
+    wait = 0.0  # How long the server may hold the request on purpose.
+    busy_time: float | None = None  # If set, the deadline moves by as much as the link's busy time exceeds this.
 
     def __init__(
         self,
@@ -97,7 +106,14 @@ class Call:
 
     @property
     def in_doubt(self) -> bool:
-        return self.unknown or bool(self.unanswered)
+        return self.unknown < math.inf or bool(self.unanswered)
+
+    def may_repeat(self, moment: float) -> bool:
+        return not self.write or moment <= min([self.unknown, *self.unanswered.values()]) + REPEAT_WINDOW
+
+    def start_interval(self, moment: float) -> None:
+        self.arrived = False
+        self.due = moment + self.wait + min(self.patience / 2, FIRST_PING)
 
     def resume_caller(self) -> None:
         if not self.future.done():
@@ -107,10 +123,9 @@ class Call:
 class Sender:
     """Takes each call to its outcome. Any thread may call `submit`; the rest runs in the client's thread."""
 
-    def __init__(self, settings: Settings, mailbox: Mailbox, on_connect: Callable[[], None]) -> None:
-        self.link = Link(settings, self._on_reply, self._on_connect)
+    def __init__(self, settings: Settings, mailbox: Mailbox) -> None:
+        self.link = Link(settings, self._on_reply, self._rescan)
         self._mailbox = mailbox
-        self._notify_connect = on_connect
         self._closed = False
         self._submitted: deque[Call] = deque()
         self._queued: deque[Call] = deque()  # These wait for a place in the window.
@@ -201,24 +216,49 @@ class Sender:
             raise Closed("the call was interrupted")
         moment = now()
         connection = self.link.connection
-        if connection is call.connection and call.latest in call.unanswered and moment >= min(call.due, call.deadline):
-            self.link.suspect()
-            call.patience = max(call.patience, min(2 * call.patience, LONGEST_PATIENCE))
+        monitor = self.link.monitor
+        if call.busy_time is not None:
+            call.deadline += monitor.busy_time - call.busy_time
+            call.busy_time = monitor.busy_time
         if moment >= call.deadline:
+            monitor.confirms(moment)  # Even a client with a very short timeout has to leave a hung server.
             raise self._expired(call)
-        if connection is not None and (connection is not call.connection or moment >= call.due):
-            await self._send(call, connection, moment)
-        due = call.deadline if connection is None else min(call.due, call.deadline)
+        if connection is not None and (connection is not call.connection or self._needs_repeat(call, moment)):
+            if call.may_repeat(moment):
+                await self._send(call, connection, moment)
+            elif call.unanswered and (newest := next(reversed(call.unanswered))).startswith(self.link.inbox):
+                call.latest = newest  # It was sent on this connection, so it may still be answered.
+            else:
+                raise Timeout(f"no reply to {call.subject}, and after {REPEAT_WINDOW:g} s it cannot be repeated safely")
+            call.start_interval(moment)
+        # An overdue call waits for a connection or a pong, and both start a scan.
+        due = min(call.due, call.deadline) if call.due > moment else call.deadline
         if due < self._next_scan:
             self._next_scan = min(self._next_scan, max(due, moment + SCAN_INTERVAL))
 
-    async def _send(self, call: Call, connection: Nats, moment: float) -> None:
+    def _needs_repeat(self, call: Call, moment: float) -> bool:
+        """The first pong shows that the request has arrived, and the second that no reply is on the line."""
+        if moment < call.due:
+            return False
+        if call.latest not in call.unanswered:
+            return True
+        if not self.link.monitor.confirms(call.due):
+            return False
+        if not call.arrived:
+            call.arrived = True
+            call.due = moment + max(call.patience / 2, call.patience - FIRST_PING)
+            return False
+        call.patience = max(call.patience, min(2 * call.patience, LONGEST_PATIENCE))
+        return True
+
+    async def _send(self, call: Call, connection: Connection, moment: float) -> None:
         headers = call.headers
-        if call.patience >= SLOW_PATIENCE or call.deadline - moment < NODE_TIMEOUT:  # Each header costs time.
+        # Each header costs time, so an ordinary first attempt has none for its timeout.
+        if call.latest or call.wait or call.patience >= SLOW_PATIENCE or call.deadline - moment < NODE_TIMEOUT:
             headers["Request-Timeout"] = duration_text(min(call.deadline - moment, 60))
-        limit = connection.max_payload
+        limit = connection.nats.max_payload
         if limit < NODE_MAX_PAYLOAD:
-            headers["Reply-Max-Bytes"] = str(limit)
+            headers["Reply-Max-Bytes"] = str(min(limit, int(headers.get("Reply-Max-Bytes", limit))))
         # nats-py does not count the headers, and the server closes the connection for a message above its limit.
         size = len(call.body) + len("NATS/1.0\r\n\r\n")
         for name, value in headers.items():
@@ -227,10 +267,12 @@ class Sender:
             error = Timeout if call.in_doubt else TooLarge  # TooLarge would deny that an earlier attempt was applied.
             raise error(f"the request has {size} bytes; the server accepts messages of {limit}")
         inbox = f"{self.link.inbox}{next(self._numbers)}"
-        call.connection, call.latest, call.due = connection, inbox, moment + call.patience
+        call.connection, call.latest = connection, inbox
         call.unanswered[inbox] = moment
         self._attempts[inbox] = call
-        await connection.publish(call.subject, call.body, inbox, headers or None)
+        if size >= LARGE_BYTES:
+            connection.uploads.append((moment, size))
+        await connection.nats.publish(call.subject, call.body, inbox, headers or None)
 
     def _expired(self, call: Call) -> Error:
         cause = self.link.error if self.link.connection is None else call.cause
@@ -246,11 +288,17 @@ class Sender:
         if call is None:
             return
         reply = Reply(message.data, message.headers or {}, call.unanswered.pop(message.subject))
+        if call.connection is not None:
+            call.connection.acknowledge(reply.sent)
         error = _error_in(reply, call.subject)
         if error is None:
             self._finish(call, reply)
             return
-        call.unknown = call.unknown or error.maybe_applied
+        if error.maybe_applied:
+            call.unknown = min(call.unknown, reply.sent)
+        if error.kind == "unauthenticated" and call.unauthenticated < UNAUTHENTICATED_REPEATS:
+            call.unauthenticated += 1
+            error = Unavailable(*error.args)
         if not isinstance(error, TEMPORARY):
             self._finish(call, error)
             return
@@ -262,10 +310,9 @@ class Sender:
             self._ready.append(call)
             self._wake.set()
 
-    def _on_connect(self) -> None:
+    def _rescan(self) -> None:
         self._next_scan = 0
         self._wake.set()
-        self._notify_connect()
 
 
 def _error_in(reply: Reply, subject: str) -> Error | None:

@@ -1,29 +1,39 @@
 """Reads and writes of keys. A key that does not fit on a subject goes into the body of a transaction."""
 
-from ._encoding import (
-    MAX_KEY_BYTES,
-    Data,
-    Duration,
-    Json,
-    Span,
-    field,
-    integer,
-    key_bytes,
-    key_text,
-    prefix_bytes,
-    prefix_end,
-    read_field,
-    tokens,
-    value_bytes,
-)
-from ._errors import Compacted, CompareFailed, Error
-from ._model import Entry, Listing, entry_from_headers, parse_entry
-from ._sender import SLOW_PATIENCE
-from ._session import Session, StorePin
-from ._txn import Compare, Delete, Get, LeaseRef, Operation, Put, TxnResult, is_write, lifetime, txn_message
+import enum
 
-# A list whose revision is compacted before its last page is read starts again, this many times at most.
-LIST_RESTARTS = 3
+from ._encoding import Data, Duration, Json, Span, field, integer, key_bytes, key_text, tokens, value_bytes
+from ._errors import BadRequest, CompareFailed, Error
+from ._model import Entry, entry_from_headers, parse_entry
+from ._session import Session
+from ._txn import (
+    Compare,
+    Delete,
+    Get,
+    LeaseRef,
+    Operation,
+    Put,
+    TxnResult,
+    is_write,
+    lifetime,
+    revision_read,
+    txn_message,
+)
+
+
+class Unset(enum.Enum):
+    """The default of an argument for which None has a meaning."""
+
+    UNSET = enum.auto()
+
+
+def expected_revision(key: Data, if_revision: int | None, if_unchanged: Entry | Unset | None) -> int | None:
+    """Returns the mod revision that a write requires, or None if it is unconditional."""
+    if isinstance(if_unchanged, Unset):
+        return if_revision
+    if if_revision is not None:
+        raise BadRequest("a write can have if_revision or if_unchanged, but not both")
+    return revision_read(key, if_unchanged)
 
 
 async def get(session: Session, key: Data, revision: int | None) -> Entry | None:
@@ -98,63 +108,3 @@ async def _write_in_body(
     error = CompareFailed(f"key {key_text(key_bytes(key))!r} does not have mod revision {if_revision}")
     error.mod_revision = entry.mod_revision if entry else 0
     raise error
-
-
-async def list_prefix(
-    session: Session, prefix: Data, after: Data | None, limit: int | None, revision: int | None, keys_only: bool
-) -> Listing:
-    span = Span(prefix_bytes(prefix), prefix=True)
-    options = {
-        "keys_only": bool(keys_only),
-        "limit": 0 if limit is None else integer("limit", limit, 1),
-        "revision": 0 if revision is None else integer("revision", revision, 1),
-    }
-    found, at, more, _ = await read_span(session, span, None if after is None else key_bytes(after), options)
-    listing = Listing(map(parse_entry, found))
-    listing.revision = at
-    listing.more = more
-    return listing
-
-
-async def read_span(
-    session: Session, span: Span, after: bytes | None, options: Json
-) -> tuple[list[Json], int, bool, StorePin]:
-    """Returns the keys of a span as of one revision, that revision, whether the limit cut them, and their store."""
-    for _ in range(0 if options.get("revision") else LIST_RESTARTS):
-        try:
-            return await _read_pages(session, span, after, options)
-        except Compacted:
-            continue
-    return await _read_pages(session, span, after, options)
-
-
-async def _read_pages(
-    session: Session, span: Span, after: bytes | None, options: Json
-) -> tuple[list[Json], int, bool, StorePin]:
-    pin = StorePin()
-    found: list[Json] = []
-    limit = options.get("limit", 0)
-    revision = options.get("revision", 0)
-    while True:
-        keys = span.message() if after is None else _keys_after(span.key, after)
-        request = keys | options | {"revision": revision, "limit": limit and limit - len(found)}
-        reply = await session.request("kv.range", request, patience=SLOW_PATIENCE)
-        if not pin.matches(reply):
-            raise Compacted("the store was restored while the keys were read")
-        page = reply.json()
-        found += page["kvs"]
-        revision = revision or int(page["revision"])
-        more = page.get("more", False)
-        if not more or len(found) == limit:
-            return found, revision, more, pin
-        after = read_field(found[-1], "key")
-
-
-def _keys_after(prefix: bytes, after: bytes) -> Json:
-    """Returns the range of the keys with the prefix that sort after `after`."""
-    if after < prefix:
-        return Span(prefix, prefix=True).message()
-    start = after + b"\0" if len(after) < MAX_KEY_BYTES else prefix_end(after)
-    if start == b"\0" or not start.startswith(prefix):  # No key is left, so the range is empty.
-        return field("key", after) | field("range_end", after)
-    return field("key", start) | field("range_end", prefix_end(prefix))

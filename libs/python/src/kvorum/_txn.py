@@ -48,6 +48,17 @@ def lifetime(ttl: Duration | None, lease: LeaseRef | None) -> dict[str, str]:
     return {} if lease is None else {"lease": lease_id(lease)}
 
 
+def revision_read(key: Data, entry: Entry | None) -> int:
+    """Returns the mod revision that a get of the key has found, which is 0 for a missing key."""
+    if entry is None:
+        return 0
+    if not isinstance(entry, Entry):
+        raise TypeError(f"expected an Entry or None, not {type(entry).__name__}")
+    if key_bytes(entry.key) != key_bytes(key):
+        raise BadRequest(f"the entry is that of {entry.key!r}, not of {key!r}")
+    return entry.mod_revision
+
+
 class _Part:
     _message: Json
 
@@ -108,12 +119,19 @@ class Missing(Compare):
 
 
 class Unchanged(Compare):
-    """Holds if the key was neither written nor deleted since the entry was read."""
+    """Holds if the key was neither written nor deleted since the entry was read.
 
-    def __init__(self, entry: Entry) -> None:
-        if not isinstance(entry, Entry):
-            raise TypeError(f"Unchanged takes an Entry, not {type(entry).__name__}; use Missing for an absent key")
-        super().__init__(entry.key, mod_revision=entry.mod_revision)
+    With `key`, the entry may be None, which requires that the key does not exist.
+    """
+
+    def __init__(self, entry: Entry | None, key: Data | None = None) -> None:
+        if key is None:
+            if not isinstance(entry, Entry):
+                raise TypeError(
+                    f"Unchanged takes an Entry, not {type(entry).__name__}; pass the key too if it may be missing"
+                )
+            key = entry.key
+        super().__init__(key, mod_revision=revision_read(key, entry))
 
 
 class Held(Condition):

@@ -6,6 +6,7 @@ The connection is not on the caller's event loop, so leases are renewed even whi
 import asyncio
 import contextlib
 import itertools
+import os
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable
 from contextlib import AbstractAsyncContextManager
 from functools import partial
@@ -16,27 +17,60 @@ from . import _hold, _store
 from ._clock import backoff
 from ._encoding import Data, Duration, value_bytes
 from ._errors import Closed, CompareFailed, Error
-from ._handles import HoldHandle, LeaseHandle, LockHandle, ViewHandle, WatchHandle, open_view, open_watch, report_loss
-from ._model import Change, Entry, Listing
+from ._handles import (
+    HoldHandle,
+    LeaseHandle,
+    LockHandle,
+    RegistrationHandle,
+    ViewHandle,
+    WatchHandle,
+    open_view,
+    open_watch,
+    report_loss,
+)
+from ._model import Change, Entry, Listing, parse_entry
 from ._options import DEFAULT_SERVERS, Options, Settings
+from ._pages import open_cursor, read_listing
+from ._register import register
 from ._runtime import Runtime, Runtimes, Work
 from ._session import Session
+from ._store import Unset
 from ._txn import Condition, Delete, LeaseRef, Operation, Put, TxnResult, txn_message
 
-__all__ = ["Client", "Leadership", "Lease", "Lock", "Opening", "OpeningWatch", "View", "Watch", "connect"]
+__all__ = [
+    "Client",
+    "Leadership",
+    "Lease",
+    "Lock",
+    "Opening",
+    "OpeningWatch",
+    "Registration",
+    "View",
+    "Watch",
+    "connect",
+]
 
 T = TypeVar("T")
 C = TypeVar("C", bound=AbstractAsyncContextManager[Any, None])
 
 
-class Opening(Generic[C]):
-    """A client, lock, lease, watch or view that is about to be opened. Use it with `async with`, or await it."""
+class Opening(Coroutine[Any, Any, C], Generic[C]):
+    """A coroutine that opens something, such as a lock. Use it with `async with`, await it, or run it as a task."""
 
     def __init__(self, opening: Coroutine[Any, Any, C]) -> None:
         self._opening = opening
 
     def __await__(self) -> Generator[Any, None, C]:
         return self._opening.__await__()
+
+    def send(self, value: Any, /) -> Any:
+        return self._opening.send(value)
+
+    def throw(self, *exception: Any) -> Any:
+        return self._opening.throw(*exception)
+
+    def close(self) -> None:
+        self._opening.close()
 
     async def __aenter__(self) -> C:
         self._opened = await self._opening
@@ -147,6 +181,21 @@ class Leadership(Lock):
         await self._runtime.run_async(lambda _: self._hold.proclaim(value, note))
 
 
+class Registration(RegistrationHandle):
+    """A key that is kept in the store for as long as this process lives."""
+
+    async def release(self) -> None:
+        """Deletes the key, unless another client has overwritten it. Later calls do nothing."""
+        with contextlib.suppress(Closed):  # Closing the client completes the release.
+            await self._runtime.run_async(self._begin_release())
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.release()
+
+
 class Watch(WatchHandle):
     """An asynchronous iterator of changes. It ends when it or its client is closed, or raises why it cannot go on."""
 
@@ -232,7 +281,16 @@ class Client:
         keys_only: bool = False,
     ) -> Listing:
         """Returns the keys that start with a prefix and sort after `after`, all as of one revision."""
-        return await _store.list_prefix(self._session, prefix, after, limit, revision, keys_only)
+        return await read_listing(self._session, open_cursor(prefix, after, limit, revision, keys_only))
+
+    async def scan(
+        self, prefix: Data, *, after: Data | None = None, revision: int | None = None, keys_only: bool = False
+    ) -> AsyncIterator[Entry]:
+        """Yields the entries of `list`, with one page in memory. Raises Compacted if their revision is compacted."""
+        cursor = open_cursor(prefix, after, None, revision, keys_only)
+        while not cursor.done:
+            for kv in await cursor.read_page(self._session):
+                yield parse_entry(kv)
 
     async def put(
         self,
@@ -242,13 +300,16 @@ class Client:
         ttl: Duration | None = None,
         lease: LeaseRef | None = None,
         if_revision: int | None = None,
+        if_unchanged: Entry | Unset | None = Unset.UNSET,
         note: str | None = None,
     ) -> int:
         """Writes a key, and returns the revision.
 
         With `if_revision`, raises CompareFailed unless that is the key's mod revision, or 0 for a missing key.
+        `if_unchanged` does the same with the result of `get`: the entry, or None for a missing key.
         """
-        return await _store.put(self._session, key, value, ttl, lease, if_revision, note)
+        expected = _store.expected_revision(key, if_revision, if_unchanged)
+        return await _store.put(self._session, key, value, ttl, lease, expected, note)
 
     async def update(
         self,
@@ -268,14 +329,22 @@ class Client:
             old = await self.get(key)
             value = value_bytes(function(old.value if old else None))
             try:
-                await self.put(key, value, ttl=ttl, lease=lease, if_revision=old.mod_revision if old else 0, note=note)
+                await self.put(key, value, ttl=ttl, lease=lease, if_unchanged=old, note=note)
                 return value
             except CompareFailed:
                 await asyncio.sleep(backoff(next(conflicts), 0.5) / 10)
 
-    async def delete(self, key: Data, *, if_revision: int | None = None, note: str | None = None) -> bool:
-        """Deletes a key, and returns whether it existed."""
-        return await _store.delete(self._session, key, if_revision, note)
+    async def delete(
+        self,
+        key: Data,
+        *,
+        if_revision: int | None = None,
+        if_unchanged: Entry | Unset | None = Unset.UNSET,
+        note: str | None = None,
+    ) -> bool:
+        """Deletes a key, and returns whether it existed. It takes the conditions of `put`."""
+        expected = _store.expected_revision(key, if_revision, if_unchanged)
+        return await _store.delete(self._session, key, expected, note)
 
     async def delete_prefix(self, prefix: Data, *, note: str | None = None) -> int:
         """Deletes all keys that start with a prefix, which must not be empty. Returns their number."""
@@ -311,11 +380,25 @@ class Client:
         """Grants a lease, and renews it until it is released."""
         return Opening(self._open(Lease, lambda _: partial(_hold.grant, ttl=ttl)))
 
+    def register(self, key: Data, value: Data, *, ttl: Duration = 10, note: str | None = None) -> Opening[Registration]:
+        """Writes a key with a lease, and writes it again whenever it is lost, until the registration is released."""
+        work = partial(register, key=key, value=value, ttl=ttl, note=note)
+        return Opening(self._open(Registration, lambda _: work))
+
     def lock(
-        self, name: Data, *, ttl: Duration = 10, timeout: Duration | None = None, note: str | None = None
+        self,
+        name: Data,
+        *,
+        value: Data | None = None,
+        ttl: Duration = 10,
+        timeout: Duration | None = None,
+        note: str | None = None,
     ) -> Opening[Lock]:
-        """Waits for a lock, and renews it until it is released. Raises LockTimeout after `timeout`, which may be 0."""
-        work = partial(_hold.acquire, name=name, value=b"", ttl=ttl, timeout=timeout, note=note)
+        """Waits for a lock, and renews it until it is released. Raises LockTimeout after `timeout`.
+
+        A timeout of 0 takes a free lock, and never queues. The default `value` names this host and process.
+        """
+        work = partial(_hold.acquire, name=name, value=_hold.lock_value(value), ttl=ttl, timeout=timeout, note=note)
         return Opening(self._open(Lock, lambda _: work))
 
     def campaign(
@@ -354,10 +437,12 @@ class Client:
 
 def connect(servers: str | Iterable[str] = DEFAULT_SERVERS, **options: Unpack[Options]) -> Opening[Client]:
     """Connects to one of the servers, given as a list of URLs or separated by commas. See `kvorum.Options`."""
-    return Opening(_connect(Client(Settings(servers, options))))
+    return Opening(_connect(Settings(servers, options)))
 
 
-async def _connect(client: Client) -> Client:
+async def _connect(settings: Settings) -> Client:
+    settings.application_loops[os.getpid()] = asyncio.get_running_loop()
+    client = Client(settings)
     try:
         await client._runtimes.current().run_async(Session.connected)
     except BaseException:

@@ -1,0 +1,42 @@
+"""Calls that may block, and so must not run in the client's thread: DNS lookups and the application's functions."""
+
+import asyncio
+import concurrent.futures
+import inspect
+import threading
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+T = TypeVar("T")
+
+
+async def in_thread(function: Callable[[], T]) -> T:
+    """Unlike asyncio.to_thread, this works after the main thread has returned, and never delays the exit."""
+    result: concurrent.futures.Future[T] = concurrent.futures.Future()
+    result.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            result.set_result(function())
+        except Exception as error:
+            result.set_exception(error)
+
+    try:
+        threading.Thread(target=run, name="kvorum-call", daemon=True).start()
+    except RuntimeError:  # Early releases of Python 3.12 start no thread after the main one has returned.
+        run()
+    return await asyncio.wrap_future(result)
+
+
+async def call_application(function: Callable[[], Any], loop: asyncio.AbstractEventLoop | None) -> Any:
+    """Calls a function. If it is asynchronous, it runs on the application's loop, whose objects it may use."""
+    result = await in_thread(function)
+    if not inspect.isawaitable(result):
+        return result
+
+    async def finish() -> Any:
+        return await result
+
+    if loop is not None and loop.is_running():
+        return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(finish(), loop))
+    return await in_thread(lambda: asyncio.run(finish()))
