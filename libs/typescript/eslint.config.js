@@ -2,7 +2,7 @@ import js from "@eslint/js";
 import { defineConfig } from "eslint/config";
 import typescript from "typescript-eslint";
 
-const globals = ["AbortController", "AbortSignal", "Buffer", "URL", "process"];
+const globals = ["AbortController", "AbortSignal", "Buffer", "URL", "process", "setImmediate"];
 
 export default defineConfig(
   { ignores: ["dist"] },

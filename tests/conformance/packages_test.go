@@ -30,8 +30,15 @@ func TestTypeScriptPackage(t *testing.T) {
 	must.OK(t, os.Symlink(filepath.Join(os.Getenv("KVORUM_TEST_NPM_PROJECT"), "node_modules"), filepath.Join(dir, "node_modules")))
 	must.OK(t, os.CopyFS(dir, os.DirFS("../../libs/typescript/tests")))
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, Doors: true, OwnUsers: true})
-	cmd := exec.CommandContext(waittest.Context(t), "node", "--experimental-websocket", "package.test.mjs")
-	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "KVORUM_BIN="+harness.Bin(), "TEST_URL="+c.URLs[0], "TEST_WEBSOCKET=ws://"+c.Websockets[0])
-	t.Log(harness.Output(t, cmd))
+	for _, file := range []string{"package.test.mjs", "hosts.test.mjs"} {
+		cmd := exec.CommandContext(waittest.Context(t), "node", "--experimental-websocket", file)
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "KVORUM_BIN="+harness.Bin(), "TEST_URL="+c.URLs[0], "TEST_WEBSOCKET=ws://"+c.Websockets[0], npmTools())
+		t.Log(harness.Output(t, cmd))
+	}
+}
+
+// npmTools returns the variable that names the directory in which install.sh has put tsc and esbuild.
+func npmTools() string {
+	return "TEST_TOOLS=" + filepath.Join(os.Getenv("KVORUM_TEST_NPM_PROJECT"), "..", "typescript", "node_modules", ".bin")
 }

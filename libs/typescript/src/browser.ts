@@ -2,14 +2,21 @@
 
 import { wsconnect } from "@nats-io/nats-core";
 import { Kvorum } from "./client.js";
+import type { Dial } from "./connection.js";
 import { type ConnectOptions, parseSettings } from "./options.js";
 import { Session } from "./session.js";
 
 export * from "./exports.js";
 
+/** A WebSocket shows only whole messages. So a slow transfer looks silent, until the allowed silence has grown enough. */
+const dial: Dial = async (options, timeout) => {
+  const nats = await wsconnect({ ...options, timeout });
+  return { nats, received: () => nats.stats().inBytes + nats.stats().inMsgs, serverGreets: () => Promise.resolve(false) };
+};
+
 /** Connects to one of the servers, given as a list of ws:// or wss:// URLs or separated by commas. */
 export async function connect(servers: string | readonly string[], options: ConnectOptions = {}): Promise<Kvorum> {
-  const session = new Session(parseSettings(servers, options, ["ws", "wss"]), wsconnect);
+  const session = new Session(parseSettings(servers, options, ["ws", "wss"]), dial);
   await session.connected();
-  return new Kvorum(session, false);
+  return new Kvorum(session);
 }

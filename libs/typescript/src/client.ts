@@ -1,10 +1,12 @@
 import { backoff, sleep } from "./clock.js";
-import { type Data, Span, binaryKey, binaryPrefix, keyField, only, readNumber, valueBytes } from "./encoding.js";
+import { type Data, Span, binaryKey, binaryPrefix, only, valueBytes } from "./encoding.js";
 import { KvorumError, hasKind } from "./errors.js";
 import { Follower, SyncBatcher } from "./follow.js";
-import { type Hold, type LeaseOptions, type LockOptions, acquire, grant, leaderIn, observe } from "./hold.js";
+import { type CampaignOptions, type Hold, type LeaseOptions, type LockOptions, acquire, grant, leaderIn, observe, readLeader } from "./hold.js";
 import { Leadership, Lease, Lock } from "./lock.js";
 import { Entry, type Listing } from "./model.js";
+import { Cursor, type ListOptions, type ScanOptions, readSpan } from "./pages.js";
+import { type RegisterOptions, type Registration, register } from "./register.js";
 import type { Session } from "./session.js";
 import * as store from "./store.js";
 import type { CallOptions, Lifetime, Txn, WriteOptions } from "./txn.js";
@@ -16,13 +18,14 @@ type Work<T> = (lock: Lock) => T | Promise<T>;
 export class Kvorum {
   readonly #session: Session;
   readonly #batcher: SyncBatcher;
-  readonly #hasLocks: boolean;
+  /** The default value of locks. A browser has none, because it cannot hold locks. */
+  readonly #holder?: string;
 
   /** @internal */
-  constructor(session: Session, hasLocks: boolean) {
+  constructor(session: Session, holder?: string) {
     this.#session = session;
     this.#batcher = new SyncBatcher(session);
-    this.#hasLocks = hasLocks;
+    this.#holder = holder;
   }
 
   /** Returns a key, or undefined if it does not exist. */
@@ -31,10 +34,19 @@ export class Kvorum {
   }
 
   /** Returns the keys that start with a prefix, all as of one revision. */
-  async list(prefix: Data, options: store.ListOptions = {}): Promise<Listing> {
+  async list(prefix: Data, options: ListOptions = {}): Promise<Listing> {
     only(options, "after", "limit", "keysOnly", "revision", "signal");
-    const { kvs, revision, more = false } = await store.readSpan(this.#session, new Span(binaryPrefix(prefix), true), options);
-    return { entries: kvs.map((kv) => new Entry(kv)), revision: readNumber(revision), more };
+    const span = new Span(binaryPrefix(prefix), true);
+    const [entries, { revision, more }] = await readSpan(this.#session, span, options, (kv) => new Entry(kv));
+    return { entries, revision, more };
+  }
+
+  /** Yields the entries of list, with one page in memory. Throws compacted if their revision is compacted. */
+  async *scan(prefix: Data, options: ScanOptions = {}): AsyncGenerator<Entry, void> {
+    const cursor = new Cursor(this.#session, new Span(binaryPrefix(prefix), true), only(options, "after", "keysOnly", "revision", "signal"));
+    while (!cursor.done) {
+      for (const kv of await cursor.readPage()) yield new Entry(kv);
+    }
   }
 
   /** Writes a key, and returns the revision. */
@@ -56,7 +68,7 @@ export class Kvorum {
       const old = await this.get(key, { signal: options.signal });
       const value = await change(old);
       try {
-        await this.put(key, valueBytes(value), { ...options, ifRevision: old?.modRevision ?? 0 });
+        await this.put(key, valueBytes(value), { ...options, ifUnchanged: old });
         return value;
       } catch (error) {
         if (!hasKind(error, "compare_failed")) throw error;
@@ -101,9 +113,15 @@ export class Kvorum {
     return new Lease(await grant(this.#session, options));
   }
 
+  /** Writes a key with a lease, and writes it again whenever it is lost, until the registration is released. */
+  register(key: Data, value: Data, options: RegisterOptions = {}): Promise<Registration> {
+    return register(this.#session, key, value, options);
+  }
+
   /** Waits for a lock, and renews it until it is released. */
   async lock(name: Data, options: LockOptions = {}): Promise<Lock> {
-    return new Lock(await this.#acquire(name, "", options));
+    const { value = this.#holder ?? "", ttl, timeout, note, signal } = only(options, "value", "ttl", "timeout", "note", "signal");
+    return new Lock(await this.#acquire(name, value, { ttl, timeout, note, signal }));
   }
 
   /** Runs work under a lock, and releases it when the work has ended. Rejects with lock_lost if the lock was lost. */
@@ -127,18 +145,18 @@ export class Kvorum {
   }
 
   /** Waits to become the leader of an election, like lock, and publishes a value. */
-  async campaign(name: Data, value: Data, options: LockOptions = {}): Promise<Leadership> {
+  async campaign(name: Data, value: Data, options: CampaignOptions = {}): Promise<Leadership> {
     return new Leadership(await this.#acquire(name, value, options));
   }
 
-  #acquire(name: Data, value: Data, options: LockOptions): Promise<Hold> {
-    if (!this.#hasLocks) throw new KvorumError("bad_request", "browsers cannot hold locks, because they delay the timers of hidden tabs");
+  #acquire(name: Data, value: Data, options: CampaignOptions): Promise<Hold> {
+    if (!this.#holder) throw new KvorumError("bad_request", "browsers cannot hold locks, because they delay the timers of hidden tabs");
     return acquire(this.#session, name, value, options);
   }
 
   /** Returns the entry of an election's leader, whose create revision is its fence, or undefined. */
   async leader(name: Data, { signal }: CallOptions = {}): Promise<Entry | undefined> {
-    return leaderIn(await this.#session.request("kv.elect.leader", keyField("name", binaryKey(name)), { signal }));
+    return readLeader(this.#session, binaryKey(name), signal);
   }
 
   /** Yields the leader now, and the newest one after each change, until the client is closed. */

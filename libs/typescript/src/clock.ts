@@ -4,6 +4,8 @@
 const LONGEST_SLEEP = 1000;
 // A smaller difference between the two clocks is noise.
 const SMALLEST_JUMP = 100;
+// This many keys or events take some milliseconds to parse.
+const SLICE = 5000;
 
 let skew = Date.now() - performance.now();
 let suspended = 0;
@@ -58,6 +60,15 @@ export class Wakeup {
 
 export async function sleep(duration: number, signal?: AbortSignal): Promise<void> {
   await new Wakeup().wait(now() + duration, signal);
+}
+
+/** Calls a function for each item, and lets the event loop renew leases in between. */
+export async function forEach<T>(items: readonly T[], visit: (item: T) => unknown): Promise<void> {
+  let count = 0;
+  for (const item of items) {
+    visit(item);
+    if (++count % SLICE === 0) await new Promise((resolve) => setTimeout(resolve));
+  }
 }
 
 /** Calls a function when a signal aborts, or at once if it has. Returns a function that cancels that. */

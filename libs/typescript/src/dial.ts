@@ -1,41 +1,101 @@
 // One attempt to connect, in Node.
 //
-// nats.js cannot abort an attempt, and does not close the socket of one that has timed out. So a node that accepts
-// connections and then hangs would cost a socket for each attempt, and would keep the process alive. nats.js does
-// not expose its sockets, but Node announces each new one, and the asynchronous context tells whose it is.
+// nats.js cannot abort an attempt, does not close the socket of one that has timed out, and does not count the bytes
+// of a message that is still arriving. It does not expose its sockets either, but Node announces each new one, and
+// the asynchronous context tells whose it is.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import type { Socket } from "node:net";
-import type { ConnectionOptions, NatsConnection } from "@nats-io/nats-core";
+import { readFile } from "node:fs/promises";
+import { type Socket, createConnection } from "node:net";
+import { type ConnectionOptions, TimeoutError, type TlsOptions } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
-import { onAbort } from "./clock.js";
+import { Wakeup, now, onAbort } from "./clock.js";
+import { type Dial, LOGIN_FACTOR, TICK, type Transport } from "./connection.js";
+import { KvorumError, isTlsFailure, messageOf } from "./errors.js";
 
 const NEW_SOCKETS = "net.client.socket";
+// A handshake has fewer steps than this, so only a server that sends without end reaches the timeout of nats.js.
+const STEPS = 8;
 
-/** Connects, and leaves no socket behind if that fails or the signal aborts. */
-export async function dial(options: ConnectionOptions, signal: AbortSignal): Promise<NatsConnection> {
+export const dial: Dial = async (options, silence, signal) => {
+  if (options.tls) return attempt({ ...options, tls: await withFileContents(options.tls) }, silence, signal);
+  try {
+    return await attempt(options, silence, signal);
+  } catch (error) {
+    if (!isTlsFailure(error)) throw error;
+    // nats.js uses TLS if it is offered. A client that has not asked for it carries on without, if the server allows that.
+    return attempt({ ...options, tls: null }, silence, signal).catch((plain: unknown) => {
+      throw /authorization violation/i.test(messageOf(plain)) ? plain : error;
+    });
+  }
+};
+
+/** nats.js would read the files while its socket has no error handler, so that a reset would end the process. */
+async function withFileContents({ caFile, certFile, keyFile, ...tls }: TlsOptions): Promise<TlsOptions> {
+  try {
+    if (caFile) tls.ca = await readFile(caFile, "utf8");
+    if (certFile) tls.cert = await readFile(certFile, "utf8");
+    if (keyFile) tls.key = await readFile(keyFile, "utf8");
+  } catch (cause) {
+    throw new KvorumError("tls", messageOf(cause), { cause });
+  }
+  if (caFile && !tls.ca) throw new KvorumError("tls", `${caFile} is empty`); // Node would trust its own CAs instead.
+  return tls;
+}
+
+/** Leaves no socket behind if it fails or the signal aborts. */
+async function attempt(options: ConnectionOptions, silence: number, signal: AbortSignal): Promise<Transport> {
   const inAttempt = new AsyncLocalStorage<boolean>();
-  const sockets: Socket[] = [];
-  const destroy = () => sockets.forEach((socket) => socket.destroy());
+  let socket: Socket | undefined; // nats.js tries the addresses of a name one after another.
+  let received = 0;
+  let quiet = 0;
+  let silent = false;
+  const destroy = () => socket?.destroy();
   const onSocket = (message: unknown) => {
     if (!inAttempt.getStore()) return;
-    sockets.push((message as { socket: Socket }).socket);
-    if (signal.aborted) queueMicrotask(destroy); // Node announces a socket before connecting it, which would revive it.
+    destroy();
+    socket = (message as { socket: Socket }).socket;
+    // After a handshake that was cut off, nats.js cannot use another address.
+    // Node announces a socket before connecting it, which would revive it.
+    if (signal.aborted || (silent && received > 0)) queueMicrotask(destroy);
+    else [received, quiet, silent] = [0, 0, false];
   };
-  // A socket that the application's token function opens does not belong to the attempt.
-  const own = options.authenticator;
-  const authenticator = typeof own === "function" ? (nonce?: string) => inAttempt.run(false, own, nonce) : own;
+  const timer = setInterval(() => {
+    if (socket === undefined || silent) return;
+    quiet = socket.bytesRead === received ? quiet + TICK : 0;
+    received = socket.bytesRead;
+    silent = quiet >= silence * (received > 0 ? LOGIN_FACTOR : 1);
+    if (silent) destroy();
+  }, TICK);
   const unlisten = onAbort(signal, destroy);
   subscribe(NEW_SOCKETS, onSocket);
   try {
-    return await inAttempt.run(true, connect, { ...options, authenticator });
+    const nats = await inAttempt.run(true, connect, { ...options, timeout: STEPS * LOGIN_FACTOR * silence });
+    const { remoteAddress, remotePort } = socket ?? {};
+    return {
+      nats,
+      received: () => socket?.bytesRead ?? nats.stats().inBytes,
+      serverGreets: async (...limits) => remotePort !== undefined && greets(createConnection(remotePort, remoteAddress), ...limits),
+    };
   } catch (error) {
     destroy();
-    throw error;
+    throw silent ? new TimeoutError() : error;
   } finally {
+    clearInterval(timer);
     unlisten();
     unsubscribe(NEW_SOCKETS, onSocket);
     inAttempt.disable(); // While it is enabled, it slows down every promise of the process.
+  }
+}
+
+async function greets(probe: Socket, timeout: number, signal: AbortSignal): Promise<boolean> {
+  const answered = new Wakeup();
+  probe.on("data", answered.raise).on("error", answered.raise).on("close", answered.raise);
+  try {
+    await answered.wait(now() + timeout, signal);
+    return probe.bytesRead > 0;
+  } finally {
+    probe.destroy();
   }
 }

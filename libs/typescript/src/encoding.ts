@@ -119,7 +119,7 @@ export function readNumber(text: string | undefined): number {
 export function only<T extends object>(options: T, ...names: (keyof T & string)[]): T {
   if (typeof options !== "object" || options === null) throw new KvorumError("bad_request", "the options must be an object");
   for (const [name, value] of Object.entries(options)) {
-    if (value !== undefined && !(names as string[]).includes(name)) {
+    if ((value !== undefined || name === "ifUnchanged") && !(names as string[]).includes(name)) {
       throw new KvorumError("bad_request", `unknown option ${name}: this call takes ${names.join(", ")}`);
     }
   }
@@ -167,8 +167,14 @@ export class Span {
     return { ...keyField("key", this.key), prefix: this.prefix };
   }
 
+  /** Returns text with which the subjects of all events of the span start. */
+  eventSubjectStart(): string {
+    const longer = this.prefix && this.key !== "" && this.key !== "/~" ? tokens(this.key + "x") : undefined;
+    return "kvwatch." + (longer ?? "x").slice(0, -1);
+  }
+
   /** Returns the subjects of the events and tails of the span, or of the closest prefix that encloses it. */
-  hintSubjects(): string[] {
+  hintSubjects(): [events: string, tails: string] {
     const subject = this.prefix ? undefined : tokens(this.key);
     if (subject !== undefined) return ["kvwatch." + subject, "kvtail.key." + subject];
     for (let end = this.key.lastIndexOf("/"); end > 0; end = this.key.lastIndexOf("/", end - 1)) {

@@ -47,6 +47,11 @@ export function isTemporary(error: unknown): boolean {
   return hasKind(error, ...TEMPORARY);
 }
 
+/** Reports whether an attempt to connect has failed because of TLS. */
+export function isTlsFailure(cause: unknown): boolean {
+  return hasKind(cause, "tls") || /certificate|SSL routines|PEM routines|support 'tls'/i.test(messageOf(cause));
+}
+
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

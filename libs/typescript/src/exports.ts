@@ -5,10 +5,12 @@
 export { type ErrorKind, KvorumError } from "./errors.js";
 export type { Kvorum } from "./client.js";
 export type { Data } from "./encoding.js";
-export type { LeaseOptions, LockOptions } from "./hold.js";
+export type { CampaignOptions, LeaseOptions, LockOptions } from "./hold.js";
 export type { Leadership, Lease, Lock } from "./lock.js";
 export type { Change, Entry, Listing, WatchEvent } from "./model.js";
-export type { ConnectOptions } from "./options.js";
-export type { DeleteOptions, GetOptions, ListOptions, PutOptions } from "./store.js";
+export type { ConnectOptions, Credential } from "./options.js";
+export type { ListOptions, ScanOptions } from "./pages.js";
+export type { RegisterOptions, Registration } from "./register.js";
+export type { DeleteOptions, GetOptions, PutOptions } from "./store.js";
 export type { CallOptions, Comparand, Lifetime, Txn, TxnResult, WriteOptions } from "./txn.js";
 export type { View, Watch, WatchOptions } from "./watch.js";

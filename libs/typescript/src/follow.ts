@@ -4,12 +4,14 @@
 // lost, repeated or late message cannot corrupt it.
 
 import type { Msg } from "@nats-io/nats-core";
-import { Wakeup, backoff, now } from "./clock.js";
+import { Wakeup, backoff, forEach, now } from "./clock.js";
 import { type Message, type Span, integer, keyText, readKey, readNumber } from "./encoding.js";
-import { KvorumError, closedError, hasKind, isTemporary } from "./errors.js";
+import { KvorumError, closedError, hasKind } from "./errors.js";
 import { type Change, WatchEvent, type WireEvent } from "./model.js";
-import { type Reply, SLOW_PATIENCE, type Session, StorePin } from "./session.js";
-import { type WirePage, readSpan } from "./store.js";
+import { readSpan } from "./pages.js";
+import { FIRST_PATIENCE, type Reply } from "./sender.js";
+import { type Session, StorePin } from "./session.js";
+import type { WirePage } from "./store.js";
 
 // A follower fetches at least this often, in case hints are lost or its subscriptions were refused.
 const POLL_INTERVAL = 5000;
@@ -55,7 +57,8 @@ export class SyncBatcher {
     while (this.#queue.length > 0) {
       const batch = this.#queue.splice(0, SYNC_RANGES);
       try {
-        const reply = await this.session.request("kv.sync", { ranges: batch.map(({ range }) => range), events: true });
+        const body = { ranges: batch.map(({ range }) => range), events: true };
+        const reply = await this.session.requestPage("kv.sync", body, { patience: FIRST_PATIENCE, elastic: true });
         const { events, published, changed } = reply.json<{ events?: WireEvent[]; published: string; changed?: string[] }>();
         const page = { events, through: published, more: published.includes(".") };
         batch.forEach(({ resolve }, index) => resolve(changed?.includes(String(index)) ? [reply] : [reply, page]));
@@ -86,6 +89,7 @@ export class Follower {
   /** When the position was last known to exist in the store. */
   #confirmed = 0;
   readonly #wake = new Wakeup();
+  readonly #subscribed = new Wakeup();
   readonly #ended = new AbortController();
   readonly #cleanups: (() => unknown)[] = [];
 
@@ -95,9 +99,7 @@ export class Follower {
     private readonly span: Span,
     private readonly relist: boolean,
   ) {
-    this.#cleanups.push(session.adopt(() => this.end(closedError())), () => session.link.onConnect.delete(this.#wake));
-    session.link.onConnect.add(this.#wake);
-    for (const subject of span.hintSubjects()) this.#cleanups.push(session.link.listen(subject, (m) => this.#onHint(m)));
+    this.#cleanups.push(session.adopt(() => this.end(closedError())), session.hints.listen(span, this));
   }
 
   /** Its reason says why the follower has ended. */
@@ -123,6 +125,7 @@ export class Follower {
         this.#moveTo(after ?? newest);
       }
       await this.#fetchOrRelist(); // Without a fan-out, opening fails instead of stalling later.
+      await this.#subscribed.wait(now() + this.session.settings.timeout, this.signal);
     } catch (error) {
       this.end(error);
     }
@@ -134,7 +137,12 @@ export class Follower {
     this.#wake.raise();
   }
 
-  #onHint({ headers }: Msg): void {
+  onSubscribed(): void {
+    this.#subscribed.raise();
+    this.#wake.raise();
+  }
+
+  onHint({ headers }: Msg): void {
     const uid = headers?.get("Kv-Cluster-Uid");
     const through = headers?.get("Kv-Through");
     if (uid && uid !== this.#pin.uid) this.#wake.raise();
@@ -149,9 +157,9 @@ export class Follower {
       await this.#fetchOrRelist();
       this.delay = undefined;
     } catch (error) {
-      if (this.signal.aborted || !(isTemporary(error) || hasKind(error, "internal"))) return this.end(error);
+      if (this.signal.aborted || !(this.session.link.isOutage(error) || hasKind(error, "internal"))) return this.end(error);
       const delay = error as KvorumError;
-      if (!this.delay) this.session.settings.warn(`changes of ${keyText(this.span.key)} are delayed: ${delay.message}`);
+      if (this.delay?.kind !== delay.kind) this.session.settings.warn(`changes of ${keyText(this.span.key)} are delayed: ${delay.message}`);
       this.delay = delay;
       this.#retryLater();
     }
@@ -172,10 +180,11 @@ export class Follower {
   }
 
   async #list(): Promise<void> {
-    const { kvs, revision, pin } = await readSpan(this.session, this.span, { signal: this.signal });
+    const options = { signal: this.signal, elastic: true };
+    const [events, { revision, pin }] = await readSpan(this.session, this.span, options, (kv) => new WatchEvent({ type: "put", kv }));
     this.#pin = pin;
-    this.#moveTo(readNumber(revision));
-    this.changes.push({ revision: this.revision, events: kvs.map((kv) => new WatchEvent({ type: "put", kv })), reset: true });
+    this.#moveTo(revision);
+    this.changes.push({ revision, events, reset: true });
   }
 
   #moveTo(revision: number): void {
@@ -208,7 +217,7 @@ export class Follower {
     const behind = isAfter(this.#position, through);
     if (!behind) {
       this.#confirmed = now();
-      this.#apply(events, through, more);
+      await this.#apply(events, through, more);
     } else if (now() > this.#confirmed + POLL_INTERVAL) {
       if ((await this.#storeRevision()) < this.#position[0]) {
         throw new KvorumError("compacted", "the store has gone back to an earlier revision: read the keys again");
@@ -232,7 +241,7 @@ export class Follower {
     this.#checkStore(synced);
     if (page) return page;
     try {
-      const reply = await this.session.request("kv.history", range, { patience: SLOW_PATIENCE, signal: this.signal });
+      const reply = await this.session.requestPage("kv.history", range, { elastic: true, signal: this.signal });
       this.#checkStore(reply);
       return reply.json<Page>();
     } catch (error) {
@@ -241,14 +250,14 @@ export class Follower {
     }
   }
 
-  #apply(events: WireEvent[], through: Position, more: boolean): void {
-    for (const event of events) {
+  async #apply(events: WireEvent[], through: Position, more: boolean): Promise<void> {
+    await forEach(events, (event) => {
       const position: Position = [readNumber(event.revision), Number(event.sub)];
       if (isAfter(position, this.#position) && this.span.contains(readKey(event.kv))) {
         this.#deliverUpTo(position[0] - 1);
         this.#incomplete.push(new WatchEvent(event));
       }
-    }
+    });
     const complete = through[1] === Infinity || !more ? through[0] : through[0] - 1;
     this.#deliverUpTo(complete);
     this.#position = through;

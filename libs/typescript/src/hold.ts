@@ -11,7 +11,9 @@ import {
 import { KvorumError, hasKind, isTemporary, messageOf } from "./errors.js";
 import { Entry, type WireEntry } from "./model.js";
 import { randomHex } from "./options.js";
-import { FIRST_PATIENCE, type Reply, type RequestOptions, type Session, StorePin } from "./session.js";
+import { FIRST_PATIENCE, type Reply, type RequestOptions } from "./sender.js";
+import { type Session, StorePin } from "./session.js";
+import type { Spare } from "./spare.js";
 import type { CallOptions, Commit, WireTxnResult, WriteOptions } from "./txn.js";
 
 export interface LeaseOptions extends CallOptions {
@@ -20,9 +22,14 @@ export interface LeaseOptions extends CallOptions {
 }
 
 /** The signal cancels only the wait. */
-export interface LockOptions extends LeaseOptions, WriteOptions {
-  /** How long to wait, in milliseconds, before failing with lock_timeout. 0 tries once. There is no default limit. */
+export interface CampaignOptions extends LeaseOptions, WriteOptions {
+  /** How long to wait, in milliseconds, before failing with lock_timeout. 0 never queues. There is no default limit. */
   timeout?: number;
+}
+
+export interface LockOptions extends CampaignOptions {
+  /** What others see of the holder. The default names this host and process. */
+  value?: Data;
 }
 
 // A holder relies on its lease for this part of the TTL. The rest allows for clock drift and for stopping the work.
@@ -111,8 +118,8 @@ export class Hold {
     return undefined;
   }
 
-  async #request(subject: string, body: Message, options: RequestOptions): Promise<Reply> {
-    const reply = await this.session.request(subject, body, { ...options, signal: this.signal });
+  async #request(subject: string, body: Message, options: RequestOptions, via: Session | Spare = this.session): Promise<Reply> {
+    const reply = await via.request(subject, body, { ...options, signal: this.signal });
     if (!this.#pin.matches(reply)) throw this.end("the store was restored from a backup");
     return reply;
   }
@@ -129,7 +136,7 @@ export class Hold {
     const patience = Math.min(FIRST_PATIENCE, this.ttl / 10);
     for (;;) {
       try {
-        const reply = await this.#request("kv.lease.keepalive", { ids: [this.id] }, { patience, deadline });
+        const reply = await this.#request("kv.lease.keepalive", { ids: [this.id] }, { patience, deadline }, this.session.spare);
         const { error } = reply.json<{ leases: [{ error?: string }] }>().leases[0];
         if (error === undefined) return reply.sent;
         if (error === "lease_not_found") throw this.end("its lease has expired or was revoked");
@@ -154,7 +161,19 @@ export class Hold {
     const body = { ...keyField("name", name), ...value, lease: this.id };
     const reply = await this.#request("kv.elect.campaign", body, { write: true, note: this.note });
     const { held, fence } = reply.json<{ held: boolean; fence: string }>();
-    this.fence = readNumber(fence);
+    return this.#awaitTurn(name, readNumber(fence), held, deadline);
+  }
+
+  /** Acquires the lock if it is free. Otherwise it writes nothing, so that it delays no other contender. */
+  async take(name: string, value: Message): Promise<boolean> {
+    const put = { ...keyField("key", `${name}/${this.id}`), ...value, lease: this.id };
+    const body = { if: [{ ...keyField("lock", name), fence: 0 }], then: [{ put }] };
+    const { succeeded, revision } = (await this.#request("kv.txn", body, { write: true, note: this.note })).json<WireTxnResult>();
+    return succeeded && this.#awaitTurn(name, readNumber(revision), true, 0);
+  }
+
+  async #awaitTurn(name: string, fence: number, held: boolean, deadline: number): Promise<boolean> {
+    this.fence = fence;
     this.#followQueue(name, held ? this.fence : 0).catch((error) => this.end("observing it failed", error));
     const acquired = held || (await this.#turn.wait(deadline, this.signal));
     const problem = this.problem();
@@ -227,24 +246,32 @@ export async function grant(session: Session, options: LeaseOptions): Promise<Ho
 }
 
 /** Waits for a lock, through outages. A waiter that loses its place starts again at the end of the queue. */
-export async function acquire(session: Session, data: Data, value: Data, options: LockOptions): Promise<Hold> {
+export async function acquire(session: Session, data: Data, value: Data, options: CampaignOptions): Promise<Hold> {
   const { ttl = 10_000, timeout, note, signal } = only(options, "ttl", "timeout", "note", "signal");
   const name = binaryKey(data);
   const message = valueField(value);
   const deadline = timeout === undefined ? Infinity : now() + milliseconds("timeout", timeout);
+  milliseconds("ttl", ttl);
+  if (timeout === 0 && (await readLeader(session, name, signal))) { // This read saves three writes.
+    throw new KvorumError("lock_timeout", `the lock ${keyText(name)} is held`);
+  }
   for (let failures = 1; ; failures++) {
-    const hold = new Hold(session, milliseconds("ttl", ttl), name, note);
+    const hold = new Hold(session, ttl, name, note);
     try {
-      if (await start(hold, signal, () => hold.join(name, message, deadline))) return hold;
+      if (await start(hold, signal, () => (timeout === 0 ? hold.take(name, message) : hold.join(name, message, deadline)))) return hold;
     } catch (error) {
       signal?.throwIfAborted();
       const placeLost = hasKind(error, "lock_lost", "lease_not_found", "not_held", "already_held");
-      if (!placeLost && (!isTemporary(error) || now() >= deadline)) throw error;
+      if (!placeLost && (!session.link.isOutage(error) || now() >= deadline)) throw error;
       if (!session.closing) session.settings.warn(`still waiting for the lock ${keyText(name)}: ${messageOf(error)}`);
     }
     if (now() >= deadline) throw new KvorumError("lock_timeout", `the lock ${keyText(name)} was not acquired within the timeout`);
     await sleep(session.closing ? 0 : backoff(failures, 1000), signal);
   }
+}
+
+export async function readLeader(session: Session, name: string, signal?: AbortSignal): Promise<Entry | undefined> {
+  return leaderIn(await session.request("kv.elect.leader", keyField("name", name), { signal }));
 }
 
 export function leaderIn(reply: Reply): Entry | undefined {
@@ -258,9 +285,9 @@ export async function observe(session: Session, name: string, after: number, sig
   for (;;) {
     const deadline = now() + OBSERVE_WAIT + session.settings.timeout;
     try {
-      return await session.request("kv.elect.observe", body, { patience: OBSERVE_WAIT + FIRST_PATIENCE, deadline, signal });
+      return await session.request("kv.elect.observe", body, { wait: OBSERVE_WAIT, deadline, elastic: true, signal });
     } catch (error) {
-      if (!isTemporary(error) || signal?.aborted) throw error;
+      if (!session.link.isOutage(error) || signal?.aborted) throw error;
       session.settings.warn(`changes of ${keyText(name)} are delayed: ${messageOf(error)}`);
     }
   }

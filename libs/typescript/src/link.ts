@@ -3,27 +3,20 @@
 // The link reconnects by itself, with a new connection of nats.js each time. So it knows which requests were sent
 // and why there is no connection, and it does not give up after a refused login.
 
-import { type ConnectionOptions, type Msg, type NatsConnection, type Subscription, createInbox } from "@nats-io/nats-core";
+import { type ConnectionOptions, type Msg, type NatsConnection, TimeoutError, createInbox } from "@nats-io/nats-core";
 import { Wakeup, backoff, now, sleep } from "./clock.js";
-import { KvorumError, isTemporary, messageOf } from "./errors.js";
+import { Connection, type Dial, LOGIN_FACTOR, NEVER } from "./connection.js";
+import { KvorumError, hasKind, isTemporary, isTlsFailure, messageOf } from "./errors.js";
+import { Monitor } from "./monitor.js";
 import type { Server, Settings } from "./options.js";
 
-// A server that answers neither of two pings within this time each, and sends nothing else, is considered hung.
-const PING_TIMEOUT = 500;
-// The same limit for a new connection. Both limits double after each expiry, because the network may just be slow.
+// A server must greet within this time. It doubles after each round with a timeout: the network may just be slow.
 const CONNECT_TIMEOUT = 2000;
 const LONGEST_TIMEOUT = 16_000;
+// Watches and waiters outlast refused logins for this time, in which a rotated password can reach the application.
+const LOGIN_GRACE = 300_000;
 
-export type Dial = (options: ConnectionOptions, signal: AbortSignal) => Promise<NatsConnection>;
-type Handler = (message: Msg) => void;
-
-interface Listener {
-  subject: string;
-  handler: Handler;
-  subscription?: Subscription;
-}
-
-/** Keeps a connection open, with the subscription for replies and those of the listeners. */
+/** Keeps a connection open, with the subscription for replies. */
 export class Link {
   /** Why there is no connection. */
   error: KvorumError;
@@ -32,102 +25,102 @@ export class Link {
   inbox = "";
   /** It is raised by a connection, or by a refusal after all servers were tried. */
   readonly settled = new Wakeup();
-  /** These are raised by each new connection. */
-  readonly onConnect = new Set<Wakeup>();
-  #nats?: NatsConnection;
-  #pingTimeout = PING_TIMEOUT;
-  readonly #listeners = new Set<Listener>();
-  readonly #suspect = new Wakeup();
+  /** These are called for each new connection. */
+  readonly onConnect = new Set<() => void>();
+  readonly monitor = new Monitor();
+  #connection?: Connection;
+  #turn: number;
+  #refusedSince = Infinity;
+  /** By server, since the last connection. */
+  readonly #failures = new Map<string, KvorumError>();
   readonly #stop = new AbortController();
   readonly #running: Promise<void>;
 
-  constructor(private readonly settings: Settings, private readonly dial: Dial, private readonly onReply: Handler) {
+  constructor(private readonly settings: Settings, private readonly dial: Dial, private readonly onReply: (message: Msg) => void) {
     this.error = new KvorumError("unavailable", settings.servers.map(({ url }) => url).join(" or ") + " does not answer");
-    this.#running = this.#run();
+    this.#turn = Math.floor(Math.random() * settings.servers.length);
+    this.#running = this.#run(this.#stop.signal).catch((error: unknown) => {
+      if (!this.#stop.signal.aborted) throw error;
+    });
   }
 
-  get connection(): NatsConnection | undefined {
-    return this.#nats?.isClosed() ? undefined : this.#nats;
+  get connection(): Connection | undefined {
+    return this.#connection?.nats.isClosed() ? undefined : this.#connection;
   }
 
-  /** Has the link check that the server still answers. */
-  suspect(): void {
-    this.#suspect.raise();
+  /** Reports whether watches and waiters keep trying after a request has failed with this error. */
+  isOutage(error: unknown): boolean {
+    if (hasKind(error, "login_failed")) return now() < this.#refusedSince + LOGIN_GRACE;
+    return isTemporary(error) || hasKind(error, "tls");
   }
 
   /** This does not wait for an attempt to connect, because a DNS lookup cannot be aborted, nor a WebSocket of nats.js. */
   async close(): Promise<void> {
-    const connected = this.#nats !== undefined;
+    const connected = this.#connection !== undefined;
     this.#stop.abort();
     if (connected) await this.#running;
   }
 
-  /** Subscribes on this and all later connections. Returns a function that unsubscribes. */
-  listen(subject: string, handler: Handler): () => void {
-    const listener: Listener = { subject: this.settings.subjectPrefix + subject, handler };
-    this.#listeners.add(listener);
-    this.#subscribe(listener);
-    return () => {
-      this.#listeners.delete(listener);
-      listener.subscription?.unsubscribe();
-    };
-  }
-
-  #subscribe(listener: Listener): void {
-    listener.subscription = this.connection?.subscribe(listener.subject, {
-      callback: (error, message) => {
-        if (error === null) listener.handler(message);
-      },
-    });
-  }
-
-  async #run(): Promise<void> {
-    const { servers } = this.settings;
-    const { signal } = this.#stop;
-    const failures = new Map<string, KvorumError>();
-    let attempts = 0;
-    let timeout = CONNECT_TIMEOUT;
-    for (let turn = Math.floor(Math.random() * servers.length); !signal.aborted; turn++) {
-      const server = servers[turn % servers.length] as Server;
-      let nats: NatsConnection | undefined;
-      try {
-        if (attempts >= servers.length) await sleep(backoff(attempts / servers.length, 1000), signal);
-        attempts++;
-        nats = await this.dial({ ...server.nats, timeout, reconnect: false, ignoreClusterUpdates: true, pingInterval: 10_000 }, signal);
-        signal.throwIfAborted();
-        failures.clear();
-        const connectedAt = now();
-        this.#adopt(nats, server);
-        await this.#monitor(nats);
-        this.error = new KvorumError("unavailable", `the connection to ${server.url} was lost`);
-        if (now() - connectedAt > 1000) { // A server that drops each connection at once gets the backoff.
-          attempts = 0;
-          timeout = CONNECT_TIMEOUT;
-        }
-      } catch (cause) {
-        if (signal.aborted) return;
-        if (isTimeout(cause) && attempts >= servers.length) timeout = Math.min(2 * timeout, LONGEST_TIMEOUT);
-        failures.set(server.url, explain(server, cause));
-        // That one server refuses the client says more than that others are down.
-        const all = [...failures.values()];
-        this.error = all.find((error) => !isTemporary(error)) ?? new KvorumError("unavailable", all.map(messageOf).join("; "));
-        if (attempts >= servers.length && !isTemporary(this.error)) this.settled.raise();
-      } finally {
-        this.#nats = undefined;
-        await nats?.close();
+  async #run(signal: AbortSignal): Promise<void> {
+    for (let rounds = 0, timeout = CONNECT_TIMEOUT; ; ) {
+      const found = await this.#tryServers(timeout, signal);
+      if (found && (await this.#serve(...found, signal)) > 1000) { // A server that drops each connection at once gets the backoff.
+        [rounds, timeout] = [0, CONNECT_TIMEOUT];
+        continue;
       }
+      if (!isTemporary(this.error)) this.settled.raise();
+      if ([...this.#failures.values()].some(({ cause }) => isTimeout(cause))) timeout = Math.min(2 * timeout, LONGEST_TIMEOUT);
+      await sleep(backoff(++rounds, 1000), signal);
     }
   }
 
-  #adopt(nats: NatsConnection, server: Server): void {
-    this.#nats = nats;
-    this.refusal = "";
-    this.inbox = createInbox(this.settings.inboxPrefix) + ".";
-    for (const listener of [{ subject: this.inbox + "*", handler: this.onReply }, ...this.#listeners]) this.#subscribe(listener);
-    void nats.closed().then(this.#suspect.raise);
-    void this.#reportRefusals(nats, server);
-    this.settled.raise();
-    for (const wakeup of this.onConnect) wakeup.raise();
+  /** Tries each server once. The one that was used last comes last. */
+  async #tryServers(timeout: number, signal: AbortSignal): Promise<[Server, Connection] | undefined> {
+    const { servers } = this.settings;
+    let login: ConnectionOptions | undefined;
+    for (let left = servers.length; left > 0; left--) {
+      signal.throwIfAborted();
+      const server = servers[this.#turn++ % servers.length] as Server;
+      try {
+        login ??= await within(this.settings.login(), LOGIN_FACTOR * timeout, signal);
+        const options = { ...server.nats, ...login, reconnect: false, ignoreClusterUpdates: true, pingInterval: NEVER };
+        const began = now();
+        const transport = await this.dial(options, timeout, signal);
+        return [server, new Connection(transport, (now() - began) / 2)]; // A handshake takes at least two round trips.
+      } catch (cause) {
+        signal.throwIfAborted();
+        const error = login ? explain(server, cause) : new KvorumError("unavailable", `getting the credentials failed: ${messageOf(cause)}`, { cause });
+        if (hasKind(error, "login_failed")) this.#refusedSince = Math.min(this.#refusedSince, now());
+        // That one server refuses the client says more than that others are down.
+        const all = [...this.#failures.set(server.url, error).values()];
+        this.error = all.find((each) => !isTemporary(each)) ?? new KvorumError("unavailable", [...new Set(all.map(messageOf))].join("; "));
+      }
+    }
+    return undefined;
+  }
+
+  /** Uses a connection until it fails, and returns how long it has lasted. */
+  async #serve(server: Server, connection: Connection, signal: AbortSignal): Promise<number> {
+    const began = now();
+    const { nats } = connection;
+    try {
+      if (signal.aborted || nats.isClosed()) return 0;
+      this.#connection = connection;
+      this.#failures.clear();
+      this.#refusedSince = Infinity;
+      this.refusal = "";
+      this.error = new KvorumError("unavailable", `the connection to ${server.url} was lost`);
+      this.inbox = createInbox(this.settings.inboxPrefix) + ".";
+      nats.subscribe(this.inbox + "*", { callback: (error, message) => void (error ?? this.onReply(message)) });
+      void this.#reportRefusals(nats, server);
+      this.settled.raise();
+      for (const notify of this.onConnect) notify();
+      await this.monitor.follow(connection, signal);
+      return now() - began;
+    } finally {
+      this.#connection = undefined;
+      await nats.close();
+    }
   }
 
   async #reportRefusals(nats: NatsConnection, server: Server): Promise<void> {
@@ -138,35 +131,13 @@ export class Link {
       }
     }
   }
+}
 
-  /** Returns when the connection is broken, or the server hangs. */
-  async #monitor(nats: NatsConnection): Promise<void> {
-    while (!nats.isClosed()) {
-      const probeAt = this.#pingTimeout > PING_TIMEOUT ? now() + 1000 : Infinity;
-      if (await this.#suspect.wait(probeAt, this.#stop.signal)) {
-        if (!(await this.#responds(nats))) break;
-      } else if (await this.#ping(nats, PING_TIMEOUT)) {
-        // The network is not slow. Without this, a few hung servers in a row would cost the client its locks.
-        this.#pingTimeout = PING_TIMEOUT;
-      }
-    }
-    if (!nats.isClosed()) this.#pingTimeout = Math.min(2 * this.#pingTimeout, LONGEST_TIMEOUT);
-  }
-
-  /** The second ping keeps a stall of this process from being blamed on the server. */
-  async #responds(nats: NatsConnection): Promise<boolean> {
-    const received = nats.stats().inMsgs;
-    for (let ping = 0; ping < 2 && !nats.isClosed(); ping++) {
-      if (await this.#ping(nats, this.#pingTimeout)) return true;
-    }
-    return !nats.isClosed() && nats.stats().inMsgs !== received;
-  }
-
-  async #ping(nats: NatsConnection, timeout: number): Promise<boolean> {
-    const pong = new Wakeup();
-    nats.flush().then(pong.raise, pong.raise);
-    return (await pong.wait(now() + timeout, this.#stop.signal)) && !nats.isClosed();
-  }
+async function within<T>(work: Promise<T>, timeout: number, signal: AbortSignal): Promise<T> {
+  const done = new Wakeup();
+  work.then(done.raise, done.raise);
+  if (!(await done.wait(now() + timeout, signal))) throw new TimeoutError();
+  return work;
 }
 
 function isTimeout(cause: unknown): boolean {
@@ -178,7 +149,7 @@ function explain({ url }: Server, cause: unknown): KvorumError {
   if (/authorization violation/i.test(message)) {
     return new KvorumError("login_failed", `${url} refused the login: check the user, password, token, key or certificate`, { cause });
   }
-  if (/certificate|SSL routines|support 'tls'|doesn't exist/i.test(message)) {
+  if (isTlsFailure(cause)) {
     return new KvorumError("tls", `TLS with ${url} failed: ${message}`, { cause });
   }
   return new KvorumError("unavailable", isTimeout(cause) ? `${url} does not answer` : `connecting to ${url} failed: ${message}`, { cause });

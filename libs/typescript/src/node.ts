@@ -1,5 +1,6 @@
 // The entry point for Node.
 
+import { hostname } from "node:os";
 import { Kvorum } from "./client.js";
 import { dial } from "./dial.js";
 import { type ConnectOptions, parseSettings } from "./options.js";
@@ -13,5 +14,5 @@ const DEFAULT_SERVERS = "nats://127.0.0.1:4222,nats://127.0.0.1:4223,nats://127.
 export async function connect(servers: string | readonly string[] = DEFAULT_SERVERS, options: ConnectOptions = {}): Promise<Kvorum> {
   const session = new Session(parseSettings(servers, options, ["nats", "tls"]), dial);
   await session.connected();
-  return new Kvorum(session, true);
+  return new Kvorum(session, `${hostname()} pid ${process.pid}`);
 }

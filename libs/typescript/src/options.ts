@@ -1,21 +1,26 @@
 // The arguments of connect, and their validation.
 
-import { type ConnectionOptions, type NKeyAuth, credsAuthenticator, nkeyAuthenticator, tokenAuthenticator } from "@nats-io/nats-core";
+import { type ConnectionOptions, type NKeyAuth, credsAuthenticator, nkeyAuthenticator } from "@nats-io/nats-core";
 import { type Data, milliseconds, only, valueBytes } from "./encoding.js";
 import { KvorumError } from "./errors.js";
 
+/** A credential, or a function that returns it for each new connection. The function may be asynchronous. */
+export type Credential<T> = T | (() => T | Promise<T>);
+
 export interface ConnectOptions {
-  /** The time limit for connecting and for each request, including retries. The default is 10,000 milliseconds. */
+  /**
+   * The time limit for connecting and for each request, including retries. The default is 10,000 milliseconds, not
+   * counting the time in which a request waits for data that is moving.
+   */
   timeout?: number;
   user?: string;
-  password?: string;
-  /** A token, or a function that returns one for each new connection. */
-  token?: string | (() => string);
+  password?: Credential<string>;
+  token?: Credential<string>;
   /** The seed of an nkey. */
-  nkey?: Data;
+  nkey?: Credential<Data>;
   /** The content of a credentials file, for a hub in operator mode. */
-  creds?: Data;
-  /** Requires TLS. The fields are PEM text or paths, for Node. */
+  creds?: Credential<Data>;
+  /** Requires TLS. The fields are PEM text or paths, for Node. The files are read for each new connection. */
   tls?: { ca?: string; cert?: string; key?: string; caFile?: string; certFile?: string; keyFile?: string };
   /** The prefix under which a NATS hub offers the store. */
   subjectPrefix?: string;
@@ -33,7 +38,11 @@ export interface Server {
 
 export interface Settings {
   servers: Server[];
+  /** Returns the present credentials, unless the addresses have them. */
+  login: () => Promise<ConnectionOptions>;
   timeout: number;
+  /** The timeout does not count the time in which the connection is busy. */
+  elastic: boolean;
   subjectPrefix: string;
   inboxPrefix: string;
   warn: (message: string) => void;
@@ -79,31 +88,41 @@ export function parseSettings(servers: string | readonly string[], options: Conn
     servers: addresses.map(({ url, host, login: own }) => ({
       url,
       // Without host, Node would check the certificate of an IP address against the name localhost.
-      nats: { servers: url, name, ...(tls && { tls: { host, ...tls } }), ...(login ?? own ?? shared) },
+      nats: { servers: url, name, ...(tls && { tls: { host, ...tls } }), ...(!login && (own ?? shared)) },
     })),
+    login: login ?? (() => Promise.resolve({})),
     timeout,
+    elastic: options.timeout === undefined,
     subjectPrefix: subjectPrefix.replace(/([^.])$/, "$1."),
     inboxPrefix,
     warn: options.onWarning ?? ((message) => console.warn("kvorum: " + message)),
   };
 }
 
-function parseLogin({ user, password, token, nkey, creds }: ConnectOptions): ConnectionOptions | undefined {
+function parseLogin({ user, password, token, nkey, creds }: ConnectOptions): Settings["login"] | undefined {
   if ((user === undefined) !== (password === undefined)) refuse("user and password must be given together");
   if ([user, token, nkey, creds].filter((given) => given !== undefined).length > 1) {
     refuse("give only one of user, token, nkey and creds");
   }
-  if (user !== undefined) return { user: credential("user", user), pass: credential("password", password) };
-  if (typeof token === "function") return { authenticator: tokenAuthenticator(() => credential("the token function's result", token())) };
-  if (token !== undefined) return { token: credential("token", token) };
+  if (password !== undefined) return loginWith(password, (pass) => ({ user: credential("user", user), pass: credential("password", pass) }));
+  if (token !== undefined) return loginWith(token, (text) => ({ token: credential("token", text) }));
   const secret = nkey ?? creds;
-  if (secret === undefined) return undefined;
-  const bytes = valueBytes(secret);
-  const authenticator = nkey === undefined ? credsAuthenticator(bytes) : nkeyAuthenticator(bytes.filter((byte) => byte > 32));
+  return secret === undefined ? undefined : loginWith(secret, (data) => keyLogin(valueBytes(data), nkey === undefined));
+}
+
+/** A fixed credential is validated at once. */
+function loginWith<T extends Data>(given: Credential<T>, parse: (value: T) => ConnectionOptions): Settings["login"] {
+  if (typeof given === "function") return async () => parse(await given());
+  const fixed = parse(given);
+  return () => Promise.resolve(fixed);
+}
+
+function keyLogin(bytes: Uint8Array, withJwt: boolean): ConnectionOptions {
+  const authenticator = withJwt ? credsAuthenticator(bytes) : nkeyAuthenticator(bytes.filter((byte) => byte > 32));
   try {
     authenticator("nonce");
   } catch {
-    refuse(nkey === undefined ? "creds is not the content of a NATS credentials file" : "nkey is not the seed of an nkey");
+    refuse(withJwt ? "creds is not the content of a NATS credentials file" : "nkey is not the seed of an nkey");
   }
   return { authenticator: (nonce) => withUrlSafeSignature(authenticator(nonce) as NKeyAuth) };
 }

@@ -1,28 +1,23 @@
 // Reads and writes of keys. A key that does not fit on a subject goes into the body of a request.
 
-import {
-  type Data, MAX_KEY_BYTES, type Message, Span, binaryKey, integer, keyField, keyText, only, prefixEnd, readKey, readNumber,
-  tokens, valueBytes,
-} from "./encoding.js";
+import { type Data, binaryKey, integer, keyField, keyText, only, readNumber, tokens, valueBytes } from "./encoding.js";
 import { KvorumError, hasKind } from "./errors.js";
 import { Entry, type WireEntry } from "./model.js";
-import { SLOW_PATIENCE, type Session, StorePin } from "./session.js";
-import { type CallOptions, type Lifetime, Txn, type TxnResult, type WriteOptions, lifetimeFields } from "./txn.js";
+import type { Session } from "./session.js";
+import { type CallOptions, type Lifetime, Txn, type TxnResult, type WriteOptions, lifetimeFields, revisionRead } from "./txn.js";
 
 export interface GetOptions extends CallOptions {
   /** Reads as of an earlier revision. */
   revision?: number;
 }
 
-export interface ListOptions extends GetOptions {
-  /** Returns only the keys that sort after this one. */
-  after?: Data;
-  limit?: number;
-  keysOnly?: boolean;
-}
-
 export interface DeleteOptions extends WriteOptions {
-  /** The write fails with compare_failed unless this is the key's mod revision, or 0 for a missing key. */
+  /**
+   * The write fails with compare_failed unless the key is as get has returned it. Unlike any other option,
+   * this one counts if it is undefined: that requires a missing key.
+   */
+  ifUnchanged?: Entry | undefined;
+  /** The same with the key's mod revision, or 0 for a missing key. If it is undefined, there is no condition. */
   ifRevision?: number;
 }
 
@@ -34,8 +29,6 @@ export interface WirePage {
   more?: boolean;
 }
 
-// A list whose revision is compacted before its last page is read starts again, this many times at most.
-const LIST_RESTARTS = 3;
 const EMPTY = new Uint8Array();
 
 export function txn(session: Session): Txn {
@@ -72,10 +65,10 @@ export async function get(session: Session, data: Data, options: GetOptions): Pr
 }
 
 export async function put(session: Session, key: Data, value: Data, options: PutOptions): Promise<number> {
-  const { ttl, lease, note, signal } = only(options, "ifRevision", "ttl", "lease", "note", "signal");
+  const { ttl, lease, note, signal } = only(options, "ifUnchanged", "ifRevision", "ttl", "lease", "note", "signal");
   const subject = tokens(binaryKey(key));
   if (subject === undefined) return (await writeInBody(txn(session).put(key, value, { ttl, lease }), key, options)).revision;
-  const headers = condition(options);
+  const headers = condition(key, options);
   const lifetime = lifetimeFields(options);
   if (lifetime.ttl !== undefined) headers["Kv-Ttl"] = lifetime.ttl;
   if (lifetime.lease !== undefined) headers["Kv-Lease"] = lifetime.lease;
@@ -84,63 +77,36 @@ export async function put(session: Session, key: Data, value: Data, options: Put
 }
 
 export async function remove(session: Session, key: Data, options: DeleteOptions): Promise<boolean> {
-  const { note, signal } = only(options, "ifRevision", "note", "signal");
+  const { note, signal } = only(options, "ifUnchanged", "ifRevision", "note", "signal");
   const subject = tokens(binaryKey(key));
   if (subject === undefined) return (await writeInBody(txn(session).delete(key), key, options)).results[0] === 1;
-  const reply = await session.request("kv.delete." + subject, EMPTY, { headers: condition(options), write: true, note, signal });
+  const reply = await session.request("kv.delete." + subject, EMPTY, { headers: condition(key, options), write: true, note, signal });
   return reply.header("Kv-Deleted") === "1";
 }
 
-function condition({ ifRevision }: DeleteOptions): Record<string, string> {
-  return ifRevision === undefined ? {} : { "Kv-If-Revision": String(integer("ifRevision", ifRevision)) };
+/** Returns the mod revision that a write requires, or undefined if it is unconditional. */
+function expectedRevision(key: Data, options: DeleteOptions): number | undefined {
+  const { ifRevision } = options;
+  if (!("ifUnchanged" in options)) return ifRevision === undefined ? undefined : integer("ifRevision", ifRevision);
+  if (ifRevision !== undefined) throw new KvorumError("bad_request", "a write can have ifRevision or ifUnchanged, but not both");
+  return revisionRead(key, options.ifUnchanged);
+}
+
+function condition(key: Data, options: DeleteOptions): Record<string, string> {
+  const expected = expectedRevision(key, options);
+  return expected === undefined ? {} : { "Kv-If-Revision": String(expected) };
 }
 
 async function writeInBody(write: Txn, key: Data, options: DeleteOptions): Promise<TxnResult> {
-  if (options.ifRevision !== undefined) write.compare(key, "==", { modRevision: options.ifRevision }).otherwise().get(key);
+  const expected = expectedRevision(key, options);
+  if (expected !== undefined) write.compare(key, "==", { modRevision: expected }).otherwise().get(key);
   const result = await write.commit({ note: options.note, signal: options.signal });
   if (result.ok) return result;
-  const error = new KvorumError("compare_failed", `key ${keyText(binaryKey(key))} does not have mod revision ${options.ifRevision}`);
+  const error = new KvorumError("compare_failed", `key ${keyText(binaryKey(key))} does not have mod revision ${expected}`);
   try {
     error.modRevision = (result.results[0] as Entry | undefined)?.modRevision ?? 0;
   } catch {
     // The key's value was too large for the reply, so its revision stays unknown.
   }
   throw error;
-}
-
-/** Returns the keys of a span as of one revision, and their store. */
-export async function readSpan(session: Session, span: Span, options: ListOptions): Promise<WirePage & { pin: StorePin }> {
-  for (let restarts = 0; ; restarts++) {
-    try {
-      return await readPages(session, span, options);
-    } catch (error) {
-      if (!hasKind(error, "compacted") || options.revision !== undefined || restarts === LIST_RESTARTS) throw error;
-    }
-  }
-}
-
-async function readPages(session: Session, span: Span, options: ListOptions): Promise<WirePage & { pin: StorePin }> {
-  const pin = new StorePin();
-  const kvs: WireEntry[] = [];
-  const limit = options.limit === undefined ? 0 : integer("limit", options.limit, 1);
-  let revision = options.revision === undefined ? undefined : String(integer("revision", options.revision, 1));
-  let after = options.after === undefined ? undefined : binaryKey(options.after);
-  for (;;) {
-    const keys = after === undefined || after < span.key ? span.message() : keysAfter(span.key, after);
-    const body = { ...keys, revision, limit: limit && limit - kvs.length, keys_only: options.keysOnly };
-    const reply = await session.request("kv.range", body, { patience: SLOW_PATIENCE, signal: options.signal });
-    if (!pin.matches(reply)) throw new KvorumError("compacted", "the store was restored while the keys were read");
-    const page = reply.json<WirePage>();
-    for (const kv of page.kvs) kvs.push(kv);
-    revision ??= page.revision;
-    if (!page.more || kvs.length === limit) return { kvs, revision, more: page.more, pin };
-    after = readKey(kvs.at(-1) ?? {});
-  }
-}
-
-/** Returns the range of the keys with the prefix that sort after a key. It is empty if no key is left. */
-function keysAfter(prefix: string, after: string): Message {
-  const start = after.length < MAX_KEY_BYTES ? after + "\0" : prefixEnd(after);
-  const none = start === "\0" || !start.startsWith(prefix);
-  return { ...keyField("key", none ? after : start), ...keyField("range_end", none ? after : prefixEnd(prefix)) };
 }

@@ -60,6 +60,15 @@ export function lifetimeFields({ ttl, lease }: Lifetime): { ttl?: string; lease?
   return lease === undefined ? {} : { lease: leaseId(lease) };
 }
 
+/** Returns the mod revision that a get of the key has found, which is 0 for a missing key. */
+export function revisionRead(key: Data, entry: Entry | undefined): number {
+  if (entry === undefined) return 0;
+  if (entry?.key === undefined || binaryKey(entry.key) !== binaryKey(key)) {
+    throw new KvorumError("bad_request", "the condition takes what get has returned for the same key: its entry, or undefined");
+  }
+  return integer("modRevision", entry.modRevision);
+}
+
 export class TxnResult {
   /** All conditions held. */
   readonly ok: boolean;
@@ -127,9 +136,12 @@ export class Txn {
   }
 
   /** Requires that the key was neither written nor deleted since the entry was read. */
-  unchanged(entry: Entry): this {
-    if (!entry) throw new KvorumError("bad_request", "unchanged takes an entry; use missing for an absent key");
-    return this.compare(entry.key, "==", { modRevision: entry.modRevision });
+  unchanged(entry: Entry): this;
+  /** With the key, the entry may be undefined, which requires that the key does not exist. */
+  unchanged(entry: Entry | undefined, key: Data): this;
+  unchanged(entry: Entry | undefined, key: Data | undefined = entry?.key): this {
+    if (key === undefined) throw new KvorumError("bad_request", "unchanged takes an entry; pass the key too if it may be missing");
+    return this.compare(key, "==", { modRevision: revisionRead(key, entry) });
   }
 
   /** Requires that the lock or election is held with this fencing token, by any process. */

@@ -1,10 +1,10 @@
 // The watches and views that applications get.
 
-import { Wakeup, now, onAbort } from "./clock.js";
+import { Wakeup, forEach, now, onAbort } from "./clock.js";
 import { type Data, binaryPrefix, integer, milliseconds } from "./encoding.js";
 import { KvorumError, hasKind } from "./errors.js";
 import type { Follower } from "./follow.js";
-import type { Change, Entry } from "./model.js";
+import type { Change, Entry, WatchEvent } from "./model.js";
 import type { CallOptions } from "./txn.js";
 
 /** Aborting the signal ends the watch with its reason. */
@@ -109,7 +109,7 @@ export class Watch extends Following implements AsyncIterableIterator<Change> {
 
 /** A local copy of the keys with a prefix that follows the store. It changes only by whole revisions. */
 export class View extends Following {
-  readonly #entries = new Map<string, Entry>();
+  #entries = new Map<string, Entry>();
   readonly #waiters = new Set<Wakeup>();
   #revision = 0;
   readonly #timeout: number;
@@ -123,6 +123,7 @@ export class View extends Following {
   /** @internal */
   async open(): Promise<this> {
     await this.untilEnd(this.follower.open());
+    await this.#apply();
     this.follower.signal.throwIfAborted();
     void this.#run();
     return this;
@@ -176,18 +177,22 @@ export class View extends Following {
   }
 
   async #run(): Promise<void> {
-    for (;;) {
-      for (const { reset, events } of this.follower.changes.splice(0)) {
-        if (reset) this.#entries.clear();
-        for (const event of events) {
-          if (event.type === "put") this.#entries.set(binaryPrefix(event.key), event);
-          else this.#entries.delete(binaryPrefix(event.key));
-        }
-      }
-      this.#revision = this.follower.revision;
-      for (const waiter of this.#waiters) waiter.raise();
-      if (this.follower.signal.aborted) return;
+    while (!this.follower.signal.aborted) {
       await this.untilEnd(this.follower.step());
+      await this.#apply();
+      for (const waiter of this.#waiters) waiter.raise();
     }
+  }
+
+  /** A reset may be large, so it is built in slices, and then shown at once. */
+  async #apply(): Promise<void> {
+    for (const { reset, events } of this.follower.changes.splice(0)) {
+      const entries = reset ? new Map<string, Entry>() : this.#entries;
+      const apply = (event: WatchEvent) => (event.type === "put" ? entries.set(binaryPrefix(event.key), event) : entries.delete(binaryPrefix(event.key)));
+      if (reset) await forEach(events, apply);
+      else events.forEach(apply);
+      this.#entries = entries;
+    }
+    this.#revision = this.follower.revision;
   }
 }

@@ -7,6 +7,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
+import { hostname } from "node:os";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -62,6 +63,50 @@ withClient("conditions, on a subject and in a body", async (kv) => {
   }
 });
 
+withClient("a condition takes an entry or its absence", async (kv) => {
+  for (const key of ["/short", DEEP]) {
+    assert.ok((await kv.txn().unchanged(undefined, key).commit()).ok);
+    await kv.put(key, "first", { ifUnchanged: undefined });
+    const first = await kv.get(key);
+    await kv.put(key, "second", { ifUnchanged: first });
+    for (const ifUnchanged of [undefined, first]) {
+      assert.equal((await kv.txn().unchanged(ifUnchanged, key).commit()).ok, false);
+      await assert.rejects(kv.put(key, "late", { ifUnchanged }), { kind: "compare_failed" });
+      await assert.rejects(kv.delete(key, { ifUnchanged }), { kind: "compare_failed" });
+    }
+  }
+});
+
+withClient("a scan reads pages of one revision", async (kv) => {
+  const keys = ["/big/0", "/big/1", "/big/2"];
+  for (const key of keys) await kv.put(key, "x".repeat(400_000));
+  const seen = [];
+  for await (const { key } of kv.scan("/big/")) {
+    seen.push(key);
+    await kv.deletePrefix("/big/");
+  }
+  assert.deepEqual(seen, keys);
+});
+
+withClient("an event larger than a page arrives", async (kv) => {
+  const after = (await kv.put("/k", new Uint8Array(1_500_000))) - 1;
+  assert.equal((await kv.watch("/k", { after }).next()).value.events[0].value.length, 1_500_000);
+});
+
+withClient("a registration comes back", async (kv) => {
+  await kv.put("/web/a", "of a predecessor");
+  const registration = await kv.register("/web/a", "here", { ttl });
+  execFileSync(program, ["--server", url, "lease", "revoke", (await kv.get("/web/a")).lease]);
+  await untilKeys(kv, "/web/", 1);
+  const taken = await kv.put("/web/a", "of a successor");
+  while (!/overwritten/.test(registration.error)) await sleep(10);
+  await kv.delete("/web/a", { ifRevision: taken });
+  while (registration.error) await sleep(10);
+  assert.equal((await kv.get("/web/a")).text(), "here");
+  await registration.release();
+  assert.deepEqual([await kv.get("/web/a"), registration.error.kind], [undefined, "closed"]);
+});
+
 withClient("a key that is not UTF-8 can be passed back, and lists continue after it", async (kv) => {
   await Promise.all([0xfe, 0xff].map((byte) => kv.put(Uint8Array.of(0x2f, byte), "")));
   const { entries: [first], more } = await kv.list("/", { limit: 1 });
@@ -85,6 +130,10 @@ withClient("bad input changes nothing", async (kv) => {
     ["bad_request", () => kv.put("/k", "v", { ifRevision: 2 ** 53 })],
     ["bad_request", () => kv.put("/k", "v", { if_revision: 1 })],
     ["bad_request", () => kv.put("/k", "v", 5000)],
+    ["bad_request", () => kv.put("/k", "v", { ifUnchanged: revision })],
+    ["bad_request", () => kv.put("/k", "v", { ifUnchanged: undefined, ifRevision: revision })],
+    ["bad_request", async () => kv.put("/other", "v", { ifUnchanged: await kv.get("/k") })],
+    ["bad_request", () => kv.txn().put("/k", "v", { ifUnchanged: undefined }).commit()],
     ["bad_request", () => kv.delete("/k", { revision: 1 })],
     ["bad_request", () => kv.deletePrefix("/k", { ifRevision: 1 })],
     ["bad_request", () => kv.update("/k", () => "v", { ifRevision: 1 })],
@@ -126,6 +175,7 @@ withClient("large writes fill the window", async (other) => {
 
 withClient("signals abort waits", async (kv) => {
   const holder = await kv.lock("/l", { ttl });
+  assert.equal((await kv.leader("/l")).text(), `${hostname()} pid ${process.pid}`);
   const controller = new AbortController();
   const { signal } = controller;
   const view = await kv.view("/");
@@ -161,6 +211,7 @@ withClient("close ends everything", async (other) => {
   const kv = await connect(url, { timeout: PATIENCE });
   const lock = await kv.lock("/l", { ttl });
   await kv.put("/k", "", { lease: await kv.lease({ ttl }) });
+  await kv.register("/registered", "", { ttl });
   const view = await kv.view("/");
   const next = kv.watch("/quiet/").next();
   const waiter = assert.rejects(kv.lock("/l", { ttl }), { kind: "closed" });
@@ -217,6 +268,8 @@ test("every login, with TLS", async (t) => {
     return kv.put("/k", "").then(() => kv.get("/k")).then((entry) => entry.author).finally(() => kv.close());
   };
   assert.equal(await author({ user: "root", password }), "root");
+  assert.equal(await author({ user: "root", password: () => sleep(1, password) }), "root");
+  assert.equal(await author({ nkey: async () => readFileSync("app.nk") }), "app");
   assert.equal(await author({ nkey: readFileSync("app.nk") }), "app");
   assert.equal(await author({ tls: { caFile, certFile: "secure/certs/app.crt", keyFile: "secure/certs/app.key" } }), "app");
   const secret = readFileSync("secure/secret", "utf8").trim();

@@ -1,0 +1,87 @@
+// The package in other hosts than a plain ES module, and with servers that misbehave.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { createInterface } from "node:readline";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { connect } from "kvorum";
+
+const PATIENCE = 120_000;
+const CONNECT = `connect("${process.env.TEST_URL}", { timeout: ${PATIENCE} })`;
+const PROGRAM = `import { connect } from "kvorum";
+void ${CONNECT}.then(async (kv) => {
+  console.log(await kv.get("/missing"));
+  await kv.close();
+});`;
+
+const run = async (...command) => (await promisify(execFile)(command[0], command.slice(1))).stdout;
+const node = (...words) => run(process.execPath, ...words);
+const tool = (name, ...words) => run(`${process.env.TEST_TOOLS}/${name}`, ...words);
+
+async function listen(t, serve) {
+  const server = createServer((socket) => serve(socket.on("error", () => undefined))).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close());
+  return `127.0.0.1:${server.address().port}`;
+}
+
+test("TypeScript as CommonJS, in a loader that cannot require ES modules, as Jest's", async () => {
+  writeFileSync("program.cts", PROGRAM + "\ndeclare const console: { log(value: unknown): void };");
+  await tool("tsc", "--strict", "--skipLibCheck", "--lib", "es2022", "--module", "node16", "program.cts");
+  assert.equal(await node("--no-experimental-require-module", "program.cjs"), "undefined\n");
+});
+
+test("require and import share the classes", async () => {
+  assert.equal(await node("-e", 'import("kvorum").then((m) => console.log(m.KvorumError === require("kvorum").KvorumError))'), "true\n");
+});
+
+test("esbuild bundles it for Node", async () => {
+  writeFileSync("program.ts", PROGRAM);
+  const [, banner] = /--banner:js='(.*)'/.exec(readFileSync("node_modules/kvorum/README.md", "utf8"));
+  for (const [file, ...flags] of [["bundle.cjs"], ["bundle.mjs", "--format=esm", "--banner:js=" + banner]]) {
+    await tool("esbuild", "program.ts", "--bundle", "--minify", "--platform=node", "--outfile=" + file, ...flags);
+    assert.equal(await node(file), "undefined\n");
+  }
+});
+
+test("a dropped client is freed after its lock and view", async () => {
+  const program = `import { connect } from "kvorum";
+    setInterval(gc, 50).unref();
+    ${CONNECT}.then((kv) => Promise.all([kv.lock("/dropped", { ttl: ${PATIENCE} }), kv.view("/dropped")])).then(async ([lock, view]) => {
+      await new Promise((resolve) => setTimeout(resolve, 200));
+      await view.wait(await lock.put("/dropped-key", ""));
+      await lock.release();
+      view.close();
+      console.log("done");
+    });`;
+  assert.equal(await node("--expose-gc", "--input-type=module", "-e", program), "done\n");
+});
+
+test("a reset before the TLS handshake is an error of the attempt", async (t) => {
+  const address = await listen(t, (socket) => {
+    socket.write('INFO {"tls_required":true}\r\n');
+    setImmediate(() => setImmediate(() => socket.resetAndDestroy()));
+  });
+  writeFileSync("ca.crt", "\n".repeat(2 << 20)); // Reading it takes several turns of the event loop.
+  await assert.rejects(connect(address, { tls: { caFile: "ca.crt" }, timeout: 500 }), { kind: "unavailable" });
+});
+
+test("a request is repeated only after two pongs", async (t) => {
+  const repeated = new AbortController();
+  const address = await listen(t, (socket) => {
+    const verbs = [];
+    socket.write('INFO {"headers":true,"proto":1,"version":"2.12.0","max_payload":1048576}\r\n');
+    createInterface({ input: socket }).on("error", () => undefined).on("line", (line) => {
+      const [verb] = line.split(" ");
+      if (verb === "PING") socket.write("PONG\r\n");
+      if (verb === "HPUB" && verbs.includes(verb)) repeated.abort(new Error(verbs.join(" ")));
+      if (verb === "HPUB" || verb === "PING") verbs.push(verb);
+    });
+  });
+  const kv = await connect(address, { timeout: PATIENCE });
+  await assert.rejects(kv.get("/k", { signal: repeated.signal }), /HPUB PING PING/).finally(() => kv.close());
+});
