@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
 )
@@ -70,9 +71,11 @@ type ClientConfig struct {
 	// Each connection is asked about on a goroutine of its own, and only that client waits:
 	// so there are as many calls at the same time as clients connect. Login itself must limit
 	// what it does at once and how many wait for that. It must answer within a second, since
-	// clients and the server give up after two, and is not told when a client has left. Close waits for it. While
+	// stock clients give up after two, and is not told when a client has left. Close waits for it. While
 	// users are revised, it may be asked several times about one connection.
 	Login func(Credentials) (Client, error)
+	// ElectionTimeout scales the timers of routes and handshakes; 0 is the default.
+	ElectionTimeout time.Duration
 }
 
 // ClientBus is one server of the client bus. All methods may be called from
@@ -188,17 +191,21 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 		Cluster: server.ClusterOpts{
 			Name: cfg.ClusterName,
 			Host: routeHost, Port: routePort,
-			Username: routeUser, Password: routePassword("client", cfg.Secret), AuthTimeout: 2,
+			Username: routeUser, Password: routePassword("client", cfg.Secret),
 			TLSConfig: cfg.RouteTLS,
 			// The feed has a connection of its own, the clients what is left.
 			NoAdvertise: true, PoolSize: 1, PinnedAccounts: []string{accountFeed},
-			PingInterval: routePing, MaxPingsOut: routePingsMax, WriteDeadline: 5 * time.Second,
 		},
 	}
 	opts.CustomRouterAuthentication = &routeAuth{"client", secrets{cfg.Secret, cfg.SecondarySecret}}
 	if err := cfg.Doors.open(opts, cfg.TLS); err != nil {
 		return nil, err
 	}
+	pings := routePingsMax
+	if cfg.Listen == "" {
+		pings = 1
+	}
+	setTimeouts(opts, timing.Scale(cfg.ElectionTimeout), pings)
 	return opts, b.addAccounts(opts)
 }
 

@@ -10,8 +10,6 @@ const (
 	// clocksApart is the clock skew between two nodes that is reported. Only the times of revisions and logs
 	// depend on clocks.
 	clocksApart = 5 * time.Second
-	// clockEvery is how often a peer that is heard is asked for its clock.
-	clockEvery = 30 * time.Second
 )
 
 // ahead is by how much another clock is certainly ahead of this one, negative for

@@ -5,8 +5,8 @@
 // messages, snapshots, and requests that one node passes to another. No client
 // can reach it: its client listener is on loopback and admits only connections
 // from inside the process, and a route needs the cluster's secret. Each kind of
-// traffic has its own account. Raft messages and snapshots also have their own
-// route connections, so that a snapshot cannot delay a heartbeat.
+// traffic has its own account. Log entries and snapshots share a route connection
+// and Raft's other messages have their own, so that bulk data cannot delay a heartbeat.
 //
 // The client bus (StartClient) is public. Clients, the services that answer
 // them and the watch fan-out meet there. Nothing that happens on it, including
@@ -26,6 +26,6 @@
 // A message is delivered unaltered or not at all, and only to the node and
 // cluster that it names. Every queue and window has a limit in limits.go.
 // Delivery itself is not guaranteed: Raft and the callers of requests repeat
-// what is lost. Messages from one sender to one receiver stay in order as long
-// as their connection lasts.
+// what is lost. Appends from one sender to one receiver stay in order as long as no
+// connection is lost or made, and so do all other messages among themselves.
 package natsbus

@@ -17,38 +17,37 @@ const (
 	// PeerQueueBytes bounds the encoded messages that wait for one peer. Past
 	// it Send returns false.
 	PeerQueueBytes = 32 << 20
-	// RouteBacklogBytes bounds what the embedded server holds for one peer's
-	// Raft connection: past it the sender waits and its queue fills. It is
-	// looked at after each routeCheckBytes sent.
+	// RouteBacklogBytes bounds what the embedded server holds of one peer's log entries: a
+	// full window and the largest message. Then the sender waits and its queue fills.
 	RouteBacklogBytes = 32 << 20
-	routeCheckBytes   = 4 << 20
 
-	// SnapshotChunkBytes and SnapshotWindow bound what of a snapshot is under
-	// way at once; SnapshotIdle ends a transfer whose other side is silent.
+	// SnapshotChunkBytes is the unit in which snapshots and log entries are acknowledged. The
+	// window has SnapshotWindow chunks at first, and grows to windowChunksMax: releases up to
+	// 0.5.0 buffer 64.
 	SnapshotChunkBytes = 256 << 10
 	SnapshotWindow     = 4
-	SnapshotIdle       = 10 * time.Second
+	windowChunksMax    = 60
+	// SnapshotIdle ends a transfer whose other side is silent, at the default election timeout.
+	SnapshotIdle = 10 * time.Second
 	// MaxSnapshotHeaderBytes bounds the header of a snapshot.
 	MaxSnapshotHeaderBytes = 1 << 20
 
-	// ReachableWithin is how recently a peer must have been heard to be
-	// Reachable. A peer that has been silent for probeEvery is asked.
-	ReachableWithin = time.Second
-	probeEvery      = 500 * time.Millisecond
+	// ReachableWithin is how recently a near peer must have been heard to be Reachable, at the
+	// default election timeout. A peer is probed every probeEvery while it is silent or its
+	// round trip is above distantRoundTrip, and otherwise every measureEvery.
+	ReachableWithin  = time.Second
+	probeEvery       = 500 * time.Millisecond
+	measureEvery     = 5 * time.Second
+	distantRoundTrip = 100 * time.Millisecond
 
 	peerPayloadBytesMax = api.PayloadBytesCeiling + 64<<10 // forwarded requests and their replies
 	pendingMessages     = 65_536
 	pendingBytes        = 128 << 20
 )
 
-// A route whose other side gives no pong until the next ping is closed. Most breaks
-// show at once; this is for those that do not, so that a new connection is tried
-// before TCP's own repeats are far apart: the first six seconds have one at least
-// every 3.2. Both sides ping every route, which is much of what an idle node does.
-const (
-	routePing     = 4 * time.Second
-	routePingsMax = 1
-)
+// routePingsMax is how many pings a node sends on a route of the client bus while it waits for one
+// pong. Only they reveal that such a route is cut. Elsewhere there is one: they are much of what an idle node does.
+const routePingsMax = 4
 
 // Bounds of the client bus.
 const (

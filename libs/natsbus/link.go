@@ -28,12 +28,14 @@ var RoundTripBounds = [...]float64{.0001, .0002, .0004, .0008, .0016, .0032, .00
 // linkCounters are the measurements of one peer.
 type linkCounters struct {
 	sent, received, failures atomic.Uint64
+	last                     atomic.Int64 // the newest round trip, in nanoseconds
 
 	mu         sync.Mutex
 	roundTrips Histogram
 }
 
 func (c *linkCounters) roundTrip(took time.Duration) {
+	c.last.Store(int64(took))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h := &c.roundTrips
@@ -44,17 +46,32 @@ func (c *linkCounters) roundTrip(took time.Duration) {
 	}
 }
 
-// measuredProbe is a regular probe. A peer that is heard but answers too late is slow, and
-// counts with the time waited.
-func (b *PeerBus) measuredProbe(p *peer) probeResult {
+func (c *linkCounters) lastRoundTrip() time.Duration { return time.Duration(c.last.Load()) }
+
+// measuredProbe is a regular probe. Its answer counts for as long as the route waits for a pong, so
+// several may be in progress.
+func (b *PeerBus) measuredProbe(p *peer) {
 	began := time.Now()
-	result := b.probe(p, probeTimeout)
-	if took := time.Since(began); result == probeAnswered || took >= probeTimeout && b.Reachable(p.id) {
-		p.link.roundTrip(took)
+	result := b.probe(p, b.cfg.timing().RoutePing())
+	if result == probeAnswered {
+		p.link.roundTrip(time.Since(began))
 	} else if !b.Reachable(p.id) {
 		p.link.failures.Add(1)
 	}
-	return result
+	if result == probeNobody {
+		p.link.last.Store(0)
+		p.trigger.Notify()
+	}
+}
+
+// CallTimeout is how long to wait for the answer to a request that a peer answers at once. It
+// grows with the peer's round trip.
+func (b *PeerBus) CallTimeout(id uint64) time.Duration {
+	timeout := b.cfg.timing().PeerCall()
+	if p := b.peer(id); p != nil {
+		timeout += 2 * p.link.lastRoundTrip()
+	}
+	return timeout
 }
 
 // Link returns the measurements of a peer since it became one.

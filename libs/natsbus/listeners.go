@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net/url"
-	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
@@ -27,9 +26,6 @@ type Doors struct {
 	// DefaultLeafMaxPayload. The smallest of all nodes counts for the whole cluster.
 	LeafMaxPayload int
 }
-
-// handshakeWithin bounds how long a browser may take to open its websocket.
-const handshakeWithin = 5 * time.Second
 
 // CheckOrigins validates Origins.
 func (d *Doors) CheckOrigins() error {
@@ -72,7 +68,7 @@ func (d *Doors) open(opts *server.Options, c *tls.Config) error {
 			return err
 		}
 		opts.Websocket = server.WebsocketOpts{
-			Host: host, Port: port, HandshakeTimeout: handshakeWithin, TLSConfig: c, NoTLS: c == nil,
+			Host: host, Port: port, TLSConfig: c, NoTLS: c == nil,
 			SameOrigin: len(d.Origins) == 0, AllowedOrigins: d.Origins,
 		}
 	}

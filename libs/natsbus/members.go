@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
 // Peer is another node of the cluster.
@@ -18,9 +20,10 @@ type Peer struct {
 type peer struct {
 	id      uint64
 	at      atomic.Pointer[Peer] // without an address where it is not known to be a member
-	out     *outbox
-	heard   atomic.Int64  // time since PeerBus.start of the last sign of life, 0: never
-	trigger chan struct{} // something closed: look whether it lives
+	control *outbox              // all Raft messages but appends
+	appends *outbox
+	heard   atomic.Int64 // time since PeerBus.start of the last sign of life, 0: never
+	trigger wait.Signal  // something closed: look whether it lives
 	link    linkCounters
 	// What is wrong with it, for people: see Trouble.
 	diagnosis atomic.Pointer[string] // as last examined
@@ -114,11 +117,12 @@ func (b *PeerBus) place(id uint64, at Peer) *peer {
 		}
 		return p
 	}
-	p = &peer{id: id, out: newOutbox(), trigger: make(chan struct{}, 1)}
+	p = &peer{id: id, control: newOutbox(), appends: newOutbox(), trigger: wait.NewSignal()}
 	p.at.Store(&at)
 	p.ctx, p.cancel = context.WithCancel(b.ctx)
 	b.peers[id] = p
-	_ = b.goroutine(func() { b.send(p) }) // fails while the bus closes
+	_ = b.goroutine(func() { b.send(p, p.control) }) // fails while the bus closes
+	_ = b.goroutine(func() { b.send(p, p.appends) })
 	_ = b.goroutine(func() { b.watch(p) })
 	return p
 }

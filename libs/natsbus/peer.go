@@ -10,15 +10,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/core/bus"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
-	"go.etcd.io/raft/v3/raftpb"
 )
 
-// The accounts of the peer bus. Raft's messages and snapshots have a route
-// connection of their own to each peer. Requests have what is left: there are
-// not more, since both sides ping each all the time.
+// The accounts of the peer bus. Each has one route connection to each peer: for
+// Raft's small messages, for snapshots and log entries, and for requests. Servers
+// refuse a connection for an account that they do not know, so all releases have these.
 const (
 	accountRaft     = "RAFT"
 	accountSnapshot = "SNAP"
@@ -43,7 +43,11 @@ type PeerConfig struct {
 	SecondarySecret   string          // as in ClientConfig
 	RouteTLS          *tls.Config     `json:"-"` // as in ClientConfig
 	Logger            *slog.Logger    `json:"-"` // nil discards
+	// ElectionTimeout scales the timers that judge a peer; 0 is the default.
+	ElectionTimeout time.Duration
 }
+
+func (c *PeerConfig) timing() timing.Scale { return timing.Scale(c.ElectionTimeout) }
 
 // PeerBus is a node's connection to the other nodes. It implements
 // bus.Transport. All methods may be called from any goroutine.
@@ -63,16 +67,17 @@ type PeerBus struct {
 
 	raft, snap, fwd *nats.Conn
 
-	forward      atomic.Pointer[func(*nats.Msg)]
-	snapshot     atomic.Pointer[SnapshotHandler]
-	snapshotIn   atomic.Bool   // a snapshot is being received
-	snapshotIdle time.Duration // SnapshotIdle, shorter in tests
-	ctx          context.Context
-	cancel       context.CancelFunc
-	wg           sync.WaitGroup
-	closing      sync.Once
-	closingLock  sync.Mutex   // orders wg.Add with closing
-	handling     sync.RWMutex // read-locked while the handler runs
+	forward       atomic.Pointer[func(*nats.Msg)]
+	snapshot      atomic.Pointer[SnapshotHandler]
+	snapshotIn    atomic.Bool   // a snapshot is being received
+	snapshotIdle  time.Duration // SnapshotIdle, shorter in tests
+	snapshotStall time.Duration // also shorter in tests
+	ctx           context.Context
+	cancel        context.CancelFunc
+	wg            sync.WaitGroup
+	closing       sync.Once
+	closingLock   sync.Mutex   // orders wg.Add with closing
+	handling      sync.RWMutex // read-locked while the handler runs
 }
 
 var _ bus.Transport = (*PeerBus)(nil)
@@ -85,7 +90,8 @@ func StartPeer(ctx context.Context, cfg PeerConfig, h bus.Handler) (*PeerBus, er
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	b := &PeerBus{cfg: cfg, handler: h, peers: map[uint64]*peer{}, expelled: make(chan struct{}), start: time.Now(), snapshotIdle: SnapshotIdle}
+	b := &PeerBus{cfg: cfg, handler: h, peers: map[uint64]*peer{}, expelled: make(chan struct{}), start: time.Now()}
+	b.snapshotIdle, b.snapshotStall = cfg.timing().SnapshotIdle(), cfg.timing().SnapshotStall()
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	password := newPassword()
 	opts, err := b.options(password)
@@ -125,12 +131,12 @@ func (b *PeerBus) options(password string) (*server.Options, error) {
 		Cluster: server.ClusterOpts{
 			Name: peerClusterName(b.cfg.ClusterID),
 			Host: host, Port: port,
-			Username: routeUser, Password: routePassword("peer", b.cfg.Secret), AuthTimeout: 2,
+			Username: routeUser, Password: routePassword("peer", b.cfg.Secret),
 			TLSConfig:   b.cfg.RouteTLS,
 			NoAdvertise: true, PoolSize: 1, PinnedAccounts: []string{accountRaft, accountSnapshot},
-			PingInterval: routePing, MaxPingsOut: routePingsMax, WriteDeadline: 2 * time.Second,
 		},
 	}
+	setTimeouts(opts, b.cfg.timing(), 1)
 	opts.CustomRouterAuthentication = &routeAuth{"peer", secrets{b.cfg.Secret, b.cfg.SecondarySecret}}
 	for _, name := range []string{accountRaft, accountSnapshot, accountForward} {
 		acc := server.NewAccount(name)
@@ -160,6 +166,8 @@ func (b *PeerBus) connect() error {
 	}{
 		{b.raft, subjectFrame + me, b.receive},
 		{b.raft, subjectProbe + me, b.answerProbe},
+		{b.snap, subjectProbe + me, b.answerProbe},
+		{b.snap, subjectFrame + me, b.receive},
 		{b.snap, subjectSnapshot + me, b.openSnapshot},
 		{b.fwd, subjectForward + me + ".>", b.receiveForward},
 	} {
@@ -172,14 +180,6 @@ func (b *PeerBus) connect() error {
 		}
 	}
 	return nil
-}
-
-// Send implements bus.Transport. It returns false for a node that is no member and
-// was not heard either, for a message past messageBytesCeiling, and when PeerQueueBytes
-// wait already.
-func (b *PeerBus) Send(to uint64, msgs []*raftpb.Message) bool {
-	p := b.peer(to)
-	return p != nil && p.ctx.Err() == nil && p.out.add(msgs)
 }
 
 // receive takes a frame from the network. What is not certainly for this node and

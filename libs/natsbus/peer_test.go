@@ -43,7 +43,7 @@ func TestConformance(t *testing.T) {
 		for k, b := range n {
 			for other := range n {
 				mustEventually(t, "the nodes of a cluster reach each other", func() bool {
-					return k == other || k.Cluster != other.Cluster || b.Reachable(other.ID)
+					return k == other || k.Cluster != other.Cluster || b.Reachable(other.ID) && hasBulkRoute(b, other.ID)
 				})
 			}
 		}

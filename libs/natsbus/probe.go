@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
@@ -48,10 +50,7 @@ func (b *PeerBus) routeClosed(remote string) {
 		if remote != "" && remote != p.name() {
 			continue
 		}
-		select {
-		case p.trigger <- struct{}{}:
-		default:
-		}
+		p.trigger.Notify()
 	}
 }
 
@@ -63,10 +62,10 @@ func (b *PeerBus) silent(p *peer) time.Duration {
 	return time.Since(b.start) - time.Duration(p.heard.Load())
 }
 
-// Reachable reports whether the peer has been heard within ReachableWithin.
+// Reachable reports whether the peer has been heard recently, allowing for its round trip.
 func (b *PeerBus) Reachable(id uint64) bool {
 	p := b.peer(id)
-	return p != nil && p.heard.Load() != 0 && b.silent(p) < ReachableWithin
+	return p != nil && p.heard.Load() != 0 && b.silent(p) < b.cfg.timing().PeerSilence()+p.link.lastRoundTrip()
 }
 
 // watch keeps an eye on one peer: it tells the handler once when the peer is
@@ -96,11 +95,9 @@ func (b *PeerBus) watch(p *peer) {
 			}
 		case <-tick.C:
 			now := time.Since(b.start)
-			if b.silent(p) >= probeEvery || asked == 0 || now-asked >= clockEvery {
+			if b.silent(p) >= probeEvery || asked == 0 || now-asked >= measureEvery || p.link.lastRoundTrip() > distantRoundTrip {
 				asked = now
-				if b.measuredProbe(p) == probeNobody {
-					report()
-				}
+				_ = b.goroutine(func() { b.measuredProbe(p) }) // fails while the bus closes
 			}
 			if b.silent(p) >= examineAfter && (examined == 0 || now-examined >= examineEvery) {
 				examined = now
@@ -215,4 +212,14 @@ func (b *PeerBus) answerProbe(m *nats.Msg) {
 		answer.Header.Set(headerRemoved, "true")
 	}
 	_ = m.RespondMsg(answer) // the other side asks again
+}
+
+// routes are the server's connections to the peer's server.
+func (b *PeerBus) routes(p *peer) []*server.RouteInfo {
+	all, err := b.server.srv.Routez(nil)
+	if err != nil {
+		return nil
+	}
+	name := p.name()
+	return slices.DeleteFunc(all.Routes, func(r *server.RouteInfo) bool { return r.RemoteName != name })
 }

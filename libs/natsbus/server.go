@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
@@ -54,6 +55,20 @@ func checkFree(what, listen string) error {
 		return fmt.Errorf("%s: cannot listen on %s (port in use?): %w", what, listen, err)
 	}
 	return l.Close()
+}
+
+// setTimeouts sets the timers of routes, and of the handshakes at all listeners. A route closes when
+// that many pings in a row have no answer. The server has no option for
+// the second in which a route's TCP connection must be established.
+func setTimeouts(opts *server.Options, scale timing.Scale, pings int) {
+	seconds := scale.Handshake().Seconds()
+	opts.TLSTimeout, opts.AuthTimeout = seconds, seconds
+	opts.Cluster.TLSTimeout, opts.Cluster.AuthTimeout = seconds, seconds
+	opts.LeafNode.TLSTimeout, opts.LeafNode.AuthTimeout = seconds, seconds
+	opts.DisableShortFirstPing = true // it would overtake the answer to a slow login, which nats.go takes for an error
+	opts.Websocket.HandshakeTimeout = scale.Handshake()
+	opts.Cluster.PingInterval, opts.Cluster.MaxPingsOut = scale.RoutePing()/time.Duration(pings), pings
+	opts.Cluster.WriteDeadline = scale.RouteWrite()
 }
 
 // embedded is a running server and how this process connects to it.

@@ -24,8 +24,9 @@ import (
 //	abort   why                                      ->
 //	                              <- result: empty, or the handler's error
 //
-// At most SnapshotWindow chunks are not acknowledged. The kind is the header
-// below, so that the body is the message's alone.
+// A sendWindow bounds the chunks that are not acknowledged. While the sender waits for
+// its disk, it sends empty chunks. The kind is the header below, so that the body is
+// the message's alone.
 const (
 	headerStep = "Step"
 
@@ -42,7 +43,10 @@ const (
 )
 
 // streamBuffer holds what may arrive at once: the window, its acks, an end.
-const streamBuffer = 64
+const streamBuffer = 4 * windowChunksMax
+
+// keepAlivesPerIdle is how often a side that waits for its disk sends a message within the idle time.
+const keepAlivesPerIdle = 10
 
 var (
 	errStreamIdle = errors.New("timed out waiting for the peer")
@@ -92,7 +96,7 @@ func (s *stream) next(ctx context.Context) (step string, m *nats.Msg, err error)
 
 // SendSnapshot sends what r gives to another node and returns when that node's
 // handler has: nil, its error, or what went wrong on the way. header is up to
-// MaxSnapshotHeaderBytes. r must not be silent for SnapshotIdle.
+// MaxSnapshotHeaderBytes.
 func (b *PeerBus) SendSnapshot(ctx context.Context, to uint64, header []byte, r io.Reader) error {
 	if len(header) > MaxSnapshotHeaderBytes {
 		return fmt.Errorf("send snapshot to %d: header of %d bytes, at most %d", to, len(header), MaxSnapshotHeaderBytes)
@@ -107,63 +111,12 @@ func (b *PeerBus) SendSnapshot(ctx context.Context, to uint64, header []byte, r 
 	defer s.close()
 	open := binary.BigEndian.AppendUint64(nil, b.cfg.NodeID)
 	open = binary.BigEndian.AppendUint64(open, b.cfg.ClusterID)
-	if err := s.send(ctx, append(open, header...), r); err != nil {
+	scale := b.cfg.timing()
+	sender := snapshotSender{stream: s, window: sendWindow{horizon: scale.RouteQueue()}, stallMax: b.snapshotStall}
+	if err := sender.send(ctx, append(open, header...), r); err != nil {
 		return fmt.Errorf("send snapshot to %d: %w", to, err)
 	}
 	return nil
-}
-
-// send opens the stream, sends the chunks within the window and waits for the result.
-func (s *stream) send(ctx context.Context, open []byte, r io.Reader) error {
-	if err := s.publish("", open); err != nil {
-		return err
-	}
-	step, m, err := s.next(ctx)
-	if err != nil {
-		return err
-	}
-	if step != stepAccept {
-		return fmt.Errorf("refused: %s", m.Data)
-	}
-	s.to = m.Reply
-	sent, acked := uint64(0), uint64(0)
-	for ended := false; ; {
-		for !ended && sent-acked < SnapshotWindow {
-			if ended, err = s.sendChunk(r, sent+1); err != nil {
-				return err
-			}
-			if !ended {
-				sent++
-			}
-		}
-		step, m, err := s.next(ctx)
-		if err != nil {
-			_ = s.publish(stepAbort, []byte(err.Error()))
-			return err
-		}
-		switch {
-		case step == stepAck && len(m.Data) == 8:
-			acked = max(acked, min(sent, binary.BigEndian.Uint64(m.Data)))
-		case step == stepResult && len(m.Data) == 0 && ended:
-			return nil
-		case step == stepResult:
-			return fmt.Errorf("the receiver: %s", m.Data)
-		}
-	}
-}
-
-// sendChunk sends the next chunk of r under its number, or the end.
-func (s *stream) sendChunk(r io.Reader, number uint64) (ended bool, err error) {
-	chunk := make([]byte, chunkHeaderBytes+SnapshotChunkBytes)
-	n, err := io.ReadFull(r, chunk[chunkHeaderBytes:])
-	switch {
-	case err == io.EOF:
-		return true, s.publish(stepEnd, binary.BigEndian.AppendUint64(nil, number-1))
-	case err != nil && err != io.ErrUnexpectedEOF:
-		_ = s.publish(stepAbort, []byte(err.Error()))
-		return false, fmt.Errorf("read the snapshot: %w", err)
-	}
-	return false, s.publish(stepChunk, sealChunk(chunk[:chunkHeaderBytes+n], number))
 }
 
 func sealChunk(chunk []byte, number uint64) []byte {

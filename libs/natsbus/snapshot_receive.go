@@ -132,7 +132,7 @@ func (r *snapshotReader) keepAlive() (stop func()) {
 	done, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
-		tick := time.NewTicker(r.s.idle / 10)
+		tick := time.NewTicker(r.s.idle / keepAlivesPerIdle)
 		defer tick.Stop()
 		for {
 			select {

@@ -164,8 +164,8 @@ func TestSnapshotEndsWhenTheOtherSideDies(t *testing.T) {
 	}
 }
 
-// A side that is there but silent is given up after the idle time; a handler
-// that works for longer than that is not.
+// A sender whose disk hangs gives up; a handler that works for longer than the
+// idle time is not given up.
 func TestSnapshotIdle(t *testing.T) {
 	buses, _ := startPeers(t, 2)
 	for _, b := range buses {
@@ -184,9 +184,10 @@ func TestSnapshotIdle(t *testing.T) {
 		t.Errorf("slow handler: %v", err)
 	}
 	slow.Store(0)
+	buses[1].snapshotStall = 0
 	silent, feed := io.Pipe()
 	go func() { _ = buses[1].SendSnapshot(testContext(t), 2, nil, silent) }()
-	if err := first(t, received); !errors.Is(err, errStreamIdle) {
+	if err := first(t, received); err == nil || !strings.Contains(err.Error(), errSnapshotStalled.Error()) {
 		t.Errorf("silent sender: %v", err)
 	}
 	feed.CloseWithError(io.ErrUnexpectedEOF)

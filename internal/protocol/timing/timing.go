@@ -36,3 +36,48 @@ func (s Scale) Request() time.Duration { return 5*time.Second + 2*s.Election() }
 // Lag, plus twice the quorum's latency, is how long a confirmed read may wait for a node's state
 // before further reads go to other nodes.
 func (s Scale) Lag() time.Duration { return s.Election() * 3 / 10 }
+
+// patient is the unit of the timers below. They do not delay a failover, so a short election timeout does not shorten them.
+func (s Scale) patient() time.Duration { return max(s.Election(), DefaultElection) }
+
+// Reply is how long a request may take whose client has not said how long it waits.
+func (s Scale) Reply() time.Duration { return 4 * s.patient() }
+
+// PeerSilence, plus the measured round trip, is how long a silent peer counts as reachable.
+func (s Scale) PeerSilence() time.Duration { return s.patient() }
+
+// PeerCall, plus twice the measured round trip, is how long a member may take to answer another.
+func (s Scale) PeerCall() time.Duration { return s.patient() }
+
+// Handshake bounds the TLS handshake of a connection, and again its login.
+func (s Scale) Handshake() time.Duration { return 10 * s.patient() }
+
+// RoutePing is how long the answer to a route's ping or to a probe may take.
+// Most broken routes show at once. The others must be replaced before TCP's retransmissions are far apart.
+func (s Scale) RoutePing() time.Duration { return 4 * s.patient() }
+
+// RouteWrite is how long a route's socket may accept nothing.
+func (s Scale) RouteWrite() time.Duration { return 5 * s.patient() }
+
+// RouteQueue is how much of a link's time the log entries or the snapshot in flight may take. It must
+// be above the round trip to use the bandwidth, and below RoutePing, because pings wait behind them.
+func (s Scale) RouteQueue() time.Duration { return s.patient() * 3 / 2 }
+
+// SnapshotIdle is how long the other side of a snapshot transfer may be silent.
+func (s Scale) SnapshotIdle() time.Duration { return 10 * s.patient() }
+
+// SnapshotStall is how long the sender's disk may take for one chunk of a snapshot. The receiver accepts no
+// other snapshot meanwhile.
+func (s Scale) SnapshotStall() time.Duration { return 120 * s.patient() }
+
+// PartitionTick is the interval at which a node checks whether it is partitioned.
+func (s Scale) PartitionTick() time.Duration { return s.patient() / 4 }
+
+// AuthBarrier is how long an unreachable member delays events after authentication is enabled.
+func (s Scale) AuthBarrier() time.Duration { return 3 * s.patient() }
+
+// Survey is how long a gateway waits for the status of one node.
+func (s Scale) Survey() time.Duration { return s.patient() * 3 / 2 }
+
+// LeaderCheck is the interval at which a gateway checks for a leader, for the streams that require one.
+func (s Scale) LeaderCheck() time.Duration { return s.patient() }

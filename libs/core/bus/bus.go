@@ -21,8 +21,7 @@ type Transport interface {
 }
 
 // Handler takes what comes from the network. Its methods are called by the
-// transport's goroutines, those of one peer in the order of arrival, and return
-// at once.
+// transport's goroutines, also concurrently for one peer, and return at once.
 type Handler interface {
 	// Receive takes a batch of messages from a peer. The callee owns them.
 	Receive(from uint64, msgs []*raftpb.Message)
