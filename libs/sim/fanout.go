@@ -7,6 +7,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/fanout"
+	"github.com/kvorum/kvorum/libs/core/grant"
 	"github.com/kvorum/kvorum/libs/feed/feedstate"
 )
 
@@ -39,6 +40,11 @@ type fan struct {
 	resting bool     // from a rest's beginning until its role is known again
 	pending []func() // requests that wait for that
 
+	timers       int    // counts the calls of askAfter: only the last one's timer fires
+	longTerm     uint64 // in which it last got a grant for more than grant.Period
+	starting     bool   // findStart is in progress
+	startTimeout int64  // of its requests; it doubles when one expires
+
 	promises progressCheck
 }
 
@@ -68,7 +74,7 @@ func (f *fan) start() {
 // live begins a life of the rules.
 func (f *fan) live() {
 	f.life++
-	f.asks = false
+	f.asks, f.starting, f.startTimeout = false, false, 450*ms
 	f.rules.Wake(f.name+"."+strconv.Itoa(f.life), f.limits, f.interest)
 	f.ask()
 	f.beat()
@@ -227,11 +233,16 @@ func (f *fan) routeSet() (set uint64) {
 // overlap is how long two grants may overlap because clocks differ.
 const overlap = 25 * ms
 
-// alone: nobody else holds the grant, for longer than clocks differ.
+// alone: nobody else holds the grant, for longer than clocks differ. A leader does not know of
+// a longer grant that its predecessor gave.
 func (f *fan) alone() {
 	f.w.report.Checks++
 	for _, other := range f.b.fanouts {
 		if s := other.current; other != f && other.up && s != nil && s.Speaks(s, other.now()+fanout.Instant(overlap)) {
+			theirs, ours := s.Epoch().Term, f.current.Epoch().Term
+			if theirs < ours && theirs == other.longTerm || ours < theirs && ours == f.longTerm {
+				continue
+			}
 			f.w.fail("%s is granted publishing while %s holds the grant", f.name, other.name)
 		}
 	}
@@ -309,21 +320,40 @@ func (f *fan) beat() {
 	})
 }
 
+// askAfter sets the timer of the next request for the grant.
+func (f *fan) askAfter(d fanout.Instant) {
+	f.timers++
+	timer := f.timers
+	f.later(int64(d), func() {
+		if timer == f.timers {
+			f.ask()
+		}
+	})
+}
+
 // ask asks for the grant, now and again.
 func (f *fan) ask() {
+	if f.rules.Begun() {
+		f.askAfter(fanout.RenewEvery)
+	} else {
+		f.askAfter(fanout.RetryAfter)
+	}
 	sent := f.now()
 	request, patience := f.rules.Ask(sent)
 	if request == nil {
-		f.later(int64(fanout.RenewEvery), f.ask)
 		return
 	}
 	f.call(true, int64(patience), func(n *node, reply func(any, error)) { f.b.feeds[n].grant(request, reply) }, func(a any, err error) {
 		answer, _ := a.(*kvpb.GrantResponse)
+		arrived := f.now()
 		f.input(func() {
 			if request.GetYielded() != nil && answer.GetHolder() != "" && answer.GetEpoch().GetN() == request.GetYielded().GetN() {
 				f.w.report.Handovers++
 			}
-			f.rules.Measured(sent, f.now(), answer)
+			if answer.GetGranted() && answer.GetForMillis()*ms > grant.Period {
+				f.longTerm = answer.GetEpoch().GetTerm()
+			}
+			f.rules.Measured(sent, arrived, answer)
 			if f.rules.Answered(sent, answer, err == errLate) {
 				f.again()
 			}
@@ -333,12 +363,8 @@ func (f *fan) ask() {
 		})
 		switch {
 		case answer == nil, f.rules.HandingOver():
-			f.later(int64(fanout.RetryAfter), f.ask)
-		case f.rules.Begun():
-			f.later(int64(fanout.RenewEvery), f.ask)
-		case !answer.Granted:
-			f.later(int64(fanout.RetryAfter), f.ask)
-		default:
+			f.askAfter(fanout.RetryAfter)
+		case answer.Granted && !f.rules.Begun() && !f.starting:
 			f.findStart()
 		}
 	})

@@ -251,9 +251,9 @@ func (f *fan) latest(tries int, after api.Position, done func(*kvpb.FeedResponse
 		}
 		done(page, err)
 	}
-	f.poll(leader, 450*ms, r, func(page *kvpb.FeedResponse, err error) {
+	f.poll(leader, f.startTimeout, r, func(page *kvpb.FeedResponse, err error) {
 		if err != nil && api.KindOf(err) != api.KindCompacted {
-			f.poll(anyNode, 450*ms, r, take)
+			f.poll(anyNode, f.startTimeout, r, take)
 			return
 		}
 		take(page, err)

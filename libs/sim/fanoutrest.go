@@ -6,7 +6,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/api/subject"
-	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
 // rest ends a life of the rules.
@@ -34,19 +33,22 @@ func (f *fan) wake() {
 
 // findStart asks the store where a holder begins.
 func (f *fan) findStart() {
+	f.starting = true
 	done := func(page *kvpb.FeedResponse, err error) {
+		f.starting = false
+		if err == errLate {
+			f.startTimeout *= 2
+		}
 		switch {
 		case f.rules.Begun():
 		case f.rules.Start(page, err):
 			f.findStart()
-			return
 		case f.rules.Begun():
 			f.input(f.begin)
 		}
-		f.later(int64(fanout.RetryAfter), f.ask)
 	}
 	if request := f.rules.StartRequest(); request != nil {
-		f.poll(heeding, 450*ms, request, done)
+		f.poll(heeding, f.startTimeout, request, done)
 	} else {
 		f.latest(3, api.Position{}, done)
 	}

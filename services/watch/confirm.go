@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"time"
@@ -18,7 +17,7 @@ func (q *requests) confirm(s *fanout.Snapshot, req *request, m *kvpb.SyncRequest
 	if err := checkRanges(m.Ranges); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(q.ctx, storeTimeout)
+	ctx, cancel := q.r.storeLimit.apply(q.ctx, storeTimeout)
 	defer cancel()
 	denied, err := q.r.permits.denied(ctx, req.principal, req.token, m.Ranges)
 	switch {

@@ -6,7 +6,8 @@
 // # Replicas
 //
 // You can run any number of replicas. The Raft leader grants one of them the
-// right to publish, half a second at a time. The others are on standby: they
+// right to publish, half a second at a time, or longer if renewals are slow.
+// The others are on standby: they
 // follow a tenth of a second behind, and publish nothing as long as they hear
 // the holder's progress. Only the holder answers requests, on the connection
 // that it publishes on. Whatever an answer refers to was therefore published

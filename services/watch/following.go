@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
@@ -36,7 +38,10 @@ func (r *replica) ask(ctx context.Context) {
 		if err != nil {
 			response = nil
 		}
-		answers <- grantAnswer{sent, r.now(), response, err} // has room for the one
+		select {
+		case answers <- grantAnswer{sent, r.now(), response, err}:
+		case <-ctx.Done():
+		}
 	}()
 }
 
@@ -53,37 +58,46 @@ func (r *replica) answered(a grantAnswer) {
 // restart, that is the first event since then that has a subscriber, if there is one.
 func (r *replica) begin(ctx context.Context) error {
 	waiting := false
+	retry := time.NewTimer(0)
+	defer retry.Stop()
+	var progress chan *nats.Msg // after the first answer: what is left from before may be of a holder that is gone
 	for {
-		r.ask(ctx)
-		a := <-r.answers
-		r.answered(a)
-		if r.rules.Refused(a.sent, a.response) {
-			return nil
-		}
-		if a.err == nil && a.response.Granted {
-			if r.rules.Resumes() && r.resting.Load() == nil {
-				r.prepareResume(ctx)
-			}
-			if r.start(ctx); r.rules.Begun() {
+		select {
+		case <-retry.C:
+			retry.Reset(time.Duration(fanout.RetryAfter))
+			r.ask(ctx)
+		case a := <-r.answers:
+			if r.beginsWith(ctx, a) {
 				return nil
 			}
-		}
-		if a.err != nil && !waiting {
-			waiting = true
-			r.log.Info("waiting for a leader of the store", "error", a.err)
-		}
-		select {
-		case m := <-r.progress:
+			if a.err != nil && !waiting {
+				waiting = true
+				r.log.Info("waiting for a leader of the store", "error", a.err)
+			}
+			progress = r.progress
+		case m := <-progress:
 			if p, err := api.ParsePosition(m.Header.Get(api.HeaderThrough)); err == nil && r.rules.Progress(p, r.now()) {
 				return nil
 			}
-		case <-time.After(time.Duration(fanout.RetryAfter)):
 		case err := <-r.lost:
 			return err
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+}
+
+// beginsWith takes an answer before the life has begun, and reports whether it has now.
+func (r *replica) beginsWith(ctx context.Context, a grantAnswer) bool {
+	r.answered(a)
+	if !a.response.GetGranted() {
+		return r.rules.Refused(a.sent, a.response)
+	}
+	if r.rules.Resumes() && r.resting.Load() == nil {
+		r.prepareResume(ctx)
+	}
+	r.start(ctx)
+	return r.rules.Begun()
 }
 
 // follow gives the feed's pages to the loop. Where events are compacted before
@@ -107,7 +121,7 @@ func (r *replica) follow(ctx context.Context) {
 		r.log.Warn("events were compacted before the fan-out read them; watchers will be notified", "error", err)
 		var after api.Position
 		for {
-			limited, cancel := context.WithTimeout(ctx, storeTimeout)
+			limited, cancel := r.storeLimit.apply(ctx, storeTimeout)
 			after, err = feed.Newest(limited, &r.inner, feed.Internal)
 			cancel()
 			if err == nil {

@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"context"
 	"errors"
 
 	"google.golang.org/protobuf/proto"
@@ -44,7 +43,7 @@ func (q *requests) history(s *fanout.Snapshot, req *request) (proto.Message, err
 	if err != nil || question == nil {
 		return answer, err
 	}
-	ctx, cancel := context.WithTimeout(q.ctx, storeTimeout)
+	ctx, cancel := q.r.storeLimit.apply(q.ctx, storeTimeout)
 	defer cancel()
 	page, err := feed.Ask(ctx, &q.r.inner, feed.SubjectAny, question.Request)
 	var e *api.Error

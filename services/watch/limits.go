@@ -39,8 +39,11 @@ const (
 	pendingBytes    = 16 << 20
 	// answerBytesMax leaves room for headers in a message of the bus.
 	answerBytesMax = api.MaxPayloadBytes - 64<<10
-	// storeTimeout bounds how long the nodes may take for older history.
-	storeTimeout = 2 * time.Second
+	// storeTimeout is how long the nodes may take for older history or a permission, and startTimeout for
+	// where a holder begins. While the nodes are slow, both grow up to storeTimeoutMax.
+	storeTimeout    = 2 * time.Second
+	startTimeout    = 450 * time.Millisecond
+	storeTimeoutMax = 30 * time.Second
 
 	// routesLook is how often the routes are looked at, membersEvery how often a node is
 	// asked for the members while they stay the same.

@@ -21,7 +21,8 @@ import (
 // until the feed reports a change of users. So a revoked permission ends with the fan-out's own lag, as it
 // does for events.
 type permits struct {
-	nc *nats.Conn // nothing must be answered with it: see natsbus.ClientBus.Delegate
+	limit adaptiveTimeout
+	nc    *nats.Conn // nothing must be answered with it: see natsbus.ClientBus.Delegate
 	// users is the auth revision of the feed's last page: 0 while authentication is disabled, usersUnknown before
 	// the first page.
 	users atomic.Int64
@@ -122,7 +123,7 @@ func countOf(keys fanout.Range) *kvpb.RangeRequest {
 
 // request sends a read in somebody's name. result may be nil.
 func (p *permits) request(ctx context.Context, principal, token, subject string, question, result proto.Message) error {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	ctx, cancel := p.limit.apply(ctx, storeTimeout)
 	defer cancel()
 	body, err := proto.Marshal(question)
 	if err != nil {

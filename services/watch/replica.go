@@ -39,6 +39,8 @@ type replica struct {
 	leafLimitBelow func(size int) int
 	replyLimit     func(principal string, h nats.Header) int
 
+	storeLimit, startLimit adaptiveTimeout
+
 	requests *requests
 	permits  *permits
 	current  atomic.Pointer[fanout.Snapshot]

@@ -84,7 +84,7 @@ func (r *replica) rouse() {
 
 // start asks the store where a holder begins.
 func (r *replica) start(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(fanout.GrantPatience))
+	ctx, cancel := r.startLimit.apply(ctx, startTimeout)
 	defer cancel()
 	var page *kvpb.FeedResponse
 	var err error

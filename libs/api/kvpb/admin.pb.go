@@ -226,6 +226,7 @@ type GrantRequest struct {
 	RoundTripTerm   uint64 `protobuf:"varint,6,opt,name=round_trip_term,json=roundTripTerm,proto3" json:"round_trip_term,omitempty"`
 	Yielded         *Epoch `protobuf:"bytes,7,opt,name=yielded,proto3" json:"yielded,omitempty"`                             // a grant whose renewal was refused, and under which it publishes no more
 	RoutedNodes     uint32 `protobuf:"varint,8,opt,name=routed_nodes,json=routedNodes,proto3" json:"routed_nodes,omitempty"` // the number of nodes to which the replica has a route
+	ForMillis       int64  `protobuf:"varint,9,opt,name=for_millis,json=forMillis,proto3" json:"for_millis,omitempty"`       // how long the grant must last to be renewed in time; 0: the default
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -312,6 +313,13 @@ func (x *GrantRequest) GetYielded() *Epoch {
 func (x *GrantRequest) GetRoutedNodes() uint32 {
 	if x != nil {
 		return x.RoutedNodes
+	}
+	return 0
+}
+
+func (x *GrantRequest) GetForMillis() int64 {
+	if x != nil {
+		return x.ForMillis
 	}
 	return 0
 }
@@ -407,7 +415,7 @@ const file_libs_api_kvpb_admin_proto_rawDesc = "" +
 	"\x12DefragmentResponse\x12\x1f\n" +
 	"\vstate_bytes\x18\x01 \x01(\x04R\n" +
 	"stateBytes\x12\x13\n" +
-	"\x05up_to\x18\x02 \x01(\x04R\x04upTo\"\xbe\x02\n" +
+	"\x05up_to\x18\x02 \x01(\x04R\x04upTo\"\xdd\x02\n" +
 	"\fGrantRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\tR\areplica\x12$\n" +
 	"\x04held\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x04held\x12\x18\n" +
@@ -416,7 +424,9 @@ const file_libs_api_kvpb_admin_proto_rawDesc = "" +
 	"\x11round_trip_micros\x18\x05 \x01(\x03R\x0froundTripMicros\x12&\n" +
 	"\x0fround_trip_term\x18\x06 \x01(\x04R\rroundTripTerm\x12*\n" +
 	"\ayielded\x18\a \x01(\v2\x10.kvorum.v1.EpochR\ayielded\x12!\n" +
-	"\frouted_nodes\x18\b \x01(\rR\vroutedNodes\"\xb5\x01\n" +
+	"\frouted_nodes\x18\b \x01(\rR\vroutedNodes\x12\x1d\n" +
+	"\n" +
+	"for_millis\x18\t \x01(\x03R\tforMillis\"\xb5\x01\n" +
 	"\rGrantResponse\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12&\n" +
 	"\x05epoch\x18\x02 \x01(\v2\x10.kvorum.v1.EpochR\x05epoch\x12\x1d\n" +

@@ -14,25 +14,50 @@ type distance struct {
 	term     uint64  // of the leader that was measured
 	since    Instant // the first measurement in that term
 	shortest Instant
+	// Since slowSince, unless that is 0, all round trips were much longer than shortest, and took
+	// slowShortest at least.
+	slowSince, slowShortest Instant
+}
+
+// slowMargin is by how much a round trip must exceed twice the shortest one to count as much longer.
+const slowMargin = 5 * millisecond
+
+// observe takes a round trip. After grant.HoldDown of much longer ones, the link has become slow.
+func (d *distance) observe(took, now Instant) {
+	switch {
+	case took <= 2*d.shortest+slowMargin:
+		d.shortest, d.slowSince = min(d.shortest, took), 0
+	case d.slowSince == 0: // the link may have been slow for only a part of this one
+		d.slowSince, d.slowShortest = now, GrantPatience
+	case now-d.slowSince < Instant(grant.HoldDown):
+		d.slowShortest = min(d.slowShortest, took)
+	default:
+		d.shortest, d.slowSince = min(d.slowShortest, took), 0
+	}
 }
 
 // Measured takes the answer to a request for the grant, with the times at which the request was sent and
 // the answer arrived. The answer is nil if there was none.
 func (r *Replica) Measured(sent, arrived Instant, answer *kvpb.GrantResponse) {
+	if answer == nil {
+		return
+	}
+	r.latency.observe(arrived-sent, arrived)
 	d, term := &r.distance, answer.GetEpoch().GetTerm()
 	switch {
 	case term > d.term:
 		*d = distance{term: term, since: arrived, shortest: arrived - sent}
 	case term == d.term:
-		d.shortest = min(d.shortest, arrived-sent)
+		d.observe(arrived-sent, arrived)
 	}
 }
 
 // withDistance adds the distance to a request. A replica that has only just started does not report it,
-// nor does a standby that is behind the holder, so neither takes the grant from a working holder.
+// nor does a standby that is behind the holder or whose link may have become slow. So none of them takes
+// the grant from a working holder.
 func (r *Replica) withDistance(request *kvpb.GrantRequest, now Instant) *kvpb.GrantRequest {
 	d, p := &r.distance, r.publisher
-	if d.term != 0 && now-d.since >= Instant(grant.HoldDown) && p != nil && !p.covered.After(p.queue.fed) {
+	if d.term != 0 && d.slowSince == 0 && now-d.since >= Instant(grant.HoldDown) && p != nil && !p.covered.After(p.queue.fed) {
 		request.RoundTripTerm, request.RoundTripMicros = d.term, max(int64(d.shortest)/1000, 1)
 	}
 	return request

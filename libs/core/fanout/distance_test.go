@@ -9,7 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/grant"
 )
 
-// The far replica starts first. The near one takes over once, after the hold-down, although its round
+// The far replica starts first. The near one takes over once, after the hold-down, although most of its round
 // trips then become the slower ones, as they do on a busy machine.
 func TestNearestReplicaPublishes(t *testing.T) {
 	var leader grant.Leader
@@ -27,7 +27,11 @@ func TestNearestReplicaPublishes(t *testing.T) {
 			request, _ := r.Ask(now)
 			if request != nil {
 				answer := leader.Answer(request, int64(now))
-				r.Measured(now, now+roundTrips[i], answer)
+				took := roundTrips[i]
+				if i == 1 && now%(4000*ms) == ms {
+					took = 2 * ms
+				}
+				r.Measured(now, now+took, answer)
 				r.Answered(now, answer, false)
 			}
 			if holding, _ := r.Settle(now); holding {

@@ -47,7 +47,11 @@ const (
 
 // Wake starts the first or next life, whose name must be unique.
 func (l *Lifecycle) Wake(name string, limits Limits, interest func(subject string) bool) {
-	l.Replica, l.idle, l.refusedAt = NewReplica(name, limits), false, 0
+	next := NewReplica(name, limits)
+	if l.Replica != nil {
+		next.latency = l.latency
+	}
+	l.Replica, l.idle, l.refusedAt = next, false, 0
 	l.Interest = interest
 }
 

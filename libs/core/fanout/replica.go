@@ -6,16 +6,16 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// When a replica does what. There is one request for the grant at a time.
-// An answer has grantTimeout, or, where that was too short, GrantPatience.
+// When a replica does what. A request for the grant that has no answer after
+// askAgainAfter is repeated, and the answers to both count.
 const (
 	// RenewEvery is how often the grant is asked for, RetryAfter how soon again
 	// when nobody answered.
 	RenewEvery = 150 * millisecond
 	RetryAfter = 50 * millisecond
 	// GrantPatience is how long an answer to a request for the grant may take.
-	GrantPatience = 450 * millisecond
-	grantTimeout  = 250 * millisecond
+	GrantPatience = 15_000 * millisecond
+	askAgainAfter = 250 * millisecond
 	// BeatEvery is how often tails and progress are published.
 	BeatEvery = 250 * millisecond
 	// silence is how long a standby hears no progress before it asks for the
@@ -46,26 +46,26 @@ type Replica struct {
 	compacted, announced int64
 
 	distance distance
+	latency  latency
 
-	askedAt  Instant // when the newest request for the grant was sent
-	asking   bool    // a request for the grant is under way
-	patience Instant // with it
-	heard    Instant // when progress of another holder came last; 0: never
-	term     uint64  // of the leader that answered last
-	routes   uint64  // at the last beat
-	wanted   Instant // when somebody asked or listened last, or it began to publish
+	askedAt Instant // when the newest request for the grant was sent
+	asking  bool    // that request has no answer yet
+	heard   Instant // when progress of another holder came last; 0: never
+	term    uint64  // of the leader that answered last
+	routes  uint64  // at the last beat
+	wanted  Instant // when somebody asked or listened last, or it began to publish
 }
 
 // NewReplica makes a replica whose name is unique per life.
 func NewReplica(name string, l Limits) *Replica {
-	return &Replica{limits: l, grant: NewGrant(name), patience: grantTimeout}
+	return &Replica{limits: l, grant: NewGrant(name)}
 }
 
 // Ask gives the request for the grant to send now, and how long its answer may
-// take; nil while one is under way. A standby that hears of another holder asks only
+// take; nil while a recent one is under way. A standby that hears of another holder asks only
 // every probeEvery, to measure its distance.
 func (r *Replica) Ask(now Instant) (request *kvpb.GrantRequest, patience Instant) {
-	if r.asking {
+	if r.asking && now < r.askedAt+askAgainAfter && !r.HandingOver() {
 		return nil, 0
 	}
 	_, held := r.grant.Held(now)
@@ -74,10 +74,9 @@ func (r *Replica) Ask(now Instant) (request *kvpb.GrantRequest, patience Instant
 		return nil, 0
 	}
 	r.asking, r.askedAt = true, now
-	if r.publisher == nil {
-		r.patience = GrantPatience
-	}
-	return r.withDistance(r.withPosition(r.grant.Request(now)), now), r.patience
+	request = r.withDistance(r.withPosition(r.grant.Request(now)), now)
+	request.ForMillis = int64(r.latency.period() / millisecond)
+	return request, GrantPatience
 }
 
 // withPosition tells the leader how far the replica has published. The nodes keep the history after
@@ -90,14 +89,11 @@ func (r *Replica) withPosition(request *kvpb.GrantRequest) *kvpb.GrantRequest {
 }
 
 // Answered takes the answer to the request that was sent at a time, nil for
-// none. late: it did not come in time. again: another leader answers, so that
+// none, whether it timed out or failed. again: another leader answers, so that
 // the one that the feed was last asked of may be gone: ask anew.
-func (r *Replica) Answered(sent Instant, answer *kvpb.GrantResponse, late bool) (again bool) {
-	r.asking, r.patience = false, grantTimeout
+func (r *Replica) Answered(sent Instant, answer *kvpb.GrantResponse, _ bool) (again bool) {
+	r.asking = r.asking && sent < r.askedAt
 	if answer == nil {
-		if late {
-			r.patience = GrantPatience
-		}
 		return false
 	}
 	r.grant.Answer(sent, answer)

@@ -88,8 +88,7 @@ func TestSpeaks(t *testing.T) {
 	}
 }
 
-// One request for the grant is under way at a time, and a late answer gets more
-// time.
+// A request for the grant is repeated when its answer is late, and stays open meanwhile.
 func TestAsk(t *testing.T) {
 	r := fanout.NewReplica("w", fanout.Limits{})
 	r.Begin(api.Position{})
@@ -97,8 +96,7 @@ func TestAsk(t *testing.T) {
 	if again, _ := r.Ask(2); request == nil || again != nil {
 		t.Errorf("asks %v and then %v", request, again)
 	}
-	r.Answered(1, nil, true)
-	if _, longer := r.Ask(3); longer <= patience {
-		t.Errorf("waits %v after %v was too short", longer, patience)
+	if again, _ := r.Ask(300 * ms); again == nil || patience < 10_000*ms {
+		t.Errorf("repeats with %v, and waits %v for the first answer", again, patience)
 	}
 }

@@ -1,11 +1,12 @@
 // Package grant is the leader's side of choosing which fan-out replica
-// publishes: one at a time, for Period, as long as it renews the grant in time and no other
+// publishes: one at a time, as long as it renews the grant in time and no other
 // replica is nearer to the leader.
 //
 // Grants only keep duplicates rare. Watchers do not rely on them: their
 // guarantees follow from positions and epochs. A grant is therefore kept in the
-// leader's memory only. A new leader waits until any grant of its predecessor
-// has expired, unless the replica that asks shows that it holds that grant.
+// leader's memory only. A new leader waits for Period, in which a grant of its predecessor
+// expires, unless the replica that asks shows that it holds that grant. A longer grant
+// ends when the new leader refuses to renew it.
 //
 // Time is an argument, in nanoseconds of a monotonic clock.
 package grant
@@ -22,6 +23,15 @@ import (
 // nanoseconds. Both sides count from a time that is on the safe side: the
 // holder from when it sent the request, the leader from when it answered.
 const Period = int64(500_000_000)
+
+// periodMax bounds the longer period that a replica asks for if its renewals are slow.
+const periodMax = 60 * Period
+
+// periodOf returns the length of the grant that answers a request.
+func periodOf(r *kvpb.GrantRequest) int64 {
+	const millisecond = 1_000_000
+	return min(max(r.GetForMillis(), Period/millisecond), periodMax/millisecond) * millisecond
+}
 
 // Leader gives grants during one node's leadership. The zero Leader gives none.
 type Leader struct {
@@ -46,7 +56,7 @@ func (l *Leader) Lead(term uint64, now int64) {
 // Answer answers a request. Do so only after a quorum round that began when it
 // had come in, and only while this node serves as the leader.
 func (l *Leader) Answer(r *kvpb.GrantRequest, now int64) *kvpb.GrantResponse {
-	answer := &kvpb.GrantResponse{ForMillis: Period / 1_000_000}
+	answer := &kvpb.GrantResponse{ForMillis: periodOf(r) / 1_000_000}
 	if r.GetReplica() == l.holder {
 		l.published = r.GetPublished()
 	}
@@ -58,6 +68,9 @@ func (l *Leader) Answer(r *kvpb.GrantRequest, now int64) *kvpb.GrantResponse {
 	// A standby may have no route to the holder, and then learns only here what it need not publish.
 	holder, published := l.holder, l.published
 	epoch, granted := l.Ask(r.Replica, api.Epoch{Term: r.Held.GetTerm(), N: r.Held.GetN()}, now)
+	if granted {
+		l.until = max(l.until, now+periodOf(r))
+	}
 	answer.Granted, answer.Holder = granted, cmp.Or(l.handover.successor, l.Holder(now))
 	if r.GetReplica() != holder && (!granted || r.GetPublished() != nil) {
 		answer.Resume = published
@@ -89,7 +102,7 @@ func (l *Leader) Ask(replica string, held api.Epoch, now int64) (epoch api.Epoch
 		l.n++
 		l.holder, l.published, l.handover = replica, nil, handover{notBefore: l.handover.notBefore}
 	}
-	l.until = now + Period
+	l.until = max(l.until, now+Period) // the holder may not learn that its grant has become shorter
 	return l.epoch(), true
 }
 

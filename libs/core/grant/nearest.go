@@ -8,7 +8,9 @@ const (
 	// HoldDown is how long a replica measures its round trip to a leader before it reports it, and the
 	// shortest time between two handovers. It is in nanoseconds.
 	HoldDown = 10 * Period
-	// nearerMicros is by how much a replica's round trip must be shorter than the holder's.
+	// nearerMicros is by how much a replica's round trip must be shorter than the holder's, and
+	// nearerPart by which part of itself: long round trips vary more.
+	nearerPart   = 8
 	nearerMicros = 500
 )
 
@@ -19,8 +21,8 @@ const (
 // request. The successor then gets the grant, and continues after the holder's last event. If the holder
 // does not confirm, its grant expires. If the successor does not ask, any replica may have the grant.
 //
-// Replicas report the shortest round trip of the whole term, which can only fall. So the grant does not
-// move back and forth with the load.
+// Replicas report the shortest round trip of the term, which rises only after all round trips have been
+// much longer for HoldDown. So the grant does not move back and forth with the load.
 type handover struct {
 	// holderMicros is the holder's round trip, or 0 if it has reported none.
 	holderMicros int64
@@ -49,7 +51,7 @@ func (l *Leader) advanceHandover(r *kvpb.GrantRequest, now int64) {
 			l.until = 0
 		}
 	case h.successor != "" || now < h.notBefore:
-	case micros > 0 && micros+nearerMicros < h.holderMicros && r.GetRoutedNodes() >= h.holderRoutes:
-		h.successor, h.reservedUntil, h.notBefore = r.GetReplica(), now+2*Period, now+HoldDown
+	case micros > 0 && micros+max(nearerMicros, micros/nearerPart) < h.holderMicros && r.GetRoutedNodes() >= h.holderRoutes:
+		h.successor, h.reservedUntil, h.notBefore = r.GetReplica(), max(l.until, now+Period)+periodOf(r), now+HoldDown
 	}
 }

@@ -1,0 +1,32 @@
+package fanout
+
+import "github.com/kvorum/kvorum/libs/core/grant"
+
+// latencyMemory is for how long, at least, slow answers lengthen the grant. They are forgotten after twice that.
+const latencyMemory = 5000 * millisecond
+
+// latency is how long the answers to requests for the grant have recently taken. It determines the
+// length of the grant, which is also how long nobody publishes after the holder has crashed.
+type latency struct {
+	last Instant
+	// peak is the longest since the time since, and earlierPeak that of the latencyMemory before.
+	peak, earlierPeak Instant
+	since             Instant
+}
+
+// observe takes the duration of a request. A single slow one, as after a pause of this process, has no effect.
+func (l *latency) observe(took, now Instant) {
+	switch age := now - l.since; {
+	case age >= 2*latencyMemory:
+		l.peak, l.earlierPeak, l.since = 0, 0, now
+	case age >= latencyMemory:
+		l.peak, l.earlierPeak, l.since = 0, l.peak, now
+	}
+	l.peak, l.last = max(l.peak, min(took, l.last)), took
+}
+
+// period is the length of grant to ask for. It covers the time until the next request, and an answer
+// that takes twice as long as recent ones.
+func (l *latency) period() Instant {
+	return max(Instant(grant.Period), askAgainAfter+RenewEvery+2*max(l.peak, l.earlierPeak))
+}
