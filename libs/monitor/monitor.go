@@ -17,9 +17,6 @@ import (
 )
 
 const (
-	// probeWithin bounds the answer to a probe. Kubernetes waits for a second, and what is
-	// late has no reason.
-	probeWithin = 900 * time.Millisecond
 	// scrapesMax are served at the same time; more are refused.
 	scrapesMax = 4
 )
@@ -27,14 +24,14 @@ const (
 // Monitor is what can be seen of one service.
 type Monitor struct {
 	registry *prometheus.Registry
-	ready    func(context.Context) error
+	ready    readiness
 	health   Health // nil: no /health
 }
 
 // New makes a Monitor that has the metrics of the process. ready says why the service
 // cannot serve its clients, or nil if it can.
 func New(ready func(context.Context) error) *Monitor {
-	m := &Monitor{registry: prometheus.NewRegistry(), ready: ready}
+	m := &Monitor{registry: prometheus.NewRegistry(), ready: readiness{check: ready}}
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "kvorum_build_info", Help: "Always 1; the label is the program's version.",
 		ConstLabels: prometheus.Labels{"version": svc.ProgramVersion()},
@@ -106,9 +103,7 @@ func (m *Monitor) handler() http.Handler {
 	mux.HandleFunc("GET /livez", live)
 	mux.HandleFunc("GET /healthz", live)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), probeWithin)
-		defer cancel()
-		if err := m.ready(ctx); err != nil {
+		if err := m.ready.probe(); err != nil {
 			http.Error(w, "not ready: "+err.Error(), http.StatusServiceUnavailable)
 			return
 		}
