@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/services/etcd/internal/budget"
 )
 
@@ -49,7 +50,7 @@ func newAdmission(memory int64) admission {
 	return admission{
 		keys: fair.NewPool(max(heap/3, bytesShare)), waits: fair.NewPool(bytesShare), other: fair.NewPool(bytesShare),
 		window:    fair.NewGate(func(own, _, n int64) bool { return own == 0 || own+n <= windowBytes }),
-		responses: budget.New(memory, requestTimeout),
+		responses: budget.New(memory, timing.Scale(0).Request()),
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/programs/hubflags"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/client"
@@ -56,6 +57,10 @@ type Config struct {
 	MaxRequestBytes int
 	// Monitor is that of Node, instead of MetricsListen. It has the metrics of a member already.
 	Monitor *monitor.Monitor
+	// ElectionTimeout is that of the nodes, and scales the gateway's timeouts; 0: one second.
+	ElectionTimeout time.Duration
+	// Partitioned reports whether Node is cut off from its cluster. It may be nil.
+	Partitioned func() bool
 
 	exposed string // see exposedAt
 }
@@ -78,6 +83,7 @@ func Main(ctx context.Context, args []string) error {
 	fs.DurationVar(&cfg.ProgressInterval, "watch-progress-notify-interval", defaultProgressInterval, "interval of progress notifications, for idle watches that request them")
 	fs.BoolVar(&cfg.ProgressBeforeCompaction, "watch-progress-before-compaction", false, "send progress to all quiet watches before compaction passes them, so that they can resume after a lost connection; clients must accept responses without events")
 	fs.IntVar(&cfg.MaxRequestBytes, "max-request-bytes", api.MaxRequestBytes, "maximum size of a write, from 1.5MiB to 12MiB; use the nodes' value")
+	fs.Var((*timing.Scale)(&cfg.ElectionTimeout), "election-timeout", "the nodes' value, as a duration or in milliseconds; the gateway's timeouts grow with it")
 	secretFile := fs.String("secret-file", "", "`file` with the cluster secret or the gateway key; required when authentication is enabled")
 	natsFiles.NATSFlags(fs)
 	cfg.Hub.Flags(fs)
@@ -155,7 +161,7 @@ func (c *Config) read(secretFile string, natsFiles, files certs.Files) (err erro
 
 // connection are the options of the connection to the nodes.
 func (c *Config) connection() []client.Option {
-	opts := []client.Option{client.Timeout(requestTimeout)}
+	opts := []client.Option{client.Timeout(timing.Scale(c.ElectionTimeout).Request())}
 	if c.Node != nil {
 		return append(opts, client.Inside(c.Node, c.Key))
 	}

@@ -16,7 +16,7 @@ import (
 func (m *metrics) survey(read func(leader *kvpb.StatusResponse)) {
 	var leader *kvpb.StatusResponse
 	if st := m.store.Load(); st != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*nodePatience)
+		ctx, cancel := context.WithTimeout(context.Background(), 2*st.timing.Survey())
 		defer cancel()
 		if v, err := st.surveyLeader(ctx); err == nil {
 			leader = v.leader

@@ -6,6 +6,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	mustconnect "github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -65,7 +66,7 @@ func fakeStore(t testing.TB, told answers) *store {
 	if err := nc.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	s := &store{client: mustconnect.Client(t, url, client.Timeout(requestTimeout))}
+	s := &store{client: mustconnect.Client(t, url, client.Timeout(timing.Scale(0).Request()))}
 	if _, err := s.status(t.Context(), ""); err != nil {
 		t.Fatal(err)
 	}

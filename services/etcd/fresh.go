@@ -21,7 +21,7 @@ import (
 // becomes linearizable. Without a quorum it then fails rather than return stale data.
 
 // catchUpPatience is how long a serializable read waits for its node to have what
-// this gateway has seen, which takes a message between nodes.
+// this gateway has seen, before it is also sent as a linearizable one. The first answer counts.
 const catchUpPatience = 500 * time.Millisecond
 
 // Seen returns the newest revision and compaction that were returned to a client.
@@ -70,16 +70,20 @@ func (s *store) askPage(ctx context.Context, r *kvpb.RangeRequest) (*nats.Msg, c
 	if isGone(r, compacted) {
 		return nil, client.Answerer{}, api.Errorf(api.KindCompacted, "revision %d is compacted: %d is the oldest", r.Revision, compacted)
 	}
-	fresh := proto.CloneOf(r)
-	fresh.MinRevision = revision
-	soon, cancel := context.WithTimeout(ctx, catchUpPatience)
-	defer cancel()
-	reply, from, err := s.client.Ask(soon, api.SubjectRange, fresh)
-	if soon.Err() != nil && ctx.Err() == nil {
-		fresh.Serializable, fresh.MinRevision = false, 0
-		reply, from, err = s.client.Ask(ctx, api.SubjectRange, fresh)
+	type page struct {
+		reply *nats.Msg
+		from  client.Answerer
 	}
-	return reply, from, s.refused(err)
+	ask := func(serializable bool, minRevision int64) func(context.Context) (page, error) {
+		return func(ctx context.Context) (page, error) {
+			fresh := proto.CloneOf(r)
+			fresh.Serializable, fresh.MinRevision = serializable, minRevision
+			reply, from, err := s.client.Ask(ctx, api.SubjectRange, fresh)
+			return page{reply, from}, err
+		}
+	}
+	p, err := hedge(ctx, catchUpPatience, ask(true, revision), ask(false, 0))
+	return p.reply, p.from, s.refused(err)
 }
 
 func isGone(r *kvpb.RangeRequest, compacted int64) bool {

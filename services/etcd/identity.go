@@ -128,7 +128,7 @@ func (s *store) verifyAfterReconnect(ctx context.Context) {
 // verify asks a node for the store's UID. A store without one has been replaced if a
 // linearizable read returns a lower revision than an earlier reply did.
 func (s *store) verify(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), nodePatience)
+	ctx, cancel := context.WithTimeout(client.Acting(ctx, ""), s.timing.Survey())
 	defer cancel()
 	generation := s.id.generation()
 	seen := s.revision.Load()

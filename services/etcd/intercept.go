@@ -45,7 +45,7 @@ func (i *interceptor) options() []grpc.ServerOption {
 		grpc.WaitForHandlers(true), // they use connections that are closed next
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.StaticStreamWindowSize(streamWindowBytes), grpc.StaticConnWindowSize(connWindowBytes),
-		grpc.ChainUnaryInterceptor(i.unary, i.countUnary), grpc.ChainStreamInterceptor(i.stream, i.countStream),
+		grpc.ChainUnaryInterceptor(i.unary, i.countUnary, i.leader.redirect), grpc.ChainStreamInterceptor(i.stream, i.countStream),
 	}
 }
 
@@ -110,9 +110,12 @@ func (i *interceptor) admit(ctx context.Context, kind string) (needsLeader bool,
 	i.metrics.clients.WithLabelValues(kind, version).Inc()
 	v := metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)
 	needsLeader = len(v) > 0 && v[0] == rpctypes.MetadataHasLeader
-	grace := unaryLeaderGrace
+	// For so long after the leader was first missed, calls that require one wait for the
+	// election. Followers notice a dead leader at once, just when its clients reconnect,
+	// while etcd's still report it. A refusal ends a client's watches, so streams wait longer.
+	grace := i.leader.store.timing.LeaderCheck()
 	if kind == "stream" {
-		grace = streamLeaderGrace
+		grace *= leaderMissesMax
 	}
 	if needsLeader && !i.leader.await(ctx, grace) {
 		return true, rpctypes.ErrGRPCNoLeader
@@ -126,7 +129,7 @@ func (i *interceptor) admit(ctx context.Context, kind string) (needsLeader bool,
 // the next one gets its own grace period.
 func (i *interceptor) watchLeader(ctx context.Context) {
 	misses := 0
-	for range wait.Every(ctx, leaderInterval) {
+	for range wait.Every(ctx, i.leader.store.timing.LeaderCheck()) {
 		if !i.streams.needLeader() && !i.leader.missing() || i.leader.present() {
 			misses = 0
 		} else if misses++; misses == leaderMissesMax {

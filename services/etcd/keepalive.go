@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -35,9 +36,12 @@ const (
 
 // renewers are those of the users whose streams are open, by their tokens. Nobody's is "".
 type renewers struct {
-	send func(token string, ids []int64) ([]*kvpb.LeaseState, *pb.ResponseHeader, error)
-	mu   sync.Mutex
-	all  map[string]*renewer
+	send   func(token string, ids []int64) ([]*kvpb.LeaseState, *pb.ResponseHeader, error)
+	timing timing.Scale
+	cutOff func() bool
+
+	mu  sync.Mutex
+	all map[string]*renewer
 }
 
 // open gives a stream the renewer of its user, until it calls done.
@@ -51,6 +55,7 @@ func (r *renewers) open(token string) (one *renewer, done func()) {
 		}
 		one = &renewer{send: func(ids []int64) ([]*kvpb.LeaseState, *pb.ResponseHeader, error) { return r.send(token, ids) }}
 		one.alone = make(chan struct{}, renewAloneMax)
+		one.timing, one.cutOff = r.timing, r.cutOff
 		r.all[token] = one
 	}
 	one.streams++
@@ -70,7 +75,10 @@ type renewer struct {
 	// send renews leases.
 	send func(ids []int64) ([]*kvpb.LeaseState, *pb.ResponseHeader, error)
 	// alone has an element for each unshared request.
-	alone chan struct{}
+	alone  chan struct{}
+	timing timing.Scale
+	// cutOff is asked while a renewal is late, unless it is nil. True ends the stream.
+	cutOff func() bool
 
 	mu      sync.Mutex
 	waiting []*renewal // the last one may still take leases
@@ -129,9 +137,11 @@ func (r *renewer) complete(one *renewal) {
 
 // await returns the ticket of the first request that is answered for a lease.
 func (r *renewer) await(ctx context.Context, t ticket) (ticket, error) {
-	timeout, late := time.After(requestTimeout), time.After(renewAloneAfter-time.Since(t.joined))
+	timeout, late := time.After(r.timing.Request()), time.After(renewAloneAfter-time.Since(t.joined))
 	var slots chan struct{}
 	var own renewal
+	check := time.NewTicker(r.timing.PartitionTick())
+	defer check.Stop()
 	for {
 		select {
 		case <-t.of.done:
@@ -146,6 +156,10 @@ func (r *renewer) await(ctx context.Context, t ticket) (ticket, error) {
 			}()
 		case <-own.done:
 			return ticket{of: &own}, own.err
+		case <-check.C:
+			if r.cutOff != nil && r.cutOff() {
+				return t, errTryElsewhere
+			}
 		case <-timeout:
 			return t, rpctypes.ErrGRPCTimeout
 		case <-ctx.Done():

@@ -103,7 +103,7 @@ func TestRenewalOfEndingLease(t *testing.T) {
 		}
 		return answer(t, &kvpb.LeaseKeepAliveResponse{Leases: []*kvpb.LeaseState{{Id: req.Ids[0], Error: string(kind)}}})
 	}})
-	s := newLeaseServer(store)
+	s := newLeaseServer(store, nil)
 	renewer, done := s.renewers.open("")
 	defer done()
 	place, err := renewer.join(7)

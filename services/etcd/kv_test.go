@@ -147,7 +147,7 @@ func (s *stack) testDeadlines(t *testing.T) {
 	// A deadline that is far away is no reason to keep a client that long.
 	far, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
-	within := bounded(far)
+	within := new(store).bounded(far)
 	if end, ok := within.Deadline(); ok {
 		t.Errorf("the client would wait for %v, and not for its own timeout", time.Until(end))
 	}

@@ -16,19 +16,15 @@ const (
 	leaderlessFresh = 100 * time.Millisecond
 	// Streams that want a leader end when so many looks in a row found none:
 	// etcd's three election timeouts.
-	leaderInterval  = time.Second
 	leaderMissesMax = 3
-	// For so long after the leader was first missed, calls that require one wait for the
-	// election. Followers notice a dead leader at once, just when its clients reconnect,
-	// while etcd's still report it. A refusal ends a client's watches, so streams wait longer.
-	unaryLeaderGrace  = time.Second
-	streamLeaderGrace = leaderMissesMax * leaderInterval
 )
 
 // leadership knows whether the store has a leader. All who want to know
 // share a question or two a second, and while nobody does none is asked.
 type leadership struct {
-	store *store
+	store       *store
+	partitioned func() bool // Config.Partitioned
+
 	mu    sync.Mutex                // held while the store is asked: who comes meanwhile gets the same answer
 	until time.Time                 // when the answer is too old
 	lost  atomic.Pointer[time.Time] // when the leader was first missed; nil while there is one
@@ -80,7 +76,7 @@ func (l *leadership) await(ctx context.Context, grace time.Duration) bool {
 // off. A store that does not answer has no leader for the clients of this gateway.
 // A gateway inside a node cannot move to another, so only its own node counts, as in etcd.
 func (l *leadership) ask() bool {
-	ctx, cancel := context.WithTimeout(context.Background(), nodePatience)
+	ctx, cancel := context.WithTimeout(context.Background(), l.store.timing.Survey())
 	defer cancel()
 	first, err := l.store.status(ctx, "")
 	if err != nil || first.Leader != "" {

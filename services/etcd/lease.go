@@ -29,8 +29,8 @@ type leaseServer struct {
 	pb.UnimplementedLeaseServer
 }
 
-func newLeaseServer(s *store) *leaseServer {
-	return &leaseServer{store: s, renewers: renewers{send: s.renew}}
+func newLeaseServer(s *store, cutOff func() bool) *leaseServer {
+	return &leaseServer{store: s, renewers: renewers{send: s.renew, timing: s.timing, cutOff: cutOff}}
 }
 
 func (s *leaseServer) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {

@@ -19,7 +19,7 @@ import (
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
-// memberPatience is how long the leader is asked for the members, or for a change of them
+// memberPatience is how long the leader is asked for a change of the members
 // that it refuses for the moment, as while another one is under way. In between, after
 // changeAttempt, the gateway looks at the members again.
 const (
@@ -35,7 +35,7 @@ func (s *store) members(ctx context.Context) ([]*kvpb.Member, *pb.ResponseHeader
 	if err := s.confirm(ctx, false); err != nil { // it waits for a leader, and fails as every read does
 		return nil, nil, err
 	}
-	members, header, err := s.askMembers(ctx, memberPatience, api.SubjectMemberList, &kvpb.MemberListRequest{})
+	members, header, err := s.askMembers(ctx, 2*s.timing.Survey(), api.SubjectMemberList, &kvpb.MemberListRequest{})
 	switch api.KindOf(err) {
 	case api.KindUnknownOperation, api.KindUnavailable:
 		return nil, nil, errOldLeader // it leads, and does not answer this
@@ -78,8 +78,15 @@ type change struct {
 // refuses, etcd's checks are repeated; if they pass, the rule is Kvorum's own. A request without a reply may
 // have taken effect, as when the connected node was removed: then the member list decides.
 func (s *store) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.ResponseHeader, error) {
-	soon, cancel := context.WithTimeout(ctx, memberPatience)
+	// A cluster that is slow gets time for the checks and the change. One without a leader does not.
+	soon, cancel := context.WithTimeout(ctx, memberPatience+2*s.timing.Request())
 	defer cancel()
+	defer time.AfterFunc(memberPatience, func() {
+		if n, err := s.status(soon, ""); err != nil || !n.GetReady() {
+			cancel()
+		}
+	}).Stop()
+	began, attempt := time.Now(), changeAttempt
 	if err := s.authority().NeedRoot(soon); authn.IsRefused(err) { // the leader authorizes as well, but etcd does it first
 		return nil, nil, err
 	}
@@ -101,9 +108,14 @@ func (s *store) change(ctx context.Context, c change) ([]*kvpb.Member, *pb.Respo
 		if refusal != nil && !api.KindOf(refusal).Retryable() {
 			return nil, nil, convert.Error(ctx, c.refused(refusal))
 		}
-		members, header, refusal = s.askMembers(soon, changeAttempt, c.subject, c.request)
-		if refusal == nil {
+		members, header, refusal = s.askMembers(soon, attempt, c.subject, c.request)
+		switch kind := api.KindOf(refusal); {
+		case refusal == nil:
 			return members, header, nil
+		case kind == api.KindTimeout:
+			attempt += changeAttempt
+		case kind.Retryable() && !unanswered && time.Since(began) >= memberPatience:
+			return nil, nil, convert.Error(ctx, c.refused(refusal))
 		}
 	}
 }

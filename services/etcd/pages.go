@@ -86,7 +86,7 @@ func (p *pages) over() bool {
 
 // read gives the next page. The error is not one for the client yet.
 func (p *pages) read(ctx context.Context) ([]*mvccpb.KeyValue, error) {
-	reply, from, err := p.store.askPage(bounded(ctx), p.next)
+	reply, from, err := p.store.askPage(p.store.bounded(ctx), p.next)
 	if err != nil {
 		return nil, err
 	}

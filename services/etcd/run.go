@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/internal/system/descriptors"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
@@ -131,6 +132,7 @@ func connect(ctx context.Context, cfg Config) *store {
 		c, err := client.Connect(ctx, cfg.NATS, cfg.connection()...)
 		if err == nil {
 			st := &store{client: c, keyed: cfg.Key != "", onHub: cfg.Hub.OnHub(), extraBytes: max(cfg.MaxRequestBytes-api.MaxRequestBytes, 0)}
+			st.timing = timing.Scale(cfg.ElectionTimeout)
 			if cfg.Node != nil {
 				st.node = c.Conn().ConnectedServerName()
 			}
@@ -167,13 +169,14 @@ func newServers(cfg Config, st *store, m *metrics, self *mux.Loop, address net.A
 	st.id.watches.Store(s.watches)
 	s.watches.ProgressBeforeCompaction = cfg.ProgressBeforeCompaction
 	s.calls.leader.store, s.calls.metrics = st, m
+	s.calls.leader.partitioned = cfg.Partitioned
 	s.calls.logins = authn.NewLogins(st.authority())
 	s.calls.clients = newClients(st)
 	s.calls.admission = newAdmission(budget.MemoryBytes())
 	s.grpc = grpc.NewServer(s.calls.options()...)
 	s.mixed = httpgrpc.New(st.receiveBytes(), &m.bytes.Received, &m.bytes.Sent, s.calls.options()...)
 	pb.RegisterKVServer(s, &kvServer{store: st})
-	pb.RegisterLeaseServer(s, newLeaseServer(st))
+	pb.RegisterLeaseServer(s, newLeaseServer(st, s.calls.leader.cutOff))
 	pb.RegisterWatchServer(s, &watchServer{store: st, hub: s.watches, clients: s.calls.clients, interval: cfg.ProgressInterval})
 	pb.RegisterClusterServer(s, &clusterServer{store: st, advertise: cfg.Advertise, address: address.String(), tls: cfg.TLS != nil, inside: cfg.Node != nil})
 	pb.RegisterMaintenanceServer(s, &maintenanceServer{store: st, log: cfg.Logger, snapshots: make(chan struct{}, snapshotsMax)})

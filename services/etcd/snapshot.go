@@ -92,7 +92,7 @@ func (s *maintenanceServer) write(ctx context.Context, ask *kvpb.BackupRequest) 
 	if err != nil {
 		return nil, errSnapshot(err)
 	}
-	err = s.store.client.Backup(bounded(ctx), ask, func(page []byte) error {
+	err = s.store.client.Backup(s.store.bounded(ctx), ask, func(page []byte) error {
 		p := &kvpb.BackupPage{}
 		if err := proto.Unmarshal(page, p); err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
-	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -23,9 +22,6 @@ type source struct {
 }
 
 var _ hub.Passer = source{}
-
-// passTimeout bounds the wait for one node's answer to FollowPage.
-const passTimeout = 5 * time.Second
 
 func newSource(st *store, log *slog.Logger) source {
 	return source{store: st, log: log, following: feed.Named(st.client, "gateway "+rand.Text())}
@@ -76,7 +72,7 @@ func (s source) Page(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedRespon
 // FollowPage implements hub.Passer. The leader knows the gateway's position first.
 func (s source) FollowPage(ctx context.Context, r *kvpb.FeedRequest) (resp *kvpb.FeedResponse, err error) {
 	for _, subject := range []string{feed.Public.First, feed.Public.Second} {
-		limited, cancel := context.WithTimeout(ctx, passTimeout)
+		limited, cancel := context.WithTimeout(ctx, s.timing.Request())
 		resp, err = feed.Ask(limited, s.following, subject, r)
 		cancel()
 		switch kind := api.KindOf(err); {

@@ -13,20 +13,18 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
 
-// requestTimeout bounds a call whose client set no deadline: etcd's bound, five
-// seconds and two election timeouts.
-const requestTimeout = 7 * time.Second
-
 // store is the gateway's connection to Kvorum. Its status is asked for before
 // anything else: headers need to know the members, and no write may fail for that.
 type store struct {
 	client *client.Client
+	timing timing.Scale
 	keyed  bool   // see Config.Key
 	onHub  bool   // all clients act as the user of the hub's link
 	node   string // the name of the node in whose process the gateway runs; "" if it has its own
@@ -59,16 +57,16 @@ func (s *store) receiveBytes() int { return receiveBytesMax + s.extraBytes }
 // exchange sends a message of the contract. It takes no longer than etcd would,
 // whatever deadline the client has.
 func (s *store) exchange(ctx context.Context, subject string, req, resp proto.Message) (client.Answerer, error) {
-	from, err := s.client.Exchange(bounded(ctx), subject, req, resp)
+	from, err := s.client.Exchange(s.bounded(ctx), subject, req, resp)
 	s.observe(from.ClusterUID, from.Revision)
 	s.raiseFor(from.ClusterUID, &s.revision, from.Revision)
 	return from, s.refused(err)
 }
 
-// bounded has a call of the client end after requestTimeout at the latest. The client sees to
+// bounded has a call of the client end after the request timeout at the latest. The client sees to
 // that for calls without a deadline, and needs no timer for it where the first attempt succeeds.
-func bounded(ctx context.Context) context.Context {
-	if d, ok := ctx.Deadline(); ok && time.Until(d) > requestTimeout {
+func (s *store) bounded(ctx context.Context) context.Context {
+	if d, ok := ctx.Deadline(); ok && time.Until(d) > s.timing.Request() {
 		return noDeadline{ctx}
 	}
 	return ctx
@@ -96,7 +94,7 @@ func (s *store) call(ctx context.Context, subject string, req, resp proto.Messag
 // send is call for a request that has its key in the subject and an answer
 // without a body.
 func (s *store) send(ctx context.Context, m *nats.Msg) (*pb.ResponseHeader, error) {
-	_, from, err := s.client.Send(bounded(ctx), m)
+	_, from, err := s.client.Send(s.bounded(ctx), m)
 	if err != nil {
 		return nil, convert.Error(ctx, s.refused(err))
 	}
@@ -141,15 +139,19 @@ func (s *store) status(ctx context.Context, node string) (*kvpb.StatusResponse, 
 	default:
 		known = slices.Collect(maps.Keys(c.members))
 	}
-	if n := s.firstStatus(ctx, known); n != nil {
-		return n, nil
+	askAny := func(ctx context.Context) (*kvpb.StatusResponse, error) { return s.askStatus(ctx, "") }
+	askKnown := func(ctx context.Context) (*kvpb.StatusResponse, error) {
+		if n := s.firstStatus(ctx, known); n != nil {
+			return n, nil
+		}
+		return askAny(ctx)
 	}
-	return s.askStatus(ctx, "")
+	return hedge(ctx, s.timing.Survey()/3, askKnown, askAny)
 }
 
-// firstStatus asks nodes at the same time. It returns nil if none answers soon.
+// firstStatus asks nodes at the same time. It returns nil if none answers.
 func (s *store) firstStatus(ctx context.Context, nodes []string) *kvpb.StatusResponse {
-	ctx, cancel := context.WithTimeout(ctx, nodePatience/2)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan *kvpb.StatusResponse, len(nodes))
 	for _, node := range nodes {

@@ -3,7 +3,6 @@ package etcd
 import (
 	"context"
 	"sync"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -12,10 +11,6 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
 )
-
-// nodePatience bounds the wait for what one node says of itself: one that hangs
-// does not answer at all.
-const nodePatience = time.Second
 
 // survey is what the nodes say of themselves.
 type survey struct {
@@ -42,7 +37,7 @@ func (s *store) surveyLeader(ctx context.Context) (*survey, error) {
 		return newSurvey(first, nil), nil
 	}
 	if first.Leader != "" {
-		limited, cancel := context.WithTimeout(ctx, nodePatience)
+		limited, cancel := context.WithTimeout(ctx, s.timing.Survey())
 		defer cancel()
 		if n, err := s.status(limited, first.Leader); err == nil && n.Leader == n.Node {
 			return newSurvey(first, []*kvpb.StatusResponse{n}), nil
@@ -65,7 +60,7 @@ func newSurvey(first *kvpb.StatusResponse, others []*kvpb.StatusResponse) *surve
 // others asks all members but first that first can reach, at the same time, and
 // leaves out who does not answer.
 func (s *store) others(ctx context.Context, first *kvpb.StatusResponse) (answered []*kvpb.StatusResponse) {
-	ctx, cancel := context.WithTimeout(ctx, nodePatience)
+	ctx, cancel := context.WithTimeout(ctx, s.timing.Survey())
 	defer cancel()
 	answers := make([]*kvpb.StatusResponse, len(first.Members))
 	var wait sync.WaitGroup
