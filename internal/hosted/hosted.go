@@ -24,6 +24,6 @@ func Gateway(ctx context.Context, h node.Host) error {
 		Node: h, Gone: h.Gone, Key: h.Token, Listen: h.Listen, Advertise: h.Advertise, Certs: h.Certs, Logger: h.Logger,
 		AllowPlain: h.AllowPlain, ClientCertAuth: h.ClientCertAuth,
 		ProgressBeforeCompaction: h.ProgressBeforeCompaction, ProgressInterval: h.ProgressInterval,
-		MaxRequestBytes: h.MaxRequestBytes, Monitor: h.Monitor,
+		MaxRequestBytes: h.MaxRequestBytes, Monitor: h.Monitor, ElectionTimeout: h.ElectionTimeout, Partitioned: h.Partitioned,
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/certs"
@@ -36,6 +37,8 @@ type Config struct {
 	Replaces string
 	// LeaderPriority makes a leader with a lower one hand over to this node, while the node is healthy.
 	LeaderPriority uint64
+	// ElectionTimeout scales every timer that judges a peer or a disk; 0: one second.
+	ElectionTimeout time.Duration
 	// LeaveOnStop has the node leave the cluster when it is told to stop, and join it anew
 	// when it starts again.
 	LeaveOnStop bool
@@ -120,12 +123,14 @@ type webTokens authn.JWT
 // ClusterID is made from the founding members' names and the token.
 func (c *Config) ClusterID() uint64 { return cluster.ID(c.Peers, c.Token) }
 
+func (c *Config) timing() timing.Scale { return timing.Scale(c.ElectionTimeout) }
+
 func (c *Config) clusterOptions() cluster.Options {
 	return cluster.Options{
 		Name: c.Name, Token: c.Token, DataDir: c.DataDir, Secret: c.Secret, SecondarySecret: c.SecondarySecret, Peers: c.Peers,
 		Advertise: c.Advertise, Listen: c.Listen, PeerListen: c.PeerListen, RouteListen: c.RouteListen, Routes: c.Routes, Doors: c.Doors,
 		Certs: c.Certs, AllowPlain: c.AllowPlain, ClientCertAuth: c.ClientCertAuth, Log: c.Logger, InboxPrefixes: c.InboxPrefixes,
-		MaxSubscriptions: c.MaxSubscriptions, MaxRequestBytes: c.MaxRequestBytes, MinFreeBytes: c.MinFreeBytes,
+		MaxSubscriptions: c.MaxSubscriptions, MaxRequestBytes: c.MaxRequestBytes, MinFreeBytes: c.MinFreeBytes, Timing: c.timing(),
 	}
 }
 

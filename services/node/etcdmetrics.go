@@ -10,7 +10,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/libs/natsbus"
-	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
 // etcdFamilies are the metrics of an etcd member that its standard alerts and dashboards use. Those
@@ -84,7 +83,7 @@ func (m *metrics) health(ctx context.Context, excluded []string, serializable bo
 	case slices.Contains(alarms, string(api.KindNoLeader)):
 		return "RAFT NO LEADER"
 	}
-	ctx, cancel := context.WithTimeout(ctx, cluster.RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.timing().Reply())
 	defer cancel()
 	if err := m.ready(ctx); err != nil {
 		return "RANGE ERROR:" + err.Error()

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/certs"
@@ -54,6 +55,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	fs.StringVar(&cfg.Join, "join", "", "client URLs of an existing cluster to join, instead of --peers; needed only at the first start")
 	fs.StringVar(&cfg.Replaces, "replaces", "", "member to remove once this node has joined and is a voter")
 	fs.Uint64Var(&cfg.LeaderPriority, "leader-priority", 0, "a leader with a lower priority than `N` hands over to this node, once it has been healthy for 10 s")
+	fs.Var((*timing.Scale)(&cfg.ElectionTimeout), "election-timeout", "how long a leader may be silent before it is replaced, as a duration or in milliseconds, from 500ms to 1m. Other timeouts grow with it; use the same value on all nodes")
 	fs.BoolVar(&cfg.LeaveOnStop, "leave-on-stop", false, "leave the cluster at shutdown, and rejoin at the next start; for clusters that scale down by stopping nodes")
 	set := fs.String("statefulset", "", "this node's Kubernetes StatefulSet. The node leaves the cluster when it is scaled down; with one replica, it bootstraps without the other --peers")
 	fs.StringVar(&cfg.DataDir, "data-dir", "", "data directory")

@@ -40,6 +40,7 @@ type Host struct {
 	ProgressBeforeCompaction   bool          // see Config.EtcdProgressBeforeCompaction
 	ProgressInterval           time.Duration // see Config.EtcdProgressInterval
 	MaxRequestBytes            int           // as in Config
+	ElectionTimeout            time.Duration // as in Config
 	// Monitor is the node's. It has etcd's metrics of a member, and the gateway adds those of its calls.
 	Monitor *monitor.Monitor
 
@@ -53,6 +54,9 @@ func (h Host) InProcessConn() (net.Conn, error) { return h.node.clients.InProces
 func (h Host) Answer(ctx context.Context, m *nats.Msg, timeout <-chan time.Time) (*nats.Msg, error) {
 	return h.node.server.ServeLocal(ctx, m, timeout)
 }
+
+// Partitioned reports whether the node has no usable leader while other nodes may have one.
+func (h Host) Partitioned() bool { return h.node.server.Partitioned() }
 
 // etcdURLs returns the URLs of the gateway, given its advertised address, which may be empty.
 func (c *Config) etcdURLs(at string) []string {
@@ -101,7 +105,7 @@ func (n *Node) startGateway(m *monitor.Monitor) *gateway {
 		Certs: n.cfg.Certs, Logger: n.cfg.Logger, Gone: n.ctx.Done(), node: n,
 		AllowPlain: n.cfg.AllowPlain, ClientCertAuth: n.cfg.ClientCertAuth,
 		ProgressBeforeCompaction: n.cfg.EtcdProgressBeforeCompaction, ProgressInterval: n.cfg.EtcdProgressInterval,
-		MaxRequestBytes: n.cfg.MaxRequestBytes, Monitor: m,
+		MaxRequestBytes: n.cfg.MaxRequestBytes, ElectionTimeout: n.cfg.ElectionTimeout, Monitor: m,
 	}
 	go func() {
 		defer close(g.ended)

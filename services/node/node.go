@@ -43,7 +43,7 @@ type Node struct {
 // when starting ends. Logins wait until admitted is closed.
 func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *metrics) (err error) {
 	cfg, data := n.cfg, n.data
-	n.raft, err = raftnode.Open(n.ctx, raftnode.Options{ID: data.NodeID, Store: data.Store, Cluster: data, Metrics: m.raft, Log: cfg.Logger, Fail: n.fail, LeaderPriority: cfg.LeaderPriority})
+	n.raft, err = raftnode.Open(n.ctx, raftnode.Options{ID: data.NodeID, Store: data.Store, Cluster: data, Metrics: m.raft, Log: cfg.Logger, Fail: n.fail, LeaderPriority: cfg.LeaderPriority, Timing: cfg.timing()})
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	n.server, err = server.New(n.ctx, server.Options{
 		Version: cfg.Version, EtcdURLs: cfg.etcdURLs(data.Advertised(cfg.EtcdListen)), Exposed: cfg.exposedListeners(), Log: cfg.Logger, Fail: n.fail,
 		Limits:         mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
-		LeaderPriority: cfg.LeaderPriority,
+		LeaderPriority: cfg.LeaderPriority, Timing: cfg.timing(),
 
 		Raft: n.raft, Data: data, Peers: n.peers, Clients: n.clients,
 		Auth: authenticator, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,

@@ -52,6 +52,9 @@ func (c *Config) validate() error {
 }
 
 func (c *Config) checkLimits() error {
+	if err := c.timing().Check(); err != nil {
+		return fmt.Errorf("--election-timeout %s: %w", c.ElectionTimeout, err)
+	}
 	switch {
 	case c.ScrubInterval != 0 && c.ScrubInterval < time.Second:
 		return fmt.Errorf("--scrub-interval %s: it must be at least 1s, or 0 to disable scrubs", c.ScrubInterval)

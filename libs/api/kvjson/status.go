@@ -40,6 +40,7 @@ func (f fields) status(m proto.Message) bool {
 		f.uint64("quota_bytes", &m.QuotaBytes, filled)
 		f.uint64("min_free_bytes", &m.MinFreeBytes, filled)
 		f.uint64("leader_priority", &m.LeaderPriority, filled)
+		f.uint64("election_timeout_millis", &m.ElectionTimeoutMillis, filled)
 		f.uint64("slow_clients", &m.SlowClients, filled)
 		f.uint64("locks_waiting", &m.LocksWaiting, filled)
 		list(f, "etcd_urls", &m.EtcdUrls, filled, (*reader).string, (*writer).string)

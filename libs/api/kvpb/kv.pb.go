@@ -3579,14 +3579,15 @@ type StatusResponse struct {
 	OpenListeners []string `protobuf:"bytes,27,rep,name=open_listeners,json=openListeners,proto3" json:"open_listeners,omitempty"`
 	// Unique to this cluster, unlike cluster_id, which follows from the founders' names and
 	// the token. Empty below cluster version 2.
-	ClusterUid     string   `protobuf:"bytes,28,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"`
-	ClusterVersion uint64   `protobuf:"varint,29,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`  // as of applied_index
-	MinFreeBytes   uint64   `protobuf:"varint,30,opt,name=min_free_bytes,json=minFreeBytes,proto3" json:"min_free_bytes,omitempty"`      // the part of free_bytes that is kept in reserve
-	RaisedAlarms   []uint64 `protobuf:"varint,31,rep,packed,name=raised_alarms,json=raisedAlarms,proto3" json:"raised_alarms,omitempty"` // the ids whose no_space alarm was raised by hand
-	LeaderPriority uint64   `protobuf:"varint,32,opt,name=leader_priority,json=leaderPriority,proto3" json:"leader_priority,omitempty"`  // a leader hands over to a healthy voter with a higher one
-	Tasks          []*Task  `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"`                                           // in progress
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	ClusterUid            string   `protobuf:"bytes,28,opt,name=cluster_uid,json=clusterUid,proto3" json:"cluster_uid,omitempty"`
+	ClusterVersion        uint64   `protobuf:"varint,29,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`                        // as of applied_index
+	MinFreeBytes          uint64   `protobuf:"varint,30,opt,name=min_free_bytes,json=minFreeBytes,proto3" json:"min_free_bytes,omitempty"`                            // the part of free_bytes that is kept in reserve
+	RaisedAlarms          []uint64 `protobuf:"varint,31,rep,packed,name=raised_alarms,json=raisedAlarms,proto3" json:"raised_alarms,omitempty"`                       // the ids whose no_space alarm was raised by hand
+	LeaderPriority        uint64   `protobuf:"varint,32,opt,name=leader_priority,json=leaderPriority,proto3" json:"leader_priority,omitempty"`                        // a leader hands over to a healthy voter with a higher one
+	ElectionTimeoutMillis uint64   `protobuf:"varint,33,opt,name=election_timeout_millis,json=electionTimeoutMillis,proto3" json:"election_timeout_millis,omitempty"` // 0 from releases that have a fixed one of a second
+	Tasks                 []*Task  `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"`                                                                 // in progress
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -3839,6 +3840,13 @@ func (x *StatusResponse) GetRaisedAlarms() []uint64 {
 func (x *StatusResponse) GetLeaderPriority() uint64 {
 	if x != nil {
 		return x.LeaderPriority
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetElectionTimeoutMillis() uint64 {
+	if x != nil {
+		return x.ElectionTimeoutMillis
 	}
 	return 0
 }
@@ -4719,7 +4727,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\atrouble\x18\a \x01(\tR\atrouble\x12%\n" +
 	"\x0eclient_address\x18\b \x01(\tR\rclientAddress\x12#\n" +
 	"\rroute_address\x18\t \x01(\tR\frouteAddress\"\x0f\n" +
-	"\rStatusRequest\"\xaa\b\n" +
+	"\rStatusRequest\"\xe2\b\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x1d\n" +
@@ -4760,7 +4768,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\x0fcluster_version\x18\x1d \x01(\x04R\x0eclusterVersion\x12$\n" +
 	"\x0emin_free_bytes\x18\x1e \x01(\x04R\fminFreeBytes\x12#\n" +
 	"\rraised_alarms\x18\x1f \x03(\x04R\fraisedAlarms\x12'\n" +
-	"\x0fleader_priority\x18  \x01(\x04R\x0eleaderPriority\x12%\n" +
+	"\x0fleader_priority\x18  \x01(\x04R\x0eleaderPriority\x126\n" +
+	"\x17election_timeout_millis\x18! \x01(\x04R\x15electionTimeoutMillis\x12%\n" +
 	"\x05tasks\x18< \x03(\v2\x0f.kvorum.v1.TaskR\x05tasks\"\x13\n" +
 	"\x11MemberListRequest\"\xdc\x01\n" +
 	"\x10MemberAddRequest\x12\x12\n" +

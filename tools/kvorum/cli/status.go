@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/input/flaghelp"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -136,7 +138,25 @@ func (s *session) statusTable(all []client.NodeStatus, wide bool) error {
 		return err
 	}
 	s.warnOpen(all)
+	fmt.Fprint(s.Err, electionTimeoutWarning(all))
 	return nil
+}
+
+// electionTimeoutWarning lists the nodes' election timeouts if they differ. Older releases report none, and have the default.
+func electionTimeoutWarning(all []client.NodeStatus) string {
+	var nodes []string
+	distinct := map[time.Duration]bool{}
+	for _, n := range all {
+		if n.Err == nil && n.Status.GetState() != api.StateDamaged {
+			timeout := cmp.Or(time.Duration(n.Status.GetElectionTimeoutMillis())*time.Millisecond, timing.DefaultElection)
+			distinct[timeout] = true
+			nodes = append(nodes, fmt.Sprintf("%s has %s", n.Status.GetNode(), timeout))
+		}
+	}
+	if len(distinct) < 2 {
+		return ""
+	}
+	return "kvorum: warning: --election-timeout differs: " + strings.Join(nodes, ", ") + ". Use the same value on all nodes.\n"
 }
 
 // priorityLines names the nodes that have a leader priority.

@@ -3,7 +3,6 @@ package authn
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -15,10 +14,6 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
-
-// barrierTimeout bounds how long an unresponsive member delays events after authentication
-// is enabled.
-const barrierTimeout = 3 * time.Second
 
 // appliedMessage asks whether a node has applied an entry. The reply has its applied index.
 type appliedMessage struct {
@@ -49,15 +44,23 @@ func (e *Enforcer) AwaitBarrier(ctx context.Context, p *mvcc.Published) bool {
 }
 
 // awaitMembers returns when the other members have closed the connections that an authEpoch
-// forbids, or after barrierTimeout.
+// forbids. It gives up on an unreachable member after AuthBarrier, and on a slow one when a write would time out.
 func (e *Enforcer) awaitMembers(ctx context.Context, epoch uint64) {
-	ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
-	defer cancel()
+	scale := e.view.Options.Timing
 	ask := appliedMessage{Index: e.raft.State().Index, Enforced: epoch}
 	var wg sync.WaitGroup
 	for _, m := range e.view.Others() {
 		wg.Go(func() {
-			if _, err := cluster.Call[appliedMessage](ctx, e.peers, m.Id, cluster.SubjectApplied, ask); errors.Is(err, context.DeadlineExceeded) {
+			call, cancel := context.WithTimeout(ctx, scale.Request())
+			defer cancel()
+			giveUp := time.AfterFunc(scale.AuthBarrier(), func() {
+				if !e.peers.Reachable(m.Id) {
+					cancel()
+				}
+			})
+			defer giveUp.Stop()
+			_, err := cluster.Call[appliedMessage](call, e.peers, m.Id, cluster.SubjectApplied, ask)
+			if err != nil && call.Err() != nil && ctx.Err() == nil {
 				e.view.Options.Log.Warn("authentication is enabled, but a member may still have anonymous connections", "member", cluster.DisplayName(m))
 			}
 		})
@@ -69,7 +72,7 @@ func (e *Enforcer) awaitMembers(ctx context.Context, epoch uint64) {
 func (e *Enforcer) Lagging(ctx context.Context) (names []string) {
 	index := e.raft.State().Index
 	replies := cluster.Broadcast[appliedMessage](ctx, e.peers, cluster.SubjectApplied, appliedMessage{Index: index})
-	ctx, cancel := context.WithTimeout(ctx, cluster.CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, e.view.Options.Timing.PeerCall())
 	defer cancel()
 	if !wait.Until(ctx, e.current) {
 		names = append(names, e.view.Name)
@@ -89,9 +92,9 @@ func (e *Enforcer) AnswerApplied(ctx context.Context, m *nats.Msg) {
 	if json.Unmarshal(m.Data, &q) != nil {
 		return
 	}
-	timeout, done := cluster.CallTimeout, func() bool { return e.raft.State().Index >= q.Index && e.current() }
+	timeout, done := e.view.Options.Timing.PeerCall(), func() bool { return e.raft.State().Index >= q.Index && e.current() }
 	if q.Enforced != 0 {
-		timeout, done = barrierTimeout, func() bool { return e.enforced.Load() >= q.Enforced }
+		timeout, done = e.view.Options.Timing.Request(), func() bool { return e.enforced.Load() >= q.Enforced }
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -5,14 +5,10 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"time"
 
 	"github.com/kvorum/kvorum/libs/core/bus"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
-
-// duplicateTimeout bounds CheckDuplicate: after a move, the old address may not answer.
-const duplicateTimeout = time.Second
 
 // clientTLS is for the client listeners, routeTLS for both buses. They are nil without TLS.
 func (o *Options) clientTLS() (*tls.Config, error) {
@@ -45,6 +41,7 @@ func (v *View) StartPeers(ctx context.Context, h bus.Handler) (*Peers, error) {
 	b, err := natsbus.StartPeer(ctx, natsbus.PeerConfig{
 		NodeID: v.NodeID, ClusterID: v.ClusterID, Name: name,
 		Listen: o.PeerListen, Peers: v.PeerAddresses(), Secret: o.Secret, SecondarySecret: o.SecondarySecret, Logger: o.Log, RouteTLS: routeTLS,
+		ElectionTimeout: o.Timing.Election(),
 	}, h)
 	if err != nil {
 		return nil, fmt.Errorf("starting the peer bus: %w", err)
@@ -64,7 +61,7 @@ func (v *View) StartClients(login func(natsbus.Credentials) (natsbus.Client, err
 		Name: o.Name, Listen: o.Listen, Doors: o.Doors, RouteListen: o.RouteListen, Routes: v.Routes(),
 		ClusterName: v.Token, Secret: o.Secret, SecondarySecret: o.SecondarySecret, Logger: o.Log, Login: login,
 		TLS: clientTLS, AllowPlain: o.AllowPlain, RouteTLS: routeTLS, MaxSubscriptions: o.MaxSubscriptions, InboxPrefixes: o.InboxPrefixes,
-		MaxRequestBytes: o.MaxRequestBytes,
+		MaxRequestBytes: o.MaxRequestBytes, ElectionTimeout: o.Timing.Election(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("starting the client bus: %w", err)
@@ -80,7 +77,7 @@ func (v *View) CheckDuplicate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, duplicateTimeout)
+	ctx, cancel := context.WithTimeout(ctx, v.Options.Timing.PeerCall()) // after a move, the old address may not answer
 	defer cancel()
 	as := natsbus.PeerConfig{Name: v.Name, ClusterID: v.ClusterID, Secret: v.Options.Secret, RouteTLS: routeTLS}
 	for _, address := range []string{me.Address, me.Also} {

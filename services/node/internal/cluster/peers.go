@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
@@ -26,13 +25,6 @@ const (
 	SubjectReady   = "ready"
 )
 
-const (
-	// CallTimeout is how long a member may take to answer a call.
-	CallTimeout = time.Second
-	// RequestTimeout is how long a write may take. After that its outcome is unknown.
-	RequestTimeout = 4 * time.Second
-)
-
 // Peers is the connection to the other members.
 type Peers struct {
 	*natsbus.PeerBus
@@ -48,15 +40,15 @@ func Call[Reply any](ctx context.Context, p *Peers, id uint64, subject string, r
 	return reply, err
 }
 
-// Broadcast calls all other members, and returns the replies that arrive within CallTimeout.
+// Broadcast calls all other members, and returns the replies that arrive within each one's CallTimeout.
 func Broadcast[Reply any](ctx context.Context, p *Peers, subject string, request any) map[uint64]Reply {
-	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
-	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	replies := map[uint64]Reply{}
 	for _, other := range p.view.Others() {
 		wg.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, p.CallTimeout(other.Id))
+			defer cancel()
 			if reply, err := Call[Reply](ctx, p, other.Id, subject, request); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
@@ -81,7 +73,7 @@ func encode(v any) []byte {
 
 // MemberRequest sends a request of the public membership API to the leader.
 func (p *Peers) MemberRequest(ctx context.Context, leader uint64, subject string, request proto.Message) (*kvpb.MembersResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.view.Options.Timing.Request())
 	defer cancel()
 	body, err := proto.Marshal(request)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/badgerstore"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -32,6 +33,7 @@ type Options struct {
 	Doors                                      natsbus.Doors
 	MaxSubscriptions, MaxRequestBytes          int
 	MinFreeBytes                               uint64
+	Timing                                     timing.Scale
 	Certs                                      *certs.Source
 	AllowPlain, ClientCertAuth                 bool
 	Log                                        *slog.Logger

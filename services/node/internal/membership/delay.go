@@ -44,7 +44,7 @@ func (j *Manager) peerReady(ctx context.Context, id uint64) bool {
 	if !j.peers.Reachable(id) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, cluster.CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, j.peers.CallTimeout(id))
 	defer cancel()
 	m, err := j.peers.Forward(ctx, id, cluster.SubjectReady, nil, nil)
 	if err != nil {

@@ -93,7 +93,7 @@ func (j *Manager) handshake(ctx context.Context, id uint64) (r rules.Reply, err 
 	}
 	applied = max(applied, hard.GetCommit())        // what it will have applied soon
 	term := max(hard.GetTerm(), j.raft.Role().Term) // must be read after the index
-	ctx, cancel := context.WithTimeout(ctx, cluster.CallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, j.peers.CallTimeout(id))
 	defer cancel()
 	hello := rules.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Chain: new(st.Lineage().Chain), UID: j.raft.State().Roster.GetUid()}
 	switch r, err = cluster.Call[rules.Reply](ctx, j.peers, id, cluster.SubjectHello, hello); {

@@ -9,7 +9,7 @@ package partition
 
 import "time"
 
-// Tick is the interval between calls of Detector.Observe and of Evictor.Evict.
+// Tick is the interval between calls of Detector.Observe and of Evictor.Evict, at the default election timeout.
 const Tick = 250 * time.Millisecond
 
 const (

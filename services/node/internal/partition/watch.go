@@ -5,14 +5,18 @@ import (
 	"log/slog"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 )
 
 // Watch sends the clients of a server to other nodes while this one is partitioned, until ctx ends.
-func Watch(ctx context.Context, view func() View, clients Server, log *slog.Logger) {
+// It calls report with the result of each check.
+func Watch(ctx context.Context, scale timing.Scale, report func(partitioned bool), view func() View, clients Server, log *slog.Logger) {
 	var detector Detector
 	var evictor *Evictor
-	for range wait.Every(ctx, Tick) {
-		if !detector.Observe(view()) {
+	for range wait.Every(ctx, scale.PartitionTick()) {
+		partitioned := detector.Observe(view())
+		report(partitioned)
+		if !partitioned {
 			if evictor != nil {
 				log.Info("no longer partitioned: accepting clients again")
 			}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -9,7 +10,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/natsbus"
-	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/wire"
@@ -17,22 +17,22 @@ import (
 
 func (s *Server) newRequest(m *nats.Msg, endpoint string) *request {
 	s.out.taken.Add(1)
-	timeout := timeoutOf(m.Header)
+	timeout := cmp.Or(timeoutOf(m.Header), s.Timing.Reply())
 	return &request{
 		Request: requestlog.Request{Msg: m, ReplyTo: m.Reply, Endpoint: endpoint, Began: time.Now()},
-		out:     &s.out, largeLimit: api.PayloadBytesCeiling, timeout: timeout, deadline: s.Raft.Now() + int64(min(timeout, cluster.RequestTimeout)),
+		out:     &s.out, largeLimit: api.PayloadBytesCeiling, timeout: timeout, deadline: s.Raft.Now() + int64(min(timeout, s.Timing.Request())),
 	}
 }
 
 // timeoutOf returns how long a request may take: a little less than its client waits, so that the
-// client still gets the error. A header that is not a duration is ignored.
+// client still gets the error. It is 0 unless the header has a duration.
 func timeoutOf(h nats.Header) time.Duration {
 	if v := h[api.HeaderTimeout]; len(v) == 1 {
 		if d, err := time.ParseDuration(v[0]); err == nil && d > 0 {
 			return min(d-d/8, readTimeoutMax)
 		}
 	}
-	return cluster.RequestTimeout
+	return 0
 }
 
 // ServeRequest implements routing.Handler.

@@ -8,7 +8,6 @@ import (
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/replica"
-	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
@@ -30,7 +29,7 @@ func onLeader(serve func(*Server, leading)) handler {
 
 // lead queues a request for the leader, which has it authorized and then queues it again.
 func (s *Server) lead(r *request, serve func(*Server, leading), allowed bool) {
-	r.deadline = s.Raft.Now() + int64(cluster.RequestTimeout+r.Parsed.Wait())
+	r.deadline = s.Raft.Now() + int64(s.Timing.Request()+r.Parsed.Wait())
 	s.Raft.OnLeader(r.proposal(nil, r.deadline, r), len(r.Msg.Data), func(m *member.Member, q member.Request) {
 		if allowed || s.Raft.State().Judge == nil {
 			serve(s, leading{r, m, q})

@@ -6,6 +6,9 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/partition"
 )
 
+// Partitioned reports whether the node has no usable leader while other nodes may have one.
+func (s *Server) Partitioned() bool { return s.partitioned.Load() }
+
 func (s *Server) partitionView() partition.View {
 	role, roster := s.Raft.Role(), s.Data.Roster()
 	routed := func(node string) bool { return s.Clients.Interest(api.SubjectStatus + "." + node) }

@@ -14,7 +14,6 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/libs/natsbus"
-	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/requestlog"
 	"github.com/kvorum/kvorum/services/node/internal/routing"
 	"github.com/kvorum/kvorum/services/node/wire"
@@ -91,7 +90,7 @@ func TestReadsShareTheirMemory(t *testing.T) {
 func TestTimeoutHeader(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"800ms": 700 * time.Millisecond, "24h": readTimeoutMax,
-		"": cluster.RequestTimeout, "5000": cluster.RequestTimeout, "-1s": cluster.RequestTimeout, "soon": cluster.RequestTimeout,
+		"": 0, "5000": 0, "-1s": 0, "soon": 0,
 	} {
 		if got := timeoutOf(nats.Header{api.HeaderTimeout: {text}}); got != want {
 			t.Errorf("%q: %v, want %v", text, got, want)

@@ -6,10 +6,12 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -36,6 +38,7 @@ type Options struct {
 	Limits mvcc.Limits
 	// LeaderPriority is reported in the status.
 	LeaderPriority uint64
+	Timing         timing.Scale
 
 	Raft        *raftnode.Node
 	Data        *cluster.Metadata
@@ -68,6 +71,7 @@ type Server struct {
 	backups backups
 
 	historyIndex historyindex.Index
+	partitioned  atomic.Bool
 
 	statuses *wait.Queue[*request] // bounded by the pools
 }
@@ -106,7 +110,7 @@ func (s *Server) Start(wg *sync.WaitGroup) (withdraw func(), err error) {
 			s.Fail(err)
 		}
 	})
-	wg.Go(func() { partition.Watch(s.ctx, s.partitionView, s.Clients, s.Log) })
+	wg.Go(func() { partition.Watch(s.ctx, s.Timing, s.partitioned.Store, s.partitionView, s.Clients, s.Log) })
 	wg.Go(s.warnIfOpen)
 	wg.Go(func() { s.forgetIDs(s.ctx) })
 	return s.router.Announce(s.Version, s.out.stats)

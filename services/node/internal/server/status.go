@@ -86,6 +86,7 @@ func (s *Server) status(r *replica.Replica) *kvpb.StatusResponse {
 		LeaderPriority:  s.LeaderPriority,
 		Alarms:          s.Alarms(),
 	}
+	resp.ElectionTimeoutMillis = uint64(s.Timing.Election().Milliseconds())
 	resp.Ready = readiness(resp.Alarms) == nil
 	resp.State = api.StateWhole
 	if s.Data.Rebuilding() {

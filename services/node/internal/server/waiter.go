@@ -7,7 +7,6 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/lock"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
-	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/wire"
 )
 
@@ -17,17 +16,18 @@ type waiter struct {
 	*request
 	locks *locks
 	term  uint64
+	until int64       // when the wait ends
 	claim *lock.Claim // nil for an observer
 	wait  *lock.Wait  // nil until it waits
 	timer *time.Timer // ends the wait
 }
 
-// until is when the wait ends.
-func (w *waiter) until() int64 { return w.deadline - int64(cluster.RequestTimeout) }
+// waitEnd is when the wait of a request ends.
+func (s *Server) waitEnd(r leading) int64 { return r.deadline - int64(s.Timing.Request()) }
 
 // contend queues a request for a lock or a leadership.
 func (s *Server) contend(r leading) {
-	w := &waiter{request: r.request, locks: s.locks, term: s.Raft.Role().Term, claim: r.Parsed.Claim}
+	w := &waiter{request: r.request, locks: s.locks, until: s.waitEnd(r), term: s.Raft.Role().Term, claim: r.Parsed.Claim}
 	w.next()
 }
 
@@ -38,7 +38,7 @@ func (w *waiter) next() {
 		w.locks.raft.Propose(w.proposal(data, deadline, w))
 		return
 	}
-	w.wait = w.claim.Wait(w.term, w.until(), w)
+	w.wait = w.claim.Wait(w.term, w.until, w)
 	w.locks.begin(w)
 }
 
@@ -54,9 +54,9 @@ func (w *waiter) Done(res mvcc.Result) {
 // observe waits until the holder of a name, or its value, changes.
 func (s *Server) observe(r leading) {
 	ask := r.Parsed.Ask.(*kvpb.LeaderRequest)
-	w := &waiter{request: r.request, locks: s.locks}
+	w := &waiter{request: r.request, locks: s.locks, until: s.waitEnd(r)}
 	known := lock.Waiter{Name: ask.Name, Fence: ask.After}
-	w.wait = &lock.Wait{Waiter: known, Term: s.Raft.Role().Term, Until: w.until(), Tag: w}
+	w.wait = &lock.Wait{Waiter: known, Term: s.Raft.Role().Term, Until: w.until, Tag: w}
 	w.locks.begin(w)
 }
 
