@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-zones bench-failover bench-degraded bench-neighbours bench-clients bench-quick
+.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-zones bench-failover bench-degraded bench-neighbours bench-clients bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -63,7 +63,7 @@ test-all: ## as in CI: all tiers, and the release checks whose inputs have chang
 	@$(TESTS) $(filter-out $(EXCEPT),$(TIERS) changed)
 
 test-release: FUZZTIME = 5s
-test-release: ## before a release: all tiers, system packages, macOS, the benchmark's tests, fuzzing, the Java and Rust examples
+test-release: ## before a release: all tiers, system packages, macOS, slow faults, the benchmark's tests, fuzzing, the Java and Rust examples
 	@$(TESTS) $(TIERS) release
 
 fuzz: ## every fuzz target for FUZZTIME (make fuzz FUZZTIME=1m)
@@ -92,6 +92,9 @@ sim: ## simulations of whole clusters (make sim SEED=1 RUNS=2000 TIME=500)
 torture: TIME = 5m
 torture: ## real processes under faults, as root with all of them (make torture TIME=30m)
 	go run ./tools/torture --time $(TIME) --seed $(SEED) --faults "$(FAULTS)"
+
+torture-slow: ## each slow fault and a burst once, then two planted bugs that they must find; needs root
+	sh tests/slow.sh $(SEED)
 
 soak: TIME = 30m
 soak: ## a month in half an hour: scaled-down lifetimes and sizes (make soak TIME=2m)

@@ -18,7 +18,7 @@ macos)
 	changed -- '*_linux.go' '*_other.go'
 	changed -G '^//go:build|(syscall|unix)\.[A-Z]' -- '*.go'
 	;;
-bench) changed -- tools/bench ':!*.md' ;;
+bench) changed -- tools/bench tools/internal ':!*.md' ;;
 fuzz) changed -- $(git grep -l '^func Fuzz' -- '*_test.go') ;;
 java) changed -- examples/java tests/conformance/drivers/Driver.java tests/conformance/install-examples.sh ':!*.md' ;;
 rust) changed -- examples/rust tests/conformance/drivers/driver.rs tests/conformance/install-examples.sh ':!*.md' ;;

@@ -211,6 +211,12 @@ else
 	skip race "the race detector: needs Linux and gcc"
 fi
 
+if linux && [ "$(id -u)" = 0 ] && have ip iptables && [ -e /dev/fuse ] && [ -e /dev/net/tun ]; then
+	phase release "torture with slow faults" "$make torture-slow SEED=$seed"
+else
+	skip release "torture with slow faults: needs Linux, root, ip, iptables, /dev/fuse and /dev/net/tun"
+fi
+
 printf '\n== summary\n'
 cat "$results/durations" "$results/skipped" "$results/failed"
 # The messages of failed tests come last, because a truncated log keeps its end.

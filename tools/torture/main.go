@@ -25,7 +25,7 @@ func main() { svc.Main("torture", run) }
 func run(ctx context.Context, args []string) error {
 	fs := svc.Flags("torture")
 	var o options
-	fs.DurationVar(&o.time, "time", time.Minute, "how long faults are injected")
+	fs.DurationVar(&o.time, "time", time.Minute, "how long faults are injected; 0 injects each kind once")
 	fs.DurationVar(&o.phase, "phase", 2*time.Minute, "how long clients work before what they saw is judged")
 	fs.StringSliceVar(&o.faults, "faults", nil, "kinds of faults, of: "+kindNames()+" (default all)")
 	fs.Uint64Var(&o.seed, "seed", 0, "decides which faults come when (default a fresh one)")

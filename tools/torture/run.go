@@ -65,8 +65,11 @@ func (t *torture) work(ctx context.Context) error {
 	}
 	defer t.c.close()
 	deadline := time.Now().Add(t.time)
-	for phase := 1; time.Now().Before(deadline) && ctx.Err() == nil; phase++ {
-		end := time.Now().Add(min(t.phase, time.Until(deadline)))
+	for phase := 1; (time.Now().Before(deadline) || t.time == 0) && !t.exhausted() && ctx.Err() == nil; phase++ {
+		end := time.Now().Add(t.phase)
+		if t.time != 0 && deadline.Before(end) {
+			end = deadline
+		}
 		if err := t.onePhase(ctx, phase, end); err != nil {
 			t.fail("%v", err)
 		}
@@ -175,6 +178,9 @@ func (t *torture) next() kind {
 	return k
 }
 
+// exhausted reports whether a run without a time has injected each kind of fault.
+func (t *torture) exhausted() bool { return t.time == 0 && t.queue != nil && len(t.queue) == 0 }
+
 // onePhase lets clients work while faults come and go until a time, closes the
 // history, judges it, and compares the cluster with its backup. A failure
 // leaves the history in the run's folder.
@@ -189,7 +195,7 @@ func (t *torture) onePhase(ctx context.Context, phase int, until time.Time) erro
 	if err != nil {
 		return err
 	}
-	for n := 0; (n == 0 || time.Now().Before(until)) && ctx.Err() == nil && err == nil; n++ {
+	for n := 0; (n == 0 || time.Now().Before(until)) && !t.exhausted() && ctx.Err() == nil && err == nil; n++ {
 		if err = t.oneFault(ctx); err == nil && t.c.alive() {
 			err = l.readThroughGateways(context.WithoutCancel(ctx))
 		}
