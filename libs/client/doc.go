@@ -27,10 +27,11 @@
 // that returned without an error is on the disks of a quorum.
 //
 // Every write carries an id, and the client repeats it under that id after
-// every temporary error, until the context ends, or for 10 s if the context has
+// every temporary error, until the context ends, or for DefaultTimeout if the context has
 // no deadline. It takes effect once or not at all. The outcome is unknown only
-// if the context ends while an attempt is unanswered; the error is then
-// ErrTimeout. Any other error means that nothing was changed.
+// if an attempt stays unanswered; the error is then ErrTimeout. Repeats stop 12 s after
+// such an attempt, because the cluster may forget its id. Any other error means that
+// nothing was changed.
 //
 // Errors are of type *api.Error. Use errors.Is and the Err variables to tell
 // them apart. If the context ended, they match its error too.

@@ -73,7 +73,12 @@ func NewElection(s *Session, name string) *Election { return &Election{seat{s: s
 // and returns the fence. value is what observers see. If it fails, the place in
 // the queue is given up, in the background if need be.
 func (e *Election) Campaign(ctx context.Context, value []byte) (fence int64, err error) {
-	return e.take(ctx, value)
+	return e.take(ctx, value, false)
+}
+
+// TryCampaign is to Campaign what Mutex.TryLock is to Lock.
+func (e *Election) TryCampaign(ctx context.Context, value []byte) (fence int64, ok bool, err error) {
+	return e.try(ctx, value)
 }
 
 // Proclaim changes the leader's value. ErrNotHeld if the session does not lead,

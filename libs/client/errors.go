@@ -47,8 +47,8 @@ var (
 	// ErrNoLeader: there was no quorum until the context ended; nothing was
 	// changed.
 	ErrNoLeader error = &api.Error{Kind: api.KindNoLeader}
-	// ErrTimeout: the context ended before an answer came. A write may have
-	// taken effect or may still do so.
+	// ErrTimeout: the context ended before an answer came, or a write could no longer be repeated
+	// safely. A write may have taken effect or may still do so.
 	ErrTimeout error = &api.Error{Kind: api.KindTimeout}
 	// ErrUnavailable: nothing could be reached until the context ended; nothing
 	// was changed.

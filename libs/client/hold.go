@@ -105,8 +105,8 @@ type seat struct {
 	fence int64 // the last one
 }
 
-func (t *seat) take(ctx context.Context, value []byte) (int64, error) {
-	h, err := t.s.enter(ctx, t.name, value)
+func (t *seat) take(ctx context.Context, value []byte, try bool) (int64, error) {
+	h, err := t.s.enter(ctx, t.name, value, try)
 	if err != nil {
 		return 0, err
 	}
@@ -114,6 +114,13 @@ func (t *seat) take(ctx context.Context, value []byte) (int64, error) {
 	defer t.mu.Unlock()
 	t.held, t.fence = h, h.place.fence
 	return t.fence, nil
+}
+
+func (t *seat) try(ctx context.Context, value []byte) (fence int64, ok bool, err error) {
+	if fence, err = t.take(ctx, value, true); err == error(errTaken) {
+		return 0, false, nil
+	}
+	return fence, err == nil, err
 }
 
 func (t *seat) giveUp(ctx context.Context) error {

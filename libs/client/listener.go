@@ -70,6 +70,8 @@ type topic struct {
 	refusedPolls int        // NATS refuses them: see refused.go
 	dropped      int        // messages that did not fit, as last seen
 	watches      []*Watcher // each knows its place
+	unrelated    unrelated
+	tailOnly     bool // events is unsubscribed: see weigh
 }
 
 // shared is an event that is all of its revision, as readers are given it.
@@ -157,6 +159,11 @@ func (l *listener) add(w *Watcher) error {
 		}
 		l.topics[t.subject], l.subs[t.events], l.subs[t.tail] = t, t, t
 	}
+	if t.tailOnly && w.scope.Match == nil {
+		if err := l.resubscribe(t); err != nil {
+			return err
+		}
+	}
 	w.listener, w.topic, w.place = l, t, len(t.watches)
 	t.watches = append(t.watches, w)
 	return nil
@@ -242,6 +249,9 @@ func (l *listener) receive(m *nats.Msg) {
 		t.hears()
 		e, err := watchstate.ParseLive(strings.TrimPrefix(m.Subject, l.prefix.Text), m.Header, m.Data, t.depth)
 		give(t, uidOf(m.Header), err, func(s *watchstate.State) { s.Live(e) })
+		if err == nil {
+			t.weigh(e.Event.GetKv().GetKey(), m)
+		}
 	default:
 		end, err := watchstate.ParseTail(m.Header)
 		give(t, uidOf(m.Header), err, func(s *watchstate.State) { s.Tail(end) })

@@ -17,7 +17,13 @@ func NewMutex(s *Session, name string) *Mutex { return &Mutex{seat{s: s, name: n
 // Lock waits for the lock, as long as ctx and the session live, and returns its
 // fence. If it fails, the place in the queue is given up, in the background if
 // need be; ErrAlreadyHeld if the session has it or waits for it.
-func (m *Mutex) Lock(ctx context.Context) (fence int64, err error) { return m.take(ctx, nil) }
+func (m *Mutex) Lock(ctx context.Context) (fence int64, err error) { return m.take(ctx, nil, false) }
+
+// TryLock takes the lock if nobody holds it. Otherwise ok is false: it never joins the queue.
+// After an error, the lock is not held, and is given up in the background if need be.
+func (m *Mutex) TryLock(ctx context.Context) (fence int64, ok bool, err error) {
+	return m.try(ctx, nil)
+}
 
 // Unlock gives the lock to the next in line. The lock is not held afterwards,
 // whatever the error; where the error says that it is unknown, the session goes

@@ -23,6 +23,9 @@ const (
 // errGivenUp ends a hold whose user gave it up.
 var errGivenUp = api.Errorf(api.KindNotHeld, "it was released")
 
+// errTaken is the answer to trying a name that is held.
+var errTaken = api.Errorf(api.KindCompareFailed, "another session holds it")
+
 // place is a session's place in the queue for a name, from before it is asked
 // for until it is certain that it is left. There is one for a name at a time, so
 // that a key in the queue with the session's lease is this place's.
@@ -32,6 +35,7 @@ type place struct {
 	id    string // under which it is asked for, once
 	value []byte
 	fence int64 // 0 until an answer told it
+	tries bool  // it is taken only if the queue is empty
 
 	leaving bool          // guarded by s.mu
 	left    chan struct{} // closed when it is left, with err
@@ -77,31 +81,52 @@ func (p *place) gone(err error) {
 	}
 }
 
-// enter takes a place in the queue for a name and waits until it is the first.
-func (s *Session) enter(ctx context.Context, name string, value []byte) (*hold, error) {
+// enter takes a place in the queue for a name and waits until it is the first. With try, it
+// returns errTaken instead of queueing.
+func (s *Session) enter(ctx context.Context, name string, value []byte, try bool) (*hold, error) {
 	p, err := s.reserve(ctx, name, value)
 	if err != nil {
 		return nil, err
 	}
 	both, cancel := s.Context(ctx)
 	defer cancel()
-	err = p.await(both)
+	if p.tries = try; try {
+		err = p.try(both)
+	} else {
+		err = p.await(both)
+	}
 	if lost := s.Err(); lost != nil {
 		p.gone(lost)
 		return nil, lost
 	}
 	if err != nil {
-		if kind := api.KindOf(err); p.fence == 0 && !kind.Retryable() && !kind.Unknown() {
+		if kind := api.KindOf(err); p.fence == 0 && (try || !kind.Retryable()) && !kind.Unknown() {
 			p.gone(err) // it was never in
 		} else {
 			p.leave()
-			if kind == api.KindTimeout && ctx.Err() != nil {
+			if kind == api.KindTimeout && ctx.Err() != nil && !try {
 				err = transport.WithCause(api.Errorf(kind, "timed out waiting for %q: another session may hold it", name), ctx)
 			}
 		}
 		return nil, err
 	}
 	return newHold(p), nil
+}
+
+// try takes the name if nobody holds it.
+func (p *place) try(ctx context.Context) error {
+	put := Put(contender(p.name, p.s.lease), p.value, WithLease(p.s.lease))
+	res, err := p.s.client.Txn().If(LockHeld(p.name, 0)).Then(put).MsgID(p.id).Commit(ctx)
+	switch {
+	case api.KindOf(err) == api.KindLeaseNotFound:
+		p.s.cancel(err)
+	case err != nil:
+	case res.Succeeded:
+		p.fence = res.Revision
+	default:
+		return errTaken
+	}
+	return err
 }
 
 // await asks until the place is the first of its queue.
@@ -178,7 +203,9 @@ func (p *place) leave() {
 func (p *place) resign(ctx context.Context) error {
 	for pause := newBackoff(); ; {
 		var err error
-		if p.fence == 0 {
+		if p.fence == 0 && p.tries {
+			err = p.try(ctx)
+		} else if p.fence == 0 {
 			var resp *kvpb.LockResponse
 			resp, err = p.campaign(ctx, 0)
 			p.fence = resp.GetFence()
@@ -186,7 +213,8 @@ func (p *place) resign(ctx context.Context) error {
 				p.fence = modRevision(err)
 			}
 		}
-		if p.fence != 0 {
+		// If the store has forgotten the id of a try, the holder that refuses it may be this place.
+		if p.fence != 0 || p.tries && !api.KindOf(err).Retryable() {
 			req := &kvpb.UnlockRequest{Name: []byte(p.name), Lease: p.s.lease, Fence: p.fence}
 			err = p.s.client.Call(ctx, api.SubjectResign, req, &kvpb.UnlockResponse{})
 		}

@@ -70,7 +70,7 @@ func (c *Client) subscribed(subject string) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.topics[subject] != nil
+	return l.topics[subject] != nil && !l.topics[subject].tailOnly
 }
 
 // shedWatches ends the newest watches if the user has too many, as soon as a connection that is

@@ -15,6 +15,14 @@ const (
 	pageTime = 2 * time.Second
 )
 
+// FirstSize returns the size of the first page. Far from the server, TCP needs more bytes to find its speed.
+func FirstSize(roundTrip time.Duration) int {
+	return int(min(FirstPage*(pageTime+8*roundTrip)/pageTime, 3*FirstPage))
+}
+
+// AfterTimeout returns the size of pages after one was still on the line when its call ended.
+func AfterTimeout(size int) int { return max(size/4, minPage) }
+
 // Page is a page that has arrived.
 type Page struct {
 	Bytes           int

@@ -61,7 +61,7 @@ func newConn(l *link, config Config) *Conn {
 	c.reads, c.writes = newLane(c, api.SubjectBatch), newLane(c, api.SubjectBatchLeader)
 	c.sender = sync.OnceValue(func() []string { return []string{fair.Inbox(c.nc.NewRespInbox())} })
 	c.calls.New = newCall
-	c.pageBytes.Store(retry.FirstPage)
+	c.pageBytes.Store(int64(retry.FirstSize(l.RoundTrip())))
 	return c
 }
 

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -29,6 +30,8 @@ func (c *Conn) Page(ctx context.Context, r Request) (*nats.Msg, error) {
 		if err == nil {
 			page := retry.Page{Bytes: len(reply.Data), Took: time.Since(began), RoundTrip: c.RoundTrip(), Busy: c.busyTime() > busy}
 			c.pageBytes.CompareAndSwap(int64(size), int64(page.NextSize(size)))
+		} else if errors.Is(err, context.DeadlineExceeded) && c.busyTime() > busy {
+			c.pageBytes.Store(int64(retry.AfterTimeout(size)))
 		}
 		if !limited || api.KindOf(err) != api.KindTooLarge {
 			return reply, err
