@@ -51,6 +51,8 @@ type session struct {
 	connectionArgs []string // its flags that select the cluster and the user
 	server         string
 	timeout        time.Duration
+	timeoutGiven   bool // it is exact: see client.Timeout
+	transfers      bool // the command shows its progress: see showProgress
 	output         string
 	login          login
 	width          int // of the terminal that Out is, 0 where it is none
@@ -108,7 +110,7 @@ func (s *session) globalFlags(name string) *pflag.FlagSet {
 	}
 	fs.StringVar(&s.server, "server", s.server, "NATS `URLs` of the cluster, separated by commas; also $"+serverVariable+" or $"+natsVariable)
 	fs.Lookup("server").DefValue = svc.RedactURLs(s.server) // it is shown
-	fs.DurationVar(&s.timeout, "timeout", s.timeout, "timeout of each request, including retries")
+	fs.DurationVar(&s.timeout, "timeout", s.timeout, "timeout of each request, including retries; the default is extended while data moves")
 	fs.StringVarP(&s.output, "output", "o", s.output, "output `format`: json or table")
 	s.login.flags(fs)
 	fs.Lookup("user").DefValue, _, _ = strings.Cut(s.login.user, ":") // without the password

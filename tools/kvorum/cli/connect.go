@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 
@@ -38,10 +39,14 @@ func connectOnce(ctx context.Context, s *session, opts ...client.Option) (*clien
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	defer s.warnIfNoResponse()()
-	c, err := client.Connect(ctx, s.server, slices.Concat(opts, connection, []client.Option{client.Timeout(s.timeout)})...)
+	if s.timeoutGiven || s.timeout != client.DefaultTimeout {
+		connection = append(connection, client.Timeout(s.timeout))
+	}
+	c, err := client.Connect(ctx, s.server, slices.Concat(opts, connection)...)
 	s.client = c
 	if err == nil {
 		s.warnIfNoLeader(c)
+		s.showProgress(c.Conn())
 	}
 	return c, explainLogin(err)
 }
@@ -115,14 +120,27 @@ func (s *session) connectionOptions(ctx context.Context) ([]client.Option, error
 func credentialsOption(ctx context.Context, s *session) (nats.Option, error) {
 	switch l := &s.login; {
 	case l.secretFile != "":
-		secret, err := svc.ReadSecret(l.secretFile)
-		return nats.Token(api.SecretToken("system", secret)), err
+		return secretLogin(l.secretFile)
 	case l.nkeyFile != "":
 		return nkeyLogin(l.nkeyFile)
 	case l.user != "":
 		return passwordLogin(ctx, s, l.user)
 	}
 	return nil, nil
+}
+
+// secretLogin reads the secret again for a new connection, if the file has changed.
+func secretLogin(path string) (nats.Option, error) {
+	read, _ := os.Stat(path) // nil if ReadSecret fails too
+	first, err := svc.ReadSecret(path)
+	return nats.TokenHandler(func() string {
+		if now, err := os.Stat(path); err == nil && now.Mode().IsRegular() && (!os.SameFile(now, read) || !now.ModTime().Equal(read.ModTime())) {
+			if secret, err := svc.ReadSecret(path); err == nil {
+				return api.SecretToken("system", secret)
+			}
+		}
+		return api.SecretToken("system", first)
+	}), err
 }
 
 func nkeyLogin(path string) (nats.Option, error) {
@@ -145,6 +163,7 @@ func passwordLogin(ctx context.Context, s *session, user string) (nats.Option, e
 		if password, err = s.password(ctx, "Password for "+name+": ", s.login.passwordFile, "--password-file"); err != nil {
 			return nil, err
 		}
+		s.passwords.follow(s.login.passwordFile, password)
 	}
 	s.login.user = name + ":" + password // asked once for all connections
 	s.passwords.set(password)

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/supervisor"
@@ -18,6 +19,9 @@ import (
 
 // releasePatience bounds giving a name back; it runs out otherwise.
 const releasePatience = 3 * time.Second
+
+// tryOnce is the wait of --no-wait.
+const tryOnce time.Duration = -1
 
 // lookAtLease is how often is looked how much time the lock has left.
 const lookAtLease = 250 * time.Millisecond
@@ -33,7 +37,8 @@ const (
 func lockCommand() *command {
 	fs := flagSet()
 	ttl := fs.Duration("ttl", client.DefaultSessionTTL, "how long the lock remains held after this process dies")
-	wait := fs.Duration("wait", 0, "timeout for acquiring the lock; 0: none")
+	wait := fs.Duration("wait", 0, "how long to wait if the lock is held; 0: without limit")
+	noWait := fs.Bool("no-wait", false, "give up at once if the lock is held")
 	list := fs.Bool("list", false, "print the holder and the waiters instead of running a command")
 	return &command{
 		name: "lock", args: "NAME -- COMMAND [ARGUMENT...]", summary: "run a command under a distributed lock", least: 1, most: 1 << 20, flags: fs, signals: true,
@@ -47,13 +52,13 @@ func lockCommand() *command {
 			"command exits by itself, its background processes continue without the lock. Ctrl-C and Ctrl-Z go to the\n" +
 			"command, which keeps the lock while it is suspended.\n\n" +
 			"The exit code is the command's, or 128 plus the signal that terminated it; 1 if the lock was lost; 3 if --wait\n" +
-			"timed out, or with --list if nobody holds the lock.",
+			"timed out, with --no-wait if the lock is held, or with --list if nobody holds the lock.",
 		run: func(ctx context.Context, s *session, args []string) error {
 			switch {
 			case *list && len(args) > 1:
 				return usagef("--list takes the name of a lock and no command")
 			case *list:
-				warnIgnored(s, fs, "--list", "ttl", "wait")
+				warnIgnored(s, fs, "--list", "ttl", "wait", "no-wait")
 				ctx, stop := interruptible(ctx)
 				defer stop()
 				s.detectTerminals()
@@ -62,8 +67,12 @@ func lockCommand() *command {
 				return usagef("COMMAND is missing: usage: kvorum lock NAME -- COMMAND [ARGUMENT...]")
 			case *wait < 0:
 				return usagef("--wait %s: want 0 or more", *wait)
+			case *noWait && fs.Changed("wait"):
+				return usagef("--wait and --no-wait are mutually exclusive")
 			case !supervisor.IsSupervisor():
 				return supervisor.Spawn(ctx, s.args, s.In, s.Out, s.Err)
+			case *noWait:
+				*wait = tryOnce
 			}
 			return s.superviseLock(ctx, *ttl, *wait, args)
 		},
@@ -107,7 +116,7 @@ func (s *session) withSession(ctx context.Context, ttl time.Duration, fn func(*c
 // lockWithin waits for a lock, and tells why it takes long.
 func (s *session) lockWithin(ctx context.Context, lock *client.Election, name string, wait time.Duration) error {
 	limited, cancel := ctx, context.CancelFunc(func() {})
-	if wait > 0 {
+	if wait != 0 {
 		limited, cancel = context.WithTimeout(ctx, wait)
 	}
 	defer cancel()
@@ -118,7 +127,18 @@ func (s *session) lockWithin(ctx context.Context, lock *client.Election, name st
 	})
 	defer notice.Stop()
 	host, _ := os.Hostname()
-	_, err := lock.Campaign(limited, fmt.Appendf(nil, "%s pid %d", host, os.Getppid()))
+	value := fmt.Appendf(nil, "%s pid %d", host, os.Getppid())
+	var held bool
+	var err error
+	if wait != 0 { // the limit does not apply to a free lock
+		_, held, err = lock.TryCampaign(ctx, value)
+	}
+	if !held && (err == nil || api.KindOf(err).Retryable()) && limited.Err() == nil {
+		_, err = lock.Campaign(limited, value)
+		if held = err == nil; errors.Is(err, context.DeadlineExceeded) {
+			err = nil
+		}
+	}
 	switch {
 	case ctx.Err() != nil:
 		fmt.Fprintln(s.Err, "kvorum: interrupted while waiting: the command was not run")
@@ -126,13 +146,17 @@ func (s *session) lockWithin(ctx context.Context, lock *client.Election, name st
 			return code
 		}
 		return exitCode(ExitError)
-	case err == nil || !errors.Is(err, context.DeadlineExceeded):
+	case held || err != nil:
 		return err
 	}
 	who, cancel := context.WithTimeout(ctx, noticeAfter)
 	defer cancel()
 	l, _ := lock.Leader(who)
-	fmt.Fprintf(s.Err, "kvorum: timed out after %s, the command was not run: %s holds %s\n", wait, holder(l.Value, l.Lease), keyText(name))
+	why := ""
+	if wait != tryOnce {
+		why = fmt.Sprintf("timed out after %s, ", wait)
+	}
+	fmt.Fprintf(s.Err, "kvorum: %sthe command was not run: %s holds %s\n", why, holder(l.Value, l.Lease), keyText(name))
 	return errNo
 }
 

@@ -51,6 +51,9 @@ func newLocked(t *testing.T) *locked {
 			}
 			return answer(&kvpb.LockResponse{Held: true, Key: key, Fence: 12, Lease: 1})
 		},
+		"kv.txn": func(*nats.Msg) *nats.Msg {
+			return answer(&kvpb.TxnResponse{Succeeded: !l.another.Load(), Revision: 12})
+		},
 		"kv.elect.resign": func(*nats.Msg) *nats.Msg {
 			if f := l.onEnd.Load(); f != nil {
 				(*f)()
@@ -143,6 +146,19 @@ func TestLockOfAnother(t *testing.T) {
 	code, stdout, stderr := l.run(t, map[string]func(){}, "lock", "--wait", "50ms", "/l", "--", "echo", "it ran")
 	if code != cli.ExitNo || stdout != "" {
 		t.Errorf("exit code %d\nstdout %q\nstderr %q", code, stdout, stderr)
+	}
+}
+
+func TestTryingALockNeverQueues(t *testing.T) {
+	l := newLocked(t)
+	for _, flag := range []string{"--no-wait", "--wait=1ns"} {
+		for held, want := range map[bool]int{false: 12, true: cli.ExitNo} {
+			l.another.Store(held)
+			code, _, stderr := l.run(t, map[string]func(){}, "lock", flag, "/l", "--", "sh", "-c", "exit $KVORUM_FENCE")
+			if code != want || len(l.campaigns) > 0 {
+				t.Errorf("%s, held is %t: exit code %d, %d campaigns, stderr %q", flag, held, code, len(l.campaigns), stderr)
+			}
+		}
 	}
 }
 

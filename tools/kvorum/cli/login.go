@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"os"
 	"regexp"
 	"strings"
 	"sync"
 
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/internal/input/textfile"
 	"github.com/kvorum/kvorum/internal/programs/hubflags"
 	"github.com/kvorum/kvorum/libs/certs"
 )
@@ -81,6 +83,14 @@ type passwords struct {
 	mu    sync.Mutex
 	all   []string
 	tries int
+	// file is read for each connection. Once it has another password than initial, that one is used.
+	file, initial string
+}
+
+func (p *passwords) follow(file, initial string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.file, p.initial = file, initial
 }
 
 func (p *passwords) set(all ...string) {
@@ -92,6 +102,11 @@ func (p *passwords) set(all ...string) {
 func (p *passwords) next() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if info, err := os.Stat(p.file); err == nil && info.Mode().IsRegular() { // a pipe cannot be read twice
+		if now, err := textfile.ReadPassword(p.file); err == nil && now.Text != p.initial {
+			return now.Text
+		}
+	}
 	p.tries++
 	return p.all[p.tries%len(p.all)]
 }

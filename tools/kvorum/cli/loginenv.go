@@ -41,6 +41,7 @@ func applyVariables(s *session, root, fs *pflag.FlagSet) error {
 			}
 		}
 	}
+	s.timeoutGiven = given("timeout")
 	return nil
 }
 

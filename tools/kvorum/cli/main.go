@@ -148,6 +148,7 @@ func runCommand(ctx context.Context, s *session, root *pflag.FlagSet, c *command
 	if s.timeout <= 0 {
 		return usagef("--timeout %s: want more than 0", s.timeout)
 	}
+	s.transfers = slices.Contains(transferCommands, c.name)
 	err := c.run(ctx, s, fs.Args())
 	if c.readsAll {
 		return explainDenied(ctx, s, c.name, fs.Args(), err)

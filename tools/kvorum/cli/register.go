@@ -40,6 +40,7 @@ func registerCommand() *command {
 			case len(args) == 2:
 				ctx, stop := interruptible(ctx)
 				defer stop()
+				config.LoginTimeout = loginTimeout
 				return keepRegistered(ctx, s, config)
 			case !supervisor.IsSupervisor():
 				return supervisor.SpawnRelay(ctx, s.args, s.In, s.Out, s.Err)
@@ -48,6 +49,10 @@ func registerCommand() *command {
 		},
 	}
 }
+
+// loginTimeout leaves time to update the password file after a rotation. Then register exits, so that
+// its supervisor notices, unless that would stop a command.
+const loginTimeout = 30 * time.Second
 
 // keepRegistered connects, however long that takes, and keeps the key until ctx ends.
 func keepRegistered(ctx context.Context, s *session, config register.Config) error {

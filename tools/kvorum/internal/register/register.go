@@ -25,6 +25,8 @@ type Config struct {
 	TTL, Interval time.Duration
 	Check         hook.Command
 	Logf          func(format string, args ...any)
+	// LoginTimeout is how long the cluster may refuse the login before Keep fails; 0 is for ever.
+	LoginTimeout time.Duration
 }
 
 type registration struct {
@@ -41,17 +43,22 @@ type registration struct {
 // left. Later ones do not replace a newer value, so that two processes with one key do not keep
 // overwriting it. An older value has come back with a restore, and is replaced.
 //
-// Keep fails only if the first registration is refused. It logs all other errors and retries.
+// Keep fails only if the first registration is refused, or after LoginTimeout. It logs all other errors and retries.
 func Keep(ctx context.Context, c *client.Client, config Config) error {
 	r := &registration{Config: config, client: c}
 	defer r.release(ctx)
-	for {
+	for accepted := time.Now(); ; {
 		var err error
 		unhealthy := r.Check.Run(ctx)
 		if unhealthy != nil {
 			r.release(ctx)
 		} else {
 			err = r.ensure(ctx)
+		}
+		if !errors.Is(err, client.ErrUnauthenticated) {
+			accepted = time.Now()
+		} else if r.LoginTimeout > 0 && time.Since(accepted) > r.LoginTimeout {
+			return err
 		}
 		switch kind := api.KindOf(err); {
 		case ctx.Err() != nil:
