@@ -15,6 +15,9 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 )
 
+// staleDecision is the age from which a decision to repeat a write is made again.
+const staleDecision = 500 * time.Millisecond
+
 // call is a request in progress.
 //
 // The caller's goroutine makes the first attempt, which nearly always is all. Only if that is late does
@@ -167,7 +170,8 @@ func (s *supervisor) decide() outcome {
 		case retry.Ping:
 			s.pong = s.conn.ping()
 		case retry.Send:
-			if s.conn.offline() {
+			// If the check has waited for a handshake, the write may have outlived its message id.
+			if s.conn.offline() || s.request.Write && s.conn.config.Node == nil && time.Since(s.began)-now > staleDecision {
 				s.take(outcome{err: nats.ErrConnectionReconnecting, attempt: step.Attempt})
 			} else {
 				s.repeat(step)
@@ -211,6 +215,8 @@ func (s *supervisor) copyRequest() *Request {
 
 // take returns the result of the call, if an outcome decides it.
 func (s *supervisor) take(o outcome) (result outcome, done bool) {
+	s.mu.Lock() // the first attempt may be setting headers
+	defer s.mu.Unlock()
 	f, now := s.conn.failureOf(&s.request, o), time.Since(s.began)
 	switch {
 	case f == nil && o.reply.Header[api.HeaderDuplicate] != nil && o.reply.Header[api.HeaderOmitted] != nil:
