@@ -5,18 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net/http"
 	"net/url"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
-	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/config"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -30,16 +25,9 @@ const (
 	kmsKeyVariable     = "AWS_S3_SSE_KMS_KEY_ID"
 )
 
-const (
-	// defaultRegion signs the first request if no region is configured. A bucket in another region
-	// names that in its refusal.
-	defaultRegion = "us-east-1"
-
-	// A request is attempted attemptsMax times, with pauses that grow from backoffMin to backoffMax.
-	attemptsMax = 10
-	backoffMin  = 100 * time.Millisecond
-	backoffMax  = time.Second
-)
+// defaultRegion signs the first request if no region is configured. A bucket in another region
+// names that in its refusal.
+const defaultRegion = "us-east-1"
 
 // loadConfig reads the environment and the files in ~/.aws. It does not fetch credentials.
 func loadConfig(ctx context.Context, more ...func(*config.LoadOptions) error) (aws.Config, error) {
@@ -77,7 +65,7 @@ func (s *Store) configure(ctx context.Context) error {
 	s.api = awss3.NewFromConfig(cfg, func(o *awss3.Options) {
 		err = setAddressing(o)
 		o.Credentials = s.credentials // without the SDK's cache, which would keep refused ones
-		o.HTTPClient = regionObserver{HTTPClient: cfg.HTTPClient, region: &s.region}
+		o.HTTPClient = regionObserver{HTTPClient: wholeDocuments{cfg.HTTPClient}, region: &s.region}
 		signer := portableSigner{HTTPSignerV4: o.HTTPSignerV4}
 		if o.BaseEndpoint != nil {
 			// The region is not part of the host name, and may have characters that the SDK refuses.
@@ -87,7 +75,7 @@ func (s *Store) configure(ctx context.Context) error {
 			o.EndpointOptions.UseDualStackEndpoint = aws.DualStackEndpointStateDisabled
 		}
 		o.HTTPSignerV4 = signer
-		o.Retryer = newRetryer()
+		o.Retryer = s.newRetryer()
 		// Several providers refuse the SDK's default checksums. Uploads have Content-MD5 instead,
 		// and a backup has checksums of its own.
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
@@ -101,10 +89,10 @@ func (s *Store) configure(ctx context.Context) error {
 func setAddressing(o *awss3.Options) error {
 	if o.BaseEndpoint != nil {
 		endpoint, err := url.Parse(*o.BaseEndpoint)
-		if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" || endpoint.User != nil || strings.Trim(endpoint.Path, "/") != "" {
-			return errors.New("the S3 endpoint (AWS_ENDPOINT_URL) must be https://HOST[:PORT] or http://HOST[:PORT]")
+		if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.Host == "" || endpoint.User != nil {
+			return errors.New("the S3 endpoint (AWS_ENDPOINT_URL) must be https://HOST[:PORT][/PATH] or http://HOST[:PORT][/PATH]")
 		}
-		if endpoint.Scheme == "https" && endpoint.Host == "s3.amazonaws.com" {
+		if endpoint.Scheme == "https" && endpoint.Host == "s3.amazonaws.com" && strings.Trim(endpoint.Path, "/") == "" {
 			o.BaseEndpoint = nil // the global name stands for the endpoint of the bucket's region
 		} else {
 			// Private servers rarely have a wildcard DNS name. Alibaba Cloud, and AWS's endpoints for
@@ -152,18 +140,4 @@ func readEncryption() (encryption, error) {
 		return e, fmt.Errorf("%s requires %s=aws:kms or aws:kms:dsse", kmsKeyVariable, encryptionVariable)
 	}
 	return e, nil
-}
-
-// newRetryer returns a retryer without the SDK's retry budget: a writer must outlast long outages.
-func newRetryer() aws.Retryer {
-	return retry.NewStandard(func(o *retry.StandardOptions) {
-		o.MaxAttempts = attemptsMax
-		o.RateLimiter = ratelimit.None
-		o.Backoff = retry.BackoffDelayerFunc(func(attempt int, _ error) (time.Duration, error) {
-			return rand.N(min(backoffMin<<min(attempt, attemptsMax), backoffMax)), nil
-		})
-		o.Retryables = append(o.Retryables,
-			retry.RetryableHTTPStatusCode{Codes: map[int]struct{}{http.StatusTooManyRequests: {}}},
-			retry.RetryableErrorCode{Codes: map[string]struct{}{"ConditionalRequestConflict": {}}})
-	})
 }

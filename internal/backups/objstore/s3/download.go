@@ -15,9 +15,6 @@ import (
 	"github.com/kvorum/kvorum/internal/backups/objstore"
 )
 
-// resumesMax is how often in a row a download is resumed without receiving a byte.
-const resumesMax = 3
-
 // Open implements objstore.Store. If the connection breaks, the download resumes where it was.
 func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	d, err := s.open(ctx, name)
@@ -61,39 +58,47 @@ type download struct {
 	modified *time.Time
 	body     io.ReadCloser
 	offset   int64
+	broken   bool // body has failed
 }
 
-func (d *download) Read(p []byte) (int, error) {
-	for resumes := 0; ; resumes++ {
-		n, err := d.body.Read(p)
-		d.offset += int64(n)
-		switch {
-		case err == nil, err == io.EOF:
-			return n, err
-		case n > 0:
-			return n, nil // the error recurs
-		case resumes == resumesMax:
-			return 0, d.store.failed(d.ctx, d.name, err)
-		}
-		if err := d.resume(); err != nil {
-			return 0, err
-		}
-	}
-}
-
-func (d *download) resume() error {
+func (d *download) Read(p []byte) (n int, err error) {
 	s := d.store
-	in := &awss3.GetObjectInput{Bucket: &s.bucket, Key: s.key(d.name), IfMatch: d.etag, Range: aws.String(fmt.Sprintf("bytes=%d-", d.offset))}
-	object, err := call(d.ctx, s, s.api.GetObject, in, nil)
+	err = s.outlastOutage(d.ctx, func() (err error) {
+		n, err = d.tryRead(p)
+		return err
+	})
+	if err == nil || err == io.EOF {
+		return n, err
+	}
 	err = s.failed(d.ctx, d.name, err)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s was replaced while it was being read", s.Path(d.name))
-	} else if err != nil {
-		return err
+		return 0, fmt.Errorf("%s was replaced while it was being read", s.Path(d.name))
 	}
-	_ = d.body.Close() // it is broken
-	d.body = object.Body
-	return nil
+	return 0, err
+}
+
+// tryRead first requests the rest of the object if the last read has failed.
+func (d *download) tryRead(p []byte) (int, error) {
+	if d.broken {
+		s := d.store
+		in := &awss3.GetObjectInput{Bucket: &s.bucket, Key: s.key(d.name), IfMatch: d.etag, Range: aws.String(fmt.Sprintf("bytes=%d-", d.offset))}
+		object, err := send(d.ctx, s, s.api.GetObject, in, nil)
+		if err != nil {
+			return 0, err
+		}
+		_ = d.body.Close() // it is broken
+		d.body = object.Body
+	}
+	n, err := d.body.Read(p)
+	d.offset += int64(n)
+	d.broken = err != nil && err != io.EOF
+	switch {
+	case !d.broken:
+		return n, err
+	case n > 0:
+		return n, nil
+	}
+	return 0, fmt.Errorf("%w: %w", errInterrupted, err)
 }
 
 func (d *download) Close() error { return d.body.Close() }

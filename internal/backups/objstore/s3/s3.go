@@ -35,6 +35,8 @@ const (
 // Store implements objstore.Store.
 type Store struct {
 	Log *slog.Logger
+	// Progress, unless it is nil, is called by any goroutine whenever an upload advances.
+	Progress func()
 
 	api         *awss3.Client
 	credentials *provider
@@ -43,8 +45,13 @@ type Store struct {
 	bucket      string
 	prefix      string // empty, or ends with a slash
 
-	probeDue      atomic.Bool // the next upload finds out whether conditional writes work
-	unconditional atomic.Bool // the server refuses conditional writes
+	probeDue      atomic.Bool               // the next upload finds out whether conditional writes work
+	unconditional atomic.Bool               // the server refuses conditional writes
+	answered      atomic.Bool               // the server has answered some request
+	uploadFailed  atomic.Bool               // the last upload with contents was abandoned
+	noticedAt     atomic.Pointer[time.Time] // when a wait was last logged
+
+	backoffMax, outageMax time.Duration // the constants, which tests shorten
 }
 
 // URL is a location of the form s3://BUCKET/KEY. As in the AWS command line, KEY is not escaped.
@@ -76,7 +83,7 @@ func ParseURL(location string) (u URL, err error) {
 
 // New returns the store whose prefix is the URL's key. It sends no request.
 func New(ctx context.Context, u URL) (*Store, error) {
-	s := &Store{Log: slog.Default(), credentials: &provider{}, bucket: u.Bucket}
+	s := &Store{Log: slog.Default(), credentials: &provider{}, bucket: u.Bucket, backoffMax: backoffMax, outageMax: outageMax}
 	if u.Key != "" {
 		s.prefix = strings.TrimSuffix(u.Key, "/") + "/"
 	}
@@ -135,7 +142,7 @@ func (s *Store) isListed(ctx context.Context, name string) (bool, error) {
 
 // Remove implements objstore.Store. In a bucket with versioning, it adds a delete marker.
 func (s *Store) Remove(ctx context.Context, name string) error {
-	_, err := call(ctx, s, s.api.DeleteObject, &awss3.DeleteObjectInput{Bucket: &s.bucket, Key: s.key(name)}, nil)
+	_, err := send(ctx, s, s.api.DeleteObject, &awss3.DeleteObjectInput{Bucket: &s.bucket, Key: s.key(name)}, nil)
 	err = s.failed(ctx, name, err)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -147,7 +154,7 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 func (s *Store) AbortUploads(ctx context.Context, match func(string, time.Time) bool) (failure error) {
 	in := &awss3.ListMultipartUploadsInput{Bucket: &s.bucket, Prefix: &s.prefix, Delimiter: aws.String("/")}
 	for {
-		page, err := call(ctx, s, s.api.ListMultipartUploads, in, nil)
+		page, err := send(ctx, s, s.api.ListMultipartUploads, in, nil)
 		if refusalOf(err).code == "NoSuchUpload" {
 			return failure
 		} else if err != nil {
@@ -172,7 +179,7 @@ func (s *Store) AbortUploads(ctx context.Context, match func(string, time.Time) 
 }
 
 func (s *Store) abort(ctx context.Context, name string, id *string) error {
-	_, err := call(ctx, s, s.api.AbortMultipartUpload, &awss3.AbortMultipartUploadInput{Bucket: &s.bucket, Key: s.key(name), UploadId: id}, nil)
+	_, err := send(ctx, s, s.api.AbortMultipartUpload, &awss3.AbortMultipartUploadInput{Bucket: &s.bucket, Key: s.key(name), UploadId: id}, nil)
 	return err
 }
 

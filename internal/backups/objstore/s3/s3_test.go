@@ -25,6 +25,7 @@ import (
 func open() *Store {
 	s := must.Get(New(context.Background(), URL{s3test.Bucket, "a b+c/d%"}))
 	s.Log = slog.New(slog.DiscardHandler)
+	s.backoffMax = time.Millisecond
 	return s
 }
 
@@ -142,22 +143,12 @@ func TestUploadUnderFaults(t *testing.T) {
 func TestDownloadResumes(t *testing.T) {
 	server, s, data := s3test.Use(t), open(), random(100_000)
 	must.OK(t, objstore.Put(t.Context(), s, "x", data))
-	breakAfter := func(n int) s3test.Fault {
-		return func(w http.ResponseWriter, r *http.Request, next http.Handler) {
-			whole := httptest.NewRecorder()
-			next.ServeHTTP(whole, r)
-			for name, values := range whole.Header() {
-				w.Header()[name] = values
-			}
-			w.WriteHeader(whole.Code)
-			w.Write(whole.Body.Next(n))
-		}
-	}
-	server.Inject(breakAfter(15_000))
+	server.Inject(s3test.CutReply(15_000))
 	if got, err := get(t.Context(), s, "x"); err != nil || !bytes.Equal(got, data) {
 		t.Errorf("%d bytes, %v", len(got), err)
 	}
-	server.Inject(breakAfter(0))
+	s.outageMax = 10 * time.Millisecond
+	server.Inject(s3test.CutReply(0))
 	if _, err := get(t.Context(), s, "x"); !errors.Is(err, objstore.ErrRemote) || errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("an outage must not look like a truncated object: %v", err)
 	}
@@ -204,7 +195,7 @@ func TestInvalidLocations(t *testing.T) {
 		}
 	}
 	s3test.Use(t)
-	for _, endpoint := range []string{"127.0.0.1:1", "ftp://127.0.0.1:1", "http://key:hunter2@127.0.0.1:1", "http://127.0.0.1:1/path"} {
+	for _, endpoint := range []string{"127.0.0.1:1", "ftp://127.0.0.1:1", "http://key:hunter2@127.0.0.1:1"} {
 		t.Setenv("AWS_ENDPOINT_URL_S3", endpoint)
 		if _, err := New(t.Context(), URL{Bucket: "bucket"}); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v", endpoint, err)

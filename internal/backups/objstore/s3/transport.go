@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/xml"
+	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -26,6 +28,8 @@ const (
 	idleConnsMax = 16
 	// errorBytesMax is how much of an error document is searched for the bucket's region.
 	errorBytesMax = 4096
+	// documentBytesMax bounds an XML reply. The largest is a listing of 1,000 keys of 1,024 escaped bytes.
+	documentBytesMax = 32 << 20
 )
 
 func newHTTPClient() *awshttp.BuildableClient {
@@ -72,8 +76,7 @@ func (s portableSigner) SignHTTP(ctx context.Context, c aws.Credentials, r *http
 	query.Del("x-id")
 	r.URL.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20")
 	// A listing requests /BUCKET/, which is within the path that a proxy may route to the bucket.
-	isListing := query.Has("list-type") || r.Method == http.MethodGet && query.Has("uploads")
-	if isListing && !strings.HasSuffix(r.URL.Path, "/") {
+	if isListing(r) && !strings.HasSuffix(r.URL.Path, "/") {
 		r.URL.Path, r.URL.RawPath = r.URL.Path+"/", ""
 	}
 	// Google's front end changes Accept-Encoding before the signature is verified.
@@ -112,23 +115,41 @@ func (o regionObserver) Do(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// call sends a request to the bucket's region. If the refusal names another region, it repeats the
-// request there. body is the request's body, or nil.
-func call[In, Out any](ctx context.Context, s *Store, operation func(context.Context, *In, ...func(*awss3.Options)) (*Out, error), in *In, body io.Seeker) (*Out, error) {
-	for repeated := false; ; repeated = true {
-		if body != nil {
-			if _, err := body.Seek(0, io.SeekStart); err != nil {
-				return nil, err
-			}
-		}
-		region := *s.region.Load()
-		out, err := operation(ctx, in, func(o *awss3.Options) {
-			if o.BaseEndpoint == nil { // otherwise portableSigner has the region
-				o.Region = region
-			}
-		})
-		if err == nil || repeated || *s.region.Load() == region {
-			return out, err
-		}
+func isListing(r *http.Request) bool {
+	query := r.URL.Query()
+	return query.Has("list-type") || r.Method == http.MethodGet && query.Has("uploads")
+}
+
+// wholeDocuments turns an XML reply that ends early into a failed connection, which is retried.
+//
+// Servers send the status 200 before they have the result. If the reply ends before its root element,
+// the SDK returns an empty result and no error: a listing without objects, or a completed upload.
+type wholeDocuments struct{ aws.HTTPClient }
+
+func (c wholeDocuments) Do(r *http.Request) (*http.Response, error) {
+	response, err := c.HTTPClient.Do(r)
+	if err != nil {
+		return response, err
 	}
+	hasResult := response.StatusCode == http.StatusOK && (r.Method == http.MethodPost || isListing(r))
+	if !hasResult && response.StatusCode < http.StatusBadRequest {
+		return response, nil
+	}
+	document, err := io.ReadAll(io.LimitReader(response.Body, documentBytesMax))
+	_ = response.Body.Close() // it was only read
+	if err == nil && hasResult && endsEarly(document) {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the reply is incomplete: %w", err)
+	}
+	response.Body = io.NopCloser(bytes.NewReader(document))
+	return response, nil
+}
+
+// endsEarly reports whether a document ends before its root element does. The SDK reports other defects.
+func endsEarly(document []byte) bool {
+	err := xml.Unmarshal(document, &struct{}{})
+	syntax, ok := errors.AsType[*xml.SyntaxError](err)
+	return err == io.EOF || ok && strings.HasPrefix(syntax.Msg, "unexpected EOF")
 }

@@ -1,14 +1,11 @@
 package s3
 
 import (
-	"bytes"
 	"context"
 	"crypto/md5"
 	"crypto/rand"
 	"encoding/base64"
-	"errors"
 	"fmt"
-	"io/fs"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
@@ -65,6 +62,8 @@ type upload struct {
 	sent             chan error // of the part in the background; nil for none
 	parts            []types.CompletedPart
 	err              error // of the first part that failed
+	size             int64 // of all that was written
+	committed        bool
 }
 
 func (u *upload) Write(p []byte) (written int, err error) {
@@ -79,6 +78,7 @@ func (u *upload) Write(p []byte) (written int, err error) {
 		}
 		u.filling, p, written = append(u.filling, p[:n]...), p[n:], written+n
 	}
+	u.size += int64(written)
 	return written, u.err
 }
 
@@ -112,7 +112,7 @@ func (u *upload) sendPart() error {
 	}
 	u.sending, u.filling, u.sent = u.filling, u.sending[:0], make(chan error, 1)
 	go func() {
-		number, body := aws.Int32(int32(len(u.parts)+1)), bytes.NewReader(u.sending)
+		number, body := aws.Int32(int32(len(u.parts)+1)), newPayload(u.sending)
 		part, err := call(u.ctx, s, s.api.UploadPart, &awss3.UploadPartInput{
 			Bucket: &s.bucket, Key: s.key(u.name), UploadId: u.id, PartNumber: number, Body: body, ContentMD5: contentMD5(u.sending),
 		}, body)
@@ -137,89 +137,12 @@ func contentMD5(data []byte) *string {
 	return aws.String(base64.StdEncoding.EncodeToString(sum[:]))
 }
 
-func (u *upload) Commit() error {
-	if u.err == nil && u.id != nil {
-		u.err = errors.Join(u.sendPart(), u.wait())
-	}
-	if u.err != nil {
-		return u.err
-	}
-	s := u.store
-	conditional := !s.unconditional.Load()
-	err := u.complete(conditional)
-	if conditional && refusalOf(err).isNotImplemented() {
-		err = u.complete(false)
-		// Some servers have conditions only for uploads in one request.
-		if err == nil && len(u.parts) == 0 {
-			s.unconditional.Store(true)
-		}
-	}
-	if err != nil {
-		return u.commitFailed(err)
-	}
-	if len(u.parts) == 0 && s.probeDue.Swap(false) {
-		u.probeConditions()
-	}
-	return nil
-}
-
-// commitFailed returns nil if the object was created in spite of an error: the client repeats a
-// request whose response was lost, and the repetition is refused.
-func (u *upload) commitFailed(cause error) error {
-	s := u.store
-	ctx, cancel := cleanupContext(u.ctx)
-	defer cancel()
-	existing, err := s.head(ctx, u.name)
-	switch {
-	case err == nil && existing.Metadata[tokenKey] == u.token:
-		return nil
-	case err == nil && refusalOf(cause).isClientError(): // write-once buckets have their own error codes
-		return s.errExists(u.name)
-	}
-	err = s.failed(u.ctx, u.name, cause)
-	if errors.Is(err, fs.ErrNotExist) { // the upload was aborted
-		return fmt.Errorf("%s: %w: the upload no longer exists", s.Path(u.name), objstore.ErrRemote)
-	}
-	return err
-}
-
-// probeConditions repeats the request that has just created the object, and warns unless the server
-// refuses it. A server that ignores the condition stores the same bytes again.
-func (u *upload) probeConditions() {
-	s := u.store
-	if s.unconditional.Load() || u.complete(true) == nil {
-		s.Log.Warn("the object store has no conditional writes: make sure that only one process writes this backup, because two could overwrite each other's segments",
-			"backup", s.Path(""))
-	}
-}
-
-func (u *upload) complete(conditional bool) error {
-	s := u.store
-	var ifNoneMatch *string
-	if conditional {
-		ifNoneMatch = aws.String("*")
-	}
-	if u.id == nil {
-		body := bytes.NewReader(u.filling)
-		_, err := call(u.ctx, s, s.api.PutObject, &awss3.PutObjectInput{
-			Bucket: &s.bucket, Key: s.key(u.name), IfNoneMatch: ifNoneMatch, Body: body, ContentMD5: contentMD5(u.filling),
-			ContentType: aws.String(contentType), Metadata: map[string]string{tokenKey: u.token},
-			ServerSideEncryption: s.encryption.algorithm, SSEKMSKeyId: s.encryption.kmsKey,
-		}, body)
-		return err
-	}
-	_, err := call(u.ctx, s, s.api.CompleteMultipartUpload, &awss3.CompleteMultipartUploadInput{
-		Bucket: &s.bucket, Key: s.key(u.name), IfNoneMatch: ifNoneMatch, UploadId: u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.parts},
-	}, nil)
-	if err == nil {
-		u.id = nil
-	}
-	return err
-}
-
 func (u *upload) Abandon() {
 	u.cancel()
 	_ = u.wait()
+	if u.size > 0 {
+		u.store.uploadFailed.Store(!u.committed)
+	}
 	if u.id != nil {
 		ctx, cancel := cleanupContext(u.ctx)
 		defer cancel()

@@ -7,6 +7,7 @@ package s3test
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -113,6 +114,29 @@ func Refuse(status int, code string) Fault {
 func LoseResponse(_ http.ResponseWriter, r *http.Request, next http.Handler) {
 	next.ServeHTTP(httptest.NewRecorder(), r)
 	panic(http.ErrAbortHandler)
+}
+
+// CutReply carries out a request, and sends only the first n bytes of the reply's body. An object keeps
+// its Content-Length. An XML document has none, so its end looks regular.
+func CutReply(n int) Fault {
+	return func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		whole := httptest.NewRecorder()
+		next.ServeHTTP(whole, r)
+		maps.Copy(w.Header(), whole.Header())
+		if whole.Code == http.StatusOK && (r.Method == http.MethodPost || keyOf(r) == "") {
+			w.Header().Del("Content-Length")
+		}
+		w.WriteHeader(whole.Code)
+		_, _ = w.Write(whole.Body.Next(n))
+	}
+}
+
+// Pretend answers with the status 200 and a body, and does not carry out the request.
+func Pretend(body string) Fault {
+	return func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		_, _ = io.WriteString(w, body)
+	}
 }
 
 // When limits a fault to the requests that match.
