@@ -51,7 +51,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	if n.peers, err = data.StartPeers(starting, gate); err != nil {
 		return err
 	}
-	n.members = membership.New(membership.Options{Set: cfg.Set, Log: cfg.Logger, Fail: n.fail, NewCluster: cfg.NewCluster}, n.raft, data, n.peers, gate)
+	n.members = membership.New(membership.Options{Set: cfg.Set, Log: cfg.Logger, Fail: n.fail, NewCluster: cfg.NewCluster, LeaveOnStop: cfg.LeaveOnStop}, n.raft, data, n.peers, gate)
 	n.peers.HandleForward(n.servePeer)
 	if err := n.members.Join(starting); err != nil {
 		return err

@@ -25,6 +25,7 @@ type joiner struct {
 	view        *cluster.View
 	peers       *cluster.Peers
 	replaces    string
+	leaveOnStop bool
 	incarnation uint64
 	began       time.Time
 	reminder    recovery.Reminder
@@ -72,15 +73,20 @@ func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
 		me := j.view.Self(j.incarnation)
 		_, err = j.peers.MemberRequest(ctx, leader, api.SubjectMemberAdd, &kvpb.MemberAddRequest{
 			Name: me.Name, Incarnation: me.Incarnation, PeerAddress: me.PeerAddress, RouteAddress: me.RouteAddress, ClientAddress: me.ClientAddress,
+			StaysLearner: j.leaveOnStop, // it requests its promotion itself: see package membership
 		})
+		if api.KindOf(err) == api.KindUnavailable && len(replies) < len(r.Members) {
+			err = fmt.Errorf("%w; start these members, or remove them with `kvorum member remove`: %s", err, j.peers.Missing(replies))
+		}
 	default:
 		return j.takeOver(ctx, leader, mine)
 	}
 	return m, err
 }
 
-// takeOver replaces a stopped member with the same name. For a voter, the rules for a lost disk
-// apply; a learner is removed.
+// takeOver replaces a stopped member with the same name. The rules for a lost disk apply, so the
+// member keeps its id, its role and its alarm. A learner for which nothing was set is removed instead,
+// which costs the others no election.
 func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Member) (m rules.Membership, err error) {
 	now, err := j.peers.MemberRequest(ctx, leader, api.SubjectMemberList, &kvpb.MemberListRequest{})
 	if err != nil {
@@ -94,7 +100,7 @@ func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Memb
 		return m, api.Errorf(kind, "a member with this name is running: choose another --name")
 	}
 	r := j.view.Roster()
-	if !cluster.IsVoter(r, mine.Id) {
+	if !cluster.IsVoter(r, mine.Id) && !mine.StaysLearner && !slices.Contains(r.Alarms, mine.Id) {
 		_, err = j.peers.MemberRequest(ctx, leader, api.SubjectMemberRemove, &kvpb.MemberRemoveRequest{Id: mine.Id})
 		return m, err
 	}

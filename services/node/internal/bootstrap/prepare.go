@@ -30,6 +30,7 @@ const contactTimeout = 30 * time.Second
 // Options say how a node finds its cluster. See node.Config.
 type Options struct {
 	Join, Replaces string
+	LeaveOnStop    bool
 	Set            *statefulset.Set
 }
 
@@ -57,7 +58,7 @@ func join(ctx context.Context, v *cluster.View, o Options) (err error) {
 			return err
 		}
 	}
-	j := &joiner{view: v, replaces: o.Replaces, incarnation: cluster.NewIncarnation()}
+	j := &joiner{view: v, replaces: o.Replaces, leaveOnStop: o.LeaveOnStop, incarnation: cluster.NewIncarnation()}
 	v.NodeID = cluster.JoinerID(v.Name, j.incarnation)
 	if j.peers, err = v.StartPeers(ctx, discardInbox{}); err != nil {
 		return err

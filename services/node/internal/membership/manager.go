@@ -22,8 +22,8 @@ type Options struct {
 	Set  *statefulset.Set // nil outside Kubernetes
 	Log  *slog.Logger
 	Fail func(error) // stops the node
-	// NewCluster is as in node.Config.
-	NewCluster bool
+	// NewCluster and LeaveOnStop are as in node.Config.
+	NewCluster, LeaveOnStop bool
 }
 
 // Raft is what a Manager needs of the Raft node.
@@ -66,6 +66,9 @@ func (j *Manager) Run(ctx context.Context, routes Routes, caughtUp func()) {
 	wg.Go(func() { j.upgradeVersion(ctx) })
 	if j.Set != nil {
 		wg.Go(func() { j.removeAbsent(ctx) })
+	}
+	if j.LeaveOnStop {
+		wg.Go(func() { j.requestPromotion(ctx) })
 	}
 	if j.data.Rebuilding() {
 		wg.Go(func() { j.vouch(ctx, caughtUp) })
