@@ -11,6 +11,9 @@ x-kvorum: &kvorum
   restart: unless-stopped
   stop_grace_period: 15s
   secrets: [cluster]
+  # Compose recreates a container when a label changes, but not when only the file of a secret does.
+  labels:
+    org.kvorum.secret-file: ${KVORUM_SECRET_FILE:-./deploy/cluster.secret}
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   logging:
@@ -110,6 +113,11 @@ services:
   more:
     <<: *kvorum
     scale: ${KVORUM_MORE_NODES:-0}
+    # They must stop before the three nodes, because leaving the cluster takes a quorum.
+    depends_on:
+      node-1: {condition: service_started}
+      node-2: {condition: service_started}
+      node-3: {condition: service_started}
     command:
       - /kvorum-node
       - --peers=node-1=node-1:7000,node-2=node-2:7000,node-3=node-3:7000

@@ -182,7 +182,10 @@ services:
       - --listen=0.0.0.0:4280
       - --published-on-loopback
     volumes: ["certs:/certs:ro"]
-    depends_on: *after-certs
+    # `up --wait` fails if a service exits that no other one waits for.
+    depends_on:
+      <<: *after-certs
+      users: {condition: service_completed_successfully}
 
 volumes:
   certs:

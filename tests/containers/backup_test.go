@@ -3,6 +3,7 @@ package containers
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -21,6 +22,25 @@ func (s *stack) restore(t *testing.T) {
 	if !found {
 		t.Fatal("docs/operate/backup.md does not tell how to restore with the compose file")
 	}
+	s.runScript(t, script)
+}
+
+// recoverMajority runs the commands with which docs/install/compose.md starts a new stack from the data of node-1.
+func (s *stack) recoverMajority(t *testing.T) {
+	t.Helper()
+	page := must.ReadFile(t, filepath.Join(s.repo, "docs/install/compose.md"))
+	_, section, _ := strings.Cut(string(page), "## Recover a lost majority\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	commands := regexp.MustCompile(`(?m)^    .*`).FindAllString(section, -1)
+	if len(commands) == 0 {
+		t.Fatal("docs/install/compose.md does not tell how to recover a lost majority")
+	}
+	s.runScript(t, strings.Join(commands, "\n"))
+}
+
+// runScript runs commands of the manual on the stack.
+func (s *stack) runScript(t *testing.T, script string) {
+	t.Helper()
 	script = strings.ReplaceAll(script, "docker compose", strings.Join(s.compose, " "))
 	// The backup is written to the folder where the commands run.
 	env := append(s.env, "COMPOSE_PROJECT_NAME="+s.project, "COMPOSE_FILE="+filepath.Join(s.repo, plainFile))

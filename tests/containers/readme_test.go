@@ -52,3 +52,23 @@ func TestImageIsBuiltOnceAndNeverPulled(t *testing.T) {
 		}
 	}
 }
+
+// `up --wait` fails if a service exits that no other one waits for.
+func TestServicesThatExitAreAwaited(t *testing.T) {
+	var project struct {
+		Services map[string]struct {
+			Restart   string
+			DependsOn map[string]struct{ Condition string } `yaml:"depends_on"`
+		}
+	}
+	must.OK(t, yaml.Unmarshal(must.Get(os.ReadFile(filepath.Join("../..", secureFile))), &project))
+	for name, s := range project.Services {
+		awaited := false
+		for _, other := range project.Services {
+			awaited = awaited || other.DependsOn[name].Condition == "service_completed_successfully"
+		}
+		if exits := s.Restart != ""; exits && !awaited {
+			t.Errorf("no service waits for the completion of %s", name)
+		}
+	}
+}

@@ -25,6 +25,7 @@ func TestStack(t *testing.T) {
 	built := prepareImage(t)
 	t.Run("secure", func(t *testing.T) { testSecure(t, built.stack(t, "secure", plainFile, secureFile)) })
 	t.Run("faults", func(t *testing.T) { testFaults(t, built.stack(t, "faults", plainFile)) })
+	t.Run("lifecycle", func(t *testing.T) { testLifecycle(t, built.stack(t, "lifecycle", plainFile)) })
 }
 
 // testFaults writes while the leader's container is killed, another leader is cut off,
