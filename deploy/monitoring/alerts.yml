@@ -191,3 +191,14 @@ groups:
         annotations:
           summary: 'The continuous backup on {{ $labels.instance }} has failed {{ $value }} times in a row to save a base.'
           runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#new-bases-of-the-backup-fail
+
+      # A writer that stalls exits, and may not start again. So this also fires for an hour after the last one is gone.
+      - alert: KvorumBackupBehind
+        expr: >
+          max by (cluster) (kvorum_backup_lag_seconds > 60 + 2 * kvorum_backup_segment_interval_seconds)
+          or max by (cluster) (max_over_time(kvorum_backup_lag_seconds[1h])) unless on (cluster) kvorum_backup_lag_seconds
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The continuous backup lacks the changes of the last minutes, or its writer is not running.
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#the-continuous-backup-is-behind

@@ -168,7 +168,8 @@ func TestOlderChainsMayBeUnreadable(t *testing.T) {
 			must.OK(t, w.Close())
 			var oldReads atomic.Int64
 			server.Inject(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
-				if isOld(r.URL.Path) {
+				// The header before a chain says whether that chain has caught up.
+				if isOld(r.URL.Path) && !strings.HasSuffix(r.URL.Path, "04.segment") {
 					oldReads.Add(1)
 				}
 				fault(w, r, next)

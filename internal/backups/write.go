@@ -137,7 +137,7 @@ func OpenSegments(ctx context.Context, location string, o segments.Options) (*se
 		if err != nil {
 			return nil, err
 		}
-		store.Log = o.Log
+		store.Log, store.Progress = o.Log, o.Progress
 		return segments.OpenWriter(ctx, store, o)
 	}
 	if err := checkLocal(location); err != nil {

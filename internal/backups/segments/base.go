@@ -2,6 +2,7 @@ package segments
 
 import (
 	"bufio"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 // Its pages flow from pages through encrypter and buffer into both upload and stored, so stored has the size
 // and the hash of the object. The first page says where the chain begins.
 type Base struct {
+	// w waits for this base. It is nil for a base in the background, which must not touch the writer.
 	w         *Writer
 	name      string
 	upload    objstore.Upload
@@ -43,14 +45,23 @@ func (d *digest) Write(p []byte) (int, error) {
 }
 
 // NewBase saves all pages, and begins a base. Append nothing until it is finished or abandoned.
-func (w *Writer) NewBase() (b *Base, err error) {
+func (w *Writer) NewBase() (*Base, error) {
 	if err := w.Flush(); err != nil {
 		return nil, err
 	}
+	b, err := w.createBase(w.ctx, w.next)
+	if err == nil {
+		b.w = w
+	}
+	return b, err
+}
+
+// createBase begins the upload of a base whose chain is to begin with a segment number.
+func (w *Writer) createBase(ctx context.Context, number int64) (b *Base, err error) {
 	defer w.uploading(w.ctx)()
 	w.abortUploads()
-	b = &Base{w: w, name: newBaseName(w.next), stored: digest{Hash: sha256.New()}}
-	if b.upload, err = w.store.Create(w.ctx, b.name); err != nil {
+	b = &Base{name: newBaseName(number), stored: digest{Hash: sha256.New()}}
+	if b.upload, err = w.store.Create(ctx, b.name); err != nil {
 		return nil, err
 	}
 	b.buffer = bufio.NewWriter(io.MultiWriter(b.upload, &b.stored))
@@ -72,23 +83,36 @@ func (b *Base) AddEncoded(page []byte) error {
 			return err
 		}
 	}
-	defer b.w.uploading(b.w.ctx)()
+	if b.w != nil {
+		defer b.w.uploading(b.w.ctx)()
+	}
 	return b.pages.AddEncoded(page)
 }
 
-// Finish saves the base, and begins its chain.
+// Finish saves the base, and begins its chain unless it is in the background.
 func (b *Base) Finish() error {
 	if b.first == nil {
 		return errors.New("segments: a base without pages")
 	}
-	defer b.w.uploading(b.w.ctx)()
+	if b.w != nil {
+		defer b.w.uploading(b.w.ctx)()
+	}
 	if err := errors.Join(b.pages.Close(), b.encrypter.Close(), b.buffer.Flush()); err != nil {
 		return err
 	}
-	if err := b.upload.Commit(); err != nil {
+	if err := b.upload.Commit(); err != nil || b.w == nil {
 		return err
 	}
-	w, h := b.w, &header{Base: b.name, Bytes: b.stored.bytes, SHA256: fmt.Sprintf("%x", b.stored.Sum(nil))}
+	return b.w.beginChain(b)
+}
+
+// beginChain saves the first segment of a base that is in the store.
+func (w *Writer) beginChain(b *Base) error {
+	w.overlap.earlierEnd = nil
+	if !w.NeedsBase() {
+		w.overlap.earlierEnd = w.saved
+	}
+	h := &header{Base: b.name, Bytes: b.stored.bytes, SHA256: fmt.Sprintf("%x", b.stored.Sum(nil))}
 	h.setEnd(b.first)
 	w.last, w.base = h.end(), Moment{h.Revision, time.UnixMilli(h.TimeMillis)}
 	w.needsBase, w.baseLost, w.pruneAgain = false, false, true

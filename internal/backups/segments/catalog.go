@@ -265,7 +265,7 @@ func (c *Catalog) header(ctx context.Context, number int64) (*header, error) {
 }
 
 // Find returns the chain that leads to a moment, which is the newest chain that does not begin after it.
-// The catalog must not be empty.
+// While that one is catching up, it may be the chain before: see overlap.go. The catalog must not be empty.
 //
 // If no readable chain has the moment, Find returns the chain whose pages give the best error: an archived
 // one that may have the moment, or otherwise one that begins too late or ends too early.
@@ -295,5 +295,5 @@ func (c *Catalog) Find(ctx context.Context, until backup.Until) (*Chain, error) 
 	case unreadable != nil && chain.last != nil && chain.last.Revision < until.Revision:
 		return unreadable, nil
 	}
-	return chain, nil
+	return c.furthest(ctx, chain, until)
 }

@@ -15,7 +15,7 @@
 // Segment numbers have no gaps, also between chains, so a missing object is noticed. A restore to
 // revision 17 reads the first base and segments 1 to 3.
 //
-// Writer appends to a backup (write.go, base.go, upload.go), keeps other writers out (lease.go), and
+// Writer appends to a backup (write.go, base.go, overlap.go, upload.go), keeps other writers out (lease.go), and
 // deletes old chains (prune.go). Catalog finds the chains (catalog.go) and reads one (read.go).
 // docs/reference/backup-format.md specifies the format.
 package segments

@@ -14,7 +14,7 @@ package segments
 // segment 7 at 12:00:00, whose header says 12:01:20. Writer B starts at 12:00:05, and polls for
 // segment 8. One of four things happens:
 //
-//   - A saves segment 8 with a new lease. B gives up.
+//   - A saves segment 8 with a new lease. B gives up 15 s later, unless A has stopped by then.
 //   - A is uploading a base, and creates an object that extends the lease at 12:01:10. B finds that
 //     object at 12:01:20, and gives up.
 //   - A stops cleanly, and saves segment 8 without a lease. B continues with segment 9 at once.
@@ -47,8 +47,6 @@ const (
 	// leasePollEvery is how often a waiting writer looks for a new segment, and how often a running
 	// writer checks whether its lease needs an extension.
 	leasePollEvery = time.Second
-	// releaseTimeout bounds the upload of the segment that ends a lease.
-	releaseTimeout = 5 * time.Second
 )
 
 // lease is the right to add the segment with a number, until a Unix time in milliseconds.
@@ -125,8 +123,6 @@ func (w *Writer) releaseLease(ctx context.Context) {
 	if !w.leasing || w.sealedAt.IsZero() || w.NeedsBase() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
-	defer cancel()
 	w.leasing = false
 	if w.Append(w.sealed.end()) == nil {
 		_ = w.flush(ctx)
@@ -149,30 +145,50 @@ func (w *Writer) awaitLease() (*Catalog, error) {
 		return c, nil
 	}
 	w.Log.Info("the previous writer has not stopped cleanly, or is still running: waiting for its lease to end", "for", left.Round(time.Second))
-	for deadline := time.Now().Add(left); time.Now().Before(deadline); {
-		if !wait.Sleep(w.ctx, leasePollEvery) {
-			return nil, w.ctx.Err()
-		}
-		if w.Waiting != nil {
-			w.Waiting()
-		}
-		next, err := c.header(w.ctx, chain.end+1)
-		if errors.Is(err, backup.ErrDamaged) || errors.Is(err, objstore.ErrUnreadable) {
-			continue // the other writer has not saved the next segment
-		}
-		if err != nil {
-			return nil, err
-		}
-		if next.LeaseEndMillis != 0 {
-			return nil, w.errOtherWriter(next.Number)
-		}
-		return listOwn(w.ctx, w.store)
+	released, err := w.watchSegments(c, chain.end, left)
+	if err != nil {
+		return nil, err
 	}
 	c, err = listOwn(w.ctx, w.store)
-	if err == nil && c.extendedLeaseEnd(chain.end+1) > extendedTo {
+	if err == nil && !released && c.extendedLeaseEnd(chain.end+1) > extendedTo {
 		return nil, fmt.Errorf("%s: %w: it has extended its lease", w.store.Path(""), objstore.ErrLocked)
 	}
 	return c, err
+}
+
+// watchSegments waits for the segments after one whose lease has some time left, and reports whether their
+// writer has released the lease. A writer that stops first saves its last changes with a lease. So it
+// counts as running only if it has not released that within closeTimeout.
+func (w *Writer) watchSegments(c *Catalog, leased int64, left time.Duration) (released bool, err error) {
+	newest, deadline := leased, time.Now().Add(left)
+	for {
+		next, err := c.header(w.ctx, newest+1)
+		missing := errors.Is(err, backup.ErrDamaged) || errors.Is(err, objstore.ErrUnreadable)
+		switch {
+		case missing:
+		case err != nil:
+			return false, err
+		case next.LeaseEndMillis == 0:
+			return true, nil
+		case newest == leased:
+			newest, deadline = next.Number, time.Now().Add(closeTimeout)
+		default:
+			newest = next.Number
+		}
+		if !time.Now().Before(deadline) {
+			break
+		}
+		if missing && !wait.Sleep(w.ctx, leasePollEvery) {
+			return false, w.ctx.Err()
+		}
+		if w.Progress != nil {
+			w.Progress()
+		}
+	}
+	if newest > leased {
+		return false, w.errOtherWriter(newest)
+	}
+	return false, nil
 }
 
 // checkPredecessor reads the last saved segment before the sealed one is uploaded, and fails if there is

@@ -58,6 +58,24 @@ func TestRunningWriterStays(t *testing.T) {
 	})
 }
 
+func TestWaitingWriterTakesOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, old := writeToBucket(t)
+		go func() {
+			time.Sleep(old.Every)
+			check(errors.Join(old.Append(put(12)), old.Flush()))
+			time.Sleep(closeTimeout / 2)
+			check(errors.Join(old.Append(put(13)), old.Close()))
+		}()
+		next, err := OpenWriter(t.Context(), b, options(nil))
+		must.OK(t, err)
+		check(errors.Join(next.Append(put(14)), next.Close()))
+		if got := restore(b, backup.Until{}); got != "[10 11 12 13 13 14 14]" {
+			t.Errorf("restored %s", got)
+		}
+	})
+}
+
 func TestWriterWithALongIntervalStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, o := bucket{objstore.Dir(t.TempDir())}, options(nil)
@@ -87,7 +105,7 @@ func TestExtendedLeaseEnds(t *testing.T) {
 		time.Sleep(2 * leaseWaitMax)
 		crashed.stopExtending()
 		o, waited := options(nil), time.Duration(0)
-		o.Waiting = func() { waited += leasePollEvery }
+		o.Progress = func() { waited += leasePollEvery }
 		must.Get(OpenWriter(t.Context(), b, o))
 		if waited == 0 || waited > leaseWaitMax {
 			t.Errorf("the successor waited %v", waited)

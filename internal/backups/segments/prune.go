@@ -21,12 +21,12 @@ const (
 
 // Prune removes what crashes have left behind. Unless keep is 0, it also removes all chains that are older
 // than the newest keep undamaged ones, and returns their number. It does nothing if it has run since the
-// last base was added.
+// last base was added, or while the newest chain ends before the previous one.
 //
 // Prune deletes the bases itself. The segments can take minutes, so they are deleted in the background.
 // Failures, such as deletions that the store denies, are only logged, because they cost only space.
 func (w *Writer) Prune(keep int) (removed int) {
-	if !w.pruneAgain {
+	if !w.pruneAgain || w.catchingUp() {
 		return 0
 	}
 	w.pruneAgain = false
@@ -51,7 +51,8 @@ func (w *Writer) warnUnpruned(ctx context.Context, err error) {
 func (w *Writer) abortUploads() {
 	err := w.store.AbortUploads(w.ctx, func(name string, begun time.Time) bool {
 		number, _ := parseName(name)
-		return number != 0 && (w.lock.Exclusive() || number < w.next || time.Since(begun) > abandonedAfter)
+		running := w.overlap.base != nil && w.overlap.base.name == name
+		return number != 0 && !running && (w.lock.Exclusive() || number < w.next || time.Since(begun) > abandonedAfter)
 	})
 	// Listing uploads needs a permission on the whole bucket. Without it, lifecycle rules remove them.
 	optional := errors.Is(err, objstore.ErrRemote) && errors.Is(err, fs.ErrPermission)

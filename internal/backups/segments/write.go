@@ -30,7 +30,7 @@ const (
 	checkEvery = 5 * time.Minute
 	// retryEvery is the pause after a failed upload, which the store's client has already retried.
 	retryEvery = time.Second
-	// closeTimeout bounds the upload of the last segment.
+	// closeTimeout bounds the upload of the last segments.
 	closeTimeout = 15 * time.Second
 )
 
@@ -39,7 +39,8 @@ type Options struct {
 	Recipients encryption.Recipients
 	Every      time.Duration // the interval between segments while there are changes
 	Log        *slog.Logger
-	Waiting    func() // called every second while another writer's lease runs out; may be nil
+	// Progress may be nil. Any goroutine calls it while an upload advances, or another writer's lease runs out.
+	Progress func()
 }
 
 // Writer continues a backup. It is not safe for concurrent use. Its methods block while the store fails
@@ -86,6 +87,7 @@ type Writer struct {
 	baseLost bool
 	// checkedAt is when the writer last tried to open the base.
 	checkedAt time.Time
+	overlap   overlap
 
 	// leasing says that new segments have a lease, because the store has no exclusive lock.
 	leasing bool
@@ -177,7 +179,9 @@ func (w *Writer) resume() error {
 		w.Log.Warn("the newest chain cannot be restored: starting a new base", "error", chain.Damage)
 	}
 	w.next, w.saved, w.last = chain.end+1, w.sealed, w.sealed.end()
-	return nil
+	w.overlap.needed = int64(time.Duration(c.sizes[chain.base]/assumedBytesPerSecond) * time.Second / w.Every)
+	w.overlap.earlierEnd, err = c.earlierEnd(w.ctx, chain)
+	return err
 }
 
 // continuesWith reports whether segments for these recipients may be added to a chain.
@@ -188,8 +192,13 @@ func (c *Chain) continuesWith(recipients string) bool {
 // Last returns a page without contents that says where the appended pages end, or nil without a base.
 func (w *Writer) Last() *kvpb.BackupPage { return w.last }
 
-// Saved is like Last, but covers only the pages that the store has.
-func (w *Writer) Saved() *kvpb.BackupPage { return w.saved.end() }
+// Saved is like Last, but says where a restore would end. That is after Last while a new chain catches up.
+func (w *Writer) Saved() *kvpb.BackupPage {
+	if w.catchingUp() {
+		return w.overlap.earlierEnd.end()
+	}
+	return w.saved.end()
+}
 
 // Failure explains why the writer is stalled, or returns nil. It is the error of the last upload of a
 // segment, or says that the context ended during an upload.
@@ -248,7 +257,7 @@ func (w *Writer) Append(p *kvpb.BackupPage) (err error) {
 
 // Sync writes a segment if one is due. Call it at least once a second.
 func (w *Writer) Sync() error {
-	if w.open == nil || time.Since(w.sealedAt) < w.interval() {
+	if w.open == nil || time.Since(w.sealedAt) < max(w.interval(), w.spareInterval()) {
 		return nil
 	}
 	err := w.Flush()
@@ -277,12 +286,12 @@ func (w *Writer) interval() time.Duration {
 	return max(w.Every, idleEvery)
 }
 
-// Flush saves all pages now.
+// Flush saves all pages now, unless the chain is Full.
 func (w *Writer) Flush() error { return w.flush(w.ctx) }
 
 // flush first saves a segment that an earlier call has left sealed, and then the open one.
 func (w *Writer) flush(ctx context.Context) error {
-	if err := w.send(ctx); err != nil || w.open == nil {
+	if err := w.send(ctx); err != nil || w.open == nil || w.Full() {
 		return err
 	}
 	if err := errors.Join(w.open.Close(), w.open.encrypter.Close()); err != nil {
@@ -297,6 +306,7 @@ func (w *Writer) flush(ctx context.Context) error {
 // Close saves the remaining pages, even if the context has ended, and releases the lock.
 func (w *Writer) Close() error {
 	defer w.lock.Release()
+	w.DropBase()
 	w.stopExtending()
 	w.stopRemoving() // the next writer deletes the rest
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.ctx), closeTimeout)

@@ -6,10 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/backups"
 	"github.com/kvorum/kvorum/internal/backups/encryption"
@@ -42,7 +39,7 @@ func saveSnapshot(ctx context.Context, s *session, file string, to encryption.Re
 		}
 		err = s.writeSnapshot(ctx, c, to)
 	} else {
-		done, err = s.saveNew(ctx, c, save{}, func() (follow.Draft, error) { return backups.Create(ctx, file, to) })
+		done, err = s.saveNew(ctx, c, save{hold: !s.alone}, func() (follow.Draft, error) { return backups.Create(ctx, file, to) })
 	}
 	if err != nil {
 		return err
@@ -74,7 +71,8 @@ func restrictToOwner(out io.Writer) error {
 
 // save says how a backup is taken. The zero value takes the newest revision.
 type save struct {
-	at       *kvpb.BackupPage            // its revision and time, if not nil
+	revision int64                       // 0 for the newest
+	hold     bool                        // have the nodes keep that revision, however slow the destination is
 	progress func()                      // called for each page, if not nil
 	check    func(*backup.Summary) error // called before the file is finished, if not nil
 }
@@ -94,7 +92,7 @@ func (s *session) saveNew(ctx context.Context, c *client.Client, how save, creat
 			err = f.Finish()
 		}
 		f.Abandon()
-		if !errors.Is(err, client.ErrCompacted) || n == savesMax || how.at != nil {
+		if !errors.Is(err, client.ErrCompacted) || n == savesMax || how.revision != 0 {
 			return done, err
 		}
 		fmt.Fprintf(s.Err, "kvorum: revision %d was compacted during the backup: restarting at a newer revision\n", done.Revision)
@@ -107,7 +105,7 @@ func (s *session) writeSnapshot(ctx context.Context, c *client.Client, to encryp
 	if err != nil {
 		return err
 	}
-	if _, err = s.writePages(ctx, c, save{}, f); err != nil {
+	if _, err = s.writePages(ctx, c, save{hold: !s.alone}, f); err != nil {
 		return err
 	}
 	return f.Finish()
@@ -125,19 +123,22 @@ func (s *session) writePages(ctx context.Context, c *client.Client, how save, w 
 			return done, err
 		}
 	}
-	var timestamp []byte // appended to each page: nodes do not know the time of a past revision
-	if how.at != nil {
-		ask = &kvpb.BackupRequest{Revision: how.at.Revision}
-		if timestamp, err = proto.Marshal(&kvpb.BackupPage{TimeMillis: how.at.TimeMillis}); err != nil {
-			return done, err
-		}
+	if how.revision != 0 {
+		ask = &kvpb.BackupRequest{Revision: how.revision}
 	}
+	release := func() {}
+	defer func() { release() }()
 	err = c.Backup(ctx, ask, func(page []byte) error {
 		if how.progress != nil {
 			how.progress()
 		}
-		page = append(slices.Clip(page), timestamp...)
-		if err := errors.Join(done.AddEncoded(page), w.AddEncoded(page)); err != nil {
+		if err := done.AddEncoded(page); err != nil {
+			return err
+		}
+		if how.hold && done.Bytes == 0 && done.Keys < done.Count { // the first of several pages
+			release = follow.HoldHistory(ctx, c, done.Revision)
+		}
+		if err := w.AddEncoded(page); err != nil {
 			return err
 		}
 		done.Bytes += int64(len(page))

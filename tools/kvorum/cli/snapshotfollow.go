@@ -48,7 +48,7 @@ func followSnapshot(ctx context.Context, s *session, path string, o followOption
 		return err
 	}
 	revision, err := follow.Run(ctx, c, path, follow.Options(o), s.Err, func(ctx context.Context, b follow.Base) (backup.Summary, error) {
-		return s.saveNew(ctx, c, save{at: b.At, progress: b.Progress, check: b.Check}, b.Create)
+		return s.saveNew(ctx, c, save{revision: b.Revision, progress: b.Progress, check: b.Check}, b.Create)
 	})
 	if err == nil {
 		_, err = fmt.Fprintf(s.Out, "%s has everything up to revision %d\n", path, revision)

@@ -5,30 +5,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/internal/backups/objstore"
-	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/feed"
 )
 
-const (
-	// baseRetryMax bounds the pause after the upload of a scheduled base has failed. Each attempt reads
-	// all keys, and no changes are saved while it does.
-	baseRetryMax = 10 * time.Minute
-	// holdEvery is how often a backup that writes a base tells the nodes where it will continue.
-	holdEvery = 2 * time.Second
-)
+// baseRetryMax bounds the pause after the upload of a scheduled base has failed. Each attempt reads all keys.
+const baseRetryMax = 10 * time.Minute
 
 // Base describes a full backup that a SaveFunc is to write.
 type Base struct {
-	At       *kvpb.BackupPage // its revision and time; nil for the newest
-	Progress func()           // to be called for each page
+	Revision int64  // 0 for the newest
+	Progress func() // to be called for each page
 	Create   func() (Draft, error)
-	Check    func(*backup.Summary) error // to be called before the draft is finished
+	Check    func(*backup.Summary) error // to be called before the draft is finished; may be nil
 }
 
 // SaveFunc writes a base. It returns ErrInterrupted if ctx ends first.
@@ -37,18 +33,16 @@ type SaveFunc func(ctx context.Context, b Base) (backup.Summary, error)
 // ErrInterrupted says that a full backup was not completed.
 var ErrInterrupted = errors.New("interrupted: nothing was saved")
 
-// errBaseDue ends an attempt, so that the next one begins with a base.
+// errBaseDue ends an attempt, so that the next one starts a base, or completes the one in the background.
 var errBaseDue = errors.New("a new base is due")
-
-// errBaseTooNew rejects a base of the backup's last revision that includes later journal entries, which
-// need not make a revision. The base gets the time of the backup's last page, so it would have changes
-// from after its time.
-var errBaseTooNew = errors.New("the base has journal entries that the backup lacks")
 
 // wantsBase reports whether a backup that is up to date, and ends with a page, should begin a new chain.
 // Besides the schedule, an upgrade of the cluster is a reason: only a new chain can record more of the
 // journal than its base did.
 func (r *recorder) wantsBase(last *kvpb.BackupPage) bool {
+	if r.upload != nil {
+		return false
+	}
 	scheduled := r.BaseEvery > 0 && r.dest.BaseDue(r.BaseEvery) && !time.Now().Before(r.baseAfter)
 	lacksJournal := !hasJournal(last) && r.eventsTimed
 	lacksLeases := r.leasesJournaledAt != 0 && last.Revision > r.leasesJournaledAt
@@ -59,76 +53,91 @@ func (r *recorder) wantsBase(last *kvpb.BackupPage) bool {
 // writeBase begins a new chain. Where possible, the base is as of the backup's last revision, so that no
 // revision is missing between the chains. The first base, and one after a gap, is as of the newest.
 //
-// If a base is only due, and cannot be taken at that revision, writeBase returns nil without one. The
-// old chain then goes on, and the base becomes due again at a later revision.
+// If a chain of segments can go on meanwhile, writeBase only starts the base: see background.go.
 func (r *recorder) writeBase(ctx context.Context) error {
-	base := Base{Create: r.dest.newBase}
+	var at *kvpb.BackupPage
 	if (r.baseDue || r.dest.NeedsBase()) && !r.gap {
-		base.At = r.dest.Last()
+		at = r.dest.Last()
 	}
-	progress := r.progress
+	optional := at != nil && !r.dest.NeedsBase()
+	if dest, ok := r.dest.(inSegments); ok && optional && hasJournal(at) {
+		return r.startUpload(ctx, dest.Writer)
+	}
+	base := Base{Revision: at.GetRevision(), Progress: r.progress}
 	if errors.Is(r.failure, objstore.ErrRemote) {
-		progress = r.partialProgress // every upload might fail at its end, which must count as a stall
+		base.Progress = r.partialProgress // every upload might fail at its end, which must count as a stall
 	}
-	hold := r.holdHistory(ctx, base.At)
-	base.Progress = func() {
-		progress()
-		hold()
+	base.Create = func() (Draft, error) {
+		draft, err := r.dest.newBase()
+		return r.dated(ctx, draft, at), err
 	}
 	base.Check = func(written *backup.Summary) error {
-		if err := r.checkUID(written.ClusterUID); err != nil {
+		if err := r.checkUID(written.ClusterUID); err != nil || !optional || !hasJournal(at) {
 			return err
 		}
-		if hasJournal(base.At) && written.NextEntry > base.At.NextEntry {
-			return errBaseTooNew
-		}
-		return nil
+		// The old chain gets the entries that the base includes, so that every time can be restored.
+		r.pending, r.journal = pendingEvents{}, pendingEntries{end: written.NextEntry}
+		return r.writePending(ctx)
 	}
-
+	r.holdFrom(ctx, cmp.Or(base.Revision, r.identifiedAt))
 	saved, err := r.save(ctx, base)
-	tooNew := errors.Is(err, errBaseTooNew)
-	if ctx.Err() == nil && !tooNew {
-		keepsFailing := r.health.recordBase(err)
-		if keepsFailing {
-			r.log.Error("new bases keep failing: a restore takes ever longer, and nothing is pruned", "error", err)
-		}
+	return r.baseEnded(ctx, saved, optional, err)
+}
+
+// baseEnded records the result of a base. An optional one is only due, so the old chain goes on if it fails.
+func (r *recorder) baseEnded(ctx context.Context, saved backup.Summary, optional bool, err error) error {
+	if ctx.Err() == nil && r.health.recordBase(err) {
+		r.log.Error("new bases keep failing: a restore takes ever longer, and nothing is pruned", "error", err)
 	}
+	r.baseDue = false
 	switch {
-	case tooNew && r.dest.NeedsBase(): // the old chain cannot take the missing entries
-		r.gap = true
-		return r.writeBase(ctx)
-	case tooNew:
-		r.baseDue = false
-		return nil
-	case errors.Is(err, client.ErrCompacted) && base.At != nil && !r.dest.NeedsBase():
-		r.baseDue = false // the nodes may have kept the events after the compacted revision
-		return nil
-	case errors.Is(err, objstore.ErrRemote):
-		r.baseDue = false
+	case errors.Is(err, client.ErrCompacted) && optional:
+		return nil // the nodes may have kept the events after the compacted revision
+	case errors.Is(err, objstore.ErrRemote), errors.Is(err, errBaseOutdated):
 		r.baseAfter = time.Now().Add(min(r.BaseEvery, baseRetryMax))
 		return err
 	case err != nil:
 		return err
 	}
-	r.gap, r.baseDue = false, false
+	r.gap = false
 	fmt.Fprintf(r.stderr, "%s begins with %d keys as of revision %d, and records changes continuously\n", r.path, saved.Keys, saved.Revision)
 	return nil
 }
 
-// holdHistory returns a function to call for each page of a base. The backup reads no events while
-// it writes a base, so that function polls instead: the nodes then keep the events after the base,
-// even if they are compacted meanwhile. at is nil for a base of the newest revision.
-func (r *recorder) holdHistory(ctx context.Context, at *kvpb.BackupPage) func() {
-	revision := cmp.Or(at.GetRevision(), r.identifiedAt)
-	var polled time.Time
-	return func() {
-		if time.Since(polled) < holdEvery {
-			return
+// datedDraft sets the time of each page, because nodes do not know that of a past revision.
+type datedDraft struct {
+	Draft
+	timeOf    func(first []byte) (*kvpb.BackupPage, error)
+	timestamp []byte // an encoded page that has only the time
+}
+
+func (d *datedDraft) AddEncoded(page []byte) error {
+	if d.timestamp == nil {
+		timestamp, err := d.timeOf(page)
+		if err != nil {
+			return err
 		}
-		limited, cancel := context.WithTimeout(ctx, holdEvery)
-		defer cancel()
-		// A failure costs nothing unless a compaction follows, which the feed then reports.
-		_, _ = feed.Ask(limited, r.feed, api.SubjectFeed, &kvpb.FeedRequest{After: feed.Wire(feed.End(revision)), MaxBytes: 1})
-		polled = time.Now()
+		if d.timestamp, err = proto.Marshal(timestamp); err != nil {
+			return err
+		}
 	}
+	return d.Draft.AddEncoded(append(slices.Clip(page), d.timestamp...))
+}
+
+// dated gives a base the time of the page at, unless that is nil. A base of the same revision can include
+// later journal entries, such as the grant of a lease. It then gets the time of the last one.
+func (r *recorder) dated(ctx context.Context, draft Draft, at *kvpb.BackupPage) Draft {
+	if at == nil {
+		return draft
+	}
+	return &datedDraft{Draft: draft, timeOf: func(first []byte) (*kvpb.BackupPage, error) {
+		timestamp := &kvpb.BackupPage{TimeMillis: at.TimeMillis}
+		var base backup.Summary
+		if err := base.AddEncoded(first); err != nil || !hasJournal(at) || base.NextEntry <= at.NextEntry {
+			return timestamp, err
+		}
+		answer, err := r.askAnyCluster(ctx, &kvpb.BackupRequest{Entry: base.NextEntry - 1})
+		advanceTime(timestamp, answer.Entry.GetTimeNanos())
+		return timestamp, err
+	}}
 }

@@ -3,12 +3,12 @@ package follow
 import (
 	"context"
 	"errors"
-	"io"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/backups/objstore"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 )
@@ -36,7 +36,7 @@ func TestLostBaseIsReplacedBeforeAnyReport(t *testing.T) {
 
 func TestFailedBaseIsNotRepeatedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &recorder{Options: Options{BaseEvery: 24 * time.Hour}, dest: overdue{}, baseDue: true, health: &health{}, progress: func() {}}
+		r := &recorder{Options: Options{BaseEvery: 24 * time.Hour}, feed: &fakeCluster{}, dest: overdue{}, baseDue: true, health: &health{}, progress: func() {}}
 		r.save = func(context.Context, Base) (backup.Summary, error) { return backup.Summary{}, objstore.ErrRemote }
 		due := func() bool {
 			r.unreached, r.reportedAt, r.metadataAt = confirmation{revision: 9, at: time.Now()}, time.Now(), time.Now()
@@ -52,17 +52,24 @@ func TestFailedBaseIsNotRepeatedAtOnce(t *testing.T) {
 	})
 }
 
-// A chain that began with such a base would lack the journal entries between the old chain and the base.
-func TestBaseAheadOfTheJournalIsDropped(t *testing.T) {
-	r := &recorder{dest: overdue{}, baseDue: true, health: &health{}, stderr: io.Discard}
-	var verdict error
-	r.save = func(_ context.Context, b Base) (backup.Summary, error) {
-		written := backup.Summary{NextEntry: b.At.NextEntry + 1}
-		verdict = b.Check(&written)
-		return written, verdict
-	}
-	err := r.writeBase(t.Context())
-	if !errors.Is(verdict, errBaseTooNew) || err != nil || r.baseDue || r.gap {
-		t.Errorf("the check returned %v and writeBase %v, with baseDue %t and gap %t", verdict, err, r.baseDue, r.gap)
-	}
+// Clients that poll a lock add journal entries all the time, and no revision.
+func TestBaseMayBeAheadOfTheJournal(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *fakeCluster) {
+		c.start(Options{BaseEvery: time.Second})
+		pass(2 * time.Second)
+		var granted time.Time
+		c.change(func() {
+			c.put(1, 0)
+			c.beforeBase = func() {
+				granted = time.Now()
+				c.log(&kvpb.JournalEntry{Lease: &kvpb.BackupLease{Id: 1, TtlMillis: 1000}, TimeNanos: granted.UnixNano()})
+			}
+		})
+		pass(2 * confirmEvery)
+		c.expectBases(6, 7)
+		chains := must.Get(backup.Summaries(c.path))
+		if len(chains) != 2 || !chains[0].LastTime.Equal(granted) || !chains[1].Time.Equal(granted) {
+			t.Errorf("the chains do not meet at %v: %+v", granted, chains)
+		}
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/backups"
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
@@ -42,14 +43,17 @@ type fakeCluster struct {
 	// noBatches refuses requests for several entries, and noQuorum all linearizable reads.
 	noBatches, noQuorum bool
 	reports             int
-	bases               []int64 // the revisions of the bases that were saved
+	bases               []int64             // the revisions of the bases that were saved
+	beforeBase          func()              // is called with mu locked
+	baseTime            time.Duration       // how long a base takes
+	polledAt            map[int64]time.Time // by the revision after which events were asked for
 }
 
 // withCluster runs a test with virtual time.
 func withCluster(t *testing.T, test func(*testing.T, *fakeCluster)) {
 	path := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		test(t, &fakeCluster{t: t, path: path, uid: "first", revision: 6, nextEntry: 3})
+		test(t, &fakeCluster{t: t, path: path, uid: "first", revision: 6, nextEntry: 3, polledAt: map[int64]time.Time{}})
 	})
 }
 
@@ -135,19 +139,21 @@ func (c *fakeCluster) BackupSaved(context.Context) error {
 func (c *fakeCluster) Conn() *nats.Conn { return nil }
 
 // RequestMsgWithContext answers a poll of the feed after a tenth of a second, even without a quorum.
+// One that only holds the history does not wait.
 func (c *fakeCluster) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 	var ask kvpb.FeedRequest
 	if err := proto.Unmarshal(m.Data, &ask); err != nil {
 		return nil, err
 	}
-	select {
-	case <-time.After(time.Second / 10):
-	case <-ctx.Done():
+	if ask.MaxBytes != 1 && !wait.Sleep(ctx, time.Second/10) {
 		return nil, ctx.Err()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	after := feed.Position(ask.After)
+	if c.polledAt != nil {
+		c.polledAt[after.Revision] = time.Now()
+	}
 	if after.Revision < c.compacted {
 		return nil, api.Errorf(api.KindCompacted, "compacted")
 	}
@@ -161,8 +167,15 @@ func (c *fakeCluster) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*
 }
 
 // save is the SaveFunc.
-func (c *fakeCluster) save(_ context.Context, b Base) (summary backup.Summary, err error) {
-	p, err := c.answer(&kvpb.BackupRequest{Revision: b.At.GetRevision()})
+func (c *fakeCluster) save(ctx context.Context, b Base) (summary backup.Summary, err error) {
+	var takes time.Duration
+	c.change(func() {
+		takes = c.baseTime
+		if c.beforeBase != nil {
+			c.beforeBase()
+		}
+	})
+	p, err := c.answer(&kvpb.BackupRequest{Revision: b.Revision})
 	if err != nil {
 		return summary, err
 	}
@@ -172,8 +185,16 @@ func (c *fakeCluster) save(_ context.Context, b Base) (summary backup.Summary, e
 	}
 	defer draft.Abandon()
 	page := must.Get(proto.Marshal(p))
-	if err := errors.Join(summary.AddEncoded(page), draft.AddEncoded(page), b.Check(&summary)); err != nil {
+	if err := errors.Join(summary.AddEncoded(page), draft.AddEncoded(page)); err != nil {
 		return summary, err
+	}
+	if takes > 0 && !wait.Sleep(ctx, takes) {
+		return summary, ErrInterrupted
+	}
+	if b.Check != nil {
+		if err := b.Check(&summary); err != nil {
+			return summary, err
+		}
 	}
 	c.change(func() { c.bases = append(c.bases, p.Revision) })
 	return summary, draft.Finish()

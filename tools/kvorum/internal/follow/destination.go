@@ -37,8 +37,8 @@ type destination interface {
 	prune(keep int) (removed int, err error)
 }
 
-func openDestination(ctx context.Context, location string, o Options, log *slog.Logger, waiting func()) (destination, error) {
-	w, err := backups.OpenSegments(ctx, location, segments.Options{Recipients: o.Recipients, Every: o.SegmentEvery, Log: log, Waiting: waiting})
+func openDestination(ctx context.Context, location string, o Options, log *slog.Logger, progress func()) (destination, error) {
+	w, err := backups.OpenSegments(ctx, location, segments.Options{Recipients: o.Recipients, Every: o.SegmentEvery, Log: log, Progress: progress})
 	if err != nil || w != nil {
 		return inSegments{w}, err
 	}

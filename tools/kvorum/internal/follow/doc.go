@@ -23,7 +23,8 @@
 //
 //  1. It checks that the cluster is the one that the backup belongs to (identity.go).
 //  2. It writes a base if there is none, if one is due, or if the events that the backup lacks were
-//     compacted (base.go). Only in the last case are revisions missing between two chains.
+//     compacted (base.go). Only in the last case are revisions missing between two chains. In a
+//     backup of segments, a base that is only due is saved during step 3 (background.go).
 //  3. It records changes (record.go). Once a second, it merges the events that have arrived with
 //     the entries of the journal (journal.go, metadata.go), and appends them as pages (write.go).
 //

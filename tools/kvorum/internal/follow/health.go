@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/monitor"
 )
 
@@ -17,9 +19,39 @@ const baseFailuresMax = 3
 
 // health is the state of a continuous backup for probes and metrics, which other goroutines serve.
 type health struct {
+	segmentEvery time.Duration
+	startedAt    time.Time
+
 	mu           sync.Mutex
 	advanced     time.Time // when the backup last made progress; zero until it is open
 	baseFailures int       // since the last base that was saved
+	// A restore would now end at savedRevision, with every change that was acknowledged before savedUntil.
+	savedRevision int64
+	savedUntil    time.Time
+}
+
+// recordSaved takes the end of the saved pages, which is nil without a base, and a confirmation or zero.
+func (h *health) recordSaved(saved *kvpb.BackupPage, c confirmation) {
+	if saved == nil {
+		return
+	}
+	until := time.UnixMilli(saved.TimeMillis)
+	if c.reachedBy(saved) {
+		until = c.at
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.savedRevision = saved.Revision
+	if until.After(h.savedUntil) && !until.After(time.Now()) { // a base has the time of a node's clock
+		h.savedUntil = until
+	}
+}
+
+// saved returns the revision of a restore, and for how long changes may be missing from it.
+func (h *health) saved() (revision int64, lag time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.savedRevision, time.Since(cmp.Or(h.savedUntil, h.startedAt))
 }
 
 func (h *health) advance(now time.Time) {
@@ -70,6 +102,15 @@ func (h *health) ready(context.Context) error {
 func (h *health) serve(address string, log *slog.Logger) (stop func(), err error) {
 	m := monitor.New(h.ready)
 	m.Add(monitor.Collect(func(read func(*health)) { read(h) },
+		monitor.Gauge("kvorum_backup_lag_seconds", "The last seconds whose changes a restore could lack now.", func(h *health) float64 {
+			_, lag := h.saved()
+			return lag.Seconds()
+		}),
+		monitor.Gauge("kvorum_backup_saved_revision", "The revision at which a restore would end now.", func(h *health) float64 {
+			revision, _ := h.saved()
+			return float64(revision)
+		}),
+		monitor.Gauge("kvorum_backup_segment_interval_seconds", "The value of --segment-every.", func(h *health) float64 { return h.segmentEvery.Seconds() }),
 		monitor.Gauge("kvorum_backup_base_failures", "Attempts to save a base that have failed since the last one succeeded.", func(h *health) float64 {
 			_, failures := h.state()
 			return float64(failures)

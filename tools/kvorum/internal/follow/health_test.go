@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/backups/objstore"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/backup"
 )
 
 func TestFailingBasesAreUnhealthy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &recorder{dest: overdue{}, health: &health{}, log: slog.New(slog.DiscardHandler), stderr: io.Discard}
+		r := &recorder{feed: &fakeCluster{}, dest: overdue{}, health: &health{}, log: slog.New(slog.DiscardHandler), stderr: io.Discard}
 		saveBase := func(result error) {
 			r.save = func(context.Context, Base) (backup.Summary, error) { return backup.Summary{}, result }
 			_ = r.writeBase(t.Context())
@@ -41,5 +42,30 @@ func TestFailingBasesAreUnhealthy(t *testing.T) {
 		ready("after a base", true)
 		time.Sleep(stalledEvery)
 		ready("without progress", false)
+	})
+}
+
+func TestLagCountsWhatIsNotSaved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &health{startedAt: time.Now()}
+		saved := &kvpb.BackupPage{Revision: 9, TimeMillis: time.Now().Add(-time.Hour).UnixMilli()}
+		for _, step := range []struct {
+			name      string
+			saved     *kvpb.BackupPage
+			confirmed int64
+			want      time.Duration
+		}{
+			{"no base", nil, 9, time.Minute},
+			{"an old backup", saved, 10, 62 * time.Minute},
+			{"an idle cluster", saved, 9, 0},
+			{"an unsaved change", saved, 10, time.Minute},
+			{"a clock that is ahead", &kvpb.BackupPage{TimeMillis: time.Now().Add(time.Hour).UnixMilli()}, 10, 2 * time.Minute},
+		} {
+			time.Sleep(time.Minute)
+			h.recordSaved(step.saved, confirmation{at: time.Now(), revision: step.confirmed})
+			if _, lag := h.saved(); lag != step.want {
+				t.Errorf("%s: the lag is %v, want %v", step.name, lag, step.want)
+			}
+		}
 	})
 }

@@ -33,6 +33,7 @@ func (r *recorder) record(ctx context.Context) error {
 	last := r.dest.Last()
 	r.pending, r.journal, r.unreached = pendingEvents{}, pendingEntries{}, confirmation{}
 	r.heardAt, r.term = time.Now(), last.Term
+	r.needs.Store(&need{last.Revision, r.heardAt})
 	if err := r.writeMetadata(ctx); err != nil {
 		return err
 	}
@@ -56,7 +57,7 @@ func (r *recorder) record(ctx context.Context) error {
 
 	ticker := time.NewTicker(writeEvery)
 	defer ticker.Stop()
-	for {
+	for r.upload == nil || !r.upload.writer.Full() {
 		select {
 		case p := <-pages:
 			if err := r.receive(ctx, p); err != nil {
@@ -77,6 +78,7 @@ func (r *recorder) record(ctx context.Context) error {
 			return cmp.Or(r.writePending(context.WithoutCancel(ctx)), err)
 		}
 	}
+	return errBaseDue
 }
 
 // receive adds the events of a page of the feed to the pending ones. It writes them before the next
@@ -86,6 +88,7 @@ func (r *recorder) receive(ctx context.Context, p *kvpb.FeedResponse) error {
 		return err
 	}
 	r.heardAt, r.term = time.Now(), p.Term
+	r.needs.Store(&need{r.dest.Last().Revision, r.heardAt})
 	r.journal.learnEnd(p.NextEntry)
 	if len(p.Events) > 0 {
 		r.partialProgress() // one revision can take many pages
@@ -125,7 +128,11 @@ func (r *recorder) tick(ctx context.Context) error {
 	if r.dest.NeedsBase() {
 		return errBaseDue
 	}
+	r.health.recordSaved(r.dest.Saved(), r.unreached)
 	r.reportIfSaved(ctx)
+	if err := r.maintainChains(ctx); err != nil {
+		return err
+	}
 
 	reached, last := r.unreached, r.dest.Last()
 	if !reached.reachedBy(last) {
@@ -155,6 +162,17 @@ func (r *recorder) tick(ctx context.Context) error {
 		return errBaseDue
 	case time.Since(r.metadataAt) > metadataEvery:
 		return r.writeMetadata(ctx)
+	}
+	return nil
+}
+
+// maintainChains advances a base in the background, and prunes once its chain has caught up.
+func (r *recorder) maintainChains(ctx context.Context) error {
+	if r.upload != nil {
+		return r.advanceUpload(ctx)
+	}
+	if _, ok := r.dest.(inSegments); ok {
+		return r.prune()
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -52,6 +53,10 @@ type recorder struct {
 	baseDue bool
 	// baseAfter is the time before which BaseEvery makes no base due, because an upload has failed.
 	baseAfter time.Time
+	// upload is the base in the background, or nil.
+	upload *upload
+	// needs is shared with the goroutine of holdWhileBlocked.
+	needs atomic.Pointer[need]
 	// eventsTimed says that the last written event has a time. Times came with the same cluster
 	// version as the journal, so the cluster then has a journal.
 	eventsTimed bool
@@ -76,6 +81,8 @@ type recorder struct {
 	// metadataAt is when the metadata was last written.
 	metadataAt time.Time
 
+	// postponeStall restarts the stall timeout. Any goroutine may call it.
+	postponeStall func()
 	// progress restarts the stall timeout, and sets advancedAt.
 	progress   func()
 	advancedAt time.Time

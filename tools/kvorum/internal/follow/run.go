@@ -2,7 +2,6 @@ package follow
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -38,7 +37,7 @@ func Run(ctx context.Context, c Cluster, path string, o Options, stderr io.Write
 	ctx, progress, stop := watchdog(ctx, o.StallTimeout)
 	defer stop()
 	log := slog.New(slog.NewTextHandler(stderr, nil))
-	health := &health{}
+	health := &health{segmentEvery: o.SegmentEvery, startedAt: time.Now()}
 	stopServing, err := health.serve(o.MetricsListen, log)
 	if err != nil {
 		return 0, err
@@ -54,7 +53,9 @@ func Run(ctx context.Context, c Cluster, path string, o Options, stderr io.Write
 	}
 	defer func() { err = errors.Join(err, dest.Close()) }()
 	r := &recorder{Options: o, save: save, stderr: stderr, cluster: c, path: path, dest: dest, log: log, health: health}
-	r.feed = feed.Named(c, "backup "+rand.Text())
+	r.feed, r.postponeStall = newFollower(c), progress
+	defer repeat(ctx, r.holdWhileBlocked)()
+	defer r.dropUpload()
 	r.progress = func() {
 		r.advancedAt = time.Now()
 		health.advance(r.advancedAt)
@@ -68,6 +69,7 @@ func Run(ctx context.Context, c Cluster, path string, o Options, stderr io.Write
 // revision, and no error, if ctx ends after a base was saved and nothing has gone wrong for good.
 func (r *recorder) keepTrying(ctx context.Context) (revision int64, err error) {
 	for {
+		r.health.recordSaved(r.dest.Saved(), confirmation{})
 		err := r.attempt(ctx)
 		// The cluster may be gone for good, so the appended pages are saved now, not with the next segment.
 		if flushErr := r.dest.Flush(); flushErr != nil {
@@ -88,9 +90,10 @@ func (r *recorder) keepTrying(ctx context.Context) (revision int64, err error) {
 			r.baseDue = true
 		case errors.Is(err, client.ErrCompacted):
 			fmt.Fprintf(r.stderr, "kvorum: the history after revision %d was compacted: starting a new base\n", r.dest.Last().Revision)
+			r.dropUpload()
 			r.gap = true
 		case ctx.Err() != nil && (retryable || errors.Is(err, ctx.Err()) || errors.Is(err, ErrInterrupted)):
-			return r.dest.Last().Revision, nil
+			return max(r.dest.Last().Revision, r.dest.Saved().GetRevision()), nil
 		case !retryable:
 			return 0, err
 		default:
@@ -104,6 +107,11 @@ func (r *recorder) keepTrying(ctx context.Context) (revision int64, err error) {
 // attempt checks the cluster's identity, writes a base if one is needed, prunes old chains, and records
 // changes. It never returns nil.
 func (r *recorder) attempt(ctx context.Context) error {
+	if r.upload != nil && (r.baseDue || r.dest.NeedsBase()) {
+		if err := r.finishUpload(ctx); err != nil {
+			return err
+		}
+	}
 	if err := r.identify(ctx); err != nil {
 		return err
 	}
@@ -112,6 +120,13 @@ func (r *recorder) attempt(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := r.prune(); err != nil {
+		return err
+	}
+	return r.record(ctx)
+}
+
+func (r *recorder) prune() error {
 	removed, err := r.dest.prune(r.KeepBases)
 	if err != nil {
 		return fmt.Errorf("pruning old bases: %w", err)
@@ -119,5 +134,5 @@ func (r *recorder) attempt(ctx context.Context) error {
 	if removed > 0 {
 		r.log.Info("pruned old bases", "removed", removed, "kept", r.KeepBases)
 	}
-	return r.record(ctx)
+	return nil
 }

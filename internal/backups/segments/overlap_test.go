@@ -1,0 +1,90 @@
+package segments
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/backup"
+)
+
+func addRevisions(w *Writer, last int64) (err error) {
+	for w.Last().Revision < last && err == nil {
+		err = errors.Join(w.Append(put(w.Last().Revision+1)), w.Flush())
+	}
+	return err
+}
+
+// The writer stops at every step of a base in the background, and its successor prunes at once.
+func TestSavedRevisionSurvivesEveryStepOfAnOverlap(t *testing.T) {
+	for steps, crashed := 0, true; crashed; steps++ {
+		dir, left := twoChains(t, nil), steps
+		w := must.Get(OpenWriter(t.Context(), faulty{dir, func(_ string, do func() error) error {
+			if left--; left < 0 {
+				return errors.New("crash")
+			}
+			return do()
+		}}, options(nil)))
+		b := must.Get(w.NewBackgroundBase(t.Context()))
+		check(b.AddEncoded(must.Get(proto.Marshal(mark(23)))))
+		err := addRevisions(w, 25)
+		saved := w.Saved().Revision
+		crashed = err != nil || b.Finish() != nil || w.SwitchChain() != nil || addRevisions(w, 25) != nil
+		b.Abandon()
+
+		next := must.Get(OpenWriter(t.Context(), dir, options(nil)))
+		prune(next, 1)
+		for _, until := range []backup.Until{{}, {Revision: saved}, {Time: time.Unix(saved, 0)}} {
+			got := restore(dir, until)
+			if !strings.HasSuffix(got, fmt.Sprint(saved, "]")) || w.Saved().Revision != saved || strings.Contains(ranges(dir), "damaged") {
+				t.Fatalf("after %d steps, revision %d was saved; until %v: %s, listed as %s", steps, saved, until, got, ranges(dir))
+			}
+		}
+		check(addRevisions(next, 26))
+		prune(next, 1)
+		check(next.Close())
+		if got := ranges(dir); got != "23-26" && (!crashed || got != "20-26") {
+			t.Fatalf("after %d steps and a restart: %s", steps, got)
+		}
+	}
+}
+
+func TestSpareNumbersAdaptToSlowBases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := must.Get(OpenWriter(t.Context(), twoChains(t, nil), options(nil)))
+		defer w.Close()
+		// mostUnsaved uploads a base for five minutes, with a revision every second.
+		mostUnsaved := func() (most int64) {
+			b := must.Get(w.NewBackgroundBase(t.Context()))
+			defer b.Abandon()
+			check(b.AddEncoded(must.Get(proto.Marshal(w.Last()))))
+			prune(w, 1) // which must not abort the upload
+			for range 300 {
+				time.Sleep(time.Second)
+				check(errors.Join(w.Append(put(w.Last().Revision+1)), w.Sync()))
+				most = max(most, w.Last().Revision-w.saved.Revision)
+			}
+			check(errors.Join(b.Finish(), w.SwitchChain()))
+			return most
+		}
+		if first, second := mostUnsaved(), mostUnsaved(); first > 100 || second > 10 {
+			t.Errorf("up to %d revisions were unsaved during the first base, and %d during the second", first, second)
+		}
+	})
+}
+
+func TestFullChainIsSavedAtTheStop(t *testing.T) {
+	dir := twoChains(t, nil)
+	w := must.Get(OpenWriter(t.Context(), dir, options(nil)))
+	defer must.Get(w.NewBackgroundBase(t.Context())).Abandon()
+	check(addRevisions(w, 50))
+	if !w.Full() || w.Saved().Revision != 23+spareMin || w.Close() != nil || ranges(dir) != "10-13 20-50" {
+		t.Errorf("the backup has %s", ranges(dir))
+	}
+}
