@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -59,22 +60,30 @@ func (c *cluster) startFeatures(ctx context.Context) error {
 // awaitBackup waits until the backup has a revision, and describes its last base and what follows.
 func (c *cluster) awaitBackup(ctx context.Context, revision int64) (description string, err error) {
 	err = c.until(ctx, fmt.Sprint("the backup of revision ", revision), func() error {
-		var reached int64
-		var events, entries int
-		err := backups.EachPage(ctx, c.backupLocation(), c.identities, func(page *kvpb.BackupPage) error {
-			if page.Entry != nil {
-				entries++
-			}
-			reached, events = page.Revision, events+len(page.Events)
-			return nil
-		})
-		if err != nil || reached < revision {
-			return fmt.Errorf("after revision %d: %w", reached, cmp.Or(err, io.EOF))
+		err := c.checkReported(ctx, revision)
+		if err == nil {
+			description, err = c.readBackup(ctx, revision)
 		}
-		description = fmt.Sprintf("a base, %d events and %d journal entries", events, entries)
-		return nil
+		return err
 	})
 	return description, err
+}
+
+// readBackup reads the pages that a restore would, and fails if they end before a revision.
+func (c *cluster) readBackup(ctx context.Context, revision int64) (description string, err error) {
+	var reached int64
+	var events, entries int
+	err = backups.EachPage(ctx, c.backupLocation(), c.identities, func(page *kvpb.BackupPage) error {
+		if page.Entry != nil {
+			entries++
+		}
+		reached, events = page.Revision, events+len(page.Events)
+		return nil
+	})
+	if err != nil || reached < revision {
+		return "", fmt.Errorf("after revision %d: %w", reached, cmp.Or(err, io.EOF))
+	}
+	return fmt.Sprintf("a base, %d events and %d journal entries", events, entries), nil
 }
 
 // expired returns the store's revision, and an error while a key is about to expire.
@@ -141,7 +150,9 @@ func (c *cluster) restore(dir string) (node *child, url string, err error) {
 	}
 	alone := []process.Node{n}
 	node = c.process(n.Name, "kvorum-node", nil, append(n.Args(alone, alone), nodeFlags...))
-	if err := command(node.Path, slices.Concat([]string{"restore"}, c.backupArgs(), n.Identity(alone))...); err != nil {
+	restore := exec.Command(node.Path, slices.Concat([]string{"restore"}, c.backupArgs(), n.Identity(alone))...)
+	restore.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID="+unreliableKey)
+	if err := runCommand(restore); err != nil {
 		return nil, "", err
 	}
 	return node, "nats://" + n.Listen, node.Start()

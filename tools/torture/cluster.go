@@ -18,6 +18,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/backups/objstore/s3test"
 	"github.com/kvorum/kvorum/internal/system/process"
 	"github.com/kvorum/kvorum/libs/check"
 	"github.com/kvorum/kvorum/libs/client"
@@ -60,10 +61,12 @@ type cluster struct {
 	login    []nats.Option // of all clients but the guest; nil while users do not count
 	token    string        // the same for etcd's API
 
-	backupURL  string   // empty: the backup is in backupDir
-	identities []string // files with its private keys
-	fail       func(format string, args ...any)
-	say        func(format string, args ...any)
+	bucket        *s3test.Server // has backupURL; nil for none
+	backupMetrics string         // the address of the backup's metrics; empty for none
+	backupURL     string         // empty: the backup is in backupDir
+	identities    []string       // files with its private keys
+	fail          func(format string, args ...any)
+	say           func(format string, args ...any)
 
 	dead atomic.Bool // the run has failed
 
@@ -268,6 +271,9 @@ func (c *cluster) close() {
 		p.Kill()
 	}
 	c.backup.Kill()
+	if c.bucket != nil {
+		c.bucket.Close()
+	}
 	if c.admin != nil {
 		c.admin.Close()
 	}

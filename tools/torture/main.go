@@ -72,10 +72,8 @@ func run(ctx context.Context, args []string) error {
 			return err
 		}
 	}
-	if o.soak {
-		if err := s3test.Build(); err != nil {
-			return err
-		}
+	if err := s3test.Build(); err != nil {
+		return err
 	}
 	if o.bin == "" {
 		if err := build(ctx, dir, o); err != nil {

@@ -64,6 +64,7 @@ func (t *torture) work(ctx context.Context) error {
 		return err
 	}
 	defer t.c.close()
+	defer t.c.tortureBucket(ctx, t.seed)()
 	deadline := time.Now().Add(t.time)
 	for phase := 1; (time.Now().Before(deadline) || t.time == 0) && !t.exhausted() && ctx.Err() == nil; phase++ {
 		end := time.Now().Add(t.phase)
@@ -87,11 +88,14 @@ func (t *torture) found(ctx context.Context) error {
 		return err
 	}
 	t.c, c.fail, c.say = c, t.fail, say
+	var login []string
 	if t.users {
-		c.login = rootLogin
-		c.addBackup("--user", rootName+":"+rootName)
-	} else {
-		c.addBackup()
+		c.login, login = rootLogin, []string{"--user", rootName + ":" + rootName}
+	}
+	if t.hub || t.containers { // these runs test the format of local directories
+		c.addBackup(login...)
+	} else if err := c.addBackupInBucket(login...); err != nil {
+		return err
 	}
 	if err := t.choose(kinds); err != nil {
 		return err

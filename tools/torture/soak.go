@@ -11,7 +11,6 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/backups/objstore/s3test"
 	"github.com/kvorum/kvorum/tools/torture/internal/longlived"
 	"github.com/kvorum/kvorum/tools/torture/internal/pki"
 )
@@ -20,7 +19,6 @@ import (
 type soak struct {
 	*torture
 	pki       *pki.PKI
-	bucket    *s3test.Server // holds the backup
 	clients   *longlived.Group
 	monitored []*monitored
 	rotations int // of the CA
@@ -34,7 +32,6 @@ func (s *soak) run(ctx context.Context) error {
 	if err := s.configure(); err != nil {
 		return err
 	}
-	defer s.bucket.Close()
 	defer s.c.close()
 	err := s.age(ctx)
 	s.clients.Stop()

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"filippo.io/age"
@@ -37,19 +36,12 @@ var bucketFaults = []s3test.Fault{
 // startBucket starts an S3 server with its objects in the backup's directory, and points this process
 // and its children at it. It returns the flags of the backup.
 func (s *soak) startBucket() (flags []string, err error) {
-	s.bucket, err = s3test.Serve(s.c.backupDir())
-	if err != nil {
-		return nil, err
-	}
-	for _, variable := range s.bucket.Env() {
-		name, value, _ := strings.Cut(variable, "=")
-		err = errors.Join(err, os.Setenv(name, value))
-	}
+	err = s.c.useBucket(s.c.backupDir())
 	key, keyErr := age.GenerateX25519Identity()
 	if err = errors.Join(err, keyErr); err != nil {
 		return nil, err
 	}
-	s.c.backupURL, s.c.identities = "s3://"+s3test.Bucket, []string{filepath.Join(s.dir, "backup.key")}
+	s.c.identities = []string{filepath.Join(s.dir, "backup.key")}
 	return []string{"--encrypt-to", key.Recipient().String(), "--segment-every", "1s"}, os.WriteFile(s.c.identities[0], []byte(key.String()), 0o600)
 }
 
@@ -59,8 +51,8 @@ func (s *soak) watchBucket() {
 	next := rng.IntN(len(bucketFaults))
 	s.clients.Background(bucketFaultInterval, func(ctx context.Context) {
 		next++
-		s.bucket.Inject(bucketFaults[next%len(bucketFaults)])
-		defer s.bucket.Inject(nil)
+		s.c.bucket.Inject(bucketFaults[next%len(bucketFaults)])
+		defer s.c.bucket.Inject(nil)
 		wait.Sleep(ctx, bucketFaultTime)
 	})
 	s.clients.TrackBackup(func(ctx context.Context) (int64, error) {
