@@ -17,9 +17,8 @@ var errBaseOutdated error = api.Errorf(api.KindUnavailable, "the cluster no long
 // upload is a base that a goroutine saves while the recorder continues the old chain. It outlasts
 // attempts. Afterwards, the recorder reads the changes since the base again, for the new chain.
 type upload struct {
-	writer  *segments.Writer
-	cancel  context.CancelFunc
-	release func() // lets the nodes remove the history since the base
+	writer *segments.Writer
+	cancel context.CancelFunc
 	// The goroutine sets saved and err, and then closes done.
 	done  chan struct{}
 	saved backup.Summary
@@ -35,7 +34,9 @@ func (r *recorder) startUpload(ctx context.Context, w *segments.Writer) error {
 		cancel()
 		return r.baseEnded(ctx, backup.Summary{}, true, err)
 	}
-	u := &upload{writer: w, cancel: cancel, release: HoldHistory(ctx, r.cluster, at.Revision), done: make(chan struct{})}
+	r.releaseBaseHistory()
+	r.release = HoldHistory(ctx, r.cluster, at.Revision)
+	u := &upload{writer: w, cancel: cancel, done: make(chan struct{})}
 	base := Base{Revision: at.Revision, Progress: r.postponeStall, Create: func() (Draft, error) { return r.dated(uploading, draft, at), nil }}
 	go func() {
 		defer close(u.done)
@@ -93,8 +94,17 @@ func (r *recorder) dropUpload() {
 	if u := r.upload; u != nil {
 		u.cancel()
 		<-u.done
-		u.release()
 		u.writer.DropBase()
 		r.upload = nil
+	}
+}
+
+// releaseBaseHistory lets the nodes remove the history since the last base in the background, unless that
+// is still being saved. The new chain needs it until it has caught up: the feed's own position is not
+// enough, because journal entries are fetched after the events around them.
+func (r *recorder) releaseBaseHistory() {
+	if r.upload == nil && r.release != nil {
+		r.release()
+		r.release = nil
 	}
 }

@@ -53,10 +53,22 @@ func (c *fakeCluster) expectHeld(revision int64) {
 }
 
 func TestSegmentsContinueDuringABase(t *testing.T) {
-	withCluster(t, func(_ *testing.T, c *fakeCluster) {
+	withCluster(t, func(t *testing.T, c *fakeCluster) {
 		c.startSlowBase(time.Minute)
-		pass(time.Minute)
+		c.change(func() {
+			c.put(1, 0)
+			c.withheld = 1 // so the new chain cannot catch up
+		})
+		pass(2 * time.Minute)
 		c.expectChains("7-8")
+		c.expectHeld(7)
+		c.change(func() { c.withheld = 0 })
+		pass(confirmEvery)
+		c.change(func() {
+			if c.polledAt[farFuture].Before(c.polledAt[7]) {
+				t.Error("the history since the base is still held")
+			}
+		})
 	})
 }
 

@@ -140,6 +140,7 @@ func (r *recorder) tick(ctx context.Context) error {
 	}
 	r.unreached, r.failure = confirmation{}, nil
 	r.progress()
+	r.releaseBaseHistory()
 	if last.LeasesJournaled {
 		r.leasesJournaledAt = 0
 	} else if reached.leasesJournaled && r.leasesJournaledAt == 0 {

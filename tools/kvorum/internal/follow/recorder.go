@@ -55,6 +55,8 @@ type recorder struct {
 	baseAfter time.Time
 	// upload is the base in the background, or nil.
 	upload *upload
+	// release ends the hold on the history since the last such base, or is nil.
+	release func()
 	// needs is shared with the goroutine of holdWhileBlocked.
 	needs atomic.Pointer[need]
 	// eventsTimed says that the last written event has a time. Times came with the same cluster

@@ -55,6 +55,7 @@ func Run(ctx context.Context, c Cluster, path string, o Options, stderr io.Write
 	r := &recorder{Options: o, save: save, stderr: stderr, cluster: c, path: path, dest: dest, log: log, health: health}
 	r.feed, r.postponeStall = newFollower(c), progress
 	defer repeat(ctx, r.holdWhileBlocked)()
+	defer r.releaseBaseHistory()
 	defer r.dropUpload()
 	r.progress = func() {
 		r.advancedAt = time.Now()
