@@ -28,24 +28,29 @@ func (c *cluster) backupDir() string { return filepath.Join(c.dir, "backup") }
 
 func (c *cluster) backupLocation() string { return cmp.Or(c.backupURL, c.backupDir()) }
 
-// backupArgs are the arguments with which programs read the backup.
-func (c *cluster) backupArgs() (args []string) {
+// backupArgs are the arguments with which programs read a backup.
+func (c *cluster) backupArgs(location string) (args []string) {
 	for _, file := range c.identities {
 		args = append(args, "--identity", file)
 	}
-	return append(args, c.backupLocation())
+	return append(args, location)
 }
 
-// addBackup adds the continuous backup, without starting it. It knows the places of later nodes too.
+// addBackup adds the continuous backup, without starting it.
 func (c *cluster) addBackup(flags ...string) {
+	c.backup = c.newBackup("backup", c.backupLocation(), flags)
+}
+
+// newBackup returns the writer of a continuous backup. It knows the places of later nodes too.
+func (c *cluster) newBackup(name, location string, flags []string) *child {
 	urls := c.urls()
 	if len(c.places) > 0 {
 		urls = strings.Join(of(c.places, (*place).url), ",")
 	}
-	c.backup = c.process("backup", "kvorum", nil, append([]string{"--server", urls, "snapshot", "save", "--follow", c.backupLocation()}, flags...))
+	return c.process(name, "kvorum", nil, append([]string{"--server", urls, "snapshot", "save", "--follow", location}, flags...))
 }
 
-// startFeatures creates rules and buckets, starts the backup, and waits for its first base.
+// startFeatures creates rules and buckets, starts the backups, and waits for their first bases.
 func (c *cluster) startFeatures(ctx context.Context) error {
 	if err := c.until(ctx, "rules and buckets", func() error { return features.Setup(ctx, c.admin) }); err != nil {
 		return err
@@ -53,27 +58,29 @@ func (c *cluster) startFeatures(ctx context.Context) error {
 	if err := c.backup.Start(); err != nil {
 		return err
 	}
-	_, err := c.awaitBackup(ctx, 1)
-	return err
+	if _, err := c.awaitBackup(ctx, 1); err != nil || c.bucketBackup == nil {
+		return err
+	}
+	if err := c.bucketBackup.Start(); err != nil {
+		return err
+	}
+	return c.awaitBucket(ctx, 1)
 }
 
 // awaitBackup waits until the backup has a revision, and describes its last base and what follows.
 func (c *cluster) awaitBackup(ctx context.Context, revision int64) (description string, err error) {
-	err = c.until(ctx, fmt.Sprint("the backup of revision ", revision), func() error {
-		err := c.checkReported(ctx, revision)
-		if err == nil {
-			description, err = c.readBackup(ctx, revision)
-		}
+	err = c.until(ctx, fmt.Sprint("the backup of revision ", revision), func() (err error) {
+		description, err = c.readBackup(ctx, c.backupLocation(), revision)
 		return err
 	})
 	return description, err
 }
 
 // readBackup reads the pages that a restore would, and fails if they end before a revision.
-func (c *cluster) readBackup(ctx context.Context, revision int64) (description string, err error) {
+func (c *cluster) readBackup(ctx context.Context, location string, revision int64) (description string, err error) {
 	var reached int64
 	var events, entries int
-	err = backups.EachPage(ctx, c.backupLocation(), c.identities, func(page *kvpb.BackupPage) error {
+	err = backups.EachPage(ctx, location, c.identities, func(page *kvpb.BackupPage) error {
 		if page.Entry != nil {
 			entries++
 		}
@@ -98,7 +105,7 @@ func (c *cluster) expired(ctx context.Context) (revision int64, err error) {
 	return now.Revision, err
 }
 
-// compareWithBackup restores the backup to a new node, and compares that with the cluster.
+// compareWithBackup restores each backup to a new node, and compares that with the cluster.
 // Nobody may write meanwhile. It compacts the cluster's history, as a restore does.
 func (c *cluster) compareWithBackup(ctx context.Context) error {
 	var last *client.PutResult
@@ -112,6 +119,9 @@ func (c *cluster) compareWithBackup(ctx context.Context) error {
 		return err
 	}
 	description, err := c.awaitBackup(ctx, last.Revision)
+	if err == nil && c.bucketBackup != nil {
+		err = c.awaitBucket(ctx, last.Revision)
+	}
 	if err != nil {
 		return err
 	}
@@ -124,11 +134,19 @@ func (c *cluster) compareWithBackup(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := c.compareWithRestore(ctx, c.backupLocation(), description); err != nil || c.bucketBackup == nil {
+		return err
+	}
+	return c.compareWithRestore(ctx, bucketURL, "the backup in S3")
+}
+
+// compareWithRestore restores one backup to a new node, and compares that with the cluster.
+func (c *cluster) compareWithRestore(ctx context.Context, location, description string) error {
 	dir := filepath.Join(c.dir, "restored")
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
-	node, url, err := c.restore(dir)
+	node, url, err := c.restore(location, dir)
 	if err != nil {
 		return fmt.Errorf("restoring the backup: %w", err)
 	}
@@ -141,7 +159,7 @@ func (c *cluster) compareWithBackup(ctx context.Context) error {
 }
 
 // restore restores the backup into dir as a cluster of one node, and starts that.
-func (c *cluster) restore(dir string) (node *child, url string, err error) {
+func (c *cluster) restore(location, dir string) (node *child, url string, err error) {
 	n := process.Node{Name: "restored", DataDir: dir, SecretFile: c.secret}
 	for _, address := range []*string{&n.PeerListen, &n.RouteListen, &n.Listen} {
 		if *address, err = c.freeAddress(); err != nil {
@@ -150,7 +168,7 @@ func (c *cluster) restore(dir string) (node *child, url string, err error) {
 	}
 	alone := []process.Node{n}
 	node = c.process(n.Name, "kvorum-node", nil, append(n.Args(alone, alone), nodeFlags...))
-	restore := exec.Command(node.Path, slices.Concat([]string{"restore"}, c.backupArgs(), n.Identity(alone))...)
+	restore := exec.Command(node.Path, slices.Concat([]string{"restore"}, c.backupArgs(location), n.Identity(alone))...)
 	restore.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID="+unreliableKey)
 	if err := runCommand(restore); err != nil {
 		return nil, "", err

@@ -22,6 +22,7 @@ import (
 )
 
 const (
+	bucketURL = "s3://" + s3test.Bucket
 	// unreliableKey is the access key whose requests fail: that of the writer and of restores.
 	unreliableKey = "unreliable"
 	// The store is down for the last outageTime of every outageEvery.
@@ -41,18 +42,17 @@ func (c *cluster) useBucket(directory string) (err error) {
 		name, value, _ := strings.Cut(variable, "=")
 		err = errors.Join(err, os.Setenv(name, value))
 	}
-	c.backupURL = "s3://" + s3test.Bucket
 	return err
 }
 
-// addBackupInBucket is addBackup for a backup in S3, which saves and prunes bases all the time.
+// addBackupInBucket adds a second continuous backup, in S3, which saves and prunes bases all the time.
 func (c *cluster) addBackupInBucket(flags ...string) (err error) {
 	if c.backupMetrics, err = c.freeAddress(); err != nil {
 		return err
 	}
 	err = c.useBucket("")
-	c.addBackup(append(flags, "--segment-every=1s", "--base-every=20s", "--keep-bases=8", "--metrics-listen", c.backupMetrics)...)
-	c.backup.env = append(slices.Clip(c.backup.env), "AWS_ACCESS_KEY_ID="+unreliableKey)
+	c.bucketBackup = c.newBackup("backup-s3", bucketURL, append(flags, "--segment-every=1s", "--base-every=20s", "--keep-bases=8", "--metrics-listen", c.backupMetrics))
+	c.bucketBackup.env = append(slices.Clip(c.env), "AWS_ACCESS_KEY_ID="+unreliableKey)
 	return err
 }
 
@@ -85,9 +85,6 @@ func unreliableStore(seed uint64) s3test.Fault {
 // tortureBucket makes the backup's object store unreliable. Until stop is called, it fails the run if
 // the backup lacks a revision that its writer has reported as saved.
 func (c *cluster) tortureBucket(ctx context.Context, seed uint64) (stop func()) {
-	if c.bucket == nil {
-		return func() {}
-	}
 	c.bucket.Inject(s3test.When(func(r *http.Request) bool {
 		return strings.Contains(r.Header.Get("Authorization"), unreliableKey)
 	}, unreliableStore(seed)))
@@ -99,7 +96,7 @@ func (c *cluster) tortureBucket(ctx context.Context, seed uint64) (stop func()) 
 			if err != nil {
 				continue // the writer is killed at times
 			}
-			if _, err := c.readBackup(ctx, reported); err != nil && ctx.Err() == nil {
+			if _, err := c.readBackup(ctx, bucketURL, reported); err != nil && ctx.Err() == nil {
 				c.fail("the backup has reported revision %d as saved, but cannot be read %v", reported, err)
 			}
 		}
@@ -129,14 +126,13 @@ func (c *cluster) reportedAsSaved(ctx context.Context) (int64, error) {
 	return int64(revision), err
 }
 
-// checkReported fails if the writer has metrics, and does not report a revision as saved yet.
-func (c *cluster) checkReported(ctx context.Context, revision int64) error {
-	if c.backupMetrics == "" {
-		return nil
-	}
-	reported, err := c.reportedAsSaved(ctx)
-	if err == nil && reported < revision {
-		err = fmt.Errorf("it reports revision %d as saved", reported)
-	}
-	return err
+// awaitBucket waits until the second backup reports a revision as saved. From then on, it must restore that.
+func (c *cluster) awaitBucket(ctx context.Context, revision int64) error {
+	return c.until(ctx, fmt.Sprint("the backup in S3 of revision ", revision), func() error {
+		reported, err := c.reportedAsSaved(ctx)
+		if err == nil && reported < revision {
+			err = fmt.Errorf("it reports revision %d as saved", reported)
+		}
+		return err
+	})
 }

@@ -61,8 +61,9 @@ type cluster struct {
 	login    []nats.Option // of all clients but the guest; nil while users do not count
 	token    string        // the same for etcd's API
 
-	bucket        *s3test.Server // has backupURL; nil for none
-	backupMetrics string         // the address of the backup's metrics; empty for none
+	bucket        *s3test.Server // has bucketURL
+	bucketBackup  *child         // a second backup, in bucket; nil in the soak test
+	backupMetrics string         // the address of its metrics
 	backupURL     string         // empty: the backup is in backupDir
 	identities    []string       // files with its private keys
 	fail          func(format string, args ...any)
@@ -271,6 +272,9 @@ func (c *cluster) close() {
 		p.Kill()
 	}
 	c.backup.Kill()
+	if c.bucketBackup != nil {
+		c.bucketBackup.Kill()
+	}
 	if c.bucket != nil {
 		c.bucket.Close()
 	}

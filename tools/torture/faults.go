@@ -61,7 +61,7 @@ var kinds = append([]kind{
 	{name: "kill-gateways", needs: needsFiles, strike: func(f *fault) error { return f.kill(f.c.gateways...) }},
 	{name: "stop-gateway", needs: needsFiles, strike: func(f *fault) error { return f.restart(pick(f, f.c.gateways)) }},
 	{name: "pause-gateway", needs: needsFiles, strike: func(f *fault) error { return f.pause(pick(f, f.c.gateways)) }},
-	{name: "kill-backup", alone: true, strike: func(f *fault) error { return f.kill(f.c.backup) }},
+	{name: "kill-backup", alone: true, strike: func(f *fault) error { return f.kill(f.c.backup, f.c.bucketBackup) }},
 	{name: "kill-hub", needs: needsHub, strike: func(f *fault) error { return f.kill(pick(f, f.c.hub.servers)) }},
 	{name: "kill-all-hubs", needs: needsHub, strike: func(f *fault) error { return f.kill(f.c.hub.servers...) }},
 	{name: "pause-hub", needs: needsHub, strike: func(f *fault) error { return f.pause(pick(f, f.c.hub.servers)) }},

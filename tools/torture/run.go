@@ -92,9 +92,8 @@ func (t *torture) found(ctx context.Context) error {
 	if t.users {
 		c.login, login = rootLogin, []string{"--user", rootName + ":" + rootName}
 	}
-	if t.hub || t.containers { // these runs test the format of local directories
-		c.addBackup(login...)
-	} else if err := c.addBackupInBucket(login...); err != nil {
+	c.addBackup(login...)
+	if err := c.addBackupInBucket(login...); err != nil {
 		return err
 	}
 	if err := t.choose(kinds); err != nil {

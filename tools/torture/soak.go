@@ -98,7 +98,7 @@ func (s *soak) verify(ctx context.Context) error {
 	}
 	errs := []error{
 		s.c.compareWithBackup(ctx),
-		command(s.c.backup.Path, append([]string{"snapshot", "status"}, s.c.backupArgs()...)...), // verifies all bases
+		command(s.c.backup.Path, append([]string{"snapshot", "status"}, s.c.backupArgs(s.c.backupLocation())...)...), // verifies all bases
 	}
 	if !s.race { // the detector's memory grows by itself
 		for _, m := range s.monitored {

@@ -41,7 +41,7 @@ func (s *soak) startBucket() (flags []string, err error) {
 	if err = errors.Join(err, keyErr); err != nil {
 		return nil, err
 	}
-	s.c.identities = []string{filepath.Join(s.dir, "backup.key")}
+	s.c.backupURL, s.c.identities = bucketURL, []string{filepath.Join(s.dir, "backup.key")}
 	return []string{"--encrypt-to", key.Recipient().String(), "--segment-every", "1s"}, os.WriteFile(s.c.identities[0], []byte(key.String()), 0o600)
 }
 
