@@ -28,12 +28,13 @@ type joiner struct {
 	leaveOnStop bool
 	incarnation uint64
 	began       time.Time
+	heardAt     time.Time // when a member last answered, or began
 	reminder    recovery.Reminder
 }
 
 // run returns the record for the data directory once the node is a member.
 func (j *joiner) run(ctx context.Context) (rules.Membership, error) {
-	j.began = time.Now()
+	j.began, j.heardAt = time.Now(), time.Now()
 	for logged := j.began; ; wait.Sleep(ctx, cluster.HelloEvery) {
 		m, err := j.step(ctx)
 		switch kind := api.KindOf(err); {
@@ -53,9 +54,12 @@ func (j *joiner) run(ctx context.Context) (rules.Membership, error) {
 // step makes one attempt. The record has no state while more steps are needed.
 func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
 	replies := j.peers.Hello(ctx, rules.Hello{Node: j.view.NodeID, Incarnation: j.incarnation})
+	if len(replies) > 0 {
+		j.heardAt = time.Now()
+	}
 	r := j.view.Roster()
 	switch mine, leader := roster.Named(r, j.view.Name), leaderOf(replies); {
-	case len(replies) == 0 && time.Since(j.began) > contactTimeout:
+	case len(replies) == 0 && time.Since(j.heardAt) > contactTimeout:
 		err = fmt.Errorf("no member responds: %s", j.peers.Missing(replies))
 	case len(replies) == 0:
 		err = api.Errorf(api.KindUnavailable, "no member responds: %s", j.peers.Missing(replies))
