@@ -38,7 +38,7 @@ func run(ctx context.Context, args []string) error {
 	fs.BoolVar(&o.users, "users", true, "enable authentication, and grant and revoke the permissions of one client; --hub and --containers turn it off")
 	fs.BoolVar(&o.hub, "hub", false, "all clients connect to three stock NATS servers, configured by kvorum nats-config, which fail too")
 	fs.BoolVar(&o.soak, "soak", false, "run a soak test: scaled-down lifetimes and sizes, TLS, users and long-lived clients (docs/internals/torture.md)")
-	fs.BoolVar(&o.race, "race", false, "with --soak: build the services with the race detector, throttle the clients, and do not check resources")
+	fs.BoolVar(&o.race, "race", false, "with --soak: build the services with the race detector, and do not check their resources")
 	fs.StringVar(&o.reportFile, "report", "", "file for the report as JSON")
 	if err := svc.Parse(fs, args); err != nil {
 		return err

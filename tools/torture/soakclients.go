@@ -28,19 +28,14 @@ const (
 	churnInterval  = 50 * time.Millisecond
 )
 
-// raceSlowdown is about how many times slower the race detector makes the services. At the full load,
-// a request on two cores would take longer than a fan-out's grant lasts, and watches would stall.
-const raceSlowdown = 10
-
 // startClients enables authentication, and starts the backup and all clients.
 func (s *soak) startClients(ctx context.Context) error {
 	if err := s.c.enableUsers(ctx); err != nil {
 		return err
 	}
 	cost := bcrypt.DefaultCost
-	if s.race {
-		cost = bcrypt.MinCost // otherwise a login takes seconds, and tokens last only ten
-		s.clients.Throttle(raceSlowdown)
+	if s.race { // otherwise a login takes seconds, and tokens last only ten
+		cost = bcrypt.MinCost
 	}
 	hash, err := bcrypt.GenerateFromPassword([]byte(soakUser), cost)
 	if err != nil {

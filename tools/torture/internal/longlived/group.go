@@ -17,8 +17,6 @@ type Group struct {
 	fail    func(error)
 	running sync.WaitGroup
 
-	pauseFactor int // see Throttle
-
 	mu    sync.Mutex
 	tasks []*Progress
 }
@@ -49,25 +47,15 @@ func (g *Group) Stop() {
 // requestTimeout bounds one attempt.
 const requestTimeout = 8 * time.Second
 
-// pauseMax bounds the pause of a throttled task, because a new watch waits for the next write.
-const pauseMax = requestTimeout / 2
-
-// Throttle makes the tasks of later calls of Repeat pause after each attempt, for factor times its
-// duration. So the load falls when the cluster slows down.
-func (g *Group) Throttle(factor int) { g.pauseFactor = factor }
-
 // Repeat calls attempt at every interval. Each success counts as progress.
 func (g *Group) Repeat(name string, interval time.Duration, attempt func(context.Context) error) {
-	pauseFactor := g.pauseFactor
 	g.start(name, interval, func(ctx context.Context, advance func()) error {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
-		began := time.Now()
 		err := attempt(ctx)
 		if err == nil {
 			advance()
 		}
-		wait.Sleep(g.ctx, min(time.Duration(pauseFactor)*time.Since(began), pauseMax))
 		return err
 	})
 }

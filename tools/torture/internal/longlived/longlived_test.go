@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
@@ -76,30 +75,6 @@ func TestGroupReportsStallsAndViolations(t *testing.T) {
 		}
 		if err := g.AdvancedSince(expiry); err == nil || !strings.Contains(err.Error(), "token expired") || strings.Contains(err.Error(), "healthy") {
 			t.Errorf("stalls: %v", err)
-		}
-	})
-}
-
-func TestThrottle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := NewGroup(t.Context(), func(err error) { t.Error(err) })
-		defer g.Stop()
-		repeat := func(name string, takes time.Duration) {
-			g.Repeat(name, time.Millisecond, func(ctx context.Context) error {
-				wait.Sleep(ctx, takes)
-				return nil
-			})
-		}
-		repeat("earlier", 100*time.Millisecond)
-		g.Throttle(9)
-		repeat("fast", 100*time.Millisecond)
-		repeat("slow", time.Second)
-		time.Sleep(time.Minute + 50*time.Millisecond) // virtual time
-		want := map[string]int{"earlier": 600, "fast": 60, "slow": int(time.Minute / (time.Second + pauseMax))}
-		for _, p := range g.Progress() {
-			if p.Done != want[p.Name] {
-				t.Errorf("%s: %d attempts, want %d", p.Name, p.Done, want[p.Name])
-			}
 		}
 	})
 }
