@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
 	"github.com/kvorum/kvorum/libs/api"
@@ -214,4 +215,19 @@ func TestDeafWatch(t *testing.T) {
 	if _, err := w.Next(within(t, patience)); !errors.Is(err, ErrPermissionDenied) {
 		t.Errorf("the right is lost: %v", err)
 	}
+}
+
+// A node would take a gateway's poll with a sender for that of one of the gateway's clients.
+func TestPollNamesNoSender(t *testing.T) {
+	g := guard(t, map[string][]string{"alice": nil})
+	g.serve(t, api.SubjectFeed, func(m *nats.Msg) (proto.Message, *api.Error) {
+		if sender := m.Header.Get(api.HeaderSender); sender != "" {
+			return nil, api.Errorf(api.KindBadRequest, "it names the sender %s", sender)
+		}
+		return &kvpb.FeedResponse{}, nil
+	})
+	c := must.Get(Connect(within(t, patience), g.url("alice:alice")))
+	defer c.Close()
+	ctx := retry.WithPoll(t.Context(), retry.Poll{Wait: patience})
+	must.OK(t, must.Err(c.RequestMsgWithContext(ctx, nats.NewMsg(api.SubjectFeed))))
 }

@@ -49,5 +49,5 @@ func (c *Conn) Poll(ctx context.Context, m *nats.Msg, p retry.Poll) (*nats.Msg, 
 		case <-ctx.Done():
 		}
 	}
-	return c.Page(ctx, Request{Subject: m.Subject, Header: m.Header, Body: m.Data, Slow: true, Wait: p.Wait, Interval: p.Interval, Attempts: 1})
+	return c.Page(ctx, Request{Subject: m.Subject, Header: m.Header, Body: m.Data, Slow: true, Wait: p.Wait, Interval: p.Interval, Attempts: 1, unnamed: true})
 }

@@ -34,6 +34,10 @@ type Request struct {
 	Interval time.Duration
 	// Store, unless it is nil, can refuse a reply by its api.HeaderClusterUID.
 	Store func(uid string) *api.Error
+
+	// unnamed omits api.HeaderSender. With it, a node takes a gateway's poll for that of one of the
+	// gateway's clients, and keeps no compacted events for it.
+	unnamed bool
 }
 
 func (r *Request) policy(recent *pace) retry.Policy {

@@ -55,7 +55,10 @@ func (k *call) send(r *Request, timeout time.Duration, first bool) (*nats.Msg, e
 		}
 	}
 	m := r.message()
-	sender := c.senderOf(m)
+	var sender []string
+	if !r.unnamed {
+		sender = c.senderOf(m)
+	}
 	k.mu.Lock()
 	ctx, cancel := k.attemptContext()
 	label(m, timeout, sender)
