@@ -34,8 +34,9 @@ export class Monitor {
   /** Returns when the connection is broken or silent. */
   async follow(connection: Connection, signal: AbortSignal): Promise<void> {
     void connection.nats.closed().then(this.#wake.raise);
-    for (;;) {
-      await this.#wake.wait(now() + (this.#slack > 1 ? 1000 : IDLE_PING_INTERVAL), signal);
+    // The first ping comes early, because the handshake overestimates the round trip.
+    for (let first = true; ; first = false) {
+      await this.#wake.wait(now() + (first || this.#slack > 1 ? 1000 : IDLE_PING_INTERVAL), signal);
       const sent = now();
       const silence = SILENCE + 4 * connection.roundTrip;
       const answered = await this.#ping(connection, silence * this.#slack, signal);

@@ -1,6 +1,7 @@
 """Pings, which tell a lost request from a slow line, and a slow line from a hung server (libs/api/RETRIES.md)."""
 
 import asyncio
+import math
 from collections.abc import Callable
 
 from ._clock import now, wait_until
@@ -35,12 +36,13 @@ class Monitor:
 
     async def follow(self, connection: Connection) -> None:
         """Returns when the connection is broken or silent."""
+        sent = -math.inf  # The first ping comes early, because the handshake overestimates the round trip.
         while connection.nats.is_connected:
             self.wake.clear()
             if self._wanted <= self._confirmed:
                 # nats-py does not report every close, so the loop looks at the connection each second.
                 woken = await wait_until(self.wake, now() + 1)
-                if not woken and self._slack == 1 and now() < self._confirmed + IDLE_PING_INTERVAL:
+                if not woken and self._slack == 1 and now() < sent + IDLE_PING_INTERVAL:
                     continue
             sent = now()
             silence = SILENCE + 4 * connection.round_trip
