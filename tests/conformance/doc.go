@@ -11,6 +11,9 @@
 //	go test ./tests/conformance
 //	go test ./tests/conformance -run TestFaults -faults.time 10m -timeout 0
 //
+// In a clone with its history, it also installs the packages of release 0.5.0. The programs "names" in
+// the directory drivers list the public API of either version.
+//
 // install-examples.sh does the same for the projects in the directory examples. They offer less than
 // the packages, and examples_test.go lists the scenarios that each has to pass:
 //
@@ -25,14 +28,15 @@
 // times are microseconds of CLOCK_MONOTONIC, which all processes share. A failure is a reply with the
 // error's kind. The last reply to a command has "done".
 //
-//	connect   opens the client with servers and timeout, and optionally subject_prefix and creds
+//	connect   opens the client with servers, and optionally timeout, subject_prefix, creds and secrets:
+//	          a directory with ca.crt, app.crt, app.key and the password of the user app
 //	put, get, delete, list
 //	swap      a transaction: puts value into all keys if the first has mod revision "revision"
 //	watch     follows the prefix key after "revision": replies once it is open, and for each change
 //	view      opens a view of the prefix key; snapshot returns the entries of the view "target"
 //	follow    only in C: replies with the state of key, and again when that has changed
 //	close     only in C: closes the connection
-//	lock      waits for the lock key, up to timeout if that is set; replies with the fence
+//	lock      waits for the lock key, up to timeout if that is set, or with "try" not at all; replies with the fence
 //	lease     grants a lease, and puts key with it; replies once that is done
 //	fenced    puts key under the lock of the command "target", even if that has ended
 //	stop      releases the lock or lease of the command "target"

@@ -47,6 +47,10 @@ type command struct {
 	Timeout       float64  `json:"timeout,omitempty"`
 	Target        int      `json:"target,omitempty"`
 	Path          string   `json:"path,omitempty"`
+	Secrets       string   `json:"secrets,omitempty"`
+	Try           bool     `json:"try,omitempty"`
+
+	DefaultTimeout bool `json:"-"` // connect without a timeout
 }
 
 // reply is a line of a driver's output.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -77,11 +78,7 @@ func (d *goDriver) run(ctx context.Context, cmd command) (r reply, err error) {
 	target, _ := d.handles.Load(cmd.Target)
 	switch cmd.Op {
 	case "connect":
-		options := []client.Option{client.GivenServersOnly(), client.Timeout(duration(cmd.Timeout)), client.SubjectPrefix(cmd.SubjectPrefix)}
-		if cmd.Creds != "" {
-			options = append(options, client.NATS(nats.UserCredentials(cmd.Creds)))
-		}
-		d.client, err = client.Connect(ctx, cmd.Servers, options...)
+		d.client, err = client.Connect(ctx, cmd.Servers, connectOptions(cmd)...)
 	case "stop":
 		stop, _ := d.stops.Load(cmd.Target)
 		stop.(context.CancelFunc)()
@@ -134,6 +131,21 @@ func (d *goDriver) run(ctx context.Context, cmd command) (r reply, err error) {
 	return r, err
 }
 
+func connectOptions(cmd command) []client.Option {
+	options := []client.Option{client.GivenServersOnly(), client.SubjectPrefix(cmd.SubjectPrefix)}
+	if cmd.Timeout != 0 {
+		options = append(options, client.Timeout(duration(cmd.Timeout)))
+	}
+	if cmd.Creds != "" {
+		options = append(options, client.NATS(nats.UserCredentials(cmd.Creds)))
+	}
+	if cmd.Secrets != "" {
+		login := func() (string, string) { return "app", string(must.Get(os.ReadFile(cmd.Secrets + "/password"))) }
+		options = append(options, client.NATS(append(tlsFiles(cmd.Secrets), nats.UserInfoHandler(login))...))
+	}
+	return options
+}
+
 func (d *goDriver) put(ctx context.Context, cmd command) (reply, error) {
 	var options []client.WriteOption
 	if cmd.IfRevision != nil {
@@ -174,6 +186,23 @@ func (d *goDriver) watch(ctx context.Context, cmd command) error {
 	return nil
 }
 
+func acquire(ctx context.Context, mutex *client.Mutex, cmd command) (r reply, err error) {
+	if cmd.Try {
+		fence, ok, err := mutex.TryLock(ctx)
+		if err == nil && !ok {
+			return reply{Error: "lock_timeout"}, errors.New("the lock is held")
+		}
+		return reply{Fence: fence}, err
+	}
+	waiting, cancel := context.WithTimeout(ctx, cmp.Or(duration(cmd.Timeout), time.Hour))
+	defer cancel()
+	r.Fence, err = mutex.Lock(waiting)
+	if err != nil && waiting.Err() != nil {
+		r.Error = "lock_timeout"
+	}
+	return r, err
+}
+
 func (d *goDriver) hold(ctx context.Context, cmd command) (r reply, err error) {
 	session, err := d.client.NewSession(context.Background(), client.SessionTTL(duration(cmd.TTL)))
 	if err != nil {
@@ -187,12 +216,7 @@ func (d *goDriver) hold(ctx context.Context, cmd command) (r reply, err error) {
 		mutex := client.NewMutex(session, string(cmd.Key))
 		d.handles.Store(cmd.ID, mutex)
 		problem = mutex.Err
-		waiting, cancel := context.WithTimeout(ctx, cmp.Or(duration(cmd.Timeout), time.Hour))
-		defer cancel()
-		r.Fence, err = mutex.Lock(waiting)
-		if err != nil && waiting.Err() != nil {
-			r.Error = "lock_timeout"
-		}
+		r, err = acquire(ctx, mutex, cmd)
 	}
 	if err != nil {
 		return r, err

@@ -109,6 +109,32 @@ func waiterTimeout(s *scene) error {
 	return nil
 }
 
+// tryLock checks that exactly one of several tries takes a free lock, and that the others write no key.
+func tryLock(s *scene) error {
+	d, _ := s.connect()
+	start := s.put("/start", "")
+	var tries, holders []*call
+	for range 8 {
+		tries = append(tries, d.send(command{Op: "lock", Key: []byte(lockName), TTL: longTTL, Try: true}))
+	}
+	for _, try := range tries {
+		if r := try.next(); r.Error != "lock_timeout" {
+			s.ok(r)
+			holders = append(holders, try)
+		}
+	}
+	if writes := s.put("/end", "") - start - 1; len(holders) != 1 || writes != 1 {
+		return fmt.Errorf("%d tries have succeeded, with %d writes; want one each", len(holders), writes)
+	}
+	waiter := d.send(lockCommand(longTTL))
+	s.awaitKeys(queue, 2)
+	return errors.Join(
+		expect("the holder's write", d.do(command{Op: "fenced", Target: holders[0].id, Key: []byte("/k")}), ""),
+		expect("the release", d.stop(holders[0]), ""),
+		expect("the waiter", waiter.next(), ""),
+	)
+}
+
 // succeed takes the lock with the test's own client, and returns a hold that lasts from then on.
 func (s *scene) succeed() check.Hold {
 	s.t.Helper()

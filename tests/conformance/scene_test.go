@@ -42,6 +42,9 @@ var scenarios = map[string]scenario{
 	"restore":        restore,
 	"new store":      newStore,
 	"revoked rights": revokedRights,
+	"colon prefix":   colonPrefix,
+	"watch limit":    watchLimit,
+	"try lock":       tryLock,
 	"deleted key":    deletedKey,
 	"revoked lease":  revokedLease,
 	"unaware holder": unawareHolder,
@@ -60,27 +63,26 @@ func TestScenarios(t *testing.T) {
 		t.Run(l.name, func(t *testing.T) {
 			l.require(t)
 			t.Parallel()
-			// Scenarios mostly wait, so more of them run at once than -parallel allows.
-			slots := make(chan struct{}, concurrentScenarios)
-			var running sync.WaitGroup
-			defer running.Wait()
-			for name, run := range l.scenarios() {
-				if !l.threaded && (name == "blocked" || name == "fork") {
-					continue
-				}
-				slots <- struct{}{}
-				running.Go(func() {
-					defer func() { <-slots }()
-					t.Run(name, func(t *testing.T) { judge(t, run(newScene(t, l))) })
-				})
-			}
+			runScenarios(t, l, l.scenarios(), concurrentScenarios)
 		})
 	}
 }
 
-// judge fails the test with a scenario's verdict.
-func judge(t *testing.T, verdict error) {
-	must.OK(t, verdict)
+// runScenarios runs more scenarios at once than -parallel allows, because they mostly wait.
+func runScenarios(t *testing.T, l library, selected map[string]scenario, concurrent int) {
+	slots := make(chan struct{}, concurrent)
+	var running sync.WaitGroup
+	defer running.Wait()
+	for name, run := range selected {
+		if !l.threaded && (name == "blocked" || name == "fork") {
+			continue
+		}
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(name, func(t *testing.T) { must.OK(t, run(newScene(t, l))) })
+		})
+	}
 }
 
 // scene is a cluster, with a client of the test's own.
@@ -111,7 +113,9 @@ func (s *scene) connectTo(cmd command) *driver {
 	s.t.Helper()
 	d := startDriver(s.t, s.library)
 	cmd.Op = "connect"
-	cmd.Timeout = cmp.Or(cmd.Timeout, waittest.Timeout.Seconds())
+	if !cmd.DefaultTimeout {
+		cmd.Timeout = cmp.Or(cmd.Timeout, waittest.Timeout.Seconds())
+	}
 	waittest.Until(s.t, "the driver to connect", func() bool {
 		r := d.do(cmd)
 		return !r.temporary() && s.ok(r).Done

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/relay"
 	"github.com/kvorum/kvorum/libs/check"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -138,6 +139,49 @@ func revokedRights(s *scene) error {
 		expect("the watch", watch.next(), "permission_denied"),
 		expect("a put", d.do(command{Op: "put", Key: []byte(watched + "k")}), "permission_denied"),
 		expect("a lock", d.do(command{Op: "lock", Key: []byte(lockName), TTL: longTTL}), "permission_denied"),
+	)
+}
+
+// colonPrefix checks that a watch of a prefix without a slash does not keep downloading other keys.
+func colonPrefix(s *scene) error {
+	const rounds, valueBytes = 10, 300_000
+	d, p := s.connect()
+	watch, _ := s.open(d, command{Op: "watch", Key: []byte("flags:"), Revision: s.put("/start", "")})
+	for range rounds {
+		s.put("session:1", strings.Repeat("x", valueBytes))
+		if revision, r := s.put("flags:dark", ""), watch.next(); r.Revision != revision {
+			return fmt.Errorf("the watch delivers revision %d, want %d: %s", r.Revision, revision, r.Message)
+		}
+	}
+	if received := p.relays[0].Bytes(relay.Down); received > rounds*valueBytes/2 {
+		return fmt.Errorf("the client has received %d bytes for %d empty values", received, rounds)
+	}
+	return nil
+}
+
+// watchLimit checks that the newest watches above the user's limit fail, also after it is lowered, and no others.
+func watchLimit(s *scene) error {
+	limit := func(watches int64) *client.AuthChange {
+		return client.SetLimits("app", &client.Limits{Watches: watches})
+	}
+	s.admin = s.cluster.EnableUsers(slices.Concat(
+		[]*client.AuthChange{client.AddRole("app"), client.GrantSpan("app", client.MayReadWrite, client.Prefix("/"))},
+		harness.User("app", "password", "app"),
+	)...)
+	must.OK(s.t, must.Err(s.admin.ChangeUsers(s.ctx, limit(2))))
+	d := s.connectTo(command{Servers: withLogin(s.cluster.URLs[0], "app:password")})
+	start := s.put("/start", "")
+	first, _ := s.open(d, command{Op: "watch", Key: []byte(watched), Revision: start})
+	second, _ := s.open(d, command{Op: "watch", Key: []byte("/second/"), Revision: start})
+	third := d.send(command{Op: "watch", Key: []byte("/third/"), Revision: start})
+	_, refusal := changesUpTo(third, start) // It opens first if a stalled node has not told the limit in time.
+	must.OK(s.t, must.Err(s.admin.ChangeUsers(s.ctx, limit(1))))
+	ended := second.next()
+	s.put(watched+"k", "")
+	return errors.Join(
+		expect("the third watch", refusal, "overloaded"),
+		expect("the second watch", ended, "overloaded"),
+		expect("the first watch", first.next(), ""),
 	)
 }
 

@@ -31,6 +31,11 @@ function entries(found) {
   }));
 }
 
+function login(secrets) {
+  const tls = { caFile: secrets + "/ca.crt", certFile: secrets + "/app.crt", keyFile: secrets + "/app.key" };
+  return secrets && { user: "app", password: () => readFileSync(secrets + "/password", "utf8"), tls };
+}
+
 function reply(command, fields = {}) {
   process.stdout.write(JSON.stringify({ id: command.id, ...command.hold, ...fields }) + "\n");
 }
@@ -54,12 +59,12 @@ async function run(command) {
   const key = bytes(command.key);
   const value = bytes(command.value);
   const ttl = milliseconds(command.ttl);
-  const timeout = milliseconds(command.timeout);
+  const timeout = command.try ? 0 : milliseconds(command.timeout);
   const target = handles.get(command.target);
   switch (command.op) {
     case "connect": {
       const creds = command.creds && readFileSync(command.creds);
-      kv = await connect(command.servers, { timeout, subjectPrefix: command.subject_prefix, creds });
+      kv = await connect(command.servers, { timeout, subjectPrefix: command.subject_prefix, creds, ...login(command.secrets) });
       return {};
     }
     case "put":

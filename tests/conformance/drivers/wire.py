@@ -3,10 +3,12 @@
 import base64
 import json
 import os
+import ssl
 import sys
 import threading
 import time
 from collections.abc import Callable, Iterable
+from pathlib import Path
 from typing import Any
 
 import kvorum
@@ -30,7 +32,7 @@ class Command:
         self.servers = fields.get("servers")
         self.target = fields.get("target")
         self.ttl = fields.get("ttl")
-        self.timeout = fields.get("timeout")
+        self.timeout = 0 if fields.get("try") else fields.get("timeout")
         self.path = fields.get("path")
         self.put_options = {name: fields.get(name) for name in ("ttl", "if_revision", "note")}
         self.connect_options = {
@@ -38,6 +40,13 @@ class Command:
             "subject_prefix": fields.get("subject_prefix"),
             "creds_file": fields.get("creds"),
         }
+        if "secrets" in fields:
+            secrets = Path(fields["secrets"])
+            self.connect_options |= {
+                "user": "app",
+                "password": (secrets / "password").read_text,
+                "tls": lambda: tls(secrets),
+            }
         self.hold: Reply = {}  # What the last reply says about a lock or a lease.
 
     def swap(self) -> dict[str, Any]:
@@ -62,6 +71,12 @@ class Command:
         self.reply()
         while not os.path.exists(self.path):
             time.sleep(CHECK_INTERVAL)
+
+
+def tls(secrets: Path) -> ssl.SSLContext:
+    context = ssl.create_default_context(cafile=secrets / "ca.crt")
+    context.load_cert_chain(secrets / "app.crt", secrets / "app.key")
+    return context
 
 
 def entries(found: Iterable[kvorum.Entry | None]) -> list[Reply]:
