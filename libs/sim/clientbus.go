@@ -10,10 +10,11 @@ import (
 // line carries things one way between two processes, in order, each a little
 // later. What is under way when it breaks is lost.
 type line struct {
-	w    *world
-	up   bool
-	life int
-	last int64 // when the newest arrives
+	w     *world
+	up    bool
+	life  int
+	last  int64 // when the newest arrives
+	delay int64
 }
 
 func (l *line) send(do func()) {
@@ -21,7 +22,7 @@ func (l *line) send(do func()) {
 		return
 	}
 	life := l.life
-	l.last = max(l.last, l.w.now+l.w.rng.Int64N(2*ms))
+	l.last = max(l.last, l.w.now+l.delay+l.w.rng.Int64N(2*ms))
 	l.w.after(l.last-l.w.now, func() {
 		if l.life == life {
 			do()

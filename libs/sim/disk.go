@@ -27,6 +27,7 @@ var (
 type disk struct {
 	w         *world
 	slow      int64 // times as slow as usual; 0: as usual
+	syncDelay int64 // is added to each sync
 	hungUntil int64 // nothing is done before
 	// underWay is what the log is being given: a crash may leave all of it,
 	// nothing, or some of its entries.
@@ -53,6 +54,9 @@ func (d *disk) delay(of work) int64 {
 	}
 	if d.slow > 0 {
 		t *= d.slow
+	}
+	if of == logWrite || of == stateSync {
+		t += d.syncDelay
 	}
 	return max(0, d.hungUntil-d.w.now) + t
 }

@@ -36,6 +36,8 @@ var catches = []catch{
 	{mutant.ReadWithoutQuorum, reads, `keys: stale`, 40},
 	{mutant.ReadBeforeOwnTerm, changes, `keys: stale`, 40},
 	{mutant.QuestionIsQuorum, fiveReads, `keys: stale`, 100},
+	{mutant.ReadFromOldRound, distantReads, `keys: stale`, 20},
+	{mutant.LateRoundIgnored, staysSlow, `slow cluster: `, 1},
 	{mutant.ReadBeforeApplied, reads, `keys: `, 20},
 	{mutant.PassedAgain, doubledPuts, `keys: `, 40},
 	{mutant.ConfOfTheLog, changingMembers, `on the disks of|both lead in term|another state|is at entry`, 10},
@@ -143,6 +145,12 @@ func reads(o *sim.Options) {
 	o.Faults = sim.Weights{PauseLong: 3, Partition: 1}
 }
 
+// distantReads often arrive while a round is in progress.
+func distantReads(o *sim.Options) {
+	reads(o)
+	o.ThinkMillis, o.NetMaxMicros = 50, 30_000
+}
+
 // fiveReads has a leader cut off with one follower now and then.
 func fiveReads(o *sim.Options) {
 	reads(o)
@@ -212,7 +220,7 @@ func watches(o *sim.Options) {
 // options are those of a mistake's run.
 func (c catch) options(seed uint64) sim.Options {
 	o := sim.Draw(seed, 20_000)
-	o.Upgrade, o.Priority = 0, 0 // the numbers of seeds were measured without them
+	o.Upgrade, o.Priority, o.Slow = 0, 0, 0 // the numbers of seeds were measured without them
 	c.tune(&o)
 	return o
 }

@@ -55,6 +55,9 @@ type Options struct {
 	Quotas int64
 	// Priority says which leader priorities the nodes have, by one of the constants; 0: none.
 	Priority int64
+	// Slow says which nodes become slow after healing, by one of the constants; 0: none. Their round
+	// trips and syncs then take so much longer.
+	Slow, SlowRoundTripMillis, SlowSyncMillis int64
 	// ThinkMillis is how long a client of the store rests between two requests,
 	// at most.
 	ThinkMillis int64
@@ -137,6 +140,8 @@ func Draw(seed uint64, millis int64) Options {
 	o.Retention = pick(0, 1)
 	o.Quotas = pick(0, 1)
 	o.Priority = pick(0, 0, 0, 0, PriorityByID, PriorityCrashing)
+	o.Slow = pick(0, 0, 0, 0, SlowLeader, SlowAny, SlowAll, SlowAll)
+	o.SlowRoundTripMillis, o.SlowSyncMillis = pick(0, 260, 500, 800), pick(0, 400, 1100, 2000)
 	return o
 }
 

@@ -36,21 +36,18 @@ func (r *request) never() {
 	}
 }
 
-// patience is how long a request may take.
-const patience = 1000 * ms
-
 // write brings a client's command into the log.
 func (n *node) write(c *command.Command, msgID string, r *request) { n.propose(c, msgID, true, r) }
 
 func (n *node) propose(c *command.Command, msgID string, client bool, r *request) {
 	data, err := command.Encode(proto.CloneOf(c), msgID, auth.Anonymous)
 	n.must(err)
-	n.replica.Propose(replica.Proposal{Command: data, Deadline: n.now() + patience, Client: client, Tag: r})
+	n.replica.Propose(replica.Proposal{Command: data, MsgID: msgID, Deadline: n.now() + n.w.patience, Client: client, Tag: r})
 }
 
 // ask has the leader do something for a client; it may take wait longer than others.
 func (n *node) ask(wait int64, r *request) {
-	n.in.Leads = append(n.in.Leads, n.asking(n.now()+patience+wait, false, r))
+	n.in.Leads = append(n.in.Leads, n.asking(n.now()+n.w.patience+wait, false, r))
 	n.call(func() {})
 }
 
@@ -67,7 +64,7 @@ func (n *node) asking(deadline int64, passed bool, r *request) member.Request {
 func (n *node) read(r *request) { n.replica.Read(n.reading(r)) }
 
 func (n *node) reading(r *request) replica.Read {
-	return replica.Read{Deadline: n.now() + patience, Tag: r}
+	return replica.Read{Deadline: n.now() + n.w.patience, Tag: r}
 }
 
 // renew records a renewal and answers after a quorum round that began after it.
@@ -135,7 +132,7 @@ func (t *turn) next() {
 		t.n.locks.Add(t.claim.Wait(t.term, t.until, t), t.n.now())
 		return
 	}
-	t.n.replica.Propose(replica.Proposal{Command: data, Deadline: t.n.now() + patience, Tag: &request{
+	t.n.replica.Propose(replica.Proposal{Command: data, Deadline: t.n.now() + t.n.w.patience, Tag: &request{
 		refuse: t.r.refuse,
 		applied: func(res mvcc.Result) {
 			if err := t.claim.Applied(res); err != nil {

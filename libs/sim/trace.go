@@ -34,6 +34,7 @@ type Report struct {
 	Compactions                 int
 	Retained                    int // compacted versions that the judge has checked
 	OverQuota                   int // writes that a quota has refused
+	SlowRounds                  int // of a write, a read, renewals and an event on a slow cluster
 	Steps, Messages, Entries    int
 	Checks                      int
 	SimulatedMillis             int64

@@ -237,7 +237,11 @@ func (w *world) endWatches() error {
 		return nil
 	}
 	last := b.events[len(b.events)-1]
-	end := api.Position{Revision: last.Kv.ModRevision, Sub: last.Sub}
+	return b.delivered(api.Position{Revision: last.Kv.ModRevision, Sub: last.Sub})
+}
+
+// delivered returns an error if a watch has not reached a position.
+func (b *watching) delivered(end api.Position) error {
 	for _, c := range b.watchers {
 		if c.record == nil || c.ended {
 			continue

@@ -36,6 +36,7 @@ type world struct {
 	report   Report
 	ids      int64 // the last id given to anything
 	ending   bool  // clients renew nothing and begin nothing any more
+	patience int64 // how long a request may take at a node
 	hash     uint64
 	print    func(string) // nil: nobody wants to know
 }
@@ -77,7 +78,7 @@ func Trace(o Options, print func(string)) (report Report, err error) {
 	crand.Reader = rand.NewChaCha8(seed)
 	defer func() { crand.Reader = source }()
 
-	w := &world{o: o, rng: rand.New(rand.NewPCG(o.Seed, uint64(o.Salt)+1)), net: membus.New(o.Seed ^ uint64(o.Salt)<<32), now: 1, print: print}
+	w := &world{o: o, rng: rand.New(rand.NewPCG(o.Seed, uint64(o.Salt)+1)), net: membus.New(o.Seed ^ uint64(o.Salt)<<32), now: 1, patience: 1000 * ms, print: print}
 	w.judge = newJudge(w)
 	defer func() {
 		if v := recover(); v != nil {
