@@ -59,7 +59,7 @@ func (m *Member) tick() {
 	if !due || m.now < l.nextTick || m.roster.GetVersion() < roster.Version5 || l.uncompacted.bytes > uncompactedBytesMax {
 		return
 	}
-	l.nextTick = m.now + l.clock.Timing().TickMillis*millisecond/2
+	l.nextTick = m.now + l.clock.Timing().TickMillis*millisecond/2 + m.Replica.QuorumLatency()
 	if t := (&command.Tick{ElapsedMillis: millis}); l.Space == nil || l.Space.Fits(tickCommand(t)) {
 		m.proposeTick(t, m.now+int64(m.timing.Request()), tick{})
 	}
