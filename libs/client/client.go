@@ -114,3 +114,12 @@ func (c *Client) Close() {
 
 // Conn is the connection in use.
 func (c *Client) Conn() *nats.Conn { return c.nc }
+
+// loginGrace is how long servers may refuse the login before watches and views end. A server that lags
+// may refuse what the next accepts, and a callback may soon return a rotated password.
+func (c *Client) loginGrace() time.Duration {
+	if c.nc.Opts.UserInfo != nil || c.nc.Opts.TokenHandler != nil {
+		return 30 * time.Second
+	}
+	return 5 * time.Second
+}

@@ -41,7 +41,8 @@ func (s *silence) watch(l *listener) {
 			return
 		case <-check.C:
 		}
-		if !q.check(l.heard.Load()) {
+		// While the connection is busy, progress messages wait behind other data.
+		if !q.check(l.heard.Load() + uint64(l.conn.BusyTime())) {
 			continue
 		}
 		if !q.reported {

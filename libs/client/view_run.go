@@ -25,14 +25,18 @@ var errViewStale = errors.New("the view must be read again")
 // run alternates between following the span and reading it again, until the view ends.
 func (v *View) run(ctx context.Context) error {
 	pause := newBackoff()
+	var failedAt time.Time // when the view last stopped following
 	for err := v.follow(ctx); ; {
+		if !v.failing {
+			failedAt = time.Now()
+		}
 		switch kind := api.KindOf(err); {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case v.c.conn.Over():
 			return errConnectionClosed
 		case err == errViewStale, kind == api.KindCompacted, kind == api.KindFutureRevision:
-		case kind.Retryable():
+		case kind.Retryable(), errors.Is(err, ErrUnauthenticated) && time.Since(failedAt) < v.c.loginGrace()-DefaultTimeout: // the failed call has waited too
 			v.failing = true
 			v.report(err)
 		default:

@@ -18,8 +18,6 @@ import (
 const (
 	// historyRequestsMax bounds the kv.history requests that a client's watches have in flight.
 	historyRequestsMax = 16
-	// loginGrace is how long servers may refuse the login before watches end.
-	loginGrace = 5 * time.Second
 	// syncBytes bounds the keys in one kv.sync request, well below NATS's default max_payload.
 	syncBytes = 256 << 10
 	// syncRetry is how long kv.sync is not used after it has turned out not to work. That is
@@ -268,7 +266,7 @@ func (u *catchUp) request(ctx context.Context, subject string, req, resp proto.M
 		if u.refusedSince.IsZero() {
 			u.refusedSince = time.Now()
 		}
-		if time.Since(u.refusedSince) < loginGrace {
+		if time.Since(u.refusedSince) < u.c.loginGrace() {
 			return "", api.Errorf(api.KindUnavailable, "%s", transport.ErrLoginEnded.Message)
 		}
 	}

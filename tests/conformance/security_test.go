@@ -92,9 +92,6 @@ func tlsFiles(dir string) []nats.Option {
 }
 
 func (s *scene) rotatePassword(file string) {
-	if s.library.name == "go" { // Its watches end after a few seconds of refused logins.
-		must.WriteFile(s.t, file, "second")
-	}
 	must.OK(s.t, must.Err(s.admin.ChangeUsers(s.ctx, client.SetLogin(&client.Login{Name: "app", Password: "second"}))))
 	time.Sleep(outage)
 	must.WriteFile(s.t, file, "second")

@@ -124,7 +124,7 @@ func (k *call) attemptContext() (context.Context, context.CancelFunc) {
 
 // supervise finds the result of the call, and ends its open attempts.
 func (k *call) supervise() {
-	s := supervisor{call: k, rules: retry.Start(k.policy, rand.Uint64()), busy: k.conn.busyTime()}
+	s := supervisor{call: k, rules: retry.Start(k.policy, rand.Uint64()), busy: k.conn.BusyTime()}
 	k.result = s.decide()
 	k.mu.Lock()
 	defer k.mu.Unlock()

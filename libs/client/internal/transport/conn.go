@@ -81,7 +81,7 @@ func (c *Conn) deadlineOf(ctx context.Context, now time.Time) deadline {
 	}
 	d := deadline{at: now.Add(c.config.Timeout)}
 	if !c.config.Exact {
-		d.link, d.busy = c.link, c.busyTime()
+		d.link, d.busy = c.link, c.BusyTime()
 	}
 	return d
 }
@@ -89,7 +89,7 @@ func (c *Conn) deadlineOf(ctx context.Context, now time.Time) deadline {
 func (d deadline) left(now time.Time) time.Duration {
 	left := min(d.at.Sub(now), retry.Never)
 	if d.link != nil {
-		left += d.link.busyTime() - d.busy
+		left += d.link.BusyTime() - d.busy
 	}
 	return left
 }

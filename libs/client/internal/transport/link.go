@@ -36,7 +36,7 @@ type link struct {
 	closed   context.Context // ends with the client
 	finish   context.CancelFunc
 
-	busy        atomic.Int64 // see busyTime
+	busy        atomic.Int64 // see BusyTime
 	uploading   atomic.Int64 // see retry.Silence
 	interrupted atomic.Int64 // likewise
 
@@ -188,8 +188,8 @@ func (l *link) onlyAddress() bool {
 	return host == "localhost" || net.ParseIP(host) != nil
 }
 
-// busyTime is how long pongs have waited behind moving data, in total.
-func (l *link) busyTime() time.Duration { return time.Duration(l.busy.Load()) }
+// BusyTime is how long pongs have waited behind moving data, in total.
+func (l *link) BusyTime() time.Duration { return time.Duration(l.busy.Load()) }
 
 // RoundTrip estimates the delay to the server. It is 0 if that is unknown.
 func (l *link) RoundTrip() time.Duration {

@@ -25,12 +25,12 @@ func (c *Conn) Page(ctx context.Context, r Request) (*nats.Msg, error) {
 		if limited {
 			r.Header = withReplyLimit(header, limit)
 		}
-		began, busy := time.Now(), c.busyTime()
+		began, busy := time.Now(), c.BusyTime()
 		reply, err := c.Do(ctx, r)
 		if err == nil {
-			page := retry.Page{Bytes: len(reply.Data), Took: time.Since(began), RoundTrip: c.RoundTrip(), Busy: c.busyTime() > busy}
+			page := retry.Page{Bytes: len(reply.Data), Took: time.Since(began), RoundTrip: c.RoundTrip(), Busy: c.BusyTime() > busy}
 			c.pageBytes.CompareAndSwap(int64(size), int64(page.NextSize(size)))
-		} else if errors.Is(err, context.DeadlineExceeded) && c.busyTime() > busy {
+		} else if errors.Is(err, context.DeadlineExceeded) && c.BusyTime() > busy {
 			c.pageBytes.Store(int64(retry.AfterTimeout(size)))
 		}
 		if !limited || api.KindOf(err) != api.KindTooLarge {

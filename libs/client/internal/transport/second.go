@@ -27,7 +27,7 @@ func (s *supervisor) bypass() time.Duration {
 	switch {
 	case s.request.Subject != api.SubjectLeaseKeepAlive || s.aside || s.pong == nil:
 		return retry.Never
-	case s.conn.busyTime() == s.busy:
+	case s.conn.BusyTime() == s.busy:
 		return checkEvery
 	}
 	s.aside = true
