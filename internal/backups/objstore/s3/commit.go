@@ -44,6 +44,7 @@ func (u *upload) Commit() error {
 		return err
 	}
 	u.committed, u.id = true, nil
+	s.commits.Add(1)
 	if len(u.parts) == 0 && s.probeDue.Swap(false) {
 		u.probeConditions()
 	}

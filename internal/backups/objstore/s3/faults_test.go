@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -125,5 +126,25 @@ func TestEndpointWithAPath(t *testing.T) {
 			t.Errorf("%s: the object is not read or listed", path)
 		}
 		must.OK(t, s.Remove(t.Context(), "x"))
+	}
+}
+
+func TestFailureBesideOtherUploadsIsNoOutage(t *testing.T) {
+	server, s := s3test.Use(t), open()
+	var attempts atomic.Int64
+	isBase := func(r *http.Request) bool { return isCommit(r) && strings.HasSuffix(r.URL.Path, "/base") }
+	server.Inject(s3test.When(isBase, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		n := attempts.Add(1)
+		if n > 3*attemptsMax {
+			next.ServeHTTP(w, r)
+			return
+		}
+		if err := objstore.Put(r.Context(), s, fmt.Sprint("segment", n), []byte("x")); err != nil {
+			t.Error(err)
+		}
+		s3test.Refuse(http.StatusBadGateway, "BadGateway")(w, r, next)
+	}))
+	if err := objstore.Put(t.Context(), s, "base", []byte("x")); !errors.Is(err, objstore.ErrRemote) {
+		t.Errorf("after %d attempts: %v", attempts.Load(), err)
 	}
 }

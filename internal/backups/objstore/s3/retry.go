@@ -25,6 +25,8 @@ const (
 	backoffMax  = time.Second
 	// outageMax is how long after those attempts a request that the caller depends on is still repeated.
 	outageMax = 10 * time.Minute
+	// commitsWithoutOutage objects that were created since a request first failed show that the store is available.
+	commitsWithoutOutage = 2
 	// A wait is logged after attemptsQuiet attempts or a timeout, and then every noticeEvery.
 	attemptsQuiet = 4
 	noticeEvery   = 30 * time.Second
@@ -59,12 +61,17 @@ func (s *Store) backoffAfter(attempt int, cause error) time.Duration {
 
 // outlastOutage repeats try while the store is unavailable, for outageMax after the first failure. It does
 // not wait for a store that has never answered, because its address is probably wrong.
+//
+// Nor does it wait for a request that keeps failing while the store accepts other objects. The segments of a
+// continuous backup would run out of numbers, and then wait for a base that cannot be saved.
 func (s *Store) outlastOutage(ctx context.Context, try func() error) error {
 	err := try()
-	for attempt, began := 1, time.Now(); isOutage(err) && s.answered.Load() && time.Since(began) < s.outageMax; attempt++ {
+	commits, available := s.commits.Load(), false
+	for attempt, began := 1, time.Now(); isOutage(err) && !available && s.answered.Load() && time.Since(began) < s.outageMax; attempt++ {
 		if !wait.Sleep(ctx, s.backoffAfter(attempt, err)) {
 			break
 		}
+		available = s.commits.Load()-commits >= commitsWithoutOutage
 		err = try()
 	}
 	return err

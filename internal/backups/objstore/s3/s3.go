@@ -49,6 +49,7 @@ type Store struct {
 	unconditional atomic.Bool               // the server refuses conditional writes
 	answered      atomic.Bool               // the server has answered some request
 	uploadFailed  atomic.Bool               // the last upload with contents was abandoned
+	commits       atomic.Int64              // counts the created objects
 	noticedAt     atomic.Pointer[time.Time] // when a wait was last logged
 
 	backoffMax, outageMax time.Duration // the constants, which tests shorten
