@@ -112,6 +112,14 @@ func (w *Writer) DropBase() { w.overlap.base = nil }
 // catchingUp reports whether the previous chain has changes that the newest one has not saved yet.
 func (w *Writer) catchingUp() bool { return w.overlap.earlierEnd.endsAfter(w.saved) }
 
+// completesCatchUp reports whether the newest chain has caught up once the open segment is saved. That
+// segment is due at once, because releases up to 0.5.0 restore the newest chain even if it ends earlier.
+func (w *Writer) completesCatchUp() bool {
+	var appended header
+	appended.setEnd(w.last)
+	return w.catchingUp() && !w.overlap.earlierEnd.endsAfter(&appended)
+}
+
 // endsAfter reports whether a segment, which may be nil, ends with a later change than another one.
 func (h *header) endsAfter(other *header) bool {
 	return h != nil && (h.Revision > other.Revision || h.Revision == other.Revision && h.NextEntry > other.NextEntry)

@@ -88,3 +88,19 @@ func TestFullChainIsSavedAtTheStop(t *testing.T) {
 		t.Errorf("the backup has %s", ranges(dir))
 	}
 }
+
+func TestNewChainIsSavedOnceItHasCaughtUp(t *testing.T) {
+	dir, o := twoChains(t, nil), options(nil)
+	o.Every = time.Hour
+	w := must.Get(OpenWriter(t.Context(), dir, o))
+	defer w.Close()
+	b := must.Get(w.NewBackgroundBase(t.Context()))
+	defer b.Abandon()
+	check(errors.Join(b.AddEncoded(must.Get(proto.Marshal(mark(23)))), addRevisions(w, 25), b.Finish(), w.SwitchChain()))
+	for _, want := range []string{"23-23", "23-25", "23-25"} {
+		check(errors.Join(w.Append(put(w.Last().Revision+1)), w.Sync()))
+		if got := ranges(dir); !strings.HasSuffix(got, want) {
+			t.Errorf("after revision %d, the backup has %s, want %s at its end", w.Last().Revision, got, want)
+		}
+	}
+}
