@@ -158,7 +158,7 @@ func (r *renewer) await(ctx context.Context, t ticket) (ticket, error) {
 			return ticket{of: &own}, own.err
 		case <-check.C:
 			if r.cutOff != nil && r.cutOff() {
-				return t, errTryElsewhere
+				return t, rpctypes.ErrGRPCTimeout
 			}
 		case <-timeout:
 			return t, rpctypes.ErrGRPCTimeout

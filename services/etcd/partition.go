@@ -20,9 +20,9 @@ import (
 // errTryElsewhere has the code and the exact text that clientv3 takes for a write that was never sent.
 var errTryElsewhere = status.Error(codes.Unavailable, "there is no connection available")
 
-// redirectPause precedes a refusal. clientv3 makes 100 attempts, so one with a single endpoint
-// keeps trying for more than ten seconds.
-const redirectPause = 100 * time.Millisecond
+// redirectPause precedes a refusal. clientv3 makes 100 attempts, 25 ms apart if it has a single
+// endpoint. Such a client then waits for the partition to heal for as long as it would wait for a leader.
+const redirectPause = 50 * time.Millisecond
 
 // redirect sends the calls that a partitioned node cannot serve to the client's other endpoints.
 func (l *leadership) redirect(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {

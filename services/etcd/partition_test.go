@@ -67,7 +67,7 @@ func TestKeepAliveLeavesALeaderlessNode(t *testing.T) {
 		l.lost.Store(&began)
 		r := &renewer{sending: true, cutOff: l.cutOff}
 		_, err := r.renewed(t.Context(), must.Get(r.join(7)))
-		if !same(err, errTryElsewhere) || time.Since(began) != l.store.timing.LeaderWait() {
+		if !same(err, rpctypes.ErrGRPCTimeout) || time.Since(began) != l.store.timing.LeaderWait() {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}
 	})
