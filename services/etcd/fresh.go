@@ -49,6 +49,14 @@ func (s *store) refused(err error) error {
 	return err
 }
 
+// readError is the error of a read or a renewal. Without a leader, clients expect a timeout.
+func readError(err error) error {
+	if api.KindOf(err) == api.KindNoLeader {
+		return api.Errorf(api.KindTimeout, "%v", err)
+	}
+	return err
+}
+
 var errKeyless = api.Errorf(api.KindUnavailable, "authentication is enabled, and this gateway is not authenticated: start it with --secret-file")
 
 // askPage asks for a page of a range.
@@ -56,7 +64,7 @@ func (s *store) askPage(ctx context.Context, r *kvpb.RangeRequest) (*nats.Msg, c
 	revision, compacted := s.Seen()
 	if !r.Serializable || r.MinRevision != 0 { // that of another page
 		reply, from, err := s.client.Ask(ctx, api.SubjectRange, r)
-		return reply, from, s.refused(err)
+		return reply, from, readError(s.refused(err))
 	}
 	if isGone(r, compacted) { // a node authorizes the caller first, and may be of another store
 		count := &kvpb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd, CountOnly: true, Serializable: true}
@@ -83,7 +91,7 @@ func (s *store) askPage(ctx context.Context, r *kvpb.RangeRequest) (*nats.Msg, c
 		}
 	}
 	p, err := hedge(ctx, catchUpPatience, ask(true, revision), ask(false, 0))
-	return p.reply, p.from, s.refused(err)
+	return p.reply, p.from, readError(s.refused(err))
 }
 
 func isGone(r *kvpb.RangeRequest, compacted int64) bool {

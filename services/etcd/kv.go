@@ -124,6 +124,8 @@ func (s *kvServer) txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 		to, err = s.store.recall(ctx, r, resp)
 	case err == nil:
 		to = convert.TxnResponse(r, resp)
+	case readOnly:
+		err = readError(err)
 	}
 	if err != nil {
 		return nil, convert.Error(ctx, err)

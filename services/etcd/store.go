@@ -60,6 +60,9 @@ func (s *store) exchange(ctx context.Context, subject string, req, resp proto.Me
 	from, err := s.client.Exchange(s.bounded(ctx), subject, req, resp)
 	s.observe(from.ClusterUID, from.Revision)
 	s.raiseFor(from.ClusterUID, &s.revision, from.Revision)
+	if subject == api.SubjectRange || subject == api.SubjectLeaseKeepAlive {
+		err = readError(err)
+	}
 	return from, s.refused(err)
 }
 
