@@ -201,11 +201,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 	if err := cfg.Doors.open(opts, cfg.TLS); err != nil {
 		return nil, err
 	}
-	pings := routePingsMax
-	if cfg.Listen == "" {
-		pings = 1
-	}
-	setTimeouts(opts, timing.Scale(cfg.ElectionTimeout), pings)
+	setTimeouts(opts, timing.Scale(cfg.ElectionTimeout), routePingsMax)
 	return opts, b.addAccounts(opts)
 }
 

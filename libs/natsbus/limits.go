@@ -45,8 +45,8 @@ const (
 	pendingBytes        = 128 << 20
 )
 
-// routePingsMax is how many pings a node sends on a route of the client bus while it waits for one
-// pong. Only they reveal that such a route is cut. Elsewhere there is one: they are much of what an idle node does.
+// routePingsMax is how many pings a server sends on a route of the client bus while it waits for one
+// pong. Only they reveal that such a route is cut. The peer bus has one: they are much of what an idle node does.
 const routePingsMax = 4
 
 // Bounds of the client bus.

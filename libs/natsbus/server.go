@@ -107,6 +107,7 @@ func startServer(opts *server.Options, addresses []string, log *serverLog, passw
 		return nil, fmt.Errorf("embedded NATS server %s (clients %s:%d, routes %s:%d): %w",
 			opts.ServerName, opts.Host, opts.Port, opts.Cluster.Host, opts.Cluster.Port, err)
 	}
+	go e.keepBusyRoutes()
 	if c := opts.Cluster.TLSConfig; c != nil && c.VerifyConnection != nil {
 		go e.reverifyRoutes(c.VerifyConnection)
 	}

@@ -9,6 +9,7 @@
 // # Unexported fields (fields.go)
 //
 //   - Server.mu, routes and accRoutes, and client.mu and nc: RouteConns.
+//   - client.ping.out, the number of unanswered pings: ResetRoutePings.
 //   - client.mpay: SetMaxPayload.
 //   - client.flags with the value of infoReceived, and leaf.remoteCluster: FreezeLeafInfo and
 //     ClearInvalidCluster.

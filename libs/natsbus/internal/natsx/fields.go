@@ -14,6 +14,33 @@ import (
 // RouteConns returns the TLS connections of a server's established routes. nats-server has no API to
 // close a route and no dialer option for routes, and a tls.Config never sees the connections that it dials.
 func RouteConns(srv *server.Server) (conns []*tls.Conn) {
+	for _, route := range allRoutes(srv) {
+		mu := field[sync.RWMutex](route, "mu")
+		mu.RLock()
+		if conn, ok := (*field[net.Conn](route, "nc")).(*tls.Conn); ok {
+			conns = append(conns, conn)
+		}
+		mu.RUnlock()
+	}
+	return conns
+}
+
+// ResetRoutePings makes the server forget the unanswered pings of the routes for which alive is true.
+// alive gets a route's connection and its queued bytes, and is called under the route's lock.
+func ResetRoutePings(srv *server.Server, alive func(conn net.Conn, backlog int64) bool) {
+	for _, route := range allRoutes(srv) {
+		mu := field[sync.RWMutex](route, "mu")
+		mu.Lock()
+		unanswered := field[int](route.FieldByName("ping"), "out")
+		if *unanswered > 0 && alive(*field[net.Conn](route, "nc"), *field[int64](route.FieldByName("out"), "pb")) {
+			*unanswered = 0
+		}
+		mu.Unlock()
+	}
+}
+
+// allRoutes returns the server's structs of its established routes.
+func allRoutes(srv *server.Server) []reflect.Value {
 	var routes []reflect.Value
 	s := reflect.ValueOf(srv).Elem()
 	mu := field[sync.RWMutex](s, "mu")
@@ -28,15 +55,7 @@ func RouteConns(srv *server.Server) (conns []*tls.Conn) {
 		}
 	}
 	mu.RUnlock()
-	for _, route := range routes {
-		mu := field[sync.RWMutex](route, "mu")
-		mu.RLock()
-		if conn, ok := (*field[net.Conn](route, "nc")).(*tls.Conn); ok {
-			conns = append(conns, conn)
-		}
-		mu.RUnlock()
-	}
-	return conns
+	return routes
 }
 
 // Socket returns the network connection of a client or leaf node without its wrappers, or nil if it is closed.

@@ -59,6 +59,7 @@ var privateFields = []privateField{
 	fieldOf[[]byte]("routes.subs.subject"),
 	fieldOf[string]("routes.leaf.remoteCluster"),
 	fieldOf[*time.Timer]("routes.ping.tmr"),
+	fieldOf[int]("routes.ping.out"),
 	fieldOf[int64]("routes.stats.inMsgs"),
 	fieldOf[int64]("routes.stats.outMsgs"),
 	fieldOf[int32]("routes.in.subs"),
