@@ -55,6 +55,10 @@ func (l *serverLog) Noticef(format string, v ...any) {
 	if remote, ok := natsx.RouteClosed(text); ok && l.routeClosed != nil {
 		l.routeClosed(remote)
 	}
+	if natsx.OwnSlowConsumer(text) {
+		l.warn(text)
+		return
+	}
 	l.log.Debug(text)
 }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -31,6 +32,7 @@ type logins struct {
 	leafs    leafGuard
 	gateways openGateways
 	owners   flowcontrol.Owners
+	uploads  *flowcontrol.Uploads
 	silence  silenceChecks
 	prepared chan struct{}              // closed when clients may enter: see ClientBus.prepareForClients
 	route    atomic.Pointer[LocalRoute] // stored under mu
@@ -53,13 +55,27 @@ func newLogins(cfg *ClientConfig, password string, connectionsMax int) (*logins,
 		return nil, fmt.Errorf("create an operator key: %w", err)
 	}
 	key, err := operator.PublicKey()
-	return &logins{
+	l := &logins{
 		cfg: cfg, password: password, operator: key, accounts: map[string]*server.Account{}, granted: map[string][]Client{},
 		own: map[uint64]bool{}, gateways: openGateways{addresses: map[uint64]string{}}, prepared: make(chan struct{}),
 		leafs: leafGuard{pending: map[uint64]server.ClientAuthentication{}},
 		max:   connectionsMax,
-	}, err
+	}
+	l.uploads = flowcontrol.NewUploads(l.backlog)
+	return l, err
 }
+
+// backlog returns the most bytes that wait for one of this process's own connections, or for a route.
+func (l *logins) backlog() int64 {
+	l.mu.Lock()
+	own := slices.Collect(maps.Keys(l.own))
+	l.mu.Unlock()
+	return natsx.Backlog(l.srv, own)
+}
+
+// ownPendingBytes replaces ClientPendingBytes for this process's own connections, since closing one loses
+// the requests of all clients. It has room for what routes and leaf links deliver, which are never paused.
+const ownPendingBytes = 256 << 20
 
 // loginAttempts is how often Login is asked for one connection while the users change.
 const loginAttempts = 5
@@ -78,6 +94,7 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 	if from.Network() == "pipe" && c.GetOpts().Token == "" { // only this process can open one
 		in := l.admitInternal(c)
 		natsx.SetMaxPayload(c, api.PayloadBytesCeiling)
+		natsx.SetMaxPending(c, ownPendingBytes)
 		return in
 	}
 	if l.cfg.Listen == "" {
@@ -145,6 +162,9 @@ func (l *logins) withinShare(c server.ClientAuthentication, client Client, proof
 	if Anonymous(client.Principal) || rank != flowcontrol.Ordinary {
 		owner.Host, _, _ = net.SplitHostPort(proof.Address)
 		owner.Name = fmt.Sprintf("%.64s", c.GetOpts().Name)
+	}
+	if c.Kind() == server.CLIENT {
+		l.uploads.Limit(c, owner)
 	}
 	return l.owners.Admit(l.srv, c, owner, rank, l.max)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// One connection that sends writes without waiting for answers is refused with
-// "overloaded", gets an answer to each, and does not take the room for writes from anybody else.
+// One connection that sends large writes without waiting for answers has them queued,
+// gets an answer to each, and does not take the room for writes from anybody else.
 func TestFloodOfOneConnection(t *testing.T) {
 	c := harness.Start(t, harness.Options{})
 	ctx := bounded(t)
@@ -43,8 +43,8 @@ func TestFloodOfOneConnection(t *testing.T) {
 	c.Until("an answer to each write of the flood", func(context.Context) bool { return done.Load() == flood })
 	l.stop()
 	l.verify(t, ctx, cl)
-	if n := overloaded.Load(); n == 0 || n == flood {
-		t.Errorf("%d of %d writes were refused as overloaded, want some", n, flood)
+	if n := overloaded.Load(); n > 0 {
+		t.Errorf("%d of %d writes were refused as overloaded, want none", n, flood)
 	}
 	if s := c.Status(ctx, cl, leader); s != nil {
 		t.Logf("%d of %d were refused; the term was %d and is %d", overloaded.Load(), flood, term, s.Term)

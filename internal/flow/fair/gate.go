@@ -75,6 +75,13 @@ func (g *Gate) Enter(ctx context.Context, s Sender, n int64) bool {
 	return false
 }
 
+// TryEnter is Enter without waiting.
+func (g *Gate) TryEnter(s Sender, n int64) bool {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	return g.Enter(ended, s, n)
+}
+
 // Leave gives back what Enter took.
 func (g *Gate) Leave(s Sender, n int64) {
 	g.mu.Lock()

@@ -1,5 +1,6 @@
 // Package flowcontrol keeps one client from taking what all clients of a NATS server share: its
-// connections (Owners), the route to the leader (window), and the memory for subscriptions (inboxes.go).
+// connections (Owners), the route to the leader (window), and the memory for subscriptions (inboxes.go)
+// and for large messages (Uploads).
 //
 // The server has no hooks for messages and subscriptions, so one loop polls its counters. Leaf nodes
 // are never paused or restricted, because that would hit all of their clients.

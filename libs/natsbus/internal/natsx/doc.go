@@ -28,12 +28,18 @@
 //   - client.in.subs and msgs, which are reset after each read: LastRead.
 //   - A client's goroutine holds no lock while it reads from client.nc: PauseReading.
 //
+// # Unexported fields (reads.go)
+//
+//   - client.nc, which the client's goroutine loads again after each read, and the field conn of Go's tls.Conn: InterceptReads.
+//   - client.msgBuf, which only that goroutine uses, and whose capacity is that of the whole message: Partial.
+//   - client.out.mp and pb: SetMaxPending and Backlog.
+//
 // # Log texts (log.go)
 //
 //   - RouteClosed, LeafConnected, ParseViolation and FailedHandshake report events for which there
 //     is no API. The callers of LeafConnected and ParseViolation need the server to log on the
 //     connection's goroutine, without a lock, before it reads the next message.
-//   - WithoutInput, WithoutConnection, UnknownAccount, Expected and Meaning shape the node's log.
+//   - WithoutInput, WithoutConnection, UnknownAccount, OwnSlowConsumer, Expected and Meaning shape the node's log.
 //
 // # Reloading options (reload.go)
 //

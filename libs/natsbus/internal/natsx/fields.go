@@ -60,14 +60,7 @@ func allRoutes(srv *server.Server) []reflect.Value {
 
 // Socket returns the network connection of a client or leaf node without its wrappers, or nil if it is closed.
 func Socket(c server.ClientAuthentication) (conn net.Conn) {
-	locked(c, func(client reflect.Value) { conn = *field[net.Conn](client, "nc") })
-	if secure, ok := conn.(*tls.Conn); ok {
-		conn = secure.NetConn()
-	}
-	// The server wraps a connection whose first bytes it has read to detect TLS.
-	for v := reflect.ValueOf(conn); v.Kind() == reflect.Pointer && v.Elem().Type().Name() == "tlsMixConn"; v = reflect.ValueOf(conn) {
-		conn = *field[net.Conn](v.Elem(), "Conn")
-	}
+	locked(c, func(client reflect.Value) { conn = *socketField(client) })
 	return conn
 }
 

@@ -21,6 +21,11 @@ func RouteClosed(text string) (remote string, ok bool) {
 	return remote, ok
 }
 
+// OwnSlowConsumer reports whether a notice says that a connection inside this process does not keep up.
+func OwnSlowConsumer(text string) bool {
+	return strings.HasPrefix(text, "pipe - ") && strings.Contains(text, "Slow Consumer Detected")
+}
+
 var leafConnected = regexp.MustCompile(`^\S+ - lid(?:_ws)?:(\d+) - JetStream using domains: local %q, remote %q$`)
 
 // LeafConnected reports whether the format of a notice is the one that follows a leaf node's
@@ -113,6 +118,7 @@ func Expected(text string) bool {
 }
 
 var meanings = map[string]string{
+	"Slow Consumer Detected":              "this process does not keep up with its own NATS server, and may lose requests: check its CPU and memory",
 	`authentication error - User "route"`: "a server with a different cluster secret tried to join: --secret-file must have the same contents everywhere",
 	"Leafnode Error 'Maximum Payload":     "a NATS server closed its leaf link because a message was too large: set --leaf-max-payload-bytes to that server's max_payload",
 	"Authorization Violation":             "the other server has a different cluster secret: --secret-file must have the same contents everywhere",

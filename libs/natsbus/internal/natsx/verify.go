@@ -55,6 +55,7 @@ var privateFields = []privateField{
 	fieldOf[net.Conn]("accRoutes.nc"),
 	fieldOf[int32]("routes.mpay"),
 	fieldOf[int32]("routes.msubs"),
+	fieldOf[[]byte]("routes.msgBuf"),
 	fieldOf[time.Duration]("routes.rtt"),
 	fieldOf[[]byte]("routes.subs.subject"),
 	fieldOf[string]("routes.leaf.remoteCluster"),

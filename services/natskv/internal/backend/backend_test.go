@@ -147,7 +147,7 @@ func TestRefusalOfARepeatLeavesTheOutcomeUnknown(t *testing.T) {
 func TestBacklogIsBoundedAndShared(t *testing.T) {
 	b, _ := start(t, elsewhere)
 	key := strings.Repeat("k", 1<<20)
-	for range forwardedBytesMax >> 20 {
+	for range max(forwardedBytesMax, fair.BurstBytes()) >> 20 {
 		write(b, key)
 	}
 	if err := <-write(b, key); api.KindOf(err) != api.KindOverloaded {

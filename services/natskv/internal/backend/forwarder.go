@@ -16,6 +16,7 @@ import (
 
 const (
 	// forwardedBytesMax bounds the unanswered requests of a single sender, each with callBytes of overhead.
+	// Large ones may take fair.BurstBytes, if that is more.
 	forwardedBytesMax = 64 << 20
 	callBytes         = 1 << 10
 	// lastAttempt is the time that must be left for an attempt after a refusal.
@@ -56,7 +57,7 @@ type forwarder struct {
 
 func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64) (*forwarder, error) {
 	f := &forwarder{
-		conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), bytes: fair.NewPool(forwardedBytesMax),
+		conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), bytes: fair.NewPool(max(forwardedBytesMax, fair.BurstBytes())),
 		streams: map[streamKey]*stream{}, outboxes: map[string]*outbox{}, sent: map[uint64]*message{},
 	}
 	_, err := conn.Subscribe(f.inbox+"*", f.receive)
@@ -65,9 +66,19 @@ func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64) (
 
 func (c *call) size() int { return len(c.body) + callBytes }
 
+// admit charges a call to its sender, unless that has used its share.
+func (f *forwarder) admit(c *call) bool {
+	own, ok := f.bytes.Take(c.Sender, int64(c.size()))
+	if ok && own > forwardedBytesMax && len(c.body) <= fair.LargeBytes {
+		f.bytes.Add(c.Sender, -int64(c.size()))
+		return false
+	}
+	return ok
+}
+
 // add appends a call to its stream, and submits it to this node at once if that is possible.
 func (f *forwarder) add(c *call) {
-	if _, ok := f.bytes.Take(c.Sender, int64(c.size())); !ok {
+	if !f.admit(c) {
 		c.fail(errBacklog)
 		return
 	}
@@ -176,7 +187,7 @@ func (c *call) mayRepeat(e *api.Error) bool {
 
 // pause gives a refused call that has no stream a stream of its own.
 func (f *forwarder) pause(c *call) {
-	if _, ok := f.bytes.Take(c.Sender, int64(c.size())); !ok {
+	if !f.admit(c) {
 		c.fail(errBacklog)
 		return
 	}

@@ -63,6 +63,8 @@ type Router struct {
 	inner   *nats.Conn // internal account
 	// reserved is like conn, for the operations that must not wait behind its messages.
 	reserved *nats.Conn
+	// writeConn is like conn, for the operations in ordered, so that reads do not wait behind large writes.
+	writeConn *nats.Conn
 	// ordered has the requests of the operations that keep their order.
 	ordered *writeQueue
 
@@ -84,6 +86,9 @@ func New(name string, clients *natsbus.ClientBus, h Handler) (s *Router, err err
 	s = &Router{name: name, clients: clients, handler: h, changed: wait.NewSignal(), ordered: newWriteQueue()}
 	if s.conn, err = clients.Service(); err == nil {
 		s.reserved, err = clients.Service()
+	}
+	if err == nil {
+		s.writeConn, err = clients.Service()
 	}
 	if err == nil {
 		s.inner, err = clients.Internal()
@@ -168,7 +173,7 @@ func (s *Router) take(op *wire.Operation, at, subject, queue string, h nats.MsgH
 	}
 	listen := s.listen
 	if op.Ordered {
-		listen = s.ordered.subscribe
+		conn, listen = s.writeConn, s.ordered.subscribe
 	}
 	for _, from := range []string{"", natsbus.As("*")} {
 		sub, err := listen(conn, at+from+subject, queue, h)
@@ -206,7 +211,7 @@ func (s *Router) listenHere() error {
 			}
 		}
 	}
-	return errors.Join(s.conn.Flush(), s.reserved.Flush()) // the server knows of them before it sends anything there
+	return errors.Join(s.conn.Flush(), s.reserved.Flush(), s.writeConn.Flush()) // the server knows of them before it sends anything there
 }
 
 // answerAt has this server's own clients answered by one node, or by any: their
@@ -349,7 +354,7 @@ func (s *Router) Leave() error {
 
 // Drain unsubscribes and waits until the requests that had arrived are handled.
 func (s *Router) Drain(ctx context.Context) error {
-	conns := []*nats.Conn{s.conn, s.reserved}
+	conns := []*nats.Conn{s.conn, s.reserved, s.writeConn}
 	done := make(chan struct{}, len(conns))
 	for _, conn := range conns {
 		conn.SetClosedHandler(func(*nats.Conn) { done <- struct{}{} })

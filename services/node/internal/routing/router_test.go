@@ -80,7 +80,7 @@ func TestSubscriptionsFollowTheRole(t *testing.T) {
 			r.Refresh()
 			wait.Until(ctx, func() bool { return len(r.changed) == 0 })
 		}
-		must.OK(t, errors.Join(r.conn.Flush(), r.inner.Flush()))
+		must.OK(t, errors.Join(r.conn.Flush(), r.writeConn.Flush(), r.inner.Flush()))
 		last := cases[history[2]]
 		for subject, want := range map[string]bool{
 			api.SubjectFeedLeader: last.Role.Serving, api.SubjectPut + "x": last.writes, api.SubjectGet + "x": last.Reads,
@@ -92,6 +92,7 @@ func TestSubscriptionsFollowTheRole(t *testing.T) {
 		cancel()
 		running.Wait()
 		r.conn.Close()
+		r.writeConn.Close()
 		r.inner.Close()
 	}
 }

@@ -20,6 +20,8 @@ import (
 //  2. admitParsed: the user's rate limits.
 //  3. admitPermitted: the sender's share of message ids, disk space, and its share of waiting requests.
 //
+// Before that, large writes wait for each other: see burstQueue.
+//
 // finish releases all that the request holds. Reads and polls also charge the memory of their
 // replies while they run, because it is not known in advance.
 
@@ -79,7 +81,7 @@ func (r *request) identify(principal string) {
 // than its share in progress.
 func (r *request) admit(op *wire.Operation, principal string, users *auth.View) error {
 	r.identify(principal)
-	p, size := &r.out.pools, int64(len(r.Msg.Data)+requestBytes)
+	p, size := &r.out.pools, r.size()
 	if r.reserved(op) && r.take(p.reserved, size) {
 		// The rest of a sender's share is for its renewals.
 		if r.admitted.own <= fair.Busy*requestBytes || op.Name == "lease-keepalive" {
@@ -103,6 +105,9 @@ func (r *request) admit(op *wire.Operation, principal string, users *auth.View) 
 	}
 	return errShare(what)
 }
+
+// size is what a request counts in a pool.
+func (r *request) size() int64 { return int64(len(r.Msg.Data) + requestBytes) }
 
 // admitParsed charges a request to the rate limits of its user.
 func (s *Server) admitParsed(r *request) error {

@@ -36,7 +36,7 @@ func timeoutOf(h nats.Header) time.Duration {
 }
 
 // ServeRequest implements routing.Handler.
-func (s *Server) ServeRequest(op *wire.Operation, m *nats.Msg) { s.dispatch(op, s.fromBus(op, m)) }
+func (s *Server) ServeRequest(op *wire.Operation, m *nats.Msg) { s.receive(op, s.fromBus(op, m)) }
 
 // ServeForwarded takes a request that another node has forwarded to this one as its leader.
 func (s *Server) ServeForwarded(m *nats.Msg) {
@@ -48,7 +48,7 @@ func (s *Server) ServeForwarded(m *nats.Msg) {
 	}
 	r := s.fromBus(op, m)
 	r.forwarded = true
-	s.dispatch(op, r)
+	s.receive(op, r)
 }
 
 // fromBus makes a request of a message whose subject starts with its sender.
@@ -75,7 +75,7 @@ func (s *Server) ServeLocal(ctx context.Context, m *nats.Msg, timeout <-chan tim
 	if s.Raft.State().Judge != nil {
 		r.From = auth.Gateway
 	}
-	s.dispatch(op, r)
+	s.receive(op, r)
 	select {
 	case reply := <-r.local:
 		return reply, nil

@@ -32,6 +32,7 @@ type request struct {
 	current      bool          // the node has caught up since it arrived, so a refusal is final
 	sender       fair.Sender   // set once it is authenticated
 	admitted     admission
+	largeBytes   int64                   // what it counts among the large writes in progress
 	penaltyBytes int64                   // what counts against its sender while its reply is delayed; 0 without a penalty
 	chargesID    bool                    // its reply counts toward its sender's share of message ids
 	reservation  maintenance.Reservation // what it may add to the store
@@ -56,6 +57,7 @@ type responder struct {
 	// taken and answered count requests.
 	taken, answered atomic.Int64
 	pools           pools
+	bursts          *burstQueue
 	order           writeOrder
 	ids             fair.Usage // of the window of message ids, while that is short of room
 	release         func(r maintenance.Reservation, succeeded bool)
@@ -86,6 +88,7 @@ func (r *request) finish(a wire.Answer, err error) {
 		return
 	}
 	r.leave()
+	r.out.bursts.end(r)
 	r.out.order.release(r, nil)
 	if r.reservation != (maintenance.Reservation{}) {
 		r.out.release(r.reservation, err == nil)

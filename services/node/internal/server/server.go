@@ -92,6 +92,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 		damaged: func(err error) { o.Fail(cluster.Damaged(err)) }, release: o.Maintenance.Space.Release,
 		pools: newPools(), gathered: fair.NewPool(gatheredShare), audit: o.Audit, requests: o.Requests, slow: o.Slow,
 	}
+	s.out.bursts = newBurstQueue(fair.BurstBytes())
 	s.out.usage = o.Usage.Ledger
 	s.router, err = routing.New(o.Data.Name, o.Clients, s)
 	return s, err
@@ -100,6 +101,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 // Start subscribes to requests, and starts the server's goroutines in wg. withdraw ends the
 // answers to service discovery.
 func (s *Server) Start(wg *sync.WaitGroup) (withdraw func(), err error) {
+	wg.Go(func() { s.out.bursts.run(s.ctx, s.dispatchWaiting) })
 	wg.Go(func() { s.locks.run(s.ctx) })
 	wg.Go(func() { s.answerStatuses(s.gatherStatus) })
 	if err := s.router.Start(); err != nil {

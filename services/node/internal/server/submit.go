@@ -22,6 +22,6 @@ func (s *Server) Submit(principal string, m *nats.Msg, done func(*nats.Msg)) boo
 	}
 	r := s.newRequest(m, op.Name)
 	r.From, r.done, r.Own = principal, done, feed && principal == auth.System
-	s.dispatch(op, r)
+	s.receive(op, r)
 	return true
 }

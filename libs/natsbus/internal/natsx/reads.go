@@ -1,0 +1,103 @@
+package natsx
+
+import (
+	"crypto/tls"
+	"net"
+	"reflect"
+	"slices"
+	"sync"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// Partial is the message of which the server has read only the beginning. It may be used only in the
+// callback of InterceptReads.
+type Partial struct{ buffer *[]byte }
+
+// Size returns about the size of the whole message, or 0 if there is none.
+func (p Partial) Size() int { return cap(*p.buffer) }
+
+// ID distinguishes a message of more than a few kilobytes from those whose IDs the caller has kept.
+// It is nil if there is no message. Without changes it.
+func (p Partial) ID() *byte {
+	if p.Size() == 0 {
+		return nil
+	}
+	return &(*p.buffer)[:1][0]
+}
+
+// Without runs wait without the memory for the rest of the message, which the server has allocated already.
+func (p Partial) Without(wait func()) {
+	size := p.Size()
+	*p.buffer = slices.Clone(*p.buffer)
+	wait()
+	*p.buffer = append(make([]byte, 0, size), *p.buffer...)
+}
+
+// interceptedConn embeds the concrete type, which keeps vectored writes and access to the descriptor.
+type interceptedConn struct {
+	*net.TCPConn
+	partial Partial
+	before  func(Partial)
+}
+
+func (c *interceptedConn) Read(b []byte) (int, error) {
+	c.before(c.partial)
+	n, err := c.TCPConn.Read(b)
+	if err != nil {
+		c.before(Partial{new([]byte)})
+	}
+	return n, err
+}
+
+// InterceptReads has the server call before ahead of each read of a connection's socket, and without a
+// message after a read that has failed. It must be called during the connection's login.
+//
+// It replaces the socket below TLS, because the server recognizes TLS by the type of the connection. It
+// does nothing if the server is writing to it, which a client can cause only by a PING before its CONNECT.
+func InterceptReads(c server.ClientAuthentication, before func(Partial)) {
+	locked(c, func(client reflect.Value) {
+		slot := socketField(client)
+		if socket, ok := (*slot).(*net.TCPConn); ok && *field[int64](client.FieldByName("out"), "pb") == 0 {
+			*slot = &interceptedConn{socket, Partial{field[[]byte](client, "msgBuf")}, before}
+		}
+	})
+}
+
+// socketField returns the field that has a connection's socket, below all wrappers.
+func socketField(client reflect.Value) *net.Conn {
+	slot := field[net.Conn](client, "nc")
+	if secure, ok := (*slot).(*tls.Conn); ok {
+		slot = field[net.Conn](reflect.ValueOf(secure).Elem(), "conn")
+	}
+	// The server wraps a connection whose first bytes it has read to detect TLS.
+	for v := reflect.ValueOf(*slot); v.Kind() == reflect.Pointer && v.Elem().Type().Name() == "tlsMixConn"; v = reflect.ValueOf(*slot) {
+		slot = field[net.Conn](v.Elem(), "Conn")
+	}
+	return slot
+}
+
+// SetMaxPending sets the backlog at which the server closes one client as a slow consumer.
+func SetMaxPending(c server.ClientAuthentication, bytes int64) {
+	locked(c, func(client reflect.Value) { *field[int64](client.FieldByName("out"), "mp") = bytes })
+}
+
+// Backlog returns the most bytes that the server has yet to write to one of the clients with these ids,
+// or to one route. Routes of pinned accounts do not count.
+func Backlog(srv *server.Server, clients []uint64) (most int64) {
+	measure := func(client reflect.Value) { most = max(most, *field[int64](client.FieldByName("out"), "pb")) }
+	for _, id := range clients {
+		if c := srv.GetClient(id); c != nil {
+			locked(c, measure)
+		}
+	}
+	s := reflect.ValueOf(srv).Elem()
+	mu := field[sync.RWMutex](s, "mu")
+	mu.RLock()
+	remotes := s.FieldByName("routes").MapKeys()
+	mu.RUnlock()
+	for _, remote := range remotes {
+		eachRoute(srv, remote.String(), measure)
+	}
+	return most
+}

@@ -1,0 +1,57 @@
+package natsbus
+
+import (
+	"bytes"
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
+)
+
+// While the backlog cannot be measured, large messages stay in their sockets and small ones pass.
+// Afterwards all arrive whole.
+func TestLargeMessagesWaitInTheirSockets(t *testing.T) {
+	const clients, size = 40, 1 << 20
+	for _, secure := range []bool{false, true} {
+		t.Run(fmt.Sprint("TLS ", secure), func(t *testing.T) {
+			cfg, opts := clientConfig("a", "127.0.0.1:0"), []nats.Option{nats.Timeout(waittest.Timeout)}
+			if secure {
+				w := newWorld(t)
+				cfg.TLS = must.Get(w.source(certs.Node, "a").ServerConfig())
+				opts = append(opts, nats.Secure(w.source(certs.User, "u").ClientConfig()))
+			}
+			b := startClient(t, cfg)
+			var measuring atomic.Bool
+			measured := make(chan struct{})
+			b.logins.uploads = flowcontrol.NewUploads(func() int64 {
+				measuring.Store(true)
+				<-measured
+				return 0
+			})
+			inside, large := service(t, b), make(chan *nats.Msg, clients)
+			must.Get(inside.ChanSubscribe("kv.put.large", large))
+			subscribe(t, inside, "kv.put.small", "", func(m *nats.Msg) { m.Respond(nil) })
+			value := bytes.Repeat([]byte("0123456"), size/7)
+			for range clients {
+				go dial(t, b, opts...).Publish("kv.put.large", value)
+			}
+			mustEventually(t, "a check of the backlog", measuring.Load)
+			must.Get(dial(t, b, opts...).Request("kv.put.small", nil, waittest.Timeout))
+			if len(large) > 4 {
+				t.Errorf("%d large messages were read", len(large))
+			}
+			close(measured)
+			for range clients {
+				if !bytes.Equal(first(t, large).Data, value) {
+					t.Fatal("a message has changed")
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,62 @@
+package natskv
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/tests/harness"
+)
+
+// Many clients put a large value at the same moment, in either NATS API. Each gets a reply, none is
+// refused for lack of room, and a neighbour's reads are answered meanwhile.
+func TestBurstOfLargePuts(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "1GiB")
+	clients := 300
+	if testing.Short() {
+		clients = 60
+	}
+	c := start(t, harness.Options{Nodes: 1})
+	ctx, neighbour, value := waittest.Context(t), connect(t, c.URLs[0]), make([]byte, 500_000)
+	put(t, bucketOf(t, neighbour, jetstream.KeyValueConfig{Bucket: "b"}), "small", "value")
+	var writers []*nats.Conn
+	for range clients {
+		writers = append(writers, connect(t, c.URLs[0]))
+	}
+	for _, prefix := range []string{api.SubjectPut, "$KV.b."} {
+		var burst sync.WaitGroup
+		var ended, stored atomic.Int64
+		for i, nc := range writers {
+			burst.Go(func() {
+				defer ended.Add(1)
+				reply, err := nc.RequestWithContext(ctx, fmt.Sprint(prefix, i), value)
+				switch {
+				case err != nil:
+					t.Errorf("%s%d: %v", prefix, i, err)
+				case !strings.Contains(string(reply.Data), `"error"`):
+					stored.Add(1)
+				case strings.Contains(string(reply.Data), "share"): // on a slow disk, others can reach their deadline
+					t.Errorf("%s%d: %s", prefix, i, reply.Data)
+				}
+			})
+		}
+		var err error
+		waittest.Until(t, "all replies", func() bool {
+			_, err = neighbour.RequestWithContext(ctx, api.SubjectGet+"b.small", nil)
+			return err != nil || ended.Load() == int64(clients)
+		})
+		burst.Wait()
+		must.OK(t, err)
+		if t.Logf("%s: %d stored", prefix, stored.Load()); stored.Load() == 0 {
+			t.Errorf("%s: no put was stored", prefix)
+		}
+	}
+}
