@@ -59,11 +59,16 @@ func TestWindow(t *testing.T) {
 	}
 	const ms, n = time.Millisecond, windowMessages
 	for name, steps := range map[string][]step{
-		"answered":                {{ms, 3 * n, 3 * n, false}, {ms, n, 0, false}},
-		"resumes at half":         {{ms, n + 1, 0, true}, {ms, 0, n / 2, true}, {ms, 0, 1, false}},
-		"slow":                    {{time.Minute, 2 * n, 0, false}, {ms, 1, 0, false}},
-		"earlier events":          {{ms, 0, 9 * n, false}, {ms, n + 1, 0, true}},
-		"no replies":              {{ms, 9 * n, 0, true}, {patience - ms, 0, 3, true}, {ms, 0, 0, false}, {ms, n, 0, false}},
+		"answered":        {{ms, 3 * n, 3 * n, false}, {ms, n, 0, false}},
+		"resumes at half": {{ms, n + 1, 0, true}, {ms, 0, n / 2, true}, {ms, 0, 1, false}},
+		"slow":            {{time.Minute, 2 * n, 0, false}, {ms, 1, 0, false}},
+		"earlier events":  {{ms, 0, 9 * n, false}, {ms, n + 1, 0, true}},
+		"no replies":      {{ms, 9 * n, 0, true}, {patience - ms, 0, 3, true}, {ms, 0, 0, false}, {ms, n, 0, false}},
+		"late replies": {
+			{ms, 2 * n, 0, true}, {patience, 0, 0, false}, {ms, 0, 2 * n, false},
+			{ms, 2 * n, 0, true}, {patience, 0, 0, true}, {ms, 0, 2 * n, false},
+			{ms, 2 * n, 0, true}, {time.Minute, 0, 0, false}, {ms, 2 * n, 0, true}, {patience, 0, 0, false},
+		},
 		"replies to a long queue": {{ms, 9 * n, 0, true}, {patience, 0, n, true}, {patience, 0, 0, false}},
 	} {
 		var w window
@@ -139,7 +144,7 @@ func TestEveryPauseEnds(t *testing.T) {
 		if conn.paused.Load() {
 			paused++
 		}
-		for range 2 * patience / pollMax {
+		for range 2 * (patience << conn.window.doublings) / pollMax {
 			b.step(pollMax, 0)
 		}
 		if conn.paused.Load() {

@@ -9,6 +9,9 @@ const (
 	// Messages may have no reply at all. So they are forgotten if the replies to a paused connection
 	// are not fast for the time of patience.
 	patience = 250 * time.Millisecond
+	// If forgotten messages are answered after all, the cluster is slow. The connection's patience
+	// then doubles, and the rate that it expects halves, up to doublingsMax times.
+	doublingsMax = 4
 )
 
 // window decides when a connection is paused. Without it, the server would read all requests of a
@@ -21,6 +24,10 @@ type window struct {
 	// replies is their number in that time.
 	waited  time.Duration
 	replies int64
+	// owed is how many more late replies would show that most of the forgotten messages had one.
+	owed      int64
+	owedFor   time.Duration // the pauses since those were last answered
+	doublings int
 }
 
 // traffic is what has happened on a connection since the last inspection.
@@ -37,21 +44,42 @@ func fast(messages int64, in time.Duration) bool {
 
 // update sets w.full, and reports whether that may change again soon.
 func (w *window) update(t traffic) (soon bool) {
-	w.unanswered = max(w.unanswered+t.sent-t.replies, 0)
+	w.unanswered += t.sent - t.replies
+	if w.unanswered < 0 {
+		w.answeredLate(-w.unanswered)
+		w.unanswered = 0
+	}
 	if !w.full {
 		w.full, w.waited, w.replies = t.fast && w.unanswered > windowMessages, 0, 0
 		if t.subscribing && !w.full { // it gets no replies, so this pauses it for one slow poll
-			w.full, w.unanswered, w.waited = true, max(w.unanswered, windowMessages), patience-pollMax
+			w.full, w.unanswered, w.waited = true, max(w.unanswered, windowMessages), patience<<w.doublings-pollMax
 		}
 		return t.fast
 	}
 	w.waited, w.replies = w.waited+t.elapsed, w.replies+t.replies
-	if w.waited >= patience {
-		if !fast(w.replies, w.waited) {
-			w.unanswered = 0
+	if w.waited >= patience<<w.doublings {
+		if !fast(w.replies, w.waited>>w.doublings) {
+			w.forget()
 		}
 		w.waited, w.replies = 0, 0
 	}
 	w.full = w.unanswered > windowMessages/2
 	return !w.full || t.replies > 0
+}
+
+func (w *window) forget() {
+	if w.owed == 0 {
+		w.owedFor = 0
+	}
+	if w.owedFor += w.waited; w.owedFor > patience<<doublingsMax { // no patience would have been enough
+		w.doublings = 0
+	}
+	w.owed, w.unanswered = w.unanswered/2, 0
+}
+
+func (w *window) answeredLate(replies int64) {
+	if w.owed > 0 && replies >= w.owed {
+		w.doublings = min(w.doublings+1, doublingsMax)
+	}
+	w.owed = max(w.owed-replies, 0)
 }
