@@ -111,10 +111,19 @@ func (r *request) deleteBucket([]byte) (any, error) {
 
 // step makes one request of a deletion or purge. Once that has begun, a rate limit only delays it.
 func (r *request) step(subject string, begun bool, ask, response proto.Message) error {
+	call := func() error { return r.store.Call(r.ctx, r.to(subject, true), ask, response) }
+	if !begun {
+		return call()
+	}
+	return r.throttled(call)
+}
+
+// throttled repeats a request for as long as its user's rate limit refuses it.
+func (r *request) throttled(call func() error) error {
 	for deadline := time.Now().Add(throttledMax); ; {
 		var e *api.Error
-		err := r.store.Call(r.ctx, r.to(subject, true), ask, response)
-		if !begun || !errors.As(err, &e) || e.RetryAfter == 0 || e.RetryAfter > time.Until(deadline) || !wait.Sleep(r.ctx, e.RetryAfter) {
+		err := call()
+		if !errors.As(err, &e) || e.RetryAfter == 0 || e.RetryAfter > time.Until(deadline) || !wait.Sleep(r.ctx, e.RetryAfter) {
 			return err
 		}
 	}
@@ -140,15 +149,15 @@ func (r *request) purgeBucket(body []byte) (any, error) {
 	case purge.Keep > 0 && !filter.Single(): // JetStream would count across the keys
 		return nil, jsapi.BadRequest.Unsupported("keep in a purge of more than one key")
 	}
-	purged, err := r.purge(&kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(filter.Pattern), Keep: purge.Keep, Before: purge.Before})
+	purged, err := r.purge(&kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(filter.Pattern), Keep: purge.Keep, Before: purge.Before}, false)
 	return jsapi.Success{Type: r.responseType(), Success: true, Purged: &purged}, err
 }
 
-// purge makes all steps of a purge, and returns how many entries they have removed.
-func (r *request) purge(ask *kvpb.BucketPurgeRequest) (purged int64, err error) {
+// purge makes all steps of a purge, and returns how many entries they have removed. begun is as for step.
+func (r *request) purge(ask *kvpb.BucketPurgeRequest, begun bool) (purged int64, err error) {
 	for {
 		var step kvpb.BucketPurgeResponse
-		if err := r.step(api.SubjectBucketPurge, len(ask.From) > 0, ask, &step); err != nil {
+		if err := r.step(api.SubjectBucketPurge, begun || len(ask.From) > 0, ask, &step); err != nil {
 			return purged, err
 		}
 		purged, ask.From = purged+step.Purged, step.Next

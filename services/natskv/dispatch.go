@@ -17,8 +17,6 @@ import (
 const (
 	apiPrefix   = "$JS.API."
 	writePrefix = keymap.SubjectPrefix
-	// versionWait is below the 2 s after which jnats gives up, so that it gets the reason.
-	versionWait = 1500 * time.Millisecond
 	versionPoll = 20 * time.Millisecond
 )
 
@@ -164,9 +162,8 @@ func (r *request) slowly(serve slowHandler, body []byte) error {
 	if len(body) > jsapi.MaxRequestBytes {
 		return jsapi.BadRequest.Errorf("the request has %d bytes, more than %d", len(body), jsapi.MaxRequestBytes)
 	}
-	own, ok := r.slow.Take(r.sender, 1)
-	if !ok {
-		return jsapi.Unavailable.Errorf("this client has %d bucket requests in progress on this node, more than its share: try again later", own)
+	if err := r.admitSlow(); err != nil {
+		return err
 	}
 	body = append([]byte(nil), body...)
 	go func() {
@@ -180,6 +177,14 @@ func (r *request) slowly(serve slowHandler, body []byte) error {
 	return nil
 }
 
+// admitSlow counts the request among the slow ones. The caller removes it again.
+func (r *request) admitSlow() error {
+	if own, ok := r.slow.Take(r.sender, 1); !ok {
+		return jsapi.Unavailable.Errorf("this client has %d bucket requests in progress on this node, more than its share: try again later", own)
+	}
+	return nil
+}
+
 // awaitSupported waits briefly for a cluster version that has buckets. A new cluster reports that it
 // is ready a moment before it has raised its version, and clients do not repeat a refused request.
 // Only requests about buckets need to wait, because such a cluster has no bucket yet.
@@ -187,7 +192,7 @@ func (r *request) awaitSupported() error {
 	if r.Node.Supported() == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, versionWait)
+	ctx, cancel := context.WithTimeout(r.ctx, 2*r.timing.LeaderWait())
 	defer cancel()
 	return wait.Retry(ctx, versionPoll, r.Node.Supported)
 }

@@ -3,7 +3,6 @@ package natskv
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"strings"
 
 	"github.com/nats-io/nats.go"
@@ -29,31 +28,14 @@ func (r *request) write(subject string, header, data []byte) error {
 	if size := len(w.Request.Key) + len(header) + len(data); size > api.MaxRequestBytes {
 		return jsapi.TooLarge.Errorf("message size exceeds maximum allowed: key, headers and value have %d bytes, more than %d", size, api.MaxRequestBytes)
 	}
-	// JetStream takes the subject of a purge for a filter, and nats-py passes wildcards on.
-	var rollup string
 	to := r.to(api.SubjectBucketWrite, true)
-	if w.Rollup {
-		filter, ok := keymap.ParseFilter(w.Bucket, subject)
-		if ok && !filter.Single() {
-			if w.Request.ExpectedRevision != nil { // JetStream compares all matching keys, but the store only the marker's.
-				return jsapi.BadRequest.Unsupported("an expected revision in a purge with wildcards")
-			}
-			// The store authorizes the purge only after the marker, which watchers would see even if the purge is refused.
-			// Asking the store first would let later writes overtake the marker, and the purge would then remove them.
-			key, end := filter.Range()
-			if err := r.Node.MayRead(to.Principal, key, end); err != nil {
-				return err
-			}
-			rollup = filter.Pattern
-		}
-	}
 	r.bucket, to.Note = w.Bucket, w.Note
 	if w.MsgID != "" { // each stream has its own ids, of any length
 		sum := sha256.Sum256([]byte(w.Bucket + " " + w.MsgID))
 		to.MsgID = hex.EncodeToString(sum[:16])
 	}
 	hasID, hasTTL := w.MsgID != "", w.Request.TtlMillis != 0
-	r.store.Go(to, &w.Request, func(reply *nats.Msg, err error) {
+	answer := func(reply *nats.Msg, err error) {
 		var written kvpb.BucketWriteResponse
 		if err := backend.Decode(reply, err, &written); err != nil {
 			// Other bad requests are refused before they are authorized, and must not reveal the settings.
@@ -64,34 +46,16 @@ func (r *request) write(subject string, header, data []byte) error {
 			return
 		}
 		duplicate := hasID && reply.Header[api.HeaderDuplicate] != nil
-		if rollup != "" {
-			r.finishRollup(rollup, written.Revision, duplicate)
-			return
-		}
 		var buffer [128]byte
 		r.succeed(nil, jsapi.AppendPubAck(buffer[:0], r.bucket, r.Domain, written.Revision, duplicate))
-	})
+	}
+	if w.Rollup { // JetStream takes the subject of a purge for a filter, and nats-py passes wildcards on.
+		if filter, ok := keymap.ParseFilter(w.Bucket, subject); ok && !filter.Single() {
+			return r.rollup(to, &w.Request, filter.Pattern, answer)
+		}
+	}
+	r.store.Go(to, &w.Request, answer)
 	return nil
-}
-
-// finishRollup removes the entries that match a pattern and precede the marker at a revision, and
-// then acknowledges the marker. It does not block.
-func (r *request) finishRollup(pattern string, revision int64, duplicate bool) {
-	incomplete := func(cause error) error {
-		if api.KindOf(cause) == api.KindPermissionDenied { // Repeating the purge would not help.
-			return cause
-		}
-		return jsapi.Unavailable.Errorf("the purge is incomplete, and may have taken effect in part: %v", cause)
-	}
-	purge := func(r *request, _ []byte) (any, error) {
-		if _, err := r.purge(&kvpb.BucketPurgeRequest{Bucket: r.bucket, Filter: []byte(pattern), Before: revision}); err != nil {
-			return nil, incomplete(err)
-		}
-		return json.RawMessage(jsapi.AppendPubAck(nil, r.bucket, r.Domain, revision, duplicate)), nil
-	}
-	if err := r.slowly(purge, nil); err != nil {
-		r.fail(incomplete(err))
-	}
 }
 
 // get serves DIRECT.GET and STREAM.MSG.GET. Both are linearizable.

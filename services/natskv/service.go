@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
@@ -65,6 +66,7 @@ type Config struct {
 // service is what lasts as long as the node.
 type service struct {
 	Config
+	timing   timing.Scale
 	store    *backend.Backend
 	internal *nats.Conn
 }
@@ -72,9 +74,12 @@ type service struct {
 // Start returns when requests are served. The service runs until ctx ends; wait returns when it has stopped.
 func Start(ctx context.Context, cfg Config) (wait func(), err error) {
 	s := &service{Config: cfg}
+	if node, ok := cfg.Node.(interface{ ElectionTimeout() time.Duration }); ok { // optional for a Node
+		s.timing = timing.Scale(node.ElectionTimeout())
+	}
 	delegate, err := cfg.Bus.Delegate()
 	if err == nil {
-		s.store, err = backend.New(cfg.Node.Submit, cfg.Node.Term, delegate)
+		s.store, err = backend.New(cfg.Node.Submit, cfg.Node.Term, delegate, s.timing)
 	}
 	if err == nil {
 		s.internal, err = cfg.Bus.Internal()
@@ -137,7 +142,7 @@ func (s *service) open(ctx context.Context) (*session, error) {
 	_, err := s.Bus.OpenRoute(ctx, append(subjects, n.flowPrefix+">"), func(route *natsbus.LocalRoute) natsbus.RouteHandler {
 		n.route, n.consumers = route, consumer.NewSet(n.ctx, consumer.Options{
 			Node: consumerNode{s.Node, s.Bus}, Route: route, Store: s.store, Window: n.window, Stats: &s.Metrics.consumers,
-			Internal: s.internal, NodeName: s.Name, FlowPrefix: n.flowPrefix, AckPrefix: n.ackPrefix,
+			Internal: s.internal, NodeName: s.Name, FlowPrefix: n.flowPrefix, AckPrefix: n.ackPrefix, Timing: s.timing,
 		})
 		return n
 	})

@@ -90,6 +90,9 @@ func (h KeyValueHost) Lost(revision int64) bool {
 // Purged returns the revision before which values may have been both purged and compacted.
 func (h KeyValueHost) Purged() int64 { return h.node.raft.State().Purged }
 
+// ElectionTimeout returns the setting from which the service derives its timeouts.
+func (h KeyValueHost) ElectionTimeout() time.Duration { return h.node.server.Timing.Election() }
+
 // AllowsTTL reports whether writes to a bucket may have a time to live of their own.
 func (h KeyValueHost) AllowsTTL(bucket string) bool {
 	return h.node.raft.State().Bucket(bucket).GetSettings().GetAllowTtl()

@@ -4,13 +4,17 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/pipeline"
 	"github.com/kvorum/kvorum/tests/harness"
 )
@@ -73,4 +77,34 @@ func TestPipelinedWritesKeepTheirOrder(t *testing.T) {
 	c.Nodes[leader].Kill()
 	awaitWrites(leader)
 	awaitWrites(leader)
+}
+
+// A create succeeds only if the purge has taken effect after the put, and before the create.
+func TestWildcardPurgeKeepsItsPlace(t *testing.T) {
+	t.Parallel()
+	c := start(t, harness.Options{})
+	bucketOf(t, connect(t, c.URLs[0]), jetstream.KeyValueConfig{Bucket: "b"})
+	for _, url := range c.URLs {
+		nc, inbox, replies := connect(t, url), nats.NewInbox(), ""
+		sub := must.Get(nc.SubscribeSync(inbox + ".*"))
+		waittest.Until(t, "a round without an election", func() bool {
+			writes := []*nats.Msg{
+				message("$KV.b.jobs.a", "old"),
+				message("$KV.b.jobs.*", "", "KV-Operation", "PURGE", "Nats-Rollup", "sub"),
+				message("$KV.b.jobs.a", "new", "Nats-Expected-Last-Subject-Sequence", "0"),
+			}
+			for i, m := range writes {
+				m.Reply = fmt.Sprint(inbox, ".", i)
+				must.OK(t, nc.PublishMsg(m))
+			}
+			replies = ""
+			for range writes {
+				replies += string(must.Get(sub.NextMsg(waittest.Timeout)).Data)
+			}
+			return !strings.Contains(replies, "10008")
+		})
+		if strings.Contains(replies, "error") {
+			t.Errorf("at %s: %s", url, replies)
+		}
+	}
 }

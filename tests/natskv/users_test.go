@@ -113,6 +113,12 @@ func TestWhoMayDoWhat(t *testing.T) {
 		t.Errorf("a purge with a wildcard and without the right to read: %q, and %d entries became %d", failure, before, after)
 	}
 
+	must.Get(root.ChangeUsers(ctx, client.GrantSpan("reader", client.MayWrite, client.Key("/b/*"))))
+	_, failure = ask(t, as("reader", leader), message("$KV.b.*", "", "KV-Operation", "PURGE", "Nats-Rollup", "sub"))
+	if after := must.Get(kv.Status(ctx)).Values(); !strings.HasPrefix(failure, "10003") || after != before {
+		t.Errorf("a purge with the right to write only its marker: %q, and %d entries became %d", failure, before, after)
+	}
+
 	partial := must.Get(must.Get(jetstream.New(as("partial", leader))).KeyValue(ctx, "b"))
 	if e, err := partial.GetRevision(ctx, "secret", secret); err == nil {
 		t.Errorf("a get by revision shows %s", describe(e))

@@ -14,12 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 )
-
-// patience bounds all attempts of a request. Most KeyValue clients wait for five seconds, and
-// should get the reason instead of their own timeout.
-const patience = 4 * time.Second
 
 // Submit hands a request to the node in this process, which calls done once, on any goroutine. It
 // reports false, and does nothing, if the request is another node's to answer.
@@ -37,6 +34,8 @@ type Request struct {
 	// Timeout, if not 0, is how long the node in this process may work on a read. It does not extend
 	// the wait for a leader or for another node.
 	Timeout time.Duration
+
+	inTurn bool // it is made by a function of Exclusively
 }
 
 // Backend may be used from any goroutine.
@@ -47,10 +46,10 @@ type Backend struct {
 
 // New returns a backend whose conn may send requests for principals. It forwards while Run runs.
 // term returns that of the leader, or 0 while there is none to send writes to.
-func New(submit Submit, term func() uint64, conn *nats.Conn) (*Backend, error) {
+func New(submit Submit, term func() uint64, conn *nats.Conn, scale timing.Scale) (*Backend, error) {
 	b := &Backend{submit: submit}
 	var err error
-	b.forwarder, err = newForwarder(conn, b.local, term)
+	b.forwarder, err = newForwarder(conn, b.local, term, scale)
 	return b, err
 }
 
@@ -70,10 +69,16 @@ type call struct {
 	// stream is nil for a call that keeps no order and was submitted to this node at once.
 	stream *stream
 	number uint64 // in stream
+	// oldest says that no earlier message of its stream was unanswered when its own was answered.
+	oldest bool
+	term   uint64 // in which its last message was sent
+	// exclusive is set for a call that is no request: see Backend.Exclusively. exclusiveBytes is its memory.
+	exclusive      func(Request) (*nats.Msg, error)
+	exclusiveBytes int
 }
 
 // ordered reports whether the call keeps its order with the other such calls of its connection.
-func (c *call) ordered() bool { return c.Subject == api.SubjectBucketWrite }
+func (c *call) ordered() bool { return c.Subject == api.SubjectBucketWrite && !c.inTurn }
 
 // protobuf and protobufOrdered are the headers of most requests. Nobody changes them.
 var (
@@ -107,10 +112,17 @@ func (b *Backend) Go(r Request, ask proto.Message, done func(*nats.Msg, error)) 
 		done(nil, api.Errorf(api.KindBadRequest, "%v", err))
 		return
 	}
-	c := &call{Request: r, body: body, done: done, deadline: time.Now().Add(patience)}
+	c := &call{Request: r, body: body, done: done, deadline: time.Now().Add(b.forwarder.patience)}
 	if c.ordered() || !b.local(c) {
 		b.forwarder.add(c)
 	}
+}
+
+// Exclusively runs a function in place of a write: after the connection's earlier writes have ended, and
+// before its later ones begin. The function has a goroutine of its own, holds about bytes until then, and
+// gets a request that does not wait for its turn again. done is as for Go.
+func (b *Backend) Exclusively(r Request, bytes int, run func(Request) (*nats.Msg, error), done func(*nats.Msg, error)) {
+	b.forwarder.add(&call{Request: r, exclusive: run, exclusiveBytes: bytes, done: done, deadline: time.Now().Add(b.forwarder.patience)})
 }
 
 func (b *Backend) local(c *call) bool {
@@ -129,6 +141,12 @@ func (b *Backend) local(c *call) bool {
 
 // Call makes a request and waits for its response.
 func (b *Backend) Call(ctx context.Context, r Request, ask, response proto.Message) error {
+	reply, err := b.Do(ctx, r, ask)
+	return Decode(reply, err, response)
+}
+
+// Do makes a request and waits for its reply.
+func (b *Backend) Do(ctx context.Context, r Request, ask proto.Message) (*nats.Msg, error) {
 	type outcome struct {
 		reply *nats.Msg
 		err   error
@@ -137,9 +155,9 @@ func (b *Backend) Call(ctx context.Context, r Request, ask, response proto.Messa
 	b.Go(r, ask, func(reply *nats.Msg, err error) { done <- outcome{reply, err} })
 	select {
 	case o := <-done:
-		return Decode(o.reply, o.err, response)
+		return o.reply, o.err
 	case <-ctx.Done():
-		return api.Errorf(api.KindUnavailable, "the request was canceled, and may have taken effect")
+		return nil, api.Errorf(api.KindUnavailable, "the request was canceled, and may have taken effect")
 	}
 }
 

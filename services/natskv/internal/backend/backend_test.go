@@ -33,12 +33,18 @@ func start(t *testing.T, submit Submit) (*Backend, <-chan *nats.Msg) {
 	forwarded := make(chan *nats.Msg, 4096)
 	must.OK(t, must.Err(conn.ChanSubscribe(natsbus.As("7")+">", forwarded)))
 	var term atomic.Uint64 // there is always another leader
-	b, err := New(submit, func() uint64 { return term.Add(1) }, conn)
+	b, err := New(submit, func() uint64 { return term.Add(1) }, conn, 0)
 	must.OK(t, err)
 	return b, forwarded
 }
 
 func elsewhere(string, *nats.Msg, func(*nats.Msg)) bool { return false }
+
+func parts(m *nats.Msg) int {
+	var batch kvpb.Batch
+	proto.Unmarshal(m.Data, &batch)
+	return len(batch.Parts)
+}
 
 // postpone extends the deadlines of the queued calls.
 func postpone(b *Backend) {
@@ -105,7 +111,7 @@ func TestLateAnswerCountsAndTheRestWaits(t *testing.T) {
 	go b.Run(t.Context())
 	first := <-forwarded
 	for m := <-forwarded; m.Reply != first.Reply; m = <-forwarded { // until it is repeated
-		if !strings.HasSuffix(m.Subject, api.SubjectBatchLeader) {
+		if parts(m) == 1 {
 			t.Fatal("more writes are in flight than the limit")
 		}
 	}
@@ -116,7 +122,7 @@ func TestLateAnswerCountsAndTheRestWaits(t *testing.T) {
 	body, _ := proto.Marshal(answers)
 	first.Respond(body)
 	must.OK(t, <-done[0])
-	for m := <-forwarded; !strings.HasSuffix(m.Subject, api.SubjectBucketWrite); m = <-forwarded { // the last write
+	for m := <-forwarded; parts(m) != 1; m = <-forwarded { // the last write
 	}
 }
 

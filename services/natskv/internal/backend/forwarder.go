@@ -11,7 +11,9 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
 const (
@@ -43,6 +45,13 @@ type forwarder struct {
 	inbox string
 	wake  wait.Signal
 	bytes *fair.Pool // of the calls in streams
+	// patience is how long a request is repeated after refusals, and waits while there is no leader. By default
+	// it is below the five seconds for which most clients wait, so that they get the reason.
+	patience time.Duration
+	// silence is how long requests wait for a leader that answers nothing. It is above the leader's own timeout.
+	silence time.Duration
+	// repeatAfter is the least time after which a message is sent to the same leader again.
+	repeatAfter time.Duration
 
 	mu       sync.Mutex
 	streams  map[streamKey]*stream // those of connections that have unanswered writes
@@ -53,18 +62,22 @@ type forwarder struct {
 	answered time.Time     // when a message was last answered
 	latency  time.Duration // of recent answers
 	led      time.Time     // the last tick at which there was a leader
+	// serving is the last term whose leader has acknowledged a write. Before that, it may refuse one
+	// message and accept the next.
+	serving uint64
 }
 
-func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64) (*forwarder, error) {
+func newForwarder(conn *nats.Conn, local func(*call) bool, term func() uint64, scale timing.Scale) (*forwarder, error) {
 	f := &forwarder{
 		conn: conn, local: local, term: term, inbox: nats.NewInbox() + ".", wake: wait.NewSignal(), bytes: fair.NewPool(max(forwardedBytesMax, fair.BurstBytes())),
+		patience: 2 * scale.LeaderWait(), silence: 2 * scale.Request(), repeatAfter: 2 * scale.Election(),
 		streams: map[streamKey]*stream{}, outboxes: map[string]*outbox{}, sent: map[uint64]*message{},
 	}
 	_, err := conn.Subscribe(f.inbox+"*", f.receive)
 	return f, err
 }
 
-func (c *call) size() int { return len(c.body) + callBytes }
+func (c *call) size() int { return len(c.body) + c.exclusiveBytes + callBytes }
 
 // admit charges a call to its sender, unless that has used its share.
 func (f *forwarder) admit(c *call) bool {
@@ -88,7 +101,7 @@ func (f *forwarder) add(c *call) {
 	s.added++
 	c.stream, c.number = s, s.added
 	s.waiting = append(s.waiting, c)
-	if !s.scheduled && s.mayStart(true) {
+	if !s.scheduled && s.maySubmit() {
 		s.scheduled = true
 		f.submit(s)
 		s.scheduled = false
@@ -112,7 +125,7 @@ func (f *forwarder) streamOf(c *call) *stream {
 // submit passes waiting calls to this node for as long as it takes them. The caller has set
 // s.scheduled. mu is locked, and is unlocked meanwhile.
 func (f *forwarder) submit(s *stream) {
-	for s.mayStart(true) {
+	for s.maySubmit() {
 		// A node without a leader takes writes too, but would refuse these.
 		if s.waiting[0].ordered() && f.term() == 0 {
 			return
@@ -131,7 +144,7 @@ func (f *forwarder) submit(s *stream) {
 // schedule must be called after every change of a stream. mu is locked.
 func (f *forwarder) schedule(s *stream) {
 	switch {
-	case s.scheduled || s.pending > 0:
+	case s.scheduled || s.pending > 0 && (s.local || !s.maySend(f.term())):
 	case s.empty():
 		if f.streams[s.key] == s {
 			delete(f.streams, s.key)
@@ -140,12 +153,45 @@ func (f *forwarder) schedule(s *stream) {
 		s.scheduled = true
 		f.paused = append(f.paused, s)
 		f.wake.Notify()
+	case s.waiting[0].exclusive != nil:
+		s.scheduled, s.exclusive = true, true
+		go f.runExclusive(s.start(true))
 	default:
 		s.scheduled = true
 		box := f.outboxOf(s.principal)
 		box.ready = append(box.ready, s)
 		f.wake.Notify()
 	}
+}
+
+// runExclusive runs the function of a call whose turn has come.
+func (f *forwarder) runExclusive(c *call) {
+	r := c.Request
+	r.inTurn = true
+	c.done(c.exclusive(r))
+	f.bytes.Add(c.Sender, -int64(c.size()))
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	s, deadline := c.stream, time.Now().Add(f.patience)
+	for _, later := range s.waiting {
+		later.deadline = deadline
+	}
+	s.pending, s.scheduled, s.exclusive = 0, false, false
+	f.schedule(s)
+}
+
+// checkOrder returns an error instead of acknowledging a write that was applied out of order. mu is locked.
+func (c *call) checkOrder(reply *nats.Msg) *api.Error {
+	s := c.stream
+	// Without an earlier attempt, a duplicate is the client's own, and has the revision of its original.
+	if !c.ordered() || s.local && !c.retried || !c.unknown && reply.Header[api.HeaderDuplicate] != nil {
+		return nil
+	}
+	var written kvpb.BucketWriteResponse
+	if Decode(reply, nil, &written) == nil && !s.acknowledge(c, written.Revision) {
+		return errOvertaken
+	}
+	return nil
 }
 
 // settle takes the outcome of an attempt: a reply, or the error e if there is none.
@@ -157,6 +203,12 @@ func (f *forwarder) settle(c *call, reply *nats.Msg, e *api.Error) {
 	if s := c.stream; s != nil {
 		f.mu.Lock()
 		s.pending--
+		if e == nil {
+			e = c.checkOrder(reply)
+		}
+		if e == nil && c.ordered() {
+			f.serving = max(f.serving, c.term)
+		}
 		if again {
 			c.refusal = e
 			s.refused = append(s.refused, c)
@@ -244,13 +296,17 @@ func (f *forwarder) resume(now time.Time) {
 		f.led = now
 	}
 	// The time in a queue that moves does not count, and a short election does not stop the queue.
-	if now.Sub(f.answered) > patience || now.Sub(f.led) > patience {
+	if leaderless := now.Sub(f.led) > f.patience; leaderless || now.Sub(f.answered) > f.silence {
+		cutoff := now
+		if !leaderless {
+			cutoff = now.Add(f.patience - f.silence)
+		}
 		for _, s := range f.streams {
-			failed = append(failed, s.expire(now)...)
+			failed = append(failed, s.expire(cutoff)...)
 		}
 		for _, box := range f.outboxes {
 			for _, s := range box.ready {
-				failed = append(failed, s.expire(now)...)
+				failed = append(failed, s.expire(cutoff)...)
 			}
 		}
 	}
@@ -261,10 +317,10 @@ func (f *forwarder) resume(now time.Time) {
 	}
 }
 
-// expire removes the waiting calls whose time is up.
-func (s *stream) expire(now time.Time) (expired []*call) {
+// expire removes the waiting calls whose deadline precedes cutoff.
+func (s *stream) expire(cutoff time.Time) (expired []*call) {
 	s.waiting = slices.DeleteFunc(s.waiting, func(c *call) bool {
-		if now.After(c.deadline) {
+		if cutoff.After(c.deadline) && !s.exclusive {
 			expired = append(expired, c)
 			return true
 		}

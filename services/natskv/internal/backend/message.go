@@ -16,16 +16,15 @@ import (
 )
 
 const (
-	// An unanswered message is sent again as soon as there is another leader. Otherwise it waits for
-	// repeatAfter, or longer if answers are slow: repeating would only add to the load.
-	repeatAfter = 2 * time.Second
-	// busyPatience replaces patience while other messages are being answered.
-	busyPatience = 30 * time.Second
+	// busySilences is how many times forwarder.silence a message waits while others are being answered.
+	busySilences = 2
+	// repeatWithin keeps the repeats of a message within the time for which nodes remember message ids.
+	repeatWithin = 12 * time.Second
 )
 
-var errOvertaken = api.Errorf(api.KindInternal, "a repeat of the write was applied after a later write of this connection")
+var errOvertaken = api.Errorf(api.KindInternal, "the write was applied out of order, because it or another write of this connection had to be repeated")
 
-// message is a batch, or one call by itself. An answer to any of its attempts counts.
+// message is a batch of ordered writes, or any other call by itself. An answer to any of its attempts counts.
 type message struct {
 	calls      []*call // of one principal
 	bytes      int     // of calls
@@ -44,8 +43,8 @@ func (f *forwarder) send(m *message) {
 		if c.Write && c.MsgID == "" {
 			c.MsgID = nuid.Next()
 		}
-		if !c.retried && answered.Add(patience).After(c.deadline) { // the time in a queue that moves does not count
-			c.deadline = now.Add(patience)
+		if !c.retried && answered.Add(f.patience).After(c.deadline) { // the time in a queue that moves does not count
+			c.deadline = now.Add(f.patience)
 		}
 	}
 	err := m.encode()
@@ -53,7 +52,7 @@ func (f *forwarder) send(m *message) {
 	f.lastID++
 	id := f.lastID
 	m.msg.Reply = f.inbox + strconv.FormatUint(id, 10)
-	m.sent, m.last, m.term = now, now, f.term()
+	m.sent, m.last = now, now
 	f.sent[id] = m
 	f.mu.Unlock()
 	if err == nil {
@@ -68,7 +67,7 @@ func (f *forwarder) send(m *message) {
 func (m *message) encode() (err error) {
 	first := m.calls[0]
 	m.msg = &nats.Msg{Subject: first.Subject, Header: first.header(), Data: first.body}
-	if len(m.calls) > 1 {
+	if first.ordered() { // even alone: nodes before 0.5.0 keep the order only within one operation
 		batch := &kvpb.Batch{Parts: make([]*kvpb.BatchPart, len(m.calls))}
 		for i, c := range m.calls {
 			batch.Parts[i] = kvpb.NewBatchPart(c.Subject, c.header(), c.body)
@@ -94,6 +93,15 @@ func (f *forwarder) take(id uint64, answered bool) []*call {
 	box.inFlightBytes -= m.bytes
 	for _, c := range m.calls {
 		c.unknown = c.unknown || m.repeats > 0
+		c.term, c.oldest = m.term, c.stream.messages[0] == m
+	}
+	for i, c := range m.calls {
+		if s := c.stream; i == 0 || s != m.calls[i-1].stream {
+			s.messages = slices.DeleteFunc(s.messages, func(other *message) bool { return other == m })
+			if !answered {
+				s.term = 0
+			}
+		}
 	}
 	if answered {
 		f.answered = time.Now()
@@ -115,14 +123,13 @@ func (f *forwarder) receive(reply *nats.Msg) {
 		f.settleAll(calls, errNobody)
 	case refused != nil:
 		f.settleAll(calls, refused)
-	case len(calls) == 1:
+	case !calls[0].ordered():
 		f.settle(calls[0], reply, nil)
 	case proto.Unmarshal(reply.Data, &batch) != nil || len(batch.Parts) != len(calls):
 		f.settleAll(calls, api.Errorf(api.KindInternal, "the leader's reply to a batch is malformed"))
 	default:
-		late := appliedLate(calls, batch.Parts)
 		for i, part := range batch.Parts {
-			f.settle(calls[i], &nats.Msg{Header: part.Header(), Data: part.Body}, late[i])
+			f.settle(calls[i], &nats.Msg{Header: part.Header(), Data: part.Body}, nil)
 		}
 	}
 }
@@ -133,43 +140,31 @@ func (f *forwarder) settleAll(calls []*call, e *api.Error) {
 	}
 }
 
-// appliedLate returns an error for each write of a batch that was applied after a later write of its
-// stream. That happens if a leader refuses one part and applies the next, its reply is lost, and the
-// repeated batch succeeds. Such a write is not acknowledged, since that would promise its order.
-func appliedLate(calls []*call, replies []*kvpb.BatchPart) map[int]*api.Error {
-	if !slices.ContainsFunc(calls, func(c *call) bool { return c.unknown }) {
-		return nil
-	}
-	late := map[int]*api.Error{}
-	lowest := map[*stream]int64{} // the lowest revision of the later writes that were repeated
-	for i, c := range slices.Backward(calls) {
-		var written kvpb.BucketWriteResponse
-		if api.ParseError(replies[i].Header(), replies[i].Body) != nil || proto.Unmarshal(replies[i].Body, &written) != nil {
-			continue
-		}
-		revision, found := lowest[c.stream]
-		if found && revision < written.Revision {
-			late[i] = errOvertaken
-		} else if c.unknown {
-			lowest[c.stream] = written.Revision
-		}
-	}
-	return late
-}
-
-// repeat sends the messages again that are due, and gives up those whose time is up.
+// repeat sends the messages again that are due, and ends the attempts that cannot succeed any more.
+//
+// A message is due as soon as there is another leader. Otherwise it waits for repeatAfter, or longer if
+// answers are slow: repeating would only add to the load. Only a stream's oldest message is sent again.
+// After a change of the leader, the calls of the later ones return to their streams.
 func (f *forwarder) repeat(now time.Time) {
 	var again []*nats.Msg
 	var lost []uint64
 	f.mu.Lock()
-	term, stalled := f.term(), now.Sub(f.answered) > patience
+	term := f.term()
 	for _, id := range slices.Sorted(maps.Keys(f.sent)) {
-		switch m := f.sent[id]; {
-		case m.expired(now) && (stalled || now.Sub(m.sent) > busyPatience):
+		m := f.sent[id]
+		newLeader := term != 0 && term != m.term
+		switch {
+		case f.expired(m, term, now):
 			lost = append(lost, id)
-		case term != 0 && term != m.term, now.Sub(m.last) > max(repeatAfter, 3*f.latency):
+		case !newLeader && now.Sub(m.last) <= max(f.repeatAfter, 3*f.latency):
+		case m.overtaken(), newLeader && !m.oldest():
+			lost = append(lost, id)
+		case m.oldest() && now.Sub(m.sent) < repeatWithin:
 			m.repeats++
 			m.last, m.term = now, term
+			for _, c := range m.calls {
+				c.stream.term = 0
+			}
 			again = append(again, m.msg)
 		}
 	}
@@ -183,7 +178,20 @@ func (f *forwarder) repeat(now time.Time) {
 	}
 }
 
-// expired reports whether the time of all calls is up.
-func (m *message) expired(now time.Time) bool {
-	return !slices.ContainsFunc(m.calls, func(c *call) bool { return c.deadline.After(now) })
+// expired reports whether a message has waited long enough for its answer. mu is locked.
+func (f *forwarder) expired(m *message, term uint64, now time.Time) bool {
+	waited, silent := now.Sub(m.sent), now.Sub(f.answered)
+	if term == 0 && silent > f.patience {
+		return !slices.ContainsFunc(m.calls, func(c *call) bool { return c.deadline.After(now) })
+	}
+	return min(waited, silent) > f.silence || waited > busySilences*f.silence
+}
+
+// oldest reports whether none of the message's streams has an earlier one in flight.
+func (m *message) oldest() bool {
+	return !slices.ContainsFunc(m.calls, func(c *call) bool { return c.stream.messages[0] != m })
+}
+
+func (m *message) overtaken() bool {
+	return slices.ContainsFunc(m.calls, func(c *call) bool { return c.stream.overtaken(c) })
 }

@@ -37,9 +37,6 @@ func (s *faultyStore) answer(m *nats.Msg) *nats.Msg {
 }
 
 func (s *faultyStore) answerAll(m *message) *nats.Msg {
-	if len(m.calls) == 1 {
-		return s.answer(m.msg)
-	}
 	var batch kvpb.Batch
 	for _, c := range m.calls {
 		reply := s.answer(&nats.Msg{Header: c.header()})
@@ -62,18 +59,24 @@ func TestAcknowledgedWritesKeepTheirOrder(t *testing.T) {
 		return leads
 	})
 	f := b.forwarder
+	term, pipelined := uint64(1), false
+	f.term, f.patience, f.silence = func() uint64 { return term }, time.Hour, time.Hour
 	const connections, writes = 3, 1000
 	var revisions [connections][]int64
 	sent, ended := 0, 0
 	for ended < writes {
 		switch store.IntN(8) {
 		case 0:
-			leads = store.IntN(3) == 0
+			if store.IntN(4) == 0 {
+				leads, term = store.IntN(3) == 0, term+1
+			}
 		case 1:
+			f.repeat(time.Time{})
 			f.resume(time.Time{})
 		case 2:
 			for _, m := range f.dispatch() {
 				f.send(m)
+				pipelined = pipelined || !m.oldest()
 			}
 		case 3:
 			for _, reply := range localReplies {
@@ -118,6 +121,9 @@ func TestAcknowledgedWritesKeepTheirOrder(t *testing.T) {
 			t.Errorf("connection %d got the revisions %v", conn, all)
 		}
 	}
+	if !pipelined {
+		t.Error("no connection had several messages in flight")
+	}
 	f.dispatch()
 	if f.bytes.Used() != 0 || len(f.streams) != 0 || len(f.outboxes) != 0 {
 		t.Errorf("%d bytes, %d streams and %d outboxes are left", f.bytes.Used(), len(f.streams), len(f.outboxes))
@@ -141,19 +147,100 @@ func TestLongQueueOutlastsAnElection(t *testing.T) {
 	b, _ := start(t, elsewhere)
 	f := b.forwarder
 	done := write(b, "/b/1")
-	now := time.Now().Add(2 * patience) // the write has waited behind others
+	now := time.Now().Add(2 * f.patience) // the write has waited behind others
 	f.answered = now
 	f.resume(now)
 
 	f.term = func() uint64 { return 0 }
-	f.resume(now.Add(patience / 2))
+	f.resume(now.Add(f.patience / 2))
 	if len(done) > 0 {
 		t.Fatalf("during the election: %v", <-done)
 	}
-	now = now.Add(2 * patience)
+	now = now.Add(2 * f.patience)
 	f.answered = now // reads can be answered without a leader
 	f.resume(now)
 	if len(done) == 0 {
 		t.Fatal("the write still waits, although no leader was elected")
+	}
+}
+
+// pipeline is a follower that has sent three writes of one connection, each in a message of its own.
+type pipeline struct {
+	*forwarder
+	sent []*message
+	done []<-chan error
+}
+
+func startPipeline(t *testing.T) *pipeline {
+	b, _ := start(t, elsewhere)
+	p := &pipeline{forwarder: b.forwarder}
+	p.term, p.serving = func() uint64 { return 1 }, 1
+	for range 3 {
+		p.done = append(p.done, write(b, "/b/1"))
+		postpone(b)
+		if p.sendNext() != 1 {
+			t.Fatal("a write waits for the answer to the previous one")
+		}
+	}
+	return p
+}
+
+func (p *pipeline) sendNext() (writes int) {
+	for _, m := range p.dispatch() {
+		p.send(m)
+		p.sent, writes = append(p.sent, m), writes+len(m.calls)
+	}
+	return writes
+}
+
+func (p *pipeline) answer(i int) {
+	batch := &kvpb.Batch{Parts: slices.Repeat([]*kvpb.BatchPart{{}}, len(p.sent[i].calls))}
+	p.receive(&nats.Msg{Subject: p.sent[i].msg.Reply, Data: must.Get(proto.Marshal(batch))})
+}
+
+func TestPipelineContinuesAtANewLeader(t *testing.T) {
+	p := startPipeline(t)
+	p.term = func() uint64 { return 2 }
+	p.repeat(p.sent[0].sent)
+	p.resume(p.sent[0].sent)
+	if p.sent[0].repeats != 1 || p.sent[1].repeats+p.sendNext() != 0 {
+		t.Fatal("the new leader must get the first write alone")
+	}
+	p.answer(0)
+	p.resume(p.sent[0].sent)
+	if n := p.sendNext(); n != 2 {
+		t.Fatalf("%d writes follow, want 2", n)
+	}
+	p.answer(3)
+	for _, done := range p.done {
+		must.OK(t, <-done)
+	}
+}
+
+func TestLostWriteIsNotRepeatedAfterALaterOne(t *testing.T) {
+	p := startPipeline(t)
+	p.answer(1)
+	p.answer(2)
+	now := time.Now().Add(p.repeatAfter + 3*p.latency)
+	p.repeat(now)
+	p.resume(now)
+	if p.sent[0].repeats+p.sendNext() != 0 || api.KindOf(<-p.done[0]) != api.KindTimeout {
+		t.Error("the first write must fail with an unknown outcome")
+	}
+}
+
+func TestAnswersOfASlowLeaderCount(t *testing.T) {
+	p := startPipeline(t)
+	began := p.sent[0].sent
+	for _, m := range p.sent {
+		m.calls[0].deadline = began.Add(p.patience)
+	}
+	for waited := time.Duration(0); waited < 2*p.patience; waited += retryPause {
+		p.repeat(began.Add(waited))
+		p.resume(began.Add(waited))
+	}
+	for i, done := range p.done {
+		p.answer(i)
+		must.OK(t, <-done)
 	}
 }

@@ -62,10 +62,14 @@ func (f *forwarder) dispatchOutbox(box *outbox) (messages []*message) {
 			continue
 		}
 		f.submit(s)
-		if s.mayStart(false) {
+		if term := f.term(); s.maySend(term) {
+			s.term = term
+			if term != f.serving || s.waiting[0].retried {
+				s.term = 0
+			}
 			m := batch
 			if m == nil || !s.waiting[0].ordered() || !m.hasRoom(s.waiting[0]) {
-				m = &message{}
+				m = &message{term: term}
 				messages = append(messages, m)
 			}
 			if s.waiting[0].ordered() {
@@ -82,7 +86,8 @@ func (f *forwarder) dispatchOutbox(box *outbox) (messages []*message) {
 
 // fill moves as many waiting calls of a stream into a message as it has room for.
 func (box *outbox) fill(m *message, s *stream) {
-	for len(s.waiting) > 0 && m.hasRoom(s.waiting[0]) {
+	s.messages = append(s.messages, m)
+	for s.hasNext() && m.hasRoom(s.waiting[0]) {
 		c := s.start(false)
 		m.calls = append(m.calls, c)
 		m.bytes += c.size()

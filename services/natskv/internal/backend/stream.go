@@ -8,13 +8,13 @@ import (
 // stream keeps the KeyValue writes of one client connection in order. Any other call has a stream
 // of its own. The forwarder's mutex guards it.
 //
-// The attempts in progress are either all at this node, which proposes them in order, or all in one
-// message to the leader. The next writes wait until those are answered. So a write cannot overtake
-// another one by taking a different path, or because a message is lost.
+// The attempts in progress are either all at this node, which proposes them in order, or all in
+// messages to one leader, which a route delivers in order. After a refusal, a repeat or a change of the
+// leader, the next writes wait until those attempts are answered.
 //
 // For example, a follower has sent the writes 1 to 3, and 4 waits. The leader applies 1, loses its
-// leadership, and refuses 2 and 3. The next message is 2, 3, 4. Had it refused only 2, another
-// attempt would apply 2 after 3, so 2 fails instead.
+// leadership, and refuses 2 and 3. The next message is 2, 3, 4. Had it refused only 2, or had only
+// the message with 2 been lost, another attempt would apply 2 after 3, so 2 fails instead.
 type stream struct {
 	// key is zero for the stream of a single call.
 	key       streamKey
@@ -24,22 +24,65 @@ type stream struct {
 	// pending counts the attempts without an answer, and local says whether they are at this node.
 	pending int
 	local   bool
+	// messages have the pending attempts that are not local, the oldest first.
+	messages []*message
+	// term is the one in which all those were sent, or 0 if no message may follow them.
+	term uint64
 	// refused are the calls whose attempt has failed temporarily. They stay here while pending > 0.
 	refused []*call
 	// added is the number of the newest call, and ended the highest number of an attempted call
 	// that has ended. No call below ended may be attempted again.
 	added, ended uint64
+	// acknowledged has the writes that bound the revisions of those in progress, by number.
+	acknowledged []acknowledgement
 	// scheduled is set while the stream is in an outbox, is paused, or is being submitted to this
 	// node. Nobody else may start an attempt then.
 	scheduled bool
+	// exclusive is set, together with scheduled, while a function of Backend.Exclusively has the turn.
+	exclusive bool
+}
+
+type acknowledgement struct {
+	number   uint64
+	revision int64
 }
 
 // streamKey identifies a connection by the inbox of its requests.
 type streamKey struct{ principal, inbox string }
 
-// mayStart reports whether the first waiting call may be attempted now, at this node or elsewhere.
-func (s *stream) mayStart(local bool) bool {
-	return len(s.waiting) > 0 && len(s.refused) == 0 && (s.pending == 0 || local && s.local)
+// hasNext reports whether the first waiting call is a request that no refused one precedes.
+func (s *stream) hasNext() bool {
+	return len(s.waiting) > 0 && len(s.refused) == 0 && s.waiting[0].exclusive == nil
+}
+
+// maySubmit reports whether the first waiting call may be attempted at this node now.
+func (s *stream) maySubmit() bool { return s.hasNext() && (s.pending == 0 || s.local) }
+
+// maySend reports whether the first waiting call may be sent to the leader of a term now.
+func (s *stream) maySend(term uint64) bool {
+	return s.hasNext() && (s.pending == 0 || !s.local && s.term != 0 && s.term == term)
+}
+
+// overtaken reports whether a pending call must not be sent again as it is: a later one has ended, or an
+// earlier one needs another attempt first.
+func (s *stream) overtaken(c *call) bool {
+	return s.ended > c.number || slices.ContainsFunc(s.refused, func(other *call) bool { return other.number < c.number })
+}
+
+// acknowledge records a write's revision, unless that contradicts the order of the acknowledged writes.
+// That happens if an attempt was refused or lost, and was repeated before anything told that a later
+// write had been applied.
+func (s *stream) acknowledge(c *call, revision int64) bool {
+	all := s.acknowledged
+	i, _ := slices.BinarySearchFunc(all, c.number, func(a acknowledgement, number uint64) int { return cmp.Compare(a.number, number) })
+	if i > 0 && all[i-1].revision > revision || i < len(all) && all[i].revision < revision {
+		return false
+	}
+	s.acknowledged = slices.Insert(all, i, acknowledgement{c.number, revision})
+	if c.oldest {
+		s.acknowledged = slices.Delete(s.acknowledged, 0, i)
+	}
+	return true
 }
 
 // start takes the first waiting call for an attempt.
@@ -48,7 +91,7 @@ func (s *stream) start(local bool) *call {
 	s.waiting[0] = nil
 	s.waiting = s.waiting[1:]
 	s.pending++
-	s.local = local
+	s.local, c.oldest = local, false
 	return c
 }
 

@@ -20,8 +20,6 @@ const (
 	// pageTimeout bounds the read of a page, which may have to visit every key of its filters. It is long,
 	// because a repeated read would start over, and nats.go waits for a watch as long as its context allows.
 	pageTimeout = 30 * time.Second
-	// catchUpTimeout bounds awaitCatchUp. It is below the 5 s for which clients wait by default.
-	catchUpTimeout = 3 * time.Second
 	// earlierFilterLimit is part of the error with which earlier releases refuse many filters. A node of
 	// such a release may answer a read while this node cannot.
 	earlierFilterLimit = "filters, more than 256"

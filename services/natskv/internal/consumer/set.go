@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 	"github.com/kvorum/kvorum/services/natskv/internal/events"
@@ -61,6 +62,7 @@ type Stats struct{ Consumers, Resumable, Delivered, Replays, Resets atomic.Int64
 
 // Options are what consumers use.
 type Options struct {
+	Timing timing.Scale
 	Node   Node
 	Route  Route
 	Store  Store

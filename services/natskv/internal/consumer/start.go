@@ -129,7 +129,7 @@ func (c *consumer) start(created func(*jsapi.ConsumerInfo, error)) error {
 // awaitCatchUp waits until this node has applied the revision of the first page. A lagging node sends
 // no heartbeats, and nats.go then replaces an updates-only watch with one that starts at the first entry.
 func (c *consumer) awaitCatchUp() error {
-	ctx, cancel := context.WithDeadline(c.ctx, c.created.Add(catchUpTimeout))
+	ctx, cancel := context.WithTimeout(c.ctx, 2*c.set.Timing.LeaderWait())
 	defer cancel()
 	if !wait.Poll(ctx, retryPause, func() bool {
 		_, applied := c.set.Node.BucketID(c.id.Bucket)
