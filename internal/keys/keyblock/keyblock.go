@@ -46,36 +46,3 @@ func (s *Set) Overlaps(key, end []byte) bool {
 
 // Bytes returns the memory that the set takes.
 func (s *Set) Bytes() int { return cap(s.data) + 4*cap(s.ends) }
-
-// indexedEvents is the number of events in a block of an Index.
-const indexedEvents = 512
-
-// Index has the sets for a list of events in memory, and builds each when it is first needed. Events
-// may be appended to the list. After any other change, replace the index by its zero value.
-type Index struct{ blocks []*Set }
-
-// Skip returns the first place from i on at which the list may have an event of a range. The list
-// has n events, whose keys keyAt returns. Call Skip before each event that a scan looks at: it returns
-// i at once unless a complete block begins there.
-func (x *Index) Skip(i, n int, keyAt func(int) []byte, key, end []byte) int {
-	for i%indexedEvents == 0 && i+indexedEvents <= n && !x.block(i, keyAt).Overlaps(key, end) {
-		i += indexedEvents
-	}
-	return i
-}
-
-// block returns the set of the block that begins at first.
-func (x *Index) block(first int, keyAt func(int) []byte) *Set {
-	number := first / indexedEvents
-	for len(x.blocks) <= number {
-		x.blocks = append(x.blocks, nil)
-	}
-	if x.blocks[number] == nil {
-		keys := make([][]byte, indexedEvents)
-		for i := range keys {
-			keys[i] = keyAt(first + i)
-		}
-		x.blocks[number] = NewSet(keys)
-	}
-	return x.blocks[number]
-}

@@ -24,7 +24,7 @@ func (s *Snapshot) CatchUp(ranges []*kvpb.SyncRange, denied []int64, bytes int) 
 		l.since, l.bound = s.view.extents.skip(l.Range, l.since), s.bound(l.Range)
 		switch _, isDenied := slices.BinarySearch(denied, l.index); {
 		case isDenied || !l.bound.After(l.since):
-		case s.view.from.After(l.since) || s.compacted > 1 && api.End(s.compacted-1).After(l.since):
+		case s.view.From().After(l.since) || s.compacted > 1 && api.End(s.compacted-1).After(l.since):
 			answer.Changed = append(answer.Changed, l.index)
 		default:
 			behind = append(behind, l)
@@ -65,7 +65,7 @@ func (v *View) collect(ranges []lagging, bytes int) (events []*kvpb.Event, stop 
 		since, bound = earlier(since, l.since), later(bound, l.bound)
 	}
 	m, steps := newMatcher(ranges), catchUpSteps
-	for e := range v.after(since) {
+	for e := range v.events.After(since, nil, nil) {
 		if position.Of(e).After(bound) {
 			break
 		}

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/internal/protocol/eventwindow"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/api/subject"
@@ -32,12 +32,7 @@ func placeOf(key []byte) place {
 
 // Reached is the position up to which everything is there once e is: the end of
 // its revision if it is the last.
-func Reached(e *kvpb.Event) api.Position {
-	if e.Last {
-		return api.End(e.Kv.ModRevision)
-	}
-	return position.Of(e)
-}
+func Reached(e *kvpb.Event) api.Position { return eventwindow.Reached(e) }
 
 func eventBytes(e *kvpb.Event) int {
 	return eventOverheadBytes + e.Kv.DataBytes()

@@ -1,6 +1,12 @@
 package recent
 
-import "github.com/kvorum/kvorum/libs/api/kvpb"
+import (
+	"iter"
+
+	"github.com/kvorum/kvorum/internal/protocol/position"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
 
 // before is what keys were before the newest events, as far as that is in memory:
 // what the event before left of the key. It is learned when a poll asks for it, so
@@ -8,18 +14,19 @@ import "github.com/kvorum/kvorum/libs/api/kvpb"
 type before struct {
 	states  map[*kvpb.Event]*kvpb.KeyValue // nil: the key did not exist
 	newest  map[string]*kvpb.Event         // of each key
-	learned int                            // so many of the events, from the oldest on, are in both
+	learned api.Position                   // the events up to here are in both
 }
 
 // unread stands for a state that is not in memory.
 var unread = new(kvpb.KeyValue)
 
 // learn looks at events that are new to it, and tells how many bytes it keeps more.
-func (b *before) learn(events []*kvpb.Event) (bytes int) {
+func (b *before) learn(events iter.Seq[*kvpb.Event]) (bytes int) {
 	if b.states == nil {
 		b.states, b.newest = map[*kvpb.Event]*kvpb.KeyValue{}, map[string]*kvpb.Event{}
 	}
-	for _, e := range events[b.learned:] {
+	for e := range events {
+		b.learned = position.Of(e)
 		key := string(e.Kv.Key)
 		last := b.newest[key]
 		b.newest[key] = e
@@ -33,16 +40,14 @@ func (b *before) learn(events []*kvpb.Event) (bytes int) {
 			b.states[e] = nil
 		}
 	}
-	b.learned = len(events)
 	return bytes
 }
 
 // forget drops the oldest event, and tells how many bytes that frees.
 func (b *before) forget(e *kvpb.Event) (bytes int) {
-	if b.learned == 0 {
+	if position.Of(e).After(b.learned) {
 		return 0
 	}
-	b.learned--
 	if key := string(e.Kv.Key); b.newest[key] == e {
 		delete(b.newest, key)
 	}

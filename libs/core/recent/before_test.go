@@ -92,11 +92,11 @@ func TestStatesBeforeAreTheStores(t *testing.T) {
 			}
 		}
 		bytes := 0
-		for _, e := range m.recent.events {
+		for e := range m.recent.window.After(api.Position{}, nil, nil) {
 			bytes += eventBytes(e) + stateBytes(m.recent.before.states[e])
 		}
-		if m.recent.bytes != bytes || bytes > 8<<10 {
-			t.Fatalf("%d bytes in memory, counted as %d", bytes, m.recent.bytes)
+		if m.recent.window.Bytes() != bytes || bytes > 8<<10 {
+			t.Fatalf("%d bytes in memory, counted as %d", bytes, m.recent.window.Bytes())
 		}
 	}
 	if from[Send] < 100 || from[Read] < 100 {

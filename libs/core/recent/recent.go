@@ -5,28 +5,21 @@
 package recent
 
 import (
-	"slices"
-	"sort"
-
-	"github.com/kvorum/kvorum/internal/keys/keyblock"
+	"github.com/kvorum/kvorum/internal/protocol/eventwindow"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 )
 
-// Events are the newest events of a store, whole revisions. They belong to one
+// Events are the newest events of a store. They belong to one
 // goroutine.
 type Events struct {
-	bytesMax int
-	events   []*kvpb.Event // consecutive, in position order
-	bytes    int
-	floor    int64 // every event of a revision above it is in events
+	window   eventwindow.Window[*kvpb.Event]
 	skipped  int64 // see Skip
 	revision int64
 	compact  int64
 	before   before
-	blocks   keyblock.Index // of events
 	// unheeded: a poll of those with Heeded has found nothing up to here. None looks
 	// there again, or who subscribes would get what was before.
 	unheeded api.Position
@@ -34,7 +27,8 @@ type Events struct {
 
 // New keeps about bytesMax bytes of what happens after a revision.
 func New(revision, compacted int64, bytesMax int) *Events {
-	return &Events{bytesMax: bytesMax, floor: revision, revision: revision, compact: compacted}
+	window := eventwindow.New[*kvpb.Event](eventwindow.Limits{Bytes: bytesMax}, api.End(revision))
+	return &Events{window: window, revision: revision, compact: compacted}
 }
 
 // Add takes the events of an apply, which brought the store to a revision. It
@@ -47,9 +41,8 @@ func (r *Events) Add(events []*kvpb.Event, revision, compacted int64) (changed b
 	for len(events) > 0 && events[0].Kv.ModRevision <= r.skipped {
 		events = events[1:]
 	}
-	r.events = append(r.events, events...)
 	for _, e := range events {
-		r.bytes += eventBytes(e)
+		r.window.Add(e, eventBytes(e))
 	}
 	r.shrink()
 	return true
@@ -59,42 +52,37 @@ func (r *Events) Add(events []*kvpb.Event, revision, compacted int64) (changed b
 // get the events up to there from the store.
 func (r *Events) Skip(revision int64) {
 	if revision > r.revision {
-		r.events, r.bytes, r.before, r.floor, r.skipped = nil, 0, before{}, revision, revision
-		r.blocks = keyblock.Index{}
+		r.window.Reset(api.End(revision))
+		r.before, r.skipped = before{}, revision
 	}
 }
 
-// shrink drops the oldest revisions when there is too much: a quarter at once,
-// since what stays is copied.
+// shrink drops the oldest events when there is too much.
 func (r *Events) shrink() {
-	if r.bytes <= r.bytesMax {
-		return
-	}
-	n := 0
-	for r.bytes > r.bytesMax*3/4 && n < len(r.events) {
-		r.floor = r.events[n].Kv.ModRevision
-		for n < len(r.events) && r.events[n].Kv.ModRevision == r.floor {
-			r.bytes -= eventBytes(r.events[n]) + r.before.forget(r.events[n])
-			n++
+	r.window.Trim(func(dropped []*kvpb.Event) {
+		for _, e := range dropped {
+			r.window.Charge(-r.before.forget(e))
 		}
-	}
-	r.events, r.blocks = slices.Clone(r.events[n:]), keyblock.Index{}
+	})
 }
 
 // Reset forgets everything: the state was exchanged for another.
-func (r *Events) Reset(revision, compacted int64) { *r = *New(revision, compacted, r.bytesMax) }
+func (r *Events) Reset(revision, compacted int64) {
+	r.window.Reset(api.End(revision))
+	*r = Events{window: r.window, revision: revision, compact: compacted}
+}
 
 // page is the events that a query asks for, from memory; false where older ones
 // are needed. The states before them are not counted among its bytes.
 func (r *Events) page(q *mvcc.EventQuery) (*kvpb.FeedResponse, bool) {
 	if q.PrevKV {
-		r.bytes += r.before.learn(r.events)
+		r.window.Charge(r.before.learn(r.window.After(r.before.learned, nil, nil)))
 		r.shrink()
 	}
 	if q.Heeded != nil && r.unheeded.After(q.After) {
 		q.After = r.unheeded
 	}
-	if api.End(r.floor).After(q.After) {
+	if r.window.From().After(q.After) {
 		return nil, false
 	}
 	through := api.End(r.revision)
@@ -103,21 +91,12 @@ func (r *Events) page(q *mvcc.EventQuery) (*kvpb.FeedResponse, bool) {
 	}
 	var found []*kvpb.Event
 	size := 0
-	i := sort.Search(len(r.events), func(i int) bool { return position.Of(r.events[i]).After(q.After) })
-	keyAt := func(i int) []byte { return r.events[i].Kv.Key }
-	for ; i < len(r.events); i++ {
-		if len(q.Key) > 0 {
-			i = r.blocks.Skip(i, len(r.events), keyAt, q.Key, q.RangeEnd)
-			if i == len(r.events) {
-				break
-			}
-		}
-		e := r.events[i]
+	for e := range r.window.After(q.After, q.Key, q.RangeEnd) {
 		if !q.Matches(e.Kv.Key) {
 			continue
 		}
 		if size += eventBytes(e); size > q.MaxBytes && len(found) > 0 {
-			through = position.Of(r.events[i-1])
+			through = eventwindow.Reached(found[len(found)-1])
 			break
 		}
 		if q.PrevKV {

@@ -47,11 +47,11 @@ func TestPage(t *testing.T) {
 	}
 	for rev := int64(13); rev < 17; rev++ {
 		e := event(rev, 0)
-		e.Kv.Value = make([]byte, bytesMax/2)
+		e.Kv.Value, e.Last = make([]byte, bytesMax/2), true
 		r.Add([]*kvpb.Event{e}, rev, 4)
 	}
-	if r.bytes > bytesMax {
-		t.Errorf("it holds %d bytes", r.bytes)
+	if r.window.Bytes() > bytesMax {
+		t.Errorf("it holds %d bytes", r.window.Bytes())
 	}
 	if _, ok := r.page(query(api.End(14), 1<<20)); ok {
 		t.Error("it claims to know what it has dropped")

@@ -130,7 +130,7 @@ func (h *Hub) begin(at int64, users uint64) {
 			w.fallBehind(max(w.next, h.at+1))
 		}
 	}
-	h.at, h.users, h.window, h.partial = at, users, window{floor: at}, nil
+	h.at, h.users, h.window, h.partial = at, users, newWindow(at), nil
 	for s := range h.asking {
 		s.tell()
 	}

@@ -74,8 +74,8 @@ func TestLargeRevision(t *testing.T) {
 
 	want(t, other, Message{Kind: Events, Watch: 1, Revision: revision + 1})
 	h.mu.Lock()
-	if len(h.window.events) != 1 || other.late > 0 {
-		t.Errorf("the hub keeps %d events, and %d watches of other keys are late", len(h.window.events), other.late)
+	if h.window.Len() != 1 || other.late > 0 {
+		t.Errorf("the hub keeps %d events, and %d watches of other keys are late", h.window.Len(), other.late)
 	}
 	h.mu.Unlock()
 	if n := m.prevPages.Load(); n > 0 {

@@ -92,7 +92,7 @@ func (h *Hub) passed(revision int64, events []*kvpb.Event, whole bool) error {
 	if h.followed != h.Generation() {
 		return errReset
 	}
-	h.window = window{floor: revision} // no watch that needs it becomes live from now on
+	h.window = newWindow(revision) // no watch that needs it becomes live from now on
 	var touched []*topic
 	for _, e := range events {
 		if e.Kv.ModRevision == revision {

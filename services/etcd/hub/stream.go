@@ -168,7 +168,7 @@ func (s *Stream) Watch(ctx context.Context, id int64, spec Spec) error {
 	}
 	s.watches[id] = w
 	created := Message{Kind: Created, Watch: id, Revision: now}
-	if w.next > max(h.at, h.window.floor) && w.authorized(h.users) {
+	if w.next > max(h.at, h.window.floor()) && w.authorized(h.users) {
 		h.index.add(w)
 	} else {
 		s.late++

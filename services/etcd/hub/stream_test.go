@@ -195,7 +195,7 @@ func TestFollowsOnlyWhenUsed(t *testing.T) {
 		case <-h.begun:
 		default:
 			followed = false
-			if len(h.window.events) > 0 {
+			if h.window.Len() > 0 {
 				t.Error("events are kept for nobody")
 			}
 		}

@@ -130,7 +130,7 @@ func (w *watch) join() (m Message, done bool) {
 		w.next, w.after = o.upTo+1, api.End(o.upTo)
 		return w.events(o.batch, o.upTo), false
 	}
-	if w.next <= h.window.floor {
+	if w.next <= h.window.floor() {
 		return m, false
 	}
 	from := w.next

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/kvorum/kvorum/internal/keys/keypattern"
+	"github.com/kvorum/kvorum/internal/protocol/eventwindow"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
 	"github.com/kvorum/kvorum/libs/api"
@@ -16,36 +17,39 @@ import (
 )
 
 // entryBytes is the overhead charged for each entry.
-const entryBytes = 256
+const entryBytes = 512
 
 // Window may be used from any goroutine.
 type Window struct {
-	bytesMax int
 	revision func() int64  // that the node has applied
 	purged   func() int64  // values of earlier revisions must be read from the store
 	wanted   chan struct{} // there is a first subscription
 
 	mu        sync.Mutex
 	following bool
-	// The window has all changes of watched buckets after floor, up to through.
-	floor, through api.Position
-	entries        []*entry
-	bytes          int
-	buckets        map[string]int                    // how many subscriptions each has
-	byPrefix       map[string]map[*Subscription]bool // by Filter.Prefix
+	// entries has all changes of watched buckets after its From, up to through.
+	entries  eventwindow.Window[*entry]
+	through  api.Position
+	buckets  map[string]int                    // how many subscriptions each has
+	byPrefix map[string]map[*Subscription]bool // by Filter.Prefix
 }
 
 type entry struct {
+	*kvpb.Event
 	jsapi.Entry
 	key string
 }
 
-func (e *entry) size() int { return entryBytes + len(e.key) + len(e.Subject) + len(e.Value) }
+// GetLast implements eventwindow.Event. Readers have the position of an entry, never the end of its revision.
+func (e *entry) GetLast() bool { return false }
+
+func (e *entry) size() int { return entryBytes + len(e.key) + len(e.Subject) + e.Kv.DataBytes() }
 
 // New returns a window of a size. It gets events while Follow runs.
 func New(bytesMax int, revision, purged func() int64) *Window {
 	return &Window{
-		bytesMax: bytesMax, revision: revision, purged: purged, wanted: make(chan struct{}, 1),
+		entries:  eventwindow.New[*entry](eventwindow.Limits{Bytes: bytesMax}, api.Position{}),
+		revision: revision, purged: purged, wanted: make(chan struct{}, 1),
 		buckets: map[string]int{}, byPrefix: map[string]map[*Subscription]bool{},
 	}
 }
@@ -56,6 +60,7 @@ type Subscription struct {
 	bucket   string
 	filters  []keymap.Filter
 	patterns *keypattern.Set
+	key, end []byte // a range with all keys of the filters
 	wake     func()
 
 	// Guarded by the window's mutex.
@@ -67,11 +72,15 @@ type Subscription struct {
 // now. wake is called when Read has something new; it must not block.
 func (w *Window) Subscribe(bucket string, filters []keymap.Filter, wake func()) *Subscription {
 	s := &Subscription{window: w, bucket: bucket, filters: filters, patterns: keymap.Patterns(filters...), wake: wake}
+	s.key, s.end = keymap.All(bucket).Range()
+	if len(filters) == 1 {
+		s.key, s.end = filters[0].Range()
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.following {
 		w.following, w.through = true, api.End(w.revision())
-		w.floor = w.through
+		w.entries.Reset(w.through)
 		w.wanted <- struct{}{}
 	}
 	w.buckets[bucket]++
@@ -117,15 +126,14 @@ func (s *Subscription) Read(after api.Position, into []*jsapi.Entry) (entries []
 	if s.idle {
 		return entries, after, false
 	}
-	if w.floor.After(after) {
+	if w.entries.From().After(after) {
 		return entries, after, true
 	}
-	i, found := slices.BinarySearchFunc(w.entries, after, func(e *entry, p api.Position) int { return e.Position.Compare(p) })
-	if found {
-		i++
-	}
-	for ; i < len(w.entries) && len(entries) < cap(entries); i++ {
-		if e := w.entries[i]; s.matches(e.key) {
+	for e := range w.entries.After(after, s.key, s.end) {
+		if len(entries) == cap(entries) {
+			break
+		}
+		if s.matches(e.key) {
 			entries = append(entries, &e.Entry)
 		}
 	}
@@ -144,7 +152,8 @@ func (w *Window) add(events []*kvpb.Event, through api.Position) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.buckets) == 0 {
-		w.following, w.entries, w.bytes = false, nil, 0
+		w.following = false
+		w.entries.Reset(through)
 		return false
 	}
 	for _, event := range events {
@@ -152,16 +161,13 @@ func (w *Window) add(events []*kvpb.Event, through api.Position) bool {
 		if w.buckets[string(bucket)] == 0 {
 			continue
 		}
-		e := &entry{jsapi.EntryOf(string(bucket), event), string(event.Kv.Key)}
+		e := &entry{event, jsapi.EntryOf(string(bucket), event), string(event.Kv.Key)}
 		w.notify(e.key)
-		w.entries, w.bytes, w.through = append(w.entries, e), w.bytes+e.size(), e.Position
+		w.entries.Add(e, e.size())
+		w.through = e.Position
 	}
 	w.through = through
-	for w.bytes > w.bytesMax {
-		oldest := w.entries[0]
-		w.entries[0] = nil
-		w.entries, w.bytes, w.floor = w.entries[1:], w.bytes-oldest.size(), oldest.Position
-	}
+	w.entries.Trim(nil)
 	return true
 }
 
@@ -200,5 +206,6 @@ func (w *Window) skipTo(p api.Position) {
 			}
 		}
 	}
-	w.floor, w.through, w.entries, w.bytes = p, p, nil, 0
+	w.through = p
+	w.entries.Reset(p)
 }

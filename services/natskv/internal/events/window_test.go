@@ -88,8 +88,8 @@ func TestEveryReaderGetsItsEventsOnce(t *testing.T) {
 					fellBehind++
 				}
 			}
-			if w.bytes > w.bytesMax {
-				t.Fatalf("seed %d: the window has %d bytes", seed, w.bytes)
+			if w.entries.Bytes() > 8*entryBytes {
+				t.Fatalf("seed %d: the window has %d bytes", seed, w.entries.Bytes())
 			}
 		}
 		feed(len(s) - fed)
