@@ -69,7 +69,7 @@ var layers = []layer{
 	{"internal/hosted", []string{"services/node", "services/etcd", "services/natskv"}, nil},
 	{"services/node/cmd", []string{"libs/svc", "services/node", "internal/hosted"}, nil},
 	{"libs/kvorumtest", []string{"libs/api", "libs/client", "libs/core/fanout", "libs/core/roster", "libs/svc", "services/node", "services/watch", "internal/hosted"}, []string{natsClient, "golang.org/x/crypto/bcrypt"}},
-	{"services/natskv", []string{"libs/api", "libs/core/auth", "libs/feed", "libs/monitor", "libs/natsbus", "internal/protocol/natskv", "services/natskv"}, []string{natsClient, "github.com/nats-io/nuid", prometheus, protobuf}},
+	{"services/natskv", []string{"libs/api", "libs/core/auth", "libs/feed", "libs/monitor", "libs/natsbus", "internal/protocol/natskv", "internal/protocol/timing", "services/natskv"}, []string{natsClient, "github.com/nats-io/nuid", prometheus, protobuf}},
 	{"services/node", []string{"libs", "internal/system/atomicfile", "internal/backups", "internal/backups/encryption", "internal/programs/etcdstatus", "internal/protocol/feedstream", "internal/protocol/ops", "services/node", "internal/protocol/timing"}, []string{natsClient, prometheus, raft, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "github.com/nats-io/nkeys", "github.com/golang-jwt/jwt/v5"}},
 	{"services/watch", []string{"libs", "internal/protocol/feedstream", "services/watch"}, []string{natsClient, protobuf, pflag, unix}},
 	{"services/etcd", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/monitor", "libs/svc", "libs/certs", "internal/system/descriptors", "internal/programs/etcdstatus", "internal/system/hostmem", "internal/system/tlslog", "services/etcd", "internal/protocol/timing"}, []string{natsClient, prometheus, protobuf, pflag, unix, "go.etcd.io/etcd", "google.golang.org/grpc", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/tidwall/btree"}},
@@ -117,7 +117,7 @@ func checkLayers(t *tree, report func(string, string, ...any)) {
 			switch {
 			case ours && withinAny(dir, inputPackages) && !withinAny(f.path, []string{"libs/api", "libs/client", "libs/core"}):
 			case ours && withinAny(dir, []string{"internal/flow", "internal/protocol/usage", "internal/system/process"}) && !withinAny(f.path, deterministic):
-			case ours && withinAny(dir, []string{"internal/protocol/deleterun", "internal/protocol/elements", "internal/keys", "internal/protocol/leaseinfo", "internal/protocol/position"}) && !within(f.path, "libs/check"):
+			case ours && withinAny(dir, []string{"internal/protocol/deleterun", "internal/protocol/elements", "internal/protocol/eventwindow", "internal/keys", "internal/protocol/leaseinfo", "internal/protocol/position"}) && !within(f.path, "libs/check"):
 			case ours && !withinAny(dir, layers[i].internal):
 				report(f.path, "%s must not import %s", layers[i].dir, dir)
 			case !ours && strings.Contains(p, ".") && !withinAny(p, layers[i].external):
@@ -138,7 +138,7 @@ func checkHomes(t *tree, report func(string, string, ...any)) {
 				report(f.path, "imports Badger outside libs/badgerstore")
 			case within(p, natsServer) && !withinAny(f.path, []string{"libs/natsbus", "tests/hub/hubtest", "internal/testkit/must/natstest"}) && !f.test:
 				report(f.path, "imports nats-server outside libs/natsbus")
-			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "libs/kvorumtest", "tests/etcd", "tests/limits", "tests/smoke", "tests/hub/clients", "tools/bench", "tools/internal/probe", "tools/torture"}):
+			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "libs/kvorumtest", "tests/etcd", "tests/limits", "tests/purge", "tests/smoke", "tests/hub/clients", "tools/bench", "tools/internal/probe", "tools/torture"}):
 				report(f.path, "imports %s: etcd's API stays in its gateway, in libs/etcddb, and in what tests and measures those", p)
 			}
 		}
