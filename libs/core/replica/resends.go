@@ -17,7 +17,8 @@ func (u unanswered) sending(m *raftpb.Message) {
 	}
 	id := entryID{m.GetIndex(), m.GetTerm()}
 	if u[m.GetTo()] == id {
-		m.Entries = nil
+		// Release 0.4 does not answer an empty append whose commit index is beyond its own.
+		m.Entries, m.Commit = nil, new(min(m.GetCommit(), m.GetIndex()))
 	}
 	u[m.GetTo()] = id
 }
