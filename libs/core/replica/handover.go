@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
@@ -46,5 +47,21 @@ func (r *Replica) transfer(to uint64, byOperator bool) {
 	if byOperator {
 		r.succession.chosen = to
 	}
+	// The follower must sync the entries in flight, perhaps after an earlier sync, and then ask for votes.
+	needs := 2 * (max(r.QuorumLatency(), r.reports.Of(to).Distance) + TickNanos)
+	r.succession.transferUntil = r.now + min(needs, int64(r.cfg.Tuning.Timing.Request()))
 	r.rn.TransferLeader(to)
+}
+
+// tickRaft advances raft's clock. Raft abandons a transfer after one election timeout, and the next write
+// then costs the follower its election. So a transfer that is known to need longer is started again at once.
+func (r *Replica) tickRaft() {
+	to := r.rn.BasicStatus().LeadTransferee
+	r.rn.Tick()
+	if to == 0 || r.now >= r.succession.transferUntil {
+		return
+	}
+	if st := r.rn.BasicStatus(); st.RaftState == raft.StateLeader && st.LeadTransferee == 0 && r.heardWithin(to, r.quorumSilence()) {
+		r.rn.TransferLeader(to)
+	}
 }

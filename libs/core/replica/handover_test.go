@@ -41,3 +41,42 @@ func TestHandOverAtAnyMoment(t *testing.T) {
 		}
 	}
 }
+
+// The follower needs longer than an election timeout to catch up and to ask for votes.
+func TestHandOverInASlowCluster(t *testing.T) {
+	for _, slow := range []struct{ roundTrip, sync int64 }{{800 * ms, 0}, {0, 2 * second}, {600 * ms, second}} {
+		c := fit(t, 3)
+		for _, n := range c.nodes {
+			n.syncDelay = slow.sync
+			n.setRoundTrip(slow.roundTrip)
+		}
+		c.load(15*second, 1)
+		for i := range int64(6) {
+			old := c.leader()
+			next, term := c.nodes[old.id%3+1], old.role.Term
+			old.replica.HandOverTo(next.id)
+			if c.load(20*second+i*300*ms, 1); !next.role.Serving || next.role.Term != term+1 {
+				t.Errorf("%+v: after a transfer in term %d, the chosen node is %+v", slow, term, next.role)
+			}
+		}
+	}
+}
+
+func TestHandOverToAHungNodeEnds(t *testing.T) {
+	for _, tc := range []struct{ sync, within int64 }{{0, 1100 * ms}, {2 * second, 6 * second}} {
+		c := fit(t, 3)
+		for _, n := range c.nodes {
+			n.syncDelay = tc.sync
+		}
+		old := c.leader()
+		next := c.nodes[old.id%3+1]
+		next.hung = true
+		c.load(15*second, 1)
+		if !old.replica.HandOverTo(next.id) {
+			t.Fatal("the leader does not hand over")
+		}
+		if c.run(tc.within); !old.role.Serving {
+			t.Errorf("%+v: the leader does not serve again", tc)
+		}
+	}
+}

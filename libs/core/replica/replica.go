@@ -197,7 +197,7 @@ func (r *Replica) tick() {
 	r.hedge.forget() // latencies and members change
 	r.announceHold()
 	r.retrySnapshots()
-	r.rn.Tick()
+	r.tickRaft()
 	if r.beat == 0 {
 		r.commitMark = commitMark{older: r.commitMark.newer, newer: r.Commit()}
 	}

@@ -57,6 +57,8 @@ type succession struct {
 	byPriority holdDown
 	// chosen is the node to which an operator has asked this leader to hand over, or 0.
 	chosen uint64
+	// transferUntil is when the newest transfer should be complete.
+	transferUntil int64
 	// An operator has chosen this node as the leader of pinnedTerm. That holds until pinnedUntil,
 	// and excuses the distance that the node had when it was chosen.
 	pinnedTerm                  uint64
