@@ -20,7 +20,35 @@ func (s *Server) write(r *request) {
 		return
 	}
 	s.Audit.Submitted(&r.Request)
-	p := r.proposal(entry, r.deadline, r)
+	if len(entry) >= recallBytesMin && r.Parsed.MsgID != "" && s.Raft.Role().Serving {
+		s.recallOrPropose(r)
+		return
+	}
+	s.propose(r)
+}
+
+// recallBytesMin is the size from which a write is worth a lookup of its message id before it is replicated.
+const recallBytesMin = 128 << 10
+
+// recallOrPropose answers the repeat of an applied write without a log entry. On a narrow link, a repeat
+// often arrives just too late to join its first copy in flight.
+func (s *Server) recallOrPropose(r *request) {
+	s.out.order.delay(r)
+	s.Raft.Recall(r.Parsed.Command, func(res mvcc.Result, found bool, err error) {
+		switch {
+		case err != nil || !found || res.Omitted:
+			s.propose(r)
+		case r.current:
+			r.Done(res)
+		default: // a newer state may have purged a value in the result
+			r.current = true
+			s.Raft.Read(caughtUp{r, func() { s.recallOrPropose(r) }}, r.deadline)
+		}
+	})
+}
+
+func (s *Server) propose(r *request) {
+	p := r.proposal(r.Parsed.Entry, r.deadline, r)
 	p.Client, p.MsgID = r.waitsForLeader(), r.Parsed.MsgID
 	s.out.order.inTurn(r, func() { s.Raft.Propose(p) })
 }
