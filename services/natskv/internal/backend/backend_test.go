@@ -164,3 +164,17 @@ func TestBacklogIsBoundedAndShared(t *testing.T) {
 		t.Error("the neighbour's write was refused, or waits behind the backlog")
 	}
 }
+
+func TestSmallWritePassesABurstOfOtherConnections(t *testing.T) {
+	b, _ := start(t, elsewhere)
+	const fitting = inFlightBytesMax >> 20
+	for i := range fitting + 2 {
+		writeAs(b, fmt.Sprint("writer", i), strings.Repeat("k", 1<<20))
+	}
+	b.forwarder.dispatch()
+	writeAs(b, fmt.Sprint("writer", fitting), "/b/behind its own large write")
+	writeAs(b, "neighbour", "/b/1")
+	if next := b.forwarder.dispatch(); len(next) != 1 || len(next[0].calls) != 1 || next[0].calls[0].Sender.Name != "neighbour" {
+		t.Errorf("%d messages follow, want one with only the neighbour's write", len(next))
+	}
+}

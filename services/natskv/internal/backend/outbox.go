@@ -13,6 +13,9 @@ const (
 	// one whose replies are slow delays no other.
 	inFlightMax      = 1024
 	inFlightBytesMax = 8 << 20
+	// A stream's only waiting call ignores inFlightBytesMax up to the size smallCall, so that it does not wait
+	// for a burst of other connections. Such calls alone never reach that limit, so large ones keep moving.
+	smallCall = inFlightBytesMax / inFlightMax / 2
 	// batchBytesMax bounds the writes that share a message, unless it has only one.
 	batchBytesMax = 2 << 20
 )
@@ -52,13 +55,17 @@ func (f *forwarder) dispatch() (messages []*message) {
 // of several streams share a message. mu is locked, and is unlocked meanwhile.
 func (f *forwarder) dispatchOutbox(box *outbox) (messages []*message) {
 	var batch *message
-	var leaderless []*stream
-	for n := len(box.ready); n > 0 && box.inFlight < inFlightMax && box.inFlightBytes < inFlightBytesMax; n-- {
+	var postponed []*stream
+	for n := len(box.ready); n > 0 && box.inFlight < inFlightMax; n-- {
 		s := box.ready[0]
 		box.ready[0] = nil
 		box.ready = box.ready[1:]
 		if len(s.waiting) > 0 && s.waiting[0].ordered() && f.term() == 0 {
-			leaderless = append(leaderless, s) // a node would only refuse the write
+			postponed = append(postponed, s) // a node would only refuse the write
+			continue
+		}
+		if box.inFlightBytes >= inFlightBytesMax && !s.hasOneSmallCall() {
+			postponed = append(postponed, s)
 			continue
 		}
 		f.submit(s)
@@ -80,8 +87,12 @@ func (f *forwarder) dispatchOutbox(box *outbox) (messages []*message) {
 		s.scheduled = false
 		f.schedule(s)
 	}
-	box.ready = append(leaderless, box.ready...)
+	box.ready = append(postponed, box.ready...)
 	return messages
+}
+
+func (s *stream) hasOneSmallCall() bool {
+	return len(s.waiting) == 1 && s.waiting[0].size() <= smallCall
 }
 
 // fill moves as many waiting calls of a stream into a message as it has room for.
