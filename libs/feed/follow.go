@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/largepage"
 	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -51,7 +52,8 @@ type Follower struct {
 	log   *slog.Logger
 	lost  bool // and logged
 
-	unidentified int // pages in a row without ClusterUID
+	unidentified int       // pages in a row without ClusterUID
+	narrowUntil  time.Time // see askFirst
 
 	mu     sync.Mutex
 	giveUp context.CancelCauseFunc // the question under way
@@ -168,7 +170,7 @@ func (f *Follower) ask(ctx context.Context, q feedstate.Question) (*kvpb.FeedRes
 	defer cancel()
 	q.Request.PrevKv = f.PrevKV
 	if !q.First {
-		return f.askAt(limited, f.at.Second, q.Request)
+		return askAt(limited, f.nc, f.at.Second, q.Request)
 	}
 	var other *kvpb.FeedResponse
 	if f.at.Beside > 0 {
@@ -179,8 +181,11 @@ func (f *Follower) ask(ctx context.Context, q feedstate.Question) (*kvpb.FeedRes
 			}
 		}).Stop()
 	}
-	page, err := f.askAt(limited, f.at.First, q.Request)
+	page, err := f.askFirst(limited, q.Request)
 	if err != nil && context.Cause(limited) == errAnswered {
+		if largepage.Is(other) {
+			f.narrowUntil = time.Now().Add(narrowFor)
+		}
 		return other, nil
 	}
 	return page, err
@@ -190,7 +195,7 @@ func (f *Follower) ask(ctx context.Context, q feedstate.Question) (*kvpb.FeedRes
 // adapts pages to its connection. On any other connection, only a timer can end the wait.
 func (f *Follower) limit(ctx context.Context, q feedstate.Question) (context.Context, context.CancelFunc) {
 	nc := f.nc
-	if n, ok := nc.(named); ok {
+	if n, ok := nc.(withHeader); ok {
 		nc = n.conn
 	}
 	if _, ok := nc.(*client.Client); !ok {
@@ -210,8 +215,8 @@ func second(ctx context.Context) context.Context {
 	return retry.WithPoll(ctx, poll)
 }
 
-func (f *Follower) askAt(ctx context.Context, subject string, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
-	page, err := Ask(ctx, f.nc, subject, r)
+func askAt(ctx context.Context, nc Conn, subject string, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
+	page, err := Ask(ctx, nc, subject, r)
 	if err != nil && context.Cause(ctx) == errAgain {
 		err = errAgain
 	}

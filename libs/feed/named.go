@@ -13,18 +13,19 @@ const HeaderFollower = "Kvorum-Follower"
 // Named returns a connection whose polls name their follower. For a limited time, the nodes then keep
 // the events after the position of its latest poll, even if they are compacted. They do so only for a
 // gateway, and for a user who may take backups. The name must be unique among the running followers.
-func Named(nc Conn, name string) Conn { return named{nc, name} }
+func Named(nc Conn, name string) Conn { return withHeader{nc, HeaderFollower, name} }
 
-type named struct {
-	conn Conn
-	name string
+// withHeader adds a header to every request.
+type withHeader struct {
+	conn        Conn
+	name, value string
 }
 
 // RequestMsgWithContext implements Conn.
-func (n named) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
+func (n withHeader) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
 	if m.Header == nil {
 		m.Header = nats.Header{}
 	}
-	m.Header.Set(HeaderFollower, n.name)
+	m.Header.Set(n.name, n.value)
 	return n.conn.RequestMsgWithContext(ctx, m)
 }

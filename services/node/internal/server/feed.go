@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/feedstream"
+	"github.com/kvorum/kvorum/internal/protocol/largepage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/api/subject"
@@ -62,7 +63,12 @@ func (s *Server) poll(r *request) {
 		l = s.feed.services
 	}
 	s.recordFollower(r)
-	s.feed.serve(r, nil, l, r.answerPage)
+	s.feed.serve(r, nil, l, func(page *kvpb.FeedResponse) {
+		if r.Msg.Header.Get(largepage.Header) == "true" {
+			largepage.Withhold(page, r.Parsed.Ask.(*kvpb.FeedRequest))
+		}
+		r.answerPage(page)
+	})
 }
 
 // ServeFanout answers a poll on the internal account.

@@ -1,0 +1,28 @@
+package feed
+
+import (
+	"context"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/protocol/largepage"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+)
+
+// narrowFor is how long the link to the leader counts as narrow after the second node was faster with a large page.
+const narrowFor = 10 * time.Minute
+
+// askFirst asks the first subject. While the link to it is narrow, large pages come from the second.
+func (f *Follower) askFirst(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
+	if !time.Now().Before(f.narrowUntil) {
+		return askAt(ctx, f.nc, f.at.First, r)
+	}
+	page, err := askAt(ctx, withHeader{f.nc, largepage.Header, "true"}, f.at.First, r)
+	if err != nil || len(page.Events) > 0 || !End(page.Revision).After(Position(page.Through)) {
+		return page, err
+	}
+	page, err = askAt(ctx, f.nc, f.at.Second, r)
+	if len(page.GetEvents()) == 0 { // that node lags or has failed
+		f.narrowUntil = time.Time{}
+	}
+	return page, err
+}
