@@ -16,9 +16,9 @@ import (
 	"github.com/kvorum/kvorum/services/node/internal/recovery"
 )
 
-// departTimeout is how long the leader may take to notice that a member with the joiner's name
-// has stopped.
-const departTimeout = 5 * time.Second
+// departTimeout, plus Timing.PeerSilence, is how long the leader may take to notice that a member
+// with the joiner's name has stopped.
+const departTimeout = 4 * time.Second
 
 // joiner asks a cluster to admit a node that has no data.
 type joiner struct {
@@ -98,7 +98,7 @@ func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Memb
 	}
 	if slices.ContainsFunc(now.Members, func(o *kvpb.Member) bool { return o.Id == mine.Id && o.Reachable }) {
 		kind := api.KindUnavailable
-		if time.Since(j.began) > departTimeout {
+		if time.Since(j.began) > departTimeout+j.view.Options.Timing.PeerSilence() {
 			kind = api.KindBadRequest
 		}
 		return m, api.Errorf(kind, "a member with this name is running: choose another --name")
