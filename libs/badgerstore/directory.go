@@ -56,22 +56,19 @@ func DiskBytes(dir string) (uint64, error) { return datadir.DiskBytes(dir) }
 
 // Membership is as last set; zero in a new directory. It is kept here because it
 // must be as durable as the votes; what it says is the owner's to decide.
-func (s *Store) Membership() joining.Membership {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.identity.Membership
-}
+// It never waits for the disk, because consensus calls it.
+func (s *Store) Membership() joining.Membership { return s.identity.Load().Membership }
 
 // SetMembership makes m durable.
 func (s *Store) SetMembership(m joining.Membership) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	file := s.identity
+	s.identityMu.Lock()
+	defer s.identityMu.Unlock()
+	file := *s.identity.Load()
 	file.Membership = m
 	if err := datadir.WriteIdentity(s.dir, file); err != nil {
 		return err
 	}
-	s.identity = file
+	s.identity.Store(&file)
 	return nil
 }
 

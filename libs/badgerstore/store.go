@@ -55,6 +55,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -99,17 +100,19 @@ type Config struct {
 
 // Store implements store.Node.
 type Store struct {
-	dir      string
-	opts     options
-	lock     *datadir.DirLock
-	log      *raftlog.Log
-	mu       sync.Mutex
-	identity datadir.IdentityFile
-	state    *lsm.State
-	number   uint64    // of the state in use
-	recv     *incoming // received, not installed
-	next     uint64    // number of the next received state
-	closed   bool
+	dir    string
+	opts   options
+	lock   *datadir.DirLock
+	log    *raftlog.Log
+	mu     sync.Mutex
+	state  *lsm.State
+	number uint64    // of the state in use
+	recv   *incoming // received, not installed
+	next   uint64    // number of the next received state
+	closed bool
+
+	identityMu sync.Mutex // held while the file is written
+	identity   atomic.Pointer[datadir.IdentityFile]
 
 	lineageMu sync.Mutex // held while the file is written
 	lineage   joining.Lineage
@@ -153,11 +156,13 @@ func Open(cfg Config) (s *Store, err error) {
 			return s, err
 		}
 	}
-	if s.identity, err = datadir.OpenIdentity(cfg.Dir, cfg.Identity); err != nil {
+	identity, err := datadir.OpenIdentity(cfg.Dir, cfg.Identity)
+	if err != nil {
 		return s, err
 	}
 	s.lineage = datadir.ReadLineage(cfg.Dir)
-	if err := s.open(cfg.Bootstrap, s.identity.Initialized); err != nil {
+	s.identity.Store(&identity)
+	if err := s.open(cfg.Bootstrap, identity.Initialized); err != nil {
 		return s, err
 	}
 	if recheck {
@@ -170,11 +175,11 @@ func Open(cfg Config) (s *Store, err error) {
 			return s, err
 		}
 	}
-	if s.identity.Initialized {
+	if identity.Initialized {
 		return s, nil
 	}
-	s.identity.Initialized = true
-	return s, datadir.WriteIdentity(cfg.Dir, s.identity)
+	identity.Initialized = true
+	return s, datadir.WriteIdentity(cfg.Dir, identity)
 }
 
 // open opens log and state. Until initialized is stored in the identity, the
@@ -341,10 +346,12 @@ func (s *Store) Unverified() bool { return s.opts.Verification.Pending.Load() }
 
 // Close implements store.Node. Views that are still open fail afterwards.
 func (s *Store) Close() error {
+	s.identityMu.Lock() // the directory stays locked until a write in progress has ended
 	s.mu.Lock()
 	closed, recv, state := s.closed, s.recv, s.state
 	s.closed = true
 	s.mu.Unlock()
+	s.identityMu.Unlock()
 	if closed {
 		return nil
 	}

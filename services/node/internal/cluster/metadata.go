@@ -12,7 +12,7 @@ import (
 type Metadata struct {
 	*View
 	Store *badgerstore.Store
-	mu    sync.Mutex // serialises Update
+	mu    sync.Mutex // serialises Update and Persist
 }
 
 // Open opens the data directory, and creates it at the first start.
@@ -43,9 +43,11 @@ func (d *Metadata) Update(change func(*rules.Membership)) error {
 // precede a checkpoint of a state that has r, so that older programs refuse to open that state.
 func (d *Metadata) Persist(r *command.Roster) error {
 	d.Learn(r)
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	m, r := d.Get(), d.Roster()
 	if r.Version == 0 || r.Changes <= m.Roster.GetChanges() && m.Users == d.AuthEnabled.Load() {
 		return nil
 	}
-	return d.Update(func(m *rules.Membership) { *m = d.Annotate(*m) })
+	return d.Store.SetMembership(d.Annotate(m))
 }
