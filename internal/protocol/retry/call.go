@@ -194,6 +194,7 @@ func (c *Call) tooLate(now, deadline time.Duration) bool {
 func (c *Call) Pong(now time.Duration) {
 	switch c.phase {
 	case uploading:
+		c.expires += now - c.pinged // the node counts from the arrival
 		c.phase, c.due = arrived, now+c.interval-beforePing(c.interval)
 	case downloading:
 		c.phase, c.due = overdue, now+AfterPong(now-c.pinged)

@@ -57,6 +57,16 @@ func TestNothingIsRepeatedWhileItMoves(t *testing.T) {
 	}
 }
 
+func TestWriteThatArrivesLateGetsItsTimeAtTheNode(t *testing.T) {
+	w := failing(time.Hour, nil)
+	w.uploaded = 2 * Window
+	w.answered = w.uploaded + MinTimeout/2
+	w.downloaded = w.answered + time.Millisecond
+	if attempts, end := w.run(quickWrite, 1); len(attempts) != 1 || end != w.downloaded {
+		t.Errorf("attempts at %v, and the end at %v, want it at %v", attempts, end, w.downloaded)
+	}
+}
+
 func TestLostRequestIsRepeatedSoon(t *testing.T) {
 	attempts, _ := failing(6*time.Second, nil).run(quickWrite, 1)
 	if got, want := fmt.Sprint(attempts), "[0s 200ms 600ms 1.4s 3s 5.5s]"; got != want {
