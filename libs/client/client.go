@@ -81,11 +81,13 @@ func Connect(ctx context.Context, urls string, opts ...Option) (*Client, error) 
 
 // New uses a connection that the caller made and will close. Requests that are
 // in flight when it breaks are repeated at once if it has
-// nats.ReconnectBufSize(-1), as Connect's have. If it logs in as a user, give it
-// nats.IgnoreAuthErrorAbort: otherwise it may be closed for good when users change.
+// nats.ReconnectBufSize(-1), as Connect's have; writes never use that buffer.
+// If it logs in as a user, give it nats.IgnoreAuthErrorAbort: otherwise it may be closed
+// for good when users change.
 //
 // A server that hangs is left only when nc notices it, by nats.PingInterval. A partitioned
-// node is left when it disconnects nc.
+// node is left when it disconnects nc. The client cannot count the bytes on nc, so DefaultTimeout is
+// exact, pages do not shrink, and renewals get no second connection: use Connect on a slow line.
 func New(nc *nats.Conn, opts ...Option) *Client {
 	cfg := configOf(opts)
 	return newClient(transport.New(nc, cfg.Config), cfg, false)

@@ -79,6 +79,14 @@ func (c *Conn) Do(ctx context.Context, r Request) (*nats.Msg, error) {
 
 // run makes the first attempt, and returns the result of the call. k must not be used afterwards.
 func (k *call) run() outcome {
+	if k.mayBeOffline() {
+		if err := k.offline(); err != nil {
+			k.report(outcome{err: err, attempt: 1})
+			k.supervise()
+			return k.result
+		}
+		k.began = time.Now()
+	}
 	left := k.deadline.left(k.began)
 	if k.late == nil {
 		k.late = time.AfterFunc(retry.Never, k.supervise)
@@ -170,12 +178,7 @@ func (s *supervisor) decide() outcome {
 		case retry.Ping:
 			s.pong = s.conn.ping()
 		case retry.Send:
-			// If the check has waited for a handshake, the write may have outlived its message id.
-			if s.conn.offline() || s.request.Write && s.conn.config.Node == nil && time.Since(s.began)-now > staleDecision {
-				s.take(outcome{err: nats.ErrConnectionReconnecting, attempt: step.Attempt})
-			} else {
-				s.repeat(step)
-			}
+			s.repeat(step, now)
 		case retry.Wait:
 			timer.Reset(min(step.Until-now, end-now, s.bypass()))
 			select {
@@ -193,7 +196,16 @@ func (s *supervisor) decide() outcome {
 	}
 }
 
-func (s *supervisor) repeat(step retry.Step) {
+func (s *supervisor) repeat(step retry.Step, decided time.Duration) {
+	refusal := s.offline()
+	// If the check has waited for a handshake, the write may have outlived its message id.
+	if refusal == nil && s.request.Write && s.conn.config.Node == nil && time.Since(s.began)-decided > staleDecision {
+		refusal = errNotConnected
+	}
+	if refusal != nil {
+		s.take(outcome{err: refusal, attempt: step.Attempt})
+		return
+	}
 	r := s.copyRequest()
 	s.pong = nil
 	go func() {
@@ -246,6 +258,13 @@ func (s *supervisor) take(o outcome) (result outcome, done bool) {
 func (s *supervisor) giveUp(timedOut bool) outcome {
 	if s.partial != nil {
 		return outcome{reply: s.partial}
+	}
+	// Calls that end before their first ping or repeat must also lead away from a hung or partitioned node.
+	if s.conn.dialer != nil && s.rules.MayHaveTakenEffect() {
+		s.conn.ping()
+		if timedOut {
+			s.conn.failover.Suspect()
+		}
 	}
 	if _, bounded := s.ctx.Deadline(); bounded && timedOut {
 		<-s.ctx.Done() // callers look at its error

@@ -142,6 +142,9 @@ func connectOnce(ctx context.Context, urls string, cfg Config, roundTrip time.Du
 	if err != nil {
 		return nil, err
 	}
+	if d != nil {
+		d.connected.Store(true)
+	}
 	c := newConn(newLink(nc, d, monitor), cfg)
 	if monitor != nil && nc.Opts.AllowReconnect {
 		go monitor.Run(c.closed, nc, c.visit)

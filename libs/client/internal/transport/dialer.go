@@ -36,6 +36,7 @@ type dialer struct {
 	timeout   time.Duration     // nats.Timeout
 	roundTrip atomic.Int64      // the shortest step of the last handshake
 	socket    atomic.Pointer[socket]
+	connected atomic.Bool // the last Dial is known to have led to a connection
 }
 
 func newDialer(roundTrip time.Duration, cluster string) *dialer {
@@ -84,6 +85,7 @@ func (d *dialer) dial(address string, timeout time.Duration) (net.Conn, error) {
 
 // Dial implements nats.CustomDialer.
 func (d *dialer) Dial(_, address string) (net.Conn, error) {
+	d.connected.Store(false)
 	began, timeout := time.Now(), d.allow(d.timeout)
 	conn, err := d.dial(address, timeout)
 	if err != nil {

@@ -60,11 +60,11 @@ func (c *Conn) transportFailure(r *Request, err error) *failure {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, nats.ErrTimeout), errors.Is(err, nats.ErrDisconnected):
 		return &failure{err: api.Errorf(api.KindTimeout, "no answer to %s", r.Subject), again: true, sent: true, silent: true}
 	case errors.Is(err, nats.ErrReconnectBufExceeded), errors.Is(err, nats.ErrConnectionReconnecting):
-		e := api.Errorf(api.KindUnavailable, "not connected to a NATS server: check that a node is running at the given addresses")
-		if refusesLogin(c.nc.LastError()) {
-			e = ErrLoginEnded
-		}
-		return &failure{err: e, again: true, suspect: true}
+		return &failure{err: c.whyOffline(), again: true, suspect: true}
+	case err == error(errNotConnected):
+		return &failure{err: errNotConnected, again: true, suspect: true}
+	case err == error(ErrLoginEnded):
+		return &failure{err: ErrLoginEnded, again: true, suspect: true}
 	case err == errBacklog:
 		return &failure{err: api.Errorf(api.KindOverloaded, "%s was not sent: %v", r.Subject, err), again: true}
 	case errors.Is(err, nats.ErrMaxPayload):

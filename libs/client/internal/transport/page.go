@@ -20,7 +20,7 @@ func (c *Conn) Page(ctx context.Context, r Request) (*nats.Msg, error) {
 	}
 	size, header := int(c.pageBytes.Load()), r.Header
 	for limit := size; ; limit *= 4 {
-		limited := limit < min(api.MaxAnswerBytes, c.maxPayload())
+		limited := limit < api.MaxAnswerBytes
 		r.Header = header
 		if limited {
 			r.Header = withReplyLimit(header, limit)
@@ -33,7 +33,7 @@ func (c *Conn) Page(ctx context.Context, r Request) (*nats.Msg, error) {
 		} else if errors.Is(err, context.DeadlineExceeded) && c.BusyTime() > busy {
 			c.pageBytes.Store(int64(retry.AfterTimeout(size)))
 		}
-		if !limited || api.KindOf(err) != api.KindTooLarge {
+		if !limited || api.KindOf(err) != api.KindTooLarge || limit >= c.maxPayload() {
 			return reply, err
 		}
 	}

@@ -70,12 +70,6 @@ func (k *call) send(r *Request, timeout time.Duration, first bool) (*nats.Msg, e
 	return reply, err
 }
 
-// offline reports whether an attempt would be refused without being sent. Like sending, it waits for
-// a handshake in progress. An attempt would count as open meanwhile, and make the outcome unknown.
-func (c *Conn) offline() bool {
-	return c.config.Node == nil && c.nc.Opts.ReconnectBufSize < 0 && !c.Over() && c.nc.IsReconnecting()
-}
-
 // senderOf returns the header that tells the nodes which connection a user's request comes from, or
 // nil. The NATS server replaces the reply subject, which says that for anonymous clients.
 func (c *Conn) senderOf(m *nats.Msg) []string {

@@ -1,0 +1,52 @@
+package transport
+
+import "github.com/kvorum/kvorum/libs/api"
+
+var errNotConnected = api.Errorf(api.KindUnavailable, "not connected to a NATS server: check that a node is running at the given addresses")
+
+// mayBeOffline reports whether a first attempt needs the check of offline.
+func (k *call) mayBeOffline() bool {
+	c := k.conn
+	return c.config.Node == nil && (c.dialer != nil && !c.dialer.connected.Load() || k.request.Write && c.nc.Opts.ReconnectBufSize >= 0)
+}
+
+// offline returns why no attempt can be sent now, or nil. It waits for a handshake in progress, but
+// unlike every method of nats.Conn, only until the call ends.
+//
+// A write never enters the reconnect buffer, where it could outlive its call and its message id.
+func (k *call) offline() error {
+	c := k.conn
+	if c.config.Node != nil || c.Over() || !k.request.Write && c.nc.Opts.ReconnectBufSize >= 0 {
+		return nil
+	}
+	if c.dialer == nil || c.dialer.connected.Load() {
+		return c.checkConnection()
+	}
+	result := make(chan error, 1)
+	go func() { result <- c.checkConnection() }()
+	ctx, cancel := k.deadline.bound(k.ctx)
+	defer cancel()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return errNotConnected
+	}
+}
+
+func (c *Conn) checkConnection() error {
+	if c.nc.IsReconnecting() {
+		return c.whyOffline()
+	}
+	if c.dialer != nil {
+		c.dialer.connected.Store(true)
+	}
+	return nil
+}
+
+func (c *Conn) whyOffline() *api.Error {
+	if refusesLogin(c.nc.LastError()) {
+		return ErrLoginEnded
+	}
+	return errNotConnected
+}
