@@ -90,6 +90,9 @@ export class Session {
     try {
       reply = await this.request(subject, inBody ? { ...body, max_bytes: size } : body, { patience: SLOW_PATIENCE, ...options, headers });
     } catch (error) {
+      if (hasKind(error, "timeout") && this.link.monitor.busyTime > busyTime) { // The next call may succeed with a smaller page.
+        this.#pageBytes = Math.max(Math.floor(this.#pageBytes / 4), SMALLEST_PAGE_BYTES);
+      }
       if (!headers || !hasKind(error, "too_large")) throw error;
       return this.requestPage(subject, body, options, 4 * size); // One event is larger than the page.
     }

@@ -11,7 +11,7 @@ from urllib.parse import quote
 
 from ._clock import now, wait_until
 from ._encoding import Json, value_bytes
-from ._errors import TEMPORARY, Closed, TooLarge, Unavailable, fresh
+from ._errors import TEMPORARY, Closed, Timeout, TooLarge, Unavailable, fresh
 from ._mailbox import Mailboxes
 from ._options import Settings
 from ._sender import FIRST_PATIENCE, SLOW_PATIENCE, Call, Reply, Sender
@@ -158,6 +158,10 @@ class Session:
                 if not headers:
                     raise
                 size *= 4
+            except Timeout:
+                if self.link.monitor.busy_time > busy_time:  # The next call may succeed with a smaller page.
+                    self._page_bytes = max(self._page_bytes // 4, SMALLEST_PAGE_BYTES)
+                raise
         connection = self.link.connection
         if connection is not None and len(reply.data) >= size / 4:
             speed = min(len(reply.data), size) / max(now() - reply.sent, 0.001)
