@@ -173,8 +173,10 @@ func TestSmallWritePassesABurstOfOtherConnections(t *testing.T) {
 	}
 	b.forwarder.dispatch()
 	writeAs(b, fmt.Sprint("writer", fitting), "/b/behind its own large write")
-	writeAs(b, "neighbour", "/b/1")
-	if next := b.forwarder.dispatch(); len(next) != 1 || len(next[0].calls) != 1 || next[0].calls[0].Sender.Name != "neighbour" {
-		t.Errorf("%d messages follow, want one with only the neighbour's write", len(next))
+	for _, key := range []string{"/b/1", "/b/2", strings.Repeat("k", smallCall)} {
+		writeAs(b, "neighbour", key)
+	}
+	if next := b.forwarder.dispatch(); len(next) != 1 || len(next[0].calls) != 2 || next[0].calls[0].Sender.Name != "neighbour" {
+		t.Errorf("%d messages follow, want one with only the neighbour's small writes", len(next))
 	}
 }

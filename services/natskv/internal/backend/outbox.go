@@ -13,7 +13,7 @@ const (
 	// one whose replies are slow delays no other.
 	inFlightMax      = 1024
 	inFlightBytesMax = 8 << 20
-	// A stream's only waiting call ignores inFlightBytesMax up to the size smallCall, so that it does not wait
+	// A stream's next call ignores inFlightBytesMax up to the size smallCall, so that it does not wait
 	// for a burst of other connections. Such calls alone never reach that limit, so large ones keep moving.
 	smallCall = inFlightBytesMax / inFlightMax / 2
 	// batchBytesMax bounds the writes that share a message, unless it has only one.
@@ -64,12 +64,12 @@ func (f *forwarder) dispatchOutbox(box *outbox) (messages []*message) {
 			postponed = append(postponed, s) // a node would only refuse the write
 			continue
 		}
-		if box.inFlightBytes >= inFlightBytesMax && !s.hasOneSmallCall() {
+		if len(s.waiting) > 0 && !box.hasRoom(s.waiting[0]) {
 			postponed = append(postponed, s)
 			continue
 		}
 		f.submit(s)
-		if term := f.term(); s.maySend(term) {
+		if term := f.term(); s.maySend(term) && box.hasRoom(s.waiting[0]) {
 			s.term = term
 			if term != f.serving || s.waiting[0].retried {
 				s.term = 0
@@ -91,14 +91,14 @@ func (f *forwarder) dispatchOutbox(box *outbox) (messages []*message) {
 	return messages
 }
 
-func (s *stream) hasOneSmallCall() bool {
-	return len(s.waiting) == 1 && s.waiting[0].size() <= smallCall
+func (box *outbox) hasRoom(c *call) bool {
+	return box.inFlightBytes < inFlightBytesMax || c.size() <= smallCall
 }
 
 // fill moves as many waiting calls of a stream into a message as it has room for.
 func (box *outbox) fill(m *message, s *stream) {
 	s.messages = append(s.messages, m)
-	for s.hasNext() && m.hasRoom(s.waiting[0]) {
+	for s.hasNext() && m.hasRoom(s.waiting[0]) && box.hasRoom(s.waiting[0]) {
 		c := s.start(false)
 		m.calls = append(m.calls, c)
 		m.bytes += c.size()
