@@ -128,7 +128,7 @@ func (h *header) endsAfter(other *header) bool {
 // earlierEnd returns the header before an undamaged chain if that ends later than the chain, or else nil.
 func (c *Catalog) earlierEnd(ctx context.Context, chain *Chain) (*header, error) {
 	if chain.Damage != nil || c.baseBefore(chain.start-1) == "" {
-		return nil, nil
+		return nil, nil //nolint:nilerr // the chain itself reports its damage
 	}
 	h, err := c.header(ctx, chain.start-1)
 	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, objstore.ErrUnreadable) {

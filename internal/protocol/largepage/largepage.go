@@ -6,7 +6,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// Header, with the value "true", asks a node to leave the events out of a large page. It does not
+// Header with the value "true" asks a node to leave the events out of a large page. It does not
 // begin with "Kv-", so nodes of earlier releases ignore it.
 const Header = "Kvorum-Small-Pages"
 

@@ -21,7 +21,7 @@ func (s Scale) Election() time.Duration { return cmp.Or(time.Duration(s), Defaul
 // with a longer election timeout keeps followers that still have the default.
 func (s Scale) Heartbeat() time.Duration { return min(s.Election(), DefaultElection) / 4 }
 
-// QuorumSilence, plus the measured round trip, is how long a leader accepts writes without hearing from a quorum.
+// QuorumSilence plus the measured round trip is how long a leader accepts writes without hearing from a quorum.
 func (s Scale) QuorumSilence() time.Duration { return s.Election() / 2 }
 
 // DiskStall is how long a sync may take on a leader whose followers' disks are much faster.
@@ -33,7 +33,7 @@ func (s Scale) LeaderWait() time.Duration { return 2 * s.Election() }
 // Request is how long a request may wait for its quorum. After that, the outcome of a write is unknown.
 func (s Scale) Request() time.Duration { return 5*time.Second + 2*s.Election() }
 
-// Lag, plus twice the quorum's latency, is how long a confirmed read may wait for a node's state
+// Lag plus twice the quorum's latency is how long a confirmed read may wait for a node's state
 // before further reads go to other nodes.
 func (s Scale) Lag() time.Duration { return s.Election() * 3 / 10 }
 
@@ -43,10 +43,10 @@ func (s Scale) patient() time.Duration { return max(s.Election(), DefaultElectio
 // Reply is how long a request may take whose client has not said how long it waits.
 func (s Scale) Reply() time.Duration { return 4 * s.patient() }
 
-// PeerSilence, plus the measured round trip, is how long a silent peer counts as reachable.
+// PeerSilence plus the measured round trip is how long a silent peer counts as reachable.
 func (s Scale) PeerSilence() time.Duration { return s.patient() }
 
-// PeerCall, plus twice the measured round trip, is how long a member may take to answer another.
+// PeerCall plus twice the measured round trip is how long a member may take to answer another.
 func (s Scale) PeerCall() time.Duration { return s.patient() }
 
 // Handshake bounds the TLS handshake of a connection, and again its login.
