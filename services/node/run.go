@@ -24,8 +24,6 @@ const (
 	// an election.
 	rebuildsMax    = 3
 	rebuildsWithin = time.Hour
-	// stopTimeout bounds an orderly stop.
-	stopTimeout = 5 * time.Second
 )
 
 // Run starts a node and serves until ctx ends, then stops in order: it hands
@@ -170,7 +168,7 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 	}
 	gateway.end()
 	if cfg.LeaveOnStop {
-		leaving, cancel := context.WithTimeout(work, stopTimeout)
+		leaving, cancel := context.WithTimeout(work, cfg.timing().Stop())
 		n.members.Leave(leaving)
 		cancel()
 	}
@@ -192,7 +190,7 @@ func serve(ctx context.Context, cfg *Config, view *cluster.View, m *metrics) (er
 // do not know that yet, and lets go of the subscriptions, so that clients hardly
 // notice that this node stops.
 func (n *Node) handOver(gateway *gateway) {
-	ctx, cancel := context.WithTimeout(n.ctx, stopTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.timing().Stop())
 	defer cancel()
 	if !n.data.Alone() {
 		n.raft.TransferLeadership(ctx)

@@ -81,3 +81,9 @@ func (s Scale) Survey() time.Duration { return s.patient() * 3 / 2 }
 
 // LeaderCheck is the interval at which a gateway checks for a leader, for the streams that require one.
 func (s Scale) LeaderCheck() time.Duration { return s.patient() }
+
+// Stop bounds each step of a graceful stop: leaving the cluster, and handing over.
+func (s Scale) Stop() time.Duration { return 5 * s.patient() }
+
+// Outage is how long a node must be without a leader to conclude that no election will succeed.
+func (s Scale) Outage() time.Duration { return 10 * s.patient() }

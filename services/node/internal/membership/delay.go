@@ -17,7 +17,7 @@ func (j *Manager) DelayShutdown(ctx context.Context) {
 		return
 	}
 	var scale statefulset.Scale // the last known count, in case the API server fails
-	shutdown.Wait(ctx, j.Log, func(ctx context.Context) shutdown.View {
+	shutdown.Wait(ctx, j.Log, j.data.Options.Timing.Outage(), func(ctx context.Context) shutdown.View {
 		if replicas, err := j.Set.Replicas(ctx); err == nil {
 			if replicas == 0 {
 				return shutdown.View{}

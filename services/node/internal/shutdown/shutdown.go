@@ -18,9 +18,6 @@ import (
 const (
 	checkInterval = time.Second
 	logInterval   = 30 * time.Second
-	// leaderlessMax is how long a node waits without a leader. After that, it is not an election:
-	// there is no quorum to protect, and the restart may be the repair.
-	leaderlessMax = 10 * time.Second
 )
 
 // Peer is another voter.
@@ -41,8 +38,9 @@ type View struct {
 	Peers    []Peer
 }
 
-// Wait returns when the node may stop, or when ctx ends.
-func Wait(ctx context.Context, log *slog.Logger, observe func(context.Context) View) {
+// Wait returns when the node may stop, or when ctx ends. After leaderlessMax without a leader, there is
+// no quorum to protect, and the restart may be the repair.
+func Wait(ctx context.Context, log *slog.Logger, leaderlessMax time.Duration, observe func(context.Context) View) {
 	lastLeader := time.Now()
 	var logged time.Time
 	for {

@@ -46,6 +46,7 @@ func TestReasonToWait(t *testing.T) {
 }
 
 func TestWait(t *testing.T) {
+	const leaderlessMax = 10 * time.Second
 	// Each case changes the view of a cluster with a node down, depending on the virtual time.
 	for name, c := range map[string]struct {
 		change func(v *View, elapsed time.Duration)
@@ -61,7 +62,7 @@ func TestWait(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 			defer cancel()
 			start := time.Now()
-			Wait(ctx, slog.New(slog.DiscardHandler), func(context.Context) View {
+			Wait(ctx, slog.New(slog.DiscardHandler), leaderlessMax, func(context.Context) View {
 				v := View{Returns: true, HasLeader: true, Replicas: 3, Peers: []Peer{ready, down}}
 				c.change(&v, time.Since(start))
 				return v
