@@ -84,7 +84,7 @@ func (s *session) superviseLock(ctx context.Context, ttl, wait time.Duration, ar
 	waiting, holding := supervisor.Listen(ctx)
 	return s.withSession(waiting, ttl, func(held *client.Session) error {
 		lock := client.NewElection(held, args[0]) // a lock whose holder says who it is
-		if err := s.lockWithin(waiting, lock, args[0], wait); err != nil {
+		if err := s.lockWithin(waiting, lock, held.Lease(), args[0], wait); err != nil {
 			return err
 		}
 		err := s.runUnder(waiting, holding, lock, held, ttl, args)
@@ -114,14 +114,14 @@ func (s *session) withSession(ctx context.Context, ttl time.Duration, fn func(*c
 }
 
 // lockWithin waits for a lock, and tells why it takes long.
-func (s *session) lockWithin(ctx context.Context, lock *client.Election, name string, wait time.Duration) error {
+func (s *session) lockWithin(ctx context.Context, lock *client.Election, lease int64, name string, wait time.Duration) error {
 	limited, cancel := ctx, context.CancelFunc(func() {})
 	if wait != 0 {
 		limited, cancel = context.WithTimeout(ctx, wait)
 	}
 	defer cancel()
 	notice := time.AfterFunc(noticeAfter, func() {
-		if l, err := lock.Leader(limited); err == nil && l.Fence != 0 && lock.Fence() == 0 {
+		if l, err := lock.Leader(limited); err == nil && l.Fence != 0 && l.Lease != lease && lock.Fence() == 0 {
 			fmt.Fprintf(s.Err, "kvorum: waiting for %s: held by %s\n", keyText(name), holder(l.Value, l.Lease))
 		}
 	})
