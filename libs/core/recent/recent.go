@@ -96,7 +96,7 @@ func (r *Events) page(q *mvcc.EventQuery) (*kvpb.FeedResponse, bool) {
 			continue
 		}
 		if size += eventBytes(e); size > q.MaxBytes && len(found) > 0 {
-			through = eventwindow.Reached(found[len(found)-1])
+			through = position.Of(found[len(found)-1])
 			break
 		}
 		if q.PrevKV {
