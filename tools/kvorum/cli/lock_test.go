@@ -65,7 +65,11 @@ func newLocked(t *testing.T) *locked {
 			if string(request(m, &kvpb.LeaderRequest{}).GetName()) != "/l" {
 				return answer(&kvpb.LeaderResponse{})
 			}
-			return answer(&kvpb.LeaderResponse{Leader: &kvpb.KeyValue{Key: key, Value: []byte("a b"), CreateRevision: 12, ModRevision: 13, Lease: 1}})
+			lease := int64(1)
+			if l.another.Load() {
+				lease = 2
+			}
+			return answer(&kvpb.LeaderResponse{Leader: &kvpb.KeyValue{Key: key, Value: []byte("a b"), CreateRevision: 12, ModRevision: 13, Lease: lease}})
 		},
 		"kv.range": func(*nats.Msg) *nats.Msg {
 			return answer(&kvpb.RangeResponse{Revision: 12, Kvs: []*kvpb.KeyValue{{Key: key, CreateRevision: 12}}})
