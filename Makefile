@@ -212,7 +212,7 @@ bench-zones: ## put to watcher at a distance of 30 ms, with and without a fan-ou
 bench-failover: ## what writers see of a stopped, killed, hung or isolated leader, beside etcd, in 5 minutes
 	$(BENCH_SECTION) --keys 10000 $(FLAGS)
 
-bench-degraded: ## slow links, disks and processors beside etcd, in docs/benchmarks/degraded.md, in 9 minutes; needs root (ROWS='disk-*,link-all/900ms')
+bench-degraded: ## slow links, disks and processors beside etcd, in docs/benchmarks/degraded.md, in 7 minutes; needs root (ROWS='disk-*,link-all/900ms')
 	cd tools/bench && GOWORK=off go run . degraded \
 		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/degraded.md --summary $(PAGES)/README.md) $(FLAGS)
 
