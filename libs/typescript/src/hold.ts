@@ -148,11 +148,24 @@ export class Hold {
     }
   }
 
+  /** Starts a renewal every third of the TTL, even if earlier ones are unanswered. */
   async #keepAlive(): Promise<void> {
-    for (;;) {
-      await sleep(this.#renewed + this.ttl / 3 - now(), this.signal);
+    for (let previous = this.#renewed; ; ) {
+      await sleep(previous + this.ttl / 3 - now(), this.signal);
       if (this.problem()) return;
-      this.#renewed = await this.#renew(this.#deadline);
+      const started = now();
+      void this.#extend(previous, started);
+      previous = started;
+    }
+  }
+
+  /** A renewal has to succeed before the previous one runs out, unless a later one does. */
+  async #extend(previous: number, started: number): Promise<void> {
+    try {
+      await this.#renew(previous + TRUSTED_FRACTION * this.ttl);
+      this.#renewed = Math.max(this.#renewed, started);
+    } catch (error) {
+      if (this.#renewed < started) this.end("renewing it failed", error);
     }
   }
 

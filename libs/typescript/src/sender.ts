@@ -68,6 +68,8 @@ class Call {
   readonly wakeup = new Wakeup();
   /** When the first attempt was sent that was answered with an unknown outcome. */
   unknown = Infinity;
+  /** A success without its results, which another open attempt may still bring. */
+  partial?: Reply;
   /** The last temporary error. */
   cause?: KvorumError;
   failures = 0;
@@ -97,6 +99,11 @@ class Call {
     return !this.options.write || moment <= Math.min(this.unknown, ...this.unanswered.values()) + REPEAT_WINDOW;
   }
 
+  startInterval(moment: number): void {
+    this.arrived = false;
+    this.due = moment + (this.options.wait ?? 0) + Math.min(this.patience / 2, FIRST_PING);
+  }
+
   /** Returns a successful reply if one has come, and throws an error that ends the call. */
   takeReplies(): Reply | undefined {
     for (const message of this.replies.splice(0)) {
@@ -104,7 +111,12 @@ class Call {
       this.unanswered.delete(message.subject);
       this.connection?.acknowledge(reply.sent);
       let error = errorIn(reply, this.subject);
-      if (error === undefined) return reply;
+      if (error === undefined) {
+        if (!reply.header("Kv-Omitted") || !reply.header("Kv-Duplicate")) return reply;
+        [this.partial, this.patience] = [reply, SLOW_PATIENCE];
+        this.startInterval(now());
+      }
+      if (error === undefined || this.partial) continue;
       if (!NOT_APPLIED.includes(error.kind)) this.unknown = Math.min(this.unknown, reply.sent);
       if (error.kind === "unauthenticated" && this.unauthenticated++ < UNAUTHENTICATED_REPEATS) error = new KvorumError("unavailable", error.message);
       if (!isTemporary(error)) throw error;
@@ -168,6 +180,7 @@ export class Sender {
       return await this.#repeat(call, deadline, signal);
     } catch (error) {
       if (error instanceof KvorumError && error !== signal?.reason) {
+        if (call.partial) return call.partial;
         error.maybeApplied = write && call.inDoubt && !FINAL.includes(error.kind);
         if (error.maybeApplied) error.message += "; the write may have been applied";
       }
@@ -219,12 +232,15 @@ export class Sender {
         if (connection) monitor.confirms(moment, call.wakeup); // Even a client with a very short timeout has to leave a hung server.
         throw this.#expired(call);
       }
-      if (connection !== undefined && (connection !== call.connection || this.#needsRepeat(call, moment))) {
+      if (call.partial) {
+        call.latest = this.#openAttempt(call);
+        if (!call.latest || this.#needsRepeat(call, moment)) return call.partial;
+      } else if (connection !== undefined && (connection !== call.connection || this.#needsRepeat(call, moment))) {
         call.headers["Request-Timeout"] = durationText(Math.min(deadline() - moment, 60_000));
         call.latest = call.mayRepeat(moment) ? this.#send(call, connection, moment) : this.#openAttempt(call);
+        if (!call.latest) throw new KvorumError("timeout", `no reply to ${call.subject}, and after ${REPEAT_WINDOW} ms it cannot be repeated safely`);
         call.connection = connection;
-        call.arrived = false;
-        call.due = moment + (call.options.wait ?? 0) + Math.min(call.patience / 2, FIRST_PING);
+        call.startInterval(moment);
       }
       // An overdue call waits for a connection or a pong, and both wake it.
       await call.wakeup.wait(call.due > moment ? Math.min(call.due, deadline()) : deadline(), signal);
@@ -248,8 +264,7 @@ export class Sender {
   /** Returns the reply subject of an attempt that was sent on this connection, and so may still be answered. */
   #openAttempt(call: Call): string {
     const newest = [...call.unanswered.keys()].at(-1);
-    if (newest?.startsWith(this.link.inbox)) return newest;
-    throw new KvorumError("timeout", `no reply to ${call.subject}, and after ${REPEAT_WINDOW} ms it cannot be repeated safely`);
+    return this.link.connection && newest?.startsWith(this.link.inbox) ? newest : "";
   }
 
   #send(call: Call, connection: Connection, moment: number): string {

@@ -169,13 +169,24 @@ class Hold:
             await asyncio.sleep(patience)
 
     async def _keep_alive(self) -> None:
+        """Starts a renewal every third of the TTL, even if earlier ones are unanswered."""
+        started = self._renewed
+        async with asyncio.TaskGroup() as renewals:
+            try:
+                while not await wait_until(self.ended, started + self.ttl / 3) and self.problem() is None:
+                    previous, started = started, now()
+                    renewals.create_task(self._extend(previous, started))
+            finally:
+                self.end("its renewal has stopped")
+
+    async def _extend(self, previous: float, started: float) -> None:
+        """A renewal has to succeed before the previous one runs out, unless a later one does."""
         try:
-            while not await wait_until(self.ended, self._renewed + self.ttl / 3) and self.problem() is None:
-                self._renewed = await self._renew(self._deadline)
+            await self._renew(previous + TRUSTED_FRACTION * self.ttl)
+            self._renewed = max(self._renewed, started)
         except Error as error:
-            self.end("renewing it failed", error)
-        finally:
-            self.end("its renewal has stopped")
+            if self._renewed < started:
+                self.end("renewing it failed", error)
 
     async def join(self, name: bytes, value: bytes, deadline: float) -> bool:
         """Joins the queue, and returns whether the lock was acquired before the deadline."""

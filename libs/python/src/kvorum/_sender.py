@@ -70,6 +70,7 @@ class Call:
     """
 
     outcome: Reply | Exception | None = None
+    partial: Reply | None = None  # A success without its results, which another open attempt may still bring.
     queued = False  # It had to wait for a place in the window.
     unknown = math.inf  # When the first attempt was sent that was answered with an unknown outcome.
     cause: Error | None = None  # The last temporary error.
@@ -196,7 +197,9 @@ class Sender:
             self._ready.append(call)
 
     def _finish(self, call: Call, outcome: Reply | Exception) -> None:
-        if isinstance(outcome, Error):
+        if isinstance(outcome, Error) and call.partial is not None:
+            outcome = call.partial
+        elif isinstance(outcome, Error):
             outcome.maybe_applied = call.write and call.in_doubt and outcome.kind not in _FINAL_KINDS
             if outcome.maybe_applied:
                 outcome.args = (f"{outcome}; the write may have been applied",)
@@ -223,11 +226,16 @@ class Sender:
         if moment >= call.deadline:
             monitor.confirms(moment)  # Even a client with a very short timeout has to leave a hung server.
             raise self._expired(call)
-        if connection is not None and (connection is not call.connection or self._needs_repeat(call, moment)):
+        if call.partial is not None:
+            call.latest = self._open_attempt(call)
+            if not call.latest or self._needs_repeat(call, moment):
+                self._finish(call, call.partial)
+                return
+        elif connection is not None and (connection is not call.connection or self._needs_repeat(call, moment)):
             if call.may_repeat(moment):
                 await self._send(call, connection, moment)
-            elif call.unanswered and (newest := next(reversed(call.unanswered))).startswith(self.link.inbox):
-                call.latest = newest  # It was sent on this connection, so it may still be answered.
+            elif newest := self._open_attempt(call):
+                call.latest = newest
             else:
                 raise Timeout(f"no reply to {call.subject}, and after {REPEAT_WINDOW:g} s it cannot be repeated safely")
             call.start_interval(moment)
@@ -235,6 +243,11 @@ class Sender:
         due = min(call.due, call.deadline) if call.due > moment else call.deadline
         if due < self._next_scan:
             self._next_scan = min(self._next_scan, max(due, moment + SCAN_INTERVAL))
+
+    def _open_attempt(self, call: Call) -> str:
+        """Returns the reply subject of an attempt that was sent on this connection, and so may still be answered."""
+        newest = next(reversed(call.unanswered), "")
+        return newest if self.link.connection is not None and newest.startswith(self.link.inbox) else ""
 
     def _needs_repeat(self, call: Call, moment: float) -> bool:
         """The first pong shows that the request has arrived, and the second that no reply is on the line."""
@@ -292,7 +305,15 @@ class Sender:
             call.connection.acknowledge(reply.sent)
         error = _error_in(reply, call.subject)
         if error is None:
-            self._finish(call, reply)
+            if "Kv-Omitted" in reply.headers and "Kv-Duplicate" in reply.headers:
+                call.partial, call.patience = reply, SLOW_PATIENCE
+                call.start_interval(now())
+                self._rescan()
+            else:
+                self._finish(call, reply)
+            return
+        if call.partial is not None:
+            self._rescan()
             return
         if error.maybe_applied:
             call.unknown = min(call.unknown, reply.sent)
