@@ -13,13 +13,12 @@ import (
 
 // longScenarios wait for a line or an outage nearly all the time.
 var longScenarios = map[string]scenario{
-	"narrow line":    narrowLine,
-	"distant line":   distantLine,
-	"late repeat":    lateRepeat,
-	"security guide": securityGuide,
+	"narrow line":  narrowLine,
+	"distant line": distantLine,
+	"late repeat":  lateRepeat,
 }
 
-// TestLongScenarios runs two of them at a time for each library.
+// TestLongScenarios runs two of them at a time for each library, beside the security guide, which takes longest.
 func TestLongScenarios(t *testing.T) {
 	t.Parallel()
 	var running sync.WaitGroup
@@ -29,6 +28,9 @@ func TestLongScenarios(t *testing.T) {
 			running.Go(func() {
 				t.Run(l.name, func(t *testing.T) {
 					l.require(t)
+					var guide sync.WaitGroup
+					defer guide.Wait()
+					guide.Go(func() { runScenarios(t, l, map[string]scenario{"security guide": securityGuide}, 1) })
 					runScenarios(t, l, longScenarios, 2)
 				})
 			})
@@ -57,14 +59,30 @@ const (
 	filledBytes = 100_000
 )
 
-// transfer holds a lock while it uploads a value, reads values, lists keys and catches up with a watch.
-// It only logs the bytes, because a node that a busy machine stalls is rightly asked again.
-func (s *scene) transfer(link relay.Link, reads int) error {
-	const uploadBytes = 500_000
-	start, last := s.fill()
-	h := s.history()
-	d, line := s.connectOver(link)
-	lock, _ := s.open(d, lockCommand(renewedTTL))
+// crossesOnce checks that a transfer takes less than 1.5 times its payload on the line. A library rightly repeats
+// a request if a busy machine stalls the node, so the best of several transfers counts. A repeat that the line
+// causes is in all of them.
+func crossesOnce(what string, d *driver, line *relay.Relay, payloadBytes int, transfer func() error) error {
+	const transfersMax = 5
+	total := func() int64 { return line.Bytes(relay.Up) + line.Bytes(relay.Down) }
+	var counts []int64
+	for range transfersMax {
+		before := total()
+		// The read waits behind any copies that are still on the line.
+		if err := errors.Join(transfer(), expect("a read after "+what, d.do(command{Op: "get", Key: []byte("/start")}), "")); err != nil {
+			return err
+		}
+		count := total() - before
+		if count < int64(payloadBytes)*3/2 {
+			return nil
+		}
+		counts = append(counts, count)
+	}
+	return fmt.Errorf("%s of %d bytes took %d bytes on the line", what, payloadBytes, counts)
+}
+
+// readValues gets values of fill, all at once.
+func readValues(d *driver, reads int) error {
 	var gets []*call
 	for i := range reads {
 		gets = append(gets, d.send(command{Op: "get", Key: fmt.Append(nil, watched, i%filledKeys)}))
@@ -74,17 +92,33 @@ func (s *scene) transfer(link relay.Link, reads int) error {
 			return fmt.Errorf("a get has not returned the value: %s", r.Message)
 		}
 	}
-	if err := expect("the put", d.do(command{Op: "put", Key: []byte("/upload"), Value: make([]byte, uploadBytes)}), ""); err != nil {
-		return err
-	}
-	if r := d.do(command{Op: "list", Key: []byte(watched)}); len(r.Entries) != filledKeys {
-		return fmt.Errorf("the list has %d keys, want %d: %s", len(r.Entries), filledKeys, r.Message)
-	}
-	watch, _ := s.open(d, command{Op: "watch", Key: []byte(watched), Revision: start})
-	err := errors.Join(s.judgeWatch(h, watch, start, last), expect("the release", d.stop(lock), ""))
-	s.t.Logf("sent %d bytes for %d, and received %d for %d",
-		line.Bytes(relay.Up), uploadBytes, line.Bytes(relay.Down), (reads+2*filledKeys)*filledBytes)
-	return err
+	return nil
+}
+
+// transfer holds a lock while it reads values, uploads a value, lists keys and catches up with a watch.
+func (s *scene) transfer(link relay.Link, reads int) error {
+	const uploadBytes = 500_000
+	start, last := s.fill()
+	h := s.history()
+	d, line := s.connectOver(link)
+	lock, _ := s.open(d, lockCommand(renewedTTL))
+	return errors.Join(
+		crossesOnce("the gets", d, line, reads*filledBytes, func() error { return readValues(d, reads) }),
+		crossesOnce("the put", d, line, uploadBytes, func() error {
+			return expect("the put", d.do(command{Op: "put", Key: []byte("/upload"), Value: make([]byte, uploadBytes)}), "")
+		}),
+		crossesOnce("the list", d, line, filledKeys*filledBytes, func() error {
+			if r := d.do(command{Op: "list", Key: []byte(watched)}); len(r.Entries) != filledKeys {
+				return fmt.Errorf("the list has %d keys, want %d: %s", len(r.Entries), filledKeys, r.Message)
+			}
+			return nil
+		}),
+		crossesOnce("the watch", d, line, filledKeys*filledBytes, func() error {
+			watch, _ := s.open(d, command{Op: "watch", Key: []byte(watched), Revision: start})
+			return s.judgeWatch(h, watch, start, last)
+		}),
+		expect("the release", d.stop(lock), ""),
+	)
 }
 
 // narrowLine has reads that fill the line for 16 s: longer than the default timeout, and than the lock's TTL.
