@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -112,4 +113,28 @@ func TestRegisterEnds(t *testing.T) {
 
 	f.EnableUsers(harness.User("guest", "guest")...)
 	f.run(1, "permission_denied", "register", "/r/c", "1", "--user", "guest:guest", "--", "sleep", "600")
+}
+
+// A login that stays refused ends register after 30 s, unless that would stop a command.
+func TestRegisterWithRefusedLogin(t *testing.T) {
+	f := single(t)
+	root := f.EnableUsers(harness.User("app", "first", "root")...)
+	f.write(tree{"password": "first"})
+	register := func(args ...string) *harness.Process {
+		flags := []string{"register", "--user", "app", "--password-file", "password", "--ttl", "1h", "--timeout", "10s"}
+		p := f.background(f.kvorum(append(flags, args...)...))
+		p.AwaitLog("is registered")
+		return p
+	}
+	alone, supervising := register("/r/a", "1"), register("--interval", "200ms", "/r/b", "1", "--", "sleep", "600")
+	f.await("the new password", func() bool {
+		_, err := root.ChangeUsers(t.Context(), client.SetLogin(&client.Login{Name: "app", Password: "second"}))
+		return err == nil
+	})
+	if code := alone.Wait(); code != 1 || !strings.Contains(alone.Log(), "kvorum: unauthenticated") {
+		t.Errorf("exit code %d: %s", code, alone.Log())
+	}
+	supervising.AwaitLog("cannot be registered: unauthenticated")
+	f.write(tree{"password": "second"})
+	f.await("the registration to return", func() bool { return strings.HasSuffix(supervising.Log(), "is registered\n") })
 }
