@@ -48,6 +48,9 @@ func GivenServersOnly() Option { return func(c *config) { c.GivenOnly = true } }
 
 // NATS adds options for the connection that Connect makes: credentials, TLS,
 // names. New ignores them.
+//
+// On a slow line, use nats.Secure rather than a dialer that returns a *tls.Conn. The client cannot
+// count the bytes of such a connection, and leaves it if one message takes more than about a second.
 func NATS(opts ...nats.Option) Option {
 	return func(c *config) { c.NATS = append(c.NATS, opts...) }
 }

@@ -30,7 +30,7 @@ func (cfg Config) options() []nats.Option {
 		// A request is repeated anyway: nothing should wait for a connection
 		// and then be sent twice.
 		nats.ReconnectBufSize(-1),
-		// This is for a node in this process. A socket does not block.
+		// This is for a node in this process, and for a bypassed socket. Other sockets do not block.
 		nats.FlusherTimeout(time.Second),
 		nats.ReconnectOnFlusherError(),
 		// Servers end connections when users change, and one that lags may refuse what

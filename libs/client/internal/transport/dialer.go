@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"io"
@@ -51,7 +52,7 @@ func (d *dialer) install(o *nats.Options) error {
 	if d.custom == nil && o.Dialer != nil {
 		d.custom = o.Dialer
 	}
-	o.CustomDialer, o.FlusherTimeout = d, 0
+	o.CustomDialer = d
 	return nil
 }
 
@@ -99,7 +100,13 @@ func (d *dialer) Dial(_, address string) (net.Conn, error) {
 		}
 		s.in = io.MultiReader(&read, conn)
 	}
-	d.socket.Store(s)
+	defer d.socket.Store(s)
+	// nats.Conn.TLSConnectionState needs the *tls.Conn of a custom dialer itself.
+	if _, ok := conn.(*tls.Conn); ok && d.cluster == "" {
+		s.bypassed = true
+		d.roundTrip.Store(int64(time.Since(began) / 2)) // one for TCP and one for TLS
+		return conn, nil
+	}
 	return s, nil
 }
 

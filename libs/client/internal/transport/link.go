@@ -134,7 +134,7 @@ func (l *link) observe(ctx context.Context, s *socket) {
 	defer checks.Stop()
 	// The kernel of a hung server acknowledges later requests too, so only these bytes count.
 	ahead := s.written.Load()
-	start := s.moved(ahead)
+	start := l.moved(s, ahead)
 	last, server := start, l.nc.ConnectedServerId()
 	var silence retry.Silence
 	var uncounted time.Duration
@@ -149,7 +149,7 @@ func (l *link) observe(ctx context.Context, s *socket) {
 		case <-checks.C:
 		}
 		silence.For, uncounted = silence.For+checkEvery, uncounted+checkEvery
-		if moved := s.moved(ahead); moved > last {
+		if moved := l.moved(s, ahead); moved > last {
 			last, silence = moved, retry.Silence{}
 		}
 		silence.RoundTrip, silence.OnlyAddress = l.RoundTrip(), l.onlyAddress()
@@ -176,6 +176,14 @@ func (l *link) observe(ctx context.Context, s *socket) {
 			go func() { result <- l.dialer.probe(s.address, server) }()
 		}
 	}
+}
+
+// moved is socket.moved. For a socket that counts no bytes, it counts those of complete messages.
+func (l *link) moved(s *socket, ahead int64) int64 {
+	if s.bypassed {
+		return int64(l.nc.Stats().InBytes)
+	}
+	return s.moved(ahead)
 }
 
 // onlyAddress reports whether reconnecting would dial the same address, and a probe can tell who is there.

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -35,6 +36,8 @@ type socket struct {
 	in      io.Reader
 	dialer  *dialer
 	address string
+	// bypassed is set if nats.go uses Conn directly, so that no bytes are counted.
+	bypassed bool
 
 	received atomic.Int64
 	written  atomic.Int64 // by nats.go
@@ -159,7 +162,11 @@ func (s *socket) moved(n int64) int64 {
 
 // discardUnsent makes Close drop what has not left this host, so that it cannot arrive much later.
 func (s *socket) discardUnsent() {
-	if tcp, ok := s.Conn.(*net.TCPConn); ok {
+	conn := s.Conn
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // fails only if it is closed
 	}
 	s.mu.Lock()
