@@ -5,18 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nkeys"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kvorum/kvorum/internal/input/textfile"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/natscontext"
 )
 
@@ -127,33 +123,6 @@ func credentialsOption(ctx context.Context, s *session) (nats.Option, error) {
 		return passwordLogin(ctx, s, l.user)
 	}
 	return nil, nil
-}
-
-// secretLogin reads the secret again for a new connection, if the file has changed.
-func secretLogin(path string) (nats.Option, error) {
-	read, _ := os.Stat(path) // nil if ReadSecret fails too
-	first, err := svc.ReadSecret(path)
-	return nats.TokenHandler(func() string {
-		if now, err := os.Stat(path); err == nil && now.Mode().IsRegular() && (!os.SameFile(now, read) || !now.ModTime().Equal(read.ModTime())) {
-			if secret, err := svc.ReadSecret(path); err == nil {
-				return api.SecretToken("system", secret)
-			}
-		}
-		return api.SecretToken("system", first)
-	}), err
-}
-
-func nkeyLogin(path string) (nats.Option, error) {
-	text, err := textfile.Read(path)
-	if err != nil {
-		return nil, fmt.Errorf("--nkey-file: %w", err)
-	}
-	pair, err := nkeys.ParseDecoratedUserNKey(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s contains no user nkey: %w", path, err)
-	}
-	public, err := pair.PublicKey()
-	return nats.Nkey(public, pair.Sign), err
 }
 
 func passwordLogin(ctx context.Context, s *session, user string) (nats.Option, error) {

@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+
+	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/svc"
+)
+
+// reloading reads a file, and returns a function that reads it again if it has changed. That function
+// returns the first content for a pipe, and while the file is missing or invalid.
+func reloading[T any](path string, read func(string) (T, error)) (func() T, error) {
+	before, _ := os.Stat(path) // nil if read fails too
+	first, err := read(path)
+	return func() T {
+		if now, err := os.Stat(path); err == nil && now.Mode().IsRegular() && (!os.SameFile(now, before) || !now.ModTime().Equal(before.ModTime())) {
+			if content, err := read(path); err == nil {
+				return content
+			}
+		}
+		return first
+	}, err
+}
+
+// secretLogin reads the secret again for a new connection.
+func secretLogin(path string) (nats.Option, error) {
+	secret, err := reloading(path, svc.ReadSecret)
+	return nats.TokenHandler(func() string { return api.SecretToken("system", secret()) }), err
+}
+
+// nkeyLogin reads the key again for a new connection.
+//
+// nats.go has no callback for the public key. So the key is replaced in the connection's options from
+// ReconnectToServerCB, which runs before each attempt to reconnect, under the lock that guards them.
+func nkeyLogin(path string) (nats.Option, error) {
+	current, err := reloading(path, readNkey)
+	return func(o *nats.Options) error {
+		var conn atomic.Pointer[nats.Conn]
+		connected := o.ConnectedCB
+		o.ConnectedCB = func(nc *nats.Conn) {
+			conn.Store(nc)
+			if connected != nil {
+				connected(nc)
+			}
+		}
+		o.ReconnectToServerCB = func([]nats.Server, nats.ServerInfo) (*nats.Server, time.Duration) {
+			if nc := conn.Load(); nc != nil {
+				_ = current()(&nc.Opts) // fails only for a key that cannot sign
+			}
+			return nil, 0 // nats.go chooses the server
+		}
+		return current()(o)
+	}, err
+}
+
+func readNkey(path string) (nats.Option, error) {
+	text, err := textfile.Read(path)
+	if err != nil {
+		return nil, fmt.Errorf("--nkey-file: %w", err)
+	}
+	pair, err := nkeys.ParseDecoratedUserNKey(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s contains no user nkey: %w", path, err)
+	}
+	public, err := pair.PublicKey()
+	return nats.Nkey(public, pair.Sign), err
+}

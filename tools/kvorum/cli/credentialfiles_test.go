@@ -1,0 +1,34 @@
+package cli
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/system/atomicfile"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/must/connect"
+	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+func TestNkeyFileIsReadAgain(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "key")
+	old, rotated := must.Get(nkeys.CreateUser()), must.Get(nkeys.CreateUser())
+	accepting := func(key nkeys.KeyPair) *server.Server {
+		return natstest.Start(t, &server.Options{Nkeys: []*server.NkeyUser{{Nkey: must.Get(key.PublicKey())}}})
+	}
+	before, after := accepting(old), accepting(rotated)
+	must.OK(t, atomicfile.Replace(path, must.Get(old.Seed())))
+	login := must.Get(nkeyLogin(path))
+	c := connect.Client(t, before.ClientURL()+","+after.ClientURL(), client.NATS(nats.DontRandomize(), login))
+
+	must.OK(t, atomicfile.Replace(path, must.Get(rotated.Seed())))
+	before.Shutdown()
+	waittest.Until(t, "a login with the new key", func() bool { return c.Conn().ConnectedServerId() == after.ID() })
+	connect.Client(t, after.ClientURL(), client.NATS(login)) // as a second connection would
+}
