@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/internal/system/freeport"
 )
 
 func TestExitCode(t *testing.T) {
@@ -157,30 +159,9 @@ func TestListenFree(t *testing.T) {
 		}
 		defer l.Close()
 		port := l.Addr().(*net.TCPAddr).Port
-		if port < firstFreePort || port >= lastFreePort || seen[port] {
+		if port < freeport.First || port >= freeport.Last || seen[port] {
 			t.Errorf("port %d", port)
 		}
 		seen[port] = true
 	}
-}
-
-// A port that is reserved is nobody else's, also while nobody listens there.
-func TestReservedPort(t *testing.T) {
-	l, reserved, err := listenFree(firstFreePort, lastFreePort)
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	l.Close()
-	if other, _, err := listenFree(port, port+1); err == nil {
-		other.Close()
-		t.Fatal("it was given to somebody else")
-	}
-	reserved.Close()
-	l, reserved, err = listenFree(port, port+1)
-	if err != nil {
-		t.Fatalf("it was not free again: %v", err)
-	}
-	l.Close()
-	reserved.Close()
 }

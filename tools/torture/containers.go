@@ -13,8 +13,6 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
-
-	"github.com/kvorum/kvorum/libs/svc"
 )
 
 // stack is the repository's compose project under a name and on ports of its own.
@@ -40,13 +38,13 @@ func newStack(dir, bin string) (*cluster, error) {
 		return nil, err
 	}
 	c.stack = s
-	etcd, err := freePort()
+	etcd, err := c.freePort()
 	if err != nil {
 		return nil, err
 	}
 	s.env, c.etcd = append(s.env, "KVORUM_ETCD_PORT="+etcd), []string{"127.0.0.1:" + etcd}
 	for i := range nodesCount {
-		port, err := freePort()
+		port, err := c.freePort()
 		if err != nil {
 			return nil, err
 		}
@@ -168,12 +166,12 @@ func (f *fault) disconnect(n *node) error {
 	return c.docker("network", "connect", "--alias", c.name, c.stack.project+"_default")
 }
 
-// freePort is a port of 127.0.0.1 that nobody listens on now.
-func freePort() (string, error) {
-	l, err := svc.ListenFree()
+// freePort is the port of a new freeAddress.
+func (c *cluster) freePort() (string, error) {
+	address, err := c.freeAddress()
 	if err != nil {
 		return "", err
 	}
-	_, port, _ := net.SplitHostPort(l.Addr().String()) // it was split before
-	return port, l.Close()
+	_, port, err := net.SplitHostPort(address)
+	return port, err
 }

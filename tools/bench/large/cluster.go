@@ -14,7 +14,7 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/system/process"
 	"github.com/kvorum/kvorum/libs/client"
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/tools/bench/internal/procs"
 )
 
 const (
@@ -81,14 +81,9 @@ func (c *cluster) start(ctx context.Context) error {
 
 func (c *cluster) configure() error {
 	secret := filepath.Join(c.home, "secret")
-	var addresses []string
-	for range 3 * nodes {
-		l, err := svc.ListenFree()
-		if err != nil {
-			return err
-		}
-		defer l.Close()
-		addresses = append(addresses, l.Addr().String())
+	addresses, err := procs.FreePorts(3 * nodes)
+	if err != nil {
+		return err
 	}
 	for i := range c.nodes {
 		name, at := fmt.Sprintf("node-%d", i+1), addresses[3*i:]

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/kvorum/kvorum/internal/system/atomicfile"
+	"github.com/kvorum/kvorum/internal/system/freeport"
 )
 
 // savedLayout is dev.json: see layout.
@@ -28,7 +29,7 @@ const (
 	secretFile = "secret"
 )
 
-// openLayout makes or reuses the data folder and locks it until unlock.
+// openLayout makes or reuses the data folder, and keeps it and its ports until unlock.
 func openLayout(opts options) (l *layout, unlock func(), err error) {
 	dir, err := filepath.Abs(opts.dataDir)
 	if err != nil {
@@ -37,16 +38,21 @@ func openLayout(opts options) (l *layout, unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, nil, fmt.Errorf("data directory: %w", err)
 	}
-	release, err := lock(dir)
+	unlockDir, err := lock(dir)
 	if err != nil {
 		return nil, nil, err
+	}
+	ports := new(freeport.Set)
+	release := func() {
+		ports.Close()
+		unlockDir()
 	}
 	defer func() {
 		if err != nil {
 			release()
 		}
 	}()
-	l = &layout{dir: dir, host: opts.clientHost, fanouts: opts.fanouts, etcd: opts.etcdPort, console: opts.consolePort, secure: opts.secure}
+	l = &layout{dir: dir, host: opts.clientHost, fanouts: opts.fanouts, etcd: opts.etcdPort, console: opts.consolePort, secure: opts.secure, reserved: ports}
 	if r, err := readRequest(dir); opts.nodes == 0 && err == nil && !r.Done {
 		opts.nodes = r.Nodes // the dev before this one ended first
 	}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/kvorum/kvorum/internal/system/freeport"
 )
 
 // layout is a cluster's place on this machine: the data folder and all ports.
@@ -21,6 +23,8 @@ type layout struct {
 	secure  bool
 	// otherPassword: root's password is not the one in the password file, as after a restore.
 	otherPassword bool
+	// reserved keeps other clusters from choosing the ports of a node that is not listening.
+	reserved *freeport.Set
 }
 
 // nodePorts are a node's ports on 127.0.0.1. What is kept in dev.json is kept

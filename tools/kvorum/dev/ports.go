@@ -5,7 +5,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/internal/system/freeport"
 )
 
 // choosePorts checks the client ports of the nodes from number from on, which do not run,
@@ -17,17 +17,18 @@ func (l *layout) choosePorts(opts options, from int) error {
 			o.Close()
 		}
 	}()
-	listen := func(port int) (int, error) {
-		take := svc.ListenFree
-		if port != 0 {
-			take = func() (net.Listener, error) { return net.Listen("tcp", address(port)) }
+	listen := func(port int) (_ int, err error) {
+		if port == 0 {
+			if port, err = l.reserved.Choose(); err != nil {
+				return 0, err
+			}
 		}
-		o, err := take()
+		o, err := net.Listen("tcp", address(port))
 		if err != nil {
 			return 0, err
 		}
 		open = append(open, o)
-		return o.Addr().(*net.TCPAddr).Port, nil
+		return port, nil
 	}
 	for i := from; i < len(l.ports); i++ {
 		if !l.runs(i) {
@@ -55,12 +56,12 @@ func (l *layout) choosePorts(opts options, from int) error {
 	}
 	for i := from; i < len(l.ports); i++ {
 		for _, port := range []*int{&l.ports[i].Peer, &l.ports[i].Route, &l.ports[i].Etcd} {
+			if *port != 0 && l.reserved.Reserve(*port) != nil {
+				*port = 0
+			}
 			got, err := listen(*port)
 			if err != nil {
-				got, err = listen(0)
-			}
-			if err != nil {
-				return fmt.Errorf("no free port on 127.0.0.1: %w", err)
+				return err
 			}
 			*port = got
 		}
@@ -68,7 +69,7 @@ func (l *layout) choosePorts(opts options, from int) error {
 	return nil
 }
 
-func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+func address(port int) string { return freeport.Address(port) }
 
 // listen is where a process listens for clients on a port.
 func (l *layout) listen(port int) string { return net.JoinHostPort(l.host, strconv.Itoa(port)) }

@@ -1,16 +1,26 @@
 package procs
 
-import "github.com/kvorum/kvorum/libs/svc"
+import (
+	"sync"
 
-// FreePorts finds free addresses on the loopback interface.
+	"github.com/kvorum/kvorum/internal/system/freeport"
+)
+
+var reserved struct {
+	sync.Mutex
+	freeport.Set
+}
+
+// FreePorts reserves addresses on the loopback interface until the program ends.
 func FreePorts(n int) (addresses []string, err error) {
+	reserved.Lock()
+	defer reserved.Unlock()
 	for range n {
-		l, err := svc.ListenFree()
+		port, err := reserved.Choose()
 		if err != nil {
 			return nil, err
 		}
-		defer l.Close()
-		addresses = append(addresses, l.Addr().String())
+		addresses = append(addresses, freeport.Address(port))
 	}
 	return addresses, nil
 }
