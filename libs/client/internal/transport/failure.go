@@ -42,6 +42,7 @@ func (c *Conn) failureOf(r *Request, o outcome) *failure {
 // transportFailure tells what an error of the NATS client means.
 func (c *Conn) transportFailure(r *Request, err error) *failure {
 	var invalid *api.Error
+	var offline offlineError
 	switch {
 	case errors.As(c.config.Prefix.Err, &invalid):
 		return &failure{err: invalid}
@@ -61,10 +62,8 @@ func (c *Conn) transportFailure(r *Request, err error) *failure {
 		return &failure{err: api.Errorf(api.KindTimeout, "no answer to %s", r.Subject), again: true, sent: true, silent: true}
 	case errors.Is(err, nats.ErrReconnectBufExceeded), errors.Is(err, nats.ErrConnectionReconnecting):
 		return &failure{err: c.whyOffline(), again: true, suspect: true}
-	case err == error(errNotConnected):
-		return &failure{err: errNotConnected, again: true, suspect: true}
-	case err == error(ErrLoginEnded):
-		return &failure{err: ErrLoginEnded, again: true, suspect: true}
+	case errors.As(err, &offline):
+		return &failure{err: offline.cause, again: true, suspect: true}
 	case err == errBacklog:
 		return &failure{err: api.Errorf(api.KindOverloaded, "%s was not sent: %v", r.Subject, err), again: true}
 	case errors.Is(err, nats.ErrMaxPayload):

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"slices"
@@ -32,6 +33,11 @@ func lacksCertificate(err error) bool {
 
 // connectAdvice says what to check after a connection has failed.
 func connectAdvice(err error) string {
+	return cmp.Or(tlsAdvice(err), "check the addresses and that a node is running there")
+}
+
+// tlsAdvice is empty unless the failure is one of TLS.
+func tlsAdvice(err error) string {
 	text := err.Error()
 	switch {
 	case errors.Is(err, nats.ErrSecureConnWanted):
@@ -46,7 +52,7 @@ func connectAdvice(err error) string {
 		// In TLS 1.3, the client's first write can fail before it has read the server's alert.
 		return "the server may require a valid client certificate, also from a user with a password"
 	}
-	return "check the addresses and that a node is running there"
+	return ""
 }
 
 // errLogin is the error of a connection whose credentials were rejected.

@@ -2,7 +2,12 @@ package transport
 
 import "github.com/kvorum/kvorum/libs/api"
 
-var errNotConnected = api.Errorf(api.KindUnavailable, "not connected to a NATS server: check that a node is running at the given addresses")
+// offlineError is the outcome of an attempt that was not sent for lack of a connection.
+type offlineError struct{ cause *api.Error }
+
+func (e offlineError) Error() string { return e.cause.Error() }
+
+var errNotConnected = offlineError{api.Errorf(api.KindUnavailable, "not connected to a NATS server: check that a node is running at the given addresses")}
 
 // mayBeOffline reports whether a first attempt needs the check of offline.
 func (k *call) mayBeOffline() bool {
@@ -36,7 +41,7 @@ func (k *call) offline() error {
 
 func (c *Conn) checkConnection() error {
 	if c.nc.IsReconnecting() {
-		return c.whyOffline()
+		return offlineError{c.whyOffline()}
 	}
 	if c.dialer != nil {
 		c.dialer.connected.Store(true)
@@ -45,8 +50,11 @@ func (c *Conn) checkConnection() error {
 }
 
 func (c *Conn) whyOffline() *api.Error {
-	if refusesLogin(c.nc.LastError()) {
+	switch err := c.nc.LastError(); {
+	case refusesLogin(err):
 		return ErrLoginEnded
+	case err != nil && tlsAdvice(err) != "":
+		return api.Errorf(api.KindUnavailable, "not connected to a NATS server: %s", tlsAdvice(err))
 	}
-	return errNotConnected
+	return errNotConnected.cause
 }

@@ -2,8 +2,12 @@ package client
 
 import (
 	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"log/slog"
 	"net"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -27,15 +31,36 @@ func (d tlsDialer) Dial(network, address string) (net.Conn, error) {
 
 func (tlsDialer) SkipTLSHandshake() bool { return true }
 
-func TestDialerWithItsOwnTLS(t *testing.T) {
-	t.Parallel()
+// newTLSBus starts a server that begins with the TLS handshake, and returns the roots that trust it.
+func newTLSBus(t *testing.T, config *tls.Config) (*bus, *x509.CertPool) {
 	ca := must.Get(authority.Create(t.TempDir(), false))
 	files := must.Get(ca.Issue(authority.Request{Kind: certs.Node, Name: "node", Hosts: []string{"127.0.0.1"}}, false))
-	certificate := must.Get(tls.LoadX509KeyPair(files.Cert, files.Key))
-	b := &bus{t: t, server: natstest.Start(t, &server.Options{
-		TLSConfig: &tls.Config{Certificates: []tls.Certificate{certificate}}, TLSHandshakeFirst: true, TLSTimeout: waittest.Timeout.Seconds(),
-	})}
-	roots := must.Get(must.Get(files.Load(slog.Default())).Roots())
+	config.Certificates = []tls.Certificate{must.Get(tls.LoadX509KeyPair(files.Cert, files.Key))}
+	s := natstest.Start(t, &server.Options{TLSConfig: config, TLSHandshakeFirst: true, TLSTimeout: waittest.Timeout.Seconds()})
+	return &bus{t: t, server: s}, must.Get(must.Get(files.Load(slog.Default())).Roots())
+}
+
+func TestRefusedCertificateIsNamedWhileReconnecting(t *testing.T) {
+	t.Parallel()
+	var revoked atomic.Bool
+	b, roots := newTLSBus(t, &tls.Config{VerifyConnection: func(tls.ConnectionState) error {
+		if revoked.Load() {
+			return errors.New("revoked")
+		}
+		return nil
+	}})
+	c := b.client(client.NATS(nats.Secure(&tls.Config{RootCAs: roots}), nats.TLSHandshakeFirst()))
+	revoked.Store(true)
+	b.cut(c)
+	waittest.Until(t, "an error that names the certificate", func() bool {
+		_, err := c.Get(briefly(t), "/a")
+		return errors.Is(err, client.ErrUnavailable) && strings.Contains(err.Error(), "client certificate")
+	})
+}
+
+func TestDialerWithItsOwnTLS(t *testing.T) {
+	t.Parallel()
+	b, roots := newTLSBus(t, &tls.Config{})
 	c, line := b.behind(relay.Link{}, client.NATS(nats.SetCustomDialer(tlsDialer{&tls.Config{RootCAs: roots}})))
 	if state, err := c.Conn().TLSConnectionState(); err != nil || !state.HandshakeComplete {
 		t.Errorf("TLSConnectionState: handshake complete: %v, error: %v", state.HandshakeComplete, err)
