@@ -3,6 +3,8 @@ package replica_test
 import (
 	"testing"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/kvorum/kvorum/libs/core/bus/membus"
 )
 
@@ -39,4 +41,47 @@ func TestSplitVoteIsNotRepeated(t *testing.T) {
 			t.Errorf("%d ms apart: %d elections in %d virtual ms", roundTrip/ms, elections, took/ms)
 		}
 	}
+}
+
+// Unequal delays undo the spacing of the campaigns, so the pre-votes of the survivors cross.
+func TestUnequallySlowNodesNeedOneElection(t *testing.T) {
+	for _, size := range []int{3, 5} {
+		c := fit(t, size)
+		c.stepTime = 10 * ms
+		for round := range 6 {
+			for _, id := range c.ids {
+				c.nodes[id].syncDelay = c.rng.Int64N(2 * second)
+				c.nodes[id].setRoundTrip(c.rng.Int64N(800 * ms))
+			}
+			c.load(20*second, 1)
+			c.until("a leader", func() bool { return c.leader() != nil })
+			old := c.leader()
+			old.crash()
+			c.until("another leader", func() bool { return c.leader() != nil })
+			if elections := c.leader().role.Term - old.role.Term; elections != 1 {
+				t.Errorf("%d nodes, round %d: %d elections", size, round, elections)
+			}
+			old.start()
+		}
+	}
+}
+
+// The rival has the longest log and keeps asking for pre-votes, but receives nothing.
+func TestRivalThatCannotWinDoesNotPreventAnElection(t *testing.T) {
+	c := fit(t, 3)
+	for _, n := range c.nodes {
+		n.setRoundTrip(200 * ms)
+	}
+	c.load(10*second, 1)
+	rival := c.leader()
+	rival.crash()
+	c.until("another leader", func() bool {
+		for _, id := range c.ids {
+			c.nodes[id].Receive(rival.id, []*raftpb.Message{{
+				Type: raftpb.MsgPreVote.Enum(), From: &rival.id, To: &id,
+				Term: new(rival.role.Term + 1), LogTerm: &rival.role.Term, Index: new(c.highest + 100),
+			}})
+		}
+		return c.leader() != nil
+	})
 }

@@ -71,7 +71,23 @@ func (r *Replica) voted(m *raftpb.Message) {
 	}
 }
 
-// awaitsVotes reports whether the election timers stand still: see voted.
+// yields breaks the tie between nodes whose pre-votes cross, and reports whether to drop m for that. Raft grants
+// both pre-votes, so both nodes would become candidates and split the vote. Instead, a node waits for the
+// election of a rival that has a longer log, or the same log and a lower id. It waits only once for each
+// term, because the rival may reach no quorum.
+func (r *Replica) yields(m *raftpb.Message) bool {
+	if m.GetType() == raftpb.MsgPreVote {
+		st := r.rn.BasicStatus()
+		better := cmp.Or(cmp.Compare(m.GetLogTerm(), r.lastTerm), cmp.Compare(m.GetIndex(), r.lastIndex), cmp.Compare(r.cfg.ID, m.GetFrom())) > 0
+		if better && st.Lead == 0 && m.GetTerm() > max(st.GetTerm(), r.yieldedTerm) {
+			r.yieldedTerm = m.GetTerm()
+			r.votingUntil = max(r.votingUntil, r.now+r.QuorumLatency()+r.reports.distance)
+		}
+	}
+	return m.GetType() == raftpb.MsgPreVoteResp && !m.GetReject() && r.now < r.votingUntil
+}
+
+// awaitsVotes reports whether the election timers stand still: see voted and yields.
 func (r *Replica) awaitsVotes() bool {
 	return r.role.Leader == 0 && (r.now < r.votingUntil || r.disk.outstanding > 0)
 }

@@ -64,6 +64,7 @@ type Replica struct {
 	lastTerm    uint64  // of the last entry in the log, written or not
 	lastIndex   uint64  // likewise
 	votingUntil int64   // see voted
+	yieldedTerm uint64  // see yields
 
 	clock    clustertime.Clock
 	clockOff bool // the last Time was far from WallClock
@@ -282,7 +283,7 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 			r.notices.received = len(m.GetEntries()) == 0 && min(m.GetCommit(), m.GetIndex()) > r.Commit()
 		}
 		switch {
-		case r.deferAck(m):
+		case r.deferAck(m), r.yields(m):
 		case t == raftpb.MsgTimeoutNow:
 			r.invited(m)
 		case t != raftpb.MsgReadIndex || !r.confirm(m):
