@@ -43,6 +43,12 @@ func (s Scale) patient() time.Duration { return max(s.Election(), DefaultElectio
 // Reply is how long a request may take whose client has not said how long it waits.
 func (s Scale) Reply() time.Duration { return 4 * s.patient() }
 
+// SlowReply extends Reply, up to Request, while a quorum needs that latency for a sync and a round trip.
+// A write can take three times as long.
+func (s Scale) SlowReply(latency time.Duration) time.Duration {
+	return max(s.Reply(), min(4*latency, s.Request()))
+}
+
 // PeerSilence plus the measured round trip is how long a silent peer counts as reachable.
 func (s Scale) PeerSilence() time.Duration { return s.patient() }
 

@@ -41,3 +41,6 @@ func (n *Node) setBehind(behind bool) {
 
 // Behind reports whether the state is too far behind to serve reads.
 func (n *Node) Behind() bool { return n.behind.Load() }
+
+// QuorumLatency is how long a quorum currently needs to sync and acknowledge an entry, or 0 if that is unknown.
+func (n *Node) QuorumLatency() time.Duration { return time.Duration(n.quorumLatency.Load()) }
