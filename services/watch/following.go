@@ -94,7 +94,7 @@ func (r *replica) beginsWith(ctx context.Context, a grantAnswer) bool {
 		return r.rules.Refused(a.sent, a.response)
 	}
 	if r.rules.Resumes() && r.resting.Load() == nil {
-		r.prepareResume(ctx)
+		r.prepareResume(ctx, time.Duration(a.arrived-a.sent))
 	}
 	r.start(ctx)
 	return r.rules.Begun()

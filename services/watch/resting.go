@@ -104,7 +104,9 @@ func (r *replica) start(ctx context.Context) {
 
 // prepareResume prepares a new process for publishing what its predecessor has left. As after a
 // rest, requests wait until that is done.
-func (r *replica) prepareResume(ctx context.Context) {
+func (r *replica) prepareResume(ctx context.Context, roundTrip time.Duration) {
 	r.resting.Store(&rest{over: make(chan struct{})})
-	awaitMembers(ctx, r.kv)
+	awaitMembers(ctx, roundTrip, func(ctx context.Context, subject string) (*kvpb.StatusResponse, error) {
+		return askStatus(ctx, r.kv, subject)
+	})
 }

@@ -98,18 +98,24 @@ func routeAddresses(members []*kvpb.Member) (all []string) {
 	return all
 }
 
-// routesPatience bounds how long a replica that resumes waits for its routes.
-const routesPatience = 2 * time.Second
+// A replica that resumes waits for its routes for routesPatience plus routesRoundTrips round trips: a route's
+// handshakes take about five, and each member's answer takes one. All events wait meanwhile, so a fast
+// cluster must not wait long for a member whose route port is cut off.
+const (
+	routesPatience   = 2 * time.Second
+	routesRoundTrips = 10
+)
 
-// awaitMembers waits until every reachable member has answered, or for routesPatience. An event that
+// awaitMembers waits, for a bounded time, until every reachable member has answered ask. An event that
 // is published before there is a route to a node never reaches the subscribers of that node.
-func awaitMembers(ctx context.Context, nc *nats.Conn) {
-	ctx, cancel := context.WithTimeout(ctx, routesPatience)
+func awaitMembers(ctx context.Context, roundTrip time.Duration, ask func(context.Context, string) (*kvpb.StatusResponse, error)) {
+	// No route can be opened at a round trip above a second.
+	ctx, cancel := context.WithTimeout(ctx, routesPatience+routesRoundTrips*min(roundTrip, time.Second))
 	defer cancel()
 	await := func(subject string) (status *kvpb.StatusResponse) {
 		wait.Until(ctx, func() bool {
 			var err error
-			status, err = askStatus(ctx, nc, subject)
+			status, err = ask(ctx, subject)
 			return err == nil
 		})
 		return status
