@@ -97,11 +97,7 @@ func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Memb
 		return m, err
 	}
 	if slices.ContainsFunc(now.Members, func(o *kvpb.Member) bool { return o.Id == mine.Id && o.Reachable }) {
-		kind := api.KindUnavailable
-		if time.Since(j.began) > departTimeout+j.view.Options.Timing.PeerSilence() {
-			kind = api.KindBadRequest
-		}
-		return m, api.Errorf(kind, "a member with this name is running: choose another --name")
+		return m, j.nameInUse()
 	}
 	r := j.view.Roster()
 	if !cluster.IsVoter(r, mine.Id) && !mine.StaysLearner && !slices.Contains(r.Alarms, mine.Id) {
@@ -117,6 +113,16 @@ func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Memb
 		m.Reason = cluster.ReasonEmpty
 	}
 	return m, err
+}
+
+// nameInUse returns the error for a reachable member with the joiner's name. It is final only once
+// the leader would have noticed that the member has stopped.
+func (j *joiner) nameInUse() error {
+	kind := api.KindUnavailable
+	if time.Since(j.began) > departTimeout+j.view.Options.Timing.PeerSilence() {
+		kind = api.KindBadRequest
+	}
+	return api.Errorf(kind, "a member with this name is running: choose another --name")
 }
 
 // leaderOf returns the leader with the highest term among the replies, or 0.
