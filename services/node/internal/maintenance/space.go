@@ -52,6 +52,9 @@ type Space struct {
 // Alarm reports whether this node lacks disk space or is over its quota.
 func (s *Space) Alarm() bool { return s.low.Load() || s.quota.over.Load() }
 
+// LowDisk reports whether this node lacks disk space.
+func (s *Space) LowDisk() bool { return s.low.Load() }
+
 // Free is the disk space at the last check.
 func (s *Space) Free() uint64 { return s.free.Load() }
 

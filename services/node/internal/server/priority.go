@@ -32,14 +32,16 @@ func (s *Server) ReportFitness(ctx context.Context) {
 	}
 	defer report(fitness{})
 	for range wait.Every(ctx, partition.Tick) {
-		report(fitness{voters: reachedVoters(s.partitionView(), s.Alarms()), fanOut: s.Clients.Interest(subjectFanOutPing)})
+		voters := reachedVoters(s.partitionView(), s.Alarms(), s.Maintenance.Space.LowDisk())
+		report(fitness{voters: voters, fanOut: s.Clients.Interest(subjectFanOutPing)})
 	}
 }
 
 // reachedVoters returns the number of voters that a node reaches, itself included. A voter counts only
-// if its clients' requests would arrive too. The result is 0 if the node has an alarm.
-func reachedVoters(view partition.View, alarms []string) int {
-	if len(alarms) > 0 {
+// if its clients' requests would arrive too. The result is 0 if the node is not ready or lacks disk space.
+// An exceeded quota does not count: all nodes usually exceed it together, so none could take over.
+func reachedVoters(view partition.View, alarms []string, lowDisk bool) int {
+	if lowDisk || readiness(alarms) != nil {
 		return 0
 	}
 	reaches := 1
