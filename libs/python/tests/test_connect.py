@@ -9,6 +9,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import nats
 import pytest
@@ -180,3 +181,17 @@ def test_a_lasting_refusal_ends_an_observer(secure: Secure, monkeypatch: pytest.
         kv._runtimes.current().session.timeout = 0.1
         with pytest.raises(kvorum.LoginFailed):
             next(leaders)
+
+
+def test_connecting_and_the_greeting_each_have_their_own_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def round_trip(*_: Any, **__: Any) -> None:
+        await asyncio.sleep(4 * _connection.TICK)  # Silence is counted in ticks, so a stall cannot make it longer.
+
+    async def connect() -> None:
+        monkeypatch.setattr(asyncio.get_running_loop(), "sock_connect", round_trip)
+        connection = _connection.Connection(_connection.Address(socket.AF_INET, None))
+        connection.nats = Mock(connect=round_trip, is_closed=False)
+        with connection.socket:
+            await connection.open("", {}, 6 * _connection.TICK)
+
+    asyncio.run(connect())

@@ -56,6 +56,7 @@ async function attempt(options: ConnectionOptions, silence: number, signal: Abor
     if (!inAttempt.getStore()) return;
     destroy();
     socket = (message as { socket: Socket }).socket;
+    socket.once("connect", () => (quiet = 0)); // The greeting takes another round trip.
     // After a handshake that was cut off, nats.js cannot use another address.
     // Node announces a socket before connecting it, which would revive it.
     if (signal.aborted || (silent && received > 0)) queueMicrotask(destroy);

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -9,6 +10,8 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { connect } from "kvorum";
+import { TICK } from "./node_modules/kvorum/dist/connection.js";
+import { dial } from "./node_modules/kvorum/dist/dial.js";
 
 const PATIENCE = 120_000;
 const CONNECT = `connect("${process.env.TEST_URL}", { timeout: ${PATIENCE} })`;
@@ -84,4 +87,21 @@ test("a request is repeated only after two pongs", async (t) => {
   });
   const kv = await connect(address, { timeout: PATIENCE });
   await assert.rejects(kv.get("/k", { signal: repeated.signal }), /HPUB PING PING/).finally(() => kv.close());
+});
+
+test("connecting and the greeting each have their own timeout", async (t) => {
+  const address = await listen(t, (socket) => {
+    socket.write('INFO {"headers":true,"proto":1,"version":"2.12.0","max_payload":1048576}\r\n');
+    socket.on("data", (data) => data.includes("PING") && socket.write("PONG\r\n"));
+  });
+  const intervals = t.mock.method(globalThis, "setInterval", () => undefined);
+  const roundTrip = () => {
+    const [tick] = intervals.mock.calls[0].arguments;
+    for (let passed = 0; passed < 0.7 * PATIENCE; passed += TICK) tick();
+  };
+  const delay = ({ socket }) => globalThis.queueMicrotask(() => socket.prependListener("connect", roundTrip).on("connect", roundTrip));
+  subscribe("net.client.socket", delay);
+  t.after(() => unsubscribe("net.client.socket", delay));
+  const { nats } = await dial({ servers: address, reconnect: false }, PATIENCE, t.signal);
+  await nats.close();
 });

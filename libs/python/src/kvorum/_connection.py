@@ -12,7 +12,7 @@ import re
 import socket
 import sys
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from typing import Any, NamedTuple
 
 from nats.aio.client import Client as Nats
@@ -103,20 +103,23 @@ class Connection:
     async def open(self, url: str, options: dict[str, Any], silence: float) -> None:
         """Logs in. Raises TimeoutError if the server is silent, but not if it is only slow."""
         began = now()
-        login = asyncio.create_task(self._log_in(url, options))
-        try:
-            while not await self.wait(login, silence * (LOGIN_FACTOR if (greeted := self.socket.received) else 1)):
-                if greeted or not self.socket.received:
-                    raise TimeoutError
-            login.result()
-        finally:
-            await cancel(login)
+        await self._run_step(asyncio.get_running_loop().sock_connect(self.socket, self._address.endpoint), silence)
+        await self._run_step(self._log_in(url, options), silence)
         if not self.nats.is_connected:
             raise ConnectionError("the server closed the connection during the login")
         self.round_trip = (now() - began) / 2  # A handshake takes at least two.
 
+    async def _run_step(self, work: Coroutine[Any, Any, None], silence: float) -> None:
+        step = asyncio.create_task(work)
+        try:
+            while not await self.wait(step, silence * (LOGIN_FACTOR if (greeted := self.socket.received) else 1)):
+                if greeted or not self.socket.received:
+                    raise TimeoutError
+            step.result()
+        finally:
+            await cancel(step)
+
     async def _log_in(self, url: str, options: dict[str, Any]) -> None:
-        await asyncio.get_running_loop().sock_connect(self.socket, self._address.endpoint)
         _opening.set(self)
         await self.nats.connect(
             url,
