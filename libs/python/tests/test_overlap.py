@@ -12,7 +12,7 @@ import pytest
 from conftest import PATIENCE, accept
 
 import kvorum
-from kvorum import _clock, _hold, _sender
+from kvorum import _clock, _hold, _link, _sender
 
 RESULTS = "Kv-Revision: 7", {"revision": "7", "succeeded": True, "results": [{"delete": {"deleted": "1"}}]}
 OMITTED = "Kv-Duplicate: true\r\nKv-Omitted: true", {"revision": "7", "succeeded": True, "results_omitted": True}
@@ -56,6 +56,28 @@ def test_a_repeat_without_results_overtakes_the_first_reply(late: Any, monkeypat
     else:
         with pytest.raises(kvorum.TooLarge):
             _ = result.results
+
+
+@pytest.mark.parametrize("recovers", [True, False])
+def test_a_late_pong_races_the_next_login(recovers: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_link, "CONNECT_TIMEOUT", 2 * PATIENCE)
+    monkeypatch.setattr(_link, "OVERLAP", 2 * PATIENCE)
+    monkeypatch.setattr(_sender, "REPEAT_WINDOW", PATIENCE)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
+        login = pool.submit(accept, listener)
+        with kvorum.connect(f"127.0.0.1:{listener.getsockname()[1]}", timeout=PATIENCE) as kv:
+            first, _ = login.result()
+            second, _ = listener.accept() if recovers else accept(listener)
+            kept, left = (first, second) if recovers else (second, first)
+            with kept, left, kept.makefile() as lines:
+                subject = pool.submit(next, reply_subjects(kept, lines))
+                left.settimeout(PATIENCE)
+                while left.recv(4096):
+                    pass
+                result = pool.submit(kv.txn, then=[kvorum.Delete("/k")])
+                kept.sendall(message(subject.result(), *RESULTS))
+                assert result.result().revision == 7
 
 
 @pytest.mark.parametrize("fails", [False, True])

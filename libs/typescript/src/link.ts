@@ -4,7 +4,7 @@
 // and why there is no connection, and it does not give up after a refused login.
 
 import { type ConnectionOptions, type Msg, type NatsConnection, TimeoutError, createInbox } from "@nats-io/nats-core";
-import { Wakeup, backoff, now, sleep } from "./clock.js";
+import { Wakeup, backoff, now, onAbort, sleep } from "./clock.js";
 import { Connection, type Dial, LOGIN_FACTOR, NEVER } from "./connection.js";
 import { KvorumError, hasKind, isTemporary, isTlsFailure, messageOf } from "./errors.js";
 import { Monitor } from "./monitor.js";
@@ -15,6 +15,8 @@ const CONNECT_TIMEOUT = 2000;
 const LONGEST_TIMEOUT = 16_000;
 // Watches and waiters outlast refused logins for this time, in which a rotated password can reach the application.
 const LOGIN_GRACE = 300_000;
+// A silent connection stays open for up to this time while its replacement is being opened.
+const OVERLAP = 1000;
 
 /** Keeps a connection open, with the subscription for replies. */
 export class Link {
@@ -27,8 +29,9 @@ export class Link {
   readonly settled = new Wakeup();
   /** These are called for each new connection. */
   readonly onConnect = new Set<() => void>();
-  readonly monitor = new Monitor();
+  readonly monitor = new Monitor((pong) => this.#recovers(pong, this.#stop.signal));
   #connection?: Connection;
+  #replacement?: Promise<[Server, Connection] | undefined>;
   #turn: number;
   #refusedSince = Infinity;
   /** By server, since the last connection. */
@@ -40,6 +43,7 @@ export class Link {
     this.error = new KvorumError("unavailable", settings.servers.map(({ url }) => url).join(" or ") + " does not answer");
     this.#turn = Math.floor(Math.random() * settings.servers.length);
     this.#running = this.#run(this.#stop.signal).catch((error: unknown) => {
+      this.#discardReplacement();
       if (!this.#stop.signal.aborted) throw error;
     });
   }
@@ -63,7 +67,9 @@ export class Link {
 
   async #run(signal: AbortSignal): Promise<void> {
     for (let rounds = 0, timeout = CONNECT_TIMEOUT; ; ) {
-      const found = await this.#tryServers(timeout, signal);
+      signal.throwIfAborted();
+      const found = await (this.#replacement ?? this.#tryServers(timeout, signal));
+      this.#replacement = undefined;
       if (found && (await this.#serve(...found, signal)) > 1000) { // A server that drops each connection at once gets the backoff.
         [rounds, timeout] = [0, CONNECT_TIMEOUT];
         continue;
@@ -72,6 +78,33 @@ export class Link {
       if ([...this.#failures.values()].some(({ cause }) => isTimeout(cause))) timeout = Math.min(2 * timeout, LONGEST_TIMEOUT);
       await sleep(backoff(++rounds, 1000), signal);
     }
+  }
+
+  /** Starts to replace a silent connection, but keeps it if the pong comes first: the line has become slow. */
+  async #recovers(pong: Wakeup, signal: AbortSignal): Promise<boolean> {
+    const before = [this.#turn, this.error] as const;
+    const search = new AbortController();
+    const unlisten = onAbort(signal, () => search.abort());
+    let ended = false;
+    const onEnd = () => {
+      ended = true;
+      unlisten();
+      pong.raise();
+    };
+    this.#replacement = this.#tryServers(CONNECT_TIMEOUT, search.signal);
+    this.#replacement.then(onEnd, onEnd);
+    if (!(await pong.wait(now() + OVERLAP, signal)) || ended) return false;
+    search.abort();
+    this.#discardReplacement();
+    [this.#turn, this.error] = before;
+    this.#failures.clear();
+    this.#refusedSince = Infinity;
+    return true;
+  }
+
+  #discardReplacement(): void {
+    this.#replacement?.then((found) => found?.[1].nats.close()).catch(() => undefined);
+    this.#replacement = undefined;
   }
 
   /** Tries each server once. The one that was used last comes last. */

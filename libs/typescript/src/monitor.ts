@@ -23,6 +23,9 @@ export class Monitor {
   readonly #wake = new Wakeup();
   readonly #waiting = new Set<Wakeup>();
 
+  /** recovers decides whether a silent connection is kept, given its pending ping. */
+  constructor(private readonly recovers: (pong: Wakeup) => Promise<boolean>) {}
+
   /** Reports whether a ping from that moment or later was answered. If not, it has one sent, and each pong wakes the caller. */
   confirms(moment: number, caller: Wakeup): boolean {
     if (this.#confirmed >= moment) return true;
@@ -49,7 +52,6 @@ export class Monitor {
       this.#waiting.clear();
     }
     this.#waiting.clear();
-    if (!connection.nats.isClosed()) this.#slack = Math.min(2 * this.#slack, LARGEST_SLACK);
   }
 
   async #ping(connection: Connection, silence: number, signal: AbortSignal): Promise<boolean> {
@@ -66,7 +68,11 @@ export class Monitor {
     const pong = connection.ping();
     while (!(await connection.wait(pong, silence, signal, countBusyTime))) {
       const uploading = !nats.isClosed() && now() < uploadDeadline;
-      if (!(uploading && (await transport.serverGreets(silence, signal)))) return pong.wait(0);
+      if (uploading && (await transport.serverGreets(silence, signal))) continue;
+      if (await pong.wait(0)) return true;
+      if (nats.isClosed()) return false;
+      this.#slack = Math.min(2 * this.#slack, LARGEST_SLACK);
+      return this.recovers(pong);
     }
     return true;
   }

@@ -6,6 +6,7 @@ import { describe, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { KvorumError } from "kvorum";
 import { Hold } from "./node_modules/kvorum/dist/hold.js";
+import { Link } from "./node_modules/kvorum/dist/link.js";
 import { Sender } from "./node_modules/kvorum/dist/sender.js";
 
 const PATIENCE = 120_000;
@@ -40,6 +41,27 @@ describe("a repeat without results overtakes the first reply", { concurrency: tr
       assert.equal(attempts.length, 2);
     });
   }
+});
+
+test("a late pong overtakes the next login", { timeout: PATIENCE }, async (t) => {
+  const events = new EventEmitter();
+  const [first, second] = ["first", "second"].map((name) => ({
+    isClosed: () => false,
+    closed: () => new Promise(() => undefined),
+    close: () => events.emit("closed", name),
+    status: () => [],
+    flush: () => once(events, "pong"),
+    subscribe: () => undefined,
+  }));
+  async function dial() {
+    if (!events.emit("pong")) return { nats: first, received: () => 0 };
+    await setImmediate();
+    return { nats: second, received: () => 0 };
+  }
+  const link = new Link({ servers: [{}], login: () => Promise.resolve({}) }, dial, () => undefined);
+  t.after(() => link.close());
+  assert.deepEqual(await once(events, "closed"), ["second"]);
+  assert.equal(link.connection.nats, first);
 });
 
 test("a renewal overtakes unanswered ones", { timeout: PATIENCE }, async (t) => {

@@ -95,6 +95,7 @@ class Connection:
         self.nats = _Client()
         self.socket = _Socket(address)
         self.transport: asyncio.Transport | None = None
+        self.inbox = ""
         self.round_trip = 0.0
         # The large requests that may not have arrived yet: when each was sent, and its size.
         self.uploads: deque[tuple[float, int]] = deque()

@@ -32,6 +32,8 @@ CONNECT_TIMEOUT = 2.0
 LONGEST_TIMEOUT = 16.0
 # Watches and waiters outlast refused logins for this time, in which a rotated password can reach the application.
 LOGIN_GRACE = 300.0
+# A silent connection stays open for up to this time while its replacement is being opened.
+OVERLAP = 1.0
 
 
 class Link:
@@ -45,7 +47,7 @@ class Link:
         self.refusal = ""  # The last subject that the server has refused on this connection, as it describes it.
         self.inbox = ""
         self.settled = asyncio.Event()  # There has been a connection, or a refusal after all servers were tried.
-        self.monitor = Monitor(on_change)
+        self.monitor = Monitor(on_change, self._recovers)
         self.on_connect = [on_change]
         self._settings = settings
         self._name = settings.name or f"kvorum-python-{os.getpid()}-{secrets.token_hex(2)}"
@@ -56,6 +58,7 @@ class Link:
         self._failures: dict[str, Error] = {}  # By server, since the last connection.
         self._refused_since = math.inf
         self._task: asyncio.Task[None] | None = None
+        self._replacement: asyncio.Task[tuple[Server, Connection] | None] | None = None
 
     @property
     def connection(self) -> Connection | None:
@@ -67,6 +70,10 @@ class Link:
     async def close(self) -> None:
         if self._task is not None:
             await cancel(self._task)
+        if (replacement := self._replacement) is not None:
+            await cancel(replacement)
+            if not replacement.cancelled() and (found := replacement.result()):
+                await found[1].close()
 
     def is_outage(self, error: Error) -> bool:
         """Reports whether watches and waiters keep trying after a request has failed with this error."""
@@ -77,7 +84,8 @@ class Link:
     async def _run(self) -> None:
         rounds, timeout = 0, CONNECT_TIMEOUT
         while True:
-            found = await self._try_servers(timeout)
+            found = await (self._replacement or self._try_servers(timeout))
+            self._replacement = None
             # A server that drops each connection at once gets the backoff.
             if found is not None and await self._serve(*found) > 1:
                 rounds, timeout = 0, CONNECT_TIMEOUT
@@ -88,6 +96,22 @@ class Link:
                 timeout = min(2 * timeout, LONGEST_TIMEOUT)
             rounds += 1
             await asyncio.sleep(backoff(rounds, 1.0))
+
+    async def _recovers(self, pong: asyncio.Task[None]) -> bool:
+        """Starts to replace a silent connection, but keeps it if the pong comes first: the line has become slow."""
+        before = self._servers.copy(), self._tried.copy(), self.error
+        replacement = self._replacement = asyncio.create_task(self._try_servers(CONNECT_TIMEOUT))
+        await asyncio.wait([pong, replacement], timeout=OVERLAP, return_when=asyncio.FIRST_COMPLETED)
+        if not pong.done() or pong.cancelled() or pong.exception() is not None:
+            return False
+        await cancel(replacement)
+        if not replacement.cancelled():
+            return False
+        self._replacement = None
+        self._servers, self._tried, self.error = before
+        self._failures.clear()
+        self._refused_since = math.inf
+        return True
 
     async def _try_servers(self, timeout: float) -> tuple[Server, Connection] | None:
         """Tries each server once. The one that was used last comes last."""
@@ -138,8 +162,8 @@ class Link:
         try:
             own = {"name": self._name, "error_cb": on_error, "closed_cb": on_closed}
             await connection.open(server.url, options | own, timeout)
-            self.inbox = connection.nats.new_inbox() + "."
-            await connection.nats.subscribe(self.inbox + "*", cb=self._on_reply)
+            connection.inbox = connection.nats.new_inbox() + "."
+            await connection.nats.subscribe(connection.inbox + "*", cb=self._on_reply)
         except BaseException:
             await connection.close()
             raise
@@ -149,6 +173,7 @@ class Link:
         """Uses a connection until it fails, and returns how long it has lasted."""
         began = now()
         self._connection = connection
+        self.inbox = connection.inbox
         self._failures.clear()
         self._refused_since = math.inf
         self.refusal = ""

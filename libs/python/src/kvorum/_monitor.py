@@ -2,7 +2,7 @@
 
 import asyncio
 import math
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from ._clock import now, wait_until
 from ._connection import LARGE_BYTES, Connection, cancel
@@ -18,11 +18,12 @@ IDLE_PING_INTERVAL = 10.0
 class Monitor:
     """Follows the connections of one link, one after another."""
 
-    def __init__(self, on_pong: Callable[[], None]) -> None:
+    def __init__(self, on_pong: Callable[[], None], recovers: Callable[[asyncio.Task[None]], Awaitable[bool]]) -> None:
         self.busy = False  # A ping waits behind other data.
         self.busy_time = 0.0  # For how long that has been so, in total.
         self.wake = asyncio.Event()
         self._on_pong = on_pong
+        self._recovers = recovers  # Decides whether a silent connection is kept, given its pending ping.
         self._confirmed = 0.0  # When the last answered ping was sent.
         self._wanted = 0.0
         self._slack = 1  # A factor of the allowed silence. Each silent connection doubles it: the line may be slow.
@@ -47,8 +48,6 @@ class Monitor:
             sent = now()
             silence = SILENCE + 4 * connection.round_trip
             if not await self._ping(connection, silence * self._slack):
-                if connection.nats.is_connected:
-                    self._slack = min(2 * self._slack, LARGEST_SLACK)
                 return
             if now() - sent < silence:  # Otherwise a few hung servers in a row would cost the client its locks.
                 self._slack = 1
@@ -74,6 +73,9 @@ class Monitor:
                 uploading = connection.nats.is_connected and now() < upload_deadline
                 if not (uploading and await connection.server_greets(silence)):
                     break
+            if not pong.done() and connection.nats.is_connected:
+                self._slack = min(2 * self._slack, LARGEST_SLACK)
+                return await self._recovers(pong)
             return pong.done() and not pong.cancelled() and pong.exception() is None
         finally:
             self.busy = False
