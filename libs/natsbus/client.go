@@ -197,7 +197,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 			NoAdvertise: true, PoolSize: 1, PinnedAccounts: []string{accountFeed},
 		},
 	}
-	opts.CustomRouterAuthentication = &routeAuth{"client", secrets{cfg.Secret, cfg.SecondarySecret}}
+	opts.CustomRouterAuthentication = &routeAuth{bus: "client", secrets: secrets{cfg.Secret, cfg.SecondarySecret}}
 	if err := cfg.Doors.open(opts, cfg.TLS); err != nil {
 		return nil, err
 	}

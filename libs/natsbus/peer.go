@@ -137,7 +137,7 @@ func (b *PeerBus) options(password string) (*server.Options, error) {
 		},
 	}
 	setTimeouts(opts, b.cfg.timing(), 1)
-	opts.CustomRouterAuthentication = &routeAuth{"peer", secrets{b.cfg.Secret, b.cfg.SecondarySecret}}
+	opts.CustomRouterAuthentication = &routeAuth{bus: "peer", secrets: secrets{b.cfg.Secret, b.cfg.SecondarySecret}}
 	for _, name := range []string{accountRaft, accountSnapshot, accountForward} {
 		acc := server.NewAccount(name)
 		opts.Accounts = append(opts.Accounts, acc)

@@ -26,22 +26,38 @@ func (e *embedded) keepBusyRoutes() {
 	}
 }
 
-func receivedSince(conn net.Conn, since time.Time) (received bool) {
+func receivedSince(conn net.Conn, since time.Time) bool {
+	const clockTick = 10 * time.Millisecond // of the kernel
+	info := tcpInfo(conn)
+	return info != nil && time.Duration(info.Last_data_recv)*time.Millisecond <= time.Since(since)+clockTick
+}
+
+// shortestRoundTrip returns what the kernel has measured, or 0.
+func shortestRoundTrip(conn net.Conn) time.Duration {
+	info := tcpInfo(conn)
+	if info == nil {
+		return 0
+	}
+	return time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond // Min_rtt starts at its maximum
+}
+
+// tcpInfo returns nil unless conn is an open TCP connection.
+func tcpInfo(conn net.Conn) (info *unix.TCPInfo) {
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn()
 	}
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
-		return false
+		return nil
 	}
 	raw, err := tcp.SyscallConn()
 	if err != nil {
-		return false
+		return nil
 	}
 	_ = raw.Control(func(fd uintptr) { // fails if the connection is closed
-		const clockTick = 10 * time.Millisecond // of the kernel
-		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		received = err == nil && time.Duration(info.Last_data_recv)*time.Millisecond <= time.Since(since)+clockTick
+		if info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err != nil {
+			info = nil
+		}
 	})
-	return received
+	return info
 }

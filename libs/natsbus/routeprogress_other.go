@@ -2,5 +2,13 @@
 
 package natsbus
 
+import (
+	"net"
+	"time"
+)
+
 // keepBusyRoutes needs Linux's TCP statistics. Elsewhere, only a pong answers a ping.
 func (e *embedded) keepBusyRoutes() {}
+
+// shortestRoundTrip needs them too.
+func shortestRoundTrip(net.Conn) time.Duration { return 0 }

@@ -1,6 +1,12 @@
 package natsbus
 
-import "github.com/nats-io/nats-server/v2/server"
+import (
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
 
 // secrets are the cluster secrets that a server accepts. It presents only the primary one.
 type secrets struct {
@@ -17,11 +23,16 @@ func (s secrets) accept(credential string, derive func(secret string) string) bo
 // one password. The server also calls it for existing routes when its options are reloaded.
 type routeAuth struct {
 	bus string
+	srv *server.Server
 	secrets
 }
 
 // Check implements server.Authentication.
 func (a *routeAuth) Check(c server.ClientAuthentication) bool {
 	opts := c.GetOpts()
-	return opts.Username == routeUser && a.accept(opts.Password, func(secret string) string { return routePassword(a.bus, secret) })
+	if opts.Username != routeUser || !a.accept(opts.Password, func(secret string) string { return routePassword(a.bus, secret) }) {
+		return false
+	}
+	time.Sleep(collisionDelay(a.srv, opts.Name, c.GetID(), shortestRoundTrip(natsx.Socket(c))))
+	return true
 }

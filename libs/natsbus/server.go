@@ -97,6 +97,9 @@ func startServer(opts *server.Options, addresses []string, log *serverLog, passw
 	if l, ok := opts.CustomClientAuthentication.(*logins); ok {
 		l.srv = srv // it is asked as soon as the server listens
 	}
+	if a, ok := opts.CustomRouterAuthentication.(*routeAuth); ok {
+		a.srv = srv // a reload keeps this routeAuth
+	}
 	started := make(chan struct{})
 	go func() {
 		defer close(started)
