@@ -74,8 +74,11 @@ func (r *Replica) voted(m *raftpb.Message) {
 // yields breaks the tie between nodes whose pre-votes cross, and reports whether to drop m for that. Raft grants
 // both pre-votes, so both nodes would become candidates and split the vote. Instead, a node waits for the
 // election of a rival that has a longer log, or the same log and a lower id. It waits only once for each
-// term, because the rival may reach no quorum.
+// term, because the rival may reach no quorum. In a fast cluster, the ranks keep campaigns apart, and nobody waits.
 func (r *Replica) yields(m *raftpb.Message) bool {
+	if t := m.GetType(); t != raftpb.MsgPreVote && t != raftpb.MsgPreVoteResp || r.QuorumLatency()+r.reports.distance < 4*campaignStep {
+		return false
+	}
 	if m.GetType() == raftpb.MsgPreVote {
 		st := r.rn.BasicStatus()
 		better := cmp.Or(cmp.Compare(m.GetLogTerm(), r.lastTerm), cmp.Compare(m.GetIndex(), r.lastIndex), cmp.Compare(r.cfg.ID, m.GetFrom())) > 0
