@@ -79,6 +79,9 @@ func (r *Replica) checkDisk() {
 	}
 	took := p.acknowledged - p.sent
 	if age >= limit && r.now-p.sent >= stallFactor*took && r.followersHeard() > len(r.voters)/2 {
+		if fit := r.candidates(); len(fit) > 0 && r.rn.Status().Progress[fit[0].id].Match >= p.index {
+			to = fit[0].id // the follower with the longest log may lack disk space or routes
+		}
 		r.moveLeadership(Move{To: to, Reason: MoveDisk,
 			Detail: fmt.Sprintf("this node's disk has not responded for %d ms, and a follower has synced within %d ms", age/millisecond, took/millisecond)})
 	}

@@ -76,12 +76,41 @@ func TestRivalThatCannotWinDoesNotPreventAnElection(t *testing.T) {
 	rival := c.leader()
 	rival.crash()
 	c.until("another leader", func() bool {
-		for _, id := range c.ids {
-			c.nodes[id].Receive(rival.id, []*raftpb.Message{{
-				Type: raftpb.MsgPreVote.Enum(), From: &rival.id, To: &id,
-				Term: new(rival.role.Term + 1), LogTerm: &rival.role.Term, Index: new(c.highest + 100),
-			}})
-		}
+		rival.askForPreVotes()
 		return c.leader() != nil
 	})
+}
+
+// Only a slow cluster waits for the election of a rival: a fast one would just fail over later.
+func TestRivalDoesNotDelayAFastCluster(t *testing.T) {
+	failOver := func(withRival bool) int64 {
+		c := fit(t, 3)
+		c.stepTime = ms
+		for _, n := range c.nodes {
+			n.syncDelay = 15 * ms
+		}
+		c.load(10*second, 1)
+		rival, began := c.leader(), c.now
+		rival.crash()
+		c.until("another leader", func() bool {
+			if withRival {
+				rival.askForPreVotes()
+			}
+			return c.leader() != nil
+		})
+		return c.now - began
+	}
+	if with, without := failOver(true), failOver(false); with > without+5*ms {
+		t.Errorf("%d virtual ms with a rival, and %d without", with/ms, without/ms)
+	}
+}
+
+// askForPreVotes claims the longest log.
+func (n *node) askForPreVotes() {
+	for _, id := range n.c.ids {
+		n.c.nodes[id].Receive(n.id, []*raftpb.Message{{
+			Type: raftpb.MsgPreVote.Enum(), From: &n.id, To: &id,
+			Term: new(n.role.Term + 1), LogTerm: &n.role.Term, Index: new(n.c.highest + 100),
+		}})
+	}
 }

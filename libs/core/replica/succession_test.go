@@ -178,3 +178,17 @@ func TestOperatorMayChooseADistantLeader(t *testing.T) {
 		t.Errorf("the chosen node does not lead; transfers: %v", c.moves)
 	}
 }
+
+func TestStalledLeaderPrefersAFitFollower(t *testing.T) {
+	for offset := range uint64(2) {
+		c := fit(t, 3)
+		old := c.leader()
+		unfit := c.nodes[(old.id+offset)%3+1]
+		unfit.replica.SetFitness(0)
+		old.hung = true
+		c.load(5*second, 1)
+		if len(c.moves) != 1 || c.moves[0].To == unfit.id {
+			t.Errorf("node %d is not fit to lead; transfers: %v", unfit.id, c.moves)
+		}
+	}
+}
