@@ -148,8 +148,19 @@ func mustConnect(t *testing.T, buses map[uint64]*PeerBus) {
 	for id, b := range buses {
 		for other := range buses {
 			mustEventually(t, fmt.Sprintf("%d reaches %d", id, other), func() bool {
-				return id == other || b.Reachable(other)
+				return id == other || b.Reachable(other) && hasAllRoutes(b, other)
 			})
 		}
 	}
+}
+
+// hasAllRoutes checks the route of each account. One of them is enough for a peer to be reachable.
+func hasAllRoutes(b *PeerBus, peer uint64) bool {
+	id := fmt.Sprint(peer)
+	for name, subject := range map[string]string{accountRaft: subjectFrame + id, accountSnapshot: subjectSnapshot + id, accountForward: subjectForward + id + ".x"} {
+		if account, err := b.server.srv.LookupAccount(name); err != nil || !account.SubscriptionInterest(subject) {
+			return false
+		}
+	}
+	return true
 }
