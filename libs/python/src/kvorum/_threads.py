@@ -35,7 +35,12 @@ async def call_application(function: Callable[[], Any], loop: asyncio.AbstractEv
         return result
 
     async def finish() -> Any:
-        return await result
+        # The application may share what it awaits, so a cancellation must not spread in either direction.
+        task = asyncio.ensure_future(result)
+        await asyncio.wait([task])
+        if task.cancelled():
+            raise RuntimeError("the function was cancelled")
+        return task.result()
 
     if loop is not None and loop.is_running():
         return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(finish(), loop))
