@@ -121,9 +121,9 @@ func (c *Client) Close() {
 func (c *Client) Conn() *nats.Conn { return c.nc }
 
 // loginGrace is how long servers may refuse the login before watches and views end. A server that lags
-// may refuse what the next accepts, and a callback may soon return a rotated password.
+// may refuse what the next accepts, and a callback may soon use a rotated password or key.
 func (c *Client) loginGrace() time.Duration {
-	if c.nc.Opts.UserInfo != nil || c.nc.Opts.TokenHandler != nil {
+	if c.nc.Opts.UserInfo != nil || c.nc.Opts.TokenHandler != nil || c.nc.Opts.SignatureCB != nil {
 		return 30 * time.Second
 	}
 	return 5 * time.Second

@@ -2,10 +2,12 @@ package client
 
 import (
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/protocol/retry"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -73,6 +75,23 @@ func TestWrites(t *testing.T) {
 	} {
 		if got := writes(c.txn); got != c.want {
 			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+func TestCredentialCallbacksGetTimeForARotation(t *testing.T) {
+	grace := func(option nats.Option) time.Duration {
+		c := &Client{nc: new(nats.Conn)}
+		must.OK(t, option(&c.nc.Opts))
+		return c.loginGrace()
+	}
+	for name, option := range map[string]nats.Option{
+		"password": nats.UserInfoHandler(func() (string, string) { return "alice", "wonder" }),
+		"token":    nats.TokenHandler(func() string { return "token" }),
+		"nkey":     nats.Nkey("public", func(nonce []byte) ([]byte, error) { return nonce, nil }),
+	} {
+		if got, fixed := grace(option), grace(nats.Token("token")); got <= fixed {
+			t.Errorf("%s: %v, but fixed credentials get %v", name, got, fixed)
 		}
 	}
 }

@@ -43,6 +43,7 @@ func nkeyLogin(path string) (nats.Option, error) {
 	current, err := reloading(path, readNkey)
 	return func(o *nats.Options) error {
 		var conn atomic.Pointer[nats.Conn]
+		key := current()
 		connected := o.ConnectedCB
 		o.ConnectedCB = func(nc *nats.Conn) {
 			conn.Store(nc)
@@ -52,15 +53,21 @@ func nkeyLogin(path string) (nats.Option, error) {
 		}
 		o.ReconnectToServerCB = func([]nats.Server, nats.ServerInfo) (*nats.Server, time.Duration) {
 			if nc := conn.Load(); nc != nil {
-				_ = current()(&nc.Opts) // fails only for a key that cannot sign
+				key = current()
+				nc.Opts.Nkey = key.public
 			}
 			return nil, 0 // nats.go chooses the server
 		}
-		return current()(o)
+		return nats.Nkey(key.public, func(nonce []byte) ([]byte, error) { return key.pair.Sign(nonce) })(o)
 	}, err
 }
 
-func readNkey(path string) (nats.Option, error) {
+type userNkey struct {
+	public string
+	pair   nkeys.KeyPair
+}
+
+func readNkey(path string) (*userNkey, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("--nkey-file: %w", err)
@@ -70,5 +77,5 @@ func readNkey(path string) (nats.Option, error) {
 		return nil, fmt.Errorf("%s contains no user nkey: %w", path, err)
 	}
 	public, err := pair.PublicKey()
-	return nats.Nkey(public, pair.Sign), err
+	return &userNkey{public, pair}, err
 }
