@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/nats-io/nuid"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
@@ -19,11 +21,21 @@ const defragmentPause = 100 * time.Millisecond
 
 // Compact forgets what only reads below a revision can see. With physical it
 // returns when the space can be used again. The revision compacted to is
-// returned.
+// returned. DefaultTimeout does not end the wait for the space while the cluster serves requests.
 func (c *Client) Compact(ctx context.Context, revision int64, physical bool) (int64, error) {
 	var resp kvpb.CompactResponse
-	err := c.Call(ctx, api.SubjectCompact, &kvpb.CompactRequest{Revision: revision, Physical: physical}, &resp)
-	return resp.GetCompacted(), err
+	for id := nuid.Next(); ; {
+		_, err := c.call(ctx, api.SubjectCompact, id, &kvpb.CompactRequest{Revision: revision, Physical: physical}, &resp)
+		if !physical || api.KindOf(err) != api.KindTimeout || !c.conn.UsesDefaultTimeout(ctx) || !c.hasCompacted(ctx, revision) {
+			return resp.GetCompacted(), err
+		}
+	}
+}
+
+// hasCompacted reports whether the cluster serves requests, and has applied a compaction to revision.
+func (c *Client) hasCompacted(ctx context.Context, revision int64) bool {
+	status, err := c.Status(ctx)
+	return err == nil && status.GetReady() && status.GetCompacted() >= revision
 }
 
 // MoveLeader has the leader hand over to the node of that name, and returns when

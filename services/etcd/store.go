@@ -54,10 +54,19 @@ type cluster struct {
 func (s *store) requestBytes() int { return api.MaxRequestBytes + s.extraBytes }
 func (s *store) receiveBytes() int { return receiveBytesMax + s.extraBytes }
 
+// physicalCompactionTimeout replaces the request timeout, which in etcd does not limit the wait for the disk.
+const physicalCompactionTimeout = 5 * time.Minute
+
 // exchange sends a message of the contract. It takes no longer than etcd would,
 // whatever deadline the client has.
 func (s *store) exchange(ctx context.Context, subject string, req, resp proto.Message) (client.Answerer, error) {
-	from, err := s.client.Exchange(s.bounded(ctx), subject, req, resp)
+	limited := s.bounded(ctx)
+	if compact, _ := req.(*kvpb.CompactRequest); compact.GetPhysical() {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, physicalCompactionTimeout)
+		defer cancel()
+	}
+	from, err := s.client.Exchange(limited, subject, req, resp)
 	s.observe(from.ClusterUID, from.Revision)
 	s.raiseFor(from.ClusterUID, &s.revision, from.Revision)
 	if subject == api.SubjectRange || subject == api.SubjectLeaseKeepAlive {

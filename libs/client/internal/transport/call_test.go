@@ -66,3 +66,13 @@ func TestOnlyTheDefaultTimeoutExcludesBusyTime(t *testing.T) {
 		})
 	}
 }
+
+func TestCompactionIsRepeatedUntilItsDeadline(t *testing.T) {
+	atNode(t, func(*nats.Msg) *nats.Msg { return refuse(api.KindTimeout) }, func(t *testing.T, c *Conn) {
+		c.config.Timeout = time.Minute
+		_, err := c.Do(t.Context(), Request{Subject: api.SubjectCompact, Header: nats.Header{}, Write: true})
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the call ended before its deadline: %v", err)
+		}
+	})
+}

@@ -86,6 +86,12 @@ func (c *Conn) deadlineOf(ctx context.Context, now time.Time) deadline {
 	return d
 }
 
+// UsesDefaultTimeout reports whether the caller has set neither a deadline nor a timeout.
+func (c *Conn) UsesDefaultTimeout(ctx context.Context) bool {
+	_, bounded := ctx.Deadline()
+	return !bounded && !c.config.Exact
+}
+
 func (d deadline) left(now time.Time) time.Duration {
 	left := min(d.at.Sub(now), retry.Never)
 	if d.link != nil {

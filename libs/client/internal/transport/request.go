@@ -51,7 +51,8 @@ func (r *Request) policy(recent *pace) retry.Policy {
 	transfer := intervalPerMiB * time.Duration(len(r.Body)) >> 20
 	return retry.Policy{
 		Interval: cmp.Or(r.Interval, first) + transfer, Longest: longest + 4*transfer,
-		Wait: r.Wait, Write: r.Write, Once: r.Once, Attempts: r.Attempts,
+		Wait: r.Wait, Once: r.Once, Attempts: r.Attempts,
+		Write: r.Write && r.Subject != api.SubjectCompact, // a compaction cannot apply twice
 	}
 }
 

@@ -48,12 +48,24 @@ type housekeeping struct {
 
 // discards says up to where a checkpoint has discarded old versions, and up to where it would have
 // if no follower were behind.
-type discards struct{ done, due store.TS }
+type discards struct {
+	done, due store.TS
+	compacted int64 // the revision of due
+}
 
-// AfterCheckpoint calls fn when a checkpoint that began after the call has let go of what
+// AfterRelease calls fn when a checkpoint has released the space of an applied compaction. An earlier
+// checkpoint counts too, because on a slow disk one takes longer than a request.
+func (t *Tasks) AfterRelease(compacted int64, fn func()) {
+	if last := t.keeper.discards.Load(); last != nil && last.compacted >= compacted {
+		fn()
+		return
+	}
+	t.keeper.afterCheckpoint(fn)
+}
+
+// afterCheckpoint calls fn when a checkpoint that began after the call has let go of what
 // compactions forgot, except for the history that followers still need.
-func (t *Tasks) AfterCheckpoint(fn func()) {
-	k := t.keeper
+func (k *housekeeping) afterCheckpoint(fn func()) {
 	k.mu.Lock()
 	k.waiting = append(k.waiting, fn)
 	k.mu.Unlock()
@@ -88,7 +100,7 @@ func (k *housekeeping) run(ctx context.Context) {
 		history := func(current mvcc.Horizon) mvcc.Horizon {
 			disk := followers.Disk{StateBytes: k.store.State().Bytes(), Alarm: k.space.Alarm()}
 			kept := k.history.Release(current, disk, time.Now())
-			discarded = discards{done: kept.DiscardTS, due: current.DiscardTS}
+			discarded = discards{done: kept.DiscardTS, due: current.DiscardTS, compacted: current.Compacted}
 			return kept
 		}
 		err := k.raft.Checkpoint(ctx, history, func() {

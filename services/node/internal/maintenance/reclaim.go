@@ -32,8 +32,9 @@ type reclaimer struct {
 	failed  atomic.Pointer[error]     // the last error, until a client has been told
 	retryAt atomic.Pointer[time.Time] // when makeRoom may start it again
 
-	retries reclaimRetries
-	tasks   progress.Tracker
+	preparing atomic.Int32 // defragmentations that wait for their checkpoint
+	retries   reclaimRetries
+	tasks     progress.Tracker
 }
 
 // reclaimRetries counts the failures for lack of space that clients were told to retry.
@@ -94,6 +95,19 @@ func (r *reclaimer) run(ctx context.Context) {
 // Running returns the progress of a defragmentation, if one runs.
 func (t *Tasks) Running() []*kvpb.Task { return t.reclaimer.tasks.Status() }
 
+// PrepareDefragment calls ready after the checkpoint with which a defragmentation begins. It returns the
+// reply for a request that cannot wait that long.
+func (t *Tasks) PrepareDefragment(ready func()) *kvpb.DefragmentResponse {
+	r := t.reclaimer
+	running := &kvpb.DefragmentResponse{StateBytes: r.store.State().Bytes(), UpTo: max(uint64(r.raft.State().DiscardTS), 1)}
+	r.preparing.Add(1)
+	t.keeper.afterCheckpoint(func() {
+		r.preparing.Add(-1)
+		ready()
+	})
+	return running
+}
+
 // Defragment reports whether the space of what was compacted up to upTo has been freed, and
 // starts that work if not. 0 stands for everything up to the last checkpoint.
 func (t *Tasks) Defragment(ctx context.Context, upTo uint64) (*kvpb.DefragmentResponse, error) {
@@ -120,9 +134,12 @@ func (t *Tasks) Defragment(ctx context.Context, upTo uint64) (*kvpb.DefragmentRe
 	return resp, nil
 }
 
-// awaitedDiscard returns the position that a defragmentation must wait for because followers have
-// not read the compacted history yet, or 0. upTo is as for Defragment.
+// awaitedDiscard returns the position that a defragmentation must wait for because its checkpoint is not
+// complete or followers have not read the compacted history yet, or 0. upTo is as for Defragment.
 func (t *Tasks) awaitedDiscard(upTo uint64) uint64 {
+	if upTo > 0 && t.reclaimer.preparing.Load() > 0 {
+		return upTo
+	}
 	last := t.keeper.discards.Load()
 	if last == nil {
 		return 0

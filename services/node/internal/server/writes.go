@@ -64,8 +64,13 @@ func (s *Server) txn(r *request) {
 
 // compact answers a physical compaction only when the space can be reused.
 func (s *Server) compact(r *request) {
-	if r.Parsed.Ask.(*kvpb.CompactRequest).Physical {
-		r.later = func(res mvcc.Result) { s.afterCheckpoint(r, func() { r.Done(res) }) }
+	if ask := r.Parsed.Ask.(*kvpb.CompactRequest); ask.Physical {
+		r.later = func(res mvcc.Result) {
+			s.Maintenance.AfterRelease(ask.Revision, func() { r.Done(res) })
+			time.AfterFunc(time.Duration(r.deadline-s.Raft.Now()), func() { // no effect once it is answered
+				r.Fail(api.Errorf(api.KindTimeout, "the compaction has taken effect, but the space has not been reclaimed yet: repeat the request with the same %s to keep waiting", api.HeaderMsgID))
+			})
+		}
 	}
 	s.write(r)
 }
@@ -80,19 +85,17 @@ func (s *Server) defragment(r *request) {
 			r.answer(resp, s.Raft.State().Revision, err)
 		}()
 	}
+	begin := func() {
+		running := s.Maintenance.PrepareDefragment(report)
+		time.AfterFunc(time.Duration(r.deadline-s.Raft.Now())/2, func() { // no effect once it is answered
+			r.answer(running, s.Raft.State().Revision, nil)
+		})
+	}
 	s.authorize(r, func() {
 		if upTo > 0 {
 			report()
 			return
 		}
-		s.Raft.Read(caughtUp{r, func() { s.afterCheckpoint(r, report) }}, r.deadline)
-	})
-}
-
-// afterCheckpoint runs next after the next checkpoint, and fails the request at its deadline.
-func (s *Server) afterCheckpoint(r *request, next func()) {
-	s.Maintenance.AfterCheckpoint(next)
-	time.AfterFunc(time.Duration(r.deadline-s.Raft.Now()), func() { // no effect once it is answered
-		r.Fail(api.Errorf(api.KindTimeout, "the space has not been reclaimed yet: repeat the request to keep waiting. A compaction has already taken effect: repeat it with the same %s", api.HeaderMsgID))
+		s.Raft.Read(caughtUp{r, func() { go begin() }}, r.deadline)
 	})
 }
