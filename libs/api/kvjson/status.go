@@ -41,6 +41,8 @@ func (f fields) status(m proto.Message) bool {
 		f.uint64("min_free_bytes", &m.MinFreeBytes, filled)
 		f.uint64("leader_priority", &m.LeaderPriority, filled)
 		f.uint64("election_timeout_millis", &m.ElectionTimeoutMillis, filled)
+		f.string("peer_address", &m.PeerAddress, filled)
+		f.uint64("leader_silence_millis", &m.LeaderSilenceMillis, filled)
 		f.uint64("slow_clients", &m.SlowClients, filled)
 		f.uint64("locks_waiting", &m.LocksWaiting, filled)
 		list(f, "etcd_urls", &m.EtcdUrls, filled, (*reader).string, (*writer).string)
@@ -63,6 +65,7 @@ func (f fields) status(m proto.Message) bool {
 		f.bool("leader", &m.Leader, always)
 		f.bool("reachable", &m.Reachable, always)
 		f.bool("learner", &m.Learner, always)
+		f.bool("standby", &m.Standby, filled)
 		f.string("trouble", &m.Trouble, filled) // as a rule there is none
 		f.string("client_address", &m.ClientAddress, filled)
 		f.string("route_address", &m.RouteAddress, filled)

@@ -3410,6 +3410,8 @@ type Member struct {
 	// has told.
 	ClientAddress string `protobuf:"bytes,8,opt,name=client_address,json=clientAddress,proto3" json:"client_address,omitempty"`
 	RouteAddress  string `protobuf:"bytes,9,opt,name=route_address,json=routeAddress,proto3" json:"route_address,omitempty"`
+	// A learner at another site that was started with --standby. It advertises no client address.
+	Standby       bool `protobuf:"varint,20,opt,name=standby,proto3" json:"standby,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3507,6 +3509,13 @@ func (x *Member) GetRouteAddress() string {
 	return ""
 }
 
+func (x *Member) GetStandby() bool {
+	if x != nil {
+		return x.Standby
+	}
+	return false
+}
+
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -3585,9 +3594,14 @@ type StatusResponse struct {
 	RaisedAlarms          []uint64 `protobuf:"varint,31,rep,packed,name=raised_alarms,json=raisedAlarms,proto3" json:"raised_alarms,omitempty"`                       // the ids whose no_space alarm was raised by hand
 	LeaderPriority        uint64   `protobuf:"varint,32,opt,name=leader_priority,json=leaderPriority,proto3" json:"leader_priority,omitempty"`                        // a leader hands over to a healthy voter with a higher one
 	ElectionTimeoutMillis uint64   `protobuf:"varint,33,opt,name=election_timeout_millis,json=electionTimeoutMillis,proto3" json:"election_timeout_millis,omitempty"` // 0 from releases that have a fixed one of a second
-	Tasks                 []*Task  `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"`                                                                 // in progress
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// The address that the node advertises now. After a move, its entry in members has the old
+	// one until a leader has recorded the change.
+	PeerAddress string `protobuf:"bytes,50,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
+	// On a standby: the time since it last heard a leader, or since it started if it has heard none.
+	LeaderSilenceMillis uint64  `protobuf:"varint,51,opt,name=leader_silence_millis,json=leaderSilenceMillis,proto3" json:"leader_silence_millis,omitempty"`
+	Tasks               []*Task `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"` // in progress
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -3847,6 +3861,20 @@ func (x *StatusResponse) GetLeaderPriority() uint64 {
 func (x *StatusResponse) GetElectionTimeoutMillis() uint64 {
 	if x != nil {
 		return x.ElectionTimeoutMillis
+	}
+	return 0
+}
+
+func (x *StatusResponse) GetPeerAddress() string {
+	if x != nil {
+		return x.PeerAddress
+	}
+	return ""
+}
+
+func (x *StatusResponse) GetLeaderSilenceMillis() uint64 {
+	if x != nil {
+		return x.LeaderSilenceMillis
 	}
 	return 0
 }
@@ -4716,7 +4744,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"waitMillis\"Y\n" +
 	"\x0eLeaderResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12+\n" +
-	"\x06leader\x18\x02 \x01(\v2\x13.kvorum.v1.KeyValueR\x06leader\"\x85\x02\n" +
+	"\x06leader\x18\x02 \x01(\v2\x13.kvorum.v1.KeyValueR\x06leader\"\x9f\x02\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12!\n" +
@@ -4726,8 +4754,9 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\alearner\x18\x06 \x01(\bR\alearner\x12\x18\n" +
 	"\atrouble\x18\a \x01(\tR\atrouble\x12%\n" +
 	"\x0eclient_address\x18\b \x01(\tR\rclientAddress\x12#\n" +
-	"\rroute_address\x18\t \x01(\tR\frouteAddress\"\x0f\n" +
-	"\rStatusRequest\"\xe2\b\n" +
+	"\rroute_address\x18\t \x01(\tR\frouteAddress\x12\x18\n" +
+	"\astandby\x18\x14 \x01(\bR\astandby\"\x0f\n" +
+	"\rStatusRequest\"\xb9\t\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x1d\n" +
@@ -4769,7 +4798,9 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\x0emin_free_bytes\x18\x1e \x01(\x04R\fminFreeBytes\x12#\n" +
 	"\rraised_alarms\x18\x1f \x03(\x04R\fraisedAlarms\x12'\n" +
 	"\x0fleader_priority\x18  \x01(\x04R\x0eleaderPriority\x126\n" +
-	"\x17election_timeout_millis\x18! \x01(\x04R\x15electionTimeoutMillis\x12%\n" +
+	"\x17election_timeout_millis\x18! \x01(\x04R\x15electionTimeoutMillis\x12!\n" +
+	"\fpeer_address\x182 \x01(\tR\vpeerAddress\x122\n" +
+	"\x15leader_silence_millis\x183 \x01(\x04R\x13leaderSilenceMillis\x12%\n" +
 	"\x05tasks\x18< \x03(\v2\x0f.kvorum.v1.TaskR\x05tasks\"\x13\n" +
 	"\x11MemberListRequest\"\xdc\x01\n" +
 	"\x10MemberAddRequest\x12\x12\n" +
