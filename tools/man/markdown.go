@@ -26,10 +26,34 @@ func newMarkdown(title, introduction string) *markdown {
 }
 
 func (m *markdown) section(title, text string, flags *pflag.FlagSet) {
-	if flags != nil {
-		text += "\n\n" + flaghelp.Format(flags)
+	fmt.Fprintf(m, "\n## %s\n", title)
+	if text = strings.Trim(text, "\n"); text != "" {
+		fmt.Fprintf(m, "\n```text\n%s\n```\n", text)
 	}
-	fmt.Fprintf(m, "\n## %s\n\n```text\n%s\n```\n", title, strings.Trim(text, "\n"))
+	if flags != nil && flags.HasAvailableFlags() {
+		m.WriteString("\n" + flagTable(flags))
+	}
+}
+
+// markup escapes the characters that have a meaning in a table's cell.
+var markup = strings.NewReplacer("&", "&amp;", "<", "&lt;", "|", "&#124;", "`", "\\`", `\`, `\\`, "*", `\*`, "_", `\_`, "[", `\[`)
+
+// flagTable has a row for each flag, with the same words as its --help.
+func flagTable(flags *pflag.FlagSet) string {
+	var table strings.Builder
+	table.WriteString("| flag | meaning |\n|---|---|\n")
+	flags.VisitAll(func(f *pflag.Flag) {
+		alone := pflag.NewFlagSet("", pflag.ContinueOnError)
+		alone.AddFlag(f)
+		term, meaning, shown := strings.Cut(strings.TrimSpace(flaghelp.Format(alone)), "  ")
+		if !shown {
+			return
+		}
+		// A bar would end the cell even between backquotes, and renderers differ in how it is escaped there.
+		term = "`" + strings.ReplaceAll(term, "|", "` or `") + "`"
+		fmt.Fprintf(&table, "| %s | %s |\n", term, markup.Replace(strings.Join(strings.Fields(meaning), " ")))
+	})
+	return table.String()
 }
 
 func commandReference() string {
