@@ -14,8 +14,14 @@ import (
 	"path/filepath"
 )
 
-//go:embed zensical.toml
-var settings string
+var (
+	//go:embed zensical.toml
+	settings string
+	//go:embed site.js
+	script string
+	//go:embed site.css
+	styles string
+)
 
 func main() {
 	if len(os.Args) != 2 {
@@ -33,6 +39,11 @@ func write(dir string) error {
 	if err != nil {
 		return err
 	}
+	nav, err := navigation(pages[index])
+	if err != nil {
+		return err
+	}
+	pages["site.js"], pages["site.css"] = script, styles
 	for name, content := range pages {
 		file := filepath.Join(dir, "pages", name)
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
@@ -42,5 +53,5 @@ func write(dir string) error {
 			return err
 		}
 	}
-	return os.WriteFile(filepath.Join(dir, "zensical.toml"), []byte(settings+navigation(pages)), 0o644)
+	return os.WriteFile(filepath.Join(dir, "zensical.toml"), []byte(settings+nav), 0o644)
 }

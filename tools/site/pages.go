@@ -9,10 +9,7 @@ import (
 	"strings"
 )
 
-const (
-	home  = "README.md"
-	index = "docs/README.md"
-)
+const home = "README.md"
 
 var (
 	// codeOrLink matches a block of code, in which links do not count, or the target of a relative link.
@@ -110,26 +107,3 @@ func replaceLinks(page string, replace func(link string) string) string {
 }
 
 func titleOf(page string) string { return strings.TrimPrefix(title.FindString(page), "# ") }
-
-// navigation returns the setting nav. It has a section for each one of the index, with the pages that
-// this section is the first to link to.
-func navigation(pages map[string]string) string {
-	var nav strings.Builder
-	listed := map[string]bool{}
-	nav.WriteString("nav = [\n")
-	for _, section := range strings.Split(pages[index], "\n## ")[1:] {
-		heading, text, _ := strings.Cut(section, "\n")
-		fmt.Fprintf(&nav, "  { %q = [", heading)
-		replaceLinks(text, func(link string) string {
-			name := path.Join(path.Dir(index), link)
-			if !listed[name] {
-				fmt.Fprintf(&nav, "%q, ", name)
-			}
-			listed[name] = true
-			return link
-		})
-		nav.WriteString("] },\n")
-	}
-	fmt.Fprintf(&nav, "  { Index = %q },\n]\n", index)
-	return nav.String()
-}

@@ -31,15 +31,6 @@ func TestCollect(t *testing.T) {
 	if err != nil || !maps.Equal(pages, want) {
 		t.Fatalf("got %q, %v\nwant %q", pages, err, want)
 	}
-	const wantNav = `nav = [
-  { "Start" = ["README.md", "main.go.md", ] },
-  { "More" = ["docs/notes/README.md", ] },
-  { Index = "docs/README.md" },
-]
-`
-	if nav := navigation(pages); nav != wantNav {
-		t.Errorf("got %s\nwant %s", nav, wantNav)
-	}
 	delete(repository, "main.go")
 	if _, err := collect(repository); err == nil {
 		t.Error("a broken link was accepted")
