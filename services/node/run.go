@@ -73,6 +73,7 @@ func Run(ctx context.Context, cfg Config) error {
 			continue
 		case errors.Is(err, membership.ErrAlone):
 			cfg.Logger.Info(membership.ErrAlone.Error())
+			view = cluster.NewView(cfg.clusterOptions()) // without the members and users of the lost cluster
 			continue
 		case !cluster.IsDamage(err) && (!cluster.IsDiskError(err) || view.Alone()):
 			return err

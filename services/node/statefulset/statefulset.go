@@ -1,9 +1,9 @@
 // Package statefulset asks Kubernetes how many pods a StatefulSet is to have, so that one of
 // them can tell whether it is stopped for good or comes back, and whether it is the first.
 //
-// It needs the right to get the StatefulSet, its "scale" and the claim of its second pod, and
+// It needs the right to get the StatefulSet, its "scale" and the claims of its other pods, and
 // nothing else. Kubernetes' own client would do the same, with forty modules more in every
-// node: these are three requests.
+// node: these are three kinds of request.
 package statefulset
 
 import (
@@ -22,6 +22,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // account is where every pod finds how to talk to Kubernetes.
@@ -79,14 +81,19 @@ func (s *Set) First(ctx context.Context, node string) (bool, error) {
 	if err != nil || scale.Wanted != 1 || scale.Running > 1 {
 		return false, err
 	}
-	claim := fmt.Sprintf("%s-%s-1", claims, s.name)
-	switch err := s.get(ctx, "api/v1", "persistentvolumeclaims/"+claim, "PersistentVolumeClaim", &struct{}{}); {
-	case errors.Is(err, ErrNone):
-		return true, nil
-	case err != nil:
-		return false, err
+	for ordinal := 1; ordinal < roster.VotersMax; ordinal++ {
+		pod := fmt.Sprintf("%s-%d", s.name, ordinal)
+		claim := claims + "-" + pod
+		switch err := s.get(ctx, "api/v1", "persistentvolumeclaims/"+claim, "PersistentVolumeClaim", &struct{}{}); {
+		case err == nil:
+			return false, fmt.Errorf("%s has left a volume, which may hold the cluster's data: scale back to the previous replica count to use it, or delete the claim %s to start with an empty cluster", pod, claim)
+		case errors.Is(err, ErrNone):
+		case errors.Is(err, errDenied) && ordinal > 1: // a Role written for 0.5.0 names only the second pod's claim
+		default:
+			return false, err
+		}
 	}
-	return false, fmt.Errorf("%s-1 has left a volume, which may hold the cluster's data: scale back to the previous replica count to use it, or delete the claim %s to start with an empty cluster", s.name, claim)
+	return true, nil
 }
 
 // Scale asks Kubernetes.

@@ -100,6 +100,21 @@ func TestFirst(t *testing.T) {
 	}
 }
 
+// The only copy may be in the volume of any pod.
+func TestFirstWithVolumeOfLaterPod(t *testing.T) {
+	k, s := kubernetes(t)
+	k.scale, k.claim = answer{200, `{"kind":"Scale","spec":{"replicas":1},"status":{"replicas":1}}`}, none
+	for last, want := range map[answer]string{
+		{200, `{"kind":"PersistentVolumeClaim"}`}: "kv-6 has left a volume", {503, `{}`}: "503", {403, `{}`}: "", none: "",
+	} {
+		k.lastClaim = last
+		got, err := s.First(t.Context(), "kv-0")
+		if got != (want == "") || (err == nil) != got || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: %v, %v", last, got, err)
+		}
+	}
+}
+
 type answer struct {
 	status int
 	text   string
@@ -108,15 +123,20 @@ type answer struct {
 var none = answer{404, `{"kind":"Status"}`}
 
 // api is as much of Kubernetes' API as a pod may use.
-type api struct{ set, scale, claim answer }
+type api struct{ set, scale, claim, lastClaim answer }
 
 func kubernetes(t *testing.T) (*api, *Set) {
-	k := &api{}
+	k := &api{lastClaim: none}
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a, known := map[string]answer{
 			"/apis/apps/v1/namespaces/here/statefulsets/kv":            k.set,
 			"/apis/apps/v1/namespaces/here/statefulsets/kv/scale":      k.scale,
 			"/api/v1/namespaces/here/persistentvolumeclaims/data-kv-1": k.claim,
+			"/api/v1/namespaces/here/persistentvolumeclaims/data-kv-2": none,
+			"/api/v1/namespaces/here/persistentvolumeclaims/data-kv-3": none,
+			"/api/v1/namespaces/here/persistentvolumeclaims/data-kv-4": none,
+			"/api/v1/namespaces/here/persistentvolumeclaims/data-kv-5": none,
+			"/api/v1/namespaces/here/persistentvolumeclaims/data-kv-6": k.lastClaim,
 		}[r.URL.Path]
 		if r.Method != http.MethodGet || !known || r.Header.Get("Authorization") != "Bearer secret" {
 			t.Errorf("%s %s with %v", r.Method, r.URL, r.Header)

@@ -41,8 +41,16 @@ func (j *Manager) Join(ctx context.Context) error {
 				"If the cluster exists and has replaced them, set --join instead of --peers")
 			return j.checkFounders(ctx)
 		}
-		j.Log.Warn("this node's data directory is empty, but it had data before: waiting for the others to elect a leader without it (unavailable: " + missing + ")")
-		return nil
+		if j.data.Alone() {
+			j.Log.Warn("this node's data directory is empty, and a former member has reported it as the cluster's only member: " +
+				"no node can send it the data. Bring its disk back, or restore a backup")
+		} else {
+			j.Log.Warn("this node's data directory is empty, but it had data before: waiting for the others to elect a leader without it (unavailable: " + missing + ")")
+		}
+		if !j.othersWerePods() {
+			return nil
+		}
+		return j.checkFirst(ctx)
 	})
 	if err != nil {
 		return fmt.Errorf("stopped before the node became a member: %w", err)

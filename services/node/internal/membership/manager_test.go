@@ -48,6 +48,10 @@ type pair struct {
 
 func startPair(t *testing.T) *pair {
 	t.Parallel()
+	return newPair(t)
+}
+
+func newPair(t *testing.T) *pair {
 	var peers []cluster.Peer
 	for _, name := range []string{"a", "b"} {
 		address, reserved, err := svc.ReserveFree()

@@ -3,9 +3,11 @@ package membership
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/statefulset"
 )
@@ -78,7 +80,8 @@ func (j *Manager) removeAbsent(ctx context.Context) {
 	}
 }
 
-// ErrAlone means that the other initial members, for which a node waits, will never start.
+// ErrAlone means that the other members, for which a node without data waits, will never start.
+// What they have told it describes a cluster of which no copy is left.
 var ErrAlone = errors.New("the StatefulSet has one replica: this node bootstraps the cluster alone")
 
 // checkFounders returns ErrAlone if the StatefulSet has no other pod, and no volume of one.
@@ -86,6 +89,19 @@ func (j *Manager) checkFounders(ctx context.Context) error {
 	if j.Set == nil || j.data.Alone() {
 		return nil
 	}
+	return j.checkFirst(ctx)
+}
+
+// othersWerePods reports whether all other members are unreachable pods of the StatefulSet. Only then
+// does Kubernetes know every place that may have the data: a member elsewhere has no claim.
+func (j *Manager) othersWerePods() bool {
+	return j.Set != nil && !slices.ContainsFunc(j.data.Others(), func(m *command.Member) bool {
+		return j.peers.Reachable(m.Id) || !j.Set.Without(statefulset.Scale{Wanted: 1}, m.Name)
+	})
+}
+
+// checkFirst returns ErrAlone, or logs the volume or the error that stands against it.
+func (j *Manager) checkFirst(ctx context.Context) error {
 	first, err := j.Set.First(ctx, j.data.Name)
 	if err != nil {
 		j.Log.Warn("this node cannot bootstrap a cluster alone", "because", err)
