@@ -15,7 +15,7 @@ metadata:
     app.kubernetes.io/managed-by: kubectl
     app.kubernetes.io/name: kvorum
 ---
-# Nodes read their StatefulSet, and check whether the second pod has left a volume behind.
+# Nodes read their StatefulSet, and check whether another pod has left a volume behind.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -32,7 +32,7 @@ rules:
     verbs: [get]
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    resourceNames: [data-kvorum-1]
+    resourceNames: [data-kvorum-1, data-kvorum-2, data-kvorum-3, data-kvorum-4, data-kvorum-5, data-kvorum-6]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -70,6 +70,7 @@ spec:
         app.kubernetes.io/instance: kvorum
         app.kubernetes.io/managed-by: kubectl
         app.kubernetes.io/name: kvorum
+      annotations: {"cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes":"tmp"}
     spec:
       enableServiceLinks: false # variables that begin with KVORUM_ are settings
       securityContext:
@@ -96,6 +97,10 @@ spec:
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           resources: {"limits":{"memory":"512Mi"},"requests":{"cpu":"50m","memory":"64Mi"}}
+          volumeMounts:
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tmp, emptyDir: {}}
 ---
 # A drain evicts one pod of a component at a time.
 apiVersion: policy/v1
@@ -174,6 +179,7 @@ spec:
         app.kubernetes.io/instance: kvorum
         app.kubernetes.io/managed-by: kubectl
         app.kubernetes.io/name: kvorum
+      annotations: {"cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes":"tmp"}
     spec:
       enableServiceLinks: false # variables that begin with KVORUM_ are settings
       securityContext:
@@ -232,8 +238,10 @@ spec:
             timeoutSeconds: 3
           resources: {"limits":{"memory":"512Mi"},"requests":{"cpu":"50m","memory":"64Mi"}}
           volumeMounts:
+            - {name: tmp, mountPath: /tmp}
             - {name: secret, mountPath: /run/kvorum/secret, readOnly: true}
       volumes:
+        - {name: tmp, emptyDir: {}}
         - name: secret
           secret: {secretName: kvorum, defaultMode: 0440}
 ---
@@ -260,6 +268,7 @@ spec:
         app.kubernetes.io/instance: kvorum
         app.kubernetes.io/managed-by: kubectl
         app.kubernetes.io/name: kvorum
+      annotations: {"cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes":"tmp"}
     spec:
       enableServiceLinks: false # variables that begin with KVORUM_ are settings
       securityContext:
@@ -337,6 +346,7 @@ metadata:
     app.kubernetes.io/name: kvorum
   annotations:
     kvorum.dev/nodes: "3"
+    kvorum.dev/machines: unknown
 spec:
   replicas: 3
   serviceName: kvorum-nodes
@@ -355,6 +365,7 @@ spec:
         app.kubernetes.io/instance: kvorum
         app.kubernetes.io/managed-by: kubectl
         app.kubernetes.io/name: kvorum
+      annotations: {"cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes":"tmp"}
     spec:
       enableServiceLinks: false # variables that begin with KVORUM_ are settings
       securityContext:
@@ -372,7 +383,9 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor
+          # A drained machine counts as empty, so its node waits for a free machine instead of joining another node.
+          # With Honor, nodes can share machines even if a tainted one is empty.
+          nodeTaintsPolicy: Ignore
           labelSelector: &pods
             matchLabels:
               app.kubernetes.io/name: kvorum
@@ -421,9 +434,11 @@ spec:
             timeoutSeconds: 3
           resources: {"limits":{"memory":"1Gi"},"requests":{"cpu":"250m","memory":"512Mi"}}
           volumeMounts:
+            - {name: tmp, mountPath: /tmp}
             - {name: data, mountPath: /data}
             - {name: secret, mountPath: /run/kvorum/secret, readOnly: true}
       volumes:
+        - {name: tmp, emptyDir: {}}
         - name: secret
           secret: {secretName: kvorum, defaultMode: 0440}
   volumeClaimTemplates:
@@ -433,6 +448,7 @@ spec:
         resources: {requests: {storage: 10Gi}}
 ---
 # For NATS clients, which discover the individual nodes after they connect.
+# A NATS server speaks first, so a service mesh must not wait for the client to detect the protocol.
 apiVersion: v1
 kind: Service
 metadata:
@@ -448,7 +464,7 @@ spec:
     app.kubernetes.io/instance: kvorum
     app.kubernetes.io/component: node
   ports:
-    - {name: nats, port: 4222, targetPort: nats}
+    - {name: nats, port: 4222, targetPort: nats, appProtocol: tcp}
 ---
 # A DNS name for each node, also while it is unready or terminating: its peers must reach it.
 apiVersion: v1
@@ -468,9 +484,9 @@ spec:
     app.kubernetes.io/instance: kvorum
     app.kubernetes.io/component: node
   ports:
-    - {name: nats, port: 4222, targetPort: nats}
-    - {name: routes, port: 6222, targetPort: routes}
-    - {name: peers, port: 7000, targetPort: peers}
+    - {name: nats, port: 4222, targetPort: nats, appProtocol: tcp}
+    - {name: routes, port: 6222, targetPort: routes, appProtocol: tcp}
+    - {name: peers, port: 7000, targetPort: peers, appProtocol: tcp}
 ---
 # For etcd's clients.
 apiVersion: v1
@@ -488,4 +504,4 @@ spec:
     app.kubernetes.io/instance: kvorum
     app.kubernetes.io/component: etcd
   ports:
-    - {name: etcd, port: 2379, targetPort: etcd}
+    - {name: etcd, port: 2379, targetPort: etcd, appProtocol: tcp}

@@ -23,6 +23,7 @@ spec:
         app.kubernetes.io/instance: kvorum
         app.kubernetes.io/managed-by: kubectl
         app.kubernetes.io/name: kvorum
+      annotations: {"cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes":"tmp"}
     spec:
       enableServiceLinks: false # variables that begin with KVORUM_ are settings
       securityContext:
@@ -44,8 +45,10 @@ spec:
           args: [snapshot, status, "/backups/monday.backup"]
           resources: {"limits":{"memory":"1Gi"},"requests":{"cpu":"250m","memory":"512Mi"}}
           volumeMounts:
+            - {name: tmp, mountPath: /tmp}
             - {name: backups, mountPath: /backups, readOnly: true}
       volumes:
+        - {name: tmp, emptyDir: {}}
         - name: backups
           persistentVolumeClaim: {claimName: backups}
 ---
@@ -80,6 +83,7 @@ spec:
         app.kubernetes.io/instance: kvorum
         app.kubernetes.io/managed-by: kubectl
         app.kubernetes.io/name: kvorum
+      annotations: {"cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes":"tmp"}
     spec:
       enableServiceLinks: false # variables that begin with KVORUM_ are settings
       securityContext:
@@ -111,9 +115,11 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           resources: {"limits":{"memory":"1Gi"},"requests":{"cpu":"250m","memory":"512Mi"}}
           volumeMounts:
+            - {name: tmp, mountPath: /tmp}
             - {name: data, mountPath: /data}
             - {name: backups, mountPath: /backups, readOnly: true}
       volumes:
+        - {name: tmp, emptyDir: {}}
         - name: data
           persistentVolumeClaim: {claimName: data-kvorum-0}
         - name: backups

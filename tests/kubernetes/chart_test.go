@@ -19,7 +19,8 @@ var everything = map[string]any{
 	"tls":              map[string]any{"nodes": "kvorum-nodes-tls", "gateways": "kvorum-etcd-tls", "clients": "kvorum-clients-tls"},
 	"backup":           map[string]any{"schedule": "0 3 * * *", "claim": "backups"},
 	"imagePullSecrets": []any{"registry"}, "nodeSelector": map[string]any{"disk": "local"}, "storage": map[string]any{"class": "local"},
-	"tolerations": []any{map[string]any{"key": "dedicated", "operator": "Exists"}},
+	"leaderPriorities": []any{1},
+	"tolerations":      []any{map[string]any{"key": "dedicated", "operator": "Exists"}},
 }
 
 func TestLint(t *testing.T) {
@@ -49,6 +50,9 @@ func TestObjects(t *testing.T) {
 		for _, o := range all {
 			if s, ok := o.(*core.Service); ok && !selected(s.Spec.Selector) {
 				t.Errorf("%s: the service %s selects nothing", name, s.Name)
+			}
+			if s, ok := o.(*core.Service); ok && slices.ContainsFunc(s.Spec.Ports, func(p core.ServicePort) bool { return p.AppProtocol == nil }) {
+				t.Errorf("%s: a port of the service %s declares no protocol", name, s.Name)
 			}
 		}
 	}
@@ -94,6 +98,9 @@ func checkPod(t *testing.T, name string, p core.PodSpec, has func(string) bool) 
 			t.Errorf("%s: %s mounts %s, which is no volume", name, c.Name, m.Name)
 		}
 	}
+	if !slices.ContainsFunc(c.VolumeMounts, func(m core.VolumeMount) bool { return m.MountPath == "/tmp" && !m.ReadOnly }) {
+		t.Errorf("%s: %s cannot write temporary files", name, c.Name)
+	}
 	if p.ServiceAccountName != "" && !has(p.ServiceAccountName) {
 		t.Errorf("%s: %s has no service account", name, c.Name)
 	}
@@ -112,6 +119,11 @@ func TestBadValues(t *testing.T) {
 		"fullnameOverride":       {"fullnameOverride": "Not_a_name"},
 		"podLabels":              {"podLabels": map[string]any{"number": 1}},
 		"natsKV":                 {"natsKV": "yes"},
+		"machines":               {"machines": "two"},
+		"electionTimeout":        {"electionTimeout": "100ms"},
+		"leaderPriorities":       {"leaderPriorities": []any{-1}},
+		"needs tls.nodes":        {"tls": map[string]any{"crl": "revoked"}},
+		"needs tls.gateways":     {"tls": map[string]any{"gatewaysCRL": "revoked"}},
 	} {
 		if _, err := renderChart(load(t), values, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v", values, err)

@@ -33,7 +33,9 @@ func TestManifests(t *testing.T) {
 	plain := func(values map[string]any, only string) string {
 		text, err := renderChart(load(t), values, only)
 		must.OK(t, err)
-		return emptyLine.ReplaceAllString(strings.ReplaceAll(text, "managed-by: Helm", "managed-by: kubectl"), "")
+		// Without a namespace, kubectl applies them to any.
+		text = strings.NewReplacer("managed-by: Helm", "managed-by: kubectl", "  namespace: \"default\"\n", "").Replace(text)
+		return emptyLine.ReplaceAllString(text, "")
 	}
 	// The chart has a copy of the rules, because a link would break when the chart is copied.
 	alerts := must.ReadFile(t, "../../deploy/monitoring/alerts.yml")

@@ -74,6 +74,7 @@ var kinds = map[string]func() meta.Object{
 	"policy/v1 PodDisruptionBudget":            func() meta.Object { return new(policy.PodDisruptionBudget) },
 	"rbac.authorization.k8s.io/v1 Role":        func() meta.Object { return new(rbac.Role) },
 	"rbac.authorization.k8s.io/v1 RoleBinding": func() meta.Object { return new(rbac.RoleBinding) },
+	"v1 ConfigMap":                             func() meta.Object { return new(core.ConfigMap) },
 	"v1 PersistentVolumeClaim":                 func() meta.Object { return new(core.PersistentVolumeClaim) },
 	"v1 Secret":                                func() meta.Object { return new(core.Secret) },
 	"v1 Service":                               func() meta.Object { return new(core.Service) },

@@ -72,13 +72,46 @@ func TestNATSKeyValue(t *testing.T) {
 	}
 }
 
-func TestRevocationListOfGateways(t *testing.T) {
-	pod := find[*apps.Deployment](t, objects(t, parse(t, "{tls: {gateways: tls, gatewaysCRL: revoked}}")), "kvorum-etcd").Spec.Template.Spec
-	if !slices.Contains(pod.Containers[0].Args, "--crl-file=/run/kvorum/crl/crl.pem") || mountedSecret(pod, "/run/kvorum/crl") != "revoked" {
-		t.Errorf("the gateway has the arguments %q and the volumes %v", pod.Containers[0].Args, pod.Volumes)
+func TestRevocationLists(t *testing.T) {
+	for tls, want := range map[string][3]string{ // of nodes, fan-outs and gateways
+		"nodes: a, gateways: b":                         {},
+		"nodes: a, gateways: b, crl: c":                 {"c", "c", "c"},
+		"nodes: a, gateways: b, gatewaysCRL: c":         {"c", "c", "c"},
+		"nodes: a, gateways: b, crl: c, gatewaysCRL: d": {"c", "c", "d"},
+		"nodes: a, crl: c":                              {"c", "c", ""},
+		"gateways: b, gatewaysCRL: c":                   {"", "", "c"},
+	} {
+		all := objects(t, parse(t, "tls: {"+tls+"}"))
+		for i, pod := range []core.PodSpec{
+			find[*apps.StatefulSet](t, all, "kvorum").Spec.Template.Spec,
+			find[*apps.Deployment](t, all, "kvorum-watch").Spec.Template.Spec, find[*apps.Deployment](t, all, "kvorum-etcd").Spec.Template.Spec,
+		} {
+			c := pod.Containers[0]
+			if slices.Contains(c.Args, "--crl-file=/run/kvorum/crl/crl.pem") != (want[i] != "") || mountedSecret(pod, "/run/kvorum/crl") != want[i] {
+				t.Errorf("%s: %s has the arguments %q and the volumes %v", tls, c.Name, c.Args, pod.Volumes)
+			}
+		}
 	}
-	if _, err := renderChart(load(t), parse(t, "{tls: {gatewaysCRL: revoked}}"), ""); err == nil || !strings.Contains(err.Error(), "needs tls.gateways") {
-		t.Errorf("without TLS: %v", err)
+}
+
+// Nodes and gateways must agree on it.
+func TestElectionTimeout(t *testing.T) {
+	for _, timeout := range []string{"500ms", "0.5s", "1s", "2.5s", "10s", "1m"} {
+		all := objects(t, map[string]any{"electionTimeout": timeout})
+		for _, p := range []core.PodTemplateSpec{find[*apps.StatefulSet](t, all, "kvorum").Spec.Template, find[*apps.Deployment](t, all, "kvorum-etcd").Spec.Template} {
+			if args := p.Spec.Containers[0].Args; !slices.Contains(args, "--election-timeout="+timeout) {
+				t.Errorf("the arguments are %q", args)
+			}
+		}
+	}
+}
+
+func TestLeaderPriorities(t *testing.T) {
+	files := find[*core.ConfigMap](t, objects(t, parse(t, "leaderPriorities: [5, 10000000]")), "kvorum-nodes").Data
+	for name, want := range map[string]string{"kvorum-0.conf": "5", "kvorum-1.conf": "10000000", "kvorum-6.conf": "0"} {
+		if got := strings.TrimSpace(files[name]); got != "leader-priority = "+want {
+			t.Errorf("%s has %q", name, got)
+		}
 	}
 }
 
@@ -97,6 +130,9 @@ restore: {file: monday.backup}`)
 	for _, o := range all {
 		if _, claim := o.(*core.PersistentVolumeClaim); !claim && o.GetLabels()["team"] != "a" || o.GetLabels()["app.kubernetes.io/component"] == "ignored" {
 			t.Errorf("%T %s has the labels %v", o, o.GetName(), o.GetLabels())
+		}
+		if o.GetNamespace() != "default" {
+			t.Errorf("%T %s has the namespace %q", o, o.GetName(), o.GetNamespace())
 		}
 		if monitor := o.GetLabels()["app.kubernetes.io/component"] == "monitoring"; monitor != (o.GetLabels()["release"] == "prometheus") {
 			t.Errorf("%T %s has the labels %v", o, o.GetName(), o.GetLabels())

@@ -13,6 +13,11 @@ natsKV: false
 # The web console, for kubectl port-forward.
 console: true
 
+# The --leader-priority of each node, by ordinal: [10, 5] prefers the first pod, then the second. See docs/operate/zones.md.
+leaderPriorities: []
+# The --election-timeout of nodes and gateways, from 500ms to 1m. Empty: 1s.
+electionTimeout: ""
+
 # Built from deploy/Dockerfile and pushed to your registry.
 image: kvorum:dev
 imagePullSecrets: [] # names
@@ -38,6 +43,11 @@ resources:
 priorityClass: ""
 nodeSelector: {}
 tolerations: []
+affinity:
+  nodes: {}
+  others: {}
+# separate: one node per machine. shared: nodes spread as far as they can. auto: see "Machines".
+machines: auto
 
 # How long a terminating node may keep running while the quorum depends on it. At least 300.
 terminationGracePeriodSeconds: 3600
@@ -64,11 +74,21 @@ tls:
   # A gateway certificate from the nodes' CA, which gateways, the console and Jobs present to the nodes.
   # With it, nodes and gateways require client certificates (--client-cert-auth).
   clients: ""
-  # A Secret whose "crl.pem" has revocation lists, signed by CAs in the ca.crt of tls.gateways. Gateways refuse those certificates.
+  # A Secret whose "crl.pem" has revocation lists, signed by CAs in ca.crt. Nodes, fan-outs and gateways refuse those certificates.
+  crl: ""
+  # Replaces crl for gateways that have another CA. Without crl, it also applies to nodes and fan-outs: see docs/operate/security.md.
   gatewaysCRL: ""
 
 # A Secret with the initial password of the user root in the key "password". Enables authentication.
 root: ""
+
+# Login with the tokens of workloads: see "Service account tokens".
+tokens:
+  serviceAccounts: false # accepts the tokens of this Kubernetes cluster, as the issuer "k8s"
+  serviceAccountIssuer: https://kubernetes.default.svc.cluster.local # their claim "iss"
+  audience: "" # that they must have; empty: NAME.NAMESPACE of this release, such as kvorum.default
+  issuers: [] # further entries of --issuers-file, for example {name: ci, issuer: "https://ci.example.com", audience: kvorum}
+  files: "" # a Secret that is mounted at /run/kvorum/issuers, for their ca-file, keys-file and bearer-file
 
 # Creates a PodMonitor and a PrometheusRule for the Prometheus operator.
 monitoring: false
@@ -93,6 +113,13 @@ backup:
   identity: "" # a Secret whose "key" is a private key. Only Jobs that verify or restore get it
   # A Secret with the tls.crt and tls.key of a read-only backup user. By default, the Job has the cluster secret.
   certificate: ""
+  # A scheduled Job fails after this time, because it blocks the later ones. 0: never.
+  activeDeadlineSeconds: 82800
+  startingDeadlineSeconds: 0 # how late a missed Job may still start; 0: any time
+  # If not empty, each replaces the value above for the CronJobs and the continuous backup.
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
 
 # For helm template only: renders the Jobs that restore a backup.
 restore:

@@ -3,12 +3,37 @@
 {{ .Values.backup.url | default "/backups" | trimSuffix "/" }}
 {{- end }}
 
-{{/* Fields of the spec of every pod that writes or reads backups. */}}
+{{/* Fields of the spec of every pod that saves or checks backups. */}}
 {{- define "kvorum.backupPod" -}}
-{{- include "kvorum.pod" . }}
+{{- $b := .Values.backup -}}
+{{- $affinity := $b.affinity | default (.Values.affinity).others -}}
+{{- include "kvorum.podWith" (list . (dict "nodeSelector" $b.nodeSelector "tolerations" $b.tolerations "affinity" $affinity)) }}
+{{- include "kvorum.backupAccount" . }}
+{{- end }}
+
+{{/* The same for the Jobs of a restore. They run where a node can, because they may decide where its volume is created. */}}
+{{- define "kvorum.restorePod" -}}
+{{- include "kvorum.podWith" (list . (dict "affinity" (pick ((.Values.affinity).nodes | default dict) "nodeAffinity"))) }}
+{{- include "kvorum.backupAccount" . }}
+{{- end }}
+
+{{- define "kvorum.backupAccount" -}}
 {{- with .Values.backup.serviceAccount }}
 serviceAccountName: {{ quote . }}
 {{- end }}
+{{- end }}
+
+{{/* Fields of a CronJob's spec, up to those of its Jobs. A Job that never ends would block all later ones. */}}
+{{- define "kvorum.cronJob" -}}
+concurrencyPolicy: Forbid
+{{- with .Values.backup.startingDeadlineSeconds }}
+startingDeadlineSeconds: {{ int . }}
+{{- end }}
+jobTemplate:
+  spec:
+    {{- with dig "activeDeadlineSeconds" 82800 .Values.backup }}
+    activeDeadlineSeconds: {{ int . }}
+    {{- end }}
 {{- end }}
 
 {{/* Fields of its container. */}}
@@ -86,6 +111,7 @@ containers:
     {{- end }}
     resources: {{ toJson $.Values.resources.others }}
     volumeMounts:
+      - {name: tmp, mountPath: /tmp}
       {{- include "kvorum.s3CAMount" $ | nindent 6 }}
       {{- if not $.Values.backup.url }}
       - {name: backups, mountPath: /backups}
@@ -98,6 +124,7 @@ containers:
       {{- include "kvorum.nodesMount" $ | nindent 6 }}
       {{- end }}
 volumes:
+  - {name: tmp, emptyDir: {}}
   {{- include "kvorum.s3CAVolume" $ | nindent 2 }}
   {{- if not $.Values.backup.url }}
   - name: backups

@@ -34,9 +34,8 @@ app.kubernetes.io/component: {{ last . }}
 {{- $ := first . -}}
 labels:
   {{- include "kvorum.labelsWith" (list $ (last .) $.Values.podLabels) | nindent 2 }}
-{{- with $.Values.podAnnotations }}
-annotations: {{ toJson . }}
-{{- end }}
+{{- /* Otherwise the emptyDir at /tmp keeps the Cluster Autoscaler from removing the machine. */}}
+annotations: {{ merge dict ($.Values.podAnnotations | default dict) (dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "tmp") | toJson }}
 {{- end }}
 
 {{/*
@@ -84,8 +83,15 @@ resources: {requests: {storage: {{ .Values.storage.size }}}}
 {{ include "kvorum.scheme" . }}://{{ include "kvorum.name" . }}.$(NAMESPACE).svc:4222
 {{- end }}
 
-{{/* Fields of every pod spec. */}}
+{{/* Fields of the spec of a pod that has no placement of its own. */}}
 {{- define "kvorum.pod" -}}
+{{- include "kvorum.podWith" (list . dict) }}
+{{- end }}
+
+{{/* Fields of every pod spec: (list $ placement), where the placement may replace nodeSelector, tolerations and affinity. */}}
+{{- define "kvorum.podWith" -}}
+{{- $placement := last . -}}
+{{- with first . -}}
 enableServiceLinks: false # variables that begin with KVORUM_ are settings
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets:
@@ -96,11 +102,14 @@ imagePullSecrets:
 {{- with .Values.priorityClass }}
 priorityClassName: {{ . }}
 {{- end }}
-{{- with .Values.nodeSelector }}
+{{- with $placement.nodeSelector | default .Values.nodeSelector }}
 nodeSelector: {{ toJson . }}
 {{- end }}
-{{- with .Values.tolerations }}
+{{- with $placement.tolerations | default .Values.tolerations }}
 tolerations: {{ toJson . }}
+{{- end }}
+{{- with hasKey $placement "affinity" | ternary $placement.affinity (.Values.affinity).others }}
+affinity: {{ toJson . }}
 {{- end }}
 {{- with .Values.podSecurityContext }}
 securityContext: {{ toJson . }}
@@ -112,6 +121,7 @@ securityContext:
   fsGroup: 65532
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+{{- end }}
 {{- end }}
 {{- end }}
 

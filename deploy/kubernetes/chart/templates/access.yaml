@@ -4,14 +4,16 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}-nodes
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- $labels | nindent 4 }}
 ---
-# Nodes read their StatefulSet, and check whether the second pod has left a volume behind.
+# Nodes read their StatefulSet, and check whether another pod has left a volume behind.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}-nodes
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- $labels | nindent 4 }}
 rules:
@@ -21,13 +23,14 @@ rules:
     verbs: [get]
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    resourceNames: [data-{{ $name }}-1]
+    resourceNames: [{{ range untilStep 1 7 1 }}{{ if gt . 1 }}, {{ end }}data-{{ $name }}-{{ . }}{{ end }}]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}-nodes
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- $labels | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-nodes}

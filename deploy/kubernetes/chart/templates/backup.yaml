@@ -5,13 +5,12 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ $name }}-backup
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "backup") | nindent 4 }}
 spec:
   schedule: {{ .Values.backup.schedule | quote }}
-  concurrencyPolicy: Forbid
-  jobTemplate:
-    spec:
+  {{- include "kvorum.cronJob" . | nindent 2 }}
       backoffLimit: 3
       template:
         metadata:
@@ -28,6 +27,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}-follow
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "follow") | nindent 4 }}
 spec:
@@ -51,13 +51,12 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ $name }}-drill
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "drill") | nindent 4 }}
 spec:
   schedule: {{ .Values.backup.verifySchedule | quote }}
-  concurrencyPolicy: Forbid
-  jobTemplate:
-    spec:
+  {{- include "kvorum.cronJob" . | nindent 2 }}
       backoffLimit: 1
       template:
         metadata:

@@ -4,6 +4,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}-console
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "console") | nindent 4 }}
 spec:
@@ -31,10 +32,10 @@ spec:
             {{- end }}
           {{- include "kvorum.env" . | nindent 10 }}
           resources: {{ toJson .Values.resources.others }}
-          {{- if .Values.tls.nodes }}
           volumeMounts:
+            - {name: tmp, mountPath: /tmp}
             {{- include "kvorum.nodesMount" . | nindent 12 }}
       volumes:
+        - {name: tmp, emptyDir: {}}
         {{- include "kvorum.nodesVolume" . | nindent 8 }}
-          {{- end }}
 {{- end }}

@@ -5,6 +5,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "kvorum.name" $ }}-{{ . }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list $ .) | nindent 4 }}
 spec:

@@ -1,9 +1,11 @@
 {{- if .Values.gateways }}
 {{- $name := include "kvorum.name" . -}}
+{{- $crl := include "kvorum.gatewaysCRL" . -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}-etcd
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "etcd") | nindent 4 }}
 spec:
@@ -32,14 +34,14 @@ spec:
             - --nats-key-file=/run/kvorum/client/tls.key
             - --client-cert-auth
             {{- end }}
-            {{- if .Values.tls.gatewaysCRL }}
-            {{- $_ := required "tls.gatewaysCRL needs tls.gateways" .Values.tls.gateways }}
-            - --crl-file=/run/kvorum/crl/crl.pem
+            {{- with .Values.electionTimeout }}
+            - --election-timeout={{ . }}
             {{- end }}
             - --listen=0.0.0.0:2379
             - --advertise-client-urls={{ if .Values.tls.gateways }}https{{ else }}http{{ end }}://{{ $name }}-etcd.$(NAMESPACE).svc:2379
             - --metrics-listen=0.0.0.0:9100
             {{- include "kvorum.secretFlags" (list . .Values.tls.gateways) | nindent 12 }}
+            {{- include "kvorum.crlFlag" $crl | nindent 12 }}
           {{- include "kvorum.env" . | nindent 10 }}
           ports:
             - {name: etcd, containerPort: 2379}
@@ -49,16 +51,11 @@ spec:
           volumeMounts:
             - {name: tmp, mountPath: /tmp} # snapshots on their way to etcd's clients
             {{- include "kvorum.secretMounts" (list . .Values.tls.gateways) | nindent 12 }}
+            {{- include "kvorum.crlMount" $crl | nindent 12 }}
             {{- include "kvorum.nodesMount" . | nindent 12 }}
-            {{- if .Values.tls.gatewaysCRL }}
-            - {name: crl, mountPath: /run/kvorum/crl, readOnly: true}
-            {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
         {{- include "kvorum.secretVolumes" (list . .Values.tls.gateways) | nindent 8 }}
+        {{- include "kvorum.crlVolume" $crl | nindent 8 }}
         {{- include "kvorum.nodesVolume" . | nindent 8 }}
-        {{- with .Values.tls.gatewaysCRL }}
-        - name: crl
-          secret: {secretName: {{ quote . }}, defaultMode: 0440, items: [{key: crl.pem, path: crl.pem}]}
-        {{- end }}
 {{- end }}

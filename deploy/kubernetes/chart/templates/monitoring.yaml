@@ -5,6 +5,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labelsWith" (list . "monitoring" .Values.monitoringLabels) | nindent 4 }}
 spec:
@@ -23,6 +24,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labelsWith" (list . "monitoring" .Values.monitoringLabels) | nindent 4 }}
 spec:

@@ -1,12 +1,18 @@
 {{- $name := include "kvorum.name" . -}}
+{{- $crl := include "kvorum.nodesCRL" . -}}
+{{- $machines := include "kvorum.machines" . -}}
+{{- $tokens := .Values.tokens | default dict -}}
+{{- $issuers := or $tokens.serviceAccounts $tokens.issuers -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "node") | nindent 4 }}
   annotations:
     kvorum.dev/nodes: {{ int .Values.nodes | quote }}
+    kvorum.dev/machines: {{ $machines }}
 spec:
   replicas: {{ include "kvorum.replicas" . }}
   serviceName: {{ $name }}-nodes
@@ -20,7 +26,7 @@ spec:
     metadata:
       {{- include "kvorum.podMetadata" (list . "node") | nindent 6 }}
     spec:
-      {{- include "kvorum.pod" . | nindent 6 }}
+      {{- include "kvorum.podWith" (list . (dict "affinity" (.Values.affinity).nodes)) | nindent 6 }}
       # A terminating node reads the StatefulSet to tell a scale-down from a restart.
       serviceAccountName: {{ $name }}-nodes
       # A terminating node keeps running while the quorum depends on it. Otherwise it exits in seconds.
@@ -29,7 +35,18 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          {{- if eq $machines "shared" }}
           nodeTaintsPolicy: Honor
+          {{- else }}
+          # A drained machine counts as empty, so its node waits for a free machine instead of joining another node.
+          # With Honor, nodes can share machines even if a tainted one is empty.
+          nodeTaintsPolicy: Ignore
+          {{- end }}
+          {{- if eq $machines "separate" }}
+          # One node per machine, also after the drained one is deleted. Anti-affinity would do the same, but that of
+          # running pods also rejects new ones, so an upgrade to shared machines with more nodes would never finish.
+          minDomains: 7
+          {{- end }}
           labelSelector: &pods
             matchLabels:
               {{- include "kvorum.selector" (list . "node") | nindent 14 }}
@@ -49,6 +66,7 @@ spec:
             - --metrics-listen=0.0.0.0:9100
             - --data-dir=/data/kvorum
             {{- include "kvorum.secretFlags" (list . .Values.tls.nodes) | nindent 12 }}
+            {{- include "kvorum.crlFlag" $crl | nindent 12 }}
             {{- if .Values.tls.clients }}
             {{- $_ := required "tls.clients needs tls.nodes" .Values.tls.nodes }}
             - --client-cert-auth
@@ -56,10 +74,23 @@ spec:
             {{- if .Values.natsKV }}
             - --nats-kv
             {{- end }}
+            {{- with .Values.electionTimeout }}
+            - --election-timeout={{ . }}
+            {{- end }}
+            {{- if .Values.leaderPriorities }}
+            - --config=/run/kvorum/config/$(POD).conf
+            {{- end }}
+            {{- if $issuers }}
+            - --issuers-file=/run/kvorum/config/issuers.yaml
+            {{- end }}
             {{- range .Values.flags }}
             - {{ . | quote }}
             {{- end }}
           {{- include "kvorum.env" . | nindent 10 }}
+            {{- with .Values.leaderPriorities }}
+            # Nodes read --config only at their start. This restarts them when it changes.
+            - {name: LEADER_PRIORITIES, value: {{ toJson . | quote }}}
+            {{- end }}
             # For "kubectl exec POD -- kvorum ...".
             - {name: KVORUM_CLI_SECRET_FILE, value: /run/kvorum/secret/cluster}
             {{- if .Values.tls.nodes }}
@@ -78,10 +109,28 @@ spec:
           {{- include "kvorum.probes" . | nindent 10 }}
           resources: {{ toJson .Values.resources.nodes }}
           volumeMounts:
+            - {name: tmp, mountPath: /tmp}
             - {name: data, mountPath: /data}
             {{- include "kvorum.secretMounts" (list . .Values.tls.nodes) | nindent 12 }}
+            {{- include "kvorum.crlMount" $crl | nindent 12 }}
+            {{- if or .Values.leaderPriorities $issuers }}
+            - {name: config, mountPath: /run/kvorum/config, readOnly: true}
+            {{- end }}
+            {{- if $tokens.files }}
+            - {name: issuers, mountPath: /run/kvorum/issuers, readOnly: true}
+            {{- end }}
       volumes:
+        - {name: tmp, emptyDir: {}}
         {{- include "kvorum.secretVolumes" (list . .Values.tls.nodes) | nindent 8 }}
+        {{- include "kvorum.crlVolume" $crl | nindent 8 }}
+        {{- if or .Values.leaderPriorities $issuers }}
+        - name: config
+          configMap: {name: {{ $name }}-nodes}
+        {{- end }}
+        {{- with $tokens.files }}
+        - name: issuers
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

@@ -12,6 +12,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-verify
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labelsWith" (list . "restore" (dict "kvorum.dev/step" "verify")) | nindent 4 }}
 spec:
@@ -20,7 +21,7 @@ spec:
     metadata:
       {{- include "kvorum.podMetadata" (list . "restore") | nindent 6 }}
     spec:
-      {{- include "kvorum.backupPod" . | nindent 6 }}
+      {{- include "kvorum.restorePod" . | nindent 6 }}
       restartPolicy: Never
       containers:
         - name: verify
@@ -49,15 +50,10 @@ spec:
           {{- end }}
           resources: {{ toJson .Values.resources.nodes }}
           volumeMounts:
-            {{- if $trial }}
             - {name: tmp, mountPath: /tmp}
-            {{- end }}
             {{- include "kvorum.readerMounts" . | trim | nindent 12 }}
       volumes:
-        {{- if $trial }}
-        - name: tmp
-          emptyDir: {}
-        {{- end }}
+        - {name: tmp, emptyDir: {}}
         {{- include "kvorum.readerVolumes" . | trim | nindent 8 }}
 ---
 # The volume of the first node, as the StatefulSet would create it.
@@ -65,6 +61,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: data-{{ $name }}-0
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.selector" (list . "node") | nindent 4 }}
 spec:
@@ -74,6 +71,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-restore
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "restore") | nindent 4 }}
 spec:
@@ -82,7 +80,7 @@ spec:
     metadata:
       {{- include "kvorum.podMetadata" (list . "restore") | nindent 6 }}
     spec:
-      {{- include "kvorum.backupPod" . | nindent 6 }}
+      {{- include "kvorum.restorePod" . | nindent 6 }}
       restartPolicy: Never
       containers:
         - name: restore
@@ -109,9 +107,11 @@ spec:
             {{- include "kvorum.s3CAVariable" . | nindent 12 }}
           resources: {{ toJson .Values.resources.nodes }}
           volumeMounts:
+            - {name: tmp, mountPath: /tmp}
             - {name: data, mountPath: /data}
             {{- include "kvorum.readerMounts" . | trim | nindent 12 }}
       volumes:
+        - {name: tmp, emptyDir: {}}
         - name: data
           persistentVolumeClaim: {claimName: data-{{ $name }}-0}
         {{- include "kvorum.readerVolumes" . | trim | nindent 8 }}
@@ -122,6 +122,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-restore-users
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "restore") | nindent 4 }}
 spec:

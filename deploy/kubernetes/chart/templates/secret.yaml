@@ -7,6 +7,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "node") | nindent 4 }}
   annotations: {helm.sh/resource-policy: keep}

@@ -1,9 +1,11 @@
 {{- $name := include "kvorum.name" . -}}
 # For NATS clients, which discover the individual nodes after they connect.
+# A NATS server speaks first, so a service mesh must not wait for the client to detect the protocol.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "node") | nindent 4 }}
   {{- with .Values.serviceAnnotations }}
@@ -13,13 +15,14 @@ spec:
   selector:
     {{- include "kvorum.selector" (list . "node") | nindent 4 }}
   ports:
-    - {name: nats, port: 4222, targetPort: nats}
+    - {name: nats, port: 4222, targetPort: nats, appProtocol: tcp}
 ---
 # A DNS name for each node, also while it is unready or terminating: its peers must reach it.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-nodes
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "node") | nindent 4 }}
 spec:
@@ -28,9 +31,9 @@ spec:
   selector:
     {{- include "kvorum.selector" (list . "node") | nindent 4 }}
   ports:
-    - {name: nats, port: 4222, targetPort: nats}
-    - {name: routes, port: 6222, targetPort: routes}
-    - {name: peers, port: 7000, targetPort: peers}
+    - {name: nats, port: 4222, targetPort: nats, appProtocol: tcp}
+    - {name: routes, port: 6222, targetPort: routes, appProtocol: tcp}
+    - {name: peers, port: 7000, targetPort: peers, appProtocol: tcp}
 {{- if .Values.gateways }}
 ---
 # For etcd's clients.
@@ -38,6 +41,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-etcd
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "etcd") | nindent 4 }}
   {{- with .Values.serviceAnnotations }}
@@ -47,5 +51,5 @@ spec:
   selector:
     {{- include "kvorum.selector" (list . "etcd") | nindent 4 }}
   ports:
-    - {name: etcd, port: 2379, targetPort: etcd}
+    - {name: etcd, port: 2379, targetPort: etcd, appProtocol: tcp}
 {{- end }}

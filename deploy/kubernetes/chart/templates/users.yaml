@@ -6,6 +6,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-users-{{ sha256sum $pod | trunc 8 }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" (list . "users") | nindent 4 }}
 spec:
@@ -35,10 +36,12 @@ spec:
       {{- include "kvorum.env" $ | nindent 6 }}
       resources: {{ toJson $.Values.resources.others }}
       volumeMounts:
+        - {name: tmp, mountPath: /tmp}
         - {name: root, mountPath: /run/kvorum/root, readOnly: true}
         {{- include "kvorum.secretMounts" (list $ "") | nindent 8 }}
         {{- include "kvorum.nodesMount" $ | nindent 8 }}
   volumes:
+    - {name: tmp, emptyDir: {}}
     - name: root
       secret: {secretName: {{ $.Values.root }}, defaultMode: 0440}
     {{- include "kvorum.secretVolumes" (list $ "") | nindent 4 }}
