@@ -51,7 +51,7 @@ test-integration: ## clusters of real processes, etcd conformance, upgrades and 
 test-system: ## containers, the rendered chart, torture and soak; needs root and Docker
 	@$(TESTS) system
 
-test-kubernetes: build ## the chart with a real API server, controllers and Helm; needs Docker; not in CI
+test-kubernetes: build ## the chart with a real control plane and Helm from the PATH, as root; a release check
 	@sh tests/kubernetes/e2e/run.sh $(FLAGS)
 
 test-race: ## make race with a fixed seed
@@ -63,7 +63,7 @@ test-all: ## as in CI: all tiers, and the release checks whose inputs have chang
 	@$(TESTS) $(filter-out $(EXCEPT),$(TIERS) changed)
 
 test-release: FUZZTIME = 5s
-test-release: ## before a release: all tiers, system packages, macOS, slow faults, the benchmark's tests, fuzzing, the Java and Rust examples
+test-release: ## before a release: all tiers, system packages, Kubernetes, macOS, slow faults, the benchmark's tests, fuzzing, the Java and Rust examples
 	@$(TESTS) $(TIERS) release
 
 fuzz: ## every fuzz target for FUZZTIME (make fuzz FUZZTIME=1m)

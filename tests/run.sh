@@ -217,6 +217,13 @@ else
 	skip release "torture with slow faults: needs Linux, root, ip, iptables, /dev/fuse and /dev/net/tun"
 fi
 
+if linux && [ "$(id -u)" = 0 ] &&
+	(PATH="${KVORUM_CONTROL_PLANE:+$KVORUM_CONTROL_PLANE:}$PATH" && have ip nsenter unshare kube-apiserver kube-controller-manager kube-scheduler kubectl helm); then
+	phase release "the chart on a real control plane" "$make test-kubernetes"
+else
+	skip release "the chart on a real control plane: needs Linux, root, ip, helm, kubectl, kube-apiserver, kube-controller-manager and kube-scheduler"
+fi
+
 printf '\n== summary\n'
 cat "$results/durations" "$results/skipped" "$results/failed"
 # The messages of failed tests come last, because a truncated log keeps its end.

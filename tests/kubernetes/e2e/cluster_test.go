@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,23 +22,24 @@ const (
 
 // cluster is the Kubernetes cluster that all tests share.
 type cluster struct {
-	*engine
+	*network
 	*controlPlane
-	bin, currentImage string
-	addresses         atomic.Int32
+	bin  string // the directory with today's programs
+	pods string // has a directory NAMESPACE/NAME for each pod
 }
 
 func TestChart(t *testing.T) {
-	bin, programs := os.Getenv("KVORUM_BIN"), os.Getenv("KVORUM_CONTROL_PLANE")
-	if bin == "" || programs == "" {
+	bin := os.Getenv("KVORUM_TEST_KUBERNETES")
+	if bin == "" {
 		t.Skip("run make test-kubernetes")
 	}
-	c := &cluster{engine: startEngine(t), bin: bin}
-	c.currentImage = c.image(t, "current", bin)
-	c.controlPlane = startControlPlane(t, c.engine, programs, c.currentImage)
+	c := &cluster{network: startNetwork(t), bin: bin, pods: t.TempDir()}
+	c.controlPlane = startControlPlane(t, bin)
+	t.Run("Placement", func(t *testing.T) { testPlacement(t, c) })
 	for name, test := range map[string]func(*testing.T, *cluster){
 		"Guide": testGuide, "Scale": testScale, "Losses": testLosses, "RollingUpdate": testRollingUpdate,
-		"UpgradeFromRelease": testUpgradeFromRelease, "KubectlScale": testKubectlScale, "Manifests": testManifests,
+		"UpgradeFromFirstChart": upgradeFrom(firstChart), "UpgradeFromLastRelease": upgradeFrom(lastRelease),
+		"LostVolumes": testLostVolumes, "Settings": testSettings, "Revocation": testRevocation, "KubectlScale": testKubectlScale, "Manifests": testManifests,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -60,8 +60,8 @@ type shell struct {
 func (c *cluster) shell(t *testing.T, namespace string) *shell {
 	s := &shell{t: t, dir: t.TempDir()}
 	s.env = []string{
-		"PATH=" + c.programs + ":" + c.bin + ":" + os.Getenv("PATH"), "HOME=" + s.dir, "DOCKER_HOST=" + os.Getenv("DOCKER_HOST"),
-		"KUBECONFIG=" + c.kubeconfig(t, namespace), "NAMESPACE=" + namespace, "CONTAINERS=" + c.name + "-" + namespace,
+		"PATH=" + c.bin + ":" + os.Getenv("PATH"), "HOME=" + s.dir, "KUBECONFIG=" + c.kubeconfig(t, namespace),
+		"NAMESPACE=" + namespace, "PODS=" + filepath.Join(c.pods, namespace),
 		"REPOSITORY=" + must.Get(filepath.Abs(repository)),
 	}
 	s.run(`mkdir deploy && cp -r "$REPOSITORY/deploy/kubernetes" deploy/
@@ -75,7 +75,7 @@ func (c *cluster) shell(t *testing.T, namespace string) *shell {
 
 // prelude replaces "kubectl exec POD -- COMMAND", which needs a real kubelet.
 const prelude = `kubectl() {
-	if [ "$1" = exec ]; then pod=$2; shift 3; docker exec "$CONTAINERS-$pod" "$@"; else command kubectl "$@"; fi
+	if [ "$1" = exec ]; then pod=$2; shift 3; sh "$PODS/$pod/exec" "$@"; else command kubectl "$@"; fi
 }
 `
 
@@ -113,6 +113,14 @@ func (s *shell) fails(script, want string) {
 	s.t.Helper()
 	if _, err := s.try(script); err == nil || !strings.Contains(strings.TrimPrefix(err.Error(), script), want) {
 		s.t.Errorf("%s\nmust fail with %q: %v", script, want, err)
+	}
+}
+
+// warns runs a script that must succeed, and print a message.
+func (s *shell) warns(script, want string) {
+	s.t.Helper()
+	if got := s.run(script); !strings.Contains(got, want) {
+		s.t.Errorf("%s\nmust print %q:\n%s", script, want, got)
 	}
 }
 

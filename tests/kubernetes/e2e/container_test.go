@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -13,36 +14,62 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// createArgs translates a pod into the arguments of "docker create".
-func (k *kubelet) createArgs(p *pod) ([]string, error) {
-	c := p.Spec.Containers[0]
-	p.address = fmt.Sprintf("%s.%d", k.subnet, 10+k.addresses.Add(1)%240) // a new pod has a new address
-	args := []string{
-		"create", "--pull", "never", "--name", p.container, "--hostname", p.Name, "--network", k.name, "--ip", p.address,
-		"--dns", "127.0.0.1", "--read-only", "--cap-drop", "ALL", "--security-opt", "no-new-privileges",
-		"--user", fmt.Sprintf("%d:%d", *p.Spec.SecurityContext.RunAsUser, *p.Spec.SecurityContext.RunAsGroup),
-		"--memory", fmt.Sprint(c.Resources.Limits.Memory().Value()),
-		"--env", "KUBERNETES_SERVICE_HOST=" + k.host(), "--env", "KUBERNETES_SERVICE_PORT=" + apiPort,
+// prepare writes the pod's volumes, and two scripts: "start" runs its container, in new mount and
+// UTS namespaces, and "exec" runs its arguments in that container. The root directory is like the
+// image of deploy/Dockerfile, and the container's user cannot write to it.
+func (k *kubelet) prepare(p *pod) error {
+	c, root := p.Spec.Containers[0], filepath.Join(p.dir, "root")
+	start := []string{"echo $$ >" + quote(p.dir+"/pid"), "hostname " + quote(p.Name), "cd " + quote(root), "mount -t proc proc proc"}
+	mount := func(source, target string, readOnly bool) {
+		options := "bind"
+		if readOnly {
+			options += ",ro"
+		}
+		start = append(start, "mount -o "+quote(options, source, root+target))
 	}
-	names, err := k.dnsNames(p)
+	files := map[string][]byte{"etc/resolv.conf": []byte("nameserver " + host + "\n"), "etc/hosts": []byte("127.0.0.1 localhost\n"), "dev/null": nil}
+	mount(os.DevNull, "/dev/null", false)
+	var image string
+	k.locked(func() { image = cmp.Or(k.images[c.Image], k.bin) })
+	programs, err := filepath.Glob(filepath.Join(image, "kvorum*"))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for _, name := range names {
-		args = append(args, "--network-alias", name)
+	for _, program := range programs {
+		files[filepath.Base(program)] = nil
+		mount(program, "/"+filepath.Base(program), true)
 	}
 	for _, m := range c.VolumeMounts {
 		i := slices.IndexFunc(p.Spec.Volumes, func(v core.Volume) bool { return v.Name == m.Name })
 		source, err := k.volume(p, p.Spec.Volumes[i])
 		if err != nil {
-			return nil, err
+			return err
 		}
-		mount := strings.TrimPrefix(source+":"+m.MountPath, ":")
-		if m.ReadOnly {
-			mount += ":ro"
-		}
-		args = append(args, "--volume", mount)
+		start = append(start, "mkdir -p "+quote(root+m.MountPath))
+		mount(source, m.MountPath, m.ReadOnly)
 	}
+	env, command := p.command()
+	user := fmt.Sprintf("--setuid=%d --setgid=%d", *p.Spec.SecurityContext.RunAsUser, *p.Spec.SecurityContext.RunAsGroup)
+	start = append(start, fmt.Sprintf(`exec env -i %s "$(command -v unshare)" --root=. %s %s`, quote(env...), user, quote(command...)))
+	enter := fmt.Sprintf(`exec env -i %s "$(command -v nsenter)" --target="$(cat %s)" --net --mount --uts --root --wd %s "$@"`,
+		quote(env...), quote(p.dir+"/pid"), user)
+	scripts := map[string][]byte{"start": []byte(strings.Join(start, "\n")), "exec": []byte(enter)}
+	return errors.Join(os.MkdirAll(root+"/proc", 0o755), writeFiles(root, files, 0o644, 0), writeFiles(p.dir, scripts, 0o644, 0))
+}
+
+// quote returns words for a shell.
+func quote(words ...string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	}
+	return strings.Join(quoted, " ")
+}
+
+// command returns the container's environment, and its command line with the variables expanded.
+func (p *pod) command() (env, command []string) {
+	c := p.Spec.Containers[0]
+	env = []string{"PATH=/", "KUBERNETES_SERVICE_HOST=" + host, "KUBERNETES_SERVICE_PORT=" + apiPort}
 	var variables []string
 	expand := func(s string) string { return strings.NewReplacer(variables...).Replace(s) }
 	for _, v := range c.Env {
@@ -50,13 +77,12 @@ func (k *kubelet) createArgs(p *pod) ([]string, error) {
 		if v.ValueFrom != nil {
 			value = p.field(v.ValueFrom.FieldRef.FieldPath)
 		}
-		args, variables = append(args, "--env", v.Name+"="+value), append(variables, "$("+v.Name+")", value)
+		env, variables = append(env, v.Name+"="+value), append(variables, "$("+v.Name+")", value)
 	}
-	k.locked(func() { args = append(args, cmp.Or(k.images[c.Image], k.currentImage)) })
 	for _, a := range slices.Concat(c.Command, c.Args) {
-		args = append(args, expand(a))
+		command = append(command, expand(a))
 	}
-	return args, nil
+	return env, command
 }
 
 // field implements the downward API.
@@ -84,58 +110,4 @@ func (k *kubelet) dnsNames(p *pod) (names []string, err error) {
 		}
 	}
 	return names, nil
-}
-
-// volume returns a directory, the name of a Docker volume, or "" for an anonymous volume.
-func (k *kubelet) volume(p *pod, v core.Volume) (string, error) {
-	switch {
-	case v.EmptyDir != nil:
-		return "", nil
-	case v.PersistentVolumeClaim != nil:
-		var claim core.PersistentVolumeClaim
-		path := k.path("persistentvolumeclaims/" + v.PersistentVolumeClaim.ClaimName)
-		bound := map[string]any{"status": core.PersistentVolumeClaimStatus{Phase: core.ClaimBound}}
-		if err := k.call(p.deleted, http.MethodPatch, path+"/status", bound, &claim); err != nil {
-			return "", err
-		}
-		if claim.DeletionTimestamp != nil {
-			return "", fmt.Errorf("the claim %s is being deleted", claim.Name)
-		}
-		return k.name + "-" + string(claim.UID), nil
-	case v.Secret != nil:
-		var secret core.Secret
-		if err := k.call(p.deleted, http.MethodGet, k.path("secrets/"+v.Secret.SecretName), nil, &secret); err != nil {
-			return "", err
-		}
-		files := secret.Data
-		if len(v.Secret.Items) > 0 {
-			files = map[string][]byte{}
-			for _, item := range v.Secret.Items {
-				files[item.Path] = secret.Data[item.Key]
-			}
-		}
-		return k.directory(p, v, files)
-	case v.Projected != nil: // the service account, whose token RBAC applies to
-		var answer struct{ Status struct{ Token string } }
-		request := map[string]any{"spec": map[string]any{"expirationSeconds": 86400}}
-		if err := k.call(p.deleted, http.MethodPost, k.path("serviceaccounts/"+p.Spec.ServiceAccountName+"/token"), request, &answer); err != nil {
-			return "", err
-		}
-		return k.directory(p, v, map[string][]byte{"token": []byte(answer.Status.Token), "namespace": []byte(k.namespace), "ca.crt": k.ca})
-	}
-	return "", fmt.Errorf("the volume %s has an unsupported type", v.Name)
-}
-
-// directory writes files that the container's user can read.
-func (k *kubelet) directory(p *pod, v core.Volume, files map[string][]byte) (string, error) {
-	dir := filepath.Join(k.files, string(p.UID), v.Name)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", err
-	}
-	for name, content := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil {
-			return "", err
-		}
-	}
-	return dir, nil
 }

@@ -23,45 +23,42 @@ import (
 	"github.com/kvorum/kvorum/libs/certs/authority"
 )
 
-const apiPort = "6443"
+const apiPort = "443"
 
 // controlPlane is an API server and a controller manager.
 type controlPlane struct {
-	programs      string // the directory with them, kubectl and helm
 	server, token string
 	caFile        string
 	ca            []byte
 	http          *http.Client
 }
 
-func startControlPlane(t *testing.T, e *engine, programs, image string) *controlPlane {
+func startControlPlane(t *testing.T, bin string) *controlPlane {
 	t.Helper()
-	storage := e.subnet + ".2"
-	e.docker("run", "--detach", "--name", e.name+"-storage", "--network", e.name, "--ip", storage, "--dns", "127.0.0.1", image,
-		"kvorum", "dev", "--nodes=1", "--client-host=0.0.0.0", "--data-dir=/data")
-	t.Cleanup(func() { e.docker("rm", "--force", e.name+"-storage") })
-	eventually(t, "the API server's storage is ready", func(context.Context) error {
-		_, err := docker("exec", e.name+"-storage", "kvorum", "status", "--check")
-		return err
-	})
+	request := authority.Request{Kind: certs.Gateway, Name: "api", Hosts: []string{host, "kubernetes.default.svc"}}
+	cert := must.Get(must.Get(authority.Create(t.TempDir(), false)).Issue(request, false))
+	c := &controlPlane{server: "https://" + host + ":" + apiPort, token: rand.Text(), caFile: cert.CA, ca: must.Get(os.ReadFile(cert.CA))}
+	kvorum := filepath.Join(bin, "kvorum")
+	c.start(t, kvorum, "dev", "--nodes=1", "--data-dir="+t.TempDir())
+	eventually(t, "the API server's storage is ready", func(context.Context) error { return script(`env -i "$1" status --check`, kvorum) })
 
-	cert := must.Get(must.Get(authority.Create(t.TempDir(), false)).Issue(authority.Request{Kind: certs.Gateway, Name: "api", Hosts: []string{e.host()}}, false))
-	c := &controlPlane{programs: programs, server: "https://" + e.host() + ":" + apiPort, token: rand.Text(), caFile: cert.CA, ca: must.Get(os.ReadFile(cert.CA))}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(c.ca)
 	c.http = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true}}
 
 	key := must.Get(x509.MarshalECPrivateKey(must.Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))))
 	keyFile := write(t, string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: key})))
-	c.start(t, "kube-apiserver", "--etcd-servers=http://"+storage+":2379",
-		"--bind-address="+e.host(), "--advertise-address="+e.host(), "--secure-port="+apiPort,
+	c.start(t, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379",
+		"--bind-address="+host, "--advertise-address="+host, "--secure-port="+apiPort,
 		"--tls-cert-file="+cert.Cert, "--tls-private-key-file="+cert.Key,
 		"--token-auth-file="+write(t, c.token+",admin,admin,system:masters\n"), "--authorization-mode=RBAC",
-		"--service-account-issuer="+c.server, "--service-account-key-file="+keyFile, "--service-account-signing-key-file="+keyFile,
-		"--service-cluster-ip-range=10.0.0.0/16", "--endpoint-reconciler-type=none")
+		"--service-account-issuer=https://kubernetes.default.svc.cluster.local",
+		"--service-account-key-file="+keyFile, "--service-account-signing-key-file="+keyFile,
+		"--service-cluster-ip-range=10.0.0.0/16", "--endpoint-reconciler-type=none",
+		"--disable-admission-plugins=TaintNodesByCondition") // no kubelet makes a machine ready
 	eventually(t, "the API server is ready", func(ctx context.Context) error { return c.call(ctx, http.MethodGet, "/readyz", nil, nil) })
 	c.start(t, "kube-controller-manager", "--kubeconfig="+c.kubeconfig(t, "default"), "--leader-elect=false", "--secure-port=0",
-		"--controllers=statefulset,deployment,replicaset,job,garbagecollector,serviceaccount,pvc-protection",
+		"--controllers=statefulset,deployment,replicaset,job,garbagecollector,serviceaccount,pvc-protection,disruption",
 		// The default before Kubernetes 1.37: a rolling update ignores unready pods with lower ordinals.
 		"--feature-gates=MaxUnavailableStatefulSet=false")
 	return c
@@ -70,7 +67,7 @@ func startControlPlane(t *testing.T, e *engine, programs, image string) *control
 func (c *controlPlane) start(t *testing.T, program string, args ...string) {
 	t.Helper()
 	var log bytes.Buffer
-	cmd := exec.Command(filepath.Join(c.programs, program), args...)
+	cmd := exec.Command(program, args...)
 	cmd.Env = []string{} // no proxy, and no other cluster's configuration
 	cmd.Stdout, cmd.Stderr = &log, &log
 	must.OK(t, cmd.Start())

@@ -14,7 +14,7 @@ import (
 // does if a parent chart creates it.
 const prerequisites = `echo password-of-this-test >root.password
 kubectl create -f - <<END
-{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "example.com/docker", "allowVolumeExpansion": true,
+{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "example.com/local", "allowVolumeExpansion": true,
  "metadata": {"name": "default", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}}
 {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups", "labels": {"app.kubernetes.io/instance": "kvorum"}},
  "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}

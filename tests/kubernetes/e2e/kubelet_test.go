@@ -5,7 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,23 +21,27 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 )
 
-// kubelet runs the pods of one namespace in containers, and reports their status.
+// kubelet runs the pods of one namespace as processes, and reports their status.
 type kubelet struct {
 	*cluster
 	t         *testing.T
 	namespace string
-	files     string // the directory with the pods' Secret volumes
+	files     string // the directory with the claims' volumes
 
 	mu            sync.Mutex
 	running       map[string]*pod   // by name
 	logs          map[string]string // of all containers that have been removed, by pod name
 	unschedulable map[string]bool
-	images        map[string]string // names in pods that do not stand for the current programs
+	images        map[string]string // directories of the images that do not have today's programs
+	realScheduler bool              // otherwise the kubelet binds pods itself
 }
 
 type pod struct {
 	*core.Pod
-	container, address string
+	dir     string
+	address netip.Addr
+	// scheduled is closed when the pod is bound to a machine.
+	scheduled chan struct{}
 	// terminating ends when the pod gets a deletion timestamp, deleted when no grace period is left.
 	terminating, deleted context.Context
 	terminate, remove    context.CancelFunc
@@ -73,7 +82,7 @@ func (k *kubelet) watch(ctx context.Context, wg *sync.WaitGroup) error {
 		return err
 	}
 	defer events.Close()
-	known, latest := map[types.UID]*pod{}, map[string]*pod{}
+	known, bound, latest := map[types.UID]*pod{}, map[types.UID]bool{}, map[string]*pod{}
 	for decoder := json.NewDecoder(events); ; {
 		var e struct {
 			Type   string
@@ -84,18 +93,22 @@ func (k *kubelet) watch(ctx context.Context, wg *sync.WaitGroup) error {
 		}
 		p := known[e.Object.UID]
 		if p == nil {
-			p = &pod{Pod: e.Object, container: k.name + "-" + k.namespace + "-" + e.Object.Name, done: make(chan struct{})}
+			p = &pod{Pod: e.Object, dir: filepath.Join(k.pods, k.namespace, e.Object.Name), scheduled: make(chan struct{}), done: make(chan struct{})}
 			p.deleted, p.remove = context.WithCancel(ctx)
 			p.terminating, p.terminate = context.WithCancel(p.deleted)
 			previous := latest[p.Name]
 			known[p.UID], latest[p.Name] = p, p
 			wg.Go(func() {
 				defer close(p.done)
-				if previous != nil { // it has the container's name and the volume
+				if previous != nil { // it has the directory and the volume
 					<-previous.done
 				}
 				k.manage(p)
 			})
+		}
+		if e.Object.Spec.NodeName != "" && !bound[p.UID] {
+			bound[p.UID] = true
+			close(p.scheduled)
 		}
 		if grace := e.Object.DeletionGracePeriodSeconds; e.Type == "DELETED" || grace != nil && *grace == 0 {
 			p.remove()
@@ -107,15 +120,23 @@ func (k *kubelet) watch(ctx context.Context, wg *sync.WaitGroup) error {
 
 // manage takes a pod from scheduling to deletion.
 func (k *kubelet) manage(p *pod) {
-	if k.schedule(p) {
-		k.locked(func() { k.running[p.Name] = p })
-		k.supervise(p)
-		log := k.docker("logs", p.container)
-		k.locked(func() {
-			delete(k.running, p.Name)
-			k.logs[p.Name] += log + "\n"
-		})
-		k.docker("rm", "--force", "--volumes", p.container)
+	if names, ok := k.schedule(p); ok {
+		var err error
+		if p.address, err = k.attach(names); err == nil {
+			k.locked(func() { k.running[p.Name] = p })
+			k.supervise(p)
+			k.locked(func() {
+				delete(k.running, p.Name)
+				k.logs[p.Name] += p.log()
+			})
+			err = k.detach(p.address)
+		}
+		if err != nil {
+			k.t.Error(err)
+		}
+	}
+	if err := os.RemoveAll(p.dir); err != nil {
+		k.t.Error(err)
 	}
 	<-p.terminating.Done()
 	now := meta.DeleteOptions{GracePeriodSeconds: new(int64), Preconditions: &meta.Preconditions{UID: &p.UID}}
@@ -123,26 +144,36 @@ func (k *kubelet) manage(p *pod) {
 	_ = k.call(k.t.Context(), http.MethodDelete, k.path("pods/"+p.Name), now, nil) // it may be gone already
 }
 
-// schedule creates the container once the pod's volumes exist. It fails if the pod terminates first.
-func (k *kubelet) schedule(p *pod) bool {
+// schedule prepares the container once the pod's volumes exist, and returns the pod's DNS names.
+// It fails if the pod terminates first.
+func (k *kubelet) schedule(p *pod) (names []string, ok bool) {
 	for ; p.terminating.Err() == nil; wait.Sleep(p.terminating, time.Second) {
-		var blocked bool
-		k.locked(func() { blocked = k.unschedulable[p.Name] })
+		var blocked, realScheduler bool
+		k.locked(func() { blocked, realScheduler = k.unschedulable[p.Name], k.realScheduler })
 		if blocked {
 			continue
 		}
-		args, err := k.createArgs(p)
-		if err == nil { // only a pod with a node terminates gracefully
-			binding := core.Binding{ObjectMeta: meta.ObjectMeta{Name: p.Name, UID: p.UID}, Target: core.ObjectReference{Name: "docker"}}
+		if realScheduler {
+			select {
+			case <-p.scheduled:
+			case <-p.terminating.Done():
+				return nil, false
+			}
+		}
+		names, err := k.dnsNames(p)
+		if err == nil {
+			err = k.prepare(p)
+		}
+		if err == nil && !realScheduler { // only a pod with a machine terminates gracefully
+			binding := core.Binding{ObjectMeta: meta.ObjectMeta{Name: p.Name, UID: p.UID}, Target: core.ObjectReference{Name: "local"}}
 			err = k.call(p.deleted, http.MethodPost, k.path("pods/"+p.Name+"/binding"), binding, nil)
 		}
 		if err == nil {
-			k.docker(args...)
-			return true
+			return names, true
 		}
 		k.t.Logf("%s is pending: %v", p.Name, err)
 	}
-	return false
+	return nil, false
 }
 
 // supervise runs the container according to the pod's restart policy.
@@ -156,10 +187,10 @@ func (k *kubelet) supervise(p *pod) {
 			return
 		case policy == core.RestartPolicyNever:
 			k.report(p, core.PodFailed, false)
-			k.t.Errorf("%s has failed:\n%s", p.Name, k.docker("logs", p.container))
+			k.t.Errorf("%s has failed:\n%s", p.Name, p.log())
 			return
 		default:
-			k.t.Logf("%s restarts after:\n%s", p.Name, k.docker("logs", "--tail", "3", p.container))
+			k.t.Logf("%s restarts after:\n%s", p.Name, tail(p.log(), 3))
 			k.report(p, core.PodRunning, false)
 			wait.Sleep(p.terminating, 5*time.Second)
 		}
@@ -168,18 +199,22 @@ func (k *kubelet) supervise(p *pod) {
 
 // runContainer starts and probes the container, and reports whether it has exited with code 0.
 func (k *kubelet) runContainer(p *pod) bool {
-	k.docker("start", p.container)
+	cmd := exec.Command("sh", "-c", `exec nsenter --net="/run/netns/$1" unshare --mount --uts sh -e "$2/start" >>"$2/log" 2>&1`, "sh", p.address.String(), p.dir)
+	if err := cmd.Start(); err != nil {
+		k.t.Error(err)
+		return false
+	}
 	k.report(p, core.PodRunning, false)
-	exited := make(chan string, 1)
-	go func() { exited <- k.docker("wait", p.container) }()
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
 	probe := time.NewTicker(time.Second)
 	defer probe.Stop()
 	terminating, deleted := p.terminating.Done(), p.deleted.Done()
 	var graceEnds <-chan time.Time
 	for ready := false; ; {
 		select {
-		case code := <-exited:
-			return code == "0"
+		case err := <-exited:
+			return err == nil
 		case <-probe.C:
 			if now := p.ready(); now != ready && k.report(p, core.PodRunning, now) {
 				ready = now
@@ -187,13 +222,13 @@ func (k *kubelet) runContainer(p *pod) bool {
 		case <-terminating:
 			terminating, graceEnds = nil, time.After(time.Duration(*p.Spec.TerminationGracePeriodSeconds)*time.Second)
 			if p.deleted.Err() == nil {
-				_, _ = docker("kill", "--signal", "TERM", p.container) // it may have exited
+				_ = cmd.Process.Signal(syscall.SIGTERM) // it may have exited
 			}
 		case <-graceEnds:
-			_, _ = docker("kill", p.container)
+			_ = cmd.Process.Kill()
 		case <-deleted:
 			deleted = nil
-			_, _ = docker("kill", p.container)
+			_ = cmd.Process.Kill()
 		}
 	}
 }
@@ -232,11 +267,16 @@ func (k *kubelet) locked(f func()) {
 
 // log is the output of all containers that pods with this name have had.
 func (k *kubelet) log(name string) (log string) {
-	var p *pod
-	k.locked(func() { log, p = k.logs[name], k.running[name] })
-	if p != nil {
-		current, _ := docker("logs", p.container) // it may just have been removed
-		log += current
-	}
+	k.locked(func() {
+		log = k.logs[name]
+		if p := k.running[name]; p != nil {
+			log += p.log()
+		}
+	})
 	return log
+}
+
+func (p *pod) log() string {
+	text, _ := os.ReadFile(filepath.Join(p.dir, "log")) // the container may not have started yet
+	return string(text)
 }

@@ -95,8 +95,26 @@ func testLosses(t *testing.T, c *cluster) {
 
 	sh.run("kubectl delete pvc data-kvorum-0 --wait=false\n" + crash + "kvorum-0")
 	k.awaitLog("kvorum-0", "kvorum-1 has left a volume") // which may have the only copy
-	sh.run("kubectl delete pvc data-kvorum-1" + rollout)
+	sh.run("kubectl delete pvc data-kvorum-1 data-kvorum-2" + rollout)
 	sh.expect("kubectl exec kvorum-0 -- kvorum put /new cluster >/dev/null; kubectl exec kvorum-0 -- kvorum get /new", "cluster")
+}
+
+// An empty node has heard from a member that is gone later. It starts a new cluster, but only when no
+// volume is left that could have the data.
+func testLostVolumes(t *testing.T, c *cluster) {
+	sh, k := c.shell(t, "volumes"), startKubelet(t, c, "volumes")
+	sh.run(install + rollout + "\nkubectl exec kvorum-0 -- kvorum put /old cluster")
+	k.block("kvorum-1", true)
+	sh.run("kubectl delete pvc data-kvorum-0 --wait=false\n" + crash + "kvorum-0 kvorum-1")
+	k.awaitLog("kvorum-0", "waiting for the others to elect a leader")
+	k.block("kvorum-2", true)
+	sh.run(crash + "kvorum-2\nkubectl scale statefulset/kvorum --replicas=1")
+	for _, name := range []string{"kvorum-1", "kvorum-2"} {
+		k.awaitLog("kvorum-0", name+" has left a volume")
+		sh.run("kubectl delete pvc data-" + name)
+	}
+	sh.run(rollout + "\nkubectl exec kvorum-0 -- kvorum put /new cluster")
+	sh.expect("kubectl exec kvorum-0 -- kvorum list / --keys", "/new")
 }
 
 // block keeps new pods with this name pending, or releases them.

@@ -1,32 +1,31 @@
 package e2e
 
 import (
-	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 )
 
 const (
-	// release is the first one with a chart.
-	release = "2669586"
-	// checkOut extracts its source to ./release.
-	checkOut = `mkdir release && git -C "$REPOSITORY" archive ` + release + " | tar -x -C release\n"
+	// The commits of the releases with chart 0.1.0 and 0.5.0. run.sh builds the node of the last one.
+	firstChart, lastRelease = "2669586", "340123f8"
+
 	replicas = "kubectl get statefulset/kvorum -o jsonpath={.spec.replicas}"
 )
 
-// A release of the earlier chart gets this chart and then these programs, while clients write.
-func testUpgradeFromRelease(t *testing.T, c *cluster) {
-	sh := c.shell(t, "upgrade")
-	sh.run(checkOut)
-	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", "bin/", "./services/node/cmd/kvorum-node")
-	build.Dir, build.Env = filepath.Join(sh.dir, "release"), append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	image := c.image(t, release, filepath.Join(build.Dir, "bin"))
-	k := startKubelet(t, c, "upgrade")
-	k.locked(func() { k.images["kvorum:"+release] = image })
+// checkOut extracts the Kubernetes files of a release to ./release.
+func checkOut(release string) string {
+	return `mkdir release && git -C "$REPOSITORY" archive ` + release + " deploy/kubernetes | tar -x -C release\n"
+}
+
+func upgradeFrom(release string) func(*testing.T, *cluster) {
+	return func(t *testing.T, c *cluster) { testUpgrade(t, c, release) }
+}
+
+// An earlier chart with the last release's nodes gets this chart and then these programs, while clients write.
+func testUpgrade(t *testing.T, c *cluster, release string) {
+	sh, k := c.shell(t, "upgrade-"+release), startKubelet(t, c, "upgrade-"+release)
+	sh.run(checkOut(release))
+	k.locked(func() { k.images["kvorum:"+release] = filepath.Join(c.bin, "releases", lastRelease) })
 
 	sh.run("helm install kvorum release/deploy/kubernetes/chart" + onlyNodes + ",image=kvorum:" + release + rollout)
 	cl := k.connect()
@@ -45,7 +44,7 @@ func testUpgradeFromRelease(t *testing.T, c *cluster) {
 // Helm upgrades a release that kubectl has scaled.
 func testKubectlScale(t *testing.T, c *cluster) {
 	sh := c.shell(t, "server-side")
-	sh.run(checkOut + "helm install kvorum release/deploy/kubernetes/chart" + onlyNodes + "\nkubectl scale statefulset/kvorum --replicas=4")
+	sh.run(checkOut(firstChart) + "helm install kvorum release/deploy/kubernetes/chart" + onlyNodes + "\nkubectl scale statefulset/kvorum --replicas=4")
 	sh.run(helmUpgrade + " --set nodes=4") // the earlier chart does not record its count
 	sh.run("kubectl scale statefulset/kvorum --replicas=5\n" + helmUpgrade + " --set image=kvorum:2")
 	sh.expect(replicas, "5")
@@ -55,7 +54,7 @@ func testKubectlScale(t *testing.T, c *cluster) {
 	sh.fails(helmUpgrade+" --set restore.file=monday.backup,backup.claim=backups", "for helm template only")
 
 	sh = c.shell(t, "client-side") // as Helm 3 does it
-	sh.run(checkOut + "helm install kvorum release/deploy/kubernetes/chart --server-side=false" + onlyNodes + "\n" + helmUpgrade)
+	sh.run(checkOut(firstChart) + "helm install kvorum release/deploy/kubernetes/chart --server-side=false" + onlyNodes + "\n" + helmUpgrade)
 	sh.run("kubectl scale statefulset/kvorum --replicas=5\n" + helmUpgrade + " --set image=kvorum:2")
 	sh.expect(replicas, "3")
 }
@@ -63,8 +62,16 @@ func testKubectlScale(t *testing.T, c *cluster) {
 // The plain manifests replace those of the release, and are admitted without a warning.
 func testManifests(t *testing.T, c *cluster) {
 	sh := c.shell(t, "manifests")
-	sh.run(checkOut + `kubectl apply -f release/deploy/kubernetes/kvorum.yaml
+	sh.run(checkOut(firstChart) + `kubectl apply -f release/deploy/kubernetes/kvorum.yaml
 		kubectl apply --warnings-as-errors -f deploy/kubernetes/kvorum.yaml -f deploy/kubernetes/restore.yaml`)
+
+	// Every kind of object of the last release can be updated.
+	c.shell(t, "all-objects").run(checkOut(lastRelease) + `helm install kvorum release/deploy/kubernetes/chart -f - <<-END
+		{root: root, networkPolicy: true, tls: {nodes: a, gateways: b, clients: c, gatewaysCRL: d},
+		 backup: {claim: backups, schedule: "@daily", follow: true, verifySchedule: "@daily"}}
+		END
+		` + helmUpgrade + "\nhelm rollback kvorum")
+
 	c.shell(t, "openshift").run(`helm template kvorum deploy/kubernetes/chart -f - <<-END | kubectl apply --warnings-as-errors -f -
 		podSecurityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
 		root: kvorum-root

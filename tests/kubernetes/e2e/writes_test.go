@@ -39,8 +39,8 @@ func (k *kubelet) Dial(network, address string) (net.Conn, error) {
 	k.locked(func() {
 		for _, p := range k.running {
 			endpoint := p.Labels["app.kubernetes.io/component"] == "node" && p.terminating.Err() == nil
-			if name == p.Name || host == p.address || name == "kvorum" && endpoint {
-				ip = p.address
+			if name == p.Name || host == p.address.String() || name == "kvorum" && endpoint {
+				ip = p.address.String()
 			}
 		}
 	})
