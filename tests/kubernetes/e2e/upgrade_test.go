@@ -12,9 +12,9 @@ const (
 	replicas = "kubectl get statefulset/kvorum -o jsonpath={.spec.replicas}"
 )
 
-// checkOut extracts the Kubernetes files of a release to ./release.
+// checkOut extracts the directory deploy of a release to ./release.
 func checkOut(release string) string {
-	return `mkdir release && git -C "$REPOSITORY" archive ` + release + " deploy/kubernetes | tar -x -C release\n"
+	return `mkdir release && git -C "$REPOSITORY" archive ` + release + " deploy | tar -x -C release\n"
 }
 
 func upgradeFrom(release string) func(*testing.T, *cluster) {
