@@ -11,6 +11,7 @@ import (
 func (f fields) status(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.StatusRequest:
+		f.bool("diagnostics", &m.Diagnostics, filled)
 	case *kvpb.StatusResponse:
 		f.string("node", &m.Node, always)
 		f.node("node_id", &m.NodeId, always)
@@ -48,6 +49,31 @@ func (f fields) status(m proto.Message) bool {
 		list(f, "etcd_urls", &m.EtcdUrls, filled, (*reader).string, (*writer).string)
 		list(f, "open_listeners", &m.OpenListeners, filled, (*reader).string, (*writer).string)
 		messages(f, "tasks", &m.Tasks, filled)
+		message(f, "diagnostics", &m.Diagnostics)
+	case *kvpb.Diagnostics:
+		f.uint64("sync_micros", &m.SyncMicros, filled)
+		f.uint64("sync_age_millis", &m.SyncAgeMillis, filled)
+		messages(f, "round_trips", &m.RoundTrips, filled)
+		messages(f, "addresses", &m.Addresses, filled)
+		message(f, "certificate", &m.Certificate)
+		f.uint64("backup_age_millis", &m.BackupAgeMillis, filled)
+		f.uint64("continuous_backup_age_millis", &m.ContinuousBackupAgeMillis, filled)
+		f.uint64("fanout_age_millis", &m.FanoutAgeMillis, filled)
+		f.bool("native_watchers", &m.NativeWatchers, filled)
+		f.bool("other_apis", &m.OtherApis, filled)
+	case *kvpb.RoundTrip:
+		f.string("member", &m.Member, always)
+		f.uint64("median_micros", &m.MedianMicros, always)
+		f.uint64("shortest_micros", &m.ShortestMicros, always)
+	case *kvpb.AddressProbe:
+		f.string("member", &m.Member, always)
+		f.string("kind", &m.Kind, always)
+		f.string("address", &m.Address, always)
+		f.string("error", &m.Error, filled)
+	case *kvpb.CertificateExpiry:
+		f.int64("time_millis", &m.TimeMillis, always)
+		f.string("file", &m.File, always)
+		f.bool("ca", &m.Ca, always)
 	case *kvpb.Task:
 		f.string("kind", &m.Kind, always)
 		f.string("peer", &m.Peer, filled)

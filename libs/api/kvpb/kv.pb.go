@@ -3518,6 +3518,7 @@ func (x *Member) GetStandby() bool {
 
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Diagnostics   bool                   `protobuf:"varint,1,opt,name=diagnostics,proto3" json:"diagnostics,omitempty"` // releases up to 0.5.0 refuse it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3550,6 +3551,13 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
 	return file_libs_api_kvpb_kv_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *StatusRequest) GetDiagnostics() bool {
+	if x != nil {
+		return x.Diagnostics
+	}
+	return false
 }
 
 type StatusResponse struct {
@@ -3598,8 +3606,9 @@ type StatusResponse struct {
 	// one until a leader has recorded the change.
 	PeerAddress string `protobuf:"bytes,50,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
 	// On a standby: the time since it last heard a leader, or since it started if it has heard none.
-	LeaderSilenceMillis uint64  `protobuf:"varint,51,opt,name=leader_silence_millis,json=leaderSilenceMillis,proto3" json:"leader_silence_millis,omitempty"`
-	Tasks               []*Task `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"` // in progress
+	LeaderSilenceMillis uint64       `protobuf:"varint,51,opt,name=leader_silence_millis,json=leaderSilenceMillis,proto3" json:"leader_silence_millis,omitempty"`
+	Tasks               []*Task      `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"`             // in progress
+	Diagnostics         *Diagnostics `protobuf:"bytes,61,opt,name=diagnostics,proto3" json:"diagnostics,omitempty"` // only on request
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -3882,6 +3891,13 @@ func (x *StatusResponse) GetLeaderSilenceMillis() uint64 {
 func (x *StatusResponse) GetTasks() []*Task {
 	if x != nil {
 		return x.Tasks
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetDiagnostics() *Diagnostics {
+	if x != nil {
+		return x.Diagnostics
 	}
 	return nil
 }
@@ -4466,7 +4482,7 @@ var File_libs_api_kvpb_kv_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\x1a\x18libs/api/kvpb/task.proto\"\xbb\x02\n" +
+	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\x1a\x1flibs/api/kvpb/diagnostics.proto\x1a\x18libs/api/kvpb/task.proto\"\xbb\x02\n" +
 	"\bKeyValue\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12'\n" +
@@ -4755,8 +4771,9 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\atrouble\x18\a \x01(\tR\atrouble\x12%\n" +
 	"\x0eclient_address\x18\b \x01(\tR\rclientAddress\x12#\n" +
 	"\rroute_address\x18\t \x01(\tR\frouteAddress\x12\x18\n" +
-	"\astandby\x18\x14 \x01(\bR\astandby\"\x0f\n" +
-	"\rStatusRequest\"\xb9\t\n" +
+	"\astandby\x18\x14 \x01(\bR\astandby\"1\n" +
+	"\rStatusRequest\x12 \n" +
+	"\vdiagnostics\x18\x01 \x01(\bR\vdiagnostics\"\xf3\t\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x1d\n" +
@@ -4801,7 +4818,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\x17election_timeout_millis\x18! \x01(\x04R\x15electionTimeoutMillis\x12!\n" +
 	"\fpeer_address\x182 \x01(\tR\vpeerAddress\x122\n" +
 	"\x15leader_silence_millis\x183 \x01(\x04R\x13leaderSilenceMillis\x12%\n" +
-	"\x05tasks\x18< \x03(\v2\x0f.kvorum.v1.TaskR\x05tasks\"\x13\n" +
+	"\x05tasks\x18< \x03(\v2\x0f.kvorum.v1.TaskR\x05tasks\x128\n" +
+	"\vdiagnostics\x18= \x01(\v2\x16.kvorum.v1.DiagnosticsR\vdiagnostics\"\x13\n" +
 	"\x11MemberListRequest\"\xdc\x01\n" +
 	"\x10MemberAddRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
@@ -4920,6 +4938,7 @@ var file_libs_api_kvpb_kv_proto_goTypes = []any{
 	(*Batch)(nil),                  // 58: kvorum.v1.Batch
 	(*BatchPart)(nil),              // 59: kvorum.v1.BatchPart
 	(*Task)(nil),                   // 60: kvorum.v1.Task
+	(*Diagnostics)(nil),            // 61: kvorum.v1.Diagnostics
 }
 var file_libs_api_kvpb_kv_proto_depIdxs = []int32{
 	0,  // 0: kvorum.v1.Event.type:type_name -> kvorum.v1.Event.Type
@@ -4962,13 +4981,14 @@ var file_libs_api_kvpb_kv_proto_depIdxs = []int32{
 	5,  // 37: kvorum.v1.LeaderResponse.leader:type_name -> kvorum.v1.KeyValue
 	48, // 38: kvorum.v1.StatusResponse.members:type_name -> kvorum.v1.Member
 	60, // 39: kvorum.v1.StatusResponse.tasks:type_name -> kvorum.v1.Task
-	48, // 40: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
-	59, // 41: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	61, // 40: kvorum.v1.StatusResponse.diagnostics:type_name -> kvorum.v1.Diagnostics
+	48, // 41: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
+	59, // 42: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_kv_proto_init() }
@@ -4976,6 +4996,7 @@ func file_libs_api_kvpb_kv_proto_init() {
 	if File_libs_api_kvpb_kv_proto != nil {
 		return
 	}
+	file_libs_api_kvpb_diagnostics_proto_init()
 	file_libs_api_kvpb_task_proto_init()
 	file_libs_api_kvpb_kv_proto_msgTypes[11].OneofWrappers = []any{
 		(*RequestOp_Range)(nil),
