@@ -169,7 +169,7 @@ groups:
         expr: kvorum_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: 'The TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.'
+          summary: 'A TLS certificate or CA of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.'
           runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#a-certificate-expires
 
       # A node knows only the backups reported to it since it started, hence the range. The

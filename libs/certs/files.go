@@ -3,7 +3,6 @@ package certs
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -87,23 +86,9 @@ const warnBefore = 14 * 24 * time.Hour
 
 const day = "2006-01-02"
 
-// issuerEnds is when the CA that signed the certificate expires, or zero if the files lack that CA.
-// It may be an intermediate CA, or a previous one that the other CAs outlast.
-func (l *loaded) issuerEnds() (end time.Time) {
-	if l.pair == nil {
-		return end
-	}
-	for _, ca := range slices.Concat(l.chain[1:], l.cas, l.inactive) {
-		if slices.Equal(ca.RawSubject, l.pair.Leaf.RawIssuer) && ca.NotAfter.After(end) {
-			end = ca.NotAfter
-		}
-	}
-	return end
-}
-
 // warning describes the certificate that expires soon.
 func (l *loaded) warning(now time.Time) string {
-	issuerEnds := l.issuerEnds()
+	issuerEnds := l.issuerExpiry().Time
 	switch {
 	case l.pair != nil && l.pair.Leaf.NotAfter.Before(now.Add(warnBefore)):
 		return fmt.Sprintf("the certificate in %s expires on %s: replace it before then, for example with kvorum cert renew", l.files.Cert, l.pair.Leaf.NotAfter.Format(day))

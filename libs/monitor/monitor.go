@@ -54,13 +54,13 @@ func (m *Monitor) Remove(all ...prometheus.Collector) {
 // ServeHealth adds etcd's /health to the paths of Serve, and must precede it.
 func (m *Monitor) ServeHealth(h Health) { m.health = h }
 
-// Certificate adds the time at which the service's certificate ends; zero if it has none.
+// Certificate adds the time at which the first of the service's certificates and CAs expires; zero if it has none.
 func (m *Monitor) Certificate(ends func() time.Time) {
 	m.Add(Collect(func(read func(time.Time)) {
 		if end := ends(); !end.IsZero() {
 			read(end)
 		}
-	}, Gauge("kvorum_certificate_expiry_timestamp_seconds", "Expiry time of the service's certificate, in Unix seconds.",
+	}, Gauge("kvorum_certificate_expiry_timestamp_seconds", "The first expiry among the service's certificates and their CAs, in Unix seconds.",
 		func(end time.Time) float64 { return float64(end.Unix()) })))
 }
 

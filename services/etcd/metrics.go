@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/services/etcd/internal/mux"
 )
@@ -85,9 +86,7 @@ func (m *metrics) expose(cfg Config) (stop func(), err error) {
 		}
 		return "RAFT NO LEADER"
 	})
-	if cfg.Certs != nil {
-		m.monitor.Certificate(cfg.Certs.Ends)
-	}
+	m.monitor.Certificate(certs.FirstEnd(cfg.Certs, cfg.NATSCerts))
 	return m.monitor.Serve(cfg.MetricsListen, cfg.Logger)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/badgerstore"
+	"github.com/kvorum/kvorum/libs/certs"
 	rules "github.com/kvorum/kvorum/libs/core/joining"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
@@ -44,9 +45,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if view.Removed && !cfg.LeaveOnStop && cfg.Set == nil {
 		return cluster.ErrRemoved
 	}
-	if cfg.Certs != nil {
-		m.monitor.Certificate(cfg.Certs.Ends)
-	}
+	m.monitor.Certificate(certs.FirstEnd(cfg.Certs))
 	if err := cfg.prepareKeyValue(m); err != nil {
 		return err
 	}

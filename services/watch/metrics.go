@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
@@ -21,9 +22,7 @@ func newMetrics(cfg Config, bus *natsbus.ClientBus) *metrics {
 	m := &metrics{bus: bus, requests: monitor.NewRequests("history", "sync")}
 	m.monitor = monitor.New(m.ready)
 	m.monitor.Add(m.requests, monitor.Collect(m.look, families...))
-	if cfg.Certs != nil {
-		m.monitor.Certificate(cfg.Certs.Ends)
-	}
+	m.monitor.Certificate(certs.FirstEnd(cfg.Certs))
 	return m
 }
 

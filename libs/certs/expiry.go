@@ -1,0 +1,75 @@
+package certs
+
+import (
+	"bytes"
+	"crypto/x509"
+	"slices"
+	"time"
+)
+
+// Expiry says when a certificate expires.
+type Expiry struct {
+	Time time.Time
+	File string
+	CA   bool
+}
+
+// FirstExpiry returns the first expiry that makes handshakes fail: that of the certificate, of a CA in
+// its chain, or of the last CA that verifies peers. A CA that others outlast counts only while it is
+// in the chain. The result is zero without certificates.
+func (s *Source) FirstExpiry() Expiry {
+	l := s.current()
+	first := l.issuerExpiry()
+	if l.pair != nil {
+		first = earlier(first, Expiry{l.pair.Leaf.NotAfter, l.files.Cert, false})
+	}
+	return earlier(first, Expiry{l.caEnds, l.files.CA, true})
+}
+
+// earlier returns a unless it is zero or b precedes it.
+func earlier(a, b Expiry) Expiry {
+	if !b.Time.IsZero() && (a.Time.IsZero() || b.Time.Before(a.Time)) {
+		return b
+	}
+	return a
+}
+
+// issuerExpiry returns the first expiry among the CAs above the certificate, as far as the files have
+// them. Of several certificates of one CA, the one that lasts longest counts.
+func (l *loaded) issuerExpiry() (first Expiry) {
+	if l.pair == nil {
+		return first
+	}
+	trusted := slices.Concat(l.cas, l.inactive)
+	candidates := slices.Concat(trusted, l.chain[1:])
+	child := l.pair.Leaf
+	for range candidates { // CAs may have signed each other
+		var issuer *x509.Certificate
+		for _, ca := range candidates {
+			if bytes.Equal(ca.RawSubject, child.RawIssuer) && (issuer == nil || ca.NotAfter.After(issuer.NotAfter)) && child.CheckSignatureFrom(ca) == nil {
+				issuer = ca
+			}
+		}
+		if issuer == nil || issuer == child {
+			break
+		}
+		if slices.Contains(trusted, issuer) { // verification ends here
+			return earlier(first, Expiry{issuer.NotAfter, l.files.CA, true})
+		}
+		first, child = earlier(first, Expiry{issuer.NotAfter, l.files.Cert, true}), issuer
+	}
+	return first
+}
+
+// FirstEnd returns a function that gives the time of the first expiry of all sources. Sources may be nil.
+func FirstEnd(sources ...*Source) func() time.Time {
+	return func() time.Time {
+		var first Expiry
+		for _, s := range sources {
+			if s != nil {
+				first = earlier(first, s.FirstExpiry())
+			}
+		}
+		return first.Time
+	}
+}
