@@ -19,8 +19,9 @@ macos)
 	changed -G '^//go:build|(syscall|unix)\.[A-Z]' -- '*.go'
 	;;
 bench) changed -- tools/bench tools/internal ':!*.md' ;;
+status) changed -- internal/programs/diagnosis tests/status services/node/internal/server/diagnostics.go ;;
 fuzz) changed -- $(git grep -l '^func Fuzz' -- '*_test.go') ;;
 java) changed -- examples/java tests/conformance/drivers/Driver.java tests/conformance/install-examples.sh ':!*.md' ;;
 rust) changed -- examples/rust tests/conformance/drivers/driver.rs tests/conformance/install-examples.sh ':!*.md' ;;
-*) echo "usage: tests/changed.sh packages|macos|bench|fuzz|java|rust" >&2 && exit 2 ;;
+*) echo "usage: tests/changed.sh packages|macos|bench|status|fuzz|java|rust" >&2 && exit 2 ;;
 esac

@@ -54,7 +54,7 @@ phase() {
 }
 
 # A release check that is due is selected like a tier.
-for check in packages macos bench fuzz java rust; do
+for check in packages macos bench status fuzz java rust; do
 	# If the comparison fails, as it does outside a clone, the check runs.
 	if selected release || { selected changed && [ -n "$(sh tests/changed.sh $check || echo unknown)" ]; }; then
 		tiers="$tiers$check "
@@ -180,6 +180,7 @@ faults=$!
 phase integration "unit tests at full length" "\$GOTEST -run '^($shortened_tests)\$' $shortened_packages"
 phase system "Kubernetes" 'cd tests/kubernetes && GOWORK=off $GOTEST -count=1 .'
 phase release "the manual's site" "$make docs-site"
+phase status "slow faults in kvorum status" '! [ "$(uname)" = Linux ] || $GOTEST -count=1 -run TestReleaseCheck ./tests/status -status.slow'
 phase bench "benchmark tool" 'cd tools/bench && GOWORK=off $GOTEST ./...'
 if selected release; then
 	phase fuzz "guided fuzzing" "$make fuzz"

@@ -10,6 +10,9 @@ import (
 // of earlier releases refuse the headers of that kind that they do not know.
 const HeaderFollower = "Kvorum-Follower"
 
+// ContinuousBackup begins the name of a follower that kvorum status misses when it stops.
+const ContinuousBackup = "continuous backup "
+
 // Named returns a connection whose polls name their follower. For a limited time, the nodes then keep
 // the events after the position of its latest poll, even if they are compacted. They do so only for a
 // gateway, and for a user who may take backups. The name must be unique among the running followers.

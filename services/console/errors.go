@@ -66,7 +66,7 @@ func (v *visit) explain(err error) {
 	}
 	t := *troubleOf(err)
 	if !t.Lasts && v.visitor != nil {
-		if members := v.sampler.last().Members; len(members) > 0 && !quorate(members) {
+		if last := v.sampler.last(); len(last.Members) > 0 && !last.quorate() {
 			t.status, t.Title, t.Text = http.StatusServiceUnavailable, noQuorum.Title, noQuorum.Text
 		}
 	}

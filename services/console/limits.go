@@ -45,6 +45,11 @@ const (
 	// answers the curves show.
 	sampleEvery = 2 * time.Second
 	samplesMax  = 150
+	// A verdict is reused for verdictFresh. The overview then waits verdictWait for a new one, and
+	// otherwise shows one that is younger than verdictKept.
+	verdictFresh = time.Second
+	verdictWait  = 2 * time.Second
+	verdictKept  = 10 * time.Second
 	// electionWait is how long a sample without a quorum is repeated, every electionPoll.
 	electionWait = 2 * time.Second
 	electionPoll = 200 * time.Millisecond

@@ -1,11 +1,11 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/kvorum/kvorum/internal/programs/diagnosis"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -16,15 +16,13 @@ type memberView struct {
 	Role     string // leader, follower, learner, or what is wrong with its data
 	Answers  bool
 	Ready    bool
-	Votes    bool
 	Lag      int64 // committed entries that are not in its state yet
 	Revision int64
 	Data     uint64 // bytes on disk
 	Free     uint64 // bytes left there
 	Address  string
 	Version  string
-	Warnings []string // alarms, and what others say of it
-	Open     string   // its listeners beyond loopback that accept anonymous writes
+	Open     string // its listeners beyond loopback that accept anonymous writes
 }
 
 func membersOf(all []client.NodeStatus) []memberView {
@@ -34,38 +32,17 @@ func membersOf(all []client.NodeStatus) []memberView {
 	}
 	views := make([]memberView, len(all))
 	for i, n := range all {
-		m := memberView{Name: n.Member.GetName(), Role: "silent", Votes: !n.Member.GetLearner(), Address: n.Member.GetClientAddress()}
+		m := memberView{Name: n.Member.GetName(), Role: "silent", Address: n.Member.GetClientAddress()}
 		if st := n.Status; n.Err == nil {
 			m.Answers, m.Ready, m.Revision, m.Version = true, st.GetReady(), st.GetRevision(), st.GetVersion()
 			m.Lag = int64(commit - min(commit, st.GetAppliedIndex()))
 			m.Data, m.Free = st.GetLogBytes()+st.GetStateBytes(), st.GetFreeBytes()
 			m.Role, m.Open = roleOf(n), strings.Join(st.GetOpenListeners(), ", ")
-			for _, alarm := range st.GetAlarms() {
-				m.Warnings = append(m.Warnings, cmp.Or(alarms[api.Kind(alarm)], alarm))
-			}
-			if why := st.GetStateReason(); why != "" {
-				m.Warnings = append(m.Warnings, why)
-			}
-		}
-		for _, other := range all {
-			for _, seen := range other.Status.GetMembers() {
-				if why := seen.GetTrouble(); seen.GetName() == m.Name && why != "" {
-					m.Warnings = append(m.Warnings, fmt.Sprintf("%s reports: %s", other.Status.GetNode(), why))
-				}
-			}
 		}
 		views[i] = m
 	}
 	slices.SortFunc(views, func(a, b memberView) int { return strings.Compare(a.Name, b.Name) })
 	return views
-}
-
-// alarms are the errors that clients of a node meet, in words.
-var alarms = map[api.Kind]string{
-	api.KindNoLeader:    "cannot reach a quorum",
-	api.KindUnavailable: "starting or catching up",
-	api.KindNoSpace:     "disk nearly full or storage quota exceeded: writes that grow the store are rejected",
-	api.KindCorrupt:     "data is corrupt",
 }
 
 func roleOf(n client.NodeStatus) string {
@@ -90,56 +67,16 @@ func serving(members []memberView) (n int) {
 	return n
 }
 
-// quorate reports whether a majority serves.
-func quorate(members []memberView) bool {
-	health, _ := verdict(members)
-	return health != "bad"
-}
+// quorate reports whether a majority of the voters serves.
+func (s sample) quorate() bool { return diagnosis.SpareVoters(s.statuses) >= 0 }
 
-// verdict says how the cluster is, and how much that matters.
-func verdict(members []memberView) (health, text string) {
-	var voters, serving int
-	var silent, troubled []string
-	for _, m := range members {
-		if m.Votes {
-			voters++
-		}
-		switch {
-		case m.Votes && m.Ready:
-			serving++
-		case !m.Answers:
-			silent = append(silent, m.Name)
-		}
-		if m.Answers && len(m.Warnings) > 0 {
-			troubled = append(troubled, m.Name)
-		}
-	}
-	spare := serving - (voters/2 + 1)
-	switch {
-	case spare < 0 && len(silent) > 0: // the fault may be the console's
-		return "bad", "Cannot reach " + strings.Join(silent, ", ") + ". Unless they are running, there is no quorum, and reads and writes fail."
-	case voters == 0 || spare < 0:
-		return "bad", "No quorum: reads and writes fail until a majority of the members is available."
-	case len(silent) > 0 && spare == 0:
-		return "warn", "Cannot reach " + strings.Join(silent, ", ") + ". The cluster is available, but cannot tolerate another failure."
-	case len(silent) > 0:
-		return "warn", "Cannot reach " + strings.Join(silent, ", ") + ". The cluster is available."
-	case len(troubled) > 0:
-		return "warn", "The cluster is available, with warnings for " + strings.Join(troubled, ", ") + "."
-	case voters == 1:
-		return "good", "The only member is healthy. The cluster cannot tolerate a failure."
-	}
-	return "good", fmt.Sprintf("All %d members are healthy. The cluster tolerates %s.", len(members), some(spare))
-}
-
-func some(n int) string {
-	switch n {
+// tolerance says how many failures a healthy cluster survives.
+func tolerance(spare int) string {
+	switch spare {
 	case 0:
-		return "no failures"
+		return "The cluster cannot tolerate a failure."
 	case 1:
-		return "one failure"
-	case 2:
-		return "two failures"
+		return "The cluster tolerates one failure."
 	}
-	return fmt.Sprintf("%d failures", n)
+	return fmt.Sprintf("The cluster tolerates %d failures.", spare)
 }

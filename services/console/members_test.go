@@ -2,25 +2,16 @@ package console
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"testing/synctest"
-)
 
-// A status request that times out does not prove that the cluster has lost its quorum.
-func TestVerdictWithoutMajority(t *testing.T) {
-	ready := memberView{Name: "a", Votes: true, Answers: true, Ready: true}
-	for want, answers := range map[string]bool{"Cannot reach b, c. Unless they are running": false, "No quorum:": true} {
-		mood, text := verdict([]memberView{ready, {Name: "b", Votes: true, Answers: answers}, {Name: "c", Votes: true, Answers: answers}})
-		if mood != "bad" || !strings.HasPrefix(text, want) {
-			t.Errorf("got %s: %q, want %q", mood, text, want)
-		}
-	}
-}
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
 
 func TestElectionIsNoLostQuorum(t *testing.T) {
 	state := func(ready bool) sample {
-		return sample{Members: []memberView{{Votes: true, Answers: true, Ready: ready}}}
+		return sample{Members: []memberView{{}}, statuses: []client.NodeStatus{{Status: &kvpb.StatusResponse{Ready: ready}}}}
 	}
 	for name, tt := range map[string]struct {
 		last       sample
@@ -34,7 +25,7 @@ func TestElectionIsNoLostQuorum(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := settled(t.Context(), tt.last, func(context.Context) sample { tt.leaderless--; return state(tt.leaderless < 0) })
-			if got := quorate(s.Members); got != tt.want {
+			if got := s.quorate(); got != tt.want {
 				t.Errorf("%s: quorum %v, want %v", name, got, tt.want)
 			}
 		})

@@ -6,12 +6,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/programs/diagnosis"
 	"github.com/kvorum/kvorum/services/console/internal/display"
 )
 
 // overview is the first page: how the cluster is.
 type overview struct {
 	Mood, Verdict string
+	Note          string
+	Findings      []diagnosis.Finding
 	Members       []memberView
 	Revision      int64
 	Curves        []curve
@@ -37,7 +40,18 @@ func overviewPage(v *visit) error {
 		o.Mood, o.Verdict, o.Trouble = "bad", "No member is reachable.", troubleOf(now.Err)
 		return v.ok("overview", "Overview", o)
 	}
-	o.Mood, o.Verdict = verdict(now.Members)
+	verdict, ok := v.sampler.judge(v.ctx, now.statuses, v.s.cfg.NATSCerts)
+	o.Verdict, o.Findings = verdict.Headline(), verdict.Findings
+	switch {
+	case !ok:
+		o.Verdict, o.Findings = "Checking the cluster…", nil
+	case verdict.Level == diagnosis.Healthy:
+		o.Mood, o.Note = "good", strings.TrimSpace(tolerance(max(diagnosis.SpareVoters(now.statuses), 0))+" "+verdict.Note)
+	case verdict.Level < diagnosis.Unavailable:
+		o.Mood = "warn"
+	default:
+		o.Mood = "bad"
+	}
 	return v.ok("overview", "Overview", o)
 }
 

@@ -19,6 +19,8 @@ type sampler struct {
 
 	mu      sync.Mutex
 	samples []sample // the newest one last
+
+	examiner examiner
 }
 
 // sample is the cluster at one moment.
@@ -28,6 +30,7 @@ type sample struct {
 	Revision int64
 	Err      error // why the member list is unavailable
 	served   map[string]requestTotals
+	statuses []client.NodeStatus // only in the newest sample
 }
 
 // requestTotals is what a node has done since it started.
@@ -54,6 +57,9 @@ func (p *sampler) run(ctx context.Context) {
 		if len(p.samples) == samplesMax {
 			p.samples = append(p.samples[:0], p.samples[1:]...)
 		}
+		if n := len(p.samples); n > 0 {
+			p.samples[n-1].statuses = nil
+		}
 		p.samples = append(p.samples, l)
 		if len(p.samples) == 1 {
 			close(p.first)
@@ -70,7 +76,7 @@ func (p *sampler) run(ctx context.Context) {
 // settled takes the sample that follows last. It waits out an election, as requests do, before it
 // reports that the quorum is lost.
 func settled(ctx context.Context, last sample, take func(context.Context) sample) sample {
-	lost := func(s sample) bool { return len(s.Members) > 0 && !quorate(s.Members) }
+	lost := func(s sample) bool { return len(s.Members) > 0 && !s.quorate() }
 	for deadline := time.Now().Add(electionWait); ; {
 		if s := take(ctx); !lost(s) || lost(last) || time.Now().After(deadline) || !wait.Sleep(ctx, electionPoll) {
 			return s
@@ -82,7 +88,7 @@ func (p *sampler) sample(ctx context.Context) sample {
 	ctx, cancel := context.WithTimeout(ctx, 2*sampleEvery)
 	defer cancel()
 	all, err := p.c.StatusAll(ctx)
-	l := sample{At: time.Now(), Members: membersOf(all), Err: err}
+	l := sample{At: time.Now(), Members: membersOf(all), Err: err, statuses: all}
 	answering := 0
 	for _, m := range l.Members {
 		l.Revision = max(l.Revision, m.Revision)

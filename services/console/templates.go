@@ -33,6 +33,9 @@ var functions = template.FuncMap{
 		return fmt.Sprintf("It stops after %d matches, %s keys or %s.", entriesMax, display.Count(scanKeysMax), display.Size(scanBytesMax))
 	},
 	"serving": serving,
+	// Every second of the codeParts of a text is between backticks.
+	"codeParts": func(text string) []string { return strings.Split(text, "`") },
+	"odd":       func(i int) bool { return i%2 == 1 },
 }
 
 // none stands for a setting that is not made.

@@ -82,7 +82,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 	n.server, err = server.New(n.ctx, server.Options{
 		Version: cfg.Version, EtcdURLs: cfg.etcdURLs(data.Advertised(cfg.EtcdListen)), Exposed: cfg.exposedListeners(), Log: cfg.Logger, Fail: n.fail,
 		Limits:         mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
-		LeaderPriority: cfg.LeaderPriority, Timing: cfg.timing(),
+		LeaderPriority: cfg.LeaderPriority, Timing: cfg.timing(), Certs: cfg.Certs, OtherAPIs: cfg.EtcdListen != "" || cfg.NatsKV,
 
 		Raft: n.raft, Data: data, Peers: n.peers, Clients: n.clients,
 		Auth: authenticator, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,

@@ -21,7 +21,7 @@ func TestRunbooks(t *testing.T) {
 
 	masks := []mask{roles,
 		newMask(`^(kvorum_\S+_(total|sum|count|bucket|seconds)(\{.*\})?) \S+$`, "$1 NUMBER"),
-		newMask(`^(etcd_\w+)\{To="\w+"\} \S+$`, "$1 NUMBER"),
+		newMask(`^(node-\d)( DURATION| -){4}$`, "$1 TIMES"),
 		newMask(`^\d\d:\d\d:\d\d (3 members), leader .*`, "$1"),
 		newMask(` id=\S+ (.*?)( notLogged=\d+)?$`, " $1"),
 		newMask(`(as of revision|^) ?\d+ (put /probe|\(TIME)`, "REVISION $2"),

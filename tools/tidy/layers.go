@@ -41,7 +41,7 @@ var layers = []layer{
 	{"internal/flow", []string{"libs/api", "internal/flow"}, nil},
 	{"internal/input", nil, []string{pflag, "github.com/dustin/go-humanize", "github.com/pelletier/go-toml/v2", "go.yaml.in/yaml/v3"}},
 	// These folders are above libs, as are internal/backups and internal/hosted.
-	{"internal/programs", []string{"libs/api", "libs/client", "libs/monitor"}, []string{natsClient, "github.com/nats-io/nkeys", pflag}},
+	{"internal/programs", []string{"libs/api", "libs/client", "libs/monitor", "internal/protocol/timing"}, []string{natsClient, "github.com/nats-io/nkeys", pflag}},
 	{"internal/testkit", []string{"internal/testkit", "libs/api", "libs/client"}, []string{natsClient, natsServer}},
 
 	{"libs/api", []string{"libs/api", "internal/protocol/ops"}, []string{protobuf}},
@@ -73,7 +73,7 @@ var layers = []layer{
 	{"services/node", []string{"libs", "internal/protocol/largepage", "internal/system/atomicfile", "internal/backups", "internal/backups/encryption", "internal/programs/etcdstatus", "internal/protocol/feedstream", "internal/protocol/ops", "services/node", "internal/protocol/timing"}, []string{natsClient, prometheus, raft, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "github.com/nats-io/nkeys", "github.com/golang-jwt/jwt/v5"}},
 	{"services/watch", []string{"libs", "internal/protocol/feedstream", "services/watch"}, []string{natsClient, protobuf, pflag, unix}},
 	{"services/etcd", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/monitor", "libs/svc", "libs/certs", "internal/system/descriptors", "internal/programs/etcdstatus", "internal/system/hostmem", "internal/system/tlslog", "services/etcd", "internal/protocol/timing"}, []string{natsClient, prometheus, protobuf, pflag, unix, "go.etcd.io/etcd", "google.golang.org/grpc", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/tidwall/btree"}},
-	{"services/console", []string{"libs/api", "libs/client", "libs/svc", "libs/certs", "internal/programs/changeset", "internal/protocol/natskv", "internal/system/tlslog", "services/console"}, []string{natsClient}},
+	{"services/console", []string{"libs/api", "libs/client", "libs/svc", "libs/certs", "internal/programs/changeset", "internal/programs/diagnosis", "internal/protocol/natskv", "internal/system/tlslog", "services/console"}, []string{natsClient}},
 	{"tools/tidy", []string{"tools/tidy"}, nil},
 	{"tools/apicheck", nil, []string{"golang.org/x/exp/apidiff", "golang.org/x/tools/go/packages"}},
 	{"tools/testreport", nil, nil},
@@ -90,7 +90,7 @@ var layers = []layer{
 	{"tools/kvorum/internal/filesync", []string{"libs/client", "tools/kvorum/internal"}, []string{unix, "github.com/moby/sys/mountinfo"}},
 	{"tools/kvorum/internal/natscontext", nil, []string{natsClient, "github.com/nats-io/jsm.go/natscontext"}},
 	{"tools/kvorum/internal/follow", []string{"libs/api", "libs/backup", "libs/client", "libs/feed", "libs/monitor", "internal/backups"}, []string{natsClient, protobuf}},
-	{"tools/kvorum", []string{"internal/backups", "internal/programs/changeset", "internal/backups/encryption", "libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "internal/system/atomicfile", "internal/system/freeport", "internal/protocol/natskv", "tools/kvorum", "libs/core/mvcc", "internal/protocol/timing"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term", "github.com/aymanbagabas/go-udiff", "github.com/pelletier/go-toml/v2", "github.com/magiconair/properties", "github.com/tidwall/jsonc"}},
+	{"tools/kvorum", []string{"internal/backups", "internal/programs/changeset", "internal/programs/diagnosis", "internal/backups/encryption", "libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/svc", "libs/certs", "internal/system/atomicfile", "internal/system/freeport", "internal/protocol/natskv", "tools/kvorum", "libs/core/mvcc", "internal/protocol/timing"}, []string{natsClient, "github.com/nats-io/nkeys", protobuf, pflag, unix, "go.yaml.in/yaml/v3", "golang.org/x/term", "github.com/aymanbagabas/go-udiff", "github.com/pelletier/go-toml/v2", "github.com/magiconair/properties", "github.com/tidwall/jsonc"}},
 	{"tests/external/s3server", nil, []string{"github.com/johannesboyne/gofakes3"}},
 	{"tests/hub/hubtest", []string{"tests/harness", "internal/testkit/must"}, []string{natsClient, natsServer + "/conf", "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys"}},
 	{"tests", []string{"libs", "tests", "internal/testkit"}, []string{natsClient, protobuf}},

@@ -21,6 +21,8 @@ type reports struct {
 	due int64
 	// distance is this node's Estimate.Distance as of the last interval. Every step needs it.
 	distance int64
+	// diskMeasured is the end of the last interval with a write to the log.
+	diskMeasured int64
 }
 
 // report ends an interval of measurements if that is due, and lets a leader compare itself with its followers.
@@ -32,6 +34,9 @@ func (r *Replica) report() {
 	m.due = r.now + latency.Interval/2 + int64(r.cfg.Rand()%uint64(latency.Interval))
 	m.Syncing(r.diskAge())
 	diskMeasured := m.CloseInterval(r.now - absentTimeouts*max(r.electionTimeout(), latency.Interval))
+	if diskMeasured {
+		m.diskMeasured = r.now
+	}
 	m.distance = min(m.Own().Distance, r.electionTimeout())
 	if !slices.Contains(r.voters, r.cfg.ID) {
 		return
@@ -52,3 +57,20 @@ func (r *Replica) QuorumLatency() int64 {
 
 // quorumSilence is how long a follower may be silent before its leader stops counting on it.
 func (r *Replica) quorumSilence() int64 { return r.cfg.Tuning.QuorumSilence + r.reports.distance }
+
+// Latencies are a node's measurements, in nanoseconds.
+type Latencies struct {
+	// Sync is the median duration of its recent writes to the log, or 0 if that is unknown. SyncAge is the
+	// time since the last one.
+	Sync, SyncAge int64
+	RoundTrips    map[uint64]latency.RoundTrip // by voter
+}
+
+// Latencies returns the measurements by which leaders compare the voters.
+func (r *Replica) Latencies() Latencies {
+	l := Latencies{Sync: r.reports.Own().Sync, RoundTrips: r.reports.RoundTrips()}
+	if l.Sync > 0 {
+		l.SyncAge = r.now - r.reports.diskMeasured
+	}
+	return l
+}

@@ -146,7 +146,7 @@ func pages(t *testing.T, b *tab) {
 	defer b.do(chromedp.ResetViewport())
 	b.do(chromedp.EmulateViewport(390, 800))
 	for path, part := range map[string]string{
-		"/": "All 3 members are healthy", "/keys": "/shared", "/key?key=%2Fshared": "level: theirs", "/history?key=%2Fshared": "Changes in revision",
+		"/": "Healthy: every member is ready", "/keys": "/shared", "/key?key=%2Fshared": "level: theirs", "/history?key=%2Fshared": "Changes in revision",
 		"/edit?key=%2Fshared": "Review changes", "/edit?prefix=%2F": "New key", "/delete?key=%2Fshared": "Delete this key?",
 		"/live": "/shared", "/locks": "Locks and elections", "/nothing": "Page not found",
 		"/users": "carol", "/add-user": "New password", "/roles": "New role", "/buckets": "New bucket", "/retention": "New rule", "/quotas": "New quota",
@@ -163,10 +163,10 @@ func pages(t *testing.T, b *tab) {
 // deadLeader: pages that are open survive their leader.
 func deadLeader(t *testing.T, b *tab, c *harness.Cluster) {
 	b.goTo("/")
-	b.until("a healthy cluster", shows("All 3 members are healthy"))
+	b.until("a healthy cluster", shows("Healthy: every member is ready"))
 	leader := c.Nodes[c.Leader()]
 	leader.Kill()
-	b.until("the news", shows("Cannot reach "+leader.Name+". The cluster is available"))
+	b.until("the news", shows("Degraded: "+leader.Name+" does not answer"))
 	b.goTo("/live?prefix=%2Fnews%2F")
 	b.until("the page of changes", shows("No recent changes"))
 	next := c.Nodes[c.Leader()]

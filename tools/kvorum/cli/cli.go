@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/supervisor"
@@ -59,6 +60,7 @@ type session struct {
 	// errTerminal: Err is a terminal.
 	errTerminal bool
 	client      *client.Client // nil until connect
+	certs       *certs.Source  // of that client; nil without TLS files
 	passwords   passwords
 	alone       bool // the command reads what one node has, without a quorum
 }

@@ -94,6 +94,7 @@ func (s *session) connectionOptions(ctx context.Context) ([]client.Option, error
 		if err != nil {
 			return nil, err
 		}
+		s.certs = source
 		opts = append(opts, nats.Secure(source.ClientConfig()), nats.ClientTLSConfig(nil, source.Roots),
 			nats.ConnectHandler(func(nc *nats.Conn) { go source.WatchClient(nc) }))
 	}

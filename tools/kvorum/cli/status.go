@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/input/flaghelp"
+	"github.com/kvorum/kvorum/internal/programs/diagnosis"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -21,12 +21,13 @@ func statusCommand() *command {
 	fs := flagSet()
 	check := fs.Bool("check", false, "print nothing; exit code 0 if the node serves linearizable requests, else 1")
 	node := fs.String("node", "", "query only the node `NAME`; with --check, the default is the connected node")
-	wide := fs.Bool("wide", false, "show all columns on a terminal too")
+	wide := fs.Bool("wide", false, "on a terminal, show all columns, and the sync times and round trips")
 	return &command{
 		name: "status", summary: "show the status of each member", flags: fs,
 		example: "kvorum status\n" +
 			"kvorum status --check --node node-2",
-		details: "Prints one line per member. On a terminal, a verdict comes first, and only --wide and --node show the log's\n" +
+		details: "Prints one line per member. On a terminal, a verdict comes first: the command tries a linearizable read and the\n" +
+			"fan-out, and names each problem with its next step. There, only --wide and --node show the log's\n" +
 			"indexes and size, COMPACTED and DIGEST. DIGEST is the hash of the state at the log index APPLIED: members\n" +
 			"with the same APPLIED and different digests have diverged.\n\n" +
 			"ROLE is leader, follower, learner (catching up, without a vote), damaged (serves no requests until it is\n" +
@@ -49,6 +50,9 @@ func statusCommand() *command {
 			all, err := c.StatusAll(ctx)
 			if err != nil {
 				return err
+			}
+			if s.showsVerdict() {
+				all = s.printVerdict(ctx, c, all)
 			}
 			return s.printStatus(all, *wide)
 		}),
@@ -79,16 +83,18 @@ func checkNode(ctx context.Context, c *client.Client, node string) error {
 	return nil
 }
 
+func (s *session) showsVerdict() bool { return s.width > 0 && s.output != "json" }
+
 // printStatus prints all members; in JSON an object a line, of those that
 // answer.
 func (s *session) printStatus(all []client.NodeStatus, wide bool) error {
 	var silent []string
-	for _, n := range all {
-		for _, m := range n.Status.GetMembers() {
-			if why := m.GetTrouble(); why != "" {
-				fmt.Fprintf(s.Err, "kvorum: %s as seen from %s: %s\n", m.GetName(), n.Status.GetNode(), why)
-			}
+	if !s.showsVerdict() {
+		for _, t := range diagnosis.Troubles(all) {
+			fmt.Fprintf(s.Err, "kvorum: %s as seen from %s: %s\n", t.Member, strings.Join(t.Observers, ", "), t.Cause)
 		}
+	}
+	for _, n := range all {
 		if n.Err != nil {
 			silent = append(silent, n.Member.GetName())
 		} else if s.output == "json" {
@@ -98,9 +104,6 @@ func (s *session) printStatus(all []client.NodeStatus, wide bool) error {
 		}
 	}
 	if s.output != "json" {
-		if s.width > 0 {
-			fmt.Fprintf(s.Out, "%s\n\n", strings.TrimSpace(flaghelp.Wrap(verdict(all), s.width)))
-		}
 		if err := s.statusTable(all, wide || s.width == 0); err != nil {
 			return err
 		}
@@ -133,6 +136,9 @@ func (s *session) statusTable(all []client.NodeStatus, wide bool) error {
 	lines := term.Align(term.Transpose(columns), 0)
 	if s.width > 0 && slices.ContainsFunc(lines, func(l string) bool { return term.TextWidth(l) > s.width }) {
 		lines = term.Align(columns, s.width)
+	}
+	if wide {
+		reasons = append(reasons, latencyLines(all, s.width)...)
 	}
 	if err := s.print(nil, append(lines, reasons...)...); err != nil {
 		return err

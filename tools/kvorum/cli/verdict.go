@@ -1,47 +1,77 @@
 package cli
 
 import (
+	"context"
 	"fmt"
-	"slices"
 	"strings"
+	"time"
 
-	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/internal/input/flaghelp"
+	"github.com/kvorum/kvorum/internal/programs/diagnosis"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
 )
 
-// verdict says in one sentence how the cluster is doing.
-func verdict(all []client.NodeStatus) string {
-	var problems []string
-	answering, ready := 0, 0
-	byIndex := map[uint64]*client.NodeStatus{}
+// printVerdict examines the cluster and prints the result. It returns the members' newer statuses.
+func (s *session) printVerdict(ctx context.Context, c *client.Client, all []client.NodeStatus) []client.NodeStatus {
+	e := diagnosis.Observe(ctx, c, all)
+	if s.certs != nil {
+		if first := s.certs.FirstExpiry(); !first.Time.IsZero() {
+			e.OwnCertificate = &kvpb.CertificateExpiry{TimeMillis: first.Time.UnixMilli(), File: first.File, Ca: first.CA}
+		}
+	}
+	fmt.Fprintln(s.Out, verdictText(diagnosis.Judge(e), s.width))
+	return e.Members
+}
+
+// verdictText is the headline, and a paragraph for each finding. A link is never broken.
+func verdictText(v diagnosis.Verdict, width int) string {
+	wrap := func(indent, text string) string {
+		lines := strings.TrimSpace(flaghelp.Wrap(strings.Join(strings.Fields(text), " "), max(width-len(indent), 1)))
+		return indent + strings.ReplaceAll(lines, "\n", "\n"+indent) + "\n"
+	}
+	text := wrap("", v.Headline()+" "+v.Note)
+	for _, f := range v.Findings {
+		if len(v.Findings) > 1 {
+			text += "\n" + wrap("", f.Summary+":")
+		}
+		text += wrap("  ", f.Detail)
+		if url := f.RunbookURL(); url != "" {
+			text += "  " + url + "\n"
+		}
+	}
+	return text
+}
+
+// latencyLines is a table of each member's sync time and round trips. It is empty if no node reports diagnostics.
+func latencyLines(all []client.NodeStatus, width int) []string {
+	cell := func(micros uint64) string {
+		if micros == 0 {
+			return "\t-"
+		}
+		return "\t" + diagnosis.Latency(time.Duration(micros)*time.Microsecond)
+	}
+	heading := "NODE\tSYNC"
+	var rows []string
 	for _, n := range all {
-		if n.Err != nil {
-			problems = append(problems, n.Member.GetName()+" does not answer")
+		heading += "\tTO " + n.Member.GetName()
+		d := n.Status.GetDiagnostics()
+		if d == nil {
 			continue
 		}
-		answering++
-		st := n.Status
-		if st.GetDigest() != "" {
-			other := byIndex[st.GetAppliedIndex()]
-			if other != nil && other.Status.GetDigest() != st.GetDigest() {
-				return fmt.Sprintf("Diverged: %s and %s have different data at the same log index.", other.Status.GetNode(), st.GetNode())
-			}
-			byIndex[st.GetAppliedIndex()] = &n
+		medians := map[string]uint64{}
+		for _, r := range d.GetRoundTrips() {
+			medians[r.GetMember()] = r.GetMedianMicros()
 		}
-		if !st.GetReady() {
-			problems = append(problems, st.GetNode()+" is not ready")
-			continue
+		row := n.Status.GetNode() + cell(d.GetSyncMicros())
+		for _, to := range all {
+			row += cell(medians[to.Member.GetName()])
 		}
-		ready++
-		if slices.Contains(alarmsOf(st), string(api.KindNoSpace)) {
-			problems = append(problems, st.GetNode()+" reports no_space")
-		}
+		rows = append(rows, row)
 	}
-	switch {
-	case ready == 0:
-		return fmt.Sprintf("Unavailable: no member is ready, and %d of %d answered.", answering, len(all))
-	case len(problems) > 0:
-		return "Degraded: " + strings.Join(problems, "; ") + "."
+	if len(rows) == 0 {
+		return nil
 	}
-	return "Healthy: every member is ready."
+	return append([]string{""}, term.Align(term.Cells(heading, rows), width)...)
 }

@@ -209,3 +209,6 @@ func (g *gateways) disconnect(ctx context.Context, gateway, id string) error {
 	}
 	return api.Errorf(api.KindTimeout, "the gateway %s has not confirmed that it closed the connection", gateway)
 }
+
+// HasGateway reports whether an etcd gateway has just reported to this node.
+func (l *Ledger) HasGateway() bool { return len(l.gateways.current(time.Now())) > 0 }

@@ -7,11 +7,13 @@
 package followers
 
 import (
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/feed"
 )
 
 const (
@@ -39,6 +41,8 @@ type Registry struct {
 	mu     sync.Mutex
 	fanout sighting // what any replica has published
 	named  map[string]sighting
+	// continuous is the last sighting of any continuous backup, in Unix milliseconds. It does not expire.
+	continuous int64
 }
 
 // NewRegistry returns a registry without followers.
@@ -84,6 +88,9 @@ func (r *Registry) Polled(name string, after api.Position, now time.Time) {
 
 // record keeps the later of two sightings of a follower, and reports whether that follower is new.
 func (r *Registry) record(name string, s sighting, now time.Time) (joined bool) {
+	if strings.HasPrefix(name, feed.ContinuousBackup) {
+		r.continuous = max(r.continuous, s.at.UnixMilli())
+	}
 	last, known := r.named[name]
 	if !known {
 		r.expire(now)
@@ -95,6 +102,13 @@ func (r *Registry) record(name string, s sighting, now time.Time) (joined bool) 
 		r.named[name] = s
 	}
 	return !known
+}
+
+// LastContinuousBackup returns when a continuous backup last polled a node, in Unix milliseconds, or 0.
+func (r *Registry) LastContinuousBackup() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.continuous
 }
 
 func (r *Registry) expire(now time.Time) {

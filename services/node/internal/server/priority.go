@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/core/member"
@@ -33,7 +34,11 @@ func (s *Server) ReportFitness(ctx context.Context) {
 	defer report(fitness{})
 	for range wait.Every(ctx, partition.Tick) {
 		voters := reachedVoters(s.partitionView(), s.Alarms(), s.Maintenance.Space.LowDisk())
-		report(fitness{voters: voters, fanOut: s.Clients.Interest(subjectFanOutPing)})
+		fanOut := s.Clients.Interest(subjectFanOutPing)
+		if fanOut {
+			s.fanOutSeen.Store(time.Now().UnixMilli())
+		}
+		report(fitness{voters: voters, fanOut: fanOut})
 	}
 }
 

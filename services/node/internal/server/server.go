@@ -12,9 +12,11 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
+	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/monitor"
 	"github.com/kvorum/kvorum/libs/natsbus"
+	"github.com/kvorum/kvorum/services/node/internal/addressprobe"
 	"github.com/kvorum/kvorum/services/node/internal/authn"
 	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
@@ -39,6 +41,9 @@ type Options struct {
 	// LeaderPriority is reported in the status.
 	LeaderPriority uint64
 	Timing         timing.Scale
+	// These are reported in the diagnostics. Certs is nil without TLS.
+	Certs     *certs.Source
+	OtherAPIs bool
 
 	Raft        *raftnode.Node
 	Data        *cluster.Metadata
@@ -73,7 +78,9 @@ type Server struct {
 	historyIndex historyindex.Index
 	partitioned  atomic.Bool
 
-	statuses *wait.Queue[*request] // bounded by the pools
+	statuses, diagnoses *wait.Queue[*request] // bounded by the pools
+	prober              addressprobe.Prober
+	fanOutSeen          atomic.Int64 // when there last was a route to a fan-out: Unix milliseconds, or 0
 }
 
 // New returns a server that lives until ctx ends. It subscribes to nothing before Start.
@@ -83,7 +90,7 @@ func New(ctx context.Context, o Options) (s *Server, err error) {
 	s.feed = newFeed(ctx, s.recent, o.Raft.State)
 	s.feed.stored = s.storedEvents
 	s.feed.fanouts.barrier = o.Enforcer.AwaitBarrier
-	s.statuses = wait.NewQueue[*request]()
+	s.statuses, s.diagnoses = wait.NewQueue[*request](), wait.NewQueue[*request]()
 	s.locks = newLocks(o.Raft, o.Log, o.Fail)
 	s.grants.raft, s.moves.raft, s.moves.view = o.Raft, o.Raft, o.Data.View
 	s.out = responder{
@@ -104,6 +111,7 @@ func (s *Server) Start(wg *sync.WaitGroup) (withdraw func(), err error) {
 	wg.Go(func() { s.out.bursts.run(s.ctx, s.dispatchWaiting) })
 	wg.Go(func() { s.locks.run(s.ctx) })
 	wg.Go(func() { s.answerStatuses(s.gatherStatus) })
+	wg.Go(func() { s.answerTogether(s.diagnoses, s.gatherDiagnostics) })
 	if err := s.router.Start(); err != nil {
 		return nil, err
 	}

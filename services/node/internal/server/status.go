@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/member"
@@ -25,13 +26,21 @@ func (s *Server) ServeStatus(m *nats.Msg) {
 		r.Fail(err)
 		return
 	}
+	if r.Parsed.Ask.(*kvpb.StatusRequest).GetDiagnostics() {
+		s.diagnoses.Put(r)
+		return
+	}
 	s.statuses.Put(r)
 }
 
 // answerStatuses gathers one status for all requests that wait, until the server stops. So a
 // flood of them costs the consensus goroutine at most one call per step.
 func (s *Server) answerStatuses(gather func() (*kvpb.StatusResponse, error)) {
-	for all := s.statuses.Take(s.ctx); all != nil; all = s.statuses.Take(s.ctx) {
+	s.answerTogether(s.statuses, gather)
+}
+
+func (s *Server) answerTogether(queue *wait.Queue[*request], gather func() (*kvpb.StatusResponse, error)) {
+	for all := queue.Take(s.ctx); all != nil; all = queue.Take(s.ctx) {
 		resp, err := gather()
 		for _, r := range all {
 			r.answer(resp, resp.GetRevision(), err)

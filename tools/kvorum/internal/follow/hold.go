@@ -24,7 +24,7 @@ const (
 )
 
 // newFollower returns a connection whose polls have a new name.
-func newFollower(c feed.Conn) feed.Conn { return feed.Named(c, "backup "+rand.Text()) }
+func newFollower(c feed.Conn, prefix string) feed.Conn { return feed.Named(c, prefix+rand.Text()) }
 
 // hold tells the nodes that a follower needs the history after a revision, and reports whether that is gone.
 func hold(ctx context.Context, follower feed.Conn, revision int64) (compacted bool) {
@@ -49,7 +49,7 @@ func repeat(ctx context.Context, poll func(context.Context)) (stop func()) {
 
 // HoldHistory has the nodes keep the store as of a revision, and the later events, until release is called.
 func HoldHistory(ctx context.Context, c feed.Conn, revision int64) (release func()) {
-	follower := newFollower(c)
+	follower := newFollower(c, "backup ")
 	stop := repeat(ctx, func(ctx context.Context) { hold(ctx, follower, revision) })
 	return func() {
 		stop()

@@ -53,7 +53,7 @@ func Run(ctx context.Context, c Cluster, path string, o Options, stderr io.Write
 	}
 	defer func() { err = errors.Join(err, dest.Close()) }()
 	r := &recorder{Options: o, save: save, stderr: stderr, cluster: c, path: path, dest: dest, log: log, health: health}
-	r.feed, r.postponeStall = newFollower(c), progress
+	r.feed, r.postponeStall = newFollower(c, feed.ContinuousBackup), progress
 	defer repeat(ctx, r.holdWhileBlocked)()
 	defer r.releaseBaseHistory()
 	defer r.dropUpload()

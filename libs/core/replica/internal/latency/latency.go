@@ -167,3 +167,15 @@ func (m *Monitor) quorum(own int64, duration func(*peer) int64) int64 {
 	slices.Sort(known)
 	return known[majority-1]
 }
+
+// RoundTrip has the round trips to a peer over the last seconds. Median is 0 while it is unknown.
+type RoundTrip struct{ Median, Shortest int64 }
+
+// RoundTrips returns the round trips to the other voters.
+func (m *Monitor) RoundTrips() map[uint64]RoundTrip {
+	all := map[uint64]RoundTrip{}
+	for id, p := range m.peers {
+		all[id] = RoundTrip{p.roundTrips.median(0), p.roundTrips.shortest()}
+	}
+	return all
+}

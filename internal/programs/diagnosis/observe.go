@@ -1,0 +1,134 @@
+package diagnosis
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+const (
+	// patienceTimeouts election timeouts, plus a few of the longest round trips, bound each probe.
+	// That outlasts an election, and a node's connection attempts.
+	patienceTimeouts = 4
+	// rangeAtVersion is a cluster version whose releases all answer kv.range-at.
+	rangeAtVersion = 6
+	// probeKey is only read, and need not exist.
+	probeKey = "kvorum-status"
+)
+
+// errNoFanout means that nothing subscribes to a fan-out's subjects.
+var errNoFanout = errors.New("no fan-out is connected")
+
+// Observe completes the result of StatusAll with the nodes' diagnostics, a linearizable read and a
+// request to the fan-out, all at the same time. It needs no permission beyond a login.
+func Observe(ctx context.Context, c *client.Client, all []client.NodeStatus) *Evidence {
+	e := &Evidence{Time: time.Now(), Members: slices.Clone(all)}
+	patience := patienceTimeouts * e.electionTimeout()
+	if roundTrip, err := timeRoundTrip(ctx, c, patience); err == nil {
+		patience += 4 * roundTrip
+	}
+	var probes sync.WaitGroup
+	start := func(probe func(context.Context)) {
+		probes.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, patience)
+			defer cancel()
+			probe(ctx)
+		})
+	}
+	tryRequests := func() bool {
+		ready := e.ready()
+		if len(ready) > 0 {
+			start(func(ctx context.Context) { e.Read = read(ctx, c, ready[0]) })
+			start(func(ctx context.Context) { e.Events = askFanout(ctx, c, ready[0].GetRevision()) })
+		}
+		return len(ready) > 0
+	}
+	tried := tryRequests()
+	statuses := make([]*kvpb.StatusResponse, len(all))
+	for i, n := range all {
+		// A busy member that its peers reach gets a second chance.
+		if name := n.Member.GetName(); n.Err == nil || len(e.reachedBy(name)) > 0 {
+			start(func(ctx context.Context) { statuses[i] = diagnose(ctx, c, name, n.Err != nil) })
+		}
+	}
+	probes.Wait()
+	for i, st := range statuses {
+		if st != nil {
+			e.Members[i].Status, e.Members[i].Err = st, nil
+		}
+	}
+	if !tried && tryRequests() { // an election has just ended
+		probes.Wait()
+	}
+	return e
+}
+
+// timeRoundTrip measures the way to the NATS server.
+func timeRoundTrip(ctx context.Context, c *client.Client, limit time.Duration) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	began := time.Now()
+	err := c.Conn().FlushWithContext(ctx)
+	return time.Since(began), err
+}
+
+// diagnose returns a node's status with diagnostics, or nil. Older nodes refuse that request, and are
+// asked for their plain status if that is missing.
+func diagnose(ctx context.Context, c *client.Client, node string, missing bool) *kvpb.StatusResponse {
+	if api.CheckNodeName(node) != nil {
+		return nil
+	}
+	st := new(kvpb.StatusResponse)
+	err := c.Call(ctx, api.SubjectStatus+"."+node, &kvpb.StatusRequest{Diagnostics: true}, st)
+	if missing && api.KindOf(err) == api.KindBadRequest {
+		st, err = c.StatusOf(ctx, node)
+	}
+	if err != nil {
+		return nil
+	}
+	return st
+}
+
+// read makes a linearizable read. A read without keys needs no permission. Older nodes have none, but
+// they refuse a key only after the same quorum round.
+func read(ctx context.Context, c *client.Client, ready *kvpb.StatusResponse) error {
+	var err error
+	if ready.GetClusterVersion() >= rangeAtVersion {
+		err = c.Call(ctx, api.SubjectRangeAt, &kvpb.RangeAtRequest{Revision: max(ready.GetRevision(), 1)}, new(kvpb.RangeAtResponse))
+	} else {
+		err = c.Call(ctx, api.SubjectRange, &kvpb.RangeRequest{Key: []byte(probeKey), CountOnly: true}, new(kvpb.RangeResponse))
+	}
+	if kind := api.KindOf(err); kind == api.KindCompacted || kind == api.KindPermissionDenied {
+		return nil
+	}
+	return err
+}
+
+// askFanout asks how far events are published. Only the replica that may publish answers that.
+func askFanout(ctx context.Context, c *client.Client, committed int64) Events {
+	// The client would retry until the deadline, which a cluster without fan-outs should not cost.
+	// A hub need not import service discovery, so both subjects must be without a subscriber.
+	unserved := func(subject string) bool {
+		_, err := c.RequestMsgWithContext(ctx, nats.NewMsg(subject))
+		return errors.Is(err, nats.ErrNoResponders)
+	}
+	if unserved("$SRV.PING.kvorum-watch") && unserved(api.SubjectSync) {
+		return Events{Err: errNoFanout}
+	}
+	state, err := c.Sync(ctx, client.Key(probeKey))
+	switch {
+	case api.KindOf(err) == api.KindPermissionDenied:
+		return Events{}
+	case err != nil:
+		return Events{Err: err}
+	}
+	return Events{Lag: max(committed-state.Published.Revision, 0)}
+}

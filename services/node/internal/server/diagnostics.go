@@ -1,0 +1,58 @@
+package server
+
+import (
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/member"
+	"github.com/kvorum/kvorum/libs/core/replica"
+)
+
+// gatherDiagnostics is gatherStatus with diagnostics. It may wait for connection attempts, so it has
+// its own goroutine, and does not delay the statuses by which clients choose a node.
+func (s *Server) gatherDiagnostics() (*kvpb.StatusResponse, error) {
+	addresses := s.prober.Probe(s.ctx, s.Peers.Members(s.Data.Roster(), 0), 2*s.Timing.Election())
+	measured := make(chan replica.Latencies, 1)
+	s.Raft.Do(func(on *member.Member) { measured <- on.Replica.Latencies() })
+	resp, err := s.gatherStatus()
+	if err != nil {
+		return nil, err
+	}
+	d := &kvpb.Diagnostics{
+		Addresses:                 addresses,
+		BackupAgeMillis:           ageMillis(s.LastBackup() * 1000),
+		ContinuousBackupAgeMillis: ageMillis(s.Maintenance.Followers.LastContinuousBackup()),
+		FanoutAgeMillis:           ageMillis(s.fanOutSeen.Load()),
+		NativeWatchers:            s.Clients.Interest(api.SubjectProgress) && !s.Clients.Interest(subjectFanOutPing),
+		OtherApis:                 s.OtherAPIs || s.Usage.HasGateway(),
+	}
+	select {
+	case l := <-measured:
+		d.SyncMicros, d.SyncAgeMillis = micros(l.Sync), uint64(time.Duration(l.SyncAge).Milliseconds())
+		for _, m := range resp.Members {
+			if r := l.RoundTrips[m.Id]; r.Median > 0 {
+				d.RoundTrips = append(d.RoundTrips, &kvpb.RoundTrip{Member: m.Name, MedianMicros: micros(r.Median), ShortestMicros: micros(r.Shortest)})
+			}
+		}
+	case <-s.ctx.Done():
+	}
+	if s.Certs != nil {
+		if first := s.Certs.FirstExpiry(); !first.Time.IsZero() {
+			d.Certificate = &kvpb.CertificateExpiry{TimeMillis: first.Time.UnixMilli(), File: first.File, Ca: first.CA}
+		}
+	}
+	resp.Diagnostics = d
+	return resp, nil
+}
+
+// ageMillis returns the time since a Unix time in milliseconds. It is 0 only if that is 0.
+func ageMillis(unixMillis int64) uint64 {
+	if unixMillis == 0 {
+		return 0
+	}
+	return uint64(max(time.Now().UnixMilli()-unixMillis, 1))
+}
+
+// micros rounds up, because 0 means unknown.
+func micros(nanos int64) uint64 { return uint64((nanos + 999) / 1000) }
