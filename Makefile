@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-zones bench-failover bench-degraded bench-neighbours bench-clients bench-quick
+.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-zones bench-failover bench-degraded bench-neighbours bench-clients bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -27,6 +27,19 @@ build: ## static binaries in bin/
 
 dist: ## archives and packages for all systems in dist/
 	cd tools/dist && GOWORK=off go run . --out ../../dist $(if $(VERSION),--version '$(VERSION)')
+
+release: ## dist, the chart and bills of materials; needs Helm and Syft (make release TAG=v1.2.3 IMAGE=NAME)
+	sh tools/dist/release.sh '$(TAG)' '$(IMAGE)'
+
+image: ## the image for amd64 and arm64; needs Docker's buildx (make image IMAGE=NAME FLAGS=--push)
+	docker buildx build --file deploy/Dockerfile --platform linux/amd64,linux/arm64 --provenance=mode=max --sbom=true \
+		--tag '$(or $(IMAGE),kvorum:dev)' $(FLAGS) .
+
+notices: ## THIRD_PARTY_NOTICES, after a change of the programs' dependencies
+	@notices=$$(sh tools/dist/notices.sh $(PROGRAMS)) && printf '%s\n' "$$notices" >THIRD_PARTY_NOTICES
+
+vulncheck: ## known vulnerabilities in the code that the programs and libraries call; needs the network
+	go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./libs/... $(PROGRAMS)
 
 run: build ## a cluster on this machine without Docker, data in ./data
 	bin/kvorum dev --nodes 3 --data-dir ./data

@@ -34,6 +34,7 @@ LABEL org.kvorum.stage=product \
     org.opencontainers.image.licenses=Apache-2.0 \
     org.opencontainers.image.version=${VERSION:-0.5.0}
 COPY --from=build /out/bin/ /
+COPY LICENSE THIRD_PARTY_NOTICES /licenses/
 # A new named volume takes the owner of the directory that it is mounted on.
 COPY --from=build --chown=65532:65532 /out/data /data
 # Gateways write the snapshots for etcd there before they send them.

@@ -9,11 +9,14 @@ import (
 	"path/filepath"
 )
 
-// archive writes the programs, their manual pages and the license below folder.
+// archive writes the programs, their manual pages and the licenses below folder.
 func (r *release) archive(w io.Writer, t target, folder string) error {
 	zipped := gzip.NewWriter(w)
 	packed := tar.NewWriter(zipped)
-	patterns := []string{filepath.Join(r.root, "LICENSE"), filepath.Join(r.programs(t), "*"), filepath.Join(r.work, "man", "*.[18]")}
+	patterns := []string{
+		filepath.Join(r.root, "LICENSE"), filepath.Join(r.root, "THIRD_PARTY_NOTICES"),
+		filepath.Join(r.programs(t), "*"), filepath.Join(r.work, "man", "*.[18]"),
+	}
 	for _, pattern := range patterns {
 		matches, err := filepath.Glob(pattern) // sorted
 		if err != nil {

@@ -68,6 +68,7 @@ func (r *release) contents(t target, format string) (list files.Contents, err er
 	add(files.TypeFile, 0o644, "/usr/share/kvorum/backup.conf", filepath.Join(units, "backup.conf"))
 	add(files.TypeFile, 0o644, "/usr/lib/sysusers.d/kvorum.conf", filepath.Join(units, "sysusers.conf"))
 	add(files.TypeFile, 0o644, "/usr/share/doc/kvorum/copyright", filepath.Join(r.root, "LICENSE"))
+	add(files.TypeFile, 0o644, "/usr/share/doc/kvorum/THIRD_PARTY_NOTICES", filepath.Join(r.root, "THIRD_PARTY_NOTICES"))
 	add(files.TypeFile, 0o644, "/usr/share/bash-completion/completions/kvorum", filepath.Join(r.work, "kvorum.bash"))
 	add(files.TypeFile, 0o644, "/usr/share/fish/vendor_completions.d/kvorum.fish", filepath.Join(r.work, "kvorum.fish"))
 	zsh := map[string]string{"deb": "vendor-completions", "rpm": "site-functions"}[format]
