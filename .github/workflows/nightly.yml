@@ -1,0 +1,42 @@
+# Searches for bugs with new seeds, and for known vulnerabilities. A failure prints how to repeat it.
+name: nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  search:
+    name: make ${{ matrix.target }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    strategy:
+      fail-fast: false
+      matrix:
+        target:
+          - test-all
+          - sim RUNS=2000
+          - torture TIME=30m
+          - torture-slow
+          - soak
+          - fuzz FUZZTIME=1m
+          - vulncheck
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/go
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.target }}
+        env:
+          KVORUM_TEST_SEED: ${{ github.run_id }}
+      - name: Keep the input that failed
+        if: failure() && startsWith(matrix.target, 'fuzz')
+        uses: actions/upload-artifact@v4
+        with:
+          name: fuzz-inputs
+          path: "**/testdata/fuzz"
