@@ -28,7 +28,7 @@ func newMarkdown(title, introduction string) *markdown {
 func (m *markdown) section(title, text string, flags *pflag.FlagSet) {
 	fmt.Fprintf(m, "\n## %s\n", title)
 	if text = strings.Trim(text, "\n"); text != "" {
-		fmt.Fprintf(m, "\n```text\n%s\n```\n", text)
+		fmt.Fprintf(m, "\n```text\n%s```\n", flaghelp.Wrap(text, flaghelp.Width))
 	}
 	if flags != nil && flags.HasAvailableFlags() {
 		m.WriteString("\n" + flagTable(flags))
