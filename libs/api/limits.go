@@ -62,6 +62,8 @@ const (
 	MaxRolePermissions = 1_000
 	MaxUserNameBytes   = 256
 	MaxPasswordBytes   = 72
+	// MaxTokenBytes bounds the token that a client presents, in every API: unauthenticated.
+	MaxTokenBytes = 16_384
 	// MaxDeleteKeys bounds the keys of one delete-range below cluster version 6: too_large.
 	MaxDeleteKeys = 100_000
 	// MaxLargeDeleteKeys and MaxLargeDeleteBytes bound the keys that one request deletes from

@@ -34,6 +34,7 @@ func TestProtocolLimits(t *testing.T) {
 		fmt.Sprintf("| permissions of one role | %s |", thousands(api.MaxRolePermissions)),
 		fmt.Sprintf("| the name of a user or role | 1 to %d bytes |", api.MaxUserNameBytes),
 		fmt.Sprintf("| a password | %d bytes |", api.MaxPasswordBytes),
+		fmt.Sprintf("| a token | %s bytes |", thousands(api.MaxTokenBytes)),
 		fmt.Sprintf("| %d MiB | - |", api.MaxAnswerBytes>>20),
 		fmt.Sprintf("| a NATS message | %d MiB |", api.MaxPayloadBytes>>20),
 	} {

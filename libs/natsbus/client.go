@@ -180,7 +180,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 		ServerName: cfg.Name,
 		Host:       host, Port: port,
 		MaxConn: b.max, MaxSubs: cmp.Or(cfg.MaxSubscriptions, MaxSubscriptions),
-		MaxPayload: int32(api.PayloadBytes(cfg.MaxRequestBytes)), MaxControlLine: MaxControlLineBytes,
+		MaxPayload: int32(api.PayloadBytes(cfg.MaxRequestBytes)), MaxControlLine: connectLineBytesMax,
 		MaxPending: ClientPendingBytes,
 		// Who takes some of it in that time is slow, and who takes nothing is stuck.
 		WriteDeadline: ClientWriteDeadline, WriteTimeout: server.WriteTimeoutPolicyRetry,

@@ -64,6 +64,8 @@ const (
 	// MaxControlLineBytes bounds a protocol line, and so a subject: a key of
 	// api.MaxSubjectKeyBytes with every byte escaped fits twice.
 	MaxControlLineBytes = 8192
+	// connectLineBytesMax replaces it until a connection has logged in, to make room for a token.
+	connectLineBytesMax = api.MaxTokenBytes + MaxControlLineBytes
 	// ClientPendingBytes is how far a client may stay behind, and ClientWriteDeadline
 	// how long it may take nothing at all, before it is cut off. A socket takes more
 	// only when a third of its buffer is free, up to 1.3 MiB: at 1 Mbit/s, that is this

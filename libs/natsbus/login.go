@@ -91,6 +91,7 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 	if c.Kind() != server.CLIENT && c.Kind() != server.LEAF || from == nil {
 		return false
 	}
+	natsx.SetMaxControlLine(c, MaxControlLineBytes)
 	if from.Network() == "pipe" && c.GetOpts().Token == "" { // only this process can open one
 		in := l.admitInternal(c)
 		natsx.SetMaxPayload(c, api.PayloadBytesCeiling)
@@ -117,6 +118,9 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 		}
 		if in {
 			l.gateways.note(l.srv, c)
+		}
+		if in && !client.Expiry.IsZero() {
+			l.closeAt(c, client.Expiry)
 		}
 		if in || err != nil {
 			return in

@@ -16,7 +16,7 @@ func TestMalformedConnectIsNotQuoted(t *testing.T) {
 	b := startClient(t, cfg)
 	for message, input := range map[string]string{
 		"parser ERROR":         `CONECT {"pass":"s3cret"}`,
-		"maximum control line": `CONNECT {"pass":"s3cret","name":"` + strings.Repeat("x", MaxControlLineBytes) + `"}`,
+		"maximum control line": `CONNECT {"pass":"s3cret","name":"` + strings.Repeat("x", connectLineBytesMax) + `"}`,
 	} {
 		c, err := net.Dial("tcp", strings.TrimPrefix(b.URL(), "nats://"))
 		must.OK(t, err)

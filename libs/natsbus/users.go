@@ -2,6 +2,7 @@ package natsbus
 
 import (
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
 )
@@ -35,6 +36,8 @@ type Client struct {
 	Name string
 	// Administrator lets the client use connections that are reserved.
 	Administrator bool
+	// Expiry, unless zero, is when the connection is closed. The client may then log in again.
+	Expiry time.Time
 	// Admitted may be set by Login. It is called with nil once the connection is admitted, or with the
 	// reason for which it is refused although its credentials are right.
 	Admitted func(error)

@@ -73,10 +73,12 @@ func (i *interceptor) stream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 	c := m.start()
 	ctx := ss.Context()
 	needsLeader, err := i.admit(ctx, "stream")
+	var release func()
 	if err == nil {
-		ctx, err = i.logins.StreamContext(newCall(traced(ctx)))
+		ctx, release, err = i.logins.StreamContext(newCall(traced(ctx)))
 	}
 	if err == nil {
+		defer release()
 		identify(ctx, fair.CallOf(ctx))
 		err = i.streams.serve(ctx, srv, i.logins.Extending(ss), needsLeader, m, handler)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/authn"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
+	"github.com/kvorum/kvorum/services/node/internal/issuers"
 	"github.com/kvorum/kvorum/services/node/statefulset"
 )
 
@@ -72,6 +73,9 @@ type Config struct {
 	ClientCertAuth bool
 	// WebTokens, if not nil, are the tokens of users, beside those of the nodes' own.
 	WebTokens *webTokens
+	// IssuersFile lists the issuers of workload tokens, and is read again when it changes; empty: none.
+	IssuersFile string
+	issuers     *issuers.Set // of IssuersFile: see openIssuers
 	// TokenTTL is the lifetime of an authentication token; 0: 24 hours.
 	TokenTTL time.Duration
 	// AuditLog is a file for who did what to which keys; empty: none.

@@ -74,6 +74,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "accept NATS and etcd clients without TLS although a certificate is set")
 	certs.ClientAuthFlag(fs, &cfg.ClientCertAuth)
 	jwtKey := fs.String("jwt-key-file", "", "file with the JWT key, the same on every node. With a signing key, logins return JWTs; with a public key, nodes only verify them")
+	fs.StringVar(&cfg.IssuersFile, "issuers-file", "", "YAML file with the Kubernetes and OIDC issuers whose tokens may log in, the same on every node; reloaded when it changes")
 	fs.Var(newTTLFlag(&cfg.TokenTTL), "auth-token-ttl", "lifetime of the authentication tokens that this node issues, as a duration or in seconds; etcd gateways count it from the last use")
 	fs.StringVar(&cfg.AuditLog, "audit-log", "", "file for the audit log of permitted and denied requests, without values; it may be rotated externally")
 	retention := fs.String("auto-compaction-retention", "1h", "history to keep: a duration, a number of revisions, or 0 for all")

@@ -59,7 +59,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 
 	users := func() *auth.View { return n.raft.State().Judge }
 	n.audit = requestlog.NewAudit(cfg.AuditLog, users, cfg.Logger)
-	tokens := authn.Tokens{JWT: (*authn.JWT)(cfg.WebTokens), TTL: cfg.tokenTTL()}
+	tokens := authn.Tokens{JWT: (*authn.JWT)(cfg.WebTokens), Issuers: cfg.issuers, TTL: cfg.tokenTTL()}
 	if tokens.JWT != nil {
 		cfg.Logger.Info("accepting JSON Web Tokens", tokens.JWT.LogAttrs()...)
 	}
@@ -83,6 +83,7 @@ func (n *Node) connect(starting context.Context, admitted <-chan struct{}, m *me
 		Version: cfg.Version, EtcdURLs: cfg.etcdURLs(data.Advertised(cfg.EtcdListen)), Exposed: cfg.exposedListeners(), Log: cfg.Logger, Fail: n.fail,
 		Limits:         mvcc.Limits{TxnOps: max(cfg.MaxTxnOps, api.MaxTxnOps), RequestBytes: max(cfg.MaxRequestBytes, api.MaxRequestBytes)},
 		LeaderPriority: cfg.LeaderPriority, Timing: cfg.timing(), Certs: cfg.Certs, OtherAPIs: cfg.EtcdListen != "" || cfg.NatsKV,
+		IssuersDigest: cfg.issuers.Digest,
 
 		Raft: n.raft, Data: data, Peers: n.peers, Clients: n.clients,
 		Auth: authenticator, Enforcer: n.enforcer, Members: n.members, Maintenance: n.maintenance, Usage: n.usage,
@@ -125,6 +126,7 @@ func (n *Node) startWorkers(wg *sync.WaitGroup) {
 	wg.Go(func() { n.peers.WarnIfUnreachable(n.ctx) })
 	wg.Go(func() { n.members.Run(n.ctx, n.clients, n.server.Refresh) })
 	wg.Go(func() { n.enforcer.Run(n.ctx, n.server.Revoked) })
+	wg.Go(func() { n.cfg.issuers.Run(n.ctx) })
 	wg.Go(func() { n.usage.Run(n.ctx) })
 	wg.Go(func() { n.maintenance.Run(n.ctx) })
 	if n.audit != nil {

@@ -35,6 +35,9 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.check(); err != nil {
 		return err
 	}
+	if err := cfg.openIssuers(); err != nil {
+		return err
+	}
 	if err := devsecret.Check(cfg.DataDir, cfg.Secret, cfg.SecondarySecret); err != nil {
 		return err
 	}

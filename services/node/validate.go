@@ -15,6 +15,7 @@ import (
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/auditlog"
 	"github.com/kvorum/kvorum/services/node/internal/authn"
+	"github.com/kvorum/kvorum/services/node/internal/issuers"
 )
 
 // validate checks the settings that are given. Unlike check, it accepts missing ones, so that
@@ -88,11 +89,22 @@ func (c *Config) loadFiles(secretFile, jwtKeyFile string, files certs.Files) (er
 		}
 		c.WebTokens = (*webTokens)(key)
 	}
+	if err := c.openIssuers(); err != nil {
+		return err
+	}
 	if err := files.CheckListener(c.ClientCertAuth, c.AllowPlain); err != nil || !files.Given() {
 		return err
 	}
 	if c.Certs, err = files.Load(c.Logger); err == nil {
 		_, err = c.Certs.NodeConfig()
+	}
+	return err
+}
+
+// openIssuers reads IssuersFile, unless that has been done.
+func (c *Config) openIssuers() (err error) {
+	if c.IssuersFile != "" && c.issuers == nil {
+		c.issuers, err = issuers.Open(c.IssuersFile, c.DataDir, c.Logger)
 	}
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/issuertest"
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
@@ -28,8 +29,9 @@ func TestMonitoring(t *testing.T) {
 		t.Skip("the gateway has no key")
 	}
 	monitored := []string{"--metrics-listen", "127.0.0.1:0"}
+	issuers := must.TempFile(t, "issuers.yaml", issuertest.Start(t).Entry("ci"))
 	c := harness.Start(t, harness.Options{
-		Fanouts: 1, Gateways: 1, NatsKV: true, NodeFlags: append(slices.Clone(monitored), "--slow-request", "1ns", "--log-format", "json"),
+		Fanouts: 1, Gateways: 1, NatsKV: true, NodeFlags: append(slices.Clone(monitored), "--issuers-file", issuers, "--slow-request", "1ns", "--log-format", "json"),
 		GatewayFlags: append(certificate(t), monitored...),
 	})
 	fanout := c.Fanouts[0]

@@ -28,7 +28,7 @@
 // times are microseconds of CLOCK_MONOTONIC, which all processes share. A failure is a reply with the
 // error's kind. The last reply to a command has "done".
 //
-//	connect   opens the client with servers, and optionally timeout, subject_prefix, creds and secrets:
+//	connect   opens the client with servers, and optionally timeout, subject_prefix, creds, token_file and secrets:
 //	          a directory with ca.crt, app.crt, app.key and the password of the user app
 //	put, get, delete, list
 //	swap      a transaction: puts value into all keys if the first has mod revision "revision"

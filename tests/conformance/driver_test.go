@@ -48,6 +48,7 @@ type command struct {
 	Target        int      `json:"target,omitempty"`
 	Path          string   `json:"path,omitempty"`
 	Secrets       string   `json:"secrets,omitempty"`
+	TokenFile     string   `json:"token_file,omitempty"`
 	Try           bool     `json:"try,omitempty"`
 
 	DefaultTimeout bool `json:"-"` // connect without a timeout

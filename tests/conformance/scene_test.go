@@ -54,6 +54,7 @@ var scenarios = map[string]scenario{
 	"hung node":      hungNode,
 	"blocked":        blockedApplication,
 	"fork":           forkedChild,
+	"token expiry":   tokenExpiry,
 	"hub":            behindHub,
 }
 

@@ -42,6 +42,7 @@ var layers = []layer{
 	{"internal/input", nil, []string{pflag, "github.com/dustin/go-humanize", "github.com/pelletier/go-toml/v2", "go.yaml.in/yaml/v3"}},
 	// These folders are above libs, as are internal/backups and internal/hosted.
 	{"internal/programs", []string{"libs/api", "libs/client", "libs/monitor", "internal/protocol/timing"}, []string{natsClient, "github.com/nats-io/nkeys", pflag}},
+	{"internal/testkit/issuertest", []string{"internal/testkit"}, []string{"github.com/golang-jwt/jwt/v5", "github.com/go-jose/go-jose/v4"}},
 	{"internal/testkit", []string{"internal/testkit", "libs/api", "libs/client"}, []string{natsClient, natsServer}},
 
 	{"libs/api", []string{"libs/api", "internal/protocol/ops"}, []string{protobuf}},
@@ -70,7 +71,7 @@ var layers = []layer{
 	{"services/node/cmd", []string{"libs/svc", "services/node", "internal/hosted"}, nil},
 	{"libs/kvorumtest", []string{"libs/api", "libs/client", "libs/core/fanout", "libs/core/roster", "libs/svc", "services/node", "services/watch", "internal/hosted"}, []string{natsClient, "golang.org/x/crypto/bcrypt"}},
 	{"services/natskv", []string{"libs/api", "libs/core/auth", "libs/feed", "libs/monitor", "libs/natsbus", "internal/protocol/natskv", "internal/protocol/timing", "services/natskv"}, []string{natsClient, "github.com/nats-io/nuid", prometheus, protobuf}},
-	{"services/node", []string{"libs", "internal/protocol/largepage", "internal/system/atomicfile", "internal/backups", "internal/backups/encryption", "internal/programs/etcdstatus", "internal/protocol/feedstream", "internal/protocol/ops", "services/node", "internal/protocol/timing"}, []string{natsClient, prometheus, raft, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "github.com/nats-io/nkeys", "github.com/golang-jwt/jwt/v5"}},
+	{"services/node", []string{"libs", "internal/protocol/largepage", "internal/system/atomicfile", "internal/backups", "internal/backups/encryption", "internal/programs/etcdstatus", "internal/protocol/feedstream", "internal/protocol/ops", "services/node", "internal/protocol/timing"}, []string{natsClient, prometheus, raft, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "github.com/nats-io/nkeys", "github.com/golang-jwt/jwt/v5", "github.com/go-jose/go-jose/v4", "go.yaml.in/yaml/v3"}},
 	{"services/watch", []string{"libs", "internal/protocol/feedstream", "services/watch"}, []string{natsClient, protobuf, pflag, unix}},
 	{"services/etcd", []string{"libs/api", "libs/backup", "libs/client", "libs/etcddb", "libs/feed", "libs/monitor", "libs/svc", "libs/certs", "internal/system/descriptors", "internal/programs/etcdstatus", "internal/system/hostmem", "internal/system/tlslog", "services/etcd", "internal/protocol/timing"}, []string{natsClient, prometheus, protobuf, pflag, unix, "go.etcd.io/etcd", "google.golang.org/grpc", "github.com/grpc-ecosystem/grpc-gateway/v2", "github.com/tidwall/btree"}},
 	{"services/console", []string{"libs/api", "libs/client", "libs/svc", "libs/certs", "internal/programs/changeset", "internal/programs/diagnosis", "internal/protocol/natskv", "internal/system/tlslog", "services/console"}, []string{natsClient}},
@@ -138,7 +139,7 @@ func checkHomes(t *tree, report func(string, string, ...any)) {
 				report(f.path, "imports Badger outside libs/badgerstore")
 			case within(p, natsServer) && !withinAny(f.path, []string{"libs/natsbus", "tests/hub/hubtest", "internal/testkit/must/natstest"}) && !f.test:
 				report(f.path, "imports nats-server outside libs/natsbus")
-			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "libs/kvorumtest", "tests/etcd", "tests/limits", "tests/purge", "tests/smoke", "tests/hub/clients", "tools/bench", "tools/internal/probe", "tools/torture"}):
+			case within(p, "go.etcd.io") && !within(p, raft) && !withinAny(f.path, []string{"services/etcd", "libs/etcddb", "libs/kvorumtest", "tests/etcd", "tests/limits", "tests/purge", "tests/smoke", "tests/tokens", "tests/hub/clients", "tools/bench", "tools/internal/probe", "tools/torture"}):
 				report(f.path, "imports %s: etcd's API stays in its gateway, in libs/etcddb, and in what tests and measures those", p)
 			}
 		}

@@ -42,9 +42,11 @@ func (f fields) auth(m proto.Message) bool {
 		f.string("name", &m.Name, filled)
 		f.string("password", &m.Password, filled)
 		f.bool("certificate", &m.Certificate, filled)
+		f.bool("accept_expiring", &m.AcceptExpiring, filled)
 	case *kvpb.LoginResponse:
 		f.string("token", &m.Token, always)
 		f.millis("left", &m.LeftMillis, always)
+		f.bool("expiring", &m.Expiring, filled)
 	default:
 		return f.authChange(m)
 	}

@@ -1125,9 +1125,11 @@ type LoginRequest struct {
 	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Password string                 `protobuf:"bytes,2,opt,name=password,proto3" json:"password,omitempty"`
 	// A gateway has checked the certificate of this user, instead of a password.
-	Certificate   bool `protobuf:"varint,3,opt,name=certificate,proto3" json:"certificate,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Certificate bool `protobuf:"varint,3,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	// The gateway ends the calls of a session token when that expires: see LoginResponse.expiring.
+	AcceptExpiring bool `protobuf:"varint,4,opt,name=accept_expiring,json=acceptExpiring,proto3" json:"accept_expiring,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *LoginRequest) Reset() {
@@ -1181,10 +1183,19 @@ func (x *LoginRequest) GetCertificate() bool {
 	return false
 }
 
+func (x *LoginRequest) GetAcceptExpiring() bool {
+	if x != nil {
+		return x.AcceptExpiring
+	}
+	return false
+}
+
 type LoginResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
-	LeftMillis    int64                  `protobuf:"varint,2,opt,name=left_millis,json=leftMillis,proto3" json:"left_millis,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Token      string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	LeftMillis int64                  `protobuf:"varint,2,opt,name=left_millis,json=leftMillis,proto3" json:"left_millis,omitempty"`
+	// The token is a session token that expires after left_millis, with the client's workload token.
+	Expiring      bool `protobuf:"varint,3,opt,name=expiring,proto3" json:"expiring,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1231,6 +1242,13 @@ func (x *LoginResponse) GetLeftMillis() int64 {
 		return x.LeftMillis
 	}
 	return 0
+}
+
+func (x *LoginResponse) GetExpiring() bool {
+	if x != nil {
+		return x.Expiring
+	}
+	return false
 }
 
 var File_libs_api_kvpb_auth_proto protoreflect.FileDescriptor
@@ -1316,15 +1334,17 @@ const file_libs_api_kvpb_auth_proto_rawDesc = "" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"`\n" +
 	"\x10AuthListResponse\x12%\n" +
 	"\x05users\x18\x01 \x03(\v2\x0f.kvorum.v1.UserR\x05users\x12%\n" +
-	"\x05roles\x18\x02 \x03(\v2\x0f.kvorum.v1.RoleR\x05roles\"`\n" +
+	"\x05roles\x18\x02 \x03(\v2\x0f.kvorum.v1.RoleR\x05roles\"\x89\x01\n" +
 	"\fLoginRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12 \n" +
-	"\vcertificate\x18\x03 \x01(\bR\vcertificate\"F\n" +
+	"\vcertificate\x18\x03 \x01(\bR\vcertificate\x12'\n" +
+	"\x0faccept_expiring\x18\x04 \x01(\bR\x0eacceptExpiring\"b\n" +
 	"\rLoginResponse\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1f\n" +
 	"\vleft_millis\x18\x02 \x01(\x03R\n" +
-	"leftMillisB(Z&github.com/kvorum/kvorum/libs/api/kvpbb\x06proto3"
+	"leftMillis\x12\x1a\n" +
+	"\bexpiring\x18\x03 \x01(\bR\bexpiringB(Z&github.com/kvorum/kvorum/libs/api/kvpbb\x06proto3"
 
 var (
 	file_libs_api_kvpb_auth_proto_rawDescOnce sync.Once

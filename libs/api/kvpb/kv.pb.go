@@ -3607,8 +3607,9 @@ type StatusResponse struct {
 	PeerAddress string `protobuf:"bytes,50,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
 	// On a standby: the time since it last heard a leader, or since it started if it has heard none.
 	LeaderSilenceMillis uint64       `protobuf:"varint,51,opt,name=leader_silence_millis,json=leaderSilenceMillis,proto3" json:"leader_silence_millis,omitempty"`
-	Tasks               []*Task      `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"`             // in progress
-	Diagnostics         *Diagnostics `protobuf:"bytes,61,opt,name=diagnostics,proto3" json:"diagnostics,omitempty"` // only on request
+	IssuersDigest       string       `protobuf:"bytes,40,opt,name=issuers_digest,json=issuersDigest,proto3" json:"issuers_digest,omitempty"` // of the settings in --issuers-file, hex; empty without issuers
+	Tasks               []*Task      `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"`                                      // in progress
+	Diagnostics         *Diagnostics `protobuf:"bytes,61,opt,name=diagnostics,proto3" json:"diagnostics,omitempty"`                          // only on request
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -3886,6 +3887,13 @@ func (x *StatusResponse) GetLeaderSilenceMillis() uint64 {
 		return x.LeaderSilenceMillis
 	}
 	return 0
+}
+
+func (x *StatusResponse) GetIssuersDigest() string {
+	if x != nil {
+		return x.IssuersDigest
+	}
+	return ""
 }
 
 func (x *StatusResponse) GetTasks() []*Task {
@@ -4773,7 +4781,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\rroute_address\x18\t \x01(\tR\frouteAddress\x12\x18\n" +
 	"\astandby\x18\x14 \x01(\bR\astandby\"1\n" +
 	"\rStatusRequest\x12 \n" +
-	"\vdiagnostics\x18\x01 \x01(\bR\vdiagnostics\"\xf3\t\n" +
+	"\vdiagnostics\x18\x01 \x01(\bR\vdiagnostics\"\x9a\n" +
+	"\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x1d\n" +
@@ -4818,6 +4827,7 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\x17election_timeout_millis\x18! \x01(\x04R\x15electionTimeoutMillis\x12!\n" +
 	"\fpeer_address\x182 \x01(\tR\vpeerAddress\x122\n" +
 	"\x15leader_silence_millis\x183 \x01(\x04R\x13leaderSilenceMillis\x12%\n" +
+	"\x0eissuers_digest\x18( \x01(\tR\rissuersDigest\x12%\n" +
 	"\x05tasks\x18< \x03(\v2\x0f.kvorum.v1.TaskR\x05tasks\x128\n" +
 	"\vdiagnostics\x18= \x01(\v2\x16.kvorum.v1.DiagnosticsR\vdiagnostics\"\x13\n" +
 	"\x11MemberListRequest\"\xdc\x01\n" +

@@ -64,7 +64,8 @@ async function run(command) {
   switch (command.op) {
     case "connect": {
       const creds = command.creds && readFileSync(command.creds);
-      kv = await connect(command.servers, { timeout, subjectPrefix: command.subject_prefix, creds, ...login(command.secrets) });
+      const token = command.token_file && (() => readFileSync(command.token_file, "utf8"));
+      kv = await connect(command.servers, { timeout, subjectPrefix: command.subject_prefix, creds, token, ...login(command.secrets) });
       return {};
     }
     case "put":

@@ -40,6 +40,8 @@ class Command:
             "subject_prefix": fields.get("subject_prefix"),
             "creds_file": fields.get("creds"),
         }
+        if "token_file" in fields:
+            self.connect_options["token"] = Path(fields["token_file"]).read_text
         if "secrets" in fields:
             secrets = Path(fields["secrets"])
             self.connect_options |= {

@@ -113,13 +113,15 @@ func (s *session) connectionOptions(ctx context.Context) ([]client.Option, error
 	return append([]client.Option{client.NATS(opts...)}, l.hub.Client()...), nil
 }
 
-// credentialsOption is the option for --secret-file, --nkey-file or --user; nil without them.
+// credentialsOption is the option for --secret-file, --nkey-file, --token-file or --user; nil without them.
 func credentialsOption(ctx context.Context, s *session) (nats.Option, error) {
 	switch l := &s.login; {
 	case l.secretFile != "":
 		return secretLogin(l.secretFile)
 	case l.nkeyFile != "":
 		return nkeyLogin(l.nkeyFile)
+	case l.tokenFile != "":
+		return tokenLogin(l.tokenFile)
 	case l.user != "":
 		return passwordLogin(ctx, s, l.user)
 	}

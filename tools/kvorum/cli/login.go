@@ -20,6 +20,7 @@ type login struct {
 	user         string // NAME or NAME:PASSWORD
 	passwordFile string
 	nkeyFile     string
+	tokenFile    string
 	secretFile   string
 	tls          certs.Files
 	hub          hubflags.Options
@@ -33,6 +34,7 @@ func (l *login) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&l.user, "user", l.user, "authenticate as `NAME[:PASSWORD]`; also $"+userVariable+". Prompts for a missing password")
 	fs.StringVar(&l.passwordFile, "password-file", l.passwordFile, "`file` with the user's password")
 	fs.StringVar(&l.nkeyFile, "nkey-file", l.nkeyFile, "`file` with an nkey to authenticate with, from kvorum user key")
+	fs.StringVar(&l.tokenFile, "token-file", l.tokenFile, "`file` with a token to authenticate with, such as a pod's; reread for each connection")
 	fs.StringVar(&l.secretFile, "secret-file", l.secretFile, "`file` with the cluster secret, which grants full access")
 	l.tls.Flags(fs)
 	fs.StringVar(&l.context, "context", l.context, "connect using the nats CLI context with this `name`")
@@ -44,7 +46,7 @@ var credentials = regexp.MustCompile(`(^|,|//)[^/,]*@`)
 
 // credentialCount counts the credentials that are given, other than a certificate.
 func (l *login) credentialCount() (n int) {
-	for _, way := range []string{l.user, l.nkeyFile, l.secretFile, l.hub.Creds} {
+	for _, way := range []string{l.user, l.nkeyFile, l.tokenFile, l.secretFile, l.hub.Creds} {
 		if way != "" {
 			n++
 		}
@@ -56,7 +58,7 @@ func (l *login) credentialCount() (n int) {
 func (l *login) check() error {
 	switch {
 	case l.credentialCount() > 1:
-		return usagef("--user, --nkey-file, --secret-file and --creds are mutually exclusive")
+		return usagef("--user, --nkey-file, --token-file, --secret-file and --creds are mutually exclusive")
 	case l.secretFile != "" && l.hub.OnHub():
 		return usagef("--secret-file is for a connection to the nodes, and must not be sent to a NATS hub: remove it, or --subject-prefix")
 	}
@@ -111,5 +113,5 @@ func (p *passwords) next() string {
 	return p.all[p.tries%len(p.all)]
 }
 
-// hasKey reports whether the flags give a secret, an nkey or a certificate.
-func (l *login) hasKey() bool { return l.secretFile+l.nkeyFile+l.tls.Cert != "" }
+// hasKey reports whether the flags give a secret, an nkey, a token or a certificate.
+func (l *login) hasKey() bool { return l.secretFile+l.nkeyFile+l.tokenFile+l.tls.Cert != "" }

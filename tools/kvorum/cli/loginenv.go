@@ -17,6 +17,7 @@ const (
 	keyFileVariable    = variablePrefix + "KEY_FILE"
 	secretFileVariable = variablePrefix + "SECRET_FILE"
 	nkeyFileVariable   = variablePrefix + "NKEY_FILE"
+	tokenFileVariable  = variablePrefix + "TOKEN_FILE"
 	credsVariable      = variablePrefix + "CREDS"
 )
 
@@ -66,6 +67,8 @@ func (l *login) applyEnvironment(server string) {
 		l.hub.Creds = os.Getenv(credsVariable)
 	case os.Getenv(nkeyFileVariable) != "":
 		l.nkeyFile = os.Getenv(nkeyFileVariable)
+	case os.Getenv(tokenFileVariable) != "":
+		l.tokenFile = os.Getenv(tokenFileVariable)
 	case !l.hub.OnHub():
 		l.secretFile = os.Getenv(secretFileVariable)
 	}

@@ -55,6 +55,8 @@ var privateFields = []privateField{
 	fieldOf[net.Conn]("accRoutes.nc"),
 	fieldOf[int32]("routes.mpay"),
 	fieldOf[int32]("routes.msubs"),
+	fieldOf[int32]("routes.mcl"),
+	fieldOf[*time.Timer]("routes.atmr"),
 	fieldOf[[]byte]("routes.msgBuf"),
 	fieldOf[time.Duration]("routes.rtt"),
 	fieldOf[[]byte]("routes.subs.subject"),

@@ -2,6 +2,7 @@ package authn
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -13,18 +14,20 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/services/etcd/internal/convert"
+	"github.com/kvorum/kvorum/services/etcd/internal/sessions"
 )
 
 // A call is made as the user of its token from Authenticate, or else of its client certificate. The nodes
 // authorize each request by the token in its context (client.TokenOf).
 
 const (
-	// tokenBytesMax bounds the token that is passed on to the nodes. Valid tokens are shorter, so
-	// cutting a longer one cannot make it valid.
-	tokenBytesMax = 1024
+	// longToken stands for a token above api.MaxTokenBytes. Like any other, it is ignored while
+	// authentication is disabled.
+	longToken = "--"
 	// NoToken stands for an empty or refused token. The nodes refuse it, whereas they would
 	// take "" for an anonymous call.
 	NoToken = "-"
@@ -35,15 +38,20 @@ const (
 var errLoginOnHub = status.Error(codes.FailedPrecondition,
 	"kvorum: this gateway is behind a NATS hub, where all clients act as the user of the hub's link: connect without a user name")
 
+var errLongToken = status.Errorf(codes.Unauthenticated, "kvorum: the token has more than %d bytes", api.MaxTokenBytes)
+
 // tokenFrom returns the token that a call presents, or "" if there is none.
 func tokenFrom(ctx context.Context) string {
 	for _, name := range [...]string{rpctypes.TokenFieldNameGRPC, rpctypes.TokenFieldNameSwagger} {
 		if v := metadata.ValueFromIncomingContext(ctx, name); len(v) > 0 {
 			token := strings.TrimPrefix(v[0], "Bearer ")
-			if token == "" {
+			switch {
+			case token == "":
 				return NoToken
+			case len(token) > api.MaxTokenBytes:
+				return longToken
 			}
-			return token[:min(len(token), tokenBytesMax)]
+			return token
 		}
 	}
 	return ""
@@ -73,12 +81,15 @@ func (l *Logins) CallUnary(ctx context.Context, req any, info *grpc.UnaryServerI
 	case login, l.authority.OnHub:
 		return handler(ctx, req) // clients send their expired token along
 	}
-	token, err := l.sessionOf(ctx)
+	session, err := l.sessionOf(ctx, callsItself(info.FullMethod))
 	if err != nil {
 		return nil, err
 	}
-	if token != "" {
-		return handler(client.Acting(ctx, token), req)
+	if !session.Expiry.IsZero() {
+		return l.callExpiring(ctx, session, req, info, handler)
+	}
+	if session.Token != "" {
+		return handler(client.Acting(ctx, session.Token), req)
 	}
 	user := certified(ctx)
 	if user == "" {
@@ -91,7 +102,7 @@ func (l *Logins) CallUnary(ctx context.Context, req any, info *grpc.UnaryServerI
 		}
 		return handler(ctx, req)
 	}
-	token = l.known(user)
+	token := l.known(user)
 	resp, err := handler(client.Acting(ctx, token), req)
 	if err != convert.ErrNoToken && err != rpctypes.ErrGRPCInvalidAuthToken {
 		return resp, err
@@ -103,22 +114,49 @@ func (l *Logins) CallUnary(ctx context.Context, req any, info *grpc.UnaryServerI
 	return handler(ctx, req)
 }
 
+// callExpiring runs a handler for a workload token. A lock or campaign stops waiting when that expires.
+// Other calls are repeated if the nodes refuse the cached session token: new credentials of the
+// user revoke it, but not the workload token.
+func (l *Logins) callExpiring(ctx context.Context, session sessions.Session, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	if callsItself(info.FullMethod) {
+		ctx, release := endAt(ctx, session.Expiry)
+		defer release()
+		resp, err := handler(client.Acting(ctx, session.Token), req)
+		if err != nil && errors.Is(context.Cause(ctx), errExpired) {
+			return nil, errExpired
+		}
+		return resp, err
+	}
+	resp, err := handler(client.Acting(ctx, session.Token), req)
+	if !errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) {
+		return resp, err
+	}
+	if session, err = l.sessionOf(ctx, true); err != nil {
+		return nil, err
+	}
+	return handler(client.Acting(ctx, session.Token), req)
+}
+
 // callsItself reports whether a method belongs to the Lock or Election service. The gateway serves
 // those as a client of itself, and they report a refused token as another error. So such a call
 // cannot be repeated with a new token.
 func callsItself(method string) bool { return !strings.HasPrefix(method, "/etcdserverpb.") }
 
-// StreamContext returns the context in which a stream acts for its caller.
-func (l *Logins) StreamContext(ctx context.Context) (context.Context, error) {
+// StreamContext returns the context in which a stream acts for its caller. It ends when a workload
+// token expires. Unless there is an error, call release when the stream has ended.
+func (l *Logins) StreamContext(ctx context.Context) (_ context.Context, release func(), err error) {
 	if l.authority.OnHub {
-		return ctx, nil
+		return ctx, func() {}, nil
 	}
-	token, err := l.sessionOf(ctx)
-	if token != "" || err != nil {
-		return client.Acting(ctx, token), err
+	session, err := l.sessionOf(ctx, true)
+	if session.Token != "" || err != nil {
+		ctx = client.Acting(ctx, session.Token)
+	} else if user := certified(ctx); user != "" {
+		ctx, err = l.enterVerified(ctx, user)
 	}
-	if user := certified(ctx); user != "" {
-		return l.enterVerified(ctx, user)
+	if err != nil {
+		return nil, nil, err
 	}
-	return ctx, nil
+	ctx, release = endAt(ctx, session.Expiry)
+	return ctx, release, nil
 }

@@ -18,6 +18,7 @@ import (
 
 // A gRPC call presents its token once and may last for months. So it runs with a session
 // token, which the nodes issue for a valid token, and which can be revoked but does not expire.
+// The exception is a workload token: its session token expires with it, and its calls end then.
 
 // sessionRetry is how long a token is sent as it is after the nodes gave no session token.
 const sessionRetry = time.Second
@@ -26,39 +27,50 @@ const sessionRetry = time.Second
 // so that clients cannot set it: those of the JSON API use the same in-memory connection.
 var MetadataSession = "kvorum-session-" + strings.ToLower(rand.Text())
 
-// sessionOf returns the session token for the token that a call presents, "" if there is none.
-func (l *Logins) sessionOf(ctx context.Context) (string, error) {
+// sessionOf returns the session for the token that a call presents; its Token is "" if there is none.
+// With renew, a workload token is exchanged again, because its cached session may have been revoked.
+func (l *Logins) sessionOf(ctx context.Context, renew bool) (sessions.Session, error) {
 	token := tokenFrom(ctx)
 	if token == "" {
 		if v := metadata.ValueFromIncomingContext(ctx, MetadataSession); len(v) > 0 {
-			return v[0], nil
+			return sessions.Session{Token: v[0]}, nil
 		}
-		return "", nil
+		return sessions.Session{}, nil
 	}
 	now := time.Now()
-	if session, ok := l.sessions.Use(token, now); ok {
-		return session, nil
+	if s, ok := l.sessions.Use(token, now); ok && (s.Expiry.IsZero() || !renew) {
+		return s, nil
 	}
 	s, err := l.authority.session(ctx, token)
-	if api.KindOf(err) == api.KindUnauthenticated {
-		return NoToken, nil // the handler reports it, in etcd's order of errors
-	}
-	if err != nil {
-		return "", convert.Error(ctx, err)
+	switch refused := api.KindOf(err) == api.KindUnauthenticated; {
+	case refused && token == longToken:
+		return sessions.Session{}, errLongToken
+	case refused:
+		return sessions.Session{Token: NoToken}, nil // the handler reports it, in etcd's order of errors
+	case err != nil:
+		return sessions.Session{}, convert.Error(ctx, err)
 	}
 	l.sessions.Add(strings.Clone(token), s, now)
-	return s.Token, nil
+	return s, nil
 }
 
 // session exchanges a token for a session token. As in etcd, use does not extend a JWT.
 func (a Authority) session(ctx context.Context, token string) (sessions.Session, error) {
-	resp, err := a.loginAsGateway(client.Acting(ctx, token), &kvpb.LoginRequest{})
+	jwt := strings.HasPrefix(token, "ey") || strings.HasPrefix(token, "ew") // a JSON object in base64
+	ctx, asked := client.Acting(ctx, token), time.Now()
+	resp, err := a.loginAsGateway(ctx, &kvpb.LoginRequest{AcceptExpiring: jwt})
+	if jwt && api.KindOf(err) == api.KindBadRequest { // a node that does not know the field
+		resp, err = a.loginAsGateway(ctx, &kvpb.LoginRequest{})
+	}
 	switch api.KindOf(err) {
 	case api.KindBadRequest, api.KindUnknownOperation, api.KindAuthNotEnabled: // the first two: an older node
 		return sessions.Session{Token: strings.Clone(token), TTL: sessionRetry}, nil
 	}
-	jwt := strings.HasPrefix(token, "ey")
-	return sessions.Session{Token: resp.Token, TTL: time.Duration(resp.LeftMillis) * time.Millisecond, Sliding: !jwt}, err
+	s := sessions.Session{Token: resp.Token, TTL: time.Duration(resp.LeftMillis) * time.Millisecond, Sliding: !jwt}
+	if resp.Expiring {
+		s.Expiry = asked.Add(s.TTL) // never later than by the node's clock
+	}
+	return s, err
 }
 
 // Extending makes each request on a stream count as a use of the stream's token.

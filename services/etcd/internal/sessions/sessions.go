@@ -1,5 +1,5 @@
 // Package sessions maps the tokens that clients present to the session tokens that the
-// gateway sends to the nodes. Session tokens do not expire, so this cache decides how long a
+// gateway sends to the nodes. Most session tokens do not expire, so this cache decides how long a
 // client's token is accepted. Revocation is left to the nodes, which check every request.
 package sessions
 
@@ -13,11 +13,16 @@ import (
 // the expiry with which it was issued.
 const Max = 1 << 15
 
+// MaxBytes bounds the tokens in a Cache in the same way.
+const MaxBytes = 64 << 20
+
 // Session is what a client's token was exchanged for.
 type Session struct {
 	Token   string
 	TTL     time.Duration
 	Sliding bool // each use restarts TTL
+	// Expiry is when the calls of this session must end; zero if they may outlast TTL.
+	Expiry time.Time
 }
 
 type entry struct {
@@ -31,27 +36,28 @@ type Cache struct {
 	mu      sync.Mutex
 	entries map[string]*list.Element
 	order   list.List // of *entry, most recently used first
+	bytes   int       // of all keys and tokens
 }
 
-// Use returns the session token for a client's token unless that has expired, and extends a
+// Use returns the session for a client's token unless that has expired, and extends a
 // sliding session.
-func (c *Cache) Use(token string, now time.Time) (string, bool) {
+func (c *Cache) Use(token string, now time.Time) (Session, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	element := c.entries[token]
 	if element == nil {
-		return "", false
+		return Session{}, false
 	}
 	e := element.Value.(*entry)
 	if !now.Before(e.expiry) {
 		c.remove(element)
-		return "", false
+		return Session{}, false
 	}
 	if e.Sliding {
 		e.expiry = now.Add(e.TTL)
 	}
 	c.order.MoveToFront(element)
-	return e.Token, true
+	return e.Session, true
 }
 
 // Add records a session that starts now, and drops the oldest ones that have expired.
@@ -61,8 +67,9 @@ func (c *Cache) Add(token string, s Session, now time.Time) {
 	if old := c.entries[token]; old != nil {
 		c.remove(old)
 	}
+	c.bytes += len(token) + len(s.Token)
 	for last := c.order.Back(); last != nil; last = c.order.Back() {
-		if len(c.entries) < Max && now.Before(last.Value.(*entry).expiry) {
+		if len(c.entries) < Max && c.bytes <= MaxBytes && now.Before(last.Value.(*entry).expiry) {
 			break
 		}
 		c.remove(last)
@@ -74,5 +81,7 @@ func (c *Cache) Add(token string, s Session, now time.Time) {
 }
 
 func (c *Cache) remove(element *list.Element) {
-	delete(c.entries, c.order.Remove(element).(*entry).key)
+	e := c.order.Remove(element).(*entry)
+	c.bytes -= len(e.key) + len(e.Token)
+	delete(c.entries, e.key)
 }

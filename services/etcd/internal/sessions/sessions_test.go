@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -19,8 +20,8 @@ func TestExpiry(t *testing.T) {
 		{0, "unknown", false}, {9, "used", true}, {9, "fixed", true}, {10, "fixed", false}, {10, "unused", false},
 		{18, "used", true}, {27, "used", true}, {37, "used", false}, {38, "used", false},
 	} {
-		if got, ok := c.Use(step.token, time.Unix(step.at, 0)); ok != step.valid || ok && got != "session "+step.token {
-			t.Errorf("%+v: got %q, %v", step, got, ok)
+		if got, ok := c.Use(step.token, time.Unix(step.at, 0)); ok != step.valid || ok && got.Token != "session "+step.token {
+			t.Errorf("%+v: got %q, %v", step, got.Token, ok)
 		}
 	}
 }
@@ -42,5 +43,16 @@ func TestBounded(t *testing.T) {
 	}
 	if len(c.entries) != 1 || c.order.Len() != 1 {
 		t.Errorf("%d entries and %d list elements after the others expired", len(c.entries), c.order.Len())
+	}
+}
+
+func TestBytesAreBounded(t *testing.T) {
+	var c Cache
+	s := Session{Token: strings.Repeat("t", MaxBytes/8), TTL: time.Hour}
+	for i := range 20 {
+		c.Add(strconv.Itoa(i), s, time.Unix(0, 0))
+	}
+	if len(c.entries) != 7 {
+		t.Errorf("%d entries, want 7", len(c.entries))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/auth"
@@ -62,14 +63,29 @@ func (a *Authenticator) Connect(c natsbus.Credentials) (natsbus.Client, error) {
 	case p.Judge == nil:
 		return natsbus.Client{}, nil
 	}
-	u, err := a.user(p.Judge, c)
+	u, expiry, err := a.userUntil(p.Judge, c)
 	if err != nil {
 		a.audit.Connected(c, cmp.Or(c.User, c.Certificate, c.Nkey), err)
 		return natsbus.Client{}, err
 	}
 	client := clientOf(p, auth.ID(u))
+	client.Expiry = expiry
 	client.Admitted = func(refusal error) { a.audit.Connected(c, u.Name, refusal) }
 	return client, nil
+}
+
+// userUntil is user, and also returns when the connection must end; zero if never.
+func (a *Authenticator) userUntil(users *auth.View, c natsbus.Credentials) (*command.AuthUser, time.Time, error) {
+	if c.Nkey == "" {
+		if err := a.tokens.checkSize(c.Token); err != nil {
+			return nil, time.Time{}, err
+		}
+		if w := a.tokens.workload(c.Token); w != nil {
+			return a.tokens.workloadHolder(a.ctx, users, w)
+		}
+	}
+	u, err := a.user(users, c)
+	return u, time.Time{}, err
 }
 
 // user returns the user whom a connection's credentials prove.

@@ -85,5 +85,11 @@ func (t *JWT) verify(users *auth.View, token string) (*command.AuthUser, error) 
 	return u, nil
 }
 
+// signed reports whether a token is signed with this key, whatever its claims.
+func (t *JWT) signed(token string) bool {
+	_, err := jwt.Parse(token, func(*jwt.Token) (any, error) { return t.check, nil }, jwt.WithValidMethods(t.methods), jwt.WithoutClaimsValidation())
+	return err == nil
+}
+
 // LogAttrs describes the key without revealing it.
 func (t *JWT) LogAttrs() []any { return []any{"algorithms", t.methods, "signing", t.sign != nil} }

@@ -25,7 +25,8 @@ func (a *Authenticator) VerifyOwnLogin(ctx context.Context, from, principal, sou
 	}
 	u := p.Judge.User(principal)
 	if from != principal { // see Principal
-		if holder, _ := a.tokens.verify(p.Judge, h.Get(api.HeaderToken)); holder != u {
+		// A workload token must not be turned into a password that outlives it.
+		if holder, _ := a.tokens.verify(p.Judge, h.Get(api.HeaderToken)); holder != u || a.tokens.Issuers.CanName(u.Name) {
 			return 0, nil
 		}
 		return u.Since, nil

@@ -18,7 +18,10 @@ import (
 // Principal returns who made a request: the principal of the connection, or the user whose token
 // a gateway presents. Gateways are anonymous for a moment after authentication is enabled, so
 // tokens count on anonymous connections too; their holders could log in with them anyway.
-func (a *Authenticator) Principal(from string, h nats.Header) (string, error) {
+//
+// login says that the request is kv.auth.login. Only that may present a workload token, and is
+// anonymous until Login has verified it, which can block.
+func (a *Authenticator) Principal(from string, h nats.Header, login bool) (string, error) {
 	users, token := a.raft.State().Judge, h[api.HeaderToken]
 	switch {
 	case from != auth.Gateway && from != auth.Anonymous:
@@ -27,10 +30,13 @@ func (a *Authenticator) Principal(from string, h nats.Header) (string, error) {
 		return auth.Anonymous, nil
 	}
 	u, err := a.tokens.verify(users, token[0])
-	if err != nil {
-		return "", err
+	switch {
+	case err == nil:
+		return auth.ID(u), nil
+	case login && a.tokens.Issuers.Parse(token[0]) != nil:
+		return auth.Anonymous, nil
 	}
-	return auth.ID(u), nil
+	return "", err
 }
 
 // Login exchanges credentials for a token or, without a name, a token for a gateway's session
@@ -41,7 +47,7 @@ func (a *Authenticator) Login(ctx context.Context, from, source string, h nats.H
 	users := a.raft.State().Judge
 	switch {
 	case ask.Name == "":
-		return a.tokens.session(users, from, h.Get(api.HeaderToken))
+		return a.tokens.session(ctx, users, from, h.Get(api.HeaderToken), ask)
 	case users == nil:
 		err = api.Errorf(api.KindAuthNotEnabled, "authentication is not enabled: there is no need to log in")
 	case !ask.Certificate:

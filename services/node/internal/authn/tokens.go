@@ -1,6 +1,7 @@
 package authn
 
 import (
+	"context"
 	"strings"
 	"time"
 
@@ -10,11 +11,12 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/services/node/internal/issuers"
 )
 
 const (
 	// tokenIssuer is the iss claim of the JWTs that nodes issue.
-	tokenIssuer = "kvorum"
+	tokenIssuer = issuers.Own
 	// sessionOffset, in seconds, is added to the expiry of a token to make its session token.
 	// That keeps the format, so nodes of earlier releases accept session tokens.
 	sessionOffset = 1 << 40
@@ -24,14 +26,17 @@ var errSessionToken = api.Errorf(api.KindUnauthenticated, "a gateway's session t
 
 // Tokens issues and verifies authentication tokens.
 type Tokens struct {
-	JWT *JWT // nil: only the nodes' own format
-	TTL time.Duration
+	JWT     *JWT         // nil: only the nodes' own format
+	Issuers *issuers.Set // of workload tokens; nil: none
+	TTL     time.Duration
 }
 
-// isJWT recognises the beginning of a JSON object in base64.
-func isJWT(token string) bool { return strings.HasPrefix(token, "ey") }
+// isJWT recognises the beginning of a JSON object in base64; "ew" is one with a line break.
+func isJWT(token string) bool {
+	return strings.HasPrefix(token, "ey") || strings.HasPrefix(token, "ew")
+}
 
-// verify returns the user of a token or a session token.
+// verify returns the user of a token or a session token. It refuses workload tokens.
 func (t Tokens) verify(users *auth.View, token string) (*command.AuthUser, error) {
 	if t.JWT != nil && isJWT(token) {
 		return t.JWT.verify(users, token)
@@ -75,7 +80,8 @@ func (t Tokens) issue(users *auth.View, u *command.AuthUser) (string, error) {
 // session returns a token that does not expire, but is revoked by whatever revokes the
 // client's, and how long the gateway may accept the client's. It gives the gateway no new
 // power: a gateway can log in as any user. A third party's JWT is returned unchanged.
-func (t Tokens) session(users *auth.View, from, token string) (*kvpb.LoginResponse, error) {
+// The exception is a workload token: see workloadSession.
+func (t Tokens) session(ctx context.Context, users *auth.View, from, token string, ask *kvpb.LoginRequest) (*kvpb.LoginResponse, error) {
 	switch {
 	case token == "":
 		return nil, api.Errorf(api.KindBadRequest, "the user name is empty")
@@ -83,6 +89,12 @@ func (t Tokens) session(users *auth.View, from, token string) (*kvpb.LoginRespon
 		return nil, api.Errorf(api.KindAuthNotEnabled, "authentication is not enabled: there is no need to log in")
 	case from != auth.Gateway:
 		return nil, api.Errorf(api.KindPermissionDenied, "only a gateway can request a session token")
+	}
+	if err := t.checkSize(token); err != nil {
+		return nil, err
+	}
+	if w := t.workload(token); w != nil {
+		return t.workloadSession(ctx, users, w, ask)
 	}
 	u, err := t.holder(users, token)
 	if err != nil {

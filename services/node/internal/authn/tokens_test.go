@@ -8,6 +8,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
 )
@@ -29,7 +30,7 @@ func TestSessionTokens(t *testing.T) {
 			l := Tokens{JWT: web, TTL: time.Hour}
 			token, err := l.issue(users, users.Users["ann"])
 			must.OK(t, err)
-			session, err := l.session(users, auth.Gateway, token)
+			session, err := l.session(t.Context(), users, auth.Gateway, token, &kvpb.LoginRequest{})
 			must.OK(t, err)
 			if u, err := l.verify(users, session.Token); u.GetName() != "ann" {
 				t.Errorf("in a request: %v", err)
@@ -40,11 +41,11 @@ func TestSessionTokens(t *testing.T) {
 			if _, err := l.holder(users, session.Token); api.KindOf(err) != api.KindUnauthenticated {
 				t.Errorf("as a login: %v", err)
 			}
-			if _, err := l.session(users, auth.Gateway, session.Token); api.KindOf(err) != api.KindUnauthenticated {
+			if _, err := l.session(t.Context(), users, auth.Gateway, session.Token, &kvpb.LoginRequest{}); api.KindOf(err) != api.KindUnauthenticated {
 				t.Errorf("presented to a gateway: %v", err)
 			}
 			for _, from := range []string{auth.Anonymous, "2"} {
-				if _, err := l.session(users, from, token); api.KindOf(err) != api.KindPermissionDenied {
+				if _, err := l.session(t.Context(), users, from, token, &kvpb.LoginRequest{}); api.KindOf(err) != api.KindPermissionDenied {
 					t.Errorf("requested by %q: %v", from, err)
 				}
 			}

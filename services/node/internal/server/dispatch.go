@@ -93,7 +93,7 @@ func (s *Server) dispatch(op *wire.Operation, r *request) {
 	if s.Audit != nil {
 		r.Users = s.Raft.State().Judge
 	}
-	principal, err := s.Auth.Principal(r.From, r.Msg.Header)
+	principal, err := s.Auth.Principal(r.From, r.Msg.Header, r.Msg.Subject == api.SubjectLogin)
 	r.leave() // if this is the second call, the sender may have changed
 	if err := r.admit(op, principal, s.Raft.State().Judge); err != nil {
 		r.Fail(err)

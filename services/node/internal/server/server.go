@@ -44,6 +44,8 @@ type Options struct {
 	// These are reported in the diagnostics. Certs is nil without TLS.
 	Certs     *certs.Source
 	OtherAPIs bool
+	// IssuersDigest is reported in the status, if it is not nil.
+	IssuersDigest func() string
 
 	Raft        *raftnode.Node
 	Data        *cluster.Metadata

@@ -96,6 +96,9 @@ func (s *Server) status(r *replica.Replica) *kvpb.StatusResponse {
 		Alarms:          s.Alarms(),
 	}
 	resp.ElectionTimeoutMillis = uint64(s.Timing.Election().Milliseconds())
+	if s.IssuersDigest != nil {
+		resp.IssuersDigest = s.IssuersDigest()
+	}
 	resp.Ready = readiness(resp.Alarms) == nil
 	resp.State = api.StateWhole
 	if s.Data.Rebuilding() {

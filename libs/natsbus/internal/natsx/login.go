@@ -1,0 +1,28 @@
+package natsx
+
+import (
+	"reflect"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// SetLoginTimer calls f after d, unless the connection closes or sends another CONNECT first. It
+// uses the timer with which the server expires logins, which the server stops in both cases.
+func SetLoginTimer(c server.ClientAuthentication, d time.Duration, f func()) {
+	locked(c, func(client reflect.Value) {
+		timer := field[*time.Timer](client, "atmr")
+		if *timer != nil {
+			(*timer).Stop()
+		}
+		if *socketField(client) != nil {
+			*timer = time.AfterFunc(d, f)
+		}
+	})
+}
+
+// SetMaxControlLine sets the size of the longest protocol line that one connection may send, from
+// the server's next read on. The server has a single option for CONNECT and for all other lines.
+func SetMaxControlLine(c server.ClientAuthentication, bytes int32) {
+	locked(c, func(client reflect.Value) { *field[int32](client, "mcl") = bytes })
+}

@@ -1,0 +1,27 @@
+package authn
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// errExpired ends the streams and waiting calls of a workload token. Its code makes clients
+// open their streams again, which succeeds if they have a new token by then.
+var errExpired = status.Error(codes.Unavailable, "kvorum: the token has expired: call again with a new one")
+
+// endAt returns a context that is cancelled with errExpired at expiry, unless that is zero. It has
+// no deadline, which would replace the timeouts of the requests that are made with it.
+func endAt(ctx context.Context, expiry time.Time) (_ context.Context, release func()) {
+	if expiry.IsZero() {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(time.Until(expiry), func() { cancel(errExpired) })
+	return ctx, func() {
+		timer.Stop()
+		cancel(nil)
+	}
+}

@@ -1,0 +1,142 @@
+package issuers
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kvorum/kvorum/internal/input/textfile"
+)
+
+// issuersMax bounds the entries of the file.
+const issuersMax = 64
+
+// settings are one entry of the file.
+type settings struct {
+	Name       string `yaml:"name"`
+	Issuer     string `yaml:"issuer"`
+	Audience   string `yaml:"audience"`
+	Claim      string `yaml:"claim"`
+	KeysURL    string `yaml:"keys-url"`
+	KeysFile   string `yaml:"keys-file"`
+	CAFile     string `yaml:"ca-file"`
+	BearerFile string `yaml:"bearer-file"`
+}
+
+// validName has no colon, so that the users of two issuers never have the same name. It is also
+// the name of a file.
+var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
+
+// read returns the entries of a file, with paths resolved against its directory, and their digest.
+func read(path string) (all []settings, digest string, err error) {
+	text, err := textfile.Read(path)
+	if err != nil {
+		return nil, "", err
+	}
+	if all, err = parse(text); err != nil {
+		return nil, "", err
+	}
+	digest = digestOf(all)
+	for i := range all {
+		for _, file := range []*string{&all[i].KeysFile, &all[i].CAFile, &all[i].BearerFile} {
+			if *file != "" && !filepath.IsAbs(*file) {
+				*file = filepath.Join(filepath.Dir(path), *file)
+			}
+		}
+	}
+	return all, digest, nil
+}
+
+// parse returns the entries in the order of their names. An empty text is an error, because a
+// file is empty for a moment while an editor saves it.
+func parse(text []byte) ([]settings, error) {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	decoder.KnownFields(true)
+	var all []settings
+	switch err := decoder.Decode(&all); {
+	case errors.Is(err, io.EOF), err == nil && all == nil:
+		return nil, errors.New("the file is empty: want a YAML list of issuers, or [] for none")
+	case err != nil:
+		return nil, fmt.Errorf("want a YAML list whose entries have name, issuer and audience, and optionally claim, keys-url, keys-file, ca-file and bearer-file: %w", err)
+	case len(all) > issuersMax:
+		return nil, fmt.Errorf("the file lists %d issuers, more than %d", len(all), issuersMax)
+	}
+	var more any
+	if err := decoder.Decode(&more); more != nil || err != nil && !errors.Is(err, io.EOF) {
+		return nil, errors.New("the file has several YAML documents: want one list of all issuers")
+	}
+	for i := range all {
+		s := &all[i]
+		s.Claim = cmp.Or(s.Claim, "sub")
+		if err := s.check(all[:i]); err != nil {
+			return nil, fmt.Errorf("entry %d: %w", i+1, err)
+		}
+	}
+	slices.SortFunc(all, func(a, b settings) int { return cmp.Compare(a.Name, b.Name) })
+	return all, nil
+}
+
+func (s *settings) check(earlier []settings) error {
+	switch {
+	case !validName.MatchString(s.Name):
+		return fmt.Errorf("name %q: want up to 63 lower-case letters, digits, dots, hyphens and underscores, beginning with a letter or digit", s.Name)
+	case s.Issuer == "":
+		return errors.New("issuer is missing: want the iss claim of the tokens")
+	case s.Issuer == Own:
+		return fmt.Errorf("issuer %q is reserved for the nodes' own tokens", Own)
+	case s.Audience == "":
+		return errors.New("audience is missing: without one, tokens that are meant for other services would be accepted")
+	case slices.ContainsFunc(earlier, func(e settings) bool { return e.Name == s.Name || e.Issuer == s.Issuer }):
+		return fmt.Errorf("an earlier entry has the name %q or the issuer %q", s.Name, s.Issuer)
+	case s.KeysFile != "" && s.KeysURL+s.CAFile+s.BearerFile != "":
+		return errors.New("keys-file cannot be combined with keys-url, ca-file or bearer-file")
+	case s.KeysFile != "":
+		return nil
+	}
+	address, err := url.Parse(s.address())
+	if err == nil {
+		err = checkAddress(address)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case s.KeysURL != "":
+		return fmt.Errorf("keys-url: %w", err)
+	}
+	return fmt.Errorf("issuer: %w; or set keys-url or keys-file", err)
+}
+
+// address is the configured URL from which the keys are fetched or discovered.
+func (s *settings) address() string { return cmp.Or(s.KeysURL, s.Issuer) }
+
+// checkAddress refuses addresses at which others on the network could substitute their keys.
+func checkAddress(u *url.URL) error {
+	ip, _ := netip.ParseAddr(u.Hostname()) // a name gives the zero value
+	switch {
+	case u.User != nil:
+		return errors.New("the URL contains credentials: use bearer-file")
+	case u.Scheme == "https" && u.Hostname() != "", u.Scheme == "http" && (ip.IsLoopback() || u.Hostname() == "localhost"):
+		return nil
+	}
+	return fmt.Errorf("%.200q is not an https URL", u.String())
+}
+
+// digestOf does not depend on comments, layout or the order of entries. It is empty for no issuers.
+func digestOf(sorted []settings) string {
+	if len(sorted) == 0 {
+		return ""
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", sorted))
+	return hex.EncodeToString(sum[:8])
+}

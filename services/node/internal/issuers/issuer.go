@@ -1,0 +1,154 @@
+package issuers
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+)
+
+const (
+	// refreshEvery is how long a withdrawn key can stay in use while its issuer is reachable.
+	refreshEvery = 5 * time.Minute
+	// retryAfter is the pause after a failed refresh, between reads of a keys-file, and between
+	// refreshes for unknown keys. Issuers throttle those who ask too often.
+	retryAfter = 10 * time.Second
+)
+
+// keys is the result of a successful refresh. It is never changed.
+type keys struct {
+	all     []jose.JSONWebKey
+	fetched time.Time // zero: there was none yet
+}
+
+// refresh is one attempt to fetch the keys.
+type refresh struct {
+	keyID string // the unknown key that caused it, if onDemand
+	// onDemand is set if a token caused it.
+	onDemand bool
+	done     chan struct{}
+	err      error // set before done is closed
+}
+
+// issuer keeps the keys of one issuer. Only the goroutine in run fetches and saves them.
+type issuer struct {
+	settings
+	dir string // of the saved keys
+	log *slog.Logger
+	due wait.Signal // next is set
+
+	mu       sync.Mutex
+	keys     keys
+	next     *refresh  // requested, but not started
+	running  *refresh  // in progress
+	last     *refresh  // the last finished one that a token caused
+	demanded time.Time // when a token last caused one
+	failures int64
+}
+
+func newIssuer(s settings, dir string, log *slog.Logger) *issuer {
+	i := &issuer{settings: s, dir: dir, log: log.With("issuer", s.Name), due: wait.NewSignal()}
+	if s.KeysFile == "" {
+		var err error
+		if i.keys, err = i.load(); err != nil {
+			i.log.Warn("cannot read the saved keys of an issuer", "error", err)
+		}
+	}
+	return i
+}
+
+func (i *issuer) current() keys {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.keys
+}
+
+// run refreshes the keys until ctx ends.
+func (i *issuer) run(ctx context.Context) {
+	var logged time.Time // of the last failure; zero after a success
+	for {
+		pause := retryAfter
+		switch err := i.refresh(ctx); {
+		case ctx.Err() != nil:
+			return
+		case err == nil:
+			if i.KeysFile == "" {
+				pause = refreshEvery
+			}
+			if !logged.IsZero() {
+				i.log.Info("fetched the keys of an issuer again")
+			}
+			logged = time.Time{}
+		case time.Since(logged) >= refreshEvery:
+			i.log.Warn("cannot fetch the keys of an issuer", "known_keys", len(i.current().all), "error", err)
+			logged = time.Now()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-i.due:
+		case <-time.After(pause):
+		}
+	}
+}
+
+// refresh fetches the keys. After a failure, the known ones stay.
+func (i *issuer) refresh(ctx context.Context) error {
+	i.mu.Lock()
+	r := i.next
+	if r == nil {
+		r = &refresh{done: make(chan struct{})}
+	}
+	i.running, i.next = r, nil
+	before := i.keys
+	i.mu.Unlock()
+
+	all, err := i.fetch(ctx)
+	now := keys{all, time.Now()}
+
+	i.mu.Lock()
+	if r.err, i.running = err, nil; r.onDemand {
+		i.last = r
+	}
+	if err == nil {
+		i.keys = now
+	} else {
+		i.failures++
+	}
+	i.mu.Unlock()
+	close(r.done)
+	if err != nil {
+		return err
+	}
+	if !sameKeys(before.all, all) {
+		i.log.Info("loaded the keys of an issuer", "keys", len(all))
+	}
+	if i.KeysFile == "" {
+		if err := i.save(now); err != nil {
+			i.log.Warn("cannot save the keys of an issuer: after a restart, its tokens may need the issuer to be reachable", "error", err)
+		}
+	}
+	return nil
+}
+
+// demand returns the refresh that a token with an unknown key can wait for, or nil if there is
+// none. conclusive says that the key does not exist if that refresh succeeds without it.
+func (i *issuer) demand(keyID string) (r *refresh, conclusive bool) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	switch {
+	case i.next != nil:
+		return i.next, true
+	case i.running != nil: // it may have been answered before the key was published
+		return i.running, i.running.onDemand && i.running.keyID == keyID
+	case time.Since(i.demanded) >= retryAfter:
+		i.next, i.demanded = &refresh{keyID: keyID, onDemand: true, done: make(chan struct{})}, time.Now()
+		i.due.Notify()
+		return i.next, true
+	}
+	return i.last, i.last != nil && i.last.keyID == keyID
+}

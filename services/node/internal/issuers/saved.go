@@ -1,0 +1,87 @@
+package issuers
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/kvorum/kvorum/internal/system/atomicfile"
+)
+
+// savedDir, in the data directory, has a file NAME.json for each issuer whose keys were fetched.
+const savedDir = "issuer-keys"
+
+// savedKeys is such a file: a JSON Web Key Set that also says where and when it was fetched.
+type savedKeys struct {
+	Issuer  string            `json:"issuer"`
+	KeysURL string            `json:"keys_url,omitempty"`
+	Fetched time.Time         `json:"fetched"`
+	Keys    []jose.JSONWebKey `json:"keys"`
+}
+
+func (i *issuer) savedPath() string { return filepath.Join(i.dir, i.Name+".json") }
+
+// load returns the saved keys, or none if they were fetched for other settings.
+func (i *issuer) load() (keys, error) {
+	text, err := os.ReadFile(i.savedPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return keys{}, nil
+	}
+	var saved savedKeys
+	if err == nil {
+		err = json.Unmarshal(text, &saved)
+	}
+	if err != nil || saved.Issuer != i.Issuer || saved.KeysURL != i.KeysURL {
+		return keys{}, err
+	}
+	return keys{all: saved.Keys, fetched: saved.Fetched}, nil
+}
+
+// save replaces the saved keys. If that fails, it removes a file with other keys, so that a
+// restart does not bring back a withdrawn one.
+func (i *issuer) save(k keys) error {
+	text, err := json.Marshal(savedKeys{i.Issuer, i.KeysURL, k.fetched, k.all})
+	if err == nil {
+		err = os.MkdirAll(i.dir, 0o700)
+	}
+	if err == nil {
+		err = atomicfile.Replace(i.savedPath(), text)
+	}
+	if err == nil {
+		return nil
+	}
+	if old, _ := i.load(); old.all != nil && !sameKeys(old.all, k.all) {
+		err = errors.Join(err, os.Remove(i.savedPath()))
+	}
+	return err
+}
+
+func sameKeys(a, b []jose.JSONWebKey) bool {
+	textA, errA := json.Marshal(a)
+	textB, errB := json.Marshal(b)
+	return errA == nil && errB == nil && bytes.Equal(textA, textB)
+}
+
+// removeSaved removes the saved keys of all issuers but these.
+func removeSaved(dir string, keep map[string]*issuer) error {
+	wanted := map[string]bool{}
+	for _, i := range keep {
+		wanted[i.savedPath()] = i.KeysFile == ""
+	}
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range entries {
+		if path := filepath.Join(dir, e.Name()); filepath.Ext(path) == ".json" && !wanted[path] {
+			err = errors.Join(err, os.Remove(path))
+		}
+	}
+	return err
+}

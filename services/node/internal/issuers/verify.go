@@ -1,0 +1,160 @@
+package issuers
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+)
+
+// clockSkew is how far an issuer's clock may be ahead. It does not apply to the expiry.
+const clockSkew = time.Minute
+
+// algorithms are the asymmetric ones. With HMAC, a public key would serve as the secret.
+var algorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
+
+// Identity is what a valid token proves.
+type Identity struct {
+	User   string // the issuer's name, a colon, and the claim
+	Expiry time.Time
+}
+
+// Token is a JWT that has not been verified yet.
+type Token struct {
+	text   string
+	header map[string]any
+	claims jwt.MapClaims
+	issuer *issuer // nil: it is not in the file
+}
+
+// Parse decodes a JWT. It returns nil for anything else, and for the nodes' own tokens.
+func (s *Set) Parse(text string) *Token {
+	if s == nil {
+		return nil
+	}
+	t := &Token{text: text, claims: jwt.MapClaims{}}
+	parsed, _, err := jwt.NewParser().ParseUnverified(text, t.claims)
+	if err != nil && !errors.Is(err, jwt.ErrTokenUnverifiable) { // Verify refuses an unknown algorithm
+		return nil
+	}
+	if t.iss() == Own {
+		return nil
+	}
+	t.header, t.issuer = parsed.Header, s.file.Load().byIssuer[t.iss()]
+	return t
+}
+
+func (t *Token) iss() string {
+	iss, _ := t.claims["iss"].(string)
+	return iss
+}
+
+// Listed reports whether the token names an issuer in the file.
+func (t *Token) Listed() bool { return t != nil && t.issuer != nil }
+
+// Verify returns whom a token identifies, and otherwise logs why not. If its key is unknown, it waits for
+// a refresh until ctx ends. The error is api.KindUnavailable if the token may be valid.
+func (s *Set) Verify(ctx context.Context, t *Token) (Identity, error) {
+	id, refused := t.verify(ctx)
+	if refused != nil {
+		return Identity{}, s.refuse(t, refused)
+	}
+	return id, nil
+}
+
+// verify checks the claims first, so that a token that is invalid anyway causes no refresh.
+func (t *Token) verify(ctx context.Context) (Identity, *refusal) {
+	if t.issuer == nil {
+		return Identity{}, invalid("its issuer %.200q is not in the issuers file", t.iss())
+	}
+	algorithm, _ := t.header["alg"].(string)
+	if !slices.Contains(algorithms, algorithm) {
+		return Identity{}, invalid("its algorithm %.20q is not one of %v", algorithm, algorithms)
+	}
+	if _, critical := t.header["crit"]; critical {
+		return Identity{}, invalid("its header requires unsupported extensions")
+	}
+	if _, refused := t.identity(time.Now()); refused != nil {
+		return Identity{}, refused
+	}
+	if refused := t.checkSignature(ctx, algorithm); refused != nil {
+		return Identity{}, refused
+	}
+	return t.identity(time.Now()) // it may have expired meanwhile
+}
+
+// identity checks the claims.
+func (t *Token) identity(now time.Time) (Identity, *refusal) {
+	i := t.issuer
+	audience, _ := t.claims.GetAudience() // nil if it is malformed
+	expiry, _ := t.claims.GetExpirationTime()
+	notBefore, malformed := t.claims.GetNotBefore()
+	name, _ := t.claims[i.Claim].(string)
+	verified := t.claims["email_verified"]
+	switch {
+	case !slices.Contains(audience, i.Audience):
+		return Identity{}, invalid("its audience %.100q does not include %q", []string(audience[:min(len(audience), 4)]), i.Audience)
+	case expiry == nil:
+		return Identity{}, invalid("it has no expiry time (exp)")
+	case !now.Before(expiry.Time):
+		return Identity{}, invalid("it expired at %s", expiry.UTC().Format(time.RFC3339))
+	case malformed != nil:
+		return Identity{}, invalid("its start time (nbf) is not a number")
+	case notBefore != nil && notBefore.After(now.Add(clockSkew)):
+		return Identity{}, invalid("it is not valid before %s: check the clocks", notBefore.UTC().Format(time.RFC3339))
+	case name == "":
+		return Identity{}, invalid("its claim %q is missing or not a string", i.Claim)
+	case i.Claim == "email" && verified != true && verified != "true": // some issuers send a string
+		return Identity{}, invalid("its claim email_verified is not true")
+	}
+	return Identity{User: i.Name + ":" + name, Expiry: expiry.Time}, nil
+}
+
+// checkSignature uses only the issuer's keys, never a key or an address in the token's header.
+func (t *Token) checkSignature(ctx context.Context, algorithm string) *refusal {
+	keyID, _ := t.header["kid"].(string)
+	valid, known := t.signedBy(t.issuer.current(), keyID, algorithm)
+	if !valid && !known {
+		r, conclusive := t.issuer.demand(keyID)
+		failed := r == nil
+		if r != nil {
+			select {
+			case <-r.done:
+				failed = r.err != nil
+			case <-ctx.Done():
+				failed = true
+			}
+		}
+		valid, known = t.signedBy(t.issuer.current(), keyID, algorithm)
+		switch {
+		case valid || known:
+		case failed:
+			return undecided("its key %.100q is unknown, and the issuer's keys cannot be fetched at the moment", keyID)
+		case !conclusive:
+			return undecided("its key %.100q is unknown, and the issuer's keys are fetched at most every %s", keyID, retryAfter)
+		case keyID != "":
+			return invalid("its key %.100q is not among the issuer's usable keys", keyID)
+		}
+	}
+	if !valid {
+		return invalid("its signature is invalid")
+	}
+	return nil
+}
+
+// signedBy reports whether one of the keys has signed the token, and whether one has its key id.
+func (t *Token) signedBy(k keys, keyID, algorithm string) (valid, known bool) {
+	var candidates jwt.VerificationKeySet
+	for _, key := range k.all {
+		named := keyID != "" && key.KeyID == keyID
+		known = known || named
+		if (named || keyID == "" || key.KeyID == "") && (key.Algorithm == "" || key.Algorithm == algorithm) {
+			candidates.Keys = append(candidates.Keys, key.Key)
+		}
+	}
+	_, err := jwt.Parse(t.text, func(*jwt.Token) (any, error) { return candidates, nil },
+		jwt.WithValidMethods(algorithms), jwt.WithoutClaimsValidation())
+	return err == nil, known
+}
