@@ -11,15 +11,16 @@ stay separate unless there are to be more, because a machine may be missing only
   {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
   {{- $before := dig "metadata" "annotations" "kvorum.dev/machines" "" $live -}}
   {{- $replicas := dig "spec" "replicas" 0 $live | int -}}
+  {{- $needed := include "kvorum.replicas" . | max 3 -}}
   {{- $places := list -}}
-  {{- range until $replicas -}}
+  {{- /* The pods outlive their StatefulSet while the volumes are expanded. */ -}}
+  {{- range until (max $replicas $needed | int) -}}
     {{- $places = lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) | dig "spec" "nodeName" "" | append $places | compact -}}
   {{- end -}}
   {{- $stopped := lt (len $places) (max 1 $replicas) -}}
-  {{- $needed := include "kvorum.replicas" . | max 3 -}}
   {{- if or (lt (len (uniq $places)) (len $places)) (and $stopped (eq $before "shared")) -}}
     {{- $mode = "shared" -}}
-  {{- else if and (eq $before "separate") (le $needed (max 3 $replicas)) -}}
+  {{- else if or (ge (len $places) $needed) (and (eq $before "separate") (le $needed (max 3 $replicas))) -}}
     {{- $mode = "separate" -}}
   {{- else -}}
     {{- $usable := include "kvorum.usableMachines" . | int -}}
