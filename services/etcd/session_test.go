@@ -31,7 +31,7 @@ func TestCertificateSessions(t *testing.T) {
 	state := tls.ConnectionState{PeerCertificates: []*x509.Certificate{certificate}, VerifiedChains: [][]*x509.Certificate{{certificate}}}
 	asAnn := peer.NewContext(ctx, &peer.Peer{AuthInfo: credentials.TLSInfo{State: state}})
 	for changes := range 2 {
-		acting, err := logins.StreamContext(asAnn)
+		acting, _, err := logins.StreamContext(asAnn)
 		if err == nil {
 			err = st.authority().NeedLogin(acting)
 		}
