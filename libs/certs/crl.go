@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/input/textfile"
 )
@@ -14,36 +15,56 @@ import (
 // revocation identifies a certificate. CAs can share a name, so it has the issuer's key.
 type revocation struct{ issuerKey, serial string }
 
-// loadCRL reads the revocation lists, each of which a CA in the CA file must have signed. That CA
-// may be outside its validity period: its list must not keep the others from being loaded, and
-// still applies. A CA that is revoked itself is no longer trusted.
-func (l *loaded) loadCRL() error {
+// maxCRLBytes limits a file of revocation lists. In PEM, that is about a million certificates.
+const maxCRLBytes = 64 << 20
+
+// verifiedCRL is the content of a file of revocation lists. It never changes.
+type verifiedCRL struct {
+	revoked map[revocation]bool
+	signers []*x509.Certificate
+	due     time.Time // the earliest next update of a list
+}
+
+// loadCRL applies the revocation lists. A CA that is revoked itself is no longer trusted.
+func (l *loaded) loadCRL(cache *crlCache, now time.Time) (err error) {
 	if l.roots == nil {
 		return errors.New("a revocation list is checked only for certificates that --ca-file verifies: set that, and on a console --client-cert-auth")
 	}
-	lists, err := ReadCRL(l.files.CRL)
-	if err != nil {
+	if l.crl, err = cache.load(l, now); err != nil {
 		return err
 	}
-	l.revoked = map[revocation]bool{}
+	l.revoked, l.crlCAs, l.crlEnds = l.crl.revoked, l.crl.signers, l.crl.due
+	l.dropRevokedCAs()
+	return nil
+}
+
+// verifyCRL parses revocation lists, each of which a CA in the CA file must have signed. That CA
+// may be outside its validity period: its list must not keep the others from being loaded, and
+// still applies.
+func (l *loaded) verifyCRL(raw []byte) (*verifiedCRL, error) {
+	lists, err := parseCRLs(raw)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", l.files.CRL, err)
+	}
+	v := &verifiedCRL{revoked: map[revocation]bool{}}
 	signers := slices.Concat(l.cas, l.inactive)
 	for _, list := range lists {
 		i := slices.IndexFunc(signers, func(ca *x509.Certificate) bool { return signedList(ca, list) })
 		if i < 0 {
-			return fmt.Errorf("the list of %q in %s is not signed by a CA in %s", list.Issuer, l.files.CRL, l.files.CA)
+			return nil, fmt.Errorf("the list of %q in %s is not signed by a CA in %s", list.Issuer, l.files.CRL, l.files.CA)
 		}
-		l.crlCAs = append(l.crlCAs, signers[i])
+		v.signers = append(v.signers, signers[i])
+		issuerKey := string(signers[i].RawSubjectPublicKeyInfo)
 		for _, entry := range list.RevokedCertificateEntries {
-			l.revoked[revocation{string(signers[i].RawSubjectPublicKeyInfo), entry.SerialNumber.String()}] = true
+			v.revoked[revocation{issuerKey, entry.SerialNumber.String()}] = true
 		}
 		// Nobody updates the list of an expired CA, so that is not warned of.
 		next := list.NextUpdate
-		if i < len(l.cas) && !next.IsZero() && (l.crlEnds.IsZero() || next.Before(l.crlEnds)) {
-			l.crlEnds = next
+		if i < len(l.cas) && !next.IsZero() && (v.due.IsZero() || next.Before(v.due)) {
+			v.due = next
 		}
 	}
-	l.dropRevokedCAs()
-	return nil
+	return v, nil
 }
 
 func (l *loaded) dropRevokedCAs() {
@@ -59,7 +80,7 @@ func signedList(ca *x509.Certificate, list *x509.RevocationList) bool {
 
 // ReadCRL reads a file with one revocation list in DER, or any number in PEM. It verifies no signatures.
 func ReadCRL(path string) ([]*x509.RevocationList, error) {
-	raw, err := textfile.ReadRaw(path)
+	raw, err := textfile.ReadRawUpTo(path, maxCRLBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -106,6 +127,9 @@ func (l *loaded) checkRevoked(chain []*x509.Certificate) error {
 
 // revokesMoreThan reports whether a certificate has been revoked since earlier.
 func (l *loaded) revokesMoreThan(earlier *loaded) bool {
+	if l.crl == earlier.crl {
+		return false
+	}
 	for r := range l.revoked {
 		if !earlier.revoked[r] {
 			return true

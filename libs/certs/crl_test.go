@@ -135,3 +135,31 @@ func FuzzParseCRLs(f *testing.F) {
 		}
 	})
 }
+
+// A list of several megabytes is parsed once, and a change applies at the next reload.
+func TestLargeRevocationList(t *testing.T) {
+	ca := newCA(t)
+	files := issue(t, ca, certs.Node, "node-1")
+	var others []tls.Certificate
+	for i := range 50_000 {
+		others = append(others, tls.Certificate{Leaf: &x509.Certificate{SerialNumber: new(big.Int).Lsh(big.NewInt(int64(i+1)), 128)}})
+	}
+	list := inPEM(revocationList(t, ca, others...))
+	if len(list) < 2<<20 {
+		t.Fatalf("the list has only %d bytes", len(list))
+	}
+	files.CRL = temp(t, list)
+	s, _ := load(t, files)
+	node, bad := configOrFatal(t)(s.NodeConfig()), pair(t, issue(t, ca, certs.Node, "bad"))
+	verify := func() error {
+		return node.VerifyConnection(tls.ConnectionState{PeerCertificates: []*x509.Certificate{bad.Leaf}})
+	}
+	must.OK(t, verify())
+	if allocations := testing.AllocsPerRun(3, s.CloseUntrusted); allocations > float64(len(others))/10 {
+		t.Errorf("a reload of unchanged files makes %.0f allocations", allocations)
+	}
+	must.WriteFile(t, files.CRL, inPEM(revocationList(t, ca, append(others, bad)...)))
+	if err := verify(); err == nil || !strings.Contains(err.Error(), "is revoked") {
+		t.Errorf("after the revocation: %v", err)
+	}
+}

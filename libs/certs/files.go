@@ -39,7 +39,7 @@ func (f Files) Given() bool { return f != Files{} }
 // Check loads the files and refuses what cannot work. The warning, "" if there is
 // none, is about a certificate that ends soon.
 func (f Files) Check() (warning string, err error) {
-	l, err := f.load(time.Now())
+	l, err := f.load(new(crlCache), time.Now())
 	if err != nil {
 		return "", err
 	}
@@ -47,7 +47,7 @@ func (f Files) Check() (warning string, err error) {
 }
 
 // load reads and checks everything at once.
-func (f Files) load(now time.Time) (*loaded, error) {
+func (f Files) load(crl *crlCache, now time.Time) (*loaded, error) {
 	l := &loaded{files: f}
 	if f.Cert == "" && f.Key != "" {
 		return nil, errors.New("--key-file requires --cert-file: set both, or neither")
@@ -60,21 +60,21 @@ func (f Files) load(now time.Time) (*loaded, error) {
 			return nil, err
 		}
 	}
-	if err := l.loadTrust(now); err != nil {
+	if err := l.loadTrust(crl, now); err != nil {
 		return nil, err
 	}
 	return l, nil
 }
 
 // loadTrust reads the files that verify peers: the CAs and their revocation lists.
-func (l *loaded) loadTrust(now time.Time) error {
+func (l *loaded) loadTrust(crl *crlCache, now time.Time) error {
 	if l.files.CA != "" {
 		if err := l.loadCA(now); err != nil {
 			return err
 		}
 	}
 	if l.files.CRL != "" {
-		if err := l.loadCRL(); err != nil {
+		if err := l.loadCRL(crl, now); err != nil {
 			return fmt.Errorf("--crl-file: %w", err)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 )
@@ -23,7 +22,8 @@ type loaded struct {
 	// removals counts the reloads up to this one that removed a CA or revoked a certificate.
 	removals int
 
-	revoked map[revocation]bool
+	crl     *verifiedCRL        // nil without
+	revoked map[revocation]bool // those of crl, and of earlier lists while the files cannot be reloaded
 	crlCAs  []*x509.Certificate // those that signed a list
 	crlEnds time.Time           // the earliest next update of a list
 
@@ -130,7 +130,7 @@ func (l *loaded) loadCA(now time.Time) error {
 // same reports whether two contents have the same effect.
 func (l *loaded) same(other *loaded) bool {
 	return slices.EqualFunc(l.chain, other.chain, (*x509.Certificate).Equal) && (l.roots == nil || l.roots.Equal(other.roots)) &&
-		maps.Equal(l.revoked, other.revoked)
+		l.crl == other.crl && len(l.revoked) == len(other.revoked)
 }
 
 // verify checks the other side's certificates. Roots are never the system's: a

@@ -27,16 +27,17 @@ type Source struct {
 	every     time.Duration
 	checkedAt time.Time
 	warned    string // the last warning
+	crl       *crlCache
 }
 
 // Load reads the files, which must be good, and follows their changes.
 func (f Files) Load(log *slog.Logger) (*Source, error) {
-	now := time.Now()
-	l, err := f.load(now)
+	now, crl := time.Now(), new(crlCache)
+	l, err := f.load(crl, now)
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{files: f, log: log, accepted: new(sync.Map), every: reloadEvery, checkedAt: now}
+	s := &Source{files: f, log: log, accepted: new(sync.Map), every: reloadEvery, checkedAt: now, crl: crl}
 	s.newest.Store(l)
 	s.warn(l.warning(now))
 	return s, nil
@@ -64,14 +65,15 @@ func (s *Source) Ends() (end time.Time) {
 }
 
 // look reads everything again: sizes and times of files can stay the same when
-// their content changes, and it is done in less time than a handshake.
+// their content changes, and it is done in less time than a handshake. For a large
+// revocation list, see crlCache.
 func (s *Source) look(now time.Time) {
 	for _, path := range []string{s.files.Cert, s.files.Key, s.files.CA, s.files.CRL} {
 		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 			return // opening a pipe again could wait forever
 		}
 	}
-	l, err := s.files.load(now)
+	l, err := s.files.load(s.crl, now)
 	if err == nil && s.node.Load() {
 		err = l.verifyNode(l.chain)
 	}
@@ -103,11 +105,11 @@ func (s *Source) look(now time.Time) {
 // a client may not check it. The certificate and the CAs stay, except for CAs that are revoked.
 func (s *Source) reloadRevocations(now time.Time) {
 	before, fresh := s.newest.Load(), &loaded{files: s.files}
-	if s.files.CRL == "" || fresh.loadTrust(now) != nil || !fresh.revokesMoreThan(before) {
+	if s.files.CRL == "" || fresh.loadTrust(s.crl, now) != nil || !fresh.revokesMoreThan(before) {
 		return
 	}
 	l := *before
-	l.revoked = maps.Clone(before.revoked)
+	l.crl, l.revoked = fresh.crl, maps.Clone(before.revoked)
 	maps.Copy(l.revoked, fresh.revoked)
 	l.crlCAs = slices.Concat(before.crlCAs, fresh.crlCAs)
 	l.dropRevokedCAs()

@@ -31,7 +31,10 @@ func Read(path string) ([]byte, error) {
 }
 
 // ReadRaw returns the bytes of a file, which may be a pipe.
-func ReadRaw(path string) ([]byte, error) {
+func ReadRaw(path string) ([]byte, error) { return ReadRawUpTo(path, MaxBytes) }
+
+// ReadRawUpTo is ReadRaw with another limit than MaxBytes.
+func ReadRawUpTo(path string, maxBytes int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -40,9 +43,9 @@ func ReadRaw(path string) ([]byte, error) {
 	if info, err := f.Stat(); err == nil && info.IsDir() {
 		return nil, fmt.Errorf("%s is a directory, not a file (Docker creates a directory if the file to mount is missing)", path)
 	}
-	raw, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
-	if err == nil && len(raw) > MaxBytes {
-		return nil, fmt.Errorf("%s is larger than %d bytes", path, MaxBytes)
+	raw, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
+	if err == nil && int64(len(raw)) > maxBytes {
+		return nil, fmt.Errorf("%s is larger than %d bytes", path, maxBytes)
 	}
 	return raw, err
 }

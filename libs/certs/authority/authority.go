@@ -4,8 +4,9 @@
 //
 // It makes what package certs asks for: certificates of nodes, gateways and users.
 // Existing files are never replaced unless that is asked for, and each file is
-// written whole or not at all. It keeps no list of what it has made and revokes
-// nothing, but it does not renew what a revocation list names.
+// written whole or not at all. It keeps the certificates that it has replaced
+// (replaced.pem), so that they can be revoked (crl.pem), and it does not renew what a
+// revocation list names.
 package authority
 
 import (

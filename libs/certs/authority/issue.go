@@ -58,6 +58,11 @@ func (a *Authority) Issue(r Request, force bool) (certs.Files, error) {
 		return certs.Files{}, err
 	}
 	files := certs.Files{Cert: a.path(r.Name, ".crt"), Key: a.path(r.Name, ".key"), CA: a.Files().CA}
+	if force {
+		if err := a.keepReplaced(files.Cert); err != nil {
+			return certs.Files{}, err
+		}
+	}
 	return files, writePair(files, key, []*x509.Certificate{cert}, force)
 }
 

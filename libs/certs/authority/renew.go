@@ -90,5 +90,8 @@ func (a *Authority) renew(path string, all bool, soon time.Time, life time.Durat
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", path, err)
 	}
+	if err := a.keepReplaced(path); err != nil {
+		return false, err
+	}
 	return true, write(path, encode([]*x509.Certificate{cert}), 0o644, true)
 }

@@ -25,16 +25,9 @@ func (a *Authority) Revoked() (files []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	lists := slices.Clone(a.revocations)
-	for _, e := range entries {
-		if filepath.Ext(e.Name()) != ".crl" && e.Name() != "crl.pem" {
-			continue
-		}
-		more, err := certs.ReadCRL(filepath.Join(a.dir, e.Name()))
-		if err != nil {
-			return nil, fmt.Errorf("cannot tell which certificates are revoked: %w", err)
-		}
-		lists = append(lists, more...)
+	lists, err := a.lists(entries)
+	if err != nil {
+		return nil, err
 	}
 	for _, e := range entries {
 		if len(lists) == 0 || filepath.Ext(e.Name()) != ".crt" {
@@ -48,6 +41,22 @@ func (a *Authority) Revoked() (files []string, err error) {
 		}
 	}
 	return files, nil
+}
+
+// lists returns the revocation lists among the folder's entries, and those of ReadRevocations.
+func (a *Authority) lists(entries []os.DirEntry) ([]*x509.RevocationList, error) {
+	lists := slices.Clone(a.revocations)
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) != ".crl" && e.Name() != crlName {
+			continue
+		}
+		more, err := certs.ReadCRL(filepath.Join(a.dir, e.Name()))
+		if err != nil {
+			return nil, fmt.Errorf("cannot tell which certificates are revoked: %w", err)
+		}
+		lists = append(lists, more...)
+	}
+	return lists, nil
 }
 
 func isListed(c *x509.Certificate, lists []*x509.RevocationList) bool {

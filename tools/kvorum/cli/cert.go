@@ -24,6 +24,7 @@ func certCommand() *command {
 	fs.IntVar(&f.days, "days", int(authority.Life/(24*time.Hour)), "validity in days, at most until the CA expires")
 	fs.BoolVar(&f.all, "all", false, "renew: include certificates that do not expire within 30 days")
 	fs.StringArrayVar(&f.crlFiles, "crl-file", nil, "renew, ensure: do not renew the certificates that this `file` revokes, like *.crl and crl.pem in --dir; repeatable")
+	fs.BoolVar(&f.none, "none", false, "revoke: revoke nothing, only create the list or sign it again")
 	fs.BoolVar(&f.force, "force", false, "replace existing files")
 	with := func(run func(*session, certFlags, []string) error) runFunc {
 		return func(_ context.Context, s *session, args []string) error {
@@ -45,6 +46,8 @@ func certCommand() *command {
 			"idempotent, for scripts. KIND is node, gateway or user; secret=NAME creates NAME.secret with\n" +
 			"a random line, for use as a password or as the cluster secret", with(certEnsure)},
 		verb{"renew", "", "all days crl-file", "renew certificates that expire within 30 days, with the same names and keys", with(certRenew)},
+		verb{"revoke", "[NAME|FILE...]", "none", "add certificates to the revocation list, crl.pem: all that were issued for NAME, or\n" +
+			"the one in FILE and all others with its key", with(certRevoke)},
 		verb{"show", "FILE...", "", "describe PEM files", with(certShow)})
 }
 

@@ -17,6 +17,7 @@ type certFlags struct {
 	crlFiles   []string
 	days       int
 	all, force bool
+	none       bool
 }
 
 func (f certFlags) life() time.Duration { return time.Duration(f.days) * 24 * time.Hour }
