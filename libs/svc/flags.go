@@ -42,6 +42,7 @@ func Parse(fs *pflag.FlagSet, args []string) error {
 // ParseAndValidate is Parse followed by validate, which also runs for --print-config. validate
 // checks the values that are given and reads the files that they name; required flags are the
 // caller's to check afterwards. Its error ends the process with ExitUsage, unless it is temporary.
+// At a start, that includes a missing file, which a certificate manager or a mount may yet provide.
 func ParseAndValidate(fs *pflag.FlagSet, args []string, validate func() error) error {
 	parsed := Parse(fs, args)
 	if parsed != nil && !errors.Is(parsed, errPrinted) {
@@ -51,7 +52,7 @@ func ParseAndValidate(fs *pflag.FlagSet, args []string, validate func() error) e
 	switch err := validate(); {
 	case err == nil:
 		return parsed
-	case errors.As(err, &temporary) && temporary.RetryLater():
+	case errors.As(err, &temporary) && temporary.RetryLater(), parsed == nil && errors.Is(err, os.ErrNotExist):
 		return err
 	default:
 		return Final(err)

@@ -12,7 +12,8 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// Every invalid setting names its line and exits with 2, at the start and with --print-config.
+// Every invalid setting names its line and exits with 2, at the start and with --print-config. A missing
+// file may appear later, so a start exits with 1, and systemd tries again.
 func TestInvalidSettings(t *testing.T) {
 	t.Parallel()
 	for program, lines := range map[string][]string{
@@ -30,7 +31,11 @@ func TestInvalidSettings(t *testing.T) {
 				cmd := harness.Command(t, program, "--config", "conf", mode)
 				cmd.Dir = t.TempDir()
 				must.WriteFile(t, filepath.Join(cmd.Dir, "conf"), line)
-				if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 2 || !strings.Contains(string(out), "conf:1") {
+				want := 2
+				if strings.HasSuffix(line, "-file = missing") && mode == "--print-config=false" {
+					want = 1
+				}
+				if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != want || !strings.Contains(string(out), "conf:1") {
 					t.Errorf("%s %s with %q: exit code %d: %s", program, mode, line, cmd.ProcessState.ExitCode(), out[max(0, len(out)-300):])
 				}
 			}
