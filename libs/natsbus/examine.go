@@ -4,9 +4,11 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -55,8 +57,8 @@ type greeting struct {
 }
 
 // examine says what stands in the way of a route, for people; empty: nothing.
-func (r route) examine(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
+func (r route) examine(parent context.Context) string {
+	ctx, cancel := context.WithTimeout(parent, examineTimeout)
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", r.address)
 	if err != nil {
@@ -69,7 +71,7 @@ func (r route) examine(ctx context.Context) string {
 	if r.tls != nil {
 		secure := tls.Client(conn, forRoute(r.tls, r.address))
 		if err := secure.HandshakeContext(ctx); err != nil {
-			return fmt.Sprintf("TLS handshake with %s failed: %v: either all servers have certificates from the same CA, or none uses TLS", r.address, causeOf(err))
+			return r.handshakeTrouble(err)
 		}
 		conn = secure
 	}
@@ -79,11 +81,10 @@ func (r route) examine(ctx context.Context) string {
 	info, isServer := strings.CutPrefix(string(line), "INFO ")
 	switch {
 	case err != nil:
-		hint := ""
-		if r.tls == nil && errors.Is(err, os.ErrDeadlineExceeded) {
-			hint = " (it may expect TLS, which must be enabled on all servers or none)"
+		if r.tls == nil && errors.Is(err, os.ErrDeadlineExceeded) && r.speaksTLS(parent) {
+			return fmt.Sprintf("the server at %s expects TLS, and this one has no certificate: %s", r.address, allOrNone)
 		}
-		return fmt.Sprintf("the server at %s does not respond: %v%s", r.address, causeOf(err), hint)
+		return r.handshakeTrouble(err)
 	case !isServer || json.Unmarshal([]byte(info), &other) != nil:
 		return fmt.Sprintf("the server at %s is not a Kvorum server", r.address)
 	case other.ID == r.from:
@@ -94,6 +95,41 @@ func (r route) examine(ctx context.Context) string {
 		return fmt.Sprintf("the server at %s is %s: the configured address is wrong", r.address, other.Name)
 	}
 	return r.authenticate(conn, in)
+}
+
+const allOrNone = "TLS must be enabled on all servers or none"
+
+// handshakeTrouble describes a failure before the other server's INFO. It names TLS only if a
+// certificate was rejected or the server answered without TLS: a frozen or unreachable one times out.
+func (r route) handshakeTrouble(err error) string {
+	var (
+		plain   tls.RecordHeaderError
+		network *net.OpError
+	)
+	switch {
+	case errors.As(err, &plain):
+		return fmt.Sprintf("the server at %s does not use TLS: %s", r.address, allOrNone)
+	case errors.As(err, &network) && network.Op == "remote error":
+		return fmt.Sprintf("the server at %s refused the TLS handshake: %v: its log has the cause", r.address, causeOf(err))
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return fmt.Sprintf("the server at %s does not respond within %s", r.address, examineTimeout)
+	case network != nil, r.tls == nil, errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return fmt.Sprintf("the server at %s does not respond: %v", r.address, causeOf(err))
+	}
+	return fmt.Sprintf("TLS handshake with %s failed: %v: all servers need valid node certificates from the same CA", r.address, err)
+}
+
+// speaksTLS reports whether a server that sends no INFO answers a TLS handshake with a certificate.
+func (r route) speaksTLS(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
+	defer cancel()
+	// No CA is trusted, so the handshake ends at the server's certificate.
+	conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: x509.NewCertPool()}}).DialContext(ctx, "tcp", r.address)
+	if err == nil {
+		_ = conn.Close()
+	}
+	var certificate *tls.CertificateVerificationError
+	return errors.As(err, &certificate)
 }
 
 // forRoute is a configuration to connect to an address with, as the server does it.

@@ -2,6 +2,7 @@ package natsbus
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"strconv"
@@ -70,8 +71,13 @@ func TestStrangersAreExamined(t *testing.T) {
 				}
 			}()
 			got := route{address: l.Addr().String(), cluster: "test"}.examine(t.Context())
-			if !strings.Contains(got, says) || strings.Contains(got, "->") {
+			if !strings.Contains(got, says) || strings.Contains(got, "->") || strings.Contains(got, "TLS") {
 				t.Errorf("it says %q", got)
+			}
+			// TLS is blamed only for an answer that is not TLS.
+			got = route{address: l.Addr().String(), cluster: "test", tls: &tls.Config{}}.examine(t.Context())
+			if answers := strings.Contains(says, "Kvorum"); strings.Contains(got, "does not use TLS") != answers || strings.Contains(got, "TLS") != answers {
+				t.Errorf("with TLS, it says %q", got)
 			}
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/subtle"
 	"crypto/x509"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/kvorum/kvorum/internal/protocol/usage"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
@@ -111,6 +113,7 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 			in, err = l.enter(c, client, proof, revision)
 		}
 		if kind := api.KindOf(err); kind == api.KindUnavailable || kind == api.KindOverloaded {
+			tellRefusal(c, err)
 			break
 		}
 		if in && c.Kind() == server.LEAF && !l.leafs.enter(c) {
@@ -129,6 +132,15 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 	// Clients reconnect forever, except after two authorization errors.
 	_ = l.srv.DisconnectClientByID(c.GetID()) // fails if it has left
 	return false
+}
+
+// tellRefusal tells a client why its login cannot be checked now. Otherwise it sees only a closed
+// connection, which looks like a rejected certificate. The limits of connections have NATS's own errors.
+func tellRefusal(c server.ClientAuthentication, err error) {
+	var refusal *api.Error
+	if c.Kind() == server.CLIENT && errors.As(err, &refusal) && refusal != errNodeFull && refusal != errConnectionLimit {
+		natsx.QueueError(c, errors.New(usage.LoginDeferred+strings.Join(strings.Fields(refusal.Message), " ")))
+	}
 }
 
 var errNodeFull = api.Errorf(api.KindOverloaded, "the node is near its limit of connections")

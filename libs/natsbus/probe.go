@@ -164,7 +164,8 @@ func (b *PeerBus) probe(p *peer, timeout time.Duration) probeResult {
 func (b *PeerBus) hearRemoval(m *nats.Msg, p *peer) {
 	if m.Header.Get(headerRemoved) != "" {
 		b.expel.Do(func() {
-			b.server.log.Warn("this node was removed from the cluster", "says", p.name())
+			// Whoever owns the bus decides what that means: an empty node may be about to join with a new id.
+			b.server.log.Debug("a peer lists this node's id as removed", "peer", p.name())
 			close(b.expelled)
 		})
 	}

@@ -2,13 +2,26 @@
 // suggestion.
 package spelling
 
-// Nearest is the name at the smallest edit distance, "" if all are far.
+import "strings"
+
+// Nearest is the name that a typing mistake leads to: one edit, or one for every four bytes, not
+// counting leading dashes. Failing that, it is the only name that begins with what was typed, or that
+// what was typed begins with. Otherwise it is "": a different word is no misspelling.
 func Nearest(name string, names []string) string {
-	best, found := 1+len(name)/3, ""
+	typed := strings.TrimLeft(name, "-")
+	best, found := max(1, len(typed)/4), ""
+	var related []string
 	for _, n := range names {
-		if d := distance(name, n); d <= best && (found == "" || d < best) {
+		bare := strings.TrimLeft(n, "-")
+		if d := distance(typed, bare); d <= best && (found == "" || d < best) {
 			best, found = d, n
 		}
+		if min(len(typed), len(bare)) >= 3 && (strings.HasPrefix(bare, typed) || strings.HasPrefix(typed, bare)) {
+			related = append(related, n)
+		}
+	}
+	if found == "" && len(related) == 1 {
+		return related[0]
 	}
 	return found
 }

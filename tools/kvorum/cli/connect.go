@@ -44,7 +44,7 @@ func connectOnce(ctx context.Context, s *session, opts ...client.Option) (*clien
 		s.warnIfNoLeader(c)
 		s.showProgress(c.Conn())
 	}
-	return c, explainLogin(err)
+	return c, explainLogin(err, s.login.tls.CA)
 }
 
 // call connects and sends one message.
@@ -143,11 +143,14 @@ func passwordLogin(ctx context.Context, s *session, user string) (nats.Option, e
 }
 
 // explainLogin says which flags help where the cluster asks who somebody is.
-func explainLogin(err error) error {
+func explainLogin(err error, caFile string) error {
 	if errors.Is(err, client.ErrUnauthenticated) {
 		return api.Errorf(api.KindUnauthenticated, "the server requires authentication: log in with --user NAME, $%s, --nkey-file, --creds or a certificate", userVariable)
 	}
 	if err != nil && strings.Contains(err.Error(), "signed by unknown authority") {
+		if caFile != "" {
+			return api.Errorf(api.KindOf(err), "the server's certificate is signed by an unknown CA: it is not one of those in %s; check that file and the server's address", caFile)
+		}
 		return api.Errorf(api.KindOf(err), "the server's certificate is signed by an unknown CA: pass the CA certificate with --ca-file")
 	}
 	if err != nil && strings.Contains(err.Error(), "tls: certificate required") {
@@ -155,7 +158,7 @@ func explainLogin(err error) error {
 	}
 	// In TLS 1.3, the client's first write can fail before it has read the server's alert.
 	if err != nil && strings.Contains(err.Error(), "closed by remote after TLS handshake") {
-		return api.Errorf(api.KindOf(err), "the server closed the connection after the TLS handshake: if it requires a client certificate, check --cert-file and --key-file")
+		return api.Errorf(api.KindOf(err), "the server closed the connection after the TLS handshake, and gave no reason: see its log. If it requires a client certificate, check --cert-file and --key-file")
 	}
 	return err
 }

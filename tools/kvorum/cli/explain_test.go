@@ -14,7 +14,7 @@ func TestMissingClientCertificateIsExplained(t *testing.T) {
 		"nats: tls error: connection closed by remote after TLS handshake: write: broken pipe": true,
 		"connection refused": false,
 	} {
-		err := explainLogin(api.Errorf(api.KindUnavailable, "cannot connect to tls://10.0.0.1:4222: %s", cause))
+		err := explainLogin(api.Errorf(api.KindUnavailable, "cannot connect to tls://10.0.0.1:4222: %s", cause), "")
 		if strings.Contains(err.Error(), "--cert-file") != explained || api.KindOf(err) != api.KindUnavailable {
 			t.Errorf("%s: %v", cause, err)
 		}

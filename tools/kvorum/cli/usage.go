@@ -45,7 +45,7 @@ func parseError(command string, fs *pflag.FlagSet, err error) error {
 	return usagef("%v: see %s", err, help)
 }
 
-// fromEtcd has what etcdctl calls otherwise: the first that there is, or else a command line
+// fromEtcd has what etcdctl or other tools call otherwise: the first that there is, or else a command line
 // that does it.
 var fromEtcd = map[string][]string{
 	"--cacert":          {"--ca-file"},
@@ -53,6 +53,9 @@ var fromEtcd = map[string][]string{
 	"--command-timeout": {"--timeout"},
 	"--count-only":      {"--count", "kvorum list --count"},
 	"--endpoints":       {"--server"},
+	"--json":            {"--output json"},
+	"--password":        {"--new-password-file", "--password-file"},
+	"health":            {"status"},
 	"--key":             {"--key-file"},
 	"--keys-only":       {"--keys", "kvorum list --keys"},
 	"--prev-kv":         {"--prev"},

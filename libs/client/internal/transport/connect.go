@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -67,6 +68,9 @@ func Connect(ctx context.Context, urls string, cfg Config) (*Conn, error) {
 		if err == nil {
 			return c, nil
 		}
+		if err == errNotClientPort {
+			return nil, api.Errorf(api.KindUnavailable, "cannot connect to %s: %v", at.shown, err)
+		}
 		if refusesLogin(err) {
 			return nil, errLogin(at, cfg.NATS)
 		}
@@ -83,7 +87,8 @@ func Connect(ctx context.Context, urls string, cfg Config) (*Conn, error) {
 		if errors.Is(err, nats.ErrNoServers) { // what nats.go makes of it
 			err = errRefused
 		}
-		if err != errSilent {
+		// nats.go returns the error of the last server that it has tried. A node's own reason says more.
+		if err != errSilent && (deferredLogin(cause) == "" || !strings.Contains(at.urls, ",")) {
 			cause = err
 		}
 		if untrusted(err) || lacksCertificate(err) || !wait.Sleep(trying, Jittered(pauses.Next())) {
@@ -96,6 +101,8 @@ func Connect(ctx context.Context, urls string, cfg Config) (*Conn, error) {
 var (
 	errRefused = errors.New("connection refused")
 	errSilent  = errors.New("no answer")
+
+	errNotClientPort = errors.New("that is a port for connections between servers: use the address in the node's --listen, whose default port is 4222")
 )
 
 // connectNATS is nats.Connect, but ends with ctx: servers that hang hold the former up for
@@ -139,6 +146,9 @@ func connectOnce(ctx context.Context, urls string, cfg Config, roundTrip time.Du
 		}
 	}
 	nc, err := connectNATS(ctx, urls, options)
+	if s := d.current(); refusesLogin(err) && s != nil && s.routePort.Load() {
+		return nil, errNotClientPort
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -53,7 +53,7 @@ func (c *Conn) transportFailure(r *Request, err error) *failure {
 		}
 		e := api.Errorf(api.KindUnavailable, "nothing answers %s: check that %s is running and reachable from this NATS account", c.config.Prefix.Text+r.Subject, service)
 		if r.Write {
-			e = api.Errorf(api.KindNoLeader, "no leader is available for %s: wait for an election, or check that a majority of the nodes is running", c.config.Prefix.Text+r.Subject)
+			e = api.Errorf(api.KindNoLeader, "no leader is available for %s: wait for an election, or check that a majority of the nodes is running and reachable from this NATS account", c.config.Prefix.Text+r.Subject)
 		}
 		return &failure{err: e, again: true, suspect: true}
 	// ErrDisconnected ends the requests that are in flight when the link breaks the

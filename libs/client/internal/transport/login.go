@@ -31,8 +31,19 @@ func lacksCertificate(err error) bool {
 	return strings.Contains(err.Error(), "tls: certificate required")
 }
 
+// deferredLogin returns the error of a node that cannot check logins now, and "" for any other.
+func deferredLogin(err error) string {
+	if _, cause, found := strings.Cut(err.Error(), usage.LoginDeferred); found {
+		return usage.LoginDeferred + strings.TrimSuffix(cause, "'")
+	}
+	return ""
+}
+
 // connectAdvice says what to check after a connection has failed.
 func connectAdvice(err error) string {
+	if deferredLogin(err) != "" {
+		return "try again, or log in with the cluster secret (kvorum --secret-file), which needs no leader"
+	}
 	return cmp.Or(tlsAdvice(err), "check the addresses and that a node is running there")
 }
 
@@ -50,7 +61,7 @@ func tlsAdvice(err error) string {
 		return "check that the client certificate is valid, and signed by a CA that the server trusts"
 	case strings.Contains(text, "closed by remote after TLS handshake"):
 		// In TLS 1.3, the client's first write can fail before it has read the server's alert.
-		return "the server may require a valid client certificate, also from a user with a password"
+		return "the server gave no reason: it may require a valid client certificate, also from a user with a password, or be stopping; see its log"
 	}
 	return ""
 }

@@ -53,6 +53,8 @@ func (c *Conn) whyOffline() *api.Error {
 	switch err := c.nc.LastError(); {
 	case refusesLogin(err):
 		return ErrLoginEnded
+	case err != nil && deferredLogin(err) != "":
+		return api.Errorf(api.KindUnavailable, "not connected to a NATS server: %s", deferredLogin(err))
 	case err != nil && tlsAdvice(err) != "":
 		return api.Errorf(api.KindUnavailable, "not connected to a NATS server: %s", tlsAdvice(err))
 	}

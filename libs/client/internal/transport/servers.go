@@ -42,7 +42,7 @@ func parseServers(urls string) (servers, error) {
 		// An @ after the host means that an unescaped /, ? or # has cut a credential short.
 		u, err := url.Parse(at)
 		if err != nil || strings.Count(at, "@") != strings.Count(authority(at), "@") || u.User == nil && strings.Contains(at, "@") {
-			return servers{}, api.Errorf(api.KindBadRequest, "address %d is not a URL like nats://HOST:PORT: %s", i+1, escapeHint)
+			return servers{}, api.Errorf(api.KindBadRequest, "address %d is not a URL like nats://HOST:PORT%s", i+1, urlHint(urls, at))
 		}
 		if user == nil {
 			user = u.User
@@ -64,6 +64,17 @@ func parseServers(urls string) (servers, error) {
 		s.urls = strings.Join(list, ",")
 	}
 	return s, nil
+}
+
+// urlHint suggests a remedy for an invalid address only if the list shows that mistake.
+func urlHint(urls, address string) string {
+	switch {
+	case strings.Contains(urls, "@"):
+		return ": " + escapeHint
+	case strings.ContainsAny(address, " \t\r\n;"):
+		return ": separate addresses with commas"
+	}
+	return ""
 }
 
 // authority is the part of a URL between its scheme and its path.
@@ -110,8 +121,12 @@ func (s servers) explain(err error) string {
 	)
 	kind := "connection failed"
 	switch {
+	case errors.As(err, &invalid) && !s.user && !strings.Contains(s.shown, redacted):
+		return "invalid URL"
 	case errors.As(err, &invalid): // quotes the whole URL
 		kind = "invalid URL"
+	case deferredLogin(err) != "":
+		return deferredLogin(err)
 	case !strings.Contains(s.shown, redacted):
 		return err.Error()
 	case err == errRefused, err == errSilent:

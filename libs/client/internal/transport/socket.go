@@ -39,10 +39,11 @@ type socket struct {
 	// bypassed is set if nats.go uses Conn directly, so that no bytes are counted.
 	bypassed bool
 
-	received atomic.Int64
-	written  atomic.Int64 // by nats.go
-	flushed  atomic.Int64 // of those, to the kernel
-	greets   atomic.Bool  // the server began with INFO: it is not behind TLS or WebSocket
+	received  atomic.Int64
+	written   atomic.Int64 // by nats.go
+	flushed   atomic.Int64 // of those, to the kernel
+	greets    atomic.Bool  // the server began with INFO: it is not behind TLS or WebSocket
+	routePort atomic.Bool  // that INFO was not one for a client
 
 	mu        sync.Mutex
 	handshake atomic.Bool // changes under mu
@@ -95,6 +96,7 @@ func (s *socket) readHandshake(b []byte) (int, error) {
 	}
 	if first {
 		s.greets.Store(bytes.HasPrefix(b[:n], []byte("INFO")))
+		s.routePort.Store(s.greets.Load() && bytes.HasSuffix(b[:n], []byte("\r\n")) && bytes.Contains(b[:n], []byte(`"route_pool_size"`)))
 	}
 	return n, err
 }

@@ -30,7 +30,7 @@ type Audit interface {
 }
 
 // ErrNotCaughtUp rejects a login at a node that does not have the current users.
-var ErrNotCaughtUp = api.Errorf(api.KindUnavailable, "this node has not caught up and cannot authenticate clients yet: try another node, or try again in a moment")
+var ErrNotCaughtUp = api.Errorf(api.KindUnavailable, "this node has no leader, or has not caught up with it, so it does not know the current users")
 
 // Authenticator identifies clients.
 type Authenticator struct {
