@@ -32,7 +32,7 @@ func TestInvalidSettings(t *testing.T) {
 				cmd.Dir = t.TempDir()
 				must.WriteFile(t, filepath.Join(cmd.Dir, "conf"), line)
 				want := 2
-				if strings.HasSuffix(line, "-file = missing") && mode == "--print-config=false" {
+				if strings.Contains(line, "= missing") && mode == "--print-config=false" {
 					want = 1
 				}
 				if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != want || !strings.Contains(string(out), "conf:1") {
