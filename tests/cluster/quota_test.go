@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -86,5 +87,24 @@ func TestQuotaAfterDefragment(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Compacted history is removed before it fills the quota, without a defragmentation.
+func TestCompactedHistoryFreesQuota(t *testing.T) {
+	t.Parallel()
+	const quota = 40_000_000
+	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: []string{"--quota-bytes", strconv.Itoa(quota)}})
+	ctx, cl := bounded(t), c.Client()
+	value := make([]byte, 1_000_000)
+	for range 3 {
+		for range 25 {
+			must.OK(t, must.Err(cl.Put(ctx, "/large", value)))
+		}
+		must.OK(t, must.Err(cl.Compact(ctx, c.Status(ctx, cl, 0).GetRevision(), false)))
+		c.AwaitStatus("the history to be removed", cl, 0, func(s *kvpb.StatusResponse) bool { return s.GetStateBytes() < quota/4 })
+	}
+	if log := c.Nodes[0].Log(); strings.Contains(log, "quota is exceeded") {
+		t.Errorf("the alarm was raised:\n%s", log)
 	}
 }

@@ -106,7 +106,7 @@ func (k *housekeeping) run(ctx context.Context) {
 		err := k.raft.Checkpoint(ctx, history, func() {
 			k.discards.Store(&discarded)
 			released()
-			if k.space.Alarm() {
+			if k.space.Alarm() || k.reclaimer.quotaNeeds(&k.space.quota) {
 				k.reclaimer.makeRoom()
 			}
 		}, k.retention)

@@ -46,6 +46,11 @@ func (q *quota) left() (copyBytes, spareBytes int64) {
 	return free + margin/2, free + margin
 }
 
+// halfUsed reports whether the state has taken half of the room that it had at an earlier size.
+func (q *quota) halfUsed(earlierBytes int64) bool {
+	return q.bytes > 0 && q.used.Load()-earlierBytes > (q.bytes-earlierBytes)/2
+}
+
 // wrote counts a write that was answered.
 func (q *quota) wrote(bytes int) {
 	if bytes > 0 {

@@ -24,13 +24,14 @@ const (
 )
 
 // reclaimer frees the disk space of compacted versions: after a scrub that finds much garbage,
-// while the node is short of space, and on request.
+// before they fill the quota, while the node is short of space, and on request.
 type reclaimer struct {
 	*env
-	due     wait.Signal
-	asked   atomic.Bool               // a client waits
-	failed  atomic.Pointer[error]     // the last error, until a client has been told
-	retryAt atomic.Pointer[time.Time] // when makeRoom may start it again
+	due      wait.Signal
+	asked    atomic.Bool               // a client waits
+	remained atomic.Int64              // the state's bytes after the last run that had something to free
+	failed   atomic.Pointer[error]     // the last error, until a client has been told
+	retryAt  atomic.Pointer[time.Time] // when makeRoom may start it again
 
 	preparing atomic.Int32 // defragmentations that wait for their checkpoint
 	retries   reclaimRetries
@@ -49,6 +50,16 @@ func (r *reclaimRetries) refusal(node string, err error) error {
 	return api.Errorf(api.KindUnavailable, "%s could not reclaim all disk space; repeat the request to retry: %v", node, err)
 }
 
+// quotaNeeds reports whether compacted versions must go now, so that they do not fill the quota. A run
+// rewrites the whole state, so the next is due when half of the room that it left has been used.
+func (r *reclaimer) quotaNeeds(q *quota) bool {
+	if !q.halfUsed(r.remained.Load()) {
+		return false
+	}
+	done, possible := r.store.Reclaimed()
+	return done < possible
+}
+
 // makeRoom is for a node that is short of space. Every compaction would start the work again, so
 // it pauses for as long as the last run took.
 func (r *reclaimer) makeRoom() {
@@ -65,6 +76,7 @@ func (r *reclaimer) run(ctx context.Context) {
 		case <-r.due:
 		}
 		began, before := time.Now(), r.store.State().Bytes()
+		done, possible := r.store.Reclaimed()
 		end := r.tasks.Begin(r.Log, progress.Task{Kind: progress.Defragment, Bytes: r.store.ReclaimProgress})
 		err := r.store.Reclaim(func(took time.Duration) error {
 			throttle := wait.Unhurried
@@ -78,6 +90,9 @@ func (r *reclaimer) run(ctx context.Context) {
 		r.asked.Store(false)
 		if err == nil {
 			r.retries.Store(0)
+		}
+		if err == nil && done < possible {
+			r.remained.Store(int64(min(before, r.store.State().Bytes())))
 		}
 		switch now := r.store.State().Bytes(); {
 		case ctx.Err() != nil, cluster.FailOnStorageError(err, r.Fail):
