@@ -76,6 +76,7 @@ func testLosses(t *testing.T, c *cluster) {
 	w := startWrites(t, cl)
 	w.awaitProgress()
 
+	w.outage.Store(true)
 	for _, name := range []string{"kvorum-1", "kvorum-2"} {
 		k.block(name, true)
 	}
@@ -86,6 +87,7 @@ func testLosses(t *testing.T, c *cluster) {
 	}
 	k.awaitVoters(cl, 3)
 	w.awaitProgress()
+	w.outage.Store(false)
 
 	k.block("kvorum-1", true) // it cannot leave, so the leader removes it
 	sh.run(crash + "kvorum-1\nkubectl scale statefulset/kvorum --replicas=1")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -57,6 +58,8 @@ type writes struct {
 	cancel context.CancelFunc
 	wait   sync.WaitGroup
 	acked  [2]atomic.Int64 // the number of each writer's keys
+	// outage is set while the test keeps the quorum down, for longer than a client repeats a write.
+	outage atomic.Bool
 }
 
 func startWrites(t *testing.T, cl *client.Client) *writes {
@@ -69,6 +72,9 @@ func startWrites(t *testing.T, cl *client.Client) *writes {
 				// The client retries until it has an answer, and the write takes effect once.
 				patient, done := context.WithTimeout(ctx, patience)
 				_, err := cl.Put(patient, key(i, n), []byte(fmt.Sprint(n)), client.IfRevision(0))
+				for api.KindOf(err) == api.KindTimeout && w.outage.Load() && patient.Err() == nil {
+					_, err = cl.Put(patient, key(i, n), []byte(fmt.Sprint(n))) // the key may exist
+				}
 				done()
 				if err != nil {
 					if ctx.Err() == nil {
