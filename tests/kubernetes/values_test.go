@@ -14,6 +14,7 @@ import (
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 )
@@ -111,6 +112,25 @@ func TestLeaderPriorities(t *testing.T) {
 	for name, want := range map[string]string{"kvorum-0.conf": "5", "kvorum-1.conf": "10000000", "kvorum-6.conf": "0"} {
 		if got := strings.TrimSpace(files[name]); got != "leader-priority = "+want {
 			t.Errorf("%s has %q", name, got)
+		}
+	}
+}
+
+func TestIssuers(t *testing.T) {
+	all := objects(t, parse(t, `tokens: {serviceAccounts: true, serviceAccountIssuer: "https://oidc.example.com", files: keys,
+issuers: [{name: ci, issuer: "https://ci.example.com", audience: "a: b", keys-file: /run/kvorum/issuers/ci.json}]}`))
+	var issuers []map[string]string
+	must.OK(t, yaml.Unmarshal([]byte(find[*core.ConfigMap](t, all, "kvorum-nodes").Data["issuers.yaml"]), &issuers))
+	if len(issuers) != 2 || issuers[0]["issuer"] != "https://oidc.example.com" || issuers[0]["audience"] != "kvorum" || issuers[1]["audience"] != "a: b" {
+		t.Errorf("the issuers are %v", issuers)
+	}
+	pod := find[*apps.StatefulSet](t, all, "kvorum").Spec.Template.Spec
+	if !slices.Contains(pod.Containers[0].Args, "--issuers-file=/run/kvorum/config/issuers.yaml") || mountedSecret(pod, "/run/kvorum/issuers") != "keys" {
+		t.Errorf("the node has the arguments %q and the volumes %v", pod.Containers[0].Args, pod.Volumes)
+	}
+	for _, issuer := range []string{"{name: a, issuer: b}", "{name: 'a:b', issuer: b, audience: c}", "{name: a, issuer: b, audience: c, keys_url: d}"} {
+		if _, err := renderChart(load(t), parse(t, "tokens: {issuers: ["+issuer+"]}"), ""); err == nil {
+			t.Errorf("%s is accepted", issuer)
 		}
 	}
 }

@@ -86,7 +86,7 @@ root: ""
 tokens:
   serviceAccounts: false # accepts the tokens of this Kubernetes cluster, as the issuer "k8s"
   serviceAccountIssuer: https://kubernetes.default.svc.cluster.local # their claim "iss"
-  audience: "" # that they must have; empty: NAME.NAMESPACE of this release, such as kvorum.default
+  audience: kvorum # their claim "aud"; give each store its own, or it accepts the tokens that are meant for another
   issuers: [] # further entries of --issuers-file, for example {name: ci, issuer: "https://ci.example.com", audience: kvorum}
   files: "" # a Secret that is mounted at /run/kvorum/issuers, for their ca-file, keys-file and bearer-file
 

@@ -46,6 +46,8 @@ func testGuide(t *testing.T, c *cluster) {
 	follow("Connect")
 	const stranger = "kubectl exec kvorum-0 -- kvorum --user nobody:x get /saved" // accepted while authentication is disabled
 	sh.fails(stranger, "login_failed")
+	follow("Service account tokens")
+	logInWithTokens(sh, k)
 	follow("Client certificates")
 	follow("Connect")
 	secured := []nats.Option{

@@ -6,7 +6,7 @@
   {{- $issuers = prepend $issuers (dict
     "name" "k8s"
     "issuer" ($tokens.serviceAccountIssuer | default "https://kubernetes.default.svc.cluster.local")
-    "audience" ($tokens.audience | default (printf "%s.%s" $name .Release.Namespace))
+    "audience" ($tokens.audience | default "kvorum")
     "keys-url" "https://kubernetes.default.svc/openid/v1/jwks"
     "ca-file" (print $account "/ca.crt")
     "bearer-file" (print $account "/token")) -}}
