@@ -60,6 +60,7 @@ var checks = []func(*Evidence) []Finding{
 	slowLinks,
 	laggingMembers,
 	delivery,
+	differentIssuers,
 	expiringCertificate,
 	staleBackup,
 }

@@ -85,6 +85,9 @@ func TestHeadlines(t *testing.T) {
 		}, "Degraded: no fan-out is connected, so native watches get no events."},
 		"late fan-out": {func(x cluster) { x.Events.Lag = 10_001 }, "Degraded: the fan-out is 10001 revisions behind."},
 
+		"same issuers":  {func(x cluster) { x.a.IssuersDigest, x.b.IssuersDigest, x.c.IssuersDigest = "1", "1", "1" }, healthy},
+		"other issuers": {func(x cluster) { x.a.IssuersDigest, x.b.IssuersDigest = "1", "1" }, "Warning: the nodes have different issuers files."},
+
 		"first expiry": {func(x cluster) {
 			ca := &kvpb.CertificateExpiry{TimeMillis: 72 * hour, Ca: true}
 			x.a.Diagnostics.Certificate, x.b.Diagnostics.Certificate, x.c.Diagnostics.Certificate = &kvpb.CertificateExpiry{TimeMillis: 96 * hour}, ca, ca
