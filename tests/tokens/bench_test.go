@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// podTokenBytes is about the length of a token that is bound to a pod.
+// podTokenBytes is a little above the length of a token that is bound to a pod.
 const podTokenBytes = 1200
 
 // BenchmarkGet reports the time of one linearizable get with each kind of login, and their ratio. The two

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"go.uber.org/zap"
 
+	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
 	"github.com/kvorum/kvorum/internal/testkit/issuertest"
 	"github.com/kvorum/kvorum/internal/testkit/must"
@@ -98,9 +99,7 @@ func (c *cluster) sessionToken(ctx context.Context, token string) func() error {
 		return nil
 	}
 	return func() error {
-		for ctx.Err() == nil && !errors.Is(get(), client.ErrUnauthenticated) {
-			time.Sleep(50 * time.Millisecond)
-		}
+		wait.Poll(ctx, 50*time.Millisecond, func() bool { return errors.Is(get(), client.ErrUnauthenticated) })
 		return nil
 	}
 }

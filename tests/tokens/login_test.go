@@ -19,6 +19,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -37,7 +38,7 @@ func (c *cluster) wantRefusal(token, cause string) {
 
 // padded returns the longest token of at most so many bytes.
 func padded(issuer *issuertest.Issuer, bytes int) string {
-	for n := bytes * 3 / 4; ; n-- {
+	for n := (bytes - len(issuer.Token("web", nil))) * 3 / 4; ; n-- {
 		if token := issuer.Token("web", claims{"groups": strings.Repeat("g", n)}); len(token) <= bytes {
 			return token
 		}
@@ -86,17 +87,33 @@ func TestLogin(t *testing.T) {
 	}
 	c.Nodes[0].AwaitLog("more than 16384")
 
+	// Only CONNECT has room for a long token: other lines keep their limit.
+	nc := connect.NATS(t, c.URLs[0], nats.Token(token), nats.NoReconnect())
+	must.Get(nc.SubscribeSync("_INBOX." + strings.Repeat("x", natsbus.MaxControlLineBytes)))
+	if nc.FlushWithContext(ctx) == nil {
+		t.Error("a subject above the limit is accepted")
+	}
+
 	// A new password does not revoke the token, and the token cannot set one.
 	must.Get(c.root.ChangeUsers(ctx, client.SetLogin(&client.Login{Name: "a:web", Password: "first"})))
 	c.wantAccess(token)
 	for name, conn := range c.gateways {
-		_, err := pb.NewAuthClient(conn).UserChangePassword(as(ctx, token), &pb.AuthUserChangePasswordRequest{Name: "a:web", Password: "second"})
+		c.Until("an answer", func(ctx context.Context) bool { // on a busy machine, hashing can outlast the request
+			_, err = pb.NewAuthClient(conn).UserChangePassword(as(ctx, token), &pb.AuthUserChangePasswordRequest{Name: "a:web", Password: "second"})
+			return !errors.Is(err, rpctypes.ErrGRPCTimeout)
+		})
 		if !errors.Is(err, rpctypes.ErrGRPCPermissionDenied) {
 			t.Errorf("%s, a password change: %v", name, err)
 		}
 	}
 	must.Get(c.root.ChangeUsers(ctx, client.DeleteUser("a:web")))
 	c.wantRefusal(token, "does not exist")
+
+	// The node follows its file, and its status says which version is in effect.
+	digest := c.AwaitStatus("a digest", c.root, 0, func(s *kvpb.StatusResponse) bool { return s.IssuersDigest != "" }).IssuersDigest
+	must.WriteFile(t, c.issuers, a.Entry("a"))
+	c.AwaitStatus("another digest", c.root, 0, func(s *kvpb.StatusResponse) bool { return s.IssuersDigest != digest })
+	c.wantAccess(a.Token("job", nil))
 
 	_, metrics := must.HTTPGet(t, c.metrics)
 	for _, want := range []string{`kvorum_issuer_keys{issuer="a"} 1`, `kvorum_issuer_keys_age_seconds{issuer="a"}`, `kvorum_issuer_refresh_failures_total{issuer="a"} 0`} {
