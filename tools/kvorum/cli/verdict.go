@@ -32,8 +32,8 @@ func verdictText(v diagnosis.Verdict, width int) string {
 		return indent + strings.ReplaceAll(lines, "\n", "\n"+indent) + "\n"
 	}
 	text := wrap("", v.Headline()+" "+v.Note)
-	for _, f := range v.Findings {
-		if len(v.Findings) > 1 {
+	for i, f := range v.Findings {
+		if i > 0 || len(v.Findings) > 1 && v.Findings[1].Level == v.Level { // else it is the headline
 			text += "\n" + wrap("", f.Summary+":")
 		}
 		text += wrap("  ", f.Detail)
