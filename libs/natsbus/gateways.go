@@ -15,14 +15,26 @@ import (
 // openGatewaysMax bounds the gateways that a server reports.
 const openGatewaysMax = 16
 
+// gatewayName begins the name of every etcd gateway's connection.
+const gatewayName = "kvorum-etcd "
+
 // openGateways are the connections named with api.OpenGatewayPrefix.
 type openGateways struct {
 	mu        sync.Mutex
 	addresses map[uint64]string // by connection id
+	all       []uint64          // the ids of the connections of any gateway, open or not
 }
 
 // note records a client that has logged in, if it is such a gateway.
 func (g *openGateways) note(srv *server.Server, c server.ClientAuthentication) {
+	if strings.HasPrefix(c.GetOpts().Name, gatewayName) {
+		g.mu.Lock()
+		g.all = slices.DeleteFunc(g.all, func(id uint64) bool { return srv.GetClient(id) == nil })
+		if len(g.all) < openGatewaysMax {
+			g.all = append(g.all, c.GetID())
+		}
+		g.mu.Unlock()
+	}
 	text, ok := strings.CutPrefix(c.GetOpts().Name, api.OpenGatewayPrefix)
 	if !ok {
 		return
@@ -58,4 +70,12 @@ func (b *ClientBus) OpenGateways() []string {
 	defer g.mu.Unlock()
 	g.prune(b.server.srv)
 	return slices.Compact(slices.Sorted(maps.Values(g.addresses)))
+}
+
+// HasGateway reports whether an etcd gateway is connected to this server.
+func (b *ClientBus) HasGateway() bool {
+	g := &b.logins.gateways
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.ContainsFunc(g.all, func(id uint64) bool { return b.server.srv.GetClient(id) != nil })
 }

@@ -168,6 +168,8 @@ func (c *Config) connection() []client.Option {
 	opts = append(opts, c.Hub.Client()...)
 	if c.exposed != "" {
 		opts = append(opts, client.NATS(nats.Name(api.OpenGatewayPrefix+c.exposed+" "+api.SelfFailover)))
+	} else { // the name tells the node that the cluster serves etcd's API
+		opts = append(opts, client.NATS(nats.Name("kvorum-etcd "+api.SelfFailover)))
 	}
 	if c.Key != "" {
 		opts = append(opts, client.NATS(nats.Token(c.Key)))

@@ -41,14 +41,12 @@ func TestWrongSettings(t *testing.T) {
 	c := harness.Start(t, harness.Options{Fanouts: 1})
 	third := c.Nodes[2]
 
-	third.Restart("--min-free-bytes", "1000000000000000")
-	await(t, `Degraded: node-3 reports no_space\.\n.*--min-free-bytes`, via(c))
+	third.Restart("--quota-bytes", "1")
+	await(t, `Degraded: node-3 reports no_space\.\n.*--quota-bytes`, via(c))
 
 	// The node still connects to the others, so the cluster works.
 	dead := harness.FreePorts(t, 1)[0]
-	third.Kill()
-	third.With("--min-free-bytes", "1000000")
-	third.Restart("--peers", strings.Replace(third.Flag("--peers"), third.Flag("--peer-listen"), dead, 1))
+	third.Restart("--quota-bytes", "0", "--peers", strings.Replace(third.Flag("--peers"), third.Flag("--peer-listen"), dead, 1))
 	if _, code := await(t, `Degraded: nothing answers at node-3's peer address `+dead+`\.\n.*connection refused`, via(c)); code != 0 {
 		t.Errorf("exit code %d, although all members answer", code)
 	}

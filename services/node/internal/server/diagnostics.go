@@ -25,7 +25,7 @@ func (s *Server) gatherDiagnostics() (*kvpb.StatusResponse, error) {
 		ContinuousBackupAgeMillis: ageMillis(s.Maintenance.Followers.LastContinuousBackup()),
 		FanoutAgeMillis:           ageMillis(s.fanOutSeen.Load()),
 		NativeWatchers:            s.Clients.Interest(api.SubjectProgress) && !s.Clients.Interest(subjectFanOutPing),
-		OtherApis:                 s.OtherAPIs || s.Usage.HasGateway(),
+		OtherApis:                 s.OtherAPIs || s.Clients.HasGateway() || s.Usage.HasGateway(), // a gateway at a hub only reports
 	}
 	select {
 	case l := <-measured:
