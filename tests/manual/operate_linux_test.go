@@ -80,6 +80,7 @@ func TestRestoreFromObjectStorage(t *testing.T) {
 	restore := l.open("docs/operate/backup.md")
 	restore.follow("2. Stop the nodes, and move their data aside")
 	l.open("docs/operate/backup-s3.md").follow("5. Restore")
+	l.do("systemctl enable --now --no-block kvorum-watch", "node-1", "node-2") // as the page says for new machines
 	restore.follow("4. Start the nodes, and check")
 }
 

@@ -53,7 +53,7 @@ func TestTablesFit(t *testing.T) {
 	}
 	url := fake(t)
 	for _, l := range func() []string { _, lines := shown(t, 40, "", url, "status"); return lines }() {
-		if utf8.RuneCountInString(l) > 40 {
+		if utf8.RuneCountInString(l) > 40 && !strings.HasPrefix(l, "  https://") { // a broken link could not be opened
 			t.Errorf("status is too wide: %s", l)
 		}
 	}
