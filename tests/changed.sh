@@ -13,6 +13,7 @@ changed() { git diff --name-only "$since" "$@"; }
 
 case ${1:-} in
 packages) changed -- deploy/systemd docs/install/machines.md tests/packages tools/dist ;;
+sites) changed -- tools/internal/sites '*/standby.go' libs/core/replica/snapshot.go services/node/internal/raftnode/snapshots.go ;;
 macos)
 	# Any change of a file for one system can leave its counterpart for the others behind.
 	changed -- '*_linux.go' '*_other.go'
@@ -23,5 +24,5 @@ status) changed -- internal/programs/diagnosis tests/status services/node/intern
 fuzz) changed -- $(git grep -l '^func Fuzz' -- '*_test.go') ;;
 java) changed -- examples/java tests/conformance/drivers/Driver.java tests/conformance/install-examples.sh ':!*.md' ;;
 rust) changed -- examples/rust tests/conformance/drivers/driver.rs tests/conformance/install-examples.sh ':!*.md' ;;
-*) echo "usage: tests/changed.sh packages|macos|bench|status|fuzz|java|rust" >&2 && exit 2 ;;
+*) echo "usage: tests/changed.sh packages|macos|bench|status|sites|fuzz|java|rust" >&2 && exit 2 ;;
 esac

@@ -54,7 +54,7 @@ phase() {
 }
 
 # A release check that is due is selected like a tier.
-for check in packages macos bench status fuzz java rust; do
+for check in packages macos bench status sites fuzz java rust; do
 	# If the comparison fails, as it does outside a clone, the check runs.
 	if selected release || { selected changed && [ -n "$(sh tests/changed.sh $check || echo unknown)" ]; }; then
 		tiers="$tiers$check "
@@ -67,7 +67,7 @@ done
 go list -e ./... | sed "s|^$(go list -m)|.|" >"$tmp/packages"
 system='^./tests/containers|^./tools/torture(/powerfs|/diskerror)?$'
 quick='^./tests/(smoke|testseed)$'
-unit=$({ grep -Ev "^./tests/|$system" "$tmp/packages"; grep -E "$quick" "$tmp/packages"; } | xargs)
+unit=$({ grep -Ev "^./tests/|^./tools/internal/sites$|$system" "$tmp/packages"; grep -E "$quick" "$tmp/packages"; } | xargs)
 # tests/etcd and tests/packages have phases of their own.
 integration=$(grep '^./tests/' "$tmp/packages" | grep -Ev "$system|$quick|^./tests/(etcd|packages)$" | xargs)
 
@@ -224,6 +224,8 @@ if linux && [ "$(id -u)" = 0 ] &&
 else
 	skip release "the chart on a real control plane: needs Linux, root, ip, helm, kubectl, kube-apiserver, kube-controller-manager and kube-scheduler"
 fi
+
+phase sites "a standby at a distant site" '$GOTEST -count=1 ./tools/internal/sites'
 
 printf '\n== summary\n'
 cat "$results/durations" "$results/skipped" "$results/failed"

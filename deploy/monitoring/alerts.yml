@@ -50,6 +50,28 @@ groups:
           summary: 'No node can reach the voting member {{ $labels.member }}.'
           runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#a-member-is-down
 
+      # The second condition needs no scrape of the standby, which may be cut off from Prometheus too.
+      - alert: KvorumStandbyLost
+        expr: >
+          max by (cluster) (kvorum_standby_leader_silence_seconds > 30)
+          or max by (cluster) (kvorum_member_reachable{role="standby"}) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The standby hears no leader, or no node reaches it. Clients are not affected, but it lacks all new writes.
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#the-standby-is-lost-or-behind
+
+      # Heartbeats overtake the log, so a standby on a narrow link hears the leader and still falls behind.
+      - alert: KvorumStandbyBehind
+        expr: >
+          (kvorum_revision and on (cluster, instance) kvorum_standby_leader_silence_seconds <= 30)
+          < on (cluster) group_left max by (cluster) (kvorum_revision offset 2m)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The standby {{ $labels.instance }} lacks writes that are two minutes old.'
+          runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#the-standby-is-lost-or-behind
+
       - alert: KvorumMemberDown
         expr: up{job=~"kvorum-.+"} == 0
         for: 2m
@@ -80,7 +102,7 @@ groups:
           runbook_url: https://github.com/kvorum/kvorum/blob/main/docs/operate/troubleshooting.md#a-node-does-not-serve
 
       - alert: KvorumNoSpace
-        expr: kvorum_alarm{alarm="no_space"} == 1
+        expr: kvorum_alarm{alarm="no_space"} == 1 unless on (cluster, instance) kvorum_standby_leader_silence_seconds
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -13,7 +13,7 @@ import (
 // memberView is a member of the cluster as pages show it.
 type memberView struct {
 	Name     string
-	Role     string // leader, follower, learner, or what is wrong with its data
+	Role     string // leader, follower, learner, standby, or what is wrong with its data
 	Answers  bool
 	Ready    bool
 	Lag      int64 // committed entries that are not in its state yet
@@ -51,6 +51,8 @@ func roleOf(n client.NodeStatus) string {
 		return st.GetState()
 	case st.GetLeader() == st.GetNode():
 		return "leader"
+	case n.Member.GetStandby():
+		return "standby"
 	case n.Member.GetLearner():
 		return "learner"
 	}

@@ -18,12 +18,12 @@ import (
 // own names no nodes: its clients may have no way to them.
 
 // list is the members as etcd has them: by id, and without client URLs where no node has
-// taken its place.
+// taken its place. A standby has none either: not all clients skip learners.
 func (s *clusterServer) list(ctx context.Context, members []*kvpb.Member) (all []*pb.Member) {
 	here := s.clientURLs(ctx)
 	for _, m := range members {
 		listed := &pb.Member{ID: m.Id, Name: m.Name, PeerURLs: []string{peerURL(m)}, IsLearner: m.Learner}
-		if m.Name != "" {
+		if m.Name != "" && !m.Standby {
 			listed.ClientURLs = here
 			if own, _ := s.store.urls.Load(m.Name); s.inside && own != nil && len(own.([]string)) > 0 {
 				listed.ClientURLs = own.([]string)

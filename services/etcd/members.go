@@ -143,6 +143,11 @@ func (s *store) inSync(ctx context.Context, id uint64) error {
 	if err != nil {
 		return err
 	}
+	if m := find(v.teller().Members, id); m.GetStandby() { // the survey leaves it out
+		if n, err := s.status(ctx, m.Name); err == nil {
+			v.nodes = append(v.nodes, n)
+		}
+	}
 	i := slices.IndexFunc(v.nodes, func(n *kvpb.StatusResponse) bool { return n.NodeId == id })
 	if i < 0 || v.leader == nil || 10*v.nodes[i].RaftIndex < 9*v.leader.RaftIndex {
 		return rpctypes.ErrGRPCLearnerNotReady

@@ -58,14 +58,14 @@ func newSurvey(first *kvpb.StatusResponse, others []*kvpb.StatusResponse) *surve
 }
 
 // others asks all members but first that first can reach, at the same time, and
-// leaves out who does not answer.
+// leaves out who does not answer. A standby is not asked: its delay and its alarms do not concern clients.
 func (s *store) others(ctx context.Context, first *kvpb.StatusResponse) (answered []*kvpb.StatusResponse) {
 	ctx, cancel := context.WithTimeout(ctx, s.timing.Survey())
 	defer cancel()
 	answers := make([]*kvpb.StatusResponse, len(first.Members))
 	var wait sync.WaitGroup
 	for i, m := range first.Members {
-		if m.Name != first.Node && m.Reachable {
+		if m.Name != first.Node && m.Reachable && !m.Standby {
 			wait.Go(func() { answers[i], _ = s.status(ctx, m.Name) })
 		}
 	}

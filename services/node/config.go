@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -17,6 +18,7 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/authn"
+	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/issuers"
 	"github.com/kvorum/kvorum/services/node/statefulset"
@@ -32,10 +34,12 @@ type Config struct {
 	// directory first listens for members that remember it.
 	NewCluster bool
 	// Join is where NATS clients reach a cluster that the node is to join: URLs, separated
-	// by commas. Only its first start needs it, in the place of Peers.
+	// by commas. It takes the place of Peers. A member asks there only while it has no leader.
 	Join string
 	// Replaces is the name of a member that is removed once this node votes.
 	Replaces string
+	// Standby has the node join as a permanent learner that serves only its own clients.
+	Standby bool
 	// LeaderPriority makes a leader with a lower one hand over to this node, while the node is healthy.
 	LeaderPriority uint64
 	// ElectionTimeout scales every timer that judges a peer or a disk; 0: one second.
@@ -131,7 +135,7 @@ func (c *Config) timing() timing.Scale { return timing.Scale(c.ElectionTimeout) 
 
 func (c *Config) clusterOptions() cluster.Options {
 	return cluster.Options{
-		Name: c.Name, Token: c.Token, DataDir: c.DataDir, Secret: c.Secret, SecondarySecret: c.SecondarySecret, Peers: c.Peers,
+		Name: c.Name, Token: c.Token, DataDir: c.DataDir, Secret: c.Secret, SecondarySecret: c.SecondarySecret, Peers: c.Peers, JoinHosts: bootstrap.JoinHosts(c.Join),
 		Advertise: c.Advertise, Listen: c.Listen, PeerListen: c.PeerListen, RouteListen: c.RouteListen, Routes: c.Routes, Doors: c.Doors,
 		Certs: c.Certs, AllowPlain: c.AllowPlain, ClientCertAuth: c.ClientCertAuth, Log: c.Logger, InboxPrefixes: c.InboxPrefixes,
 		MaxSubscriptions: c.MaxSubscriptions, MaxRequestBytes: c.MaxRequestBytes, MinFreeBytes: c.MinFreeBytes, Timing: c.timing(),
@@ -160,7 +164,7 @@ func (c *Config) check() error {
 	if err := c.checkPeers(); err != nil {
 		return err
 	}
-	if err := c.checkLimits(); err != nil {
+	if err := cmp.Or(c.checkLimits(), c.checkStandby()); err != nil {
 		return err
 	}
 	if c.ClientCertAuth && (c.Certs == nil || c.AllowPlain) {

@@ -31,6 +31,7 @@ type sample struct {
 type progress struct {
 	committed uint64
 	leases    int
+	silence   time.Duration // of the leader
 }
 
 // scrape calls read with a sample, if a node runs.
@@ -44,7 +45,9 @@ func (m *metrics) scrape(read func(*sample)) {
 	s := &sample{Node: n, role: n.raft.Role(), state: n.raft.State(), load: n.server.Load(), busOf: map[string]natsbus.Load{"clients": n.clients.Load(), "peers": n.peers.Load()}}
 	s.users = n.usage.Series()
 	answer := make(chan progress, 1)
-	n.raft.Do(func(on *member.Member) { answer <- progress{on.Replica.Commit(), on.Leases.Len()} })
+	n.raft.Do(func(on *member.Member) {
+		answer <- progress{on.Replica.Commit(), on.Leases.Len(), time.Duration(on.Replica.LeaderSilence())}
+	})
 	select {
 	case s.progress = <-answer:
 	case <-time.After(scrapeTimeout):
@@ -80,14 +83,22 @@ var families = slices.Concat([]monitor.Family[*sample]{
 	monitor.Gauge("kvorum_raft_applied_index", "Index of the newest log entry that this node has applied.", func(s *sample) float64 { return float64(s.state.Index) }),
 	ofRaft("kvorum_raft_apply_lag_entries", "Committed log entries that this node has not applied yet.",
 		func(s *sample) float64 { return float64(s.committed - min(s.committed, s.state.Index)) }),
-	monitor.Gauges("kvorum_member_reachable", "1 if this node can reach that member, by role (voter, learner).", []string{"member", "role"},
+	monitor.Gauges("kvorum_member_reachable", "1 if this node can reach that member, by role (voter, learner, standby).", []string{"member", "role"},
 		func(s *sample, add func(float64, ...string)) {
 			for _, m := range s.peers.Members(s.data.Roster(), s.role.Leader) {
 				role := "voter"
-				if m.Learner {
+				if m.Standby {
+					role = "standby"
+				} else if m.Learner {
 					role = "learner"
 				}
 				add(monitor.Bool(m.Reachable), m.Name, role)
+			}
+		}),
+	monitor.Gauges("kvorum_standby_leader_silence_seconds", "Only on a standby: the time since it last heard a leader, or since its start.", nil,
+		func(s *sample, add func(float64, ...string)) {
+			if s.data.Standby() && s.progress != (progress{}) {
+				add(s.silence.Seconds())
 			}
 		}),
 

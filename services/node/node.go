@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/node/internal/authn"
+	"github.com/kvorum/kvorum/services/node/internal/bootstrap"
 	"github.com/kvorum/kvorum/services/node/internal/clients"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/maintenance"
@@ -124,6 +125,9 @@ func (n *Node) servePeer(m *nats.Msg) {
 func (n *Node) startWorkers(wg *sync.WaitGroup) {
 	wg.Go(n.raft.Run)
 	wg.Go(func() { n.peers.WarnIfUnreachable(n.ctx) })
+	wg.Go(func() {
+		bootstrap.Locate(n.ctx, n.data.View, n.cfg.Join, func() bool { return n.raft.Role().Leader != 0 })
+	})
 	wg.Go(func() { n.members.Run(n.ctx, n.clients, n.server.Refresh) })
 	wg.Go(func() { n.enforcer.Run(n.ctx, n.server.Revoked) })
 	wg.Go(func() { n.cfg.issuers.Run(n.ctx) })

@@ -63,7 +63,7 @@ func Run(ctx context.Context, cfg Config) error {
 	go svc.TellReady(ctx, m.ready)
 	var rebuilds []time.Time
 	for {
-		if err := bootstrap.Prepare(ctx, view, bootstrap.Options{Join: cfg.Join, Replaces: cfg.Replaces, LeaveOnStop: cfg.LeaveOnStop, Set: cfg.Set}); err != nil {
+		if err := bootstrap.Prepare(ctx, view, bootstrap.Options{Join: cfg.Join, Replaces: cfg.Replaces, LeaveOnStop: cfg.LeaveOnStop, Standby: cfg.Standby, Set: cfg.Set}); err != nil {
 			return unlessStopped(ctx, err)
 		}
 		err := serve(ctx, &cfg, view, m)

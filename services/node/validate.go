@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,7 +50,21 @@ func (c *Config) validate() error {
 			return fmt.Errorf("--audit-log %s cannot be written: %w", c.AuditLog, err)
 		}
 	}
-	return cmp.Or(c.checkPeerList(), c.checkLimits(), c.checkDomain())
+	return cmp.Or(c.checkPeerList(), c.checkLimits(), c.checkDomain(), c.checkStandby())
+}
+
+func (c *Config) checkStandby() error {
+	switch {
+	case !c.Standby:
+		return nil
+	case c.Replaces != "":
+		return errors.New("--standby and --replaces are mutually exclusive: a standby does not vote, so it cannot replace a member")
+	case c.LeaveOnStop || c.Set != nil:
+		return errors.New("--standby cannot be combined with --leave-on-stop or --statefulset: a standby must keep its data when it stops")
+	case slices.ContainsFunc(c.Peers, func(p Peer) bool { return p.Name == c.Name }):
+		return fmt.Errorf("--standby: %s is in --peers, and the initial members vote: set --join instead of --peers", c.Name)
+	}
+	return nil
 }
 
 func (c *Config) checkLimits() error {

@@ -16,7 +16,7 @@ import (
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
-// memberNames holds the names of the cluster's members, as followMembers has last seen them.
+// memberNames holds the names of the cluster's members other than a standby, as followMembers has last seen them.
 type memberNames struct {
 	mu    sync.Mutex
 	names []string
@@ -27,7 +27,9 @@ func (n *memberNames) set(members []*kvpb.Member) {
 	defer n.mu.Unlock()
 	n.names = n.names[:0]
 	for _, m := range members {
-		n.names = append(n.names, m.GetName())
+		if !m.GetStandby() {
+			n.names = append(n.names, m.GetName())
+		}
 	}
 }
 
@@ -107,7 +109,8 @@ const (
 )
 
 // awaitMembers waits, for a bounded time, until every reachable member has answered ask. An event that
-// is published before there is a route to a node never reaches the subscribers of that node.
+// is published before there is a route to a node never reaches the subscribers of that node. Those of a
+// standby catch up from the history instead, so that the others do not wait for its link.
 func awaitMembers(ctx context.Context, roundTrip time.Duration, ask func(context.Context, string) (*kvpb.StatusResponse, error)) {
 	// No route can be opened at a round trip above a second.
 	ctx, cancel := context.WithTimeout(ctx, routesPatience+routesRoundTrips*min(roundTrip, time.Second))
@@ -121,7 +124,7 @@ func awaitMembers(ctx context.Context, roundTrip time.Duration, ask func(context
 		return status
 	}
 	for _, m := range await(api.SubjectStatus).GetMembers() {
-		if m.GetReachable() && m.GetName() != "" {
+		if m.GetReachable() && !m.GetStandby() && m.GetName() != "" {
 			await(api.SubjectStatus + "." + m.GetName())
 		}
 	}

@@ -31,11 +31,14 @@ func TestMonitoring(t *testing.T) {
 	monitored := []string{"--metrics-listen", "127.0.0.1:0"}
 	issuers := must.TempFile(t, "issuers.yaml", issuertest.Start(t).Entry("ci"))
 	c := harness.Start(t, harness.Options{
-		Fanouts: 1, Gateways: 1, NatsKV: true, NodeFlags: append(slices.Clone(monitored), "--issuers-file", issuers, "--slow-request", "1ns", "--log-format", "json"),
+		Joiners: 1, Fanouts: 1, Gateways: 1, NatsKV: true, NodeFlags: append(slices.Clone(monitored), "--issuers-file", issuers, "--slow-request", "1ns", "--log-format", "json"),
 		GatewayFlags: append(certificate(t), monitored...),
 	})
 	fanout := c.Fanouts[0]
 	fanout.Restart(monitored...)
+	standby := c.Nodes[3] // for the metric that only it has
+	standby.Restart("--standby")
+	c.URLs = c.URLs[:3]
 	cl := c.Client()
 	for _, p := range slices.Concat(c.Nodes, c.Fanouts, c.Gateways) {
 		c.Until(p.Name+" to be ready", func(ctx context.Context) bool { return answers(ctx, p, "/readyz") == http.StatusOK })
@@ -57,6 +60,8 @@ func TestMonitoring(t *testing.T) {
 			}
 		}
 	}
+	standby.Kill()
+	c.Nodes = c.Nodes[:3]
 
 	const trace = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 	insecure := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}

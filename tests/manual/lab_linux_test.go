@@ -3,6 +3,7 @@ package manual
 import (
 	"bufio"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,7 +21,8 @@ const repository = "../.."
 var addresses = map[string]string{
 	"admin":  "10.0.0.100",
 	"node-1": "10.0.0.1", "node-2": "10.0.0.2", "node-3": "10.0.0.3", "node-4": "10.0.0.4",
-	"cp-1": "10.0.0.11", "cp-2": "10.0.0.12", "cp-3": "10.0.0.13",
+	"far-1": "10.1.0.1",
+	"cp-1":  "10.0.0.11", "cp-2": "10.0.0.12", "cp-3": "10.0.0.13",
 }
 
 // lab is a private network with machines.
@@ -107,9 +109,9 @@ func (l *lab) boot(name string) {
 
 	// A new machine keeps the hardware address of the old one, which the others still have cached.
 	address := addresses[name]
-	last := must.Get(strconv.Atoi(address[strings.LastIndex(address, ".")+1:]))
-	l.ip(l.network, fmt.Sprintf("link add port%s master lan up type veth peer name eth0 address 02:00:00:00:00:%02x netns %[1]s", m.pid, last))
-	l.ip(m.pid, "link set lo up\naddress add "+address+"/24 dev eth0\nlink set eth0 up")
+	hardware := append(net.HardwareAddr{2, 0}, net.ParseIP(address).To4()...)
+	l.ip(l.network, fmt.Sprintf("link add port%s master lan up type veth peer name eth0 address %s netns %[1]s", m.pid, hardware))
+	l.ip(m.pid, "link set lo up\naddress add "+address+"/8 dev eth0\nlink set eth0 up")
 }
 
 // lose ends a machine for good, if it exists.

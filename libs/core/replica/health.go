@@ -51,6 +51,9 @@ func (r *Replica) heardWithin(id uint64, nanos int64) bool {
 	return ok && r.now-at <= nanos
 }
 
+// LeaderSilence is the time in nanoseconds since this node last heard another one lead, or since its start.
+func (r *Replica) LeaderSilence() int64 { return r.now - r.leaderHeard }
+
 // followersHeard counts the other voters that this node has heard lately.
 func (r *Replica) followersHeard() (count int) {
 	for _, id := range r.voters {

@@ -59,6 +59,7 @@ type Replica struct {
 	now         int64
 	nextTick    int64
 	silence     int     // ticks since a leader of this term was heard
+	leaderHeard int64   // when that was, or when the replica started
 	beat        int     // of a leader: ticks since its last heartbeat
 	applied     entryID // last entry whose effects are readable
 	lastTerm    uint64  // of the last entry in the log, written or not
@@ -109,7 +110,7 @@ func New(cfg Config, now int64) (*Replica, error) {
 	if cfg.Conf != nil && !mutant.Is(mutant.ConfOfTheLog) {
 		conf = cfg.Conf
 	}
-	r := &Replica{cfg: cfg, now: now, nextTick: now + TickNanos, appliedBy: map[uint64]uint64{}, unanswered: unanswered{}}
+	r := &Replica{cfg: cfg, now: now, leaderHeard: now, nextTick: now + TickNanos, appliedBy: map[uint64]uint64{}, unanswered: unanswered{}}
 	r.proposals = newProposals(cfg)
 	r.reads = newReads(cfg)
 	r.succession.offers = map[uint64]offer{}
@@ -276,7 +277,7 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 		r.readOffer(m)
 		r.noteResponse(m)
 		if (t == raftpb.MsgHeartbeat || t == raftpb.MsgApp) && m.GetTerm() >= r.role.Term {
-			r.silence = 0
+			r.silence, r.leaderHeard = 0, r.now
 		}
 		if t == raftpb.MsgApp {
 			// An append commits only up to its own index. One that commits nothing asks for a lost acknowledgement.

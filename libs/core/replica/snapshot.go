@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"errors"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
@@ -71,6 +73,36 @@ func (r *Replica) SnapshotSent(to uint64, ok bool) {
 	}
 	r.rn.ReportSnapshot(to, raft.SnapshotFinish)
 	r.resetBackoff(to)
+}
+
+// Reasons for which a snapshot that is under way stands in the way of the voters.
+var (
+	ErrNotLeading    = errors.New("this node no longer leads")
+	ErrVoterWaits    = errors.New("a voter needs a snapshot first")
+	ErrLogOutgrowing = errors.New("the log that is kept for the transfer has reached its limit: the transfer is too slow for the rate of writes")
+)
+
+// SnapshotConflict returns an error if the snapshot under way is at the voters' expense: only one is sent at
+// a time, also across leaders, and its sender keeps all later entries. The owner may then abandon it.
+func (r *Replica) SnapshotConflict(keep Retention) (conflict error) {
+	first, err1 := r.cfg.Log.FirstIndex()
+	last, err2 := r.cfg.Log.LastIndex()
+	switch {
+	case r.sending == nil || err1 != nil || err2 != nil || last < first:
+		return nil
+	case !r.role.Leading:
+		return ErrNotLeading
+	}
+	kept := last - min(last, r.sending.GetSnapshot().GetMetadata().GetIndex())
+	if keep.LagBytes > 0 && kept*(r.cfg.Log.Bytes()/(last-first+1)) > keep.LagBytes {
+		return ErrLogOutgrowing
+	}
+	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if !pr.IsLearner && pr.State != tracker.StateSnapshot && pr.Next < first && r.heardWithin(id, r.electionTimeout()) {
+			conflict = ErrVoterWaits
+		}
+	})
+	return conflict
 }
 
 // Retention says how much of the log is kept for followers.

@@ -84,6 +84,8 @@ func printMembers(s *session, resp *kvpb.MembersResponse, err error) error {
 			role = "reserved"
 		case m.GetLeader():
 			role = "leader"
+		case m.GetStandby():
+			role = "standby"
 		case m.GetLearner():
 			role = "learner"
 		}

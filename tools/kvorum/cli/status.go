@@ -30,9 +30,10 @@ func statusCommand() *command {
 			"fan-out, and names each problem with its next step. There, only --wide and --node show the log's\n" +
 			"indexes and size, COMPACTED and DIGEST. DIGEST is the hash of the state at the log index APPLIED: members\n" +
 			"with the same APPLIED and different digests have diverged.\n\n" +
-			"ROLE is leader, follower, learner (catching up, without a vote), damaged (serves no requests until it is\n" +
-			"rebuilt) or rebuilding (copying its data from other members). The cause of the last two is printed below the\n" +
-			"table, and so is the progress of snapshot transfers and of defragmentation. A terminal also shows leader priorities there.",
+			"ROLE is leader, follower, learner (catching up, without a vote), standby (at another site, without a vote),\n" +
+			"damaged (serves no requests until it is rebuilt) or rebuilding (copying its data from other members). The\n" +
+			"cause of the last two is printed below the table, and so are a standby's lag and the progress of snapshot\n" +
+			"transfers and of defragmentation. A terminal also shows leader priorities there.",
 		run: connected(func(ctx context.Context, s *session, c *client.Client, _ []string) error {
 			switch {
 			case *check:
@@ -120,6 +121,9 @@ func (s *session) statusTable(all []client.NodeStatus, wide bool) error {
 		rows = append(rows, statusRow(n))
 		if why := n.Status.GetStateReason(); why != "" {
 			reasons = append(reasons, fmt.Sprintf("%s is %s: %s", n.Status.GetNode(), n.Status.GetState(), why))
+		}
+		if line := diagnosis.StandbyLine(all, n.Status); line != "" {
+			reasons = append(reasons, line)
 		}
 		for _, t := range n.Status.GetTasks() {
 			reasons = append(reasons, taskLine(n.Status.GetNode(), t))

@@ -102,7 +102,7 @@ func (p *pool) learn(members []*kvpb.Member) {
 	p.found = map[string]*discoveredServer{}
 	for _, m := range members {
 		u := url.URL{Scheme: node.Scheme, User: node.User, Host: m.GetClientAddress()}
-		if u.Host == "" || slices.ContainsFunc(p.given, func(g *url.URL) bool { return g.Host == u.Host }) {
+		if u.Host == "" || m.GetStandby() || slices.ContainsFunc(p.given, func(g *url.URL) bool { return g.Host == u.Host }) {
 			continue
 		}
 		at := u.String()

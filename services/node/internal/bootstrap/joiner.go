@@ -26,6 +26,7 @@ type joiner struct {
 	peers       *cluster.Peers
 	replaces    string
 	leaveOnStop bool
+	standby     bool
 	incarnation uint64
 	began       time.Time
 	heardAt     time.Time // when a member last answered, or began
@@ -75,13 +76,21 @@ func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
 		err = api.Errorf(api.KindNoLeader, "no leader is known")
 	case mine == nil:
 		me := j.view.Self(j.incarnation)
+		if j.standby {
+			if reservedForVoter(r, me.PeerAddress) {
+				return m, fmt.Errorf("--standby: %s is reserved for a voter: remove that entry with `kvorum member remove`", me.PeerAddress)
+			}
+			me.ClientAddress = "" // clients of every release connect to the members that have one
+		}
 		_, err = j.peers.MemberRequest(ctx, leader, api.SubjectMemberAdd, &kvpb.MemberAddRequest{
 			Name: me.Name, Incarnation: me.Incarnation, PeerAddress: me.PeerAddress, RouteAddress: me.RouteAddress, ClientAddress: me.ClientAddress,
-			StaysLearner: j.leaveOnStop, // it requests its promotion itself: see package membership
+			StaysLearner: j.standby || j.leaveOnStop, // the latter requests its promotion itself: see package membership
 		})
 		if api.KindOf(err) == api.KindUnavailable && len(replies) < len(r.Members) {
 			err = fmt.Errorf("%w; start these members, or remove them with `kvorum member remove`: %s", err, j.peers.Missing(replies))
 		}
+	case j.standby && isFounder(mine.Id, mine.Name):
+		err = errStandbyFounder
 	default:
 		return j.takeOver(ctx, leader, mine)
 	}
@@ -89,8 +98,8 @@ func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
 }
 
 // takeOver replaces a stopped member with the same name. The rules for a lost disk apply, so the
-// member keeps its id, its role and its alarm. A learner for which nothing was set is removed instead,
-// which costs the others no election.
+// member keeps its id, its role and its alarm. A learner that would lose nothing by it is removed
+// instead, which costs the others no election.
 func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Member) (m rules.Membership, err error) {
 	now, err := j.peers.MemberRequest(ctx, leader, api.SubjectMemberList, &kvpb.MemberListRequest{})
 	if err != nil {
@@ -100,7 +109,8 @@ func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Memb
 		return m, j.nameInUse()
 	}
 	r := j.view.Roster()
-	if !cluster.IsVoter(r, mine.Id) && !mine.StaysLearner && !slices.Contains(r.Alarms, mine.Id) {
+	sameRole := !mine.StaysLearner || j.standby && roster.IsStandby(r, mine.Id) // if it is added again
+	if !cluster.IsVoter(r, mine.Id) && sameRole && !slices.Contains(r.Alarms, mine.Id) {
 		_, err = j.peers.MemberRequest(ctx, leader, api.SubjectMemberRemove, &kvpb.MemberRemoveRequest{Id: mine.Id})
 		return m, err
 	}

@@ -31,6 +31,7 @@ const contactTimeout = 30 * time.Second
 type Options struct {
 	Join, Replaces string
 	LeaveOnStop    bool
+	Standby        bool
 	Set            *statefulset.Set
 }
 
@@ -41,6 +42,12 @@ func Prepare(ctx context.Context, v *cluster.View, o Options) error {
 			return err
 		}
 	}
+	if o.Standby {
+		if err := checkStandby(v); err != nil {
+			return err
+		}
+	}
+	v.WarnIfForeign()
 	if err := v.CheckDuplicate(ctx); err != nil {
 		return err
 	}
@@ -58,7 +65,10 @@ func join(ctx context.Context, v *cluster.View, o Options) (err error) {
 			return err
 		}
 	}
-	j := &joiner{view: v, replaces: o.Replaces, leaveOnStop: o.LeaveOnStop, incarnation: cluster.NewIncarnation()}
+	j := &joiner{view: v, replaces: o.Replaces, leaveOnStop: o.LeaveOnStop, standby: o.Standby, incarnation: cluster.NewIncarnation()}
+	if o.Standby {
+		j.incarnation = roster.StandbyIncarnation(j.incarnation)
+	}
 	v.NodeID = cluster.JoinerID(v.Name, j.incarnation)
 	if j.peers, err = v.StartPeers(ctx, discardInbox{}); err != nil {
 		return err

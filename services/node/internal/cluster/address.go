@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"net"
 	"slices"
+	"syscall"
 
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/natsbus"
@@ -39,12 +41,47 @@ func (v *View) host() string {
 		return host
 	}
 	for _, m := range v.Others() {
-		if conn, err := net.Dial("udp", m.PeerAddress); err == nil { // sends nothing
-			defer conn.Close()
-			return conn.LocalAddr().(*net.UDPAddr).IP.String()
+		if host := sourceFor(m.PeerAddress); host != "" {
+			return host
+		}
+	}
+	// After a move to another network, there may be no route to the old addresses.
+	others := slices.Clone(v.Options.JoinHosts)
+	for _, p := range v.Options.Peers {
+		others = append(others, p.Address)
+	}
+	for _, address := range others {
+		if host := sourceFor(address); host != "" && !isLoopback(host) {
+			return host
 		}
 	}
 	return ""
+}
+
+// sourceFor returns the local IP address of the route to an address, or "" if there is no route.
+func sourceFor(address string) string {
+	conn, err := net.Dial("udp", address) // sends nothing
+	if err != nil {
+		return ""
+	}
+	defer conn.Close()
+	return conn.LocalAddr().(*net.UDPAddr).IP.String()
+}
+
+// WarnIfForeign logs the settings that advertise an IP address which this machine does not have. After a
+// move, such a node still works, because it connects to the others. It is cut off when they have moved too.
+func (v *View) WarnIfForeign() {
+	own, _, _ := net.SplitHostPort(v.configured(v.Name)) // validated with the flags
+	for _, s := range []struct{ flag, host string }{{"--peers", own}, {"--advertise", v.Options.Advertise}} {
+		if net.ParseIP(s.host) == nil {
+			continue
+		}
+		if conn, err := net.ListenPacket("udp", net.JoinHostPort(s.host, "0")); err == nil {
+			_ = conn.Close() // nothing was sent
+		} else if errors.Is(err, syscall.EADDRNOTAVAIL) {
+			v.Options.Log.Warn("this node advertises an address that its machine does not have: unless that address is forwarded here, correct "+s.flag+" and restart the node", "address", s.host)
+		}
+	}
 }
 
 // reachedAt combines a listen address with the advertised host. It is empty if others cannot
@@ -70,13 +107,36 @@ func isLoopback(host string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// PeerAddresses returns the members for the peer bus. An address in --peers is a fallback,
-// for when all members have moved at once.
+// move says that a member is no longer at the peer address that the roster has.
+type move struct{ from, to string }
+
+// Relocate adds the address at which a member was found, for as long as the roster has its present one.
+// It reports whether that is news.
+func (v *View) Relocate(id uint64, address string) bool {
+	m := v.Find(id)
+	if _, _, err := net.SplitHostPort(address); err != nil || m == nil || id == v.NodeID || m.PeerAddress == address {
+		return false
+	}
+	found := move{m.PeerAddress, address}
+	before, _ := v.moves.Swap(id, found)
+	if before == found {
+		return false
+	}
+	v.Changed.Notify()
+	return true
+}
+
+// PeerAddresses returns the members for the peer bus. An address from Relocate or in --peers is a
+// fallback, for when members have moved without a leader to record it.
 func (v *View) PeerAddresses() map[uint64]natsbus.Peer {
 	all := map[uint64]natsbus.Peer{}
 	for _, m := range v.Roster().Members {
 		at := natsbus.Peer{Name: DisplayName(m), Address: m.PeerAddress}
-		if also := v.configured(m.Name); also != at.Address {
+		also := v.configured(m.Name)
+		if found, ok := v.moves.Load(m.Id); ok && found.(move).from == m.PeerAddress {
+			also = found.(move).to
+		}
+		if also != at.Address {
 			at.Also = also
 		}
 		all[m.Id] = at

@@ -14,6 +14,7 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/natsbus"
 )
 
@@ -97,6 +98,7 @@ func (p *Peers) Members(r *command.Roster, leader uint64) (all []*kvpb.Member) {
 			Name: m.Name, Id: m.Id, PeerAddress: m.PeerAddress, RouteAddress: m.RouteAddress, ClientAddress: m.ClientAddress,
 			Leader:    m.Id == leader,
 			Learner:   !IsVoter(r, m.Id),
+			Standby:   roster.IsStandby(r, m.Id),
 			Reachable: m.Id == p.view.NodeID || p.Reachable(m.Id),
 			Trouble:   p.Trouble(m.Id),
 		})

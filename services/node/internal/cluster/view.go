@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -29,6 +30,7 @@ type Options struct {
 	Name, Token, DataDir                       string
 	Peers                                      []Peer
 	Advertise, Listen, PeerListen, RouteListen string
+	JoinHosts                                  []string
 	Routes, InboxPrefixes                      []string
 	Doors                                      natsbus.Doors
 	MaxSubscriptions, MaxRequestBytes          int
@@ -50,10 +52,11 @@ type View struct {
 	// AuthEnabled is what the state or another member last reported. It applies while this
 	// node has no current state.
 	AuthEnabled atomic.Bool
-	// Changed is notified when the roster or AuthEnabled changes.
+	// Changed is notified when the roster, AuthEnabled or the result of PeerAddresses changes.
 	Changed wait.Signal
 
 	known atomic.Pointer[command.Roster] // at cluster version 0, the initial members
+	moves sync.Map                       // of move, by member id
 }
 
 // NewView reads the data directory, and falls back on Options.Peers.
@@ -120,6 +123,9 @@ func (v *View) Others() []*command.Member {
 
 // Alone reports whether there is no other member.
 func (v *View) Alone() bool { return len(v.Others()) == 0 }
+
+// Standby reports whether this node is a standby.
+func (v *View) Standby() bool { return roster.IsStandby(v.Roster(), v.NodeID) }
 
 // Learn adopts a roster if it is newer than the known one.
 func (v *View) Learn(r *command.Roster) (newer bool) {

@@ -75,3 +75,6 @@ func (j *Manager) Run(ctx context.Context, routes Routes, caughtUp func()) {
 	}
 	wg.Wait()
 }
+
+// PeerAddress returns the address that this node advertises. Join must have returned.
+func (j *Manager) PeerAddress() string { return j.self.PeerAddress }

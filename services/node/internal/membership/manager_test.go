@@ -136,7 +136,10 @@ func TestHandshake(t *testing.T) {
 func TestUpgradeWaitsForEveryMemberThatStays(t *testing.T) {
 	p := startPair(t)
 	current := rules.Reply{Membership: rules.Membership{State: rules.StateMember}, Version: roster.Version, Self: &command.Member{Id: p.other}}
-	agrees := func() bool { return len(p.agreed(t.Context()).GetMembers()) == 2 }
+	agrees := func() bool {
+		ready, _ := p.agreed(t.Context())
+		return len(ready.GetMembers()) == 2
+	}
 	p.replyWith(t, current)
 	waittest.Until(t, "the agreement of both members", agrees)
 
@@ -145,8 +148,8 @@ func TestUpgradeWaitsForEveryMemberThatStays(t *testing.T) {
 	rebuilding.State = rules.StateReplaced
 	for name, reply := range map[string]rules.Reply{"is older": older, "is rebuilding": rebuilding} {
 		p.replyWith(t, reply)
-		if p.agreed(t.Context()) != nil {
-			t.Errorf("the version is raised although a member %s", name)
+		if ready, missing := p.agreed(t.Context()); ready != nil || len(missing) != 1 {
+			t.Errorf("a member %s, but the version is raised for %v, and waits for %q", name, ready, missing)
 		}
 	}
 

@@ -39,7 +39,11 @@ func (j *Manager) Describe(r *command.Roster) *kvpb.MembersResponse {
 func planChange(r *command.Roster, ask any) (*command.Change, uint64, error) {
 	switch ask := ask.(type) {
 	case *kvpb.MemberAddRequest:
-		return planAdd(r, ask)
+		change, id, err := planAdd(r, ask)
+		if change.GetAdd() != nil {
+			err = standbyInTheWay(r)
+		}
+		return change, id, err
 	case *kvpb.MemberRemoveRequest:
 		m, err := findMember(r, ask.Name, ask.Id)
 		return &command.Change{Change: &command.Change_Remove{Remove: m.GetId()}}, m.GetId(), err
@@ -86,6 +90,17 @@ func planAdd(r *command.Roster, ask *kvpb.MemberAddRequest) (*command.Change, ui
 	}
 	next.Id = cluster.JoinerID(ask.Name, ask.Incarnation)
 	return &command.Change{Change: &command.Change_Add{Add: next}}, next.Id, nil
+}
+
+// standbyInTheWay returns an error if r has a standby. The roster admits one learner at a time, and would
+// refuse another with advice to wait.
+func standbyInTheWay(r *command.Roster) error {
+	for _, m := range r.GetMembers() {
+		if roster.IsStandby(r, m.Id) {
+			return api.Errorf(api.KindUnavailable, "no member can be added while %s is a standby: remove it with `kvorum member remove %[1]s`, and let it join again afterwards", m.Name)
+		}
+	}
+	return nil
 }
 
 // findMember looks a member up by name, or else by id.

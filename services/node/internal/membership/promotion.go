@@ -43,10 +43,10 @@ func (j *Manager) requestPromotion(ctx context.Context) {
 }
 
 // awaitsPromotion reports whether this node is a learner that has added itself. An entry that an
-// operator has reserved has a random id, and only the operator may promote it.
+// operator has reserved has a random id, and only the operator may promote it, or a standby.
 func (j *Manager) awaitsPromotion() bool {
 	me := j.data.Find(j.data.NodeID)
-	return me.GetStaysLearner() && !cluster.IsVoter(j.data.Roster(), me.Id) && me.Id == cluster.JoinerID(me.Name, me.Incarnation)
+	return me.GetStaysLearner() && !j.data.Standby() && !cluster.IsVoter(j.data.Roster(), me.Id) && me.Id == cluster.JoinerID(me.Name, me.Incarnation)
 }
 
 // absentVoters names the voters that are not ready. A node that replaces one of them adds no voter

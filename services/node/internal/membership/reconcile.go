@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
@@ -86,7 +88,10 @@ func logChanges(log *slog.Logger, was, is *command.Roster) {
 
 // announceAddress updates this node's entry in the roster if its addresses have changed.
 func (j *Manager) announceAddress(ctx context.Context) {
-	is, at, leader := j.data.Find(j.data.NodeID), j.self, j.raft.Role().Leader
+	is, at, leader := j.data.Find(j.data.NodeID), proto.CloneOf(j.self), j.raft.Role().Leader
+	if j.data.Standby() {
+		at.ClientAddress = "" // clients of every release connect to the members that have one
+	}
 	moved := func(from, to string) bool { return to != "" && from != to }
 	if j.data.Roster().Version == 0 || is == nil || leader == 0 || !moved(is.PeerAddress, at.PeerAddress) &&
 		!moved(is.RouteAddress, at.RouteAddress) && !moved(is.ClientAddress, at.ClientAddress) {

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
@@ -18,11 +19,14 @@ const (
 	// upgradeStep is the pause between versions, and before a new cluster's first one. It is
 	// short because revisions have no times until then.
 	upgradeStep = 20 * time.Millisecond
+	// upgradeNoticeEvery is how often the leader logs the members for which it waits.
+	upgradeNoticeEvery = 10 * time.Minute
 )
 
 // upgradeVersion raises the cluster version as soon as every member supports it. Until then,
 // members can be downgraded.
 func (j *Manager) upgradeVersion(ctx context.Context) {
+	noticeAt := time.Now().Add(cluster.WaitingNotice)
 	for pause := upgradeStep; j.raft.State().Roster.GetVersion() < roster.Version && wait.Sleep(ctx, pause); {
 		role := j.raft.Role()
 		pause = upgradeEvery
@@ -30,17 +34,20 @@ func (j *Manager) upgradeVersion(ctx context.Context) {
 			pause = upgradeStep
 		}
 		if role.Serving {
-			if ready := j.agreed(ctx); ready != nil {
+			if ready, missing := j.agreed(ctx); ready != nil {
 				pause = upgradeStep
 				j.raft.ChangeMembers(&command.Change{Change: &command.Change_Found{Found: ready}}) // one version at a time
+			} else if time.Now().After(noticeAt) && ctx.Err() == nil {
+				noticeAt = time.Now().Add(upgradeNoticeEvery)
+				j.Log.Info("the cluster version rises when these members are reachable, upgraded and caught up, or removed", "members", strings.Join(missing, ","))
 			}
 		}
 	}
 }
 
-// agreed lists the members that support the newest version, or returns nil while one is unreachable
-// or too old. It does not wait for a member whose removal was requested.
-func (j *Manager) agreed(ctx context.Context) *command.Roster {
+// agreed lists the members that support the newest version, or returns nil and the names of those that are
+// unreachable or too old. It does not wait for a member whose removal was requested.
+func (j *Manager) agreed(ctx context.Context) (ready *command.Roster, missing []string) {
 	current, hello := j.data.Roster(), rules.Hello{Node: j.data.NodeID, Incarnation: j.data.Get().Incarnation, Version: roster.Version}
 	found := &command.Roster{Version: roster.Version, Members: []*command.Member{j.self}, Voters: current.Voters}
 	for id, r := range cluster.Broadcast[rules.Reply](ctx, j.peers, cluster.SubjectHello, hello) {
@@ -52,8 +59,13 @@ func (j *Manager) agreed(ctx context.Context) *command.Roster {
 		found.Members = append(found.Members, gone)
 	}
 	if len(found.Members) < len(current.Members) {
-		return nil
+		for _, m := range current.Members {
+			if roster.Find(found, m.Id) == nil {
+				missing = append(missing, cluster.DisplayName(m))
+			}
+		}
+		return nil, missing
 	}
 	slices.SortFunc(found.Members, roster.ByID)
-	return found
+	return found, nil
 }

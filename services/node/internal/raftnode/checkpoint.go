@@ -62,6 +62,7 @@ func (n *Node) Checkpoint(ctx context.Context, history func(mvcc.Horizon) mvcc.H
 	}
 	retention := keep()
 	n.Do(func(m *member.Member) {
+		n.snapshots.retention = retention
 		if it := c.Truncate(m, retention); it != nil {
 			n.appender.put(*it)
 		}

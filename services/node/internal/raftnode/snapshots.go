@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -14,10 +15,15 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/core/member"
 	"github.com/kvorum/kvorum/libs/core/mvcc"
+	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/libs/core/store"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/internal/progress"
 )
+
+// conflictEvery is how often a transfer to a standby is checked for conflicts with the voters.
+const conflictEvery = 250 * time.Millisecond
 
 // snapshots moves whole states between nodes. Raft's message is only told to
 // the receiving replica once the state has arrived, verified and synced.
@@ -29,6 +35,9 @@ type snapshots struct {
 	network Network
 	// busy while a state is received, until raft has taken or refused it.
 	busy atomic.Bool
+
+	// retention is that of the last checkpoint. It belongs to the consensus goroutine.
+	retention replica.Retention
 
 	tasks progress.Tracker
 }
@@ -64,13 +73,29 @@ func (s *snapshots) stream(m *raftpb.Message) error {
 	}()
 	t := &transfer{Reader: pr, total: sized.GetIndex()}
 	defer s.track(progress.SendSnapshot, m.GetTo(), t)()
-	err = s.network.SendSnapshot(n.ctx, m.GetTo(), header, t)
+	ctx, abandon := context.WithCancelCause(n.ctx)
+	defer abandon(nil)
+	go s.yieldToVoters(ctx, m.GetTo(), abandon)
+	if err = s.network.SendSnapshot(ctx, m.GetTo(), header, t); err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
 	pr.CloseWithError(errors.New("the transfer ended"))
 	cause := <-written
 	if cluster.FailOnStorageError(cause, n.opts.Fail) {
 		return cause
 	}
 	return err
+}
+
+// yieldToVoters abandons a transfer to a standby as soon as it is at the voters' expense. It returns when ctx ends.
+func (s *snapshots) yieldToVoters(ctx context.Context, to uint64, abandon func(error)) {
+	for wait.Sleep(ctx, conflictEvery) && roster.IsStandby(s.node.State().Roster, to) {
+		s.node.Do(func(on *member.Member) {
+			if err := on.Replica.SnapshotConflict(s.retention); err != nil {
+				abandon(err)
+			}
+		})
+	}
 }
 
 // ReceiveSnapshot takes a state that a leader streams.

@@ -38,6 +38,8 @@ type Standing struct {
 	// Elected is the leader's name if that is another node. A node that lags knows it long before Leader.
 	Elected string
 	Reads   bool // this node answers reads
+	// Standby keeps the node out of the queue group, so that it answers only its own server's clients.
+	Standby bool
 }
 
 // Handler answers the messages that arrive. Its methods must not block.
@@ -70,6 +72,7 @@ type Router struct {
 
 	mu      sync.Mutex
 	follows *Standing            // what the subscriptions below are for; nil before the first
+	shared  []*nats.Subscription // unless it is a standby
 	reads   []*nats.Subscription // while its state keeps up
 	// readsAt and writesAt are where its own server's clients are answered, the
 	// name of a node or empty for any.
@@ -136,9 +139,6 @@ func (s *Router) Start() error {
 	if err := s.listenHere(); err != nil {
 		return err
 	}
-	if _, err := s.take(wire.Status, "", api.SubjectStatus, queueNodes, s.handler.ServeStatus); err != nil {
-		return err
-	}
 	if _, err := s.take(wire.Status, "", api.SubjectStatus+"."+s.name, "", s.handler.ServeStatus); err != nil {
 		return err
 	}
@@ -146,13 +146,21 @@ func (s *Router) Start() error {
 	if _, err := s.take(wire.Defragment, "", api.SubjectDefragment+s.name, "", defragment); err != nil {
 		return err
 	}
-	if _, err := s.listen(s.conn, natsbus.SubjectUnknown+">", queueNodes, s.unknown); err != nil {
-		return err
-	}
-	if _, err := s.listen(s.inner, follower.SubjectAny, queueNodes, s.handler.ServeFanout); err != nil {
-		return err
-	}
 	return s.follow()
+}
+
+// subscribeShared takes a share of what any node answers, whatever its state.
+func (s *Router) subscribeShared() ([]*nats.Subscription, error) {
+	subs, err := s.take(wire.Status, "", api.SubjectStatus, queueNodes, s.handler.ServeStatus)
+	if err != nil {
+		return subs, err
+	}
+	unknown, err := s.listen(s.conn, natsbus.SubjectUnknown+">", queueNodes, s.unknown)
+	if err != nil {
+		return subs, err
+	}
+	polls, err := s.listen(s.inner, follower.SubjectAny, queueNodes, s.handler.ServeFanout)
+	return append(subs, unknown, polls), err
 }
 
 // listen subscribes a handler that returns at once.
@@ -211,7 +219,11 @@ func (s *Router) listenHere() error {
 			}
 		}
 	}
-	return errors.Join(s.conn.Flush(), s.reserved.Flush(), s.writeConn.Flush()) // the server knows of them before it sends anything there
+	_, err := s.take(wire.Status, here, api.SubjectStatus, "", func(m *nats.Msg) {
+		m.Subject = m.Subject[len(here):]
+		s.handler.ServeStatus(m)
+	})
+	return errors.Join(err, s.conn.Flush(), s.reserved.Flush(), s.writeConn.Flush()) // the server knows of them before it sends anything there
 }
 
 // answerAt has this server's own clients answered by one node, or by any: their
@@ -235,10 +247,10 @@ func (s *Router) answerAt(at *string, node string, leader bool) error {
 // direct decides where this server's own clients are answered. A node that knows of no leader takes
 // their writes itself, to hold them for one. Otherwise they go straight to the leader, even from a
 // node that lags: passing them on would not keep their order. Reads are better asked of a node that
-// may know a leader.
+// may know a leader, except at a standby: when it is cut off, nobody in the queue group is left.
 func (s *Router) direct(now Standing) error {
 	reads, leader := "", cmp.Or(now.Leader, now.Elected)
-	if now.Reads && now.Role.Leader != 0 && !s.leaving {
+	if now.Reads && (now.Role.Leader != 0 || now.Standby) && !s.leaving {
 		reads = s.name
 	}
 	err := errors.Join(s.answerAt(&s.readsAt, reads, false), s.answerAt(&s.writesAt, cmp.Or(leader, s.name), true))
@@ -248,6 +260,17 @@ func (s *Router) direct(now Standing) error {
 		s.writeTerm.Store(now.Role.Term)
 	}
 	return err
+}
+
+// directStatus has a standby answer its own server's requests for the status of any node.
+func (s *Router) directStatus(standby bool) error {
+	switch was := s.follows != nil && s.follows.Standby; {
+	case standby == was:
+		return nil
+	case standby:
+		return s.clients.AnswerAt([]string{api.SubjectStatus}, s.name)
+	}
+	return s.clients.AnswerAt([]string{api.SubjectStatus}, "")
 }
 
 // WriteTerm returns the term of the leader to which this server sends its clients' writes, or 0 if there is none.
@@ -274,15 +297,18 @@ func (s *Router) follow() error {
 	if s.follows != nil && *s.follows == now {
 		return nil
 	}
-	if err := s.direct(now); err != nil {
+	if err := s.toggle(&s.shared, !now.Standby, s.subscribeShared); err != nil {
+		return err
+	}
+	if err := errors.Join(s.direct(now), s.directStatus(now.Standby)); err != nil {
 		return err
 	}
 	reads := func() ([]*nats.Subscription, error) { return s.subscribeAll(false) }
-	if err := s.toggle(&s.reads, now.Reads, reads); err != nil {
+	if err := s.toggle(&s.reads, now.Reads && !now.Standby, reads); err != nil {
 		return err
 	}
 	writes := func() ([]*nats.Subscription, error) { return s.subscribeAll(true) }
-	if err := s.toggle(&s.writes, now.Role.Leading || now.Leader == "", writes); err != nil {
+	if err := s.toggle(&s.writes, now.Role.Leading || now.Leader == "" && !now.Standby, writes); err != nil {
 		return err
 	}
 	if err := s.toggle(&s.leads, now.Role.Serving, s.subscribeLeader); err != nil {

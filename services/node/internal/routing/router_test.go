@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/libs/feed"
 	"github.com/kvorum/kvorum/libs/natsbus"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 	"github.com/kvorum/kvorum/services/node/wire"
@@ -116,5 +117,36 @@ func TestLaggingNodeSendsWritesToTheLeader(t *testing.T) {
 	must.OK(t, r.follow())
 	if r.WriteTerm() != 0 || r.Local(api.SubjectBucketWrite) == nil {
 		t.Errorf("without a leader, writes go to the term %d, or leave this node", r.WriteTerm())
+	}
+}
+
+// A standby takes no share of other servers' requests, with or without a leader, until it is promoted.
+func TestStandbyAnswersOnlyItsOwnClients(t *testing.T) {
+	clients, n := startClients(t), &node{}
+	n.standing.Store(&Standing{Standby: true})
+	r := must.Get(New("one", clients, n))
+	must.OK(t, r.Start())
+	inner := must.Get(clients.Internal())
+	for _, now := range []Standing{
+		{Standby: true, Reads: true, Role: replica.Role{Leader: 2}, Leader: "two"},
+		{Standby: true, Reads: true},
+		{Reads: true},
+	} {
+		n.standing.Store(&now)
+		must.OK(t, errors.Join(r.follow(), r.conn.Flush(), r.reserved.Flush(), r.writeConn.Flush(), r.inner.Flush()))
+		for _, subject := range []string{api.SubjectStatus, api.SubjectGet + "x", api.SubjectPut + "x", api.SubjectFeed, natsbus.SubjectUnknown + "kv.x"} {
+			if clients.Interest(subject) == now.Standby {
+				t.Errorf("%+v: subscribed to %s: %t", now, subject, now.Standby)
+			}
+		}
+		if !now.Standby {
+			continue
+		}
+		if _, err := inner.Request(feed.SubjectAny, nil, 3*time.Minute); !errors.Is(err, nats.ErrNoResponders) {
+			t.Errorf("%+v: a poll of the fan-out: %v", now, err)
+		}
+		if r.Local(api.SubjectGet+"x") == nil {
+			t.Errorf("%+v: it does not answer the reads of its own clients", now)
+		}
 	}
 }

@@ -51,7 +51,7 @@ func (s *Server) Refresh() { s.router.Refresh() }
 // Standing implements routing.Handler.
 func (s *Server) Standing() routing.Standing {
 	role, p := s.Raft.Role(), s.Raft.State()
-	now := routing.Standing{Role: role, Reads: answersReads(role, p.Index, s.Data.Rebuilding(), s.Raft.Behind())}
+	now := routing.Standing{Role: role, Reads: answersReads(role, p.Index, s.Data.Rebuilding(), s.Raft.Behind()), Standby: s.Data.Standby()}
 	if role.Leader != 0 && p.Term == role.Term {
 		now.Leader = s.Data.NameOf(role.Leader)
 	}

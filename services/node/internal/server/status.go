@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -98,6 +99,10 @@ func (s *Server) status(r *replica.Replica) *kvpb.StatusResponse {
 	resp.ElectionTimeoutMillis = uint64(s.Timing.Election().Milliseconds())
 	if s.IssuersDigest != nil {
 		resp.IssuersDigest = s.IssuersDigest()
+	}
+	resp.PeerAddress = s.Members.PeerAddress()
+	if s.Data.Standby() {
+		resp.LeaderSilenceMillis = uint64(time.Duration(r.LeaderSilence()).Milliseconds())
 	}
 	resp.Ready = readiness(resp.Alarms) == nil
 	resp.State = api.StateWhole

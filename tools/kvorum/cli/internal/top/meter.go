@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/programs/diagnosis"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
@@ -132,6 +133,8 @@ func Role(st *kvpb.StatusResponse) string {
 		return st.GetState()
 	case st.GetLeader() == st.GetNode():
 		return "leader"
+	case diagnosis.IsStandby(st):
+		return "standby"
 	case slices.ContainsFunc(st.GetMembers(), func(m *client.Member) bool { return m.GetName() == st.GetNode() && m.GetLearner() }):
 		return "learner"
 	}

@@ -1,0 +1,24 @@
+package roster
+
+import (
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/core/command"
+)
+
+// A standby is a permanent learner whose incarnation ends in standbyTag. A field of its own would need a
+// new cluster version. No other node has such an incarnation, because all releases draw odd ones. The
+// roster keeps a member's first incarnation, so the role outlasts the loss of a disk.
+const (
+	standbyTag  = 0x57be
+	standbyMask = 0xffff
+)
+
+// StandbyIncarnation turns a random number into the incarnation with which a standby joins.
+func StandbyIncarnation(random uint64) uint64 { return random&^standbyMask | standbyTag }
+
+// IsStandby reports whether a member has joined as a standby, and has not been promoted.
+func IsStandby(r *command.Roster, id uint64) bool {
+	m := Find(r, id)
+	return m.GetStaysLearner() && m.Incarnation&standbyMask == standbyTag && !slices.Contains(r.Voters, id)
+}

@@ -1,0 +1,102 @@
+package bootstrap
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
+)
+
+// locateEvery is how often a member without a leader asks the nodes in --join for their addresses.
+const locateEvery = 2 * time.Second
+
+// Locate finds members that have moved while this node could not learn it from a leader, as when all move
+// at once. It returns when ctx ends. Each URL is asked separately, because a node knows only its own new
+// address. Once there is a leader, all nodes announce theirs.
+func Locate(ctx context.Context, v *cluster.View, urls string, hasLeader func() bool) {
+	var wg sync.WaitGroup
+	for i, at := range svc.List(urls) {
+		wg.Go(func() {
+			var logged string
+			for wait.Sleep(ctx, locateEvery) {
+				if hasLeader() || v.Alone() {
+					continue
+				}
+				err := locateAt(ctx, v, at)
+				if err == nil || ctx.Err() != nil {
+					continue
+				}
+				why := err.Error()
+				if strings.Contains(urls, "@") { // a comma in a password would make a part of it an address
+					why = string(api.KindOf(err))
+				}
+				if why != logged {
+					logged = why
+					v.Options.Log.Info("no leader is known, and a node in --join did not tell its address", "position", i+1, "error", why)
+				}
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// locateAt asks the node at a client URL.
+func locateAt(ctx context.Context, v *cluster.View, at string) error {
+	ctx, cancel := context.WithTimeout(ctx, v.Options.Timing.Request())
+	defer cancel()
+	c, err := connect(ctx, &v.Options, at)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	status, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if uid := v.Roster().GetUid(); status.ClusterId != v.ClusterID || uid != "" && status.ClusterUid != "" && status.ClusterUid != uid {
+		return fmt.Errorf("%s belongs to another cluster, or to a restored one", status.Node)
+	}
+	for id, address := range addressesIn(status) {
+		if v.Relocate(id, address) {
+			v.Options.Log.Info("found a member at another address, through --join", "member", v.NameOf(id), "address", address)
+		}
+	}
+	return nil
+}
+
+// addressesIn returns the peer addresses that a status vouches for: that of the answering node, and that
+// of its leader. The others in its list may be outdated.
+func addressesIn(status *kvpb.StatusResponse) map[uint64]string {
+	found := map[uint64]string{}
+	for _, m := range status.Members {
+		if m.Leader || m.Id == status.NodeId && status.Leader != "" {
+			found[m.Id] = m.PeerAddress
+		}
+	}
+	if status.PeerAddress != "" { // releases up to 0.5.0 send none
+		found[status.NodeId] = status.PeerAddress
+	}
+	return found
+}
+
+// JoinHosts returns the hosts in --join, as HOST:PORT.
+func JoinHosts(urls string) (hosts []string) {
+	for _, at := range svc.List(urls) {
+		if !strings.Contains(at, "://") {
+			at = "nats://" + at
+		}
+		if u, err := url.Parse(at); err == nil && u.Hostname() != "" {
+			hosts = append(hosts, net.JoinHostPort(u.Hostname(), "4222")) // any port has the same route
+		}
+	}
+	return hosts
+}

@@ -1,0 +1,33 @@
+package bootstrap
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/services/node/internal/cluster"
+)
+
+var errStandbyFounder = svc.Final(errors.New("--standby: this node is one of the cluster's initial members, which vote: remove the setting, or join with another --name and an empty --data-dir"))
+
+// isFounder reports whether a member is an initial one. Only those have ids that follow from their names.
+func isFounder(id uint64, name string) bool { return id == cluster.Peer{Name: name}.ID() }
+
+// checkStandby judges --standby on a member. The roster decides a member's role, so the flag cannot change it.
+func checkStandby(v *cluster.View) error {
+	switch {
+	case isFounder(v.NodeID, v.Name):
+		return errStandbyFounder
+	case cluster.IsVoter(v.Roster(), v.NodeID):
+		v.Options.Log.Warn("--standby has no effect, because this member is a voter: remove the setting")
+	case !v.Standby():
+		v.Options.Log.Warn("--standby has no effect, because this member has joined without it: remove the member, and start it with an empty --data-dir")
+	}
+	return nil
+}
+
+// reservedForVoter reports whether a node that joins at a peer address would take an entry that is promoted automatically.
+func reservedForVoter(r *command.Roster, address string) bool {
+	return slices.ContainsFunc(r.Members, func(m *command.Member) bool { return m.Name == "" && m.PeerAddress == address && !m.StaysLearner })
+}

@@ -1,0 +1,86 @@
+package manual
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+)
+
+// move gives a machine another address. The old one stops answering.
+func (l *lab) move(name, address string) {
+	l.t.Helper()
+	l.ip(l.machines[name].pid, "address flush dev eth0\naddress add "+address+"/8 dev eth0")
+}
+
+func TestNewAddresses(t *testing.T) {
+	const guide = "docs/operate/addresses.md"
+	l := installSecure(t)
+	// node-3 becomes a node that has joined, and node-2 an initial member with join in place of peers.
+	l.do("kvorum member remove node-3", "admin")
+	l.do("systemctl stop kvorum-node; find /var/lib/kvorum -mindepth 1 -delete", "node-3")
+	l.do(`sed -i "s|^peers.*|join = tls://10.0.0.1:4222\nadvertise = $(hostname -i)|" /etc/kvorum/node.conf`, "node-2", "node-3")
+	l.do("systemctl start kvorum-node", "node-3")
+	l.do("until kvorum member list | grep '^node-3 *voter'; do sleep 0.2; done", "admin")
+
+	// The page moves node-3. Its reader repeats that for the others.
+	text := string(must.ReadFile(t, filepath.Join(repository, guide)))
+	for _, i := range []string{"3", "2", "1"} {
+		const all = "# On node-1, node-2 and node-3:"
+		next := strings.NewReplacer(all, all, "node-3", "node-"+i, ".0.3", ".0."+i, `.0\.3`, `.0\.`+i, ".1.3", ".1."+i)
+		p := l.open(guide, roles)
+		p.blocks = parsePage(next.Replace(text))
+		p.follow("1. Issue a certificate, and stop the node")
+		l.move("node-"+i, "10.0.1."+i)
+		p.follow("2. Change the settings, and start the node", "3. Check")
+	}
+	l.do("kvorum watch /db/ --from 1 --limit 1", "admin")
+
+	p := l.open(guide, roles)
+	p.follow("1. Issue certificates, and stop the nodes")
+	for i, name := range nodes {
+		l.move(name, fmt.Sprint("10.0.2.", i+1))
+	}
+	p.follow("2. Change the settings, and start the nodes", "3. Check the cluster")
+	l.do("if grep 'its machine does not have' /var/log/kvorum-node.log; then false; fi", nodes...)
+
+	l.move("node-1", "10.0.3.1")
+	l.do("systemctl restart kvorum-node; until grep 'its machine does not have.*--peers' /var/log/kvorum-node.log; do sleep 0.2; done", "node-1")
+}
+
+const standbyGuide = "docs/operate/standby.md"
+
+// awaitStandby waits until far-1 has caught up.
+func (l *lab) awaitStandby() {
+	l.t.Helper()
+	l.do("until kvorum status --check --node far-1; do sleep 0.2; done", "admin")
+}
+
+func TestLosingTheFirstSite(t *testing.T) {
+	l := installSecure(t)
+	l.boot("far-1")
+	p := l.open(standbyGuide, roles, newMask(`^(far-1 standby true) \d+ `, "$1 TERM "))
+	p.follow("Add a standby")
+	l.awaitStandby()
+	p.follow("The standby is lost or behind", "Add or replace a voter")
+	l.awaitStandby()
+
+	for _, name := range nodes {
+		l.lose(name)
+	}
+	// After a restart without a leader, it accepts no user's login.
+	l.do("truncate -s 0 /var/log/kvorum-node.log; systemctl restart kvorum-node; until grep partitioned /var/log/kvorum-node.log; do sleep 0.2; done", "far-1")
+	p.follow("2. Save and verify the standby's data", "3. Restore it as a new cluster", "4. Move the clients")
+}
+
+func TestMovingToTheOtherSite(t *testing.T) {
+	l := installSecure(t)
+	l.boot("far-1")
+	p := l.open(standbyGuide, roles)
+	p.follow("Add a standby")
+	l.awaitStandby()
+	p.follow("Move to the other site")
+	l.do("until kvorum member list | grep '^far-1 *voter.*10.1.0.1:4222'; do sleep 0.2; done", "admin")
+}
