@@ -53,7 +53,7 @@ func (s *Set) refuse(t *Token, r *refusal) error {
 	if s != nil && s.refusals.due(name, r.format) {
 		s.log.Warn("refused a token", "issuer", name, "cause", cause)
 	}
-	return api.Errorf(r.kind, "the token is refused: %s", cause)
+	return api.Errorf(r.kind, "cannot accept the token: %s", cause)
 }
 
 // NoUser logs and returns the refusal of a valid token whose user does not exist.
