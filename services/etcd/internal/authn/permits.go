@@ -25,13 +25,23 @@ func (a Authority) NeedLogin(ctx context.Context) error {
 	return err
 }
 
-// rootRole may do everything.
-const rootRole = "root"
+const (
+	// rootRole may do everything.
+	rootRole = "root"
+	// backupRole may take backups, if it may also read all keys.
+	backupRole = "kvorum:backup"
+)
 
-// NeedRoot refuses callers without the role root while authentication is enabled. It reads
-// that role, which only its holders may.
-func (a Authority) NeedRoot(ctx context.Context) error {
-	err := a.authorize(ctx, api.SubjectAuthList, &kvpb.AuthListRequest{Role: rootRole}, new(kvpb.AuthListResponse))
+// NeedRoot refuses callers without the role root while authentication is enabled.
+func (a Authority) NeedRoot(ctx context.Context) error { return a.needRole(ctx, rootRole) }
+
+// NeedBackup is NeedRoot, but also admits the role for backups. The nodes check the permission to
+// read all keys with each page of the backup.
+func (a Authority) NeedBackup(ctx context.Context) error { return a.needRole(ctx, backupRole) }
+
+// needRole reads a role, which only its holders and root may.
+func (a Authority) needRole(ctx context.Context, role string) error {
+	err := a.authorize(ctx, api.SubjectAuthList, &kvpb.AuthListRequest{Role: role}, new(kvpb.AuthListResponse))
 	if err == rpctypes.ErrGRPCRoleNotFound {
 		return nil
 	}
