@@ -95,7 +95,7 @@ func TestMetrics(t *testing.T) {
 		`grpc_server_handled_total{grpc_code="FailedPrecondition",grpc_method="AuthEnable",grpc_service="etcdserverpb.Auth",grpc_type="unary"} 1`,
 		"grpc_server_handling_seconds_bucket{" + defragment + `,le="+Inf"} 1`,
 		"grpc_server_handling_seconds_count{" + defragment + "} 1",
-		"etcd_server_has_leader 1", "etcd_server_is_leader 1", "etcd_server_leader_changes_seen_total 3", "etcd_mvcc_db_total_size_in_bytes 4096",
+		"etcd_server_has_leader 1", "etcd_server_is_leader 1", "etcd_server_leader_changes_seen_total 1", "etcd_mvcc_db_total_size_in_bytes 4096",
 	} {
 		if !strings.Contains(text, "\n"+line+"\n") {
 			t.Errorf("no line %s", line)

@@ -50,7 +50,7 @@ func (i *interceptor) options() []grpc.ServerOption {
 }
 
 func (i *interceptor) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
-	c := i.metrics.methods[info.FullMethod].start()
+	c := i.metrics.methods[info.FullMethod].start(req)
 	if _, err = i.admit(ctx, "unary"); err == nil {
 		proposes := proposes(req)
 		if proposes {
@@ -70,7 +70,7 @@ func (i *interceptor) unary(ctx context.Context, req any, info *grpc.UnaryServer
 
 func (i *interceptor) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 	m := i.metrics.methods[info.FullMethod]
-	c := m.start()
+	c := m.start(nil)
 	ctx := ss.Context()
 	needsLeader, err := i.admit(ctx, "stream")
 	var release func()

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -23,6 +26,7 @@ type metrics struct {
 	store   atomic.Pointer[store] // nil until a node has answered
 	methods map[string]*method    // by full name; complete before the first call
 	bytes   mux.Traffic
+	leaders leaderCounter
 
 	started, handled, received, sent *prometheus.CounterVec
 	seconds                          *prometheus.HistogramVec
@@ -139,16 +143,33 @@ func (m *metrics) register(server *grpc.Server) {
 type call struct {
 	method *method
 	since  time.Time
+	timed  bool
 }
 
-func (m *method) start() call {
+// start counts a call. req is nil for a stream.
+func (m *method) start(req any) call {
 	m.started.Inc()
-	return call{m, time.Now()}
+	return call{m, time.Now(), m.seconds != nil && !slowByDesign(req)}
+}
+
+// slowByDesign reports whether a request takes long in a healthy cluster: it waits for other clients,
+// hashes a password, or goes over the whole store. Its duration is not observed, because etcd's mixin
+// raises a critical alert for any slow method except Defragment.
+func slowByDesign(req any) bool {
+	switch r := req.(type) {
+	case *v3lockpb.LockRequest, *v3electionpb.CampaignRequest,
+		*pb.AuthenticateRequest, *pb.AuthUserAddRequest, *pb.AuthUserChangePasswordRequest,
+		*pb.HashRequest, *pb.HashKVRequest:
+		return true
+	case *pb.CompactionRequest:
+		return r.Physical
+	}
+	return false
 }
 
 // end counts the call with the error that its client gets.
 func (c call) end(err error) {
-	if c.method.seconds != nil {
+	if c.timed {
 		c.method.seconds().Observe(time.Since(c.since).Seconds())
 	}
 	if err == nil {

@@ -12,6 +12,7 @@ func (f fields) status(m proto.Message) bool {
 	switch m := m.(type) {
 	case *kvpb.StatusRequest:
 		f.bool("diagnostics", &m.Diagnostics, filled)
+		f.bool("measurements", &m.Measurements, filled)
 	case *kvpb.StatusResponse:
 		f.string("node", &m.Node, always)
 		f.node("node_id", &m.NodeId, always)
@@ -51,6 +52,7 @@ func (f fields) status(m proto.Message) bool {
 		f.string("issuers_digest", &m.IssuersDigest, filled)
 		messages(f, "tasks", &m.Tasks, filled)
 		message(f, "diagnostics", &m.Diagnostics)
+		message(f, "measurements", &m.Measurements)
 	case *kvpb.Diagnostics:
 		f.uint64("sync_micros", &m.SyncMicros, filled)
 		f.uint64("sync_age_millis", &m.SyncAgeMillis, filled)
@@ -75,6 +77,23 @@ func (f fields) status(m proto.Message) bool {
 		f.int64("time_millis", &m.TimeMillis, always)
 		f.string("file", &m.File, always)
 		f.bool("ca", &m.Ca, always)
+	case *kvpb.Measurements:
+		message(f, "log_writes", &m.LogWrites)
+		message(f, "checkpoints", &m.Checkpoints)
+		messages(f, "links", &m.Links, always)
+	case *kvpb.PeerLink:
+		f.node("id", &m.Id, always)
+		f.uint64("sent_bytes", &m.SentBytes, always)
+		f.uint64("received_bytes", &m.ReceivedBytes, always)
+		f.uint64("failures", &m.Failures, always)
+		message(f, "round_trips", &m.RoundTrips)
+	case *kvpb.Histogram:
+		f.uint64("count", &m.Count, always)
+		f.uint64("sum_nanos", &m.SumNanos, always)
+		messages(f, "buckets", &m.Buckets, always)
+	case *kvpb.HistogramBucket:
+		f.uint64("max_nanos", &m.MaxNanos, always)
+		f.uint64("count", &m.Count, always)
 	case *kvpb.Task:
 		f.string("kind", &m.Kind, always)
 		f.string("peer", &m.Peer, filled)

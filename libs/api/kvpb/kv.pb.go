@@ -3518,7 +3518,8 @@ func (x *Member) GetStandby() bool {
 
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Diagnostics   bool                   `protobuf:"varint,1,opt,name=diagnostics,proto3" json:"diagnostics,omitempty"` // releases up to 0.5.0 refuse it
+	Diagnostics   bool                   `protobuf:"varint,1,opt,name=diagnostics,proto3" json:"diagnostics,omitempty"`   // releases up to 0.5.0 refuse it
+	Measurements  bool                   `protobuf:"varint,2,opt,name=measurements,proto3" json:"measurements,omitempty"` // likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3556,6 +3557,13 @@ func (*StatusRequest) Descriptor() ([]byte, []int) {
 func (x *StatusRequest) GetDiagnostics() bool {
 	if x != nil {
 		return x.Diagnostics
+	}
+	return false
+}
+
+func (x *StatusRequest) GetMeasurements() bool {
+	if x != nil {
+		return x.Measurements
 	}
 	return false
 }
@@ -3606,10 +3614,11 @@ type StatusResponse struct {
 	// one until a leader has recorded the change.
 	PeerAddress string `protobuf:"bytes,50,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
 	// On a standby: the time since it last heard a leader, or since it started if it has heard none.
-	LeaderSilenceMillis uint64       `protobuf:"varint,51,opt,name=leader_silence_millis,json=leaderSilenceMillis,proto3" json:"leader_silence_millis,omitempty"`
-	IssuersDigest       string       `protobuf:"bytes,40,opt,name=issuers_digest,json=issuersDigest,proto3" json:"issuers_digest,omitempty"` // of the settings in --issuers-file, hex; empty without issuers
-	Tasks               []*Task      `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"`                                      // in progress
-	Diagnostics         *Diagnostics `protobuf:"bytes,61,opt,name=diagnostics,proto3" json:"diagnostics,omitempty"`                          // only on request
+	LeaderSilenceMillis uint64        `protobuf:"varint,51,opt,name=leader_silence_millis,json=leaderSilenceMillis,proto3" json:"leader_silence_millis,omitempty"`
+	IssuersDigest       string        `protobuf:"bytes,40,opt,name=issuers_digest,json=issuersDigest,proto3" json:"issuers_digest,omitempty"` // of the settings in --issuers-file, hex; empty without issuers
+	Tasks               []*Task       `protobuf:"bytes,60,rep,name=tasks,proto3" json:"tasks,omitempty"`                                      // in progress
+	Diagnostics         *Diagnostics  `protobuf:"bytes,61,opt,name=diagnostics,proto3" json:"diagnostics,omitempty"`                          // only on request
+	Measurements        *Measurements `protobuf:"bytes,62,opt,name=measurements,proto3" json:"measurements,omitempty"`                        // only on request
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -3906,6 +3915,13 @@ func (x *StatusResponse) GetTasks() []*Task {
 func (x *StatusResponse) GetDiagnostics() *Diagnostics {
 	if x != nil {
 		return x.Diagnostics
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetMeasurements() *Measurements {
+	if x != nil {
+		return x.Measurements
 	}
 	return nil
 }
@@ -4490,7 +4506,7 @@ var File_libs_api_kvpb_kv_proto protoreflect.FileDescriptor
 
 const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\x1a\x1flibs/api/kvpb/diagnostics.proto\x1a\x18libs/api/kvpb/task.proto\"\xbb\x02\n" +
+	"\x16libs/api/kvpb/kv.proto\x12\tkvorum.v1\x1a\x1flibs/api/kvpb/diagnostics.proto\x1a libs/api/kvpb/measurements.proto\x1a\x18libs/api/kvpb/task.proto\"\xbb\x02\n" +
 	"\bKeyValue\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12'\n" +
@@ -4779,9 +4795,10 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\atrouble\x18\a \x01(\tR\atrouble\x12%\n" +
 	"\x0eclient_address\x18\b \x01(\tR\rclientAddress\x12#\n" +
 	"\rroute_address\x18\t \x01(\tR\frouteAddress\x12\x18\n" +
-	"\astandby\x18\x14 \x01(\bR\astandby\"1\n" +
+	"\astandby\x18\x14 \x01(\bR\astandby\"U\n" +
 	"\rStatusRequest\x12 \n" +
-	"\vdiagnostics\x18\x01 \x01(\bR\vdiagnostics\"\x9a\n" +
+	"\vdiagnostics\x18\x01 \x01(\bR\vdiagnostics\x12\"\n" +
+	"\fmeasurements\x18\x02 \x01(\bR\fmeasurements\"\xd7\n" +
 	"\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
@@ -4829,7 +4846,8 @@ const file_libs_api_kvpb_kv_proto_rawDesc = "" +
 	"\x15leader_silence_millis\x183 \x01(\x04R\x13leaderSilenceMillis\x12%\n" +
 	"\x0eissuers_digest\x18( \x01(\tR\rissuersDigest\x12%\n" +
 	"\x05tasks\x18< \x03(\v2\x0f.kvorum.v1.TaskR\x05tasks\x128\n" +
-	"\vdiagnostics\x18= \x01(\v2\x16.kvorum.v1.DiagnosticsR\vdiagnostics\"\x13\n" +
+	"\vdiagnostics\x18= \x01(\v2\x16.kvorum.v1.DiagnosticsR\vdiagnostics\x12;\n" +
+	"\fmeasurements\x18> \x01(\v2\x17.kvorum.v1.MeasurementsR\fmeasurements\"\x13\n" +
 	"\x11MemberListRequest\"\xdc\x01\n" +
 	"\x10MemberAddRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
@@ -4949,6 +4967,7 @@ var file_libs_api_kvpb_kv_proto_goTypes = []any{
 	(*BatchPart)(nil),              // 59: kvorum.v1.BatchPart
 	(*Task)(nil),                   // 60: kvorum.v1.Task
 	(*Diagnostics)(nil),            // 61: kvorum.v1.Diagnostics
+	(*Measurements)(nil),           // 62: kvorum.v1.Measurements
 }
 var file_libs_api_kvpb_kv_proto_depIdxs = []int32{
 	0,  // 0: kvorum.v1.Event.type:type_name -> kvorum.v1.Event.Type
@@ -4992,13 +5011,14 @@ var file_libs_api_kvpb_kv_proto_depIdxs = []int32{
 	48, // 38: kvorum.v1.StatusResponse.members:type_name -> kvorum.v1.Member
 	60, // 39: kvorum.v1.StatusResponse.tasks:type_name -> kvorum.v1.Task
 	61, // 40: kvorum.v1.StatusResponse.diagnostics:type_name -> kvorum.v1.Diagnostics
-	48, // 41: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
-	59, // 42: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
-	43, // [43:43] is the sub-list for method output_type
-	43, // [43:43] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	62, // 41: kvorum.v1.StatusResponse.measurements:type_name -> kvorum.v1.Measurements
+	48, // 42: kvorum.v1.MembersResponse.members:type_name -> kvorum.v1.Member
+	59, // 43: kvorum.v1.Batch.parts:type_name -> kvorum.v1.BatchPart
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_libs_api_kvpb_kv_proto_init() }
@@ -5007,6 +5027,7 @@ func file_libs_api_kvpb_kv_proto_init() {
 		return
 	}
 	file_libs_api_kvpb_diagnostics_proto_init()
+	file_libs_api_kvpb_measurements_proto_init()
 	file_libs_api_kvpb_task_proto_init()
 	file_libs_api_kvpb_kv_proto_msgTypes[11].OneofWrappers = []any{
 		(*RequestOp_Range)(nil),

@@ -36,7 +36,7 @@ func (n *Node) Checkpoint(ctx context.Context, history func(mvcc.Horizon) mvcc.H
 		if err != nil || !more {
 			return err
 		}
-		n.opts.Metrics.etcdCommits.Observe(time.Since(began).Seconds())
+		n.opts.Metrics.checkpoints.observe(time.Since(began))
 		recorded := make(chan struct{})
 		n.Do(func(m *member.Member) { n.appender.put(c.Record(m, func() { close(recorded) })) })
 		select {

@@ -17,13 +17,9 @@ type Metrics struct {
 	snapshots, transfers *prometheus.CounterVec
 	leader               uint64 // the last known one; owned by the consensus goroutine
 
-	// Under etcd's names, and with its buckets:
-	etcdSyncs, etcdCommits prometheus.Histogram
+	// For metrics with etcd's names:
+	logWrites, checkpoints diskTimes
 	etcdLeaders            prometheus.Counter
-}
-
-func etcdSeconds(name, help string) prometheus.Histogram {
-	return prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: prometheus.ExponentialBuckets(.001, 2, 14)})
 }
 
 // NewMetrics creates the metrics and registers them with add.
@@ -40,8 +36,6 @@ func NewMetrics(add func(...prometheus.Collector)) *Metrics {
 			Name: "kvorum_raft_leader_transfers_total", Help: "Leadership transfers that this node began by itself, by reason (connectivity, disk, round_trip, priority).",
 		}, []string{"reason"}),
 
-		etcdSyncs:   etcdSeconds("etcd_disk_wal_fsync_duration_seconds", "Latency of writes to the Raft log, including the disk sync."),
-		etcdCommits: etcdSeconds("etcd_disk_backend_commit_duration_seconds", "Latency of making the state durable at a checkpoint."),
 		etcdLeaders: prometheus.NewCounter(prometheus.CounterOpts{Name: "etcd_server_leader_changes_seen_total", Help: "Leader changes seen by this node."}),
 	}
 	for _, direction := range [...]string{"sent", "received"} {
@@ -51,7 +45,7 @@ func NewMetrics(add func(...prometheus.Collector)) *Metrics {
 	for _, reason := range []replica.MoveReason{replica.MoveConnectivity, replica.MoveDisk, replica.MoveRoundTrip, replica.MovePriority} {
 		m.transfers.WithLabelValues(string(reason))
 	}
-	add(m.transfers, m.writes, m.entries, m.proposals, m.leaders, m.snapshots, m.etcdSyncs, m.etcdCommits, m.etcdLeaders)
+	add(m.transfers, m.writes, m.entries, m.proposals, m.leaders, m.snapshots, m.etcdLeaders)
 	return m
 }
 
@@ -68,7 +62,7 @@ func (m *Metrics) led(leader uint64) {
 func (m *Metrics) wrote(w *member.Write, took time.Duration) {
 	if w.Durable() && !w.Installs() {
 		m.writes.Observe(took.Seconds())
-		m.etcdSyncs.Observe(took.Seconds())
+		m.logWrites.observe(took)
 		m.entries.Observe(float64(len(w.Batch.Entries)))
 	}
 }

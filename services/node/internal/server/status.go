@@ -44,7 +44,11 @@ func (s *Server) answerTogether(queue *wait.Queue[*request], gather func() (*kvp
 	for all := queue.Take(s.ctx); all != nil; all = queue.Take(s.ctx) {
 		resp, err := gather()
 		for _, r := range all {
-			r.answer(resp, resp.GetRevision(), err)
+			own := resp
+			if ask, _ := r.Parsed.Ask.(*kvpb.StatusRequest); ask.GetMeasurements() && err == nil {
+				own = s.withMeasurements(resp)
+			}
+			r.answer(own, resp.GetRevision(), err)
 		}
 	}
 }
