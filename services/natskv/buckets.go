@@ -33,12 +33,16 @@ func (r *request) accountInfo([]byte) (any, error) {
 	if err := r.store.Call(r.ctx, r.to(api.SubjectBucketList, false), &kvpb.BucketListRequest{NamesOnly: true, Limit: 1}, &list); err != nil {
 		return nil, err
 	}
+	used, limit := int64(0), int64(-1)
+	if nodes, err := r.members.Survey(r.ctx); err == nil { // clients need the rest to create a bucket
+		used, limit = nodes.Storage()
+	}
 	return map[string]any{
 		"type": r.responseType(), "domain": r.Domain, "streams": list.Total, "consumers": r.Metrics.consumers.Consumers.Load(),
-		"memory": 0, "storage": 0, "reserved_memory": 0, "reserved_storage": 0,
+		"memory": 0, "storage": used, "reserved_memory": 0, "reserved_storage": 0,
 		"api": map[string]int{"level": apiLevel, "total": 0, "errors": 0},
 		"limits": map[string]any{
-			"max_memory": -1, "max_storage": -1, "max_streams": api.MaxBuckets, "max_consumers": consumer.MaxPerNode, "max_ack_pending": -1,
+			"max_memory": -1, "max_storage": limit, "max_streams": api.MaxBuckets, "max_consumers": consumer.MaxPerNode, "max_ack_pending": -1,
 			"memory_max_stream_bytes": -1, "storage_max_stream_bytes": -1, "max_bytes_required": false,
 		},
 	}, nil
@@ -47,6 +51,11 @@ func (r *request) accountInfo([]byte) (any, error) {
 func (r *request) infoOf(b *kvpb.Bucket) jsapi.StreamInfo {
 	info := jsapi.InfoOf(b)
 	info.Domain, info.State.Consumers = r.Domain, r.consumers.Count(b.GetName())
+	if info.Config.Replicas > 1 { // checks ignore the replicas of other buckets
+		if nodes, err := r.members.Survey(r.ctx); err == nil { // without them, checks fail
+			info.Cluster = nodes.Cluster(info.Config.Replicas)
+		}
+	}
 	return info
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/kvorum/kvorum/services/natskv/internal/backend"
 	"github.com/kvorum/kvorum/services/natskv/internal/consumer"
 	"github.com/kvorum/kvorum/services/natskv/internal/events"
+	"github.com/kvorum/kvorum/services/natskv/internal/members"
 )
 
 const (
@@ -68,6 +69,7 @@ type service struct {
 	Config
 	timing   timing.Scale
 	store    *backend.Backend
+	members  *members.Surveyor
 	internal *nats.Conn
 }
 
@@ -87,6 +89,7 @@ func Start(ctx context.Context, cfg Config) (wait func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+	s.members = members.NewSurveyor(cfg.Name, members.OverBus(delegate), s.timing.Survey())
 	first, err := s.open(ctx)
 	if err != nil {
 		return nil, err

@@ -123,11 +123,28 @@ type StreamInfo struct {
 	Created time.Time    `json:"created"`
 	State   StreamState  `json:"state"`
 	Domain  string       `json:"domain,omitempty"`
+	Cluster *ClusterInfo `json:"cluster,omitempty"`
 	Now     time.Time    `json:"ts"`
 	// Total, Offset and Limit describe the page in State.Counts.
 	Total  int64 `json:"total,omitempty"`
 	Offset int64 `json:"offset,omitempty"`
 	Limit  int64 `json:"limit,omitempty"`
+}
+
+// ClusterInfo describes the nodes that have a bucket.
+type ClusterInfo struct {
+	Name     string     `json:"name"`
+	Leader   string     `json:"leader,omitempty"`
+	Replicas []PeerInfo `json:"replicas,omitempty"`
+}
+
+// PeerInfo describes a follower.
+type PeerInfo struct {
+	Name    string        `json:"name"`
+	Current bool          `json:"current"`
+	Offline bool          `json:"offline,omitempty"`
+	Active  time.Duration `json:"active"` // since it was heard; 0 if that is unknown
+	Lag     uint64        `json:"lag,omitempty"`
 }
 
 // StreamState summarizes a bucket's entries.

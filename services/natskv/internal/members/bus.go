@@ -1,0 +1,32 @@
+package members
+
+import (
+	"context"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
+	"github.com/kvorum/kvorum/libs/natsbus"
+)
+
+// OverBus asks on a connection that may send requests for principals. All users share a survey, so
+// it is made for none of them. Every user may read a status.
+func OverBus(conn *nats.Conn) Ask {
+	return func(ctx context.Context, node string) (*kvpb.StatusResponse, error) {
+		reply, err := conn.RequestMsgWithContext(ctx, &nats.Msg{
+			Subject: natsbus.As(auth.System) + api.SubjectStatus + "." + node,
+			Header:  nats.Header{api.HeaderContentType: {api.ContentProtobuf}},
+		})
+		if err != nil {
+			return nil, err
+		}
+		if e := api.ParseError(reply.Header, reply.Data); e != nil {
+			return nil, e
+		}
+		status := new(kvpb.StatusResponse)
+		return status, proto.Unmarshal(reply.Data, status)
+	}
+}
