@@ -18,15 +18,25 @@ func exportCommand() *command {
 	fs := flagSet()
 	from := fs.String("from", "", "convert this `BACKUP` instead of reading the cluster")
 	identities := identityFlag(fs)
-	return verbs(&command{name: "export", args: "FILE", summary: "write an etcd snapshot", flags: fs, example: "kvorum export etcd snapshot.db"},
-		"\n`etcdutl snapshot restore` restores it for etcd 3.6 or later. Per-key TTLs become leases. Users' nkeys are omitted.",
-		verb{"etcd", "FILE", "", "write the new file FILE with all keys, their revisions and versions, leases, users and roles",
+	var target jetStreamLogin
+	targetFlags := target.flags(fs, "target")
+	c := verbs(&command{name: "export", summary: "write an etcd snapshot, or copy buckets to JetStream", flags: fs,
+		example: "kvorum export etcd snapshot.db\nkvorum export nats-kv nats://10.0.0.9:4222 --target-creds app.creds"},
+		"\n`etcdutl snapshot restore` restores FILE for etcd 3.6 or later. Per-key TTLs become leases. Users' nkeys are omitted.\n\n"+
+			"A bucket is copied with its settings, history and delete markers. It must not exist at URL, and its writers must be\n"+
+			"stopped. The --target-* flags apply to URL, the global flags to Kvorum.",
+		verb{"etcd", "FILE", "from identity", "write the new file FILE with all keys, their revisions and versions, leases, users and roles",
 			func(ctx context.Context, s *session, args []string) error {
 				if *from == "" && len(*identities) > 0 {
 					return usagef("--identity requires --from")
 				}
 				return exportEtcd(ctx, s, *from, *identities, args[0])
-			}})
+			}},
+		verb{"nats-kv", "URL [BUCKET]", targetFlags, "copy a bucket, or all, to JetStream", func(ctx context.Context, s *session, args []string) error {
+			return exportBuckets(ctx, s, &target, args[0], args[1:])
+		}})
+	c.args = "etcd FILE | nats-kv URL [BUCKET]"
+	return c
 }
 
 func exportEtcd(ctx context.Context, s *session, from string, identities []string, file string) error {

@@ -10,11 +10,9 @@ func importCommand() *command {
 	var l etcdLogin
 	l.flags(fs)
 	var b bucketImport
-	b.flags(fs)
-	const bucketFlags = "on-conflict include-ephemeral source-user source-password-file source-nkey-file source-creds " +
-		"source-ca-file source-cert-file source-key-file source-context source-domain"
-	c := verbs(&command{name: "import", summary: "convert etcd data to a backup, or copy a JetStream bucket", flags: fs, lenientDefaults: true,
-		example: "kvorum import etcd snapshot.db etcd.backup\nkvorum import nats-kv nats://10.0.0.9:4222 config --source-creds app.creds"},
+	bucketFlags := b.flags(fs)
+	c := verbs(&command{name: "import", summary: "convert etcd data to a backup, or copy JetStream buckets", flags: fs, lenientDefaults: true,
+		example: "kvorum import etcd snapshot.db etcd.backup\nkvorum import nats-kv nats://10.0.0.9:4222 --source-creds app.creds"},
 		"\nFILE has all keys, their revisions and versions, leases, users and roles. Restore it with `kvorum-node restore`.\n"+
 			"SOURCE is one of:\n"+
 			"  FILE        a snapshot from `etcdctl snapshot save`, or member/snap/db of a stopped etcd; may be gzipped\n"+
@@ -30,9 +28,9 @@ func importCommand() *command {
 			warnIgnored(s, fs, "a snapshot file", "until-idle", "cacert", "cert", "key")
 			return importFile(ctx, s, args[0], args[1])
 		}},
-		verb{"nats-kv", "URL BUCKET", bucketFlags, "copy a JetStream bucket into the running cluster", func(ctx context.Context, s *session, args []string) error {
-			return importBucket(ctx, s, &b, l, args[0], args[1])
+		verb{"nats-kv", "URL [BUCKET]", bucketFlags, "copy a JetStream bucket, or all, into the running cluster", func(ctx context.Context, s *session, args []string) error {
+			return importBuckets(ctx, s, &b, l, args[0], args[1:])
 		}})
-	c.args = "etcd SOURCE FILE | nats-kv URL BUCKET"
+	c.args = "etcd SOURCE FILE | nats-kv URL [BUCKET]"
 	return c
 }

@@ -1,4 +1,4 @@
-// Package kvimport copies a bucket of JetStream's KeyValue store into Kvorum.
+// Package kvimport copies buckets of JetStream's KeyValue store into Kvorum.
 //
 // It keeps no state of its own. The note of each entry that it writes names the source bucket
 // and the entry's revision there, and every write is conditional on the key's previous entry.

@@ -23,6 +23,8 @@ const (
 	consumerIdle = 30 * time.Second
 )
 
+var errNoJetStream = errors.New("JetStream does not respond at the source: check the account and the domain")
+
 // Source is a bucket in JetStream. It is only read.
 type Source struct {
 	js      jetstream.JetStream
@@ -36,16 +38,21 @@ type Source struct {
 // Open finds a bucket in a JetStream domain, which may be empty. The timeout bounds each request,
 // and the time for which the source may fail to deliver.
 func Open(ctx context.Context, nc *nats.Conn, domain, bucket string, timeout time.Duration) (*Source, error) {
-	s := &Source{api: jetstream.DefaultAPIPrefix, bucket: bucket, timeout: timeout}
-	if domain != "" {
-		s.api = "$JS." + domain + ".API."
-	}
-	var err error
-	if s.js, err = jetstream.NewWithAPIPrefix(nc, s.api); err != nil {
+	s, err := newSource(nc, domain, bucket, timeout)
+	if err != nil {
 		return nil, err
 	}
 	s.info, err = s.describe(ctx)
 	s.opened = time.Now()
+	return s, err
+}
+
+func newSource(nc *nats.Conn, domain, bucket string, timeout time.Duration) (s *Source, err error) {
+	s = &Source{api: jetstream.DefaultAPIPrefix, bucket: bucket, timeout: timeout}
+	if domain != "" {
+		s.api = "$JS." + domain + ".API."
+	}
+	s.js, err = jetstream.NewWithAPIPrefix(nc, s.api)
 	return s, err
 }
 
@@ -59,7 +66,7 @@ func (s *Source) describe(ctx context.Context) (*jetstream.StreamInfo, error) {
 	case errors.Is(err, jetstream.ErrStreamNotFound):
 		return nil, fmt.Errorf("the source has no bucket %s", s.bucket)
 	case errors.Is(err, nats.ErrNoResponders):
-		return nil, errors.New("JetStream does not respond at the source: check the account and the domain")
+		return nil, errNoJetStream
 	case err != nil:
 		return nil, s.failure(err)
 	}

@@ -1,0 +1,167 @@
+package kvexport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// pageEntries bounds the entries that are unacknowledged at the target. A page also has at most about 4 MiB.
+const pageEntries = 256
+
+// export is the copy of one bucket.
+type export struct {
+	Result
+	c      *client.Client
+	js     jetstream.JetStream
+	config jsapi.StreamConfig
+	// lifetimes has the keys that end at another time than the bucket's TTL says. Their history is not
+	// copied, because JetStream would show an older entry once the last one has expired.
+	lifetimes map[string]lifetime
+}
+
+// lifetime says how the last entry of a key is copied.
+type lifetime struct {
+	last api.Position
+	ttl  string // for Nats-TTL; empty: the key is skipped
+}
+
+// findLifetimes also proves that the user may read the whole bucket, before the target is changed.
+func (e *export) findLifetimes(ctx context.Context) error {
+	e.lifetimes = map[string]lifetime{}
+	ask := &kvpb.BucketEntriesRequest{Bucket: e.Bucket, Revision: e.Revision, LastOnly: true, KeysOnly: true}
+	return eachPage(ctx, e.c, ask, func(entries []*kvpb.BucketEntry) error {
+		for _, entry := range entries {
+			kv, own := entry.Event.Kv, lifetime{last: positionOf(entry.Event)}
+			switch ttl := time.Duration(kv.TtlMillis) * time.Millisecond; {
+			case entry.Event.Type != kvpb.Event_PUT, kv.Lease == 0 && ttl == e.config.MaxAge:
+				continue
+			case kv.Lease != 0, ttl > 0 && !e.config.AllowMsgTTL:
+				e.Skipped++
+			case ttl > 0:
+				own.ttl = max(ttl, time.Second).String() // JetStream's minimum
+			case e.config.AllowMsgTTL:
+				own.ttl = "never"
+			default:
+				e.Expiring++
+				continue
+			}
+			e.lifetimes[string(kv.Key)] = own
+		}
+		return nil
+	})
+}
+
+// copy publishes the entries in their order. Each must get the next sequence number, so none
+// is lost or overtaken unnoticed.
+func (e *export) copy(ctx context.Context) error {
+	ask := &kvpb.BucketEntriesRequest{Bucket: e.Bucket, Revision: e.Revision, Limit: pageEntries}
+	return eachPage(ctx, e.c, ask, func(entries []*kvpb.BucketEntry) error {
+		var sent []jetstream.PubAckFuture
+		for _, entry := range entries {
+			m := e.message(entry.Event)
+			if m == nil {
+				continue
+			}
+			f, err := e.js.PublishMsgAsync(m, jetstream.WithRetryAttempts(0))
+			if err != nil {
+				return fmt.Errorf("writing %s: %w", m.Subject, err)
+			}
+			sent = append(sent, f)
+		}
+		for _, f := range sent {
+			if err := e.await(ctx, f); err != nil {
+				return fmt.Errorf("writing %s: %w", f.Msg().Subject, err)
+			}
+		}
+		return nil
+	})
+}
+
+func (e *export) await(ctx context.Context, f jetstream.PubAckFuture) error {
+	select {
+	case ack := <-f.Ok():
+		if e.Copied++; ack.Sequence != uint64(e.Revision+e.Copied) {
+			return fmt.Errorf("it got revision %d instead of %d: does another client write to the target?", ack.Sequence, e.Revision+e.Copied)
+		}
+		return nil
+	case err := <-f.Err():
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// message returns nil for an entry that is not copied.
+func (e *export) message(event *kvpb.Event) *nats.Msg {
+	m := nats.NewMsg(keymap.Subject(e.Bucket, event.Kv.Key))
+	if own, ok := e.lifetimes[string(event.Kv.Key)]; ok {
+		if own.ttl == "" || own.last != positionOf(event) {
+			return nil
+		}
+		m.Header.Set(jetstream.MsgTTLHeader, own.ttl)
+	}
+	switch {
+	case event.Type == kvpb.Event_PUT:
+		m.Data = event.Kv.Value
+	case (event.Purged || event.Expired) && e.config.AllowRollup:
+		m.Header.Set("KV-Operation", "PURGE")
+		m.Header.Set(jetstream.MsgRollup, jetstream.MsgRollupSubject)
+	default:
+		m.Header.Set("KV-Operation", "DEL")
+	}
+	return m
+}
+
+// checkUnchanged fails if the copy lacks a write that was made meanwhile. Expiries do not count:
+// the copies expire too.
+func (e *export) checkUnchanged(ctx context.Context, id uint64) error {
+	errChanged := errors.New("it was written to during the export: stop its writers")
+	var now kvpb.BucketResponse
+	if err := e.c.Call(ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: e.Bucket}, &now); err != nil {
+		return err
+	}
+	if now.Bucket.GetId() != id {
+		return errChanged
+	}
+	ask := &kvpb.BucketEntriesRequest{Bucket: e.Bucket, KeysOnly: true, After: &kvpb.Position{Revision: e.Revision}}
+	return eachPage(ctx, e.c, ask, func(entries []*kvpb.BucketEntry) error {
+		for _, entry := range entries {
+			if entry.Event.Kv.ModRevision > e.Revision && !entry.Event.Expired {
+				return errChanged
+			}
+		}
+		return nil
+	})
+}
+
+func positionOf(e *kvpb.Event) api.Position {
+	return api.Position{Revision: e.Kv.ModRevision, Sub: e.Sub}
+}
+
+// eachPage visits the pages of entries, all as of one revision.
+func eachPage(ctx context.Context, c *client.Client, ask *kvpb.BucketEntriesRequest, visit func([]*kvpb.BucketEntry) error) error {
+	for {
+		var page kvpb.BucketEntriesResponse
+		if err := c.Call(ctx, api.SubjectBucketEntries, ask, &page); err != nil {
+			return fmt.Errorf("reading it in Kvorum: %w", err)
+		}
+		if err := visit(page.Entries); err != nil || !page.More {
+			return err
+		}
+		if n := len(page.Entries); n > 0 {
+			last := positionOf(page.Entries[n-1].Event)
+			ask.Revision, ask.After = page.Revision, &kvpb.Position{Revision: last.Revision, Sub: last.Sub}
+		}
+	}
+}

@@ -1,0 +1,131 @@
+// Package kvexport copies a bucket of Kvorum into a new bucket of JetStream's KeyValue store.
+//
+// The copy has the settings, history and markers as of one revision. Its revisions begin above that
+// one, so a watch that resumes at JetStream with a revision of Kvorum misses no entry, and an update
+// that expects such a revision fails.
+package kvexport
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/kvorum/kvorum/internal/protocol/natskv/jsapi"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// Target is an account in JetStream.
+type Target struct {
+	js      jetstream.JetStream
+	timeout time.Duration
+}
+
+// NewTarget returns the account of a connection, in a domain that may be empty. The timeout bounds each request.
+func NewTarget(nc *nats.Conn, domain string, timeout time.Duration) (*Target, error) {
+	prefix := jetstream.DefaultAPIPrefix
+	if domain != "" {
+		prefix = "$JS." + domain + ".API."
+	}
+	js, err := jetstream.NewWithAPIPrefix(nc, prefix, jetstream.WithDefaultTimeout(timeout), jetstream.WithPublishAsyncTimeout(timeout))
+	return &Target{js: js, timeout: timeout}, err
+}
+
+// Result counts what an export did.
+type Result struct {
+	Bucket   string `json:"bucket"`
+	Revision int64  `json:"revision"` // of Kvorum
+	Copied   int64  `json:"copied"`   // entries
+	// Skipped counts the keys with a lease or TTL that the bucket cannot have in JetStream.
+	Skipped int64 `json:"skipped"`
+	// Expiring counts the keys that have no TTL in Kvorum, and get the bucket's in JetStream.
+	Expiring int64 `json:"expiring"`
+}
+
+// Buckets returns the names of the buckets that the user can see.
+func Buckets(ctx context.Context, c *client.Client) (names []string, err error) {
+	var list kvpb.BucketListResponse
+	err = c.Call(ctx, api.SubjectBucketList, &kvpb.BucketListRequest{NamesOnly: true, Limit: api.MaxBuckets}, &list)
+	for _, b := range list.Buckets {
+		names = append(names, b.Name)
+	}
+	return names, err
+}
+
+// Run creates the bucket at the target, and copies its entries. After a failure, it deletes the bucket again.
+func (t *Target) Run(ctx context.Context, c *client.Client, bucket string) (Result, error) {
+	ctx = client.OneStore(ctx)
+	var info kvpb.BucketResponse
+	if err := c.Call(ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: bucket}, &info); err != nil {
+		return Result{}, err
+	}
+	e := &export{c: c, js: t.js, config: jsapi.InfoOf(info.Bucket).Config, Result: Result{Bucket: bucket, Revision: info.Revision}}
+	if err := e.findLifetimes(ctx); err != nil {
+		return Result{}, err
+	}
+	stream, err := t.create(ctx, e.config)
+	if err != nil {
+		return Result{}, t.failure(err)
+	}
+	// Unlike first_seq, a purge leaves no setting behind, which programs that create the bucket at every start would not expect.
+	if err = stream.Purge(ctx, jetstream.WithPurgeSequence(uint64(e.Revision)+1)); err == nil {
+		err = e.copy(ctx)
+	}
+	if err == nil {
+		err = e.checkUnchanged(ctx, info.Bucket.GetId())
+	}
+	if err != nil {
+		return Result{}, t.discard(ctx, e.config.Name, t.failure(err))
+	}
+	return e.Result, nil
+}
+
+func (t *Target) create(ctx context.Context, config jsapi.StreamConfig) (jetstream.Stream, error) {
+	// Creating a stream also succeeds if one exists with the same settings.
+	switch _, err := t.js.Stream(ctx, config.Name); {
+	case err == nil:
+		return nil, errors.New("the target has a bucket of this name: delete it first")
+	case !errors.Is(err, jetstream.ErrStreamNotFound):
+		return nil, err
+	}
+	var converted jetstream.StreamConfig
+	text, err := json.Marshal(config)
+	if err == nil {
+		err = json.Unmarshal(text, &converted)
+	}
+	if err != nil {
+		return nil, err
+	}
+	stream, err := t.js.CreateStream(ctx, converted)
+	if err != nil {
+		return nil, fmt.Errorf("creating it at the target: %w", err)
+	}
+	return stream, nil
+}
+
+// discard deletes an incomplete copy, and adds the outcome to the error that has caused that.
+func (t *Target) discard(ctx context.Context, stream string, cause error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.timeout)
+	defer cancel()
+	if err := t.js.DeleteStream(ctx, stream); err != nil {
+		return fmt.Errorf("%w. Delete the incomplete bucket at the target; the attempt to do so failed: %w", cause, err)
+	}
+	return fmt.Errorf("%w. The incomplete bucket at the target was deleted", cause)
+}
+
+// failure adds a missing permission, which NATS reports apart from the request that timed out.
+func (t *Target) failure(err error) error {
+	switch last := t.js.Conn().LastError(); {
+	case errors.Is(err, nats.ErrNoResponders):
+		return errors.New("JetStream does not respond at the target: check the account and the domain")
+	case errors.Is(last, nats.ErrPermissionViolation):
+		return fmt.Errorf("%w (%w)", err, last)
+	}
+	return err
+}

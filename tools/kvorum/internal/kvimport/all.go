@@ -1,0 +1,146 @@
+package kvimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// Account is the buckets of an account in JetStream.
+type Account struct {
+	Conn    *nats.Conn
+	Domain  string        // may be empty
+	Timeout time.Duration // as for Open
+}
+
+// Outcome is the import of one bucket. Its Result has the bucket's name, also after a failure.
+type Outcome struct {
+	Result
+	Err error
+
+	source *Source // as it was before the last copy
+}
+
+// RunAll imports the account's buckets one after the other, and continues after one that fails. Then it
+// checks all of them for changes. With Options.UntilIdle it imports changed and new buckets again, until
+// none has had a write for that long.
+//
+// options returns those of a bucket; for the name "", those of the whole run.
+func (a Account) RunAll(ctx context.Context, c *client.Client, options func(bucket string) Options) ([]*Outcome, error) {
+	due, others, err := a.list(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(due) == 0:
+		return nil, errors.New("the source has no buckets: check the account and the domain")
+	case others > 0:
+		options("").Warn(fmt.Sprintf("streams and object stores are not imported; the source has %d", others))
+	}
+	var all []*Outcome
+	for idle := options("").UntilIdle; ; {
+		for _, bucket := range due {
+			a.run(ctx, c, outcomeOf(&all, bucket), options(bucket))
+			if ctx.Err() != nil {
+				return all, context.Cause(ctx)
+			}
+		}
+		if !wait.Sleep(ctx, idle) {
+			return all, context.Cause(ctx)
+		}
+		if due, err = a.changed(ctx, &all); err != nil || len(due) == 0 {
+			return all, err
+		}
+		if idle == 0 {
+			for _, out := range all {
+				if out.source == nil && out.Err == nil {
+					out.Err = errors.New("it was created during the import: run the command again")
+				}
+			}
+			return all, nil
+		}
+	}
+}
+
+func outcomeOf(all *[]*Outcome, bucket string) *Outcome {
+	i := slices.IndexFunc(*all, func(o *Outcome) bool { return o.Bucket == bucket })
+	if i < 0 {
+		i, *all = len(*all), append(*all, &Outcome{Result: Result{Bucket: bucket}})
+	}
+	return (*all)[i]
+}
+
+// run imports a bucket, and adds to the counts of earlier runs.
+func (a Account) run(ctx context.Context, c *client.Client, out *Outcome, o Options) {
+	o.UntilIdle = 0
+	repeated := out.source != nil
+	if out.source, out.Err = Open(ctx, a.Conn, a.Domain, out.Bucket, a.Timeout); out.Err != nil {
+		return
+	}
+	earlier := out.Result
+	out.Result, out.Err = Run(ctx, out.source, c, o)
+	out.Bucket = earlier.Bucket
+	out.Copied += earlier.Copied
+	out.Deleted += earlier.Deleted
+	if repeated {
+		out.Present = earlier.Present
+	}
+}
+
+// changed returns the buckets that were written to or created since their import began, except failed ones.
+func (a Account) changed(ctx context.Context, all *[]*Outcome) (due []string, err error) {
+	buckets, _, err := a.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, bucket := range buckets {
+		outcomeOf(all, bucket)
+	}
+	for _, out := range *all {
+		switch {
+		case out.Err != nil:
+			continue
+		case out.source == nil:
+			out.Changed = true
+		default:
+			out.Changed, out.Err = out.source.changed(ctx)
+		}
+		if out.Changed {
+			due = append(due, out.Bucket)
+		}
+	}
+	return due, nil
+}
+
+// list returns the sorted names of the buckets, and the number of other streams.
+func (a Account) list(ctx context.Context) (buckets []string, others int, err error) {
+	s, err := newSource(a.Conn, a.Domain, "", a.Timeout)
+	if err != nil {
+		return nil, 0, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	names := s.js.StreamNames(ctx) // unlike a list of their infos, it has those that are offline
+	for stream := range names.Name() {
+		if bucket, ok := keymap.BucketOfStream(stream); ok {
+			buckets = append(buckets, bucket)
+		} else {
+			others++
+		}
+	}
+	switch err := names.Err(); {
+	case errors.Is(err, nats.ErrNoResponders):
+		return nil, 0, errNoJetStream
+	case err != nil:
+		return nil, 0, s.failure(err)
+	}
+	slices.Sort(buckets)
+	return slices.Compact(buckets), others, nil
+}
