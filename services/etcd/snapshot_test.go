@@ -12,6 +12,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -19,6 +21,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/auth"
 	"github.com/kvorum/kvorum/libs/etcddb"
 )
 
@@ -112,4 +115,40 @@ func (s *snapshotStream) Send(r *pb.SnapshotResponse) error {
 	s.left = r.RemainingBytes
 	_, err := s.to.Write(r.Blob)
 	return err
+}
+
+// A job that saves snapshots needs the role for backups and all keys, and gets no other right of root.
+func TestWhoMaySaveSnapshots(t *testing.T) {
+	s, ctx := startStack(t), testContext(t)
+	addUsers(t, s.etcd)
+	for _, role := range []string{auth.BackupRole, "all"} {
+		must.Get(s.etcd.RoleAdd(ctx, role))
+	}
+	must.Get(s.etcd.RoleGrantPermission(ctx, "all", "\x00", "\x00", clientv3.PermissionType(clientv3.PermRead)))
+	for name, roles := range map[string][]string{"job": {auth.BackupRole, "all"}, "reader": {"all"}, "partial": {auth.BackupRole, "ann"}} {
+		must.Get(s.etcd.UserAdd(ctx, name, name))
+		for _, role := range roles {
+			must.Get(s.etcd.UserGrantRole(ctx, name, role))
+		}
+	}
+	enable(t, s.etcd)
+	save := func(c *clientv3.Client) error {
+		r, err := c.Snapshot(ctx)
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		return must.Err(io.Copy(io.Discard, r))
+	}
+	for name, want := range map[string]error{"root": nil, "job": nil, "reader": rpctypes.ErrPermissionDenied, "partial": rpctypes.ErrPermissionDenied} {
+		if err := save(logIn(t, s.address, name)); !errors.Is(err, want) {
+			t.Errorf("%s: %v, want %v", name, err, want)
+		}
+	}
+	if err := save(s.etcd); !errors.Is(err, rpctypes.ErrUserEmpty) {
+		t.Errorf("without a user: %v", err)
+	}
+	if _, err := logIn(t, s.address, "job").Defragment(ctx, s.address); !errors.Is(err, rpctypes.ErrPermissionDenied) {
+		t.Errorf("the job defragments: %v", err)
+	}
 }

@@ -2,8 +2,10 @@ package etcd
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -68,4 +70,31 @@ func TestNodeIsMonitoredLikeAMember(t *testing.T) {
 	if got := get(t.Context(), address, "/health?serializable=true"); !strings.Contains(got, `"true"`) {
 		t.Errorf("serializable: %s", got)
 	}
+}
+
+// A standalone gateway has the series of every node's disk and links, so etcd's alerts notice a node that hangs.
+func TestGatewayReportsTheNodes(t *testing.T) {
+	c := harness.Start(t, harness.Options{Gateways: 1})
+	await := func(series string, node int) {
+		positive := regexp.MustCompile(fmt.Sprintf(`(?m)^%s{.*member="node-%d"} (0\.|[1-9])`, series, node+1))
+		c.Until(positive.String(), func(ctx context.Context) bool {
+			resp, err := http.DefaultClient.Do(try(http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.Etcd[0]+"/metrics", nil)).must(t))
+			if err != nil {
+				return false
+			}
+			defer resp.Body.Close()
+			body, _ := io.ReadAll(resp.Body) // a part may match
+			return positive.Match(body)
+		})
+	}
+	c.AwaitPut("a put", c.Client(), "k", nil)
+	for series := range strings.FieldsSeq(`etcd_disk_wal_fsync_duration_seconds_sum etcd_disk_backend_commit_duration_seconds_count
+		etcd_network_peer_round_trip_time_seconds_sum etcd_network_peer_sent_bytes_total etcd_network_peer_received_bytes_total`) {
+		for node := range c.Nodes {
+			await(series, node)
+		}
+	}
+	leader := c.Leader()
+	c.Nodes[(leader+1)%3].Signal(syscall.SIGSTOP)
+	await("etcd_network_peer_sent_failures_total", leader)
 }

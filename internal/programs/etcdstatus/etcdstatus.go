@@ -23,6 +23,10 @@ func Quota(n *kvpb.StatusResponse) int64 {
 	return int64(quota)
 }
 
+// proposals is the number of log entries up to an index. The log of a restored cluster starts at 1<<32, which
+// would show as billions of proposals. A log that grows so far looks like a counter that was reset.
+func proposals(index uint64) int64 { return int64(index % (1 << 32)) }
+
 // Gauges are the metrics of a member that its status has. They are missing while status returns nil.
 func Gauges[S any](status func(S) *kvpb.StatusResponse) []monitor.Family[S] {
 	gauge := func(name, help string, read func(*kvpb.StatusResponse) int64) monitor.Family[S] {
@@ -34,9 +38,9 @@ func Gauges[S any](status func(S) *kvpb.StatusResponse) []monitor.Family[S] {
 	}
 	return []monitor.Family[S]{
 		gauge("etcd_server_proposals_committed_total", "The total number of consensus proposals committed.",
-			func(n *kvpb.StatusResponse) int64 { return int64(n.CommitIndex) }),
+			func(n *kvpb.StatusResponse) int64 { return proposals(n.CommitIndex) }),
 		gauge("etcd_server_proposals_applied_total", "The total number of consensus proposals applied.",
-			func(n *kvpb.StatusResponse) int64 { return int64(n.AppliedIndex) }),
+			func(n *kvpb.StatusResponse) int64 { return proposals(n.AppliedIndex) }),
 		gauge("etcd_server_quota_backend_bytes", "Current backend storage quota size in bytes.", Quota),
 		gauge("etcd_mvcc_db_total_size_in_bytes", "Total size of the underlying database physically allocated in bytes.", Size),
 		gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Total size of the underlying database logically in use in bytes.", Size),
