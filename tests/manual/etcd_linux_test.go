@@ -53,12 +53,16 @@ func TestEtcd(t *testing.T) {
 		"for key in default kube-public kube-system; do "+etcdctlAtEtcd+"put /registry/namespaces/$key x; done", "cp-1")
 	l.open(secureCluster).follow("1. Install the package", "2. Create the secret and the certificates", "3. Configure the nodes")
 
+	l.open("docs/reference/etcd-compatibility.md").follow("The gateway key")
 	migration := l.open("docs/install/from-etcd.md")
 	migration.follow("2. Prepare the gateways", "3. Copy while etcd serves")
 	// The import records this write, so the backup ends with an event instead of a snapshot.
 	l.do(etcdctlAtEtcd+"put /registry/leases/kube-node-lease/cp-1 x", "cp-1")
-	migration.follow("4. Stop the writers", "5. Start Kvorum", "6. Compare the stores", "7. Point the clients to the gateways")
-	l.do(stopEtcd+"\ngrep 127.0.0.1:2389 /etc/kubernetes/manifests/kube-apiserver.yaml", controlPlane...)
+	migration.follow("4. Stop the writers", "5. Start Kvorum", "6. Compare the stores")
+	const replace = "7. Replace etcd with the gateways"
+	migration.followNext(replace)
+	l.do(stopEtcd, controlPlane...)
+	migration.follow(replace)
 	migration.follow("8. Enable users, and check", "1. Stop the writers, and export", "2. Restore on every member")
 	l.do(startEtcd, controlPlane...)
 	migration.followRest()
@@ -67,7 +71,7 @@ func TestEtcd(t *testing.T) {
 	l.do("kvorum del --prefix /registry/", "admin")
 	l.boot("cp-1")
 	kubernetes := l.open("docs/install/kubernetes-on-kvorum.md")
-	kubernetes.follow("1. Serve etcd's API", "2. Create a user for the API server", "3. Configure Kubernetes")
+	kubernetes.follow("1. Start a gateway beside each API server", "2. Create a user for the API server", "3. Configure Kubernetes")
 	// No API server runs here. These are its writes, with the address and files that the page gave it.
 	l.do(`setting() { sed -n "s/^ *$1: //p" kubeadm.yaml | tr -d '[] '; }
 		for name in default kube-node-lease kube-public kube-system; do

@@ -41,9 +41,13 @@ func TestGuides(t *testing.T) {
 
 func TestKeyValueAPI(t *testing.T) {
 	l := newLab(t)
-	l.programs = append(l.programs, harness.NATSCLI(t))
+	l.programs = append(l.programs, harness.NATSCLI(t), harness.NATSServer(t))
 	l.boot("admin")
 	l.startDev(1)
+	l.do(`(nats-server --jetstream --addr 127.0.0.1 --port 5222 --store_dir jetstream >/var/log/jetstream.log 2>&1 &)
+		jetstream() { nats --server nats://127.0.0.1:5222 kv "$@"; }
+		until jetstream add config; do sleep 0.2; done
+		jetstream add flags; jetstream put config a 1; jetstream put config b 2; jetstream put flags dark on`, "admin")
 	l.open("docs/use/nats-kv.md").followRest()
 }
 
