@@ -22,8 +22,8 @@ func TestHealthChecks(t *testing.T) {
 	t.Parallel()
 	program, home := harness.NATSCLI(t), t.TempDir()
 	c := harness.Start(t, harness.Options{NatsKV: true, OwnUsers: true})
-	c.EnableUsers()
 	leader := c.Leader()
+	c.EnableUsers()
 	asked, other := (leader+1)%3, (leader+2)%3
 	js := dial(t, c.URLs[asked], nats.UserInfo("root", "root"))
 	must.Get(js.CreateKeyValue(bounded(t), jetstream.KeyValueConfig{Bucket: "db", Replicas: 3}))
@@ -46,6 +46,6 @@ func TestHealthChecks(t *testing.T) {
 	c.Nodes[other].Signal(syscall.SIGCONT)
 	await(account, "OK JetStream")
 
-	c.Nodes[other].Restart("--min-free-bytes", "1000000000000000")
-	await(account, "Crit:100% storage")
+	c.Nodes[other].Restart("--quota-bytes", "1000") // below the size of an empty state
+	await(account, "CRITICAL JetStream Crit:storage: exceed")
 }
