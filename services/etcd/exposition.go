@@ -92,7 +92,7 @@ func (s *store) measure(ctx context.Context, members []*kvpb.Member) []*kvpb.Sta
 	answers := make([]*kvpb.StatusResponse, len(members))
 	var wait sync.WaitGroup
 	for i, m := range members {
-		if !m.Reachable || m.Name == "" {
+		if !m.Reachable || m.Name == "" || m.Standby {
 			continue
 		}
 		wait.Go(func() {

@@ -79,7 +79,7 @@ func (s *Surveyor) gather(ctx context.Context, silent map[string]time.Time) (*Su
 	}
 	awaited := map[string]chan *kvpb.StatusResponse{}
 	for _, m := range own.Members {
-		if m.Name == s.name || m.Name == "" || !m.Reachable {
+		if m.Name == s.name || m.Name == "" || !m.Reachable || m.Standby {
 			continue
 		}
 		answer := make(chan *kvpb.StatusResponse, 1)
