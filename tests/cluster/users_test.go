@@ -89,6 +89,7 @@ var everyOperation = map[string]struct{ key, body, may string }{
 	api.SubjectRetentionList:  {"", "", "root"},
 	api.SubjectRetentionSet:   {"", `{"prefix":"/a/","versions":2}`, "root"},
 	api.SubjectRetentionPurge: {"", `{"key":"/a/","prefix":true}`, "root"},
+	api.SubjectSizes:          {"", `{"prefix":"/a/","depth":1}`, "reader"},
 	api.SubjectQuotaList:      {"", "", "anybody"},
 	api.SubjectQuotaSet:       {"", `{"prefix":"/q/","max_keys":2}`, "root"},
 	api.SubjectMoveLeader:     {"", `{"to":"none"}`, "root"},

@@ -40,7 +40,7 @@ func native() surface {
 			"history":        events(api.SubjectHistory+".app", `{"since":"%s"}`, `{"since":"%s","prev":true}`),
 			"sync":           events(api.SubjectSync, `{"events":true,"ranges":[{"key":"$KEY","since":"%s"}]}`),
 		},
-		valueless: `retention-list quota-list move-leader clients disconnect gateway status defragment
+		valueless: `retention-list quota-list sizes move-leader clients disconnect gateway status defragment
 			member-list member-add member-remove member-promote member-update auth-status auth-list login
 			lease-keepalive lease-info lease-list bucket-info bucket-list`,
 	}

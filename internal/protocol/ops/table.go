@@ -25,6 +25,7 @@ var All = []Op{
 	{"retention-purge", api.SubjectRetentionPurge, &kvpb.PurgeRequest{}, Leader | Write},
 	{"quota-list", api.SubjectQuotaList, &kvpb.QuotaListRequest{}, EmptyBody},
 	{"quota-set", api.SubjectQuotaSet, &kvpb.QuotaSetRequest{}, Leader | Write | Reserved},
+	{"sizes", api.SubjectSizes, &kvpb.SizesRequest{}, EmptyBody},
 	{"move-leader", api.SubjectMoveLeader, &kvpb.MoveLeaderRequest{}, Leader | Waits | Reserved},
 	{"backup", api.SubjectBackup, &kvpb.BackupRequest{}, Waits | EmptyBody},
 	{"clients", api.SubjectClients, &kvpb.ClientsRequest{}, Waits | EmptyBody | Reserved},

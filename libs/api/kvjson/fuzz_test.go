@@ -32,7 +32,7 @@ var messages = []proto.Message{
 	&kvpb.ClientsRequest{}, &kvpb.DisconnectRequest{}, &kvpb.GatewayRequest{}, &kvpb.ClientsResponse{}, &kvpb.DisconnectResponse{}, &kvpb.GatewayResponse{},
 	&kvpb.VersionsRequest{}, &kvpb.RangeAtRequest{}, &kvpb.RetainRequest{}, &kvpb.RetentionListRequest{}, &kvpb.PurgeRequest{},
 	&kvpb.VersionsResponse{}, &kvpb.RangeAtResponse{}, &kvpb.RetentionResponse{}, &kvpb.PurgeResponse{},
-	&kvpb.QuotaSetRequest{}, &kvpb.QuotaListRequest{}, &kvpb.QuotaResponse{},
+	&kvpb.QuotaSetRequest{}, &kvpb.QuotaListRequest{}, &kvpb.QuotaResponse{}, &kvpb.SizesRequest{}, &kvpb.SizesResponse{}, &kvpb.Size{},
 	&kvpb.BucketSetRequest{}, &kvpb.BucketInfoRequest{}, &kvpb.BucketListRequest{}, &kvpb.BucketPurgeRequest{}, &kvpb.BucketDeleteRequest{},
 	&kvpb.BucketWriteRequest{}, &kvpb.BucketGetRequest{}, &kvpb.BucketEntriesRequest{},
 	&kvpb.BucketResponse{}, &kvpb.BucketListResponse{}, &kvpb.BucketPurgeResponse{},

@@ -269,7 +269,7 @@ func TestEmptyBody(t *testing.T) {
 		err := kvjson.Unmarshal(nil, m.ProtoReflect().New().Interface())
 		switch name {
 		case "HistoryRequest", "SyncRequest", "StatusRequest", "LeaseListRequest", "MemberListRequest", "AuthStatusRequest",
-			"ClientsRequest", "AuthListRequest", "BackupRequest", "DefragmentRequest", "RetentionListRequest", "QuotaListRequest", "BucketListRequest":
+			"ClientsRequest", "AuthListRequest", "BackupRequest", "DefragmentRequest", "RetentionListRequest", "QuotaListRequest", "SizesRequest", "BucketListRequest":
 			if err != nil {
 				t.Errorf("%s: %v", name, err)
 			}

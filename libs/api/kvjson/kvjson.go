@@ -74,5 +74,5 @@ func noForm(m proto.Message) error {
 
 // message goes over the fields of m. It returns false for a message that it does not know.
 func (f fields) message(m proto.Message) bool {
-	return f.key(m) || f.txn(m) || f.watch(m) || f.lease(m) || f.lock(m) || f.status(m) || f.auth(m) || f.clients(m) || f.backup(m) || f.list(m) || f.versions(m) || f.quota(m) || f.bucket(m)
+	return f.key(m) || f.txn(m) || f.watch(m) || f.lease(m) || f.lock(m) || f.status(m) || f.auth(m) || f.clients(m) || f.backup(m) || f.list(m) || f.versions(m) || f.quota(m) || f.sizes(m) || f.bucket(m)
 }

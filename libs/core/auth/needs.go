@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/command"
 )
@@ -78,6 +79,11 @@ func Needs(ask proto.Message, conditional bool) []Need {
 		return ofRange(ask.Key, ask.RangeEnd)
 	case *kvpb.RetentionListRequest: // prefixes are parts of keys
 		return ofRange(nil, nil)
+	case *kvpb.SizesRequest:
+		if len(ask.Prefix) == 0 {
+			return ofRange(nil, nil)
+		}
+		return ofRange(ask.Prefix, keyspace.PrefixEnd(ask.Prefix))
 	case *kvpb.QuotaListRequest: // the answer has only the quotas of the user's own keys
 		return nil
 	case *kvpb.LockRequest:

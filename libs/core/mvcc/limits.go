@@ -5,6 +5,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/dedup"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/livekeys"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/retained"
+	"github.com/kvorum/kvorum/libs/core/mvcc/internal/sizes"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
 )
 
@@ -93,7 +94,8 @@ type limits struct {
 	liveValueBytes   int
 	sampledLeaseKeys int
 
-	live livekeys.Limits
+	live  livekeys.Limits
+	sizes sizes.Limits
 }
 
 // largeLimits are those of deletes from cluster version 6 on.
@@ -118,6 +120,7 @@ var defaultLimits = limits{
 	tombstoneKeys:  tombstoneKeysMin,
 	prefetchKeys:   prefetchKeysMin,
 	prefetchAfter:  prefetchAfterKeys,
+	sizes:          sizes.Limits{Versions: 64 << 10, ValueBytes: 64 << 20, RetainedRows: 8 << 10, ReplyBytes: 256 << 10},
 	live:           livekeys.Limits{SpanKeys: segmentKeysMax, Bytes: liveBytesMax, LogBytes: liveLogBytesMax},
 
 	retainedBatchBytes: retainedBatchBytesMax,

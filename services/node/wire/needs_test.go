@@ -80,6 +80,7 @@ func TestNeedsOfEveryOperation(t *testing.T) {
 		"retention-list":  {"", ``, `read "\x00"-"\x00"`},
 		"retention-set":   {"", `{"prefix":"a","versions":1}`, `root`},
 		"retention-purge": {"", `{"key":"a","range_end":"b"}`, `root`},
+		"sizes":           {"", `{"prefix":"a","from":"ab"}`, `read "a"-"b"`},
 		"quota-list":      {"", ``, ``},
 		"quota-set":       {"", `{"prefix":"a","max_keys":1}`, `root`},
 		"move-leader":     {"", `{"to":"node-1"}`, `root`},

@@ -125,6 +125,8 @@ func (r *Request) complete(m *nats.Msg, h headers) (err error) {
 		return mvcc.CheckVersions(ask)
 	case *kvpb.RangeAtRequest:
 		return mvcc.CheckRangeAt(ask)
+	case *kvpb.SizesRequest:
+		return mvcc.CheckSizes(ask)
 	case *kvpb.Batch:
 		return checkBatch(ask)
 	case *kvpb.LeaseInfoRequest, *kvpb.MoveLeaderRequest, *kvpb.DefragmentRequest, *kvpb.StatusRequest, *kvpb.MemberListRequest,

@@ -50,6 +50,9 @@ type stateIterator struct {
 	levels    []y.Iterator // of summaries
 	headOnly  bool         // stored is from a summary
 	headAsked bool         // for the current key
+
+	everyVersion bool // Next moves to the next version: see ScanVersions
+	deleted      bool // with everyVersion: the current version is a deletion
 }
 
 func (it *stateIterator) Next() bool { return it.nextThrough(nil) }
@@ -69,7 +72,7 @@ func (it *stateIterator) nextThrough(last []byte) (ok bool) {
 		it.started = true
 		it.entries = badgerx.Entries(it.badger)
 		if it.entries != nil {
-			it.seek(it.lower, it.upper)
+			it.seekFrom(it.lower, it.upper)
 		}
 	}
 	for !ok && it.err == nil && it.entries != nil && it.entries.Valid() {
@@ -99,14 +102,14 @@ func (it *stateIterator) switchIfUnread() {
 		})
 	}
 	it.entries = it.summaries
-	it.seek(append(it.key, 0), nil)
+	it.seekPast()
 }
 
 // switchToValues reads key again, from the tables themselves.
 func (it *stateIterator) switchToValues() error {
 	version := it.version
 	it.entries, it.needed = badgerx.Entries(it.badger), it.passed
-	it.seek(it.key, nil)
+	it.seekFrom(it.key, nil)
 	live, err := it.read()
 	if err == nil && (!live || it.version != version) {
 		return datadir.Corruptf(it.view.state.dir, "key %q at %d is in a summary, but not in its table", it.Key(), version)
@@ -125,6 +128,9 @@ func (it *stateIterator) seek(lower, upper []byte) {
 
 // read takes the view's version of key, if it is live, and goes on to the next key.
 func (it *stateIterator) read() (live bool, err error) {
+	if it.everyVersion {
+		return it.readVersion(), nil
+	}
 	found := false
 	it.headAsked = false
 	for passed := 0; it.entries.Valid(); it.entries.Next() {

@@ -87,21 +87,31 @@ func (s *State) value(item *badger.Item) (stored []byte, err error) {
 
 // Scan implements store.View.
 func (v *stateView) Scan(lower, upper []byte, reverse bool) store.Iterator {
-	it := &stateIterator{view: v, lower: stateKey(lower), reverse: reverse}
+	it, waiting := v.openIterator(lower, upper, reverse)
+	if it.err != nil {
+		return it
+	}
+	young, old := waiting[0], waiting[1]
+	return young.over(old.over(it, lower, upper, reverse, v.ts), lower, upper, reverse, v.ts)
+}
+
+// openIterator returns an iterator over what Badger has of a range, and the buffered writes. A failure is the iterator's Err.
+func (v *stateView) openIterator(lower, upper []byte, reverse bool) (it *stateIterator, waiting [2]sortedWrites) {
+	it = &stateIterator{view: v, lower: stateKey(lower), reverse: reverse}
 	it.upper = []byte{statePrefix + 1}
 	if upper != nil {
 		it.upper = stateKey(upper)
 	}
 	if err := v.enter(); err != nil {
 		it.err = err
-		return it
+		return it, waiting
 	}
 	defer v.leave()
 	// Before Badger's iterator is made, so that what is handed over meanwhile is not missed.
 	waiting, ok := v.state.pending.sorted()
 	for ; !ok; waiting, ok = v.state.pending.sorted() {
 		if it.err = v.state.Flush(); it.err != nil {
-			return it
+			return it, waiting
 		}
 	}
 	opts := badger.IteratorOptions{Reverse: reverse, AllVersions: true}
@@ -110,11 +120,8 @@ func (v *stateView) Scan(lower, upper []byte, reverse bool) store.Iterator {
 		// take the bound itself for the end.
 		opts.Prefix = commonPrefix(it.lower, it.upper)
 	}
-	if it.badger, it.err = v.state.iterator(math.MaxUint64, opts); it.err != nil {
-		return it
-	}
-	young, old := waiting[0], waiting[1]
-	return young.over(old.over(it, lower, upper, reverse, v.ts), lower, upper, reverse, v.ts)
+	it.badger, it.err = v.state.iterator(math.MaxUint64, opts)
+	return it, waiting
 }
 
 func commonPrefix(a, b []byte) []byte {

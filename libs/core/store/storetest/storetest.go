@@ -42,6 +42,7 @@ func Run(t *testing.T, open func(t *testing.T) Harness) {
 		{"Scan", testScan},
 		{"ScanMatchesModel", testScanMatchesModel},
 		{"ScanWrites", testScanWrites},
+		{"ScanVersions", testScanVersions},
 		{"ValuesStay", testValuesStay},
 		{"RewriteIsIdempotent", testRewrite},
 		{"OutOfOrderTS", testOutOfOrder},

@@ -29,6 +29,7 @@ func operations() map[string]handler {
 		"retention-set":  (*Server).changeRetention, "retention-purge": (*Server).changeRetention,
 
 		"quota-list": readAs((*mvcc.Published).QuotasOf), "quota-set": (*Server).changeQuota,
+		"sizes": read((*mvcc.Published).Sizes),
 
 		"lease-grant": write, "lease-revoke": write,
 		"lease-keepalive": onLeader((*Server).renewLeases),

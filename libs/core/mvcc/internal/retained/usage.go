@@ -67,22 +67,29 @@ func (w *Writer) Empty(key []byte) (bool, error) {
 // Usage adds up the bytes of the rows of a range in all rules, removed ones included. If that takes more than one
 // step, the total covers the keys before next. Otherwise next is nil.
 func (w *Writer) Usage(keys keyspace.Range) (total int64, next []byte, err error) {
-	lists, next, err := w.firstLists(slices.Concat(w.Rules.overlapping(keys), w.Rules.removed), keys)
+	next, err = w.measure(slices.Concat(w.Rules.overlapping(keys), w.Rules.removed), keys, func(_ []byte, n int64) { total += n })
+	return total, next, err
+}
+
+// measure calls add with the bytes of each list that one step of Usage covers, in key order.
+func (w *Writer) measure(rules []*Rule, keys keyspace.Range, add func(key []byte, bytes int64)) (next []byte, err error) {
+	lists, next, err := w.firstLists(rules, keys)
 	if err != nil {
-		return 0, nil, err
+		return nil, err
 	}
 	left := int64(w.limits.StepRows)
 	for i, l := range lists {
 		if left <= 0 && !bytes.Equal(l.key, lists[i-1].key) {
-			return total, l.key, nil
+			return l.key, nil
 		}
 		n, err := w.oldestBytes(l, l.rows())
 		if err != nil {
-			return 0, nil, err
+			return nil, err
 		}
-		total, left = total+n, left-l.rows()
+		add(l.key, n)
+		left -= l.rows()
 	}
-	return total, next, nil
+	return next, nil
 }
 
 // oldestBytes adds up the bytes of the first rows of a list.

@@ -1,0 +1,25 @@
+package retained
+
+import (
+	"bytes"
+
+	"github.com/tidwall/btree"
+
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/libs/core/store"
+)
+
+// Size is the bytes of the rows that one rule has for a key.
+type Size struct {
+	Key   []byte
+	Bytes int64
+}
+
+// Sizes returns the sizes of the first keys of a range, in key order, after reading about so many rows. They
+// cover the keys before next, which is nil at the end of the range.
+func (r *Reader) Sizes(keys keyspace.Range, rows int) (sizes []Size, next []byte, err error) {
+	w := &Writer{Reader: *r, limits: Limits{StepRows: rows}} // only a Writer may keep lists; this one writes nothing
+	w.rows.written = btree.NewBTreeG(func(a, b *store.Mutation) bool { return bytes.Compare(a.Key, b.Key) < 0 })
+	next, err = w.measure(r.Rules.overlapping(keys), keys, func(key []byte, n int64) { sizes = append(sizes, Size{key, n}) })
+	return sizes, next, err
+}
