@@ -29,6 +29,11 @@ func (h *hold) guard() {
 	c, key := h.place.s.client, contender(h.place.name, h.place.s.lease)
 	for pause := newBackoff(); ; {
 		taken, err := h.watch(c, key)
+		if taken && err != nil { // the restored store may have the key
+			h.cancel(err)
+			h.place.leave()
+			return
+		}
 		if taken {
 			lost := api.Errorf(api.KindNotHeld, "the key %q was deleted: another session may hold %q", key, h.place.name)
 			h.cancel(lost)
@@ -41,10 +46,19 @@ func (h *hold) guard() {
 	}
 }
 
-// watch returns when the key was taken away, or when it cannot be told.
+// watch returns when the key was taken away, or when it cannot be told. A slot is
+// also taken away by a restore, which err then says.
 func (h *hold) watch(c *Client, key string) (taken bool, err error) {
 	ctx := new(pin).in(h.ctx)
+	if slot := h.place.slot; slot != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(slot.store.in(h.ctx), slotRecheck)
+		defer cancel()
+	}
 	now, err := c.Range(ctx, Key(key))
+	if h.place.slot != nil && api.KindOf(err) == api.KindCompacted {
+		return true, h.place.errRestored()
+	}
 	if err != nil {
 		return false, err
 	}
@@ -106,7 +120,11 @@ type seat struct {
 }
 
 func (t *seat) take(ctx context.Context, value []byte, try bool) (int64, error) {
-	h, err := t.s.enter(ctx, t.name, value, try)
+	return t.takeSlot(ctx, value, try, nil)
+}
+
+func (t *seat) takeSlot(ctx context.Context, value []byte, try bool, slot *slot) (int64, error) {
+	h, err := t.s.enter(ctx, t.name, value, try, slot)
 	if err != nil {
 		return 0, err
 	}

@@ -36,6 +36,7 @@ type place struct {
 	value []byte
 	fence int64 // 0 until an answer told it
 	tries bool  // it is taken only if the queue is empty
+	slot  *slot // nil unless the queue is a semaphore's
 
 	leaving bool          // guarded by s.mu
 	left    chan struct{} // closed when it is left, with err
@@ -82,17 +83,20 @@ func (p *place) gone(err error) {
 }
 
 // enter takes a place in the queue for a name and waits until it is the first. With try, it
-// returns errTaken instead of queueing.
-func (s *Session) enter(ctx context.Context, name string, value []byte, try bool) (*hold, error) {
+// returns errTaken instead of queueing. With a slot, it waits for that instead.
+func (s *Session) enter(ctx context.Context, name string, value []byte, try bool, slot *slot) (*hold, error) {
 	p, err := s.reserve(ctx, name, value)
 	if err != nil {
 		return nil, err
 	}
 	both, cancel := s.Context(ctx)
 	defer cancel()
-	if p.tries = try; try {
+	switch p.tries, p.slot = try, slot; {
+	case try:
 		err = p.try(both)
-	} else {
+	case slot != nil:
+		err = p.awaitSlot(both)
+	default:
 		err = p.await(both)
 	}
 	if lost := s.Err(); lost != nil {
@@ -116,7 +120,11 @@ func (s *Session) enter(ctx context.Context, name string, value []byte, try bool
 // try takes the name if nobody holds it.
 func (p *place) try(ctx context.Context) error {
 	put := Put(contender(p.name, p.s.lease), p.value, WithLease(p.s.lease))
-	res, err := p.s.client.Txn().If(LockHeld(p.name, 0)).Then(put).MsgID(p.id).Commit(ctx)
+	free := LockHeld(p.name, 0)
+	if p.slot != nil {
+		free = p.slot.unchanged
+	}
+	res, err := p.s.client.Txn().If(free).Then(put).MsgID(p.id).Commit(ctx)
 	switch {
 	case api.KindOf(err) == api.KindLeaseNotFound:
 		p.s.cancel(err)

@@ -20,7 +20,7 @@ func Put(key string, value []byte, opts ...WriteOption) Op {
 }
 
 func putOp(key string, value []byte, o writeOptions) Op {
-	req := &kvpb.PutRequest{Key: []byte(key), Value: value, Lease: o.lease, PrevKv: o.prev, TtlMillis: o.ttl.Milliseconds(), BucketOwned: o.bucketOwned}
+	req := &kvpb.PutRequest{Key: []byte(key), Value: value, Lease: o.lease, PrevKv: o.prev, TtlMillis: o.ttl.Milliseconds(), BucketOwned: o.bucketOwned, IgnoreLease: o.keepLease}
 	err := o.checkInTxn(Key(key))
 	if err == nil {
 		err = checkMillis("WithTTL", o.ttl)

@@ -23,6 +23,7 @@ type writeOptions struct {
 	ttl         time.Duration
 	msgID       string
 	bucketOwned bool
+	keepLease   bool
 }
 
 // WithPrev asks for the state before.
@@ -40,6 +41,10 @@ func WithLease(id int64) WriteOption { return func(o *writeOptions) { o.lease = 
 // are told that it expired. A later put without WithTTL makes it stay. Not
 // together with WithLease; 0 is none.
 func WithTTL(d time.Duration) WriteOption { return func(o *writeOptions) { o.ttl = d } }
+
+// KeepLease leaves a put key with the lease or the time to live that it has; the latter starts again. The
+// key must exist. Not together with WithLease or WithTTL.
+func KeepLease() WriteOption { return func(o *writeOptions) { o.keepLease = true } }
 
 // WithBucketOwned gives a key that the put creates to the KeyValue bucket of its prefix, if there is one, so
 // that it is deleted with the bucket. It needs cluster version 7.
@@ -81,7 +86,7 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Writ
 		return nil, err
 	}
 	tokens, err := subject.Encode(s.key)
-	if err != nil || o.prev {
+	if err != nil || o.prev || o.keepLease {
 		return c.putByTxn(ctx, key, value, o)
 	}
 	msg, err := c.do(ctx, transport.Request{Subject: api.SubjectPut + tokens, Header: o.header(), Body: value, Write: true}, true)

@@ -1,0 +1,25 @@
+// Package slots has the names and values of a semaphore's keys, as libs/api/LEASES.md specifies them.
+package slots
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Queue returns the name of the queue in which the contenders of a semaphore wait.
+func Queue(name string) string { return name + "/slots" }
+
+// Value returns the value of a contender's key. holder is for people, and may be empty.
+func Value(limit int, holder string) []byte {
+	return []byte(strings.TrimSuffix("limit="+strconv.Itoa(limit)+" "+holder, " "))
+}
+
+// Parse is the inverse of Value. For any other value, it returns 0 and the whole value.
+func Parse(value []byte) (limit int, holder string) {
+	first, holder, _ := strings.Cut(string(value), " ")
+	number, ok := strings.CutPrefix(first, "limit=")
+	if limit, err := strconv.Atoi(number); ok && err == nil && limit > 0 {
+		return limit, holder
+	}
+	return 0, string(value)
+}

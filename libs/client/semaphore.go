@@ -1,0 +1,92 @@
+package client
+
+import (
+	"context"
+
+	"github.com/kvorum/kvorum/internal/protocol/slots"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// Semaphore is a lock that a limited number of sessions hold at the same time. Its queue is fair. It
+// has the methods of Mutex, with these differences:
+//
+//   - Several fences are valid at once, so other systems must not refuse a lower one. Guard writes
+//     with Held; LockHeld does not apply.
+//   - A restore of the store ends the hold, and the wait for it, with ErrNotHeld.
+//
+// A session holds at most one slot of a name. A Semaphore and a Mutex of the same name do not exclude
+// each other. Each contender applies its own limit, so the largest one bounds the holders.
+//
+// A waiter receives every change of the queue. Without a watch fan-out, it notices a free slot only
+// after some seconds.
+type Semaphore struct {
+	seat
+	limit  int
+	holder string
+}
+
+// SemaphoreOption configures a Semaphore.
+type SemaphoreOption func(*Semaphore)
+
+// SemaphoreHolder describes the contender to people who list the queue.
+func SemaphoreHolder(text string) SemaphoreOption { return func(m *Semaphore) { m.holder = text } }
+
+// NewSemaphore returns the semaphore of that name, for a session. limit must be at least 1.
+func NewSemaphore(s *Session, name string, limit int, opts ...SemaphoreOption) *Semaphore {
+	m := &Semaphore{seat: seat{s: s, name: slots.Queue(name)}, limit: limit}
+	for _, o := range opts {
+		o(m)
+	}
+	return m
+}
+
+// Lock waits for a slot, as Mutex.Lock does for the lock, and returns the create revision of Key.
+func (m *Semaphore) Lock(ctx context.Context) (fence int64, err error) {
+	if err := m.check(); err != nil {
+		return 0, err
+	}
+	return m.takeSlot(ctx, slots.Value(m.limit, m.holder), false, &slot{limit: m.limit})
+}
+
+// TryLock takes a slot if one is free. Otherwise ok is false: it never waits in the queue.
+// After an error, no slot is held, and one is given up in the background if need be.
+func (m *Semaphore) TryLock(ctx context.Context) (fence int64, ok bool, err error) {
+	if err := m.check(); err != nil {
+		return 0, false, err
+	}
+	for {
+		s := &slot{limit: m.limit}
+		queue, err := m.s.client.Snapshot(s.store.in(ctx), Prefix(m.name+"/"))
+		if err != nil || s.full(queue, m.name, queue.Revision()+1) {
+			return 0, false, err
+		}
+		s.unchanged = CreateRevision(m.name + "/").Every().Less(queue.Revision() + 1)
+		fence, err = m.takeSlot(ctx, slots.Value(m.limit, m.holder), true, s)
+		if api.KindOf(err) != errTaken.Kind { // otherwise somebody has joined meanwhile
+			return fence, err == nil, err
+		}
+	}
+}
+
+// Unlock releases the slot, as Mutex.Unlock does the lock.
+func (m *Semaphore) Unlock(ctx context.Context) error { return m.giveUp(ctx) }
+
+// Held is the comparison for transactions that the slot which was taken last is still held. It
+// never holds if no slot was taken.
+func (m *Semaphore) Held() Compare {
+	fence := m.Fence()
+	if fence == 0 {
+		fence = -1 // 0 would mean that the key does not exist
+	}
+	return CreateRevision(m.Key()).Equal(fence)
+}
+
+func (m *Semaphore) check() error {
+	switch {
+	case m.name == slots.Queue(""):
+		return api.Errorf(api.KindBadKey, "the semaphore's name is empty")
+	case m.limit < 1:
+		return api.Errorf(api.KindBadRequest, "the semaphore's limit is %d: want at least 1", m.limit)
+	}
+	return nil
+}

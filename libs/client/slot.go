@@ -1,0 +1,120 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/protocol/retry"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// slotRecheck is how long a waiter or holder of a slot relies on its watch before it reads the store
+// again. A watch is silent while there is no fan-out.
+const slotRecheck = 20 * time.Second
+
+// slot is what a place in the queue of a semaphore has in addition. The place holds a slot once fewer
+// contenders than limit have a lower create revision. In one store that number can only fall, so a late
+// count delays a waiter, and never admits one too many.
+type slot struct {
+	limit     int
+	store     pin     // in which the place was taken
+	unchanged Compare // of a try: nobody has joined since a slot was seen to be free
+}
+
+// full reports whether a queue has limit contenders that were created before a revision.
+func (s *slot) full(queue *Snapshot, name string, before int64) bool {
+	ahead := 0
+	for kv := range queue.List("") {
+		if kv.CreateRevision < before && kv.Key == contender(name, kv.Lease) {
+			if ahead++; ahead == s.limit {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// awaitSlot joins the queue, and waits until the place holds a slot.
+func (p *place) awaitSlot(ctx context.Context) error {
+	ctx = p.slot.store.in(ctx)
+	for pause, free := newBackoff(), false; ; {
+		var err error
+		switch {
+		case p.fence == 0:
+			if free, err = p.join(ctx); free {
+				return nil
+			}
+		case free: // the view may have counted in another store
+			if err = p.confirm(ctx); err == nil {
+				return nil
+			}
+		default:
+			if free, err = p.follow(ctx); !free && err == nil {
+				err = p.confirm(ctx)
+			}
+		}
+		kind := api.KindOf(err)
+		switch {
+		case err == nil:
+		case kind == api.KindLeaseNotFound:
+			p.s.cancel(err)
+			return err
+		case !kind.Retryable() || ctx.Err() != nil || p.s.client.conn.Over():
+			return err
+		default:
+			pause.sleep(ctx, retry.BusyPause)
+		}
+	}
+}
+
+// join takes the place without waiting, and reports whether it holds a slot already.
+func (p *place) join(ctx context.Context) (free bool, err error) {
+	resp, err := p.campaign(ctx, 0)
+	if api.KindOf(err) == api.KindAlreadyHeld { // the store has forgotten the id, but not the place
+		p.fence = modRevision(err)
+		return false, nil
+	}
+	p.fence = resp.GetFence()
+	return err == nil && resp.GetAhead() < int64(p.slot.limit), err
+}
+
+// follow waits up to slotRecheck for a free slot. It also returns if the place's key is gone.
+func (p *place) follow(ctx context.Context) (free bool, err error) {
+	view, err := p.s.client.View(ctx, Prefix(p.name+"/"))
+	if api.KindOf(err) == api.KindCompacted { // between two pages
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	defer view.Close()
+	limited, cancel := context.WithTimeout(ctx, slotRecheck)
+	defer cancel()
+	for queue := view.Snapshot(); err == nil; queue, err = view.Next(limited, queue) {
+		if own, _ := queue.Get(contender(p.name, p.s.lease)); own.CreateRevision != p.fence {
+			return false, nil
+		}
+		if !p.slot.full(queue, p.name, p.fence) {
+			return true, nil
+		}
+	}
+	if limited.Err() != nil {
+		err = nil
+	}
+	return false, err
+}
+
+// confirm fails with not_held unless the place's key exists in the store in which it was taken.
+func (p *place) confirm(ctx context.Context) error {
+	now, err := p.s.client.Range(p.slot.store.in(ctx), Key(contender(p.name, p.s.lease)), KeysOnly())
+	switch {
+	case api.KindOf(err) == api.KindCompacted:
+		return p.errRestored()
+	case err == nil && (len(now.KVs) == 0 || now.KVs[0].CreateRevision != p.fence):
+		return api.Errorf(api.KindNotHeld, "the place in the queue for %q was deleted", p.name)
+	}
+	return err
+}
+
+func (p *place) errRestored() error {
+	return api.Errorf(api.KindNotHeld, "the store was set up anew or restored: the place in the queue for %q is no longer valid", p.name)
+}
