@@ -18,19 +18,21 @@ type entry struct {
 	Name   string // without the folder that is listed
 	Key    string // whole; of a folder, what its keys begin with
 	Folder bool
-	Count  int64 // of the keys in a folder
+	Count  int64       // of the keys in a folder
+	Size   *folderSize // nil if it is not known
 	KV     client.KeyValue
 	Shown  display.Preview
 }
 
 // listing is a page of the keys that begin with a prefix.
 type listing struct {
-	Prefix   string
-	Folder   string // of the prefix: up to its last slash
-	Entries  []entry
-	Count    int64  // of all keys with the prefix
-	Next     string // key with which the next page begins, "" on the last one
-	Revision int64
+	Prefix     string
+	Folder     string // of the prefix: up to its last slash
+	Entries    []entry
+	Count      int64  // of all keys with the prefix
+	Next       string // key with which the next page begins, "" on the last one
+	Revision   int64
+	Unmeasured string // why folders lack their sizes
 }
 
 // list reads a page. It passes over what is in folders, however much that is, and does not

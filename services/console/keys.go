@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"mime"
 	"net/http"
@@ -83,6 +84,9 @@ func keysPage(v *visit) error {
 	if err != nil {
 		return err
 	}
+	measuring, cancel := context.WithTimeout(v.ctx, sizesPatience)
+	defer cancel()
+	l.measure(measuring, v.Client)
 	view.listing = l
 	title := "Keys"
 	if prefix != "" {

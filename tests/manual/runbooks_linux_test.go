@@ -45,6 +45,7 @@ func TestRunbooks(t *testing.T) {
 	l.do("mount -n -o remount,size=400m /var/lib", "node-2")
 	p.followNext("No space")
 	p.followNext("No space")
+	p.followNext("No space")
 	l.do("mount -n -o remount,size=50% /var/lib", "node-2")
 	p.follow("No space")
 

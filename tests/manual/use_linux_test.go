@@ -31,7 +31,7 @@ func TestGuides(t *testing.T) {
 	for _, page := range []string{
 		"concepts/revisions", "concepts/reads", "concepts/watches", "concepts/leases", "concepts/locks", "concepts/retries", "concepts/which-api",
 		"use/database-failover", "use/leader-election", "use/run-once", "use/service-registration", "use/live-configuration", "use/files",
-		"use/keys", "use/promote", "use/validate",
+		"use/keys", "use/counters", "use/semaphores", "use/promote", "use/validate",
 	} {
 		t.Run(path.Base(page), func(t *testing.T) {
 			develop(t, 1).open("docs/" + page + ".md").followRest()

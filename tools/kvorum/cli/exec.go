@@ -39,7 +39,7 @@ func execCommand() *command {
 	fs.BoolVar(&e.AllowEmpty, "allow-empty", false, "accept a prefix without keys")
 	variableFlags(fs, &e.Rules)
 	return &command{
-		name: "exec", args: "PREFIX... -- COMMAND [ARGUMENT...]", summary: "run a command with keys as its environment", least: 2, most: 1 << 20, flags: fs, signals: true,
+		name: "exec", args: "PREFIX... -- COMMAND [ARGUMENT...]", summary: "run a command with keys as its environment", least: 2, most: 1 << 20, programAt: 1, flags: fs, signals: true,
 		example: "kvorum exec /app/ -- ./server\n" +
 			"kvorum exec /common/ /app/ --wait 5m --restart -- ./server",
 		details: "With the PREFIX /app/, the key /app/db/host is DB_HOST. All keys are read at one revision, and a later PREFIX overrides an\n" +

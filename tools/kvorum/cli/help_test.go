@@ -21,7 +21,7 @@ func TestExamples(t *testing.T) {
 			shown := commandNamed(words[1]) // with unset flags
 			fs := new(session).globalFlags("")
 			fs.AddFlagSet(shown.flags)
-			err := flagvalue.Parse(fs, words[2:])
+			err := flagvalue.Parse(fs, numbersLast(fs, words[2:]))
 			if err != nil || fs.NArg() < shown.least || fs.NArg() > shown.most {
 				t.Errorf("%s: %d arguments, %v", line, fs.NArg(), err)
 			}

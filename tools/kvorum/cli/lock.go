@@ -1,18 +1,14 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/signal"
-	"slices"
 	"syscall"
 	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/supervisor"
 )
@@ -39,14 +35,18 @@ func lockCommand() *command {
 	ttl := fs.Duration("ttl", client.DefaultSessionTTL, "how long the lock remains held after this process dies")
 	wait := fs.Duration("wait", 0, "how long to wait if the lock is held; 0: without limit")
 	noWait := fs.Bool("no-wait", false, "give up at once if the lock is held")
+	limit := fs.Int("limit", 0, "use the semaphore NAME, which up to `N` commands hold at the same time")
 	list := fs.Bool("list", false, "print the holder and the waiters instead of running a command")
 	return &command{
-		name: "lock", args: "NAME -- COMMAND [ARGUMENT...]", summary: "run a command under a distributed lock", least: 1, most: 1 << 20, flags: fs, signals: true,
+		name: "lock", args: "NAME -- COMMAND [ARGUMENT...]", summary: "run a command under a distributed lock", least: 1, most: 1 << 20, programAt: 1, flags: fs, signals: true,
 		example: "kvorum lock /locks/job -- ./job.sh\n" +
+			"kvorum lock --limit 3 /locks/restart -- ./restart.sh\n" +
 			"kvorum lock --list /locks/job",
 		details: "Waits for the lock NAME in a fair queue, runs the command, and releases the lock. The command gets the fencing\n" +
 			"token in KVORUM_FENCE, the lock's name in KVORUM_LOCK and its lease in KVORUM_LEASE. Writes with the condition\n" +
 			"{\"lock\":NAME,\"fence\":FENCE} are rejected once the lock is lost, however long they were delayed.\n\n" +
+			"With --limit, the command gets no fencing token, but its key in KVORUM_LOCK_KEY and that key's create revision in\n" +
+			"KVORUM_SLOT_REVISION. A semaphore and a plain lock of the same name do not exclude each other.\n\n" +
 			"If the lock cannot be renewed, or kvorum is terminated or killed, the command and its descendants get SIGTERM,\n" +
 			"and SIGKILL 5 s later, or sooner if the lock is about to expire. Only then is the lock released. If the\n" +
 			"command exits by itself, its background processes continue without the lock. Ctrl-C and Ctrl-Z go to the\n" +
@@ -58,13 +58,15 @@ func lockCommand() *command {
 			case *list && len(args) > 1:
 				return usagef("--list takes the name of a lock and no command")
 			case *list:
-				warnIgnored(s, fs, "--list", "ttl", "wait", "no-wait")
+				warnIgnored(s, fs, "--list", "ttl", "wait", "no-wait", "limit")
 				ctx, stop := interruptible(ctx)
 				defer stop()
 				s.detectTerminals()
 				return s.printQueue(ctx, args[0])
 			case len(args) < 2:
 				return usagef("COMMAND is missing: usage: kvorum lock NAME -- COMMAND [ARGUMENT...]")
+			case fs.Changed("limit") && *limit < 1:
+				return usagef("--limit %d: want 1 or more", *limit)
 			case *wait < 0:
 				return usagef("--wait %s: want 0 or more", *wait)
 			case *noWait && fs.Changed("wait"):
@@ -74,23 +76,23 @@ func lockCommand() *command {
 			case *noWait:
 				*wait = tryOnce
 			}
-			return s.superviseLock(ctx, *ttl, *wait, args)
+			return s.superviseLock(ctx, *ttl, *wait, *limit, args)
 		},
 	}
 }
 
 // superviseLock runs in the supervisor process.
-func (s *session) superviseLock(ctx context.Context, ttl, wait time.Duration, args []string) error {
+func (s *session) superviseLock(ctx context.Context, ttl, wait time.Duration, limit int, args []string) error {
 	waiting, holding := supervisor.Listen(ctx)
 	return s.withSession(waiting, ttl, func(held *client.Session) error {
-		lock := client.NewElection(held, args[0]) // a lock whose holder says who it is
-		if err := s.lockWithin(waiting, lock, held.Lease(), args[0], wait); err != nil {
+		lock := newClaim(waiting, s, held, args[0], limit)
+		if err := s.lockWithin(waiting, lock, args[0], wait); err != nil {
 			return err
 		}
 		err := s.runUnder(waiting, holding, lock, held, ttl, args)
 		release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
 		defer cancel()
-		_ = lock.Resign(release) // closing the session does it otherwise
+		_ = lock.Unlock(release) // closing the session does it otherwise
 		return err
 	})
 }
@@ -114,27 +116,25 @@ func (s *session) withSession(ctx context.Context, ttl time.Duration, fn func(*c
 }
 
 // lockWithin waits for a lock, and tells why it takes long.
-func (s *session) lockWithin(ctx context.Context, lock *client.Election, lease int64, name string, wait time.Duration) error {
+func (s *session) lockWithin(ctx context.Context, lock claim, name string, wait time.Duration) error {
 	limited, cancel := ctx, context.CancelFunc(func() {})
 	if wait != 0 {
 		limited, cancel = context.WithTimeout(ctx, wait)
 	}
 	defer cancel()
 	notice := time.AfterFunc(noticeAfter, func() {
-		if l, err := lock.Leader(limited); err == nil && l.Fence != 0 && l.Lease != lease && lock.Fence() == 0 {
-			fmt.Fprintf(s.Err, "kvorum: waiting for %s: held by %s\n", keyText(name), holder(l.Value, l.Lease))
+		if who, seen := lock.blocker(limited); seen {
+			fmt.Fprintf(s.Err, "kvorum: waiting for %s: held by %s\n", keyText(name), who)
 		}
 	})
 	defer notice.Stop()
-	host, _ := os.Hostname()
-	value := fmt.Appendf(nil, "%s pid %d", host, os.Getppid())
 	var held bool
 	var err error
 	if wait != 0 { // the limit does not apply to a free lock
-		_, held, err = lock.TryCampaign(ctx, value)
+		_, held, err = lock.TryLock(ctx)
 	}
 	if !held && (err == nil || api.KindOf(err).Retryable()) && limited.Err() == nil {
-		_, err = lock.Campaign(limited, value)
+		_, err = lock.Lock(limited)
 		if held = err == nil; errors.Is(err, context.DeadlineExceeded) {
 			err = nil
 		}
@@ -149,14 +149,14 @@ func (s *session) lockWithin(ctx context.Context, lock *client.Election, lease i
 	case held || err != nil:
 		return err
 	}
-	who, cancel := context.WithTimeout(ctx, noticeAfter)
+	asking, cancel := context.WithTimeout(ctx, noticeAfter)
 	defer cancel()
-	l, _ := lock.Leader(who)
+	who, _ := lock.blocker(asking)
 	why := ""
 	if wait != tryOnce {
 		why = fmt.Sprintf("timed out after %s, ", wait)
 	}
-	fmt.Fprintf(s.Err, "kvorum: %sthe command was not run: %s holds %s\n", why, holder(l.Value, l.Lease), keyText(name))
+	fmt.Fprintf(s.Err, "kvorum: %sthe command was not run: %s holds %s\n", why, who, keyText(name))
 	return errNo
 }
 
@@ -171,43 +171,10 @@ func holder(value []byte, lease int64) string {
 	return fmt.Sprintf("the lease %016x", uint64(lease))
 }
 
-// printQueue prints who holds a lock and who waits for it, in their order.
-func (s *session) printQueue(ctx context.Context, name string) error {
-	c, err := s.connect(ctx)
-	if err != nil {
-		return err
-	}
-	var queue []client.KeyValue
-	for kv, err := range c.List(ctx, client.Prefix(name+"/")) {
-		if err != nil {
-			return err
-		}
-		if kv.Lease != 0 && kv.Key == fmt.Sprintf("%s/%016x", name, uint64(kv.Lease)) {
-			queue = append(queue, kv)
-		}
-	}
-	if len(queue) == 0 {
-		fmt.Fprintf(s.Err, "kvorum: nobody holds %s\n", keyText(name))
-		return errNo
-	}
-	slices.SortFunc(queue, func(a, b client.KeyValue) int { return cmp.Compare(a.CreateRevision, b.CreateRevision) })
-	var messages []*kvpb.KeyValue
-	var rows []string
-	for i, kv := range queue {
-		messages = append(messages, kv.Proto())
-		state := "waits"
-		if i == 0 {
-			state = "holds"
-		}
-		rows = append(rows, fmt.Sprintf("%s\t%d\t%016x\t%s", state, kv.CreateRevision, uint64(kv.Lease), s.cell(kv.Value)))
-	}
-	return printAll(s, messages, "STATE\tFENCE\tLEASE\tWHO", rows)
-}
-
 // runUnder runs a command while a lock is held, and returns when all that it started
 // has ended. It is ended when ctx does; typed has ended when somebody interrupted it.
-func (s *session) runUnder(typed, ctx context.Context, lock *client.Election, held *client.Session, ttl time.Duration, args []string) error {
-	j, err := startJob(s, supervisor.Start, args[1:], []string{fmt.Sprintf("KVORUM_FENCE=%d", lock.Fence()), "KVORUM_LOCK=" + args[0], fmt.Sprintf("KVORUM_LEASE=%016x", uint64(held.Lease()))})
+func (s *session) runUnder(typed, ctx context.Context, lock claim, held *client.Session, ttl time.Duration, args []string) error {
+	j, err := startJob(s, supervisor.Start, args[1:], append(lock.variables(), fmt.Sprintf("KVORUM_LEASE=%016x", uint64(held.Lease()))))
 	if err != nil {
 		return err
 	}

@@ -12,16 +12,17 @@ import (
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/tools/kvorum/dev"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/cmdline"
 )
 
 // groups returns all commands, in the order of the help.
 func groups() []group {
 	return []group{
-		{"Read and write keys", []*command{noted(putCommand()), getCommand(), noted(editCommand()), noted(delCommand()), listCommand(), noted(txnCommand())}},
+		{"Read and write keys", []*command{noted(putCommand()), getCommand(), noted(editCommand()), noted(delCommand()), listCommand(), noted(incrCommand()), noted(txnCommand())}},
 		{"Watch and undo changes", []*command{watchCommand(), historyCommand(), logCommand(), diffCommand(), noted(revertCommand()), retainCommand()}},
 		{"Manage configuration", []*command{noted(applyCommand()), dumpCommand(), syncCommand(), execCommand()}},
 		{"Coordinate processes", []*command{noted(leaseCommand()), noted(lockCommand()), noted(electCommand()), noted(registerCommand())}},
-		{"Operate a cluster", []*command{statusCommand(), topCommand(), clientsCommand(), memberCommand(), quotaCommand(), moveLeaderCommand(), compactCommand(), defragCommand(), natsConfigCommand()}},
+		{"Operate a cluster", []*command{statusCommand(), topCommand(), clientsCommand(), duCommand(), memberCommand(), quotaCommand(), moveLeaderCommand(), compactCommand(), defragCommand(), natsConfigCommand()}},
 		{"Back up and migrate", []*command{snapshotCommand(), importCommand(), exportCommand()}},
 		{"Control access", []*command{authCommand(), userCommand(), roleCommand(), certCommand()}},
 		{"Develop locally", []*command{devCommand(), completionCommand(), versionCommand()}},
@@ -95,6 +96,7 @@ func dispatch(ctx context.Context, s *session, args []string) error {
 	if err := flagvalue.Parse(root, args); err != nil {
 		return parseError("", root, err)
 	}
+	warnOfSlips(s, &command{}, root, cmdline.Split(root, args[:len(args)-root.NArg()]))
 	args = root.Args()
 	switch {
 	case *version:
@@ -125,6 +127,7 @@ func runCommand(ctx context.Context, s *session, root *pflag.FlagSet, c *command
 		s.detectTerminals()
 	}
 	if c.local {
+		warnOfSlips(s, c, c.flags, cmdline.Split(c.flags, args))
 		return c.run(ctx, s, args)
 	}
 	fs := s.globalFlags("kvorum " + c.name)
@@ -132,6 +135,10 @@ func runCommand(ctx context.Context, s *session, root *pflag.FlagSet, c *command
 		fs.AddFlagSet(c.flags)
 	}
 	fs.Usage = func() { commandHelp(s, c) }
+	line := cmdline.Split(fs, args)
+	if err := checkSeparator(c, line); err != nil {
+		return err
+	}
 	if err := flagvalue.Parse(fs, numbersLast(fs, args)); err != nil {
 		return parseError(c.name, fs, err)
 	}
@@ -148,6 +155,7 @@ func runCommand(ctx context.Context, s *session, root *pflag.FlagSet, c *command
 	if s.timeout <= 0 {
 		return usagef("--timeout %s: want more than 0", s.timeout)
 	}
+	warnOfSlips(s, c, fs, line)
 	s.transfers = slices.Contains(transferCommands, c.name)
 	err := c.run(ctx, s, fs.Args())
 	if c.readsAll {

@@ -21,7 +21,7 @@ func registerCommand() *command {
 	fs.DurationVar(&config.TTL, "ttl", client.DefaultSessionTTL, "how long the key remains after this machine fails")
 	stopTimeoutFlag(fs, &stopTimeout)
 	return &command{
-		name: "register", args: "KEY VALUE [-- COMMAND...]", summary: "register a service while it is healthy", least: 2, most: 1 << 20, flags: fs, signals: true,
+		name: "register", args: "KEY VALUE [-- COMMAND...]", summary: "register a service while it is healthy", least: 2, most: 1 << 20, programAt: 2, flags: fs, signals: true,
 		example: "kvorum register /web/a 10.0.0.7 -- ./server",
 		details: "The key is removed when the check fails or the command exits, and written again when the check passes, after an outage, and\n" +
 			"if another client deletes it. An outage never stops the command. Without a command, the key stays until kvorum is interrupted.\n\n" +

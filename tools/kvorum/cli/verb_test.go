@@ -26,7 +26,7 @@ func TestFlagsOfVerbs(t *testing.T) {
 		"lease --id 1 revoke 0000000000000001":     "kvorum: --id does not apply to revoke, and is ignored\n" + sent,
 		"user delete alice --no-password":          "kvorum: --no-password does not apply to delete, and is ignored\n" + sent,
 		"member remove a --peer-address a:1":       "kvorum: --peer-address does not apply to remove: see kvorum member --help\n",
-		"member list --peer-address=":              "kvorum: --peer-address does not apply to list, and is ignored\n" + sent,
+		"member list --peer-address=":              "kvorum: warning: --peer-address is empty, and is ignored\nkvorum: --peer-address does not apply to list, and is ignored\n" + sent,
 		"import etcd a.db . --on-conflict fail":    "kvorum: --on-conflict does not apply to etcd, and is ignored\n" + exists,
 		"import etcd a.db . --until-idle 1s":       "kvorum: --until-idle does not apply to a snapshot file, and is ignored\n" + exists,
 		"import etcd a.db . --cacert ca.crt":       "kvorum: --cacert does not apply to a snapshot file, and is ignored\n" + exists,

@@ -41,8 +41,11 @@ func (e ExitCode) Error() string { return fmt.Sprintf("exit %d", int(e)) }
 // command does not inherit it, and therefore returns true only once.
 func IsSupervisor() bool {
 	defer os.Unsetenv(variable)
-	return os.Getenv(variable) != ""
+	return Marked()
 }
+
+// Marked reports what the next call of IsSupervisor will return.
+func Marked() bool { return os.Getenv(variable) != "" }
 
 // Spawn runs this program with args as the supervisor, and forwards signals to it until it
 // exits. An exit code other than 0 is returned as an ExitCode.

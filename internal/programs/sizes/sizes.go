@@ -1,0 +1,95 @@
+// Package sizes reads what the folders and keys under a prefix take, for the command line and the console. Its
+// memory does not grow with the store. The result is not a snapshot: each page is read at the newest revision.
+package sizes
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// Scan iterates over the entries of a request in the order of their names, each complete. It ends after
+// the first error, which comes with the incomplete entry that was being read, or with nil.
+func Scan(ctx context.Context, c *client.Client, first *kvpb.SizesRequest) iter.Seq2[*kvpb.Size, error] {
+	return func(yield func(*kvpb.Size, error) bool) {
+		ctx := client.OneStore(ctx)
+		var open *kvpb.Size // it may continue on the next page
+		for req := proto.CloneOf(first); ; {
+			var page kvpb.SizesResponse
+			if err := c.Call(ctx, api.SubjectSizes, req, &page); err != nil {
+				yield(open, err)
+				return
+			}
+			for _, e := range page.GetSizes() {
+				if open != nil && bytes.Equal(open.GetName(), e.GetName()) {
+					Add(open, e)
+					continue
+				}
+				if open != nil && !yield(open, nil) {
+					return
+				}
+				open = e
+			}
+			if req.From, req.FromVersion = page.GetNext(), page.GetNextVersion(); len(req.From) == 0 {
+				break
+			}
+		}
+		if open != nil {
+			yield(open, nil)
+		}
+	}
+}
+
+// Add adds the numbers of an entry to a sum.
+func Add(sum, e *kvpb.Size) {
+	sum.Keys += e.GetKeys()
+	sum.LiveBytes += e.GetLiveBytes()
+	sum.HistoryBytes += e.GetHistoryBytes()
+	sum.RetainedBytes += e.GetRetainedBytes()
+}
+
+// Bytes returns all bytes of an entry.
+func Bytes(e *kvpb.Size) int64 { return e.GetLiveBytes() + e.GetHistoryBytes() + e.GetRetainedBytes() }
+
+// Ranking is the largest entries of a scan.
+type Ranking struct {
+	Largest     []*kvpb.Size // largest first, then by name
+	Omitted     int64        // the number of other entries
+	Rest, Total *kvpb.Size   // the sums of the other entries, and of all
+}
+
+// Rank returns up to limit entries, and keeps at most twice as many in memory. limit is at least 1.
+func Rank(entries iter.Seq2[*kvpb.Size, error], limit int) (*Ranking, error) {
+	r := &Ranking{Rest: &kvpb.Size{}, Total: &kvpb.Size{}}
+	for e, err := range entries {
+		if err != nil {
+			return nil, err
+		}
+		Add(r.Total, e)
+		if r.Largest = append(r.Largest, e); len(r.Largest) == 2*limit {
+			r.trim(limit)
+		}
+	}
+	r.trim(limit)
+	return r, nil
+}
+
+func (r *Ranking) trim(limit int) {
+	slices.SortFunc(r.Largest, func(a, b *kvpb.Size) int {
+		return cmp.Or(cmp.Compare(Bytes(b), Bytes(a)), bytes.Compare(a.GetName(), b.GetName()))
+	})
+	kept := min(limit, len(r.Largest))
+	for _, e := range r.Largest[kept:] {
+		Add(r.Rest, e)
+		r.Omitted++
+	}
+	r.Largest = r.Largest[:kept]
+}

@@ -1,0 +1,50 @@
+package console
+
+import (
+	"context"
+
+	"github.com/kvorum/kvorum/internal/programs/sizes"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// folderSize is what a folder takes, in bytes of keys and values.
+type folderSize struct {
+	Live, History, Retained uint64
+	Partial                 bool // these are lower bounds
+}
+
+// measure adds the sizes of the folders, for as long as ctx lives. The page is useful without them,
+// so an error only becomes the reason why some are missing.
+func (l *listing) measure(ctx context.Context, c *client.Client) {
+	var folders []*entry
+	for i := range l.Entries {
+		if l.Entries[i].Folder {
+			folders = append(folders, &l.Entries[i])
+		}
+	}
+	if len(folders) == 0 {
+		return
+	}
+	req := &kvpb.SizesRequest{Prefix: []byte(l.Prefix), Depth: 1, From: []byte(folders[0].Key)}
+	for e, err := range sizes.Scan(ctx, c, req) {
+		name := string(e.GetName())
+		for len(folders) > 0 && folders[0].Key <= name {
+			if folders[0].Key == name {
+				folders[0].Size = &folderSize{uint64(e.GetLiveBytes()), uint64(e.GetHistoryBytes()), uint64(e.GetRetainedBytes()), err != nil}
+			}
+			folders = folders[1:]
+		}
+		switch {
+		case api.KindOf(err) == api.KindUnknownOperation:
+			l.Unmeasured = "Folders have no sizes until all nodes are upgraded."
+		case err != nil && ctx.Err() != nil:
+			l.Unmeasured = "Not all folders could be measured in time. The command kvorum du shows their sizes."
+		case err != nil:
+			l.Unmeasured = "Not all folders could be measured: " + err.Error()
+		case len(folders) == 0:
+			return
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+func incrCommand() *command {
+	return &command{
+		name: "incr", args: "KEY [AMOUNT]", summary: "add to a counter", least: 1, most: 2,
+		example: "kvorum incr /stock/widgets 5\n" +
+			"kvorum incr /stock/widgets -1",
+		details: "Adds AMOUNT, by default 1, to the key's value atomically, and prints the new value. A missing key counts as 0. The value\n" +
+			"and the sum must be decimal integers of 64 bits. The key keeps its lease, or its TTL, which starts again.",
+		run: func(ctx context.Context, s *session, args []string) (err error) {
+			key, amount := args[0], int64(1)
+			if len(args) == 2 {
+				if amount, err = strconv.ParseInt(args[1], 10, 64); err != nil {
+					return usagef("AMOUNT %q: want a decimal integer of 64 bits", args[1])
+				}
+			}
+			c, err := s.connect(ctx)
+			if err != nil {
+				return err
+			}
+			sum, err := c.Update(ctx, key, func(value []byte, exists bool) ([]byte, error) {
+				if !exists {
+					value = []byte("0")
+				}
+				return add(key, value, amount)
+			}, client.KeepLease())
+			if errors.Is(err, client.ErrTimeout) {
+				return fmt.Errorf("%w; it is unknown whether %d was added", err, amount)
+			} else if err != nil {
+				return err
+			}
+			return s.print(&kvpb.KeyValue{Key: []byte(key), Value: sum}, string(sum))
+		},
+	}
+}
+
+// add adds to the value of a counter, which may end with a line break.
+func add(key string, value []byte, amount int64) ([]byte, error) {
+	n, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSuffix(string(value), "\n"), "\r"), 10, 64)
+	if err != nil {
+		return nil, api.Errorf(api.KindBadRequest, "the value of %s is not a decimal integer of 64 bits: it begins with %.32q", keyText(key), value)
+	}
+	if sum := n + amount; (sum > n) == (amount > 0) {
+		return strconv.AppendInt(nil, sum, 10), nil
+	}
+	return nil, api.Errorf(api.KindBadRequest, "%s is %d, and adding %d would exceed 64 bits", keyText(key), n, amount)
+}

@@ -1,0 +1,51 @@
+package cli_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/kvorumtest"
+)
+
+func TestIncr(t *testing.T) {
+	cluster := kvorumtest.Start(t)
+	ctx, c := t.Context(), cluster.Client()
+	for _, step := range []struct {
+		before, args  string // before: the value, "" for none
+		code          int
+		after, stderr string
+	}{
+		{"", "", 0, "1", ""},
+		{"", "-3 --note n", 0, "-3", ""},
+		{"7\n", "0", 0, "7", ""},
+		{"010\r\n", "010", 0, "20", ""},
+		{"9223372036854775806", "1", 0, "9223372036854775807", ""},
+		{"9223372036854775807", "1", 1, "9223372036854775807", "exceed 64 bits"},
+		{"-2", "-9223372036854775807", 1, "-2", "exceed 64 bits"},
+		{"1.5", "1", 1, "1.5", "not a decimal integer"},
+		{"\n", "1", 1, "\n", "not a decimal integer"},
+		{"1", "1.5", 2, "1", "want a decimal integer"},
+	} {
+		must.Get(c.Delete(ctx, "/n"))
+		if step.before != "" {
+			must.Get(c.Put(ctx, "/n", []byte(step.before)))
+		}
+		code, stdout, stderr := run(t, "", append([]string{"--server", cluster.URL(), "incr", "/n"}, strings.Fields(step.args)...)...)
+		after := string(must.Get(c.Get(ctx, "/n")).Value)
+		if code != step.code || after != step.after || code == 0 && stdout != after+"\n" || !contains(stderr, step.stderr) {
+			t.Errorf("%+v: exit code %d, value %q, stdout %q, stderr %q", step, code, after, stdout, stderr)
+		}
+	}
+
+	for _, expiry := range []client.WriteOption{client.WithTTL(time.Hour), client.WithLease(must.Get(c.GrantLease(ctx, time.Hour)).ID)} {
+		must.Get(c.Put(ctx, "/n", []byte("1"), expiry))
+		before := must.Get(c.Get(ctx, "/n"))
+		run(t, "", "--server", cluster.URL(), "incr", "/n", "--note", "why")
+		if after := must.Get(c.Get(ctx, "/n")); string(after.Value) != "2" || after.TTL != before.TTL || after.Lease != before.Lease || after.Note != "why" {
+			t.Errorf("%+v became %+v", before, after)
+		}
+	}
+}

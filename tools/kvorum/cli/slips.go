@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/supervisor"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/cmdline"
+)
+
+// emptyArguments are the arguments that are accepted although they are empty, and then mean something else.
+var emptyArguments = []struct {
+	commands string // separated by commas, each with its verb
+	index    int    // after the verb
+	with     string // a flag without which the argument is refused
+	warning  string
+}{
+	{"list,du", 0, "", "PREFIX is empty, which selects all keys"},
+	{"get,del,watch,history,log,revert", 0, "prefix", "KEY is empty, which selects all keys"},
+	{"retain", 0, "", "PREFIX is empty"},
+	{"lock", 0, "list", "NAME is empty"},
+	{"import nats-kv,export nats-kv", 0, "", "URL is empty, which selects the default server"},
+	{"user show,user limit", 0, "", "NAME is empty, which selects the only user if there is just one"},
+	{"role show", 0, "", "ROLE is empty, which selects the only role if there is just one"},
+	{"role grant", 2, "prefix", "KEY is empty, which selects all keys"},
+	{"role revoke", 1, "prefix", "KEY is empty, which selects all keys"},
+	{"role grant", 2, "to", "KEY is empty, so the range begins with the first key"},
+	{"role revoke", 1, "to", "KEY is empty, so the range begins with the first key"},
+}
+
+// warnOfSlips warns of what empty shell variables may have done to a command line. Refusing it would break
+// scripts that earlier releases have accepted.
+func warnOfSlips(s *session, c *command, fs *pflag.FlagSet, line cmdline.Line) {
+	if supervisor.Marked() { // its parent has warned
+		return
+	}
+	warnings := []string{separatorWarning(c, line)}
+	for _, f := range line.Flags {
+		warnings = append(warnings, flagWarning(c, fs, f))
+	}
+	name, args := c.name, line.Args
+	if len(c.verbs) > 0 && len(args) > 0 {
+		name, args = name+" "+args[0], args[1:]
+	}
+	for _, e := range emptyArguments {
+		if slices.Contains(strings.Split(e.commands, ","), name) && e.index < len(args) && args[e.index] == "" && (e.with == "" || line.Has(e.with)) {
+			warnings = append(warnings, e.warning)
+		}
+	}
+	for _, warning := range warnings {
+		if warning != "" {
+			s.logf("warning: %s", warning)
+		}
+	}
+}
+
+// flagWarning is Flag.Warning, except where a command has its own meaning or message for an empty value.
+func flagWarning(c *command, fs *pflag.FlagSet, f cmdline.Flag) string {
+	if f.Known == nil || !f.HasValue || f.Value != "" {
+		return f.Warning(fs)
+	}
+	switch name := f.Known.Name; {
+	case c.name == "role" && name == "to":
+		return "--to is empty, so the range has no end"
+	case name == "server":
+		return "--server is empty, which selects 127.0.0.1:4222 whatever $" + serverVariable + " says"
+	case c.name == "sync" && (name == "check" || name == "reload") && !f.Separate: // as in the systemd unit
+		return ""
+	case name == "note" || name == "link-account": // there is none
+		return ""
+	case slices.Contains([]string{"at", "since", "for", "to", "confd", "template", "encrypt-to", "recipients-file", "data-dir", "client-host"}, name): // refused
+		return ""
+	}
+	return f.Warning(fs)
+}
