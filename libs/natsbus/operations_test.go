@@ -19,7 +19,7 @@ import (
 // is missing here would be answered as unknown.
 func TestOperationsAreTheContracts(t *testing.T) {
 	file := &ast.File{Name: ast.NewIdent("api")}
-	for _, path := range []string{"../api/names.go", "../api/bucket.go", "../api/quota.go"} {
+	for _, path := range []string{"../api/names.go", "../api/bucket.go", "../api/quota.go", "../api/sizes.go"} {
 		part, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
 		if err != nil {
 			t.Fatal(err)
