@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 
+	"github.com/kvorum/kvorum/internal/programs/diagnosis"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/top"
 )
@@ -23,10 +24,13 @@ func topCommand() *command {
 			"  CHANGES/S      estimated from a sample of the last ten seconds; requires read access to all keys\n" +
 			"  SLOW CLIENTS   slow-consumer events, mostly of watchers, since the member started",
 		run: connected(func(ctx context.Context, s *session, c *client.Client, _ []string) error {
-			if !*once && s.output == "" && s.width > 0 && os.Getenv("TERM") != "dumb" {
-				return top.Live(ctx, c, s.In, s.Out)
+			judge := func(ctx context.Context, all []client.NodeStatus) diagnosis.Verdict {
+				return diagnosis.Judge(s.gatherEvidence(ctx, c, all))
 			}
-			report, err := top.Once(ctx, c)
+			if !*once && s.output == "" && s.width > 0 && os.Getenv("TERM") != "dumb" {
+				return top.Live(ctx, c, judge, s.In, s.Out)
+			}
+			report, err := top.Once(ctx, c, judge)
 			if err != nil {
 				return err
 			}

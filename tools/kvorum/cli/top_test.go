@@ -24,14 +24,21 @@ import (
 
 // busy is a cluster of one that writes a million revisions between two looks.
 func busy(t *testing.T, mayRead bool) string {
+	return busyWith(t, mayRead, nil)
+}
+
+func busyWith(t *testing.T, mayRead bool, diagnostics *kvpb.Diagnostics) string {
+	denied := func(*nats.Msg) *nats.Msg { return refuse(api.Errorf(api.KindPermissionDenied, "no")) }
 	var revision atomic.Int64
 	status := func(*nats.Msg) *nats.Msg {
 		return answer(&kvpb.StatusResponse{Node: "node-1", Leader: "node-1", Ready: true, State: api.StateWhole,
-			Revision: revision.Load(), Members: []*kvpb.Member{{Name: "node-1"}}})
+			Revision: revision.Load(), Members: []*kvpb.Member{{Name: "node-1"}}, Diagnostics: diagnostics})
 	}
 	return cluster(t, map[string]func(*nats.Msg) *nats.Msg{
 		"kv.admin.status":        func(m *nats.Msg) *nats.Msg { revision.Add(1e6); return status(m) },
 		"kv.admin.status.node-1": status,
+		api.SubjectRange:         denied,
+		api.SubjectSync:          denied,
 		"$SRV.PING.kvorum-watch": func(*nats.Msg) *nats.Msg { return &nats.Msg{} },
 		"$SRV.STATS.kvorum-node.node-1": func(*nats.Msg) *nats.Msg {
 			return &nats.Msg{Data: fmt.Appendf(nil, `{"endpoints":[{"name":"put","num_requests":%d}]}`, revision.Load())}
@@ -48,6 +55,14 @@ func busy(t *testing.T, mayRead bool) string {
 			return answer(&kvpb.FeedResponse{Events: []*kvpb.Event{{Kv: key}, {Kv: key}}, Through: &kvpb.Position{Revision: req.After.Revision + 2}})
 		},
 	})
+}
+
+func TestTopShowsTheFindingsOfStatus(t *testing.T) {
+	t.Parallel()
+	code, stdout, stderr := run(t, "", "--server", busyWith(t, true, &kvpb.Diagnostics{SyncMicros: 300_000}), "top")
+	if code != 0 || !strings.Contains(stdout, "the disk of node-1 is slow") || strings.Contains(stdout, "healthy") {
+		t.Errorf("exit code %d\n%s\n%s", code, stdout, stderr)
+	}
 }
 
 func TestTopOnce(t *testing.T) {

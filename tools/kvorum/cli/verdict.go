@@ -15,14 +15,20 @@ import (
 
 // printVerdict examines the cluster and prints the result. It returns the members' newer statuses.
 func (s *session) printVerdict(ctx context.Context, c *client.Client, all []client.NodeStatus) []client.NodeStatus {
+	e := s.gatherEvidence(ctx, c, all)
+	fmt.Fprintln(s.Out, verdictText(diagnosis.Judge(e), s.width))
+	return e.Members
+}
+
+// gatherEvidence observes the cluster, and adds this client's certificate.
+func (s *session) gatherEvidence(ctx context.Context, c *client.Client, all []client.NodeStatus) *diagnosis.Evidence {
 	e := diagnosis.Observe(ctx, c, all)
 	if s.certs != nil {
 		if first := s.certs.FirstExpiry(); !first.Time.IsZero() {
 			e.OwnCertificate = &kvpb.CertificateExpiry{TimeMillis: first.Time.UnixMilli(), File: first.File, Ca: first.CA}
 		}
 	}
-	fmt.Fprintln(s.Out, verdictText(diagnosis.Judge(e), s.width))
-	return e.Members
+	return e
 }
 
 // verdictText is the headline, and a paragraph for each finding. A link is never broken.

@@ -54,10 +54,15 @@ type meter struct {
 	requests requestCounters
 	changes  changeSampler
 	last     *Report
+	statuses []client.NodeStatus // of last
+
+	judge   Judge
+	verdict diagnosis.Verdict
+	judged  time.Time
 }
 
-func newMeter(c *client.Client) *meter {
-	return &meter{c: c, requests: requestCounters{}, last: &Report{}}
+func newMeter(c *client.Client, judge Judge) *meter {
+	return &meter{c: c, judge: judge, requests: requestCounters{}, last: &Report{}}
 }
 
 func (m *meter) sample(ctx context.Context) (*Report, error) {
@@ -75,16 +80,17 @@ func (m *meter) sample(ctx context.Context) (*Report, error) {
 	}
 	p.Operations = m.requests.count(p.Members, stats)
 	p.Changes, p.NoChanges = m.changes.sample(ctx, m.c, p.Revision)
-	m.last = p
+	m.last, m.statuses = p, all
 	return p, nil
 }
 
-// sampleOrStale is like sample, but returns the previous report if the cluster does not answer.
+// sampleOrStale returns a sample with its findings, or the previous report if the cluster does not answer.
 func (m *meter) sampleOrStale(ctx context.Context) *Report {
 	p, err := m.sample(ctx)
 	if err != nil {
-		p = m.stale(err)
+		return m.stale(err)
 	}
+	m.addFindings(ctx)
 	return p
 }
 

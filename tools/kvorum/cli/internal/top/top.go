@@ -17,8 +17,8 @@ const (
 )
 
 // Once returns a single report.
-func Once(ctx context.Context, c *client.Client) (*Report, error) {
-	m := newMeter(c)
+func Once(ctx context.Context, c *client.Client, judge Judge) (*Report, error) {
+	m := newMeter(c, judge)
 	if _, err := m.sample(ctx); err != nil {
 		return nil, err
 	}
@@ -27,12 +27,17 @@ func Once(ctx context.Context, c *client.Client) (*Report, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	return m.sample(ctx)
+	p, err := m.sample(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m.addFindings(ctx)
+	return p, nil
 }
 
 // Live refreshes a report on the terminal until the user quits or ctx ends.
-func Live(ctx context.Context, c *client.Client, in io.Reader, out io.Writer) error {
-	m := newMeter(c)
+func Live(ctx context.Context, c *client.Client, judge Judge, in io.Reader, out io.Writer) error {
+	m := newMeter(c, judge)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	t, err := term.OpenFullScreen(in, out)

@@ -1,0 +1,31 @@
+package top
+
+import (
+	"context"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/programs/diagnosis"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// verdictKept is how long reports share a verdict. Its requests are part of the load that they show.
+const verdictKept = 10 * time.Second
+
+// Judge returns the verdict of kvorum status on the members' statuses.
+type Judge func(context.Context, []client.NodeStatus) diagnosis.Verdict
+
+// addFindings adds the findings of kvorum status to the last report, which would otherwise call the
+// cluster healthy. A report with problems needs none, and does not wait for them.
+func (m *meter) addFindings(ctx context.Context) {
+	if len(m.last.Problems) > 0 {
+		m.judged = time.Time{}
+		return
+	}
+	if time.Since(m.judged) >= verdictKept {
+		m.verdict = m.judge(ctx, m.statuses)
+		m.judged = time.Now()
+	}
+	for _, f := range m.verdict.Findings {
+		m.last.Problems = append(m.last.Problems, f.Summary+": see kvorum status")
+	}
+}
