@@ -41,10 +41,10 @@ func delivery(e *Evidence) []Finding {
 
 // withoutFanout says how much it matters that no fan-out is connected.
 func (e *Evidence) withoutFanout() Level {
-	var known, watchers, otherAPIs bool
+	var older, watchers, otherAPIs bool
 	for _, st := range e.answering() {
 		d := st.GetDiagnostics()
-		known, watchers = known || d != nil, watchers || d.GetNativeWatchers()
+		older, watchers = older || d == nil, watchers || d.GetNativeWatchers()
 		otherAPIs = otherAPIs || d.GetOtherApis() || len(st.GetEtcdUrls()) > 0 ||
 			slices.ContainsFunc(st.GetOpenListeners(), func(l string) bool { return strings.HasPrefix(l, "gateway ") })
 	}
@@ -54,7 +54,7 @@ func (e *Evidence) withoutFanout() Level {
 		return Degraded
 	case otherAPIs:
 		return Healthy
-	case !known: // older nodes do not report all gateways
+	case older: // such a node does not report the gateways that are connected to it
 		return Warning
 	}
 	return Degraded

@@ -80,6 +80,8 @@ func TestHeadlines(t *testing.T) {
 
 		"no fan-out":      {func(x cluster) { x.Events.Err = errNoFanout }, "Degraded: no fan-out is connected, so native watches get no events."},
 		"only etcd's API": {func(x cluster) { x.Events.Err, x.b.Diagnostics.OtherApis = errNoFanout, true }, healthy},
+		"rolling upgrade": {func(x cluster) { x.Events.Err, x.b.Diagnostics = errNoFanout, nil },
+			"Warning: no fan-out is connected, so native watches get no events."},
 		"lost fan-out": {func(x cluster) {
 			x.Events.Err, x.b.Diagnostics.OtherApis, x.c.Diagnostics.FanoutAgeMillis = errNoFanout, true, hour
 		}, "Degraded: no fan-out is connected, so native watches get no events."},
