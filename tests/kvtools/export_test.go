@@ -132,3 +132,12 @@ func TestFailedExportLeavesNoBucket(t *testing.T) {
 		t.Error("the incomplete bucket exists")
 	}
 }
+
+// Kvorum answers JetStream's requests, so a wrong URL can lead to the cluster itself.
+func TestMigrationToItself(t *testing.T) {
+	m := startMigration(t, server.Options{})
+	must.Get(m.to.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: "db"}))
+	m.url = m.cluster.URLs[0]
+	m.all("export", false, "the target is this Kvorum cluster")
+	m.all("import", true, "the source is this Kvorum cluster")
+}

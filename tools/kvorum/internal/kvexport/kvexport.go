@@ -69,7 +69,7 @@ func (t *Target) Run(ctx context.Context, c *client.Client, bucket string) (Resu
 	if err := e.findLifetimes(ctx); err != nil {
 		return Result{}, err
 	}
-	stream, err := t.create(ctx, e.config)
+	stream, err := t.create(ctx, e.config, info.Bucket.GetCreatedNanos())
 	if err != nil {
 		return Result{}, t.failure(err)
 	}
@@ -86,9 +86,11 @@ func (t *Target) Run(ctx context.Context, c *client.Client, bucket string) (Resu
 	return e.Result, nil
 }
 
-func (t *Target) create(ctx context.Context, config jsapi.StreamConfig) (jetstream.Stream, error) {
+func (t *Target) create(ctx context.Context, config jsapi.StreamConfig, createdNanos int64) (jetstream.Stream, error) {
 	// Creating a stream also succeeds if one exists with the same settings.
-	switch _, err := t.js.Stream(ctx, config.Name); {
+	switch existing, err := t.js.Stream(ctx, config.Name); {
+	case err == nil && existing.CachedInfo().Created.UnixNano() == createdNanos: // deleting it would delete the original
+		return nil, errors.New("the target is this Kvorum cluster, or was restored from its backup: give the URL and the domain of JetStream")
 	case err == nil:
 		return nil, errors.New("the target has a bucket of this name: delete it first")
 	case !errors.Is(err, jetstream.ErrStreamNotFound):

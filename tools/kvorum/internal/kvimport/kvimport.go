@@ -61,7 +61,7 @@ func Run(ctx context.Context, src *Source, c *client.Client, o Options) (Result,
 	}
 	t := &target{c: c, bucket: src.bucket, origin: src.origin(), policy: o.OnConflict, includeEphemeral: o.IncludeEphemeral, keys: map[string]*keyState{}}
 	ctx = client.OneStore(ctx) // a restored store has the bucket's id, but not all that was copied
-	if err := t.survey(ctx, settings, o.Warn); err != nil {
+	if err := t.survey(ctx, settings, src.info.Created, o.Warn); err != nil {
 		return Result{}, fmt.Errorf("reading the bucket in Kvorum: %w", err)
 	}
 	if len(t.keys) > 0 {

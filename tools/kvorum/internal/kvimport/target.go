@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -66,12 +67,15 @@ func (t *target) stateOf(e *kvpb.Event) keyState {
 func (k *keyState) live() bool { return k.digest != [sha256.Size]byte{} }
 
 // survey reads the bucket's settings and the last entry of each key, without changing anything.
-func (t *target) survey(ctx context.Context, wanted *kvpb.BucketSettings, warn func(string)) error {
+func (t *target) survey(ctx context.Context, wanted *kvpb.BucketSettings, sourceCreated time.Time, warn func(string)) error {
 	var info kvpb.BucketResponse
 	err := t.c.Call(ctx, api.SubjectBucketInfo, &kvpb.BucketInfoRequest{Name: t.bucket}, &info)
 	t.settings, t.exists = wanted, err == nil
 	if t.exists {
 		t.settings, t.id = info.Bucket.GetSettings(), info.Bucket.GetId()
+		if info.Bucket.GetCreatedNanos() == sourceCreated.UnixNano() {
+			warn("the source is this Kvorum cluster, or one with the same backup: check its URL and domain")
+		}
 	} else if !errors.Is(err, client.ErrNotFound) {
 		return err
 	}
