@@ -12,6 +12,18 @@ import (
 // again. A watch is silent while there is no fan-out.
 const slotRecheck = 20 * time.Second
 
+// shortestSlotRecheck is the least of that time for a waiter whose deadline is near.
+const shortestSlotRecheck = 250 * time.Millisecond
+
+// recheckAfter returns how long a waiter relies on its watch. That is at most half of the time that it has
+// left, so that it does not time out long after a slot has become free.
+func recheckAfter(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return min(slotRecheck, max(time.Until(deadline)/2, shortestSlotRecheck))
+	}
+	return slotRecheck
+}
+
 // slot is what a place in the queue of a semaphore has in addition. The place holds a slot once fewer
 // contenders than limit have a lower create revision. In one store that number can only fall, so a late
 // count delays a waiter, and never admits one too many.
@@ -87,7 +99,7 @@ func (p *place) follow(ctx context.Context) (free bool, err error) {
 		return false, err
 	}
 	defer view.Close()
-	limited, cancel := context.WithTimeout(ctx, slotRecheck)
+	limited, cancel := context.WithTimeout(ctx, recheckAfter(ctx))
 	defer cancel()
 	for queue := view.Snapshot(); err == nil; queue, err = view.Next(limited, queue) {
 		if own, _ := queue.Get(contender(p.name, p.s.lease)); own.CreateRevision != p.fence {

@@ -88,6 +88,21 @@ func lockInBackground(ctx context.Context, m *client.Semaphore) <-chan error {
 	return done
 }
 
+// The waiter's deadline is before its regular check of the queue.
+func TestSemaphoreWithoutFanoutNoticesFreeSlotBeforeDeadline(t *testing.T) {
+	t.Parallel()
+	cl := harness.Start(t, harness.Options{Nodes: 1, OwnUsers: true}).Client()
+	holder, _ := newSlot(t, cl, "/a", 1)
+	waiter, _ := newSlot(t, cl, "/a", 1)
+	must.Get(holder.Lock(bounded(t)))
+	ctx, cancel := context.WithTimeout(t.Context(), 19*time.Second)
+	defer cancel()
+	waiting := lockInBackground(ctx, waiter)
+	awaitContenders(t, cl, "/a", 2)
+	must.OK(t, holder.Unlock(ctx))
+	must.OK(t, <-waiting)
+}
+
 func TestSemaphore(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, harness.Options{Nodes: 1, Fanouts: 1, OwnUsers: true})
