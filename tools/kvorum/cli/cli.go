@@ -72,7 +72,7 @@ type command struct {
 	details             string // for its help
 	example             string // command lines; the first one also appears in the list of commands
 	least, most         int    // positional arguments
-	programAt           int    // the argument with which its COMMAND begins; 0 if it runs none
+	programAt           int    // the argument with which its COMMAND begins; 0 if it runs none, or the position varies
 	flags               *pflag.FlagSet
 	local               bool // takes no global flags
 	signals             bool // sees to signals itself; the context of all others ends with the first

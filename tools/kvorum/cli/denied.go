@@ -51,13 +51,15 @@ func explainDenied(ctx context.Context, s *session, name string, args []string, 
 func readHint(s *session, name string, args []string, what suggest.Selection) string {
 	words, folder := keyArgs(what.Key, false), strings.HasSuffix(what.Key, "/")
 	switch {
+	case name == "du" && !what.Prefix:
+		return ""
 	case !what.Prefix && (name == "list" || folder):
 		name = "get"
 	case name == "diff" && what.Prefix && !folder:
 		return ""
 	case name == "diff":
 		words = append([]string{"--key=" + what.Key}, args...)
-	case name != "list":
+	case name != "list" && name != "du":
 		words = keyArgs(what.Key, what.Prefix)
 	}
 	return ": try " + commandLine(s, name, words...)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestDu(t *testing.T) {
-	cluster := kvorumtest.Start(t, kvorumtest.User("reader", "secret", "/a/"))
+	cluster := kvorumtest.Start(t, kvorumtest.User("reader", "secret", "/a/"), kvorumtest.User("partial", "secret", "/to"))
 	ctx, c := t.Context(), cluster.Client()
 	for _, put := range [][2]string{{"/a/x/1", "1234"}, {"/a/y", "123456789012"}, {"/b/gone", strings.Repeat("v", 93)}, {"/top", "1"}} {
 		must.Get(c.Put(ctx, put[0], []byte(put[1])))
@@ -35,6 +35,10 @@ func TestDu(t *testing.T) {
 		if code, stdout, stderr := du(step.user, step.args); (code == 0) != (stdout != "") || stdout != step.stdout || !contains(stderr, step.stderr) {
 			t.Errorf("%+v: exit code %d\nstdout %s\nstderr %s", step, code, stdout, stderr)
 		}
+	}
+
+	if _, _, stderr := du("partial:secret", ""); strings.Contains(stderr, "--prefix") {
+		t.Errorf("the hint has a flag that du lacks: %s", stderr)
 	}
 
 	// Long names fill several pages, and folders continue from one to the next.

@@ -16,16 +16,17 @@ func programIndex(c *command, line cmdline.Line) int {
 	case c.name == "exec" && line.Dash > at && !isProgram(line.Args[at]): // more prefixes
 		at = line.Dash
 	}
-	if at >= len(line.Args) {
+	if at >= len(line.Args) || c.name == "exec" && strings.HasSuffix(line.Args[at], "/") { // a prefix
 		return -1
 	}
 	return at
 }
 
-// checkSeparator refuses a line on which kvorum would take flags from its COMMAND.
+// checkSeparator refuses a line on which kvorum would take flags from its COMMAND. register refuses any
+// COMMAND without "--" itself: the word may as well be a part of an unquoted VALUE.
 func checkSeparator(c *command, line cmdline.Line) error {
 	at := programIndex(c, line)
-	if at < 0 || line.FlagAfter(at) == "" {
+	if at < 0 || c.name == "register" || line.FlagAfter(at) == "" {
 		return nil
 	}
 	return usagef("%s follows the command %s: put kvorum's flags first, and -- before the command: usage: kvorum %s [flags] %s",
@@ -35,7 +36,7 @@ func checkSeparator(c *command, line cmdline.Line) error {
 // separatorWarning describes a "--" that is not between kvorum's arguments and the COMMAND, or returns "".
 func separatorWarning(c *command, line cmdline.Line) string {
 	switch at := programIndex(c, line); {
-	case line.Dash < 0 || c.programAt == 0 || c.name == "watch": // its KEY is optional, and may follow "--"
+	case line.Dash < 0 || c.programAt == 0:
 	case line.Dash < min(c.programAt, len(line.Args)) && !strings.HasPrefix(line.Args[line.Dash], "-"):
 		name := strings.TrimSuffix(strings.Fields(c.args)[line.Dash], "...")
 		return name + " is missing before --: using " + shell.Join(line.Args[line.Dash])

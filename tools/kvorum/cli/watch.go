@@ -16,7 +16,7 @@ func watchCommand() *command {
 	limit := fs.Int64("limit", 0, "stop after `N` changes")
 	initial := fs.Bool("initial", false, "begin with the current value of each key")
 	return &command{
-		name: "watch", args: "[KEY] [-- COMMAND...]", summary: "stream changes of a key or prefix", most: 1 << 20, programAt: 1, flags: fs, readsAll: true,
+		name: "watch", args: "[KEY] [-- COMMAND...]", summary: "stream changes of a key or prefix", most: 1 << 20, flags: fs, readsAll: true,
 		example: "kvorum watch /db/\n" +
 			"kvorum watch --from 120 /db/primary\n" +
 			"kvorum watch --initial /jobs/ -- ./handle",
