@@ -47,6 +47,15 @@ func TestStandby(t *testing.T) {
 		t.Errorf("a NATS client discovers %v", servers)
 	}
 
+	if err := cl.MoveLeader(ctx, far.Name); api.KindOf(err) != api.KindBadRequest {
+		t.Errorf("moving the leader to the standby: %v", err)
+	}
+	// Release 0.5.0 announces its client address like this, also on a standby.
+	c.Until("the update", func(ctx context.Context) bool {
+		return cl.Call(ctx, api.SubjectMemberUpdate, &kvpb.MemberUpdateRequest{Name: far.Name, ClientAddress: far.Flag("--listen")}, &kvpb.MembersResponse{}) == nil
+	})
+	expectStandby()
+
 	// The role survives a lost disk, with the flag or without.
 	term := statusOf(c, cl, 0).Term
 	harness.Wipe(far)

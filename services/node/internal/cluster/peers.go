@@ -95,7 +95,7 @@ func (p *Peers) MemberRequest(ctx context.Context, leader uint64, subject string
 func (p *Peers) Members(r *command.Roster, leader uint64) (all []*kvpb.Member) {
 	for _, m := range r.Members {
 		all = append(all, &kvpb.Member{
-			Name: m.Name, Id: m.Id, PeerAddress: m.PeerAddress, RouteAddress: m.RouteAddress, ClientAddress: m.ClientAddress,
+			Name: m.Name, Id: m.Id, PeerAddress: m.PeerAddress, RouteAddress: m.RouteAddress, ClientAddress: listedClientAddress(r, m),
 			Leader:    m.Id == leader,
 			Learner:   !IsVoter(r, m.Id),
 			Standby:   roster.IsStandby(r, m.Id),
@@ -105,4 +105,13 @@ func (p *Peers) Members(r *command.Roster, leader uint64) (all []*kvpb.Member) {
 	}
 	slices.SortFunc(all, func(a, b *kvpb.Member) int { return strings.Compare(a.Name, b.Name) })
 	return all
+}
+
+// listedClientAddress is empty for a standby, which clients must not discover. The roster has its address
+// if it has ever run release 0.5.0, or if an operator has set one.
+func listedClientAddress(r *command.Roster, m *command.Member) string {
+	if roster.IsStandby(r, m.Id) {
+		return ""
+	}
+	return m.ClientAddress
 }

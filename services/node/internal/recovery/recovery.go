@@ -10,6 +10,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/joining"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // LostMajority returns advice for a node without data if so many voters report the same that the
@@ -56,11 +57,12 @@ func restoreSteps(r *command.Roster, replies map[uint64]joining.Reply) string {
 func Moved(r *command.Roster) string {
 	var peers []string
 	for _, m := range r.GetMembers() {
-		if m.Name != "" {
+		if m.Name != "" && !roster.IsStandby(r, m.Id) { // a standby refuses to start if it is in --peers
 			peers = append(peers, m.Name+"=HOST:PORT")
 		}
 	}
 	slices.Sort(peers)
 	return "no other member is reachable: start those that are down. If their addresses have changed, restart every node with the new ones: " +
-		"`kvorum-node ... --peers " + strings.Join(peers, ",") + "`"
+		"`kvorum-node ... --peers " + strings.Join(peers, ",") + "`, or on a node that has joined, their client URLs in --join. " +
+		"See docs/operate/addresses.md"
 }

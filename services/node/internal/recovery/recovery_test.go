@@ -9,6 +9,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/joining"
+	"github.com/kvorum/kvorum/libs/core/roster"
 )
 
 // A restore discards writes, so it is advised only if the cluster certainly cannot recover.
@@ -29,6 +30,16 @@ func TestLostMajority(t *testing.T) {
 		}
 		if got := LostMajority(r, 1, replies); (got != "") != want || want && !strings.Contains(got, "--server h:2 ") {
 			t.Errorf("%s: %q", others, got)
+		}
+	}
+}
+
+func TestMovedNamesBothSettings(t *testing.T) {
+	standby := &command.Member{Id: 4, Name: "far", StaysLearner: true, Incarnation: roster.StandbyIncarnation(1)}
+	got := Moved(&command.Roster{Members: []*command.Member{{Id: 1, Name: "b"}, {Id: 2}, {Id: 3, Name: "a"}, standby}})
+	for _, want := range []string{"--peers a=HOST:PORT,b=HOST:PORT`", "--join", "docs/operate/addresses.md"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q lacks %q", got, want)
 		}
 	}
 }

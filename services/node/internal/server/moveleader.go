@@ -42,7 +42,14 @@ func (v *moves) begin(rep *replica.Replica, r *request, name string) {
 		v.done(m)
 		return
 	}
-	if !rep.HandOverTo(to.Id) {
+	switch members := v.view.Roster(); {
+	case roster.IsStandby(members, to.Id):
+		r.Fail(api.Errorf(api.KindBadRequest, "%s is a standby, and only a voter can lead", name))
+		return
+	case !cluster.IsVoter(members, to.Id): // it may be promoted soon
+		r.Fail(api.Errorf(api.KindUnavailable, "%s is a learner, and only a voter can lead", name))
+		return
+	case !rep.HandOverTo(to.Id):
 		r.Fail(api.Errorf(api.KindUnavailable, "%s does not respond to %s, which remains the leader: try again when it is running", name, v.view.Name))
 		return
 	}
