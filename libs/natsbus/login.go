@@ -94,6 +94,7 @@ func (l *logins) Check(c server.ClientAuthentication) bool {
 		return false
 	}
 	natsx.SetMaxControlLine(c, MaxControlLineBytes)
+	natsx.DropTokenAsUser(c)
 	if from.Network() == "pipe" && c.GetOpts().Token == "" { // only this process can open one
 		in := l.admitInternal(c)
 		natsx.SetMaxPayload(c, api.PayloadBytesCeiling)

@@ -3,10 +3,15 @@ package natsbus
 import (
 	"io"
 	"net"
+	"net/url"
 	"strings"
 	"testing"
 
+	"github.com/nats-io/nats-server/v2/server"
+
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
+	"github.com/kvorum/kvorum/tests/harness"
 )
 
 func TestMalformedConnectIsNotQuoted(t *testing.T) {
@@ -26,5 +31,24 @@ func TestMalformedConnectIsNotQuoted(t *testing.T) {
 	}
 	if log.contains("s3cret") {
 		t.Error("the log contains the password")
+	}
+}
+
+func TestTokenOfALeafNodeIsNotLogged(t *testing.T) {
+	var log logBuffer
+	d := users("7")
+	cfg := d.config("a")
+	cfg.Logger, cfg.Doors.Leaf = log.logger(), harness.FreePorts(t, 1)[0]
+	startClient(t, cfg)
+	hub := &url.URL{Host: cfg.Doors.Leaf, User: url.User("s3cret")}
+	natstest.Start(t, &server.Options{LeafNode: server.LeafNodeOpts{Remotes: []*server.RemoteLeafOpts{{URLs: []*url.URL{hub}}}}})
+	mustEventually(t, "the link is refused", func() bool { return log.contains("authentication error") })
+	if log.contains("s3cret") {
+		t.Error("the log contains the token")
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if c := d.asked[0]; c.User != "" || c.Token != "s3cret" { // the audit log has the user
+		t.Errorf("the credentials are %+v", c)
 	}
 }

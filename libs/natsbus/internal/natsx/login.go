@@ -26,3 +26,13 @@ func SetLoginTimer(c server.ClientAuthentication, d time.Duration, f func()) {
 func SetMaxControlLine(c server.ClientAuthentication, bytes int32) {
 	locked(c, func(client reflect.Value) { *field[int32](client, "mcl") = bytes })
 }
+
+// DropTokenAsUser clears a user name that is a copy of the token. A leaf node sends the token of its
+// URL in both fields, and user names are logged.
+func DropTokenAsUser(c server.ClientAuthentication) {
+	locked(c, func(reflect.Value) {
+		if opts := c.GetOpts(); opts.Username == opts.Token {
+			opts.Username = ""
+		}
+	})
+}
