@@ -54,14 +54,12 @@ func (j *joiner) run(ctx context.Context) (rules.Membership, error) {
 
 // step makes one attempt. The record has no state while more steps are needed.
 func (j *joiner) step(ctx context.Context) (m rules.Membership, err error) {
-	replies := j.peers.Hello(ctx, rules.Hello{Node: j.view.NodeID, Incarnation: j.incarnation})
-	if len(replies) > 0 {
-		j.heardAt = time.Now()
+	replies, err := j.hello(ctx)
+	if err != nil {
+		return m, err
 	}
 	r := j.view.Roster()
 	switch mine, leader := roster.Named(r, j.view.Name), leaderOf(replies); {
-	case len(replies) == 0 && time.Since(j.heardAt) > contactTimeout:
-		err = fmt.Errorf("no member responds: %s", j.peers.Missing(replies))
 	case len(replies) == 0:
 		err = api.Errorf(api.KindUnavailable, "no member responds: %s", j.peers.Missing(replies))
 	case r.Version == 0 && leader != 0 && roster.Named(r, j.replaces) != nil:
@@ -114,15 +112,32 @@ func (j *joiner) takeOver(ctx context.Context, leader uint64, mine *command.Memb
 		_, err = j.peers.MemberRequest(ctx, leader, api.SubjectMemberRemove, &kvpb.MemberRemoveRequest{Id: mine.Id})
 		return m, err
 	}
-	d, err := j.peers.Decide(ctx, rules.Self{ID: mine.Id, Incarnation: j.incarnation, Roster: r}, func(_ rules.Decision, missing string) error {
-		j.view.Options.Log.Warn("this node's data directory is empty, but it had data before: waiting for the others to elect a leader without it (unavailable: " + missing + ")")
-		return nil
-	})
+	d, err := j.awaitElection(ctx, rules.Self{ID: mine.Id, Incarnation: j.incarnation, Roster: r})
 	if err == nil && d.Outcome == rules.Begin {
 		j.view.NodeID, m = mine.Id, d.Membership
 		m.Reason = cluster.ReasonEmpty
 	}
 	return m, err
+}
+
+// hello returns the replies of the members, or a final error once all have been silent for contactTimeout.
+func (j *joiner) hello(ctx context.Context) (map[uint64]rules.Reply, error) {
+	replies := j.peers.Hello(ctx, rules.Hello{Node: j.view.NodeID, Incarnation: j.incarnation})
+	if len(replies) > 0 {
+		j.heardAt = time.Now()
+	} else if time.Since(j.heardAt) > contactTimeout {
+		return nil, fmt.Errorf("no member responds: %s", j.peers.Missing(replies))
+	}
+	return replies, nil
+}
+
+// awaitElection returns the decision on taking over a member, unless the others vanish meanwhile.
+func (j *joiner) awaitElection(ctx context.Context, self rules.Self) (rules.Decision, error) {
+	return j.peers.Decide(ctx, self, func(_ rules.Decision, missing string) error {
+		j.view.Options.Log.Warn("this node's data directory is empty, but it had data before: waiting for the others to elect a leader without it (unavailable: " + missing + ")")
+		_, err := j.hello(ctx)
+		return err
+	})
 }
 
 // nameInUse returns the error for a reachable member with the joiner's name. It is final only once

@@ -1,12 +1,18 @@
 package bootstrap
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
 	"github.com/kvorum/kvorum/internal/protocol/timing"
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
+	rules "github.com/kvorum/kvorum/libs/core/joining"
+	"github.com/kvorum/kvorum/libs/svc"
 	"github.com/kvorum/kvorum/services/node/internal/cluster"
 )
 
@@ -24,4 +30,25 @@ func TestJoinerWaitsWhileAStoppedMemberCountsAsReachable(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestTakeOverEndsWhenAllMembersVanish(t *testing.T) {
+	t.Parallel()
+	var peers []cluster.Peer
+	for _, name := range []string{"a", "b", "c"} {
+		address, reserved, err := svc.ReserveFree()
+		must.OK(t, err)
+		t.Cleanup(func() { _ = reserved.Close() })
+		peers = append(peers, cluster.Peer{Name: name, Address: address})
+	}
+	ctx := waittest.Context(t)
+	v := cluster.NewView(cluster.Options{
+		Name: "a", Peers: peers, PeerListen: peers[0].Address, Secret: "the secret of this test", DataDir: t.TempDir(), Log: slog.New(slog.DiscardHandler),
+	})
+	j := joiner{view: v, peers: must.Get(v.StartPeers(ctx, discardInbox{})), incarnation: 1, heardAt: time.Now().Add(-contactTimeout)}
+	defer j.peers.Close()
+	_, err := j.awaitElection(ctx, rules.Self{ID: v.NodeID, Incarnation: j.incarnation, Roster: v.Roster()})
+	if err == nil || !strings.HasPrefix(err.Error(), "no member responds") {
+		t.Errorf("the wait ends with %v", err)
+	}
 }
