@@ -128,6 +128,10 @@ issuers: [{name: ci, issuer: "https://ci.example.com", audience: "a: b", keys-fi
 	if !slices.Contains(pod.Containers[0].Args, "--issuers-file=/run/kvorum/config/issuers.yaml") || mountedSecret(pod, "/run/kvorum/issuers") != "keys" {
 		t.Errorf("the node has the arguments %q and the volumes %v", pod.Containers[0].Args, pod.Volumes)
 	}
+	other := objects(t, parse(t, `tokens: {serviceAccounts: true, files: keys, issuers: [{name: k8s, issuer: b, audience: c}]}`))
+	if reflect.DeepEqual(pod, find[*apps.StatefulSet](t, other, "kvorum").Spec.Template.Spec) {
+		t.Error("other issuers restart no node, so invalid ones go unnoticed until no node starts")
+	}
 	for _, issuer := range []string{"{name: a, issuer: b}", "{name: 'a:b', issuer: b, audience: c}", "{name: a, issuer: b, audience: c, keys_url: d}"} {
 		if _, err := renderChart(load(t), parse(t, "tokens: {issuers: ["+issuer+"]}"), ""); err == nil {
 			t.Errorf("%s is accepted", issuer)

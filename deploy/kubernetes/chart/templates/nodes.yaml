@@ -91,6 +91,10 @@ spec:
             # Nodes read --config only at their start. This restarts them when it changes.
             - {name: LEADER_PRIORITIES, value: {{ toJson . | quote }}}
             {{- end }}
+            {{- if $issuers }}
+            # Running nodes ignore invalid issuers, but none would start again. A restart shows that in the rollout.
+            - {name: ISSUERS_DIGEST, value: {{ toJson $tokens | sha256sum | trunc 16 | quote }}}
+            {{- end }}
             # For "kubectl exec POD -- kvorum ...".
             - {name: KVORUM_CLI_SECRET_FILE, value: /run/kvorum/secret/cluster}
             {{- if .Values.tls.nodes }}
