@@ -80,7 +80,7 @@ func TestRefusesToStart(t *testing.T) {
 		"two founders":             {with(args, "--peers", value(args, "--peers")+",node-2=127.0.0.1:1"), 2, "1, 3, 5 or 7"},
 		"malformed retention":      {append(args, "--auto-compaction-retention", "soon"), 2, "soon"},
 		"no secret":                {with(args, "--secret-file", ""), 2, "--secret-file"},
-		"missing secret":           {with(args, "--secret-file", "/does/not/exist"), 2, "/does/not/exist"},
+		"missing secret":           {with(args, "--secret-file", "/does/not/exist"), 1, "/does/not/exist"},
 		"short secret":             {with(args, "--secret-file", short), 2, "16"},
 		"client port taken":        {with(args, "--listen", value(running, "--listen")), 1, value(running, "--listen")},
 		"peer port taken":          {with(args, "--peer-listen", value(running, "--peer-listen")), 1, value(running, "--peer-listen")},
