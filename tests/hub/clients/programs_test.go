@@ -85,7 +85,11 @@ func testCommandLine(t *testing.T, store *harness.Cluster, hub *hubtest.Hub) {
 		"flags before variables": {[]string{contexts, "KVORUM_CLI_CONTEXT=hub", "KVORUM_CLI_SUBJECT_PREFIX=eu", "KVORUM_CLI_SECRET_FILE=" + secret},
 			[]string{"--server", store.URLs[0], "--subject-prefix", ""}},
 	} {
-		if out, err := run(t, c.env, "kvorum", append(c.flags, "get", "/greeting")...); err != nil || out != "hello" {
+		want := "hello"
+		if name == "flags before variables" {
+			want = "kvorum: warning: --subject-prefix is empty, and overrides $KVORUM_CLI_SUBJECT_PREFIX\n" + want
+		}
+		if out, err := run(t, c.env, "kvorum", append(c.flags, "get", "/greeting")...); err != nil || out != want {
 			t.Errorf("%s: %q, %v", name, out, err)
 		}
 	}

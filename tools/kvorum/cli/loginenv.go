@@ -26,6 +26,11 @@ const environmentHelp = "The other connection flags default to $" + variablePref
 
 // applyVariables sets the flags that select no credentials from the environment, unless one of the
 // flag sets has them from the command line.
+// variableOf returns the environment variable of a connection flag.
+func variableOf(flag string) string {
+	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
 func applyVariables(s *session, root, fs *pflag.FlagSet) error {
 	given := func(name string) bool { return root.Changed(name) || fs.Changed(name) }
 	s.login.serverGiven = given("server")
@@ -35,7 +40,7 @@ func applyVariables(s *session, root, fs *pflag.FlagSet) error {
 		names = append(names, "context")
 	}
 	for _, name := range names {
-		variable := variablePrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+		variable := variableOf(name)
 		if value := os.Getenv(variable); value != "" && !given(name) {
 			if err := fs.Set(name, value); err != nil {
 				return usagef("$%s: %v", variable, err)

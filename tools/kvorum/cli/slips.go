@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"os"
 	"slices"
 	"strings"
 
@@ -66,6 +67,8 @@ func flagWarning(c *command, fs *pflag.FlagSet, f cmdline.Flag) string {
 		return "--to is empty, so the range has no end"
 	case name == "server":
 		return "--server is empty, which selects 127.0.0.1:4222 whatever $" + serverVariable + " says"
+	case slices.Contains([]string{"password-file", "inbox-prefix", "subject-prefix", "context"}, name) && os.Getenv(variableOf(name)) != "":
+		return "--" + name + " is empty, and overrides $" + variableOf(name)
 	case c.name == "sync" && (name == "check" || name == "reload") && !f.Separate: // as in the systemd unit
 		return ""
 	case name == "note" || name == "link-account": // there is none
