@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,7 +14,7 @@ import (
 )
 
 // fiveVoters has the leader a, a lagging c, a full d, a learner, and e, which hangs while hangs is set.
-func fiveVoters(hangs *bool) Ask {
+func fiveVoters(hangs *atomic.Bool) Ask {
 	members := []*kvpb.Member{{Name: "a", Leader: true}, {Name: "b"}, {Name: "c"}, {Name: "d"}, {Name: "e"}, {Name: "learner", Learner: true}}
 	for _, m := range members {
 		m.Reachable = true
@@ -27,7 +28,7 @@ func fiveVoters(hangs *bool) Ask {
 			n.QuotaBytes = 6000
 		case node == "learner":
 			return nil, errors.New("it is joining")
-		case node == "e" && *hangs:
+		case node == "e" && hangs.Load():
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}
@@ -38,7 +39,8 @@ func fiveVoters(hangs *bool) Ask {
 func TestSurveys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const timeout = 3 * time.Second
-		hangs := true
+		var hangs atomic.Bool
+		hangs.Store(true)
 		s := NewSurveyor("b", fiveVoters(&hangs), timeout)
 		want := func(replicas int, want string, wait time.Duration) {
 			t.Helper()
@@ -59,7 +61,7 @@ func TestSurveys(t *testing.T) {
 		want(2, "e:true:0 ", 0)
 
 		time.Sleep(timeout + 2*silentFor)
-		hangs = false
+		hangs.Store(false)
 		want(3, "c:false:300 b:false:0 ", 0)
 	})
 }
