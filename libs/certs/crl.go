@@ -23,6 +23,7 @@ type verifiedCRL struct {
 	revoked map[revocation]bool
 	signers []*x509.Certificate
 	due     time.Time // the earliest next update of a list
+	skipped []string  // the issuers of the lists in Files.GatewaysCRL that do not apply
 }
 
 // loadCRL applies the revocation lists. A CA that is revoked itself is no longer trusted.
@@ -38,9 +39,9 @@ func (l *loaded) loadCRL(cache *crlCache, now time.Time) (err error) {
 	return nil
 }
 
-// verifyCRL parses revocation lists, each of which a CA in the CA file must have signed. That CA
-// may be outside its validity period: its list must not keep the others from being loaded, and
-// still applies.
+// verifyCRL parses revocation lists, each of which a CA in the CA file must have signed, except in
+// Files.GatewaysCRL. That CA may be outside its validity period: its list must not keep the others
+// from being loaded, and still applies.
 func (l *loaded) verifyCRL(raw []byte) (*verifiedCRL, error) {
 	lists, err := parseCRLs(raw)
 	if err != nil {
@@ -50,6 +51,10 @@ func (l *loaded) verifyCRL(raw []byte) (*verifiedCRL, error) {
 	signers := slices.Concat(l.cas, l.inactive)
 	for _, list := range lists {
 		i := slices.IndexFunc(signers, func(ca *x509.Certificate) bool { return signedList(ca, list) })
+		if i < 0 && l.files.GatewaysCRL != "" {
+			v.skipped = append(v.skipped, list.Issuer.String())
+			continue
+		}
 		if i < 0 {
 			return nil, fmt.Errorf("the list of %q in %s is not signed by a CA in %s", list.Issuer, l.files.CRL, l.files.CA)
 		}

@@ -77,6 +77,31 @@ func TestRevocation(t *testing.T) {
 	}
 }
 
+func TestGatewaysRevocationList(t *testing.T) {
+	const skipped = "does not apply to this program"
+	ca := newCA(t)
+	files, bad := issue(t, ca, certs.Node, "node-1"), pair(t, issue(t, ca, certs.User, "bad"))
+	foreign := inPEM(revocationList(t, newCA(t), bad))
+	files.GatewaysCRL = temp(t, foreign)
+	s, log := load(t, files)
+	listener := configOrFatal(t)(s.MutualConfig())
+	connect(t, listener, presenting(bad)).talk(t)
+	if n := log.count(skipped); n != 1 {
+		t.Errorf("%d warnings of the other CA's list, want 1", n)
+	}
+
+	must.WriteFile(t, files.GatewaysCRL, append(inPEM(revocationList(t, ca, bad)), foreign...))
+	s.CloseUntrusted()
+	if err := connect(t, listener, presenting(bad)).serverErr; !strings.Contains(text(err), "is revoked") || log.count(skipped) != 2 {
+		t.Errorf("with the lists of both CAs: %v, and %d warnings", err, log.count(skipped))
+	}
+
+	files.CRL = temp(t, foreign)
+	if _, err := files.Check(); !strings.Contains(text(err), "--crl-file: the list of") {
+		t.Errorf("with the other CA's list in --crl-file too: %v", err)
+	}
+}
+
 func TestBadListenerOptions(t *testing.T) {
 	ca := newCA(t)
 	list := inPEM(revocationList(t, ca))
@@ -85,6 +110,7 @@ func TestBadListenerOptions(t *testing.T) {
 		"not a complete":              func(f *certs.Files) { f.CRL = temp(t, []byte(string(list)+string(list[:80]))) },
 		"not a valid revocation list": func(f *certs.Files) { f.CRL = f.CA },
 		"not signed by a CA":          func(f *certs.Files) { f.CRL = temp(t, revocationList(t, newCA(t))) },
+		"--gateways-crl-file: ":       func(f *certs.Files) { f.GatewaysCRL = temp(t, list[:80]) },
 		"--ca-file verifies":          func(f *certs.Files) { f.CRL, f.CA = temp(t, list), "" },
 		"want TLS1.2 or TLS1.3":       func(f *certs.Files) { f.MinVersion = "TLS1.1" },
 		"unknown suite":               func(f *certs.Files) { f.CipherSuites = "AES" },

@@ -14,6 +14,8 @@ type Files struct {
 	Key  string // the certificate's key; "" if it is in Cert
 	CA   string // the CA certificates that verify peers
 	CRL  string // revocation lists of those CAs
+	// GatewaysCRL is used instead of an empty CRL. Its lists of other CAs are skipped with a warning.
+	GatewaysCRL string
 
 	MinVersion   string // TLS1.2, the default, or TLS1.3
 	CipherSuites string // for TLS 1.2, separated by commas
@@ -33,13 +35,28 @@ func (f *Files) ListenerFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&f.CipherSuites, "cipher-suites", "", "TLS 1.2 cipher suites to accept from clients, separated by commas (default: Go's)")
 }
 
+// GatewaysCRLFlag registers --gateways-crl-file. The Helm chart needs it, because a template cannot tell who has signed a list.
+func (f *Files) GatewaysCRLFlag(fs *pflag.FlagSet) {
+	fs.StringVar(&f.GatewaysCRL, "gateways-crl-file", "", "`file` with the gateways' revocation lists, used without --crl-file; lists that no CA in --ca-file has signed are skipped with a warning")
+}
+
+// resolved has the file of revocation lists that applies in CRL, and keeps GatewaysCRL only if it is that one.
+func (f Files) resolved() Files {
+	if f.CRL == "" {
+		f.CRL = f.GatewaysCRL
+	} else {
+		f.GatewaysCRL = ""
+	}
+	return f
+}
+
 // Given reports whether any file or option is set.
 func (f Files) Given() bool { return f != Files{} }
 
 // Check loads the files and refuses what cannot work. The warning, "" if there is
 // none, is about a certificate that ends soon.
 func (f Files) Check() (warning string, err error) {
-	l, err := f.load(new(crlCache), time.Now())
+	l, err := f.resolved().load(new(crlCache), time.Now())
 	if err != nil {
 		return "", err
 	}
@@ -75,6 +92,9 @@ func (l *loaded) loadTrust(crl *crlCache, now time.Time) error {
 	}
 	if l.files.CRL != "" {
 		if err := l.loadCRL(crl, now); err != nil {
+			if l.files.GatewaysCRL != "" {
+				return fmt.Errorf("--gateways-crl-file: %w", err)
+			}
 			return fmt.Errorf("--crl-file: %w", err)
 		}
 	}

@@ -32,6 +32,7 @@ type Source struct {
 
 // Load reads the files, which must be good, and follows their changes.
 func (f Files) Load(log *slog.Logger) (*Source, error) {
+	f = f.resolved()
 	now, crl := time.Now(), new(crlCache)
 	l, err := f.load(crl, now)
 	if err != nil {
@@ -39,6 +40,7 @@ func (f Files) Load(log *slog.Logger) (*Source, error) {
 	}
 	s := &Source{files: f, log: log, accepted: new(sync.Map), every: reloadEvery, checkedAt: now, crl: crl}
 	s.newest.Store(l)
+	s.warnOfSkipped(l)
 	s.warn(l.warning(now))
 	return s, nil
 }
@@ -96,6 +98,7 @@ func (s *Source) look(now time.Time) {
 		}
 		s.newest.Store(l)
 		s.log.Info("reloaded the TLS files; new connections use them", "cert", s.files.Cert, "ca", s.files.CA)
+		s.warnOfSkipped(l)
 	}
 	s.warn(l.warning(now))
 }
@@ -116,6 +119,14 @@ func (s *Source) reloadRevocations(now time.Time) {
 	l.removals++
 	s.newest.Store(&l)
 	s.log.Info("applied new revocations", "crl", s.files.CRL)
+}
+
+// warnOfSkipped is apart from warn, where it would hide, or be hidden by, the warning of an expiry.
+func (s *Source) warnOfSkipped(l *loaded) {
+	if l.crl != nil && len(l.crl.skipped) > 0 {
+		s.log.Warn("a revocation list of the gateways does not apply to this program, because no CA in its --ca-file has signed it: "+
+			"to revoke certificates here, set --crl-file (in the Helm chart, tls.crl)", "issuers", l.crl.skipped, "crl", s.files.CRL, "ca", s.files.CA)
+	}
 }
 
 func (s *Source) warn(text string) { s.tell(slog.LevelWarn, text) }

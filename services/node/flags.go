@@ -72,6 +72,7 @@ func readFlags(args []string) (cfg Config, err error) {
 	var files certs.Files
 	files.Flags(fs)
 	files.ListenerFlags(fs)
+	files.GatewaysCRLFlag(fs)
 	fs.BoolVar(&cfg.AllowPlain, "allow-plain", false, "accept NATS and etcd clients without TLS although a certificate is set")
 	certs.ClientAuthFlag(fs, &cfg.ClientCertAuth)
 	jwtKey := fs.String("jwt-key-file", "", "file with the JWT key, the same on every node. With a signing key, logins return JWTs; with a public key, nodes only verify them")

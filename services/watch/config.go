@@ -44,6 +44,7 @@ func Main(ctx context.Context, args []string) error {
 	var files certs.Files
 	files.Flags(fs)
 	files.ListenerFlags(fs)
+	files.GatewaysCRLFlag(fs)
 	monitor.Flag(fs, &cfg.MetricsListen)
 	if err := svc.ParseAndValidate(fs, args, func() error { return cfg.load(*secretFile, files) }); err != nil {
 		return err

@@ -88,8 +88,12 @@ func TestRevocationLists(t *testing.T) {
 			find[*apps.Deployment](t, all, "kvorum-watch").Spec.Template.Spec, find[*apps.Deployment](t, all, "kvorum-etcd").Spec.Template.Spec,
 		} {
 			c := pod.Containers[0]
-			if slices.Contains(c.Args, "--crl-file=/run/kvorum/crl/crl.pem") != (want[i] != "") || mountedSecret(pod, "/run/kvorum/crl") != want[i] {
-				t.Errorf("%s: %s has the arguments %q and the volumes %v", tls, c.Name, c.Args, pod.Volumes)
+			// Another CA may have signed the gateways' list, and --crl-file would refuse that.
+			borrowed := want[i] != "" && c.Name != "etcd" && !strings.Contains(tls, "crl:")
+			variable := core.EnvVar{Name: "KVORUM_" + strings.ToUpper(c.Name) + "_GATEWAYS_CRL_FILE", Value: "/run/kvorum/crl/crl.pem"}
+			if slices.Contains(c.Args, "--crl-file="+variable.Value) != (want[i] != "" && !borrowed) ||
+				slices.Contains(c.Env, variable) != borrowed || mountedSecret(pod, "/run/kvorum/crl") != want[i] {
+				t.Errorf("%s: %s has the arguments %q, the variables %v and the volumes %v", tls, c.Name, c.Args, c.Env, pod.Volumes)
 			}
 		}
 	}

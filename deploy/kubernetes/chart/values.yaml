@@ -76,7 +76,7 @@ tls:
   clients: ""
   # A Secret whose "crl.pem" has revocation lists, signed by CAs in ca.crt. Nodes, fan-outs and gateways refuse those certificates.
   crl: ""
-  # Replaces crl for gateways that have another CA. Without crl, it also applies to nodes and fan-outs: see docs/operate/security.md.
+  # Replaces crl for gateways that have another CA. Without crl, nodes and fan-outs apply it if their CA has signed it.
   gatewaysCRL: ""
 
 # A Secret with the initial password of the user root in the key "password". Enables authentication.

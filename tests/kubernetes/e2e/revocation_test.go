@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"math/big"
-	"strings"
 	"testing"
 	"time"
 
@@ -20,14 +19,15 @@ import (
 const defineSecret = `secret() { kubectl create secret generic $1 --from-file=tls.crt=certs/$1.crt --from-file=tls.key=certs/$1.key --from-file=ca.crt=certs/ca.crt; }
 `
 
-// The gateways' revocation list reaches the nodes, unless they could not start with it.
+// The gateways' revocation list reaches the nodes, and they also start with that of another CA.
 func testRevocation(t *testing.T, c *cluster) {
 	sh, k := c.shell(t, "revocation"), startKubelet(t, c, "revocation")
 	sh.run(defineSecret + `kvorum cert init
 		kvorum cert node nodes --host 'kvorum.revocation.svc,*.kvorum-nodes.revocation.svc'
 		for name in gateways clients revoked; do kvorum cert gateway $name --host kvorum-etcd.revocation.svc; done
 		for name in nodes gateways clients; do secret $name; done
-		mkdir other && cd other && kvorum cert init && kvorum cert gateway foreign --host kvorum-etcd.revocation.svc && secret foreign`)
+		mkdir other && cd other && kvorum cert init && kvorum cert gateway foreign --host kvorum-etcd.revocation.svc && secret foreign
+		kvorum cert revoke --none && kubectl create secret generic foreign-crl --from-file=certs/crl.pem`)
 	pair := func(name string) (cert, key string) {
 		return sh.dir + "/certs/" + name + ".crt", sh.dir + "/certs/" + name + ".key"
 	}
@@ -49,8 +49,7 @@ func testRevocation(t *testing.T, c *cluster) {
 	}
 	k.awaitLog("kvorum-0", "is revoked")
 
-	rendered := sh.run(helmUpgrade + " --set tls.gateways=foreign --dry-run=server")
-	if strings.Count(rendered, "--crl-file") != 1 || !strings.Contains(rendered, "applies only to the gateways") {
-		t.Errorf("with another CA for the gateways:\n%s", rendered)
-	}
+	sh.run(helmUpgrade + " --set tls.gateways=foreign,tls.gatewaysCRL=foreign-crl,gateways=0" + rollout)
+	sh.run("kubectl rollout status deployment/kvorum-watch")
+	k.awaitLog("kvorum-0", "does not apply to this program")
 }

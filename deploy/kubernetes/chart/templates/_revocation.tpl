@@ -1,28 +1,27 @@
-{{/*
-The Secret with the revocation lists of nodes and fan-outs, or "".
-
-A program does not start with a list that its CAs have not signed. So the gateways' list applies
-here too, unless the Secrets show that the gateways trust a CA that the nodes do not.
-*/}}
+{{/* The Secret with the revocation lists of nodes and fan-outs, or "". */}}
 {{- define "kvorum.nodesCRL" -}}
 {{- $tls := .Values.tls -}}
 {{- if $tls.crl -}}
   {{- $_ := required "tls.crl needs tls.nodes" $tls.nodes -}}
   {{- $tls.crl -}}
-{{- else if and $tls.gatewaysCRL $tls.gateways $tls.nodes -}}
-  {{- $nodes := lookup "v1" "Secret" .Release.Namespace $tls.nodes | dig "data" "ca.crt" "" | b64dec | nospace -}}
-  {{- $gateways := lookup "v1" "Secret" .Release.Namespace $tls.gateways | dig "data" "ca.crt" "" | b64dec | nospace -}}
-  {{- $trusted := true -}}
-  {{- range regexFindAll "BEGINCERTIFICATE-+[^-]+" $gateways -1 -}}
-    {{- $trusted = and $trusted (contains . $nodes) -}}
-  {{- end -}}
-  {{- if or $trusted (not $nodes) -}}
-    {{- $tls.gatewaysCRL -}}
-  {{- end -}}
+{{- else if and $tls.gateways $tls.nodes -}}
+  {{- $tls.gatewaysCRL | default "" -}}
 {{- end -}}
 {{- end }}
 
-{{/* The same for gateways. */}}
+{{/*
+The variable that replaces --crl-file if that Secret is the gateways': (list $ "NODE").
+
+Another CA may have signed their list, and a program does not start with such a --crl-file.
+Images up to 0.5.0 ignore the variable, whereas they would not start with its flag.
+*/}}
+{{- define "kvorum.gatewaysCRLVariable" -}}
+{{- if and (include "kvorum.nodesCRL" (first .)) (not (first .).Values.tls.crl) -}}
+- {name: KVORUM_{{ last . }}_GATEWAYS_CRL_FILE, value: /run/kvorum/crl/crl.pem}
+{{- end }}
+{{- end }}
+
+{{/* The Secret with the revocation lists of gateways, or "". */}}
 {{- define "kvorum.gatewaysCRL" -}}
 {{- $tls := .Values.tls -}}
 {{- if $tls.gatewaysCRL -}}
