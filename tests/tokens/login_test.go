@@ -97,15 +97,7 @@ func TestLogin(t *testing.T) {
 	// A new password does not revoke the token, and the token cannot set one.
 	must.Get(c.root.ChangeUsers(ctx, client.SetLogin(&client.Login{Name: "a:web", Password: "first"})))
 	c.wantAccess(token)
-	for name, conn := range c.gateways {
-		c.Until("an answer", func(ctx context.Context) bool { // on a busy machine, hashing can outlast the request
-			_, err = pb.NewAuthClient(conn).UserChangePassword(as(ctx, token), &pb.AuthUserChangePasswordRequest{Name: "a:web", Password: "second"})
-			return !errors.Is(err, rpctypes.ErrGRPCTimeout)
-		})
-		if !errors.Is(err, rpctypes.ErrGRPCPermissionDenied) {
-			t.Errorf("%s, a password change: %v", name, err)
-		}
-	}
+	c.wantPasswordChange(token, "a:web", rpctypes.ErrGRPCPermissionDenied)
 	must.Get(c.root.ChangeUsers(ctx, client.DeleteUser("a:web")))
 	c.wantRefusal(token, "does not exist")
 
@@ -119,6 +111,30 @@ func TestLogin(t *testing.T) {
 	for _, want := range []string{`kvorum_issuer_keys{issuer="a"} 1`, `kvorum_issuer_keys_age_seconds{issuer="a"}`, `kvorum_issuer_refresh_failures_total{issuer="a"} 0`} {
 		if !strings.Contains(metrics, want) {
 			t.Errorf("the metrics lack %s", want)
+		}
+	}
+
+	// A token with the role root sets passwords. Another cannot, even while only the gateways still accept it.
+	must.Get(c.root.ChangeUsers(ctx, client.AddUser(&client.Login{Name: "a:admin"}), client.GrantRole("a:admin", "root")))
+	c.wantPasswordChange(a.Token("admin", nil), "a:job", nil)
+	token = a.Token("job", nil)
+	c.wantAccess(token)
+	must.WriteFile(t, c.issuers, "[]")
+	c.AwaitStatus("no issuers", c.root, 0, func(s *kvpb.StatusResponse) bool { return s.IssuersDigest == "" })
+	c.wantPasswordChange(token, "a:job", rpctypes.ErrGRPCPermissionDenied)
+}
+
+// wantPasswordChange sets a user's password through both gateways.
+func (c *cluster) wantPasswordChange(token, user string, want error) {
+	c.t.Helper()
+	for name, conn := range c.gateways {
+		var err error
+		c.Until("an answer", func(ctx context.Context) bool { // on a busy machine, hashing can outlast the request
+			_, err = pb.NewAuthClient(conn).UserChangePassword(as(ctx, token), &pb.AuthUserChangePasswordRequest{Name: user, Password: "second"})
+			return !errors.Is(err, rpctypes.ErrGRPCTimeout)
+		})
+		if !errors.Is(err, want) {
+			c.t.Errorf("%s, a change of the password of %s: %v", name, user, err)
 		}
 	}
 }

@@ -118,6 +118,11 @@ func (l *Logins) CallUnary(ctx context.Context, req any, info *grpc.UnaryServerI
 // Other calls are repeated if the nodes refuse the cached session token: new credentials of the
 // user revoke it, but not the workload token.
 func (l *Logins) callExpiring(ctx context.Context, session sessions.Session, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	if info.FullMethod == pb.Auth_UserChangePassword_FullMethodName {
+		// The token must not become a password that outlives it. A leader that does not list the
+		// issuer, or no longer does, would take its session token for that of a login with the password.
+		handler = l.forRoot(handler)
+	}
 	if callsItself(info.FullMethod) {
 		ctx, release := endAt(ctx, session.Expiry)
 		defer release()
@@ -135,6 +140,16 @@ func (l *Logins) callExpiring(ctx context.Context, session sessions.Session, req
 		return nil, err
 	}
 	return handler(client.Acting(ctx, session.Token), req)
+}
+
+// forRoot returns a handler that refuses callers without the role root.
+func (l *Logins) forRoot(handler grpc.UnaryHandler) grpc.UnaryHandler {
+	return func(ctx context.Context, req any) (any, error) {
+		if err := l.authority.NeedRoot(ctx); err != nil {
+			return nil, err
+		}
+		return handler(ctx, req)
+	}
 }
 
 // callsItself reports whether a method belongs to the Lock or Election service. The gateway serves
