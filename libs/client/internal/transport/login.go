@@ -41,8 +41,11 @@ func deferredLogin(err error) string {
 
 // connectAdvice says what to check after a connection has failed.
 func connectAdvice(err error) string {
-	if deferredLogin(err) != "" {
+	switch cause := deferredLogin(err); {
+	case strings.Contains(cause, "no leader"):
 		return "try again, or log in with the cluster secret (kvorum --secret-file), which needs no leader"
+	case cause != "":
+		return "try again, and see the node's log if this persists"
 	}
 	return cmp.Or(tlsAdvice(err), "check the addresses and that a node is running there")
 }
