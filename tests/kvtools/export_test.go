@@ -55,7 +55,10 @@ func TestImportOfAllBuckets(t *testing.T) {
 
 	// Writes to z keep the import running until it has found the new bucket.
 	z := m.source
-	harness.Background(t, harness.Command(t, "kvorum", "--server", m.cluster.URLs[0], "import", "nats-kv", m.url, "--until-idle", "3s"))
+	follow := func(idle string) *harness.Process {
+		return harness.Background(t, harness.Command(t, "kvorum", "--server", m.cluster.URLs[0], "import", "nats-kv", m.url, "--until-idle", idle))
+	}
+	following := follow("3s")
 	arrives := func(key string) {
 		m.cluster.Until("the import of "+key, func(ctx context.Context) bool {
 			must.Get(z.PutString(m.ctx, "busy", "1"))
@@ -65,6 +68,11 @@ func TestImportOfAllBuckets(t *testing.T) {
 	arrives("/z/busy")
 	create("new")
 	arrives("/new/key")
+	following.Kill()
+
+	// A bucket that fails is reported at once, not only when the source is idle.
+	must.Get(m.from.CreateKeyValue(m.ctx, jetstream.KeyValueConfig{Bucket: "mirror", Mirror: &jetstream.StreamSource{Name: "a"}}))
+	follow("1h").AwaitLog("the import continues without this bucket")
 }
 
 // Buckets return to JetStream with what was written in Kvorum.

@@ -47,9 +47,13 @@ func (a Account) RunAll(ctx context.Context, c *client.Client, options func(buck
 	var all []*Outcome
 	for idle := options("").UntilIdle; ; {
 		for _, bucket := range due {
-			a.run(ctx, c, outcomeOf(&all, bucket), options(bucket))
+			out := outcomeOf(&all, bucket)
+			a.run(ctx, c, out, options(bucket))
 			if ctx.Err() != nil {
 				return all, context.Cause(ctx)
+			}
+			if out.Err != nil && idle > 0 { // the run may last until it is interrupted
+				options(bucket).Warn(fmt.Sprintf("%v; the import continues without this bucket", out.Err))
 			}
 		}
 		if !wait.Sleep(ctx, idle) {
