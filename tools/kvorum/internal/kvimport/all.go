@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/protocol/natskv/keymap"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 )
 
@@ -29,9 +30,9 @@ type Outcome struct {
 	source *Source // as it was before the last copy
 }
 
-// RunAll imports the account's buckets one after the other, and continues after one that fails. Then it
-// checks all of them for changes. With Options.UntilIdle it imports changed and new buckets again, until
-// none has had a write for that long.
+// RunAll imports the account's buckets one after the other, and continues after one that fails, unless
+// Kvorum or the source is unreachable. Then it checks all of them for changes. With Options.UntilIdle it
+// imports changed and new buckets again, until none has had a write for that long.
 //
 // options returns those of a bucket; for the name "", those of the whole run.
 func (a Account) RunAll(ctx context.Context, c *client.Client, options func(bucket string) Options) ([]*Outcome, error) {
@@ -52,7 +53,13 @@ func (a Account) RunAll(ctx context.Context, c *client.Client, options func(buck
 			if ctx.Err() != nil {
 				return all, context.Cause(ctx)
 			}
-			if out.Err != nil && idle > 0 { // the run may last until it is interrupted
+			if out.Err == nil {
+				continue
+			}
+			if err := a.outage(ctx, out.Err); err != nil {
+				return all, fmt.Errorf("bucket %s: %w", bucket, err)
+			}
+			if idle > 0 { // the run may last until it is interrupted
 				options(bucket).Warn(fmt.Sprintf("%v; the import continues without this bucket", out.Err))
 			}
 		}
@@ -70,6 +77,20 @@ func (a Account) RunAll(ctx context.Context, c *client.Client, options func(buck
 			}
 			return all, nil
 		}
+	}
+}
+
+// outage returns an error if, after the failure of one bucket, Kvorum or the source is unreachable.
+// Each of the other buckets would then wait for its own timeout.
+func (a Account) outage(ctx context.Context, failure error) error {
+	switch api.KindOf(failure) {
+	case api.KindUnavailable, api.KindNoLeader, api.KindTimeout:
+		return failure
+	case "":
+		_, _, err := a.list(ctx)
+		return err
+	default:
+		return nil
 	}
 }
 
