@@ -1,6 +1,10 @@
 package replica
 
-import "go.etcd.io/raft/v3/raftpb"
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
 
 // catchUp interleaves a leader's work for a lagging follower with new requests.
 //
@@ -11,6 +15,7 @@ type catchUp struct {
 	budget   int // bytes that this step may still read; negative once it is spent
 	appended int // bytes that this step has added to the log
 	acks     []*raftpb.Message
+	probed   []uint64 // followers whose heartbeat response has caused a read in this step
 }
 
 // catchUpFactor times what a step appends may be read in the next, so that followers gain on any load.
@@ -35,10 +40,24 @@ func (r *Replica) deferAck(m *raftpb.Message) bool {
 	return true
 }
 
+// stepHeartbeatResponse lets a follower's heartbeat responses cause one read per step. While raft probes its
+// log, each would read the same entries again, and hundreds arrive together when a congested link recovers.
+// To raft, the others are lost.
+func (r *Replica) stepHeartbeatResponse(m *raftpb.Message) {
+	c := &r.catchUp
+	if slices.Contains(c.probed, m.GetFrom()) {
+		return
+	}
+	before := c.budget
+	if r.step(m); c.budget < before {
+		c.probed = append(c.probed, m.GetFrom())
+	}
+}
+
 // stepDeferredAcks begins a step.
 func (r *Replica) stepDeferredAcks() {
 	c := &r.catchUp
-	c.budget, c.appended = catchUpFactor*c.appended, 0
+	c.budget, c.appended, c.probed = catchUpFactor*c.appended, 0, nil
 	for ; len(c.acks) > 0 && c.budget >= 0; c.acks = c.acks[1:] {
 		r.step(c.acks[0])
 	}

@@ -287,6 +287,8 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 		case r.deferAck(m), r.yields(m):
 		case t == raftpb.MsgTimeoutNow:
 			r.invited(m)
+		case t == raftpb.MsgHeartbeatResp:
+			r.stepHeartbeatResponse(m)
 		case t != raftpb.MsgReadIndex || !r.confirm(m):
 			r.step(m)
 		}
