@@ -42,7 +42,7 @@ func slowDisks(e *Evidence) (all []Finding) {
 		f := Finding{
 			Level:   Degraded,
 			Summary: fmt.Sprintf("the disk of %s is slow (%s per sync)", st.GetNode(), Latency(sync)),
-			Detail:  "Check for other programs on that disk, an IOPS limit, and errors in the kernel log.",
+			Detail:  "Check for other programs on that disk, an IOPS limit, errors in the kernel log, and a lack of CPU.",
 			Runbook: "troubleshooting.md#the-disk-is-slow",
 		}
 		if st != fastest {

@@ -11,6 +11,23 @@ import (
 // lagMax log entries or revisions are the threshold of the alerts KvorumApplyBehind and KvorumWatchersWait.
 const lagMax = 10_000
 
+// mixedClusters finds the nodes of a restored cluster and those of its predecessor on one client bus.
+// A node without data may know no UID.
+func mixedClusters(e *Evidence) []Finding {
+	known := slices.DeleteFunc(e.answering(), func(st *kvpb.StatusResponse) bool { return st.GetClusterUid() == "" })
+	for _, st := range known {
+		if st.GetClusterUid() != known[0].GetClusterUid() {
+			return []Finding{{
+				Level:   Diverged,
+				Summary: fmt.Sprintf("%s and %s belong to different clusters", known[0].GetNode(), st.GetNode()),
+				Detail:  "Their cluster UIDs differ, but their route ports are connected, so clients can reach either. After a restore, stop the nodes that have the data from before.",
+				Runbook: "status.md#nodes-belong-to-different-clusters",
+			}}
+		}
+	}
+	return nil
+}
+
 func divergence(e *Evidence) []Finding {
 	byIndex := map[uint64]*kvpb.StatusResponse{}
 	for _, st := range e.answering() {
@@ -55,8 +72,10 @@ func silentMembers(e *Evidence) (all []Finding) {
 		}
 		name := n.Member.GetName()
 		f := Finding{Level: Degraded, Summary: name + " does not answer", Runbook: "troubleshooting.md#a-member-is-down"}
+		risk := "One more failure stops the cluster. "
 		if peers := e.reachedBy(name); len(peers) > 0 {
-			f.Detail = fmt.Sprintf("It runs, because it is heard by %s on the peer port. Check its load, and the network to its route address %s.",
+			risk = "One more failure may stop the cluster. " // it may still vote
+			f.Detail = fmt.Sprintf("It runs, because it is heard by %s on the peer port. Check its load, its disk, and the network to its route address %s.",
 				list(peers), n.Member.GetRouteAddress())
 		} else {
 			f.Detail = "Check that it runs, and read its log."
@@ -67,7 +86,7 @@ func silentMembers(e *Evidence) (all []Finding) {
 			}
 		}
 		if !n.Member.GetLearner() && e.available() && SpareVoters(e.Members) == 0 {
-			f.Detail = "One more failure stops the cluster. " + f.Detail
+			f.Detail = risk + f.Detail
 		}
 		all = append(all, f)
 	}

@@ -49,6 +49,7 @@ func (f Finding) RunbookURL() string {
 
 // checks find the problems. Within a level, findings keep this order, so causes precede their effects.
 var checks = []func(*Evidence) []Finding{
+	mixedClusters,
 	divergence,
 	availability,
 	withoutStandby(silentMembers),

@@ -62,6 +62,9 @@ func TestHeadlines(t *testing.T) {
 		"clocks": {func(x cluster) { x.a.Members = []*kvpb.Member{{Name: "c", Trouble: "ahead", Reachable: true}} },
 			"Warning: the clock of c differs from that of a."},
 
+		"node without data": {func(x cluster) { x.b.ClusterUid, x.c.ClusterUid = "1", "1" }, healthy},
+		"restored node":     {func(x cluster) { x.b.ClusterUid, x.c.ClusterUid = "1", "2" }, "Diverged: b and c belong to different clusters."},
+
 		"dead peer address":    {func(x cluster) { probe(x.a, "peer", "refused"); probe(x.c, "peer", "") }, "Degraded: nothing answers at c's peer address h:1."},
 		"one failed attempt":   {func(x cluster) { probe(x.a, "peer", "refused"); probe(x.b, "peer", "") }, healthy},
 		"firewall for clients": {func(x cluster) { probe(x.a, "client", "refused"); probe(x.c, "client", "") }, healthy},
@@ -119,6 +122,16 @@ func TestHeadlines(t *testing.T) {
 				t.Errorf("%s: there is no runbook %s", name, f.Runbook)
 			}
 		}
+	}
+}
+
+// Only the route to such a member may be cut, and then it still votes.
+func TestSilentMemberThatPeersHear(t *testing.T) {
+	x := newCluster()
+	x.lose(2)
+	x.a.Members = []*kvpb.Member{{Name: "c", Reachable: true}}
+	if detail := Judge(x.Evidence).Findings[0].Detail; !strings.HasPrefix(detail, "One more failure may stop") || !strings.Contains(detail, "its disk") {
+		t.Error(detail)
 	}
 }
 
