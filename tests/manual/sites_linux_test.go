@@ -67,12 +67,20 @@ func TestLosingTheFirstSite(t *testing.T) {
 	p.follow("The standby is lost or behind", "Add or replace a voter")
 	l.awaitStandby()
 
-	for _, name := range nodes {
-		l.lose(name)
+	setLinks := func(state string) {
+		for _, name := range nodes {
+			l.ip(l.machines[name].pid, "link set eth0 "+state)
+		}
 	}
+	setLinks("down")
 	// After a restart without a leader, it accepts no user's login.
 	l.do("truncate -s 0 /var/log/kvorum-node.log; systemctl restart kvorum-node; until grep partitioned /var/log/kvorum-node.log; do sleep 0.2; done", "far-1")
 	p.follow("2. Save and verify the standby's data", "3. Restore it as a new cluster", "4. Move the clients")
+
+	// The old site returns against the guide's advice. Its routes are refused, so it answers no client of the new one.
+	setLinks("up")
+	l.do(`until grep 'cluster name .*does not match.*restored-' /var/log/kvorum-node.log; do sleep 0.2; done`, "far-1")
+	l.do("kvorum get /recovered", "admin")
 }
 
 func TestMovingToTheOtherSite(t *testing.T) {
