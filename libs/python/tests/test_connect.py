@@ -129,6 +129,13 @@ def test_bad_options(kvorum_url: str, options: dict[str, Any]) -> None:
     assert "secret" not in str(refused.value)
 
 
+@pytest.mark.parametrize("address", ["http://127.0.0.1", "nats://root:secret/x@127.0.0.1"])
+def test_only_credentials_get_the_hint_at_escaping(address: str) -> None:
+    with pytest.raises(kvorum.BadRequest) as refused:
+        kvorum.connect(address)
+    assert ("%XX" in str(refused.value)) == ("@" in address)
+
+
 @pytest.mark.parametrize("options", [{"user": "root", "password": b"secret"}, {"token": b"secret"}, {"name": 5}])
 def test_options_of_the_wrong_type(kvorum_url: str, options: dict[str, Any]) -> None:
     with pytest.raises(TypeError, match="must be a str"):

@@ -120,7 +120,7 @@ export class Hold {
 
   async #request(subject: string, body: Message, options: RequestOptions, via: Session | Spare = this.session): Promise<Reply> {
     const reply = await via.request(subject, body, { ...options, signal: this.signal });
-    if (!this.#pin.matches(reply)) throw this.end("the store was restored from a backup");
+    if (!this.#pin.matches(reply)) throw this.end("the store was restored from a backup or set up anew");
     return reply;
   }
 
@@ -197,7 +197,7 @@ export class Hold {
   async #followQueue(name: string, after: number): Promise<void> {
     for (;;) {
       const reply = await observe(this.session, name, after, this.signal);
-      if (!this.#pin.matches(reply)) throw this.end("the store was restored from a backup");
+      if (!this.#pin.matches(reply)) throw this.end("the store was restored from a backup or set up anew");
       const head = leaderIn(reply);
       const first = head?.createRevision ?? Infinity;
       after = head?.modRevision ?? 0;

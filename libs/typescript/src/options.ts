@@ -147,5 +147,6 @@ function parseAddress(text: string, number: number, schemes: string[]): { url: s
     // The refusal below covers it.
   }
   const forms = schemes.map((scheme) => scheme + "://HOST:PORT").join(" or ");
-  refuse(`address ${number} is not like ${forms}; write special characters in a user name or password as %XX`);
+  const hint = text.includes("@") ? "; write special characters in a user name or password as %XX" : "";
+  refuse(`address ${number} is not like ${forms}${hint}`);
 }

@@ -46,7 +46,7 @@ export class Cursor {
     const keys = this.#after === undefined || this.#after < span.key ? span.message() : keysAfter(span.key, this.#after);
     const body = { ...keys, revision: this.revision, limit: this.#left, keys_only: options.keysOnly };
     const reply = await this.session.requestPage("kv.range", body, { signal: options.signal, elastic: options.elastic });
-    if (!this.pin.matches(reply)) throw new KvorumError("compacted", "the store was restored while the keys were read");
+    if (!this.pin.matches(reply)) throw new KvorumError("compacted", "the store was restored or set up anew while the keys were read");
     const { kvs, revision, more = false } = reply.json<WirePage>();
     this.revision ||= readNumber(revision);
     this.more = more;

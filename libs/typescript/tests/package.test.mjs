@@ -237,6 +237,8 @@ test("a wrong address names its cause", async () => {
   await assert.rejects(connect(address, { timeout: 300 }), { kind: "unavailable", message: new RegExp(address) });
   server.close();
   await assert.rejects(connect(url, { tls: {}, timeout: PATIENCE }), { kind: "tls" });
+  await assert.rejects(connect("http://127.0.0.1"), { message: /HOST:PORT$/ });
+  await assert.rejects(connect("nats://root:secret/x@127.0.0.1"), { message: /%XX$/ });
 });
 
 test("a server that hangs is left with no connection", async () => {

@@ -144,7 +144,7 @@ class Hold:
     async def _request(self, subject: str, body: Json, **options: Any) -> Reply:
         reply = await self._session.request(subject, body, **options)
         if not self._pin.matches(reply):
-            raise self.end("the store was restored from a backup")
+            raise self.end("the store was restored from a backup or set up anew")
         return reply
 
     async def _renew(self, deadline: float) -> float:
@@ -216,7 +216,7 @@ class Hold:
                 reply, head = await observe(self._session, name, after)
                 after = head.mod_revision if head else 0
                 if not self._pin.matches(reply):
-                    self.end("the store was restored from a backup")
+                    self.end("the store was restored from a backup or set up anew")
                     return
                 if head is not None and head.create_revision == self.fence:
                     self._settled.set()

@@ -193,7 +193,9 @@ class Link:
 def _explain(server: Server, cause: Exception) -> Error:
     error: Error
     if "authorization violation" in str(cause).lower():
-        error = LoginFailed(f"{server.url} refused the login: check the user, password, token, key or certificate")
+        # Ports for connections between servers refuse every client in the same words.
+        advice = "check the user, password, token, key or certificate, and that this is the port for clients"
+        error = LoginFailed(f"{server.url} refused the login: {advice}")
     elif isinstance(cause, nats.errors.SecureConnWantedError):
         error = TLSError(f"{server.url} does not offer TLS")
     elif isinstance(cause, ssl.SSLError) and not isinstance(cause, ssl.SSLEOFError):

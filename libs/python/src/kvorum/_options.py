@@ -148,10 +148,8 @@ def _parse_server(number: int, address: str) -> Server:
         or url.path.strip("/")
         or url.query + url.fragment
     ):
-        raise BadRequest(
-            f"address {number} is not like nats://HOST:PORT or tls://HOST:PORT; "
-            "write special characters in a user name or password as %XX"
-        )
+        hint = "; write special characters in a user name or password as %XX" if "@" in address else ""
+        raise BadRequest(f"address {number} is not like nats://HOST:PORT or tls://HOST:PORT{hint}")
     login = {}
     if url.password is not None:
         login = {"user": unquote(url.username or ""), "password": unquote(url.password)}

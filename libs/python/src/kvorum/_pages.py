@@ -51,7 +51,7 @@ class Cursor:
             "kv.range", keys | {"keys_only": self._keys_only, "revision": self.revision, "limit": limit}, elastic
         )
         if not self.pin.matches(reply):
-            raise Compacted("the store was restored while the keys were read")
+            raise Compacted("the store was restored or set up anew while the keys were read")
         page = reply.json()
         found: list[Json] = page["kvs"]
         self.revision = self.revision or int(page["revision"])

@@ -346,5 +346,7 @@ def _error_in(reply: Reply, subject: str) -> Error | None:
     if reply.headers.get("Status") != "503":
         return None
     if subject.endswith(("kv.sync", "kv.history")):
-        return Unavailable(f"nothing answers {subject}: check that the watch fan-out, kvorum-watch, is running")
-    return Unavailable(f"nothing answers {subject}: check that the cluster has a leader, and the subject prefix")
+        need = "the watch fan-out, kvorum-watch, is running"
+    else:
+        need = "the cluster has a leader"
+    return Unavailable(f"nothing answers {subject}: check the subject prefix, the NATS account, and that {need}")
