@@ -44,6 +44,7 @@ export class Wakeup {
         const resume = () => {
           clearTimeout(timer);
           signal?.removeEventListener("abort", resume);
+          this.#resume = undefined; // It refers to the signal, whose reason would keep a dropped client alive.
           resolve();
         };
         const timer = setTimeout(resume, Math.ceil(Math.min(left, LONGEST_SLEEP)));

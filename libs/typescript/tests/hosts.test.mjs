@@ -5,9 +5,10 @@ import { execFile } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
+import { createConnection, createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
+import { URL } from "node:url";
 import { promisify } from "node:util";
 import { connect } from "kvorum";
 import { TICK } from "./node_modules/kvorum/dist/connection.js";
@@ -51,10 +52,20 @@ test("esbuild bundles it for Node", async () => {
   }
 });
 
-test("a dropped client is freed after its lock and view", async () => {
+test("a dropped client is freed after its lock and view, also if a slow reply made it ping", async (t) => {
+  const { port, hostname } = new URL(process.env.TEST_URL);
+  const address = await listen(t, (socket) => {
+    const server = createConnection(port, hostname).on("error", () => undefined).on("data", (data) => socket.write(data));
+    socket.on("close", () => server.destroy()).on("data", (data) => {
+      if (data.includes("PING")) server.resume();
+      if (data.includes("kv.elect.campaign")) server.pause();
+      server.write(data);
+    });
+  });
   const program = `import { connect } from "kvorum";
     setInterval(gc, 50).unref();
-    ${CONNECT}.then((kv) => Promise.all([kv.lock("/dropped", { ttl: ${PATIENCE} }), kv.view("/dropped")])).then(async ([lock, view]) => {
+    const open = async (kv) => [await kv.lock("/dropped", { ttl: ${PATIENCE} }), await kv.view("/dropped")];
+    connect("${address}", { timeout: ${PATIENCE} }).then(open).then(async ([lock, view]) => {
       await new Promise((resolve) => setTimeout(resolve, 200));
       await view.wait(await lock.put("/dropped-key", ""));
       await lock.release();
