@@ -39,7 +39,8 @@ func single(t *testing.T, programs string) *harness.Cluster {
 func TestCommands(t *testing.T) { harness.EachRelease(t, testCommands) }
 
 func testCommands(t *testing.T, released string) {
-	run := func(programs string, c *harness.Cluster) (printed []string) {
+	run := func(programs, cluster string) (printed []string) {
+		c := single(t, cluster)
 		for _, line := range lines(t, "commands") {
 			pipe, args, piped := strings.Cut(line, " | ")
 			if !piped {
@@ -50,16 +51,19 @@ func testCommands(t *testing.T, released string) {
 			cmd.Env = append(os.Environ(), "KVORUM_SERVER="+c.URLs[0])
 			out, _ := cmd.Output() // its code is compared
 			printed = append(printed, fmt.Sprintf("%s\nexit code %d", added.ReplaceAll(out, nil), cmd.ProcessState.ExitCode()))
+			if name == "compact" {
+				published(c, c.Client())
+			}
 		}
 		return printed
 	}
-	want := run(released, single(t, released))
+	want := run(released, released)
 	for _, now := range []struct{ name, programs, cluster string }{
 		{"today's, at a released cluster", harness.Bin(), released},
 		{"the released, at today's cluster", released, harness.Bin()},
 		{"today's, at today's cluster", harness.Bin(), harness.Bin()},
 	} {
-		got := run(now.programs, single(t, now.cluster))
+		got := run(now.programs, now.cluster)
 		for i, line := range lines(t, "commands") {
 			if got[i] != want[i] {
 				t.Errorf("kvorum %s\n%s prints\n%s\nwant\n%s", line, now.name, got[i], want[i])
