@@ -180,7 +180,9 @@ function isTimeout(cause: unknown): boolean {
 function explain({ url }: Server, cause: unknown): KvorumError {
   const message = messageOf(cause);
   if (/authorization violation/i.test(message)) {
-    return new KvorumError("login_failed", `${url} refused the login: check the user, password, token, key or certificate`, { cause });
+    // Ports for connections between servers refuse every client in the same words.
+    const advice = "check the user, password, token, key or certificate, and that this is the port for clients";
+    return new KvorumError("login_failed", `${url} refused the login: ${advice}`, { cause });
   }
   if (isTlsFailure(cause)) {
     return new KvorumError("tls", `TLS with ${url} failed: ${message}`, { cause });

@@ -301,8 +301,6 @@ function errorIn(reply: Reply, subject: string): KvorumError | undefined {
     return error;
   }
   if (reply.message.headers?.code !== 503) return undefined;
-  const advice = /kv\.(sync|history)$/.test(subject)
-    ? "check that the watch fan-out, kvorum-watch, is running"
-    : "check that the cluster has a leader, and the subject prefix";
-  return new KvorumError("unavailable", `nothing answers ${subject}: ${advice}`);
+  const need = /kv\.(sync|history)$/.test(subject) ? "the watch fan-out, kvorum-watch, is running" : "the cluster has a leader";
+  return new KvorumError("unavailable", `nothing answers ${subject}: check the subject prefix, the NATS account, and that ${need}`);
 }
