@@ -32,7 +32,7 @@ func TestCounterAcrossFailovers(t *testing.T) {
 		out, err := harness.Command(t, "kvorum", "--server", strings.Join(c.URLs, ","), "incr", "/n").CombinedOutput()
 		if lines := strings.Fields(string(out)); err == nil {
 			return lines[len(lines)-1], nil
-		} else if strings.Contains(string(out), "unknown whether") {
+		} else if strings.Contains(string(out), "may have taken effect") {
 			err = client.ErrTimeout
 		}
 		return "", err

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -36,10 +34,8 @@ func incrCommand() *command {
 				}
 				return add(key, value, amount)
 			}, client.KeepLease())
-			if errors.Is(err, client.ErrTimeout) {
-				return fmt.Errorf("%w; it is unknown whether %d was added", err, amount)
-			} else if err != nil {
-				return err
+			if err != nil {
+				return err // it says so if the write may have taken effect
 			}
 			return s.print(&kvpb.KeyValue{Key: []byte(key), Value: sum}, string(sum))
 		},

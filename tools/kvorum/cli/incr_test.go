@@ -1,11 +1,15 @@
 package cli_test
 
 import (
+	"bytes"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/relay"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/kvorumtest"
 )
@@ -46,6 +50,31 @@ func TestIncr(t *testing.T) {
 		run(t, "", "--server", cluster.URL(), "incr", "/n", "--note", "why")
 		if after := must.Get(c.Get(ctx, "/n")); string(after.Value) != "2" || after.TTL != before.TTL || after.Lease != before.Lease || after.Note != "why" {
 			t.Errorf("%+v became %+v", before, after)
+		}
+	}
+}
+
+// Only a write without an answer leaves the outcome open. After a read without one, nothing was added.
+func TestIncrWithoutAnswer(t *testing.T) {
+	cluster := kvorumtest.Start(t)
+	must.Get(cluster.Client().Put(t.Context(), "n", []byte("1")))
+	for _, lost := range []string{"kv.get.", "kv.txn"} {
+		var dropped atomic.Bool
+		r := relay.StartFiltered(t, strings.TrimPrefix(cluster.NodeURL(0), "nats://"), relay.Link{}, relay.Filter{Pass: func(_ *relay.Conn, d relay.Direction, frame []byte) bool {
+			if d == relay.Up && bytes.Contains(frame, []byte("PUB "+lost)) {
+				dropped.Store(true)
+				return false
+			}
+			return true
+		}})
+		var code int
+		var stderr string
+		waittest.Until(t, "an attempt gets as far as "+lost, func() bool {
+			code, _, stderr = run(t, "", "--server", r.Address, "--timeout", "1s", "incr", "n")
+			return dropped.Load()
+		})
+		if open := strings.Contains(stderr, "may have taken effect") || strings.Contains(stderr, "unknown"); code != 1 || open != (lost == "kv.txn") {
+			t.Errorf("without an answer to %s: exit code %d, stderr %q", lost, code, stderr)
 		}
 	}
 }
