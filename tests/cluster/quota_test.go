@@ -102,7 +102,10 @@ func TestCompactedHistoryFreesQuota(t *testing.T) {
 			must.OK(t, must.Err(cl.Put(ctx, "/large", value)))
 		}
 		must.OK(t, must.Err(cl.Compact(ctx, c.Status(ctx, cl, 0).GetRevision(), false)))
-		c.AwaitStatus("the history to be removed", cl, 0, func(s *kvpb.StatusResponse) bool { return s.GetStateBytes() < quota/4 })
+		// Wait for the end of the run too: what is written before then counts as left over, and delays the next run.
+		c.AwaitStatus("the history to be removed", cl, 0, func(s *kvpb.StatusResponse) bool {
+			return s.GetStateBytes() < quota/4 && len(s.GetTasks()) == 0
+		})
 	}
 	if log := c.Nodes[0].Log(); strings.Contains(log, "quota is exceeded") {
 		t.Errorf("the alarm was raised:\n%s", log)
