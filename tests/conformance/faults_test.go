@@ -152,8 +152,8 @@ func (w *worker) request(random *rand.Rand, newest *atomic.Int64) error {
 		}
 		op.Request = txn
 	}
-	floor := newest.Load()
 	op.Call = now()
+	floor := newest.Load() // It is read second, so that it covers every reply from before op.Call.
 	r := w.do(cmd)
 	if r.Error != "" && !r.temporary() {
 		return expect(cmd.Op, r, "")
