@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tests/harness"
@@ -59,6 +60,24 @@ func TestFullDisk(t *testing.T) {
 	c.AwaitPut("room for new data", cl, "/large/new", large)
 	if !p.Running() || !readPrecious(t, ctx, cl) {
 		t.Error("the node does not go on")
+	}
+}
+
+// A replay of the log grows the state, which must not count against what deletes may write on a full disk.
+func TestDeleteAfterReplayOnFullDisk(t *testing.T) {
+	dir := harness.SmallDisk(t, "200m")
+	c := harness.Start(t, harness.Options{Nodes: 1, NodeFlags: []string{"--data-dir", filepath.Join(dir, "node"), "--min-free-bytes", "20000000"}})
+	ctx, cl, p := bounded(t), c.Client(), c.Nodes[0]
+	putPrecious(t, ctx, cl)
+	for n := range 40 {
+		must.OK(t, must.Err(cl.Put(ctx, fmt.Sprintf("/large/%d", n), bytes.Repeat([]byte("v"), 200_000))))
+	}
+	p.Kill()
+	fillDisk(t, filepath.Join(dir, "ballast"))
+	p.Start()
+	c.Until("the node to serve", func(ctx context.Context) bool { return readPrecious(t, ctx, cl) })
+	if deleted, err := cl.DeleteRange(ctx, client.Prefix("/large/")); err != nil || deleted.Deleted != 40 {
+		t.Fatalf("deleting 40 keys: %v, %v", deleted, err)
 	}
 }
 

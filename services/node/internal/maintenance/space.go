@@ -31,6 +31,8 @@ type Space struct {
 	peers *cluster.Peers
 	// followers are exchanged with the other nodes together with the space.
 	followers *followers.Registry
+	// replayEnd is the log's last index at the start. Up to it, the state only regains what a crash took.
+	replayEnd uint64
 
 	free   atomic.Uint64
 	spare  atomic.Uint64
@@ -119,7 +121,7 @@ func (s *Space) check() {
 		}
 	}
 	s.quota.sample(s.store.State().Bytes)
-	s.allowance.sample(spare == 0, compacted, s.store.State().Bytes)
+	s.allowance.sample(spare == 0 && applied >= s.replayEnd, compacted, s.store.State().Bytes)
 	s.applied.Store(applied)
 	if alarm := s.Alarm(); s.alarmed.Swap(alarm) != alarm {
 		s.alarmChanged.Notify()

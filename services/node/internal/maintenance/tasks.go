@@ -72,6 +72,7 @@ func New(o Options, raft Raft, data *cluster.Metadata, peers *cluster.Peers) *Ta
 		env: e, peers: peers, followers: registry, quota: quota{bytes: int64(min(o.QuotaBytes, math.MaxInt64)), log: o.Log},
 		alarmChanged: wait.NewSignal(), sweepDue: wait.NewSignal(),
 	}
+	space.replayEnd, _ = data.Store.Log().LastIndex() // if it fails, Raft does not start
 	space.check()
 	r := &reclaimer{env: e, due: wait.NewSignal()}
 	keeper := &housekeeping{env: e, space: space, reclaimer: r, history: history, byAge: ageRetention{age: o.RetainAge}}
