@@ -74,6 +74,10 @@ func TestAnswerToAnyAttemptCounts(t *testing.T) {
 		"the first reply is lost":                    {nil, omitted, "omitted"},
 		"the first attempt is refused late":          {refusalOf(api.KindNoLeader), results, "results"},
 		"a refusal says nothing of the open attempt": {nil, refusalOf(api.KindNoSpace), "timeout"},
+		"both attempts are refused":                  {refusalOf(api.KindNoSpace), refusalOf(api.KindNoSpace), "no_space"},
+		"the first attempt has no leader":            {refusalOf(api.KindNoLeader), refusalOf(api.KindNoSpace), "no_space"},
+		"the first attempt times out":                {refusalOf(api.KindTimeout), refusalOf(api.KindNoSpace), "timeout"},
+		"a refusal overtakes the success":            {results, refusalOf(api.KindNoSpace), "results"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

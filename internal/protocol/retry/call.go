@@ -236,9 +236,10 @@ func (c *Call) upTo(d time.Duration) time.Duration {
 	return time.Duration(c.random.Int64N(int64(max(d, 0)) + 1))
 }
 
-// LacksResults takes the reply to a repeated write whose results were not stored. The attempt that took
-// effect may still bring them, so the call sends no more, and gives up when no reply is on its way.
-func (c *Call) LacksResults(now time.Duration, attempt int) {
+// Inconclusive takes a reply that ends the repeats, but that another open attempt may improve on: a
+// success without its results, or a refusal that says nothing of other attempts. The call sends no more,
+// and gives up when no reply is on its way.
+func (c *Call) Inconclusive(now time.Duration, attempt int) {
 	delete(c.open, attempt)
 	c.newest++ // no failure starts a pause any more
 	c.policy.Attempts, c.phase, c.due = 1, arrived, now+Slow

@@ -150,6 +150,8 @@ type supervisor struct {
 	body    []byte          // a copy for repeats, which may read it after the call has ended
 	cause   *api.Error      // the last one known
 	partial *nats.Msg       // a success without the write's results
+	refusal *api.Error      // one that says nothing of the other attempts
+	refused *nats.Msg       // its reply
 	busy    time.Duration   // of the link at the start
 	aside   bool            // the request was sent on the second connection
 }
@@ -233,7 +235,7 @@ func (s *supervisor) take(o outcome) (result outcome, done bool) {
 	switch {
 	case f == nil && o.reply.Header[api.HeaderDuplicate] != nil && o.reply.Header[api.HeaderOmitted] != nil:
 		s.partial, s.pong = o.reply, nil
-		s.rules.LacksResults(now, o.attempt)
+		s.rules.Inconclusive(now, o.attempt)
 		return outcome{}, false
 	case f == nil:
 		return o, true
@@ -242,7 +244,12 @@ func (s *supervisor) take(o outcome) (result outcome, done bool) {
 	}
 	s.rules.Failed(now, o.attempt, retry.Failure{Kind: f.err.Kind, RetryAfter: f.err.RetryAfter, Unknown: f.sent, Moved: f.silent})
 	if !f.again {
-		return outcome{reply: o.reply, err: settle(&s.request, f.err, s.rules.MayHaveTakenEffect())}, s.partial == nil
+		if settle(&s.request, f.err, s.rules.MayHaveTakenEffect()).Kind != f.err.Kind {
+			s.refusal, s.refused, s.pong = f.err, o.reply, nil
+			s.rules.Inconclusive(now, o.attempt)
+			return outcome{}, false
+		}
+		return outcome{reply: o.reply, err: f.err}, s.partial == nil
 	}
 	if f.suspect {
 		s.conn.failover.Suspect()
@@ -258,6 +265,9 @@ func (s *supervisor) take(o outcome) (result outcome, done bool) {
 func (s *supervisor) giveUp(timedOut bool) outcome {
 	if s.partial != nil {
 		return outcome{reply: s.partial}
+	}
+	if s.refusal != nil {
+		return outcome{reply: s.refused, err: settle(&s.request, s.refusal, s.rules.MayHaveTakenEffect())}
 	}
 	// Calls that end before their first ping or repeat must also lead away from a hung or partitioned node.
 	if s.conn.dialer != nil && s.rules.MayHaveTakenEffect() {
