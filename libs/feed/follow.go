@@ -54,6 +54,8 @@ type Follower struct {
 
 	unidentified int       // pages in a row without ClusterUID
 	narrowUntil  time.Time // see askFirst
+	skipUntil    time.Time // see skipsFirst
+	behind       bool      // the last answer was a page that left events for the next one
 
 	mu     sync.Mutex
 	giveUp context.CancelCauseFunc // the question under way
@@ -118,6 +120,7 @@ func (f *Follower) next(ctx context.Context) (*kvpb.FeedResponse, error) {
 		if err == nil {
 			err = f.identify(page)
 		}
+		f.behind = err == nil && len(page.Events) > 0 && endsEarly(page)
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
@@ -136,6 +139,11 @@ func (f *Follower) next(ctx context.Context) (*kvpb.FeedResponse, error) {
 			f.log.Warn("the feed of committed revisions is lost; retrying", "error", err)
 		}
 	}
+}
+
+// endsEarly reports whether the node had revisions beyond the end of a page.
+func endsEarly(page *kvpb.FeedResponse) bool {
+	return End(page.Revision).After(Position(page.Through))
 }
 
 // identify returns an error unless a page is of the same store as the earlier ones.
@@ -169,7 +177,12 @@ func (f *Follower) ask(ctx context.Context, q feedstate.Question) (*kvpb.FeedRes
 	limited, cancel := f.limit(limited, q)
 	defer cancel()
 	q.Request.PrevKv = f.PrevKV
-	if !q.First {
+	if f.PrevKV && f.behind {
+		// With its previous value, an event is twice as large as its write. At one page per
+		// round trip, a single writer of large values could stay ahead for ever.
+		q.Request.MaxBytes *= 2
+	}
+	if !q.First || f.skipsFirst() {
 		return askAt(limited, f.nc, f.at.Second, q.Request)
 	}
 	var other *kvpb.FeedResponse

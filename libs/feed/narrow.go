@@ -11,18 +11,33 @@ import (
 // narrowFor is how long the link to the leader counts as narrow after the second node was faster with a large page.
 const narrowFor = 10 * time.Minute
 
+// skipFor is how long a follower catches up from the second node alone. The leader must still
+// hear of its position, to keep the events after it across a compaction.
+const skipFor = 2 * time.Second
+
+// skipsFirst reports whether the second node has the next page already. Asking the first, only to
+// have the page withheld, would halve the rate at which the follower catches up.
+func (f *Follower) skipsFirst() bool {
+	if !f.behind {
+		f.skipUntil = time.Time{}
+	}
+	return time.Now().Before(f.skipUntil)
+}
+
 // askFirst asks the first subject. While the link to it is narrow, large pages come from the second.
 func (f *Follower) askFirst(ctx context.Context, r *kvpb.FeedRequest) (*kvpb.FeedResponse, error) {
 	if !time.Now().Before(f.narrowUntil) {
 		return askAt(ctx, f.nc, f.at.First, r)
 	}
 	page, err := askAt(ctx, withHeader{f.nc, largepage.Header, "true"}, f.at.First, r)
-	if err != nil || len(page.Events) > 0 || !End(page.Revision).After(Position(page.Through)) {
+	if err != nil || len(page.Events) > 0 || !endsEarly(page) {
 		return page, err
 	}
 	page, err = askAt(ctx, f.nc, f.at.Second, r)
 	if len(page.GetEvents()) == 0 { // that node lags or has failed
 		f.narrowUntil = time.Time{}
+	} else {
+		f.skipUntil = time.Now().Add(skipFor)
 	}
 	return page, err
 }

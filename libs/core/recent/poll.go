@@ -45,6 +45,14 @@ func NewPoll(r *kvpb.FeedRequest) (*Poll, error) {
 	return p, nil
 }
 
+// AllowFollower lets the poll of a gateway or backup have the max_bytes of its request, up to twice
+// BytesMax. A gateway needs that room for previous values when it catches up.
+func (p *Poll) AllowFollower(r *kvpb.FeedRequest) {
+	if r.MaxBytes > BytesMax {
+		p.query.MaxBytes = int(min(r.MaxBytes, 2*BytesMax))
+	}
+}
+
 // Heed has the poll pass the events that matter to nobody.
 func (p *Poll) Heed(heeded func(key []byte) bool) { p.query.Heeded = heeded }
 

@@ -171,6 +171,16 @@ func TestPollIsBounded(t *testing.T) {
 	}
 }
 
+func TestPollOfAFollowerIsBounded(t *testing.T) {
+	for asked, want := range map[int64]int{0: BytesMax, 100: 100, BytesMax + 1: BytesMax + 1, 1 << 40: 2 * BytesMax} {
+		r := &kvpb.FeedRequest{MaxBytes: asked}
+		p := poll(t, r)
+		if p.AllowFollower(r); p.query.MaxBytes != want {
+			t.Errorf("max_bytes %d gives pages of %d bytes, want %d", asked, p.query.MaxBytes, want)
+		}
+	}
+}
+
 func TestSkip(t *testing.T) {
 	r := New(10, 0, bytesMax)
 	r.Add([]*kvpb.Event{event(11, 0)}, 11, 0)

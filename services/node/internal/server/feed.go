@@ -121,10 +121,14 @@ func (s *Server) subscribed(key []byte) bool {
 
 // serve answers one poll in its own goroutine. subscribed, if not nil, filters the keys.
 func (f *feed) serve(r *request, subscribed func(key []byte) bool, l lane, answer func(*kvpb.FeedResponse)) {
-	p, err := events.NewPoll(r.Parsed.Ask.(*kvpb.FeedRequest))
+	ask := r.Parsed.Ask.(*kvpb.FeedRequest)
+	p, err := events.NewPoll(ask)
 	if err != nil {
 		r.Fail(err)
 		return
+	}
+	if ask.MaxBytes > events.BytesMax && r.followerName(f.current().Judge) != "" {
+		p.AllowFollower(ask)
 	}
 	if subscribed != nil {
 		p.Heed(subscribed)
