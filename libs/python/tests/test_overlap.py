@@ -9,7 +9,7 @@ from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-from conftest import PATIENCE, accept
+from conftest import PATIENCE, accept, until
 
 import kvorum
 from kvorum import _clock, _hold, _link, _sender
@@ -102,6 +102,7 @@ def test_a_renewal_overtakes_an_unanswered_one(fails: bool, monkeypatch: pytest.
         hold = await _hold.grant(session, 30)
         first, second = await renewal_at(10), await renewal_at(20)
         second.set_result(renewed)
+        await asyncio.to_thread(until, lambda: hold._renewed == 20)  # Otherwise the lease ends before 30.
         third = await renewal_at(30)
         if fails:
             first.set_exception(kvorum.Timeout("no reply"))
