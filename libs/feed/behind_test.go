@@ -2,6 +2,7 @@ package feed
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,7 +19,7 @@ import (
 // backlog answers on both subjects after a round trip. Each revision overwrites a large value.
 type backlog struct {
 	revision          int64
-	polls, firstPolls int
+	polls, firstPolls atomic.Int64
 }
 
 func (b *backlog) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats.Msg, error) {
@@ -27,8 +28,8 @@ func (b *backlog) RequestMsgWithContext(ctx context.Context, m *nats.Msg) (*nats
 	if err := proto.Unmarshal(m.Data, poll); err != nil {
 		return nil, err
 	}
-	if b.polls++; m.Subject == Public.First {
-		b.firstPolls++
+	if b.polls.Add(1); m.Subject == Public.First {
+		b.firstPolls.Add(1)
 	}
 	after := poll.GetAfter().GetRevision()
 	through := min(after+max(1, poll.MaxBytes/(2*valueBytes)), b.revision)
@@ -56,14 +57,14 @@ func TestCatchesUpBehindLargeValues(t *testing.T) {
 				for got := 0; got < events; {
 					got += len(must.Get(f.next(t.Context())).Events)
 				}
-				if b.polls > events*2/3 {
-					t.Errorf("%d polls for %d events", b.polls, events)
+				if b.polls.Load() > events*2/3 {
+					t.Errorf("%d polls for %d events", b.polls.Load(), events)
 				}
-				if b.firstPolls < 2 {
+				if b.firstPolls.Load() < 2 {
 					t.Error("the leader did not hear of the follower's progress")
 				}
-				before := b.firstPolls
-				if must.Get(f.next(t.Context())); b.firstPolls == before {
+				before := b.firstPolls.Load()
+				if must.Get(f.next(t.Context())); b.firstPolls.Load() == before {
 					t.Error("after catching up, the follower does not ask the leader")
 				}
 			})
