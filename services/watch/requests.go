@@ -116,8 +116,8 @@ var errOverloaded = api.Errorf(api.KindOverloaded, "the fan-out is serving too m
 func (q *requests) take(op operation, endpoint string, m *nats.Msg) {
 	began, sender, size := time.Now(), senderOf(m), int64(max(len(m.Data), pendingBytes/pendingRequests))
 	refuse := func() {
-		q.respond(m, nats.Header(errOverloaded.Header()), errOverloaded.Body())
 		q.observe(op, endpoint, time.Since(began), errOverloaded)
+		q.respond(m, nats.Header(errOverloaded.Header()), errOverloaded.Body())
 	}
 	if _, ok := q.pending.Take(sender, size); !ok {
 		refuse()
@@ -141,11 +141,12 @@ func (q *requests) take(op operation, endpoint string, m *nats.Msg) {
 		if err == nil || !asError(err).Kind.Retryable() { // else the replica may not know the current store
 			q.r.inner.stamp(header)
 		}
-		q.respond(m, header, body)
 		q.observe(op, endpoint, time.Since(began), err)
+		q.respond(m, header, body)
 	}()
 }
 
+// observe counts a request. It comes before the reply, so that whoever has the reply finds it counted.
 func (q *requests) observe(op operation, endpoint string, took time.Duration, err error) {
 	q.stats.Observe(endpoint, took, err)
 	q.r.counted.Observe(op.name, took, err)
