@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvjson"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/fanout"
 )
 
@@ -80,8 +81,7 @@ func (q *requests) encode(op operation, s *fanout.Snapshot, req *request, limit 
 		if err != nil {
 			return nil, err
 		}
-		// One event with large values cannot be made smaller. In JSON, a smaller page is tried first.
-		large := req.protobuf || req.bytes < 8
+		smallest := req.bytes < 8 || hasOneEvent(m)
 		if req.protobuf {
 			body, err = proto.Marshal(m)
 		} else {
@@ -90,8 +90,12 @@ func (q *requests) encode(op operation, s *fanout.Snapshot, req *request, limit 
 		if err != nil || len(body) <= room {
 			return body, err
 		}
-		if large && len(body) <= limit-q.headerBytes() {
+		// One event with large values may exceed the room. In JSON, a smaller page is tried first.
+		if (req.protobuf || smallest) && len(body) <= limit-q.headerBytes() {
 			return body, nil
+		}
+		if smallest {
+			break
 		}
 	}
 	if room < answerBytesMax || req.protobuf {
@@ -99,6 +103,12 @@ func (q *requests) encode(op operation, s *fanout.Snapshot, req *request, limit 
 	}
 	return nil, api.Errorf(api.KindTooLarge, "an event takes more than %d bytes in JSON: request it with %s: %s",
 		answerBytesMax, api.HeaderContentType, api.ContentProtobuf)
+}
+
+// hasOneEvent reports whether an answer is a page of the history that cannot be made smaller.
+func hasOneEvent(answer proto.Message) bool {
+	page, ok := answer.(*kvpb.HistoryResponse)
+	return ok && len(page.Events) == 1
 }
 
 // asError is the error that a client gets.

@@ -43,6 +43,9 @@ func (q *requests) history(s *fanout.Snapshot, req *request) (proto.Message, err
 	if err != nil || question == nil {
 		return answer, err
 	}
+	if page := q.largeEvent.get(question.Request); page != nil {
+		return question.Answer(page)
+	}
 	ctx, cancel := q.r.storeLimit.apply(q.ctx, storeTimeout)
 	defer cancel()
 	page, err := feed.Ask(ctx, &q.r.inner, feed.SubjectAny, question.Request)
@@ -55,6 +58,7 @@ func (q *requests) history(s *fanout.Snapshot, req *request) (proto.Message, err
 			return nil, err
 		}
 	}
+	q.largeEvent.offer(question.Request, page)
 	return question.Answer(page)
 }
 

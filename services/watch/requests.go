@@ -27,6 +27,7 @@ type requests struct {
 	rates rates
 	*admission
 	backfiller backfiller
+	largeEvent largeEventCache
 }
 
 // operation answers one kind of request from a snapshot.

@@ -80,4 +80,10 @@ func TestPageGrowsForALargeValue(t *testing.T) {
 	if first := api.ReplyMaxBytes(pages.all()[0].Header); first > 2<<20 {
 		t.Errorf("the first page may have %d bytes", first)
 	}
+	// The node's timeout is twice the repeat interval, which has 2 s for each MiB of the reply.
+	all := pages.all()
+	timeout, err := time.ParseDuration(all[len(all)-1].Header.Get(api.HeaderTimeout))
+	if err != nil || timeout < 2*4*2*time.Second {
+		t.Errorf("the page of more than 4 MiB has a timeout of %v (%v)", timeout, err)
+	}
 }

@@ -36,6 +36,7 @@ func (c *Conn) Page(ctx context.Context, r Request) (*nats.Msg, error) {
 		if !limited || api.KindOf(err) != api.KindTooLarge || limit >= c.maxPayload() {
 			return reply, err
 		}
+		r.replyBytes = 4 * limit
 	}
 }
 

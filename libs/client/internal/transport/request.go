@@ -13,7 +13,8 @@ import (
 const (
 	rangeInterval   = 5 * time.Second
 	longestInterval = 20 * time.Second
-	// intervalPerMiB is added for the size of a request, which also crosses the links between nodes.
+	// intervalPerMiB is added for the size of a request, and of a reply that is known to be large. Both
+	// also cross the links between nodes, where a ping does not wait behind them.
 	intervalPerMiB = 2 * time.Second
 )
 
@@ -35,6 +36,8 @@ type Request struct {
 	// Store, unless it is nil, can refuse a reply by its api.HeaderClusterUID.
 	Store func(uid string) *api.Error
 
+	// replyBytes is the size that the reply may have, once a smaller page has been refused.
+	replyBytes int
 	// unnamed omits api.HeaderSender. With it, a node takes a gateway's poll for that of one of the
 	// gateway's clients, and keeps no compacted events for it.
 	unnamed bool
@@ -48,7 +51,7 @@ func (r *Request) policy(recent *pace) retry.Policy {
 	case r.Slow:
 		first, longest = retry.Slow, longestInterval
 	}
-	transfer := intervalPerMiB * time.Duration(len(r.Body)) >> 20
+	transfer := intervalPerMiB * time.Duration(len(r.Body)+r.replyBytes) >> 20
 	return retry.Policy{
 		Interval: cmp.Or(r.Interval, first) + transfer, Longest: longest + 4*transfer,
 		Wait: r.Wait, Once: r.Once, Attempts: r.Attempts,
