@@ -29,6 +29,9 @@ func (h *hold) guard() {
 	c, key := h.place.s.client, contender(h.place.name, h.place.s.lease)
 	for pause := newBackoff(); ; {
 		taken, err := h.watch(c, key)
+		if h.ctx.Err() != nil { // the deletion may be that of its own release
+			return
+		}
 		if taken && err != nil { // the restored store may have the key
 			h.cancel(err)
 			h.place.leave()

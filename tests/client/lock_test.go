@@ -186,7 +186,9 @@ func TestMutexGivenUp(t *testing.T) {
 			ctx, cancel := context.WithCancel(deadline(t))
 			in := q.locking(ctx, waiter)
 			cancel()
-			if err := <-in; !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "another session may hold it") {
+			err := <-in
+			refused := what == "with a moved leader" && api.KindOf(err) == api.KindUnavailable // before the cancellation
+			if !errors.Is(err, context.Canceled) || !refused && !strings.Contains(err.Error(), "another session may hold it") {
 				t.Fatalf("%v", err)
 			}
 			q.mu.Lock()
