@@ -3,14 +3,20 @@
 import { wsconnect } from "@nats-io/nats-core";
 import { Kvorum } from "./client.js";
 import type { Dial } from "./connection.js";
+import { within } from "./link.js";
 import { type ConnectOptions, parseSettings } from "./options.js";
 import { Session } from "./session.js";
 
 export * from "./exports.js";
 
 /** A WebSocket shows only whole messages. So a slow transfer looks silent, until the allowed silence has grown enough. */
-const dial: Dial = async (options, timeout) => {
-  const nats = await wsconnect({ ...options, timeout });
+const dial: Dial = async (options, timeout, signal) => {
+  const connecting = wsconnect({ ...options, timeout });
+  // An attempt that outlasts its own timeout must not keep the next one from starting.
+  const nats = await within(connecting, 2 * timeout, signal).catch((error: unknown) => {
+    connecting.then((late) => late.close()).catch(() => undefined);
+    throw error;
+  });
   return { nats, received: () => nats.stats().inBytes + nats.stats().inMsgs, serverGreets: () => Promise.resolve(false) };
 };
 

@@ -166,7 +166,8 @@ export class Link {
   }
 }
 
-async function within<T>(work: Promise<T>, timeout: number, signal: AbortSignal): Promise<T> {
+/** Throws a TimeoutError if the work takes longer. The work itself goes on. */
+export async function within<T>(work: Promise<T>, timeout: number, signal: AbortSignal): Promise<T> {
   const done = new Wakeup();
   work.then(done.raise, done.raise);
   if (!(await done.wait(now() + timeout, signal))) throw new TimeoutError();
