@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-zones bench-failover bench-degraded bench-neighbours bench-clients bench-quick
+.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-zones bench-failover bench-degraded bench-neighbours bench-kubernetes bench-clients bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -232,6 +232,9 @@ bench-degraded: ## slow links, disks and processors beside etcd, in docs/benchma
 bench-neighbours: ## a quiet client beside misbehaving ones, also on etcd, in docs/benchmarks/neighbours.md, in 4 minutes (ROWS='large*')
 	cd tools/bench && GOWORK=off go run . neighbours --systems $(SYSTEMS) \
 		$(if $(ROWS),--rows '$(ROWS)',--markdown ../../docs/benchmarks/neighbours.md) $(FLAGS)
+
+bench-kubernetes: ## CPU time, memory and disk under a real control plane, beside etcd, in docs/benchmarks/kubernetes.md, in 10 minutes (REPEAT=1)
+	cd tools/bench && GOWORK=off go run . kubernetes --repeat $(REPEAT) $(or $(FLAGS),--markdown $(PAGES)/kubernetes.md)
 
 bench-clients: build ## the Python and TypeScript packages beside their NATS libraries and etcd clients, in 3 minutes; needs etcd
 	sh tests/conformance/bench.sh install bin/bench/clients

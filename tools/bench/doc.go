@@ -8,7 +8,8 @@
 //
 // "go run . neighbours" measures a quiet client beside misbehaving ones instead; see
 // docs/benchmarks/neighbours.md. "go run . degraded" measures slow links, disks and
-// processors; see docs/benchmarks/degraded.md.
+// processors; see docs/benchmarks/degraded.md. "go run . kubernetes" measures the store
+// of a real control plane; see docs/benchmarks/kubernetes.md.
 //
 // The system stock is Kvorum driven by nats.go alone, without the Go client's batches.
 //
@@ -50,7 +51,7 @@
 //   - stats records latencies and errors, and computes medians.
 //   - chart and page write SVG files and Markdown pages.
 //   - pattern matches the names of rows.
-//   - neighbours and degraded are the commands of those names.
+//   - neighbours, degraded and kubernetes are the commands of those names.
 //
 // # Profiles and traces
 //

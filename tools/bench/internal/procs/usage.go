@@ -123,6 +123,9 @@ func PeakMemory(ctx context.Context, every time.Duration, pids ...int) func() []
 	return func() []int64 { cancel(); sampling.Wait(); return peaks }
 }
 
+// PeakResident is the most resident memory that a process has had, including mapped files such as its program.
+func PeakResident(pid int) int64 { return field(fmt.Sprintf("/proc/%d/status", pid), "VmHWM:", 1024) }
+
 // Machine describes this one.
 func Machine() string {
 	b, _ := os.ReadFile("/proc/cpuinfo")
