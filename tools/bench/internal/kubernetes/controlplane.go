@@ -48,7 +48,8 @@ func (r *run) startControlPlane(storeURLs []string) (*apiClient, error) {
 		"clusters": [{"name": "bench", "cluster": {"server": %q, "certificate-authority": %q}}],
 		"users": [{"name": "bench", "user": {"token": %q}}],
 		"contexts": [{"name": "bench", "context": {"cluster": "bench", "user": "bench"}}]}`, api.url, r.user.CA, r.token), 0o600)
-	args := []string{"--kubeconfig=" + kubeconfig, "--secure-port=0", "--kube-api-qps=" + clientRate, "--kube-api-burst=" + clientRate}
+	args := []string{"--kubeconfig=" + kubeconfig, "--secure-port=0", "--kube-api-qps=" + clientRate, "--kube-api-burst=" + clientRate,
+		"--leader-elect-lease-duration=2m", "--leader-elect-renew-deadline=100s"} // as many renewals as by default, but a busy machine ends no run
 	err = errors.Join(err, r.start(&r.controlPlane, "kube-scheduler", "kube-scheduler", args...),
 		r.start(&r.controlPlane, "kube-controller-manager", "kube-controller-manager", append(args, "--flex-volume-plugin-dir="+filepath.Join(r.dir, "plugins"))...))
 	if err != nil {
