@@ -79,7 +79,7 @@ func (l *loaded) issued(chain []*x509.Certificate) bool {
 			return true
 		}
 		for _, issuer := range issuers {
-			if !slices.Contains(path, issuer) && slices.Equal(path[i].RawIssuer, issuer.RawSubject) && path[i].CheckSignatureFrom(issuer) == nil {
+			if !slices.Contains(path, issuer) && slices.Equal(path[i].RawIssuer, issuer.RawSubject) && signedBy(path[i], issuer) {
 				path = append(path, issuer)
 			}
 		}

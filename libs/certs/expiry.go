@@ -46,7 +46,7 @@ func (l *loaded) issuerExpiry() (first Expiry) {
 	for range candidates { // CAs may have signed each other
 		var issuer *x509.Certificate
 		for _, ca := range candidates {
-			if bytes.Equal(ca.RawSubject, child.RawIssuer) && (issuer == nil || ca.NotAfter.After(issuer.NotAfter)) && child.CheckSignatureFrom(ca) == nil {
+			if bytes.Equal(ca.RawSubject, child.RawIssuer) && (issuer == nil || ca.NotAfter.After(issuer.NotAfter)) && signedBy(child, ca) {
 				issuer = ca
 			}
 		}

@@ -28,3 +28,6 @@ func (s *Source) Tracked() (n int) {
 	}
 	return n
 }
+
+// SignedBy checks a signature, or remembers it.
+var SignedBy = signedBy

@@ -133,6 +133,11 @@ func (l *loaded) same(other *loaded) bool {
 		l.crl == other.crl && len(l.revoked) == len(other.revoked)
 }
 
+// verifiesLike reports whether verifying the own certificate would only repeat what was done for earlier contents.
+func (l *loaded) verifiesLike(earlier *loaded, now time.Time) bool {
+	return l.same(earlier) && !slices.ContainsFunc(l.chain, func(c *x509.Certificate) bool { return valid(c, now) != nil })
+}
+
 // verify checks the other side's certificates. Roots are never the system's: a
 // public CA signs for everybody.
 func (l *loaded) verify(chain []*x509.Certificate, usages ...x509.ExtKeyUsage) error {

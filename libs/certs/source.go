@@ -76,7 +76,7 @@ func (s *Source) look(now time.Time) {
 		}
 	}
 	l, err := s.files.load(s.crl, now)
-	if err == nil && s.node.Load() {
+	if err == nil && s.node.Load() && !l.verifiesLike(s.newest.Load(), now) {
 		err = l.verifyNode(l.chain)
 	}
 	if err == nil && s.service {

@@ -1,0 +1,39 @@
+package certs
+
+import (
+	"crypto/sha256"
+	"crypto/x509"
+	"sync"
+)
+
+// signaturesMax bounds the remembered signatures, of 64 bytes each. Beyond it, all are forgotten.
+const signaturesMax = 256
+
+// signatures has the digests of a certificate and its issuer, for each signature that was found valid.
+// That depends on nothing but the two certificates. Routes are verified again every second, and
+// repeating the arithmetic would be much of an idle node's work.
+var signatures = struct {
+	sync.Mutex
+	valid map[[2][sha256.Size]byte]bool
+}{valid: map[[2][sha256.Size]byte]bool{}}
+
+// signedBy reports whether issuer has signed c. It says nothing about trust, expiry or revocation.
+func signedBy(c, issuer *x509.Certificate) bool {
+	key := [2][sha256.Size]byte{sha256.Sum256(c.Raw), sha256.Sum256(issuer.Raw)}
+	signatures.Lock()
+	known := signatures.valid[key]
+	signatures.Unlock()
+	if known {
+		return true
+	}
+	if c.CheckSignatureFrom(issuer) != nil {
+		return false
+	}
+	signatures.Lock()
+	defer signatures.Unlock()
+	if len(signatures.valid) == signaturesMax {
+		clear(signatures.valid)
+	}
+	signatures.valid[key] = true
+	return true
+}
