@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/kvorum/kvorum/internal/system/process"
+	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
 	"github.com/kvorum/kvorum/tools/bench/internal/procs"
@@ -143,6 +144,9 @@ func (r *run) startKvorum(s *store) error {
 		return r.withClient(servers, func(c *client.Client) error {
 			_, err := c.ChangeUsers(r.ctx, client.AddUser(&client.Login{Name: drivers.RootUser, Password: r.token}), client.GrantRole(drivers.RootUser, drivers.RootUser),
 				client.AddUser(&client.Login{Name: storeUser, Password: r.token}), client.GrantRole(storeUser, drivers.RootUser), client.EnableUsers())
+			if api.KindOf(err) == api.KindUserExists { // an earlier attempt has made all changes, and lost its answer
+				return nil
+			}
 			return err
 		})
 	})
