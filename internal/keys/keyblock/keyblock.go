@@ -6,6 +6,7 @@ package keyblock
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 	"sort"
 
@@ -38,10 +39,31 @@ func (s *Set) key(i int) []byte {
 	return s.data[s.ends[i-1]:s.ends[i]]
 }
 
-// Overlaps reports whether the set has a key in a range, as keyspace.Watched defines it.
+// Len returns the number of distinct keys.
+func (s *Set) Len() int { return len(s.ends) }
+
+// Rank returns the number of keys that are less than a key.
+func (s *Set) Rank(key []byte) int {
+	return sort.Search(len(s.ends), func(i int) bool { return bytes.Compare(s.key(i), key) >= 0 })
+}
+
+// Ranks yields the rank of each key in a range, as keyspace.Watched defines it.
+func (s *Set) Ranks(key, end []byte) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i := s.Rank(key); i < len(s.ends) && keyspace.Watched(key, end, s.key(i)); i++ {
+			if !yield(i) {
+				return
+			}
+		}
+	}
+}
+
+// Overlaps reports whether the set has a key in a range.
 func (s *Set) Overlaps(key, end []byte) bool {
-	i := sort.Search(len(s.ends), func(i int) bool { return bytes.Compare(s.key(i), key) >= 0 })
-	return i < len(s.ends) && keyspace.Watched(key, end, s.key(i))
+	for range s.Ranks(key, end) {
+		return true
+	}
+	return false
 }
 
 // Bytes returns the memory that the set takes.

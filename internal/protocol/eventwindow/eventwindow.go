@@ -78,6 +78,9 @@ func New[E Event](limits Limits, from api.Position) Window[E] {
 // Reset drops all events, and continues after a position.
 func (w *Window[E]) Reset(from api.Position) { *w = New[E](w.limits, from) }
 
+// Resize sets the limit of bytes. The next Trim applies it.
+func (w *Window[E]) Resize(bytes int) { w.limits.Bytes = bytes }
+
 // Len returns the number of events.
 func (w *Window[E]) Len() int { return w.events }
 
@@ -110,8 +113,18 @@ func newChunk[E Event](events []E, bytes int) *chunk[E] {
 // Trim drops the oldest events until the window is within its limits. It passes them to dropped,
 // unless that is nil.
 func (w *Window[E]) Trim(dropped func([]E)) {
+	w.dropWhile(func(E) bool { return w.bytes > w.limits.Bytes || w.limits.Events > 0 && w.events > w.limits.Events }, dropped)
+}
+
+// DropThrough drops the full chunks that have no event after a position.
+func (w *Window[E]) DropThrough(p api.Position) {
+	w.dropWhile(func(last E) bool { return !positionOf(last).After(p) }, nil)
+}
+
+// dropWhile drops the oldest full chunk for as long as drop, which gets its last event, reports true.
+func (w *Window[E]) dropWhile(drop func(last E) bool, dropped func([]E)) {
 	before := len(w.full)
-	for len(w.full) > 0 && (w.bytes > w.limits.Bytes || w.limits.Events > 0 && w.events > w.limits.Events) {
+	for len(w.full) > 0 && drop(w.full[0].events[len(w.full[0].events)-1]) {
 		c := w.full[0]
 		w.full, w.from = w.full[1:], Reached(c.events[len(c.events)-1])
 		w.events, w.bytes = w.events-len(c.events), w.bytes-c.bytes

@@ -5,8 +5,9 @@
 // A watch is late if it began in the past, or if its client reads slowly. The
 // reader of its own stream then brings it forward, from events that the hub
 // remembers or from the store's history, until it can join the live ones.
-// Nothing is therefore kept for a client that does not read, and it delays
-// nobody.
+// Nothing is therefore queued for a client that does not read, and it delays
+// nobody. The hub remembers many events only while watches are late or may
+// resume, and otherwise little more than their keys.
 //
 // # What it guarantees
 //

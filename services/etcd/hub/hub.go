@@ -52,6 +52,7 @@ type Hub struct {
 	index    index
 	window   window
 	handouts handouts
+	demanded time.Time            // when a watch was last behind, or lost its stream
 	at       int64                // all events up to here were given to the live watches
 	compact  int64                // the compacted revision, as the feed knows it
 	users    uint64               // the revision of the users, likewise
@@ -158,6 +159,7 @@ func (h *Hub) take(p *kvpb.FeedResponse) error {
 			s.tell()
 		}
 	}
+	h.trim()
 	// Progress before the hub has reached the compacted revision would not help a client to resume.
 	if p.Compacted > h.compact && p.Compacted <= h.at+1 {
 		h.compacted(p.Compacted)
@@ -190,6 +192,16 @@ func (h *Hub) give(events []*kvpb.Event, at int64) {
 	}
 	clear(h.touched)
 	h.touched = h.touched[:0]
+}
+
+// trim keeps many events only while watches may need them. The nodes have the recent ones too.
+func (h *Hub) trim() {
+	if time.Since(h.demanded) < demandLasts {
+		h.window.trim(windowBytes)
+		return
+	}
+	h.window.trim(windowBytesMin)
+	h.handouts = handouts{}
 }
 
 // compacted takes a compaction. A client whose range is quiet would go on from what is

@@ -3,8 +3,15 @@ package hub
 import "time"
 
 const (
-	// windowBytes bounds the recent events that late watches catch up from.
-	windowBytes = 16 << 20
+	// windowBytes bounds the recent events that late watches catch up from, until demandLasts after a
+	// watch was last behind or lost its stream. At other times windowBytesMin does.
+	windowBytes    = 16 << 20
+	windowBytesMin = 1 << 20
+	demandLasts    = 10 * time.Second
+	// summariesBytes bounds the keys of the events that have left the window. Each summary counts as
+	// at least summaryBytesMin, which bounds how many a late watch searches.
+	summariesBytes  = 1 << 20
+	summaryBytesMin = 4 << 10
 	// queuesBytes is what the queues of all streams may hold together, each a
 	// like share but at least queueBytesMin and at most queueBytesMax. A stream
 	// past its share has its watches fall behind.

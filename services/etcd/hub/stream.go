@@ -125,6 +125,9 @@ func (s *Stream) Close() {
 	s.quiet.Stop()
 	delete(s.hub.open, s)
 	delete(s.hub.asking, s)
+	if len(s.watches) > 0 { // the client may reconnect
+		s.hub.demanded = time.Now()
+	}
 	for _, w := range s.watches {
 		w.leave()
 	}

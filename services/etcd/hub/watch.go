@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
 	"github.com/kvorum/kvorum/internal/flow/wait"
@@ -71,6 +72,7 @@ func (w *watch) fallBehind(next int64) {
 	s := w.stream
 	s.hub.index.remove(w)
 	s.late++
+	s.hub.demanded = time.Now()
 	w.next, w.after = next, api.End(next-1)
 	s.put(Message{begins: w})
 }
@@ -117,6 +119,11 @@ func (w *watch) join() (m Message, done bool) {
 	if s.closed || s.watches[w.id] != w {
 		return m, true
 	}
+	defer func() {
+		if !done { // also if it reads the history: the window must reach back to where that will end
+			h.demanded = time.Now()
+		}
+	}()
 	if !w.authorized(h.users) {
 		return m, false
 	}
@@ -130,7 +137,7 @@ func (w *watch) join() (m Message, done bool) {
 		w.next, w.after = o.upTo+1, api.End(o.upTo)
 		return w.events(o.batch, o.upTo), false
 	}
-	if w.next <= h.window.floor() {
+	if !h.window.has(w.next, &w.scope) {
 		return m, false
 	}
 	from := w.next

@@ -21,6 +21,9 @@ func (c *consumer) deliver() (more bool, err error) {
 	limit, room := c.credit()
 	switch {
 	case limit == 0:
+		if !c.config.Push() { // the next pull begins with a replay: see beginLive
+			c.window.Release()
+		}
 		return false, nil
 	case again != nil:
 		return true, c.redeliver(again)

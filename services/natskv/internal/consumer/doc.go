@@ -14,8 +14,8 @@
 //   - An ordered consumer is a push consumer whose client checks the count in each message, and
 //     replaces the consumer after a gap. A watch is one. The server uses that to reset a watch.
 //   - An acknowledged consumer sends an entry again until its client acknowledges it (unacked.go, ack.go).
-//   - The window (package events) has the newest entries of all watched buckets in memory. A replay
-//     reads entries from the store instead, page by page (replay.go).
+//   - The window (package events) has the newest entries in memory, until all consumers have read them.
+//     A replay reads entries from the store instead, page by page (replay.go).
 //
 // # The life of a watch
 //
@@ -23,7 +23,7 @@
 //
 //  1. Set.Create checks the settings, the permissions and the limits, and starts the consumer's
 //     goroutine (create.go).
-//  2. The goroutine subscribes to the window, which from then on keeps the bucket's new entries.
+//  2. The goroutine subscribes to the window, which from then on keeps the bucket's new entries for it.
 //  3. It reads the first page from the store, as of revision 6, and answers the request: two entries
 //     are pending (consumer.start).
 //  4. It sends a and b. The replay is complete, so the consumer's position moves to the end of

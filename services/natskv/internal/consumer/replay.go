@@ -102,6 +102,9 @@ func (c *consumer) readPage(limit int64) (p page, err error) {
 	if c.paced() && c.tied == 0 {
 		ask.Revision = 0
 	}
+	if ask.Revision == 0 {
+		c.window.Retain()
+	}
 	var got kvpb.BucketEntriesResponse
 	err = c.set.Store.Call(c.ctx, c.entriesRequest(), ask, &got)
 	if api.KindOf(err) == api.KindOverloaded { // clients retry a watch only after Unavailable

@@ -1,12 +1,16 @@
 // Package events keeps the newest changes of watched buckets, once for all watches, and wakes those
 // that they concern. A watch has only a position in this window. If it falls out of it, it reads the
-// store instead, so a slow watch costs no memory and delays nobody.
+// store instead, so a slow watch delays nobody.
+//
+// A new watch begins with a read of the store. So the window keeps only the changes that some watch has
+// yet to read, and is almost empty while all keep up.
 package events
 
 import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/kvorum/kvorum/internal/keys/keypattern"
 	"github.com/kvorum/kvorum/internal/protocol/eventwindow"
@@ -16,8 +20,14 @@ import (
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 )
 
-// entryBytes is the overhead charged for each entry.
-const entryBytes = 512
+const (
+	// entryBytes is the overhead charged for each entry.
+	entryBytes = 512
+	// Finding the entries that all have read visits every subscription. So it is done only after
+	// sweepBytes of new entries, or with the first page after sweepInterval.
+	sweepBytes    = 512 << 10
+	sweepInterval = time.Second
+)
 
 // Window may be used from any goroutine.
 type Window struct {
@@ -32,6 +42,9 @@ type Window struct {
 	through  api.Position
 	buckets  map[string]int                    // how many subscriptions each has
 	byPrefix map[string]map[*Subscription]bool // by Filter.Prefix
+
+	sweptAt    time.Time
+	addedBytes int // since then
 }
 
 type entry struct {
@@ -66,6 +79,9 @@ type Subscription struct {
 	// Guarded by the window's mutex.
 	idle bool         // it has read all that concerns it
 	skip api.Position // nothing up to here is left for it
+	// needs is the position after which the window keeps entries for it, unless it is idle. If that is
+	// before the window, none are kept.
+	needs api.Position
 }
 
 // Subscribe has the window keep a bucket's changes after the revision that the node has applied
@@ -83,6 +99,7 @@ func (w *Window) Subscribe(bucket string, filters []keymap.Filter, wake func()) 
 		w.entries.Reset(w.through)
 		w.wanted <- struct{}{}
 	}
+	s.needs = w.through
 	w.buckets[bucket]++
 	for _, f := range filters {
 		if w.byPrefix[f.Prefix] == nil {
@@ -110,6 +127,21 @@ func (s *Subscription) Close() {
 	}
 }
 
+// Retain precedes a read of the store's newest state, after which the reader will continue here. The
+// window keeps the later entries for it, and no longer the earlier ones.
+func (s *Subscription) Retain() {
+	s.window.mu.Lock()
+	defer s.window.mu.Unlock()
+	s.needs = s.window.through
+}
+
+// Release says that the reader will read the store before it continues here.
+func (s *Subscription) Release() {
+	s.window.mu.Lock()
+	defer s.window.mu.Unlock()
+	s.needs = api.Position{}
+}
+
 func (s *Subscription) matches(key string) bool { return s.patterns.Match(key) }
 
 // Read fills into, up to its capacity, with the entries after a position. That must not precede the
@@ -122,7 +154,7 @@ func (s *Subscription) Read(after api.Position, into []*jsapi.Entry) (entries []
 	if s.skip.After(after) {
 		after = s.skip
 	}
-	entries = into[:0]
+	entries, s.needs = into[:0], after
 	if s.idle {
 		return entries, after, false
 	}
@@ -156,6 +188,9 @@ func (w *Window) add(events []*kvpb.Event, through api.Position) bool {
 		w.entries.Reset(through)
 		return false
 	}
+	if w.addedBytes >= sweepBytes || w.entries.Len() > 0 && time.Since(w.sweptAt) >= sweepInterval {
+		w.sweep()
+	}
 	for _, event := range events {
 		bucket := api.BucketOf(event.GetKv().GetKey())
 		if w.buckets[string(bucket)] == 0 {
@@ -164,11 +199,28 @@ func (w *Window) add(events []*kvpb.Event, through api.Position) bool {
 		e := &entry{event, jsapi.EntryOf(string(bucket), event), string(event.Kv.Key)}
 		w.notify(e.key)
 		w.entries.Add(e, e.size())
-		w.through = e.Position
+		w.through, w.addedBytes = e.Position, w.addedBytes+e.size()
 	}
 	w.through = through
 	w.entries.Trim(nil)
 	return true
+}
+
+// sweep drops the entries that no subscription needs.
+func (w *Window) sweep() {
+	needed := w.through
+	for _, subscriptions := range w.byPrefix {
+		for s := range subscriptions {
+			if !s.idle && needed.After(s.needs) && !w.entries.From().After(s.needs) {
+				needed = s.needs
+			}
+		}
+	}
+	if needed == w.through {
+		w.entries.Reset(needed)
+	}
+	w.entries.DropThrough(needed)
+	w.sweptAt, w.addedBytes = time.Now(), 0
 }
 
 // notify wakes the idle subscriptions to a key, whose change comes next.
@@ -191,7 +243,7 @@ func (w *Window) notify(key string) {
 }
 
 func (w *Window) activate(s *Subscription) {
-	s.idle, s.skip = false, w.through
+	s.idle, s.skip, s.needs = false, w.through, w.through
 	s.wake()
 }
 

@@ -76,6 +76,8 @@ func TestEveryReaderGetsItsEventsOnce(t *testing.T) {
 			case n < 4 && len(readers) > 0:
 				w.skipTo(api.End(revision))
 				fed = len(s)
+			case n < 12:
+				w.sweep()
 			case n < 35:
 				revision++
 				for sub := range 1 + random.Int64N(3) {
@@ -121,5 +123,59 @@ func TestSlowReaderGetsNoPurgedValue(t *testing.T) {
 		if behind != (purged > 2) || behind != (len(entries) == 0) {
 			t.Errorf("purged before revision %d: %d entries, behind: %v", purged, len(entries), behind)
 		}
+	}
+}
+
+func TestWindowKeepsOnlyWhatIsUnread(t *testing.T) {
+	const valueBytes, bytesMax = 16 << 10, 8 << 20
+	revision := int64(1)
+	w := New(bytesMax, func() int64 { return revision }, func() int64 { return 0 })
+	subscribe := func() *reader {
+		return &reader{Subscription: w.Subscribe("b", []keymap.Filter{keymap.All("b")}, func() {}), after: api.End(revision)}
+	}
+	catchUp := func(r *reader) {
+		t.Helper()
+		for r.woken = true; r.woken; {
+			if r.step(nil, revision) {
+				t.Fatalf("at revision %d, a reader must ask the store", revision)
+			}
+		}
+	}
+	fast, value := subscribe(), make([]byte, valueBytes)
+	write := func(bytes int) {
+		for range bytes / valueBytes {
+			revision++
+			w.add([]*kvpb.Event{{Kv: &kvpb.KeyValue{Key: []byte("/b/a"), Value: value, ModRevision: revision}}}, api.End(revision))
+			catchUp(fast)
+		}
+	}
+	expectAtMost := func(when string, bytes int) {
+		t.Helper()
+		if w.entries.Bytes() > bytes+sweepBytes+2*valueBytes {
+			t.Errorf("%s, the window has %d bytes", when, w.entries.Bytes())
+		}
+	}
+	write(bytesMax)
+	expectAtMost("while all keep up", 0)
+
+	slow := subscribe()
+	write(bytesMax / 2)
+	catchUp(slow)
+	write(bytesMax / 8)
+	expectAtMost("with a reader that is 1 MiB behind", bytesMax/4)
+	write(2 * bytesMax)
+	expectAtMost("after a reader has fallen out", 0)
+
+	slow.Retain()
+	slow.after = api.End(revision) // it has read the store
+	write(bytesMax / 2)
+	catchUp(slow)
+
+	write(bytesMax / 2)
+	slow.Release()
+	w.sweptAt = w.sweptAt.Add(-sweepInterval)
+	w.add(nil, api.End(revision))
+	if n := w.entries.Len(); n > 0 {
+		t.Errorf("an idle window has %d entries that nobody needs", n)
 	}
 }
