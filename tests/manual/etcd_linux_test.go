@@ -58,7 +58,12 @@ func TestEtcd(t *testing.T) {
 	migration.follow("2. Prepare the gateways", "3. Copy while etcd serves")
 	// The import records this write, so the backup ends with an event instead of a snapshot.
 	l.do(etcdctlAtEtcd+"put /registry/leases/kube-node-lease/cp-1 x", "cp-1")
-	migration.follow("4. Stop the writers", "5. Start Kvorum", "6. Compare the stores")
+	migration.follow("4. Stop the writers")
+	const start = "5. Start Kvorum"
+	migration.followNext(start)
+	l.open(backupGuide).replacing("kvorum-node restore ", "kvorum-node restore --bump-revision 0 ",
+		"1 keys as of revision 2", "4 keys as of revision 5", "revision 1000000002", "revision 5").follow(moveDataAside, restoreFirstNode)
+	migration.follow(start, "6. Compare the stores")
 	const replace = "7. Replace etcd with the gateways"
 	migration.followNext(replace)
 	l.do(stopEtcd, controlPlane...)

@@ -23,6 +23,13 @@ func TestMain(m *testing.M) { harness.Main(m) }
 
 const secureCluster = "docs/install/secure-cluster.md"
 
+// Several guides refer to these steps of the restore procedure.
+const (
+	backupGuide      = "docs/operate/backup.md"
+	moveDataAside    = "2. Stop the nodes, and move their data aside"
+	restoreFirstNode = "3. Restore on the first node"
+)
+
 var nodes = []string{"node-1", "node-2", "node-3"}
 
 // installSecure follows the installation guide, on which the other operating guides build.
@@ -59,8 +66,7 @@ func TestSettings(t *testing.T) {
 func TestRestore(t *testing.T) {
 	l := installSecure(t)
 	l.do("kvorum snapshot save monday.backup; kvorum put /db/primary wrong", "admin")
-	l.open("docs/operate/backup.md").follow("1. Verify the backup", "2. Stop the nodes, and move their data aside",
-		"3. Restore on the first node", "4. Start the nodes, and check")
+	l.open(backupGuide).follow("1. Verify the backup", moveDataAside, restoreFirstNode, "4. Start the nodes, and check")
 	l.do("ls /var/lib/kvorum-old.*/LINEAGE", nodes...)
 	// The fan-outs kept running.
 	l.do("kvorum put /after yes; kvorum watch /after --from 1000000003 --limit 1", "admin")
@@ -77,8 +83,8 @@ func TestRestoreFromObjectStorage(t *testing.T) {
 	}
 	l.open(secureCluster).follow("1. Install the package", "2. Create the secret and the certificates", "3. Configure the nodes")
 	l.do(credentials+"(umask 077; echo "+key.String()+" >backup.key)", "node-1")
-	restore := l.open("docs/operate/backup.md")
-	restore.follow("2. Stop the nodes, and move their data aside")
+	restore := l.open(backupGuide)
+	restore.follow(moveDataAside)
 	l.open("docs/operate/backup-s3.md").follow("5. Restore")
 	l.do("systemctl enable --now --no-block kvorum-watch", "node-1", "node-2") // as the page says for new machines
 	restore.follow("4. Start the nodes, and check")
@@ -129,13 +135,14 @@ func TestLostMajority(t *testing.T) {
 	recovery.follow("1. Confirm the loss", "2. Save and verify the survivor's data")
 	l.boot("node-1")
 	l.boot("node-2")
-	recovery.follow("3. Replace the lost machines")
+	recovery.follow("3. Replace the lost machines", "4. Restore on the first node")
 	// With those settings unchanged, a restore warns. The survivor's address is foreign only on another machine.
-	const restore = `kvorum-node restore survivor.backup --config joined.conf --data-dir trial 2>warnings
+	const restore = `kvorum-node restore restore.backup --config joined.conf --data-dir trial 2>warnings
 		grep 'join or replaces' warnings
 		`
 	l.do("scp node-3:joined.conf .\n"+restore+"grep 'advertise is not' warnings", "node-1")
-	l.do("scp node-1:survivor.backup .\n"+restore+"if grep advertise warnings; then false; fi", "node-3")
+	l.do("scp node-1:restore.backup .\n"+restore+"if grep advertise warnings; then false; fi", "node-3")
+	l.open(backupGuide).follow(moveDataAside, restoreFirstNode)
 	recovery.followRest()
 }
 

@@ -36,6 +36,14 @@ func (l *lab) open(path string, masks ...mask) *page {
 	return &page{lab: l, path: path, blocks: parsePage(string(text)), masks: masks}
 }
 
+// replacing changes the page before it is followed, as another page tells its reader to.
+func (p *page) replacing(oldnew ...string) *page {
+	p.t.Helper()
+	text := must.ReadFile(p.t, filepath.Join(repository, p.path))
+	p.blocks = parsePage(strings.NewReplacer(oldnew...).Replace(string(text)))
+	return p
+}
+
 // follow runs the blocks that are left below each of the headings, up to the next heading of any level.
 func (p *page) follow(headings ...string) {
 	p.t.Helper()

@@ -2,11 +2,7 @@ package manual
 
 import (
 	"fmt"
-	"path/filepath"
-	"strings"
 	"testing"
-
-	"github.com/kvorum/kvorum/internal/testkit/must"
 )
 
 // move gives a machine another address. The old one stops answering.
@@ -26,12 +22,9 @@ func TestNewAddresses(t *testing.T) {
 	l.do("until kvorum member list | grep '^node-3 *voter'; do sleep 0.2; done", "admin")
 
 	// The page moves node-3. Its reader repeats that for the others.
-	text := string(must.ReadFile(t, filepath.Join(repository, guide)))
 	for _, i := range []string{"3", "2", "1"} {
 		const all = "# On node-1, node-2 and node-3:"
-		next := strings.NewReplacer(all, all, "node-3", "node-"+i, ".0.3", ".0."+i, `.0\.3`, `.0\.`+i, ".1.3", ".1."+i)
-		p := l.open(guide, roles)
-		p.blocks = parsePage(next.Replace(text))
+		p := l.open(guide, roles).replacing(all, all, "node-3", "node-"+i, ".0.3", ".0."+i, `.0\.3`, `.0\.`+i, ".1.3", ".1."+i)
 		p.follow("1. Issue a certificate, and stop the node")
 		l.move("node-"+i, "10.0.1."+i)
 		p.follow("2. Change the settings, and start the node", "3. Check")
@@ -75,7 +68,11 @@ func TestLosingTheFirstSite(t *testing.T) {
 	setLinks("down")
 	// After a restart without a leader, it accepts no user's login.
 	l.do("truncate -s 0 /var/log/kvorum-node.log; systemctl restart kvorum-node; until grep partitioned /var/log/kvorum-node.log; do sleep 0.2; done", "far-1")
-	p.follow("2. Save and verify the standby's data", "3. Restore it as a new cluster", "4. Move the clients")
+	p.follow("2. Save and verify the standby's data")
+	const restore = "3. Restore it as a new cluster"
+	p.followNext(restore)
+	l.open(backupGuide).replacing("node-1", "far-1").follow(restoreFirstNode)
+	p.follow(restore, "4. Move the clients")
 
 	// The old site returns against the guide's advice. Its routes are refused, so it answers no client of the new one.
 	setLinks("up")
