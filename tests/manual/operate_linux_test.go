@@ -46,6 +46,9 @@ func TestSettings(t *testing.T) {
 	l := installSecure(t)
 	l.open("docs/operate/monitoring.md").followRest()
 
+	l.open("docs/use/console.md").followRest()
+	l.do("until curl -sL 127.0.0.1:4280 | grep 'type=\"password\"'; do sleep 0.2; done", "node-1")
+
 	l.open("docs/operate/zones.md").followRest()
 	// The masks of the output hide which node is the leader.
 	l.do("until curl -s 10.0.0.2:9100/metrics | grep -x 'kvorum_raft_is_leader 1'; do sleep 0.2; done", "admin")
