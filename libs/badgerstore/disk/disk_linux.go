@@ -21,7 +21,11 @@ func Forget(f *os.File) error { return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV
 
 // Uncached reports whether reading buf at an offset would wait for the device. It overwrites buf, and
 // returns false if the file system cannot tell.
+//
+// It turns off read-ahead for reads of f, but not for page faults. The kernel would take a read next to cached
+// pages for a part of a scan, even one that does not wait. mincore is not among systemd's @system-service calls.
 func Uncached(f *os.File, buf []byte, offset int64) bool {
+	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM)
 	n, err := unix.Preadv2(int(f.Fd()), [][]byte{buf}, offset, unix.RWF_NOWAIT)
 	return errors.Is(err, unix.EAGAIN) || err == nil && n < len(buf)
 }

@@ -39,6 +39,8 @@ const (
 	partChanges     = 1024
 	// batchChangesMax is how many changes, or visits of them by reads, end a write to the store after their entry.
 	batchChangesMax = 32_768
+	// prefetchWindowKeys is how many keys end a prefetch after their entry. They must stay in the page cache until they are read.
+	prefetchWindowKeys = 512
 	// replyIndexBytes bounds the index of remembered replies. A purge reads those beyond it one by one.
 	replyIndexBytes = 32 << 20
 	// spillBytes is how many bytes of rows it gives to the store at once.

@@ -220,9 +220,7 @@ func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
 	for _, e := range entries {
 		commands += len(e.Commands)
 	}
-	if p, ok := view.(store.Prefetcher); ok {
-		p.Prefetch(m.lookups(entries))
-	}
+	prefetch := m.prefetcher(view, entries)
 	b := newBatch(m, view, commands)
 	defer b.close()
 	if applied.Events != nil {
@@ -232,6 +230,7 @@ func (m *Machine) applyBatch(entries []Entry, applied *Applied) error {
 		return err
 	}
 	for i := range entries {
+		prefetch(i)
 		results, err := b.entry(&entries[i])
 		if err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 	"github.com/kvorum/kvorum/libs/core/command"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/pending"
 	"github.com/kvorum/kvorum/libs/core/mvcc/internal/stored"
+	"github.com/kvorum/kvorum/libs/core/store"
 )
 
 // prefetch loads the records of the single keys that a transaction deletes into the cache of recent writes.
@@ -69,21 +70,51 @@ func (b *batch) uncached(ops []*kvpb.RequestOp) [][]byte {
 	return keys[:n]
 }
 
-// lookups yields the state keys that entries are likely to read one by one: those of their puts, deletes and
+// prefetcher returns a function to call before each of the entries is applied. It has the view prefetch the keys of the
+// next entries, one window at a time. A backlog is applied in large batches, and without prefetching, each of their
+// lookups would wait for its own turn on the disk: the backlog would then grow on a disk that could serve it.
+func (m *Machine) prefetcher(view store.View, entries []Entry) func(entry int) {
+	p, ok := view.(store.Prefetcher)
+	if !ok {
+		return func(int) {}
+	}
+	next := 0 // the first entry that has not been prefetched
+	window := func(yield func([]byte) bool) {
+		for keys := 0; next < len(entries) && keys < prefetchWindowKeys; {
+			next++
+			for key := range m.lookups(&entries[next-1]) {
+				keys++
+				if !yield(key) {
+					return
+				}
+			}
+		}
+	}
+	return func(entry int) {
+		if entry >= next {
+			next = entry
+			p.Prefetch(window)
+		}
+	}
+}
+
+// lookups yields the state keys that an entry is likely to read one by one: those of its puts, deletes and
 // comparisons that the cache of recent writes lacks.
-func (m *Machine) lookups(entries []Entry) iter.Seq[[]byte] {
+func (m *Machine) lookups(e *Entry) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		var buf []byte
-		for _, e := range entries {
-			for _, c := range e.Commands {
-				for _, key := range keysOf(c) {
-					if _, _, known := m.hot.Get(key); known || len(key) == 0 {
-						continue
-					}
-					buf = stored.AppendUserKey(buf[:0], key)
-					if !yield(buf) {
-						return
-					}
+		var buf, last []byte
+		for _, c := range e.Commands {
+			for _, key := range keysOf(c) {
+				if len(key) == 0 || bytes.Equal(key, last) {
+					continue
+				}
+				last = key
+				if _, _, known := m.hot.Get(key); known {
+					continue
+				}
+				buf = stored.AppendUserKey(buf[:0], key)
+				if !yield(buf) {
+					return
 				}
 			}
 		}

@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"iter"
@@ -70,6 +71,11 @@ func deleteOp(key string) *kvpb.RequestOp {
 type hintedState struct {
 	store.State
 	keys []string
+	// If keysMax is not 0, a view takes only so many keys of each Prefetch, and none before it has had coldAfter Gets.
+	keysMax, coldAfter int
+	gets               int
+	unhinted           int // Gets of user keys that were not prefetched
+	aheadMax           int // the most keys that were prefetched and not read yet
 }
 
 type hintedView struct {
@@ -83,8 +89,58 @@ func (s *hintedState) Read(ts store.TS) (store.View, error) {
 }
 
 func (v hintedView) Prefetch(keys iter.Seq[[]byte]) {
+	if v.of.gets < v.of.coldAfter {
+		return
+	}
+	n := 0
 	for key := range keys {
 		v.of.keys = append(v.of.keys, string(key[1:]))
+		n++
+		if n == v.of.keysMax {
+			break
+		}
+	}
+	v.of.aheadMax = max(v.of.aheadMax, len(v.of.keys)+v.of.unhinted-v.of.gets)
+}
+
+func (v hintedView) Get(key []byte) ([]byte, error) {
+	if bytes.HasPrefix(key[1:], []byte(backlogPrefix)) {
+		v.of.gets++
+		if _, hinted := slices.BinarySearch(v.of.keys, string(key[1:])); !hinted {
+			v.of.unhinted++
+		}
+	}
+	return v.View.Get(key)
+}
+
+const backlogPrefix = "backlog/"
+
+// A store bounds each prefetch, and starts to prefetch only when it has missed its cache. Neither may leave
+// the rest of a large batch to be read key by key.
+func TestBacklogIsPrefetched(t *testing.T) {
+	const entries, each = 60, 100
+	for _, coldAfter := range []int{0, 3 * each} {
+		s := &hintedState{State: memstore.New(nil).State(), keysMax: 2048, coldAfter: coldAfter}
+		m, err := Open(s, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		backlog := make([]Entry, entries)
+		for i := range backlog {
+			backlog[i] = Entry{Index: uint64(i + 1), Term: 1}
+			for n := range each {
+				backlog[i].Commands = append(backlog[i].Commands, putCommand(fmt.Sprintf("%s%05d", backlogPrefix, i*each+n), nil))
+			}
+		}
+		if _, err := m.Apply(backlog); err != nil {
+			t.Fatal(err)
+		}
+		if s.gets != entries*each || s.unhinted != coldAfter {
+			t.Errorf("%d of %d lookups were not prefetched, want %d of %d", s.unhinted, s.gets, coldAfter, entries*each)
+		}
+		if s.aheadMax < prefetchWindowKeys || s.aheadMax >= prefetchWindowKeys+each {
+			t.Errorf("up to %d keys were prefetched at once", s.aheadMax)
+		}
 	}
 }
 

@@ -18,9 +18,15 @@ import (
 // find returns the version of a key that the view sees in Badger, and its stored value, which never
 // changes.
 func (v *stateView) find(key []byte) (version uint64, stored []byte, err error) {
-	v.loadIfCold(key)
+	cold := v.state.checksCache()
+	if cold {
+		v.state.pending.index.Locate(stateKey(key), v.state.loadBlock)
+	}
 	found, bound := v.state.pending.index.Find(key, &v.room)
 	if ts := min(v.ts, bound); bound > 0 && (found.Version == 0 || ts < bound) {
+		if cold {
+			v.state.eachSearched(stateKey(key), v.state.loadBlock)
+		}
 		return v.search(key, ts)
 	}
 	if found.Version == 0 || found.Meta&badgerx.Tombstone != 0 {

@@ -3,7 +3,6 @@ package lsm
 import (
 	"iter"
 	"math/rand/v2"
-	"os"
 	"sync"
 
 	"github.com/dgraph-io/badger/v4/table"
@@ -31,16 +30,30 @@ var loadBuffers = sync.Pool{New: func() any { return new([loadBytesMax]byte) }}
 
 var _ store.Prefetcher = (*stateView)(nil)
 
-// loadIfCold is called before a key is looked up in the tables.
-func (v *stateView) loadIfCold(key []byte) {
-	if v.state.cold.Load() > 0 {
-		v.state.cold.Add(-1)
-	} else if rand.N(probeEvery) != 0 {
-		return
+// checksCache is called once for each lookup in the tables, and reports whether it must load its blocks first.
+func (s *State) checksCache() bool {
+	if s.cold.Load() > 0 {
+		s.cold.Add(-1)
+		return true
 	}
-	v.eachUncached(key, func(f *os.File, buf []byte, offset int64) {
-		_, _ = f.ReadAt(buf, offset) // the lookup meets the same error
+	return rand.N(probeEvery) == 0
+}
+
+// loadBlock returns when a block is in the page cache.
+func (s *State) loadBlock(t *table.Table, offset, length int) {
+	s.ifUncached(t, offset, length, func(buf []byte) {
+		_, _ = t.Fd.ReadAt(buf, int64(offset)) // the lookup meets the same error
 	})
+}
+
+// ifUncached calls load unless a block is in the page cache. buf has the size to load.
+func (s *State) ifUncached(t *table.Table, offset, length int, load func(buf []byte)) {
+	buf := loadBuffers.Get().(*[loadBytesMax]byte)
+	defer loadBuffers.Put(buf)
+	if part := buf[:min(length, loadBytesMax)]; disk.Uncached(t.Fd, part, int64(offset)) {
+		s.expectCold(coldLookups)
+		load(part)
+	}
 }
 
 // Prefetch implements store.Prefetcher. It does nothing while lookups hit the page cache.
@@ -51,11 +64,16 @@ func (v *stateView) Prefetch(keys iter.Seq[[]byte]) {
 	defer v.leave()
 	defer v.state.guardRead(new(error)) // Get reports it
 	n, missed := int32(0), false
-	for key := range keys {
-		v.eachUncached(key, func(f *os.File, buf []byte, offset int64) {
+	start := func(t *table.Table, offset, length int) {
+		v.state.ifUncached(t, offset, length, func(buf []byte) {
 			missed = true
-			disk.ReadAhead(f, offset, int64(len(buf)))
+			disk.ReadAhead(t.Fd, int64(offset), int64(len(buf)))
 		})
+	}
+	for key := range keys {
+		if stored := stateKey(key); !v.state.pending.index.Locate(stored, start) {
+			v.state.eachSearched(stored, start)
+		}
 		n++
 		if n == prefetchKeysMax {
 			break
@@ -69,16 +87,11 @@ func (v *stateView) Prefetch(keys iter.Seq[[]byte]) {
 // expectCold makes at least the next n lookups check the page cache.
 func (s *State) expectCold(n int32) { s.cold.Store(max(s.cold.Load(), n)) }
 
-// eachUncached calls load for the blocks that may have a key and are not in the page cache. buf has their size.
-func (v *stateView) eachUncached(key []byte, load func(f *os.File, buf []byte, offset int64)) {
-	buf := loadBuffers.Get().(*[loadBytesMax]byte)
-	defer loadBuffers.Put(buf)
-	stored := stateKey(key)
-	badgerx.EachTableFor(v.state.db, stored, func(t *table.Table) {
-		offset, length := sstable.Extent(t, stored)
-		if part := buf[:min(length, loadBytesMax)]; length > 0 && disk.Uncached(t.Fd, part, int64(offset)) {
-			v.state.expectCold(coldLookups)
-			load(t.Fd, part, int64(offset))
+// eachSearched calls fn for the blocks that a search for a key may read. The key has its prefix.
+func (s *State) eachSearched(stored []byte, fn func(t *table.Table, offset, length int)) {
+	badgerx.EachTableFor(s.db, stored, func(t *table.Table) {
+		if offset, length := sstable.Extent(t, stored); length > 0 {
+			fn(t, offset, length)
 		}
 	})
 }

@@ -135,3 +135,46 @@ func TestColdLookups(t *testing.T) {
 	view.Prefetch(slices.Values([][]byte{coldKey(104), coldKey(304)}))
 	waittest.Until(t, "both blocks", func() bool { return cachedBytes(t, of, watched) >= before+3*defaultBlockBytes/2 })
 }
+
+// The kernel reads ahead when a read continues cached pages, which on a partly cached table is most often a coincidence.
+func TestColdLookupsStartNoReadAhead(t *testing.T) {
+	view, of := oneTable(t)
+	evict(t, of)
+	view.state.cold.Store(coldLookups)
+	const keys = 200
+	for n := range keys {
+		_, err := view.Get(coldKey(n))
+		ok(t, err)
+	}
+	offset, length := sstable.Extent(of, stateKey(coldKey(keys-1)))
+	// A hash collision in the key index reads another block.
+	if n, needed := cachedBytes(t, of, watched), offset+length; n > needed+2*loadBytesMax {
+		t.Errorf("%d bytes were read for blocks of %d", n, needed)
+	}
+}
+
+// The key index knows the table with the newest version, so tables with older ones are not read.
+func TestColdLookupsSkipOlderVersions(t *testing.T) {
+	first, older := oneTable(t)
+	s := first.state
+	var muts []store.Mutation
+	for n := range coldKeys {
+		muts = append(muts, store.Mutation{Key: coldKey(n), Value: coldValue(n), TS: 2})
+	}
+	ok(t, s.Write(muts))
+	ok(t, s.Flush())
+	view, err := s.Read(2)
+	ok(t, err)
+	defer view.Close()
+	evict(t, older)
+	s.cold.Store(coldKeys)
+	for n := 0; n < coldKeys; n += 10 {
+		view.(store.Prefetcher).Prefetch(slices.Values([][]byte{coldKey(n)}))
+		_, err := view.Get(coldKey(n))
+		ok(t, err)
+	}
+	// A key that shares its slot is searched for in all tables.
+	if n := cachedBytes(t, older, watched); n > watched/4 {
+		t.Errorf("%d bytes of older versions were read", n)
+	}
+}

@@ -71,6 +71,11 @@ type Block struct{ entries, offsets []byte }
 // Blocks returns the number of blocks.
 func (r *Reader) Blocks() int { return len(r.blocks) }
 
+// Extent returns the part of the file that a block takes.
+func (r *Reader) Extent(i int) (offset, length int) {
+	return int(r.blocks[i].offset), int(r.blocks[i].length)
+}
+
 func (r *Reader) Block(i int) Block {
 	at := r.blocks[i]
 	return parseBlock(r.Table.Data[at.offset : at.offset+at.length])
