@@ -17,6 +17,7 @@ import (
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
 // The accounts and users of the client bus. Clients without a principal are
@@ -197,6 +198,7 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 			NoAdvertise: true, PoolSize: 1, PinnedAccounts: []string{accountFeed},
 		},
 	}
+	natsx.LimitConnectLine(opts)
 	opts.CustomRouterAuthentication = &routeAuth{bus: "client", secrets: secrets{cfg.Secret, cfg.SecondarySecret}}
 	if err := cfg.Doors.open(opts, cfg.TLS); err != nil {
 		return nil, err

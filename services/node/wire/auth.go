@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"strings"
+
 	"github.com/nats-io/nkeys"
 	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/protobuf/proto"
@@ -53,6 +55,10 @@ func checkNewLogin(l *kvpb.Login) error {
 		}
 	}
 	for i, k := range l.Nkeys {
+		// Newer versions of package nkeys accept these, but no node could verify their logins.
+		if strings.HasPrefix(k, "UPQ") {
+			return api.Errorf(api.KindBadRequest, "nkeys[%d] is a post-quantum nkey, but only Ed25519 is supported: create one with `kvorum user key`", i)
+		}
 		if !nkeys.IsValidPublicUserKey(k) {
 			return api.Errorf(api.KindBadRequest, "nkeys[%d] is not a public user nkey, which starts with U: create one with `kvorum user key`", i)
 		}

@@ -1,10 +1,10 @@
 // Package natsx holds what depends on nats-server beyond its documented API, and lists the rest.
-// The compiler checks none of it, so TestServerVersion pins the version. A program that was linked
+// The compiler checks none of it, so TestServerVersion pins the versions. A program that was linked
 // with another version checks the fields and the security-relevant behavior at its start: see Verify.
 //
-// To upgrade nats-server, check each item below against the difference between both versions, adapt
-// the code, and change TestedVersion. Then run the tests of libs/natsbus and tests/natskv,
-// and review the section on nats-server in SECURITY.md.
+// To support another version, check each item below against its difference from the last one, adapt
+// the code, and add it to testedVersions. Then run "make test-newest", and review the section on
+// nats-server in SECURITY.md. Also read the changes of the module nkeys, which is upgraded with it.
 //
 // # Unexported fields (fields.go)
 //
@@ -34,6 +34,10 @@
 //   - client.msgBuf, which only that goroutine uses, and whose capacity is that of the whole message: Partial.
 //   - client.out.mp and pb: SetMaxPending and Backlog.
 //
+// # Options that only some versions have (login.go)
+//
+//   - MaxConnectLine, from 2.15.4 on: LimitConnectLine.
+//
 // # Log texts (log.go)
 //
 //   - RouteClosed, LeafConnected, ParseViolation and FailedHandshake report events for which there
@@ -49,7 +53,8 @@
 // # The route protocol (in natsbus)
 //
 //   - Package localroute speaks it: CONNECT, INFO with gossip_mode, RS+, RS-, RMSG, HMSG, and the reply
-//     suffix @SUBJECT that JetStream uses to deliver under another subject.
+//     suffix @SUBJECT that JetStream uses to deliver under another subject. It announces neither ln nor
+//     lnoc, so it gets no LMSG.
 //   - examine.go reads a route's INFO, sends CONNECT, and interprets the text of -ERR.
 //
 // # Behavior (in natsbus)
@@ -65,4 +70,5 @@
 //   - leafaccounts.go: an imported request names its account in the header Nats-Request-Info.
 //   - inboxguard.go: RegisterUser without an account only replaces a connection's permissions.
 //   - leafguard.go: a leaf node's cluster name goes into the route protocol unquoted.
+//   - listeners.go: isolated leaf nodes get imported messages, and from 2.15.4 on no others from each other.
 package natsx

@@ -21,8 +21,16 @@ func SetLoginTimer(c server.ClientAuthentication, d time.Duration, f func()) {
 	})
 }
 
+// LimitConnectLine makes MaxControlLine the limit of CONNECT too. From 2.15.4 on, CONNECT has an option
+// of its own, which is 64 KiB by default in a server with TrustedKeys.
+func LimitConnectLine(opts *server.Options) {
+	if limit := reflect.ValueOf(opts).Elem().FieldByName("MaxConnectLine"); limit.CanInt() {
+		limit.SetInt(int64(opts.MaxControlLine))
+	}
+}
+
 // SetMaxControlLine sets the size of the longest protocol line that one connection may send, from
-// the server's next read on. The server has a single option for CONNECT and for all other lines.
+// the server's next read on. From 2.15.4 on, a further CONNECT keeps the limit of the first.
 func SetMaxControlLine(c server.ClientAuthentication, bytes int32) {
 	locked(c, func(client reflect.Value) { *field[int32](client, "mcl") = bytes })
 }

@@ -2,6 +2,7 @@ package natsx
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,8 +11,8 @@ import (
 
 // TestServerVersion fails after an upgrade of nats-server. See the package comment for what to check.
 func TestServerVersion(t *testing.T) {
-	if server.VERSION != TestedVersion {
-		t.Fatalf("the build uses nats-server %s, but its internals were reviewed for %s: follow the package comment", server.VERSION, TestedVersion)
+	if !slices.Contains(testedVersions, server.VERSION) {
+		t.Fatalf("the build uses nats-server %s, but its internals were reviewed for %s: follow the package comment", server.VERSION, testedVersions)
 	}
 }
 
@@ -19,7 +20,7 @@ func TestVerify(t *testing.T) {
 	expect := func(fields []privateField, want string) {
 		t.Helper()
 		err := verify("9.9.9", fields)
-		if err == nil || !strings.Contains(err.Error(), "nats-server 9.9.9, but Kvorum was tested with "+TestedVersion) || !strings.Contains(err.Error(), want) {
+		if err == nil || !strings.Contains(err.Error(), "nats-server 9.9.9, but Kvorum was tested with "+testedVersions[0]) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want an error with both versions and %q", err, want)
 		}
 	}
@@ -29,10 +30,18 @@ func TestVerify(t *testing.T) {
 	expect([]privateField{fieldOf[int32]("routes.renamed")}, "Server.routes.renamed")
 	expect([]privateField{fieldOf[int64]("routes.mpay")}, "Server.routes.mpay of type int64")
 
-	for want, pattern := range map[string]**regexp.Regexp{"cluster name is checked": &leafConnected, "refused subscription": &violation} {
+	reworded := func(pattern **regexp.Regexp, check func()) {
 		known := *pattern
+		defer func() { *pattern = known }()
 		*pattern = regexp.MustCompile("^another wording$")
-		expect(privateFields, want)
-		*pattern = known
+		check()
 	}
+	reworded(&violation, func() { expect(privateFields, "refused subscription") })
+	reworded(&leafConnected, func() {
+		if server.VERSION == "2.15.3" {
+			expect(privateFields, "cluster name is checked")
+		} else if err := verify("9.9.9", privateFields); err != nil {
+			t.Errorf("a server that refuses invalid cluster names itself needs no notice: %v", err)
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -12,14 +13,15 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// TestedVersion is the release of nats-server whose internals this package was reviewed for.
-const TestedVersion = "2.15.3"
+// testedVersions are the releases of nats-server whose internals this package was reviewed for. The first
+// is that of go.mod. The others need a newer Go, and "make test-newest" tests the last.
+var testedVersions = []string{"2.15.3", "2.15.4"}
 
 // Verify returns an error if the program was linked with a release of nats-server that lacks something
 // that this package relies on. Users' go.mod files select the release, so Kvorum's tests may never
 // have seen it. The checks run once, and only for such a release.
 var Verify = sync.OnceValue(func() error {
-	if server.VERSION == TestedVersion {
+	if slices.Contains(testedVersions, server.VERSION) {
 		return nil
 	}
 	return verify(server.VERSION, privateFields)
@@ -32,7 +34,8 @@ func verify(linked string, fields []privateField) error {
 	}
 	if err != nil {
 		return fmt.Errorf("this program was built with nats-server %s, but Kvorum was tested with %s, and does not work with this one: "+
-			"select v%s of github.com/nats-io/nats-server/v2 in go.mod, or upgrade Kvorum: %w", linked, TestedVersion, TestedVersion, err)
+			"select v%s of github.com/nats-io/nats-server/v2 in go.mod, or upgrade Kvorum: %w",
+			linked, strings.Join(testedVersions, " and "), testedVersions[len(testedVersions)-1], err)
 	}
 	return nil
 }
