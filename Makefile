@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all test-release run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-zones bench-failover bench-degraded bench-neighbours bench-kubernetes bench-clients bench-quick
+.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all test-release test-newest run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-zones bench-failover bench-degraded bench-neighbours bench-kubernetes bench-clients bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -78,6 +78,9 @@ test-all: ## as in CI: all tiers, and the release checks whose inputs have chang
 test-release: FUZZTIME = 5s
 test-release: ## before a release: all tiers, system packages, Kubernetes, macOS, slow faults, the benchmark's tests, fuzzing, the Java and Rust examples
 	@$(TESTS) $(TIERS) release
+
+test-newest: ## the newest Go, nats-server, Badger, nats-py and nats.js, in a temporary copy; needs the network, Python and npm
+	@GOTEST='$(GOTEST)' sh tests/newest.sh
 
 fuzz: ## every fuzz target for FUZZTIME (make fuzz FUZZTIME=1m)
 	@FUZZTIME=$(FUZZTIME) sh tests/fuzz.sh

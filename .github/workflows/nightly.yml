@@ -1,4 +1,4 @@
-# Searches for bugs with new seeds, and for known vulnerabilities. A failure prints how to repeat it.
+# Searches for bugs with new seeds and the newest dependencies, and for known vulnerabilities. A failure prints how to repeat it.
 name: nightly
 
 on:
@@ -25,12 +25,17 @@ jobs:
           - soak
           - fuzz FUZZTIME=1m
           - vulncheck
+          - test-newest
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/go
+      - if: matrix.target == 'test-newest'
+        uses: actions/setup-node@v5
+        with:
+          node-version: lts/* # nats.js drops old versions of Node
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.target }}
         env:
           KVORUM_TEST_SEED: ${{ github.run_id }}
