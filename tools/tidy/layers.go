@@ -84,7 +84,7 @@ var layers = []layer{
 	{"tools/torture/internal/longlived", []string{"libs"}, []string{"go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap"}},
 	{"tools/torture", []string{"internal/system/atomicfile", "internal/backups", "internal/testkit/pipeline", "libs", "tools/internal", "tools/torture"}, []string{fuse, "filippo.io/age", natsClient, protobuf, pflag, unix, "golang.org/x/crypto/bcrypt", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc"}},
 	// What it compares with is its own module's to require.
-	{"tools/bench", []string{"libs/api", "libs/client", "libs/svc", "internal/system/freeport", "tools/bench/internal", "tools/internal", "tools/torture/powerfs"}, []string{natsClient, pflag, "github.com/HdrHistogram/hdrhistogram-go", "gonum.org/v1/plot", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc", unix}},
+	{"tools/bench", []string{"libs/api", "libs/certs", "libs/client", "libs/svc", "internal/system/freeport", "tools/bench/internal", "tools/internal", "tools/torture/powerfs"}, []string{natsClient, pflag, "github.com/HdrHistogram/hdrhistogram-go", "gonum.org/v1/plot", "go.etcd.io/etcd/api/v3", "go.etcd.io/etcd/client/pkg/v3/transport", "go.etcd.io/etcd/client/v3", "go.uber.org/zap", "google.golang.org/grpc", unix}},
 	{"tools/man", []string{"libs/svc", "services", "tools/kvorum/cli", "tools/man"}, []string{pflag}},
 	{"tools/dist", nil, []string{"github.com/goreleaser/nfpm/v2"}},
 	{"tools/kvorum/internal/confd", []string{"libs/api", "libs/client", "tools/kvorum/internal"}, []string{"github.com/pelletier/go-toml/v2"}},
