@@ -18,9 +18,17 @@ const (
 	gcInterval = 10 * time.Second
 	// gcPercentIdle is the least headroom, in percent of the live heap.
 	gcPercentIdle = 30
-	// gcHeadroomBytes is the most headroom, unless the live heap is larger: then the heap may double.
-	gcHeadroomBytes = 128 << 20
+	// gcSmallHeapBytes is the most headroom of a small heap. About as much of a node's live heap are
+	// buffers without pointers, which add nothing to the cost of a collection.
+	gcSmallHeapBytes = 32 << 20
 )
+
+// gcHeadroomMax returns the most headroom for a live heap. It grows with the cost of a collection, until
+// the heap may double, as with Go's default.
+func gcHeadroomMax(live uint64) uint64 {
+	costly := live - min(live, gcSmallHeapBytes)
+	return max(gcSmallHeapBytes, min(2*costly, live))
+}
 
 // tuneGC adjusts GOGC until ctx ends.
 func tuneGC(ctx context.Context) {
@@ -47,7 +55,7 @@ type gcTuner struct {
 func (t *gcTuner) sample(allocated, live uint64) int {
 	wanted := (allocated - t.allocated) * uint64(gcInterval/wait.Tick)
 	t.allocated = allocated
-	t.headroom = min(max(wanted, t.headroom-t.headroom/128), max(live, gcHeadroomBytes))
+	t.headroom = min(max(wanted, t.headroom-t.headroom/128), gcHeadroomMax(live))
 	percent := max(gcPercentIdle, int(100*t.headroom/max(live, minHeapBytes)))
 	if percent == gcPercentIdle || 4*percent > 5*t.percent || 5*percent < 4*t.percent {
 		t.percent = percent

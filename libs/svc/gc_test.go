@@ -16,11 +16,12 @@ func TestGCHeadroomFollowsTheLoad(t *testing.T) {
 		samples, want   int
 	}{
 		{"idle", mib / 10, 32 * mib, 1, gcPercentIdle},
-		{"a light load gets ten seconds", 4 * mib, 32 * mib, 1, 125},
-		{"a small change is ignored", 4*mib + mib/2, 32 * mib, 1, 125},
-		{"so is a pause of five seconds", 0, 32 * mib, 20, 125},
-		{"a heavy load gets the most", 1000 * mib, 32 * mib, 1, 400},
-		{"a tiny heap gets no more than that", 1000 * mib, mib, 1, 3200},
+		{"a light load gets ten seconds", 2 * mib, 32 * mib, 1, 62},
+		{"a small change is ignored", 2*mib + mib/4, 32 * mib, 1, 62},
+		{"so is a pause of five seconds", 0, 32 * mib, 20, 62},
+		{"a heavy load gets the most", 1000 * mib, 32 * mib, 1, 100},
+		{"a tiny heap gets no more than that", 1000 * mib, mib, 1, 800},
+		{"nor does one with a few more buffers", 1000 * mib, 48 * mib, 1, 66},
 		{"a large heap may double", 1000 * mib, 500 * mib, 1, 100},
 		{"the headroom goes when the load has ended", 0, 32 * mib, 600, gcPercentIdle},
 	} {

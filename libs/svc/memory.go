@@ -58,7 +58,7 @@ func boundMemory(ctx context.Context) {
 	}
 	go func() {
 		allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
-		var l load
+		l := load{busy: true} // the start leaves garbage too
 		for range wait.Every(ctx, quietEvery) {
 			metrics.Read(allocated)
 			if l.ended(allocated[0].Value.Uint64()) {
