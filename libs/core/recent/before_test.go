@@ -93,7 +93,7 @@ func TestStatesBeforeAreTheStores(t *testing.T) {
 		}
 		bytes := 0
 		for e := range m.recent.window.After(api.Position{}, nil, nil) {
-			bytes += eventBytes(e) + stateBytes(m.recent.before.states[e])
+			bytes += keptBytes(e) + stateBytes(m.recent.before.states[e])
 		}
 		if m.recent.window.Bytes() != bytes || bytes > 8<<10 {
 			t.Fatalf("%d bytes in memory, counted as %d", bytes, m.recent.window.Bytes())

@@ -42,7 +42,7 @@ func (r *Events) Add(events []*kvpb.Event, revision, compacted int64) (changed b
 		events = events[1:]
 	}
 	for _, e := range events {
-		r.window.Add(e, eventBytes(e))
+		r.window.Add(e, keptBytes(e))
 	}
 	r.shrink()
 	return true
@@ -115,5 +115,8 @@ func (r *Events) page(q *mvcc.EventQuery) (*kvpb.FeedResponse, bool) {
 	}, true
 }
 
-// eventBytes is about what an event takes in memory, and no less than in a message.
+// eventBytes is no less than what an event takes in a message.
 func eventBytes(e *kvpb.Event) int { return stateBytes(e.Kv) + 128 }
+
+// keptBytes is about what an event takes in memory, with its structs and the rest of its command.
+func keptBytes(e *kvpb.Event) int { return stateBytes(e.Kv) + 384 }

@@ -20,6 +20,9 @@ type queued struct {
 	turn int64
 }
 
+// lineKeptMax is the largest capacity that an empty line keeps for the next proposals.
+const lineKeptMax = 512
+
 func newLine() line { return line{newest: map[string]int64{}} }
 
 // cost is how far a proposal puts off its sender's next one.
@@ -65,11 +68,16 @@ func (l *line) take(n int) []Proposal {
 			delete(l.newest, w.Sender)
 		}
 	}
-	l.waiting = l.waiting[n:]
-	if len(l.waiting) == 0 {
-		l.waiting = nil
-		clear(l.newest)
+	clear(l.waiting[:n])
+	if n < len(l.waiting) {
+		l.waiting = l.waiting[n:]
+		return first
 	}
+	l.waiting = l.waiting[:0]
+	if cap(l.waiting) > lineKeptMax {
+		l.waiting = nil
+	}
+	clear(l.newest)
 	return first
 }
 
