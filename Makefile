@@ -218,6 +218,10 @@ bench-connections: SYSTEMS = stock,gateway-inside,etcd
 bench-connections: ## stock clients with up to 1,000 connections beside etcd and bare NATS, in 13 minutes (FLAGS='--baseline DIR' adds another release)
 	$(BENCH_SECTION) --time 8s $(FLAGS)
 
+bench-memory: SYSTEMS = stock,gateway-inside,etcd
+bench-memory: ## a node's memory and CPU time with a small store, idle and under load, beside etcd, in 6 minutes
+	$(BENCH_SECTION) --keys 10000 --time 10s --quiet 10s $(FLAGS)
+
 bench-tail: ## p50 and p99 at a distance of 2 ms beside etcd, as the median of three runs of 30 s, in 34 minutes
 	$(BENCH_SECTION) --keys 10000 --time 30s $(FLAGS)
 

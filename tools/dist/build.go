@@ -71,7 +71,7 @@ func (r *release) compile(out string, environment []string, packages ...string) 
 	if r.given {
 		flags += " -X github.com/kvorum/kvorum/libs/svc.Version=" + r.version
 	}
-	args := append([]string{"build", "-buildvcs=auto", "-trimpath", "-ldflags", flags, "-o", out + "/"}, packages...)
+	args := append([]string{"build", "-buildvcs=auto", "-trimpath", "-tags", "grpcnotrace", "-ldflags", flags, "-o", out + "/"}, packages...)
 	_, err := command(r.root, append([]string{"CGO_ENABLED=0", "GOWORK="}, environment...), "go", args...)
 	return err
 }

@@ -45,12 +45,13 @@ func BuildOurs(ctx context.Context, bin string) error {
 		version = "dev" // not a clone
 	}
 	version = " -X github.com/kvorum/kvorum/libs/svc.Version=" + strings.TrimSpace(version)
-	return goBuild(ctx, root, version, bin+"/", "./services/node/cmd/kvorum-node", "./services/watch/cmd/kvorum-watch", "./services/etcd/cmd/kvorum-etcd", "./tools/kvorum")
+	return goBuild(ctx, root, version, bin+"/", "-tags=grpcnotrace", "./services/node/cmd/kvorum-node", "./services/watch/cmd/kvorum-watch", "./services/etcd/cmd/kvorum-etcd", "./tools/kvorum")
 }
 
-func goBuild(ctx context.Context, dir, ldflags, out string, paths ...string) error {
-	fmt.Fprintln(os.Stderr, "building", strings.Join(paths, " "))
-	_, err := command(ctx, dir, "go", slices.Concat([]string{"build", "-trimpath", "-ldflags", "-s -w" + ldflags, "-o", out}, paths)...)
+// goBuild runs go build. The arguments are further flags, and packages.
+func goBuild(ctx context.Context, dir, ldflags, out string, args ...string) error {
+	fmt.Fprintln(os.Stderr, "building", strings.Join(args, " "))
+	_, err := command(ctx, dir, "go", slices.Concat([]string{"build", "-trimpath", "-ldflags", "-s -w" + ldflags, "-o", out}, args)...)
 	return err
 }
 
