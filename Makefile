@@ -15,12 +15,13 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all test-release test-newest run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-zones bench-failover bench-degraded bench-neighbours bench-kubernetes bench-clients bench-quick
+.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all test-release test-newest run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-memory bench-zones bench-failover bench-degraded bench-neighbours bench-kubernetes bench-clients bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-BUILD := CGO_ENABLED=0 go build -buildvcs=auto -trimpath -ldflags "-s -w -X $(MODULE)/libs/svc.Version=$(VERSION)" -o bin/
+# gRPC's unused tracing links html/template, which stops the linker from removing unused methods: a fifth of a node.
+BUILD := CGO_ENABLED=0 go build -buildvcs=auto -trimpath -tags grpcnotrace -ldflags "-s -w -X $(MODULE)/libs/svc.Version=$(VERSION)" -o bin/
 
 build: ## static binaries in bin/
 	$(BUILD) $(PROGRAMS)

@@ -67,7 +67,7 @@ func withBaselines(systems []string) (names []string) {
 func baselineGrid(r *report) [][]string {
 	quantities := []panel{
 		{head: "ops/s", of: result.perSecond}, {head: "CPU/op", of: result.cpuPer10k},
-		{head: "p50", of: result.p50}, {head: "p99", of: p99}, {head: "longest gap", of: gapMillis},
+		{head: "p50", of: result.p50}, {head: "p99", of: p99}, {head: "longest gap", of: gapMillis}, {head: "peak memory", of: peakMiB},
 	}
 	head := []string{"row", "system"}
 	for _, q := range quantities {

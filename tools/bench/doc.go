@@ -34,7 +34,7 @@
 //
 // # The summary
 //
-// docs/benchmarks/README.md has one generated section for each of the targets bench-connections,
+// docs/benchmarks/README.md has one generated section for each of the targets bench-connections, bench-memory,
 // bench-tail, bench-zones and bench-failover. --section NAME measures the rows of a section, and --summary PAGE
 // then replaces its chart and table. To write a section again without measuring:
 //
@@ -106,6 +106,9 @@
 //   - sustained-put/64, sustained-get/64: the same for ten times --time, so that
 //     merges are included. sustained-put-4k/64 has a new cluster, values of 4 KiB
 //     and a tenth of the keys.
+//   - memory: a new cluster is idle for --quiet, and then gets --keys keys. memory/put and
+//     memory/get follow, with 64 callers on as many connections. The peak is the kernel's
+//     figure for the resident memory of a node since its start.
 //   - lease-grant/64; lease-keepalive/64, -leader/64, -follower/64: connections
 //     to all nodes, the leader, a follower. An operation is one renewed lease.
 //     Each client renews 100 leases at a time in the best way that its protocol

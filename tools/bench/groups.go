@@ -168,6 +168,9 @@ func groups() []tableOf {
 		{"The machine's limits", []string{"limit-"}, throughput},
 		{"Sustained load", []string{"sustained-"}, slices.Concat(throughput, operations, ratios)},
 		{"Callers and connections", []string{"connections-"}, slices.Concat(throughput, operations, ratios, []column{ofLimit})},
+		{"Memory of a small store", []string{"memory"}, slices.Concat(throughput, []column{
+			spread("MiB resident, node", residentMiB), spread("MiB anonymous, node", anonymousMiB), spread("MiB at the peak, node", peakMiB), times("peak : etcd", peakMiB),
+		}, ratios)},
 		{"Writes", []string{"put/", "compare-and-put/", "txn-4/"}, slices.Concat(throughput, operations, ratios)},
 		{"Reads", []string{"get/", "get-serializable/", "range-100/"}, slices.Concat(throughput, operations, ratios, []column{ofLimit})},
 		{"Reads and locks in an aged store", []string{"aged-"}, slices.Concat(throughput, operations, ratios)},

@@ -16,6 +16,7 @@ var sections = []section{
 		{rows: "*connections*/64/64 *connections*/1000/1000"},
 		{rows: "*connections*/64/8", systems: []string{limitSystem, "stock", "etcd"}},
 	}},
+	{name: "memory", timed: true, build: memorySection, rows: []usualRows{{rows: "memory"}}},
 	{name: "tail", timed: true, build: tailSection, rows: []usualRows{{rows: "latency-*/2ms/all/300 latency-*/2ms/all/1000 latency-*/2ms/all/3000"}}},
 	{name: "zones", timed: true, build: zonesSection, rows: []usualRows{{rows: "latency-watch/30ms/*/300"}}},
 	{name: "failover", build: failoverSection, rows: []usualRows{{rows: "failover-graceful failover-kill failover-hang failover-isolate"}}},
@@ -27,7 +28,11 @@ type shownSystem struct {
 	color        color.Color
 }
 
-var shownEtcd = shownSystem{"etcd", "etcd", chart.Orange}
+var (
+	shownStock   = shownSystem{"stock", "Kvorum, nats.go", chart.Blue}
+	shownGateway = shownSystem{"gateway-inside", "Kvorum, etcd's client", chart.LightBlue}
+	shownEtcd    = shownSystem{"etcd", "etcd", chart.Orange}
+)
 
 func (s shownSystem) bar(f stats.Figure) chart.Bar {
 	return chart.Bar{Name: s.name, Color: s.color, Value: f.Median, Label: rounded(f.Median)}
@@ -35,7 +40,7 @@ func (s shownSystem) bar(f stats.Figure) chart.Bar {
 
 // connectionsSection shows the throughput of clients that each have their own connection.
 func connectionsSection(f *figures) (chart.Bars, [][]string) {
-	ours := []shownSystem{{"stock", "Kvorum, nats.go", chart.Blue}, {"gateway-inside", "Kvorum, etcd's client", chart.LightBlue}}
+	ours := []shownSystem{shownStock, shownGateway}
 	bare := shownSystem{limitSystem, "bare NATS (the limit)", chart.Gray}
 	bars := chart.Bars{Title: "Throughput with one connection per client", Subtitle: "Operations per second; higher is better"}
 	grid := [][]string{{"operations per second", ours[0].name, ours[1].name, shownEtcd.name, bare.name}}

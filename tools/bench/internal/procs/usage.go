@@ -26,6 +26,8 @@ type Usage struct {
 	Anonymous     int64   `json:"anonymousBytes"`
 	NodeResident  int64   `json:"nodeResidentBytes"`
 	NodeAnonymous int64   `json:"nodeAnonymousBytes"`
+	// NodePeak is the most resident memory that any node has had since its start.
+	NodePeak int64 `json:"nodePeakBytes"`
 }
 
 func (u Usage) Since(before Usage) Usage {
@@ -46,6 +48,7 @@ func (g *Group) Usage() (sum Usage) {
 		if !p.Stateless {
 			sum.NodeResident = max(sum.NodeResident, resident)
 			sum.NodeAnonymous = max(sum.NodeAnonymous, anonymous)
+			sum.NodePeak = max(sum.NodePeak, PeakResident(p.Pid()))
 		}
 	}
 	return sum
