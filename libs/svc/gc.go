@@ -49,13 +49,19 @@ type gcTuner struct {
 	// headroom shrinks slowly, to half in about 20 s, because getting released memory back costs more than collecting.
 	headroom uint64
 	percent  int
+	// The live heap of the last two collections. The smaller one bounds the headroom, because a single
+	// collection can find short-lived buffers, such as those of a flush.
+	live, liveBefore uint64
 }
 
 // sample returns the value for GOGC. It ignores small changes, because setting it stops the world.
 func (t *gcTuner) sample(allocated, live uint64) int {
 	wanted := (allocated - t.allocated) * uint64(gcInterval/wait.Tick)
 	t.allocated = allocated
-	t.headroom = min(max(wanted, t.headroom-t.headroom/128), gcHeadroomMax(live))
+	if live != t.live {
+		t.live, t.liveBefore = live, t.live
+	}
+	t.headroom = min(max(wanted, t.headroom-t.headroom/128), gcHeadroomMax(min(live, t.liveBefore)))
 	percent := max(gcPercentIdle, int(100*t.headroom/max(live, minHeapBytes)))
 	if percent == gcPercentIdle || 4*percent > 5*t.percent || 5*percent < 4*t.percent {
 		t.percent = percent

@@ -22,7 +22,8 @@ func TestGCHeadroomFollowsTheLoad(t *testing.T) {
 		{"a heavy load gets the most", 1000 * mib, 32 * mib, 1, 100},
 		{"a tiny heap gets no more than that", 1000 * mib, mib, 1, 800},
 		{"nor does one with a few more buffers", 1000 * mib, 48 * mib, 1, 66},
-		{"a large heap may double", 1000 * mib, 500 * mib, 1, 100},
+		{"nor one that is larger for a single collection", 1000 * mib, 80 * mib, 4, 40},
+		{"a heap that stays large may double", 1000 * mib, 81 * mib, 1, 98},
 		{"the headroom goes when the load has ended", 0, 32 * mib, 600, gcPercentIdle},
 	} {
 		got := 0
