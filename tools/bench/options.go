@@ -99,7 +99,7 @@ func flags(args []string) (o options, err error) {
 	f.StringVar(&o.json, "json", "", "file for all measurements as JSON")
 	f.StringVar(&o.markdown, "markdown", "", "page to write the report into; what is written above it by hand stays")
 	f.StringVar(&o.goals, "goals", "", "with --markdown: a separate page for the goals")
-	f.StringVar(&o.section, "section", "", "section of the summary whose rows replace the usual choice: connections, memory, tail, zones or failover")
+	f.StringVar(&o.section, "section", "", "section of the summary whose rows replace the usual choice: "+sectionNames())
 	f.StringVar(&o.summary, "summary", "", "with --section: the page in which to replace that section's chart and table")
 	f.StringVar(&o.charts, "charts", "", "folder for the charts of the curve and latency rows, as curves-NAME.svg and latency-NAME.svg")
 	o.curves = map[string]*[]int{}
@@ -170,7 +170,7 @@ func (o options) check() error {
 	case o.valueBytes < 8 || o.valueBytes > 15_000:
 		return fmt.Errorf("--value-bytes %d: must be from 8, which a time takes, to 15000, of which 100 fit in a transaction", o.valueBytes)
 	case o.section != "" && sectionNamed(o.section) == nil:
-		return fmt.Errorf("--section %s: must be connections, tail, zones or failover", o.section)
+		return fmt.Errorf("--section %s: must be one of %s", o.section, sectionNames())
 	case o.summary != "" && o.section == "":
 		return errors.New("--summary needs --section")
 	case len(o.systems) == 0:

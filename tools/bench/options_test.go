@@ -36,7 +36,7 @@ func TestWrongInput(t *testing.T) {
 		{"--connections 8/4x", "--connections 8/4x"},
 		{"--connections 20000/1", "--connections 20000/1"},
 		{"--baseline testdata/none", "--baseline: stat testdata/none/kvorum"},
-		{"--section speed", "--section speed: must be"},
+		{"--section speed", "--section speed: must be one of connections, memory, "},
 		{"--summary README.md", "--summary needs --section"},
 		{"put/64", "no flags: put/64"},
 	} {

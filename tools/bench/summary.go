@@ -35,6 +35,14 @@ func sectionNamed(name string) *section {
 	return &sections[i]
 }
 
+func sectionNames() string {
+	names := make([]string, len(sections))
+	for i, s := range sections {
+		names[i] = s.name
+	}
+	return strings.Join(names, ", ")
+}
+
 // figures reads a section's figures from a report, and records which results it has used or missed.
 type figures struct {
 	report  *report

@@ -64,6 +64,9 @@ func Run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if err := o.prepareOutputs(); err != nil {
+		return err
+	}
 	if o.dir, err = os.MkdirTemp(o.dir, "kvorum-bench"); err != nil {
 		return err
 	}
@@ -98,6 +101,21 @@ func Run(ctx context.Context, args []string) error {
 		return nil
 	}
 	return page.Replace(o.markdown, "The cost of Kubernetes' store", text)
+}
+
+// prepareOutputs creates the folders for the results, so that a wrong path fails before the rollouts and not after them.
+func (o options) prepareOutputs() error {
+	if o.profiles != "" {
+		if err := os.MkdirAll(o.profiles, 0o755); err != nil {
+			return fmt.Errorf("--profiles: %w", err)
+		}
+	}
+	if o.markdown != "" {
+		if err := os.MkdirAll(filepath.Dir(o.markdown), 0o755); err != nil {
+			return fmt.Errorf("--markdown: %w", err)
+		}
+	}
+	return nil
 }
 
 // findPrograms looks for the control plane, and builds the stores that --bin does not provide.

@@ -2,6 +2,8 @@ package kubernetes
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -25,6 +27,17 @@ func TestIncompleteRolloutsAreNoticed(t *testing.T) {
 		must.OK(t, json.Unmarshal([]byte("["+c.pods+"]"), &pods))
 		if err := checkPods(pods, 1, "new"); (err == nil) != c.complete {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestWrongOutputPathsFailFirst(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "file")
+	must.OK(t, os.WriteFile(file, nil, 0o600))
+	for _, flag := range []string{"--profiles", "--markdown"} {
+		err := Run(t.Context(), []string{"--bin", t.TempDir(), flag, filepath.Join(file, "below")})
+		if err == nil || !strings.HasPrefix(err.Error(), flag+": ") {
+			t.Errorf("%s: %v", flag, err)
 		}
 	}
 }
