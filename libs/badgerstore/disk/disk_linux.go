@@ -16,6 +16,16 @@ const Damaged = unix.EUCLEAN
 // Sync flushes a file's data to the device.
 func Sync(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }
 
+// WriteBack waits for a file's running writes to the device, and starts those of its other changes. It makes
+// nothing durable, and does nothing where the call is unavailable. A later Sync does not report its error again.
+func WriteBack(f *os.File) error {
+	err := unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EPERM) {
+		return nil
+	}
+	return os.NewSyscallError("sync_file_range", err)
+}
+
 // Forget evicts a file's unused pages from the page cache, so that reads go to the device.
 func Forget(f *os.File) error { return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }
 

@@ -18,6 +18,8 @@ const (
 
 func Sync(f *os.File) error { return f.Sync() }
 
+func WriteBack(*os.File) error { return nil }
+
 func Forget(*os.File) error { return nil }
 
 func Uncached(*os.File, []byte, int64) bool { return false }

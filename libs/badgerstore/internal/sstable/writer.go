@@ -11,6 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/ristretto/v2/z"
 
+	"github.com/kvorum/kvorum/libs/badgerstore/disk"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/badgerx"
 )
 
@@ -93,7 +94,7 @@ func Create(db *badger.DB, write func(io.Writer) error) (*table.Table, error) {
 }
 
 func writeAndOpen(f *os.File, write func(io.Writer) error, opts table.Options) (*table.Table, error) {
-	if err := write(f); err != nil {
+	if err := write(&partWriter{file: f, writeBack: func() error { return disk.WriteBack(f) }}); err != nil {
 		return nil, err
 	}
 	if err := f.Sync(); err != nil {

@@ -1,0 +1,26 @@
+package sstable
+
+import "io"
+
+// partBytes is how much of a table is sent to the device at once.
+const partBytes = 512 << 10
+
+// partWriter sends a file to the device in parts, each when the previous one has arrived. A single sync
+// at the end would queue the whole table, and the log's next write would wait behind it.
+type partWriter struct {
+	file      io.Writer
+	writeBack func() error // see disk.WriteBack
+	unsent    int
+}
+
+func (w *partWriter) Write(p []byte) (written int, err error) {
+	for written < len(p) && err == nil {
+		var n int
+		n, err = w.file.Write(p[written:min(len(p), written+partBytes-w.unsent)])
+		written, w.unsent = written+n, w.unsent+n
+		if err == nil && w.unsent == partBytes {
+			w.unsent, err = 0, w.writeBack()
+		}
+	}
+	return written, err
+}
