@@ -219,8 +219,11 @@ func (f *fan) turn() {
 	})
 }
 
-// routeSet changes with every route that is lost or comes.
+// routeSet changes with every route that is lost or comes, and is 0 without routes.
 func (f *fan) routeSet() (set uint64) {
+	if !slices.ContainsFunc(f.b.routes[f], (*route).up) {
+		return 0
+	}
 	for _, r := range f.b.routes[f] {
 		set += 2 * uint64(r.toNode.life)
 		if r.up() {

@@ -19,7 +19,8 @@
 // the store or publishes. Each waits for a watcher, a request, or the leader's
 // word that an event has a subscriber. Then the replicas start anew, in a new
 // epoch, which makes every watcher ask for history. So nothing that happened in
-// the meantime can be missed.
+// the meantime can be missed. A replica does not rest while it has no routes, or
+// soon after they have changed, because it learns of watchers through them.
 //
 // A plain subscriber gets everything from the first event on that was committed
 // after it had subscribed. That event comes a few milliseconds later than

@@ -154,10 +154,16 @@ func (l *Lifecycle) Start(page *kvpb.FeedResponse, err error) (again bool) {
 	return false
 }
 
-// Tick is due every BeatEvery, with the routes as for Replica.Beat.
+// Tick is due every BeatEvery, with the routes as for Replica.Beat, or 0 if there are none.
+//
+// A replica learns of watchers through its routes. Without routes, and until new ones have brought their
+// subscriptions, it must not go idle: it would skip events that a compaction then takes from the watchers.
 func (l *Lifecycle) Tick(now Instant, routes uint64) Action {
 	changed := routes != l.idleRoutes
 	l.idleRoutes = routes
+	if changed || routes == 0 {
+		l.activeUntil = now + restAfter
+	}
 	switch {
 	case l.idle && Watched(l.Interest):
 		return WakeUp

@@ -79,3 +79,25 @@ func TestLifecycleReportsPositionBeforeItBegins(t *testing.T) {
 		t.Errorf("it renews with %v, and releases with %v", renewal, release)
 	}
 }
+
+// A replica that has lost its routes sees no watchers, although there may be some.
+func TestLifecycleStaysActiveWithoutRoutes(t *testing.T) {
+	const second = fanout.Instant(1e9)
+	for _, role := range []string{"holder", "standby"} {
+		var l fanout.Lifecycle
+		l.Wake("w", fanout.Limits{}, func(string) bool { return false })
+		l.Progress(api.End(5), second)
+		l.Progress(api.End(5), second)
+		l.Answered(second, &kvpb.GrantResponse{Granted: role == "holder", Epoch: &kvpb.Epoch{Term: 1}, ForMillis: 600_000}, false)
+		l.Settle(second)
+		for _, tick := range []struct {
+			at     fanout.Instant
+			routes uint64
+			idle   bool
+		}{{1, 7, false}, {10, 0, false}, {60, 0, false}, {61, 8, false}, {62, 8, false}, {70, 8, true}} {
+			if idle := l.Tick(tick.at*second, tick.routes) == fanout.GoIdle; idle != tick.idle {
+				t.Fatalf("the %s after %d s, with routes %d: going idle is %t", role, tick.at, tick.routes, idle)
+			}
+		}
+	}
+}

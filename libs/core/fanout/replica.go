@@ -54,6 +54,8 @@ type Replica struct {
 	term    uint64  // of the leader that answered last
 	routes  uint64  // at the last beat
 	wanted  Instant // when somebody asked or listened last, or it began to publish
+	// activeUntil is set by Lifecycle.Tick: before then, the replica may not know all watchers.
+	activeUntil Instant
 }
 
 // NewReplica makes a replica whose name is unique per life.
@@ -169,6 +171,8 @@ func (r *Replica) Rests(now Instant) bool {
 	switch {
 	case Watched(r.Interest):
 		r.wanted = now
+		return false
+	case now < r.activeUntil:
 		return false
 	case holding:
 		return now >= r.wanted+restAfter
