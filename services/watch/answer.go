@@ -51,8 +51,13 @@ func (q *requests) answer(op operation, m *nats.Msg, sender fair.Sender) (nats.H
 // headerBytes bounds the headers of an answer. Any byte of the replica's name may be escaped.
 func (q *requests) headerBytes() int { return 320 + 3*len(q.name) }
 
-// errElsewhere: another replica answers the request.
-var errElsewhere = errors.New("another replica is publishing")
+var (
+	// errElsewhere: another replica answers the request.
+	errElsewhere = errors.New("another replica is publishing")
+	// errTakenOver: the replica that publishes now may have been a standby when the request arrived, and
+	// then has not received it.
+	errTakenOver = api.Errorf(api.KindUnavailable, "another fan-out replica has started publishing: try again")
+)
 
 // awake tells that the replica is wanted, and waits until it does not rest.
 func (q *requests) awake() error {
@@ -61,12 +66,16 @@ func (q *requests) awake() error {
 	if s == nil {
 		return nil
 	}
+	standbys := time.Now().Before(s.standbysUntil)
 	select {
 	case <-s.over:
-		if s.elsewhere {
-			return errElsewhere
+		switch {
+		case !s.elsewhere:
+			return nil
+		case standbys:
+			return errTakenOver
 		}
-		return nil
+		return errElsewhere
 	case <-time.After(storeTimeout):
 		return api.Errorf(api.KindUnavailable, "the fan-out was idle and cannot find the leader: try again")
 	}

@@ -15,6 +15,8 @@ const (
 
 	// standbyPause is how long a standby waits between two pages with events.
 	standbyPause = 100 * time.Millisecond
+	// standbyLinger is how long standbys may need to notice that the holder has gone idle.
+	standbyLinger = time.Second
 
 	// RequestsMax bounds the requests that are answered at the same time. Further ones
 	// wait, and are refused as overloaded after admitWait.

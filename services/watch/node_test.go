@@ -46,6 +46,9 @@ type node struct {
 	unheeded  api.Position
 	users     uint64       // their revision
 	late      atomic.Int64 // how many of the next answers come late
+	// successor, if not nil, is closed at the first release. From then on, another replica has the grant.
+	successor chan struct{}
+	succeeded bool
 }
 
 // lateBy is less than the fan-out waits for an answer; two of them are more than a grant lasts.
@@ -199,9 +202,15 @@ func (n *node) grant(m *nats.Msg) {
 	defer n.mu.Unlock()
 	resp := &kvpb.GrantResponse{ForMillis: grant.Period / 1e6}
 	now := time.Now().UnixNano()
-	if req.Release {
+	switch {
+	case n.succeeded:
+		resp.Holder, resp.Resume = "successor", feed.Wire(api.End(n.revision))
+	case req.Release:
 		n.grants.Release(req.Replica)
-	} else {
+		if n.succeeded = n.successor != nil; n.succeeded {
+			close(n.successor)
+		}
+	default:
 		held := api.Epoch{Term: req.Held.GetTerm(), N: req.Held.GetN()}
 		epoch, ok := n.grants.Ask(req.Replica, held, now)
 		resp.Granted, resp.Epoch = ok, &kvpb.Epoch{Term: epoch.Term, N: epoch.N}

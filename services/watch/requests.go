@@ -135,6 +135,11 @@ func (q *requests) take(op operation, endpoint string, m *nats.Msg) {
 		if err == errElsewhere {
 			return
 		}
+		if err == errTakenOver { // late, so that an answer of the other replica comes first
+			reply := &nats.Msg{Reply: m.Reply, Sub: m.Sub} // without the body, which no longer counts as pending
+			time.AfterFunc(storeTimeout, func() { q.respond(reply, nats.Header(errTakenOver.Header()), errTakenOver.Body()) })
+			return
+		}
 		if err != nil {
 			e := asError(err).Shortened(min(api.ReplyMaxBytes(m.Header)-q.headerBytes(), api.MaxErrorBytes))
 			header, body = nats.Header(e.Header()), e.Body()

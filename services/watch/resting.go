@@ -16,12 +16,18 @@ import (
 type rest struct {
 	over      chan struct{}
 	elsewhere bool
+	// standbysUntil is when every standby has gone idle too or has taken the grant. Either way it takes requests.
+	standbysUntil time.Time
 }
 
 // rest gives up publishing and waits until the replica must wake.
 func (r *replica) rest(ctx context.Context) error {
 	r.log.Info("ready: idle until there is a watcher", "after", r.rules.From())
-	r.resting.Store(&rest{over: make(chan struct{})})
+	s := &rest{over: make(chan struct{})}
+	if r.holding.Load() {
+		s.standbysUntil = time.Now().Add(standbyLinger)
+	}
+	r.resting.Store(s)
 	r.holding.Store(false)
 	r.release()
 	r.show()

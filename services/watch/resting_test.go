@@ -1,6 +1,7 @@
 package watch_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -54,7 +55,8 @@ func TestRests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if e := api.ParseError(m.Header, m.Data); e != nil {
+	// The standby may take the grant at this moment: see TestRequestDuringTakeoverIsRefused.
+	if e := api.ParseError(m.Header, m.Data); e != nil && !strings.Contains(e.Message, takenOver) {
 		t.Errorf("who asks is refused: %v", e)
 	}
 	if got := history(t, nc, api.SubjectHistory, &kvpb.HistoryRequest{}); feed.Position(got.Through) != api.End(last) {
@@ -106,5 +108,27 @@ func TestWakesLate(t *testing.T) {
 	n.late.Store(2)
 	if _, err := nc.Request(api.SubjectHistory, nil, patience); err != nil {
 		t.Error(err)
+	}
+}
+
+const takenOver = "another fan-out replica has started publishing"
+
+// A standby takes no requests. If it takes the grant from a holder that has just gone idle, a request that
+// only the old holder has received must not stay without a reply.
+func TestRequestDuringTakeoverIsRefused(t *testing.T) {
+	n := startNode(t)
+	n.mu.Lock()
+	n.successor = make(chan struct{})
+	n.mu.Unlock()
+	start(t, n, "watch-1", 0)
+	nc := dial(t, n)
+	history(t, nc, api.SubjectHistory, &kvpb.HistoryRequest{})
+	<-n.successor
+	m, err := nc.Request(api.SubjectHistory, nil, patience)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if e := api.ParseError(m.Header, m.Data); e == nil || e.Kind != api.KindUnavailable || !strings.Contains(e.Message, takenOver) {
+		t.Errorf("the reply is %q, want a refusal because of the takeover", m.Data)
 	}
 }
