@@ -11,7 +11,7 @@ import (
 // newest events claimed to have the rest of a revision that they had dropped.
 func TestWatches(t *testing.T) {
 	var all sim.Report
-	for seed := range uint64(10) {
+	for seed := range uint64(14) {
 		o := sim.Draw(seed, 30_000)
 		o.KV, o.Leases, o.Locks, o.Watchers = 0, 0, 0, 2
 		o.KeepRevisions = 20
