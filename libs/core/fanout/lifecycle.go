@@ -11,6 +11,9 @@ import (
 // refused. It outlasts the grant of a holder that has crashed.
 const refusedFor = Instant(2 * grant.Period)
 
+// pausedAfter is the time between two ticks from which the process counts as having been paused.
+const pausedAfter = 4 * BeatEvery
+
 // Lifecycle is a replica across its lives and the idle periods between them. It decides where a life
 // begins, when it ends, what wakes the replica, and when the requests that woke it may be answered.
 // It belongs to one goroutine.
@@ -27,6 +30,7 @@ type Lifecycle struct {
 	newest     api.Position // the end of the store when this life began
 	elsewhere  bool         // another replica publishes, as far as was last heard
 	idleRoutes uint64       // at the last tick
+	watchedAt  Instant      // the last tick, or 0 if it saw no watcher
 	refusedAt  Instant      // when Refused first saw a holder's position in this life, or 0
 }
 
@@ -158,14 +162,19 @@ func (l *Lifecycle) Start(page *kvpb.FeedResponse, err error) (again bool) {
 //
 // A replica learns of watchers through its routes. Without routes, and until new ones have brought their
 // subscriptions, it must not go idle: it would skip events that a compaction then takes from the watchers.
+// After a pause, its routes may be closing right now, and their subscriptions disappear before they do.
 func (l *Lifecycle) Tick(now Instant, routes uint64) Action {
 	changed := routes != l.idleRoutes
 	l.idleRoutes = routes
-	if changed || routes == 0 {
+	if paused := l.watchedAt > 0 && now >= l.watchedAt+pausedAfter; changed || routes == 0 || paused {
 		l.activeUntil = now + restAfter
 	}
+	watched := Watched(l.Interest)
+	if l.watchedAt = 0; watched {
+		l.watchedAt = now
+	}
 	switch {
-	case l.idle && Watched(l.Interest):
+	case l.idle && watched:
 		return WakeUp
 	case l.idle && changed:
 		return AskAgain

@@ -101,3 +101,25 @@ func TestLifecycleStaysActiveWithoutRoutes(t *testing.T) {
 		}
 	}
 }
+
+// The first tick after a pause can see the old routes, but no longer their subscriptions.
+func TestLifecycleStaysActiveAfterPause(t *testing.T) {
+	const second = fanout.Instant(1e9)
+	for _, role := range []string{"holder", "standby"} {
+		var l fanout.Lifecycle
+		watched := true
+		l.Wake("w", fanout.Limits{}, func(string) bool { return watched })
+		l.Progress(api.End(5), second)
+		l.Progress(api.End(5), second)
+		l.Answered(second, &kvpb.GrantResponse{Granted: role == "holder", Epoch: &kvpb.Epoch{Term: 1}, ForMillis: 600_000}, false)
+		l.Settle(second)
+		l.Tick(second, 7)
+		watched = false
+		if l.Tick(9*second, 7) == fanout.GoIdle {
+			t.Fatalf("the %s goes idle at the first tick after a pause", role)
+		}
+		if l.Tick(20*second, 7) != fanout.GoIdle {
+			t.Errorf("the %s stays active without a watcher", role)
+		}
+	}
+}
