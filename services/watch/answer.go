@@ -77,7 +77,7 @@ func (q *requests) awake() error {
 		}
 		return errElsewhere
 	case <-time.After(storeTimeout):
-		return api.Errorf(api.KindUnavailable, "the fan-out was idle and cannot find the leader: try again")
+		return api.Errorf(api.KindUnavailable, "the fan-out was idle and is not publishing yet: try again")
 	}
 }
 
