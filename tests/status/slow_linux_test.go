@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -63,7 +64,10 @@ func slowLink(t *testing.T) {
 	var nodes []process.Node
 	for i := range 3 {
 		name, ports := fmt.Sprint("node-", i+1), harness.FreePorts(t, 3)
-		nodes = append(nodes, process.Node{Name: name, DataDir: filepath.Join(dir, name), SecretFile: secret, PeerListen: ports[0], RouteListen: ports[1], Listen: ports[2]})
+		// NATS servers tell each other of a new server's port, with the IP address from which it has connected.
+		// That is the relay's, 127.0.0.1. If the port were open there, they could bypass the relay.
+		peerListen := strings.Replace(ports[0], "127.0.0.1", "127.0.0.2", 1)
+		nodes = append(nodes, process.Node{Name: name, DataDir: filepath.Join(dir, name), SecretFile: secret, PeerListen: peerListen, RouteListen: ports[1], Listen: ports[2]})
 	}
 	advertised := slices.Clone(nodes)
 	var relays []*relay.Relay
