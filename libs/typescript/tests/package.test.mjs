@@ -231,7 +231,7 @@ test("the entry point for browsers has no locks", async () => {
 });
 
 test("a wrong address names its cause", async () => {
-  const server = createServer((socket) => socket.end("no NATS here\r\n")).listen(0, "127.0.0.1");
+  const server = createServer((socket) => socket.on("error", () => undefined).end("no NATS here\r\n")).listen(0, "127.0.0.1");
   await once(server, "listening");
   const address = `127.0.0.1:${server.address().port}`;
   await assert.rejects(connect(address, { timeout: 300 }), { kind: "unavailable", message: new RegExp(address) });
