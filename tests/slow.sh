@@ -14,14 +14,14 @@ $torture --faults $faults
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 
-# finds BUG FAULTS TEXT requires that the run with the bug fails, and prints the text as its reason.
+# finds BUG FAULTS PATTERN requires that the run with the bug fails, and that its reason matches the pattern.
 finds() {
-	if $torture --mutant "$1" --faults "$2" --dir "$tmp/$1" >"$tmp/log" 2>&1 || ! grep -q "$3" "$tmp/log"; then
+	if $torture --mutant "$1" --faults "$2" --dir "$tmp/$1" >"$tmp/log" 2>&1 || ! grep -Eq "$3" "$tmp/log"; then
 		cat "$tmp/log"
 		echo "the planted bug $1 was not found"
 		exit 1
 	fi
 	echo "found the planted bug $1"
 }
-finds read-from-old-round delay-follower,delay-all 'FAILED: reads and writes: stale'
+finds read-from-old-round delay-follower,delay-all 'FAILED: (reads and writes|KeyValue calls): stale'
 finds late-round-ignored delay-all 'serves no read'
