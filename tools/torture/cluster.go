@@ -33,6 +33,8 @@ const (
 	gatewaysCount = 2 // beside the one in each node
 )
 
+const clusterSecret = "a-secret-of-the-torture-alone"
+
 // Flags of every node: no compaction but that of the clients, which keep what
 // the judgement needs; little log, so that a node that was away needs a
 // snapshot; and an alarm for small disks.
@@ -89,7 +91,7 @@ type node struct {
 // emptyCluster has no members yet.
 func emptyCluster(dir, bin string) (*cluster, error) {
 	c := &cluster{dir: dir, bin: bin, secret: filepath.Join(dir, "secret"), excused: map[string]int{}}
-	return c, os.WriteFile(c.secret, []byte("a-secret-of-the-torture-alone"), 0o600)
+	return c, os.WriteFile(c.secret, []byte(clusterSecret), 0o600)
 }
 
 // newCluster makes the members in a folder, without starting them.

@@ -30,11 +30,15 @@ func slowKinds() (all []kind) {
 			{"all", func(f *fault) []*node { return f.c.present() }},
 		} {
 			strike := func(f *fault) error {
-				if err := cause.inject(f, target.nodes(f)); err != nil {
+				slow := target.nodes(f)
+				if err := cause.inject(f, slow); err != nil {
 					return err
 				}
 				f.hold(3*time.Second, 12*time.Second) // what was granted or confirmed before the fault runs out
-				return f.requireService()
+				if cause.name == "slow-sync" && target.name != "all" {
+					return f.requireService(slow)
+				}
+				return f.requireService(nil)
 			}
 			all = append(all, kind{name: cause.name + "-" + target.name, needs: cause.needs, alone: true, strike: strike})
 		}
