@@ -166,11 +166,13 @@ func (l *Lifecycle) Start(page *kvpb.FeedResponse, err error) (again bool) {
 func (l *Lifecycle) Tick(now Instant, routes uint64) Action {
 	changed := routes != l.idleRoutes
 	l.idleRoutes = routes
-	if paused := l.watchedAt > 0 && now >= l.watchedAt+pausedAfter; changed || routes == 0 || paused {
+	paused := l.watchedAt > 0 && now >= l.watchedAt+pausedAfter
+	if changed || routes == 0 || paused {
 		l.activeUntil = now + restAfter
 	}
 	watched := Watched(l.Interest)
-	if l.watchedAt = 0; watched {
+	l.watchedAt = 0
+	if watched {
 		l.watchedAt = now
 	}
 	switch {

@@ -162,7 +162,7 @@ func (r *Replica) Wanted(now Instant) { r.wanted = now }
 // has not been asked anything, nor published what anybody got, for restAfter; a
 // standby does not hear of a holder any more, other than during a handover. Then Release it and rest, from
 // Snapshot's Through on, until a client asks, an event has a subscriber (Before)
-// or there is a watcher (Watched).
+// or there is a watcher (Watched). It is false while the replica may not know all watchers.
 func (r *Replica) Rests(now Instant) bool {
 	_, holding := r.publisher.Holding()
 	if r.publisher.heeded {
