@@ -268,7 +268,7 @@ lint: ## golangci-lint on everything that has changed since the first release
 	cd tests/external && GOWORK=off $(LINT)
 	cd tests/kubernetes && GOWORK=off $(LINT)
 
-RELEASE := 340123f8
+RELEASE := bf592eb8
 
 # It compiles like "make build", so that both use the same entries of the build cache.
 api: ## exported Go names of the last release must still compile

@@ -27,7 +27,7 @@ func TestUpdatedNodeByNode(t *testing.T) {
 
 func testUpdatedNodeByNode(t *testing.T, released string) {
 	// Building other releases must not count toward the deadline.
-	sameFormat := released == harness.FifthRelease(t)
+	sameFormat := released == harness.SixthRelease(t) || released == harness.FifthRelease(t)
 	// These releases have times, notes and retention rules.
 	timed := sameFormat || released == harness.FourthRelease(t) || released == harness.ThirdRelease(t)
 	c := harness.StartFrom(t, released, harness.Options{Fanouts: 2, Gateways: 1})

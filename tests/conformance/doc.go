@@ -11,8 +11,8 @@
 //	go test ./tests/conformance
 //	go test ./tests/conformance -run TestFaults -faults.time 10m -timeout 0
 //
-// In a clone with its history, it also installs the packages of release 0.5.0. The programs "names" in
-// the directory drivers list the public API of either version.
+// In a clone with its history, it also installs the packages of each release since 0.5.0. The programs "names" in
+// the directory drivers list the public API of any version.
 //
 // install-examples.sh does the same for the projects in the directory examples. They offer less than
 // the packages, and examples_test.go lists the scenarios that each has to pass:

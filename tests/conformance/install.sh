@@ -10,15 +10,14 @@ dir=$(cd "$1" && pwd)
 cd "$(dirname "$0")/../../libs"
 exec 3>&1 >&2
 
-# The packages of release 0.5.0 run with today's dependencies.
-release=340123f8
-released=$dir/released
-rm -rf "$released"
-if git cat-file -e "$release^{commit}"; then
-	mkdir "$released"
-	git archive $release python typescript | tar -x -C "$released"
-	echo "export KVORUM_TEST_RELEASED_PACKAGES='$released'" >&3
-fi
+# The packages of the releases since 0.5.0 run with today's dependencies.
+rm -rf "$dir/released"
+for release in 340123f8 bf592eb8; do
+	git cat-file -e "$release^{commit}" || continue
+	mkdir -p "$dir/released/$release"
+	git archive $release python typescript | tar -x -C "$dir/released/$release"
+done
+[ ! -d "$dir/released" ] || echo "export KVORUM_TEST_RELEASED_PACKAGES='$dir/released'" >&3
 
 pip="$dir/python/bin/python -m pip --quiet --disable-pip-version-check"
 if python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' && python3 -m venv --clear "$dir/python" &&
@@ -45,12 +44,13 @@ if node -e 'process.exit(+(parseInt(process.versions.node) < 20))' && $npm view 
 	nats=$(node -p 'require("../typescript/package-lock.json").packages["node_modules/@nats-io/nats-core"].version')
 	$npm install ../typescript/kvorum-*.tgz "@nats-io/nats-core@$nats" "@nats-io/transport-node@$nats"
 	echo 'export * from "kvorum"' | ../typescript/node_modules/.bin/esbuild --bundle --platform=browser --format=esm --outfile=bundle.js
-	if [ -d "$released" ]; then
+	for released in "$dir"/released/*; do
+		[ -d "$released" ] || continue
 		ln -s "$dir/typescript/node_modules" "$released/typescript"
 		../typescript/node_modules/.bin/tsc --noCheck --project "$released/typescript"
 		mkdir "$released/node_modules"
 		mv "$released/typescript" "$released/node_modules/kvorum"
-	fi
+	done
 	echo "export KVORUM_TEST_NPM_PROJECT='$dir/npm'" >&3
 else
 	echo "Node 20 with npm, or its package registry, is not available"

@@ -8,10 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
-// TestReleasedPackages runs the packages of 0.5.0 against today's nodes, and checks that today's packages
+// TestReleasedPackages runs the packages of each release against today's nodes, and checks that today's packages
 // have all their public names and arguments.
 func TestReleasedPackages(t *testing.T) {
 	t.Parallel()
@@ -19,6 +20,14 @@ func TestReleasedPackages(t *testing.T) {
 	if dir == "" {
 		t.Skip("SKIPPED: the released packages are not installed: see tests/conformance/doc.go")
 	}
+	for _, release := range must.Get(os.ReadDir(dir)) {
+		t.Run(release.Name(), func(t *testing.T) {
+			testReleasedPackages(t, must.Get(filepath.EvalSymlinks(filepath.Join(dir, release.Name()))))
+		})
+	}
+}
+
+func testReleasedPackages(t *testing.T, dir string) {
 	// Together, these send every kind of request that the drivers have.
 	selected := map[string]scenario{}
 	for _, name := range []string{"keys", "errors", "lost reply", "deleted key", "hung node", "revoked rights"} {
@@ -37,10 +46,10 @@ func TestReleasedPackages(t *testing.T) {
 			c.library.require(t)
 			t.Parallel()
 			today, released := publicNames(t, c.listAPI), publicNames(t, c.listAPI, c.variable)
-			if len(released) < 200 || slices.Equal(today, released) {
+			if len(released) < 200 || !strings.HasPrefix(released[0], dir) || today[0] == released[0] {
 				t.Fatalf("these are not the names of the released package: %q", released)
 			}
-			for _, name := range released {
+			for _, name := range released[1:] {
 				if !slices.Contains(today, name) {
 					t.Errorf("no longer true: %s", name)
 				}
@@ -51,6 +60,7 @@ func TestReleasedPackages(t *testing.T) {
 	}
 }
 
+// publicNames returns the path of the package, followed by its API.
 func publicNames(t *testing.T, argv []string, env ...string) []string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)

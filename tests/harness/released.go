@@ -20,11 +20,12 @@ const (
 	thirdRelease  = "152edad"
 	fourthRelease = "fcea0fb"
 	fifthRelease  = "340123f8"
+	sixthRelease  = "bf592eb8"
 )
 
 // EachRelease runs a subtest with the programs of each release.
 func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
-	for _, commit := range []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease} {
+	for _, commit := range []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease} {
 		t.Run(commit, func(t *testing.T) { test(t, release(t, commit)) })
 	}
 }
@@ -45,6 +46,9 @@ func FourthRelease(t testing.TB) string { return release(t, fourthRelease) }
 
 // FifthRelease is Released for the first release that has cluster version 7.
 func FifthRelease(t testing.TB) string { return release(t, fifthRelease) }
+
+// SixthRelease is Released for the first release that has standbys and workload tokens.
+func SixthRelease(t testing.TB) string { return release(t, sixthRelease) }
 
 // releasesDir keeps the programs of the releases between runs, because only the toolchain can change
 // them. Without a cache directory, they are kept beside today's programs.

@@ -1,4 +1,4 @@
-// Prints the public API of the package, as lines that must stay true in later releases.
+// Prints the path of the package, and its public API as lines that must stay true in later releases.
 
 import { createRequire } from "node:module";
 
@@ -27,6 +27,7 @@ function describe(name, type, depth) {
   }
 }
 
+print(entries.get("kvorum"));
 for (const [entry, file] of entries) {
   for (const name of Object.keys(await import(installed.resolve(entry)))) print(`${entry} exports the value ${name}`);
   for (const exported of checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file)))) {

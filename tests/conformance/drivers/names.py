@@ -1,4 +1,4 @@
-"""Prints the public API of the package, as lines that must stay true in later releases."""
+"""Prints the path of the package, and its public API as lines that must stay true in later releases."""
 
 import inspect
 from collections.abc import Callable
@@ -32,6 +32,7 @@ def print_class(name: str, cls: type) -> None:
                 print_arguments(f"{name}.{attribute}", member)
 
 
+print(kvorum.__file__)
 for module in kvorum, kvorum.aio:
     for exported in module.__all__:
         value = getattr(module, exported)

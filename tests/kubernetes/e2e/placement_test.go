@@ -63,7 +63,7 @@ func testDrain(sh *shell, k *kubelet) {
 // Separate nodes of chart 0.5.0 stay separate.
 func testDrainAfterUpgrade(sh *shell, k *kubelet) {
 	sh.addMachines("c")
-	sh.run(checkOut(lastRelease) + "helm install kvorum release/deploy/kubernetes/chart" + onlyNodes + rollout)
+	sh.run(checkOut(fifthRelease) + "helm install kvorum release/deploy/kubernetes/chart" + onlyNodes + rollout)
 	sh.run(helmUpgrade + rollout)
 	k.awaitVoters(k.connect(), 3)
 	sh.drain("a")
@@ -93,7 +93,7 @@ func testFewMachines(sh *shell, _ *kubelet) {
 // The nodes of chart 0.5.0 share machines. Its administrator has access only to the namespace.
 func testUpgradeOnFewMachines(sh *shell, k *kubelet) {
 	const tenant = " --kube-as-user=tenant"
-	sh.run(checkOut(lastRelease) + `kubectl create rolebinding tenant --clusterrole=cluster-admin --user=tenant
+	sh.run(checkOut(fifthRelease) + `kubectl create rolebinding tenant --clusterrole=cluster-admin --user=tenant
 		helm install kvorum release/deploy/kubernetes/chart` + onlyNodes + tenant + rollout)
 	sh.fails("kubectl get nodes --as=tenant", "forbidden")
 	sh.warns(helmUpgrade+tenant, "nodes may share a machine")
