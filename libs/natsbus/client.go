@@ -16,6 +16,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
@@ -82,7 +83,7 @@ type ClientConfig struct {
 // ClientBus is one server of the client bus. All methods may be called from
 // any goroutine.
 type ClientBus struct {
-	server *embedded
+	server *embedded.Server
 	logins *logins
 
 	mu    sync.Mutex // held while the server's options change
@@ -100,19 +101,19 @@ type ClientBus struct {
 // naming the address.
 func StartClient(cfg ClientConfig) (*ClientBus, error) {
 	b := &ClientBus{cfg: cfg, max: connectionsMax(&cfg)}
-	password := newPassword()
+	password := embedded.NewPassword()
 	opts, err := b.options(password)
 	if err == nil && cfg.Listen != "" {
-		err = checkFree("clients", cfg.Listen)
+		err = embedded.CheckFree("clients", cfg.Listen)
 	}
 	if err == nil {
-		err = checkFree("routes", cfg.RouteListen)
+		err = embedded.CheckFree("routes", cfg.RouteListen)
 	}
 	if err == nil {
 		err = cfg.Doors.check()
 	}
 	if err == nil {
-		b.server, err = startServer(opts, cfg.Routes, newServerLog(cfg.Logger, nil), password)
+		b.server, err = embedded.Start(opts, cfg.Routes, embedded.NewLog(cfg.Logger, nil), password)
 	}
 	if err == nil {
 		err = b.prepareForClients()
@@ -128,10 +129,10 @@ func StartClient(cfg ClientConfig) (*ClientBus, error) {
 	}
 	if cfg.Listen != "" {
 		limit := cmp.Or(cfg.MaxSubscriptions, MaxSubscriptions)
-		go flowcontrol.Run(b.server.srv, &b.logins.owners, limit, max(limit, MaxSubscriptions)/inboxesPart)
+		go flowcontrol.Run(b.server.NATS, &b.logins.owners, limit, max(limit, MaxSubscriptions)/inboxesPart)
 	}
 	if cfg.SecondarySecret != "" {
-		b.server.log.Warn("accepting two cluster secrets: remove the second line of --secret-file to complete the rotation")
+		b.server.Log.Warn("accepting two cluster secrets: remove the second line of --secret-file to complete the rotation")
 	}
 	return b, nil
 }
@@ -141,7 +142,7 @@ func (b *ClientBus) prepareForClients() error {
 	if b.cfg.Listen == "" {
 		return nil
 	}
-	srv := b.server.srv
+	srv := b.server.NATS
 	b.logins.leafs.Logger, b.logins.leafs.srv = srv.Logger(), srv
 	srv.SetLoggerV2(&inboxGuard{&b.logins.leafs, b.logins}, false, false, false)
 	if err := b.primeReplies(); err != nil {
@@ -158,17 +159,17 @@ func (b *ClientBus) prepareForClients() error {
 func (b *ClientBus) options(password string) (*server.Options, error) {
 	cfg := &b.cfg
 	if cfg.Secret == "" {
-		return nil, errNoSecret
+		return nil, embedded.ErrNoSecret
 	}
 	listen := cfg.Listen
 	if listen == "" {
 		listen = "127.0.0.1:0"
 	}
-	host, port, err := splitListen(listen)
+	host, port, err := embedded.SplitListen(listen)
 	if err != nil {
 		return nil, err
 	}
-	routeHost, routePort, err := splitListen(cfg.RouteListen)
+	routeHost, routePort, err := embedded.SplitListen(cfg.RouteListen)
 	if err != nil {
 		return nil, err
 	}
@@ -192,18 +193,18 @@ func (b *ClientBus) options(password string) (*server.Options, error) {
 		Cluster: server.ClusterOpts{
 			Name: cfg.ClusterName,
 			Host: routeHost, Port: routePort,
-			Username: routeUser, Password: routePassword("client", cfg.Secret),
+			Username: embedded.RouteUser, Password: embedded.RoutePassword("client", cfg.Secret),
 			TLSConfig: cfg.RouteTLS,
 			// The feed has a connection of its own, the clients what is left.
 			NoAdvertise: true, PoolSize: 1, PinnedAccounts: []string{accountFeed},
 		},
 	}
 	natsx.LimitConnectLine(opts)
-	opts.CustomRouterAuthentication = &routeAuth{bus: "client", secrets: secrets{cfg.Secret, cfg.SecondarySecret}}
+	opts.CustomRouterAuthentication = &embedded.RouteAuth{Bus: "client", Secrets: embedded.Secrets{Primary: cfg.Secret, Secondary: cfg.SecondarySecret}}
 	if err := cfg.Doors.open(opts, cfg.TLS); err != nil {
 		return nil, err
 	}
-	setTimeouts(opts, timing.Scale(cfg.ElectionTimeout), routePingsMax)
+	embedded.SetTimeouts(opts, timing.Scale(cfg.ElectionTimeout), routePingsMax)
 	return opts, b.addAccounts(opts)
 }
 
@@ -269,7 +270,7 @@ func (b *ClientBus) Internal() (*nats.Conn, error) { return b.connect(userIntern
 // InProcessConn implements nats.InProcessConnProvider, for clients in this process. They log
 // in as all clients do, with a token, and Login is asked about them; without one they are
 // refused. Their connections end with the server.
-func (b *ClientBus) InProcessConn() (net.Conn, error) { return b.server.srv.InProcessConn() }
+func (b *ClientBus) InProcessConn() (net.Conn, error) { return b.server.NATS.InProcessConn() }
 
 func (b *ClientBus) connect(user string) (*nats.Conn, error) {
 	b.mu.Lock()
@@ -277,12 +278,12 @@ func (b *ClientBus) connect(user string) (*nats.Conn, error) {
 	if b.done {
 		return nil, fmt.Errorf("client bus: closed")
 	}
-	nc, err := b.server.connect(user, b.cfg.Name+" "+user)
+	nc, err := b.server.Connect(user, b.cfg.Name+" "+user)
 	if err != nil {
 		return nil, fmt.Errorf("client bus: %w", err)
 	}
 	b.conns = append(b.conns, nc)
-	if err := nc.FlushTimeout(connectWithin); err != nil { // its own max_payload follows the handshake
+	if err := nc.FlushTimeout(embedded.ConnectWithin); err != nil { // its own max_payload follows the handshake
 		return nil, fmt.Errorf("client bus: %w", err)
 	}
 	return nc, nil
@@ -304,7 +305,7 @@ func At(server string) string { return fmt.Sprintf("%s%x.", subjectAt, server) }
 func (b *ClientBus) AnswerAt(subjects []string, server string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	acc, err := b.server.srv.LookupAccount(accountKV)
+	acc, err := b.server.NATS.LookupAccount(accountKV)
 	if err != nil {
 		return fmt.Errorf("client bus: %w", err)
 	}
@@ -335,9 +336,9 @@ func (b *ClientBus) SetRoutes(addresses []string) error {
 	if b.done {
 		return fmt.Errorf("client bus: closed")
 	}
-	opts, err := b.options(b.server.password)
+	opts, err := b.options(b.server.Password)
 	if err == nil {
-		err = b.server.prepare(opts, addresses)
+		err = b.server.Prepare(opts, addresses)
 	}
 	if err == nil {
 		b.cfg.Routes = slices.Clone(addresses)
@@ -352,24 +353,24 @@ func (b *ClientBus) SetRoutes(addresses []string) error {
 // Interest reports whether this server knows of a subscription of the clients'
 // account, anywhere on the bus, that a message on the subject would reach.
 func (b *ClientBus) Interest(subject string) bool {
-	acc, err := b.server.srv.LookupAccount(accountKV)
+	acc, err := b.server.NATS.LookupAccount(accountKV)
 	return err != nil || acc.SubscriptionInterest(subject)
 }
 
 // URL is where clients connect, nats://host:port.
-func (b *ClientBus) URL() string { return "nats://" + b.server.srv.Addr().String() }
+func (b *ClientBus) URL() string { return "nats://" + b.server.NATS.Addr().String() }
 
 // RouteAddress is where the other servers of the bus connect, host:port.
-func (b *ClientBus) RouteAddress() string { return b.server.srv.ClusterAddr().String() }
+func (b *ClientBus) RouteAddress() string { return b.server.NATS.ClusterAddr().String() }
 
 // Routes is the number of other servers that this one is connected to.
-func (b *ClientBus) Routes() int { return max(0, b.server.srv.NumRemotes()-b.logins.localRoutes()) }
+func (b *ClientBus) Routes() int { return max(0, b.server.NATS.NumRemotes()-b.logins.localRoutes()) }
 
 // RouteSet is a number that is another one than at an earlier call if a route to
 // another server was lost or came since; what was under way on a lost one may not
 // have arrived.
 func (b *ClientBus) RouteSet() uint64 {
-	all, err := b.server.srv.Routez(nil)
+	all, err := b.server.NATS.Routez(nil)
 	if err != nil {
 		return 0 // it is never refused without options
 	}
@@ -387,13 +388,13 @@ func (b *ClientBus) RouteSet() uint64 {
 // be answered before.
 func (b *ClientBus) LameDuck() {
 	b.logins.leafs.close()
-	within(LameDuckWithin+stopWithin, b.server.srv.LameDuckShutdown)
+	embedded.Within(LameDuckWithin+embedded.StopWithin, b.server.NATS.LameDuckShutdown)
 }
 
 // Close closes all connections and stops the server. It returns within
-// stopWithin, whatever hangs.
+// StopWithin, whatever hangs.
 func (b *ClientBus) Close() {
-	closed := within(stopWithin, func() {
+	closed := embedded.Within(embedded.StopWithin, func() {
 		b.mu.Lock()
 		conns := b.conns
 		b.conns, b.done = nil, true
@@ -401,9 +402,9 @@ func (b *ClientBus) Close() {
 		for _, nc := range conns {
 			nc.Close()
 		}
-		b.server.stop()
+		b.server.Stop()
 	})
 	if !closed {
-		b.server.log.Error("client bus: timed out waiting for the server to stop", "waited", stopWithin)
+		b.server.Log.Error("client bus: timed out waiting for the server to stop", "waited", embedded.StopWithin)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
 // BenchmarkPublish shows what the mapping of unknown operations costs a
@@ -29,16 +30,16 @@ func BenchmarkPublish(b *testing.B) {
 				kv.RemoveMapping(s)
 			}
 		}
-		e, err := startServer(opts, nil, newServerLog(nil, nil), "password")
+		e, err := embedded.Start(opts, nil, embedded.NewLog(nil, nil), "password")
 		if err != nil {
 			b.Fatal(err)
 		}
 		close(bus.logins.prepared)
-		inside, err := e.connect(userService, "bench")
+		inside, err := e.Connect(userService, "bench")
 		if err != nil {
 			b.Fatal(err)
 		}
-		outside, err := nats.Connect("nats://" + e.srv.Addr().String())
+		outside, err := nats.Connect("nats://" + e.NATS.Addr().String())
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -65,7 +66,7 @@ func BenchmarkPublish(b *testing.B) {
 		}
 		inside.Close()
 		outside.Close()
-		e.stop()
+		e.Stop()
 	}
 }
 

@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats.go"
-	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kvorum/kvorum/internal/protocol/ops"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
 func clientConfig(name, listen string, routes ...string) ClientConfig {
@@ -57,18 +56,6 @@ func subscribe(t *testing.T, nc *nats.Conn, subject, queue string, f nats.MsgHan
 	}
 }
 
-// first is the next value of c.
-func first[T any](t *testing.T, c <-chan T) T {
-	t.Helper()
-	select {
-	case v := <-c:
-		return v
-	case <-time.After(patience):
-		t.Fatal("waited in vain")
-		panic("unreachable")
-	}
-}
-
 func TestAnonymousCannotSpeakForTheCluster(t *testing.T) {
 	b := startClient(t, clientConfig("a", "127.0.0.1:0"))
 	inside := service(t, b)
@@ -105,7 +92,7 @@ func TestAnonymousCannotSpeakForTheCluster(t *testing.T) {
 func TestInternalUsersAreNotForClients(t *testing.T) {
 	b := startClient(t, clientConfig("a", "127.0.0.1:0"))
 	for _, user := range []string{userService, userInternal} {
-		for _, password := range []string{"", "guess", b.server.password} {
+		for _, password := range []string{"", "guess", b.server.Password} {
 			if nc, err := nats.Connect(b.URL(), nats.UserInfo(user, password)); err == nil {
 				nc.Close()
 				t.Errorf("connected as %s with password %q", user, password)
@@ -224,41 +211,6 @@ func TestFeedIsApart(t *testing.T) {
 	}
 }
 
-// Clients and nodes share no server and no connection: while clients saturate
-// the client bus, all of a node's messages arrive, in order.
-func TestFloodOfClientsLeavesPeersAlone(t *testing.T) {
-	peers, sinks := startPeers(t, 2)
-	b := startClient(t, clientConfig("a", "127.0.0.1:0"))
-	stop, stopped := make(chan struct{}), make(chan struct{})
-	flood := dial(t, b)
-	subscribe(t, dial(t, b), "flood", "", func(*nats.Msg) {})
-	go func() {
-		defer close(stopped)
-		for data := make([]byte, 1024); ; {
-			select {
-			case <-stop:
-				return
-			default:
-				_ = flood.Publish("flood", data)
-			}
-		}
-	}()
-	const count = 5000
-	for i := range uint64(count) {
-		if !peers[1].Send(2, []*raftpb.Message{raftMessage(i)}) {
-			t.Fatal("a heartbeat did not fit")
-		}
-	}
-	mustEventually(t, "all messages", func() bool { return sinks[2].count(1) == count })
-	close(stop)
-	<-stopped
-	for i, index := range sinks[2].indexes[1] {
-		if index != uint64(i) {
-			t.Fatalf("message %d in place %d", index, i)
-		}
-	}
-}
-
 func TestClientPortTaken(t *testing.T) {
 	b := startClient(t, clientConfig("a", "127.0.0.1:0"))
 	taken := strings.TrimPrefix(b.URL(), "nats://")
@@ -276,7 +228,7 @@ func TestClientPortTaken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := startServer(opts, nil, newServerLog(nil, nil), "password"); err == nil || !strings.Contains(err.Error(), "in use") {
+	if _, err := embedded.Start(opts, nil, embedded.NewLog(nil, nil), "password"); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("got %v, want the reason", err)
 	}
 }
@@ -315,7 +267,7 @@ func TestRouteSet(t *testing.T) {
 	another := func(what string, routes int) {
 		t.Helper()
 		// Each server has a pooled and a pinned route, and Routes counts only the pooled one.
-		mustEventually(t, what, func() bool { return a.Routes() == routes && a.server.srv.NumRoutes() == 2*routes })
+		mustEventually(t, what, func() bool { return a.Routes() == routes && a.server.NATS.NumRoutes() == 2*routes })
 		if a.RouteSet() == last {
 			t.Errorf("%s: the set is still %d", what, last)
 		}

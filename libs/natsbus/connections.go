@@ -16,14 +16,14 @@ type Connection struct {
 // Connections lists the clients and leaf nodes of this server, except for in-process clients.
 func (b *ClientBus) Connections() (all []Connection) {
 	// Connz and Leafz fail only for invalid options.
-	if clients, err := b.server.srv.Connz(&server.ConnzOptions{Limit: math.MaxInt}); err == nil {
+	if clients, err := b.server.NATS.Connz(&server.ConnzOptions{Limit: math.MaxInt}); err == nil {
 		for _, c := range clients.Conns {
 			if c.IP != "" {
 				all = append(all, Connection{c.Cid, c.IP, c.Name})
 			}
 		}
 	}
-	if leafs, err := b.server.srv.Leafz(nil); err == nil {
+	if leafs, err := b.server.NATS.Leafz(nil); err == nil {
 		for _, l := range leafs.Leafs {
 			all = append(all, Connection{l.ID, l.IP, l.Name})
 		}
@@ -33,8 +33,8 @@ func (b *ClientBus) Connections() (all []Connection) {
 
 // Disconnect closes a connection, if it still exists, without an error message: the client
 // reconnects as after a network failure.
-func (b *ClientBus) Disconnect(id uint64) { _ = b.server.srv.DisconnectClientByID(id) }
+func (b *ClientBus) Disconnect(id uint64) { _ = b.server.NATS.DisconnectClientByID(id) }
 
 // NotifyLameDuck advises a client to use another server, and leaves its connection open. It
 // does nothing if the client has left or has not completed its handshake.
-func (b *ClientBus) NotifyLameDuck(id uint64) { _ = b.server.srv.LDMClientByID(id) }
+func (b *ClientBus) NotifyLameDuck(id uint64) { _ = b.server.NATS.LDMClientByID(id) }

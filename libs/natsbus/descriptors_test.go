@@ -11,6 +11,7 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/testkit"
 )
 
 // Where few files may be open, clients get half of them. What is more is refused, and
@@ -20,14 +21,14 @@ func TestConnectionsLeaveDescriptors(t *testing.T) {
 	must.OK(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
 	low := syscall.Rlimit{Cur: 300, Max: limit.Max}
 	must.OK(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &low))
-	var log logBuffer
+	var log testkit.LogBuffer
 	cfg := clientConfig("a", "127.0.0.1:0")
-	cfg.Logger = log.logger()
+	cfg.Logger = log.Logger()
 	b, err := StartClient(cfg)
 	must.OK(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit))
 	must.OK(t, err)
 	t.Cleanup(b.Close)
-	if !log.contains("ulimit -n") || !log.contains("connections=150") {
+	if !log.Contains("ulimit -n") || !log.Contains("connections=150") {
 		t.Error("the log does not say what bounds the connections")
 	}
 	first := dial(t, b)
@@ -36,8 +37,8 @@ func TestConnectionsLeaveDescriptors(t *testing.T) {
 		must.OK(t, err)
 		defer c.Close()
 	}
-	mustEventually(t, "connections are refused", func() bool { return log.contains("maximum connections exceeded") })
-	if n := b.server.srv.NumClients(); n > 150 {
+	mustEventually(t, "connections are refused", func() bool { return log.Contains("maximum connections exceeded") })
+	if n := b.server.NATS.NumClients(); n > 150 {
 		t.Errorf("%d clients are connected, want 150 at most", n)
 	}
 	if err := first.FlushTimeout(patience); err != nil {
@@ -47,12 +48,12 @@ func TestConnectionsLeaveDescriptors(t *testing.T) {
 
 // A store that has more files than were kept for it leaves fewer for clients.
 func TestConnectionsLeaveDescriptorsToALargeStore(t *testing.T) {
-	w, cfg := newWorld(t), clientConfig("a", "127.0.0.1:0")
+	w, cfg := testkit.NewWorld(t), clientConfig("a", "127.0.0.1:0")
 	var err error
-	cfg.TLS, err = w.source(certs.Node, "a").ServerConfig()
+	cfg.TLS, err = w.Source(certs.Node, "a").ServerConfig()
 	must.OK(t, err)
 	cfg.AllowPlain = true // then the server wraps each socket twice
-	b, secure := startClient(t, cfg), nats.Secure(w.source(certs.User, "alice").ClientConfig())
+	b, secure := startClient(t, cfg), nats.Secure(w.Source(certs.User, "alice").ClientConfig())
 	open := func() *os.File {
 		f, err := os.Open(os.DevNull)
 		must.OK(t, err)

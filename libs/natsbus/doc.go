@@ -24,7 +24,7 @@
 // through callbacks holds for the next connections.
 //
 // A message is delivered unaltered or not at all, and only to the node and
-// cluster that it names. Every queue and window has a limit in limits.go.
+// cluster that it names. Every queue and window has a limit in a limits.go.
 // Delivery itself is not guaranteed: Raft and the callers of requests repeat
 // what is lost. Appends from one sender to one receiver stay in order as long as no
 // connection is lost or made, and so do all other messages among themselves.

@@ -68,7 +68,7 @@ func (b *ClientBus) OpenGateways() []string {
 	g := &b.logins.gateways
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.prune(b.server.srv)
+	g.prune(b.server.NATS)
 	return slices.Compact(slices.Sorted(maps.Values(g.addresses)))
 }
 
@@ -77,5 +77,5 @@ func (b *ClientBus) HasGateway() bool {
 	g := &b.logins.gateways
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.ContainsFunc(g.all, func(id uint64) bool { return b.server.srv.GetClient(id) != nil })
+	return slices.ContainsFunc(g.all, func(id uint64) bool { return b.server.NATS.GetClient(id) != nil })
 }

@@ -108,7 +108,7 @@ func TestLeafNodesLoseTheirRights(t *testing.T) {
 	}
 	d.set("7", Client{Principal: "7", Since: 1, Allow: []string{"kvwatch.db.last"}})
 	b.Revise(d.now)
-	mustEventually(t, "it is back", func() bool { return answered() && b.server.srv.NumLeafNodes() == 1 })
+	mustEventually(t, "it is back", func() bool { return answered() && b.server.NATS.NumLeafNodes() == 1 })
 	publishAll(t, b)
 	if got := until(t, events); got != "kvwatch.db.last " {
 		t.Errorf("it still sees %q", got)

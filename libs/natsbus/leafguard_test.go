@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -71,7 +72,7 @@ func TestClosedRoutesNameTheirServer(t *testing.T) {
 	b := startClient(t, clientConfig("b", "", a.RouteAddress()))
 	mustEventually(t, "the route", func() bool { return b.Routes() == 1 })
 	closed := make(chan string, 100)
-	b.server.srv.SetLoggerV2(newServerLog(nil, func(remote string) {
+	b.server.NATS.SetLoggerV2(embedded.NewLog(nil, func(remote string) {
 		if remote != "" && len(closed) < cap(closed)/2 {
 			closed <- remote
 		}

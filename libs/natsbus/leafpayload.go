@@ -62,7 +62,7 @@ func (b *ClientBus) LeafLimitBelow(size int) int {
 	if size <= leafPayloadStep {
 		return 0
 	}
-	acc, err := b.server.srv.LookupAccount(accountFeed)
+	acc, err := b.server.NATS.LookupAccount(accountFeed)
 	if err != nil {
 		return 0 // the server has stopped
 	}

@@ -7,6 +7,8 @@ import (
 	"net/url"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 )
 
 // Doors are the optional WebSocket and leaf node listeners of the client bus. Their clients
@@ -50,10 +52,10 @@ func (d *Doors) check() error {
 		if listen == "" {
 			continue
 		}
-		if _, _, err := splitListen(listen); err != nil {
+		if _, _, err := embedded.SplitListen(listen); err != nil {
 			return err
 		}
-		if err := checkFree(what, listen); err != nil {
+		if err := embedded.CheckFree(what, listen); err != nil {
 			return err
 		}
 	}
@@ -63,7 +65,7 @@ func (d *Doors) check() error {
 // open adds the listeners to the options of a server.
 func (d *Doors) open(opts *server.Options, c *tls.Config) error {
 	if d.Websocket != "" {
-		host, port, err := splitListen(d.Websocket)
+		host, port, err := embedded.SplitListen(d.Websocket)
 		if err != nil {
 			return err
 		}
@@ -73,7 +75,7 @@ func (d *Doors) open(opts *server.Options, c *tls.Config) error {
 		}
 	}
 	if d.Leaf != "" {
-		host, port, err := splitListen(d.Leaf)
+		host, port, err := embedded.SplitListen(d.Leaf)
 		if err != nil {
 			return err
 		}
@@ -87,4 +89,4 @@ func (d *Doors) open(opts *server.Options, c *tls.Config) error {
 }
 
 // WebsocketURL is where browsers connect, ws://host:port or wss://host:port.
-func (b *ClientBus) WebsocketURL() string { return b.server.srv.WebsocketURL() }
+func (b *ClientBus) WebsocketURL() string { return b.server.NATS.WebsocketURL() }

@@ -11,6 +11,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/testkit"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -42,13 +43,13 @@ func TestWebsockets(t *testing.T) {
 
 // With certificates, nobody comes in without TLS, also where other clients may.
 func TestDoorsWithTLS(t *testing.T) {
-	w := newWorld(t)
+	w := testkit.NewWorld(t)
 	cfg := clientConfig("a", "127.0.0.1:0")
 	cfg.Doors, cfg.AllowPlain = Doors{Websocket: "127.0.0.1:0", Leaf: harness.FreePorts(t, 1)[0]}, true
 	var err error
-	cfg.TLS, err = w.source(certs.Node, "a").ServerConfig()
+	cfg.TLS, err = w.Source(certs.Node, "a").ServerConfig()
 	must.OK(t, err)
-	b, trusting := startClient(t, cfg), w.source(certs.User, "alice").ClientConfig()
+	b, trusting := startClient(t, cfg), w.Source(certs.User, "alice").ClientConfig()
 	mirror(t, b)
 	nc := connect.NATS(t, b.WebsocketURL(), nats.Secure(trusting))
 	answer(t, nc, "kv.get.x")

@@ -2,7 +2,6 @@ package natsbus
 
 import (
 	"cmp"
-	"crypto/subtle"
 	"crypto/x509"
 	"encoding/base64"
 	"errors"
@@ -14,12 +13,14 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/kvorum/kvorum/internal/protocol/usage"
-	"github.com/kvorum/kvorum/libs/api"
-	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
-	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nkeys"
+
+	"github.com/kvorum/kvorum/internal/protocol/usage"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
 
 // logins authenticates the connections to a server of the client bus. It keeps no state per connection: the
@@ -199,9 +200,9 @@ func (l *logins) credentials(c server.ClientAuthentication) Credentials {
 	if state := c.GetTLSConnectionState(); state != nil && len(state.VerifiedChains) > 0 {
 		proof.Certificate = userOf(state.VerifiedChains[0][0])
 	}
-	accepted := secrets{l.cfg.Secret, l.cfg.SecondarySecret}
+	accepted := embedded.Secrets{Primary: l.cfg.Secret, Secondary: l.cfg.SecondarySecret}
 	for _, principal := range []string{"system", "gateway"} {
-		if accepted.accept(opts.Token, func(secret string) string { return SecretToken(principal, secret) }) {
+		if accepted.Accept(opts.Token, func(secret string) string { return SecretToken(principal, secret) }) {
 			proof.Proven, proof.Token = principal, ""
 		}
 	}
@@ -229,8 +230,6 @@ func userOf(c *x509.Certificate) string {
 	}
 	return c.Subject.CommonName
 }
-
-func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
 // ask calls Login. Without one, it admits every client that presents no identity.
 func (l *logins) ask(proof Credentials) (Client, error) {
@@ -278,7 +277,7 @@ func (l *logins) admit(c server.ClientAuthentication, client Client, revision ui
 
 func (l *logins) admitInternal(c server.ClientAuthentication) bool {
 	opts := c.GetOpts()
-	if !equal(opts.Password, l.password) {
+	if !embedded.Equal(opts.Password, l.password) {
 		return false
 	}
 	user, err := l.internal(opts.Username)
@@ -291,3 +290,8 @@ func (l *logins) admitInternal(c server.ClientAuthentication) bool {
 	l.reloader.Register(c, user)
 	return true
 }
+
+var _ embedded.Authenticator = (*logins)(nil)
+
+// SetServer implements embedded.Authenticator.
+func (l *logins) SetServer(srv *server.Server) { l.srv = srv }

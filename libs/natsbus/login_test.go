@@ -129,7 +129,7 @@ func TestWaysToLogIn(t *testing.T) {
 		"nothing": nil, "a wrong password": {nats.UserInfo("7", "")}, "the key of another": {nats.Nkey(key, other.Sign)},
 		"another secret": {nats.Token(SecretToken("system", "trout"))}, "the name of a principal": {nats.UserInfo("system", "")},
 		"a principal called like the clients' account": {as("mistake")},
-		"the password of the process":                  {nats.UserInfo(userDelegate, b.server.password)},
+		"the password of the process":                  {nats.UserInfo(userDelegate, b.server.Password)},
 	} {
 		if nc, err := nats.Connect(b.URL(), how...); !errors.Is(err, nats.ErrAuthorization) {
 			t.Errorf("%s: %v", what, err)

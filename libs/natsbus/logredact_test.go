@@ -11,13 +11,14 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/internal/testkit/must/natstest"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/testkit"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
 func TestMalformedConnectIsNotQuoted(t *testing.T) {
-	var log logBuffer
+	var log testkit.LogBuffer
 	cfg := users("7").config("a")
-	cfg.Logger = log.logger()
+	cfg.Logger = log.Logger()
 	b := startClient(t, cfg)
 	for message, input := range map[string]string{
 		"parser ERROR":         `CONECT {"pass":"s3cret"}`,
@@ -27,23 +28,23 @@ func TestMalformedConnectIsNotQuoted(t *testing.T) {
 		must.OK(t, err)
 		t.Cleanup(func() { c.Close() })
 		_, _ = io.WriteString(c, input+"\r\n") // the server may close the connection first
-		mustEventually(t, message, func() bool { return log.contains(message) })
+		mustEventually(t, message, func() bool { return log.Contains(message) })
 	}
-	if log.contains("s3cret") {
+	if log.Contains("s3cret") {
 		t.Error("the log contains the password")
 	}
 }
 
 func TestTokenOfALeafNodeIsNotLogged(t *testing.T) {
-	var log logBuffer
+	var log testkit.LogBuffer
 	d := users("7")
 	cfg := d.config("a")
-	cfg.Logger, cfg.Doors.Leaf = log.logger(), harness.FreePorts(t, 1)[0]
+	cfg.Logger, cfg.Doors.Leaf = log.Logger(), harness.FreePorts(t, 1)[0]
 	startClient(t, cfg)
 	hub := &url.URL{Host: cfg.Doors.Leaf, User: url.User("s3cret")}
 	natstest.Start(t, &server.Options{LeafNode: server.LeafNodeOpts{Remotes: []*server.RemoteLeafOpts{{URLs: []*url.URL{hub}}}}})
-	mustEventually(t, "the link is refused", func() bool { return log.contains("authentication error") })
-	if log.contains("s3cret") {
+	mustEventually(t, "the link is refused", func() bool { return log.Contains("authentication error") })
+	if log.Contains("s3cret") {
 		t.Error("the log contains the token")
 	}
 	d.mu.Lock()

@@ -2,252 +2,56 @@ package natsbus
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
-	"fmt"
-	"log/slog"
-	"sync"
-	"sync/atomic"
-	"time"
 
-	"github.com/kvorum/kvorum/internal/protocol/timing"
 	"github.com/kvorum/kvorum/libs/core/bus"
-	"github.com/nats-io/nats-server/v2/server"
-	"github.com/nats-io/nats.go"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/peer"
 )
 
-// The accounts of the peer bus. Each has one route connection to each peer: for
-// Raft's small messages, for snapshots and log entries, and for requests. Servers
-// refuse a connection for an account that they do not know, so all releases have these.
+// The peer bus is implemented in internal/peer. This is the only file here that imports it.
+type (
+	// PeerBus is a node's connection to the other nodes. It implements
+	// bus.Transport. All methods may be called from any goroutine.
+	PeerBus = peer.Bus
+	// PeerConfig says how a node joins the peer bus.
+	PeerConfig = peer.Config
+	// Peer is another node of the cluster.
+	Peer = peer.Peer
+	// Link is what a node has measured of its connection to a member.
+	Link = peer.Link
+	// Histogram counts durations in the buckets of RoundTripBounds.
+	Histogram = peer.Histogram
+	// SnapshotHandler takes a snapshot from another node. It reads r to its end;
+	// any error of r means that the snapshot is not whole. What it returns is what
+	// SendSnapshot returns on the other node. ctx ends with the peer bus.
+	SnapshotHandler = peer.SnapshotHandler
+)
+
+// Bounds of the peer bus, which internal/peer/limits.go explains.
 const (
-	accountRaft     = "RAFT"
-	accountSnapshot = "SNAP"
-	accountForward  = "FWD"
+	FrameGoalBytes         = peer.FrameGoalBytes
+	MaxMessageBytes        = peer.MaxMessageBytes
+	PeerQueueBytes         = peer.PeerQueueBytes
+	RouteBacklogBytes      = peer.RouteBacklogBytes
+	SnapshotChunkBytes     = peer.SnapshotChunkBytes
+	SnapshotWindow         = peer.SnapshotWindow
+	SnapshotIdle           = peer.SnapshotIdle
+	MaxSnapshotHeaderBytes = peer.MaxSnapshotHeaderBytes
+	ReachableWithin        = peer.ReachableWithin
 )
 
-// Subjects of the peer bus; each is followed by the id of the node it is for.
-const (
-	subjectFrame    = "frame."
-	subjectProbe    = "probe."
-	subjectForward  = "forward."
-	subjectSnapshot = "snapshot."
-)
-
-// PeerConfig says how a node joins the peer bus.
-type PeerConfig struct {
-	NodeID, ClusterID uint64
-	Name              string          // unique in the cluster
-	Listen            string          // host:port for routes; port 0 is an ephemeral one
-	Peers             map[uint64]Peer // the members to begin with, as for SetMembers
-	Secret            string          // the cluster's; required
-	SecondarySecret   string          // as in ClientConfig
-	RouteTLS          *tls.Config     `json:"-"` // as in ClientConfig
-	Logger            *slog.Logger    `json:"-"` // nil discards
-	// ElectionTimeout scales the timers that judge a peer; 0 is the default.
-	ElectionTimeout time.Duration
-}
-
-func (c *PeerConfig) timing() timing.Scale { return timing.Scale(c.ElectionTimeout) }
-
-// PeerBus is a node's connection to the other nodes. It implements
-// bus.Transport. All methods may be called from any goroutine.
-type PeerBus struct {
-	cfg     PeerConfig
-	handler bus.Handler
-	server  *embedded
-	start   time.Time
-	dropped atomic.Uint64
-
-	changing sync.Mutex // held while the members change
-	mu       sync.Mutex // never held while the server is called: it logs under its locks
-	peers    map[uint64]*peer
-	removed  map[uint64]bool
-	expelled chan struct{} // see Removed
-	expel    sync.Once
-
-	raft, snap, fwd *nats.Conn
-
-	forward       atomic.Pointer[func(*nats.Msg)]
-	snapshot      atomic.Pointer[SnapshotHandler]
-	snapshotIn    atomic.Bool   // a snapshot is being received
-	snapshotIdle  time.Duration // SnapshotIdle, shorter in tests
-	snapshotStall time.Duration // also shorter in tests
-	ctx           context.Context
-	cancel        context.CancelFunc
-	wg            sync.WaitGroup
-	closing       sync.Once
-	closingLock   sync.Mutex   // orders wg.Add with closing
-	handling      sync.RWMutex // read-locked while the handler runs
-}
-
-var _ bus.Transport = (*PeerBus)(nil)
+// RoundTripBounds are the upper bounds of a Histogram's buckets, in seconds.
+var RoundTripBounds = peer.RoundTripBounds
 
 // StartPeer joins the peer bus; peers that are not there yet are tried for
 // ever. It fails within seconds when it cannot listen, naming the address. The
 // handler may be called before StartPeer returns and is not called after Close
 // has returned. ctx bounds the start only.
 func StartPeer(ctx context.Context, cfg PeerConfig, h bus.Handler) (*PeerBus, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	b := &PeerBus{cfg: cfg, handler: h, peers: map[uint64]*peer{}, expelled: make(chan struct{}), start: time.Now()}
-	b.snapshotIdle, b.snapshotStall = cfg.timing().SnapshotIdle(), cfg.timing().SnapshotStall()
-	b.ctx, b.cancel = context.WithCancel(context.Background())
-	password := newPassword()
-	opts, err := b.options(password)
-	if err == nil {
-		err = checkFree("peer bus", cfg.Listen)
-	}
-	if err == nil {
-		b.server, err = startServer(opts, b.addresses(cfg.Peers), newServerLog(cfg.Logger, b.routeClosed), password)
-	}
-	if err != nil {
-		b.cancel()
-		return nil, fmt.Errorf("start the peer bus: %w", err)
-	}
-	if err := b.connect(); err != nil {
-		b.Close()
-		return nil, fmt.Errorf("start the peer bus: %w", err)
-	}
-	b.adopt(cfg.Peers, nil)
-	return b, nil
+	return peer.Start(ctx, cfg, h)
 }
 
-// options are those of the embedded server, apart from its routes; password is that of
-// the internal users.
-func (b *PeerBus) options(password string) (*server.Options, error) {
-	if b.cfg.Secret == "" {
-		return nil, errNoSecret
-	}
-	host, port, err := splitListen(b.cfg.Listen)
-	if err != nil {
-		return nil, err
-	}
-	opts := &server.Options{
-		ServerName: b.cfg.Name,
-		Host:       "127.0.0.1", Port: server.RANDOM_PORT,
-		MaxPayload: peerPayloadBytesMax, MaxPending: pendingBytes,
-		NoSystemAccount: true, // nobody listens, and it takes a route connection of its own
-		Cluster: server.ClusterOpts{
-			Name: peerClusterName(b.cfg.ClusterID),
-			Host: host, Port: port,
-			Username: routeUser, Password: routePassword("peer", b.cfg.Secret),
-			TLSConfig:   b.cfg.RouteTLS,
-			NoAdvertise: true, PoolSize: 1, PinnedAccounts: []string{accountRaft, accountSnapshot},
-		},
-	}
-	setTimeouts(opts, b.cfg.timing(), 1)
-	opts.CustomRouterAuthentication = &routeAuth{bus: "peer", secrets: secrets{b.cfg.Secret, b.cfg.SecondarySecret}}
-	for _, name := range []string{accountRaft, accountSnapshot, accountForward} {
-		acc := server.NewAccount(name)
-		opts.Accounts = append(opts.Accounts, acc)
-		opts.Users = append(opts.Users, internalUser(name, password, acc))
-	}
-	return opts, nil
+// Twin detects a duplicate member: it reports whether a peer bus with cfg's name runs at an address.
+// It is called before this node listens, so whatever answers is another process.
+func Twin(ctx context.Context, cfg PeerConfig, address string) bool {
+	return peer.Twin(ctx, cfg, address)
 }
-
-// peerClusterName is how the servers of one peer bus know each other.
-func peerClusterName(cluster uint64) string { return fmt.Sprintf("kvorum-%016x", cluster) }
-
-// connect opens a connection for each account and subscribes to what is for
-// this node.
-func (b *PeerBus) connect() error {
-	for user, nc := range map[string]**nats.Conn{accountRaft: &b.raft, accountSnapshot: &b.snap, accountForward: &b.fwd} {
-		var err error
-		if *nc, err = b.server.connect(user, b.cfg.Name); err != nil {
-			return err
-		}
-	}
-	me := fmt.Sprint(b.cfg.NodeID)
-	for _, s := range []struct {
-		nc      *nats.Conn
-		subject string
-		handle  nats.MsgHandler
-	}{
-		{b.raft, subjectFrame + me, b.receive},
-		{b.raft, subjectProbe + me, b.answerProbe},
-		{b.snap, subjectProbe + me, b.answerProbe},
-		{b.snap, subjectFrame + me, b.receive},
-		{b.snap, subjectSnapshot + me, b.openSnapshot},
-		{b.fwd, subjectForward + me + ".>", b.receiveForward},
-	} {
-		sub, err := s.nc.Subscribe(s.subject, s.handle)
-		if err == nil {
-			err = sub.SetPendingLimits(pendingMessages, pendingBytes)
-		}
-		if err != nil {
-			return fmt.Errorf("subscribe to %s: %w", s.subject, err)
-		}
-	}
-	return nil
-}
-
-// receive takes a frame from the network. What is not certainly for this node and
-// of this cluster is dropped, and so is what a removed node sends.
-func (b *PeerBus) receive(m *nats.Msg) {
-	a, msgs, err := decodeFrame(m.Data)
-	var p *peer
-	if err == nil && a.cluster == b.cfg.ClusterID && a.target == b.cfg.NodeID {
-		p = b.sender(a.sender)
-	}
-	if p == nil {
-		if b.dropped.Add(1) == 1 {
-			b.server.log.Warn("dropped a frame; further drops are not logged", "cluster", a.cluster,
-				"sender", a.sender, "target", a.target, "error", err)
-		}
-		return
-	}
-	b.hear(p)
-	p.link.received.Add(uint64(len(m.Data)))
-	b.handling.RLock()
-	defer b.handling.RUnlock()
-	if b.ctx.Err() == nil {
-		b.handler.Receive(a.sender, msgs)
-	}
-}
-
-// Dropped is the number of frames refused so far: damaged, of another cluster,
-// for another node or from a removed one.
-func (b *PeerBus) Dropped() uint64 { return b.dropped.Load() }
-
-// Address is where the peer bus listens for routes, host:port.
-func (b *PeerBus) Address() string { return b.server.srv.ClusterAddr().String() }
-
-// Close leaves the peer bus. It returns within stopWithin, whatever hangs. The
-// handler must not call it.
-func (b *PeerBus) Close() {
-	b.closing.Do(func() {
-		b.closingLock.Lock()
-		b.cancel()
-		b.closingLock.Unlock()
-		closed := within(stopWithin, func() {
-			for _, nc := range []*nats.Conn{b.raft, b.snap, b.fwd} {
-				if nc != nil {
-					nc.Close()
-				}
-			}
-			b.changing.Lock() // waits for SetMembers
-			b.server.stop()
-			b.changing.Unlock()
-			b.wg.Wait()
-			b.handling.Lock() // waits for the handler
-			b.handling.Unlock()
-		})
-		if !closed {
-			b.server.log.Error("peer bus: timed out waiting for the server or a handler to stop", "waited", stopWithin)
-		}
-	})
-}
-
-// goroutine runs f unless the bus is closing; Close waits for it.
-func (b *PeerBus) goroutine(f func()) error {
-	b.closingLock.Lock()
-	defer b.closingLock.Unlock()
-	if b.ctx.Err() != nil {
-		return errClosed
-	}
-	b.wg.Go(f)
-	return nil
-}
-
-var errClosed = errors.New("natsbus: the peer bus is closed")

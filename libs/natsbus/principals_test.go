@@ -295,7 +295,7 @@ func TestDiscoveryForPrincipals(t *testing.T) {
 		must.OK(t, must.Err(Announce(service(t, b), ServiceInfo{Name: "kvorum", ID: b.cfg.Name}, func() []EndpointStats { return nil })))
 	}
 	nc := dial(t, buses[0], as("7"))
-	kv, err := buses[0].server.srv.LookupAccount(accountKV)
+	kv, err := buses[0].server.NATS.LookupAccount(accountKV)
 	must.OK(t, err)
 	// Announce does not flush, so the local subscription may arrive after the remote one.
 	mustEventually(t, "both subscriptions", func() bool { return kv.Interest("$SRV.PING") == 2 })

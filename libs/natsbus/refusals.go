@@ -19,7 +19,7 @@ type Refusal struct {
 // OnRefusal has the server report every refusal to f, which must not block. Call it at most
 // once. Leaf nodes enforce permissions on their own side and report nothing.
 func (b *ClientBus) OnRefusal(f func(Refusal)) {
-	srv := b.server.srv
+	srv := b.server.NATS
 	srv.SetLoggerV2(&refusalLog{Logger: srv.Logger(), srv: srv, report: f}, false, false, false)
 }
 

@@ -15,7 +15,7 @@ func TestReleaseAccounts(t *testing.T) {
 	dial(t, b, as("7")).Close()
 	mustEventually(t, "the clients leave", func() bool { return len(b.Traffic(false)) == 1 })
 
-	deleted := must.Get(b.server.srv.LookupAccount("7"))
+	deleted := must.Get(b.server.NATS.LookupAccount("7"))
 	mustEventually(t, "the release", func() bool {
 		b.ReleaseAccounts(func(principal string) bool { return principal == "9" })
 		return b.logins.accounts["7"] == nil

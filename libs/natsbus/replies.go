@@ -96,18 +96,18 @@ func divertReplies(acc *server.Account) error {
 // hands out the reply prefix before it subscribes to it, so a concurrent request can lose its reply.
 func (b *ClientBus) primeReplies() error {
 	const subject = "$SRV.PRIME" // nothing answers it
-	kv, err := b.server.srv.LookupAccount(accountKV)
+	kv, err := b.server.NATS.LookupAccount(accountKV)
 	if err != nil {
 		return err
 	}
-	feed, err := b.server.srv.LookupAccount(accountFeed)
+	feed, err := b.server.NATS.LookupAccount(accountFeed)
 	if err != nil {
 		return err
 	}
 	if err := feed.AddServiceImport(kv, subject, subject); err != nil {
 		return err
 	}
-	nc, err := b.server.connect(userInternal, b.cfg.Name+" primer")
+	nc, err := b.server.Connect(userInternal, b.cfg.Name+" primer")
 	if err != nil {
 		return err
 	}

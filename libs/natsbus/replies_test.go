@@ -93,7 +93,7 @@ func TestCheckReply(t *testing.T) {
 // The reply subscription of imported requests exists before the first client asks.
 func TestRepliesArePrimed(t *testing.T) {
 	b := startClient(t, users("7").config("a"))
-	subs, err := b.server.srv.Subsz(&server.SubszOptions{Account: accountKV, Subscriptions: true})
+	subs, err := b.server.NATS.Subsz(&server.SubszOptions{Account: accountKV, Subscriptions: true})
 	must.OK(t, err)
 	for _, sub := range subs.Subs {
 		if strings.HasPrefix(sub.Subject, subjectReply) {

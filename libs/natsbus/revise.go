@@ -35,7 +35,7 @@ func (b *ClientBus) Revise(now func(principal string) (Client, bool)) {
 	for range min(closersMax, len(ended)) {
 		wg.Go(func() {
 			for id := range next {
-				_ = b.server.srv.DisconnectClientByID(id) // fails if it has left
+				_ = b.server.NATS.DisconnectClientByID(id) // fails if it has left
 			}
 		})
 	}
@@ -54,13 +54,13 @@ func (b *ClientBus) requireLogin() {
 		return
 	}
 	b.required = true
-	opts, err := b.options(b.server.password)
+	opts, err := b.options(b.server.Password)
 	if err == nil {
-		b.server.complete(opts)
+		b.server.Complete(opts)
 		err = b.logins.reload(opts)
 	}
 	if err != nil {
-		b.server.log.Error("client bus: cannot tell clients that authentication is required", "error", err)
+		b.server.Log.Error("client bus: cannot tell clients that authentication is required", "error", err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nuid"
 
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/localroute"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
 )
@@ -31,7 +32,7 @@ type (
 // OpenRoute opens the local route, and subscribes to the subjects for all present and future
 // principals. A server has one at a time. start gets the route before h gets anything.
 func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func(*LocalRoute) RouteHandler) (*LocalRoute, error) {
-	ctx, cancel := context.WithTimeout(ctx, startWithin)
+	ctx, cancel := context.WithTimeout(ctx, embedded.StartWithin)
 	defer cancel()
 	conn, err := b.dialSelf(ctx)
 	if err != nil {
@@ -55,8 +56,8 @@ func (b *ClientBus) OpenRoute(ctx context.Context, subjects []string, start func
 		r.Close()
 		return nil, fmt.Errorf("open a route to the node's own server: %w", err)
 	}
-	natsx.ThrottleProducers(b.server.srv, id, localroute.UnreadBytes)
-	natsx.DisableTimeouts(b.server.srv, id) // both ends are in this process, so a delay only means that it is busy
+	natsx.ThrottleProducers(b.server.NATS, id, localroute.UnreadBytes)
+	natsx.DisableTimeouts(b.server.NATS, id) // both ends are in this process, so a delay only means that it is busy
 	return r, nil
 }
 
@@ -64,11 +65,11 @@ func (b *ClientBus) routeGreeting(id string) []byte {
 	// The gossip mode keeps the server from telling the others, which would dial this route.
 	return fmt.Appendf(nil, `CONNECT {"verbose":false,"user":%q,"pass":%q,"name":%[3]q,"cluster":%[4]q,"headers":true}`+"\r\n"+
 		`INFO {"server_id":%[3]q,"server_name":%[3]q,"host":"127.0.0.1","headers":true,"proto":1,"gossip_mode":1}`+"\r\n",
-		routeUser, routePassword("client", b.cfg.Secret), id, b.server.srv.ClusterName())
+		embedded.RouteUser, embedded.RoutePassword("client", b.cfg.Secret), id, b.server.NATS.ClusterName())
 }
 
 func (b *ClientBus) dialSelf(ctx context.Context) (net.Conn, error) {
-	address := b.server.srv.ClusterAddr()
+	address := b.server.NATS.ClusterAddr()
 	if address == nil {
 		return nil, net.ErrClosed
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/testkit"
 )
 
 // recorder keeps what arrives on a local route.
@@ -95,7 +96,7 @@ func TestLocalRouteProtocol(t *testing.T) {
 
 func TestLocalRouteWithTLS(t *testing.T) {
 	cfg := clientConfig("a", "127.0.0.1:0")
-	cfg.RouteListen, cfg.RouteTLS = "0.0.0.0:0", newWorld(t).node("a")
+	cfg.RouteListen, cfg.RouteTLS = "0.0.0.0:0", testkit.NewWorld(t).Node("a")
 	b := startClient(t, cfg)
 	r, got := openRoute(t, b)
 	checkRoute(t, r, got, dial(t, b), "")

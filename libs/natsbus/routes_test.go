@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/testkit"
 )
 
 // While its routes change, a server's clients stay connected, keep their subscriptions
@@ -34,7 +35,7 @@ func TestClientsStayWhileRoutesChange(t *testing.T) {
 	set := func(addresses ...string) {
 		t.Helper()
 		must.OK(t, a.SetRoutes(addresses))
-		if got := called(t, a.server); !slices.Equal(got, slices.Sorted(slices.Values(addresses))) {
+		if got := testkit.Called(t, a.server.NATS); !slices.Equal(got, slices.Sorted(slices.Values(addresses))) {
 			t.Errorf("routes to %v, want %v", got, addresses)
 		}
 	}

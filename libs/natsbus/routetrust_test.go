@@ -10,6 +10,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/certs/authority"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/testkit"
 )
 
 // A server closes its routes to a peer of a removed CA, whichever side dialed, even though the
@@ -19,13 +20,13 @@ func TestRemovedCAClosesRoutes(t *testing.T) {
 		t.Helper()
 		must.OK(t, err)
 	}
-	kept, removed := newWorld(t), newWorld(t)
-	keptCA, err := os.ReadFile(kept.ca.Files().CA)
+	kept, removed := testkit.NewWorld(t), testkit.NewWorld(t)
+	keptCA, err := os.ReadFile(kept.CA.Files().CA)
 	check(err)
-	removedCA, err := os.ReadFile(removed.ca.Files().CA)
+	removedCA, err := os.ReadFile(removed.CA.Files().CA)
 	check(err)
-	start := func(w world, name string) (bus *ClientBus, caFile string) {
-		files, err := w.ca.Issue(authority.Request{Kind: certs.Node, Name: name}, true)
+	start := func(w testkit.World, name string) (bus *ClientBus, caFile string) {
+		files, err := w.CA.Issue(authority.Request{Kind: certs.Node, Name: name}, true)
 		check(err)
 		files.CA = filepath.Join(t.TempDir(), "ca.crt")
 		check(os.WriteFile(files.CA, slices.Concat(keptCA, removedCA), 0o600))
@@ -44,8 +45,8 @@ func TestRemovedCAClosesRoutes(t *testing.T) {
 		} else {
 			check(b.SetRoutes([]string{a.RouteAddress()}))
 		}
-		mustEventually(t, "the pooled and the pinned route", func() bool { return a.server.srv.NumRoutes() == 2 })
+		mustEventually(t, "the pooled and the pinned route", func() bool { return a.server.NATS.NumRoutes() == 2 })
 		check(os.WriteFile(caFile, keptCA, 0o600))
-		mustEventually(t, "no route", func() bool { return a.server.srv.NumRoutes() == 0 })
+		mustEventually(t, "no route", func() bool { return a.server.NATS.NumRoutes() == 0 })
 	}
 }

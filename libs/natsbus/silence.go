@@ -58,7 +58,7 @@ func (c *silenceCheck) Done() bool {
 
 // CheckSilence starts a check of a principal's connections, or returns the one that is running. It does not block.
 func (b *ClientBus) CheckSilence(principal string) SilenceCheck {
-	return b.logins.silence.check(b.server.srv, principal)
+	return b.logins.silence.check(b.server.NATS, principal)
 }
 
 // silenceChecks has the running checks, by principal.

@@ -23,7 +23,7 @@ import (
 // only if it is alive.
 func dialBare(t *testing.T, b *ClientBus, lang string, alive bool) {
 	t.Helper()
-	c := must.Get(net.Dial("tcp", b.server.srv.Addr().String()))
+	c := must.Get(net.Dial("tcp", b.server.NATS.Addr().String()))
 	t.Cleanup(func() { c.Close() })
 	must.Get(fmt.Fprintf(c, `CONNECT {"user":"7","pass":"secret of 7","lang":%q}`+"\r\nPING\r\n", lang))
 	lines := bufio.NewScanner(c)
@@ -71,8 +71,8 @@ func TestDeadConnectionsMakeRoom(t *testing.T) {
 				return err == nil
 			})
 			defer newcomer.Close()
-			mustEventually(t, "the dead connection closes", func() bool { return b.server.srv.GetClient(before[1].ID) == nil })
-			if b.server.srv.GetClient(before[0].ID) == nil {
+			mustEventually(t, "the dead connection closes", func() bool { return b.server.NATS.GetClient(before[1].ID) == nil })
+			if b.server.NATS.GetClient(before[0].ID) == nil {
 				t.Error("the connection that answers was closed")
 			}
 
@@ -100,7 +100,7 @@ func TestDeadLeafLinkIsClosed(t *testing.T) {
 	_, b := bystander(t, true)
 	links := func(n int) (ids []uint64) {
 		mustEventually(t, "a link", func() bool {
-			ids = slices.Sorted(slices.Values(leafsByPrincipal(b.server.srv)["7"]))
+			ids = slices.Sorted(slices.Values(leafsByPrincipal(b.server.NATS)["7"]))
 			return len(ids) == n
 		})
 		return ids
@@ -120,8 +120,8 @@ func TestDeadLeafLinkIsClosed(t *testing.T) {
 	if !slices.Contains(check.Silent(), dead) {
 		t.Fatal("the dead link was not found")
 	}
-	mustEventually(t, "the dead link closes", func() bool { return b.server.srv.GetLeafNode(dead) == nil })
-	if b.server.srv.GetLeafNode(alive) == nil {
+	mustEventually(t, "the dead link closes", func() bool { return b.server.NATS.GetLeafNode(dead) == nil })
+	if b.server.NATS.GetLeafNode(alive) == nil {
 		t.Error("the link that answers was closed")
 	}
 }
@@ -137,7 +137,7 @@ func TestTrafficCountsInPieces(t *testing.T) {
 		must.Get(nc.ChanSubscribe(fmt.Sprint("kvtail.k", i), messages))
 	}
 	must.OK(t, nc.FlushTimeout(patience))
-	for range natsx.Subjects(b.server.srv.GetClient(must.Get(nc.GetClientID()))) {
+	for range natsx.Subjects(b.server.NATS.GetClient(must.Get(nc.GetClientID()))) {
 		must.OK(t, nc.FlushTimeout(patience)) // the PONG needs the connection's lock
 		break
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -18,7 +19,7 @@ func startImpatient(t *testing.T, d time.Duration) *ClientBus {
 	opts, err := b.options("password")
 	must.OK(t, err)
 	opts.WriteDeadline = d
-	b.server, err = startServer(opts, nil, newServerLog(nil, nil), "password")
+	b.server, err = embedded.Start(opts, nil, embedded.NewLog(nil, nil), "password")
 	must.OK(t, err)
 	close(b.logins.prepared)
 	t.Cleanup(b.Close)
@@ -69,7 +70,7 @@ func TestStuckClientIsCutOff(t *testing.T) {
 	subscribe(t, inside, "kv.list", "", func(m *nats.Msg) { _ = m.Respond(page) })
 	subscribe(t, inside, "kv.get.a", "", func(m *nats.Msg) { _ = m.Respond(nil) })
 	other := dial(t, b)
-	clients := b.server.srv.NumClients()
+	clients := b.server.NATS.NumClients()
 	stuck, err := net.Dial("tcp", b.URL()[len("nats://"):])
 	must.OK(t, err)
 	defer stuck.Close()
@@ -84,5 +85,5 @@ func TestStuckClientIsCutOff(t *testing.T) {
 		}
 		return b.SlowClients() > 0
 	})
-	mustEventually(t, "its connection is gone", func() bool { return b.server.srv.NumClients() == clients })
+	mustEventually(t, "its connection is gone", func() bool { return b.server.NATS.NumClients() == clients })
 }

@@ -26,7 +26,7 @@ func TestSlowLogin(t *testing.T) {
 		},
 	}))
 	defer b.Close()
-	r := relay.Start(t, b.server.srv.Addr().String(), relay.Link{RoundTrip: slow})
+	r := relay.Start(t, b.server.NATS.Addr().String(), relay.Link{RoundTrip: slow})
 	nc, err := nats.Connect(r.Address, nats.UserInfo("user", "password"), nats.Timeout(patience))
 	must.OK(t, err)
 	nc.Close()
@@ -46,7 +46,7 @@ func TestDeferredLogin(t *testing.T) {
 		},
 	}))
 	defer b.Close()
-	address := b.server.srv.Addr().String()
+	address := b.server.NATS.Addr().String()
 	refusals.Store(1)
 	if _, err := nats.Connect(address, nats.Timeout(patience)); err == nil || !strings.Contains(err.Error(), usage.LoginDeferred+"no leader") {
 		t.Fatalf("the error is %v", err)

@@ -3,7 +3,6 @@ package natsbus
 import (
 	"context"
 	"crypto/tls"
-	"log/slog"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -13,41 +12,9 @@ import (
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/certs"
-	"github.com/kvorum/kvorum/libs/certs/authority"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/testkit"
 )
-
-// world has certificates of one CA.
-type world struct {
-	t  *testing.T
-	ca *authority.Authority
-}
-
-func newWorld(t *testing.T) world {
-	t.Helper()
-	ca, err := authority.Create(t.TempDir(), false)
-	must.OK(t, err)
-	return world{t, ca}
-}
-
-func (w world) source(kind certs.Kind, name string) *certs.Source {
-	w.t.Helper()
-	request := authority.Request{Kind: kind, Name: name}
-	if kind != certs.User {
-		request.Hosts = []string{"127.0.0.1"}
-	}
-	files, err := w.ca.Issue(request, true)
-	must.OK(w.t, err)
-	source, err := files.Load(slog.New(slog.DiscardHandler))
-	must.OK(w.t, err)
-	return source
-}
-
-func (w world) node(name string) *tls.Config {
-	w.t.Helper()
-	c, err := w.source(certs.Node, name).NodeConfig()
-	must.OK(w.t, err)
-	return c
-}
 
 // exchanged is a configuration for routes whose certificate and CA are those of now.
 func exchanged(now *atomic.Pointer[tls.Config]) *tls.Config {
@@ -63,8 +30,8 @@ func exchanged(now *atomic.Pointer[tls.Config]) *tls.Config {
 
 // Clients need TLS, and who shows a user's certificate is that user.
 func TestClientsWithTLS(t *testing.T) {
-	w := newWorld(t)
-	server := w.source(certs.Node, "a")
+	w := testkit.NewWorld(t)
+	server := w.Source(certs.Node, "a")
 	d := users("alice", "7", "a")
 	cfg := d.config("a")
 	var err error
@@ -73,14 +40,14 @@ func TestClientsWithTLS(t *testing.T) {
 	b := startClient(t, cfg)
 	mirror(t, b)
 	secure := func(s *certs.Source) nats.Option { return nats.Secure(s.ClientConfig()) }
-	alice := secure(w.source(certs.User, "alice"))
+	alice := secure(w.Source(certs.User, "alice"))
 	if got := answer(t, dial(t, b, alice), "kv.get.x"); got != "kvas.alice.kv.get.x" {
 		t.Errorf("alice asks on %s", got)
 	}
 	for what, how := range map[string]nats.Option{
-		"a node's certificate": secure(w.source(certs.Node, "a")), "a gateway's": secure(w.source(certs.Gateway, "alice")),
+		"a node's certificate": secure(w.Source(certs.Node, "a")), "a gateway's": secure(w.Source(certs.Gateway, "alice")),
 		"one of another CA": nats.Secure(func() *tls.Config {
-			c := newWorld(t).source(certs.User, "alice").ClientConfig()
+			c := testkit.NewWorld(t).Source(certs.User, "alice").ClientConfig()
 			c.RootCAs, _ = server.Roots()
 			return c
 		}()),
@@ -125,9 +92,9 @@ func plain(t *testing.T, conn net.Conn, connect string) string {
 // Servers of the client bus connect with node certificates of the same CA, which may be
 // exchanged while they run, and with nothing else; and they still need the secret.
 func TestRoutesWithTLS(t *testing.T) {
-	before, after := newWorld(t), newWorld(t)
+	before, after := testkit.NewWorld(t), testkit.NewWorld(t)
 	var now atomic.Pointer[tls.Config]
-	now.Store(before.node("a"))
+	now.Store(before.Node("a"))
 	start := func(name string, c *tls.Config, secret string, routes ...string) *ClientBus {
 		cfg := clientConfig(name, "127.0.0.1:0", routes...)
 		cfg.RouteTLS, cfg.Secret = c, secret
@@ -152,19 +119,19 @@ func TestRoutesWithTLS(t *testing.T) {
 			must.OK(t, a.SetRoutes(nil))
 		}
 	}
-	together(before.node("b"))
-	now.Store(after.node("a"))
-	together(after.node("b"))
+	together(before.Node("b"))
+	now.Store(after.Node("a"))
+	together(after.Node("b"))
 
-	user := after.node("b") // it verifies as a node does, and shows a user's certificate
-	pair := after.source(certs.User, "b").ClientConfig().GetClientCertificate
+	user := after.Node("b") // it verifies as a node does, and shows a user's certificate
+	pair := after.Source(certs.User, "b").ClientConfig().GetClientCertificate
 	user.GetClientCertificate = pair
 	user.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return pair(nil) }
-	for trouble, c := range map[string]*tls.Config{"another CA": before.node("b"), "a user's certificate": user, "no TLS": nil} {
+	for trouble, c := range map[string]*tls.Config{"another CA": before.Node("b"), "a user's certificate": user, "no TLS": nil} {
 		b := start("b", c, "swordfish", a.RouteAddress())
-		r := route{address: a.RouteAddress(), cluster: "test", secret: routePassword("client", "swordfish"), tls: c}
-		back := route{address: b.RouteAddress(), cluster: "test", secret: routePassword("client", "swordfish"), tls: now.Load()}
-		if here, there := r.examine(context.Background()), back.examine(context.Background()); here == "" || there == "" {
+		r := embedded.Route{Address: a.RouteAddress(), Cluster: "test", Secret: embedded.RoutePassword("client", "swordfish"), TLS: c}
+		back := embedded.Route{Address: b.RouteAddress(), Cluster: "test", Secret: embedded.RoutePassword("client", "swordfish"), TLS: now.Load()}
+		if here, there := r.Examine(context.Background()), back.Examine(context.Background()); here == "" || there == "" {
 			t.Errorf("%s: %q, %q", trouble, here, there)
 		}
 		if a.Routes()+b.Routes() > 0 {
@@ -172,36 +139,9 @@ func TestRoutesWithTLS(t *testing.T) {
 		}
 		b.Close()
 	}
-	r := route{address: a.RouteAddress(), cluster: "test", secret: "guess", tls: after.node("b")}
+	r := embedded.Route{Address: a.RouteAddress(), Cluster: "test", Secret: "guess", TLS: after.Node("b")}
 	// On a busy machine a look may end without an answer.
-	mustEventually(t, "the secret is wrong", func() bool { return strings.Contains(r.examine(context.Background()), "secret") })
-	r.secret = routePassword("client", "swordfish")
-	mustEventually(t, "nothing is wrong", func() bool { return r.examine(context.Background()) == "" })
-}
-
-// The peer bus works the same with TLS, also when members change.
-func TestPeersWithTLS(t *testing.T) {
-	w := newWorld(t)
-	buses, sinks := map[uint64]*PeerBus{}, map[uint64]*sink{}
-	configs := peerConfigs(t, 7, 3)
-	for id, cfg := range configs {
-		cfg.RouteTLS = w.node(cfg.Name)
-		sinks[id] = &sink{}
-		buses[id] = startPeer(t, cfg, sinks[id])
-	}
-	mustConnect(t, buses)
-	for _, b := range buses {
-		must.OK(t, b.SetMembers(configs[1].Peers, nil))
-	}
-	mustConnect(t, buses)
-	for id, s := range sinks {
-		if lost := s.lostPeers(); len(lost) > 0 {
-			t.Errorf("%d lost %v", id, lost)
-		}
-	}
-	plain := configs[3]
-	buses[3].Close()
-	buses[3] = startPeer(t, plain, sinks[3])
-	mustEventually(t, "the reason why there is no connection", func() bool { return strings.Contains(buses[1].Trouble(3), "TLS") })
-	mustEventually(t, "the reason on the other side", func() bool { return strings.Contains(buses[3].Trouble(1), "TLS") })
+	mustEventually(t, "the secret is wrong", func() bool { return strings.Contains(r.Examine(context.Background()), "secret") })
+	r.Secret = embedded.RoutePassword("client", "swordfish")
+	mustEventually(t, "nothing is wrong", func() bool { return r.Examine(context.Background()) == "" })
 }

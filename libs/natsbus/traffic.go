@@ -55,7 +55,7 @@ func (b *ClientBus) TrafficOf(match func(principal string) bool, subscriptions b
 }
 
 func (b *ClientBus) traffic(account string, subscriptions bool) (all []Traffic) {
-	found, err := b.server.srv.Connz(&server.ConnzOptions{Account: account, Username: true, Limit: math.MaxInt})
+	found, err := b.server.NATS.Connz(&server.ConnzOptions{Account: account, Username: true, Limit: math.MaxInt})
 	if err != nil {
 		return nil // it fails only for invalid options
 	}
@@ -87,9 +87,9 @@ type subscriptionCount struct {
 
 // subscriptionsOf returns Traffic.Watches and Traffic.Inboxes of a connection.
 func (b *ClientBus) subscriptionsOf(id uint64) (watches int64, inboxes []string) {
-	c := b.server.srv.GetClient(id)
+	c := b.server.NATS.GetClient(id)
 	if c == nil {
-		c = b.server.srv.GetLeafNode(id)
+		c = b.server.NATS.GetLeafNode(id)
 	}
 	if c == nil {
 		return 0, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must"
 	"github.com/kvorum/kvorum/libs/certs"
 	"github.com/kvorum/kvorum/libs/natsbus/internal/flowcontrol"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/testkit"
 )
 
 // While the backlog cannot be measured, large messages stay in their sockets and small ones pass.
@@ -22,9 +23,9 @@ func TestLargeMessagesWaitInTheirSockets(t *testing.T) {
 		t.Run(fmt.Sprint("TLS ", secure), func(t *testing.T) {
 			cfg, opts := clientConfig("a", "127.0.0.1:0"), []nats.Option{nats.Timeout(waittest.Timeout)}
 			if secure {
-				w := newWorld(t)
-				cfg.TLS = must.Get(w.source(certs.Node, "a").ServerConfig())
-				opts = append(opts, nats.Secure(w.source(certs.User, "u").ClientConfig()))
+				w := testkit.NewWorld(t)
+				cfg.TLS = must.Get(w.Source(certs.Node, "a").ServerConfig())
+				opts = append(opts, nats.Secure(w.Source(certs.User, "u").ClientConfig()))
 			}
 			b := startClient(t, cfg)
 			var measuring atomic.Bool

@@ -50,6 +50,7 @@ var layers = []layer{
 	{"libs/core", []string{"libs/api", "libs/core", "internal/protocol/timing"}, []string{raft, protobuf, "github.com/tidwall/btree", "github.com/cespare/xxhash/v2"}},
 	{"libs/badgerstore/internal/testkit", []string{"libs/core", "libs/badgerstore", "tests/testseed"}, []string{badger, unix}},
 	{"libs/badgerstore", []string{"libs/api", "libs/core", "libs/badgerstore", "internal/system/atomicfile"}, []string{badger, "github.com/dgraph-io/ristretto/v2", "github.com/google/flatbuffers/go", "github.com/tidwall/btree", raft, protobuf, unix}},
+	{"libs/natsbus/internal/testkit", []string{"libs/certs", "internal/testkit"}, []string{natsServer}},
 	{"libs/natsbus", []string{"libs/api", "libs/core", "libs/natsbus", "internal/system/descriptors", "internal/protocol/ops", "internal/system/tlslog", "internal/protocol/timing"}, []string{natsServer, natsClient, "github.com/nats-io/jwt/v2", "github.com/nats-io/nkeys", "github.com/nats-io/nuid", raft, protobuf, unix}},
 	{"libs/check", []string{"libs/api", "libs/check"}, []string{porcupine, protobuf}},
 	{"libs/sim", []string{"libs/api", "libs/core", "libs/client/watchstate", "libs/feed/feedstate", "libs/check", "libs/sim", "internal/protocol/timing"}, []string{raft, protobuf}},

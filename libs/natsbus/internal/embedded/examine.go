@@ -1,0 +1,179 @@
+package embedded
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"strings"
+	"time"
+)
+
+// The server retries a route forever, and at most logs that it failed, not why. So this process diagnoses it:
+// it connects like a route, reads the other server's INFO, and tries to authenticate.
+
+const (
+	// ExamineAfter is how long another server is away before it is examined,
+	// ExamineEvery how often that is repeated.
+	ExamineAfter = 2 * time.Second
+	ExamineEvery = 10 * time.Second
+	// examineTimeout bounds one examination.
+	examineTimeout = 2 * time.Second
+	// greetingBytesMax bounds what another server may say of itself.
+	greetingBytesMax = 64 << 10
+)
+
+const (
+	// LeadsBack is the trouble with an address that is this server's own.
+	LeadsBack = "its address points to this process"
+	// notThere begins the trouble with a server that does not run, or not yet.
+	notThere = "cannot connect: "
+)
+
+// Route is what a server needs to have a route to another.
+type Route struct {
+	Address string
+	Server  string // the other's name; empty: any
+	Cluster string
+	Secret  string // the password made from the cluster's
+	From    string // id of the server that asks
+	TLS     *tls.Config
+}
+
+// greeting is the INFO that a server sends on a new connection.
+type greeting struct {
+	ID      string `json:"server_id"`
+	Name    string `json:"server_name"`
+	Cluster string `json:"cluster"`
+}
+
+// Examine says what stands in the way of a route, for people; empty: nothing.
+func (r Route) Examine(parent context.Context) string {
+	ctx, cancel := context.WithTimeout(parent, examineTimeout)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", r.Address)
+	if err != nil {
+		return fmt.Sprint(notThere, causeOf(err))
+	}
+	defer conn.Close()
+	if end, ok := ctx.Deadline(); ok {
+		_ = conn.SetDeadline(end) // fails only if it is closed, which the next read reports
+	}
+	if r.TLS != nil {
+		secure := tls.Client(conn, forRoute(r.TLS, r.Address))
+		if err := secure.HandshakeContext(ctx); err != nil {
+			return r.handshakeTrouble(err)
+		}
+		conn = secure
+	}
+	in := bufio.NewReaderSize(conn, greetingBytesMax)
+	var other greeting
+	line, err := in.ReadSlice('\n')
+	info, isServer := strings.CutPrefix(string(line), "INFO ")
+	switch {
+	case err != nil:
+		if r.TLS == nil && errors.Is(err, os.ErrDeadlineExceeded) && r.speaksTLS(parent) {
+			return fmt.Sprintf("the server at %s expects TLS, and this one has no certificate: %s", r.Address, allOrNone)
+		}
+		return r.handshakeTrouble(err)
+	case !isServer || json.Unmarshal([]byte(info), &other) != nil:
+		return fmt.Sprintf("the server at %s is not a Kvorum server", r.Address)
+	case other.ID == r.From:
+		return LeadsBack
+	case other.Cluster != r.Cluster:
+		return fmt.Sprintf("the server at %s belongs to another cluster, or this is the port of another bus: --cluster-token and the names in --peers must be the same everywhere", r.Address)
+	case r.Server != "" && other.Name != r.Server:
+		return fmt.Sprintf("the server at %s is %s: the configured address is wrong", r.Address, other.Name)
+	}
+	return r.authenticate(conn, in)
+}
+
+const allOrNone = "TLS must be enabled on all servers or none"
+
+// handshakeTrouble describes a failure before the other server's INFO. It names TLS only if a
+// certificate was rejected or the server answered without TLS: a frozen or unreachable one times out.
+func (r Route) handshakeTrouble(err error) string {
+	var (
+		plain   tls.RecordHeaderError
+		network *net.OpError
+	)
+	switch {
+	case errors.As(err, &plain):
+		return fmt.Sprintf("the server at %s does not use TLS: %s", r.Address, allOrNone)
+	case errors.As(err, &network) && network.Op == "remote error":
+		return fmt.Sprintf("the server at %s refused the TLS handshake: %v: its log has the cause", r.Address, causeOf(err))
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return fmt.Sprintf("the server at %s does not respond within %s", r.Address, examineTimeout)
+	case network != nil, r.TLS == nil, errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return fmt.Sprintf("the server at %s does not respond: %v", r.Address, causeOf(err))
+	}
+	return fmt.Sprintf("TLS handshake with %s failed: %v: all servers need valid node certificates from the same CA", r.Address, err)
+}
+
+// speaksTLS reports whether a server that sends no INFO answers a TLS handshake with a certificate.
+func (r Route) speaksTLS(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
+	defer cancel()
+	// No CA is trusted, so the handshake ends at the server's certificate.
+	conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: x509.NewCertPool()}}).DialContext(ctx, "tcp", r.Address)
+	if err == nil {
+		_ = conn.Close()
+	}
+	var certificate *tls.CertificateVerificationError
+	return errors.As(err, &certificate)
+}
+
+// forRoute is a configuration to connect to an address with, as the server does it.
+func forRoute(c *tls.Config, address string) *tls.Config {
+	c = c.Clone()
+	if host, _, err := net.SplitHostPort(address); err == nil && c.ServerName == "" {
+		c.ServerName = host
+	}
+	return c
+}
+
+// causeOf strips the connection's addresses from an error: they change with each attempt, which would be
+// logged again.
+func causeOf(err error) error {
+	var op *net.OpError
+	if errors.As(err, &op) {
+		return op.Err
+	}
+	return err
+}
+
+// authenticate logs in at the other server, and returns why that fails.
+func (r Route) authenticate(conn net.Conn, in *bufio.Reader) string {
+	hello, err := json.Marshal(map[string]any{"user": RouteUser, "pass": r.Secret, "name": "examination", "cluster": r.Cluster})
+	if err != nil {
+		panic("natsbus: encode a greeting: " + err.Error()) // only strings
+	}
+	if _, err := fmt.Fprintf(conn, "CONNECT %s\r\nPING\r\n", hello); err != nil {
+		return ""
+	}
+	for {
+		line, err := in.ReadSlice('\n')
+		switch {
+		case strings.HasPrefix(string(line), "-ERR 'Authorization"):
+			return "it has a different cluster secret: --secret-file must have the same contents everywhere"
+		case err != nil || strings.HasPrefix(string(line), "PONG"):
+			return "" // no problem, or none that can be diagnosed
+		}
+	}
+}
+
+// Explain logs why something is missing. It is a warning where only people can help.
+func (e *Server) Explain(missing, trouble, address string) {
+	level := slog.LevelWarn
+	if strings.HasPrefix(trouble, notThere) {
+		level = slog.LevelInfo
+	}
+	e.Log.Log(context.Background(), level, missing+": "+trouble, "address", address)
+}

@@ -1,0 +1,27 @@
+package embedded
+
+import (
+	"log/slog"
+
+	"github.com/kvorum/kvorum/internal/system/tlslog"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// handshakeLogs are the logs of failed TLS handshakes, by nats-server's name for the listener.
+type handshakeLogs map[string]*tlslog.Log
+
+func newHandshakeLogs(log *slog.Logger) handshakeLogs {
+	return handshakeLogs{
+		"": tlslog.New(log, "nats"), "leafnode": tlslog.New(log, "leaf"),
+		"route": tlslog.New(log, "route"), "websocket": tlslog.New(log, "websocket"),
+	}
+}
+
+// take logs a line of the server if it is about a failed handshake, and reports whether it was.
+func (h handshakeLogs) take(line string) bool {
+	listener, address, reason, ok := natsx.FailedHandshake(line)
+	if ok {
+		h[listener].Failed(address, reason)
+	}
+	return ok
+}

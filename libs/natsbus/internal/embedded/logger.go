@@ -1,0 +1,134 @@
+package embedded
+
+import (
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// Log passes a server's log to slog. It is also the only place where the
+// server tells two things that it has no API for: that it could not listen,
+// and that a route closed.
+type Log struct {
+	log *slog.Logger
+	// routeClosed, where set, is called with the name of the other server, or
+	// "" where the log does not give it. It must return at once: the server
+	// holds locks.
+	routeClosed func(remote string)
+
+	handshakes handshakeLogs
+
+	once  sync.Once
+	fatal chan error // the first fatal message
+
+	mu   sync.Mutex
+	told map[string]*repeated // errors and warnings, by what they say
+}
+
+// repeated is a text that the server says again and again: each account's route
+// is tried every second for as long as another server refuses it.
+type repeated struct {
+	at    time.Time // when it was last logged
+	since int       // how often it has come since
+}
+
+const (
+	// repeatAfter is how long a text that was logged is only counted.
+	repeatAfter = 10 * time.Minute
+	// textsMax bounds the texts that are remembered.
+	textsMax = 256
+)
+
+// NewLog returns a Log that writes to log, or discards if that is nil. routeClosed may be nil.
+func NewLog(log *slog.Logger, routeClosed func(string)) *Log {
+	if log == nil {
+		log = slog.New(slog.DiscardHandler)
+	}
+	return &Log{log: log, routeClosed: routeClosed, handshakes: newHandshakeLogs(log), fatal: make(chan error, 1), told: map[string]*repeated{}}
+}
+
+// Noticef implements server.Logger.
+func (l *Log) Noticef(format string, v ...any) {
+	text := fmt.Sprintf(format, v...)
+	if remote, ok := natsx.RouteClosed(text); ok && l.routeClosed != nil {
+		l.routeClosed(remote)
+	}
+	if natsx.OwnSlowConsumer(text) {
+		l.warn(text)
+		return
+	}
+	l.log.Debug(text)
+}
+
+// Fatalf implements server.Logger. The process is not ended: the start fails.
+func (l *Log) Fatalf(format string, v ...any) {
+	text := fmt.Sprintf(format, v...)
+	l.log.Error(text)
+	l.once.Do(func() { l.fatal <- fmt.Errorf("%s", text) })
+}
+
+// Errorf implements server.Logger. What the server calls an error is, for the
+// process around it, another server or client that cannot be reached.
+func (l *Log) Errorf(format string, v ...any) {
+	if !natsx.UnknownAccount(format) {
+		l.warn(fmt.Sprintf(format, v...))
+	}
+}
+
+// Warnf implements server.Logger.
+func (l *Log) Warnf(format string, v ...any) { l.warn(fmt.Sprintf(format, v...)) }
+
+// warn logs a text once in repeatAfter, whichever connection to a machine it is of.
+func (l *Log) warn(text string) {
+	text = natsx.WithoutInput(text)
+	if l.handshakes.take(text) {
+		return
+	}
+	if natsx.Expected(text) {
+		l.log.Debug(text)
+		return
+	}
+	again, now := l.again(natsx.WithoutConnection(text), time.Now())
+	if !now {
+		return
+	}
+	var attrs []any
+	if meaning := natsx.Meaning(text); meaning != "" {
+		attrs = append(attrs, "meaning", meaning)
+	}
+	if again > 0 {
+		attrs = append(attrs, "repeated", again)
+	}
+	l.log.Warn(text, attrs...)
+}
+
+// again counts a text, and tells whether it is to be logged now and how often it
+// has come since that was done.
+func (l *Log) again(text string, now time.Time) (times int, log bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r := l.told[text]
+	switch {
+	case r == nil && len(l.told) >= textsMax:
+		clear(l.told)
+		fallthrough
+	case r == nil:
+		l.told[text] = &repeated{at: now}
+		return 0, true
+	}
+	if r.since++; now.Sub(r.at) < repeatAfter {
+		return 0, false
+	}
+	times = r.since
+	r.at, r.since = now, 0
+	return times, true
+}
+
+// Debugf implements server.Logger; the server calls it only where debugging is on.
+func (l *Log) Debugf(string, ...any) {}
+
+// Tracef implements server.Logger; tracing is never on.
+func (l *Log) Tracef(string, ...any) {}

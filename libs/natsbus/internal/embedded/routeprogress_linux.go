@@ -1,0 +1,63 @@
+package embedded
+
+import (
+	"crypto/tls"
+	"net"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// progressEvery is how often routes with an unanswered ping are checked for progress.
+const progressEvery = 500 * time.Millisecond
+
+// keepBusyRoutes counts any received data as the answer to a route's pings, until the server stops. Pings
+// and pongs wait behind data: on a long link, one megabyte takes longer than they may. A route with more than
+// RouteBacklogBytes must answer in time, because the server has no other bound for its queue.
+func (e *Server) keepBusyRoutes() {
+	for checked := time.Now(); e.NATS.Running(); time.Sleep(progressEvery) {
+		since := checked
+		checked = time.Now()
+		natsx.ResetRoutePings(e.NATS, func(conn net.Conn, backlog int64) bool {
+			return backlog <= RouteBacklogBytes && receivedSince(conn, since)
+		})
+	}
+}
+
+func receivedSince(conn net.Conn, since time.Time) bool {
+	const clockTick = 10 * time.Millisecond // of the kernel
+	info := tcpInfo(conn)
+	return info != nil && time.Duration(info.Last_data_recv)*time.Millisecond <= time.Since(since)+clockTick
+}
+
+// shortestRoundTrip returns what the kernel has measured, or 0.
+func shortestRoundTrip(conn net.Conn) time.Duration {
+	info := tcpInfo(conn)
+	if info == nil {
+		return 0
+	}
+	return time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond // Min_rtt starts at its maximum
+}
+
+// tcpInfo returns nil unless conn is an open TCP connection.
+func tcpInfo(conn net.Conn) (info *unix.TCPInfo) {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	tcp, ok := conn.(*net.TCPConn)
+	if !ok {
+		return nil
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return nil
+	}
+	_ = raw.Control(func(fd uintptr) { // fails if the connection is closed
+		if info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err != nil {
+			info = nil
+		}
+	})
+	return info
+}

@@ -1,0 +1,14 @@
+//go:build !linux
+
+package embedded
+
+import (
+	"net"
+	"time"
+)
+
+// keepBusyRoutes needs Linux's TCP statistics. Elsewhere, only a pong answers a ping.
+func (e *Server) keepBusyRoutes() {}
+
+// shortestRoundTrip needs them too.
+func shortestRoundTrip(net.Conn) time.Duration { return 0 }

@@ -1,0 +1,23 @@
+package embedded
+
+import (
+	"crypto/tls"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// reverifyEvery is how often the certificates of established routes are verified again.
+const reverifyEvery = time.Second
+
+// reverifyRoutes closes the routes that verify no longer accepts, such as after their CA was
+// removed, until the server stops. The server reconnects them with the current certificates.
+func (e *Server) reverifyRoutes(verify func(tls.ConnectionState) error) {
+	for ; e.NATS.Running(); time.Sleep(reverifyEvery) {
+		for _, conn := range natsx.RouteConns(e.NATS) {
+			if err := verify(conn.ConnectionState()); err != nil && conn.NetConn().Close() == nil {
+				e.Log.Info("closed a route", "remote", conn.RemoteAddr().String(), "reason", err)
+			}
+		}
+	}
+}

@@ -1,0 +1,42 @@
+package embedded
+
+import (
+	"crypto/subtle"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// Secrets are the cluster secrets that a server accepts. It presents only the primary one.
+type Secrets struct {
+	Primary   string
+	Secondary string // empty except during a rotation
+}
+
+// Accept reports whether a credential is derived from one of the secrets.
+func (s Secrets) Accept(credential string, derive func(secret string) string) bool {
+	return Equal(credential, derive(s.Primary)) || s.Secondary != "" && Equal(credential, derive(s.Secondary))
+}
+
+// RouteAuth authenticates incoming routes, for which the server's own options have room for only
+// one password. The server also calls it for existing routes when its options are reloaded.
+type RouteAuth struct {
+	Bus string
+	srv *server.Server
+	Secrets
+}
+
+// Check implements server.Authentication.
+func (a *RouteAuth) Check(c server.ClientAuthentication) bool {
+	opts := c.GetOpts()
+	if opts.Username != RouteUser || !a.Accept(opts.Password, func(secret string) string { return RoutePassword(a.Bus, secret) }) {
+		return false
+	}
+	time.Sleep(collisionDelay(a.srv, opts.Name, c.GetID(), shortestRoundTrip(natsx.Socket(c))))
+	return true
+}
+
+// Equal compares credentials in constant time.
+func Equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }

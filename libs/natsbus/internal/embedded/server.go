@@ -1,0 +1,216 @@
+package embedded
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/protocol/timing"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/natsx"
+)
+
+// RouteUser is the user name of every route; the password is made from the
+// cluster's secret.
+const RouteUser = "route"
+
+// RoutePassword makes a route's password. The two buses get different ones, so
+// that who may join the client bus may not join the peer bus, and the server
+// never takes a secret for the hash of one.
+func RoutePassword(bus, secret string) string {
+	sum := sha256.Sum256([]byte("kvorum " + bus + " route\x00" + secret))
+	return hex.EncodeToString(sum[:])
+}
+
+// SplitListen takes a listen address apart. Port 0 is an ephemeral port, which
+// the server calls -1.
+func SplitListen(listen string) (host string, port int, err error) {
+	host, text, err := net.SplitHostPort(listen)
+	if err == nil {
+		port, err = strconv.Atoi(text)
+	}
+	if err != nil {
+		return "", 0, fmt.Errorf("listen address %q: want HOST:PORT: %w", listen, err)
+	}
+	if port == 0 {
+		port = server.RANDOM_PORT
+	}
+	return host, port, nil
+}
+
+// CheckFree fails when nothing can listen on an address: the server itself
+// tells of it only in its log.
+func CheckFree(what, listen string) error {
+	l, err := net.Listen("tcp", listen)
+	if err != nil {
+		return fmt.Errorf("%s: cannot listen on %s (port in use?): %w", what, listen, err)
+	}
+	return l.Close()
+}
+
+// SetTimeouts sets the timers of routes, and of the handshakes at all listeners. A route closes when
+// that many pings in a row have no answer. The server has no option for
+// the second in which a route's TCP connection must be established.
+func SetTimeouts(opts *server.Options, scale timing.Scale, pings int) {
+	seconds := scale.Handshake().Seconds()
+	opts.TLSTimeout, opts.AuthTimeout = seconds, seconds
+	opts.Cluster.TLSTimeout, opts.Cluster.AuthTimeout = seconds, seconds
+	opts.LeafNode.TLSTimeout, opts.LeafNode.AuthTimeout = seconds, seconds
+	opts.DisableShortFirstPing = true // it would overtake the answer to a slow login, which nats.go takes for an error
+	opts.Websocket.HandshakeTimeout = scale.Handshake()
+	opts.Cluster.PingInterval, opts.Cluster.MaxPingsOut = scale.RoutePing()/time.Duration(pings), pings
+	opts.Cluster.WriteDeadline = scale.RouteWrite()
+}
+
+// Server is a running server and how this process connects to it.
+type Server struct {
+	NATS     *server.Server
+	Log      *slog.Logger
+	Password string // of the users that only this process may be
+	routes   routes
+}
+
+// Authenticator is a custom authentication of clients that needs its server.
+type Authenticator interface {
+	server.Authentication
+	// SetServer is called before the server listens.
+	SetServer(*server.Server)
+}
+
+// Start runs a server with routes to the addresses and returns when it listens.
+func Start(opts *server.Options, addresses []string, log *Log, password string) (*Server, error) {
+	if err := natsx.Verify(); err != nil {
+		return nil, err
+	}
+	e := &Server{Log: log.log, Password: password}
+	if err := e.Prepare(opts, addresses); err != nil {
+		return nil, err
+	}
+	srv, err := server.NewServer(opts)
+	if err != nil {
+		return nil, fmt.Errorf("embedded NATS server %s: %w", opts.ServerName, err)
+	}
+	srv.SetLoggerV2(log, false, false, false)
+	e.NATS = srv
+	if l, ok := opts.CustomClientAuthentication.(Authenticator); ok {
+		l.SetServer(srv) // it is asked as soon as the server listens
+	}
+	if a, ok := opts.CustomRouterAuthentication.(*RouteAuth); ok {
+		a.srv = srv // a reload keeps this RouteAuth
+	}
+	started := make(chan struct{})
+	go func() {
+		defer close(started)
+		srv.Start()
+	}()
+	if err := waitListening(srv, log, started); err != nil {
+		e.Stop()
+		return nil, fmt.Errorf("embedded NATS server %s (clients %s:%d, routes %s:%d): %w",
+			opts.ServerName, opts.Host, opts.Port, opts.Cluster.Host, opts.Cluster.Port, err)
+	}
+	go e.keepBusyRoutes()
+	if c := opts.Cluster.TLSConfig; c != nil && c.VerifyConnection != nil {
+		go e.reverifyRoutes(c.VerifyConnection)
+	}
+	return e, nil
+}
+
+func waitListening(srv *server.Server, log *Log, started <-chan struct{}) error {
+	deadline := time.NewTimer(StartWithin)
+	defer deadline.Stop()
+	poll := time.NewTicker(2 * time.Millisecond)
+	defer poll.Stop()
+	for {
+		select {
+		case err := <-log.fatal:
+			return err
+		case <-deadline.C:
+			return fmt.Errorf("not listening after %v", StartWithin)
+		case <-poll.C:
+		}
+		select {
+		case <-started:
+			if srv.Addr() != nil && srv.ClusterAddr() != nil {
+				return nil
+			}
+		default:
+		}
+	}
+}
+
+// Stop ends the server; after StopWithin it is left to end by itself.
+func (e *Server) Stop() {
+	stopped := Within(StopWithin, func() {
+		e.NATS.Shutdown()
+		e.NATS.WaitForShutdown()
+	})
+	if !stopped {
+		e.Log.Error("timed out waiting for the embedded NATS server to stop", "server", e.NATS.Name(), "waited", StopWithin)
+	}
+}
+
+// Within runs f and returns when it has or after d; false means that f still runs.
+func Within(d time.Duration, f func()) bool {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f()
+	}()
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-done:
+		return true
+	case <-timer.C:
+		return false
+	}
+}
+
+// Connect opens a connection inside the process as one of the internal users.
+func (e *Server) Connect(user, name string) (*nats.Conn, error) {
+	nc, err := nats.Connect("",
+		nats.InProcessServer(e.NATS),
+		nats.UserInfo(user, e.Password),
+		nats.Name(name),
+		nats.Timeout(ConnectWithin),
+		nats.MaxReconnects(-1),
+		nats.ReconnectWait(20*time.Millisecond),
+		nats.ReconnectJitter(0, 0),
+		nats.ReconnectBufSize(-1),
+		nats.IgnoreDiscoveredServers(),
+		nats.ErrorHandler(func(_ *nats.Conn, sub *nats.Subscription, err error) {
+			subject := ""
+			if sub != nil {
+				subject = sub.Subject
+			}
+			e.Log.Warn("bus connection error", "connection", name, "subject", subject, "error", err)
+		}),
+	)
+	if err != nil {
+		return nil, fmt.Errorf("connect to the embedded NATS server as %s: %w", user, err)
+	}
+	return nc, nil
+}
+
+// InternalUser is a user that only connections from inside this process can be.
+func InternalUser(name, password string, acc *server.Account) *server.User {
+	return &server.User{
+		Username: name, Password: password, Account: acc,
+		AllowedConnectionTypes: map[string]struct{}{jwt.ConnectionTypeInProcess: {}},
+	}
+}
+
+// NewPassword is one that nobody outside of this process knows.
+func NewPassword() string { return rand.Text() }
+
+// ErrNoSecret refuses to start a bus without a cluster secret.
+var ErrNoSecret = errors.New("the cluster secret is empty: anyone who can open a route would have access to every account")

@@ -1,0 +1,33 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
+)
+
+// examinePeer notes what stands in the way to a member that is away.
+func (b *Bus) examinePeer(p *peer) {
+	at := p.at.Load()
+	if at.Address == "" {
+		return
+	}
+	r := embedded.Route{Address: at.Address, Server: at.Name, Cluster: peerClusterName(b.cfg.ClusterID), Secret: embedded.RoutePassword("peer", b.cfg.Secret), From: b.server.NATS.ID(), TLS: b.cfg.RouteTLS}
+	trouble := r.Examine(p.ctx)
+	if before := p.diagnosis.Swap(&trouble); trouble != "" && (before == nil || *before != trouble) && p.ctx.Err() == nil {
+		b.server.Explain("no connection to "+at.Name, trouble, at.Address)
+	}
+}
+
+// Trouble says for people why a peer cannot be reached, or what else is wrong
+// between it and this node; empty: nothing that is known.
+func (b *Bus) Trouble(id uint64) string {
+	p := b.peer(id)
+	if p == nil {
+		return ""
+	}
+	if trouble := p.diagnosis.Load(); trouble != nil && !b.Reachable(id) {
+		return *trouble
+	}
+	return clockProblem(time.Duration(p.clock.Load()))
+}

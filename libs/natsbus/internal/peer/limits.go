@@ -1,0 +1,47 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
+)
+
+// Bounds of the peer bus.
+const (
+	// FrameGoalBytes is where a frame of several Raft messages is closed.
+	FrameGoalBytes = 1 << 20
+	// MaxMessageBytes bounds one encoded Raft message, unless its entry is above the default
+	// --max-request-bytes. Send refuses one above messageBytesCeiling.
+	MaxMessageBytes     = 8 << 20
+	messageBytesCeiling = 16 << 20
+	// PeerQueueBytes bounds the encoded messages that wait for one peer. Past
+	// it Send returns false.
+	PeerQueueBytes = 32 << 20
+	// RouteBacklogBytes bounds what the embedded server holds of one peer's log entries: a
+	// full window and the largest message. Then the sender waits and its queue fills.
+	RouteBacklogBytes = embedded.RouteBacklogBytes
+
+	// SnapshotChunkBytes is the unit in which snapshots and log entries are acknowledged. The
+	// window has SnapshotWindow chunks at first, and grows to windowChunksMax: releases up to
+	// 0.5.0 buffer 64.
+	SnapshotChunkBytes = 256 << 10
+	SnapshotWindow     = 4
+	windowChunksMax    = 60
+	// SnapshotIdle ends a transfer whose other side is silent, at the default election timeout.
+	SnapshotIdle = 10 * time.Second
+	// MaxSnapshotHeaderBytes bounds the header of a snapshot.
+	MaxSnapshotHeaderBytes = 1 << 20
+
+	// ReachableWithin is how recently a near peer must have been heard to be Reachable, at the
+	// default election timeout. A peer is probed every probeEvery while it is silent or its
+	// round trip is above distantRoundTrip, and otherwise every measureEvery.
+	ReachableWithin  = time.Second
+	probeEvery       = 500 * time.Millisecond
+	measureEvery     = 5 * time.Second
+	distantRoundTrip = 100 * time.Millisecond
+
+	peerPayloadBytesMax = api.PayloadBytesCeiling + 64<<10 // forwarded requests and their replies
+	pendingMessages     = 65_536
+	pendingBytes        = 128 << 20
+)

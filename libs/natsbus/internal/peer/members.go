@@ -1,0 +1,156 @@
+package peer
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+)
+
+// Peer is another node of the cluster.
+type Peer struct {
+	Name    string // its Config.Name
+	Address string // its Config.Listen as seen from here, host:port; the host may be a DNS name
+	Also    string // another address where it may be instead; empty for none
+}
+
+// peer is what the bus keeps for another node: for each member, and for each node
+// that sends Raft messages before this one learns that it is a member.
+type peer struct {
+	id      uint64
+	at      atomic.Pointer[Peer] // without an address where it is not known to be a member
+	control *outbox              // all Raft messages but appends
+	appends *outbox
+	heard   atomic.Int64 // time since PeerBus.start of the last sign of life, 0: never
+	trigger wait.Signal  // something closed: look whether it lives
+	link    linkCounters
+	// What is wrong with it, for people: see Trouble.
+	diagnosis atomic.Pointer[string] // as last examined
+	clock     atomic.Int64           // by how many nanoseconds its clock is certainly ahead
+
+	ctx    context.Context // ends when the node is no longer a peer, or with the bus
+	cancel context.CancelFunc
+}
+
+func (p *peer) name() string { return p.at.Load().Name }
+
+// SetMembers says, by their ids, which nodes are members of the cluster and which ones
+// were removed from it. The node itself is ignored in both. Until the next call:
+//   - The bus connects to the members, each at its address, and tries forever. Connections
+//     to members that stay at their address are left alone, with all that is under way on
+//     them; those that it made to others are closed.
+//   - Nothing is sent to a removed node and nothing taken from it. It is told before its
+//     connections are closed, and again whenever it connects by itself: see Removed.
+//   - A node that is neither may be a member already, which this node has yet to learn:
+//     its messages are taken and answered.
+//
+// It fails, and changes nothing, if an address is not host:port or the bus is closed.
+func (b *Bus) SetMembers(members map[uint64]Peer, removed []uint64) error {
+	b.changing.Lock()
+	defer b.changing.Unlock()
+	if b.ctx.Err() != nil {
+		return errClosed
+	}
+	opts, err := b.options(b.server.Password)
+	if err == nil {
+		err = b.server.Prepare(opts, b.addresses(members))
+	}
+	if err == nil {
+		b.tellRemoval(b.adopt(members, removed)) // first, so that a removed node is not reported as lost
+		err = b.server.NATS.ReloadOptions(opts)
+	}
+	if err != nil {
+		return fmt.Errorf("set the members of the peer bus: %w", err)
+	}
+	return nil
+}
+
+// addresses are where the other members are.
+func (b *Bus) addresses(members map[uint64]Peer) (all []string) {
+	for id, at := range members {
+		if id == b.cfg.NodeID {
+			continue
+		}
+		for _, a := range []string{at.Address, at.Also} {
+			if a != "" {
+				all = append(all, a)
+			}
+		}
+	}
+	return all
+}
+
+// adopt makes the members the peers. It returns the peers that were removed.
+func (b *Bus) adopt(members map[uint64]Peer, removed []uint64) (gone []uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.removed = map[uint64]bool{}
+	for _, id := range removed {
+		b.removed[id] = true
+	}
+	for id, p := range b.peers {
+		if _, ok := members[id]; !ok {
+			p.cancel()
+			delete(b.peers, id)
+			if b.removed[id] {
+				gone = append(gone, id)
+			}
+		}
+	}
+	for id, at := range members {
+		b.place(id, at)
+	}
+	return gone
+}
+
+// place notes where a peer is, and begins to work for it if it is new. It returns nil
+// for the node itself and for a removed one. b.mu is locked.
+func (b *Bus) place(id uint64, at Peer) *peer {
+	if id == b.cfg.NodeID || b.removed[id] {
+		return nil
+	}
+	p := b.peers[id]
+	if p != nil {
+		if before := p.at.Swap(&at); *before != at {
+			p.diagnosis.Store(nil)
+		}
+		return p
+	}
+	p = &peer{id: id, control: newOutbox(), appends: newOutbox(), trigger: wait.NewSignal()}
+	p.at.Store(&at)
+	p.ctx, p.cancel = context.WithCancel(b.ctx)
+	b.peers[id] = p
+	_ = b.goroutine(func() { b.send(p, p.control) }) // fails while the bus closes
+	_ = b.goroutine(func() { b.send(p, p.appends) })
+	_ = b.goroutine(func() { b.watch(p) })
+	return p
+}
+
+// peer returns nil for a node that is none.
+func (b *Bus) peer(id uint64) *peer {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.peers[id]
+}
+
+// sender is the peer that a Raft message is from; nil: it is not to be taken.
+func (b *Bus) sender(id uint64) *peer {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if p := b.peers[id]; p != nil {
+		return p
+	}
+	return b.place(id, Peer{Name: fmt.Sprintf("%016x", id)})
+}
+
+// wasRemoved reports whether a node was removed from the cluster.
+func (b *Bus) wasRemoved(id uint64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.removed[id]
+}
+
+// Removed is closed when another node says that this one was removed from the cluster.
+// Nobody takes what it sends any more.
+func (b *Bus) Removed() <-chan struct{} { return b.expelled }

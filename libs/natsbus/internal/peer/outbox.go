@@ -1,0 +1,70 @@
+package peer
+
+import (
+	"sync"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// outbox holds the frames that wait for one peer: any number of senders add,
+// one goroutine takes all there is.
+type outbox struct {
+	wake chan struct{} // holds one token while there is something to take
+
+	mu     sync.Mutex
+	frames [][]byte // not empty; messages are added to the last one
+	bytes  int      // in frames
+	spare  []byte   // memory for the next frame
+}
+
+func newOutbox() *outbox { return &outbox{wake: make(chan struct{}, 1)} }
+
+// add encodes the messages. It returns false where one did not fit; those
+// before it stay.
+func (o *outbox) add(msgs []*raftpb.Message) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, m := range msgs {
+		size := framePrefixBytes + proto.Size(m)
+		if size > framePrefixBytes+messageBytesCeiling || o.bytes+size > PeerQueueBytes {
+			return false
+		}
+		last := len(o.frames) - 1
+		if last < 0 || len(o.frames[last])+size > FrameGoalBytes {
+			o.frames = append(o.frames, openFrame(o.spare))
+			o.spare = nil
+			last++
+		}
+		frame, err := appendMessage(o.frames[last], m)
+		o.frames[last] = frame
+		if err != nil {
+			return false
+		}
+		o.bytes += size
+	}
+	select {
+	case o.wake <- struct{}{}:
+	default:
+	}
+	return true
+}
+
+// take empties the outbox.
+func (o *outbox) take() [][]byte {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	frames := o.frames
+	o.frames, o.bytes = nil, 0
+	return frames
+}
+
+// recycle gives a frame's memory back, unless it is larger than frames are.
+func (o *outbox) recycle(frame []byte) {
+	if cap(frame) > FrameGoalBytes {
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.spare = frame
+}

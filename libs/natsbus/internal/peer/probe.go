@@ -1,0 +1,227 @@
+package peer
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/libs/natsbus/internal/embedded"
+)
+
+// Whether a peer lives. Its connections close at once when its process dies,
+// and the server says so in its log only; a closed connection alone may also be
+// a flapping route. So a close makes the node look: a peer is lost when no
+// connection to it is left and the server answers "no responders" for it.
+
+// A probe and its answer are the cluster id and the id of the node that sends
+// it, 8 bytes each, big-endian.
+const probeBytes = 16
+
+// Headers of an answer.
+const (
+	// headerTime is the wall clock of the node that answers, nanoseconds since 1970.
+	// Older nodes send none.
+	headerTime = "Time"
+	// headerRemoved tells a node that it was removed from the cluster. It also comes
+	// with a probe, as the last thing that a removed node hears without asking.
+	headerRemoved = "Removed"
+)
+
+// Bounds of confirming a loss. The first question often goes to a connection
+// that is just being closed, so it waits for confirmFirst only and each further
+// one twice as long; after confirmWithin a peer counts as silent, not as lost.
+const (
+	confirmFirst  = 2 * time.Millisecond
+	confirmWithin = 2 * time.Second
+	probeTimeout  = 200 * time.Millisecond
+)
+
+// routeClosed is called by the server's log.
+func (b *Bus) routeClosed(remote string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, p := range b.peers {
+		if remote != "" && remote != p.name() {
+			continue
+		}
+		p.trigger.Notify()
+	}
+}
+
+func (b *Bus) hear(p *peer) { p.heard.Store(int64(time.Since(b.start))) }
+
+// silent is for how long the peer has not been heard; it is since the start of
+// the bus for one that never was.
+func (b *Bus) silent(p *peer) time.Duration {
+	return time.Since(b.start) - time.Duration(p.heard.Load())
+}
+
+// Reachable reports whether the peer has been heard recently, allowing for its round trip.
+func (b *Bus) Reachable(id uint64) bool {
+	p := b.peer(id)
+	return p != nil && p.heard.Load() != 0 && b.silent(p) < b.cfg.timing().PeerSilence()+p.link.lastRoundTrip()
+}
+
+// watch keeps an eye on one peer: it tells the handler once when the peer is
+// lost, and again only after it has been heard since.
+func (b *Bus) watch(p *peer) {
+	tick := time.NewTicker(probeEvery)
+	defer tick.Stop()
+	var lost int64 // p.heard when the loss was told
+	report := func() {
+		if heard := p.heard.Load(); heard != lost {
+			lost = heard
+			if p.at.Load().Address != "" { // a member
+				b.server.Log.Info("peer lost: its connections closed and it does not respond", "peer", p.name())
+			}
+			b.handler.PeerLost(p.id)
+		}
+	}
+	reachable := false
+	var asked, examined time.Duration // since the start of the bus
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case <-p.trigger:
+			if b.confirmLost(p) {
+				report()
+			}
+		case <-tick.C:
+			now := time.Since(b.start)
+			if b.silent(p) >= probeEvery || asked == 0 || now-asked >= measureEvery || p.link.lastRoundTrip() > distantRoundTrip {
+				asked = now
+				_ = b.goroutine(func() { b.measuredProbe(p) }) // fails while the bus closes
+			}
+			if b.silent(p) >= embedded.ExamineAfter && (examined == 0 || now-examined >= embedded.ExamineEvery) {
+				examined = now
+				_ = b.goroutine(func() { b.examinePeer(p) }) // fails while the bus closes
+			}
+			if now := b.Reachable(p.id); now != reachable {
+				reachable, examined = now, 0
+				p.diagnosis.Store(nil)
+				b.server.Log.Info("peer", "peer", p.name(), "reachable", now)
+			}
+		}
+	}
+}
+
+// confirmLost asks until it is certain that the peer answers or that nothing
+// does.
+func (b *Bus) confirmLost(p *peer) bool {
+	timeouts := wait.Backoff{First: confirmFirst, Max: probeTimeout}
+	for end := time.Now().Add(confirmWithin); time.Now().Before(end); {
+		timeout := timeouts.Next()
+		switch b.probe(p, timeout) {
+		case probeAnswered:
+			return false
+		case probeNobody:
+			return true
+		}
+		if !wait.Sleep(p.ctx, timeout/2) { // a probe may fail at once
+			return false
+		}
+	}
+	return false
+}
+
+type probeResult int
+
+const (
+	probeAnswered probeResult = iota
+	probeSilent               // no answer, but a connection
+	probeNobody               // no subscriber and no connection
+)
+
+// probe asks the peer.
+func (b *Bus) probe(p *peer, timeout time.Duration) probeResult {
+	ctx, cancel := context.WithTimeout(p.ctx, timeout)
+	defer cancel()
+	sent := time.Now()
+	answer, err := b.raft.RequestWithContext(ctx, subjectProbe+fmt.Sprint(p.id), b.probePayload())
+	switch {
+	case errors.Is(err, nats.ErrNoResponders) && len(b.routes(p)) == 0:
+		return probeNobody
+	case err != nil:
+		return probeSilent
+	}
+	if from, ok := b.proberOf(answer.Data); !ok || from != p.id {
+		return probeSilent
+	}
+	b.hear(p)
+	b.hearRemoval(answer, p)
+	b.compareClocks(p, answer.Header.Get(headerTime), sent, time.Since(sent))
+	return probeAnswered
+}
+
+// hearRemoval notes what a message from a peer says of this node.
+func (b *Bus) hearRemoval(m *nats.Msg, p *peer) {
+	if m.Header.Get(headerRemoved) != "" {
+		b.expel.Do(func() {
+			// Whoever owns the bus decides what that means: an empty node may be about to join with a new id.
+			b.server.Log.Debug("a peer lists this node's id as removed", "peer", p.name())
+			close(b.expelled)
+		})
+	}
+}
+
+// tellRemoval tells nodes that they were removed, while there still are connections.
+// One that does not get the message hears it when it asks.
+func (b *Bus) tellRemoval(of []uint64) {
+	for _, id := range of {
+		_ = b.raft.PublishMsg(&nats.Msg{Subject: subjectProbe + fmt.Sprint(id), Data: b.probePayload(), Header: nats.Header{headerRemoved: {"true"}}})
+	}
+	if len(of) > 0 {
+		_ = b.raft.FlushTimeout(probeTimeout)
+	}
+}
+
+func (b *Bus) probePayload() []byte {
+	data := binary.BigEndian.AppendUint64(make([]byte, 0, probeBytes), b.cfg.ClusterID)
+	return binary.BigEndian.AppendUint64(data, b.cfg.NodeID)
+}
+
+// proberOf is the node of this cluster that a probe or an answer is from.
+func (b *Bus) proberOf(data []byte) (id uint64, ok bool) {
+	if len(data) != probeBytes || binary.BigEndian.Uint64(data) != b.cfg.ClusterID {
+		return 0, false
+	}
+	return binary.BigEndian.Uint64(data[8:]), true
+}
+
+// answerProbe answers each node of the cluster, whether it is a member or not.
+func (b *Bus) answerProbe(m *nats.Msg) {
+	from, ok := b.proberOf(m.Data)
+	if !ok {
+		return
+	}
+	if p := b.peer(from); p != nil {
+		b.hear(p)
+		b.hearRemoval(m, p)
+	}
+	if m.Reply == "" {
+		return
+	}
+	answer := &nats.Msg{Data: b.probePayload(), Header: nats.Header{headerTime: {fmt.Sprint(time.Now().UnixNano())}}}
+	if b.wasRemoved(from) {
+		answer.Header.Set(headerRemoved, "true")
+	}
+	_ = m.RespondMsg(answer) // the other side asks again
+}
+
+// routes are the server's connections to the peer's server.
+func (b *Bus) routes(p *peer) []*server.RouteInfo {
+	all, err := b.server.NATS.Routez(nil)
+	if err != nil {
+		return nil
+	}
+	name := p.name()
+	return slices.DeleteFunc(all.Routes, func(r *server.RouteInfo) bool { return r.RemoteName != name })
+}
