@@ -9,13 +9,13 @@ PROGRAMS := ./tools/kvorum ./services/node/cmd/kvorum-node ./services/watch/cmd/
 COMPOSE  ?= $(shell docker compose version >/dev/null 2>&1 && echo docker compose || echo docker-compose)
 # How long each fuzz target runs.
 FUZZTIME ?= 1s
-# tests/run.sh replaces this with a command that also records the results.
+# How test-newest runs tests.
 GOTEST ?= go test
 # Where generated code goes; "make stale" compares with another place.
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all test-release test-newest run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-memory bench-zones bench-failover bench-degraded bench-neighbours bench-kubernetes bench-clients bench-quick
+.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress test-release test-newest run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-memory bench-zones bench-failover bench-degraded bench-neighbours bench-kubernetes bench-clients bench-quick
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -62,7 +62,7 @@ test-lint: ## format, vet, linter, API compatibility and the repository's rules
 test-integration: ## clusters of real processes, etcd conformance, upgrades and simulation
 	@$(TESTS) integration
 
-test-system: ## containers, the rendered chart, torture and soak; needs root and Docker
+test-system: ## containers, the rendered chart, disk faults and a short torture run; needs root and Docker
 	@$(TESTS) system
 
 test-kubernetes: build ## the chart with a real control plane and Helm from the PATH, as root; a release check
@@ -71,14 +71,19 @@ test-kubernetes: build ## the chart with a real control plane and Helm from the 
 test-race: ## make race with a fixed seed
 	@$(TESTS) race
 
-TIERS := unit lint integration system race
+TIERS := unit lint integration system changed
 
-test-all: ## as in CI: all tiers, and the release checks whose inputs have changed (make test-all EXCEPT='system race')
-	@$(TESTS) $(filter-out $(EXCEPT),$(TIERS) changed)
+# In CI, the race detector is part of the tier "changed".
+test-all: ## as in CI (make test-all EXCEPT='system changed'); sh tests/run.sh -list names single phases
+	@$(TESTS) $(filter-out $(EXCEPT:race=changed),$(TIERS))
+
+stress: TIME = 30m
+stress: ## search for rare faults under load, with new seeds (make stress TIME=10m PHASES='torture releases')
+	@$(TESTS) -time $(TIME) -seed $(SEED) $(PHASES)
 
 test-release: FUZZTIME = 5s
 test-release: ## before a release: all tiers, system packages, Kubernetes, macOS, slow faults, the benchmark's tests, fuzzing, the Java and Rust examples
-	@$(TESTS) $(TIERS) release
+	@$(TESTS) $(filter-out changed,$(TIERS)) race stress release
 
 test-newest: ## the newest Go, nats-server, Badger, nats-py and nats.js, in a temporary copy; needs the network, Python and npm
 	@GOTEST='$(GOTEST)' sh tests/newest.sh
@@ -86,16 +91,8 @@ test-newest: ## the newest Go, nats-server, Badger, nats-py and nats.js, in a te
 fuzz: ## every fuzz target for FUZZTIME (make fuzz FUZZTIME=1m)
 	@FUZZTIME=$(FUZZTIME) sh tests/fuzz.sh
 
-# The packages that have files for the tag.
-MUTANTS := ./libs/core/mutant ./libs/client/watchstate ./libs/sim
-
-# The programs as they ship must have no trace of the mistakes.
 mutants: ## every planted mistake must be found (docs/internals/track-record.md)
-	@out=$$(mktemp) && trap 'rm -f "$$out"' EXIT && for p in ./services/node/cmd/kvorum-node ./services/watch/cmd/kvorum-watch; do \
-		go build -o "$$out" $$p || exit 1; \
-		if go tool nm "$$out" | grep core/mutant; then echo "$$p has mistakes in it"; exit 1; fi; done
-	go vet -tags mutants $(MUTANTS)
-	$(GOTEST) -tags mutants -count=1 -timeout 60m -run 'TestMutants|TestTrackRecord' $(MUTANTS)
+	@$(TESTS) mutants
 
 # One run takes TIME simulated seconds and a while of healing; SEED=0 draws one.
 SEED ?= 0
@@ -117,32 +114,11 @@ soak: TIME = 30m
 soak: ## a month in half an hour: scaled-down lifetimes and sizes (make soak TIME=2m)
 	go run ./tools/torture --soak --time $(TIME) --seed $(SEED) --faults "$(FAULTS)"
 
-# The race detector runs the packages that use goroutines, channels, locks or unsafe pointers, in
-# their code or their tests. The core and the simulator are left out, because they run in one
-# goroutine. The longest two come first.
-CONCURRENCY := ^[[:space:]]*go [a-z]|\.Go\(|chan[ <]|AfterFunc|"sync|"unsafe"
-CONCURRENT = ./libs/natsbus ./services/watch $(shell grep -rlE --include='*.go' --exclude-dir=testdata '$(CONCURRENCY)' \
-	internal libs services tools/kvorum tools/torture/internal tests/client | sed 's|^|./|; s|/[^/]*$$||' | sort -u | \
-	grep -v -e /libs/api -e /libs/core -e /libs/sim -e /libs/check -e /watchstate)
-# These suites run against programs that are built with the race detector too. Those are about ten
-# times slower, so the test that needs a long log to replay is left to the integration tier.
-RACE_SUITES := ./tests/natskv ./tests/limits
-RACE_FLAGS  := -race -short -count=1 -vet=off -timeout 30m -p 1 -skip TestRestartedNodeAnswersDuringItsReplay
-
-# Instrumented, bcrypt's cipher takes a second for each password, and logins time out.
-race race-compile: export GOFLAGS += -gcflags=golang.org/x/crypto/blowfish=-race=false
-race race-compile: export CGO_ENABLED = 1
-
 race-compile:
-	@go list -race -deps -test -export $(CONCURRENT) $(RACE_SUITES) $(PROGRAMS) ./tools/torture >/dev/null
+	@$(TESTS) race-compile race-programs
 
-# A program that finds a race keeps running, and writes its report to a file.
 race: ## unit tests and real clusters with the race detector; needs a C compiler
-	@$(GOTEST) -race -short -vet=off -timeout 30m -p 3 $(CONCURRENT)
-	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && go build -race -ldflags=-w -o "$$tmp/" $(PROGRAMS) && { \
-		KVORUM_BIN="$$tmp" GORACE="log_path=$$tmp/race" $(GOTEST) $(RACE_FLAGS) $(RACE_SUITES); status=$$?; \
-		for report in "$$tmp"/race.*; do [ ! -e "$$report" ] || { cat "$$report"; status=1; }; done; exit $$status; }
-	go run -race ./tools/torture --soak --race --time 90s --seed $(SEED)
+	@$(TESTS) -seed $(SEED) race
 
 # ROWS are patterns, for example put/* or watch-*, REPEAT is how often all of it,
 # FLAGS are more of tools/bench's (go run . --help), for example

@@ -18,7 +18,7 @@ jobs:
       fail-fast: false
       matrix:
         target:
-          - test-all
+          - stress TIME=3h
           - sim RUNS=2000
           - torture TIME=30m
           - torture-slow
@@ -39,9 +39,11 @@ jobs:
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.target }}
         env:
           KVORUM_TEST_SEED: ${{ github.run_id }}
+      - if: failure()
+        uses: ./.github/actions/evidence
       - name: Keep the input that failed
-        if: failure() && startsWith(matrix.target, 'fuzz')
+        if: failure() && (startsWith(matrix.target, 'fuzz') || startsWith(matrix.target, 'stress'))
         uses: actions/upload-artifact@v4
         with:
-          name: fuzz-inputs
+          name: fuzz-inputs-${{ strategy.job-index }}
           path: "**/testdata/fuzz"

@@ -19,6 +19,8 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/go
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run test-release
+      - if: failure()
+        uses: ./.github/actions/evidence
 
   publish:
     needs: test

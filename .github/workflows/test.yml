@@ -28,3 +28,5 @@ jobs:
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run
         env:
           KVORUM_TEST_SINCE: ${{ github.event.pull_request.base.sha || github.event.before }}
+      - if: failure()
+        uses: ./.github/actions/evidence

@@ -118,6 +118,7 @@ func TestFaults(t *testing.T) {
 		t.Logf("client %d is %s: %d requests, %d changes, %d holds of which %d were lost",
 			w.number, w.name, len(w.ops), len(changes), len(w.holds), len(w.holds)-int(w.turns.Load()))
 	}
+	s.keep("clients", map[string]any{"requests": h.Ops, "watches": watches, "holds": holds})
 	must.OK(t, errors.Join(check.Linearizable(h), check.Watches(h.Events, nil, watches), check.Locks(h, holds, 0), checkFences(h)))
 }
 

@@ -3,7 +3,11 @@ package conformance
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -172,7 +176,19 @@ func (s *scene) history() check.History {
 		}
 		h.Events = append(h.Events, e)
 	}
+	s.keep("events", h.Events)
 	return h
+}
+
+// keep writes a history to the test's artifacts if the test fails.
+func (s *scene) keep(name string, history any) {
+	file := filepath.Join(s.t.ArtifactDir(), name+".json")
+	s.t.Cleanup(func() {
+		if _, err := os.Stat(file); s.t.Failed() && err != nil { // the cleanup of the newest history runs first
+			encoded, err := json.MarshalIndent(history, "", " ")
+			must.OK(s.t, errors.Join(err, os.WriteFile(file, encoded, 0o600)))
+		}
+	})
 }
 
 // expect returns an error unless a reply has the given error, or none for "".

@@ -85,7 +85,7 @@ func Start(t testing.TB, o Options) *Cluster {
 	if o.NatsKV {
 		o.NodeFlags = append([]string{"--nats-kv"}, o.NodeFlags...)
 	}
-	dir := t.TempDir()
+	dir, logs := t.TempDir(), logDir(t, "cluster")
 	secretFile := filepath.Join(dir, "secret")
 	must.WriteFile(t, secretFile, secret)
 	nodes := make([]process.Node, o.Nodes+o.Joiners)
@@ -114,11 +114,11 @@ func Start(t testing.TB, o Options) *Cluster {
 			args = append(args, "--websocket-listen", c.Websockets[i], "--leaf-listen", c.Leafs[i])
 		}
 		c.URLs = append(c.URLs, "nats://"+login+n.Listen)
-		c.Nodes = append(c.Nodes, newProcess(t, n.Name, filepath.Join(o.programs, "kvorum-node"), append(args, o.NodeFlags...), dir))
+		c.Nodes = append(c.Nodes, newProcess(t, n.Name, filepath.Join(o.programs, "kvorum-node"), append(args, o.NodeFlags...), logs))
 	}
 	for i := range o.Fanouts {
 		name := fmt.Sprintf("watch-%d", i+1)
-		c.Fanouts = append(c.Fanouts, newProcess(t, name, filepath.Join(o.programs, "kvorum-watch"), process.FanoutArgs(name, founders), dir))
+		c.Fanouts = append(c.Fanouts, newProcess(t, name, filepath.Join(o.programs, "kvorum-watch"), process.FanoutArgs(name, founders), logs))
 	}
 	for i, address := range c.Etcd {
 		if o.Inside {
@@ -126,7 +126,7 @@ func Start(t testing.TB, o Options) *Cluster {
 		}
 		name := fmt.Sprintf("etcd-%d", i+1)
 		args := []string{"--nats", strings.Join(c.URLs, ","), "--listen", address}
-		c.Gateways = append(c.Gateways, newProcess(t, name, filepath.Join(o.programs, "kvorum-etcd"), append(args, o.GatewayFlags...), dir))
+		c.Gateways = append(c.Gateways, newProcess(t, name, filepath.Join(o.programs, "kvorum-etcd"), append(args, o.GatewayFlags...), logs))
 	}
 	StartAll(slices.Concat(c.Nodes[:o.Nodes], c.Fanouts, c.Gateways))
 	if o.Inside {

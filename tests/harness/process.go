@@ -15,7 +15,7 @@ import (
 )
 
 // Process is a member of a cluster or another program, and may be down. It is killed when the test
-// ends, and its log is printed if the test has failed.
+// ends, and the end of its log is printed if the test has failed. go test -artifacts keeps the whole log.
 type Process struct {
 	Name  string
 	t     testing.TB
@@ -24,7 +24,7 @@ type Process struct {
 
 // NewProcess prepares a process of any program.
 func NewProcess(t testing.TB, name, path string, args ...string) *Process {
-	return newProcess(t, name, path, args, t.TempDir())
+	return newProcess(t, name, path, args, logDir(t, name))
 }
 
 // Background starts a process in a session of its own, with the program, arguments, environment,

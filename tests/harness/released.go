@@ -23,9 +23,14 @@ const (
 	sixthRelease  = "bf592eb8"
 )
 
-// EachRelease runs a subtest with the programs of each release.
+// EachRelease runs a subtest with the programs of each release. With KVORUM_TEST_RELEASES=first-and-last,
+// as in CI, it leaves out those in between.
 func EachRelease(t *testing.T, test func(t *testing.T, programs string)) {
-	for _, commit := range []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease} {
+	commits := []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease}
+	if os.Getenv("KVORUM_TEST_RELEASES") == "first-and-last" {
+		commits = []string{commits[0], commits[len(commits)-1]}
+	}
+	for _, commit := range commits {
 		t.Run(commit, func(t *testing.T) { test(t, release(t, commit)) })
 	}
 }

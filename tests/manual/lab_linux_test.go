@@ -106,6 +106,13 @@ func (l *lab) boot(name string) {
 	m := &machine{shells: map[string]*shell{}}
 	m.pid, m.powerOff = l.hold(append(args, l.programs...)...)
 	l.machines[name] = m
+	l.t.Cleanup(func() {
+		if l.t.Failed() && l.machines[name] == m { // its logs end with its mount namespace
+			if err := os.CopyFS(filepath.Join(l.t.ArtifactDir(), name), os.DirFS("/proc/"+m.pid+"/root/var/log")); err != nil {
+				l.t.Logf("keeping the logs of %s: %v", name, err)
+			}
+		}
+	})
 
 	// A new machine keeps the hardware address of the old one, which the others still have cached.
 	address := addresses[name]

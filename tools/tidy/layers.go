@@ -78,7 +78,7 @@ var layers = []layer{
 	{"services/console", []string{"libs/api", "libs/client", "libs/svc", "libs/certs", "internal/programs/changeset", "internal/programs/sizes", "internal/programs/diagnosis", "internal/protocol/natskv", "internal/system/tlslog", "services/console"}, []string{natsClient}},
 	{"tools/tidy", []string{"tools/tidy"}, nil},
 	{"tools/apicheck", nil, []string{"golang.org/x/exp/apidiff", "golang.org/x/tools/go/packages"}},
-	{"tools/testreport", nil, nil},
+	{"tools/testrun", nil, nil},
 	{"tools/site", nil, nil},
 	{"tools/sim", []string{"libs", "tools/sim"}, []string{pflag}},
 	{"tools/internal", []string{"libs/client"}, []string{unix, "go.etcd.io/etcd/client/v3"}},

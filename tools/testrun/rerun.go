@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -33,7 +32,7 @@ func failedInSetUp(test event, results []event) bool {
 
 // rerun runs the failed tests once more if all have failed in their set-up. If they pass, it marks their
 // results as flaky and returns true.
-func rerun(results []event, args []string) bool {
+func rerun(results []event, run func(event) error) bool {
 	var tests []event
 	for _, e := range results {
 		switch {
@@ -53,12 +52,8 @@ func rerun(results []event, args []string) bool {
 	if len(tests) == 0 || len(tests) > rerunsMax {
 		return false
 	}
-	flags := slices.DeleteFunc(slices.Clone(args), func(arg string) bool {
-		return strings.HasPrefix(arg, ".") || strings.HasPrefix(arg, module)
-	})
 	for _, e := range tests {
-		fmt.Println("running once more:", e.Package, e.Test)
-		if _, err := goTest(slices.Concat([]string{e.Package}, flags, []string{"-run", "^" + e.Test + "$"})); err != nil {
+		if run(e) != nil {
 			return false
 		}
 	}

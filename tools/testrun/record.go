@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,16 +11,26 @@ import (
 	"strings"
 )
 
-// event is a line of go test -json; see go doc test2json. A line of the results file is
-// an event with the action pass, flaky, fail or skip, and with all output of a test that did not pass.
+// event is a line of go test -json; see go doc test2json. A result is an event with the action pass,
+// flaky, fail or skip, and with all output of a test that did not pass. A package that passes has the
+// action ok. A phase can also be unfinished or unreached.
 type event struct {
 	Action, Package, Test, Output string
 	Elapsed                       float64 // in seconds
+	Path                          string  // of the evidence
+	Repeat                        string  // the command that repeats a failure
+
+	// Only the result of a phase has these.
+	Phase string
+	CPU   float64 // in seconds
 }
+
+func (e event) dir() string { return strings.TrimPrefix(e.Package, module) }
 
 // record reads the events of one go test, returns the results, and prints what go test prints without -json.
 func record(events io.Reader, log io.Writer) (results []event, _ error) {
 	running := map[string]map[string][]string{} // output by package and test; "" is the package itself
+	artifacts := map[[2]string]string{}         // directories by package and test
 	finish := func(action, pkg, test string, elapsed float64) {
 		output := strings.Join(running[pkg][test], "")
 		delete(running[pkg], test)
@@ -29,15 +40,19 @@ func record(events io.Reader, log io.Writer) (results []event, _ error) {
 		case "pass":
 			output = ""
 		}
-		results = append(results, event{action, pkg, test, output, elapsed})
+		results = append(results, event{Action: action, Package: pkg, Test: test, Output: output, Elapsed: elapsed, Path: artifacts[[2]string{pkg, test}]})
+		delete(artifacts, [2]string{pkg, test})
 	}
-	for decoder := json.NewDecoder(events); ; {
-		var e event
-		err := decoder.Decode(&e)
+	for lines := bufio.NewReader(events); ; {
+		line, err := lines.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
 			return results, nil
 		} else if err != nil {
 			return results, fmt.Errorf("output of go test: %w", err)
+		}
+		var e event
+		if json.Unmarshal(line, &e) != nil { // a message of the go command
+			e = event{Action: "build-output", Output: string(line)}
 		}
 		if running[e.Package] == nil {
 			running[e.Package] = map[string][]string{}
@@ -46,6 +61,8 @@ func record(events io.Reader, log io.Writer) (results []event, _ error) {
 		switch {
 		case e.Action == "build-output":
 			fmt.Fprint(log, e.Output)
+		case e.Action == "artifacts":
+			artifacts[[2]string{e.Package, e.Test}] = e.Path
 		case e.Action == "run":
 			tests[e.Test] = nil
 		case e.Action == "output":
@@ -56,6 +73,7 @@ func record(events io.Reader, log io.Writer) (results []event, _ error) {
 			finish(e.Action, e.Package, e.Test, e.Elapsed)
 		case e.Action == "pass" && len(tests[""]) > 0:
 			fmt.Fprint(log, tests[""][len(tests[""])-1]) // ok, the package and its duration
+			results = append(results, event{Action: "ok", Package: e.Package})
 		case e.Action == "fail":
 			// A timeout or a crash leaves tests without a result. The package comes last.
 			for _, test := range slices.Backward(slices.Sorted(maps.Keys(tests))) {

@@ -2,8 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,7 +13,7 @@ import (
 
 // sample is a module with every kind of result.
 var sample = map[string]string{
-	"go.mod": "module sample\n\ngo 1.26\n",
+	"go.mod": "module " + strings.TrimSuffix(module, "/") + "\n\ngo 1.26\n",
 	"mixed/mixed_test.go": `package mixed
 import "testing"
 func TestPass(t *testing.T) { t.Log("quiet") }
@@ -39,12 +37,19 @@ func TestParent(t *testing.T) { if !t.Run("sub", setUp) { t.Error("stale") } }
 func TestSibling(t *testing.T) { if !t.Run("sub", setUp) { t.Run("other", func(t *testing.T) { t.Error("stale") }) } }
 func TestPanic(t *testing.T) { if setUp(t); t.Failed() { t.Log("its log:\npanic: bug") } }
 `,
+	"logs/logs_test.go": `package logs
+import ("os"; "testing"; "time")
+func log(t *testing.T) { os.WriteFile(t.ArtifactDir()+"/node.log", []byte(t.Name()+" "+os.Getenv("KVORUM_TEST_SEED")), 0o600) }
+func TestGood(t *testing.T) { log(t) }
+func TestBad(t *testing.T) { log(t); t.Error("lost write") }
+func TestHangs(t *testing.T) { os.WriteFile(os.Getenv("HANGS"), []byte(t.TempDir()), 0o600); time.Sleep(10 * time.Minute) }
+`,
 	"broken/broken_test.go": "package broken\nvar _ = missing\n",
 }
 
 // enterSample changes to a copy of the sample module.
-func enterSample(t *testing.T) (dir string) {
-	dir = t.TempDir()
+func enterSample(t *testing.T) {
+	dir := t.TempDir()
 	for name, text := range sample {
 		path := filepath.Join(dir, name)
 		must.OK(t, os.MkdirAll(filepath.Dir(path), 0o700))
@@ -52,11 +57,10 @@ func enterSample(t *testing.T) (dir string) {
 	}
 	t.Chdir(dir)
 	t.Setenv("GOWORK", "off")
-	return dir
 }
 
 func TestRerun(t *testing.T) {
-	dir := enterSample(t)
+	enterSample(t)
 	for _, c := range []struct {
 		test   string
 		passes bool
@@ -65,54 +69,33 @@ func TestRerun(t *testing.T) {
 		{"TestParent", false}, {"TestSibling", false}, {"TestPanic", false},
 	} {
 		t.Setenv("ONCE", filepath.Join(t.TempDir(), "failed"))
-		path := filepath.Join(dir, c.test)
-		err := run(path, []string{"-count=1", "-vet=off", "./once", "-run", c.test})
-		results, _ := os.ReadFile(path)
-		var summary strings.Builder
-		must.OK(t, summarize(bytes.NewReader(results), &summary))
-		got := summary.String()
-		if (err == nil) != c.passes || strings.Contains(got, "FAILED sample") == c.passes || strings.Contains(got, "FLAKY sample/once TestBusy/sub\n    once_test.go:4: SET-UP FAILED") != c.passes {
+		got, err := runPhases(t, t.Context(), phase{name: "p", slots: 1, steps: []step{{dirs: []string{"once"}, run: c.test}}})
+		if (err == nil) != c.passes || strings.Contains(got, "FAILED once") == c.passes || strings.Contains(got, "FLAKY once TestBusy/sub\n    once_test.go:4: SET-UP FAILED") != c.passes {
 			t.Errorf("%+v: %v\n%s", c, err, got)
 		}
 	}
 }
 
 func TestReportOfRealRuns(t *testing.T) {
-	dir := enterSample(t)
-	var results, log, summary bytes.Buffer
+	enterSample(t)
+	var results []event
+	var log, summary bytes.Buffer
 	for _, args := range []string{"-short ./mixed ./exits ./broken", "./mixed"} {
 		cmd := exec.Command("go", strings.Fields("test -json -vet=off "+args)...)
 		events, _ := cmd.Output() // the first run fails
-		recorded, err := record(bytes.NewReader(events), &log)
-		for _, e := range recorded {
-			err = errors.Join(err, json.NewEncoder(&results).Encode(e))
-		}
-		must.OK(t, err)
+		results = append(results, must.Get(record(bytes.NewReader(events), &log))...)
 	}
-	must.OK(t, summarize(&results, &summary))
-	check := func(got string, wanted, unwanted []string) {
-		t.Helper()
-		for _, s := range wanted {
-			if !strings.Contains(got, s) {
-				t.Errorf("%q is missing from:\n%s", s, got)
-			}
-		}
-		for _, s := range unwanted {
-			if strings.Contains(got, s) {
-				t.Errorf("unexpected %q in:\n%s", s, got)
-			}
-		}
-	}
-	check(log.String(), []string{"wrong value", "last words", "undefined: missing", "ok  \tsample/mixed"}, []string{"quiet", "=== RUN"})
-	check(summary.String(), []string{
-		"SKIPPED sample/mixed TestSkip/sub: mixed_test.go:4: needs a tool\n",
-		"FAILED sample/mixed TestFailsOnce\n    mixed_test.go:6: wrong value\n",
-		"FAILED sample/exits TestExit\n    exits_test.go:3: last words\n",
-		"FAILED sample/broken\n",
+	summarize(results, &summary)
+	check(t, log.String(), []string{"wrong value", "last words", "undefined: missing", "ok  \t" + module + "mixed"}, []string{"quiet", "=== RUN"})
+	check(t, summary.String(), []string{
+		"SKIPPED mixed TestSkip/sub: mixed_test.go:4: needs a tool\n",
+		"FAILED mixed TestFailsOnce\n    mixed_test.go:6: wrong value\n",
+		"FAILED exits TestExit\n    exits_test.go:3: last words\n",
+		"FAILED broken\n",
 		"\n3 passed, 5 failed, 1 skipped\n",
 	}, []string{"TestLong", "TestPass"})
 
-	if err := run(filepath.Join(dir, "results"), []string{"-vet=off", "./no-such-package"}); err == nil {
+	if _, err := runPhases(t, t.Context(), phase{name: "p", slots: 1, steps: []step{{dirs: []string{"no-such-package"}}}}); err == nil {
 		t.Error("go test failed, and run returned no error")
 	}
 }
@@ -121,11 +104,8 @@ func TestSlowTestsAreListed(t *testing.T) {
 	events := `{"Action":"pass","Package":"p","Test":"TestSlow/part","Elapsed":40}
 		{"Action":"pass","Package":"p","Test":"TestSlow","Elapsed":41.2}
 		{"Action":"pass","Package":"p","Test":"TestQuick","Elapsed":29}`
-	var results, summary bytes.Buffer
-	for _, e := range must.Get(record(strings.NewReader(events), &summary)) {
-		must.OK(t, json.NewEncoder(&results).Encode(e))
-	}
-	must.OK(t, summarize(&results, &summary))
+	var summary bytes.Buffer
+	summarize(must.Get(record(strings.NewReader(events+"\n"), &summary)), &summary)
 	if want := "SLOW p TestSlow: 41 s\n3 passed, 0 failed, 0 skipped\n"; summary.String() != want {
 		t.Errorf("the summary is %q, want %q", &summary, want)
 	}

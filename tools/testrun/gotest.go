@@ -1,0 +1,81 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// runTests runs the Go tests of a step, and records their results.
+func (j *job) runTests(ctx context.Context, s step) error {
+	events, err := j.goTest(ctx, s)
+	if errors.Is(err, errStopped) {
+		j.unfinished = append(j.unfinished, unfinished(s.dirs, events)...)
+		if !slices.ContainsFunc(events, func(e event) bool { return e.Action == "fail" }) {
+			err = nil
+		}
+	} else if err != nil && rerun(events, func(e event) error {
+		fmt.Fprintln(j.out, "running once more:", e.Package, e.Test)
+		s.dirs, s.run = []string{e.dir()}, "^"+e.Test+"$"
+		_, err := j.goTest(ctx, s)
+		return err
+	}) {
+		j.flaky, err = true, nil
+	}
+	for _, e := range events {
+		if e.Action == "pass" || e.Action == "skip" {
+			_ = os.RemoveAll(e.Path) // what remains only takes space
+		} else if e.Test != "" && !strings.Contains(e.Test, "/") {
+			e.Repeat = j.repeat(fmt.Sprintf("-package %s -run '^%s$' ", e.dir(), e.Test))
+		}
+		j.results.add(e)
+	}
+	return err
+}
+
+// unfinished returns the packages without a result, each with the number of tests that have passed in it.
+func unfinished(dirs []string, events []event) (list []string) {
+	for _, dir := range dirs {
+		own := filter(events, func(e event) bool { return e.dir() == dir && !strings.Contains(e.Test, "/") })
+		if !slices.ContainsFunc(own, func(e event) bool { return e.Test == "" }) {
+			list = append(list, fmt.Sprintf("%s (%d passed)", dir, len(filter(own, func(e event) bool { return e.Action == "pass" }))))
+		}
+	}
+	return list
+}
+
+// goTest returns the results even if go test fails.
+func (j *job) goTest(ctx context.Context, s step) (events []event, _ error) {
+	// The timeout ends a test that hangs, and leaves room for a busy machine. The lint tier runs vet.
+	args := []string{"-C", cmp.Or(s.module, "."), "-json", "-vet=off", "-timeout=30m", "-tags=" + s.tag, "-run=" + s.run}
+	if !s.cached || j.time > 0 {
+		args = append(args, "-count=1", "-artifacts", "-outputdir="+j.evidence)
+	}
+	for _, dir := range s.dirs {
+		relative, err := filepath.Rel(s.module, dir)
+		if err != nil {
+			return nil, err
+		}
+		args = append(args, "./"+relative)
+	}
+	args = append(args, strings.Fields(s.flags)...)
+	if j.count > 0 {
+		args = append(args, fmt.Sprint("-count=", j.count))
+	}
+	if s.module != "" {
+		s.env += " GOWORK=off"
+	}
+	s.script = `exec go test "$@"`
+	fmt.Fprintln(j.log, s.env, "go test", strings.Join(args, " "))
+	err := j.execute(ctx, s, func(r io.Reader) (err error) {
+		events, err = record(r, io.MultiWriter(j.out, j.log))
+		return err
+	}, args...)
+	return events, err
+}

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"math"
+	"time"
+)
+
+// alone are the slots of a phase beside which no other starts a cluster.
+const alone = math.MaxInt32
+
+// releasePhases take long, and rarely change their result.
+func releasePhases(g groups) []phase {
+	controlPlane := requirement{
+		root.condition + ` && PATH="${KVORUM_CONTROL_PLANE:+$KVORUM_CONTROL_PLANE:}$PATH" &&
+			have ip nsenter unshare helm kubectl kube-apiserver kube-controller-manager kube-scheduler`,
+		root.text + ", ip, helm, kubectl, kube-apiserver, kube-controller-manager and kube-scheduler",
+	}
+	return []phase{
+		{name: "packages", about: "the system packages, on machines with systemd", slots: 4, needs: programs, takes: 5 * time.Minute,
+			inputs: []string{"deploy/systemd", "docs/install/machines.md", "tests/packages", "tools/dist"},
+			steps:  []step{{dirs: g.packages, env: `KVORUM_TEST_PACKAGES="$(` + root.condition + ` && have mmdebstrap systemd-nspawn ip && echo 1)"`}}},
+		{name: "macos", about: "programs and tests compile for macOS",
+			inputs: []string{"*_linux.go", "*_other.go"}, steps: script("GOOS=darwin GOARCH=arm64 go vet ./...")},
+		{name: "bench", about: "the benchmark's own tests", slots: 4, needs: programs,
+			inputs: []string{"tools/bench", "*/network/*.go", "*/probe/*.go", ":!*.md"}, steps: g.module("tools/bench")},
+		{name: "status", about: "the faults that kvorum status takes long to show, and every release", slots: 4, needs: programs, requires: linux,
+			inputs: []string{"internal/programs/diagnosis", "tests/status", "services/node/internal/server/diagnostics.go"},
+			steps:  []step{{dirs: []string{"tests/status"}, run: "TestReleaseCheck", flags: "-status.slow"}}},
+		{name: "examples", about: "the conformance suite with the examples in Java and Rust", slots: 4, needs: []string{"programs", "java-example", "rust-example"},
+			inputs: []string{"examples/java", "examples/rust", "*/Driver.java", "*/driver.rs", "*/install-examples.sh", ":!*.md"},
+			steps:  []step{{dirs: []string{"tests/conformance"}, flags: "-parallel 4"}}},
+		{name: "sites", about: "the loss of a site, and a standby on a narrow link", slots: alone, needs: programs, takes: 5 * time.Minute,
+			inputs: []string{"*/sites/*.go", "*/standby.go", "libs/core/replica/snapshot.go", "services/node/internal/raftnode/snapshots.go"},
+			steps:  []step{{dirs: g.sites}}},
+		{name: "fuzz", about: "guided fuzzing of every target", slots: 4, steps: script("sh tests/fuzz.sh")},
+		{name: "docs-site", about: "the manual as a site", steps: script("make docs-site")},
+		{name: "torture-slow", about: "each slow fault once", slots: alone, requires: faults, steps: script(`sh tests/slow.sh "$KVORUM_TEST_SEED"`)},
+		{name: "kubernetes", about: "the chart on a real control plane", slots: alone, requires: controlPlane,
+			steps: []step{{script: "make test-kubernetes", dirs: []string{"tests/kubernetes/e2e"}}}},
+	}
+}
