@@ -29,12 +29,14 @@ func TestFormatFollowsTheRoster(t *testing.T) {
 	version5.Roster = &command.Roster{Version: 5, Members: rostered.Roster.Members, Uid: "00ff"}
 	version6 := rostered
 	version6.Roster = &command.Roster{Version: 6, Members: rostered.Roster.Members, Uid: "00ff"}
+	version8 := rostered
+	version8.Roster = &command.Roster{Version: 8, Members: rostered.Roster.Members, Uid: "00ff"}
 	version7 := rostered
 	version7.Roster = &command.Roster{Version: 7, Members: rostered.Roster.Members, Uid: "00ff"}
 	for _, c := range []struct {
 		m    joining.Membership
 		want string
-	}{{oldMember, `{"format":2,`}, {rostered, `{"format":3,`}, {version2, `{"format":4,`}, {version3, `{"format":5,`}, {version4, `{"format":6,`}, {version5, `{"format":7,`}, {version6, `{"format":8,`}, {version7, `{"format":9,`}} {
+	}{{oldMember, `{"format":2,`}, {rostered, `{"format":3,`}, {version2, `{"format":4,`}, {version3, `{"format":5,`}, {version4, `{"format":6,`}, {version5, `{"format":7,`}, {version6, `{"format":8,`}, {version7, `{"format":9,`}, {version8, `{"format":10,`}} {
 		ok(t, s.SetMembership(c.m))
 		raw, err := os.ReadFile(filepath.Join(cfg.Dir, "IDENTITY"))
 		ok(t, err)

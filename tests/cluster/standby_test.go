@@ -78,7 +78,10 @@ func TestStandby(t *testing.T) {
 	c.Nodes[0].Start()
 
 	next.Start()
-	next.AwaitLog("no member can be added while node-2 is a standby")
+	c.AwaitStatus("the new node to vote", cl, 0, func(s *kvpb.StatusResponse) bool {
+		return slices.ContainsFunc(s.Members, func(m *kvpb.Member) bool { return m.Name == next.Name && !m.Learner })
+	})
+	expectStandby()
 	c.Until("the promotion", func(ctx context.Context) bool {
 		_, err := cl.PromoteMember(ctx, &client.Member{Name: far.Name})
 		return err == nil || api.KindOf(err) == api.KindBadRequest // an earlier attempt took effect

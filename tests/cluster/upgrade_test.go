@@ -105,7 +105,7 @@ func refuses(t *testing.T, c *harness.Cluster, released string) {
 	p.Wait()
 	p.From(released)
 	p.Start()
-	if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "format 9") {
+	if code := p.Wait(); code == 0 || !strings.Contains(p.Log(), "format 10") {
 		t.Errorf("the released program ends with code %d on newer data", code)
 	}
 	p.From(harness.Bin())

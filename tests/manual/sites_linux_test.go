@@ -57,7 +57,7 @@ func TestLosingTheFirstSite(t *testing.T) {
 	p := l.open(standbyGuide, roles, newMask(`^(far-1 standby true) \d+ `, "$1 TERM "))
 	p.follow("Add a standby")
 	l.awaitStandby()
-	p.follow("The standby is lost or behind", "Add or replace a voter")
+	p.follow("The standby is lost or behind")
 	l.awaitStandby()
 
 	setLinks := func(state string) {

@@ -16,6 +16,7 @@ import (
 	"github.com/kvorum/kvorum/internal/testkit/must/connect"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/core/roster"
 	"github.com/kvorum/kvorum/tests/harness"
 )
 
@@ -72,7 +73,7 @@ func allProbes(t *testing.T) map[string]probe {
 func TestNoOperationReturnsAPurgedValue(t *testing.T) {
 	probes := allProbes(t)
 	c := harness.Start(t, harness.Options{Fanouts: 1, Gateways: 1, NatsKV: true, OwnUsers: true})
-	c.AwaitVersion(len(c.Nodes), 7)
+	c.AwaitVersion(len(c.Nodes), roster.Version)
 	gateway := must.Get(clientv3.New(clientv3.Config{Endpoints: c.Etcd, Logger: zap.NewNop()}))
 	defer gateway.Close()
 	r := &reader{t: t, ctx: waittest.Context(t), nc: connect.NATS(t, c.URLs[0]), etcd: gateway}

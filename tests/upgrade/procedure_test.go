@@ -17,7 +17,7 @@ import (
 func TestGoingBackWithANewBackup(t *testing.T) {
 	released := harness.FourthRelease(t)
 	c := harness.Start(t, harness.Options{Nodes: 1})
-	c.AwaitVersion(1, roster.Version7)
+	c.AwaitVersion(1, roster.Version)
 	ctx, node := waittest.Context(t), c.Nodes[0]
 	c.AwaitPut("a write after the upgrade", c.Client(), "/new", []byte("kept"))
 	backup := filepath.Join(t.TempDir(), "new.backup")
@@ -51,7 +51,7 @@ func TestGatewayReportsDuringAnUpgrade(t *testing.T) {
 // skip the entry that raises the version, and serve a different state.
 func TestOutdatedNodeWithAnEmptyDisk(t *testing.T) {
 	c := harness.Start(t, harness.Options{})
-	c.AwaitVersion(len(c.Nodes), roster.Version7)
+	c.AwaitVersion(len(c.Nodes), roster.Version)
 	node := c.Nodes[2]
 	harness.Wipe(node)
 	node.From(harness.FourthRelease(t))

@@ -57,7 +57,7 @@ func TestVersion7(t *testing.T) {
 
 	upgrade(1)
 	upgrade(2)
-	c.AwaitVersion(len(c.Nodes), roster.Version7)
+	c.AwaitVersion(len(c.Nodes), roster.Version)
 	deleteAndRevert()
 	must.OK(t, cl.Call(ctx, api.SubjectBucketDelete, &kvpb.BucketDeleteRequest{Bucket: "b"}, &kvpb.BucketPurgeResponse{}))
 	if _, err := cl.Get(ctx, "/b/k"); !errors.Is(err, client.ErrNotFound) {

@@ -1,6 +1,9 @@
 package member
 
-import "github.com/kvorum/kvorum/libs/core/replica"
+import (
+	"github.com/kvorum/kvorum/libs/core/replica"
+	"github.com/kvorum/kvorum/libs/core/roster"
+)
 
 // A new voter holds up every write whose quorum needs it until it has the log before that write. So
 // the leader measures a learner's lag in rounds, as in section 4.2.1 of the Raft dissertation. A round
@@ -17,7 +20,7 @@ const (
 	unappliedMax = 1024
 )
 
-// learner is the one that a leader watches: at most one joins at a time.
+// learner is what a leader measures of the standby, or of the one node that joins.
 type learner struct {
 	id, term  uint64
 	goal      uint64 // of the current round
@@ -56,15 +59,18 @@ func usableIndex(f replica.Follower) uint64 {
 
 // caughtUp measures a learner's lag, and reports whether it is small enough for a promotion.
 func (m *Member) caughtUp(id uint64) bool {
-	commit := m.Replica.Commit()
-	if m.learner.id != id || m.learner.term != m.role.Term {
-		m.learner = learner{id: id, term: m.role.Term, goal: commit, began: m.now}
+	commit, l := m.Replica.Commit(), &m.learner
+	if roster.IsStandby(m.roster, id) {
+		l = &m.standby
 	}
-	m.learner.slowRound = int64(m.timing.Election()) + 2*m.Replica.QuorumLatency()
+	if l.id != id || l.term != m.role.Term {
+		*l = learner{id: id, term: m.role.Term, goal: commit, began: m.now}
+	}
+	l.slowRound = int64(m.timing.Election()) + 2*m.Replica.QuorumLatency()
 	for _, f := range m.Replica.Followers() {
 		if f.ID == id {
-			m.learner.observe(m.now, usableIndex(f), commit)
+			l.observe(m.now, usableIndex(f), commit)
 		}
 	}
-	return m.now < m.learner.until
+	return m.now < l.until
 }

@@ -39,6 +39,7 @@ type Member struct {
 	received  *Received // waits for raft's word
 	roster    *command.Roster
 	learner   learner
+	standby   learner
 	asked     []pendingChange
 	log       raft.Logger
 	timing    timing.Scale

@@ -22,7 +22,7 @@ import (
 )
 
 // Version is the newest cluster version that this program knows.
-const Version = Version7
+const Version = Version8
 
 // VersionAuth is the cluster version that began users and roles.
 const VersionAuth = 1
@@ -82,6 +82,14 @@ func add(r *command.Roster, m *command.Member) error {
 	if name == "" {
 		name = "the node at " + m.PeerAddress
 	}
+	// From version 8 on, a standby counts neither as a joining node nor as a future voter.
+	var standby *command.Member
+	others := len(r.Members)
+	for _, o := range r.Members {
+		if r.Version >= Version8 && IsStandby(r, o.Id) {
+			standby, others = o, others-1
+		}
+	}
 	switch same := Named(r, m.Name); {
 	case m.Id == 0:
 		return api.Errorf(api.KindBadRequest, "a member needs an id")
@@ -91,10 +99,12 @@ func add(r *command.Roster, m *command.Member) error {
 		return api.Errorf(api.KindBadRequest, "%s is already a member", name)
 	case same != nil:
 		return api.Errorf(api.KindBadRequest, "another member already has the name %s: remove it first, or choose another name", name)
-	case len(r.Members) > len(r.Voters):
+	case standby != nil && joinsAsStandby(m):
+		return api.Errorf(api.KindUnavailable, "%s is the cluster's standby already: remove it first", standby.Name)
+	case others > len(r.Voters):
 		return api.Errorf(api.KindUnavailable, "another node is joining: try again when it has caught up")
-	case len(r.Members) >= VotersMax:
-		return api.Errorf(api.KindBadRequest, "the cluster has the maximum of %d members: remove one first", len(r.Members))
+	case others >= VotersMax:
+		return api.Errorf(api.KindBadRequest, "the cluster has the maximum of %d members: remove one first", others)
 	}
 	i, _ := slices.BinarySearchFunc(r.Members, m, ByID)
 	r.Members = slices.Insert(r.Members, i, m)
@@ -108,6 +118,8 @@ func promote(r *command.Roster, id uint64) error {
 		return errNoMember(id)
 	case slices.Contains(r.Voters, id):
 		return api.Errorf(api.KindBadRequest, "%s is already a voter", m.Name)
+	case r.Version >= Version8 && len(r.Voters) >= VotersMax:
+		return api.Errorf(api.KindBadRequest, "the cluster has the maximum of %d voters: remove one first", len(r.Voters))
 	}
 	r.Voters = append(r.Voters, id)
 	slices.Sort(r.Voters)

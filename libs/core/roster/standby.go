@@ -19,6 +19,9 @@ func StandbyIncarnation(random uint64) uint64 { return random&^standbyMask | sta
 
 // IsStandby reports whether a member has joined as a standby, and has not been promoted.
 func IsStandby(r *command.Roster, id uint64) bool {
-	m := Find(r, id)
-	return m.GetStaysLearner() && m.Incarnation&standbyMask == standbyTag && !slices.Contains(r.Voters, id)
+	return joinsAsStandby(Find(r, id)) && !slices.Contains(r.Voters, id)
+}
+
+func joinsAsStandby(m *command.Member) bool {
+	return m.GetStaysLearner() && m.Incarnation&standbyMask == standbyTag
 }

@@ -37,6 +37,10 @@ const Version6 = 6
 // purges of buckets remove values from remembered replies.
 const Version7 = 7
 
+// Version8 is the cluster version from which commands carry an id floor and the revision of their login, all
+// members announce their cluster on their routes, and a node can join beside a standby.
+const Version8 = 8
+
 // Require returns an error of kind unavailable if r has a lower version than a feature
 // needs. feature is the subject of the message, such as "a note".
 func Require(r *command.Roster, version uint32, feature string) error {

@@ -22,19 +22,22 @@ import (
 // which had the log in a database, is taken for damage: a node of which the others have
 // all rebuilds itself from them, and otherwise nothing is touched.
 const (
-	formatFounded = 2 // the members are those that founded the cluster
-	formatRoster  = 3 // the state has a roster, which older programs would lose
-	formatV2      = 4 // cluster version 2: older programs cannot apply the log or read the state
-	formatV3      = 5 // cluster version 3
-	formatV4      = 6 // cluster version 4
-	formatV5      = 7 // cluster version 5
-	formatV6      = 8 // cluster version 6
-	formatV7      = 9 // cluster version 7
+	formatFounded = 2  // the members are those that founded the cluster
+	formatRoster  = 3  // the state has a roster, which older programs would lose
+	formatV2      = 4  // cluster version 2: older programs cannot apply the log or read the state
+	formatV3      = 5  // cluster version 3
+	formatV4      = 6  // cluster version 4
+	formatV5      = 7  // cluster version 5
+	formatV6      = 8  // cluster version 6
+	formatV7      = 9  // cluster version 7
+	formatV8      = 10 // cluster version 8
 )
 
 // formatOf is the format that m asks for.
 func formatOf(m joining.Membership) int {
 	switch version := m.Roster.GetVersion(); {
+	case version >= roster.Version8:
+		return formatV8
 	case version >= roster.Version7:
 		return formatV7
 	case version >= roster.Version6:
@@ -127,9 +130,9 @@ func readIdentity(dir string) (*IdentityFile, error) {
 		return nil, Corruptf(path, "not readable: %v", err)
 	}
 	switch {
-	case got.Format > formatV7:
+	case got.Format > formatV8:
 		return nil, fmt.Errorf("%w: %s has format %d, this version reads up to %d: start it with the version that wrote it or a newer one",
-			ErrNewerFormat, dir, got.Format, formatV7)
+			ErrNewerFormat, dir, got.Format, formatV8)
 	case got.Format == 0:
 		return nil, Corruptf(path, "the format version is missing")
 	case got.Format < formatFounded:

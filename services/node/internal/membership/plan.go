@@ -40,7 +40,7 @@ func planChange(r *command.Roster, ask any) (*command.Change, uint64, error) {
 	switch ask := ask.(type) {
 	case *kvpb.MemberAddRequest:
 		change, id, err := planAdd(r, ask)
-		if change.GetAdd() != nil {
+		if change.GetAdd() != nil && r.Version < roster.Version8 {
 			err = standbyInTheWay(r)
 		}
 		return change, id, err
@@ -92,12 +92,12 @@ func planAdd(r *command.Roster, ask *kvpb.MemberAddRequest) (*command.Change, ui
 	return &command.Change{Change: &command.Change_Add{Add: next}}, next.Id, nil
 }
 
-// standbyInTheWay returns an error if r has a standby. The roster admits one learner at a time, and would
-// refuse another with advice to wait.
+// standbyInTheWay returns an error if r has a standby. Below version 8, the roster admits one learner at a
+// time, and would refuse another with advice to wait.
 func standbyInTheWay(r *command.Roster) error {
 	for _, m := range r.GetMembers() {
 		if roster.IsStandby(r, m.Id) {
-			return api.Errorf(api.KindUnavailable, "no member can be added while %s is a standby: remove it with `kvorum member remove %[1]s`, and let it join again afterwards", m.Name)
+			return api.Errorf(api.KindUnavailable, "no member can be added while %s is a standby: upgrade all nodes, or remove it with `kvorum member remove %[1]s`, and let it join again afterwards", m.Name)
 		}
 	}
 	return nil
