@@ -14,6 +14,7 @@ import (
 
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
 )
@@ -33,10 +34,10 @@ func complete(ctx context.Context, out io.Writer, args []string) error {
 		return nil
 	}
 	typed := words[len(words)-1]
-	s := &session{Streams: Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}}
+	s := &command.Session{Streams: Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}}
 	candidates, kind, flag := analyseLine(s, words[1:len(words)-1], typed)
 	if kind == fileArgument {
-		return errNo
+		return command.ErrNo
 	}
 	ctx, cancel := context.WithTimeout(ctx, completeTimeout)
 	defer cancel()
@@ -88,33 +89,33 @@ func kindOf(owner, placeholder string) argumentKind {
 // analyseLine parses the words before the one that is being typed, and sets the session's connection flags.
 // It returns the candidates that need no cluster, and the kind of the others. flag is the "--name="
 // with which typed begins, if any.
-func analyseLine(s *session, before []string, typed string) (candidates []string, kind argumentKind, flag string) {
-	root := s.globalFlags("")
+func analyseLine(s *command.Session, before []string, typed string) (candidates []string, kind argumentKind, flag string) {
+	root := s.GlobalFlags("")
 	root.SetInterspersed(false)
 	root.Usage = func() {}
 	_ = root.Parse(before) // the line is unfinished
-	fs, c := s.globalFlags(""), commandNamed(root.Arg(0))
+	fs, c := s.GlobalFlags(""), commandNamed(root.Arg(0))
 	fs.Usage = root.Usage
 	if c != nil {
-		if c.local {
-			fs = flagSet()
+		if c.Local {
+			fs = command.FlagSet()
 		}
-		fs.AddFlagSet(c.flags)
+		fs.AddFlagSet(c.Flags)
 		_ = fs.Parse(root.Args()[1:])
 	}
-	_ = applyVariables(s, root, fs)
+	_ = command.ApplyVariables(s, root, fs)
 
 	var valueOf *pflag.Flag
 	if name, _, ok := strings.Cut(typed, "="); ok && strings.HasPrefix(name, "--") {
 		valueOf, flag = fs.Lookup(name[2:]), name+"="
-	} else if n := len(before) - 1; n >= 0 && strings.HasPrefix(before[n], "-") && takesNext(fs, before[n]) {
+	} else if n := len(before) - 1; n >= 0 && strings.HasPrefix(before[n], "-") && command.TakesNext(fs, before[n]) {
 		valueOf = fs.Lookup(strings.TrimPrefix(before[n], "--"))
 		if valueOf == nil {
 			valueOf = fs.ShorthandLookup(before[n][1:])
 		}
 	}
 	switch {
-	case c != nil && fs.ArgsLenAtDash() >= 0 && strings.Contains(c.args, "COMMAND"):
+	case c != nil && fs.ArgsLenAtDash() >= 0 && strings.Contains(c.Args, "COMMAND"):
 		return nil, fileArgument, ""
 	case valueOf != nil && valueOf.Name == "output":
 		return []string{"json", "table"}, otherArgument, flag
@@ -135,8 +136,8 @@ func analyseLine(s *session, before []string, typed string) (candidates []string
 		return candidates, kind, ""
 	case root.NArg() == 0 || root.NArg() == 1 && root.Arg(0) == "help":
 		for _, c := range commands() {
-			for name := range strings.SplitSeq(c.names(), "|") {
-				candidates = append(candidates, name+"\t"+c.summary)
+			for name := range strings.SplitSeq(c.Names(), "|") {
+				candidates = append(candidates, name+"\t"+c.Summary)
 			}
 		}
 		candidates = append(candidates, "help\tshow the help of a command")
@@ -145,14 +146,14 @@ func analyseLine(s *session, before []string, typed string) (candidates []string
 }
 
 // nextArgument is analyseLine for the positional argument that follows args.
-func nextArgument(c *command, args []string) (candidates []string, kind argumentKind) {
-	usage := c.args
-	if i := slices.IndexFunc(c.verbs, func(v verb) bool { return len(args) > 0 && v.name == args[0] }); i >= 0 {
-		usage, args = c.verbs[i].args, args[1:]
-	} else if len(c.verbs) > 0 && len(args) == 0 {
-		for _, v := range c.verbs {
-			summary, _, _ := strings.Cut(v.summary, "\n")
-			candidates = append(candidates, v.name+"\t"+summary)
+func nextArgument(c *command.Command, args []string) (candidates []string, kind argumentKind) {
+	usage := c.Args
+	if i := slices.IndexFunc(c.Verbs, func(v command.Verb) bool { return len(args) > 0 && v.Name == args[0] }); i >= 0 {
+		usage, args = c.Verbs[i].Args, args[1:]
+	} else if len(c.Verbs) > 0 && len(args) == 0 {
+		for _, v := range c.Verbs {
+			summary, _, _ := strings.Cut(v.Summary, "\n")
+			candidates = append(candidates, v.Name+"\t"+summary)
 		}
 		return candidates, otherArgument
 	}
@@ -163,18 +164,18 @@ func nextArgument(c *command, args []string) (candidates []string, kind argument
 		case i == len(args) && strings.HasSuffix(placeholder, "--"):
 			return []string{"--"}, otherArgument
 		case i == len(args) || strings.Contains(placeholder, "..."):
-			return nil, kindOf(c.name, placeholder)
+			return nil, kindOf(c.Name, placeholder)
 		}
 	}
 	return nil, otherArgument
 }
 
 // namesOf asks the cluster for candidates. Errors leave none: a shell has nowhere to show them.
-func namesOf(ctx context.Context, s *session, kind argumentKind, typed string) (names []string) {
+func namesOf(ctx context.Context, s *command.Session, kind argumentKind, typed string) (names []string) {
 	if kind == otherArgument {
 		return nil
 	}
-	c, err := s.connect(ctx)
+	c, err := s.Connect(ctx)
 	if err != nil {
 		return nil
 	}

@@ -3,23 +3,25 @@ package cli
 import (
 	"context"
 	"fmt"
+
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
-func completionCommand() *command {
-	script := func(text string) runFunc {
-		return func(_ context.Context, s *session, _ []string) error {
+func completionCommand() *command.Command {
+	script := func(text string) command.RunFunc {
+		return func(_ context.Context, s *command.Session, _ []string) error {
 			_, err := fmt.Fprint(s.Out, text)
 			return err
 		}
 	}
-	return verbs(&command{name: "completion", summary: "print a shell completion script",
-		example: "kvorum completion fish >~/.config/fish/completions/kvorum.fish"},
+	return command.WithVerbs(&command.Command{Name: "completion", Summary: "print a shell completion script",
+		Example: "kvorum completion fish >~/.config/fish/completions/kvorum.fish"},
 		"\nFor bash, add this line to ~/.bashrc; for zsh, its equivalent to ~/.zshrc:\n  source <(kvorum completion bash)\n\n"+
 			"Keys, nodes, users and roles come from the cluster that the command line or the environment names. Completion\n"+
 			"never asks for a password, waits up to two seconds, and offers about 500 keys.",
-		verb{"bash", "", "", "print the script for bash", script(bashScript)},
-		verb{"zsh", "", "", "print the script for zsh", script(zshScript)},
-		verb{"fish", "", "", "print the script for fish", script(fishScript)})
+		command.Verb{Name: "bash", Summary: "print the script for bash", Run: script(bashScript)},
+		command.Verb{Name: "zsh", Summary: "print the script for zsh", Run: script(zshScript)},
+		command.Verb{Name: "fish", Summary: "print the script for fish", Run: script(fishScript)})
 }
 
 // services are the other programs. The scripts take their flags from their help.

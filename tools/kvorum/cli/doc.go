@@ -1,5 +1,6 @@
-// Package cli implements the commands of kvorum. Each command has its own file,
-// with its flags, its help and what it does; main.go lists them. Commands use a
+// Package cli is the command line of kvorum: dispatch, help and completion.
+// main.go lists the commands. Each has its own file below ../internal/command,
+// with its flags, its help and what it does. Commands use a
 // cluster only through libs/client, like any user's program.
 //
 // Scripts can rely on this: stdout has results and nothing else, errors and

@@ -1,13 +1,17 @@
 package cli
 
-import "github.com/spf13/pflag"
+import (
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
 
 // ValueFlags returns the flags that take a value, by command, and the global ones for "".
 func ValueFlags() map[string][]string {
-	sets := map[string]*pflag.FlagSet{"": new(session).globalFlags("")}
+	sets := map[string]*pflag.FlagSet{"": new(command.Session).GlobalFlags("")}
 	for _, c := range commands() {
-		sets[c.name] = flagSet()
-		sets[c.name].AddFlagSet(c.flags)
+		sets[c.Name] = command.FlagSet()
+		sets[c.Name].AddFlagSet(c.Flags)
 	}
 	all := map[string][]string{}
 	for name, fs := range sets {

@@ -7,22 +7,23 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/internal/input/flaghelp"
-	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
 // maxHelpWidth keeps paragraphs readable on a wide terminal.
 const maxHelpWidth = 140
 
-func helpWidth(s *session) int {
-	return min(cmp.Or(s.width, term.Width(s.Out), flaghelp.Width), maxHelpWidth)
+func helpWidth(s *command.Session) int {
+	return min(cmp.Or(s.Width, term.Width(s.Out), flaghelp.Width), maxHelpWidth)
 }
 
 // help prints the commands by group, each with a summary, and with an example if the terminal is wide enough.
-func help(s *session, groups []group) {
+func help(s *command.Session, groups []command.Group) {
 	var rows, withExamples [][]string
-	for _, c := range commandsOf(groups) {
-		example, _, _ := strings.Cut(c.example, "\n")
-		row := []string{"  " + strings.TrimSuffix(c.name+", "+c.alias, ", "), c.summary, example}
+	for _, c := range command.All(groups) {
+		example, _, _ := strings.Cut(c.Example, "\n")
+		row := []string{"  " + strings.TrimSuffix(c.Name+", "+c.Alias, ", "), c.Summary, example}
 		rows, withExamples = append(rows, row[:2]), append(withExamples, row)
 	}
 	lines := term.Align(withExamples, 0)
@@ -31,31 +32,31 @@ func help(s *session, groups []group) {
 	}
 	fmt.Fprint(s.Out, "Kvorum is a distributed key-value store for coordination data, on NATS.\n\nusage: kvorum COMMAND [flags] [arguments]\n")
 	for _, g := range groups {
-		fmt.Fprintf(s.Out, "\n%s:\n%s\n", g.title, strings.Join(lines[:len(g.commands)], "\n"))
-		lines = lines[len(g.commands):]
+		fmt.Fprintf(s.Out, "\n%s:\n%s\n", g.Title, strings.Join(lines[:len(g.Commands)], "\n"))
+		lines = lines[len(g.Commands):]
 	}
 	fmt.Fprint(s.Out, flaghelp.Wrap(fmt.Sprintf("\nGlobal flags:\n%s\n%s\nExit codes: %s\n\nRun kvorum COMMAND --help for details.",
-		flaghelp.Format(s.globalFlags("")), environmentHelp, ExitCodes), helpWidth(s)))
+		flaghelp.Format(s.GlobalFlags("")), command.EnvironmentHelp, ExitCodes), helpWidth(s)))
 }
 
 // commandHelp prints the help of one command.
-func commandHelp(s *session, c *command) {
-	text := fmt.Sprintf("%s.\n\nusage: kvorum %s\n", strings.ToUpper(c.summary[:1])+c.summary[1:], strings.TrimSpace(c.name+" [flags] "+c.args))
-	if d := c.description(); d != "" {
+func commandHelp(s *command.Session, c *command.Command) {
+	text := fmt.Sprintf("%s.\n\nusage: kvorum %s\n", strings.ToUpper(c.Summary[:1])+c.Summary[1:], strings.TrimSpace(c.Name+" [flags] "+c.Args))
+	if d := description(c); d != "" {
 		text += "\n" + d + "\n"
 	}
-	if c.flags != nil {
-		text += "\nFlags:\n" + flaghelp.Format(c.flags)
+	if c.Flags != nil {
+		text += "\nFlags:\n" + flaghelp.Format(c.Flags)
 	}
-	fmt.Fprint(s.Out, flaghelp.Wrap(text+"\nGlobal flags:\n"+flaghelp.Format(s.globalFlags("")), helpWidth(s)))
+	fmt.Fprint(s.Out, flaghelp.Wrap(text+"\nGlobal flags:\n"+flaghelp.Format(s.GlobalFlags("")), helpWidth(s)))
 }
 
 // description returns the details of a command, followed by its examples.
-func (c *command) description() string {
-	if c.example == "" {
-		return c.details
+func description(c *command.Command) string {
+	if c.Example == "" {
+		return c.Details
 	}
-	return strings.TrimLeft(c.details+"\n\nExamples:\n  "+strings.ReplaceAll(c.example, "\n", "\n  "), "\n")
+	return strings.TrimLeft(c.Details+"\n\nExamples:\n  "+strings.ReplaceAll(c.Example, "\n", "\n  "), "\n")
 }
 
 // ExitCodes describes the exit codes.

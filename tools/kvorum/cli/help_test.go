@@ -6,23 +6,24 @@ import (
 	"testing"
 
 	"github.com/kvorum/kvorum/internal/input/flagvalue"
-	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/term"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
 )
 
 // TestExamples checks that each command has an example, and that all examples parse.
 func TestExamples(t *testing.T) {
 	for _, c := range commands() {
-		if !strings.HasPrefix(c.example, "kvorum "+c.name) {
-			t.Errorf("%s has no example", c.name)
+		if !strings.HasPrefix(c.Example, "kvorum "+c.Name) {
+			t.Errorf("%s has no example", c.Name)
 			continue
 		}
-		for line := range strings.Lines(strings.ReplaceAll(c.example, "\\\n", "")) {
+		for line := range strings.Lines(strings.ReplaceAll(c.Example, "\\\n", "")) {
 			words := slices.DeleteFunc(strings.Fields(line), func(w string) bool { return w[0] == '<' || w[0] == '>' })
 			shown := commandNamed(words[1]) // with unset flags
-			fs := new(session).globalFlags("")
-			fs.AddFlagSet(shown.flags)
-			err := flagvalue.Parse(fs, numbersLast(fs, words[2:]))
-			if err != nil || fs.NArg() < shown.least || fs.NArg() > shown.most {
+			fs := new(command.Session).GlobalFlags("")
+			fs.AddFlagSet(shown.Flags)
+			err := flagvalue.Parse(fs, command.NumbersLast(fs, words[2:]))
+			if err != nil || fs.NArg() < shown.Least || fs.NArg() > shown.Most {
 				t.Errorf("%s: %d arguments, %v", line, fs.NArg(), err)
 			}
 		}
@@ -44,6 +45,14 @@ func TestHelpFits80Columns(t *testing.T) {
 			if term.TextWidth(line) > 80 {
 				t.Errorf("%s: %s", name, line)
 			}
+		}
+	}
+}
+
+func TestTransferCommandsExist(t *testing.T) {
+	for _, name := range command.TransferCommands {
+		if commandNamed(name) == nil {
+			t.Errorf("there is no command %s", name)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
 )
 
 // Command is the help of one command.
@@ -17,9 +18,9 @@ type Command struct {
 // Manual returns all commands and the flags that they share, whatever the environment says.
 func Manual() (list []Command, global *pflag.FlagSet) {
 	for _, c := range commands() {
-		usage := strings.TrimSpace("kvorum " + c.names() + " [flags] " + c.args)
-		list = append(list, Command{usage, c.summary, c.description(), c.flags})
+		usage := strings.TrimSpace("kvorum " + c.Names() + " [flags] " + c.Args)
+		list = append(list, Command{usage, c.Summary, description(c), c.Flags})
 	}
-	s := &session{server: defaultServers, timeout: client.DefaultTimeout}
-	return list, s.globalFlags("kvorum")
+	s := &command.Session{Server: command.DefaultServers, Timeout: client.DefaultTimeout}
+	return list, s.GlobalFlags("kvorum")
 }

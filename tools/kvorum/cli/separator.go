@@ -4,19 +4,21 @@ import (
 	"strings"
 
 	"github.com/kvorum/kvorum/tools/kvorum/internal/cmdline"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command/process"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
 )
 
 // programIndex returns the argument with which the COMMAND of a line begins, or -1 if it has none.
-func programIndex(c *command, line cmdline.Line) int {
-	at := c.programAt
+func programIndex(c *command.Command, line cmdline.Line) int {
+	at := c.ProgramAt
 	switch {
 	case at == 0:
 		return -1
-	case c.name == "exec" && line.Dash > at && !isProgram(line.Args[at]): // more prefixes
+	case c.Name == "exec" && line.Dash > at && !process.IsProgram(line.Args[at]): // more prefixes
 		at = line.Dash
 	}
-	if at >= len(line.Args) || c.name == "exec" && strings.HasSuffix(line.Args[at], "/") { // a prefix
+	if at >= len(line.Args) || c.Name == "exec" && strings.HasSuffix(line.Args[at], "/") { // a prefix
 		return -1
 	}
 	return at
@@ -24,23 +26,23 @@ func programIndex(c *command, line cmdline.Line) int {
 
 // checkSeparator refuses a line on which kvorum would take flags from its COMMAND. register refuses any
 // COMMAND without "--" itself: the word may as well be a part of an unquoted VALUE.
-func checkSeparator(c *command, line cmdline.Line) error {
+func checkSeparator(c *command.Command, line cmdline.Line) error {
 	at := programIndex(c, line)
-	if at < 0 || c.name == "register" || line.FlagAfter(at) == "" {
+	if at < 0 || c.Name == "register" || line.FlagAfter(at) == "" {
 		return nil
 	}
-	return usagef("%s follows the command %s: put kvorum's flags first, and -- before the command: usage: kvorum %s [flags] %s",
-		line.FlagAfter(at), shell.Join(line.Args[at]), c.name, c.args)
+	return command.Usagef("%s follows the command %s: put kvorum's flags first, and -- before the command: usage: kvorum %s [flags] %s",
+		line.FlagAfter(at), shell.Join(line.Args[at]), c.Name, c.Args)
 }
 
 // separatorWarning describes a "--" that is not between kvorum's arguments and the COMMAND, or returns "".
-func separatorWarning(c *command, line cmdline.Line) string {
+func separatorWarning(c *command.Command, line cmdline.Line) string {
 	switch at := programIndex(c, line); {
-	case line.Dash < 0 || c.programAt == 0:
-	case line.Dash < min(c.programAt, len(line.Args)) && !strings.HasPrefix(line.Args[line.Dash], "-"):
-		name := strings.TrimSuffix(strings.Fields(c.args)[line.Dash], "...")
+	case line.Dash < 0 || c.ProgramAt == 0:
+	case line.Dash < min(c.ProgramAt, len(line.Args)) && !strings.HasPrefix(line.Args[line.Dash], "-"):
+		name := strings.TrimSuffix(strings.Fields(c.Args)[line.Dash], "...")
 		return name + " is missing before --: using " + shell.Join(line.Args[line.Dash])
-	case at >= 0 && line.Dash > at && c.name != "register": // which refuses it
+	case at >= 0 && line.Dash > at && c.Name != "register": // which refuses it
 		return "the command " + shell.Join(line.Args[at]) + " does not get its --: put another one before the command"
 	}
 	return ""

@@ -7,8 +7,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/kvorum/kvorum/tools/kvorum/cli/internal/supervisor"
 	"github.com/kvorum/kvorum/tools/kvorum/internal/cmdline"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
 )
 
 // emptyArguments are the arguments that are accepted although they are empty, and then mean something else.
@@ -33,7 +34,7 @@ var emptyArguments = []struct {
 
 // warnOfSlips warns of what empty shell variables may have done to a command line. Refusing it would break
 // scripts that earlier releases have accepted.
-func warnOfSlips(s *session, c *command, fs *pflag.FlagSet, line cmdline.Line) {
+func warnOfSlips(s *command.Session, c *command.Command, fs *pflag.FlagSet, line cmdline.Line) {
 	if supervisor.Marked() { // its parent has warned
 		return
 	}
@@ -41,8 +42,8 @@ func warnOfSlips(s *session, c *command, fs *pflag.FlagSet, line cmdline.Line) {
 	for _, f := range line.Flags {
 		warnings = append(warnings, flagWarning(c, fs, f))
 	}
-	name, args := c.name, line.Args
-	if len(c.verbs) > 0 && len(args) > 0 {
+	name, args := c.Name, line.Args
+	if len(c.Verbs) > 0 && len(args) > 0 {
 		name, args = name+" "+args[0], args[1:]
 	}
 	for _, e := range emptyArguments {
@@ -52,24 +53,24 @@ func warnOfSlips(s *session, c *command, fs *pflag.FlagSet, line cmdline.Line) {
 	}
 	for _, warning := range warnings {
 		if warning != "" {
-			s.logf("warning: %s", warning)
+			s.Logf("warning: %s", warning)
 		}
 	}
 }
 
 // flagWarning is Flag.Warning, except where a command has its own meaning or message for an empty value.
-func flagWarning(c *command, fs *pflag.FlagSet, f cmdline.Flag) string {
+func flagWarning(c *command.Command, fs *pflag.FlagSet, f cmdline.Flag) string {
 	if f.Known == nil || !f.HasValue || f.Value != "" {
 		return f.Warning(fs)
 	}
 	switch name := f.Known.Name; {
-	case c.name == "role" && name == "to":
+	case c.Name == "role" && name == "to":
 		return "--to is empty, so the range has no end"
 	case name == "server":
-		return "--server is empty, which selects 127.0.0.1:4222 whatever $" + serverVariable + " says"
-	case slices.Contains([]string{"password-file", "inbox-prefix", "subject-prefix", "context"}, name) && os.Getenv(variableOf(name)) != "":
-		return "--" + name + " is empty, and overrides $" + variableOf(name)
-	case c.name == "sync" && (name == "check" || name == "reload") && !f.Separate: // as in the systemd unit
+		return "--server is empty, which selects 127.0.0.1:4222 whatever $" + command.ServerVariable + " says"
+	case slices.Contains([]string{"password-file", "inbox-prefix", "subject-prefix", "context"}, name) && os.Getenv(command.VariableOf(name)) != "":
+		return "--" + name + " is empty, and overrides $" + command.VariableOf(name)
+	case c.Name == "sync" && (name == "check" || name == "reload") && !f.Separate: // as in the systemd unit
 		return ""
 	case name == "note" || name == "link-account": // there is none
 		return ""

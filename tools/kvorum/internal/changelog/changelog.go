@@ -1,0 +1,119 @@
+// Package changelog formats the changes that kvorum log prints. Keys, authors and notes are
+// quoted where they could be mistaken for other output.
+package changelog
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/aymanbagabas/go-udiff"
+
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
+)
+
+// Heading names the cells of Row.
+const Heading = "REVISION\tTIME\tAUTHOR\tCHANGE\tKEY\tVALUE\tNOTE"
+
+// absent fills a cell that has no content.
+const absent = "-"
+
+// Row is a change as tab-separated cells. cell formats a value.
+func Row(e client.Event, cell func([]byte) string) string {
+	value := absent
+	if !e.Delete {
+		value = cell(e.KV.Value)
+	}
+	return fmt.Sprintf("%d\t%s\t%s\t%s\t%s\t%s\t%s",
+		e.Position.Revision, timeText(e.KV.Time), optional(e.KV.Author), kind(e), term.QuoteKey(e.KV.Key), value, optional(e.KV.Note))
+}
+
+// Title is the line above the changes of a revision, on a terminal.
+func Title(e client.Event) string {
+	title := fmt.Sprint("revision ", e.Position.Revision)
+	if !e.KV.Time.IsZero() {
+		title += "  " + timeText(e.KV.Time)
+	}
+	if e.KV.Author != "" {
+		title += "  by " + term.QuoteKey(e.KV.Author)
+	}
+	if e.KV.Note != "" {
+		title += "  " + strconv.Quote(e.KV.Note)
+	}
+	return title
+}
+
+// Patch is a change as a header and a unified diff against e.Prev.
+func Patch(e client.Event) string {
+	var b strings.Builder
+	key := term.QuoteKey(e.KV.Key)
+	fmt.Fprintf(&b, "revision %d: %s %s\n", e.Position.Revision, kind(e), key)
+	for _, f := range [][2]string{{"Time:  ", timeText(e.KV.Time)}, {"Author:", optional(e.KV.Author)}, {"Note:  ", optional(e.KV.Note)}} {
+		if f[1] != absent {
+			fmt.Fprintln(&b, f[0], f[1])
+		}
+	}
+	var before []byte
+	from, to := "/dev/null", "/dev/null"
+	if e.Prev != nil {
+		before, from = e.Prev.Value, fmt.Sprintf("%s\trevision %d", key, e.Prev.ModRevision)
+	} else if !e.Created() {
+		b.WriteString("The previous value is no longer stored.\n")
+	}
+	if !e.Delete {
+		to = fmt.Sprintf("%s\trevision %d", key, e.Position.Revision)
+	}
+	switch after := e.KV.Value; {
+	case e.Prev != nil && !e.Delete && bytes.Equal(before, after):
+		b.WriteString("The value is unchanged.\n")
+	case !isText(before) || !isText(after):
+		fmt.Fprintf(&b, "Binary value: %d bytes before, %d after.\n", len(before), len(after))
+	default:
+		old, new := string(before), string(after)
+		if !strings.HasSuffix(old, "\n") && !strings.HasSuffix(new, "\n") {
+			old, new = endLine(old), endLine(new) // most values have no final newline
+		}
+		b.WriteString(udiff.Unified(from, to, old, new))
+	}
+	return b.String()
+}
+
+func endLine(text string) string {
+	if text == "" {
+		return ""
+	}
+	return text + "\n"
+}
+
+func isText(value []byte) bool { return utf8.Valid(value) && bytes.IndexByte(value, 0) < 0 }
+
+func kind(e client.Event) string {
+	switch {
+	case e.Expired:
+		return "expire"
+	case e.Delete:
+		return "delete"
+	}
+	return "put"
+}
+
+func timeText(t time.Time) string {
+	if t.IsZero() {
+		return absent
+	}
+	return t.Local().Format(time.RFC3339)
+}
+
+func optional(text string) string {
+	switch text {
+	case "":
+		return absent
+	case absent:
+		return `"-"`
+	}
+	return term.Quote(text)
+}

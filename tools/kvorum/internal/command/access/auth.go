@@ -1,0 +1,125 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
+)
+
+// rootName is the user, and the role, who may do everything.
+const rootName = "root"
+
+// AuthCommand returns kvorum auth.
+func AuthCommand() *command.Command {
+	return command.WithVerbs(&command.Command{Name: "auth", Summary: "enable or disable authentication",
+		Example: "kvorum auth status\n" +
+			"kvorum auth enable"},
+		"enable prompts for the password of the user root, or reads it from --password-file, and creates that user if\n"+
+			"needed. All clients must then authenticate. Manage users and roles, before or afterwards, with kvorum user and\n"+
+			"kvorum role. The cluster secret (--secret-file) always grants access, for example to reset a lost password.",
+		command.Verb{Name: "status", Summary: "print whether it is enabled, and the current user and limits", Run: command.Connected(authStatus)},
+		command.Verb{Name: "enable", Summary: "require all clients to authenticate", Run: command.Connected(enableUsers)},
+		command.Verb{Name: "disable", Summary: "allow anonymous access to everything; users and roles are kept", Run: authChange(func([]string) *client.AuthChange { return client.DisableUsers() })},
+		command.Verb{Name: "revoke-tokens", Summary: "invalidate all tokens, except JWTs, by replacing their signing key", Run: command.Connected(revokeTokens)})
+}
+
+func authStatus(ctx context.Context, s *command.Session, c *client.Client, _ []string) error {
+	st, err := c.AuthStatus(ctx)
+	if err != nil {
+		return err
+	}
+	row := fmt.Sprintf("%v\t%d\t%s", st.GetEnabled(), st.GetAuthRevision(), cmp.Or(st.GetUser(), "-"))
+	lines := term.Align(term.Cells("ENABLED\tREVISION\tUSER", []string{row}), 0)
+	return s.Print(st, append(lines, ownLimitLines(st)...)...)
+}
+
+// enableUsers does what is missing: the user root, its role, the switch. It logs in as root
+// while that means nothing yet, because the change ends every connection that is nobody's.
+func enableUsers(ctx context.Context, s *command.Session, c *client.Client, _ []string) error {
+	all, err := c.Users(ctx)
+	if err != nil {
+		return err
+	}
+	there := slices.ContainsFunc(all.GetUsers(), func(u *kvpb.User) bool { return u.GetName() == rootName })
+	name, password, _ := strings.Cut(s.Login.User, ":")
+	if name != rootName && (!there || !s.Login.HasKey()) {
+		ask := s.NewPassword
+		if there {
+			ask = s.Password
+		}
+		if password, err = ask(ctx, "Password for root: ", s.Login.PasswordFile, "--password-file"); err != nil {
+			return err
+		}
+	}
+	if name != rootName && !s.Login.HasKey() {
+		s.Login.User = rootName + ":" + password
+		c.Close()
+		if c, err = s.Connect(ctx); err != nil {
+			return err
+		}
+	}
+	if legacy := s.Login.LegacyPassword; there && legacy != "" {
+		s.Passwords.Set(password, legacy) // any login succeeds until the change is applied
+	}
+	changes := []*client.AuthChange{client.GrantRole(rootName, rootName), client.EnableUsers()}
+	var resp *kvpb.AuthChangeResponse
+	if !there {
+		resp, err = c.ChangeUsers(ctx, append([]*client.AuthChange{client.AddUser(&client.Login{Name: rootName, Password: password})}, changes...)...)
+	}
+	if there || errors.Is(err, client.ErrUserExists) { // it is made, and the answer was lost with the connection
+		resp, err = c.ChangeUsers(ctx, changes...)
+	}
+	if errors.Is(err, client.ErrUnauthenticated) {
+		return errors.New("authentication is enabled, but root's credentials were rejected: try another password, or reset it with --secret-file FILE user passwd root")
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Err, "kvorum: authentication is enabled: log in with --user root or $%s, and create more users with kvorum user add\n", command.UserVariable)
+	return printChange(s, resp)
+}
+
+// revokeTokens relies on enable choosing a new key. Both changes are applied as one, so
+// authentication stays enabled throughout.
+func revokeTokens(ctx context.Context, s *command.Session, c *client.Client, _ []string) error {
+	status, err := c.AuthStatus(ctx)
+	if err != nil {
+		return err
+	}
+	if !status.GetEnabled() {
+		return errors.New("authentication is disabled: there are no tokens to revoke")
+	}
+	return changeUsers(ctx, s, c, client.DisableUsers(), client.EnableUsers())
+}
+
+// authChange returns a verb's function that makes one change.
+func authChange(change func(args []string) *client.AuthChange) command.RunFunc {
+	return command.Connected(func(ctx context.Context, s *command.Session, c *client.Client, args []string) error {
+		return changeUsers(ctx, s, c, change(args))
+	})
+}
+
+// changeUsers makes changes, and prints the answer.
+func changeUsers(ctx context.Context, s *command.Session, c *client.Client, changes ...*client.AuthChange) error {
+	resp, err := c.ChangeUsers(ctx, changes...)
+	if err != nil {
+		return err
+	}
+	return printChange(s, resp)
+}
+
+func printChange(s *command.Session, resp *kvpb.AuthChangeResponse) error {
+	if behind := resp.GetBehind(); len(behind) > 0 {
+		fmt.Fprintf(s.Err, "kvorum: %s has not applied this change yet, and still allows reads under the old permissions: see kvorum status, and stop it if it does not catch up\n",
+			strings.Join(behind, ", "))
+	}
+	return s.Print(resp)
+}

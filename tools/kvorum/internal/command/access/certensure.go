@@ -1,0 +1,55 @@
+package access
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/libs/certs/authority"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// certEnsure makes what is missing and prints its files. It may be run again and again,
+// but not twice at once.
+func certEnsure(s *command.Session, f certFlags, args []string) error {
+	for _, arg := range args {
+		if kind, name, _ := strings.Cut(arg, "="); name == "" || !slices.Contains([]string{"node", "gateway", "user", "secret"}, kind) {
+			return command.Usagef("%s: want KIND=NAME, where KIND is node, gateway, user or secret", arg)
+		}
+	}
+	a, err := authority.Open(f.dir)
+	if _, absent := os.Stat(filepath.Join(f.dir, "ca.crt")); errors.Is(absent, fs.ErrNotExist) {
+		if a, err = authority.Create(f.dir, false); err == nil {
+			err = s.Print(nil, a.Files().Cert)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for _, arg := range args {
+		kind, name, _ := strings.Cut(arg, "=")
+		var path string
+		if kind == "secret" {
+			path, err = a.EnsureSecret(name)
+		} else {
+			path, err = a.Ensure(f.request(certs.Kind(kind), name))
+		}
+		if err != nil {
+			return err
+		}
+		if path != "" {
+			if err := s.Print(nil, path); err != nil {
+				return err
+			}
+		}
+	}
+	renewed, failed := f.renew(s, a)
+	if err := s.Print(nil, renewed...); err != nil {
+		return err
+	}
+	return joinLines(failed)
+}

@@ -1,0 +1,63 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/libs/certs/authority"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// certFlags are those of kvorum cert.
+type certFlags struct {
+	dir, name  string
+	hosts      []string
+	crlFiles   []string
+	days       int
+	all, force bool
+	none       bool
+}
+
+func (f certFlags) life() time.Duration { return time.Duration(f.days) * 24 * time.Hour }
+
+// renew renews the certificates that are not revoked, and names the others on stderr.
+func (f certFlags) renew(s *command.Session, a *authority.Authority) (renewed []string, err error) {
+	for _, path := range f.crlFiles {
+		if err := a.ReadRevocations(path); err != nil {
+			return nil, fmt.Errorf("--crl-file: %w", err)
+		}
+	}
+	revoked, err := a.Revoked()
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range revoked {
+		s.Logf("%s is revoked and is not renewed: delete it, or issue a certificate with a new key with --force", path)
+	}
+	return a.Renew(f.all, f.life())
+}
+
+func (f certFlags) request(kind certs.Kind, name string) authority.Request {
+	r := authority.Request{Kind: kind, Name: name, Life: f.life()}
+	if kind == certs.User {
+		return r
+	}
+	for _, h := range f.hosts {
+		r.Hosts = append(r.Hosts, strings.TrimSpace(h))
+	}
+	if len(r.Hosts) == 0 {
+		r.Hosts = []string{name, "localhost", "127.0.0.1", "::1"}
+	}
+	return r
+}
+
+// joinLines puts joined errors on one line.
+func joinLines(err error) error {
+	if err == nil {
+		return nil
+	}
+	return errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
+}

@@ -1,0 +1,29 @@
+package access
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/certs"
+	"github.com/kvorum/kvorum/libs/certs/authority"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+func certRevoke(s *command.Session, f certFlags, args []string) error {
+	if f.none != (len(args) == 0) {
+		return command.Usagef("give either the names or files of the certificates to revoke, or --none")
+	}
+	a, err := authority.Open(f.dir)
+	if err != nil {
+		return err
+	}
+	path, revoked, err := a.Revoke(args...)
+	if err != nil {
+		return err
+	}
+	var lines []string
+	for _, c := range revoked {
+		lines = append(lines, fmt.Sprintf("%s %s, valid until %s, serial number %X", certs.KindOf(c), command.Text(c.Subject.CommonName), c.NotAfter.Format(time.DateOnly), c.SerialNumber))
+	}
+	return s.Print(nil, append(lines, path+"  the revocation list. It takes effect once you copy it to the --crl-file of every service")...)
+}

@@ -1,0 +1,2 @@
+// Package access has the commands that control access: users, roles and certificates.
+package access

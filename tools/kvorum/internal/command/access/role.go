@@ -1,0 +1,116 @@
+package access
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+
+	"github.com/kvorum/kvorum/internal/input/userinput"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/client/watchstate"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// RoleCommand returns kvorum role.
+func RoleCommand() *command.Command {
+	fs := command.FlagSet()
+	prefix := fs.Bool("prefix", false, "grant, revoke: all keys that begin with KEY; \"\" means all keys")
+	to := fs.String("to", "", "grant, revoke: the range from KEY up to, but excluding, this `key`; \"\" means no end")
+	span := func(key string) (client.Span, error) {
+		switch {
+		case *prefix && fs.Changed("to"):
+			return client.Span{}, command.Usagef("--prefix and --to are mutually exclusive")
+		case *prefix:
+			return client.Prefix(key), nil
+		case fs.Changed("to"):
+			return client.Interval(key, *to), nil
+		}
+		return client.Key(key), nil
+	}
+	change := func(ctx context.Context, s *command.Session, c *client.AuthChange) error {
+		return authChange(func([]string) *client.AuthChange { return c })(ctx, s, nil)
+	}
+	return command.WithVerbs(&command.Command{Name: "role", Summary: "manage roles and permissions (RBAC)", Args: "[ARGUMENT...]", Flags: fs, Lenient: true,
+		Example: "kvorum role add db\n" +
+			"kvorum role grant db readwrite /db/ --prefix\n" +
+			"kvorum user grant alice db"},
+		"ACCESS is read, write or readwrite. grant replaces an existing permission for the same range; revoke removes\n"+
+			"the permission for exactly that range. The built-in role root permits everything.",
+		command.Verb{Name: "list", Summary: "print all roles", Run: command.Connected(listRoles)},
+		command.Verb{Name: "show", Args: "ROLE", Summary: "print a role's permissions", Run: command.Connected(func(ctx context.Context, s *command.Session, c *client.Client, args []string) error {
+			r, err := c.Role(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			return command.PrintAll(s, []*kvpb.Role{r}, roleHeading, roleRows(r))
+		})},
+		command.Verb{Name: "add", Args: "ROLE", Summary: "create a role without permissions", Run: func(ctx context.Context, s *command.Session, args []string) error {
+			s.Warn(userinput.NameWarning(args[0]))
+			return change(ctx, s, client.AddRole(args[0]))
+		}},
+		command.Verb{Name: "grant", Args: "ROLE ACCESS KEY", Flags: "prefix to", Summary: "grant access to a key or range", Run: func(ctx context.Context, s *command.Session, args []string) error {
+			access, ok := map[string]client.Access{"read": client.MayRead, "write": client.MayWrite, "readwrite": client.MayReadWrite}[args[1]]
+			keys, err := span(args[2])
+			switch {
+			case !ok:
+				return command.Unknown("access", args[1], []string{"read", "write", "readwrite"}, "kvorum role --help")
+			case err != nil:
+				return err
+			}
+			s.Warn(userinput.SelectionWarning(args[2]))
+			if err = change(ctx, s, client.GrantSpan(args[0], access, keys)); err == nil && !*prefix && !fs.Changed("to") {
+				s.HintPrefix(args[2])
+			}
+			return err
+		}},
+		command.Verb{Name: "revoke", Args: "ROLE KEY", Flags: "prefix to", Summary: "revoke a permission", Run: func(ctx context.Context, s *command.Session, args []string) error {
+			keys, err := span(args[1])
+			if err != nil {
+				return err
+			}
+			return change(ctx, s, client.RevokeSpan(args[0], keys))
+		}},
+		command.Verb{Name: "delete", Args: "ROLE", Summary: "delete a role and remove it from all users", Run: authChange(func(args []string) *client.AuthChange { return client.DeleteRole(args[0]) })})
+}
+
+const roleHeading = "ROLE\tACCESS\tKEYS"
+
+// roleRows has a row for each permission.
+func roleRows(roles ...*kvpb.Role) (rows []string) {
+	for _, r := range roles {
+		for _, p := range r.GetPermissions() {
+			access := map[client.Access]string{client.MayRead: "read", client.MayWrite: "write", client.MayReadWrite: "readwrite"}[p.GetAccess()]
+			rows = append(rows, fmt.Sprintf("%s\t%s\t%s", command.KeyText(r.GetName()), access, keysOf(p)))
+		}
+		if len(r.GetPermissions()) == 0 {
+			rows = append(rows, command.KeyText(r.GetName())+"\t-\t-")
+		}
+	}
+	return rows
+}
+
+// keysOf tells the keys of a permission as the flags of grant and revoke give them.
+func keysOf(p *kvpb.Permission) string {
+	key, end := command.KeyText(string(p.GetKey())), p.GetRangeEnd()
+	all := string(p.GetKey()) == "\x00"
+	switch {
+	case len(end) == 0:
+		return key
+	case all && string(end) == "\x00":
+		return `"" --prefix`
+	case string(end) == "\x00":
+		return key + ` --to ""`
+	case bytes.Equal(end, watchstate.PrefixEnd(p.GetKey())):
+		return key + " --prefix"
+	}
+	return key + " --to " + command.KeyText(string(end))
+}
+
+func listRoles(ctx context.Context, s *command.Session, c *client.Client, _ []string) error {
+	all, err := c.Users(ctx)
+	if err != nil {
+		return err
+	}
+	return command.PrintAll(s, all.GetRoles(), roleHeading, roleRows(all.GetRoles()...))
+}

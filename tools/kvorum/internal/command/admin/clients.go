@@ -1,0 +1,129 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/protocol/usage"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
+)
+
+const (
+	// clientsShown is the default of --limit, and clientsWidth that of the tables in a pipe.
+	clientsShown = 10
+	clientsWidth = 80
+
+	usageHeading = "REQ/S\tREFUSED/S\tIN/S\tOUT/S\tWATCHES\tLEASES"
+)
+
+// ClientsCommand returns kvorum clients.
+func ClientsCommand() *command.Command {
+	flags := command.FlagSet()
+	ask := &kvpb.ClientsRequest{}
+	flags.Int64Var(&ask.Limit, "limit", clientsShown, "list: print up to `N` users and N connections, at most 1000")
+	flags.StringVar(&ask.User, "of", "", "list: only the user with this `name`")
+	c := command.WithVerbs(&command.Command{Name: "clients", Summary: "show what users and connections cost, or close a connection", Args: "[ID]", Flags: flags,
+		Example: "kvorum clients\n" +
+			"kvorum clients close node-2:41"},
+		"Rates are measured for one second, on all nodes and etcd gateways. It needs the role root. A closed client\n"+
+			"usually reconnects: stop it with kvorum user limit.",
+		command.Verb{Name: "list", Flags: "limit of", Summary: "print users and connections, the most expensive first (the default)",
+			Run: func(ctx context.Context, s *command.Session, _ []string) error { return listClients(ctx, s, ask) }},
+		command.Verb{Name: "close", Args: "ID", Summary: "close a connection, or delete an abandoned durable consumer", Run: command.Connected(func(ctx context.Context, s *command.Session, c *client.Client, args []string) error {
+			if err := c.Disconnect(ctx, args[0]); err != nil {
+				return err
+			}
+			return s.Print(&kvpb.DisconnectResponse{})
+		})})
+	run := c.Run
+	c.Args, c.Least = "[list|close ID]", 0
+	c.Run = func(ctx context.Context, s *command.Session, args []string) error {
+		if len(args) == 0 {
+			args = []string{"list"}
+		}
+		return run(ctx, s, args)
+	}
+	return c
+}
+
+func listClients(ctx context.Context, s *command.Session, ask *kvpb.ClientsRequest) error {
+	if ask.Limit < 1 || ask.Limit > usage.RowsMax {
+		return command.Usagef("--limit %d is out of range: must be 1 to %d", ask.Limit, usage.RowsMax)
+	}
+	c, err := s.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	resp, err := c.Clients(ctx, ask)
+	if err != nil {
+		return err
+	}
+	if err := s.Print(resp, clientLines(resp, cmp.Or(s.Width, clientsWidth))...); err != nil || len(resp.Unanswered) == 0 {
+		return err
+	}
+	s.Logf("%s did not answer, so the list is incomplete: see kvorum status", strings.Join(resp.Unanswered, ", "))
+	return nil
+}
+
+// clientLines formats a table of users, and one of connections with a second line that says who each is.
+func clientLines(resp *kvpb.ClientsResponse, width int) []string {
+	var users, connections []string
+	total := int64(0)
+	for _, u := range resp.Users {
+		users = append(users, fmt.Sprintf("%s\t%d\t%s", userText(u.Name), u.Connections, usageCells(u.Usage)))
+		total += u.Connections
+	}
+	for _, c := range resp.Connections {
+		connections = append(connections, command.KeyText(c.Id)+"\t"+usageCells(c.Usage))
+	}
+	lines := append(term.Align(term.Cells("USER\tCONNS\t"+usageHeading, users), width), "")
+	for i, line := range term.Align(term.Cells("CONNECTION\t"+usageHeading, connections), 0) { // an id is never cut
+		lines = append(lines, line)
+		if i > 0 {
+			lines = append(lines, term.Truncate(connectionText(resp.Connections[i-1]), width))
+		}
+	}
+	if shown := int64(len(connections)); shown < total {
+		lines = append(lines, fmt.Sprintf("%d of %d connections: see --limit and --of", shown, total))
+	}
+	return lines
+}
+
+func userText(name string) string { return command.KeyText(cmp.Or(name, "(anonymous)")) }
+
+func connectionText(c *kvpb.ConnectionUsage) string {
+	if c.Kind == usage.KindConsumer {
+		idle := time.Duration(c.AgeMillis) * time.Millisecond
+		return fmt.Sprintf("  %s, durable consumer %s, without a client for %v", userText(c.User), command.Text(c.Name), idle.Round(time.Second))
+	}
+	line := fmt.Sprintf("  %s, %s from %s", userText(c.User), command.Text(c.Kind), command.Text(c.Address))
+	if c.Name != "" {
+		line += ", " + command.Text(c.Name)
+	}
+	return line
+}
+
+func usageCells(u *kvpb.Usage) string {
+	return fmt.Sprintf("%d\t%d\t%s\t%s\t%d\t%d", u.GetRequests(), u.GetRefusals(), shortSize(u.GetReceivedBytes()), shortSize(u.GetSentBytes()), u.GetWatches(), u.GetLeases())
+}
+
+// shortSize formats bytes in at most five characters, such as 1.5M.
+func shortSize(n int64) string {
+	f, unit := float64(n), ""
+	for _, next := range "KMGTPE" {
+		if f >= 1000 {
+			f, unit = f/1024, string(next)
+		}
+	}
+	if unit != "" && f < 10 {
+		return strconv.FormatFloat(f, 'f', 1, 64) + unit
+	}
+	return strconv.FormatFloat(f, 'f', 0, 64) + unit
+}

@@ -1,0 +1,2 @@
+// Package admin has the commands that operate a cluster.
+package admin

@@ -1,0 +1,48 @@
+package admin
+
+import (
+	"context"
+	"io"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/natsconfig"
+)
+
+// NATSConfigCommand returns kvorum nats-config.
+func NATSConfigCommand() *command.Command {
+	var c natsconfig.Config
+	fs := pflag.NewFlagSet("nats-config", pflag.ContinueOnError)
+	fs.SortFlags = false
+	fs.StringSliceVar(&c.Accounts, "account", nil, "`accounts` of the hub that import the store, under --subject-prefix if that is given")
+	fs.StringVar(&c.LinkAccount, "link-account", "KVORUM", "the hub's `account` for the link; each store needs its own. Empty if the hub has no accounts")
+	fs.StringVar(&c.LinkKey, "link-account-key", "", "for a hub in operator mode: the public `key` of that account")
+	fs.StringVar(&c.Domain, "nats-kv-domain", "", "those accounts also import the NATS KeyValue API, under this JetStream `domain` of the nodes")
+	fs.Uint64Var(&c.MaxPayload, "max-payload-bytes", api.MaxPayloadBytes, "the hub's max_payload")
+	fs.StringVar(&c.CA, "link-ca-file", "", "`path` on the hub's servers of the CA that signed the nodes' certificates")
+	fs.StringVar(&c.Cert, "link-cert-file", "", "`path` on the hub's servers of the link's client certificate")
+	fs.StringVar(&c.Key, "link-key-file", "", "`path` on the hub's servers of that certificate's key")
+	return &command.Command{
+		Name: "nats-config", Args: "ADDRESS...", Summary: "print the configuration for your NATS cluster", Least: 1, Most: 100, Flags: fs,
+		Example: "kvorum nats-config --account APP n1:7422 n2:7422 n3:7422\n" +
+			"kvorum nats-config --account APP --subject-prefix eu \\\n  --link-account KVORUM_EU nats://hub:PASSWORD@eu1:7422",
+		Details: "Prints the settings with which the servers of a NATS cluster, the hub, connect to a store. Each ADDRESS is\n" +
+			"the --leaf-listen of a node, with the link's credentials if authentication is enabled. All clients of the hub\n" +
+			"share that user's permissions: the hub's own permissions can separate stores, but not keys. This command\n" +
+			"works offline.",
+		Run: func(_ context.Context, s *command.Session, addresses []string) error {
+			if s.Output != "" {
+				return command.Usagef("nats-config prints NATS's own format: remove --output")
+			}
+			c.Leafs, c.Prefix = addresses, s.Login.Hub.SubjectPrefix
+			text, err := c.Text()
+			if err != nil {
+				return command.Usagef("%v", err)
+			}
+			_, err = io.WriteString(s.Out, text)
+			return err
+		},
+	}
+}

@@ -1,0 +1,234 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/programs/diagnosis"
+	"github.com/kvorum/kvorum/internal/protocol/timing"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/top"
+)
+
+// StatusCommand returns kvorum status.
+func StatusCommand() *command.Command {
+	fs := command.FlagSet()
+	check := fs.Bool("check", false, "print nothing; exit code 0 if the node serves linearizable requests, else 1")
+	node := fs.String("node", "", "query only the node `NAME`; with --check, the default is the connected node")
+	wide := fs.Bool("wide", false, "on a terminal, show all columns, and the sync times and round trips")
+	return &command.Command{
+		Name: "status", Summary: "show the status of each member", Flags: fs,
+		Example: "kvorum status\n" +
+			"kvorum status --check --node node-2",
+		Details: "Prints one line per member. On a terminal, a verdict comes first: the command tries a linearizable read and the\n" +
+			"fan-out, and names each problem with its next step. There, only --wide and --node show the log's\n" +
+			"indexes and size, COMPACTED and DIGEST. DIGEST is the hash of the state at the log index APPLIED: members\n" +
+			"with the same APPLIED and different digests have diverged.\n\n" +
+			"ROLE is leader, follower, learner (catching up, without a vote), standby (at another site, without a vote),\n" +
+			"damaged (serves no requests until it is rebuilt) or rebuilding (copying its data from other members). The\n" +
+			"cause of the last two is printed below the table, and so are a standby's lag and the progress of snapshot\n" +
+			"transfers and of defragmentation. A terminal also shows leader priorities there.",
+		Run: command.Connected(func(ctx context.Context, s *command.Session, c *client.Client, _ []string) error {
+			switch {
+			case *check:
+				return checkNode(ctx, c, *node)
+			case *node != "":
+				one, err := c.StatusOf(ctx, *node)
+				if err != nil {
+					return noAnswer(*node, err)
+				}
+				if s.Output == "json" {
+					return s.JSON(one)
+				}
+				return statusTable(s, []client.NodeStatus{{Status: one}}, true)
+			}
+			all, err := c.StatusAll(ctx)
+			if err != nil {
+				return err
+			}
+			if showsVerdict(s) {
+				all = printVerdict(s, ctx, c, all)
+			}
+			return printStatus(s, all, *wide)
+		}),
+	}
+}
+
+// noAnswer is the error of a request to one node, which may not exist or not run. The request
+// ends with a timeout if its deadline passes during the last attempt, so only the cause counts.
+func noAnswer(node string, err error) error {
+	if strings.Contains(err.Error(), "nothing answers") {
+		return api.Errorf(api.KindUnavailable, "no response from a node named %q: `kvorum status` shows all members", node)
+	}
+	return err
+}
+
+// checkNode is the health check of a container.
+func checkNode(ctx context.Context, c *client.Client, node string) error {
+	if node == "" {
+		node = c.Conn().ConnectedServerName()
+	}
+	status, err := c.StatusOf(ctx, node)
+	switch {
+	case err != nil:
+		return noAnswer(node, err)
+	case !status.GetReady():
+		return api.Errorf(api.KindUnavailable, "%s is not ready: leader %q, alarms %v", node, status.GetLeader(), status.GetAlarms())
+	}
+	return nil
+}
+
+func showsVerdict(s *command.Session) bool { return s.Width > 0 && s.Output != "json" }
+
+// printStatus prints all members; in JSON an object a line, of those that
+// answer.
+func printStatus(s *command.Session, all []client.NodeStatus, wide bool) error {
+	var silent []string
+	if !showsVerdict(s) {
+		for _, t := range diagnosis.Troubles(all) {
+			fmt.Fprintf(s.Err, "kvorum: %s as seen from %s: %s\n", t.Member, strings.Join(t.Observers, ", "), t.Cause)
+		}
+	}
+	for _, n := range all {
+		if n.Err != nil {
+			silent = append(silent, n.Member.GetName())
+		} else if s.Output == "json" {
+			if err := s.JSON(n.Status); err != nil {
+				return err
+			}
+		}
+	}
+	if s.Output != "json" {
+		if err := statusTable(s, all, wide || s.Width == 0); err != nil {
+			return err
+		}
+	}
+	if len(silent) > 0 {
+		return fmt.Errorf("no response from %s: check that it is running and reachable", strings.Join(silent, ", "))
+	}
+	return nil
+}
+
+func statusTable(s *command.Session, all []client.NodeStatus, wide bool) error {
+	var rows, reasons []string
+	for _, n := range all {
+		rows = append(rows, statusRow(n))
+		if why := n.Status.GetStateReason(); why != "" {
+			reasons = append(reasons, fmt.Sprintf("%s is %s: %s", n.Status.GetNode(), n.Status.GetState(), why))
+		}
+		if line := diagnosis.StandbyLine(all, n.Status); line != "" {
+			reasons = append(reasons, line)
+		}
+		for _, t := range n.Status.GetTasks() {
+			reasons = append(reasons, taskLine(n.Status.GetNode(), t))
+		}
+	}
+	if s.Width > 0 {
+		reasons = append(reasons, priorityLines(all)...)
+	}
+	columns := term.Transpose(term.Cells(statusHeading, rows))
+	if !wide {
+		columns = slices.DeleteFunc(columns, func(column []string) bool { return slices.Contains(wideColumns, column[0]) })
+	}
+	// Numbers cannot be cut: what is too wide for a terminal gets a column for each node.
+	lines := term.Align(term.Transpose(columns), 0)
+	if s.Width > 0 && slices.ContainsFunc(lines, func(l string) bool { return term.TextWidth(l) > s.Width }) {
+		lines = term.Align(columns, s.Width)
+	}
+	if wide {
+		reasons = append(reasons, latencyLines(all, s.Width)...)
+	}
+	if err := s.Print(nil, append(lines, reasons...)...); err != nil {
+		return err
+	}
+	warnOpen(s, all)
+	fmt.Fprint(s.Err, electionTimeoutWarning(all))
+	return nil
+}
+
+// electionTimeoutWarning lists the nodes' election timeouts if they differ. Older releases report none, and have the default.
+func electionTimeoutWarning(all []client.NodeStatus) string {
+	var nodes []string
+	distinct := map[time.Duration]bool{}
+	for _, n := range all {
+		if n.Err == nil && n.Status.GetState() != api.StateDamaged {
+			timeout := cmp.Or(time.Duration(n.Status.GetElectionTimeoutMillis())*time.Millisecond, timing.DefaultElection)
+			distinct[timeout] = true
+			nodes = append(nodes, fmt.Sprintf("%s has %s", n.Status.GetNode(), timeout))
+		}
+	}
+	if len(distinct) < 2 {
+		return ""
+	}
+	return "kvorum: warning: --election-timeout differs: " + strings.Join(nodes, ", ") + ". Use the same value on all nodes.\n"
+}
+
+// priorityLines names the nodes that have a leader priority.
+func priorityLines(all []client.NodeStatus) (lines []string) {
+	for _, n := range all {
+		if priority := n.Status.GetLeaderPriority(); priority > 0 {
+			lines = append(lines, fmt.Sprintf("%s has leader priority %d", n.Status.GetNode(), priority))
+		}
+	}
+	return lines
+}
+
+// taskLine describes the progress of a node's task.
+func taskLine(node string, t *kvpb.Task) string {
+	doing := map[string]string{
+		"send_snapshot":    "sending a snapshot to " + t.GetPeer(),
+		"receive_snapshot": "receiving a snapshot from " + t.GetPeer(),
+		"defragment":       "defragmenting",
+	}
+	line := fmt.Sprintf("%s is %s: %s", node, cmp.Or(doing[t.GetKind()], "running "+t.GetKind()), command.Size(t.GetDoneBytes()))
+	if total := t.GetTotalBytes(); total > 0 {
+		line += fmt.Sprintf(" of about %s (%d%%)", command.Size(total), min(99, t.GetDoneBytes()*100/total))
+	}
+	return line
+}
+
+// warnOpen names the listeners beyond loopback that accept anonymous writes.
+func warnOpen(s *command.Session, all []client.NodeStatus) {
+	var lines strings.Builder
+	for _, n := range all {
+		if open := n.Status.GetOpenListeners(); len(open) > 0 {
+			fmt.Fprintf(&lines, "  %s: %s\n", n.Status.GetNode(), strings.Join(open, ", "))
+		}
+	}
+	if lines.Len() > 0 {
+		fmt.Fprintf(s.Err, "kvorum: warning: anonymous clients can read and write every key at\n%sTo prevent that, %s.\n", &lines, api.OpenListenerAdvice)
+	}
+}
+
+const statusHeading = "NODE\tROLE\tREADY\tTERM\tREVISION\tCOMPACTED\tAPPLIED\tCOMMIT\tCHECKPOINT\tLOG\tSTATE\tFREE\tDIGEST\tALARMS"
+
+// wideColumns are left out on a terminal, so that the table fits 80 columns.
+var wideColumns = []string{"COMPACTED", "APPLIED", "COMMIT", "CHECKPOINT", "LOG", "DIGEST"}
+
+// alarmsOf returns a node's own alarms, and no_space if that was raised by hand.
+func alarmsOf(st *kvpb.StatusResponse) []string {
+	kinds := st.GetAlarms()
+	if len(st.GetRaisedAlarms()) > 0 && !slices.Contains(kinds, string(api.KindNoSpace)) {
+		kinds = append(kinds, string(api.KindNoSpace))
+	}
+	return kinds
+}
+
+func statusRow(n client.NodeStatus) string {
+	st := n.Status
+	if n.Err != nil {
+		return n.Member.GetName() + "\tno answer" + strings.Repeat("\t-", strings.Count(statusHeading, "\t")-1)
+	}
+	alarms := cmp.Or(strings.Join(alarmsOf(st), ","), "-")
+	return fmt.Sprintf("%s\t%s\t%v\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%s\t%.16s\t%s", st.GetNode(), top.Role(st), st.GetReady(), st.GetTerm(),
+		st.GetRevision(), st.GetCompacted(), st.GetAppliedIndex(), st.GetCommitIndex(), st.GetCheckpointIndex(),
+		command.Size(st.GetLogBytes()), command.Size(st.GetStateBytes()), command.Size(st.GetFreeBytes()), st.GetDigest(), alarms)
+}

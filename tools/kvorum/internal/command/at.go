@@ -1,0 +1,70 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/internal/input/moment"
+	"github.com/kvorum/kvorum/libs/client"
+)
+
+// TimeHelp is the sentence of a help text about the forms of a time.
+const TimeHelp = "A time is " + moment.Forms + "."
+
+// MomentOf parses a revision or a time. It echoes a local or relative time with its zone.
+func (s *Session) MomentOf(name, arg string) (client.Moment, error) {
+	m, err := moment.Parse(arg, time.Now())
+	if err != nil {
+		return client.Moment{}, Usagef("%s %v", name, err)
+	}
+	if m.Implied {
+		s.Logf("%q is %s", arg, m)
+	}
+	return client.Moment{Revision: m.Revision, Time: m.Time}, nil
+}
+
+// ExplainCompacted points from --revision to --at.
+func ExplainCompacted(fs *pflag.FlagSet, err error) error {
+	if fs.Changed("revision") && errors.Is(err, client.ErrCompacted) {
+		return fmt.Errorf("%w; --at also reads the versions that kvorum retain keeps", err)
+	}
+	return err
+}
+
+// ListAt lists a span as of a moment. For the zero moment, the options say how to read.
+func ListAt(ctx context.Context, c *client.Client, span client.Span, at client.Moment, opts []client.ReadOption) iter.Seq2[client.KeyValue, error] {
+	if at == (client.Moment{}) {
+		return c.List(ctx, span, opts...)
+	}
+	return c.ListAt(ctx, span, at, opts...)
+}
+
+// KeyAt is ListAt for one key.
+func KeyAt(ctx context.Context, c *client.Client, key string, at client.Moment, opts []client.ReadOption) (*client.RangeResult, error) {
+	if at == (client.Moment{}) {
+		return c.Range(ctx, client.Key(key), opts...)
+	}
+	kv, err := c.GetAt(ctx, key, at)
+	if errors.Is(err, client.ErrNotFound) {
+		return &client.RangeResult{}, nil
+	}
+	return &client.RangeResult{KVs: []client.KeyValue{kv}}, err
+}
+
+// CountAt is ListAt for the number of keys.
+func CountAt(ctx context.Context, c *client.Client, span client.Span, at client.Moment, opts []client.ReadOption) (n int64, err error) {
+	if at != (client.Moment{}) {
+		err = Each(c.ListAt(ctx, span, at, client.KeysOnly()), 0, func(client.KeyValue) error { n++; return nil })
+		return n, err
+	}
+	res, err := c.Range(ctx, span, append(opts, client.CountOnly())...)
+	if err != nil {
+		return 0, err
+	}
+	return res.Count, nil
+}

@@ -1,0 +1,2 @@
+// Package backup has the commands that back up and migrate data.
+package backup

@@ -1,0 +1,70 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/kvexport"
+)
+
+// exportBuckets copies the named bucket, or else all, to JetStream.
+func exportBuckets(ctx context.Context, s *command.Session, login *jetStreamLogin, url string, buckets []string) error {
+	if err := login.check(buckets); err != nil {
+		return err
+	}
+	nc, err := login.connect(ctx, s, url, "kvorum export")
+	if err != nil {
+		return err
+	}
+	defer nc.Close()
+	target, err := kvexport.NewTarget(nc, login.domain, s.Timeout)
+	if err != nil {
+		return err
+	}
+	c, err := s.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	if len(buckets) == 0 {
+		if buckets, err = kvexport.Buckets(ctx, c); err != nil {
+			return err
+		}
+	}
+	if len(buckets) == 0 {
+		return errors.New("there are no buckets that this user can see")
+	}
+	failed := 0
+	for _, bucket := range buckets {
+		switch r, err := target.Run(ctx, c, bucket); {
+		case err == nil:
+			if err := printExport(s, r); err != nil {
+				return err
+			}
+		case len(buckets) == 1 || ctx.Err() != nil:
+			return fmt.Errorf("bucket %s: %w", bucket, err)
+		default:
+			failed++
+			s.Logf("bucket %s: %v", bucket, err)
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("%d of %d buckets were not exported", failed, len(buckets))
+	}
+	return nil
+}
+
+func printExport(s *command.Session, r kvexport.Result) error {
+	if r.Skipped > 0 {
+		s.Logf("bucket %s: keys with a lease, or with a TTL that the bucket does not allow, were skipped: %d", r.Bucket, r.Skipped)
+	}
+	if r.Expiring > 0 {
+		s.Logf("bucket %s: keys that had no TTL now have the bucket's: %d", r.Bucket, r.Expiring)
+	}
+	if s.Output == "json" {
+		return json.NewEncoder(s.Out).Encode(r)
+	}
+	return s.Print(nil, fmt.Sprintf("bucket %s is exported as of revision %d; entries copied: %d", r.Bucket, r.Revision, r.Copied))
+}

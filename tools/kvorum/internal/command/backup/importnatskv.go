@@ -1,0 +1,170 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/kvimport"
+)
+
+// importProgressEvery is how often an import of a bucket prints its progress.
+const importProgressEvery = 2 * time.Second
+
+// bucketImport has the flags of import nats-kv.
+type bucketImport struct {
+	source     jetStreamLogin
+	onConflict string
+	ephemeral  command.EphemeralFilter
+}
+
+// flags adds the flags, and returns their names.
+func (b *bucketImport) flags(fs *pflag.FlagSet) string {
+	fs.StringVar(&b.onConflict, "on-conflict", string(kvimport.Fail), "nats-kv: `policy` for keys that differ in Kvorum: fail, keep or overwrite")
+	fs.BoolVar(&b.ephemeral.Include, "include-ephemeral", false, "nats-kv: also overwrite keys that were written in Kvorum with a lease or TTL")
+	return "on-conflict include-ephemeral " + b.source.flags(fs, "source")
+}
+
+func (b *bucketImport) check(l etcdLogin, bucket []string) error {
+	switch {
+	case l.files.Given():
+		return command.Usagef("--cacert, --cert and --key apply only to etcd: use --source-ca-file, --source-cert-file and --source-key-file")
+	case l.idle < 0:
+		return command.Usagef("--until-idle %v: want 0 or more", l.idle)
+	case !slices.Contains([]kvimport.Policy{kvimport.Fail, kvimport.Keep, kvimport.Overwrite}, kvimport.Policy(b.onConflict)):
+		return command.Usagef("--on-conflict %s: want fail, keep or overwrite", command.Text(b.onConflict))
+	}
+	return b.source.check(bucket)
+}
+
+// options are those of an import whose messages begin with prefix.
+func (b *bucketImport) options(s *command.Session, idle time.Duration, prefix string) kvimport.Options {
+	return kvimport.Options{
+		OnConflict: kvimport.Policy(b.onConflict), IncludeEphemeral: b.ephemeral.Include, UntilIdle: idle,
+		Warn: func(text string) { s.Logf("%s%s", prefix, text) }, Progress: importProgress(s, prefix),
+	}
+}
+
+// importBuckets copies the named JetStream bucket, or else all, into the cluster.
+func importBuckets(ctx context.Context, s *command.Session, b *bucketImport, l etcdLogin, url string, bucket []string) error {
+	if err := b.check(l, bucket); err != nil {
+		return err
+	}
+	nc, err := b.source.connect(ctx, s, url, "kvorum import")
+	if err != nil {
+		return err
+	}
+	defer nc.Close()
+	if len(bucket) == 0 {
+		return importAll(ctx, s, b, kvimport.Account{Conn: nc, Domain: b.source.domain, Timeout: s.Timeout}, l.idle)
+	}
+	source, err := kvimport.Open(ctx, nc, b.source.domain, bucket[0], s.Timeout)
+	if err != nil {
+		return err
+	}
+	c, err := s.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	r, err := kvimport.Run(ctx, source, c, b.options(s, l.idle, ""))
+	b.ephemeral.Skipped = int(r.Skipped)
+	b.ephemeral.Report(s)
+	if err != nil {
+		return importFailure(ctx, r.Copied, err)
+	}
+	if r.Changed && l.idle == 0 {
+		s.Logf("%s", sourceChanged)
+	}
+	return printImport(s, r)
+}
+
+const sourceChanged = "the source was written to during the import: stop its writers, and run the command again"
+
+func importAll(ctx context.Context, s *command.Session, b *bucketImport, source kvimport.Account, idle time.Duration) error {
+	c, err := s.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	all, err := source.RunAll(ctx, c, func(bucket string) kvimport.Options {
+		if bucket == "" {
+			return b.options(s, idle, "")
+		}
+		return b.options(s, idle, "bucket "+bucket+": ")
+	})
+	var copied, failed int64
+	for _, o := range all {
+		copied += o.Copied
+		b.ephemeral.Skipped += int(o.Skipped)
+	}
+	b.ephemeral.Report(s)
+	if err != nil {
+		return importFailure(ctx, copied, err)
+	}
+	for _, o := range all {
+		if o.Err != nil {
+			failed++
+			s.Logf("bucket %s: %v", o.Bucket, importFailure(ctx, o.Copied, o.Err))
+			continue
+		}
+		if o.Changed {
+			s.Logf("bucket %s: %s", o.Bucket, sourceChanged)
+		}
+		if err := printImport(s, o.Result); err != nil {
+			return err
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("%d of %d buckets were not imported completely", failed, len(all))
+	}
+	return nil
+}
+
+// importFailure adds what to do.
+func importFailure(ctx context.Context, copied int64, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return fmt.Errorf("interrupted after %d entries: run the command again to continue", copied)
+	case errors.Is(err, kvimport.ErrConflict):
+		return fmt.Errorf("%w. Use --on-conflict keep or --on-conflict overwrite", err)
+	case copied > 0:
+		return fmt.Errorf("%w (entries copied so far: %d; once this is fixed, run the command again to continue)", err, copied)
+	}
+	return err
+}
+
+func importProgress(s *command.Session, prefix string) func(comparing bool, read, pending uint64) {
+	printed := time.Now()
+	return func(comparing bool, read, pending uint64) {
+		if time.Since(printed) < importProgressEvery {
+			return
+		}
+		printed = time.Now()
+		step := "copying"
+		if comparing {
+			step = "comparing"
+		}
+		fmt.Fprintf(s.Err, "%s%s: %d of %d entries (%d%%)\n", prefix, step, read, read+pending, 100*read/(read+pending))
+	}
+}
+
+func printImport(s *command.Session, r kvimport.Result) error {
+	if s.Output == "json" {
+		return json.NewEncoder(s.Out).Encode(r)
+	}
+	line := fmt.Sprintf("bucket %s is imported up to revision %d of the source; entries copied: %d", r.Bucket, r.SourceRevision, r.Copied)
+	for _, more := range []struct {
+		what string
+		n    int64
+	}{{"already present", r.Present}, {"conflicting keys kept", r.Kept}, {"keys deleted", r.Deleted}} {
+		if more.n > 0 {
+			line += fmt.Sprintf(", %s: %d", more.what, more.n)
+		}
+	}
+	return s.Print(nil, line)
+}

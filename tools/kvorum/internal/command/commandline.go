@@ -1,0 +1,47 @@
+package command
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/libs/svc"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
+)
+
+// ConnectionArgs returns the global flags that were given before or after the command, without
+// passwords, so that a printed command reaches the same cluster as the same user.
+func ConnectionArgs(root, command *pflag.FlagSet) (args []string) {
+	root.VisitAll(func(f *pflag.Flag) {
+		value := f.Value.String()
+		switch f.Name {
+		case "output", "timeout", "version":
+			return
+		case "server":
+			value = svc.RedactURLs(value)
+		case "user":
+			value, _, _ = strings.Cut(value, ":")
+		}
+		if f.Changed || command.Changed(f.Name) {
+			args = append(args, "--"+f.Name+"="+value)
+		}
+	})
+	return args
+}
+
+// Line returns a command for a hint. It reaches the same cluster as the session.
+func Line(s *Session, name string, args ...string) string {
+	return shell.Join(slices.Concat([]string{"kvorum", name}, s.ConnectionArgs, args)...)
+}
+
+// KeyArgs returns the last arguments of a command that selects a key or prefix as SpanOf does.
+func KeyArgs(key string, prefix bool) (args []string) {
+	if prefix && !strings.HasSuffix(key, "/") {
+		args = append(args, "--prefix")
+	}
+	if strings.HasPrefix(key, "-") {
+		args = append(args, "--")
+	}
+	return append(args, key)
+}

@@ -1,0 +1,164 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/natscontext"
+)
+
+// Connect connects to the cluster.
+func (s *Session) Connect(ctx context.Context, opts ...client.Option) (*client.Client, error) {
+	c, err := connectOnce(ctx, s, opts...)
+	if errors.Is(err, client.ErrLoginFailed) && s.Login.useLegacyPassword() {
+		if c, err = connectOnce(ctx, s, opts...); err == nil {
+			fmt.Fprintf(s.Err, "kvorum: this password was set with invisible bytes from %s, such as a byte-order mark: set it again with kvorum user passwd\n", s.Login.PasswordFile)
+		}
+	}
+	return c, err
+}
+
+func connectOnce(ctx context.Context, s *Session, opts ...client.Option) (*client.Client, error) {
+	connection, err := s.ConnectionOptions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	defer s.warnIfNoResponse()()
+	if s.timeoutGiven || s.Timeout != client.DefaultTimeout {
+		connection = append(connection, client.Timeout(s.Timeout))
+	}
+	c, err := client.Connect(ctx, s.Server, slices.Concat(opts, connection)...)
+	s.Client = c
+	if err == nil {
+		s.warnIfNoLeader(c)
+		s.showProgress(c.Conn())
+	}
+	return c, explainLogin(err, s.Login.TLS.CA)
+}
+
+// Call connects and sends one message.
+func (s *Session) Call(ctx context.Context, subject string, req, resp proto.Message) error {
+	c, err := s.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	return c.Call(ctx, subject, req, resp)
+}
+
+// Connected returns a command's function that connects first.
+func Connected(run func(ctx context.Context, s *Session, c *client.Client, args []string) error) RunFunc {
+	return func(ctx context.Context, s *Session, args []string) error {
+		c, err := s.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		return run(ctx, s, c, args)
+	}
+}
+
+// ConnectionOptions are those of the flags, which override those of a context. It may ask for a
+// password.
+func (s *Session) ConnectionOptions(ctx context.Context) ([]client.Option, error) {
+	l := &s.Login
+	l.applyEnvironment(s.Server)
+	if err := l.check(); err != nil {
+		return nil, err
+	}
+	var opts []nats.Option
+	if l.context != "" {
+		c, err := natscontext.Load(l.context)
+		if err != nil {
+			return nil, Usagef("%v", err)
+		}
+		if !l.serverGiven {
+			s.Server = c.URLs
+		}
+		opts = c.Options
+		if l.credentialCount() > 0 {
+			opts = append(opts, natscontext.WithoutCredentials)
+		}
+	}
+	if l.TLS.Given() {
+		source, err := l.TLS.Load(slog.Default())
+		if err != nil {
+			return nil, err
+		}
+		s.Certs = source
+		opts = append(opts, nats.Secure(source.ClientConfig()), nats.ClientTLSConfig(nil, source.Roots),
+			nats.ConnectHandler(func(nc *nats.Conn) { go source.WatchClient(nc) }))
+	}
+	how, err := credentialsOption(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	if how != nil {
+		opts = append(opts, how)
+	}
+	if l.credentialCount() > 0 {
+		s.Server = credentials.ReplaceAllString(s.Server, "$1") // they would take precedence
+	}
+	// With a name of its own, it does not count for a program that has leaked connections from this host.
+	opts = append([]nats.Option{nats.Name("kvorum cli " + api.SelfFailover)}, opts...)
+	return append([]client.Option{client.NATS(opts...)}, l.Hub.Client()...), nil
+}
+
+// credentialsOption is the option for --secret-file, --nkey-file, --token-file or --user; nil without them.
+func credentialsOption(ctx context.Context, s *Session) (nats.Option, error) {
+	switch l := &s.Login; {
+	case l.secretFile != "":
+		return secretLogin(l.secretFile)
+	case l.nkeyFile != "":
+		return NkeyLogin(l.nkeyFile)
+	case l.tokenFile != "":
+		return tokenLogin(l.tokenFile)
+	case l.User != "":
+		return passwordLogin(ctx, s, l.User)
+	}
+	return nil, nil
+}
+
+func passwordLogin(ctx context.Context, s *Session, user string) (nats.Option, error) {
+	name, password, given := strings.Cut(user, ":")
+	if !given {
+		var err error
+		if password, err = s.Password(ctx, "Password for "+name+": ", s.Login.PasswordFile, "--password-file"); err != nil {
+			return nil, err
+		}
+		s.Passwords.follow(s.Login.PasswordFile, password)
+	}
+	s.Login.User = name + ":" + password // asked once for all connections
+	s.Passwords.Set(password)
+	return nats.UserInfoHandler(func() (string, string) { return name, s.Passwords.next() }), nil
+}
+
+// explainLogin says which flags help where the cluster asks who somebody is.
+func explainLogin(err error, caFile string) error {
+	if errors.Is(err, client.ErrUnauthenticated) {
+		return api.Errorf(api.KindUnauthenticated, "the server requires authentication: log in with --user NAME, $%s, --nkey-file, --creds or a certificate", UserVariable)
+	}
+	if err != nil && strings.Contains(err.Error(), "signed by unknown authority") {
+		if caFile != "" {
+			return api.Errorf(api.KindOf(err), "the server's certificate is signed by an unknown CA: it is not one of those in %s; check that file and the server's address", caFile)
+		}
+		return api.Errorf(api.KindOf(err), "the server's certificate is signed by an unknown CA: pass the CA certificate with --ca-file")
+	}
+	if err != nil && strings.Contains(err.Error(), "tls: certificate required") {
+		return api.Errorf(api.KindOf(err), "the server requires a client certificate: use --cert-file and --key-file")
+	}
+	// In TLS 1.3, the client's first write can fail before it has read the server's alert.
+	if err != nil && strings.Contains(err.Error(), "closed by remote after TLS handshake") {
+		return api.Errorf(api.KindOf(err), "the server closed the connection after the TLS handshake, and gave no reason: see its log. If it requires a client certificate, check --cert-file and --key-file")
+	}
+	return err
+}

@@ -1,0 +1,113 @@
+package command
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+
+	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/svc"
+)
+
+// reloading reads a file, and returns a function that reads it again if it has changed. That function
+// returns the first content for a pipe, and while the file is missing or invalid.
+func reloading[T any](path string, read func(string) (T, error)) (func() T, error) {
+	before, _ := os.Stat(path) // nil if read fails too
+	first, err := read(path)
+	return func() T {
+		if now, err := os.Stat(path); err == nil && now.Mode().IsRegular() && (!os.SameFile(now, before) || !now.ModTime().Equal(before.ModTime())) {
+			if content, err := read(path); err == nil {
+				return content
+			}
+		}
+		return first
+	}, err
+}
+
+// secretLogin reads the secret again for a new connection.
+func secretLogin(path string) (nats.Option, error) {
+	secret, err := reloading(path, svc.ReadSecret)
+	return nats.TokenHandler(func() string { return api.SecretToken("system", secret()) }), err
+}
+
+// tokenLogin reads the token again for each connection, whatever the file's time says. It uses the
+// last token while the file is missing or invalid, and for a pipe.
+func tokenLogin(path string) (nats.Option, error) {
+	first, err := readToken(path)
+	var last atomic.Pointer[string]
+	last.Store(&first)
+	return nats.TokenHandler(func() string {
+		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+			if token, err := readToken(path); err == nil {
+				last.Store(&token)
+			}
+		}
+		return *last.Load()
+	}), err
+}
+
+func readToken(path string) (string, error) {
+	text, err := textfile.Read(path)
+	token := strings.TrimSpace(string(text))
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("--token-file: %w", err)
+	case token == "" || strings.ContainsFunc(token, unicode.IsSpace):
+		return "", fmt.Errorf("--token-file %s: want one line with only the token", path)
+	case len(token) > api.MaxTokenBytes:
+		return "", fmt.Errorf("--token-file %s: the token has %d bytes, more than %d", path, len(token), api.MaxTokenBytes)
+	}
+	return token, nil
+}
+
+// NkeyLogin reads the key again for a new connection.
+//
+// nats.go has no callback for the public key. So the key is replaced in the connection's options from
+// ReconnectToServerCB, which runs before each attempt to reconnect, under the lock that guards them.
+func NkeyLogin(path string) (nats.Option, error) {
+	current, err := reloading(path, readNkey)
+	return func(o *nats.Options) error {
+		var conn atomic.Pointer[nats.Conn]
+		key := current()
+		connected := o.ConnectedCB
+		o.ConnectedCB = func(nc *nats.Conn) {
+			conn.Store(nc)
+			if connected != nil {
+				connected(nc)
+			}
+		}
+		o.ReconnectToServerCB = func([]nats.Server, nats.ServerInfo) (*nats.Server, time.Duration) {
+			if nc := conn.Load(); nc != nil {
+				key = current()
+				nc.Opts.Nkey = key.public
+			}
+			return nil, 0 // nats.go chooses the server
+		}
+		return nats.Nkey(key.public, func(nonce []byte) ([]byte, error) { return key.pair.Sign(nonce) })(o)
+	}, err
+}
+
+type userNkey struct {
+	public string
+	pair   nkeys.KeyPair
+}
+
+func readNkey(path string) (*userNkey, error) {
+	text, err := textfile.Read(path)
+	if err != nil {
+		return nil, fmt.Errorf("--nkey-file: %w", err)
+	}
+	pair, err := nkeys.ParseDecoratedUserNKey(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s contains no user nkey: %w", path, err)
+	}
+	public, err := pair.PublicKey()
+	return &userNkey{public, pair}, err
+}

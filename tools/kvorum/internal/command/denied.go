@@ -1,0 +1,66 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
+)
+
+// readableMax bounds the permissions that ExplainDenied names.
+const readableMax = 5
+
+// ExplainDenied adds to the refusal of a command that reads all keys by default what the user may read, and a
+// command that does so. Reading only that instead would pass a part off as the whole.
+func ExplainDenied(ctx context.Context, s *Session, name string, args []string, err error) error {
+	if !errors.Is(err, client.ErrPermissionDenied) || s.Client == nil {
+		return err
+	}
+	var readable []string
+	var hint string
+	for _, p := range suggest.Readable(ctx, s.Client) {
+		key, end := string(p.GetKey()), string(p.GetRangeEnd())
+		text := KeyText(key)
+		switch {
+		case keyspace.Unbounded(p.GetRangeEnd()):
+			text = "from " + text + " on"
+		case end != "" && end != string(keyspace.PrefixEnd(p.GetKey())):
+			text = "from " + text + " to before " + KeyText(end)
+		case hint == "":
+			hint = readHint(s, name, args, suggest.Selection{Key: key, Prefix: end != ""})
+		}
+		if !slices.Contains(readable, text) {
+			readable = append(readable, text)
+		}
+	}
+	if len(readable) > readableMax {
+		readable = append(readable[:readableMax], "and more")
+	}
+	message := strings.NewReplacer(`read all keys from "\x00" on`, "read all keys", `read "\x00"`, "read all keys").Replace(err.Error())
+	if len(readable) > 0 {
+		message += "; you may read " + strings.Join(readable, ", ") + hint
+	}
+	return errors.New(message)
+}
+
+// readHint suggests a command for a selection, as the end of a message; "" if the command cannot select it.
+func readHint(s *Session, name string, args []string, what suggest.Selection) string {
+	words, folder := KeyArgs(what.Key, false), strings.HasSuffix(what.Key, "/")
+	switch {
+	case name == "du" && !what.Prefix:
+		return ""
+	case !what.Prefix && (name == "list" || folder):
+		name = "get"
+	case name == "diff" && what.Prefix && !folder:
+		return ""
+	case name == "diff":
+		words = append([]string{"--key=" + what.Key}, args...)
+	case name != "list" && name != "du":
+		words = KeyArgs(what.Key, what.Prefix)
+	}
+	return ": try " + Line(s, name, words...)
+}

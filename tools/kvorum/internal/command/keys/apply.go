@@ -1,0 +1,147 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/kvorum/kvorum/internal/programs/changeset"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/apply"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
+)
+
+// ApplyCommand returns kvorum apply.
+func ApplyCommand() *command.Command {
+	fs := command.FlagSet()
+	dry := fs.Bool("dry-run", false, "print what would change, and check permissions, request limits and quotas")
+	diff := fs.Bool("diff", false, "only print what would change; unlike --dry-run, it needs no write permission")
+	prune := fs.Bool("prune", false, "delete the keys below PREFIX that are not in SOURCE")
+	parts := fs.Bool("parts", false, "write several revisions if the changes do not fit in one transaction")
+	format := fs.String("format", "", "json, yaml, toml, properties or env, if the file name of SOURCE does not indicate the format")
+	document := fs.Int("document", 0, "read the `N`th document of a YAML file, from 1")
+	ephemeral := command.NewEphemeralFilter(fs)
+	return &command.Command{
+		Name: "apply", Args: "SOURCE PREFIX", Summary: "load keys from a file or directory", Least: 2, Most: 2, Flags: fs,
+		Example: "kvorum apply config.yaml /app/",
+		Details: "Prints the differences and writes only those, in one transaction. If another client changes one of those keys meanwhile, or with\n" +
+			"--prune adds or changes any key below PREFIX, nothing is written: exit code 3. Keys with a lease or TTL are neither\n" +
+			"overwritten nor pruned; with --include-ephemeral, an overwritten key loses its lease or TTL.\n\n" +
+			"The files of a directory or a mounted ConfigMap are stored byte for byte, without .git. In JSON, YAML and TOML, nested maps\n" +
+			"become path segments, a list is stored as JSON, and null means that there is no such key. JSON may have comments and trailing\n" +
+			"commas. The output of consul kv export is recognised. SOURCE - is stdin.",
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			prefix, err := command.PrefixOf(args[1])
+			if err != nil {
+				return err
+			}
+			if fs.Changed("document") && *document < 1 {
+				return command.Usagef("--document %d: want 1 or more", *document)
+			}
+			entries, f, err := readSource(ctx, s, args[0], keyfile.Format(*format), *document)
+			if err != nil {
+				return err
+			}
+			if *prune && len(entries) == 0 {
+				return api.Errorf(api.KindBadRequest, "%s has no keys, so --prune would delete everything below %s: use kvorum del --prefix for that", command.Text(args[0]), command.Text(prefix))
+			}
+			current, err := s.ReadPrefix(ctx, prefix)
+			if err == nil && f == keyfile.Env {
+				err = apply.MatchVariables(prefix, current, entries)
+			}
+			if err != nil {
+				return err
+			}
+			if *prune && f == keyfile.Env {
+				for _, e := range apply.OmittedVariables(prefix, current, entries) {
+					s.Logf("%s is not pruned, because dump omits its variable: use kvorum del", command.KeyText(prefix+e.Key))
+					entries = append(entries, e)
+				}
+			}
+			plan, err := apply.NewPlan(prefix, current, entries, changeset.Options{Prune: *prune, IncludeEphemeral: ephemeral.Include})
+			if err != nil {
+				return err
+			}
+			ephemeral.Skipped = plan.Skipped
+			ephemeral.Report(s)
+			switch {
+			case len(entries) == 0:
+				s.Logf("no changes: %s has no keys", command.Text(args[0]))
+			case len(plan.Changes) == 0:
+				s.Logf("no changes")
+			case *dry || *diff:
+				plan.DryRun = true
+				if err := printChanges(s, plan.Changes...); err != nil || *diff {
+					return err
+				}
+			}
+			done := 0
+			err = plan.Commit(ctx, s.Client, *parts, func(revision int64, changes []changeset.Change) error {
+				done += len(changes)
+				defer s.Logf("revision %d: %d changed", revision, len(changes))
+				return printChanges(s, changes...)
+			})
+			if err != nil && done > 0 {
+				return fmt.Errorf("after %d of %d changes: %w", done, len(plan.Changes), err)
+			} else if *dry && errors.Is(err, client.ErrPermissionDenied) {
+				return fmt.Errorf("%w; --diff prints the changes without this check", err)
+			}
+			return err
+		},
+	}
+}
+
+// readSource reads a directory, a file or stdin. It returns the format, "" for a directory.
+func readSource(ctx context.Context, s *command.Session, source string, format keyfile.Format, document int) ([]keyfile.Entry, keyfile.Format, error) {
+	info, err := os.Stat(source)
+	switch {
+	case source != "-" && err != nil:
+		return nil, "", err
+	case source != "-" && info.IsDir() && (format != "" || document != 0):
+		return nil, "", command.Usagef("--format and --document apply only to files, and %s is a directory", command.Text(source))
+	case source != "-" && info.IsDir():
+		entries, err := keydir.Read(source)
+		return entries, "", err
+	}
+	format = cmp.Or(format, keyfile.FormatOf(source))
+	if !format.Readable() {
+		return nil, "", command.Usagef("the format of %s is unknown: use --format json, yaml, toml, properties or env", command.Text(source))
+	}
+	if document != 0 && format != keyfile.YAML {
+		return nil, "", command.Usagef("--document applies only to YAML")
+	}
+	var data []byte
+	if source == "-" {
+		source = "stdin"
+		data, err = s.Argument(ctx, "-", keyfile.MaxBytes)
+	} else {
+		data, err = readAtMost(source, keyfile.MaxBytes)
+	}
+	if err != nil {
+		return nil, "", fmt.Errorf("%s: %w", command.Text(source), err)
+	}
+	entries, notices, err := keyfile.Parse(keyfile.File{Name: command.Text(source), Format: format, Data: data, Document: document})
+	for _, notice := range notices {
+		s.Logf("%s", notice)
+	}
+	return entries, format, err
+}
+
+func readAtMost(path string, limit int) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
+	if len(data) > limit {
+		return nil, api.Errorf(api.KindTooLarge, "the file is larger than %d bytes", limit)
+	}
+	return data, err
+}

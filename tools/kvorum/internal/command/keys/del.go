@@ -1,0 +1,225 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
+)
+
+// DelCommand returns kvorum del.
+func DelCommand() *command.Command {
+	fs := command.FlagSet()
+	prefix := fs.Bool("prefix", false, "delete all keys that begin with KEY, in one revision")
+	parts := fs.Bool("parts", false, "with --prefix: delete any number of keys, up to 10,000 per revision")
+	dry := fs.Bool("dry-run", false, "print the keys that would be deleted, and check that the cluster would accept it")
+	ifRevision := fs.Int64("if-revision", 0, "delete only if the key's mod revision is `N`")
+	prev := fs.Bool("prev", false, "print the deleted keys and values")
+	id := fs.String("id", "", "idempotency key: repeating the command with it deletes only once")
+	return &command.Command{
+		Name: "del", Alias: "rm", Args: "KEY...", Summary: "delete keys", Least: 1, Most: command.MaxKeys, Flags: fs,
+		Example: "kvorum del /db/primary\n" +
+			"kvorum del --prefix /cache/",
+		Details: "Prints the number of deleted keys. Several KEYs are deleted one at a time. A missing key is reported, and is not an\n" +
+			"error unless a similar argument would match, such as --prefix /app/ for /app. Then the exit code is 3, as it is if\n" +
+			"--if-revision fails. On a terminal, del asks before it deletes the prefix / or every key, and before\n" +
+			"--prefix /app deletes a key outside /app/, such as /application/x.",
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			opts, err := command.WriteOptions(fs.Changed("if-revision"), *ifRevision, *prev, *id)
+			switch {
+			case err != nil:
+				return err
+			case *prefix && fs.Changed("if-revision"):
+				return command.Usagef("--if-revision cannot be used with --prefix")
+			case len(args) > 1 && (fs.Changed("if-revision") || *id != ""):
+				return command.Usagef("--if-revision and --id require a single KEY")
+			case *parts && (!*prefix || *prev || *id != ""):
+				return command.Usagef("--parts requires --prefix, and cannot be used with --prev or --id")
+			case *dry && (fs.Changed("if-revision") || *prev):
+				return command.Usagef("--dry-run cannot be used with --if-revision or --prev")
+			}
+			c, err := s.Connect(ctx)
+			if err != nil {
+				return err
+			}
+			d := &deletion{s: s, c: c, prev: *prev, opts: opts}
+			var mistaken error
+			for i, key := range args {
+				what, earlier := command.FlagSelection(key, *prefix), d.total.Deleted
+				switch {
+				case *dry:
+					var res *client.DeleteResult
+					if res, err = previewDelete(ctx, s, what, *parts); err == nil {
+						d.total.Deleted += res.Deleted
+					}
+				case *prefix:
+					err = d.deletePrefix(ctx, key, *parts)
+				default:
+					err = d.deleteKey(ctx, key)
+				}
+				if err != nil && !*dry && (len(args) > 1 || d.total.Deleted > 0) {
+					err = fmt.Errorf("%s, after %d keys were deleted: %w", command.KeyText(key), d.total.Deleted, err)
+				}
+				if err != nil && *prefix && !*dry && !api.KindOf(err).Retryable() { // or it would time out again
+					d.hintIfEmptied(ctx, args[:i])
+				}
+				if err != nil && len(d.total.Prev) > 0 {
+					err = errors.Join(err, printDelete(s, &d.total, true))
+				}
+				if err != nil {
+					return err
+				}
+				if d.total.Deleted == earlier && what.Report(ctx, s, suggest.Keys(c)) {
+					mistaken = command.ErrNo
+				}
+			}
+			if *dry {
+				s.Logf("%d would be deleted", d.total.Deleted)
+				return mistaken
+			}
+			if *prefix {
+				d.hintIfEmptied(ctx, args)
+			}
+			return cmp.Or(printDelete(s, &d.total, *prev), mistaken)
+		},
+	}
+}
+
+// deletion sums up the requests of one del command.
+type deletion struct {
+	s    *command.Session
+	c    *client.Client
+	prev bool
+	opts []client.WriteOption
+
+	total  client.DeleteResult
+	before int64 // the revision before the first key was deleted
+}
+
+// add counts the result of a request, and reads the previous values that it omits.
+func (d *deletion) add(ctx context.Context, span client.Span, res *client.DeleteResult) (err error) {
+	if d.prev && res.Omitted {
+		res.Deleted = max(res.Deleted, 1) // the reply for a single key omits the count too
+		res.Prev, err = readPrevious(ctx, d.c, span, res.Revision)
+	}
+	if d.total.Deleted == 0 {
+		d.before = res.Revision - 1
+	}
+	d.total = client.DeleteResult{Revision: res.Revision, Deleted: d.total.Deleted + res.Deleted, Prev: append(d.total.Prev, res.Prev...)}
+	return err
+}
+
+// hintIfEmptied must precede the result: a closed pipe ends the process.
+func (d *deletion) hintIfEmptied(ctx context.Context, deleted []string) {
+	if d.total.Deleted > 0 && (slices.Contains(deleted, "") || d.emptiedStore(ctx)) {
+		fmt.Fprintf(d.s.Err, "kvorum: everything in the store was deleted; until it is compacted, %s still reads it\n", command.Line(d.s, "list", "--revision", fmt.Sprint(d.before)))
+	}
+}
+
+func (d *deletion) emptiedStore(ctx context.Context) bool {
+	left, err := d.c.Range(ctx, client.All(), client.CountOnly(), client.AtRevision(d.total.Revision))
+	return err == nil && left.Count == 0
+}
+
+func (d *deletion) deleteKey(ctx context.Context, key string) error {
+	res, err := d.c.Delete(ctx, key, d.opts...)
+	if err != nil {
+		return err
+	}
+	return d.add(ctx, client.Key(key), res)
+}
+
+// deletePrefix asks on a terminal before it deletes more than may be meant.
+func (d *deletion) deletePrefix(ctx context.Context, prefix string, parts bool) error {
+	s, span := d.s, client.Prefix(prefix)
+	if s.Interactive() {
+		if question, err := deleteQuestion(ctx, d.c, prefix); err != nil {
+			return err
+		} else if question != "" && !s.Confirm(ctx, "%s", question) {
+			return errors.New("nothing was deleted")
+		}
+	}
+	if !parts {
+		switch res, err := d.c.DeleteRange(ctx, span, d.opts...); {
+		case err == nil:
+			return d.add(ctx, span, res)
+		case !errors.Is(err, client.ErrTooLarge):
+			return err
+		case len(d.opts) > 0:
+			return fmt.Errorf("%w: use --parts, without --prev and --id, to delete them in several revisions", err)
+		case !s.Interactive():
+			return fmt.Errorf("%w: use --parts to delete them in several revisions", err)
+		case !s.Confirm(ctx, "Too many keys for one revision. Delete them in parts?"):
+			return errors.New("nothing was deleted")
+		}
+	}
+	return d.deleteParts(ctx, span)
+}
+
+// One step of --parts deletes partKeys keys, or fewer of partBytes. Even a full disk has room for that.
+const (
+	partKeys  = 10_000
+	partBytes = 512 << 10
+)
+
+// deleteParts deletes the keys that a span has now, in steps that let others through.
+func (d *deletion) deleteParts(ctx context.Context, span client.Span) error {
+	ctx = client.OneStore(ctx)
+	now, err := d.c.Range(ctx, span, client.CountOnly())
+	if err != nil {
+		return err
+	}
+	d.total.Revision = now.Revision
+	first, last, seen, bytes, deleted := "", "", 0, 0, int64(0)
+	step := func() error {
+		part := client.Interval(first, last+"\x00")
+		res, err := d.c.DeleteRange(ctx, part)
+		if err != nil {
+			return err
+		}
+		first, seen, bytes, deleted = "", 0, 0, deleted+res.Deleted
+		fmt.Fprintf(d.s.Err, "kvorum: %d of %d keys deleted\n", deleted, now.Count)
+		return d.add(ctx, part, res)
+	}
+	keys := d.c.List(ctx, span, client.KeysOnly(), client.AtRevision(now.Revision), client.Limit(partKeys))
+	err = command.Each(keys, 0, func(kv client.KeyValue) error {
+		if first == "" {
+			first = kv.Key
+		}
+		last = kv.Key
+		if seen, bytes = seen+1, bytes+len(kv.Key); seen < partKeys && bytes < partBytes {
+			return nil
+		}
+		return step()
+	})
+	if err == nil && first != "" {
+		err = step()
+	}
+	return err
+}
+
+func printDelete(s *command.Session, res *client.DeleteResult, prev bool) error {
+	switch {
+	case s.Output == "json":
+		m := &kvpb.DeleteRangeResponse{Revision: res.Revision, Deleted: res.Deleted}
+		for _, kv := range res.Prev {
+			m.PrevKvs = append(m.PrevKvs, kv.Proto())
+		}
+		return s.JSON(m)
+	case prev:
+		var rows []string
+		for _, kv := range res.Prev {
+			rows = append(rows, s.KVRow(kv))
+		}
+		return s.Table(command.KVHeading, rows)
+	}
+	_, err := fmt.Fprintln(s.Out, res.Deleted)
+	return err
+}

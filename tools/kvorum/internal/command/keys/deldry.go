@@ -1,0 +1,42 @@
+package keys
+
+import (
+	"context"
+
+	"github.com/kvorum/kvorum/internal/programs/changeset"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// previewDelete prints and counts the keys that del would delete. It fails if the cluster would
+// refuse that for their number or for a missing permission.
+func previewDelete(ctx context.Context, s *command.Session, what command.Selection, parts bool) (*client.DeleteResult, error) {
+	res, first, keyBytes := &client.DeleteResult{}, "", 0
+	err := command.Each(s.Client.List(ctx, what.Span(), client.KeysOnly()), 0, func(kv client.KeyValue) error {
+		keyBytes += len(kv.Key)
+		res.Deleted++
+		if first == "" {
+			first = kv.Key
+		}
+		return s.Print(kv.Proto(), command.KeyText(kv.Key))
+	})
+	switch {
+	case err != nil || res.Deleted == 0:
+	case !parts && res.Deleted > api.MaxDeleteKeys && (res.Deleted > api.MaxLargeDeleteKeys || keyBytes > api.MaxLargeDeleteBytes || hasOldLimit(ctx, s.Client)):
+		err = api.Errorf(api.KindTooLarge, "%d keys are more than one revision can delete: use --parts", res.Deleted)
+	default:
+		_, err = s.Client.Txn().If(client.ModRevision(first).Equal(changeset.Never)).Then(client.DeleteRange(what.Span())).Commit(ctx)
+	}
+	return res, err
+}
+
+// largeDeleteVersion is the cluster version that raised the limit.
+const largeDeleteVersion = 6
+
+// hasOldLimit reports whether the cluster is known to refuse more than api.MaxDeleteKeys.
+func hasOldLimit(ctx context.Context, c *client.Client) bool {
+	status := new(kvpb.StatusResponse)
+	return c.Call(ctx, api.SubjectStatus, &kvpb.StatusRequest{}, status) == nil && status.ClusterVersion < largeDeleteVersion
+}

@@ -1,0 +1,66 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/kvorum/kvorum/internal/keys/keyspace"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// nameSeparators are the characters with which a prefix ends at the end of a word. Whoever types
+// /tmp- means /tmp-1, but whoever types /app may not have thought of /application.
+const nameSeparators = "/-_.:"
+
+// deleteQuestion returns what to ask before a prefix is deleted; "" for nothing. A user need not
+// be allowed to read the prefix, or any other key.
+func deleteQuestion(ctx context.Context, c *client.Client, prefix string) (string, error) {
+	root := prefix == "" || prefix == "/"
+	endsInWord := strings.TrimRight(prefix, nameSeparators) == prefix
+	in, err := c.Range(ctx, client.Prefix(prefix), client.CountOnly())
+	switch denied := errors.Is(err, client.ErrPermissionDenied); {
+	case denied && (root || endsInWord):
+		return fmt.Sprintf("Delete all keys that begin with %q?", prefix), nil
+	case denied:
+		return "", nil
+	case err != nil || in.Count == 0:
+		return "", err
+	}
+	switch every, err := c.Range(ctx, client.All(), client.CountOnly(), client.AtRevision(in.Revision)); {
+	case err != nil && !errors.Is(err, client.ErrPermissionDenied):
+		return "", err
+	case err == nil && in.Count == every.Count:
+		return fmt.Sprintf("Delete everything in the store, %d keys?", in.Count), nil
+	case root:
+		return fmt.Sprintf("Delete everything below /, %d keys?", in.Count), nil
+	case !endsInWord:
+		return "", nil
+	}
+	outside, example, err := outsideFolder(ctx, c, prefix, in.Revision)
+	if err != nil || outside == 0 {
+		return "", err
+	}
+	return fmt.Sprintf("%s also matches keys outside %s, such as %s (%d of %d). Delete them all?",
+		command.KeyText(prefix), command.KeyText(prefix+"/"), command.KeyText(example), outside, in.Count), nil
+}
+
+// outsideFolder counts the keys that begin with prefix, but are neither that key nor below
+// prefix+"/". They sort on both sides of the folder: /app-1 before /app/, and /apple after it.
+func outsideFolder(ctx context.Context, c *client.Client, prefix string, revision int64) (count int64, example string, err error) {
+	before := client.Interval(prefix+"\x00", prefix+"/")
+	after := client.Interval(prefix+string('/'+1), string(keyspace.PrefixEnd([]byte(prefix))))
+	for _, span := range []client.Span{before, after} {
+		found, err := c.Range(ctx, span, client.KeysOnly(), client.Limit(1), client.AtRevision(revision))
+		if err != nil {
+			return 0, "", err
+		}
+		count += found.Count
+		if len(found.KVs) > 0 {
+			example = found.KVs[0].Key
+		}
+	}
+	return count, example, nil
+}

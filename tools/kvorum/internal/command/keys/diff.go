@@ -1,0 +1,72 @@
+package keys
+
+import (
+	"context"
+
+	"github.com/kvorum/kvorum/internal/programs/changeset"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
+)
+
+// DiffCommand returns kvorum diff.
+func DiffCommand() *command.Command {
+	fs := command.FlagSet()
+	key := fs.String("key", "", "compare only `KEY`, or all keys below it if it ends with /")
+	ephemeral := command.NewEphemeralFilter(fs)
+	return &command.Command{
+		Name: "diff", Args: "FROM [TO]", Summary: "compare two revisions or times", Least: 1, Most: 2, Flags: fs, ReadsAll: true,
+		Example: "kvorum diff 120 135\n" +
+			"kvorum diff --key /db/ 120",
+		Details: "Prints each key that differs: - with its value at the first revision, + with its value at the second, which\n" +
+			"defaults to the current one. With -o json, prints the changes from the first to the second. Compacted\n" +
+			"revisions can be compared only where kvorum retain keeps the versions: name the prefix with --key.\n" +
+			"Keys that have a lease or TTL at either revision are skipped.\n\n" + command.TimeHelp,
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			revisions := make([]client.Moment, 2)
+			for i, a := range args {
+				var err error
+				if revisions[i], err = s.MomentOf([]string{"FROM", "TO"}[i], a); err != nil {
+					return err
+				}
+			}
+			span := client.All()
+			if *key != "" {
+				span = command.SpanOf([]string{*key}, false)
+			}
+			c, err := s.Connect(ctx)
+			if err != nil {
+				return err
+			}
+			defer ephemeral.Report(s)
+			differs := false
+			err = command.Each(changeset.Diff(ctx, c, span, revisions[0], revisions[1], ephemeral.Skip), 0, func(c changeset.Change) error {
+				differs = true
+				return printChanges(s, c)
+			})
+			if err == nil && !differs && *key != "" {
+				command.SelectionOf(*key, false).ReportIfEmpty(ctx, s, suggest.Versions(c))
+			}
+			return err
+		},
+	}
+}
+
+// printChanges prints changes as events in JSON, or as the lines of a diff.
+func printChanges(s *command.Session, changes ...changeset.Change) error {
+	for _, c := range changes {
+		e := &kvpb.Event{Type: kvpb.Event_DELETE, Kv: &kvpb.KeyValue{Key: []byte(c.Key())}}
+		var lines []string
+		if c.From != nil {
+			e.PrevKv, lines = c.From.Proto(), append(lines, s.Fit("- "+command.KeyText(c.Key()), c.From.Value))
+		}
+		if c.To != nil {
+			e.Type, e.Kv, lines = kvpb.Event_PUT, c.To.Proto(), append(lines, s.Fit("+ "+command.KeyText(c.Key()), c.To.Value))
+		}
+		if err := s.Print(e, lines...); err != nil {
+			return err
+		}
+	}
+	return nil
+}

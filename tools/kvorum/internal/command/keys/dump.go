@@ -1,0 +1,105 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/envvar"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyfile"
+)
+
+// DumpCommand returns kvorum dump.
+func DumpCommand() *command.Command {
+	var rules envvar.Rules
+	fs := command.FlagSet()
+	format := fs.String("format", "", "json, yaml or env, for stdout; json by default")
+	typed := fs.Bool("typed", false, "in JSON and YAML, write numbers, booleans and lists as such instead of as strings")
+	mode := fs.String("mode", "", "octal `MODE` of the files in DIR; by default that of the replaced file, or 0644 less the umask")
+	command.VariableFlags(fs, &rules)
+	ephemeral := command.NewEphemeralFilter(fs)
+	return &command.Command{
+		Name: "dump", Args: "PREFIX [DIR]", Summary: "export keys as files, JSON, YAML or .env", Least: 1, Most: 2, Flags: fs,
+		Example: "kvorum dump --format yaml --typed /app/",
+		Details: "All keys are read at one revision, and kvorum apply reads the result back unchanged. In DIR, files are replaced atomically\n" +
+			"and none is deleted. Keys with a lease or TTL are skipped, and in .env, those for protected variables such as PATH. Exit\n" +
+			"code 3 if there are no keys.",
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			prefix, err := command.PrefixOf(args[0])
+			f, toDir := cmp.Or(keyfile.Format(*format), keyfile.JSON), len(args) == 2
+			attributes, badMode := keydir.ParseAttributes(*mode, "")
+			switch {
+			case err != nil:
+				return err
+			case badMode != nil:
+				return command.Usagef("%v", badMode)
+			case !f.Writable():
+				return command.Usagef("--format %s: want json, yaml or env", *format)
+			case toDir && *format != "":
+				return command.Usagef("--format applies only to stdout: omit DIR")
+			case !toDir && *mode != "":
+				return command.Usagef("--mode requires DIR")
+			case *typed && (toDir || f == keyfile.Env):
+				return command.Usagef("--typed applies only to JSON and YAML")
+			case f != keyfile.Env && (rules.KeepCase || rules.Allowed != nil):
+				return command.Usagef("--keep-case and --allow-variable require --format env")
+			}
+			entries, err := readEntries(ctx, s, prefix, ephemeral)
+			if err == nil && f == keyfile.Env {
+				entries, err = asVariables(s, rules, prefix, entries)
+			}
+			if err != nil {
+				return err
+			} else if toDir {
+				return keydir.Write(args[1], prefix, entries, attributes)
+			}
+			out, err := keyfile.Encode(prefix, f, entries, *typed)
+			if err == nil {
+				_, err = s.Out.Write(out)
+			}
+			return err
+		},
+	}
+}
+
+// readEntries returns the keys of a prefix, which must have some.
+func readEntries(ctx context.Context, s *command.Session, prefix string, ephemeral *command.EphemeralFilter) (entries []keyfile.Entry, err error) {
+	snapshot, err := s.ReadPrefix(ctx, prefix)
+	if err != nil {
+		return nil, err
+	}
+	for kv := range snapshot.List(prefix) {
+		if !ephemeral.Skip(&kv) {
+			entries = append(entries, keyfile.Entry{Key: kv.Key[len(prefix):], Value: kv.Value})
+		}
+	}
+	ephemeral.Report(s)
+	if len(entries) == 0 {
+		return nil, api.Errorf(api.KindNotFound, "there are no keys below %q%s", prefix, command.SelectionOf(prefix, true).Hint(ctx, command.LocalKeys(s.Client)))
+	}
+	return entries, nil
+}
+
+// asVariables renames entries to their variables, and leaves out the protected ones.
+func asVariables(s *command.Session, rules envvar.Rules, prefix string, entries []keyfile.Entry) ([]keyfile.Entry, error) {
+	values := map[string][]byte{}
+	for _, e := range entries {
+		values[e.Key] = e.Value
+	}
+	keys := slices.Sorted(maps.Keys(values))
+	names, skipped, err := rules.Names(prefix, keys)
+	if len(skipped) > 0 {
+		s.Logf("%s", envvar.SkipNotice(skipped))
+	}
+	var variables []keyfile.Entry
+	for _, key := range keys {
+		if name, ok := names[key]; ok {
+			variables = append(variables, keyfile.Entry{Key: name, Value: values[key]})
+		}
+	}
+	return variables, err
+}

@@ -1,0 +1,24 @@
+package keys
+
+import (
+	"bytes"
+	"unicode/utf8"
+
+	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/libs/api"
+)
+
+// utf8Text is text that a person saved, in UTF-8: some editors begin it with a byte-order
+// mark, or write UTF-16. It begins with an ASCII character, as JSON does.
+func utf8Text(data []byte) ([]byte, error) {
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return nil, api.Errorf(api.KindBadRequest, "%v", err)
+	}
+	for i, line := range bytes.Split(text, []byte("\n")) {
+		if !utf8.Valid(line) {
+			return nil, api.Errorf(api.KindBadRequest, "line %d is not valid UTF-8: save the text as UTF-8, and send bytes as base64", i+1)
+		}
+	}
+	return text, nil
+}

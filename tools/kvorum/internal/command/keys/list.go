@@ -1,0 +1,71 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// ListCommand returns kvorum list.
+func ListCommand() *command.Command {
+	var reads command.ReadFlags
+	fs := command.FlagSet()
+	limit := fs.Int64("limit", 0, "print at most `N` keys")
+	keys := fs.Bool("keys", false, "print only the keys, one per line")
+	count := fs.Bool("count", false, "print only the number of keys")
+	reads.Add(fs)
+	return &command.Command{
+		Name: "list", Alias: "ls", Args: "[PREFIX]", Summary: "list keys by prefix", Most: 1, Flags: fs, ReadsAll: true,
+		Example: "kvorum list /db/\n" +
+			"kvorum list --count",
+		Details: "All keys are read at one revision. PREFIX is matched byte by byte: /db also matches /dbx, and /db/ does not.\n\n" + command.TimeHelp,
+		Run: func(ctx context.Context, s *command.Session, args []string) (err error) {
+			defer func() { err = command.ExplainCompacted(fs, err) }()
+			s.Alone = reads.NeedsNoLeader()
+			opts, err := reads.Options()
+			switch {
+			case err != nil:
+				return err
+			case *limit < 0:
+				return command.Usagef("--limit %d: want 0 or more", *limit)
+			}
+			if *limit > 0 && !*count {
+				opts = append(opts, client.Limit(*limit))
+			}
+			prefix := strings.Join(args, "")
+			span := client.Prefix(prefix)
+			at, err := reads.Moment(s, fs)
+			if err != nil {
+				return err
+			}
+			c, err := s.Connect(ctx)
+			if err != nil {
+				return err
+			}
+			switch {
+			case *count:
+				n, err := command.CountAt(ctx, c, span, at, opts)
+				if err == nil && n == 0 {
+					command.ReportNoKeys(ctx, s, prefix)
+				}
+				if err == nil {
+					_, err = fmt.Fprintln(s.Out, n)
+				}
+				return err
+			case *keys:
+				return printKeys(s, command.ReportingNone(ctx, s, prefix, command.ListAt(ctx, c, span, at, append(opts, client.KeysOnly()))), *limit)
+			}
+			return s.PrintList(command.ReportingNone(ctx, s, prefix, command.ListAt(ctx, c, span, at, opts)), *limit)
+		},
+	}
+}
+
+func printKeys(s *command.Session, list iter.Seq2[client.KeyValue, error], limit int64) error {
+	return command.Each(list, limit, func(kv client.KeyValue) error {
+		return s.Print(kv.Proto(), command.KeyText(kv.Key))
+	})
+}

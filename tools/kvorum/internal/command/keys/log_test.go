@@ -1,0 +1,34 @@
+package keys
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kvorum/kvorum/internal/programs/changeset"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+func TestChangesShowWholeKeysOnATerminal(t *testing.T) {
+	log := func(s *command.Session, e client.Event) error { return printLog(s, []client.Event{e}, false, 0) }
+	for name, show := range map[string]func(*command.Session, client.Event) error{
+		"log":          log,
+		"log -o table": func(s *command.Session, e client.Event) error { s.Output = "table"; return log(s, e) },
+		"watch":        (*command.Session).PrintEvent,
+		"diff":         func(s *command.Session, e client.Event) error { return printChanges(s, changeset.Change{To: &e.KV}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			for n := range 90 {
+				for _, deleted := range []bool{false, true} {
+					var out strings.Builder
+					kv := client.KeyValue{Key: strings.Repeat("k", n) + "1", Value: []byte(strings.Repeat("v", 100))}
+					must.OK(t, show(&command.Session{Streams: command.Streams{Out: &out}, Width: 80}, client.Event{KV: kv, Delete: deleted}))
+					if !strings.Contains(out.String(), kv.Key) || strings.Contains(out.String(), string(kv.Value)) {
+						t.Fatalf("a key of %d bytes:\n%s", len(kv.Key), &out)
+					}
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,122 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// PutCommand returns kvorum put.
+func PutCommand() *command.Command {
+	fs := command.FlagSet()
+	ifRevision := fs.Int64("if-revision", 0, "write only if the key's mod revision is `N`; 0: only if the key does not exist")
+	prev := fs.Bool("prev", false, "print the previous value, if there was one")
+	ttl := fs.Duration("ttl", 0, "expire the key `DURATION` after its last write, such as 5s")
+	lease := fs.String("lease", "", "attach the key to the lease `ID`, 16 hex digits")
+	id := fs.String("id", "", "idempotency key: repeating the command with it writes only once")
+	return &command.Command{
+		Name: "put", Alias: "set", Args: "KEY [VALUE]", Summary: "write a key", Least: 1, Most: 2, Flags: fs,
+		Example: "kvorum put /db/primary 10.0.0.6\n" +
+			"kvorum put --if-revision 0 /leader server-3\n" +
+			"kvorum put /app/config <config.json",
+		Details: "If VALUE is -, or is omitted while stdin is a file or a pipe, the value is read from stdin unchanged. A value\n" +
+			"that begins with - and is not a number must follow --.\n\n" +
+			"Prints the revision of the write, or with --prev the previous value. Exit code 3 if --if-revision fails.",
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			value, err := readValue(s, ctx, args)
+			if err != nil {
+				return err
+			}
+			opts, err := command.WriteOptions(fs.Changed("if-revision"), *ifRevision, *prev, *id)
+			if err != nil {
+				return err
+			}
+			if *ttl < 0 || fs.Changed("ttl") && *ttl == 0 {
+				return command.Usagef("--ttl %s: want more than 0", *ttl)
+			}
+			opts = append(opts, client.WithTTL(*ttl))
+			if *lease != "" {
+				id, err := command.LeaseID(*lease)
+				if err != nil {
+					return err
+				}
+				opts = append(opts, client.WithLease(id))
+			}
+			c, err := s.Connect(ctx)
+			if err != nil {
+				return err
+			}
+			res, err := c.Put(ctx, args[0], value, opts...)
+			if err != nil {
+				return err
+			}
+			if *prev && res.Omitted {
+				kvs, err := readPrevious(ctx, c, client.Key(args[0]), res.Revision)
+				if err != nil {
+					return err
+				}
+				if len(kvs) > 0 {
+					res.Prev = &kvs[0]
+				}
+			}
+			return printPut(s, res, *prev)
+		},
+	}
+}
+
+// readValue is what a put writes.
+func readValue(s *command.Session, ctx context.Context, args []string) ([]byte, error) {
+	if len(args) > 1 {
+		return s.Argument(ctx, args[1], api.RequestBytesCeiling)
+	}
+	stdin, ok := s.In.(*os.File)
+	if !ok {
+		return nil, errNoValue
+	}
+	info, err := stdin.Stat()
+	switch {
+	case err != nil:
+		return nil, errNoValue
+	case info.Mode().IsRegular():
+		// In the body of a loop that reads a file, what is left of it is not meant.
+		if at, err := stdin.Seek(0, io.SeekCurrent); err != nil || at > 0 {
+			return nil, command.Usagef("VALUE is missing, and stdin has been partly read: pass VALUE, or - for the rest of stdin")
+		}
+		return s.Argument(ctx, "-", api.RequestBytesCeiling)
+	case info.Mode()&(os.ModeNamedPipe|os.ModeSocket) == 0:
+		return nil, errNoValue
+	}
+	fmt.Fprintln(s.Err, "kvorum: no VALUE argument: reading the value from stdin until EOF")
+	value, err := s.Argument(ctx, "-", api.RequestBytesCeiling)
+	if err == nil && len(value) == 0 {
+		return nil, command.Usagef("VALUE is missing, and stdin is empty: pass VALUE, or '' or - for an empty value")
+	}
+	return value, err
+}
+
+var errNoValue = command.Usagef("VALUE is missing, and stdin is neither a file nor a pipe: usage: kvorum put KEY VALUE")
+
+func printPut(s *command.Session, res *client.PutResult, prev bool) error {
+	switch {
+	case s.Output == "json":
+		m := &kvpb.PutResponse{Revision: res.Revision, Kv: res.KV.Proto()}
+		if res.Prev != nil {
+			m.PrevKv = res.Prev.Proto()
+		}
+		return s.JSON(m)
+	case s.Output == "table" && prev && res.Prev != nil:
+		return s.Table(command.KVHeading, []string{s.KVRow(*res.Prev)})
+	case !prev:
+		_, err := fmt.Fprintln(s.Out, res.Revision)
+		return err
+	case res.Prev == nil:
+		return nil
+	}
+	return s.PrintValue(res.Prev.Value)
+}

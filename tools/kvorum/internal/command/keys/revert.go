@@ -1,0 +1,134 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/kvorum/kvorum/internal/programs/changeset"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
+)
+
+// RevertCommand returns kvorum revert.
+func RevertCommand() *command.Command {
+	r := &revert{}
+	fs := command.FlagSet()
+	to := fs.String("to", "", "the `REVISION` or time to restore")
+	prefix := fs.Bool("prefix", false, "select all keys that begin with KEY")
+	fs.BoolVar(&r.dry, "dry-run", false, "print what would change, and check that it fits in a transaction")
+	fs.BoolVar(&r.inParts, "parts", false, "write several revisions if the changes do not fit in one transaction")
+	ephemeral := command.NewEphemeralFilter(fs)
+	return &command.Command{
+		Name: "revert", Args: "KEY", Summary: "restore keys to an earlier revision or time", Least: 1, Most: 1, Flags: fs,
+		Example: "kvorum revert --to 120 /db/\n" +
+			"kvorum revert --to 120 --dry-run /db/primary",
+		Details: "A KEY that ends with / is a prefix. Prints the changes, like diff. They are one transaction: if one of the\n" +
+			"keys is modified concurrently, nothing changes and the exit code is 3. Before the compacted revision, it\n" +
+			"needs the versions that kvorum retain keeps. The exit code is also 3 if KEY matches nothing.\n\n" +
+			"Keys that have a lease or TTL, now or at the earlier revision, are skipped. With --include-ephemeral they are\n" +
+			"restored with their lease or TTL, and a key whose lease has ended is deleted.\n\n" + command.TimeHelp,
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			if *to == "" {
+				return command.Usagef("--to is missing: specify the revision or time to restore")
+			}
+			then, err := s.MomentOf("--to", *to)
+			if err != nil {
+				return err
+			}
+			if r.c, err = s.Connect(ctx); err != nil {
+				return err
+			}
+			r.Session = s
+			span := command.SpanOf(args, *prefix)
+			now, err := r.c.Range(ctx, span, client.CountOnly())
+			if err != nil {
+				return err
+			}
+			err = command.Each(changeset.Revert(ctx, r.c, span, now.Revision, then, ephemeral.Skip), 0, func(d changeset.Change) error { return r.add(ctx, d) })
+			ephemeral.Report(s)
+			if err == nil && r.keys > len(r.pending) && !r.inParts {
+				err = api.Errorf(api.KindTooLarge, "%d keys do not fit in one transaction: --parts writes them as several revisions", r.keys)
+			}
+			if err == nil {
+				err = r.commit(ctx)
+			}
+			switch what, versions := command.SelectionOf(args[0], *prefix), suggest.Versions(r.c); {
+			case err != nil && !r.dry:
+				err = fmt.Errorf("%d keys were changed: %w", r.done, err)
+			case err != nil:
+			case r.done > 0:
+				s.Logf("to undo this, use %s", r.undoCommand(what, now.Revision, ephemeral.Include))
+			case r.keys == 0 && now.Count == 0 && ephemeral.Skipped == 0 && what.IsEmpty(ctx, versions):
+				what.Report(ctx, s, versions)
+				return command.ErrNo
+			case r.keys == 0 && now.Count == 0:
+				s.Logf("no changes%s", what.Hint(ctx, versions))
+			case r.keys == 0:
+				s.Logf("no changes")
+			}
+			return err
+		},
+	}
+}
+
+// revert restores keys, one transaction at a time.
+type revert struct {
+	*command.Session
+	c            *client.Client
+	dry, inParts bool
+	pending      []changeset.Change // from now to then; at most one transaction
+	bytes        int                // of pending
+	keys, done   int                // that differ; that were changed
+	undoBytes    int                // of the transaction that would undo all changes
+}
+
+// undoCommand returns the command line that restores a revision.
+func (r *revert) undoCommand(what command.Selection, revision int64, ephemeral bool) string {
+	var words []string
+	if ephemeral {
+		words = append(words, "--include-ephemeral")
+	}
+	if r.inParts || r.undoBytes > api.MaxRequestBytes {
+		words = append(words, "--parts")
+	}
+	words = append(words, "--to", fmt.Sprint(revision))
+	return command.Line(r.Session, "revert", append(words, command.KeyArgs(what.Key, what.Prefix)...)...)
+}
+
+func (r *revert) add(ctx context.Context, d changeset.Change) error {
+	r.undoBytes += changeset.Change{From: d.To, To: d.From}.Size()
+	r.keys++
+	if r.dry {
+		if err := printChanges(r.Session, d); err != nil {
+			return err
+		}
+	}
+	if len(r.pending) == api.TxnOpsCeiling || r.bytes+d.Size() > api.MaxRequestBytes && r.bytes > 0 {
+		if !r.inParts {
+			return nil // it is counted, and refused in the end
+		}
+		if err := r.commit(ctx); err != nil {
+			return err
+		}
+	}
+	r.pending, r.bytes = append(r.pending, d), r.bytes+d.Size()
+	return nil
+}
+
+// commit writes the pending changes, and prints them.
+func (r *revert) commit(ctx context.Context) error {
+	plan := changeset.Plan{Changes: r.pending, DryRun: r.dry}
+	r.pending, r.bytes = nil, 0
+	err := plan.Commit(ctx, r.c, r.inParts, func(_ int64, changes []changeset.Change) error {
+		r.done += len(changes)
+		return printChanges(r.Session, changes...)
+	})
+	if r.dry && errors.Is(err, client.ErrPermissionDenied) { // a user who may only read can preview
+		r.Logf("without --dry-run, this would fail: %v", err)
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,76 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvjson"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
+)
+
+// TxnCommand returns kvorum txn.
+func TxnCommand() *command.Command {
+	return &command.Command{
+		Name: "txn", Args: "[JSON]", Summary: "run a conditional transaction", Most: 1,
+		Example: "kvorum txn <transaction.json",
+		Details: `Reads the transaction from stdin if JSON is omitted or is -:
+
+  kvorum txn '{"if":[{"key":"/leader","create_revision":0}],
+               "then":[{"put":{"key":"/leader","value":"server-3"}}],
+               "else":[{"get":{"key":"/leader"}}]}'
+
+Prints the response as JSON. Exit code 3 if the conditions failed and the "else" branch ran.`,
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			if s.Output == "table" {
+				return command.Usagef("txn supports only JSON output")
+			}
+			arg := "-"
+			if len(args) > 0 {
+				arg = args[0]
+			}
+			if info, err := os.Stat(arg); err == nil && info.Mode().IsRegular() {
+				return command.Usagef("%s is a file: usage: %s <%s", arg, command.Line(s, "txn"), shell.Join(arg))
+			}
+			body, err := s.Argument(ctx, arg, int64(api.PayloadBytes(api.RequestBytesCeiling)))
+			if err != nil {
+				return err
+			}
+			if body, err = utf8Text(body); err != nil {
+				return err
+			}
+			var req kvpb.TxnRequest
+			if err := kvjson.Unmarshal(body, &req); err != nil {
+				return err
+			}
+			warnOfNoValue(s, &req)
+			var resp kvpb.TxnResponse
+			if err := s.Call(ctx, api.SubjectTxn, &req, &resp); err != nil {
+				return err
+			}
+			if err := s.JSON(&resp); err != nil {
+				return err
+			}
+			if !resp.GetSucceeded() {
+				return command.ErrNo
+			}
+			return nil
+		},
+	}
+}
+
+// warnOfNoValue tells of puts that name no value: they write an empty one.
+func warnOfNoValue(s *command.Session, req *kvpb.TxnRequest) {
+	for _, op := range slices.Concat(req.GetSuccess(), req.GetFailure()) {
+		if put := op.GetPut(); put != nil && put.Value == nil && !put.GetIgnoreValue() {
+			fmt.Fprintf(s.Err, "kvorum: the put of %s has no \"value\": it writes an empty one\n", command.KeyText(string(put.GetKey())))
+		}
+		if nested := op.GetTxn(); nested != nil {
+			warnOfNoValue(s, nested)
+		}
+	}
+}

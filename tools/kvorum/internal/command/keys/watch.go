@@ -1,0 +1,101 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"iter"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// WatchCommand returns kvorum watch.
+func WatchCommand() *command.Command {
+	fs := command.FlagSet()
+	prefix := fs.Bool("prefix", false, "select all keys that begin with KEY")
+	from := fs.Int64("from", 0, "start at revision `N`, inclusive; 0: now")
+	limit := fs.Int64("limit", 0, "stop after `N` changes")
+	initial := fs.Bool("initial", false, "begin with the current value of each key")
+	return &command.Command{
+		Name: "watch", Args: "[KEY] [-- COMMAND...]", Summary: "stream changes of a key or prefix", Most: 1 << 20, Flags: fs, ReadsAll: true,
+		Example: "kvorum watch /db/\n" +
+			"kvorum watch --from 120 /db/primary\n" +
+			"kvorum watch --initial /jobs/ -- ./handle",
+		Details: "Prints one line per change: revision, type (put, delete or expire), key and value. A KEY that ends with / is a\n" +
+			"prefix; without KEY, all keys are watched. The watch resumes after reconnects and failovers without missing a\n" +
+			"change, and runs until interrupted.\n\n" +
+			"With COMMAND, it runs that for each change instead, one at a time, with the value on stdin and the variables KVORUM_EVENT,\n" +
+			"KVORUM_KEY and KVORUM_REVISION.",
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			var program []string
+			if len(args) > 1 || *initial { // "watch -- KEY" names a key, which may begin with a dash
+				args, program = s.SplitCommand(args)
+			}
+			switch {
+			case len(args) > 1:
+				return command.Usagef("%s: usage: kvorum watch [KEY] [-- COMMAND...]", command.Given(len(args)))
+			case *from < 0 || *limit < 0:
+				return command.Usagef("--from and --limit must not be negative")
+			case *initial && *from != 0:
+				return command.Usagef("--initial and --from are mutually exclusive")
+			}
+			handle, err := eventHandler(ctx, s, program)
+			if err != nil {
+				return err
+			}
+			c, err := s.Connect(ctx, client.OnWatchSilence(command.SilentAfter, s.LogWatchSilence))
+			if err != nil {
+				return err
+			}
+			ctx = client.OneStore(ctx)
+			span, current := command.SpanOf(args, *prefix), &client.Snapshot{}
+			if *initial {
+				if current, err = c.Snapshot(ctx, span); err != nil {
+					return err
+				}
+				*from = current.Revision() + 1
+			}
+			w, err := c.Watch(ctx, span, client.From(*from), client.InParts())
+			switch {
+			case err != nil && ctx.Err() != nil:
+				return command.ErrInterrupted // before it was in place
+			case err != nil:
+				return err
+			}
+			defer w.Close()
+			if len(args) == 1 && (*from == 0 || *initial) && current.Len() == 0 {
+				if what := command.SelectionOf(args[0], *prefix); what.IsEmpty(ctx, command.LocalKeys(c)) {
+					s.Logf("%s yet%s", what.NoMatch(), what.Hint(ctx, command.LocalKeys(c)))
+				}
+			}
+			err = command.Each(events(current, w), *limit, handle)
+			if errors.Is(err, context.Canceled) {
+				return nil // interrupted, as it is meant to be
+			}
+			return err
+		},
+	}
+}
+
+// events iterates over the keys of a snapshot, as puts, and then over the changes of a watch.
+func events(initial *client.Snapshot, w *client.Watcher) iter.Seq2[client.Event, error] {
+	return func(yield func(client.Event, error) bool) {
+		for kv := range initial.List("") {
+			if !yield(client.Event{KV: kv, Position: api.Position{Revision: kv.ModRevision}}, nil) {
+				return
+			}
+		}
+		for r, err := range w.Revisions() {
+			if err != nil {
+				yield(client.Event{}, err)
+				return
+			}
+			for _, e := range r.Events {
+				if !yield(e, nil) {
+					return
+				}
+			}
+		}
+	}
+}

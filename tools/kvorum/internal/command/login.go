@@ -1,0 +1,118 @@
+package command
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/internal/programs/hubflags"
+	"github.com/kvorum/kvorum/libs/certs"
+)
+
+// UserVariable is the environment variable for --user.
+const UserVariable = "KVORUM_USER"
+
+// login has the flags for authentication.
+type login struct {
+	User         string // NAME or NAME:PASSWORD
+	PasswordFile string
+	nkeyFile     string
+	tokenFile    string
+	secretFile   string
+	TLS          certs.Files
+	Hub          hubflags.Options
+	context      string // of the nats command line
+	serverGiven  bool   // --server is on the command line, and overrides the context's URLs
+	// LegacyPassword is how earlier releases read the password file: see textfile.Password.
+	LegacyPassword string
+}
+
+func (l *login) flags(fs *pflag.FlagSet) {
+	fs.StringVar(&l.User, "user", l.User, "authenticate as `NAME[:PASSWORD]`; also $"+UserVariable+". Prompts for a missing password")
+	fs.StringVar(&l.PasswordFile, "password-file", l.PasswordFile, "`file` with the user's password")
+	fs.StringVar(&l.nkeyFile, "nkey-file", l.nkeyFile, "`file` with an nkey to authenticate with, from kvorum user key")
+	fs.StringVar(&l.tokenFile, "token-file", l.tokenFile, "`file` with a token to authenticate with, such as a pod's; reread for each connection")
+	fs.StringVar(&l.secretFile, "secret-file", l.secretFile, "`file` with the cluster secret, which grants full access")
+	l.TLS.Flags(fs)
+	fs.StringVar(&l.context, "context", l.context, "connect using the nats CLI context with this `name`")
+	l.Hub.Flags(fs)
+}
+
+// credentials are those in addresses.
+var credentials = regexp.MustCompile(`(^|,|//)[^/,]*@`)
+
+// credentialCount counts the credentials that are given, other than a certificate.
+func (l *login) credentialCount() (n int) {
+	for _, way := range []string{l.User, l.nkeyFile, l.tokenFile, l.secretFile, l.Hub.Creds} {
+		if way != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// check rejects flags that contradict each other, and invalid prefixes.
+func (l *login) check() error {
+	switch {
+	case l.credentialCount() > 1:
+		return Usagef("--user, --nkey-file, --token-file, --secret-file and --creds are mutually exclusive")
+	case l.secretFile != "" && l.Hub.OnHub():
+		return Usagef("--secret-file is for a connection to the nodes, and must not be sent to a NATS hub: remove it, or --subject-prefix")
+	}
+	if err := l.Hub.Check(); err != nil {
+		return Usagef("%v", err)
+	}
+	return nil
+}
+
+// useLegacyPassword switches to the password that earlier releases set from the password file,
+// and reports whether there is one that has not been tried.
+func (l *login) useLegacyPassword() bool {
+	name, password, _ := strings.Cut(l.User, ":")
+	if l.LegacyPassword == "" || l.LegacyPassword == password {
+		return false
+	}
+	l.User = name + ":" + l.LegacyPassword
+	return true
+}
+
+// passwords are those of the user who is logged in. A change of the own password ends the
+// connection: until it is known to be made, both are tried in turn.
+type passwords struct {
+	mu    sync.Mutex
+	all   []string
+	tries int
+	// file is read for each connection. Once it has another password than initial, that one is used.
+	file, initial string
+}
+
+func (p *passwords) follow(file, initial string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.file, p.initial = file, initial
+}
+
+func (p *passwords) Set(all ...string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.all = all
+}
+
+func (p *passwords) next() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if info, err := os.Stat(p.file); err == nil && info.Mode().IsRegular() { // a pipe cannot be read twice
+		if now, err := textfile.ReadPassword(p.file); err == nil && now.Text != p.initial {
+			return now.Text
+		}
+	}
+	p.tries++
+	return p.all[p.tries%len(p.all)]
+}
+
+// HasKey reports whether the flags give a secret, an nkey, a token or a certificate.
+func (l *login) HasKey() bool { return l.secretFile+l.nkeyFile+l.tokenFile+l.TLS.Cert != "" }

@@ -1,0 +1,81 @@
+package command
+
+import (
+	"cmp"
+	"os"
+	"strings"
+
+	"github.com/spf13/pflag"
+)
+
+// Defaults for the flags of the same names. KVORUM_SECRET_FILE would not do: it is a variable of
+// the compose file, and exporting it must not authenticate every command as the cluster.
+const (
+	variablePrefix     = "KVORUM_CLI_"
+	caFileVariable     = variablePrefix + "CA_FILE"
+	certFileVariable   = variablePrefix + "CERT_FILE"
+	keyFileVariable    = variablePrefix + "KEY_FILE"
+	secretFileVariable = variablePrefix + "SECRET_FILE"
+	nkeyFileVariable   = variablePrefix + "NKEY_FILE"
+	tokenFileVariable  = variablePrefix + "TOKEN_FILE"
+	credsVariable      = variablePrefix + "CREDS"
+)
+
+// EnvironmentHelp follows the global flags in the help.
+const EnvironmentHelp = "The other connection flags default to $" + variablePrefix + "FLAG, such as $" + variablePrefix + "CA_FILE.\n"
+
+// ApplyVariables sets the flags that select no credentials from the environment, unless one of the
+// flag sets has them from the command line.
+// VariableOf returns the environment variable of a connection flag.
+func VariableOf(flag string) string {
+	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
+// ApplyVariables takes the global flags that were not given from the environment.
+func ApplyVariables(s *Session, root, fs *pflag.FlagSet) error {
+	given := func(name string) bool { return root.Changed(name) || fs.Changed(name) }
+	s.Login.serverGiven = given("server")
+	names := []string{"timeout", "password-file", "inbox-prefix", "subject-prefix"}
+	// The variable's context is for its own servers: its credentials must not go to others.
+	if !s.Login.serverGiven && os.Getenv(ServerVariable) == "" {
+		names = append(names, "context")
+	}
+	for _, name := range names {
+		variable := VariableOf(name)
+		if value := os.Getenv(variable); value != "" && !given(name) {
+			if err := fs.Set(name, value); err != nil {
+				return Usagef("$%s: %v", variable, err)
+			}
+		}
+	}
+	s.timeoutGiven = given("timeout")
+	return nil
+}
+
+// applyEnvironment fills in the credentials and TLS files that the command line has left open. The
+// secret gives full access, so it applies only if there are no other credentials, including those
+// in the server's URL, and never on a hub.
+func (l *login) applyEnvironment(server string) {
+	if l.context != "" {
+		return // it has its own
+	}
+	l.TLS.CA = cmp.Or(l.TLS.CA, os.Getenv(caFileVariable))
+	if l.TLS.Cert != "" || l.TLS.Key != "" {
+		return
+	}
+	l.TLS.Cert, l.TLS.Key = os.Getenv(certFileVariable), os.Getenv(keyFileVariable)
+	switch {
+	case l.credentialCount() > 0:
+	case os.Getenv(UserVariable) != "":
+		l.User = os.Getenv(UserVariable)
+	case credentials.MatchString(server):
+	case os.Getenv(credsVariable) != "":
+		l.Hub.Creds = os.Getenv(credsVariable)
+	case os.Getenv(nkeyFileVariable) != "":
+		l.nkeyFile = os.Getenv(nkeyFileVariable)
+	case os.Getenv(tokenFileVariable) != "":
+		l.tokenFile = os.Getenv(tokenFileVariable)
+	case !l.Hub.OnHub():
+		l.secretFile = os.Getenv(secretFileVariable)
+	}
+}

@@ -1,0 +1,94 @@
+package command
+
+import (
+	"context"
+	"iter"
+	"strings"
+
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/shell"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/suggest"
+)
+
+// Selection is a KEY or PREFIX argument, for the message that it matches nothing.
+type Selection struct {
+	suggest.Selection
+	needsFlag bool // the command takes a prefix only with --prefix
+}
+
+// SelectionOf is for commands where a KEY that ends with / is a prefix, as in SpanOf.
+func SelectionOf(key string, prefix bool) Selection {
+	return Selection{Selection: suggest.Selection{Key: key, Prefix: prefix || strings.HasSuffix(key, "/")}}
+}
+
+// FlagSelection is for commands where only --prefix makes KEY a prefix.
+func FlagSelection(key string, prefix bool) Selection {
+	return Selection{suggest.Selection{Key: key, Prefix: prefix}, true}
+}
+
+// LocalKeys matches without a quorum, for commands that only read.
+func LocalKeys(c *client.Client) suggest.Matcher { return suggest.Keys(c, client.Serializable()) }
+
+// NoMatch returns the message for a selection without keys.
+func (s Selection) NoMatch() string {
+	if s.Prefix {
+		return "nothing matches the prefix " + KeyText(s.Key)
+	}
+	return "nothing matches the key " + KeyText(s.Key)
+}
+
+// Hint names a similar argument that matches, as the end of a message; "" if there is none.
+func (s Selection) Hint(ctx context.Context, matches suggest.Matcher) string {
+	other, found := suggest.Alternative(ctx, s.Selection, matches)
+	form := shell.Join(other.Key)
+	switch {
+	case !found:
+		return ""
+	case other.Prefix && (s.needsFlag || !s.Prefix && !strings.HasSuffix(other.Key, "/")):
+		form = "--prefix " + form
+	case !other.Prefix && s.Prefix:
+		form = "the single key " + form
+	}
+	return ": did you mean " + form + "?"
+}
+
+// Report prints that the selection matches nothing, and returns whether a similar one does.
+func (s Selection) Report(ctx context.Context, to *Session, matches suggest.Matcher) (similar bool) {
+	hint := s.Hint(ctx, matches)
+	to.Logf("%s%s", s.NoMatch(), hint)
+	return hint != ""
+}
+
+// IsEmpty reports whether the selection is known to match nothing.
+func (s Selection) IsEmpty(ctx context.Context, matches suggest.Matcher) bool {
+	found, err := matches(ctx, s.Selection)
+	return !found && err == nil
+}
+
+// ReportIfEmpty is report for a command that cannot tell from its result what has matched.
+func (s Selection) ReportIfEmpty(ctx context.Context, to *Session, matches suggest.Matcher) (similar bool) {
+	return s.IsEmpty(ctx, matches) && s.Report(ctx, to, matches)
+}
+
+// ReportNoKeys is for commands that list a prefix.
+func ReportNoKeys(ctx context.Context, s *Session, prefix string) {
+	if prefix != "" {
+		SelectionOf(prefix, true).Report(ctx, s, LocalKeys(s.Client))
+	}
+}
+
+// ReportingNone calls ReportNoKeys if the list of a prefix is empty.
+func ReportingNone(ctx context.Context, s *Session, prefix string, list iter.Seq2[client.KeyValue, error]) iter.Seq2[client.KeyValue, error] {
+	return func(yield func(client.KeyValue, error) bool) {
+		empty := true
+		for kv, err := range list {
+			empty = false
+			if !yield(kv, err) {
+				return
+			}
+		}
+		if empty {
+			ReportNoKeys(ctx, s, prefix)
+		}
+	}
+}

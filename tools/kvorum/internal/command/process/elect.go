@@ -1,0 +1,111 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// ElectCommand returns kvorum elect.
+func ElectCommand() *command.Command {
+	fs := command.FlagSet()
+	ttl := fs.Duration("ttl", client.DefaultSessionTTL, "how long the leadership lasts after this process dies")
+	follow := fs.Bool("follow", false, "without VALUE: print every change of the leader or its value until interrupted")
+	return &command.Command{
+		Name: "elect", Args: "NAME [VALUE]", Summary: "campaign in an election, or show its leader", Least: 1, Most: 2, Flags: fs,
+		Example: "kvorum elect /leader server-3\n" +
+			"kvorum elect --follow /leader",
+		Details: "With VALUE, waits until this process wins the election NAME, prints its fencing token, and leads until it is\n" +
+			"interrupted (exit code 0) or loses the leadership (exit code 1).\n" +
+			"Without VALUE, prints the leader's fencing token and value. Exit code 3 if there is no leader.",
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			switch {
+			case len(args) == 2 && *follow:
+				return command.Usagef("--follow cannot be used with VALUE")
+			case len(args) == 2:
+				return lead(s, ctx, args[0], []byte(args[1]), *ttl)
+			}
+			command.WarnIgnored(s, fs, "elect without VALUE", "ttl")
+			c, err := s.Connect(ctx)
+			if err != nil {
+				return err
+			}
+			if *follow {
+				return observe(s, ctx, c, args[0])
+			}
+			l, err := c.Leader(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			if err := printLeader(s, l); err != nil {
+				return err
+			}
+			if l.Fence == 0 {
+				if s.Width == 0 {
+					fmt.Fprintf(s.Err, "kvorum: %s has no leader\n", command.KeyText(args[0]))
+				}
+				return command.ErrNo
+			}
+			return nil
+		},
+	}
+}
+
+// lead leads until ctx ends or the leadership does.
+func lead(s *command.Session, ctx context.Context, name string, value []byte, ttl time.Duration) error {
+	return withSession(s, ctx, ttl, func(held *client.Session) error {
+		e := client.NewElection(held, name)
+		fence, err := e.Campaign(ctx, value)
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return nil // interrupted, as it is meant to be
+		case err != nil:
+			return err
+		}
+		own := &kvpb.KeyValue{Key: []byte(e.Key()), Value: value, CreateRevision: fence, ModRevision: fence, Lease: held.Lease()}
+		if err := s.Print(own, fmt.Sprint(fence)); err != nil {
+			return err
+		}
+		select {
+		case <-e.Done():
+			return errors.New("leadership lost: " + command.OneLine(e.Err()))
+		case <-ctx.Done():
+		}
+		release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
+		defer cancel()
+		_ = e.Resign(release) // closing the session does it otherwise
+		return nil
+	})
+}
+
+func observe(s *command.Session, ctx context.Context, c *client.Client, name string) error {
+	for l, err := range c.Observe(ctx, name) {
+		if errors.Is(err, context.Canceled) {
+			return nil // interrupted, as it is meant to be
+		}
+		if err != nil {
+			return err
+		}
+		if err := printLeader(s, l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// printLeader prints a leader on a line; nobody has the fence 0.
+func printLeader(s *command.Session, l client.Leader) error {
+	m := &kvpb.KeyValue{Key: []byte(l.Key), Value: l.Value, CreateRevision: l.Fence, ModRevision: l.Revision, Lease: l.Lease}
+	switch {
+	case l.Fence == 0 && s.Width > 0:
+		return s.Print(m, "nobody leads")
+	case l.Fence == 0:
+		return s.Print(m, "0")
+	}
+	return s.Print(m, s.Fit(fmt.Sprint(l.Fence), l.Value))
+}

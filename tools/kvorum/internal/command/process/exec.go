@@ -1,0 +1,153 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/envvar"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
+)
+
+// waitInterval is the pause between the attempts of exec --wait.
+const waitInterval = 500 * time.Millisecond
+
+// execution is a run of kvorum exec.
+type execution struct {
+	envvar.Environment
+	session           *command.Session
+	wait, stopTimeout time.Duration
+}
+
+// ExecCommand returns kvorum exec.
+func ExecCommand() *command.Command {
+	e := &execution{}
+	fs := command.FlagSet()
+	restart := fs.Bool("restart", false, "restart the command when its variables change")
+	fs.DurationVar(&e.wait, "wait", 0, "how long to wait at the start for the cluster, and for keys below each PREFIX")
+	stopTimeoutFlag(fs, &e.stopTimeout)
+	fs.BoolVar(&e.AllowEmpty, "allow-empty", false, "accept a prefix without keys")
+	command.VariableFlags(fs, &e.Rules)
+	return &command.Command{
+		Name: "exec", Args: "PREFIX... -- COMMAND [ARGUMENT...]", Summary: "run a command with keys as its environment", Least: 2, Most: 1 << 20, ProgramAt: 1, Flags: fs, Signals: true,
+		Example: "kvorum exec /app/ -- ./server\n" +
+			"kvorum exec /common/ /app/ --wait 5m --restart -- ./server",
+		Details: "With the PREFIX /app/, the key /app/db/host is DB_HOST. All keys are read at one revision, and a later PREFIX overrides an\n" +
+			"earlier one. Keys for PATH, LD_* and other variables that decide which code runs are ignored with a warning.\n\n" +
+			"With --restart, the command keeps running while the keys cannot be read or passed to it. When it exits by itself, so does\n" +
+			"kvorum, with its exit code.\n\n" + signalHelp,
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			e.session, e.Logf = s, s.Logf
+			switch err := e.setArguments(args); {
+			case err != nil:
+				return err
+			case e.wait < 0 || e.stopTimeout <= 0:
+				return command.Usagef("--wait must not be negative, and --stop-timeout must be more than 0")
+			case !*restart:
+				return e.once(ctx)
+			case !supervisor.IsSupervisor():
+				return supervisor.SpawnRelay(ctx, s.Args, s.In, s.Out, s.Err)
+			}
+			return e.restarting(ctx)
+		},
+	}
+}
+
+// setArguments separates the prefixes from the command. That may follow a single prefix without
+// "--", and then have one among its own arguments.
+func (e *execution) setArguments(args []string) error {
+	prefixes, _ := e.session.SplitCommand(args)
+	if n := len(prefixes); n == 0 || !slices.Contains(e.session.Args, "--") || n > 1 && IsProgram(prefixes[1]) {
+		prefixes = args[:1]
+	}
+	e.Command = args[len(prefixes):]
+	if len(e.Command) == 0 || strings.HasSuffix(e.Command[0], "/") {
+		return command.Usagef("COMMAND is missing: usage: kvorum exec PREFIX... -- COMMAND [ARGUMENT...]")
+	}
+	for _, arg := range prefixes {
+		prefix, err := command.PrefixOf(arg)
+		if err != nil {
+			return err
+		}
+		e.Prefixes = append(e.Prefixes, prefix)
+	}
+	return nil
+}
+
+// IsProgram reports whether name can be executed.
+func IsProgram(name string) bool {
+	_, err := exec.LookPath(name)
+	return err == nil
+}
+
+// first returns the variables with which the command starts.
+func (e *execution) first(ctx context.Context) ([]string, error) {
+	s := e.session
+	for deadline, logged := time.Now().Add(e.wait), ""; ; {
+		env, err := e.read(ctx)
+		empty, isEmpty := errors.AsType[*envvar.EmptyError](err)
+		if isEmpty {
+			err = fmt.Errorf("%w%s", err, command.SelectionOf(empty.Prefix, true).Hint(ctx, command.LocalKeys(s.Client)))
+		}
+		switch kind := api.KindOf(err); {
+		case ctx.Err() != nil:
+			return nil, command.ErrInterrupted
+		case err == nil, !time.Now().Before(deadline), !isEmpty && !kind.Retryable() && kind != api.KindCompacted:
+			return env, err
+		case command.OneLine(err) != logged:
+			logged = command.OneLine(err)
+			s.Logf("waiting: %s", logged)
+		}
+		select {
+		case <-time.After(waitInterval):
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (e *execution) read(ctx context.Context) ([]string, error) {
+	c, err := e.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := keyset.Read(ctx, c, e.Prefixes)
+	if err != nil {
+		return nil, err
+	}
+	return e.Of(keys)
+}
+
+// connect replaces the session's connection.
+func (e *execution) connect(ctx context.Context) (*client.Client, error) {
+	s := e.session
+	if s.Client != nil {
+		s.Client.Close()
+	}
+	return s.Connect(ctx, client.OnWatchSilence(command.SilentAfter, s.LogWatchSilence))
+}
+
+// once replaces this process with the command.
+func (e *execution) once(ctx context.Context) error {
+	ctx, stop := command.Interruptible(ctx)
+	defer stop()
+	env, err := e.first(ctx)
+	if err != nil {
+		return err
+	}
+	e.session.Client.Close()
+	path, err := exec.LookPath(e.Command[0])
+	if err == nil {
+		err = syscall.Exec(path, e.Command, envvar.Merge(os.Environ(), env))
+	}
+	return fmt.Errorf("cannot start the command: %w", err)
+}

@@ -1,0 +1,213 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/supervisor"
+)
+
+// releasePatience bounds giving a name back; it runs out otherwise.
+const releasePatience = 3 * time.Second
+
+// tryOnce is the wait of --no-wait.
+const tryOnce time.Duration = -1
+
+// lookAtLease is how often is looked how much time the lock has left.
+const lookAtLease = 250 * time.Millisecond
+
+// The command under a lock is asked to end when the session has only this part of its
+// time left without a renewal, and killed when it has that one: the next holder begins
+// after everything has ended.
+const (
+	askAt  = 5
+	killAt = 10
+)
+
+// LockCommand returns kvorum lock.
+func LockCommand() *command.Command {
+	fs := command.FlagSet()
+	ttl := fs.Duration("ttl", client.DefaultSessionTTL, "how long the lock remains held after this process dies")
+	wait := fs.Duration("wait", 0, "how long to wait if the lock is held; 0: without limit")
+	noWait := fs.Bool("no-wait", false, "give up at once if the lock is held")
+	limit := fs.Int("limit", 0, "use the semaphore NAME, which up to `N` commands hold at the same time")
+	list := fs.Bool("list", false, "print the holder and the waiters instead of running a command")
+	return &command.Command{
+		Name: "lock", Args: "NAME -- COMMAND [ARGUMENT...]", Summary: "run a command under a distributed lock", Least: 1, Most: 1 << 20, ProgramAt: 1, Flags: fs, Signals: true,
+		Example: "kvorum lock /locks/job -- ./job.sh\n" +
+			"kvorum lock --limit 3 /locks/restart -- ./restart.sh\n" +
+			"kvorum lock --list /locks/job",
+		Details: "Waits for the lock NAME in a fair queue, runs the command, and releases the lock. The command gets the fencing\n" +
+			"token in KVORUM_FENCE, the lock's name in KVORUM_LOCK and its lease in KVORUM_LEASE. Writes with the condition\n" +
+			"{\"lock\":NAME,\"fence\":FENCE} are rejected once the lock is lost, however long they were delayed.\n\n" +
+			"With --limit, the command gets no fencing token, but its key in KVORUM_LOCK_KEY and that key's create revision in\n" +
+			"KVORUM_SLOT_REVISION. A semaphore and a plain lock of the same name do not exclude each other.\n\n" +
+			"If the lock cannot be renewed, or kvorum is terminated or killed, the command and its descendants get SIGTERM,\n" +
+			"and SIGKILL 5 s later, or sooner if the lock is about to expire. Only then is the lock released. If the\n" +
+			"command exits by itself, its background processes continue without the lock. Ctrl-C and Ctrl-Z go to the\n" +
+			"command, which keeps the lock while it is suspended.\n\n" +
+			"The exit code is the command's, or 128 plus the signal that terminated it; 1 if the lock was lost; 3 if --wait\n" +
+			"timed out, with --no-wait if the lock is held, or with --list if nobody holds the lock.",
+		Run: func(ctx context.Context, s *command.Session, args []string) error {
+			switch {
+			case *list && len(args) > 1:
+				return command.Usagef("--list takes the name of a lock and no command")
+			case *list:
+				command.WarnIgnored(s, fs, "--list", "ttl", "wait", "no-wait", "limit")
+				ctx, stop := command.Interruptible(ctx)
+				defer stop()
+				s.DetectTerminals()
+				return printQueue(s, ctx, args[0])
+			case len(args) < 2:
+				return command.Usagef("COMMAND is missing: usage: kvorum lock NAME -- COMMAND [ARGUMENT...]")
+			case fs.Changed("limit") && *limit < 1:
+				return command.Usagef("--limit %d: want 1 or more", *limit)
+			case *wait < 0:
+				return command.Usagef("--wait %s: want 0 or more", *wait)
+			case *noWait && fs.Changed("wait"):
+				return command.Usagef("--wait and --no-wait are mutually exclusive")
+			case !supervisor.IsSupervisor():
+				return supervisor.Spawn(ctx, s.Args, s.In, s.Out, s.Err)
+			case *noWait:
+				*wait = tryOnce
+			}
+			return superviseLock(s, ctx, *ttl, *wait, *limit, args)
+		},
+	}
+}
+
+// superviseLock runs in the supervisor process.
+func superviseLock(s *command.Session, ctx context.Context, ttl, wait time.Duration, limit int, args []string) error {
+	waiting, holding := supervisor.Listen(ctx)
+	return withSession(s, waiting, ttl, func(held *client.Session) error {
+		lock := newClaim(waiting, s, held, args[0], limit)
+		if err := lockWithin(s, waiting, lock, args[0], wait); err != nil {
+			return err
+		}
+		err := runUnder(s, waiting, holding, lock, held, ttl, args)
+		release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
+		defer cancel()
+		_ = lock.Unlock(release) // closing the session does it otherwise
+		return err
+	})
+}
+
+// withSession runs fn with a session, which it ends afterwards.
+func withSession(s *command.Session, ctx context.Context, ttl time.Duration, fn func(*client.Session) error) error {
+	c, err := s.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	held, err := c.NewSession(ctx, client.SessionTTL(ttl))
+	if err != nil {
+		return err
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releasePatience)
+		defer cancel()
+		_ = held.Close(ctx)
+	}()
+	return fn(held)
+}
+
+// lockWithin waits for a lock, and tells why it takes long.
+func lockWithin(s *command.Session, ctx context.Context, lock claim, name string, wait time.Duration) error {
+	limited, cancel := ctx, context.CancelFunc(func() {})
+	if wait != 0 {
+		limited, cancel = context.WithTimeout(ctx, wait)
+	}
+	defer cancel()
+	notice := time.AfterFunc(command.NoticeAfter, func() {
+		if who, seen := lock.blocker(limited); seen {
+			fmt.Fprintf(s.Err, "kvorum: waiting for %s: held by %s\n", command.KeyText(name), who)
+		}
+	})
+	defer notice.Stop()
+	var held bool
+	var err error
+	if wait != 0 { // the limit does not apply to a free lock
+		_, held, err = lock.TryLock(ctx)
+	}
+	if !held && (err == nil || api.KindOf(err).Retryable()) && limited.Err() == nil {
+		_, err = lock.Lock(limited)
+		if held = err == nil; errors.Is(err, context.DeadlineExceeded) {
+			err = nil
+		}
+	}
+	switch {
+	case ctx.Err() != nil:
+		fmt.Fprintln(s.Err, "kvorum: interrupted while waiting: the command was not run")
+		if code := command.ExitCode(0); supervisor.HasTerminal() && errors.As(context.Cause(ctx), &code) {
+			return code
+		}
+		return command.ExitCode(command.ExitError)
+	case held || err != nil:
+		return err
+	}
+	asking, cancel := context.WithTimeout(ctx, command.NoticeAfter)
+	defer cancel()
+	who, _ := lock.blocker(asking)
+	why := ""
+	if wait != tryOnce {
+		why = fmt.Sprintf("timed out after %s, ", wait)
+	}
+	fmt.Fprintf(s.Err, "kvorum: %sthe command was not run: %s holds %s\n", why, who, command.KeyText(name))
+	return command.ErrNo
+}
+
+// holder names who holds a lock or waits for it.
+func holder(value []byte, lease int64) string {
+	switch {
+	case len(value) > 0:
+		return command.Text(string(value))
+	case lease == 0:
+		return "another"
+	}
+	return fmt.Sprintf("the lease %016x", uint64(lease))
+}
+
+// runUnder runs a command while a lock is held, and returns when all that it started
+// has ended. It is ended when ctx does; typed has ended when somebody interrupted it.
+func runUnder(s *command.Session, typed, ctx context.Context, lock claim, held *client.Session, ttl time.Duration, args []string) error {
+	j, err := startJob(s, supervisor.Start, args[1:], append(lock.variables(), fmt.Sprintf("KVORUM_LEASE=%016x", uint64(held.Lease()))))
+	if err != nil {
+		return err
+	}
+	j.Urgent = func() bool { return held.Left() < ttl/killAt }
+	signal.Ignore(syscall.SIGTTOU) // what is said from here on must not stop this process
+	lost := false
+	for running := true; running; {
+		select {
+		case <-j.Exited():
+			running = false
+		case <-lock.Done():
+			running, lost = false, true
+			fmt.Fprintf(s.Err, "kvorum: the lock is lost, terminating the command: %s\n", command.OneLine(lock.Err()))
+			j.Stop()
+		case <-ctx.Done():
+			running = false
+			j.Stop()
+		case <-time.After(min(lookAtLease, max(held.Left()-ttl/askAt, time.Millisecond))):
+			if held.Left() < ttl/askAt && held.Err() == nil {
+				running, lost = false, true
+				fmt.Fprintf(s.Err, "kvorum: cannot renew the lock, terminating the command before the lock expires\n")
+				j.Stop()
+			}
+		}
+	}
+	background, err := j.Finish(typed.Err() != nil)
+	if background {
+		fmt.Fprintf(s.Err, "kvorum: the command's background processes continue without the lock: make the command wait for them\n")
+	}
+	if err != nil || !lost {
+		return err
+	}
+	return command.ExitCode(command.ExitError)
+}

@@ -1,0 +1,102 @@
+package process
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/kvorum/kvorum/internal/protocol/slots"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// claim is what kvorum lock contends for: a lock, or a slot of a semaphore.
+type claim interface {
+	Lock(ctx context.Context) (fence int64, err error)
+	TryLock(ctx context.Context) (fence int64, ok bool, err error)
+	Unlock(ctx context.Context) error
+	Done() <-chan struct{}
+	Err() error
+	// variables are for the command, once the claim is held.
+	variables() []string
+	// blocker names who is in the way, and reports whether it has seen anybody.
+	blocker(ctx context.Context) (who string, seen bool)
+}
+
+// newClaim returns the claim for a name. A limit of 0 means a plain lock.
+func newClaim(ctx context.Context, s *command.Session, held *client.Session, name string, limit int) claim {
+	host, _ := os.Hostname()
+	who := fmt.Sprintf("%s pid %d", host, os.Getppid())
+	if limit == 0 {
+		return lockClaim{client.NewElection(held, name), name, held.Lease(), []byte(who)}
+	}
+	warnOfOtherLimits(ctx, s, name, limit)
+	return slotClaim{client.NewSemaphore(held, name, limit, client.SemaphoreHolder(who)), s.Client, name, held.Lease(), limit}
+}
+
+// lockClaim is an election, which is a lock whose holder says who it is.
+type lockClaim struct {
+	*client.Election
+	name  string
+	lease int64
+	who   []byte
+}
+
+func (l lockClaim) Lock(ctx context.Context) (int64, error) { return l.Campaign(ctx, l.who) }
+
+func (l lockClaim) TryLock(ctx context.Context) (int64, bool, error) {
+	return l.TryCampaign(ctx, l.who)
+}
+
+func (l lockClaim) Unlock(ctx context.Context) error { return l.Resign(ctx) }
+
+func (l lockClaim) variables() []string {
+	return []string{fmt.Sprintf("KVORUM_FENCE=%d", l.Fence()), "KVORUM_LOCK=" + l.name}
+}
+
+func (l lockClaim) blocker(ctx context.Context) (string, bool) {
+	leader, err := l.Leader(ctx)
+	return holder(leader.Value, leader.Lease), err == nil && leader.Fence != 0 && leader.Lease != l.lease && l.Fence() == 0
+}
+
+type slotClaim struct {
+	*client.Semaphore
+	client *client.Client
+	name   string
+	lease  int64
+	limit  int
+}
+
+// variables has no fence: several slots are valid at once, so nobody may refuse the lower ones.
+func (l slotClaim) variables() []string {
+	return []string{fmt.Sprintf("KVORUM_SLOT_REVISION=%d", l.Fence()), "KVORUM_LOCK_KEY=" + l.Key()}
+}
+
+func (l slotClaim) blocker(ctx context.Context) (string, bool) {
+	queue, err := readQueue(ctx, l.client, slots.Queue(l.name))
+	if err != nil || len(queue) < l.limit {
+		return holder(nil, 0), false
+	}
+	for _, kv := range queue[:l.limit] {
+		if kv.Lease == l.lease {
+			return holder(nil, 0), false
+		}
+	}
+	_, first := slots.Parse(queue[0].Value)
+	who := holder([]byte(first), queue[0].Lease)
+	if l.limit > 1 {
+		who += fmt.Sprintf(" (and %d more)", l.limit-1)
+	}
+	return who, l.Fence() == 0
+}
+
+// warnOfOtherLimits is silent if the queue cannot be read: joining it reports that.
+func warnOfOtherLimits(ctx context.Context, s *command.Session, name string, limit int) {
+	queue, _ := readQueue(ctx, s.Client, slots.Queue(name))
+	for _, kv := range queue {
+		if other, who := slots.Parse(kv.Value); other != 0 && other != limit {
+			s.Logf("%s uses %s with --limit %d, not %d: the largest limit bounds the holders", holder([]byte(who), kv.Lease), command.KeyText(name), other, limit)
+			return
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/kvorum/kvorum/internal/protocol/slots"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+)
+
+// readQueue returns the contenders for a name, in their order.
+func readQueue(ctx context.Context, c *client.Client, name string) (queue []client.KeyValue, _ error) {
+	for kv, err := range c.List(ctx, client.Prefix(name+"/")) {
+		if err != nil {
+			return nil, err
+		}
+		if kv.Lease != 0 && kv.Key == fmt.Sprintf("%s/%016x", name, uint64(kv.Lease)) {
+			queue = append(queue, kv)
+		}
+	}
+	slices.SortFunc(queue, func(a, b client.KeyValue) int { return cmp.Compare(a.CreateRevision, b.CreateRevision) })
+	return queue, nil
+}
+
+// printQueue prints who holds a lock and who waits for it, in their order, and then the same for the
+// semaphore of that name.
+func printQueue(s *command.Session, ctx context.Context, name string) error {
+	c, err := s.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	lock, err := readQueue(ctx, c, name)
+	if err != nil {
+		return err
+	}
+	semaphore, err := readQueue(ctx, c, slots.Queue(name))
+	if err != nil {
+		return err
+	}
+	if len(lock)+len(semaphore) == 0 {
+		fmt.Fprintf(s.Err, "kvorum: nobody holds %s\n", command.KeyText(name))
+		return command.ErrNo
+	}
+	err = printContenders(s, lock, "STATE\tFENCE\tLEASE\tWHO", func(kv client.KeyValue) (int, string) { return 1, s.Cell(kv.Value) })
+	if err != nil {
+		return err
+	}
+	return printContenders(s, semaphore, "STATE\tREVISION\tLEASE\tLIMIT\tWHO", func(kv client.KeyValue) (int, string) {
+		limit, who := slots.Parse(kv.Value)
+		return max(limit, 1), fmt.Sprintf("%d\t%s", limit, s.Cell([]byte(who)))
+	})
+}
+
+// printContenders prints nothing for an empty queue. describe returns a contender's limit and its last cells.
+func printContenders(s *command.Session, queue []client.KeyValue, heading string, describe func(client.KeyValue) (limit int, cells string)) error {
+	if len(queue) == 0 {
+		return nil
+	}
+	var messages []*kvpb.KeyValue
+	var rows []string
+	for ahead, kv := range queue {
+		limit, cells := describe(kv)
+		state := "waits"
+		if ahead < limit {
+			state = "holds"
+		}
+		messages = append(messages, kv.Proto())
+		rows = append(rows, fmt.Sprintf("%s\t%d\t%016x\t%s", state, kv.CreateRevision, uint64(kv.Lease), cells))
+	}
+	return command.PrintAll(s, messages, heading, rows)
+}

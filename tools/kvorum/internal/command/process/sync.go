@@ -1,0 +1,205 @@
+package process
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/internal/input/textfile"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/command"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/filesync"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/hook"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keydir"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/keyset"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/render"
+)
+
+// syncOptions are the flags of sync.
+type syncOptions struct {
+	flags                                       *pflag.FlagSet
+	templates, prefixes                         []string
+	check, reload, mode, owner, debounce, confd string
+	hookTimeout, interval                       time.Duration
+	once, allowEmpty, syncOnly                  bool
+}
+
+// SyncCommand returns kvorum sync.
+func SyncCommand() *command.Command {
+	fs := command.FlagSet()
+	o := &syncOptions{flags: fs}
+	fs.StringArrayVar(&o.templates, "template", nil, "`SRC:DEST`: render the Go template SRC to the file DEST in DIR; repeatable")
+	fs.StringArrayVar(&o.prefixes, "prefix", nil, "another `PREFIX` that templates read, at the same revision; repeatable")
+	fs.BoolVar(&o.once, "once", false, "update the files once and exit")
+	fs.StringVar(&o.check, "check", "", "shell `COMMAND` that must accept the new files, which are in $KVORUM_DIR, before they are installed")
+	fs.StringVar(&o.reload, "reload", "", "shell `COMMAND` to run after files have changed")
+	fs.DurationVar(&o.hookTimeout, "hook-timeout", time.Minute, "timeout of each check and reload")
+	fs.StringVar(&o.debounce, "debounce", "", "`MIN:MAX`: update when no key has changed for MIN, but at most MAX after a change")
+	fs.StringVar(&o.mode, "mode", "", "octal `MODE` of the files; by default that of the replaced file, or 0644 less the umask")
+	fs.StringVar(&o.owner, "owner", "", "`USER[:GROUP]` of the files; by default that of the replaced file")
+	fs.BoolVar(&o.allowEmpty, "allow-empty", false, "accept a prefix without keys, and a template that renders nothing")
+	fs.StringVar(&o.confd, "confd", "", "run the template resources of confd's `DIRECTORY`, such as /etc/confd")
+	fs.DurationVar(&o.interval, "interval", 0, "with --confd: read conf.d again and render every `DURATION`; by default as in confd.toml, or 10m")
+	fs.BoolVar(&o.syncOnly, "sync-only", false, "with --confd: write the files without running check_cmd and reload_cmd")
+	return &command.Command{
+		Name: "sync", Args: "PREFIX DIR", Summary: "keep files in sync with a prefix", Most: 2, Flags: fs,
+		Example: "kvorum sync /app/ /etc/app\nkvorum sync --confd /etc/confd --once",
+		Details: "Writes a file for each key or, with --template, only the templates. The files reflect one revision and are replaced\n" +
+			"atomically. --reload runs once for a transaction, and not if the files are unchanged. If the check fails, a required key is\n" +
+			"missing or the cluster is unreachable, the files stay as they are. A file is deleted only with its key, and if it is unmodified.\n\n" +
+			"Templates read keys with get KEY, lookup KEY, exists KEY, list PREFIX, dirs PREFIX and match PATTERN. Their other functions are\n" +
+			"json, toJSON, default, trim, lower, upper, contains, split, join, replace, base, dir and env.\n" +
+			"Without DIR, each DEST is a path, and DIR is the directory of the first.\n\n" +
+			"With --confd, the resources in conf.d name the keys, files and commands, and templates have confd's functions. There is no\n" +
+			"DIR, and PREFIX is optional: like confd's -prefix, it replaces the prefix of every resource.",
+		Run: o.run,
+	}
+}
+
+func (o *syncOptions) run(ctx context.Context, s *command.Session, args []string) error {
+	if o.hookTimeout <= 0 {
+		return command.Usagef("--hook-timeout %s: want more than 0", o.hookTimeout)
+	}
+	debounce, err := filesync.ParseDebounce(o.debounce)
+	if err != nil {
+		return command.Usagef("%v", err)
+	}
+	hook.ReapOrphans(context.WithoutCancel(ctx)) // a reload outlasts ctx
+	if o.flags.Changed("confd") {
+		return o.runConfd(ctx, s, args, debounce)
+	}
+	config, err := o.config(args)
+	if err != nil {
+		return err
+	}
+	config.Logf, config.Reload.Logf = s.Logf, s.Logf
+	return o.runDir(ctx, s, config, debounce)
+}
+
+// reloadOutput returns the file that reload commands and their daemons write to, or nil if their
+// output must be captured. A script that reads the stderr of --once through a pipe or socket waits
+// until every writer has closed it, which a daemon would never do.
+func (o *syncOptions) reloadOutput() *os.File {
+	info, err := os.Stderr.Stat()
+	if err != nil || o.once && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0 {
+		return nil
+	}
+	return os.Stderr
+}
+
+func (o *syncOptions) config(args []string) (config filesync.Config, err error) {
+	switch {
+	case len(args) == 0:
+		return config, command.Usagef("%s: usage: kvorum sync PREFIX DIR", command.Given(0))
+	case o.flags.Changed("interval"):
+		return config, command.Usagef("--interval needs --confd")
+	case o.syncOnly:
+		return config, command.Usagef("--sync-only needs --confd")
+	case len(o.prefixes) > 0 && len(o.templates) == 0:
+		return config, command.Usagef("--prefix needs --template")
+	}
+	config.AllowEmpty = o.allowEmpty
+	config.Check = hook.Command{Name: "--check", Line: o.check, Timeout: o.hookTimeout}
+	config.Reload = hook.Command{Name: "--reload", Line: o.reload, Timeout: o.hookTimeout, Output: o.reloadOutput()}
+	if config.Prefix, err = command.PrefixOf(args[0]); err != nil {
+		return config, err
+	}
+	for _, prefix := range o.prefixes {
+		if !strings.HasPrefix(prefix, "/") {
+			return config, command.Usagef("--prefix %s: it must begin with /", command.Text(prefix))
+		}
+		config.Others = append(config.Others, strings.TrimSuffix(prefix, "/")+"/")
+	}
+	if config.Attributes, err = keydir.ParseAttributes(o.mode, o.owner); err != nil {
+		return config, command.Usagef("%v", err)
+	}
+	if len(args) == 2 {
+		config.Dir = args[1]
+	}
+	if err = addTemplates(&config, o.templates); err == nil && config.Dir == "" {
+		err = command.Usagef("DIR is missing: usage: kvorum sync PREFIX DIR")
+	}
+	return config, err
+}
+
+func addTemplates(config *filesync.Config, flags []string) error {
+	base, names := config.Dir, map[string]bool{}
+	for _, flag := range flags {
+		source, dest, _ := strings.Cut(flag, ":")
+		if source == "" || dest == "" {
+			return command.Usagef("--template %s: want SRC:DEST", command.Text(flag))
+		}
+		if !filepath.IsAbs(dest) {
+			dest = filepath.Join(base, dest)
+		}
+		if config.Dir == "" {
+			config.Dir = filepath.Dir(dest)
+		}
+		name, ok := keydir.Below(config.Dir, dest)
+		if !ok || names[name] {
+			return command.Usagef("--template %s: DEST must be a distinct file inside %s", command.Text(flag), command.Text(config.Dir))
+		}
+		data, err := textfile.Read(source)
+		if err != nil {
+			return err
+		}
+		t, err := render.Parse(source, string(data), config.Prefixes())
+		if err != nil {
+			return err
+		}
+		names[name], config.Templates = true, append(config.Templates, filesync.Template{Template: t, Name: name})
+	}
+	return nil
+}
+
+func (o *syncOptions) runDir(ctx context.Context, s *command.Session, config filesync.Config, debounce filesync.Debounce) error {
+	syncer, err := filesync.Open(config)
+	if err != nil {
+		return err
+	}
+	defer syncer.Close()
+	if err := syncer.Recover(ctx); err != nil {
+		s.Logf("%v", err) // the first update tries again
+	}
+	if o.once {
+		c, err := s.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		keys, err := keyset.Read(ctx, c, config.Prefixes())
+		if err != nil {
+			return err
+		}
+		return syncer.Update(ctx, keys)
+	}
+	return untilInterrupted(ctx, s, func(ctx context.Context, c *client.Client) error {
+		view, err := keyset.Follow(ctx, c, config.Prefixes(), s.Logf)
+		if err != nil {
+			return err
+		}
+		defer view.Close()
+		return filesync.Follower{Debounce: debounce, Logf: s.Logf}.Follow(ctx, view, syncer.Update)
+	})
+}
+
+// untilInterrupted runs follow, and again on a new connection after each temporary error.
+func untilInterrupted(ctx context.Context, s *command.Session, follow func(context.Context, *client.Client) error) error {
+	err := s.WhileUnavailable(ctx, func() error {
+		if s.Client != nil {
+			s.Client.Close()
+		}
+		c, err := s.Connect(ctx, client.OnWatchSilence(command.SilentAfter, s.LogWatchSilence))
+		if err != nil {
+			return err
+		}
+		return follow(ctx, c)
+	})
+	if ctx.Err() == nil {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/kvorum/kvorum/libs/svc/spelling"
+)
+
+// UsageError is a command line that makes no sense; nothing was done.
+type UsageError struct{ message string }
+
+func (e *UsageError) Error() string { return e.message }
+
+// Usagef returns a UsageError.
+func Usagef(format string, args ...any) error { return &UsageError{fmt.Sprintf(format, args...)} }
+
+// Given says how many arguments there are.
+func Given(n int) string {
+	if n == 1 {
+		return "got 1 argument"
+	}
+	return fmt.Sprintf("got %d arguments", n)
+}
+
+// ParseError is what is wrong with flags, with the nearest one for a typing
+// mistake.
+func ParseError(command string, fs *pflag.FlagSet, err error) error {
+	var notExist *pflag.NotExistError
+	help := strings.TrimSpace("kvorum " + command + " --help")
+	switch {
+	case errors.Is(err, pflag.ErrHelp):
+		return err
+	case errors.As(err, &notExist):
+		var names []string
+		fs.VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
+		if notExist.GetSpecifiedShortnames() != "" {
+			return Unknown("flag", "-"+notExist.GetSpecifiedName(), names, help)
+		}
+		return Unknown("flag", "--"+notExist.GetSpecifiedName(), names, help)
+	}
+	return Usagef("%v: see %s", err, help)
+}
+
+// fromEtcd has what etcdctl or other tools call otherwise: the first that there is, or else a command line
+// that does it.
+var fromEtcd = map[string][]string{
+	"--cacert":          {"--ca-file"},
+	"--cert":            {"--cert-file"},
+	"--command-timeout": {"--timeout"},
+	"--count-only":      {"--count", "kvorum list --count"},
+	"--endpoints":       {"--server"},
+	"--json":            {"--output json"},
+	"--password":        {"--new-password-file", "--password-file"},
+	"health":            {"status"},
+	"--key":             {"--key-file"},
+	"--keys-only":       {"--keys", "kvorum list --keys"},
+	"--prev-kv":         {"--prev"},
+	"--rev":             {"--revision", "--from"},
+	"--write-out":       {"--output"},
+	"-w":                {"--output"},
+	"alarm":             {"status"},
+	"backup":            {"kvorum snapshot save"},
+	"restore":           {"kvorum-node restore"},
+	"endpoint":          {"status"},
+	"timetolive":        {"info"},
+}
+
+// Unknown is the error for a name that is not among names.
+func Unknown(what, name string, names []string, help string) error {
+	for _, here := range fromEtcd[name] {
+		if slices.Contains(names, here) || strings.Contains(here, " ") {
+			return Usagef("unknown %s %s: did you mean %s?", what, name, here)
+		}
+	}
+	if near := spelling.Nearest(name, names); near != "" {
+		return Usagef("unknown %s %s: did you mean %s?", what, name, near)
+	}
+	return Usagef("unknown %s %s: see %s", what, name, help)
+}
+
+// NumbersLast puts arguments such as -5 behind all flags: no flag is called that.
+func NumbersLast(fs *pflag.FlagSet, args []string) []string {
+	var flags, rest []string
+	numbers := false
+	for i := 0; i < len(args); i++ {
+		arg := args[i]
+		number := len(arg) > 1 && arg[0] == '-' && strings.ContainsRune(".0123456789", rune(arg[1]))
+		switch {
+		case arg == "--":
+			rest = append(rest, args[i+1:]...)
+			i = len(args)
+		case number || arg == "-" || !strings.HasPrefix(arg, "-"):
+			rest, numbers = append(rest, arg), numbers || number
+		default:
+			flags = append(flags, arg)
+			if TakesNext(fs, arg) && i+1 < len(args) {
+				i++
+				flags = append(flags, args[i])
+			}
+		}
+	}
+	if !numbers {
+		return args
+	}
+	return append(append(flags, "--"), rest...)
+}
+
+// TakesNext tells whether the argument after a flag is its value.
+func TakesNext(fs *pflag.FlagSet, arg string) bool {
+	f := fs.Lookup(strings.TrimPrefix(arg, "--"))
+	if len(arg) == 2 {
+		f = fs.ShorthandLookup(arg[1:])
+	}
+	return f != nil && f.NoOptDefVal == ""
+}
+
+// FlagSet is the flag set of a command's own flags.
+func FlagSet() *pflag.FlagSet {
+	fs := pflag.NewFlagSet("", pflag.ContinueOnError)
+	fs.SortFlags = false
+	return fs
+}

@@ -1,0 +1,89 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+)
+
+// repeatsMax bounds an argument that may be repeated.
+const repeatsMax = 1000
+
+// Verb is a subcommand, named by the first argument.
+type Verb struct {
+	Name    string
+	Args    string // as in the help: [X] is optional, and X... may be repeated
+	Flags   string // names of its own flags; those that no verb names are for all
+	Summary string
+	Run     RunFunc
+}
+
+// arity returns the least and the most arguments.
+func (v Verb) arity() (least, most int) {
+	most = len(strings.Fields(v.Args))
+	least = most - strings.Count(v.Args, "[")
+	if strings.Contains(v.Args, "...") {
+		most += repeatsMax - 1
+	}
+	return least, most
+}
+
+// WithVerbs makes a command dispatch to subcommands. Its details are a line for each, and then more.
+func WithVerbs(c *Command, more string, list ...Verb) *Command {
+	var names, lines []string
+	width := 0
+	for _, v := range list {
+		_, most := v.arity()
+		names, c.Most, width = append(names, v.Name), max(c.Most, 1+most), max(width, len(v.Name+" "+v.Args))
+	}
+	for _, v := range list {
+		summary := strings.ReplaceAll(v.Summary, "\n", "\n"+strings.Repeat(" ", width+4))
+		lines = append(lines, fmt.Sprintf("  %-*s  %s", width, v.Name+" "+v.Args, summary))
+	}
+	c.Verbs = list
+	c.Args, c.Least = strings.TrimSpace(strings.Join(names, "|")+" "+c.Args), 1
+	c.Details = strings.TrimRight(strings.Join(append(lines, more), "\n"), "\n")
+	c.Run = func(ctx context.Context, s *Session, args []string) error {
+		i := slices.Index(names, args[0])
+		if i < 0 {
+			return Unknown(c.Name+" command", args[0], names, "kvorum "+c.Name+" --help")
+		}
+		v, args := list[i], args[1:]
+		if least, most := v.arity(); len(args) < least || len(args) > most {
+			return Usagef("%s after %s: usage: kvorum %s", Given(len(args)), v.Name, strings.TrimSpace(c.Name+" "+v.Name+" "+v.Args))
+		}
+		for _, flag := range v.foreignFlags(c.Flags, list) {
+			if f := c.Flags.Lookup(flag); !c.Lenient && (!c.LenientDefaults || f.Value.String() != f.DefValue) {
+				return Usagef("--%s does not apply to %s: see kvorum %s --help", flag, v.Name, c.Name)
+			}
+			WarnIgnored(s, c.Flags, v.Name, flag)
+		}
+		return v.Run(ctx, s, args)
+	}
+	return c
+}
+
+// WarnIgnored warns of those of the flags that were given, which have no effect on this use of a command.
+func WarnIgnored(s *Session, fs *pflag.FlagSet, use string, flags ...string) {
+	for _, name := range flags {
+		if fs.Changed(name) {
+			s.Logf("--%s does not apply to %s, and is ignored", name, use)
+		}
+	}
+}
+
+// foreignFlags returns the flags that were given, and belong only to other verbs.
+func (v Verb) foreignFlags(fs *pflag.FlagSet, all []Verb) (foreign []string) {
+	own := strings.Fields(v.Flags)
+	for _, other := range all {
+		for _, name := range strings.Fields(other.Flags) {
+			if fs.Changed(name) && !slices.Contains(own, name) && !slices.Contains(foreign, name) {
+				foreign = append(foreign, name)
+			}
+		}
+	}
+	return foreign
+}

@@ -1,0 +1,148 @@
+package top
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kvorum/kvorum/internal/programs/diagnosis"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/tools/kvorum/internal/term"
+)
+
+// sampleTimeout bounds the requests of one sample.
+const sampleTimeout = 3 * time.Second
+
+// Report is the state of a cluster at one time. Its JSON form is the output of top -o json.
+type Report struct {
+	Time       time.Time      `json:"time"`
+	Problems   []string       `json:"problems"` // empty if healthy
+	Leader     string         `json:"leader"`
+	Revision   int64          `json:"revision"`
+	Members    []memberReport `json:"members"`
+	Operations []operation    `json:"operations"` // the busiest first
+	Changes    []changeRate   `json:"changes"`    // the busiest first
+	// NoChanges is the reason why Changes is unknown.
+	NoChanges string `json:"no_changes,omitempty"`
+}
+
+type memberReport struct {
+	Name     string   `json:"name"`
+	Role     string   `json:"role"` // or roleUnreachable
+	Ready    bool     `json:"ready"`
+	Lag      uint64   `json:"lag"`                           // log entries
+	Requests *float64 `json:"requests_per_second,omitempty"` // nil if unknown
+	State    uint64   `json:"state_bytes"`
+	Log      uint64   `json:"log_bytes"`
+	Free     uint64   `json:"free_bytes"`
+	Alarms   string   `json:"alarms"`
+	Version  string   `json:"version"`
+	// Requests waiting for locks, and slow-consumer events.
+	LocksWaiting uint64 `json:"locks_waiting"`
+	SlowClients  uint64 `json:"slow_clients"`
+}
+
+// roleUnreachable replaces the role of a member that does not answer.
+const roleUnreachable = "no answer"
+
+// meter samples a cluster. Rates cover the time since the previous sample.
+type meter struct {
+	c        *client.Client
+	requests requestCounters
+	changes  changeSampler
+	last     *Report
+	statuses []client.NodeStatus // of last
+
+	judge   Judge
+	verdict diagnosis.Verdict
+	judged  time.Time
+}
+
+func newMeter(c *client.Client, judge Judge) *meter {
+	return &meter{c: c, judge: judge, requests: requestCounters{}, last: &Report{}}
+}
+
+func (m *meter) sample(ctx context.Context) (*Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	all, err := m.c.StatusAll(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := newReport(all)
+	p.Time = time.Now()
+	stats, fanout := fetchStats(ctx, m.c, p.Members)
+	if !fanout && slices.ContainsFunc(stats, func(s *nodeStats) bool { return s != nil }) { // else the connection is lost
+		p.Problems = append(p.Problems, "no watch fan-out is reachable: watches receive no events, except through etcd gateways")
+	}
+	p.Operations = m.requests.count(p.Members, stats)
+	p.Changes, p.NoChanges = m.changes.sample(ctx, m.c, p.Revision)
+	m.last, m.statuses = p, all
+	return p, nil
+}
+
+// sampleOrStale returns a sample with its findings, or the previous report if the cluster does not answer.
+func (m *meter) sampleOrStale(ctx context.Context) *Report {
+	p, err := m.sample(ctx)
+	if err != nil {
+		return m.stale(err)
+	}
+	m.addFindings(ctx)
+	return p
+}
+
+// stale returns the previous report, with the error that prevents a new one.
+func (m *meter) stale(err error) *Report {
+	old := *m.last
+	old.Problems = []string{"no member is reachable: " + term.ErrorLine(err)}
+	if !old.Time.IsZero() {
+		old.Problems = append(old.Problems, "showing data from "+old.Time.Format(time.TimeOnly))
+	}
+	return &old
+}
+
+// newReport builds a report from the members' status responses.
+func newReport(all []client.NodeStatus) *Report {
+	p := &Report{}
+	var term, committed uint64
+	for _, n := range all {
+		p.Revision = max(p.Revision, n.Status.GetRevision())
+		committed = max(committed, n.Status.GetCommitIndex())
+		if t := n.Status.GetTerm(); t >= term && n.Status.GetLeader() != "" {
+			term, p.Leader = t, n.Status.GetLeader()
+		}
+	}
+	for _, n := range all {
+		st := n.Status
+		if n.Err != nil {
+			p.Members = append(p.Members, memberReport{Name: n.Member.GetName(), Role: roleUnreachable})
+			continue
+		}
+		p.Members = append(p.Members, memberReport{
+			Name: st.GetNode(), Role: Role(st), Ready: st.GetReady(), Lag: committed - min(committed, st.GetAppliedIndex()),
+			State: st.GetStateBytes(), Log: st.GetLogBytes(), Free: st.GetFreeBytes(),
+			Alarms: strings.Join(st.GetAlarms(), ","), Version: st.GetVersion(),
+			LocksWaiting: st.GetLocksWaiting(), SlowClients: st.GetSlowClients(),
+		})
+	}
+	p.Problems = problemsOf(all, p.Members)
+	return p
+}
+
+// Role returns the Raft role of a member, or its state if it is damaged or rebuilding.
+func Role(st *kvpb.StatusResponse) string {
+	switch {
+	case st.GetState() == api.StateDamaged || st.GetState() == api.StateRebuilding:
+		return st.GetState()
+	case st.GetLeader() == st.GetNode():
+		return "leader"
+	case diagnosis.IsStandby(st):
+		return "standby"
+	case slices.ContainsFunc(st.GetMembers(), func(m *client.Member) bool { return m.GetName() == st.GetNode() && m.GetLearner() }):
+		return "learner"
+	}
+	return "follower"
+}
