@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
 )
 
 // Command prepares one of the programs in Bin. It is killed when the test ends or hangs.

@@ -3,7 +3,7 @@ package manual
 import (
 	"testing"
 
-	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
 )
 
 // roles hides which voter is the leader.

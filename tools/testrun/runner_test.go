@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
 )
 
 func testRunner(t *testing.T, all ...phase) *runner {

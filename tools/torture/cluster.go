@@ -18,12 +18,12 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/kvorum/kvorum/internal/backups/objstore/s3test"
 	"github.com/kvorum/kvorum/internal/system/process"
+	"github.com/kvorum/kvorum/internal/testkit/network"
+	"github.com/kvorum/kvorum/internal/testkit/s3test"
 	"github.com/kvorum/kvorum/libs/check"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/libs/svc"
-	"github.com/kvorum/kvorum/tools/internal/network"
 )
 
 // How many members there are.

@@ -10,7 +10,7 @@
 //	go run ./tools/torture --time 60s --faults kill-leader,pause-leader --seed 7
 //
 // As root, it runs in its own process, mount and network namespaces
-// (isolate.go). Each member has its own network namespace (tools/internal/network), and the
+// (isolate.go). Each member has its own network namespace (internal/testkit/network), and the
 // data directories are on file systems that can lose power (powerfs). There is
 // one place more than there are nodes, for new ones to join (places.go). This
 // allows it to partition the network, cut the power and fail disks. However it

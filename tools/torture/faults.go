@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/tools/internal/network"
+	"github.com/kvorum/kvorum/internal/testkit/network"
 )
 
 // What a kind of fault needs.

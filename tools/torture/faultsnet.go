@@ -5,7 +5,7 @@ package main
 import (
 	"time"
 
-	"github.com/kvorum/kvorum/tools/internal/network"
+	"github.com/kvorum/kvorum/internal/testkit/network"
 )
 
 // holdCut lets a partition last: shorter or longer than what notices it.

@@ -5,7 +5,7 @@ package main
 import (
 	"time"
 
-	"github.com/kvorum/kvorum/tools/internal/network"
+	"github.com/kvorum/kvorum/internal/testkit/network"
 )
 
 // slowKinds make the leader, a follower or all nodes slow. Each lasts until every node has served

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kvorum/kvorum/internal/backups/objstore/s3test"
+	"github.com/kvorum/kvorum/internal/testkit/s3test"
 	"github.com/kvorum/kvorum/libs/svc"
 )
 

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/kvorum/kvorum/tools/internal/network"
+	"github.com/kvorum/kvorum/internal/testkit/network"
 )
 
 // Ports of every member that has an address of its own.

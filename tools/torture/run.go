@@ -14,9 +14,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/network"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
-	"github.com/kvorum/kvorum/tools/internal/network"
 )
 
 // options are what the command line says.

@@ -14,8 +14,8 @@ import (
 	"filippo.io/age"
 
 	"github.com/kvorum/kvorum/internal/backups"
-	"github.com/kvorum/kvorum/internal/backups/objstore/s3test"
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/testkit/s3test"
 )
 
 // The S3 server fails independently of the cluster, for bucketFaultTime in every bucketFaultInterval.

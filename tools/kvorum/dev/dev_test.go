@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
 )
 
 func TestUsage(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 	"golang.org/x/sys/unix"
 
-	"github.com/kvorum/kvorum/internal/flow/wait/waittest"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/badgerstore/disk"
 	"github.com/kvorum/kvorum/libs/badgerstore/internal/sstable"
 	"github.com/kvorum/kvorum/libs/core/store"

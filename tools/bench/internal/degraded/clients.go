@@ -6,9 +6,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/kvorum/kvorum/internal/testkit/probe"
 	"github.com/kvorum/kvorum/libs/client"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
-	"github.com/kvorum/kvorum/tools/internal/probe"
 )
 
 // connect returns a client that may use the given nodes. It calls begin while the client is at the

@@ -14,8 +14,8 @@ import (
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/internal/system/process"
+	"github.com/kvorum/kvorum/internal/testkit/network"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
-	"github.com/kvorum/kvorum/tools/internal/network"
 	"github.com/kvorum/kvorum/tools/torture/powerfs"
 )
 

@@ -22,8 +22,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/testkit/network"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
-	"github.com/kvorum/kvorum/tools/internal/network"
 )
 
 // The systems.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/testkit/must"
-	"github.com/kvorum/kvorum/tools/internal/probe"
+	"github.com/kvorum/kvorum/internal/testkit/probe"
 )
 
 func TestSelectRows(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
-	"github.com/kvorum/kvorum/tools/internal/probe"
+	"github.com/kvorum/kvorum/internal/testkit/probe"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/testkit/network"
 	"github.com/kvorum/kvorum/tools/bench/internal/pattern"
-	"github.com/kvorum/kvorum/tools/internal/network"
 )
 
 // defaultRows are named KIND/VALUE for commands, and KIND-TARGET/VALUE for faults.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/flow/wait"
+	"github.com/kvorum/kvorum/internal/testkit/probe"
 	"github.com/kvorum/kvorum/tools/bench/internal/drivers"
-	"github.com/kvorum/kvorum/tools/internal/probe"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/kvorum/kvorum/internal/system/process"
-	"github.com/kvorum/kvorum/tools/internal/probe"
+	"github.com/kvorum/kvorum/internal/testkit/probe"
 )
 
 // transferTimeout is the timeout of both command lines.
