@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// publicPackages are the packages that other modules can import, apart from those below tests. Add
-// one only if users need it.
+// publicPackages are the packages that other modules can import, apart from those below tests. The list
+// is closed: releases have promised these, and new code goes below an internal.
 var publicPackages = strings.Fields(`
 	libs/api libs/api/kvjson libs/api/kvpb libs/api/subject libs/backup libs/badgerstore libs/badgerstore/disk
 	libs/badgerstore/wal libs/certs libs/certs/authority libs/check libs/check/workload libs/client libs/client/watchstate
@@ -27,7 +27,7 @@ func checkPublic(t *tree, report func(string, string, ...any)) {
 		importable := !f.test && f.syntax.Name.Name != "main" && !slices.Contains(strings.Split(dir, "/"), "internal")
 		if importable && !within(dir, "tests") && !slices.Contains(publicPackages, dir) && !reported[dir] {
 			reported[dir] = true
-			report(dir, "a new public package: move it below internal, or list it in tools/tidy/public.go")
+			report(dir, "a new public package: move it below internal")
 		}
 	})
 }

@@ -17,7 +17,9 @@ const (
 
 // rules are all rules of this repository.
 var rules = []rule{
-	{"layers", "import directions keep the core testable without the world and the client cheap; services meet on the wire only", checkLayers},
+	{"placement", "a package's path says who may use it", checkPlacement},
+	{"layers", "imports point down, so a package can be understood without those above it; programs meet on the wire only", checkLayers},
+	{"dependencies", "the core stays testable without the world, the client cheap, and our own clients within the public protocol", checkDependencies},
 	{"homes", "a dependency with one home can be replaced there, and nothing that runs in production depends on a tool", checkHomes},
 	{"core", "the core is simulated: the same inputs must give the same outputs, so time, chance and I/O come in as arguments", checkCore},
 	{"modules", "whoever gets the client or a program by its path and a version gets all of it, and pays for nothing else", checkModules},
