@@ -33,9 +33,9 @@ func (r *Replica) post(m *raftpb.Message) {
 // for the notice, so it waits only as far as an append is likely to follow.
 func (r *Replica) noticeDelay() int64 {
 	switch p := &r.proposals.pacer; {
-	case p.gap() > 0:
+	case p.Gap() > 0:
 		return r.cfg.Tuning.NoticeDelay
-	case p.load > lowLoad:
+	case p.Busy():
 		return r.cfg.Tuning.NoticeDelay / 5
 	}
 	return 0

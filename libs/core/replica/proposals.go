@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kvorum/kvorum/libs/core/command"
+	"github.com/kvorum/kvorum/libs/core/replica/internal/pacer"
 )
 
 // proposals are a leader's: those that wait for an entry, and those behind the
@@ -19,7 +20,7 @@ type proposals struct {
 	inFlight map[string]inFlight // the commands of proposed, by message id
 	applying []applying          // committed, oldest first
 	lost     []Proposal
-	pacer    pacer
+	pacer    pacer.Pacer
 }
 
 // group is what one proposed entry carries.
@@ -45,7 +46,7 @@ type applying struct {
 // The sequence starts at a random place, so that an entry which an earlier
 // life of this node proposed is not taken for one of this life.
 func newProposals(cfg Config) proposals {
-	return proposals{origin: cfg.ID, sequence: cfg.Nonce, line: newLine(), inFlight: map[string]inFlight{}, pacer: newPacer(&cfg.Tuning)}
+	return proposals{origin: cfg.ID, sequence: cfg.Nonce, line: newLine(), inFlight: map[string]inFlight{}, pacer: pacer.New(cfg.Tuning.GatherDelay)}
 }
 
 // Propose queues a command for the log. If there are too many, the next Effects
@@ -56,7 +57,7 @@ func (r *Replica) Propose(p Proposal) {
 	if r.role.Serving && q.attach(p, r.role.Term) {
 		return
 	}
-	q.pacer.arrived(r.now)
+	q.pacer.Arrived(r.now)
 	q.add(p)
 	for len(q.waiting) > t.Queue || q.bytes > t.QueueBytes {
 		r.effects.Refused = append(r.effects.Refused, Refusal{q.drop(), CauseOverloaded})
@@ -77,7 +78,7 @@ func (r *Replica) propose() {
 		return
 	}
 	for size := 0; len(q.waiting) > 0 && size < t.ProposeBytes && r.room() && (r.disk.outstanding == 0 && r.now >= q.due() || len(q.waiting) >= t.EntryCommands); {
-		q.pacer.started(len(q.waiting), r.now)
+		q.pacer.Started(len(q.waiting), r.now)
 		g, data := q.gather(t, r.role.Term, r.Time())
 		if len(g.proposals) == 0 {
 			continue
@@ -121,7 +122,7 @@ func (q *proposals) applied(index uint64) {
 }
 
 // due is when what waits may be proposed while the disk is idle: 0 for at once.
-func (q *proposals) due() int64 { return q.pacer.due(len(q.proposed), len(q.waiting)) }
+func (q *proposals) due() int64 { return q.pacer.Due(len(q.proposed), len(q.waiting)) }
 
 func (r *Replica) refuseWaiting(cause Cause) {
 	for _, p := range r.proposals.take(len(r.proposals.waiting)) {
@@ -187,8 +188,8 @@ func (q *proposals) committed(e *raftpb.Entry, now int64) Committed {
 			}
 			a.bytes, a.commands = g.bytes, len(g.proposals)
 			q.proposed = slices.Delete(q.proposed, 0, i+1)
-			if q.pacer.completed(now-g.began, now); len(q.proposed) == 0 {
-				q.pacer.drained(len(g.proposals), len(q.waiting), now, now-g.began)
+			if q.pacer.Completed(now-g.began, now); len(q.proposed) == 0 {
+				q.pacer.Drained(len(g.proposals), len(q.waiting), now, now-g.began)
 			}
 			break
 		}

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/kvorum/kvorum/libs/core/mutant"
+	"github.com/kvorum/kvorum/libs/core/replica/internal/pacer"
 )
 
 // reads are the linearizable reads of this node: those that wait for a round,
@@ -19,7 +20,7 @@ type reads struct {
 	next    uint64 // number of the next round; starts at the nonce
 	waiting []Read
 	rounds  []round
-	pacer   pacer
+	pacer   pacer.Pacer
 	// repeatAt is when another round begins if one is still unanswered.
 	repeatAt int64
 }
@@ -31,11 +32,11 @@ type round struct {
 }
 
 func newReads(cfg Config) reads {
-	return reads{next: cfg.Nonce, pacer: newPacer(&cfg.Tuning)}
+	return reads{next: cfg.Nonce, pacer: pacer.New(cfg.Tuning.GatherDelay)}
 }
 
 // due is when the next round may start.
-func (q *reads) due() int64 { return q.pacer.due(len(q.rounds), len(q.waiting)) }
+func (q *reads) due() int64 { return q.pacer.Due(len(q.rounds), len(q.waiting)) }
 
 // Read asks for a quorum round. The read comes back in Effects.Reads, or in
 // Effects.RefusedReads when its deadline passes, no leader is found, or too many wait.
@@ -54,7 +55,7 @@ func (r *Replica) Read(rd Read) {
 		q.rounds[0].reads = append(q.rounds[0].reads, rd)
 		return
 	}
-	r.reads.pacer.arrived(r.now)
+	r.reads.pacer.Arrived(r.now)
 	r.reads.waiting = append(r.reads.waiting, rd)
 }
 
@@ -80,7 +81,7 @@ func (r *Replica) askReads() {
 		return
 	}
 	if begin {
-		q.pacer.started(len(q.waiting), r.now)
+		q.pacer.Started(len(q.waiting), r.now)
 		q.rounds = append(q.rounds, round{number: q.next, began: r.now, reads: q.waiting})
 		q.waiting = nil
 	}
@@ -100,7 +101,7 @@ func (r *Replica) MissingReads() int {
 	if len(r.reads.rounds) > 0 {
 		return 0
 	}
-	return r.reads.pacer.returning.missing(len(r.reads.waiting), r.now)
+	return r.reads.pacer.Missing(len(r.reads.waiting), r.now)
 }
 
 // questionBytes is the length of the question as of which index a node may read. One
@@ -152,13 +153,13 @@ func (r *Replica) releaseReads(rs raft.ReadState) {
 		r.effects.Reads = append(r.effects.Reads, ReleasedReads{rs.Index, rd.reads})
 	}
 	last := q.rounds[i]
-	q.pacer.completed(r.now-last.began, r.now)
+	q.pacer.Completed(r.now-last.began, r.now)
 	if q.rounds = slices.Delete(q.rounds, 0, i+1); len(q.rounds) > 0 {
 		r.hedge.due = q.rounds[0].began + r.cfg.Tuning.NoticeDelay
 		return
 	}
 	r.hedge.held = nil
-	q.pacer.drained(len(last.reads), len(q.waiting), r.now, 0)
+	q.pacer.Drained(len(last.reads), len(q.waiting), r.now, 0)
 }
 
 // answeredBy returns how many of the open rounds began no later than the round with a number. That is

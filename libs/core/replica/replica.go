@@ -250,7 +250,7 @@ func (r *Replica) Wake() int64 {
 // more than Patience.
 func (r *Replica) Busy() (proposals int, reads bool) {
 	q := &r.proposals
-	proposals = q.pacer.returning.missing(len(q.waiting)+1, r.now)
+	proposals = q.pacer.Missing(len(q.waiting)+1, r.now)
 	if len(q.proposed) > 0 && (r.disk.outstanding > 0 || r.now < q.due()) {
 		proposals = math.MaxInt
 	}

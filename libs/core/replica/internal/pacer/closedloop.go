@@ -1,4 +1,4 @@
-package replica
+package pacer
 
 const (
 	// A trial ends when this many more batches have spoken against a closed loop than for it.

@@ -1,4 +1,4 @@
-package replica
+package pacer
 
 const (
 	// manyRequests is the size from which a batch waits waitPerRequest for each of its requests:

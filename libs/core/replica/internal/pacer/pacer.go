@@ -1,6 +1,11 @@
-package replica
+// Package pacer decides when a batch of requests, a log entry or a read round, may start. It
+// reads no clock: times and durations are arguments, in nanoseconds of a monotonic clock.
+// The tests of package replica measure its effect on whole clusters.
+package pacer
 
 import "math"
+
+const millisecond = int64(1_000_000)
 
 const (
 	// gapPerRequest is added to the gap for each request in the last rateWindow or so:
@@ -18,13 +23,13 @@ const (
 	busyBaseWindow = 30_000 * millisecond
 )
 
-// pacer decides when a log entry or a read round may start while earlier ones are in flight. Without
+// Pacer decides when a log entry or a read round may start while earlier ones are in flight. Without
 // load that is at once. Under load, batches are a gap apart, so that requests share their cost.
 //
 // The gap grows with the request rate, and with the queueing delay: the time that recent batches took
 // beyond the shortest one. That is how a saturated CPU or disk shows, on any node of the quorum and at
 // any distance.
-type pacer struct {
+type Pacer struct {
 	gapMax            int64
 	last, completedAt int64 // the newest start and completion of a batch
 
@@ -38,18 +43,19 @@ type pacer struct {
 	returning batchWait
 }
 
-func newPacer(t *Tuning) pacer { return pacer{gapMax: t.GatherDelay, completedAt: math.MinInt64 / 2} }
+// New returns a Pacer that delays a batch by at most gapMax.
+func New(gapMax int64) Pacer { return Pacer{gapMax: gapMax, completedAt: math.MinInt64 / 2} }
 
-// arrived counts a request.
-func (p *pacer) arrived(now int64) {
+// Arrived counts a request.
+func (p *Pacer) Arrived(now int64) {
 	decayed := p.load * rateWindow / (rateWindow + now - p.loadAt)
 	p.load, p.loadAt = min(decayed+gapPerRequest, rateWindow), now
 	p.returning.arrived(now)
 }
 
-// gap is 0 while there is spare capacity. At a low rate, queueing counts only in part: it has
+// Gap is 0 while there is spare capacity. At a low rate, queueing counts only in part: it has
 // other causes then, and batching would not reduce it.
-func (p *pacer) gap() int64 {
+func (p *Pacer) Gap() int64 {
 	if p.loop.assumed() {
 		return p.gapMax
 	}
@@ -61,10 +67,10 @@ func (p *pacer) gap() int64 {
 }
 
 // next is when a batch may start although another is in flight.
-func (p *pacer) next() int64 { return p.last + p.gap() }
+func (p *Pacer) next() int64 { return p.last + p.Gap() }
 
-// due is when the queued requests may start a batch: 0 for at once.
-func (p *pacer) due(inFlight, queued int) int64 {
+// Due is when the queued requests may start a batch: 0 for at once.
+func (p *Pacer) Due(inFlight, queued int) int64 {
 	switch {
 	case inFlight > 0:
 		return p.next()
@@ -74,14 +80,20 @@ func (p *pacer) due(inFlight, queued int) int64 {
 	return 0
 }
 
-// started is called when a batch starts with n requests.
-func (p *pacer) started(n int, now int64) {
+// Missing is the number of requests that the next batch still waits for.
+func (p *Pacer) Missing(queued int, now int64) int { return p.returning.missing(queued, now) }
+
+// Busy reports whether more than about 250 requests arrive per second.
+func (p *Pacer) Busy() bool { return p.load > lowLoad }
+
+// Started is called when a batch starts with n requests.
+func (p *Pacer) Started(n int, now int64) {
 	p.last = now
 	p.returning.end(n)
 }
 
-// completed is called with the duration of a batch.
-func (p *pacer) completed(took, now int64) {
+// Completed is called with the duration of a batch.
+func (p *Pacer) Completed(took, now int64) {
 	switch age := now - p.baseAt; {
 	case now-p.completedAt >= baseWindow:
 		p.base, p.oldBase, p.baseAt, p.queueing = took, took, now, 0
@@ -93,14 +105,14 @@ func (p *pacer) completed(took, now int64) {
 	p.queueing += (min(took-base, p.gapMax) - p.queueing) / 16
 	if base >= p.gapMax/2 {
 		p.loop = closedLoop{} // a trial would cost too much, and the distance limits a loop anyway
-	} else if p.load > lowLoad && p.queueing > base/8 {
+	} else if p.Busy() && p.queueing > base/8 {
 		p.loop.suspect(now)
 	}
 }
 
-// drained is called when the last batch in flight has completed. The next one may wait for its clients: see
+// Drained is called when the last batch in flight has completed. The next one may wait for its clients: see
 // batchWait. In a closed loop it waits for nearly all of them, and otherwise at most for the rest of the gap.
-func (p *pacer) drained(completed, queued int, now, least int64) {
+func (p *Pacer) Drained(completed, queued int, now, least int64) {
 	p.loop.observe(completed, queued, p.returning.timedOut(), now)
 	if p.loop.assumed() {
 		// If no request arrives for as long as a batch takes, the missing clients are slow or distant.
