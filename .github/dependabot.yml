@@ -5,10 +5,10 @@ updates:
     directories: [/, /tools/*, /tests/external, /tests/kubernetes]
     schedule: { interval: monthly }
     groups:
-      # Kvorum uses private parts of the excluded modules, so each gets a pull request of its own.
+      # Kvorum depends on internals of the excluded modules, so each gets a pull request of its own.
       go:
         patterns: ["*"]
-        exclude-patterns: [github.com/nats-io/nats-server/*, github.com/dgraph-io/badger/*]
+        exclude-patterns: [github.com/nats-io/nats-server/*, github.com/dgraph-io/badger/*, go.etcd.io/raft/*]
   - package-ecosystem: npm
     directory: /libs/typescript
     schedule: { interval: monthly }

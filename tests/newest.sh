@@ -15,8 +15,9 @@ GOFLAGS="$(go env GOFLAGS) -trimpath"
 export GOFLAGS CGO_ENABLED=0 GOWORK=off GOTOOLCHAIN=auto KVORUM_TEST_SEED="${KVORUM_TEST_SEED:-1}"
 nats=github.com/nats-io/nats-server/v2
 badger=github.com/dgraph-io/badger/v4
+raft=go.etcd.io/raft/v3
 GOTOOLCHAIN=$(go list -m -f '{{.Version}}' toolchain@latest)
-go get $nats@latest $badger@latest
+go get $nats@latest $badger@latest $raft@latest
 go mod tidy
 
 sed 's/^nats-py==.*/'"$(grep -o 'nats-py>=[^"]*' libs/python/pyproject.toml)"'/' libs/python/requirements-dev.txt >"$tmp/requirements"
@@ -30,7 +31,7 @@ sh tests/conformance/install.sh "$tmp/clients" >"$tmp/clients.env"
 
 versions=$(
 	go env GOVERSION
-	go list -m $nats $badger
+	go list -m $nats $badger $raft
 	"$KVORUM_TEST_PYTHON" -m pip freeze | grep '^nats-py='
 	cd "$KVORUM_TEST_NPM_PROJECT" && npm ls --parseable --long @nats-io/nats-core | sed -n 's/.*:@/@/p'
 )
@@ -52,6 +53,7 @@ FAILED $name"
 phase "nats-server" ./libs/natsbus/... ./services/natskv/...
 phase "nats-server in real processes" -parallel 4 ./tests/smoke ./tests/hub/... ./tests/natskv
 phase "Badger" -short ./libs/badgerstore/...
+phase "raft" -short ./libs/core/replica/... ./libs/sim/...
 phase "nats-py and nats.js" -parallel 4 -run '^Test(PythonPackage|TypeScriptPackage|Scenarios)$' ./tests/conformance
 
 printf '\n== summary\n%s%s\n' "$versions" "$failed"

@@ -1,26 +1,14 @@
 package replica
 
-import (
-	"slices"
+import "slices"
 
-	"go.etcd.io/raft/v3/raftpb"
-)
-
-// A learner copies the log much faster than it applies it, so its heartbeat responses carry its applied
-// index. They use the field Commit, which raft does not read in them, and earlier releases ignore.
-
-// addApplied adds a learner's applied index to an outgoing message.
-func (r *Replica) addApplied(m *raftpb.Message) {
-	if m.GetType() == raftpb.MsgHeartbeatResp && !slices.Contains(r.voters, r.cfg.ID) {
-		m.Commit = new(max(r.applied.index, 1))
+// appliedAsLearner returns a learner's applied index, and 0 on a voter. A learner copies the log much
+// faster than it applies it, so its heartbeat responses carry that index: see piggyback.
+func (r *Replica) appliedAsLearner() uint64 {
+	if slices.Contains(r.voters, r.cfg.ID) {
+		return 0
 	}
-}
-
-// readApplied records the applied index in a peer's message.
-func (r *Replica) readApplied(m *raftpb.Message) {
-	if m.GetType() == raftpb.MsgHeartbeatResp {
-		r.appliedBy[m.GetFrom()] = m.GetCommit()
-	}
+	return max(r.applied.index, 1)
 }
 
 // appliedOf returns Follower.Applied.

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 )
 
@@ -12,8 +11,7 @@ import (
 // whoever leads next, also after a snapshot that an earlier leader began to send.
 //
 // A heartbeat response carries the index of the snapshot that its sender is receiving. A heartbeat
-// carries the lowest index after which a follower needs the log. Both use the field Index, which
-// raft does not read in these messages, and earlier releases ignore.
+// carries the lowest index after which a follower needs the log: see piggyback.
 type logHolds struct {
 	receiving uint64 // the index of the snapshot that this node is receiving, or 0
 	announced uint64 // in this leader's heartbeats, or 0
@@ -27,6 +25,13 @@ type logHold struct {
 	at    int64
 }
 
+// heard records a peer's report; 0 is none.
+func (h *logHold) heard(index uint64, now int64) {
+	if index != 0 {
+		*h = logHold{index, now}
+	}
+}
+
 // since returns the index if it was reported at that time or later, otherwise 0.
 func (h logHold) since(time int64) uint64 {
 	if h.at < time {
@@ -38,27 +43,6 @@ func (h logHold) since(time int64) uint64 {
 // ReceivingSnapshot tells that the owner is receiving the snapshot at an index. It calls it with 0
 // once that has failed, or has been installed or dropped.
 func (r *Replica) ReceivingSnapshot(index uint64) { r.holds.receiving = index }
-
-// addHold adds this node's hold to an outgoing message.
-func (r *Replica) addHold(m *raftpb.Message) {
-	switch h := &r.holds; {
-	case m.GetType() == raftpb.MsgHeartbeat && h.announced != 0:
-		m.Index = new(h.announced)
-	case m.GetType() == raftpb.MsgHeartbeatResp && h.receiving != 0:
-		m.Index = new(h.receiving)
-	}
-}
-
-// readHold records the hold in a peer's message.
-func (r *Replica) readHold(m *raftpb.Message) {
-	switch hold := (logHold{m.GetIndex(), r.now}); {
-	case hold.index == 0:
-	case m.GetType() == raftpb.MsgHeartbeat:
-		r.holds.leader = hold
-	case m.GetType() == raftpb.MsgHeartbeatResp:
-		r.holds.follower = hold
-	}
-}
 
 // followerReceives reports whether a follower is still receiving a snapshot, and would refuse another.
 func (r *Replica) followerReceives() bool {

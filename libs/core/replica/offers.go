@@ -1,10 +1,6 @@
 package replica
 
-import "go.etcd.io/raft/v3/raftpb"
-
-// A follower offers to lead in its heartbeat responses: LogTerm has the number of voters that it reaches,
-// RejectHint has its priority, and Reject is set if it reaches a fan-out. A MsgTimeoutNow with Vote
-// set says that an operator has chosen the new leader. Raft does not read these fields in these messages.
+// A follower offers to lead in its heartbeat responses: see piggyback.
 // Release 0.5 sends and reads only offers with a priority, and earlier releases ignore all of them.
 
 // candidacy decides what a follower offers.
@@ -51,36 +47,19 @@ func (r *Replica) pin(term uint64) {
 	r.succession.pinnedUntil = r.now + holdDownFactor*r.cfg.Tuning.PriorityWait
 }
 
-// addOffer adds this node's offer, or an operator's choice, to an outgoing message.
-func (r *Replica) addOffer(m *raftpb.Message) {
-	switch {
-	case m.GetType() == raftpb.MsgTimeoutNow && m.GetTo() == r.succession.chosen:
-		m.Vote = new(m.GetTo())
-	case m.GetType() == raftpb.MsgHeartbeatResp:
-		c := &r.candidacy
-		if r.now-c.respondedAt > r.electionTimeout() {
-			c.steadySince = r.now // it was paused, cut off, or the leader
-		}
-		c.respondedAt = r.now
-		if c.reaches == 0 || r.cfg.Replaced || r.applied.index < r.commitMark.older || r.now < c.resigned.until {
-			return
-		}
-		m.LogTerm, m.Reject = new(uint64(c.reaches)), new(c.fanOut)
-		if r.cfg.Priority > 0 && r.now-c.steadySince >= r.cfg.Tuning.PriorityWait {
-			m.RejectHint = new(r.cfg.Priority)
-		}
+// nextOffer returns what this node offers in the heartbeat response that it is about to send.
+func (r *Replica) nextOffer() offer {
+	c := &r.candidacy
+	if r.now-c.respondedAt > r.electionTimeout() {
+		c.steadySince = r.now // it was paused, cut off, or the leader
 	}
-}
-
-// readOffer records the offer, or an operator's choice, in a peer's message.
-func (r *Replica) readOffer(m *raftpb.Message) {
-	switch {
-	case m.GetType() == raftpb.MsgTimeoutNow && m.GetVote() != 0:
-		r.pin(m.GetTerm() + 1)
-	case m.GetType() != raftpb.MsgHeartbeatResp:
-	case m.GetLogTerm() > 0:
-		r.succession.offers[m.GetFrom()] = offer{m.GetRejectHint(), m.GetLogTerm(), m.GetReject()}
-	default:
-		delete(r.succession.offers, m.GetFrom())
+	c.respondedAt = r.now
+	if c.reaches == 0 || r.cfg.Replaced || r.applied.index < r.commitMark.older || r.now < c.resigned.until {
+		return offer{}
 	}
+	o := offer{reaches: uint64(c.reaches), fanOut: c.fanOut}
+	if r.now-c.steadySince >= r.cfg.Tuning.PriorityWait {
+		o.priority = r.cfg.Priority
+	}
+	return o
 }

@@ -258,7 +258,7 @@ func (r *Replica) Busy() (proposals int, reads bool) {
 }
 
 // Receive takes messages from a peer. Messages that claim another sender or
-// that have no business on the network are dropped.
+// that have no business on the network are dropped. It may change the messages.
 func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 	for _, m := range msgs {
 		t := m.GetType()
@@ -271,10 +271,7 @@ func (r *Replica) Receive(from uint64, msgs []*raftpb.Message) {
 			t == raftpb.MsgProp || t == raftpb.MsgSnap || r.deaf(m) {
 			continue
 		}
-		r.readClock(m)
-		r.readHold(m)
-		r.readApplied(m)
-		r.readOffer(m)
+		r.readPiggyback(m)
 		r.noteResponse(m)
 		if (t == raftpb.MsgHeartbeat || t == raftpb.MsgApp) && m.GetTerm() >= r.role.Term {
 			r.silence, r.leaderHeard = 0, r.now
@@ -405,10 +402,7 @@ func (r *Replica) take(rd raft.Ready) {
 		default:
 			r.unanswered.sending(m)
 			m.Commit = r.settling.discreet(m.Commit)
-			r.addClock(m)
-			r.addHold(m)
-			r.addApplied(m)
-			r.addOffer(m)
+			r.addPiggyback(m)
 			r.post(m)
 		}
 	}
@@ -437,7 +431,7 @@ func (r *Replica) takeAppend(m *raftpb.Message) {
 		if resp.GetTo() == r.cfg.ID {
 			t.local = append(t.local, resp)
 		} else if !r.notices.redundant(resp) {
-			r.addClock(resp)
+			r.addPiggyback(resp)
 			t.Remote = append(t.Remote, resp)
 		}
 	}

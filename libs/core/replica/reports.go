@@ -8,10 +8,6 @@ import (
 	"github.com/kvorum/kvorum/libs/core/replica/internal/latency"
 )
 
-// msgReport is the type of the messages whose Context is a report of package latency. Raft never sends
-// that type to a peer, and earlier releases drop it.
-const msgReport = raftpb.MsgBeat
-
 // latencyTimeoutsMax election timeouts bound how far measurements extend a timer.
 const latencyTimeoutsMax = 8
 

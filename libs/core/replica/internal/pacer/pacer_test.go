@@ -8,7 +8,7 @@ import (
 // Whatever the load, and however long the process stalls or its clock jumps, the pacer delays a batch
 // by at most its longest gap. Once a quiet period has passed, it delays none.
 func TestPacerUnderStalls(t *testing.T) {
-	const gatherDelay = 2 * 4 * millisecond
+	const gatherDelay = 8 * millisecond
 	const hour = 3_600_000 * millisecond
 	for seed := range uint64(100) {
 		rng := rand.New(rand.NewPCG(seed, 0))
