@@ -66,7 +66,7 @@ func run(ctx context.Context, o options) error {
 // error.
 func measureAll(ctx context.Context, o options) (*report, error) {
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard)) // it tells of every connection that ends
-	dir, err := os.MkdirTemp(o.dir, "kvorum-bench")
+	dir, err := procs.NewWorkDir(o.dir)
 	if err != nil {
 		return nil, err
 	}

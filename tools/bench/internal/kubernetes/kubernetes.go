@@ -67,7 +67,7 @@ func Run(ctx context.Context, args []string) error {
 	if err := o.prepareOutputs(); err != nil {
 		return err
 	}
-	if o.dir, err = os.MkdirTemp(o.dir, "kvorum-bench"); err != nil {
+	if o.dir, err = procs.NewWorkDir(o.dir); err != nil {
 		return err
 	}
 	defer os.RemoveAll(o.dir)

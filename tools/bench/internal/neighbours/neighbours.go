@@ -90,7 +90,7 @@ func Run(ctx context.Context, args []string) error {
 	if o.noisyAt != "" {
 		return runNoisy(ctx, o)
 	}
-	if o.dir, err = os.MkdirTemp(o.dir, "kvorum-bench"); err != nil {
+	if o.dir, err = procs.NewWorkDir(o.dir); err != nil {
 		return err
 	}
 	defer os.RemoveAll(o.dir)
