@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress test-release test-newest run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench bench-gateway bench-nats-kv bench-backup bench-large bench-curves bench-latency bench-tail bench-connections bench-memory bench-zones bench-failover bench-degraded bench-neighbours bench-kubernetes bench-clients bench-quick
+.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress test-release test-newest run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -120,113 +120,14 @@ race-compile:
 race: ## unit tests and real clusters with the race detector; needs a C compiler
 	@$(TESTS) -seed $(SEED) race
 
-# ROWS are patterns, for example put/* or watch-*, REPEAT is how often all of it,
-# FLAGS are more of tools/bench's (go run . --help), for example
-# make bench ROWS=put/64 FLAGS='--profiles ../../bin/bench/profiles' for CPU profiles, or
-# make bench-quick FLAGS='--record recorded.json' after a change that is meant to
-# move the ratios.
-ROWS   ?=
-REPEAT ?= 3
-FLAGS  ?=
-RESULTS := ../../bin/bench
-PAGES   := ../../docs/benchmarks
+NAME = performance
 
-bench bench-backup: REPEAT = 1
-bench: ## beside etcd and JetStream, in docs/benchmarks/performance.md, in 22 minutes (make bench ROWS='put/*,get/*' REPEAT=3)
-	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --repeat $(REPEAT) --json $(RESULTS)/report.json \
-		$(if $(ROWS),--rows '$(ROWS)' --markdown $(RESULTS)/performance.md,--markdown $(PAGES)/performance.md --goals GOALS.md) $(FLAGS)
+bench: ## a benchmark beside etcd (make bench NAME=quick); make bench NAME=list describes them all
+	@$(MAKE) --no-print-directory -f tools/bench/benchmarks.mk $(NAME)
 
-GATEWAY_ROWS := put/1,put/64,compare-and-put/64,get/64,get-serializable/64,txn-4/64,range-100/64,watch-latency/1,watch-*/100,watch-create/1000,lease-keepalive/64,kubernetes
-
-bench-gateway: ## the etcd gateway beside etcd, with etcd's clients and Kubernetes' calls
-	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows '$(GATEWAY_ROWS)' --systems gateway-inside,gateway,etcd --watchers 1,100,1000 --keys 10000 \
-		--profiles $(RESULTS)/profiles --profile-rows put/64,compare-and-put/64,get/64,watch-latency/1 --repeat $(REPEAT) --markdown $(RESULTS)/gateway.md $(FLAGS)
-
-NATS_KV_ROWS := put/64,compare-and-put/64,get/64,get-serializable/64,watch-max/1000
-
-bench-nats-kv: ## the same NATS KeyValue client against Kvorum and JetStream
-	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(NATS_KV_ROWS))' --systems nats-kv,js-always --keys 10000 \
-		--profiles $(RESULTS)/profiles --profile-rows '*/64' --repeat $(REPEAT) --markdown $(RESULTS)/nats-kv.md $(FLAGS)
-
-KEYS ?= 1000000
-
-bench-backup: ## backup, restore and disk space beside etcd, for a million keys, in docs/benchmarks/backup.md, in 4 minutes (KEYS=10000000)
-	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows 'backup/*' --systems kvorum,etcd --keys $(KEYS) --aging 0 --time 10s --quiet 10s \
-		--row-timeout 1h --repeat $(REPEAT) --json $(RESULTS)/backup.json --markdown $(if $(filter 1000000,$(KEYS)),$(PAGES),$(RESULTS))/backup.md $(FLAGS)
-
-GB ?= 20
-
-bench-large: build ## a store of 20 GB under load: joins, maintenance, a backup, a restart; needs 80 GB of disk (make bench-large GB=2)
-	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run ./large --bin ../../bin --dir $(RESULTS) --gigabytes $(GB) --keys $(or $(LARGE_KEYS),0) \
-		--markdown $(RESULTS)/large.md $(FLAGS)
-
-SYSTEMS ?= kvorum,etcd
-
-CURVE_ROWS := curve-clients/*,curve-values/*,curve-keys/*,curve-nodes/*
-
-bench-curves: REPEAT = 1
-bench-curves: ## charts beside etcd, in docs/benchmarks/curves.md, in 10 minutes (make bench-curves REPEAT=3)
-	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(CURVE_ROWS))' --systems $(SYSTEMS) --keys 10000 --time 4s --quiet 2s \
-		--repeat $(REPEAT) --json $(RESULTS)/curves.json --charts $(PAGES) --markdown $(PAGES)/curves.md $(FLAGS)
-
-# Lone requests and 100, 1,000 and 10,000 per second. bench-tail has the distance of 2 ms.
-LATENCY_ROWS := latency-*/0.5ms/all/[l1]*,latency-*/30ms/*/[l1]*
-
-bench-latency bench-tail: SYSTEMS = kvorum-zones,etcd
-bench-latency: REPEAT = 1
-bench-latency: ## random arrivals at simulated distances beside etcd, in docs/benchmarks/latency.md, in 6 minutes (FLAGS='--traces DIR')
-	mkdir -p bin/bench
-	cd tools/bench && GOWORK=off go run . --rows '$(or $(ROWS),$(LATENCY_ROWS))' --systems $(SYSTEMS) --keys 10000 --quiet 2s \
-		--repeat $(REPEAT) --json $(RESULTS)/latency.json --charts $(PAGES) --markdown $(PAGES)/latency.md $(FLAGS)
-
-# The target bench-NAME measures the section NAME of docs/benchmarks/README.md and replaces it.
-# All its figures and goals are in bin/bench/NAME.md.
-SECTION       = $(@:bench-%=%)
-BENCH_SECTION = mkdir -p bin/bench && cd tools/bench && GOWORK=off go run . --section $(SECTION) --summary $(PAGES)/README.md \
-	$(if $(ROWS),--rows '$(ROWS)') --systems $(SYSTEMS) --repeat $(REPEAT) --json $(RESULTS)/$(SECTION).json --markdown $(RESULTS)/$(SECTION).md
-
-bench-connections: SYSTEMS = stock,gateway-inside,etcd
-bench-connections: ## stock clients with up to 1,000 connections beside etcd and bare NATS, in 13 minutes (FLAGS='--baseline DIR' adds another release)
-	$(BENCH_SECTION) --time 8s $(FLAGS)
-
-bench-memory: SYSTEMS = stock,gateway-inside,etcd
-bench-memory: ## a node's memory and CPU time with a small store, idle and under load, beside etcd, in 6 minutes
-	$(BENCH_SECTION) --keys 10000 --time 10s --quiet 10s $(FLAGS)
-
-bench-tail: ## p50 and p99 at a distance of 2 ms beside etcd, as the median of three runs of 30 s, in 34 minutes
-	$(BENCH_SECTION) --keys 10000 --time 30s $(FLAGS)
-
-bench-zones: SYSTEMS = kvorum-zones,kvorum,etcd
-bench-zones: ## put to watcher at a distance of 30 ms, with and without a fan-out per zone, beside etcd, in 4 minutes
-	$(BENCH_SECTION) --keys 10000 --aging 0 --time 5s $(FLAGS)
-
-bench-failover: ## what writers see of a stopped, killed, hung or isolated leader, beside etcd, in 5 minutes
-	$(BENCH_SECTION) --keys 10000 $(FLAGS)
-
-bench-degraded: ## slow links, disks and processors beside etcd, in docs/benchmarks/degraded.md, in 7 minutes; needs root (ROWS='disk-*,link-all/900ms')
-	cd tools/bench && GOWORK=off go run . degraded \
-		$(if $(ROWS),--rows '$(ROWS)',--markdown $(PAGES)/degraded.md --summary $(PAGES)/README.md) $(FLAGS)
-
-bench-neighbours: ## a quiet client beside misbehaving ones, also on etcd, in docs/benchmarks/neighbours.md, in 4 minutes (ROWS='large*')
-	cd tools/bench && GOWORK=off go run . neighbours --systems $(SYSTEMS) \
-		$(if $(ROWS),--rows '$(ROWS)',--markdown ../../docs/benchmarks/neighbours.md) $(FLAGS)
-
-bench-kubernetes: ## CPU time, memory and disk under a real control plane, beside etcd, in docs/benchmarks/kubernetes.md, in 10 minutes (REPEAT=1)
-	cd tools/bench && GOWORK=off go run . kubernetes --repeat $(REPEAT) $(or $(FLAGS),--markdown $(PAGES)/kubernetes.md)
-
-bench-clients: build ## the Python and TypeScript packages beside their NATS libraries and etcd clients, in 3 minutes; needs etcd
-	sh tests/conformance/bench.sh install bin/bench/clients
-	sh tests/conformance/bench.sh run bin/bench/clients
-
-bench-quick: ## a few rows beside etcd, and their ratios beside the recorded ones
-	cd tools/bench && GOWORK=off go run . --rows put/64,put/256,get/64,range-100/64,watch-max/100 --systems kvorum,etcd \
-		--aging 0 --time 3s --repeat $(REPEAT) --compare recorded.json $(FLAGS)
+# make bench-quick is short for make bench NAME=quick.
+bench-%:
+	@$(MAKE) --no-print-directory -f tools/bench/benchmarks.mk $*
 
 tidy: stale ## the repository's own rules, and generated code up to date
 	go run ./tools/tidy

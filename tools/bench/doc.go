@@ -34,8 +34,8 @@
 //
 // # The summary
 //
-// docs/benchmarks/README.md has one generated section for each of the targets bench-connections, bench-memory,
-// bench-tail, bench-zones and bench-failover. --section NAME measures the rows of a section, and --summary PAGE
+// docs/benchmarks/README.md has one generated section for each of the benchmarks connections, memory,
+// tail, zones and failover. --section NAME measures the rows of a section, and --summary PAGE
 // then replaces its chart and table. To write a section again without measuring:
 //
 //	go run . --from ../../bin/bench/tail.json --section tail --summary ../../docs/benchmarks/README.md
@@ -149,13 +149,6 @@
 //     per watch is the growth of anonymous memory, connections and garbage included.
 //   - stores/N: puts to N stores behind one stock nats-server, by 16 clients for
 //     each. CPU is that of all stores and the hub.
-//   - kubernetes: the calls of kube-apiservers, by 64 callers in a fixed mix,
-//     for 20,000 objects of 1 to 2 KiB and 20 resources, with 10 watches of
-//     each. A line for each kind of call shows its share, and the delivery from
-//     the call of a put to the watch. list-cached is a consistent list from a
-//     watch's cache: it waits until the watch has the store's revision. The row
-//     fails if a call finds a state that its object's only writer did not
-//     leave, or if a watch loses, repeats or misplaces anything.
 //   - failover-graceful, -kill, -hang: the leader is stopped under 16 writers
 //     whose calls wait for up to 10 s. The result is what they see: the longest
 //     gap between acknowledged writes, for all writers and for the worst

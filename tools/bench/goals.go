@@ -141,7 +141,6 @@ func gatewayGoals() []goal {
 		{"etcd's API: compare-and-put, 64 clients", "x etcd", true, 1.5, inside("compare-and-put/64", result.perSecond)},
 		{"etcd's API: linearizable get, 64 clients", "x etcd", true, 1.5, inside("get/64", result.perSecond)},
 		{"etcd's API: 1 watcher, put to delivery p50", "x etcd", false, 1, inside("watch-latency/1", result.p50)},
-		{"Kubernetes' calls, standalone gateways", "x etcd", true, 1, between("gateway", "kubernetes", "etcd", "kubernetes", result.perSecond)},
 	}
 }
 

@@ -192,11 +192,6 @@ func groups() []tableOf {
 			median("lost of one put", lost), times("seconds : etcd", seconds),
 		}},
 		{"Watches: scale and failover", []string{"scale-"}, scaleColumns()},
-		{"Kubernetes", []string{"kubernetes"}, []column{
-			spread("ops/s", result.perSecond), spread("p50 ms", result.p50), spread("p99 ms", p99),
-			times("p50 : etcd", result.p50), times("p99 : etcd", p99), times("ops/s : etcd", result.perSecond),
-			taken("CPU/10k s", result.cpuPer10k), times("CPU : etcd", result.cpuPer10k), taken("driver CPU/10k s", result.driverPer10k), taken("MB anonymous, all", allMemory),
-		}},
 		{"Leader failover", []string{"failover-"}, []column{
 			spread("longest gap ms", gapMillis), spread("worst client's gap ms", clientGap), median("longest call ms", callMillis),
 			median("clients stuck", stuck), spread("errors", errorsOf), times("gap : etcd", gapMillis), taken("probes' longest gap ms", probeGap),

@@ -17,14 +17,13 @@ import (
 
 // bench holds what all rows share.
 type bench struct {
-	home    string // the folder of the system that runs
-	time    time.Duration
-	quiet   time.Duration // after a fill
-	keys    int           // how many keys the load writes and reads
-	objects int           // of the kubernetes row
-	value   []byte
-	relay   *relay.Relay // between the servers, if the rows need one
-	traces  string       // the folder for this system's traces; see --traces
+	home   string // the folder of the system that runs
+	time   time.Duration
+	quiet  time.Duration // after a fill
+	keys   int           // how many keys the load writes and reads
+	value  []byte
+	relay  *relay.Relay // between the servers, if the rows need one
+	traces string       // the folder for this system's traces; see --traces
 	// profile is called when a measurement begins and gives what waits for it to
 	// be saved.
 	profile func(ctx context.Context, d time.Duration) (wait func())
@@ -32,7 +31,7 @@ type bench struct {
 
 func newBench(o options) *bench {
 	return &bench{
-		time: o.time, quiet: o.quiet, keys: o.keys, objects: o.objects, traces: o.traces, value: []byte(strings.Repeat("x", o.valueBytes)),
+		time: o.time, quiet: o.quiet, keys: o.keys, traces: o.traces, value: []byte(strings.Repeat("x", o.valueBytes)),
 		profile: func(context.Context, time.Duration) func() { return func() {} },
 	}
 }

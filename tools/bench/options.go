@@ -26,7 +26,6 @@ type options struct {
 	keys, loadKeys          int
 	holdKeys                int
 	holdWatch, holdCold     bool
-	objects                 int
 	valueBytes              int
 	dir, bin, from, with    string
 	json, markdown, charts  string
@@ -51,7 +50,6 @@ var usual = []usualRows{
 	{rows: "put/1 put/256 get-serializable/64", systems: []string{"kvorum", "etcd", "js-always"}},
 	{rows: "get/1 get/256 range-100/64 txn-4/64 watch-create/10000", systems: []string{"kvorum", "etcd"}},
 	{rows: "watch-latency/1", systems: []string{"kvorum", "gateway-inside", "etcd", "js-always"}},
-	{rows: "kubernetes", systems: []string{"gateway", "gateway-inside", "etcd"}},
 	{rows: "sustained-put/64 sustained-get/64 failover-replace", systems: []string{"kvorum", "etcd"}, once: true},
 	{rows: "aged-*", systems: []string{"gateway-inside", "etcd"}, once: true},
 	{rows: "idle idle-nodes lease-* sustained-put-4k/64 keys-*", systems: []string{"kvorum", "etcd"}, once: true},
@@ -89,7 +87,8 @@ func flags(args []string) (o options, err error) {
 	f.IntVar(&o.holdKeys, "hold-keys", 100_000, "keys of the hold rows; a lease of Kvorum takes no more than the default")
 	f.BoolVar(&o.holdWatch, "hold-watch", false, "in the hold rows, also measure watchers of the writers' keys")
 	f.BoolVar(&o.holdCold, "hold-cold", false, "in the hold rows, evict the servers' files from the page cache first; needs Linux 6.5 and CAP_SYS_NICE")
-	f.IntVar(&o.objects, "objects", 20_000, "objects of the kubernetes row")
+	f.Int("objects", 0, "")
+	_ = f.MarkDeprecated("objects", `it has no effect: "bench kubernetes" measures a real control plane`) // fails only for an unknown flag
 	f.IntVar(&o.valueBytes, "value-bytes", 256, "size of a value")
 	f.DurationVar(&o.rowTimeout, "row-timeout", 2*time.Minute, "bound for a row besides its measurement")
 	f.DurationVar(&o.loadTimeout, "load-timeout", 20*time.Minute, "bound for the keys row")
@@ -165,8 +164,6 @@ func (o options) check() error {
 		return fmt.Errorf("--hold-keys %d: must be at least 1", o.holdKeys)
 	case o.loadKeys < fillBatch:
 		return fmt.Errorf("--load-keys %d: must be at least %d", o.loadKeys, fillBatch)
-	case o.objects < kubernetesCallers:
-		return fmt.Errorf("--objects %d: must be at least %d, one for each caller", o.objects, kubernetesCallers)
 	case o.valueBytes < 8 || o.valueBytes > 15_000:
 		return fmt.Errorf("--value-bytes %d: must be from 8, which a time takes, to 15000, of which 100 fit in a transaction", o.valueBytes)
 	case o.section != "" && sectionNamed(o.section) == nil:

@@ -26,7 +26,6 @@ func TestWrongInput(t *testing.T) {
 		{"--repeat 0", "--repeat"},
 		{"--keys 99", "--keys"},
 		{"--load-keys 1", "--load-keys"},
-		{"--objects 1", "--objects"},
 		{"--value-bytes 4", "--value-bytes"},
 		{"--curve-nodes 3,8", "--curve-nodes 8: must be from 1 to 7"},
 		{"--curve-keys 1", "--curve-keys 1: must be from 100"},

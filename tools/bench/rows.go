@@ -46,7 +46,6 @@ func rowsOf(o options) (rows []row) {
 	rows = append(rows, storesRows()...)
 	rows = append(rows, usersRows(o.clients)...)
 	rows = append(rows, failoverRows()...)
-	rows = append(rows, kubernetesRow())
 	rows = append(rows, holdRows(o)...)
 	rows = append(rows, agedRows(o.keys)...)
 	rows = append(rows, latencyRows(o.roundTrips, o.rates)...)

@@ -30,7 +30,7 @@ func TestRows(t *testing.T) {
 	}
 	for name, rows := range map[string]string{
 		"kvorum":         "put/8,compare-and-put/8,get*/8,range-100/8,txn-4/8,lease-keepalive/64,users-*,watch-*,scale-direct/20,backup/*,keys-1000,curve-clients/8,curve-keys/500,curve-nodes/5,latency-*/2ms/all/300",
-		"gateway":        "put/8,users-get/8,lease-keepalive/64,watch-latency/20,kubernetes",
+		"gateway":        "put/8,users-get/8,lease-keepalive/64,watch-latency/20",
 		"stock":          "put/8,compare-and-put/8,get*/8,sustained-get/64,connections-put/8/8",
 		"kvorum-zones":   "latency-watch/2ms/all/300",
 		"gateway-inside": "put/8,get/8,aged-versions/recent,aged-deleted/lock",
@@ -43,7 +43,7 @@ func TestRows(t *testing.T) {
 
 func testRows(ctx context.Context, t *testing.T, bin, system, rows string) {
 	o, err := flags([]string{"--time", "200ms", "--quiet", "200ms", "--repeat", "1", "--keys", "500", "--load-keys", "1000", "--clients", "8", "--connections", "8/8", "--watchers", "20",
-		"--objects", "500", "--curve-clients", "8", "--curve-keys", "500", "--curve-nodes", "5", "--traces", t.TempDir(), "--rows", rows})
+		"--curve-clients", "8", "--curve-keys", "500", "--curve-nodes", "5", "--traces", t.TempDir(), "--rows", rows})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ func report(o options, version string, results []result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `# A store of %g GB
 
-    make bench-large GB=%[1]g LARGE_KEYS=%d
+    make bench NAME=large GB=%[1]g LARGE_KEYS=%d
 
 One node is loaded with values of %d bytes, in transactions and in key order. During every step, and for %v after it,
 a client overwrites %d random keys per second; each write is timed from when it was due. Memory is the peak of any node,
