@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/kvorum/kvorum/internal/flow/failpoint"
 	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/client/internal/transport"
@@ -19,7 +20,10 @@ type hold struct {
 func newHold(p *place) *hold {
 	h := &hold{place: p}
 	h.ctx, h.cancel = context.WithCancelCause(p.s.ctx)
-	p.s.task(h.guard)
+	p.s.task(func() {
+		h.guard()
+		failpoint.Reach(failpoint.LockGuardEnded)
+	})
 	return h
 }
 
@@ -29,6 +33,7 @@ func (h *hold) guard() {
 	c, key := h.place.s.client, contender(h.place.name, h.place.s.lease)
 	for pause := newBackoff(); ; {
 		taken, err := h.watch(c, key)
+		failpoint.Reach(failpoint.LockWatchReturned)
 		if h.ctx.Err() != nil { // the deletion may be that of its own release
 			return
 		}

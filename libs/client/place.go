@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/nuid"
 
+	"github.com/kvorum/kvorum/internal/flow/failpoint"
 	"github.com/kvorum/kvorum/internal/protocol/retry"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -225,6 +226,7 @@ func (p *place) resign(ctx context.Context) error {
 		if p.fence != 0 || p.tries && !api.KindOf(err).Retryable() {
 			req := &kvpb.UnlockRequest{Name: []byte(p.name), Lease: p.s.lease, Fence: p.fence}
 			err = p.s.client.Call(ctx, api.SubjectResign, req, &kvpb.UnlockResponse{})
+			failpoint.Reach(failpoint.LockReleased)
 		}
 		kind := api.KindOf(err)
 		if !kind.Retryable() && !kind.Unknown() || err == nil {

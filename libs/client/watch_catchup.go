@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kvorum/kvorum/internal/flow/failpoint"
 	"github.com/kvorum/kvorum/internal/protocol/position"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -224,6 +225,7 @@ func (u *catchUp) history(q *catchUpQuery) error {
 	}
 	var page kvpb.HistoryResponse
 	uid, err := u.request(ctx, api.SubjectHistory, &kvpb.HistoryRequest{Key: q.span.key, RangeEnd: q.span.end, Since: position.Wire(q.since)}, &page, q)
+	failpoint.Reach(failpoint.CatchUpAnswered)
 	if api.KindOf(err) == api.KindCompacted {
 		u.passCompaction(ctx, q)
 	}

@@ -70,7 +70,7 @@ func systemPhases(g groups) []phase {
 
 func integrationPhases(g groups) (phases []phase) {
 	for _, dir := range g.suites {
-		p := phase{name: dir, about: "real processes", slots: 1, needs: programs}
+		p := phase{name: dir, about: "a suite", slots: 1, needs: programs}
 		switch {
 		case dir == "tests/conformance":
 			p.slots, p.needs = 4, clients

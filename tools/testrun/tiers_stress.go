@@ -49,7 +49,7 @@ func stressPhases(g groups) []phase {
 			{script: `
 				for program in node watch; do
 					go build -o "$TESTRUN_WORK/shipped" ./services/$program/cmd/kvorum-$program
-					if go tool nm "$TESTRUN_WORK/shipped" | grep -e core/mutant -e testkit/failpoint; then echo "kvorum-$program contains code for tests"; exit 1; fi
+					if go tool nm "$TESTRUN_WORK/shipped" | grep -e core/mutant -e flow/failpoint; then echo "kvorum-$program contains code for tests"; exit 1; fi
 				done`},
 			{script: "go vet -tags mutants ./libs/core/mutant ./" + strings.Join(mutants.dirs, " ./")},
 			mutants,

@@ -230,6 +230,18 @@ test("the entry point for browsers has no locks", async () => {
   await assert.rejects(kv.lock("/l"), { kind: "bad_request" }).finally(() => kv.close());
 });
 
+test("a WebSocket that neither opens nor closes is followed by another attempt", async (t) => {
+  const Real = globalThis.WebSocket;
+  t.after(() => (globalThis.WebSocket = Real));
+  let attempts = 0;
+  globalThis.WebSocket = function (address) {
+    return attempts++ === 0 ? { readyState: Real.CONNECTING, bufferedAmount: 0, send: () => undefined, close: () => undefined } : new Real(address);
+  };
+  const kv = await connectBrowser(process.env.TEST_WEBSOCKET, { timeout: PATIENCE });
+  await kv.close();
+  assert.ok(attempts > 1);
+});
+
 test("a wrong address names its cause", async () => {
   const server = createServer((socket) => socket.on("error", () => undefined).end("no NATS here\r\n")).listen(0, "127.0.0.1");
   await once(server, "listening");

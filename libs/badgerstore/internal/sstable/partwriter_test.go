@@ -3,12 +3,17 @@ package sstable
 import (
 	"bytes"
 	"errors"
+	"io"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"syscall"
 	"testing"
 
+	"github.com/dgraph-io/badger/v4/table"
+
 	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/libs/badgerstore/disk"
 )
 
 // However a table is divided into writes, the device gets it part by part.
@@ -45,5 +50,23 @@ func TestFailedPartFailsTheTable(t *testing.T) {
 		if n, err := w.Write(make([]byte, size)); n != partBytes || !errors.Is(err, syscall.EIO) {
 			t.Errorf("a write of %d bytes returned %d, %v", size, n, err)
 		}
+	}
+}
+
+// The null device takes writes and refuses to write them back, which shows when a table's file is asked to.
+func TestTableFilesAreWrittenBackBeforeTheirEnd(t *testing.T) {
+	null := must.Get(os.OpenFile(os.DevNull, os.O_RDWR, 0))
+	defer null.Close()
+	refusal := errors.Unwrap(disk.WriteBack(null))
+	if refusal == nil {
+		t.Skip("needs Linux's sync_file_range")
+	}
+	var written int
+	_, err := writeAndOpen(null, func(w io.Writer) (err error) {
+		written, err = w.Write(make([]byte, 3*partBytes))
+		return err
+	}, table.Options{})
+	if written != partBytes || !errors.Is(err, refusal) {
+		t.Errorf("%d bytes were written before the error %v, want %d before %v", written, err, partBytes, refusal)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kvorum/kvorum/internal/flow/failpoint"
 	"github.com/kvorum/kvorum/internal/flow/wait"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
@@ -53,6 +54,7 @@ func (l *locks) run(ctx context.Context) {
 // begin lets a request wait, unless it has lost its right since it was authorized: judgeAgain may
 // already have run.
 func (l *locks) begin(w *waiter) {
+	failpoint.Reach(failpoint.BeforeLockWait)
 	l.count.Add(1)
 	l.queue.Put(func() {
 		if err := w.precheck(l.raft.State().Judge); err != nil {
@@ -61,6 +63,7 @@ func (l *locks) begin(w *waiter) {
 			return
 		}
 		l.waits.Add(w.wait, l.raft.Now())
+		failpoint.Reach(failpoint.AfterLockWait)
 	})
 }
 
@@ -81,6 +84,7 @@ func (l *locks) perform(e lock.Effects) {
 		l.ended(w)
 	}
 	for _, f := range e.Failed {
+		failpoint.Reach(failpoint.LockWaitFailed)
 		l.ended(f.Wait)
 		f.Tag.(*waiter).Fail(f.Err)
 	}

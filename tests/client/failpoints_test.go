@@ -1,0 +1,118 @@
+//go:build failpoints
+
+package client
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kvorum/kvorum/internal/flow/failpoint"
+	"github.com/kvorum/kvorum/internal/testkit/must"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
+	"github.com/kvorum/kvorum/libs/api"
+	"github.com/kvorum/kvorum/libs/api/kvpb"
+	"github.com/kvorum/kvorum/libs/client"
+	"github.com/kvorum/kvorum/libs/core/lock"
+	"github.com/kvorum/kvorum/libs/kvorumtest"
+)
+
+// The holder handles the deletion of its key before the answer to its release.
+func TestUnlockDoesNotTakeItsDeletionForALoss(t *testing.T) {
+	q := newQueues(t)
+	watching := q.f.b.serve(api.SubjectHistory, func(int, *nats.Msg) *nats.Msg { return nil })
+	s := q.session()
+	m := client.NewMutex(s, name)
+	mustLock(t, m)
+	waittest.Until(t, "the watch of the key", func() bool { return len(watching.all()) > 0 })
+
+	deletion, handled := failpoint.Hold(t, failpoint.LockWatchReturned), failpoint.Hold(t, failpoint.LockGuardEnded)
+	answer := failpoint.Hold(t, failpoint.LockReleased)
+	// Unlock cancels the watch, which then delivers an event only by chance. So the event is sent ahead.
+	q.f.expire(m.Key())
+	waittest.Until(t, "the deletion", deletion.Reached)
+	ctx, unlocked := deadline(t), make(chan error, 1)
+	go func() { unlocked <- m.Unlock(ctx) }()
+	waittest.Until(t, "the answer", answer.Reached)
+	deletion.Release()
+	waittest.Until(t, "the deletion to be handled", handled.Reached)
+	handled.Release()
+	answer.Release()
+	must.OK(t, <-unlocked)
+	must.OK(t, s.Close(ctx))
+}
+
+// A watch notices a second gap while the answer about the first is on its way. Nothing is published afterwards.
+func TestGapDuringACatchUp(t *testing.T) {
+	f := newFan(t)
+	c := f.b.client()
+	w := must.Get(c.Watch(deadline(t), client.Prefix("/db/")))
+	defer w.Close()
+	answer := failpoint.Hold(t, failpoint.CatchUpAnswered)
+	f.commit(true, "/db/a")
+	f.commit(false, "/db/b")
+	waittest.Until(t, "the answer", answer.Reached)
+
+	// Both watches share a subscription, so the first has been given what the witness has finished.
+	witness := must.Get(c.Watch(deadline(t), client.Prefix("/db/")))
+	defer witness.Close()
+	f.commit(true, "/db/c")
+	f.commit(false, "/db/d")
+	expect(t, witness, "4 /db/c", "5 /db/d")
+	answer.Release()
+	expect(t, w, "2 /db/a", "3 /db/b", "4 /db/c", "5 /db/d")
+}
+
+// The former leader tells the request to retry, and the contender keeps its place.
+func TestLeaderStepsDownWithAWaitingRequest(t *testing.T) {
+	for order, point := range map[string]failpoint.Point{"before the wait": failpoint.BeforeLockWait, "during the wait": failpoint.AfterLockWait} {
+		t.Run(order, func(t *testing.T) {
+			store, ctx := kvorumtest.Start(t, kvorumtest.Nodes(3)), deadline(t)
+			c := store.Client()
+			session := func() *client.Session {
+				s := must.Get(c.NewSession(ctx, client.SessionTTL(patience)))
+				t.Cleanup(func() { s.Close(ctx) })
+				return s
+			}
+			holder, contender := client.NewMutex(session(), name), session()
+			if _, ok, err := holder.TryLock(ctx); !ok {
+				t.Fatalf("the lock is not free: %v", err)
+			}
+			replies := must.Get(c.Conn().SubscribeSync(nats.NewInbox()))
+			request := &nats.Msg{
+				Subject: api.SubjectCampaign, Reply: replies.Subject,
+				Header: headers(api.HeaderContentType, api.ContentProtobuf, api.HeaderMsgID, "contender"),
+				Data:   must.Get(proto.Marshal(&kvpb.LockRequest{Name: []byte(name), Lease: contender.Lease(), WaitMillis: api.MaxWaitMillis})),
+			}
+			held, leader := failpoint.Hold(t, point), store.Leader()
+			must.OK(t, c.Conn().PublishMsg(request))
+			waittest.Until(t, "the request", func() bool {
+				if refusals, _, _ := replies.Pending(); refusals > 0 && !held.Reached() { // during an election
+					must.Get(replies.NextMsgWithContext(ctx))
+					leader = store.Leader()
+					must.OK(t, c.Conn().PublishMsg(request))
+				}
+				return held.Reached()
+			})
+			successor := fmt.Sprint("node-", (leader+1)%3)
+			must.OK(t, c.MoveLeader(ctx, successor))
+			failed := failpoint.Hold(t, failpoint.LockWaitFailed) // the end of the wait would lead to the same reply
+			held.Release()
+			waittest.Until(t, "the wait to be interrupted", failed.Reached)
+			failed.Release()
+			reply := must.Get(replies.NextMsgWithContext(ctx))
+			if e := api.ParseError(reply.Header, reply.Data); e == nil || e.Error() != lock.ErrMoved().Error() {
+				t.Fatalf("the former leader answers %v", e)
+			}
+
+			waiting := client.NewMutex(contender, name)
+			place := must.Get(c.Get(ctx, waiting.Key())).CreateRevision
+			must.OK(t, holder.Unlock(ctx))
+			if fence := mustLock(t, waiting); fence != place {
+				t.Errorf("the fence is %d, and the place was %d", fence, place)
+			}
+		})
+	}
+}
