@@ -151,6 +151,7 @@ func TestUnknownOperationArrivesApart(t *testing.T) {
 // A subscription is in effect everywhere once the publisher itself has
 // answered a request that the subscriber sent after it.
 func TestRequestIsABarrierForSubscriptions(t *testing.T) {
+	t.Parallel()
 	const rounds = 2000
 	a := startClient(t, clientConfig("a", "127.0.0.1:0"))
 	c := startClient(t, clientConfig("b", "", a.RouteAddress()))

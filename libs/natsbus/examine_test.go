@@ -9,6 +9,7 @@ import (
 
 // A server of the client bus that is alone says why.
 func TestRoutesAreExplained(t *testing.T) {
+	t.Parallel()
 	other := startClient(t, clientConfig("a", "127.0.0.1:0"))
 	for says, change := range map[string]func(*ClientConfig){
 		"--secret-file":   func(c *ClientConfig) { c.Secret = "guess" },

@@ -78,6 +78,7 @@ func TestPrincipalsAreAnsweredAlike(t *testing.T) {
 // Anonymous clients can neither ask for a principal nor see what it asks and gets, on any
 // subject, with any wildcard, in any way in which a subject can be given.
 func TestAnonymousStaysOutOfPrincipals(t *testing.T) {
+	t.Parallel()
 	d := users("7", "")
 	buses := onRoutes(t, d, "a", "b")
 	inside, victim := service(t, buses[0]), dial(t, buses[1], as("7"))

@@ -15,6 +15,7 @@ import (
 // subscriptions and requests stay, those that take long and those that are only being
 // logged in as well.
 func TestPrincipalsStayWhileRoutesChange(t *testing.T) {
+	t.Parallel()
 	const rounds = 100
 	d := users("7", "8")
 	judged, goOn := make(chan struct{}), make(chan struct{})

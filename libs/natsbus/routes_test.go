@@ -16,6 +16,7 @@ import (
 // While its routes change, a server's clients stay connected, keep their subscriptions
 // and are answered where AnswerAt says. Nothing that comes over a route that stays is lost.
 func TestClientsStayWhileRoutesChange(t *testing.T) {
+	t.Parallel()
 	const rounds, events = 20, 50
 	a := startClient(t, clientConfig("a", "127.0.0.1:0"))
 	b := startClient(t, clientConfig("b", ""))

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/kvorum/kvorum/libs/client"
 )
@@ -12,10 +13,12 @@ type server struct {
 	cfg       Config
 	visitors  *visitors
 	templates *templates
+
+	pageTimeout time.Duration // tests prolong it
 }
 
 func newServer(cfg Config) (*server, error) {
-	s := &server{cfg: cfg}
+	s := &server{cfg: cfg, pageTimeout: pageTimeout}
 	s.visitors = &visitors{cfg: &s.cfg, sessions: &sessions[*visitor]{}}
 	var err error
 	if s.templates, err = newTemplates(cfg.ReadOnly); err != nil {
@@ -99,7 +102,7 @@ type visit struct {
 // page authenticates a request, and renders a page within the timeout.
 func (s *server) page(p page) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
+		ctx, cancel := context.WithTimeout(r.Context(), s.pageTimeout)
 		defer cancel()
 		v := &visit{s: s, w: w, r: r, ctx: client.OneStore(ctx)}
 		r.Body = http.MaxBytesReader(w, r.Body, formBytesMax)

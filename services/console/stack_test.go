@@ -20,9 +20,10 @@ const patience = 3 * time.Minute
 
 // stack is a storage node in this process, with a console of it.
 type stack struct {
-	t      *testing.T
-	cfg    Config
-	client *client.Client
+	t        *testing.T
+	cfg      Config
+	client   *client.Client
+	consoles []*server
 }
 
 // start starts one, beside those of other tests: most of the time they wait.
@@ -62,6 +63,8 @@ func (s *stack) browser() *browser {
 	s.t.Helper()
 	web, err := newServer(s.cfg)
 	must.OK(s.t, err)
+	web.pageTimeout = patience // some pages handle megabytes, also on a slow machine
+	s.consoles = append(s.consoles, web)
 	s.t.Cleanup(web.visitors.close)
 	return &browser{t: s.t, handler: web.handler(), header: http.Header{"Sec-Fetch-Site": {"same-origin"}}}
 }

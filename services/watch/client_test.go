@@ -34,8 +34,12 @@ func ask(t testing.TB, nc *nats.Conn, subject, contentType string, body []byte) 
 
 func askMsg(t testing.TB, nc *nats.Conn, m *nats.Msg) *nats.Msg {
 	t.Helper()
+	timeout := time.Second
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		answer, err := nc.RequestMsg(m, time.Second)
+		answer, err := nc.RequestMsg(m, timeout)
+		if errors.Is(err, nats.ErrTimeout) { // the answer may be large, and the machine slow
+			timeout *= 2
+		}
 		if errors.Is(err, nats.ErrNoResponders) || errors.Is(err, nats.ErrTimeout) {
 			continue
 		}

@@ -47,6 +47,7 @@ func behindLeaf(t *testing.T, n *node, deny []string, maxSubs int) *watching {
 }
 
 func TestWatchWithoutSubscriptions(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		deny    []string
 		maxSubs int
@@ -73,6 +74,7 @@ func TestWatchWithoutSubscriptions(t *testing.T) {
 }
 
 func TestQuietWatchesShareRequests(t *testing.T) {
+	t.Parallel()
 	n := startWatching(t)
 	var list []*client.Watcher
 	for i := range api.MaxSyncRanges + 10 {
@@ -89,6 +91,7 @@ func TestQuietWatchesShareRequests(t *testing.T) {
 }
 
 func TestQuietWatchSurvivesCompaction(t *testing.T) {
+	t.Parallel()
 	n := startWatching(t)
 	w, busy := n.watch(t, client.Key("/quiet")), n.watch(t, client.Key("/other"))
 	for revision := int64(1); revision <= 5; revision++ {

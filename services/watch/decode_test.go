@@ -5,12 +5,12 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kvorum/kvorum/internal/flow/fair"
+	"github.com/kvorum/kvorum/internal/testkit/waittest"
 	"github.com/kvorum/kvorum/libs/api"
 	"github.com/kvorum/kvorum/libs/api/kvpb"
 	"github.com/kvorum/kvorum/libs/core/fanout"
@@ -95,7 +95,7 @@ func holder(t *testing.T, events ...*kvpb.Event) (*requests, *nats.Conn) {
 func refusal(t *testing.T, nc *nats.Conn, contentType string) *api.Error {
 	t.Helper()
 	answer, err := nc.RequestMsg(&nats.Msg{Subject: api.SubjectHistory, Data: nil,
-		Header: nats.Header{api.HeaderContentType: {contentType}}}, waitLong)
+		Header: nats.Header{api.HeaderContentType: {contentType}}}, waittest.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +130,7 @@ func TestLargeAnswers(t *testing.T) {
 	}
 	_, nc := holder(t, append(events, put(61, 1500<<10))...)
 	for since, want := range map[string]string{"0.0": `"more":true`, "60": `"through":"61"`} {
-		answer, err := nc.Request(api.SubjectHistory, []byte(`{"since":"`+since+`"}`), waitLong)
+		answer, err := nc.Request(api.SubjectHistory, []byte(`{"since":"`+since+`"}`), waittest.Timeout)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -139,5 +139,3 @@ func TestLargeAnswers(t *testing.T) {
 		}
 	}
 }
-
-const waitLong = 20 * time.Second

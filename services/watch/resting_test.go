@@ -17,6 +17,7 @@ import (
 // get otherwise: a plain subscriber every event since he subscribed, one who asks
 // an answer of now, a watcher everything.
 func TestRests(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	start(t, n, "watch-1", 0)
 	start(t, n, "watch-2", 0)
@@ -82,6 +83,7 @@ func TestRests(t *testing.T) {
 
 // Whoever wakes the fan-out is told how far the store is compacted.
 func TestKnowsTheCompaction(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	for range 10 {
 		n.commit("/a")
@@ -100,6 +102,7 @@ func TestKnowsTheCompaction(t *testing.T) {
 // A request that wakes the fan-out is answered, also if its grant runs out before it has
 // begun: on a busy machine the answers that it needs for that may be late.
 func TestWakesLate(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	start(t, n, "watch-1", 0)
 	nc := dial(t, n)
@@ -116,6 +119,7 @@ const takenOver = "another fan-out replica has started publishing"
 // A standby takes no requests. If it takes the grant from a holder that has just gone idle, a request that
 // only the old holder has received must not stay without a reply.
 func TestRequestDuringTakeoverIsRefused(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	n.mu.Lock()
 	n.successor = make(chan struct{})

@@ -18,6 +18,7 @@ import (
 // TestFollowsTheMembers: a replica gets routes to nodes that came later, and keeps them when
 // the node that it was started with has gone.
 func TestFollowsTheMembers(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	var members atomic.Pointer[kvpb.StatusResponse]
 	tell := func(addresses ...string) {

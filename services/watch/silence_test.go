@@ -13,6 +13,7 @@ import (
 // An open watch says when no fan-out publishes any more, and when one does again.
 // A client without watches says nothing.
 func TestSilenceIsTold(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	n.serveRevision()
 	stop := start(t, n, "watch-1", 0)

@@ -60,6 +60,7 @@ func publisher(n *node) string {
 }
 
 func TestTakeover(t *testing.T) {
+	t.Parallel()
 	for name, end := range map[string]os.Signal{"killed": syscall.SIGKILL, "stopped": syscall.SIGTERM} {
 		t.Run(name, func(t *testing.T) {
 			n := startNode(t)
@@ -100,6 +101,7 @@ func TestTakeover(t *testing.T) {
 // goes on, although its requests for the grant and events of the feed wait for
 // it.
 func TestPausedHolder(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	procs := replicas(t, n, "watch-1", "watch-2")
 	w := follow(t, n)
@@ -125,6 +127,7 @@ func TestPausedHolder(t *testing.T) {
 
 // Who gives up the grant says so, and the others need not wait for silence.
 func TestReleaseIsTold(t *testing.T) {
+	t.Parallel()
 	n := startNode(t)
 	nc, err := n.bus.Internal()
 	if err != nil {

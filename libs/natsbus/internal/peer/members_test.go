@@ -99,6 +99,7 @@ func converse(t *testing.T, buses map[uint64]*Bus, sinks map[uint64]*sink) (stop
 // Members come, move to another address and go. Those that stay keep their connections,
 // and no message between them is lost.
 func TestMembersChange(t *testing.T) {
+	t.Parallel()
 	configs := peerConfigs(t, 7, 5)
 	buses, sinks := map[uint64]*Bus{}, map[uint64]*sink{}
 	start := func(id uint64, of map[uint64]Peer) {

@@ -90,6 +90,7 @@ func TestCallTimeoutFollowsTheRoundTrip(t *testing.T) {
 }
 
 func TestSnapshotSurvivesAStalledSender(t *testing.T) {
+	t.Parallel()
 	one, two, _, _ := startRelayedPeers(t, relay.Filter{})
 	mustEventually(t, "the route for snapshots", func() bool { return one.takesBulk(subjectSnapshot + "2") })
 	one.snapshotIdle, two.snapshotIdle = 4*time.Second, 4*time.Second

@@ -139,6 +139,7 @@ func TestSnapshotOneAtATimeAndHeartbeatsPass(t *testing.T) {
 }
 
 func TestSnapshotEndsWhenTheOtherSideDies(t *testing.T) {
+	t.Parallel()
 	for _, dies := range []uint64{1, 2} {
 		buses, _ := startPeers(t, 2)
 		e := endless{make(chan struct{}, 1)}

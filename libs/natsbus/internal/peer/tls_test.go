@@ -10,6 +10,7 @@ import (
 
 // The peer bus works the same with TLS, also when members change.
 func TestPeersWithTLS(t *testing.T) {
+	t.Parallel()
 	w := testkit.NewWorld(t)
 	buses, sinks := map[uint64]*Bus{}, map[uint64]*sink{}
 	configs := peerConfigs(t, 7, 3)
