@@ -15,7 +15,7 @@ GOTEST ?= go test
 OUT ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress test-release test-newest run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench
+.PHONY: help build dist release image notices vulncheck test test-lint test-integration test-system test-kubernetes test-race test-all stress cover test-release test-newest run up down lint api tidy stale generate docs docs-site fuzz sim mutants torture torture-slow soak race race-compile bench
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -80,6 +80,9 @@ test-all: ## as in CI (make test-all EXCEPT='system changed'); sh tests/run.sh -
 stress: TIME = 30m
 stress: ## search for rare faults under load, with new seeds (make stress TIME=10m PHASES='torture releases')
 	@$(TESTS) -time $(TIME) -seed $(SEED) $(PHASES)
+
+cover: ## which statements the tests reach, also in real processes, in bin/cover (make cover PHASES=tests/cluster)
+	@sh tests/cover.sh $(or $(PHASES),unit integration)
 
 test-release: FUZZTIME = 5s
 test-release: ## before a release: all tiers, system packages, Kubernetes, macOS, slow faults, the benchmark's tests, fuzzing, the Java and Rust examples

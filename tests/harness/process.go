@@ -43,6 +43,7 @@ func Background(t testing.TB, cmd *exec.Cmd) *Process {
 func newProcess(t testing.TB, name, path string, args []string, dir string) *Process {
 	p := &Process{name, t, &process.Process{Path: path, Args: args, LogFile: filepath.Join(dir, name+".log")}}
 	t.Cleanup(func() {
+		p.saveCoverage()
 		p.Kill()
 		if t.Failed() {
 			t.Logf("%s, last lines of its log:\n%s", name, process.Tail(p.Log(), 25))

@@ -85,7 +85,7 @@ func (s *sites) add(name string) *node {
 		Listen: h.Address + ":4222", PeerListen: h.Address + ":7000", RouteListen: h.Address + ":6222",
 	}}
 	n.Process = &process.Process{
-		Path: filepath.Join(harness.Bin(), "kvorum-node"), LogFile: filepath.Join(s.dir, name+".log"),
+		Path: filepath.Join(harness.Bin(), "kvorum-node"), LogFile: filepath.Join(s.t.ArtifactDir(), name+".log"),
 		Launch: func(cmd *exec.Cmd) error { return s.net.Inside(h, cmd.Start) },
 	}
 	s.t.Cleanup(func() {

@@ -68,6 +68,7 @@ func (j *job) goTest(ctx context.Context, s step) (events []event, _ error) {
 	if j.count > 0 {
 		args = append(args, fmt.Sprint("-count=", j.count))
 	}
+	args = append(args, coverFlags()...)
 	if s.module != "" {
 		s.env += " GOWORK=off"
 	}

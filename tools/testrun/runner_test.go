@@ -18,6 +18,7 @@ import (
 )
 
 func testRunner(t *testing.T, all ...phase) *runner {
+	t.Setenv("KVORUM_TEST_COVER", "")
 	t.Setenv("KVORUM_TEST_RESULTS", t.TempDir())
 	return must.Get(newRunner(options{seed: 7, slots: 1}, all, io.Discard))
 }

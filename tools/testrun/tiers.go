@@ -1,9 +1,6 @@
 package main
 
-import (
-	"path"
-	"slices"
-)
+import "slices"
 
 // allPhases returns all phases, in the order in which they start.
 func allPhases(tests inventory, c change) []phase {
@@ -40,7 +37,7 @@ func groupPackages(tests inventory) groups {
 	for _, dir := range g.dirsOf(".") {
 		group := &g.unit
 		switch {
-		case path.Base(dir) == "sites":
+		case dir == "tests/sites":
 			group = &g.sites
 		case dir == "tests/packages":
 			group = &g.packages
